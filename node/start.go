@@ -162,6 +162,7 @@ func define() commands {
 	c.forward = forward.Define(reg, c.run.Runs, c.run.Outbound, c.run.Inbound)
 	c.ledger = defineLedger(reg, c.forward)
 	c.peerings.OnReattach(ledger.Reattach)
+	c.peerings.OnRevoke(ledger.Revoke)
 	return c
 }
 

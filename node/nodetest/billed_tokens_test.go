@@ -25,10 +25,11 @@ const (
 //
 //	REPORT  reports its usage
 //	BREAK   breaks off its first answer to this prompt, without usage
-//	HANG    signals hanging after the text, and never ends its answer
+//	HANG    signals hanging after the text, and ends its answer only when proceed is closed
 type streamingModel struct {
 	model.Provider // nil: nothing is embedded
 	hanging        chan struct{}
+	proceed        chan struct{}
 	answered       sync.Map // by prompt
 }
 
@@ -57,11 +58,30 @@ func (s *streamingModel) Chat(
 	}
 	if strings.Contains(prompt, "HANG") {
 		s.hanging <- struct{}{}
-		<-ctx.Done()
-		return resp, ctx.Err()
+		select {
+		case <-s.proceed:
+		case <-ctx.Done():
+			return resp, ctx.Err()
+		}
 	}
 	resp.FinishReason = "stop"
 	return resp, nil
+}
+
+func (s *streamingModel) awaitHanging(t *testing.T) {
+	t.Helper()
+	select {
+	case <-s.hanging:
+	case <-time.After(time.Minute):
+		t.Fatal("the model was not called")
+	}
+}
+
+// newModelMarket returns a market whose seller has a streamingModel as openai/gpt-4o.
+func newModelMarket(t *testing.T) (*market, *streamingModel) {
+	t.Helper()
+	backend := &streamingModel{hanging: make(chan struct{}, 1), proceed: make(chan struct{})}
+	return newMarket(t, func(o *node.Options) { o.Providers = []model.Provider{backend} }), backend
 }
 
 // A bill has the tokens that the backend reported, and the output that the node received in an
@@ -75,8 +95,7 @@ func TestBilledTokens(t *testing.T) {
 		fee, inputPrice, outputPrice = 10_000_000, 3000, 15_000 // in nano-dollars
 		words                        = 500
 	)
-	backend := &streamingModel{hanging: make(chan struct{}, 1)}
-	m := newMarket(t, func(o *node.Options) { o.Providers = []model.Provider{backend} })
+	m, backend := newModelMarket(t)
 	m.sell(t, client.NewOffer{
 		AgentID: agentID, ModelRef: "openai/gpt-4o", Budget: &client.GrantBudget{MaxCostUSD: 100, Window: "month"},
 		Terms: &client.Terms{PerRunUSD: 0.01, PerMillionInputUSD: 3, PerMillionOutputUSD: 15},
@@ -95,14 +114,9 @@ func TestBilledTokens(t *testing.T) {
 	}
 	for i, c := range cases {
 		cases[i].runID = m.order(t, agentID, input(c.prompt+strings.Repeat(" word", words)))
-		if c.status != "canceled" {
-			continue
-		}
-		select {
-		case <-backend.hanging:
+		if c.status == "canceled" {
+			backend.awaitHanging(t)
 			result(m.buyer.CancelRun(t.Context(), cases[i].runID))(t)
-		case <-time.After(time.Minute):
-			t.Fatalf("%s: the model was not called", c.prompt)
 		}
 	}
 	var owed int64

@@ -8,10 +8,8 @@ import (
 	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/feature"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/receipt"
-	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -128,12 +126,6 @@ type voidSale struct {
 
 func voidSaleOf(line *receipt.Line) voidSale {
 	return voidSale{line.OriginTenant, line.ExecutorTenant, line.AgentID, line.CompletedAt, line.Amount}
-}
-
-// revoked reports whether the ledger's peering has ended for good.
-func (l *Ledger) revoked(r storage.Reader) bool {
-	p, err := registry.GetPeering(r, l.PeeringID)
-	return fault.Is(err, fault.NotFound) || err == nil && !p.Live()
 }
 
 func voidSalesOf(page *receipt.Contents, c *receipt.Countersignature) (void []voidSale) {

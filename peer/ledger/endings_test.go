@@ -10,9 +10,11 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -122,5 +124,47 @@ func TestReservations_ClosedLedger(t *testing.T) {
 		if n := cancel("rsv_2"); n != 0 {
 			t.Errorf("%d reservations outlast the revocation", n)
 		}
+	})
+}
+
+// A revocation takes exactly the unconcluded runs out of the sales, however long ago they ended. The
+// buyer has booked a concluded run, even if its page has no countersignature.
+func TestRevoke_Sales(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, began := newPair(t), time.Now()
+		p.use(network{cut: true})
+		sell := func(concluded bool, amount negotiation.Amount) {
+			f := p.facts(1)[0]
+			f.Concluded, f.Terms = concluded, &negotiation.Terms{Fee: amount, Cap: amount}
+			f.Amount, f.Charge = amount, &bill.Charge{Amount: amount, FeeDue: true}
+			p.seller.do(func(tx storage.Tx) error {
+				return quota.BookSale(tx, f.ExecutorTenantID, time.Now(), quota.Sale{
+					Organization: p.buyer.name, PartnerTenantID: f.OriginTenantID, AgentID: f.AgentID,
+					Runs: 1, ChargedNUSD: int64(amount),
+				})
+			})
+			p.seller.mark(run.AsExecutor, f)
+			pass(10 * time.Second)
+		}
+		sell(true, 1)
+		sell(false, 10)
+		pass(8 * day) // its line gets a page
+		sell(true, 100)
+		sell(false, 1000)
+		revoked := p.seller.peering(p.id)
+		revoked.State = registry.PeeringRevoked
+		p.seller.do(func(tx storage.Tx) error {
+			ledger.Revoke(tx, &revoked)
+			return jsonkv.Set(tx, registry.PeeringKeys+p.id, revoked)
+		})
+		sell(false, 10_000)
+		p.seller.view(func(r storage.Snapshot) error {
+			sales, err := quota.Sales(r, "tnt_seller", began, time.Now(), "day", false)
+			if len(sales) != 1 || sales[0].ChargedNUSD != 101 {
+				t.Errorf("got the sales %+v, want 101 for the concluded runs", sales)
+			}
+			return err
+		})
 	})
 }

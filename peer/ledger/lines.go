@@ -204,8 +204,8 @@ func (c *Commands) evalHold(tx storage.Tx, l *Ledger, a holdArgs) error {
 			}
 			continue
 		}
-		if l.Role == Executor && !own.Marker.Concluded && own.Line.Fee != "" && l.revoked(tx) {
-			l.voidSales(tx, []voidSale{voidSaleOf(own.Line)}) // the origin can't learn how the run has ended
+		if l.Role == Executor && !own.Marker.Concluded && l.revoked(tx) {
+			l.voidUnconcluded(tx, own.Line)
 		}
 		// Its page may have come back from the peer, or the origin has used the run's id again.
 		if l.State != Open {

@@ -43,6 +43,7 @@ type PeeringCommands struct {
 	Reattach storage.Call[Reattachment, PeeringResult]
 
 	reattached func(storage.Tx, *Peering) (changed bool, err error)
+	revoked    func(storage.Tx, *Peering)
 }
 
 // DefinePeerings adds the commands to reg.
@@ -54,7 +55,6 @@ func DefinePeerings(reg *storage.Registry) *PeeringCommands {
 		Invite:       storage.Define(reg, "peering.invite", invite),
 		Join:         storage.Define(reg, "peering.join", joinPeering),
 		Accept:       storage.Define(reg, "peering.accept", accept),
-		SetState:     storage.Define(reg, "peering.state", setPeeringState),
 		SetExports:   storage.Define(reg, "peering.exports", setExports),
 		SetImports:   storage.Define(reg, "peering.imports", setImports),
 		SetAddresses: storage.Define(reg, "peering.addresses", setAddresses),
@@ -64,6 +64,7 @@ func DefinePeerings(reg *storage.Registry) *PeeringCommands {
 		PutRequest:      storage.Define(reg, "peering.request", putRequest),
 		DeclineRequests: storage.Define(reg, "peering.decline", declineRequests),
 	}
+	c.SetState = storage.Define(reg, "peering.state", c.setState)
 	c.Reattach = storage.Define(reg, "peering.reattach", c.reattach)
 	return c
 }
@@ -124,11 +125,15 @@ type PeeringStateChange struct {
 	Request   Request      `json:"asked"`
 }
 
-func setPeeringState(tx storage.Tx, c PeeringStateChange) (PeeringResult, error) {
-	return changeOnce(tx, c.Request, c.ID, c.PeeringID, c.apply)
+// OnRevoke sets a function that runs in the command that revokes a peering, and can't prevent that.
+// It must be called before the store starts.
+func (c *PeeringCommands) OnRevoke(f func(storage.Tx, *Peering)) { c.revoked = f }
+
+func (c *PeeringCommands) setState(tx storage.Tx, a PeeringStateChange) (PeeringResult, error) {
+	return changeOnce(tx, a.Request, a.ID, a.PeeringID, func(tx storage.Tx) error { return a.apply(tx, c.revoked) })
 }
 
-func (c *PeeringStateChange) apply(tx storage.Tx) error {
+func (c *PeeringStateChange) apply(tx storage.Tx, revoked func(storage.Tx, *Peering)) error {
 	p, err := GetPeering(tx, c.PeeringID)
 	if err != nil {
 		return err
@@ -166,6 +171,9 @@ func (c *PeeringStateChange) apply(tx storage.Tx) error {
 		}
 		if err := deleteOffers(tx, c.By, p.ID); err != nil {
 			return err
+		}
+		if revoked != nil {
+			revoked(tx, &p)
 		}
 	}
 	return putPeering(tx, &p, c.By, action, nil)
