@@ -63,7 +63,7 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 		}
 	}
 	if a.OnlyTool != "" { // it calls no model
-		return out
+		return append(out, c.tokenPriceWarnings(a)...)
 	}
 	try := &model.ChatRequest{ModelRef: a.ModelRef, Messages: []model.Message{{Role: "user", Content: "?"}}}
 	if _, err := c.s.o.Models.Explain(c.ctx(), caller, try); fault.Is(err, fault.NotFound) {

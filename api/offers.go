@@ -3,10 +3,12 @@ package api
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/peer/offer"
@@ -48,6 +50,21 @@ func (c *call) offerWarnings(o *offer.Listed) []string {
 	acting.TenantID, c.auth = o.TenantID, &acting
 	defer func() { c.auth = own }()
 	return c.agentWarnings(a)
+}
+
+// tokenPriceWarnings warns of the offers that charge only for tokens of a, which has none. It tells
+// only callers who may read offers.
+func (c *call) tokenPriceWarnings(a *agent.Agent) (out []string) {
+	if !c.auth.Has(tenancy.TenantsAdmin) && !c.auth.Has(tenancy.PlatformAdmin) {
+		return nil
+	}
+	offers, _ := c.s.o.Seller.PricedByTokens(c.ctx(), a.TenantID, a.ID) // a warning is no reason to fail
+	for _, o := range offers[:min(len(offers), 10)] {
+		out = append(out, fmt.Sprintf(
+			"The offer to %s/%s has only token prices, but %s calls no model, so its runs cost 0 USD; "+
+				"set terms.per_run_usd (--per-run).", o.Organization, o.PartnerTenantID, a.ID))
+	}
+	return out
 }
 
 func (c *call) listOffers() error {

@@ -3,7 +3,9 @@ package nodetest_test
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/node"
@@ -61,4 +63,37 @@ func TestOutsideAgent_OutputSchema(t *testing.T) {
 			}
 		}
 	}
+}
+
+// An agent that asks no model has no tokens, so token prices alone give it away. The seller is warned
+// whether the offer or the agent changes last.
+//
+// Requirements: P10.
+func TestOutsideAgent_TokenPrices(t *testing.T) {
+	t.Parallel()
+	m := newOutsideMarket(t)
+	wantWarning := func(name string, want bool, method, path string, body any) {
+		t.Helper()
+		answer := result(m.seller.Do(t.Context(), client.Request{Method: method, Path: path, Body: body}))(t)
+		if got := strings.Contains(strings.Join(answer.Warnings(), "\n"), "only token prices"); got != want {
+			t.Errorf("%s: got the warnings %q, want one about token prices: %v", name, answer.Warnings(), want)
+		}
+	}
+	tokens, withFee := &client.Terms{PerMillionOutputUSD: 15}, &client.Terms{PerRunUSD: 0.02, PerMillionOutputUSD: 15}
+	for _, c := range []struct {
+		name  string
+		offer client.NewOffer
+		warns bool
+	}{
+		{"free", client.NewOffer{ToolID: outsideTool}, false},
+		{"token prices", client.NewOffer{ToolID: outsideTool, Terms: tokens}, true},
+		{"with a fee", client.NewOffer{ToolID: outsideTool, Terms: withFee}, false},
+		{"announced", client.NewOffer{ToolID: outsideTool, Terms: tokens, From: time.Now().Add(time.Hour)}, true},
+		{"a model", client.NewOffer{AgentID: "agt_model", ModelRef: "builtin/echo-1", Terms: tokens}, false},
+	} {
+		c.offer.Organization = "acme"
+		wantWarning(c.name, c.warns, "POST", "/v1/federation/offers", map[string]client.NewOffer{"offer": c.offer})
+	}
+	changed := map[string]client.Agent{"agent": {OnlyTool: outsideTool}}
+	wantWarning("the agent loses its model", true, "PUT", "/v1/agents/agt_model", changed)
 }

@@ -259,6 +259,20 @@ func (s *Seller) Get(ctx context.Context, read storage.Read, tenantID, offerID s
 	return nil, index, errNoOffer()
 }
 
+// PricedByTokens returns the offers of an agent whose present or announced terms have token prices
+// and no fee.
+func (s *Seller) PricedByTokens(ctx context.Context, tenantID, agentID string) (offers []registry.Offer, err error) {
+	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		offers, err = registry.TenantOffers(r, tenantID, agentID)
+		return err
+	})
+	byTokens := func(t *negotiation.Terms) bool { return t.Priced() && t.Fee == 0 }
+	return slices.DeleteFunc(offers, func(o registry.Offer) bool {
+		c := o.At(time.Now())
+		return !byTokens(&c.Terms) && (c.Announced == nil || !byTokens(&c.Announced.Terms))
+	}), err
+}
+
 // Remove deletes an offer, and takes its agent out of the partner's grant.
 func (s *Seller) Remove(ctx context.Context, by tenancy.Actor, tenantID, offerID string) (uint64, error) {
 	o, index, err := s.Get(ctx, storage.Read{}, tenantID, offerID)
