@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run/toolqueue"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -22,6 +24,12 @@ func (c *call) fetchCalls() error {
 	if err != nil {
 		return err
 	}
+	var tools []queueTool
+	if f.ListTools { // before the fetch, so that a failure loses no calls
+		if tools, err = c.queueTools(f.Queue); err != nil {
+			return err
+		}
+	}
 	place, err := c.s.fetches.begin(c.auth.TenantID)
 	if err != nil {
 		return err
@@ -35,9 +43,37 @@ func (c *call) fetchCalls() error {
 	if err != nil {
 		return err
 	}
-	calls, canceled := listOf("calls", got.Calls), listOf("canceled", got.Canceled)
+	members := append(make([]member, 0, 4), listOf("calls", got.Calls), listOf("canceled", got.Canceled))
 	if f.Sessions != nil {
-		return c.result(index, nil, http.StatusOK, calls, canceled, listOf("ended", got.Ended))
+		members = append(members, listOf("ended", got.Ended))
 	}
-	return c.result(index, nil, http.StatusOK, calls, canceled)
+	if f.ListTools {
+		members = append(members, listOf("tools", tools))
+	}
+	return c.result(index, nil, http.StatusOK, members...)
+}
+
+// queueTool is what a worker may know of a tool that it serves.
+type queueTool struct {
+	ID         string          `json:"tool_id"`
+	SendCaller bool            `json:"send_caller,omitempty"`
+	Bind       caller.Bindings `json:"bind,omitempty"`
+}
+
+// queueTools returns the tenant's tools whose calls go to a queue.
+func (c *call) queueTools(queue string) (tools []queueTool, err error) {
+	for cursor := ""; ; {
+		page, next, _, err := c.s.o.Catalog.ListTools(c.ctx(), latest(), c.auth.TenantID, cursor, 0)
+		if err != nil {
+			return nil, err
+		}
+		for i := range page {
+			if served, ok := tool.ServedBy(&page[i]); ok && served.Queue == queue {
+				tools = append(tools, queueTool{ID: page[i].ID, SendCaller: page[i].SendCaller, Bind: page[i].Bind})
+			}
+		}
+		if cursor = next; cursor == "" {
+			return tools, nil
+		}
+	}
 }

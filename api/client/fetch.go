@@ -26,6 +26,8 @@ type Fetch struct {
 	// Sessions has the ids of up to 1,000 runs for which the worker keeps a session. If it isn't nil,
 	// the worker gets all further calls of the runs whose calls it gets.
 	Sessions []string `json:"sessions,omitzero"`
+	// ListTools asks for Fetched.Tools.
+	ListTools bool `json:"list_tools,omitempty"`
 }
 
 // ToolOffer is a tool of an MCP server behind a tool worker.
@@ -42,6 +44,16 @@ type Fetched struct {
 	Canceled []string `json:"canceled"`
 	// Ended has those among Fetch.Sessions that have ended.
 	Ended []string `json:"ended,omitempty"`
+	// Tools are those with this queue, if Fetch.ListTools is set. Nodes of earlier releases omit them.
+	Tools []QueueTool `json:"tools,omitempty"`
+}
+
+// QueueTool is what a worker learns of a tool whose calls are in its queue.
+type QueueTool struct {
+	ID string `json:"tool_id"`
+	// SendCaller and Bind are as in Tool.
+	SendCaller bool              `json:"send_caller,omitempty"`
+	Bind       map[string]string `json:"bind,omitempty"`
 }
 
 // FetchedCall is a call that a tool worker has to make. Its result goes to ResolveCall, as an Output or an Error.

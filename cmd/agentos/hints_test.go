@@ -76,6 +76,7 @@ func TestEveryday(t *testing.T) {
 	}
 	t.Run("hints at lists", d.listHints)
 	t.Run("hints at keys", func(t *testing.T) { d.keyHints(t, "http://127.0.0.1:"+port) })
+	t.Run("bound workers", d.boundWorkers)
 	t.Run("charsets", d.charsets)
 	t.Run("failed calls", d.failedCalls)
 	t.Run("deny rules", d.denyRules)

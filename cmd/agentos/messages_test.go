@@ -18,7 +18,16 @@ import (
 // told runs a command against a node that gives these answers, by method and path, and returns what the user sees.
 func told(t *testing.T, answers map[string]string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	node := fixedNode(answers)
+	defer node.Close()
+	a := testApp()
+	code = a.Run(t.Context(), append(args, "--api-url", node.URL, "--key-file", someKey(t)))
+	return a.Out.(*bytes.Buffer).String(), a.Err.(*bytes.Buffer).String(), code
+}
+
+// fixedNode starts a node that has these responses, by method and path.
+func fixedNode(answers map[string]string) *httptest.Server {
+	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, ok := answers[r.Method+" "+r.URL.Path]
 		if !ok {
 			answer = `{"error":{"code":"not_found","message":"There is none."}}`
@@ -33,10 +42,6 @@ func told(t *testing.T, answers map[string]string, args ...string) (stdout, stde
 		}
 		_, _ = io.WriteString(w, answer)
 	}))
-	defer node.Close()
-	a := testApp()
-	code = a.Run(t.Context(), append(args, "--api-url", node.URL, "--key-file", someKey(t)))
-	return a.Out.(*bytes.Buffer).String(), a.Err.(*bytes.Buffer).String(), code
 }
 
 // TestAudit_reason: the reason why a peering was refused, and the peer, are visible without JSON output.

@@ -44,6 +44,8 @@ type Fetch struct {
 	// Sessions has the ids of runs for which the worker keeps a session. If it isn't nil, the
 	// worker gets all further calls of the runs whose calls it gets.
 	Sessions []string `json:"sessions"`
+	// ListTools asks for the tools of the queue, which the API adds to the response.
+	ListTools bool `json:"list_tools"`
 }
 
 // Fetched is the answer to a Fetch.

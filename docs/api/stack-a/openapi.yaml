@@ -7710,6 +7710,7 @@ components:
             worker_id: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}$", description: A new one for each start of the worker. It fetches once at a time.}
             start_id: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}$", description: "A random id of this start of the program. With it, any call that got lost on the way is given again; without it, only those of idempotent tools."}
             queue: {$ref: "#/components/schemas/ToolQueue"}
+            list_tools: {type: boolean, default: false, description: Asks for `tools` in the answer.}
             max: {type: integer, minimum: 0, maximum: 25, default: 1, description: How many calls to give at most.}
             wait_ms: {type: integer, format: int64, minimum: 0, maximum: 30000, default: 0, description: How long to wait for something to answer.}
             holding:
@@ -7759,12 +7760,21 @@ components:
             user_id: {type: string}
             agent_id: {type: string}
             via: {type: array, items: {type: string}}
+    QueueTool:
+      type: object
+      description: What a worker learns of a tool whose calls are in its queue.
+      required: [tool_id]
+      properties:
+        tool_id: {$ref: "#/components/schemas/ToolId"}
+        send_caller: {type: boolean, description: As in the tool.}
+        bind: {type: object, additionalProperties: {type: string}, description: As in the tool.}
     ToolsFetchAnswer:
       type: object
       required: [calls, canceled, tenant_id, correlation_id]
       properties:
         calls: {type: array, items: {$ref: "#/components/schemas/FetchedCall"}}
         canceled: {type: array, description: Which of `holding` nobody waits for any more., items: {$ref: "../common.yaml#/components/schemas/Id"}}
+        tools: {type: array, description: "The tools with this queue, if the fetch has `list_tools`.", items: {$ref: "#/components/schemas/QueueTool"}}
         ended: {type: array, description: Which of `sessions` have ended., items: {$ref: "../common.yaml#/components/schemas/Id"}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os/exec"
 	"reflect"
 	"slices"
@@ -242,10 +241,6 @@ func defineServed(ctx context.Context, a *cli.App, c *client.Client, f *serveFla
 		if _ = json.Unmarshal(there.Config, &config); there.Kind != t.Kind || config.Queue != f.queue {
 			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s is there already, and isn't served from the queue %s", f.tool, f.queue), "choose another id with --tool")
 		}
-		if t.SendCaller && !there.SendCaller || len(t.Bind) > 0 && !maps.Equal(t.Bind, there.Bind) {
-			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s is there already, with another send_caller or bind", f.tool),
-				"change them with agentos tools put")
-		}
 		sayIgnored(a, there, &t)
 	case fault.Is(err, fault.NotFound):
 		there, err = c.PutTool(ctx, f.tool, t)
@@ -253,12 +248,15 @@ func defineServed(ctx context.Context, a *cli.App, c *client.Client, f *serveFla
 			a.Say("defined %s", f.tool)
 		}
 	}
-	if fault.Is(err, fault.Forbidden) { // a key of a worker, which only makes calls
+	if err != nil && !fault.Is(err, fault.Forbidden) {
+		return err
+	}
+	if err := checkCallerFlags(ctx, a, c, f, there); err != nil {
+		return err
+	}
+	if err != nil { // a key of a worker, which only makes calls
 		a.Say("serving the queue %s", f.queue)
 		return nil
-	}
-	if err != nil {
-		return err
 	}
 	a.Say("serving %s; give it to an agent, and try it:", f.tool)
 	fmt.Fprintf(a.Err, `  echo '{"tool_ids": ["%s"]}' | agentos agents put agt_%s --file -

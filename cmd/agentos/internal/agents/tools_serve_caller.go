@@ -1,0 +1,64 @@
+package agents
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+)
+
+// checkCallerFlags refuses to serve a tool that lacks what --bind and --send-caller ask for: the
+// program would trust arguments that a model has chosen. defined is nil if the key can't read the tool.
+func checkCallerFlags(ctx context.Context, a *cli.App, c *client.Client, f *serveFlags, defined *client.Tool) error {
+	if len(f.bind) == 0 && !f.sendCaller {
+		return nil
+	}
+	got, err := c.FetchCalls(ctx, client.Fetch{WorkerID: "wrk_check", Queue: f.queue, ListTools: true})
+	if err != nil {
+		return err
+	}
+	tools := got.Tools
+	if len(tools) == 0 && defined != nil { // a node of an earlier release
+		tools = []client.QueueTool{{ID: defined.ID, SendCaller: defined.SendCaller, Bind: defined.Bind}}
+	}
+	if len(tools) == 0 {
+		a.Say("warning: the node reports no tool of the queue %s, so --bind and --send-caller can't be checked; "+
+			"they take effect only if the tool's definition has them", f.queue)
+		return nil
+	}
+	var problems []string
+	named := false
+	for _, t := range tools {
+		if missing := f.missingFrom(t); missing != "" {
+			problems = append(problems, fmt.Sprintf("%s lacks %s", cli.Escape(t.ID), missing))
+			named = named || t.ID == f.tool
+		}
+	}
+	if named || len(problems) == len(tools) {
+		return cli.Fail(cli.ExitConflict, errors.New(strings.Join(problems, "; ")),
+			"a tenant administrator must set bind and send_caller in the tool's definition")
+	}
+	for _, problem := range problems {
+		a.Say("warning: %s, and this worker gets its calls too", problem)
+	}
+	return nil
+}
+
+// missingFrom returns the flags that t's definition doesn't fulfil, or "".
+func (f *serveFlags) missingFrom(t client.QueueTool) string {
+	var flags []string
+	for _, name := range slices.Sorted(maps.Keys(f.bind)) {
+		if source, ok := t.Bind[name]; !ok || source != f.bind[name] {
+			flags = append(flags, "--bind "+name+"="+f.bind[name])
+		}
+	}
+	if f.sendCaller && !t.SendCaller {
+		flags = append(flags, "--send-caller")
+	}
+	return strings.Join(flags, " ")
+}
