@@ -160,6 +160,7 @@ func TestReplay(t *testing.T) {
 		t.Errorf("replays have changed\n%s\nto\n%s", before, after)
 	}
 	d.replayAgainst(t, sources)
+	d.replayAgainstRestricted(t)
 	d.replayRetention(t)
 	d.forgetConversation(t)
 	d.pruneOffered(t)
@@ -246,6 +247,55 @@ func (d *replayDesk) replayAgainst(t *testing.T, receipts int) {
 	}
 	if got := d.buyer.Want(t, 200, "GET", "/v1/runs/"+r.Runs[1].RunID, nil).Str("run.output.text"); !strings.Contains(got, "[REDACTED:email]") {
 		t.Errorf("the partner got %q", got)
+	}
+}
+
+// replayAgainstRestricted checks that --against keeps the restrictions of each original run.
+func (d *replayDesk) replayAgainstRestricted(t *testing.T) {
+	d.buyer.Want(t, 201, "PUT", "/v1/agents/agt_home", `{"agent":{"run_defaults":{"max_hops":0}}}`)
+	d.buyer.Want(t, 201, "PUT", "/v1/agents/agt_plain", `{"agent":{}}`)
+	d.buyer.Want(t, 201, "PUT", "/v1/tools/tool.plain", `{"tool":{"kind":"agent","config":{"agent_id":"agt_plain"}}}`)
+	d.buyer.Want(t, 201, "PUT", "/v1/agents/agt_above", `{"agent":{"tool_ids":["tool.plain"]}}`)
+	const noHops = `"run_options":{"max_hops":0}`
+	for _, c := range []struct {
+		name, asked, replayed, fields, want string
+	}{
+		{"max_hops", "agt_plain", "agt_plain", noHops, "max_hops"},
+		{"default max_hops", "agt_home", "agt_home", `"run_options":{}`, "max_hops"},
+		{"parent's max_hops", "agt_above", "agt_plain", noHops, "max_hops"},
+		{"max_cost_usd", "agt_plain", "agt_plain", `"run_options":{"max_cost_usd":0.1}`, "max_cost_usd"},
+		{"tooling", "agt_plain", "agt_plain", `"tooling":{"tool_allowlist":[]}`, "tooling"},
+	} {
+		text := "Hello."
+		if c.asked != c.replayed {
+			text = `/call tool.plain {"text":"Hello."}`
+		}
+		await(t, d.buyer.Client, d.buyer.Ask(t, c.asked, text, c.fields), status("completed"))
+		before := len(runsOf(t, d.seller.Client))
+		t.Run(c.name, func(t *testing.T) {
+			out := commandAs(t, d.acme, d.buyer.Key, false, "agents", "replay", c.replayed,
+				"--against", "globex/agt_translator", "--last", "1", "--yes-really", "--output", "json")
+			mentions(t, out, `"outcome": "skipped"`, c.want)
+			if got := len(runsOf(t, d.seller.Client)); got != before {
+				t.Errorf("got %d runs at the partner, want %d", got, before)
+			}
+		})
+	}
+
+	const fields = `"context":{"user_id":"ann"},"run_options":{"max_steps":7,"max_cost_usd":0.5},` +
+		`"tooling":{"tool_denymap":["tool.echo"]}`
+	await(t, d.buyer.Client, d.buyer.Ask(t, "agt_plain", "Hello.", fields), status("completed"))
+	commandAs(t, d.acme, d.buyer.Key, true, "agents", "replay", "agt_plain",
+		"--against", "globex/agt_translator", "--last", "1", "--yes-really", "--max-cost", "9")
+	runID := d.buyer.Want(t, 200, "GET", "/v1/runs?limit=1", nil).Str("runs.0.run_id")
+	sent := d.buyer.Want(t, 200, "GET", "/v1/runs/"+runID, nil)
+	for field, want := range map[string]string{
+		"agent_id": "agt_translator", "run_options.max_steps": "7", "run_options.max_cost_usd": "0.5",
+		"tooling.tool_denymap.0": "tool.echo", "context.user_id": "<nil>",
+	} {
+		if got := fmt.Sprint(sent.At("run." + field)); got != want {
+			t.Errorf("%s of the repeated run: got %s, want %s", field, got, want)
+		}
 	}
 }
 

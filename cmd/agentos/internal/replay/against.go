@@ -1,11 +1,14 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/runcompare"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
@@ -49,7 +52,7 @@ func (s *session) confirm(ctx context.Context, agentID string, runs int) error {
 	return nil
 }
 
-// forward sends the input of source to the offer, under the same policy context.
+// forward sends the input of source to the offer, with all restrictions of its request.
 func (s *session) forward(ctx context.Context, c *client.Client, source *client.Run, limit *float64) (runID string, err error) {
 	if source.ConversationID != "" {
 		earlier, err := c.Runs(client.RunFilter{ConversationID: source.ConversationID, To: source.CreatedAt}).Page(ctx, "", 1)
@@ -60,10 +63,47 @@ func (s *session) forward(ctx context.Context, c *client.Client, source *client.
 			return "", fault.New(fault.Conflict, "It continues a conversation, whose history the partner wouldn't get.")
 		}
 	}
-	return c.ForwardRun(ctx, s.offer.Organization, s.offer.AgentID, client.RunCreate{
-		Input: *source.Input, OutputSchema: source.OutputSchema, PolicyContext: source.PolicyContext,
-		Context: &client.RunContext{Labels: map[string]string{runcompare.Label: source.ID}},
-		// With a time-out alone, the run doesn't wait for people beyond it.
-		Options: &client.RunOptions{TimeoutMS: source.Options.TimeoutMS, MaxCostUSD: limit, StreamEvents: new(false)},
-	})
+	req := source.Request()
+	// The run is no turn, and the partner learns nothing about the original's user.
+	req.Conversation, req.Context = nil, &client.RunContext{Labels: map[string]string{runcompare.Label: source.ID}}
+	// With a time-out alone, the run doesn't wait for people beyond it.
+	req.Options.MaxWaitMS, req.Options.Priority, req.Options.StreamEvents = 0, "", new(false)
+	req.Options.MaxCostUSD = lower(req.Options.MaxCostUSD, limit)
+	for above := source; above.ParentRunID != ""; { // a child's request doesn't show the limit that it inherits
+		if above, err = c.GetRun(ctx, above.ParentRunID); err != nil {
+			return "", err
+		}
+		req.Options.MaxHops = lower(req.Options.MaxHops, above.Options.MaxHops)
+	}
+	if hops := req.Options.MaxHops; hops != nil && *hops == 0 {
+		return "", fault.New(fault.Conflict, "Its max_hops is 0, so its input must stay in this organisation.")
+	}
+	if own := source.Options.MaxCostUSD; own != nil && *own < s.offer.Terms.PerRunUSD {
+		return "", fault.New(fault.Conflict, "Its max_cost_usd is below the offer's price.")
+	}
+	if namesOwnTools(req.Tooling) {
+		return "", fault.New(fault.Conflict, "Its tooling restricts this agent's tools, and can't be applied to the partner's.")
+	}
+	return c.ForwardRun(ctx, s.offer.Organization, s.offer.AgentID, req)
+}
+
+// namesOwnTools reports whether t restricts more than built-in tools. Such ids mean nothing to a
+// seller, which may refuse them, but only after it has received the input.
+func namesOwnTools(t *client.Tooling) bool {
+	if t == nil {
+		return false
+	}
+	others := slices.Concat(t.Denymap, t.RequireApproval)
+	for _, builtin := range tool.Builtins() {
+		others = slices.DeleteFunc(others, func(toolID string) bool { return toolID == builtin.ID })
+	}
+	return t.Allowlist != nil || len(others) > 0
+}
+
+// lower returns the lower of two limits, of which nil is none.
+func lower[T cmp.Ordered](a, b *T) *T {
+	if a == nil || b != nil && *b < *a {
+		return b
+	}
+	return a
 }
