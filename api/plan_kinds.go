@@ -135,7 +135,7 @@ func (c *call) schedulePlanner() *planner[schedule.Schedule, schedule.Schedule] 
 			if before.PrincipalID != after.PrincipalID {
 				effects = append(effects, fmt.Sprintf("Its runs belong to %s instead of %s.", after.PrincipalID, before.PrincipalID))
 			}
-			return effects
+			return append(effects, after.LostBounds(before)...)
 		},
 	}
 }

@@ -12,12 +12,25 @@ import (
 func schedules(c *call) resource[schedule.Schedule, schedule.Schedule] {
 	s := c.s.o.Schedules
 	return resource[schedule.Schedule, schedule.Schedule]{
-		noun: "schedule", plural: "schedules", param: "schedule_id", get: s.Get, list: s.List, put: s.Put, delete: s.Delete,
+		noun: "schedule", plural: "schedules", param: "schedule_id",
+		get: s.Get, list: s.List, put: c.putSchedule, delete: s.Delete,
 		updated: func(v *schedule.Schedule) time.Time { return v.UpdatedAt },
 		owner:   func(v *schedule.Schedule) (id, tenantID *string) { return &v.ID, &v.TenantID },
 
 		approvals: true, check: c.checkScheduleApprovals, warnings: (*schedule.Schedule).Warnings, plan: c.schedulePlanner(),
 	}
+}
+
+// putSchedule stores a schedule, and warns if its runs lose a class or a region.
+func (c *call) putSchedule(
+	ctx context.Context, by tenancy.Actor, v schedule.Schedule,
+) (*schedule.Schedule, bool, uint64, error) {
+	before, _ := storedOrNil(c, v.ID, c.s.o.Schedules.Get) // the put reports any error
+	after, isNew, index, err := c.s.o.Schedules.Put(ctx, by, v)
+	if err == nil && before != nil {
+		c.bodyWarnings = append(c.bodyWarnings, after.LostBounds(before)...)
+	}
+	return after, isNew, index, err
 }
 
 func (c *call) pauseSchedule() error { return c.changeSchedule(c.s.o.Schedules.Pause) }

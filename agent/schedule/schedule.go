@@ -137,8 +137,9 @@ func (s *Schedule) checkScopes(auth *tenancy.Auth) error {
 	return err.With("scope", string(tenancy.RunsCancel))
 }
 
-// show fills in what isn't stored.
-func (s *Schedule) show(now time.Time) {
+// show fills in what isn't stored in s. key is the policy context of the rights with which s is stored.
+func (s *Schedule) show(now time.Time, key tenancy.PolicyContext) {
+	s.showPolicy(key)
 	s.NextAt = []time.Time{}
 	l, err := parse(s.Cron, s.Timezone)
 	if err != nil || s.Status != Active {

@@ -74,13 +74,13 @@ func (s *Service) Close() {
 
 // shown returns what others see of a record.
 func shown(f *stored) *Schedule {
-	f.show(time.Now())
+	f.show(time.Now(), f.Auth.PolicyContext)
 	return &f.Schedule
 }
 
 // Put creates a schedule, or replaces the one with its id. Its runs belong to by from now on, who must be allowed to create them.
 func (s *Service) Put(ctx context.Context, by tenancy.Actor, v Schedule) (_ *Schedule, created bool, index uint64, err error) {
-	l, err := s.check(ctx, by, &v, false)
+	l, err := s.check(ctx, &by, &v, false)
 	if err != nil {
 		return nil, false, 0, err
 	}
@@ -89,19 +89,23 @@ func (s *Service) Put(ctx context.Context, by tenancy.Actor, v Schedule) (_ *Sch
 	if err != nil {
 		return nil, false, index, err
 	}
-	done.Schedule.show(time.Now())
+	done.Schedule.show(time.Now(), by.Auth.PolicyContext)
 	return &done.Schedule, done.Created, index, nil
 }
 
-// Check validates v as Put does, and changes it to the form in which it would be stored. If planned
+// Check validates v as Put does, and changes it to the form in which it would be shown. If planned
 // reports that v's agent is about to be put, the run request isn't compared with the stored agent.
 func (s *Service) Check(ctx context.Context, by tenancy.Actor, v *Schedule, planned func(agentID string) bool) error {
 	agentID, _, _ := v.request() // check reports the error
-	_, err := s.check(ctx, by, v, planned(agentID))
-	return err
+	if _, err := s.check(ctx, &by, v, planned(agentID)); err != nil {
+		return err
+	}
+	v.showPolicy(by.Auth.PolicyContext)
+	return nil
 }
 
-func (s *Service) check(ctx context.Context, by tenancy.Actor, v *Schedule, agentPlanned bool) (*line, error) {
+// check validates v, and sets by.Auth to the rights with which it is stored.
+func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, agentPlanned bool) (*line, error) {
 	if by.Auth.Login != nil {
 		return nil, fault.New(fault.Forbidden, "A schedule goes on for longer than any sign-in; put it with an API key.")
 	}
@@ -120,14 +124,17 @@ func (s *Service) check(ctx context.Context, by tenancy.Actor, v *Schedule, agen
 	if err := needed.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, err
 	}
+	if by.Auth, err = s.inheritPolicy(ctx, *by.Auth, v); err != nil {
+		return nil, err
+	}
 	agentID, req, err := v.request()
 	if err != nil {
 		return nil, err
 	}
 	if agentPlanned {
-		return l, s.o.Runs.CheckRequest(ctx, by, agentID, req)
+		return l, s.o.Runs.CheckRequest(ctx, *by, agentID, req)
 	}
-	_, err = s.o.Runs.DryRun(ctx, by, agentID, req)
+	_, err = s.o.Runs.DryRun(ctx, *by, agentID, req)
 	if fault.Is(err, fault.NotFound) { // or else it would seem to be about the schedule
 		err = fault.Of(err).With("field", "schedule.run_request.agent_id")
 	}
@@ -151,7 +158,7 @@ func (s *Service) Resume(ctx context.Context, by tenancy.Actor, scheduleID strin
 }
 
 func (s *Service) setStatus(ctx context.Context, by tenancy.Actor, scheduleID, status string) (*Schedule, uint64, error) {
-	v, index, err := s.Get(ctx, storage.Read{}, by.Auth.TenantID, scheduleID)
+	v, index, err := s.records.Get(ctx, storage.Read{}, by.Auth.TenantID, scheduleID)
 	if err != nil {
 		return nil, index, err
 	}
@@ -167,7 +174,7 @@ func (s *Service) setStatus(ctx context.Context, by tenancy.Actor, scheduleID, s
 	if err != nil {
 		return nil, index, err
 	}
-	done.show(time.Now())
+	done.show(time.Now(), v.Auth.PolicyContext)
 	return &done, index, nil
 }
 

@@ -125,6 +125,7 @@ func TestApply(t *testing.T) {
 	crm := mcpserver.Start(t, mcpserver.Latest, mcpserver.Tool{Name: "find"})
 	networks := "--tool-networks=" + strings.TrimPrefix(crm.URL, "http://")
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 1, networks)
+	t.Run("bound schedule", func(t *testing.T) { applyBoundSchedule(newRepository(t, c), newRepository(t, c)) })
 	t.Run("twice", func(t *testing.T) { applyTwice(newRepository(t, c), crm) })
 	t.Run("bad input", func(t *testing.T) { applyBadInput(newRepository(t, c)) })
 	t.Run("token", func(t *testing.T) { applyWithToken(newRepository(t, c)) })
