@@ -130,6 +130,7 @@ func TestApply(t *testing.T) {
 	t.Run("bad input", func(t *testing.T) { applyBadInput(newRepository(t, c)) })
 	t.Run("token", func(t *testing.T) { applyWithToken(newRepository(t, c)) })
 	t.Run("interrupted", func(t *testing.T) { applyInterrupted(newRepository(t, c), c) })
+	t.Run("secret URLs", func(t *testing.T) { exportSecretURLs(newRepository(t, c)) })
 	t.Run("prune", func(t *testing.T) { applyPrune(newRepository(t, c)) })
 	t.Run("many", func(t *testing.T) { applyMany(newRepository(t, c), c) })
 	t.Run("export", func(t *testing.T) {

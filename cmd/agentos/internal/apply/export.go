@@ -21,7 +21,8 @@ func exportCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "export DIR", Short: "Write the tenant's agents, tools and other objects as files for apply",
 		Long: `Write the tenant's rulesets, tools, agents, routes, schedules and webhooks as files that "agentos apply" reads.
-A node never returns a secret, so each is written as {from_env: NAME}. No file is overwritten.
+A node never returns a secret, so each is written as {from_env: NAME}. So is the URL of a tool or a webhook that seems to
+contain one; "agentos tools get" and "agentos webhooks get" show its value. No file is overwritten.
 
 "agentos tenants export" writes all of a tenant's data instead, including its runs.`,
 		Example: "  agentos export desk", Args: cli.ExactArgs(1, "one directory"),
@@ -32,7 +33,7 @@ A node never returns a secret, so each is written as {from_env: NAME}. No file i
 			}
 			e := &export{dir: args[0], taken: make(map[string]bool), Files: []string{}, Variables: []string{}}
 			for _, o := range stored {
-				if err := e.add(o); err != nil {
+				if err := e.add(a, o); err != nil {
 					return fmt.Errorf("%s: %w", o.name, err)
 				}
 				if o.noun != nounAgent && o.all.text("status") == "paused" {
@@ -73,7 +74,7 @@ func (e *export) addFile(path string, content []byte) {
 }
 
 // add adds an object's file, and one for instructions of several lines.
-func (e *export) add(o storedObject) error {
+func (e *export) add(a *cli.App, o storedObject) error {
 	base := o.id
 	if strings.HasPrefix(base, ".") { // apply skips hidden files
 		base = "_" + base
@@ -82,18 +83,25 @@ func (e *export) add(o storedObject) error {
 	definition := slices.DeleteFunc(kindOf(o.noun).definition(o.all), func(m member) bool {
 		return slices.Contains([]string{"null", `""`, "{}", "false"}, string(m.value)) && m.name != "input_schema" && m.name != "output_schema"
 	})
-	instructions := definition.text("instructions")
-	if read, err := textfile.Text("", []byte(instructions)); err == nil && string(read) == instructions && strings.Contains(instructions, "\n") {
-		e.addFile(base+".md", read)
-		definition.find("instructions").value, _ = json.Marshal(source{FromFile: filepath.Base(base) + ".md"})
-	}
-	err := rewriteSecrets(definition, func(path string, _ json.RawMessage) (json.RawMessage, error) {
+	err := rewriteSecrets(o.noun, definition, func(path string, raw json.RawMessage) (json.RawMessage, error) {
+		if path == urlPath(o.noun) && !hasSecretURL(decoded[string](raw)) {
+			return raw, nil
+		}
 		variable := e.unique(variableName(o.id + "_" + strings.NewReplacer("config.headers.", "", "config.", "").Replace(path)))
 		e.Variables = append(e.Variables, variable)
 		return json.Marshal(source{FromEnv: variable})
 	})
 	if err != nil {
 		return err
+	}
+	for _, path := range suspectURLs(o.noun, "", definition.encode()) {
+		a.Say("warning: %s: %s has a URL that may contain a secret; check it before you commit the file",
+			o.name, cli.Escape(path))
+	}
+	instructions := definition.text("instructions")
+	if read, err := textfile.Text("", []byte(instructions)); err == nil && string(read) == instructions && strings.Contains(instructions, "\n") {
+		e.addFile(base+".md", read)
+		definition.find("instructions").value, _ = json.Marshal(source{FromFile: filepath.Base(base) + ".md"})
 	}
 	text, err := objectfile.YAML(members{{o.noun, definition.encode()}}.encode())
 	e.addFile(base+".yaml", text)

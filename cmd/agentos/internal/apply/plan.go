@@ -128,6 +128,7 @@ func (s *session) planObject(ctx context.Context, o *object, planned map[string]
 	if json.Unmarshal(answer.Body, &got) != nil || !slices.Contains([]string{create, update, unchanged}, p.Action) {
 		return nil, fmt.Errorf("the node's plan for %s can't be read", o.name)
 	}
+	o.maskURL(p.Changes)
 	one := &step{
 		Kind: o.noun, ID: o.id, Action: p.Action, Changes: p.Changes, Effects: p.Effects, Warnings: answer.Warnings(),
 		object: o, etag: p.ETag, owner: p.ManagedBy,

@@ -33,6 +33,7 @@ type object struct {
 	// definition has no members that the node sets. After resolve, it has the values of its references.
 	definition members
 	paused     bool // the document says so, which has no effect
+	secretURL  bool // its URL comes from a variable or a file
 }
 
 // at returns the file and line of a member, whose path may begin with the noun.

@@ -30,11 +30,14 @@ func (o *object) resolve(a *cli.App) (err error) {
 			return err
 		}
 	}
-	if o.noun == nounTool {
-		err = rewriteSecrets(o.definition, func(path string, raw json.RawMessage) (json.RawMessage, error) {
-			return o.value(a, path, raw, true)
-		})
-	}
+	err = rewriteSecrets(o.noun, o.definition, func(path string, raw json.RawMessage) (json.RawMessage, error) {
+		if path == urlPath(o.noun) {
+			if o.secretURL = raw[0] == '{'; !o.secretURL {
+				return raw, nil
+			}
+		}
+		return o.value(a, path, raw, true)
+	})
 	if err != nil {
 		return err
 	}
@@ -103,13 +106,16 @@ func (s source) read(a *cli.App, dir string) (string, error) {
 	return string(text), err
 }
 
-// rewriteSecrets replaces each secret in a tool's definition by what rewrite returns for it. They are
-// those that agent.RedactConfig masks.
-func rewriteSecrets(tool members, rewrite func(path string, raw json.RawMessage) (json.RawMessage, error)) error {
+// rewriteSecrets replaces each field of a definition that may be a secret by what rewrite returns for
+// it: the URL, and those that agent.RedactConfig masks.
+func rewriteSecrets(
+	noun string, definition members, rewrite func(path string, raw json.RawMessage) (json.RawMessage, error),
+) error {
 	var walk func(m *member, path string) error
 	walk = func(m *member, path string) (err error) {
 		switch {
-		case path == "config.signing_secret", path == "config.oauth.client_secret", path == "config.oauth.private_key",
+		case path == urlPath(noun),
+			path == "config.signing_secret", path == "config.oauth.client_secret", path == "config.oauth.private_key",
 			strings.HasPrefix(path, "config.headers."):
 			m.value, err = rewrite(path, m.value)
 		case path == "config", path == "config.headers", path == "config.oauth":
@@ -123,8 +129,8 @@ func rewriteSecrets(tool members, rewrite func(path string, raw json.RawMessage)
 		}
 		return err
 	}
-	if config := tool.find("config"); config != nil {
-		return walk(config, config.name)
+	if top, _, _ := strings.Cut(urlPath(noun), "."); top != "" && definition.find(top) != nil {
+		return walk(definition.find(top), top)
 	}
 	return nil
 }
