@@ -136,6 +136,7 @@ func TestApply(t *testing.T) {
 	t.Run("export", func(t *testing.T) {
 		applyExport(newRepository(t, c), newRepository(t, harness.NewCluster(t, suite.Binary(t), &starter, 1, networks)), crm)
 	})
+	t.Run("candidate", func(t *testing.T) { tryWithWebhook(newRepository(t, c)) })
 }
 
 func applyTwice(r *repository, crm *mcpserver.Server) {

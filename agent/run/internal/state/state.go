@@ -331,6 +331,9 @@ func (st *State) Notify(tx storage.Tx, eventID string, t event.Type, at time.Tim
 	if err := feed.Note(tx, st.TenantID, st.RunID, st.Sequence, t.Final()); err != nil {
 		return err
 	}
+	if st.Candidate { // a receiver would take the draft's answer for the agent's
+		return nil
+	}
 	return webhook.Notify(tx, st.TenantID, func() (*webhook.News, error) { return st.news(tx, eventID, t, at) })
 }
 
