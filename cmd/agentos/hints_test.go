@@ -81,6 +81,7 @@ func TestEveryday(t *testing.T) {
 	t.Run("failed calls", d.failedCalls)
 	t.Run("deny rules", d.denyRules)
 	t.Run("warnings", d.warnings)
+	t.Run("tiers", d.tiersAreClusterWide)
 }
 
 // The suggested list has objects of the kind that was missing.

@@ -120,6 +120,18 @@ func (d trial) warnings(t *testing.T) {
 	d.follow(t, d.run(t, 0, "models tier fast builtin/echo-1 --output json", "for embed calls", `"tier"`), "!warning")
 }
 
+// A tier has no tenant, so no hint may suggest that, and --tenant gets a warning.
+func (d trial) tiersAreClusterWide(t *testing.T) {
+	const warning = "warning: tiers are cluster-wide"
+	d.run(t, 0, "models tier premium --automatic --tenant tnt_demo", warning)
+	said := d.run(t, 0, "models tier premium builtin/echo-1 --tenant tnt_demo", warning, "to keep one: agentos models tier")
+	if _, hint, _ := strings.Cut(said, "to keep one:"); strings.Contains(hint, "--tenant") {
+		t.Errorf("got the hint %q, want it without --tenant", hint)
+	}
+	d.run(t, 0, "models tier premium --tenant tnt_demo", "!"+warning)
+	d.run(t, 0, "models tier premium --automatic", "!"+warning)
+}
+
 // A run whose call may have had its effect is retried only on purpose.
 func TestRetry_unknownOutcome(t *testing.T) {
 	answers := map[string]string{

@@ -51,6 +51,9 @@ func (a *App) QualifyCommands(text string) string {
 		clause, _, _ := strings.Cut(parts[i], ";")
 		for _, flag := range a.address {
 			name, _, _ := strings.Cut(flag, " ")
+			if name == "--tenant" && slices.Contains(clusterWide, command) {
+				continue
+			}
 			if whole := slices.Contains(wholeDeployment, command); !strings.Contains(clause, name) && (!whole || name == "--state-dir") {
 				given += " " + flag
 			}
@@ -68,6 +71,9 @@ var atPeer = regexp.MustCompile(`, at \S+: $`)
 
 // wholeDeployment lists the commands that act on all organisations of a deployment.
 var wholeDeployment = []string{"up", "status", "validate", "logs", "redeploy", "restart", "down", "nuke"}
+
+// clusterWide lists the commands that change something for all tenants, which --tenant would hide.
+var clusterWide = []string{"models tier", "models prices"}
 
 // commandIn returns the command that a text begins with, such as "runs get", or "" if there is none.
 func (a *App) commandIn(text string) string {

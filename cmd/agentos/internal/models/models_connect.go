@@ -147,7 +147,8 @@ func sayTiers(ctx context.Context, a *cli.App, c *cli.Conn) error {
 	first := func(t client.Tier) string { return append(t.Models, "")[0] }
 	same := !slices.ContainsFunc(all.Items, func(t client.Tier) bool { return first(t) != first(all.Items[0]) })
 	if m := first(all.Items[0]); same && m != "" {
-		a.Say("agents whose model is a tier are answered by %s; agentos models tier changes that", cli.Escape(m))
+		a.Say("agents whose model is a tier are answered by %s; agentos models tier changes that for all tenants",
+			cli.Escape(m))
 	} else if !same {
 		a.Say("agentos models tier shows which models answer agents whose model is a tier")
 	}

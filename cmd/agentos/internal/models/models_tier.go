@@ -21,7 +21,8 @@ func modelsTierCommand(a *cli.App) *cobra.Command {
 		Use:   "tier [TIER [MODEL,...]]",
 		Short: "Show or set which models serve the tiers",
 		Long: `Show or set which models serve the tiers. The models are tried in the given order: the next one answers when one
-fails. Until they are set, each connected backend serves every tier with one model.
+fails. Until they are set, each connected backend serves every tier with one model. Tiers are cluster-wide: a change
+applies to all tenants, whatever --tenant says.
 
 A canary is tried first for the chat calls of a percentage of the tenants or agents. Setting the
 tier without it removes it.`,
@@ -45,6 +46,10 @@ tier without it removes it.`,
 			return nil
 		},
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			if a.Tenant != "" && (automatic || len(args) == 2) {
+				a.Say("warning: tiers are cluster-wide, so this changes the tier for all tenants, not only for %s; "+
+					"to give one tenant a model, name it in the model_ref of its agents", cli.Escape(a.Tenant))
+			}
 			switch {
 			case automatic:
 				if err := c.DeleteTier(cmd.Context(), args[0]); err != nil {
