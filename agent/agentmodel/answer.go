@@ -123,7 +123,7 @@ func (a *answer) follow(ctx context.Context) error {
 		a.text.endParagraph()
 	}
 	// The text of a step may be no JSON, or be corrected by the next one.
-	a.progress = a.text.sink != nil && !a.r.HasSchema && len(a.create.OutputSchema) == 0
+	a.progress = a.text.sink != nil && !a.bySchema()
 	for a.text.err == nil {
 		if rests, err := a.askPerson(ctx); err != nil || rests {
 			return err
@@ -265,6 +265,9 @@ func (a *answer) askPerson(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
+// bySchema reports whether the client expects JSON, to which no words may be added.
+func (a *answer) bySchema() bool { return a.r.HasSchema || len(a.create.OutputSchema) > 0 }
+
 // end completes the answer with the outcome of the run, which has ended.
 func (a *answer) end(ctx context.Context) (*run.Run, error) {
 	r, _, err := a.s.Queries.Get(ctx, a.read(), a.r.Actor.Auth.TenantID, a.RunID())
@@ -287,7 +290,7 @@ func (a *answer) end(ctx context.Context) (*run.Run, error) {
 	case out.Type != "json" || a.text.paragraph() == "": // else the model's spelling of the value was streamed
 		a.text.complete(out.Text)
 	}
-	if files := file.Results(r.ID, out.Artifacts); len(files) > 0 && out.Type != "json" {
+	if files := file.Results(r.ID, out.Artifacts); len(files) > 0 && (out.Type != "json" || !a.bySchema()) {
 		a.text.endParagraph()
 		a.text.complete(file.Links(files))
 	}

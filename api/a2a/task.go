@@ -182,13 +182,14 @@ func output(run *client.Run) []part {
 	if run.Output == nil {
 		return []part{textPart("")}
 	}
+	parts := []part{textPart(run.Output.Text)}
 	if len(run.Output.Value) > 0 {
-		return []part{{Data: run.Output.Value}}
+		parts[0] = part{Data: run.Output.Value}
 	}
 	if files := file.Results(run.ID, run.Output.Artifacts); len(files) > 0 {
-		return []part{textPart(run.Output.Text), textPart("\n\n" + file.Links(files))}
+		parts = append(parts, textPart("\n\n"+file.Links(files)))
 	}
-	return []part{textPart(run.Output.Text)}
+	return parts
 }
 
 // cancel cancels a task, and returns it as it is then: usually canceled, unless a step takes longer.

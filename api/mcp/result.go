@@ -78,8 +78,10 @@ func (w *watch) setOutput(r *server.Result) {
 		if out.Truncated {
 			r.Text += "\n[The answer was cut off.]"
 		}
-		if files := file.Results(w.run.ID, out.Artifacts); len(files) > 0 && len(value) == 0 {
-			r.Text += "\n\n" + file.Links(files)
+		if links := file.Links(file.Results(w.run.ID, out.Artifacts)); len(value) > 0 || len(w.outputSchema) > 0 {
+			r.Note = links // the text has to stay JSON
+		} else if links != "" {
+			r.Text += "\n\n" + links
 		}
 	}
 	promised := len(w.outputSchema) > 0

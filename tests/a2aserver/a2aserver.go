@@ -4,6 +4,7 @@
 //	say TEXT     responds with a message instead of a task
 //	done TEXT    completes the task at its second poll
 //	files        likewise, with data and files
+//	ticket       likewise, with one data part and a PDF
 //	ask          asks twice, and completes with the answers; at first it repeats its former state
 //	state STATE  puts the task into the state TASK_STATE_STATE
 //	work         never ends the task; "stubborn" also refuses to cancel it
@@ -202,6 +203,10 @@ func (t *task) encode() string {
 	if t.state == "COMPLETED" && t.verb == "files" {
 		artifacts = `{"artifactId":"a","parts":[{"text":"Boo"},{"text":"ked."},{"data":{"seat":7}},` +
 			`{"url":"https://files.invalid/ticket.pdf","filename":"ticket.pdf"},{"raw":"aGk=","mediaType":"text/plain"}]}`
+	}
+	if t.state == "COMPLETED" && t.verb == "ticket" {
+		artifacts = `{"artifactId":"a","parts":[{"data":{"seat":7}},` +
+			`{"raw":"JVBERi0xLjcK","filename":"ticket.pdf","mediaType":"application/pdf"}]}`
 	}
 	return fmt.Sprintf(`{"id":%q,"contextId":%q,"artifacts":[%s],"status":{"state":"TASK_STATE_%s",`+
 		`"message":{"messageId":"m","role":"ROLE_AGENT","parts":[{"text":%q}]}}}`, t.id, t.contextID, artifacts, t.state, t.rest)

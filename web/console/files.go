@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -74,6 +75,14 @@ func (q *request) listFiles() error {
 		}
 	}
 	return q.show("files.html", "Files", v)
+}
+
+// resultFiles returns the files of a run's output, which may be nil.
+func resultFiles(runID string, out *client.Text) []file.Description {
+	if out == nil {
+		return nil
+	}
+	return file.Results(runID, out.Artifacts)
 }
 
 // upload uploads the files of the form that was sent.

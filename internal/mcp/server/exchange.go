@@ -87,6 +87,9 @@ func (x *exchange) call(ctx context.Context, request *sdk.CallToolRequest) (*sdk
 	out := &sdk.CallToolResult{
 		Content: []sdk.Content{&sdk.TextContent{Text: result.Text}}, IsError: result.IsError, Meta: sdk.Meta{},
 	}
+	if result.Note != "" {
+		out.Content = append(out.Content, &sdk.TextContent{Text: result.Note})
+	}
 	if result.Structured != nil {
 		out.StructuredContent = result.Structured
 	}

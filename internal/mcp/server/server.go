@@ -67,6 +67,8 @@ type Call struct {
 // Result is the outcome of a call.
 type Result struct {
 	Text string
+	// Note, unless it is "", is a second text block.
+	Note string
 	// Structured is a JSON object, or nil.
 	Structured json.RawMessage
 	IsError    bool
