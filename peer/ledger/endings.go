@@ -137,16 +137,30 @@ func voidSalesOf(page *receipt.Contents, c *receipt.Countersignature) (void []vo
 	return void
 }
 
-// voidSales takes lines for which nothing is owed out of the executor's sales.
+// voidSales takes lines for which nothing is owed out of the executor's sales. Each record of sales
+// is written once, because every write counts towards the size of the command.
 func (l *Ledger) voidSales(tx storage.Tx, void []voidSale) {
+	var records []voidSale // without amounts, and with the day in place of the time
+	sums := map[voidSale]quota.Sale{}
 	for _, v := range void {
 		if v.Amount == 0 { // it was not booked
 			continue
 		}
-		sale := quota.Sale{
-			Organization: l.Organization, PartnerTenantID: v.OriginTenant, AgentID: v.AgentID, Runs: 1, ChargedNUSD: int64(v.Amount),
+		record := v
+		record.CompletedAt, record.Amount = v.CompletedAt.UTC().Truncate(24*time.Hour), 0
+		sum, seen := sums[record]
+		if !seen {
+			records = append(records, record)
+			sum = quota.Sale{Organization: l.Organization, PartnerTenantID: v.OriginTenant, AgentID: v.AgentID}
 		}
+		sum.Runs, sum.ChargedNUSD = sum.Runs+1, sum.ChargedNUSD+int64(v.Amount)
+		sums[record] = sum
+	}
+	for _, r := range records[:min(len(records), maxVoidRecords)] {
 		// One tenant's damaged sales must not stop the ledger of all.
-		_ = storage.Attempt(tx, func() error { return quota.UnbookSale(tx, v.ExecutorTenant, v.CompletedAt, sale) })
+		_ = storage.Attempt(tx, func() error { return quota.UnbookSale(tx, r.ExecutorTenant, r.CompletedAt, sums[r]) })
 	}
 }
+
+// maxVoidRecords keeps the writes of voidSales well below the size of a command.
+const maxVoidRecords = 1000

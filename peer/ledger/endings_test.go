@@ -152,6 +152,7 @@ func TestRevoke_Sales(t *testing.T) {
 		pass(8 * day) // its line gets a page
 		sell(true, 100)
 		sell(false, 1000)
+		sell(false, 2000)
 		revoked := p.seller.peering(p.id)
 		revoked.State = registry.PeeringRevoked
 		p.seller.do(func(tx storage.Tx) error {

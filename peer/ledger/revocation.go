@@ -18,9 +18,7 @@ func Revoke(tx storage.Tx, p *registry.Peering) {
 	for i := range all {
 		if l := &all[i]; l.Role == Executor && l.State == Open {
 			lines, _ := l.unconcluded(tx)
-			for _, line := range lines {
-				l.voidUnconcluded(tx, line)
-			}
+			l.voidUnconcluded(tx, lines...)
 		}
 	}
 }
@@ -55,12 +53,16 @@ func (l *Ledger) unconcluded(tx storage.Tx) (lines []*receipt.Line, err error) {
 	return lines, nil
 }
 
-// voidUnconcluded takes a line of a revoked peering out of the sales, because its origin can't learn
-// how the run has ended. Without the feature settlement, the origin has booked an estimate instead.
-func (l *Ledger) voidUnconcluded(tx storage.Tx, line *receipt.Line) {
-	if line.Fee != "" {
-		l.voidSales(tx, []voidSale{voidSaleOf(line)})
+// voidUnconcluded takes lines of a revoked peering out of the sales, because their origin can't learn
+// how the runs have ended. Without the feature settlement, the origin has booked an estimate instead.
+func (l *Ledger) voidUnconcluded(tx storage.Tx, lines ...*receipt.Line) {
+	var void []voidSale
+	for _, line := range lines {
+		if line.Fee != "" {
+			void = append(void, voidSaleOf(line))
+		}
 	}
+	l.voidSales(tx, void)
 }
 
 // revoked reports whether the ledger's peering has ended for good.
