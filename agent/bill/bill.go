@@ -61,7 +61,9 @@ func Compute(j *Journal, p Price, b Buyer) Bill {
 	cause := j.cause(b)
 	begun := j.begun || j.end == event.RunCompleted
 	counted := Tokens{j.InputTokens, j.OutputTokens}
-	if cause != sellerFault && j.end != event.RunCompleted { // the host pays for a call that was stopped
+	// The host pays for a call that was stopped, or whose usage is unknown. In a completed run with
+	// reported usage, estimates are of the host's own failures.
+	if cause != sellerFault && (j.end != event.RunCompleted || j.InputTokens == 0) {
 		counted = Tokens{max(counted.Input, j.Estimated.Input), max(counted.Output, j.Estimated.Output)}
 	}
 	return Bill{

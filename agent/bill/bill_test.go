@@ -131,3 +131,15 @@ func TestCompute_StoppedCall(t *testing.T) {
 		}
 	}
 }
+
+// Input that no backend reports is free, so only the grant's budget bounds it.
+func TestCompute_UnreportedInput(t *testing.T) {
+	price := bill.Price{Terms: negotiation.Terms{Input: 1_000_000, Cap: 1_000_000}, Limit: 1_000_000}
+	for reported, want := range map[int64]negotiation.Amount{0: 500, 20: 20} {
+		j := bill.Journal{InputTokens: reported, Estimated: bill.Tokens{Input: 500}}
+		j.Add(event.RunCompleted, []byte(`{}`))
+		if got := bill.Compute(&j, price, bill.Buyer{}).Counted; got != want {
+			t.Errorf("%d reported tokens: got %d counted, want %d", reported, got, want)
+		}
+	}
+}
