@@ -26,6 +26,17 @@ func (s *Schedule) showPolicy(key tenancy.PolicyContext) {
 	if key.DataClassification == "" && key.Region == "" {
 		return
 	}
+	asked := s.policy()
+	if rank(key) > rank(asked) {
+		s.setPolicy("data_classification", key.DataClassification)
+	}
+	if asked.Region == "" && key.Region != "" {
+		s.setPolicy("region", key.Region)
+	}
+}
+
+// setPolicy sets one field of the run request's policy context.
+func (s *Schedule) setPolicy(field, value string) {
 	var req, policy map[string]json.RawMessage // other fields stay as they were sent
 	if json.Unmarshal(s.RunRequest, &req) != nil || req == nil {
 		return
@@ -33,13 +44,7 @@ func (s *Schedule) showPolicy(key tenancy.PolicyContext) {
 	if _ = json.Unmarshal(req["policy_context"], &policy); policy == nil {
 		policy = make(map[string]json.RawMessage)
 	}
-	asked := s.policy()
-	if rank(key) > rank(asked) {
-		policy["data_classification"], _ = json.Marshal(key.DataClassification)
-	}
-	if asked.Region == "" && key.Region != "" {
-		policy["region"], _ = json.Marshal(key.Region)
-	}
+	policy[field], _ = json.Marshal(value)
 	req["policy_context"], _ = storage.Encode(policy) // what was decoded always encodes
 	s.RunRequest, _ = storage.Encode(req)
 }
@@ -52,18 +57,23 @@ func rank(p tenancy.PolicyContext) int {
 // inheritPolicy returns the rights with which v is stored: auth, bound by the class and the region
 // that earlier keys have given the schedule, unless v or auth names others.
 func (s *Service) inheritPolicy(ctx context.Context, auth tenancy.Auth, v *Schedule) (*tenancy.Auth, error) {
+	var kept tenancy.PolicyContext
 	former, _, err := s.records.Get(ctx, storage.Read{Consistency: storage.Linearizable}, auth.TenantID, v.ID)
-	if fault.Is(err, fault.NotFound) {
-		return &auth, nil
-	} else if err != nil {
+	if err == nil {
+		kept = former.Auth.PolicyContext
+	} else if !fault.Is(err, fault.NotFound) {
 		return nil, err
 	}
-	own, kept, asked := &auth.PolicyContext, former.Auth.PolicyContext, v.policy()
-	switch {
-	case rank(kept) > rank(*own) && (asked.DataClassification == "" || rank(asked) >= rank(kept)):
+	own, asked := &auth.PolicyContext, v.policy()
+	// v may repeat what a get has shown of an earlier key, which this one couldn't ask for.
+	if _, valid := tenancy.ClassRank(asked.DataClassification); valid && asked.DataClassification != "" && rank(asked) < rank(*own) {
+		v.setPolicy("data_classification", own.DataClassification)
+	}
+	if asked.Region != "" && asked.Region == kept.Region && own.Region != "" {
+		v.setPolicy("region", own.Region)
+	}
+	if rank(kept) > rank(*own) && (asked.DataClassification == "" || rank(asked) >= rank(kept)) {
 		own.DataClassification = kept.DataClassification
-	case rank(kept) < rank(*own) && kept.DataClassification != "" && rank(asked) == rank(kept):
-		v.showPolicy(*own) // v repeats what a get has shown, which this key couldn't ask for
 	}
 	if asked.Region == "" || asked.Region == kept.Region {
 		own.Region = cmp.Or(own.Region, kept.Region)

@@ -47,8 +47,11 @@ func applyBoundSchedule(r, elsewhere *repository) {
 	check(r, "a put by an unbound key", "confidential/local")
 	keyWith(`{"data_classification":"internal"}`).Want(t, 200, "PUT", path, schedule(""))
 	check(r, "a put by a key of a lower class", "confidential/local")
-	keyWith(`{"data_classification":"restricted"}`).Want(t, 200, "PUT", path, r.Want(t, 200, "GET", path, nil).Body)
-	check(r, "an edit by a key of a higher class", "restricted/local")
+	higher, shown := keyWith(`{"data_classification":"restricted"}`), r.Want(t, 200, "GET", path, nil).Body
+	for range 2 { // as a file in git is applied again and again
+		higher.Want(t, 200, "PUT", path, shown)
+		check(r, "an edit by a key of a higher class", "restricted/local")
+	}
 
 	lower := schedule(`,"policy_context":{"data_classification":"internal"}`)
 	const want = "Its runs are no longer bound to the class restricted."
