@@ -7,9 +7,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // checkCallerFlags refuses to serve a tool that lacks what --bind and --send-caller ask for: the
@@ -18,11 +20,10 @@ func checkCallerFlags(ctx context.Context, a *cli.App, c *client.Client, f *serv
 	if len(f.bind) == 0 && !f.sendCaller {
 		return nil
 	}
-	got, err := c.FetchCalls(ctx, client.Fetch{WorkerID: "wrk_check", Queue: f.queue, ListTools: true})
+	tools, err := queueTools(ctx, c, f.queue)
 	if err != nil {
 		return err
 	}
-	tools := got.Tools
 	if len(tools) == 0 && defined != nil { // a node of an earlier release
 		tools = []client.QueueTool{{ID: defined.ID, SendCaller: defined.SendCaller, Bind: defined.Bind}}
 	}
@@ -47,6 +48,19 @@ func checkCallerFlags(ctx context.Context, a *cli.App, c *client.Client, f *serv
 		a.Say("warning: %s, and this worker gets its calls too", problem)
 	}
 	return nil
+}
+
+// queueTools returns the tools of a queue, and waits for a cluster that is electing its leader.
+func queueTools(ctx context.Context, c *client.Client, queue string) ([]client.QueueTool, error) {
+	for end := time.Now().Add(client.DefaultPatience); ; retry.Wait(ctx, nil, time.Second) {
+		got, err := c.FetchCalls(ctx, client.Fetch{WorkerID: "wrk_check", Queue: queue, ListTools: true})
+		if err == nil {
+			return got.Tools, nil
+		}
+		if e, ok := errors.AsType[*client.Error](err); ok && !e.Retryable() || ctx.Err() != nil || time.Now().After(end) {
+			return nil, err
+		}
+	}
 }
 
 // missingFrom returns the flags that t's definition doesn't fulfil, or "".

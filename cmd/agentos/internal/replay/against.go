@@ -70,7 +70,9 @@ func (s *session) forward(ctx context.Context, c *client.Client, source *client.
 	req.Options.MaxWaitMS, req.Options.Priority, req.Options.StreamEvents = 0, "", new(false)
 	req.Options.MaxCostUSD = lower(req.Options.MaxCostUSD, limit)
 	for above := source; above.ParentRunID != ""; { // a child's request doesn't show the limit that it inherits
-		if above, err = c.GetRun(ctx, above.ParentRunID); err != nil {
+		if above, err = c.GetRun(ctx, above.ParentRunID); client.Is(err, fault.NotFound) {
+			return "", fault.New(fault.Conflict, "Its parent run is gone, so its max_hops is unknown.")
+		} else if err != nil {
 			return "", err
 		}
 		req.Options.MaxHops = lower(req.Options.MaxHops, above.Options.MaxHops)
