@@ -50,6 +50,7 @@ func withBucket(t *testing.T, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.must(w.putBucket("https://a.invalid", "files"))
+		synctest.Wait() // for the first heartbeat, which a test's delays and faults would otherwise sometimes meet
 		test(w)
 	})
 }
