@@ -197,7 +197,9 @@ UNKNOWN = $(filter-out $(PARTS),$(CHOSEN))
 faults:
 	$(if $(UNKNOWN),$(error There is no part $(UNKNOWN); there are $(PARTS)))
 	@$(FRESH_SEED); failed=; \
-	for part in $(CHOSEN); do $(MAKE) --no-print-directory SEED=$$seed faults.$$part || failed="$$failed $$part"; done; \
+	for part in $(CHOSEN); do began=$$(date +%s); \
+	$(MAKE) --no-print-directory SEED=$$seed faults.$$part || failed="$$failed $$part"; \
+	echo "$$part took $$(($$(date +%s) - began)) s"; done; \
 	if [ -n "$$failed" ]; then echo "Failed with SEED=$$seed:$$failed"; exit 1; fi
 
 faults.%: build
