@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
@@ -360,6 +361,10 @@ func TestUp_whileStopping(t *testing.T) {
 	}
 	if err := who.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
+	}
+	// A signal is handled asynchronously. Until then the node is ready, and up would leave it alone.
+	for ready, err := c.Ready(t.Context()); err == nil && ready.Ready(); ready, err = c.Ready(t.Context()) {
+		<-time.After(time.Millisecond)
 	}
 	if _, err := f.Up(t.Context()); err != nil {
 		t.Fatal(err)
