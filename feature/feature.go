@@ -98,6 +98,14 @@ const (
 	FileBucket Feature = 13
 
 	MergedResponses Feature = 14 // several messages in a chunk, whose key has its time
+
+	ApproveAllTools  Feature = 15 // require_approval for every tool of a run
+	BuyerFaults      Feature = 15 // a failure is the seller's unless it is marked as the buyer's
+	FirstOrigins     Feature = 15 // of brokered runs, and the bind source origin
+	FixedSchemas     Feature = 15 // offers whose answers must fit the agent's output_schema
+	OwnBackends      Feature = 15 // model backends that belong to tenants
+	SharedNamespaces Feature = 15 // an offer names the memory that it shares
+	TargetClasses    Feature = 15 // the highest data class that a route's target receives
 )
 
 // The keys that a gate reads. Package peer/registry writes them.
