@@ -41,6 +41,9 @@ func drawGrant(d *draw) *client.Grant {
 		Scopes:                []string{"runs:create", "runs:read", "runs:cancel", "agents:read", "tools:invoke", "models:invoke"},
 		MaxDataClassification: habit(d, "class of grants", "internal", "internal", "confidential", "restricted"),
 	}
+	if d.has("withheld") {
+		g.Journal = journalOf(d.plan)
+	}
 	if most := habit[int64](d, "limit of grants", 0, 0, 1, 1, 3); most > 0 {
 		g.Quotas = &client.GrantQuotas{MaxConcurrentRuns: &most}
 	}

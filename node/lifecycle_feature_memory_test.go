@@ -36,7 +36,7 @@ func checkMemory(w *world, r *modelRun, e *journalEvent) {
 		return
 	}
 	var output struct{ Value string }
-	if w.must(json.Unmarshal(p.Output, &output)); output.Value != "" && output.Value != r.request.person() {
+	if w.must(json.Unmarshal(p.Output, &output)); output.Value != "" && output.Value != r.request.person() && !sharesNotes(w) {
 		w.violate("the origin binds all that derives from a request", "%v read the memory of %s", r, output.Value)
 	}
 	if output.Value != "" {

@@ -14,11 +14,11 @@ var _ = register(feature{
 	name:     "offers",
 	needs:    []string{"forwarding"},
 	counters: []string{"priced runs"},
-	setup: func(d *draw) step {
-		if !sells(d) {
-			return newStep(func(*world) {}, "nothing is offered")
+	started: func(w *world) {
+		if w.plan.has("forwarding") {
+			w.log("%s offers its agent for %v", orgNames[1], offeredFee)
+			addOffers(w)
 		}
-		return newStep(addOffer, "%s offers its agent for %v", orgNames[1], offeredFee)
 	},
 	actions: []action{{2, func(d *draw) step {
 		if !sells(d) {
@@ -69,15 +69,13 @@ func offeredTerms(fee float64) *client.Terms {
 	return &client.Terms{PerRunUSD: fee, PerMillionOutputUSD: 1, CapUSD: 10 * fee, Subcontracts: true, Repeatable: true}
 }
 
-func addOffer(w *world) {
+func addOffers(w *world) {
 	for _, seller := range w.orgs[1:] {
 		buyer := w.orgs[seller.index-1]
 		for _, host := range w.orgs[seller.index:] {
-			_, err := seller.admin.PutAgent(w.ctx(), agentOf(host.index), client.Agent{}) // it is defined after all features' setup
-			w.must(err)
-			_, err = seller.operator.AddOffer(w.ctx(), client.NewOffer{
+			_, err := seller.operator.AddOffer(w.ctx(), client.NewOffer{
 				TenantID: busyTenantID, AgentID: agentOf(host.index), Organization: buyer.name,
-				Journal: "full", KeepGrant: true, ShareMemory: true, Terms: offeredTerms(offeredFee),
+				Journal: journalOf(w.plan), KeepGrant: true, ShareMemory: true, Terms: offeredTerms(offeredFee),
 			})
 			w.must(err)
 			w.acceptTerms(buyer, host, offeredFee)

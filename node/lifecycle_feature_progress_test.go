@@ -18,7 +18,7 @@ const allowedDelay = 2 * time.Second
 var _ = register(feature{
 	name:     "progress",
 	always:   true,
-	counters: []string{"deliveries to quiet tenants"},
+	counters: []string{"deliveries to quiet tenants", seen("quiet", journalSink)},
 	setup: func(*draw) step {
 		return newStep(func(w *world) {
 			for _, o := range w.orgs {
@@ -49,6 +49,9 @@ var _ = register(feature{
 			w.tally["deliveries to quiet tenants"]++
 		}
 	},
+	flows: map[string]flowRule{"quiet": func(w *world, n []int, at sink) bool {
+		return at.org.index == n[0] && at.servesTenant(quietTenantID)
+	}},
 	check:    checkProgress,
 	windDown: stopQuietTenants,
 })
@@ -69,9 +72,10 @@ type quietTenants [3]struct {
 	stopped             bool
 }
 
-func quietRun() client.RunCreate {
+func quietRun(o *org) client.RunCreate {
 	return client.RunCreate{
-		Input: client.Text{Type: "text", Text: quietProgram}, Options: &client.RunOptions{TimeoutMS: time.Hour.Milliseconds()},
+		Input:   client.Text{Type: "text", Text: mark("quiet", o.index) + "\n" + quietProgram},
+		Options: &client.RunOptions{TimeoutMS: time.Hour.Milliseconds()},
 	}
 }
 
@@ -82,7 +86,7 @@ func addQuietTenant(w *world, o *org) {
 		_, err := q.client.PutAgent(w.ctx(), agentID, client.Agent{ModelRef: "tier:fast", ToolIDs: []string{"tool.wait"}})
 		w.must(err)
 	}
-	_, err := q.client.PutSchedule(w.ctx(), scheduleID(0), everyMinute(scheduledAgent, quietRun(), "allow"))
+	_, err := q.client.PutSchedule(w.ctx(), scheduleID(0), everyMinute(scheduledAgent, quietRun(o), "allow"))
 	w.must(err)
 	_, err = q.client.PutWebhook(w.ctx(), webhookID(0), client.Webhook{
 		URL: endpoint("/quiet", 200, 0), Events: []string{string(event.RunCompleted)},
@@ -113,7 +117,7 @@ func checkProgress(w *world) {
 		}
 		if !q.stopped && o.healthy() && !time.Now().Before(q.nextRun) {
 			q.nextRun = time.Now().Add(10 * time.Second)
-			_, err := q.client.CreateRun(w.ctx(), agentOf(o.index), quietRun())
+			_, err := q.client.CreateRun(w.ctx(), agentOf(o.index), quietRun(o))
 			if err != nil && w.recovered() && o.healthy() {
 				w.violate(progress, "%s refuses its run: %v", o.name, err)
 			}

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -46,7 +47,9 @@ func replayRun(d *draw) step {
 		}
 		source, req := ended[choice%len(ended)], client.Replay{}
 		if withCandidate {
-			req.Agent = &client.Agent{ToolIDs: w.toolIDs, PolicyID: "pol_reversible"}
+			req.Agent = &client.Agent{
+				ModelRef: w.agent.ModelRef, ToolIDs: w.agent.ToolIDs, PolicyID: cmp.Or(w.agent.PolicyID, "pol_reversible"),
+			}
 		}
 		w.log("    %v", source)
 		if run, err := source.org.admin.ReplayRun(w.ctx(), source.id, req); w.accepted(err) {

@@ -18,7 +18,7 @@ import (
 var _ = register(feature{
 	name:     "runs",
 	always:   true,
-	counters: []string{"runs"},
+	counters: []string{"runs", seen("request", toolSink)},
 	actions:  []action{{11, createRun}, {2, createAgain}, {8, passTime}, {1, cancelRun}},
 	directives: []directive{
 		{4, func(d *draw) string { return "/wait " + habit(d, "model", "1s", "5s", "25s") }},
@@ -29,6 +29,7 @@ var _ = register(feature{
 			return "/wait 1ms"
 		}},
 	},
+	flows:  map[string]flowRule{"request": ofRequest},
 	check:  func(w *world) { checkDeadlines(w); checkLogs(w) },
 	atRest: checkNothingHeld,
 })

@@ -24,7 +24,7 @@ func fillContext(d *draw) step {
 	}
 	long, next := d.newRequestWith(turn), d.newRequestWith(turn)
 	long.create.Input = client.Text{Type: "text", Text: long.marker() + "\n/tokens 1500"}
-	small := client.Ruleset{Redact: []string{"email"}, Reversible: d.has("redaction")}
+	small := client.Ruleset{Redact: []string{"email"}, Custom: redactedMarkers, Reversible: d.has("redaction")}
 	small.Limits.MaxInputTokens = 2500
 	return newStep(func(w *world) {
 		summarizeContexts(w, small)

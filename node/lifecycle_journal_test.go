@@ -201,6 +201,7 @@ func (w *world) onStored(c change) {
 	case len(part) == 6 && part[4] == "events":
 		e := &journalEvent{moment: c.moment}
 		w.must(json.Unmarshal(c.value, &struct{ Event *journalEvent }{e}))
+		w.checkFlow(sink{kind: journalSink, org: c.org, tenantID: part[1], run: w.byID[key]}, c.value)
 		w.onEvent(w.byID[key], e)
 	}
 }
@@ -254,6 +255,7 @@ func (r *modelRun) apply(e *journalEvent) {
 }
 
 func (w *world) onReceived(r received) {
+	w.checkFlow(r.sink(), r.wire())
 	for _, f := range features {
 		if f.onReceived != nil {
 			f.onReceived(w, r)

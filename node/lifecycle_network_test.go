@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strconv"
 	"strings"
@@ -128,12 +129,31 @@ func (p *process) Do(r *http.Request) (*http.Response, error) {
 	delay, _ := time.ParseDuration(r.URL.Query().Get("delay"))
 	select {
 	case <-time.After(delay):
-		return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(`{"done":true}`))}, nil
+		return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(p.org.resultFor(body)))}, nil
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	case <-p.alive.Done():
 		return nil, net.ErrClosed
 	}
+}
+
+// RoundTrip takes the requests to model accounts and to the collector of traces.
+func (p *process) RoundTrip(r *http.Request) (*http.Response, error) {
+	var body []byte
+	if r.Body != nil {
+		defer r.Body.Close()
+		body, _ = io.ReadAll(r.Body) // it is in memory
+	}
+	if err := cmp.Or(p.alive.Err(), r.Context().Err()); err != nil {
+		return nil, err
+	}
+	got := received{org: p.org, url: r.URL, header: r.Header, body: body}
+	p.org.w.record(got.sink(), got.wire())
+	response := httptest.NewRecorder()
+	if r.URL.Host != collectorHost {
+		serveAccount(response, r, body)
+	}
+	return response.Result(), cmp.Or(p.alive.Err(), r.Context().Err())
 }
 
 // Reach implements webhook.Client.

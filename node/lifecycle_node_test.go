@@ -32,7 +32,9 @@ type Simulation struct {
 	Seal        *trust.SealKey
 	Gossip      func() []gossip.Member
 	// Outside takes the requests to tools and webhooks.
-	Outside    webhook.Client
+	Outside webhook.Client
+	// Transport takes the requests to model backends and to the collector of traces.
+	Transport  http.RoundTripper
 	Federation net.Listener
 	Bucket     bucket.Objects
 }
@@ -59,7 +61,7 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 		w, c := &n.w, &n.cluster
 		w.store = &monitoredStore{serviceStore: s.Store}
 		w.fetchClient, w.toolClient, w.webhookClient, w.serverClient = s.Outside, s.Outside, s.Outside, s.Outside
-		w.objects = s.Bucket
+		w.objects, w.transport = s.Bucket, s.Transport
 		w.bootClock = func() time.Duration { return time.Since(booted) }
 		c.credentials, c.gossiping = &credentials{tls: s.Credentials, seal: s.Seal}, s.Gossip
 		c.membership = new(cluster.Membership) // the test makes no calls about the cluster
@@ -126,8 +128,8 @@ func (s *Simulated) Renew(ctx context.Context, record registry.Cluster) error {
 	return w.runs.Reviewer.EndRestored(ctx)
 }
 
-// Serve starts the workers and the federation listener.
-func (s *Simulated) Serve() (err error) {
+// Serve starts the workers, and the federation listener with its handler wrapped in tap.
+func (s *Simulated) Serve(tap func(http.Handler) http.Handler) (err error) {
 	n, w := s.n, &s.n.w
 	w.sessions.Start()
 	n.down.close("session", w.sessions.Close)
@@ -135,7 +137,7 @@ func (s *Simulated) Serve() (err error) {
 		return err
 	}
 	n.down.background("leadership", n.watchLeader)
-	n.serveOn("federation", n.federation.listener, s.api.FederationHandler())
+	n.serveOn("federation", n.federation.listener, tap(s.api.FederationHandler()))
 	n.down.push("streams", func(ctx context.Context) error { s.api.Drain(ctx); return nil })
 	n.down.close("workers", w.runtime.Close)
 	n.down.close("relays", w.forwarder.Close)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/nexixai/agentos/api/client"
@@ -120,10 +121,11 @@ func (o *org) assemble(i int) *process {
 			Mode: node.Demo, StackID: o.stackID(i), Organization: o.name, TrustDomain: o.record.TrustDomain,
 			Region: o.region, MemoryLimit: 2 << 30, FederationAdvertise: o.address(i),
 			APIAdvertise: unused, ClusterAdvertise: unused, GossipAdvertise: unused,
-			Build: node.Build{Version: "1.0.0"}, Network: p, Logger: zap.New(core),
+			Build: node.Build{Version: "1.0.0"}, Network: p, Logger: zap.New(zapcore.NewTee(core, o.logTap())),
+			OTLPEndpoint: o.w.plan.collector, OTLPContent: o.w.plan.tracedContent,
 		},
 		Store: p.store, Cluster: o.record, Credentials: o.ca.Node(o.stackID(i)), Seal: o.seal,
-		Gossip: o.gossip, Outside: p, Federation: p.listener, Bucket: &o.bucket,
+		Gossip: o.gossip, Outside: p, Transport: p, Federation: p.listener, Bucket: &o.bucket,
 	}
 	var err error
 	p.node, err = simulation.Assemble(o.w.ctx())
@@ -140,7 +142,7 @@ func (o *org) assemble(i int) *process {
 
 // serve lets an assembled process work until it is killed.
 func (o *org) serve(i int, p *process) {
-	o.w.must(p.node.Serve())
+	o.w.must(p.node.Serve(o.tapFederation))
 	o.nodes[i].Store(p)
 	o.w.listeners.Store(o.address(i), p)
 }

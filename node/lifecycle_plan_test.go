@@ -22,11 +22,13 @@ type feature struct {
 	// These are drawn only in cases that enable the feature.
 	configure  func(*draw)           // changes the topology in draw.plan
 	setup      func(*draw) step      // runs before the first step
+	started    func(*world)          // runs after all setups, when the agents are defined
 	actions    []action              // the steps
 	directives []directive           // what requests tell the built-in model
 	shape      func(*draw, *request) // adds to every request
 
 	// These hold the invariants, and run in every case. They report with world.violate.
+	flows      map[string]flowRule // where the markers of each kind may appear
 	onStored   func(*world, change)
 	onEvent    func(*world, *modelRun, *journalEvent)
 	onReceived func(*world, received)
@@ -92,7 +94,12 @@ type plan struct {
 	setup    []step
 	steps    []step
 	requests []*request
+
+	collector     string // the URL to which nodes send traces
+	tracedContent bool   // traces have prompts and the data of tools
 }
+
+func (p *plan) has(feature string) bool { return slices.Contains(p.features, feature) }
 
 // draw draws the parts of one plan.
 type draw struct {
@@ -191,7 +198,7 @@ func (d *draw) choice() int { return d.below(1000) }
 
 func (d *draw) org() int { return d.below(len(d.plan.regions)) }
 
-func (d *draw) has(name string) bool { return slices.Contains(d.plan.features, name) }
+func (d *draw) has(name string) bool { return d.plan.has(name) }
 
 func oneOf[T any](d *draw, options ...T) T { return options[d.below(len(options))] }
 

@@ -41,7 +41,8 @@ type world struct {
 	observations []func()
 
 	journals
-	toolIDs   []string // of every agent
+	agent     client.Agent // the definition of every agent of the busy tenants
+	flows     map[string]flowRule
 	states    map[reflect.Type]any
 	alarms    []alarm
 	disturbed time.Time // when a node, a leader or a connection was last missing
@@ -95,6 +96,7 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 // execute runs a plan in virtual time until its end or the first violation.
 func execute(t *testing.T, p *plan) *world {
 	w := &world{plan: p, journals: newJournals(), states: map[reflect.Type]any{}, tally: map[string]int{}}
+	w.agent, w.flows = client.Agent{ModelRef: "tier:fast", MemoryOwner: "user"}, flowRules()
 	defer func() {
 		if !w.closed || t.Failed() { // a panic, goroutines that never end, or world.must
 			t.Logf("in the case of seed %d:\n%s", p.seed, strings.Join(w.trace, "\n"))
@@ -133,10 +135,15 @@ func (w *world) start() {
 	}
 	for _, o := range w.orgs {
 		for _, host := range w.orgs {
-			_, err := o.admin.PutAgent(w.ctx(), agentOf(host.index), client.Agent{
-				Name: host.name, ModelRef: "tier:fast", ToolIDs: w.toolIDs, MemoryOwner: "user",
-			})
+			a := w.agent
+			a.Name = host.name
+			_, err := o.admin.PutAgent(w.ctx(), agentOf(host.index), a)
 			w.must(err)
+		}
+	}
+	for _, f := range features {
+		if f.started != nil && w.plan.has(f.name) {
+			f.started(w)
 		}
 	}
 	w.pass(3 * time.Second) // peers learn of each other's agents
@@ -311,7 +318,9 @@ func (w *world) accepted(err error) bool {
 
 // addTool gives all agents a tool. A nil definition means that it is built in.
 func (w *world) addTool(toolID string, definition *client.Tool) {
-	w.toolIDs = append(w.toolIDs, toolID)
+	if !slices.Contains(w.agent.ToolIDs, toolID) {
+		w.agent.ToolIDs = append(w.agent.ToolIDs, toolID)
+	}
 	for _, o := range w.orgs {
 		if definition != nil {
 			_, err := o.admin.PutTool(w.ctx(), toolID, *definition)

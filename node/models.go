@@ -131,7 +131,7 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 	o := backend.Options{
 		KeyCommands: commands, KeyRead: n.auditKeyRead, RootCAs: n.w.outbound.RootCAs, Connections: n.w.descriptors.outbound,
 		Store: n.w.store, Commands: n.w.commands.backend, Taken: append(n.o.providerNames(), builtin.Name),
-		Wrap: n.w.metrics.Count, Known: known.Info, Logger: n.log.Named("model"),
+		Wrap: n.w.metrics.Count, Known: known.Info, Transport: n.w.transport, Logger: n.log.Named("model"),
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
 		o.Seal = seal

@@ -26,7 +26,8 @@ func (n *Node) openReceivers() error {
 	if n.o.OTLPEndpoint != "" {
 		exporter, err := trace.New(trace.Options{
 			Endpoint: n.o.OTLPEndpoint, HeadersFile: n.o.OTLPHeadersFile, Content: n.o.OTLPContent, Runs: w.runs.Query,
-			Organization: n.o.Organization, Version: n.o.Build.Version, Outbound: w.outbound, Logger: n.log.Named("trace"),
+			Organization: n.o.Organization, Version: n.o.Build.Version, Outbound: w.outbound, Transport: w.transport,
+			Logger: n.log.Named("trace"),
 		})
 		if err != nil {
 			return fmt.Errorf("traces: %w", err)

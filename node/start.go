@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -92,9 +93,11 @@ type services struct {
 	files          *file.Service
 	bucket         *bucket.Service
 	objects        bucket.Objects // for the bucket; nil means the server of its settings
-	runtime        *loop.Runtime
-	forwarder      *forward.Forwarder
-	ledger         *ledger.Service
+	// transport reaches model backends and the collector of traces; nil means the network.
+	transport http.RoundTripper
+	runtime   *loop.Runtime
+	forwarder *forward.Forwarder
+	ledger    *ledger.Service
 }
 
 // commands holds the definitions of all changes that can be made to the store.

@@ -56,6 +56,8 @@ type Options struct {
 	Runs    Journals
 	// Outbound names the proxy and the trusted authorities.
 	Outbound safehttp.Policy
+	// Transport is for tests; nil means that of Outbound.
+	Transport http.RoundTripper
 	// Organization and Version describe the service.
 	Organization, Version string
 	Logger                *zap.Logger
@@ -82,7 +84,10 @@ func New(o Options) (*Exporter, error) {
 		target = target.JoinPath("v1/traces")
 	}
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
-	transport := o.Outbound.Transport()
+	transport := o.Transport
+	if transport == nil {
+		transport = o.Outbound.Transport()
+	}
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Exporter{o: o, target: target, client: &http.Client{Transport: transport, Timeout: answerIn, CheckRedirect: noRedirects}}, nil
 }

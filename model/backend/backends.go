@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -47,6 +48,8 @@ type Options struct {
 	RootCAs *x509.CertPool
 	// Connections bounds the requests and connections to all backends, together with those of other clients; nil means no limit.
 	Connections *connlimit.Outbound
+	// Transport is for tests; nil means that each backend has its own.
+	Transport http.RoundTripper
 	// Own are the backends from this node's settings. They win over connected ones of the same name.
 	Own []Record
 	// Known says what public lists know about models; nil knows nothing.

@@ -20,7 +20,7 @@ const maxCA = 64 << 10
 func (b *Backends) provider(r *Record) (model.Provider, error) {
 	o := transport.Options{
 		Name: r.Name, BaseURL: r.URL, RootCAs: b.roots(r), Connections: b.o.Connections,
-		IdleTimeout: time.Duration(r.IdleTimeoutMS) * time.Millisecond,
+		IdleTimeout: time.Duration(r.IdleTimeoutMS) * time.Millisecond, Transport: b.o.Transport,
 	}
 	var err error
 	if o.Key, err = b.key(r); err == nil {
