@@ -47,7 +47,7 @@ type Context struct {
 type Tooling struct {
 	Allowlist []string `json:"tool_allowlist"`
 	Denymap   []string `json:"tool_denymap"`
-	// RequireApproval names tools whose calls need an approval in this run.
+	// RequireApproval names tools whose calls need an approval in this run, or has agent.AllTools.
 	RequireApproval []string `json:"require_approval,omitempty"`
 }
 

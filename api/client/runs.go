@@ -102,7 +102,7 @@ type RunContext struct {
 type Tooling struct {
 	Allowlist []string `json:"tool_allowlist,omitzero"`
 	Denymap   []string `json:"tool_denymap,omitzero"`
-	// RequireApproval names tools whose calls need a person's approval in this run.
+	// RequireApproval names tools whose calls need a person's approval in this run. "*" stands for all.
 	RequireApproval []string `json:"require_approval,omitzero"`
 }
 

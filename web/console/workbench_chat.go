@@ -65,8 +65,7 @@ func (q *request) sendMessage(v *workbenchView) error {
 		Context:      unlessEmpty(&client.RunContext{UserID: q.rights().PrincipalID}),
 	}
 	if q.form("ask") != "" {
-		a := v.Agent()
-		req.Tooling = &client.Tooling{RequireApproval: slices.Compact(some(append(a.ToolIDs, a.OnlyTool)...))}
+		req.Tooling = &client.Tooling{RequireApproval: []string{"*"}} // those of child runs too
 	}
 	api := q.api.With(client.Call{IdempotencyKey: q.form("once")})
 	if candidate != nil {

@@ -13,9 +13,10 @@ func TestWorkbench_Chat(t *testing.T) {
 	b, base := signedIn(t, api)
 	status, page := b.do("POST", base+"/agents/agt_a", url.Values{
 		"token": {token(t, b.page(base+"/agents/new"))}, "do": {"chat"}, "chat": {"customer-7"}, "message": {"my message"},
-		"editor": {"form"}, "text": {`{"temperature":1}`}, "instructions": {"my draft"},
+		"editor": {"form"}, "text": {`{"temperature":1}`}, "instructions": {"my draft"}, "ask": {"on"},
 	})
 	if len(api.asked) != 1 || !strings.Contains(api.asked[0], `"instructions":"my draft","temperature":1`) ||
+		!strings.Contains(api.asked[0], `"require_approval":["*"]`) ||
 		!strings.Contains(api.asked[0], `"conversation":{"id":"workbench-`) {
 		t.Errorf("asked %v", api.asked)
 	}

@@ -5913,10 +5913,10 @@ components:
         require_approval:
           type: array
           nullable: true
-          description: Calls of these need an approval, beside those of tools that always do.
+          description: Calls of these need an approval, beside those of tools that always do. `*` stands for all tools, also of child runs.
           default: []
           maxItems: 128
-          items: {$ref: "#/components/schemas/ToolId"}
+          items: {type: string, maxLength: 128, pattern: '^(\*|tool\.[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*)$', example: tool.echo}
     Run:
       type: object
       required:

@@ -91,7 +91,7 @@ generated, so that a repeated request creates no second run.`,
 	flags.StringVar(&f.region, "region", "", "region that the run is bound to")
 	flags.StringArrayVar(&f.allow, "allow-tool", nil, "allow only these tools; may be repeated")
 	flags.StringArrayVar(&f.deny, "deny-tool", nil, "deny these tools; may be repeated")
-	flags.StringArrayVar(&f.ask, "require-approval", nil, "have each call of this tool approved by a person first; may be repeated")
+	flags.StringArrayVar(&f.ask, "require-approval", nil, "have each call of this tool, or of all with '*', approved by a person first; may be repeated")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would happen, without creating a run")
 	return cmd
 }
