@@ -157,6 +157,9 @@ func (g *Gateway) describe(
 		case fault.Is(err, fault.NotFound) && !needed:
 			texts = append(texts, "[A file was here, which has been deleted.]")
 			continue
+		case fault.Is(err, fault.InvalidRequest) && !needed: // an outside agent has got it
+			texts = append(texts, "[A file was here, of a type that models can't read.]")
+			continue
 		case err != nil:
 			return err
 		case m.Role == "tool" && known.Input() != "": // takeToolImages counts it, and may leave it out

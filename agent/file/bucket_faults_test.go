@@ -91,7 +91,7 @@ func TestBucket_SlowResults(t *testing.T) {
 			ctx, cancel := context.WithTimeout(w.Context(), timeout)
 			defer cancel()
 			for i := range 3 {
-				result, err := w.SaveResult(ctx, file.Result{TenantID: "tnt_b", RunID: fmt.Sprint("run_", i), Content: threePieces})
+				result, err := w.SaveResult(ctx, file.Result{TenantID: "tnt_b", RunID: w.addRun(fmt.Sprint("run_", i)), Content: threePieces})
 				w.must(err)
 				w.wantContent(result.ID)
 				u := file.Upload{Name: "a", Size: -1, Body: bytes.NewReader(threePieces), OfRun: true}

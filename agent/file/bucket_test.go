@@ -149,7 +149,7 @@ func TestBucket_Abandoned(t *testing.T) {
 func TestBucket_Outage(t *testing.T) {
 	withBucket(t, func(w *world) {
 		w.objects.Down.Store(true)
-		result, err := w.SaveResult(w.Context(), file.Result{TenantID: "tnt_b", RunID: "run_a", Content: threePieces})
+		result, err := w.SaveResult(w.Context(), file.Result{TenantID: "tnt_b", RunID: w.addRun("run_a"), Content: threePieces})
 		w.must(err)
 		w.wantCode(fault.Unavailable, w.Move(w.Context()))
 		w.wantContent(result.ID)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/bucket"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -90,6 +91,8 @@ type commitArgs struct {
 	File stored `json:"file"`
 	// Blob is the id of the blob that has the bytes, or "" if the store has them.
 	Blob string `json:"blob,omitempty"`
+	// RunID is the run whose result it is.
+	RunID string `json:"run_id,omitempty"`
 }
 
 type committed struct {
@@ -140,6 +143,9 @@ func (c *Commands) evalCommit(tx storage.Tx, a commitArgs) (committed, error) {
 	}
 	f.expire(tx, tx.Now().Add(f.unusedPeriod()))
 	_, err = c.table.Put(tx, a.By, f, map[string]any{"name": f.Name, "bytes": f.Bytes})
+	if err == nil && a.RunID != "" && feature.OutsideAgents.Enabled(tx) {
+		err = Attach(tx, a.TenantID, a.RunID, f.ID)
+	}
 	return committed{File: f.File}, err
 }
 

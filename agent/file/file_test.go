@@ -305,6 +305,25 @@ func TestExpire(t *testing.T) {
 	})
 }
 
+// addRun stores a record for a run of tnt_b, and returns its id.
+func (w *world) addRun(runID string) string {
+	_, _, err := w.do.Do(w.Context(), w.store, "", func(tx storage.Tx) error {
+		tx.Set(tenancy.TenantKey("tnt_b", "runs", runID), []byte("{}"))
+		return nil
+	})
+	w.must(err)
+	return runID
+}
+
+// A task may return its file after the run has been deleted.
+func TestSaveResult_RunIsGone(t *testing.T) {
+	w := newWorld(t)
+	d, err := w.SaveResult(t.Context(), file.Result{TenantID: "tnt_b", RunID: "run_gone", Content: []byte("late")})
+	w.must(err)
+	_, _, err = w.Get(t.Context(), storage.Read{}, "tnt_b", d.ID)
+	w.wantCode(fault.NotFound, err)
+}
+
 // A result may have been paid for, and nobody can declare its charset afterwards.
 func TestSaveResult_UnknownCharset(t *testing.T) {
 	content := []byte("id;\xf2\xee\xe2\xe0\xf0\r\n")

@@ -85,7 +85,7 @@ func (in Inline) FromBytes(content []byte) (model.File, error) {
 	if in.Image && !IsImage(f.MediaType) {
 		return model.File{}, fault.Invalid(in.Field, "%s is %s; an image is a PNG, JPEG, GIF or WebP.", in.Field, f.MediaType)
 	}
-	err := checkReadable(in.Field, in.Field, f.MediaType)
+	err := CheckReadable(in.Field, in.Field, f.MediaType)
 	if err == nil && IsText(f.MediaType) {
 		content, err = f.text(content)
 	}
@@ -105,8 +105,8 @@ func Reference(field, fileID string) (model.File, error) {
 	return model.File{ID: fileID}, nil
 }
 
-// checkReadable returns an error unless models take files of this media type.
-func checkReadable(field, name, mediaType string) error {
+// CheckReadable returns an error unless models take files of this media type.
+func CheckReadable(field, name, mediaType string) error {
 	if IsImage(mediaType) || IsPDF(mediaType) || IsText(mediaType) {
 		return nil
 	}

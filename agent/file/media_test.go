@@ -23,8 +23,8 @@ func TestMediaType(t *testing.T) {
 		{"\xff\xfea\x00\n\x00", "", "notes.txt", "text/plain"},
 		{"gr\xfcn\n", "", "notes.txt", "application/octet-stream"}, // Latin-1: nobody can know which characters are meant
 		{"\x00\x01\x02", "image/png", "photo.png", "application/octet-stream"},
-		{"PK\x03\x04\x00", "application/zip", "a.zip", "application/zip"},
-		{"PK\x03\x04\x00", "nonsense", "a.zip", "application/octet-stream"},
+		{"PK\x03\x04\x00", "application/zip", "a.bin", "application/zip"},
+		{"PK\x03\x04\x00", "nonsense", "a.bin", "application/octet-stream"},
 	} {
 		if got := file.MediaType([]byte(c.content), 1<<20, c.declared, c.name); got != c.want {
 			t.Errorf("%q, declared as %q and called %q, is %s, want %s", c.content, c.declared, c.name, got, c.want)

@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -23,7 +24,7 @@ const (
 	MaxResultBytes = MaxBytes // together
 )
 
-// keptForPartner is how long a result stays that a partner is going to fetch.
+// keptForPartner is how long a result stays whose partner never says that it has fetched it.
 const keptForPartner = 7 * 24 * time.Hour
 
 // A Result is a file that a run has produced.
@@ -62,8 +63,56 @@ func Links(files []Description) string {
 	return strings.Join(lines, "\n")
 }
 
-// DeleteResult deletes a result of a run that is being deleted, unless an unfinished run names it.
-func DeleteResult(tx storage.Tx, tenantID, fileID string) error {
+// resultsKey returns the key of the list of a run's results. It is among the run's keys, and goes with them.
+func resultsKey(tenantID, runID string) string {
+	return tenancy.TenantKey(tenantID, "runs", runID, "results")
+}
+
+// Attached returns the ids of the results that go with a run.
+func Attached(r storage.Reader, tenantID, runID string) (fileIDs []string, err error) {
+	raw, err := r.Get(resultsKey(tenantID, runID))
+	if raw != nil && json.Unmarshal(raw, &fileIDs) != nil {
+		return nil, nil // they expire anyway
+	}
+	return fileIDs, err
+}
+
+// Attach lets results go with a run. If that is gone already, so are they.
+func Attach(tx storage.Tx, tenantID, runID string, fileIDs ...string) error {
+	if len(fileIDs) == 0 {
+		return nil
+	}
+	if record, err := tx.Get(tenancy.TenantKey(tenantID, "runs", runID)); err != nil {
+		return err
+	} else if record == nil {
+		return deleteResults(tx, tenantID, fileIDs)
+	}
+	all, err := Attached(tx, tenantID, runID)
+	if err != nil {
+		return err
+	}
+	return jsonkv.Set(tx, resultsKey(tenantID, runID), slices.Compact(slices.Sorted(slices.Values(append(all, fileIDs...)))))
+}
+
+// DeleteResults deletes the results of a run, except those that an unfinished run names.
+func DeleteResults(tx storage.Tx, tenantID, runID string) error {
+	fileIDs, err := Attached(tx, tenantID, runID)
+	if err != nil {
+		return err
+	}
+	return deleteResults(tx, tenantID, fileIDs)
+}
+
+func deleteResults(tx storage.Tx, tenantID string, fileIDs []string) error {
+	for _, fileID := range fileIDs {
+		if err := deleteResult(tx, tenantID, fileID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func deleteResult(tx storage.Tx, tenantID, fileID string) error {
 	table := newTable()
 	f, err := table.Get(tx, tenantID, fileID)
 	if fault.Is(err, fault.NotFound) {
@@ -97,7 +146,7 @@ func (s *Service) SaveResult(ctx context.Context, r Result) (*Description, error
 		var done committed
 		if _, err = s.write(ctx, &one, &u, false); err == nil { // a retry continues what is left, or that expires
 			by := tenancy.By{TenantID: r.TenantID, Principal: tenancy.NodePrincipal}
-			done, _, err = s.c.commit.Do(ctx, s.store, "", commitArgs{By: by, File: one, Blob: idOf(u.blob)})
+			done, _, err = s.c.commit.Do(ctx, s.store, "", commitArgs{By: by, File: one, Blob: idOf(u.blob), RunID: r.RunID})
 		}
 		f = &done.File
 	}

@@ -262,8 +262,19 @@ func (s *Service) Describe(ctx context.Context, tenantID, fileID string) (model.
 	if err != nil {
 		return model.File{}, err
 	}
-	described := model.File{ID: f.ID, Name: f.Name, MediaType: f.MediaType, Bytes: f.Bytes}
-	return described, checkReadable("file_id", f.Name, f.MediaType)
+	return model.File{ID: f.ID, Name: f.Name, MediaType: f.MediaType, Bytes: f.Bytes}, nil
+}
+
+// ForModels gives models the files of a service. It refuses the types that they can't read.
+type ForModels struct{ *Service }
+
+// Describe implements model.Files.
+func (m ForModels) Describe(ctx context.Context, tenantID, fileID string) (model.File, error) {
+	f, err := m.Service.Describe(ctx, tenantID, fileID)
+	if err != nil {
+		return f, err
+	}
+	return f, CheckReadable("file_id", f.Name, f.MediaType)
 }
 
 // touchInterval is how long a file was not used before another use is recorded. Conversations read their files with every call of a model.

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"mime"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/bucket"
@@ -32,8 +33,7 @@ type Description struct {
 	SHA256    string `json:"sha256"`
 }
 
-// Validate returns an error unless d describes a file that models can take. field is its place in
-// the request.
+// Validate returns an error unless d describes a file. field is its place in the request.
 func (d *Description) Validate(field string) error {
 	name, err := cleanName(d.Name)
 	sum, notHex := hex.DecodeString(d.SHA256)
@@ -50,8 +50,8 @@ func (d *Description) Validate(field string) error {
 		return fault.Invalid(field+".bytes", "The file %q is empty.", d.Name)
 	case notHex != nil || len(sum) != sha256.Size:
 		return fault.Invalid(field+".sha256", "sha256 must be 64 hexadecimal digits.")
-	case mediaType != d.MediaType, len(mediaType) > maxMediaType, !IsImage(mediaType) && !IsPDF(mediaType) && !IsText(mediaType):
-		return fault.Invalid(field+".media_type", "The file %q is %.100q; models take images, PDFs and texts.", d.Name, d.MediaType)
+	case mediaType != d.MediaType, len(mediaType) > maxMediaType, strings.Count(mediaType, "/") != 1:
+		return fault.Invalid(field+".media_type", "media_type must be a type without parameters, such as image/png.")
 	}
 	return nil
 }

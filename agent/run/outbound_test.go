@@ -46,7 +46,9 @@ func TestOutbound_DropsHistoryThatGrows(t *testing.T) {
 }
 
 func TestRedactFile(t *testing.T) {
-	for mediaType, want := range map[string]string{"text/plain": "To [REDACTED:email]", "image/png": "To an@ab.de"} {
+	for mediaType, want := range map[string]string{
+		"text/plain": "To [REDACTED:email]", "image/png": "To an@ab.de", "application/zip": "To an@ab.de",
+	} {
 		got, err := redactingForward().RedactFile(model.File{Name: "from an@ab.de", MediaType: mediaType, Data: []byte("To an@ab.de")})
 		if err != nil || got.Name != "from [REDACTED:email]" || string(got.Data) != want {
 			t.Errorf("%s is sent as %q with %q: %v", mediaType, got.Name, got.Data, err)

@@ -30,8 +30,8 @@ import (
 type Message struct {
 	MessageID, TaskID, ContextID string
 	Parts                        []struct {
-		Text string
-		Data json.RawMessage
+		Text, MediaType string
+		Data            json.RawMessage
 	}
 	Authorization string `json:"-"`
 }

@@ -142,6 +142,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		Receipt: in.Receipt, PrivateMemory: in.PrivateMemory, Via: in.Via,
 	}
 	from.InheritedTooling = in.Tooling != nil && !in.Tooling.Explicit && in.Settlement
+	from.FetchesResults = in.Settlement // which came with the same release
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.Save(tx, st.Keys); err != nil {
 		return err

@@ -124,6 +124,9 @@ func (c *Commands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
 		if err := in.Save(tx, at); err != nil {
 			return done, err
 		}
+		if err := st.ReleaseResults(tx); err != nil {
+			return done, err
+		}
 	}
 	if a.Stop && !st.Status.Final() {
 		cancel := service.CancelArgs{TenantID: a.TenantID, RunID: a.RunID, EventID: a.EventID, By: a.By, CorrelationID: a.CorrelationID, Peer: a.Origin.TrustDomain}

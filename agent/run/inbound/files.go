@@ -130,7 +130,8 @@ func (s *Service) localizeFiles(ctx context.Context, a *Arrival) error {
 		d.ID = localFileID(&a.Origin, a.RunID, d.ID)
 		a.Files = append(a.Files, file.Incoming{Description: d})
 	}
-	err := service.CheckFiles(in, func(fileID string) (*file.File, error) {
+	anyType := func() bool { return s.runs.TakesAnyFile(ctx, a.By.Auth.TenantID, a.AgentID) }
+	err := service.CheckFiles(in, anyType, func(fileID string) (*file.File, error) {
 		if f := described[fileID]; f != nil {
 			return f, nil
 		}

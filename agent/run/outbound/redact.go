@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
@@ -123,21 +124,21 @@ func (f *Forward) earlierMessages() int {
 	return max(len(f.Input.Messages)-max(len(f.Request.Input.Messages), 1), 0)
 }
 
-// RedactFile returns a file as it is sent: with its name and, unless it is an image or a PDF, its
-// Data redacted if the run's route says so.
-func (f *Forward) RedactFile(file model.File) (model.File, error) {
+// RedactFile returns a file as it is sent: with its name and, if it is a text, its Data redacted if the
+// run's route says so.
+func (f *Forward) RedactFile(sent model.File) (model.File, error) {
 	if f.Redaction == nil {
-		return file, nil
+		return sent, nil
 	}
 	rules, err := policy.Compile(f.Redaction.Ruleset)
 	if err != nil {
 		return model.File{}, fmt.Errorf("run: compile the route's ruleset: %w", err)
 	}
-	if file.Name = rules.Redact(file.Name); file.Input() == "" {
-		file.Data = []byte(rules.Redact(string(file.Data)))
-		file.Bytes = int64(len(file.Data))
+	if sent.Name = rules.Redact(sent.Name); file.IsText(sent.MediaType) {
+		sent.Data = []byte(rules.Redact(string(sent.Data)))
+		sent.Bytes = int64(len(sent.Data))
 	}
-	return file, nil
+	return sent, nil
 }
 
 // redactContext replaces the context's texts, without modifying the maps that it shares. Identifiers get

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
@@ -172,14 +173,14 @@ func (s *Screener) screenRun(ctx context.Context, o *outboundRules, f *Forward) 
 	return nil
 }
 
-// screenFile checks a file's name and text. Rules can't read images and PDFs, so a ruleset says
+// screenFile checks a file's name and text. Rules can't read other files, so a ruleset says
 // whether those may pass at all.
 func (s *Screener) screenFile(ctx context.Context, o *outboundRules, tenantID, fileID string) error {
 	f, err := s.files.Describe(ctx, tenantID, fileID)
 	if err != nil {
 		return err
 	}
-	if f.Input() == "" {
+	if file.IsText(f.MediaType) {
 		if f.Data, err = s.files.Load(ctx, tenantID, fileID); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
 )
@@ -77,7 +78,7 @@ func (e *ExpiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 		tx.Delete(state.ConversationKey(tenantID, e.ConversationID))
 	}
 	st.UnlinkFromSource(tx)
-	if err := st.DeleteResults(tx); err != nil {
+	if err := file.DeleteResults(tx, tenantID, st.RunID); err != nil {
 		return false, err
 	}
 	if e.First {

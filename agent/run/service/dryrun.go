@@ -36,7 +36,7 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 	if err != nil {
 		return nil, err
 	}
-	if err := s.checkFiles(ctx, args.TenantID, &req.Input); err != nil {
+	if err := s.checkFiles(ctx, args, &req.Input); err != nil {
 		return nil, err
 	}
 	out := &DryRun{}
@@ -92,10 +92,11 @@ func (s *Service) DryRun(ctx context.Context, by tenancy.Actor, agentID string, 
 
 // CheckRequest is the part of DryRun that doesn't depend on the agent, or on where the run would go.
 func (s *Service) CheckRequest(ctx context.Context, by tenancy.Actor, agentID string, req run.Request) error {
-	if _, err := s.prepareCreate(ctx, storage.Read{}, by, agentID, &req, run.Meta{}); err != nil {
+	args, err := s.prepareCreate(ctx, storage.Read{}, by, agentID, &req, run.Meta{})
+	if err != nil {
 		return err
 	}
-	return s.checkFiles(ctx, by.Auth.TenantID, &req.Input)
+	return s.checkFiles(ctx, args, &req.Input)
 }
 
 // explain fills in where the run would go, and returns the decision.

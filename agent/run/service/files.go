@@ -16,22 +16,41 @@ import (
 // inputFiles is the feature of organisations that take runs with files.
 const inputFiles = "input_files"
 
-// checkFiles returns an error if the input names a file that doesn't exist, or that no model could get.
-func (s *Service) checkFiles(ctx context.Context, tenantID string, in *run.Input) error {
+// checkFiles returns an error if the input names a file that doesn't exist, or that the agent can't take.
+func (s *Service) checkFiles(ctx context.Context, a *CreateArgs, in *run.Input) error {
 	if !in.HasFiles() {
 		return nil
 	}
 	if s.files == nil {
 		return ErrNoFiles()
 	}
-	return CheckFiles(in, func(fileID string) (*file.File, error) {
-		f, _, err := s.files.Get(ctx, storage.Read{}, tenantID, fileID)
+	anyType := func() bool {
+		if a.Candidate != nil {
+			return a.Candidate.OnlyTool != ""
+		}
+		return s.TakesAnyFile(ctx, a.TenantID, a.AgentID)
+	}
+	return CheckFiles(in, anyType, func(fileID string) (*file.File, error) {
+		f, _, err := s.files.Get(ctx, storage.Read{}, a.TenantID, fileID)
 		return f, err
 	})
 }
 
+// TakesAnyFile reports whether an agent may take files that no model reads: it asks none, or isn't
+// known here. Whoever gets the files in the end checks their types.
+func (s *Service) TakesAnyFile(ctx context.Context, tenantID, agentID string) bool {
+	asksModel := false
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		own, err := s.commands.agents.Agent(r, tenantID, agentID)
+		asksModel = err == nil && own.OnlyTool == ""
+		return err
+	})
+	return err != nil || !asksModel
+}
+
 // CheckFiles checks the types and sizes of the files that the input names. get is called once for each.
-func CheckFiles(in *run.Input, get func(fileID string) (*file.File, error)) error {
+// anyType is asked whether a file that no model reads may pass.
+func CheckFiles(in *run.Input, anyType func() bool, get func(fileID string) (*file.File, error)) error {
 	known := make(map[string]*file.File)
 	var total fileBytes
 	for i := range in.Messages {
@@ -48,7 +67,10 @@ func CheckFiles(in *run.Input, get func(fileID string) (*file.File, error)) erro
 				}
 				known[p.FileID] = f
 			}
-			if err := fits(p.Type, f, field); err != nil {
+			if p.Type == run.ImagePart && !file.IsImage(f.MediaType) {
+				return fault.Invalid(field+".type", "%s is %s; an image is a PNG, JPEG, GIF or WebP.", f.Name, f.MediaType)
+			}
+			if err := file.CheckReadable(field+".file_id", f.Name, f.MediaType); err != nil && !anyType() {
 				return err
 			}
 			total = total.plus(f)
@@ -97,19 +119,6 @@ func withField(err error, field string) error {
 		return err
 	}
 	return fault.New(fault.NotFound, "%s", fault.Of(err).Message).With("field", field)
-}
-
-// fits returns an error if a part of this type can't be the file.
-func fits(partType string, f *file.File, field string) error {
-	switch {
-	case file.IsImage(f.MediaType):
-		return nil
-	case partType == run.ImagePart:
-		return fault.Invalid(field+".type", "%s is %s; an image is a PNG, JPEG, GIF or WebP.", f.Name, f.MediaType)
-	case file.IsPDF(f.MediaType), file.IsText(f.MediaType):
-		return nil
-	}
-	return fault.Invalid(field+".file_id", "%s is %s; models take images, PDFs and texts in UTF-8. Convert it first.", f.Name, f.MediaType)
 }
 
 // LatestFiles returns the latest files of a conversation that still exist and fit into one input

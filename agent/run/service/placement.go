@@ -112,7 +112,7 @@ func (s *Service) createdBefore(ctx context.Context, a *CreateArgs) (runID strin
 
 // createPlaced places a run and creates it. If the run can't be placed, it may still have been created earlier with the same key.
 func (s *Service) createPlaced(ctx context.Context, args *CreateArgs, by *tenancy.Auth, req *run.Request, meta *run.Meta) (created, uint64, error) {
-	err := s.checkFiles(ctx, args.TenantID, &req.Input)
+	err := s.checkFiles(ctx, args, &req.Input)
 	if err == nil {
 		if err = s.Place(ctx, args, by, req, meta, false); fault.Is(err, fault.NotFound) {
 			err = s.Place(ctx, args, by, req, meta, true)

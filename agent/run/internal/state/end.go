@@ -105,6 +105,9 @@ func (st *State) Finish(tx storage.Tx) error {
 			return err
 		}
 	}
+	if err := st.ReleaseResults(tx); err != nil {
+		return err
+	}
 	if st.MemoryOfRun != "" {
 		if err := memory.Clear(tx, st.TenantID, st.MemoryOfRun); err != nil {
 			return err

@@ -128,7 +128,7 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"runs/{run}/caller",        // the call of a model API that waits for its answer
 		t+"runs/{run}/charges",       // the prices that it holds for calls of outside agents
 		t+"runs/{run}/partner-turn",  // the contexts of outside agents in a partner's conversation
-		t+"runs/{run}/results",       // the files that its output lists
+		t+"runs/{run}/results",       // the files that it has produced
 		t+"runs/{run}/definition",    // its candidate, which is exported with the run, or its pinned revision
 		t+"runs/{run}/revisions",     // the revisions that it has used before the latest
 		t+"runs/{run}/replays/{ms}/{replay}",

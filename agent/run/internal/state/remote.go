@@ -64,6 +64,8 @@ type InboundRecord struct {
 	LiftsCalls bool   `json:"lifts_calls,omitempty"`
 	MayApprove bool   `json:"may_approve,omitempty"`
 	Lifted     string `json:"lifted,omitempty"`
+	// FetchesResults says that the origin copies the files of the output before it reports the run's end.
+	FetchesResults bool `json:"fetches_results,omitempty"`
 	// Final is the event that ended the run at its origin, once the origin has reported it.
 	Final *FinalEvent `json:"final,omitempty"`
 	// Receipt is Inbound.Receipt.

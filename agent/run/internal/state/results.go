@@ -7,12 +7,10 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/jsonkv"
 )
 
-func (k Keys) resultsKey() string { return k.join("/runs/", "/results") }
-
-// NoteResults records the files that an event lists as the run's output, so that they go with the run.
+// NoteResults attaches the files that an event lists as the run's output. Members of Preview 4 don't do
+// that when they save a file.
 func (k Keys) NoteResults(tx storage.Tx, t event.Type, completed []byte) error {
 	if t != event.RunCompleted || !bytes.Contains(completed, []byte(`"artifacts"`)) || !feature.OutsideAgents.Enabled(tx) {
 		return nil
@@ -21,17 +19,27 @@ func (k Keys) NoteResults(tx storage.Tx, t event.Type, completed []byte) error {
 	for _, f := range file.Results(k.RunID, JSONMember(JSONMember(completed, "output"), "artifacts")) {
 		fileIDs = append(fileIDs, f.ID)
 	}
-	return jsonkv.Set(tx, k.resultsKey(), fileIDs)
+	return file.Attach(tx, k.TenantID, k.RunID, fileIDs...)
 }
 
-// DeleteResults deletes the files that the run has produced.
-func (k Keys) DeleteResults(tx storage.Tx) error {
-	fileIDs, err := FindRecord[[]string](tx, k.resultsKey())
-	if Unreadable(err) { // they expire anyway
+// ReleaseResults deletes the results of an ended run that has worked for a partner, once the partner
+// has its own copies. Until then, those of a child run are attached to the partner's run.
+func (st *State) ReleaseResults(tx storage.Tx) error {
+	if !st.Status.Final() || st.ParentID == "" && !st.Remote.FromPeer() {
 		return nil
 	}
-	for i := 0; err == nil && fileIDs != nil && i < len(*fileIDs); i++ {
-		err = file.DeleteResult(tx, k.TenantID, (*fileIDs)[i])
+	fileIDs, err := file.Attached(tx, st.TenantID, st.RunID)
+	if err != nil || len(fileIDs) == 0 {
+		return err
 	}
-	return err
+	root, in, err := st.InboundRoot(tx)
+	switch {
+	case Unreadable(err) || err == nil && (in == nil || !in.FetchesResults):
+		return nil
+	case err != nil:
+		return err
+	case in.Final == nil:
+		return file.Attach(tx, st.TenantID, root.RunID, fileIDs...)
+	}
+	return file.DeleteResults(tx, st.TenantID, st.RunID)
 }
