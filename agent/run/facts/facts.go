@@ -72,14 +72,14 @@ func Crossings(r storage.Reader, tenantID, runID string) (all []query.Crossing, 
 	if err != nil {
 		return nil, err
 	}
-	if st.Remote&state.ReceiptOut != 0 {
+	if st.Remote.ReceiptOut() {
 		f, err := readSent(r, st.Keys)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, query.OutboundCrossing(f, runID))
 	}
-	if st.Remote&state.ReceiptIn != 0 {
+	if st.Remote.ReceiptIn() {
 		in, err := readReceived(r, st.Keys)
 		if err != nil {
 			return nil, err

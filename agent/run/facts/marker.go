@@ -61,7 +61,7 @@ func OpenAtOrigin(r storage.Reader, tenantID, runID string) (bool, error) {
 	case err != nil:
 		return false, err
 	case !st.Status.Final():
-		return st.Remote&state.ReceiptOut != 0, nil
+		return st.Remote.ReceiptOut(), nil
 	}
 	return HasMarker(r, tenantID, runID, run.AsOrigin)
 }
@@ -149,7 +149,7 @@ func NoReceipt(r storage.Reader, tenantID, runID string) error {
 		crossed = crossed || f.Phase != run.Held
 	}
 	switch {
-	case !st.Status.Final() && st.Remote != 0:
+	case !st.Status.Final() && st.Remote.Crosses():
 		return fault.New(fault.NotFound, "The run has no receipt yet, because it hasn't ended.").With("reason", "run_open")
 	case len(st.ReceiptSides()) > 0:
 		return nil
@@ -166,7 +166,7 @@ func NoReceipt(r storage.Reader, tenantID, runID string) error {
 // the whole ledger, must not wait for the run's deadline. Other runs are left alone.
 func ExpectEnd(tx storage.Tx, peeringID, tenantID, runID string) error {
 	err := state.Update(tx, state.KeysOf(tenantID, runID), func(st *state.State) error {
-		if st.Status.Final() || st.Remote&state.ReceiptOut == 0 {
+		if st.Status.Final() || !st.Remote.ReceiptOut() {
 			return nil
 		}
 		f, err := state.ReadForwarding(tx, st.Keys)

@@ -118,7 +118,9 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		return err
 	}
 	st := a.NewState(tx, tenant, &options)
-	st.Remote, st.HasFiles = state.FromPeer, len(a.Files) > 0
+	st.Arrive(state.Arrival{
+		Receipt: in.Receipt != nil, Report: in.FinalAck, MayWait: in.Waiting && (a.Forwarding == nil || a.Forwarding.MayWait()),
+	})
 	if err := in.prefix(st); err != nil {
 		return err
 	}
@@ -155,16 +157,10 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	if err := limits.open(tx, st); err != nil {
 		return err
 	}
-	if in.Receipt != nil {
-		st.Remote |= state.ReceiptIn
+	if err := a.Write(tx, st, &options, outbound.Peer{}); err != nil || len(in.Files) == 0 {
+		return err
 	}
-	if in.FinalAck {
-		st.Remote |= state.ReportPending
-	}
-	if in.Waiting && (a.Forwarding == nil || a.Forwarding.MayWait()) {
-		st.Remote |= state.MayWait
-	}
-	return a.Write(tx, st, &options, outbound.Peer{})
+	return in.adoptFiles(tx, st)
 }
 
 // prefix applies the journal that came with the run to st.

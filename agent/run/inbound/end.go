@@ -46,7 +46,7 @@ func tellExecutor(tx storage.Tx, st *state.State, again bool) error {
 		if err != nil || f.Phase == run.Held || !f.Target().FinalAck {
 			return err
 		}
-		if st.Remote |= state.AckPending; st.Session != "" {
+		if st.OweAck(); st.Session != "" {
 			return st.RenewRelay(tx)
 		}
 	}
@@ -166,7 +166,7 @@ func endedOtherwise(r storage.Reader, st *state.State, a *Conclusion) (bool, err
 
 // markConcluded notes the origin's first report for the line of a run that has ended before it.
 func markConcluded(tx storage.Tx, st *state.State) error {
-	if st.Remote&state.ReceiptIn == 0 || !st.Status.Final() {
+	if !st.Remote.ReceiptIn() || !st.Status.Final() {
 		return nil
 	}
 	key, flags := st.MarkerKey(run.AsExecutor), state.MarkerConcluded

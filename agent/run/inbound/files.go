@@ -240,12 +240,7 @@ func (c *Commands) admitWithFiles(tx storage.Tx, in *Inbound) (received []int64,
 	if len(in.Files) == 0 {
 		return nil, c.admitInbound(tx, in)
 	}
-	err = storage.Attempt(tx, func() error {
-		if err := c.admitInbound(tx, in); err != nil {
-			return err
-		}
-		return in.adoptFiles(tx)
-	})
+	err = storage.Attempt(tx, func() error { return c.admitInbound(tx, in) })
 	if !errors.Is(err, errFilesMissing) {
 		return nil, err
 	}
@@ -256,7 +251,7 @@ func (c *Commands) admitWithFiles(tx storage.Tx, in *Inbound) (received []int64,
 	return received, err
 }
 
-func (in *Inbound) adoptFiles(tx storage.Tx) error {
+func (in *Inbound) adoptFiles(tx storage.Tx, st *state.State) error {
 	if no := in.FilesRefused; no != nil {
 		return &fault.Error{Code: fault.Code(no.Code), Message: no.Message, Details: no.Details}
 	}
@@ -269,7 +264,11 @@ func (in *Inbound) adoptFiles(tx storage.Tx) error {
 			return errFilesMissing
 		}
 	}
-	return file.Keep(tx, a.TenantID, a.RunID, a.Files)
+	if err := st.KeepFiles(tx, a.Files); err != nil {
+		return err
+	}
+	st.Save(tx)
+	return nil
 }
 
 // expectFiles reserves quota for all files of the run, and notes that they belong to it.

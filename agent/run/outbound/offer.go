@@ -18,7 +18,7 @@ import (
 // Begin marks a new run as forwarded and leases it to a node as its relay. An offerID means that the node of the named session
 // can send the run immediately: if that node gets the lease, the run is offered in this command and need not wait for another.
 func (Peer) Begin(tx storage.Tx, st *state.State, f *run.Forwarding, session, offerID string) error {
-	st.Remote |= state.ToPeer
+	st.Forward()
 	f.Phase = run.Held
 	if err := st.LeaseRelay(tx, session, ""); err != nil {
 		return err
@@ -39,7 +39,7 @@ func (Peer) Begin(tx storage.Tx, st *state.State, f *run.Forwarding, session, of
 
 // Hold marks a new run as forwarded that is parked. It gets its relay when it continues.
 func (Peer) Hold(tx storage.Tx, st *state.State, f *run.Forwarding) error {
-	st.Remote |= state.ToPeer
+	st.Forward()
 	f.Phase = run.Held
 	return st.SaveForwarding(tx, f)
 }
@@ -64,11 +64,8 @@ func recordOffer(tx storage.Tx, f *run.Forwarding, st *state.State, offerID stri
 	}
 	f.Phase, f.Mark, f.OfferID = run.Offered, st.Sequence, offerID
 	f.Attempt++
-	if t.FinalAck {
-		st.Remote |= state.AckPending
-	}
-	if t.Receipts && f.Salt != nil {
-		st.Remote |= state.ReceiptOut
+	receipt := t.Receipts && f.Salt != nil
+	if st.Offer(t.FinalAck, receipt); receipt {
 		f.Sent = &run.SentOffer{Attempt: f.Attempt}
 	}
 	return nil
@@ -172,7 +169,7 @@ func (c *Commands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, e
 			return err
 		}
 		f.Phase, f.Sent = run.Held, nil
-		st.Remote &^= state.AckPending | state.ReceiptOut
+		st.WithdrawOffer()
 		left := recordRefusal(f, a.Why)
 		if canceled := st.CancelMS != 0; !canceled && left && tx.Now().UnixMilli() < st.DeadlineMS {
 			return c.proceed(tx, st, f, a.EventID)
@@ -265,7 +262,7 @@ func (c *Commands) executeHere(tx storage.Tx, st *state.State, f *run.Forwarding
 		}
 	}
 	tx.Delete(st.ForwardKey())
-	st.Remote &^= state.ToPeer | state.AckPending
+	st.TakeBack()
 	st.StackID = ""
 	st.SetCheckTime(tx, st.DeadlineMS)
 	return state.LeaseOrQueue(tx, st, session)

@@ -122,7 +122,7 @@ func evalAck(tx storage.Tx, a ackArgs) (none struct{}, err error) {
 	if _, err := st.ReleaseLease(tx); err != nil {
 		return none, err
 	}
-	st.Remote &^= state.AckPending
+	st.SettleAck()
 	st.Save(tx)
 	return none, nil
 }
@@ -208,7 +208,7 @@ func expectNoLine(tx storage.Tx, st *state.State, f *run.Forwarding, arrived boo
 	if err == nil && a.Bought != nil {
 		err = state.ReleaseReservation(tx, a.Bought.Open)
 	}
-	if err != nil || arrived || f.Phase == run.Accepted || st.Remote&state.ReceiptOut == 0 || !feature.Settlement.Enabled(tx) {
+	if err != nil || arrived || f.Phase == run.Accepted || !st.Remote.ReceiptOut() || !feature.Settlement.Enabled(tx) {
 		return err
 	}
 	tx.Set(st.MarkerKey(run.AsOrigin), []byte{byte(state.MarkerConcluded | state.MarkerGivenUp)})

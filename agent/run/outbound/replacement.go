@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
@@ -220,8 +219,7 @@ func takeOver(tx storage.Tx, st *state.State, lost *state.State, tenant *tenancy
 	if err := quota.WakeRun(tx, st.TenantID); err != nil {
 		return err
 	}
-	st.HasFiles = len(fileIDs) > 0
-	if err := file.Keep(tx, st.TenantID, st.RunID, fileIDs); err != nil {
+	if err := st.KeepFiles(tx, fileIDs); err != nil {
 		return err
 	}
 	if err := takeTurn(tx, st, lost); err != nil {
@@ -237,8 +235,7 @@ func takeOver(tx storage.Tx, st *state.State, lost *state.State, tenant *tenancy
 	if call == nil || parent.CancelMS != 0 {
 		return run.ObstacleCallEnded
 	}
-	st.ParentID, st.CallID, st.Generation = lost.ParentID, lost.CallID, lost.Generation
-	tx.Set(state.ParentPrefix(st.TenantID, st.ParentID)+st.ListEntry(), nil)
+	st.LinkParent(tx, parent, lost.CallID)
 	call.ChildRunID = st.RunID
 	return parent.SaveCall(tx, call)
 }

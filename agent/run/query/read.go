@@ -121,7 +121,7 @@ func ReadRun(r storage.Reader, k state.Keys, withInput bool) (*run.Run, error) {
 	if st.StackID != "" {
 		out.Placement.StackID = st.StackID
 	}
-	if st.Remote != 0 {
+	if st.Remote.Crosses() {
 		if err := addCrossings(r, out, st); err != nil {
 			return nil, err
 		}

@@ -96,7 +96,7 @@ func endRestored(tx storage.Tx, st *state.State, eventID string, a *restoration)
 		}
 		if a.Executor {
 			peer = f.Target().Organization
-			st.Remote &^= state.AckPending
+			st.SettleAck()
 		} else if f.Phase != run.Held && f.Target().Settlement {
 			f.Ending = run.EndedByBuyer // the executor has no part in the restore
 		}

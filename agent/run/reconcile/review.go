@@ -94,7 +94,7 @@ func (rv *Reviewer) toReview(ctx context.Context) (runs []state.Keys, err error)
 			}
 			for _, runID := range open {
 				st, err := state.ReadState(r, state.KeysOf(tenantID, runID))
-				if err == nil && (st.Remote != 0 || unscheduled(st)) {
+				if err == nil && (st.Remote.Crosses() || unscheduled(st)) {
 					runs = append(runs, st.Keys)
 				}
 			}
@@ -203,7 +203,7 @@ func evalReview(tx storage.Tx, a reviewArgs) (none struct{}, err error) {
 		}
 		switch {
 		case st.Status.Final():
-		case a.Restored != nil && st.Remote != 0:
+		case a.Restored != nil && st.Remote.Crosses():
 			return endRestored(tx, st, a.EventID, a.Restored)
 		case unscheduled(st):
 			state.ScheduleCheckNow(tx, st.Keys)

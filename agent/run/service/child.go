@@ -10,7 +10,6 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
@@ -155,7 +154,7 @@ func (c *Commands) writeChild(tx storage.Tx, parent *state.State, callID string,
 		return err
 	}
 	st := a.NewState(tx, tenant, &options)
-	st.ParentID, st.CallID, st.Generation = parent.RunID, callID, parent.Generation+1
+	st.LinkParent(tx, parent, callID)
 	if err := admitTurn(tx, parent, tenant, a, st); err != nil {
 		return err
 	}
@@ -165,7 +164,6 @@ func (c *Commands) writeChild(tx storage.Tx, parent *state.State, callID string,
 	if err := st.InheritLimits(tx, parent, a.Together, state.LimitOf(&options)); err != nil {
 		return err
 	}
-	tx.Set(state.ParentPrefix(st.TenantID, st.ParentID)+st.ListEntry(), nil)
 	err = a.Write(tx, st, &options, c.peer)
 	parent.HasChildren = parent.HasChildren || err == nil
 	return err
@@ -234,8 +232,7 @@ func admitTurn(tx storage.Tx, st *state.State, tenant *tenancy.Tenant, a *Create
 	if err != nil {
 		return err
 	}
-	child.HasFiles = len(a.Files) > 0
-	if err := file.Keep(tx, a.TenantID, a.RunID, a.Files); err != nil {
+	if err := child.KeepFiles(tx, a.Files); err != nil {
 		return err
 	}
 	return turn.join(tx, a, child)

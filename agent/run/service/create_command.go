@@ -9,7 +9,6 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
-	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
@@ -125,10 +124,8 @@ func (c *Commands) evalCreate(tx storage.Tx, a CreateArgs) (created, error) {
 	if a.Key != "" {
 		tx.Set(a.Key, []byte(a.Hash+a.RunID))
 	}
-	if st.HasFiles = len(a.Files) > 0; st.HasFiles {
-		if err := file.Keep(tx, a.TenantID, a.RunID, a.Files); err != nil {
-			return created{}, err
-		}
+	if err := st.KeepFiles(tx, a.Files); err != nil {
+		return created{}, err
 	}
 	if err := st.AddLimit(tx, state.LimitOf(&options)); err != nil {
 		return created{}, err

@@ -88,13 +88,12 @@ func evalToolImages(tx storage.Tx, a toolImagesArgs) (none struct{}, err error) 
 	if err != nil {
 		return none, err
 	}
-	if err := file.Keep(tx, a.TenantID, a.RunID, a.FileIDs); err != nil {
+	if err := st.KeepFiles(tx, a.FileIDs); err != nil {
 		return none, err
 	}
 	if st.Status.Final() {
 		return none, file.Release(tx, a.TenantID, a.RunID)
 	}
-	st.HasFiles = true
 	st.Save(tx)
 	t, err := st.ReadToolSessions(tx)
 	if err != nil || slices.Contains(t.Images, a.FileIDs[0]) { // a retry

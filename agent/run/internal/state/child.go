@@ -22,6 +22,12 @@ type family struct {
 	Below run.Spend
 }
 
+// LinkParent makes a new run the child of a call.
+func (st *State) LinkParent(tx storage.Tx, parent *State, callID string) {
+	st.ParentID, st.CallID, st.Generation = parent.RunID, callID, parent.Generation+1
+	tx.Set(ParentPrefix(st.TenantID, st.ParentID)+st.ListEntry(), nil)
+}
+
 // endCall gives the call that created st its outcome: how st has ended. st's final event has been appended.
 func (st *State) endCall(tx storage.Tx) error {
 	if st.ParentID == "" {

@@ -100,7 +100,7 @@ func (st *State) Finish(tx storage.Tx) error {
 	if err := st.forgetToolSessions(tx); err != nil {
 		return err
 	}
-	if st.HasFiles {
+	if st.hasFiles {
 		if err := file.Release(tx, st.TenantID, st.RunID); err != nil {
 			return err
 		}

@@ -94,7 +94,7 @@ func (in *InboundRecord) Save(tx storage.Tx, k Keys) error {
 
 // EndReportWait ends the wait for the origin's report, whether or not the run has ended here.
 func (st *State) EndReportWait(tx storage.Tx) error {
-	st.Remote &^= ReportPending
+	st.endReport()
 	if st.Status.Final() {
 		st.SetCheckTime(tx, 0)
 	}
@@ -169,14 +169,14 @@ func (k Keys) MarkerKey(side run.Side) string {
 
 // markLines writes the markers of a run that has just ended.
 func (st *State) markLines(tx storage.Tx) {
-	if st.Remote&ReceiptOut != 0 {
+	if st.Remote.ReceiptOut() {
 		var flags MarkerFlags
 		if st.endedHere {
 			flags = MarkerGivenUp
 		}
 		tx.Set(st.MarkerKey(run.AsOrigin), []byte{byte(flags)})
 	}
-	if st.Remote&ReceiptIn != 0 {
+	if st.Remote.ReceiptIn() {
 		var flags MarkerFlags
 		if !st.Remote.ReportPending() {
 			flags = MarkerConcluded
@@ -197,10 +197,10 @@ func (st *State) AwaitsLine(r storage.Reader) (bool, error) {
 
 // ReceiptSides returns the sides on which the run gets a receipt.
 func (st *State) ReceiptSides() (sides []run.Side) {
-	if st.Remote&ReceiptOut != 0 {
+	if st.Remote.ReceiptOut() {
 		sides = append(sides, run.AsOrigin)
 	}
-	if st.Remote&ReceiptIn != 0 {
+	if st.Remote.ReceiptIn() {
 		sides = append(sides, run.AsExecutor)
 	}
 	return sides

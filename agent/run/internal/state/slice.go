@@ -177,7 +177,7 @@ func (st *State) bookPurchase(tx storage.Tx, a *Account, lost bool) error {
 		at = TimeOf(st.CompletedMS)
 	}
 	charge, err := quota.SettleRun(tx, st.TenantID, p.Reservation.ID, usage, at)
-	if err != nil || st.Remote&ReceiptOut == 0 {
+	if err != nil || !st.Remote.ReceiptOut() {
 		return err
 	}
 	a.Bought = &PurchaseRecord{Terms: p.Terms}

@@ -46,8 +46,8 @@ type State struct {
 	AgentRevision int64
 	// MemoryOfRun is the namespace with the run's own memory, or "" if it has none.
 	MemoryOfRun string
-	// HasFiles says that the run's input names files, which stay until its end.
-	HasFiles bool
+	// hasFiles says that the run's input names files, which stay until its end.
+	hasFiles bool
 	// HasCalls is set if the run has records of calls.
 	HasCalls bool
 	// Slotless is set if the run has a place among the waiting runs instead of a slot.
@@ -79,35 +79,6 @@ type State struct {
 	endedHere bool        // by end, in this command
 }
 
-// Remote says how a run crosses organisations: not at all, to another one, from another one, or through this one.
-type Remote uint8
-
-// The flags of Remote.
-const (
-	ToPeer        Remote = 1 << iota // another organisation executes it
-	FromPeer                         // it came from another organisation
-	ReportPending                    // its origin will report how it ended there
-	AckPending                       // the executor that it was offered to must still be told how it ended
-	MayWait                          // it came from another organisation, which knows that it may wait here for calls
-	ReceiptOut                       // the executor that it was offered to issues a receipt
-	ReceiptIn                        // this cluster issues a receipt to its origin
-)
-
-// ToPeer reports whether another organisation executes the run.
-func (r Remote) ToPeer() bool { return r&ToPeer != 0 }
-
-// FromPeer reports whether the run came from another organisation.
-func (r Remote) FromPeer() bool { return r&FromPeer != 0 }
-
-// ReportPending reports whether the run's origin has yet to report how the run ended there.
-func (r Remote) ReportPending() bool { return r&ReportPending != 0 }
-
-// MayWait reports whether a run from another organisation may wait for calls.
-func (r Remote) MayWait() bool { return r&MayWait != 0 }
-
-// AckPending reports whether an executor must still be told how the run ended.
-func (r Remote) AckPending() bool { return r&AckPending != 0 }
-
 var statuses = [...]run.Status{"", run.Queued, run.Running, run.Completed, run.Failed, run.Canceled}
 
 // StatusNumber returns the number that stands for a status in the encoded state.
@@ -135,10 +106,10 @@ func (st *State) encode() []byte {
 	} {
 		b = field.Int(b, n)
 	}
-	b = field.Uint(b, uint64(st.Remote))
+	b = field.Uint(b, uint64(st.Remote.flags))
 	varies := st.variant != (variant{})
 	if st.wait == (wait{}) && st.Position == (Position{}) && st.family == (family{}) && !st.HasAccount && !varies &&
-		!st.Slotless && !st.HasCalls && !st.HasFiles && st.AgentRevision == 0 && st.MemoryOfRun == "" {
+		!st.Slotless && !st.HasCalls && !st.hasFiles && st.AgentRevision == 0 && st.MemoryOfRun == "" {
 		return b // as nodes of the first release write it
 	}
 	for _, n := range [...]int64{st.sinceMS, st.MaxWaitMS, st.WaitedMS} {
@@ -153,7 +124,7 @@ func (st *State) encode() []byte {
 	for _, n := range [...]int64{st.Generation, below.InputTokens, below.OutputTokens, below.TotalTokens, below.CostNUSD} {
 		b = field.Int(b, n)
 	}
-	if b = field.Bool(b, st.HasFiles); st.HasWaited || st.HasAccount || varies {
+	if b = field.Bool(b, st.hasFiles); st.HasWaited || st.HasAccount || varies {
 		b = field.Bool(b, st.HasWaited)
 	}
 	if st.HasAccount || varies {
@@ -181,14 +152,14 @@ func decodeState(k Keys, raw []byte) (*State, error) {
 	}
 	st.Stalled, st.WatchMS, st.Priority = int(in.Int()), in.Int(), queue.Priority(in.Int())
 	st.CreatedMS, st.DeadlineMS, st.MaxSteps, st.Weight = in.Int(), in.Int(), int(in.Int()), int(in.Int())
-	st.Remote = Remote(in.Uint())
+	st.Remote = Remote{uint8(in.Uint())}
 	st.sinceMS, st.MaxWaitMS, st.WaitedMS = in.Int(), in.Int(), in.Int()
 	st.Slotless, st.HasCalls, st.AgentRevision = in.Bool(), in.Bool(), in.Int()
 	st.Position, st.resumeMS = Position{in.String(), in.String(), in.Int()}, in.Int()
 	st.MemoryOfRun = in.String()
 	st.ParentID, st.CallID, st.HasChildren, st.held = in.String(), in.String(), in.Bool(), in.Bool()
 	st.Generation, st.Below = in.Int(), run.Spend{InputTokens: in.Int(), OutputTokens: in.Int(), TotalTokens: in.Int(), CostNUSD: in.Int()}
-	st.HasFiles, st.HasWaited, st.listed = in.Bool(), in.Bool(), st.Status
+	st.hasFiles, st.HasWaited, st.listed = in.Bool(), in.Bool(), st.Status
 	st.billing = billing{in.Bool(), in.Bool(), in.Int()}
 	st.variant = variant{in.Bool(), in.Bool(), in.String(), in.Bool()}
 	if err := in.Err(); err != nil || st.Status == "" {

@@ -9,6 +9,12 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
+// KeepFiles keeps files until the run's end.
+func (st *State) KeepFiles(tx storage.Tx, fileIDs []string) error {
+	st.hasFiles = st.hasFiles || len(fileIDs) > 0
+	return file.Keep(tx, st.TenantID, st.RunID, fileIDs)
+}
+
 // NoteResults attaches the files that an event lists as the run's output. Members of Preview 4 don't do
 // that when they save a file.
 func (k Keys) NoteResults(tx storage.Tx, t event.Type, completed []byte) error {
