@@ -52,12 +52,13 @@ func (n *Node) openAgents(context.Context) error {
 func (n *Node) openMemory() {
 	w := &n.w
 	w.memory = memory.New(memory.Options{
-		Store:     w.store,
-		Commands:  w.commands.memory,
-		Embedder:  newEmbedder(),
-		Connected: &connectedEmbedder{w.gateway, w.directory},
-		Tenants:   everyTenant(w.directory),
-		Logger:    n.log.Named("memory"),
+		Store:         w.store,
+		Commands:      w.commands.memory,
+		Embedder:      newEmbedder(),
+		Connected:     &connectedEmbedder{w.gateway, w.directory},
+		Tenants:       everyTenant(w.directory),
+		DefaultScreen: n.screenOldValues,
+		Logger:        n.log.Named("memory"),
 	})
 	n.down.close("memory", w.memory.Close)
 }

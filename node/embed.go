@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/memory"
+	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/builtin"
 	"github.com/nexixai/agentos/storage"
@@ -90,6 +91,16 @@ func (e *connectedEmbedder) Embed(ctx context.Context, tenantID, principal, name
 		return nil, err
 	}
 	return r.Vectors, nil
+}
+
+// screenOldValues is memory.Options.DefaultScreen. Earlier releases didn't record what the ruleset of a
+// run has left of the values that it stored, so all of the tenant's rulesets apply to those.
+func (n *Node) screenOldValues(ctx context.Context, tenantID, namespace string) (memory.Screen, error) {
+	if !tool.IsRunMemory(namespace) {
+		return nil, nil
+	}
+	all, err := n.w.policy.All(ctx, tenantID)
+	return all.Screen, err
 }
 
 // everyTenant calls visit with the id of each tenant.

@@ -66,7 +66,7 @@ func (n *Node) openModels(context.Context) error {
 	w.prices = meter.NewPrices(meter.PricesOptions{Store: w.store, Commands: w.commands.meter, Meter: tariff, Logger: n.log.Named("prices")})
 	n.down.close("prices", w.prices.Close)
 	w.rulesets = policy.NewRulesets(w.store, w.commands.policy, n.log)
-	w.policy = policy.New(policy.Options{Lookup: w.rulesets.Lookup, Key: w.rulesets.Key})
+	w.policy = policy.New(policy.Options{Lookup: w.rulesets.Lookup, Key: w.rulesets.Key, IDs: w.rulesets.IDs})
 	w.router = route.New(route.Options{})
 	w.gateway, err = model.New(model.Options{
 		Providers: own,

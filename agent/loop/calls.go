@@ -23,6 +23,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 		CorrelationID: w.work.CorrelationID, Traceparent: event.WithSpan(w.work.Traceparent, action.Span), Input: action.Requested.Input,
 		Question: action.Question, Answer: action.Answer, NoQuestions: !w.state.plan.CanPark || w.state.plan.NoQuestions,
 		Timeout: time.Duration(action.Requested.TimeoutMS) * time.Millisecond, Exchange: new(action.Exchange), Caller: w.work.Caller,
+		Screen: w.screen(action.Restored),
 	}
 	caller, checkOutput := w.caller, w.state.plan.CheckOutput
 	w.calls.Go(func() {

@@ -9,8 +9,10 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 )
@@ -20,6 +22,47 @@ import (
 // rules returns the ruleset of a run's model calls.
 func (r *Runtime) rules(of model.Caller) (*policy.Rules, error) {
 	return r.o.Rulesets.Compiled(r.ctx, of.Tenant.ID, cmp.Or(of.PolicyID, of.Tenant.DefaultPolicyID))
+}
+
+// screen returns tool.Invocation.Screen for a call. Restored values get their placeholders back first,
+// because the model may have put them where no rule finds them.
+func (w *worker) screen(restored []model.Restored) func(json.RawMessage) json.RawMessage {
+	if w.r.o.Rulesets == nil {
+		return nil
+	}
+	// Such a run gets the values that its parent's ruleset has restored, and doesn't know that ruleset.
+	r, of, inherits := w.r, w.caller, w.work.Child && w.state.plan.OnlyCall != nil
+	return func(value json.RawMessage) json.RawMessage {
+		own, err := r.rules(of)
+		rules := policy.Screens{own}
+		if err == nil && inherits {
+			rules, err = r.o.Rulesets.All(r.ctx, of.Tenant.ID)
+		}
+		if err != nil {
+			return nil
+		}
+		return rules.Screen(withPlaceholders(value, restored))
+	}
+}
+
+// withPlaceholders is service.WithPlaceholders for the strings and numbers of a JSON value, however they
+// are escaped.
+func withPlaceholders(value json.RawMessage, restored []model.Restored) json.RawMessage {
+	if len(restored) == 0 {
+		return value
+	}
+	var out json.RawMessage
+	done := 0
+	for token := range rawjson.Tokens(value) {
+		if token.Kind != '"' && token.Kind != '0' {
+			continue
+		}
+		text := rawjson.TextOrRaw(value[token.From:token.To])
+		if concealed := service.WithPlaceholders(text, restored); concealed != text {
+			out, done = append(append(out, value[done:token.From]...), rawjson.Quote(concealed)...), token.To
+		}
+	}
+	return append(out, value[done:]...)
 }
 
 // planOnlyPolicy applies deny rules to the input of an only_tool run, and plans the same for its output.

@@ -187,7 +187,7 @@ func (s *State) run(c *toolCall) Action {
 	}
 	return Action{
 		Kind: CallTool, Tool: s.allowed(c.ToolID), Requested: c.requested, EffectID: c.effectID, Span: c.step.span,
-		Question: c.asked, Answer: c.reply, Exchange: exchange,
+		Question: c.asked, Answer: c.reply, Exchange: exchange, Restored: c.Restored,
 	}
 }
 

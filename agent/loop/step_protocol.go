@@ -70,6 +70,8 @@ type Action struct {
 	EffectID, Span string
 	// Question and Answer are set if the call goes on with the answer to a question of its tool.
 	Question, Answer json.RawMessage
+	// Restored lists the values in the call's arguments that the model knows only as placeholders.
+	Restored []model.Restored
 	// Until is when a Wait ends, or an Await if it isn't zero. For and Limit say what a Wait is for.
 	Until              time.Time
 	For                run.WaitsFor

@@ -26,6 +26,7 @@ func Define(reg *storage.Registry) *Commands {
 		return decodeItem(e.TenantID, e.Parts[0], e.Parts[1], e.Value)
 	})
 	tenancy.Derived.Declare(reg, t+"memory_vectors/{namespace}/{key}", t+"memory_connected/{namespace}/{key}",
+		t+"memory_screened/{namespace}/{key}",
 		t+"quota/memory_bytes", t+"quota/memory_vector_bytes", t+"quota/memory_connected_bytes")
 	return &Commands{
 		put:    storage.Define(reg, "memory.put", put),
@@ -41,6 +42,7 @@ type putArgs struct {
 	Value     json.RawMessage `json:"value"`
 	Metadata  json.RawMessage `json:"metadata"`
 	Vector    []byte          `json:"vector,omitempty"`
+	Screening []byte          `json:"screening,omitempty"`
 }
 
 type putDone struct {
@@ -183,6 +185,7 @@ func put(tx storage.Tx, a putArgs) (putDone, error) {
 	}
 	created := raw == nil
 	tx.Set(key, r.encode())
+	setScreening(tx, place{a.TenantID, a.Namespace, a.Key}, r.updated, a.Screening)
 	if err := setVector(tx, a.TenantID, a.Namespace, a.Key, a.Vector); err != nil {
 		return putDone{}, err
 	}
@@ -210,6 +213,7 @@ func remove(tx storage.Tx, a removeArgs) (struct{}, error) {
 		return none, err
 	}
 	tx.Delete(key)
+	tx.Delete(screeningKey(place{a.TenantID, a.Namespace, a.Key}))
 	if err := setVector(tx, a.TenantID, a.Namespace, a.Key, nil); err != nil {
 		return none, err
 	}
@@ -230,6 +234,7 @@ func Clear(tx storage.Tx, tenantID, namespace string) error {
 		return err
 	}
 	tx.DeleteRange(storage.Prefix(prefix))
+	tx.DeleteRange(storage.Prefix(screeningKey(place{tenantID, namespace, ""})))
 	if err := account(tx, tenantID, -used); err != nil {
 		return err
 	}

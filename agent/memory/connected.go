@@ -219,6 +219,7 @@ func (x *indexing) lacking(ctx context.Context, tenantID, model, after string) (
 func (x *indexing) embed(ctx context.Context, tenantID, model string, places []place) error {
 	a := embedArgs{TenantID: tenantID}
 	var texts []string
+	unscreened := make(map[int][]byte) // values, by their index in texts
 	err := x.s.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		for _, p := range places {
 			raw, err := r.Get(itemKey(p.tenantID, p.namespace, p.key))
@@ -230,12 +231,24 @@ func (x *indexing) embed(ctx context.Context, tenantID, model string, places []p
 				continue // deleted meanwhile, or can't be read
 			}
 			a.Items = append(a.Items, embedded{Namespace: p.namespace, Key: p.key, Updated: rec.updated, Vector: emptyVector(model)})
-			texts = append(texts, textOf(rec.value, maxConnected))
+			text, screened, err := storedText(r, p, &rec)
+			if err != nil {
+				return err
+			}
+			if !screened {
+				unscreened[len(texts)] = slices.Clone(rec.value)
+			}
+			texts = append(texts, text)
 		}
 		return nil
 	})
 	if err != nil || len(a.Items) == 0 {
 		return err
+	}
+	for i, value := range unscreened {
+		if texts[i], err = x.s.unscreenedText(ctx, place{tenantID, a.Items[i].Namespace, a.Items[i].Key}, value); err != nil {
+			return err
+		}
 	}
 	if err := x.vectors(ctx, tenantID, model, texts, a.Items); err != nil {
 		return err

@@ -40,6 +40,8 @@ type Write struct {
 	Value, Metadata json.RawMessage
 	// EffectID, if set, makes repetitions of the same write within ten minutes have no further effect.
 	EffectID string
+	// Screen limits what connected models get of the value, now and later. It may be nil.
+	Screen Screen
 }
 
 // Embedder converts text into vectors.
@@ -59,6 +61,8 @@ type Options struct {
 	Connected Connected
 	// Tenants calls visit with the id of each tenant. It is required with Connected.
 	Tenants func(ctx context.Context, visit func(tenantID string) error) error
+	// DefaultScreen returns the Screen for the values of a namespace that were stored without one. It may be nil.
+	DefaultScreen func(ctx context.Context, tenantID, namespace string) (Screen, error)
 	// Logger may be nil.
 	Logger *zap.Logger
 }
@@ -73,12 +77,17 @@ type Store struct {
 	connected Connected
 	tenants   func(context.Context, func(string) error) error
 	indexing  *indexing // nil without connected
+
+	defaultScreen func(ctx context.Context, tenantID, namespace string) (Screen, error)
 }
 
 // New returns a Store. With Options.Connected, it must be created before the store starts.
 func New(o Options) *Store {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
-	s := &Store{store: o.Store, commands: o.Commands, embedder: o.Embedder, log: o.Logger, connected: o.Connected, tenants: o.Tenants}
+	s := &Store{
+		store: o.Store, commands: o.Commands, embedder: o.Embedder, log: o.Logger,
+		connected: o.Connected, tenants: o.Tenants, defaultScreen: o.DefaultScreen,
+	}
 	if s.connected != nil {
 		s.startIndexing()
 	}
@@ -142,6 +151,7 @@ func (s *Store) Put(ctx context.Context, by tenancy.Actor, w Write) (item *Item,
 	}
 	args := putArgs{
 		By: by.ForTenant(), Namespace: w.Namespace, Key: w.Key, Value: w.Value, Metadata: w.Metadata,
+		Screening: w.Screen.screening(w.Value),
 	}
 	args.Vector, err = s.embed(ctx, by.Auth, w.Value)
 	if err != nil {

@@ -44,6 +44,8 @@ type Query struct {
 	Filters map[string]any `json:"filters"`
 	// Mode defaults to Keyword.
 	Mode string `json:"mode"`
+	// Screen limits what a connected model gets of the query. It may be nil.
+	Screen Screen `json:"-"`
 }
 
 // Result is one item that was found. Scores are only comparable within one search.
@@ -92,7 +94,7 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 	}
 	var builtin, connected meaning
 	if q.Mode != Keyword {
-		if builtin, connected, err = s.meanings(ctx, by, norm.NFC.String(q.Query)); err != nil {
+		if builtin, connected, err = s.meanings(ctx, by, norm.NFC.String(q.Query), q.Screen); err != nil {
 			return nil, 0, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -24,7 +25,7 @@ type meaning struct {
 const queryTimeout = 5 * time.Second
 
 // meanings returns the vectors of a query: that of the built-in model and, if there is one and it answers, that of the connected model.
-func (s *Store) meanings(ctx context.Context, by *tenancy.Auth, query string) (builtin, connected meaning, err error) {
+func (s *Store) meanings(ctx context.Context, by *tenancy.Auth, query string, screen Screen) (builtin, connected meaning, err error) {
 	if s.embedder == nil {
 		return builtin, connected, fault.New(fault.UnsupportedCapability, "This node has no embeddings; search with mode keyword.").With("missing", []string{"embeddings"})
 	}
@@ -38,6 +39,9 @@ func (s *Store) meanings(ctx context.Context, by *tenancy.Auth, query string) (b
 	model, err := s.connected.Model(ctx, by.TenantID)
 	if err != nil || model == "" {
 		return builtin, connected, err
+	}
+	if query = screen.text(rawjson.Quote(query)); query == "" {
+		return builtin, connected, nil
 	}
 	brief, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/memory"
@@ -20,6 +21,11 @@ const kvNamespace = "kv"
 
 // RunNamespace returns the namespace with the memory of a run, which ends with the run.
 func RunNamespace(runID string) string { return kvNamespace + ".run." + runID }
+
+// IsRunMemory reports whether runs write to a namespace.
+func IsRunMemory(namespace string) bool {
+	return namespace == kvNamespace || strings.HasPrefix(namespace, kvNamespace+".")
+}
 
 // SharesMemory reports whether a partner's runs of a would use the same key-value memory as other runs.
 func SharesMemory(a *agent.Agent) bool {
@@ -81,7 +87,7 @@ func (m memoryKV) PutKV(ctx context.Context, in *Invocation, key string, value j
 		return err
 	}
 	by := tenancy.Actor{Auth: in.Auth, CorrelationID: in.CorrelationID}
-	_, _, _, err = m.store.Put(ctx, by, memory.Write{Namespace: namespace, Key: key, Value: value, EffectID: in.EffectID})
+	_, _, _, err = m.store.Put(ctx, by, memory.Write{Namespace: namespace, Key: key, Value: value, EffectID: in.EffectID, Screen: in.Screen})
 	return err
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"strings"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/memory"
@@ -55,7 +54,7 @@ func (Search) Check(t *agent.Tool) error {
 	switch {
 	case c.Namespace != "" && !memory.ValidName(c.Namespace):
 		return fault.Invalid("tool.config.namespace", "A namespace has 1 to %d of the characters A-Z a-z 0-9 . _ -.", memory.MaxName)
-	case c.Namespace == kvNamespace || strings.HasPrefix(c.Namespace, kvNamespace+"."):
+	case IsRunMemory(c.Namespace):
 		return fault.Invalid("tool.config.namespace", "kv holds the memory of runs; leave the namespace out to search a run's own.")
 	case c.Mode != "" && c.Mode != memory.Keyword && c.Mode != memory.Vector && c.Mode != memory.Hybrid:
 		return fault.Invalid("tool.config.mode", "The mode must be keyword, vector or hybrid.")
@@ -83,7 +82,7 @@ func (k Search) Invoke(ctx context.Context, in *Invocation) (_ json.RawMessage, 
 	if err != nil {
 		return nil, err
 	}
-	q := memory.Query{Mode: cmp.Or(c.Mode, memory.Hybrid), Limit: cmp.Or(c.Limit, defaultResults)}
+	q := memory.Query{Mode: cmp.Or(c.Mode, memory.Hybrid), Limit: cmp.Or(c.Limit, defaultResults), Screen: in.Screen}
 	if json.Unmarshal(in.Input, &q.Filters) != nil {
 		return nil, fault.Invalid("input", "The input is not an object with a query.")
 	}

@@ -51,6 +51,9 @@ type Invocation struct {
 	Exchange *Exchange
 	// Caller is whom the run works for. Kinds get it only if the tool has SendCaller.
 	Caller *caller.Caller
+	// Screen returns what an embedding model may get of a JSON value under the run's ruleset, or nil for
+	// nothing. It may be nil.
+	Screen func(value json.RawMessage) json.RawMessage
 }
 
 // User identifies whom a run is for.

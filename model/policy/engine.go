@@ -15,12 +15,15 @@ type Options struct {
 	// Key returns the secret key of a tenant's placeholders, which is the same on every member. It is
 	// required if Lookup returns reversible rulesets.
 	Key func(ctx context.Context, tenantID string) ([]byte, error)
+	// IDs returns the ids of the rulesets that a tenant has stored. It may be nil.
+	IDs func(ctx context.Context, tenantID string) ([]string, error)
 }
 
 // Engine returns the rules that apply to a caller. It implements model.Policy.
 type Engine struct {
 	lookup func(ctx context.Context, tenantID, policyID string) (*Rules, bool, error)
 	key    func(ctx context.Context, tenantID string) ([]byte, error)
+	ids    func(ctx context.Context, tenantID string) ([]string, error)
 	base   *Rules
 }
 
@@ -28,7 +31,7 @@ var _ model.Policy = (*Engine)(nil)
 
 // New returns an Engine.
 func New(o Options) *Engine {
-	return &Engine{lookup: o.Lookup, key: o.Key, base: mustCompile(Default())}
+	return &Engine{lookup: o.Lookup, key: o.Key, ids: o.IDs, base: mustCompile(Default())}
 }
 
 // Rules implements model.Policy. The rules of a reversible ruleset are new for each call.
@@ -63,4 +66,23 @@ func (e *Engine) Compiled(ctx context.Context, tenantID, policyID string) (*Rule
 	}
 	return nil, fault.New(fault.NotFound, "There is no policy %q; without its rules nothing is sent to a model. Use %q or create it.", policyID, DefaultID).
 		With("policy_id", policyID)
+}
+
+// All returns all of a tenant's rulesets, for content of which it isn't known which one applies. The
+// default one is last, so that it doesn't break up a match of the tenant's own expressions.
+func (e *Engine) All(ctx context.Context, tenantID string) (all Screens, err error) {
+	var ids []string
+	if e.ids != nil {
+		if ids, err = e.ids(ctx, tenantID); err != nil {
+			return nil, err
+		}
+	}
+	for _, policyID := range append(ids, DefaultID) {
+		rules, err := e.Compiled(ctx, tenantID, policyID)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, rules)
+	}
+	return all, nil
 }

@@ -91,4 +91,18 @@ func (r *Rules) RedactJSON(document json.RawMessage) json.RawMessage {
 	return (&pass{rules: &r.in}).json(document, noPath)
 }
 
+// Screens are rulesets that all apply to what a model gets outside of a run's own calls.
+type Screens []*Rules
+
+// Screen returns a JSON document with all redactions applied, or nil if a deny rule matches.
+func (all Screens) Screen(document json.RawMessage) json.RawMessage {
+	if len(document) == 0 || slices.ContainsFunc(all, func(r *Rules) bool { return r.CheckOutbound(nil, document) != nil }) {
+		return nil
+	}
+	for _, r := range all {
+		document = r.RedactJSON(document)
+	}
+	return document
+}
+
 func noPath() string { return "" }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -64,6 +65,18 @@ func (r *Rulesets) Lookup(ctx context.Context, tenantID, policyID string) (rules
 		return nil, false, nil
 	}
 	return rules, err == nil, err
+}
+
+// IDs has the signature of Options.IDs.
+func (r *Rulesets) IDs(ctx context.Context, tenantID string) (ids []string, err error) {
+	prefix := r.records.Table.Key(tenantID, "")
+	err = r.records.Store.View(ctx, storage.Read{}, func(s storage.Snapshot) error {
+		return s.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
+			ids = append(ids, strings.Clone(key[len(prefix):]))
+			return true
+		})
+	})
+	return ids, err
 }
 
 // builtIn returns the built-in rulesets as a tenant sees them. Members of earlier releases don't know
