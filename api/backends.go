@@ -92,7 +92,7 @@ func (c *call) putBackend() error {
 	if err != nil {
 		return err
 	}
-	done.Models = c.modelsAt(name)
+	done.Models, done.EmbeddingModels = c.modelsAt(name), c.embeddingModels(body.Tenants)
 	done.Warnings = append(done.Warnings, c.unpricedWarning(done.Models)...)
 	done.Warnings = append(done.Warnings, variableWarnings("headers.", body.Backend.Headers, "give the value itself")...)
 	c.backendEdition(done.Description)

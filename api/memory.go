@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"time"
 
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/storage"
 )
 
 func (c *call) getMemory() error {
@@ -23,10 +23,30 @@ func (c *call) getMemory() error {
 }
 
 func (c *call) listMemory() error {
-	page := func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]memory.Item, string, uint64, error) {
-		return c.s.o.Memory.List(ctx, r, tenantID, c.param("ns"), cursor, limit)
+	read, cursor, limit, err := c.page()
+	if err != nil {
+		return err
 	}
-	return listSome(c, "memories", page)
+	items, next, index, err := c.s.o.Memory.List(c.ctx(), read, c.auth.TenantID, c.param("ns"), cursor, limit)
+	members := []member{listOf("memories", items), cursorOf(next)}
+	if name := c.embeddingModels([]string{c.auth.TenantID})[c.auth.TenantID]; name != "" {
+		members = append(members, member{"embedding_model", name})
+	}
+	return c.result(index, err, http.StatusOK, members...)
+}
+
+// embeddingModels returns the connected models that embed the memory of tenants, by tenant. It only
+// informs, so it waits briefly for the lists of models, and leaves out what it can't find.
+func (c *call) embeddingModels(tenants []string) map[string]string {
+	ctx, cancel := context.WithTimeout(c.ctx(), time.Second)
+	defer cancel()
+	models := make(map[string]string)
+	for _, tenantID := range tenants {
+		if name, _ := c.s.o.Memory.Model(ctx, tenantID); name != "" {
+			models[tenantID] = name
+		}
+	}
+	return models
 }
 
 func (c *call) putMemory() error {

@@ -58,25 +58,13 @@ func embeds(m model.Info) bool {
 	return m.Backend != builtin.Name && slices.Contains(m.Capabilities, model.OpEmbed)
 }
 
-// Model implements memory.Connected. A model of a tier goes before one of none, so that an operator can choose.
-func (e *connectedEmbedder) Model(ctx context.Context, tenantID string) (string, error) {
+// Model implements memory.Connected.
+func (e *connectedEmbedder) Model(ctx context.Context, tenantID, current string) (string, error) {
 	t, err := e.tenants.Tenant(ctx, tenantID)
 	if err != nil {
 		return "", err
 	}
-	models, err := e.gateway.Models(ctx, t)
-	if err != nil {
-		return "", err
-	}
-	best := ""
-	for _, m := range models {
-		if embeds(m) && (best == "" || len(m.Tiers) > 0) {
-			if best = m.ID; len(m.Tiers) > 0 {
-				break
-			}
-		}
-	}
-	return best, nil
+	return e.gateway.EmbeddingModel(ctx, t, current), nil
 }
 
 // Embed implements memory.Connected.

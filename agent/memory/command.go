@@ -26,7 +26,7 @@ func Define(reg *storage.Registry) *Commands {
 		return decodeItem(e.TenantID, e.Parts[0], e.Parts[1], e.Value)
 	})
 	tenancy.Derived.Declare(reg, t+"memory_vectors/{namespace}/{key}", t+"memory_connected/{namespace}/{key}",
-		t+"memory_screened/{namespace}/{key}",
+		t+"memory_screened/{namespace}/{key}", t+"memory_model",
 		t+"quota/memory_bytes", t+"quota/memory_vector_bytes", t+"quota/memory_connected_bytes")
 	return &Commands{
 		put:    storage.Define(reg, "memory.put", put),

@@ -23,8 +23,9 @@ import (
 type Connected interface {
 	// Any reports whether an embedding model is connected at all.
 	Any() bool
-	// Model returns the connected model for a tenant's memory, or "" if the tenant may use none.
-	Model(ctx context.Context, tenantID string) (string, error)
+	// Model returns the connected model for a tenant's memory, or "" if the tenant may use none. current is the
+	// model that its values were last embedded by, or "".
+	Model(ctx context.Context, tenantID, current string) (string, error)
 	// Embed returns one vector for each text. The cost is charged to the tenant and its principal.
 	Embed(ctx context.Context, tenantID, principal, model string, texts []string) ([][]float32, error)
 }
@@ -82,6 +83,29 @@ func (s *Store) Close() {
 	}
 }
 
+// Model returns the connected model that embeds a tenant's memory, or "" if there is none.
+func (s *Store) Model(ctx context.Context, tenantID string) (string, error) {
+	if s.connected == nil {
+		return "", nil
+	}
+	var current string
+	err := s.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
+		raw, err := r.Get(modelKey(tenantID))
+		if current = string(raw); err != nil || raw != nil {
+			return err
+		}
+		// Earlier releases have the model's name only in its vectors.
+		return r.Scan(storage.Prefix(tenancy.TenantKey(tenantID, "memory_connected", "")), func(_ string, raw []byte) bool {
+			current = modelOf(raw[min(updatedBytes, len(raw)):])
+			return false
+		})
+	})
+	if err != nil {
+		return "", err
+	}
+	return s.connected.Model(ctx, tenantID, current)
+}
+
 // stored tells the background work of a new value.
 func (s *Store) stored(p place) {
 	if s.indexing == nil || !s.connected.Any() {
@@ -116,7 +140,7 @@ func (x *indexing) follow(ctx context.Context) {
 			byTenant[p.tenantID] = append(byTenant[p.tenantID], p)
 		}
 		for tenantID, places := range byTenant {
-			model, err := x.s.connected.Model(ctx, tenantID)
+			model, err := x.s.Model(ctx, tenantID)
 			if err == nil && model != "" {
 				err = x.embed(ctx, tenantID, model, places)
 			}
@@ -138,7 +162,7 @@ func (x *indexing) pass(ctx context.Context) (wait time.Duration, err error) {
 		return wait, nil
 	}
 	err = x.s.tenants(ctx, func(tenantID string) error {
-		model, err := x.s.connected.Model(ctx, tenantID)
+		model, err := x.s.Model(ctx, tenantID)
 		s := x.scans[tenantID]
 		if err != nil || model == "" || s.model == model && time.Now().Before(s.again) {
 			return nil
@@ -319,6 +343,7 @@ func embed(tx storage.Tx, a embedArgs) (none struct{}, err error) {
 		if err != nil || !rec.updated.Equal(e.Updated) {
 			continue // deleted or changed meanwhile
 		}
+		tx.Set(modelKey(a.TenantID), []byte(modelOf(e.Vector)))
 		updated := binary.BigEndian.AppendUint64(nil, uint64(e.Updated.UnixMilli()))
 		at, total := connectedKey(place{a.TenantID, e.Namespace, e.Key}), connectedBytesKey(a.TenantID)
 		if err := setSearchData(tx, a.TenantID, at, total, connectedShare, slices.Concat(updated, e.Vector)); err != nil {
@@ -381,3 +406,6 @@ func connectedKey(p place) string {
 func connectedBytesKey(tenantID string) string {
 	return tenancy.TenantKey(tenantID, "quota", "memory_connected_bytes")
 }
+
+// modelKey holds the name of the connected model that has last embedded a value of the tenant.
+func modelKey(tenantID string) string { return tenancy.TenantKey(tenantID, "memory_model") }

@@ -44,7 +44,7 @@ func (c *clever) Any() bool {
 	return c.model != ""
 }
 
-func (c *clever) Model(context.Context, string) (string, error) {
+func (c *clever) Model(context.Context, string, string) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.model, nil

@@ -36,7 +36,7 @@ func (s *Store) meanings(ctx context.Context, by *tenancy.Auth, query string, sc
 	if s.connected == nil || !s.connected.Any() {
 		return builtin, connected, nil
 	}
-	model, err := s.connected.Model(ctx, by.TenantID)
+	model, err := s.Model(ctx, by.TenantID)
 	if err != nil || model == "" {
 		return builtin, connected, err
 	}

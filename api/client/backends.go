@@ -27,6 +27,9 @@ type ConnectedBackend struct {
 	Models        []Model                  `json:"models"`
 	CreatedAt     *time.Time               `json:"created_at,omitempty"`
 	UpdatedAt     *time.Time               `json:"updated_at,omitempty"`
+	// EmbeddingModels are the connected models that embed the memory of a put's tenants, by tenant.
+	// Only PutBackend returns them.
+	EmbeddingModels map[string]string `json:"embedding_models,omitempty"`
 }
 
 // BackendPut says how to reach a model backend.

@@ -37,6 +37,8 @@ type Description struct {
 	Models    []model.Info `json:"models"`
 	CreatedAt *time.Time   `json:"created_at,omitempty"`
 	UpdatedAt *time.Time   `json:"updated_at,omitempty"`
+	// EmbeddingModels are the connected models that embed the memory of a put's tenants, by tenant.
+	EmbeddingModels map[string]string `json:"embedding_models,omitempty"`
 }
 
 func describe(r *Record) *Description {

@@ -7813,6 +7813,7 @@ components:
       required: [memories, next_cursor, tenant_id, correlation_id]
       properties:
         memories: {type: array, items: {$ref: "#/components/schemas/Memory"}}
+        embedding_model: {type: string, description: The connected model that embeds the tenant's memory. Absent if only the built-in one does.}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
@@ -8582,6 +8583,10 @@ components:
         idle_timeout_ms: {type: integer, format: int64, minimum: 1}
         model_settings: {type: object, additionalProperties: {$ref: "#/components/schemas/ModelSettings"}}
         models: {type: array, items: {$ref: "#/components/schemas/BackendModel"}}
+        embedding_models:
+          type: object
+          additionalProperties: {type: string}
+          description: Only in the answer to a put. For each of its tenants that has one, the connected model that embeds its memory.
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
     BackendModel:

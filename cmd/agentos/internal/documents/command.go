@@ -99,6 +99,9 @@ func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
 // apply stores the documents, and prints the report.
 func (l *load) apply(ctx context.Context, a *cli.App, documents []document) error {
 	return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
+		if len(documents) > 0 {
+			l.sayModel(ctx, a, c)
+		}
 		if err := l.store(ctx, a, c, documents); err != nil {
 			if l.Written > 0 {
 				a.Say("%d passages were written; repeat the command to resume", l.Written)
@@ -108,6 +111,17 @@ func (l *load) apply(ctx context.Context, a *cli.App, documents []document) erro
 		return a.PrintResult(l.report, func(t *cli.Table) { t.Row(l.Files, len(l.Skipped), l.Written, l.Unchanged, l.Deleted) },
 			"files", "skipped", "passages written", "unchanged", "deleted")
 	})
+}
+
+// sayModel says which model is going to get the passages.
+func (l *load) sayModel(ctx context.Context, a *cli.App, c *cli.Conn) {
+	page, err := c.Memories(l.namespace).Page(ctx, "", 1)
+	if err != nil {
+		return // the load reports it
+	}
+	name := "the built-in model"
+	_ = page.Beside("embedding_model", &name) // absent without a connected one
+	a.Say("passages are embedded by %s", cli.Escape(name))
 }
 
 func hasText(documents []document) bool {

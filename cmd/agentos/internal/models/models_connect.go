@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/pem"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -107,6 +108,7 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 				if err != nil {
 					return err
 				}
+				sayEmbedding(a, got)
 				return sayTiers(cmd.Context(), a, c)
 			})
 		},
@@ -136,6 +138,17 @@ func modelKey(a *cli.App, name string) (string, error) {
 		return "", cli.UsageError("key of the model server: %w", err)
 	}
 	return key, nil
+}
+
+// sayEmbedding says which models get the memory of the tenants of a put.
+func sayEmbedding(a *cli.App, b *client.ConnectedBackend) {
+	for _, tenantID := range slices.Sorted(maps.Keys(b.EmbeddingModels)) {
+		a.Say("the memory of %s is embedded by %s", cli.Escape(tenantID), cli.Escape(b.EmbeddingModels[tenantID]))
+	}
+	embeds := func(m client.Model) bool { return slices.Contains(m.Capabilities, "embed") }
+	if i := slices.IndexFunc(b.Models, embeds); i >= 0 && len(b.EmbeddingModels) == 0 {
+		a.Say("memory is embedded by the built-in model; to use %s, add it to a tier", cli.Escape(b.Models[i].ID))
+	}
 }
 
 // sayTiers says which models answer agents that name a tier.
