@@ -30,7 +30,7 @@ func (c *call) backends() error {
 	}
 	out := []listed{}
 	for name, err := range health {
-		if !c.auth.Has(tenancy.PlatformAdmin) && !t.MayUseBackend(name) { // which can bear the name of another tenant
+		if !c.auth.Has(tenancy.PlatformAdmin) && !c.s.o.Models.MayUse(t, name) { // which can bear the name of another tenant
 			continue
 		}
 		b := listed{Name: name, Healthy: err == nil, Kind: c.s.o.Backends.Kind(name)}
@@ -85,7 +85,7 @@ func (c *call) putBackend() error {
 	if body.Backend == nil {
 		return fault.Invalid("backend", "The body is {\"backend\": {…}}.")
 	}
-	if body.Tenants == nil {
+	if body.Backend.Owners = body.Tenants; body.Tenants == nil {
 		body.Tenants = []string{c.auth.TenantID}
 	}
 	done, index, err := c.s.o.Backends.Connect(c.ctx(), c.actor(), name, *body.Backend, body.Tenants)

@@ -44,6 +44,7 @@ type Models interface {
 	ExplainEmbed(ctx context.Context, caller model.Caller, req *model.EmbedRequest) (*model.Explanation, error)
 	Health(ctx context.Context) map[string]error
 	Backends() []model.Backend
+	MayUse(t *tenancy.Tenant, backend string) bool
 }
 
 var (

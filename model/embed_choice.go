@@ -13,7 +13,7 @@ import (
 // only a model that an operator names in a tier replaces current, and only backends of tiers are chosen.
 func (g *Gateway) EmbeddingModel(ctx context.Context, t *tenancy.Tenant, current string) string {
 	l := g.catalog.list(ctx, t.Entitlements.ModelBackendsAllowed)
-	backends := l.backends
+	backends := l.automatic(t.ID)
 	models := g.o.Routes.Visible(t, backends)
 	backend, _, _ := strings.Cut(current, "/")
 	if t.MayUseBackend(backend) && slices.ContainsFunc(backends, func(b Backend) bool { return b.Name == backend && !b.Known }) {

@@ -254,7 +254,7 @@ func billedOnce(billing string, err error) string {
 // Models returns the models that t may use. It waits for the first list of each of t's backends; if
 // ctx ends before, it returns what is known.
 func (g *Gateway) Models(ctx context.Context, t *tenancy.Tenant) ([]Info, error) {
-	return g.o.Routes.Visible(t, g.catalog.list(ctx, t.Entitlements.ModelBackendsAllowed).backends), nil
+	return g.o.Routes.Visible(t, g.catalog.list(ctx, t.Entitlements.ModelBackendsAllowed).usable(t.ID)), nil
 }
 
 // Backends returns all backends with their models, whoever may use them. It waits for the first list

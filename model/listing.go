@@ -205,6 +205,10 @@ type ConnectedBackend struct {
 	// nil as long as the provider has listed none. Its first models of each capability serve the tiers for which nothing else is
 	// decided. A nil function changes nothing.
 	Complete func([]Info) []Info
+	// Tenants are those to which the backend belongs; none if it is shared. If it is Exclusive, no other
+	// tenant can use it.
+	Tenants   []string
+	Exclusive bool
 }
 
 func (c ConnectedBackend) complete(models []Info) []Info {

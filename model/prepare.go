@@ -82,7 +82,7 @@ func (g *Gateway) query(ctx context.Context, caller Caller, op, ref string) (Rou
 	if err != nil {
 		return RouteQuery{}, explainEnd(ctx, ctx, err)
 	}
-	q := RouteQuery{ModelRef: ref, Operation: op, Tenant: caller.Tenant, Backends: l.backends, Tiers: l.tiers}
+	q := RouteQuery{ModelRef: ref, Operation: op, Tenant: caller.Tenant, Backends: l.backendsFor(caller.Tenant, ref), Tiers: l.tiers}
 	if canary := l.canary(ref); canary != nil && op == OpChat {
 		q.Canary, q.CanaryBucket = canary, canary.bucket(caller)
 	}

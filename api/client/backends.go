@@ -27,6 +27,11 @@ type ConnectedBackend struct {
 	Models        []Model                  `json:"models"`
 	CreatedAt     *time.Time               `json:"created_at,omitempty"`
 	UpdatedAt     *time.Time               `json:"updated_at,omitempty"`
+	// Tenants are those to which the backend belongs. If it is Exclusive, no other tenant can use it.
+	Tenants   []string `json:"tenants,omitempty"`
+	Exclusive bool     `json:"exclusive,omitempty"`
+	// OtherTenants can use it too. Only the answer to a put has them.
+	OtherTenants []string `json:"other_tenants,omitempty"`
 	// EmbeddingModels are the connected models that embed the memory of a put's tenants, by tenant.
 	// Only PutBackend returns them.
 	EmbeddingModels map[string]string `json:"embedding_models,omitempty"`
@@ -50,6 +55,9 @@ type BackendPut struct {
 	Headers map[string]string `json:"headers,omitzero"`
 	// CAPEM holds certificates of a private CA. Nil keeps the previous ones; "" removes them.
 	CAPEM *string `json:"ca_pem,omitempty"`
+	// Exclusive says whether only the backend's tenants can use it, and makes the tenants of the put
+	// replace the previous ones. Nil keeps both, and adds the tenants.
+	Exclusive *bool `json:"exclusive,omitempty"`
 }
 
 // ModelSettings is what an operator says about a model. A zero field says nothing.

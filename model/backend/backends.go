@@ -125,7 +125,7 @@ func (b *Backends) start(r Record, raw []byte) (*opened, error) {
 		return nil, fault.Invalid("backend.url", "The backend %q can't be used: %s.", r.Name, err)
 	}
 	o := &opened{Record: r, raw: bytes.Clone(raw), close: func() {}}
-	o.ConnectedBackend = model.ConnectedBackend{Provider: b.o.Wrap(p), Complete: b.completer(&r)}
+	o.ConnectedBackend = model.ConnectedBackend{Provider: b.o.Wrap(p), Complete: b.completer(&r), Tenants: r.Tenants, Exclusive: r.Exclusive}
 	if c, ok := p.(interface{ Close() }); ok {
 		o.close = c.Close
 	}

@@ -56,7 +56,8 @@ type putArgs struct {
 	By     tenancy.By `json:"by"`
 	Record Record     `json:"record"`
 	// Tenants may use the backend from then on.
-	Tenants []string `json:"tenants"`
+	Tenants []string  `json:"tenants"`
+	Owners  ownership `json:"owners"`
 }
 
 type putResult struct {
@@ -78,6 +79,16 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error)
 			return done, err
 		}
 		details["key_command"], details["header_names"], details["private_ca"] = r.KeyCommand, r.HeaderNames, r.CAPEM != ""
+	}
+	old, err := c.get(tx, r.Name)
+	if err != nil {
+		return done, err
+	}
+	if _, err := a.Owners.apply(tx, &r, old); err != nil {
+		return done, err
+	}
+	if len(r.Tenants) > 0 {
+		details["tenants"], details["exclusive"] = r.Tenants, r.Exclusive
 	}
 	if done.New, err = c.table.Put(tx, a.By, &r, details); err != nil {
 		return done, err

@@ -45,7 +45,8 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 		return nil, 0, err
 	}
 	var old *Record
-	var warnings []string
+	var warnings, others []string
+	owners := ownership{r.Owners, r.Exclusive}
 	err = b.o.Store.View(ctx, storage.Read{}, func(s storage.Snapshot) error {
 		if err := feature.ConnectedBackends.Require(s); err != nil {
 			return err
@@ -56,7 +57,14 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 		if warnings, err = narrow(s, tenants); err != nil {
 			return err
 		}
-		old, err = b.o.Commands.get(s, name)
+		if old, err = b.o.Commands.get(s, name); err != nil {
+			return err
+		}
+		planned := *rec
+		more, err := owners.apply(s, &planned, old)
+		if warnings = append(warnings, more...); err == nil {
+			others, err = otherTenants(s, &planned, tenants)
+		}
 		return err
 	})
 	if err != nil {
@@ -70,12 +78,15 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 		return nil, 0, err
 	}
 	rec.First = firstOf(b.completer(rec)(models))
-	done, index, err := b.o.Commands.put.Do(ctx, b.o.Store, id.New(id.Command), putArgs{By: actor.ForTenant(), Record: *rec, Tenants: tenants})
+	args := putArgs{By: actor.ForTenant(), Record: *rec, Tenants: tenants, Owners: owners}
+	done, index, err := b.o.Commands.put.Do(ctx, b.o.Store, id.New(id.Command), args)
 	if err != nil {
 		return nil, index, err
 	}
 	b.reach(ctx, index)
-	return &Connection{Description: describe(&done.Record), Warnings: append(said, warnings...), New: done.New}, index, nil
+	d := describe(&done.Record)
+	d.OtherTenants = others
+	return &Connection{Description: d, Warnings: append(said, warnings...), New: done.New}, index, nil
 }
 
 // free returns an error if a name belongs to a backend that isn't connected but part of this node.

@@ -37,6 +37,11 @@ type Description struct {
 	Models    []model.Info `json:"models"`
 	CreatedAt *time.Time   `json:"created_at,omitempty"`
 	UpdatedAt *time.Time   `json:"updated_at,omitempty"`
+	// Tenants are those to which the backend belongs. If it is Exclusive, no other tenant can use it.
+	Tenants   []string `json:"tenants,omitempty"`
+	Exclusive bool     `json:"exclusive,omitempty"`
+	// OtherTenants can use it too. Only the answer to a put has them.
+	OtherTenants []string `json:"other_tenants,omitempty"`
 	// EmbeddingModels are the connected models that embed the memory of a put's tenants, by tenant.
 	EmbeddingModels map[string]string `json:"embedding_models,omitempty"`
 }
@@ -45,7 +50,7 @@ func describe(r *Record) *Description {
 	d := &Description{
 		Name: r.Name, Kind: r.Kind, URL: r.URL, Region: r.Region, Source: "connected", Key: "none", KeyFile: r.KeyFile, IdleTimeoutMS: r.IdleTimeoutMS,
 		Settings: r.Models, Models: []model.Info{}, CreatedAt: &r.CreatedAt, UpdatedAt: &r.UpdatedAt,
-		KeyCommand: r.KeyCommand, HeaderNames: r.HeaderNames, CAPEM: r.CAPEM,
+		KeyCommand: r.KeyCommand, HeaderNames: r.HeaderNames, CAPEM: r.CAPEM, Tenants: r.Tenants, Exclusive: r.Exclusive,
 	}
 	switch {
 	case r.Key != nil:

@@ -38,6 +38,9 @@ type Record struct {
 	IdleTimeoutMS int64 `json:"idle_timeout_ms,omitempty"`
 	// Models is what the operator says about models, by their names at the backend. It wins over what anybody else says.
 	Models map[string]Settings `json:"model_settings,omitempty"`
+	// Tenants are those to which the backend belongs. If it is Exclusive, no other tenant can use it.
+	Tenants   []string `json:"tenants,omitempty"`
+	Exclusive bool     `json:"exclusive,omitempty"`
 	// First are the models that served the tiers when the backend was connected. They stand for its list while the server can't be asked.
 	First     []First   `json:"first,omitempty"`
 	CreatedAt time.Time `json:"created_at"`
@@ -77,6 +80,10 @@ type Request struct {
 	// Headers and CAPEM are kept like the key if they are nil, and removed if they are empty.
 	Headers map[string]string `json:"headers"`
 	CAPEM   *string           `json:"ca_pem"`
+	// Exclusive, unless it is nil, says whether only the backend's tenants can use it.
+	Exclusive *bool `json:"exclusive"`
+	// Owners are the tenants that the operator has named; nil if none were.
+	Owners []string `json:"-"`
 }
 
 const (

@@ -8583,6 +8583,9 @@ components:
         idle_timeout_ms: {type: integer, format: int64, minimum: 1}
         model_settings: {type: object, additionalProperties: {$ref: "#/components/schemas/ModelSettings"}}
         models: {type: array, items: {$ref: "#/components/schemas/BackendModel"}}
+        tenants: {type: array, items: {type: string}, description: The tenants to which it belongs. Absent if it is shared.}
+        exclusive: {type: boolean, description: No tenant but its `tenants` can use it.}
+        other_tenants: {type: array, items: {type: string}, description: Only in the answer to a put. The other tenants that can use it.}
         embedding_models:
           type: object
           additionalProperties: {type: string}
@@ -8635,6 +8638,7 @@ components:
               additionalProperties: {type: string}
               description: "Sent with every request. The values are encrypted and never shown. Left out: the headers before it, if the server is the same; an empty object removes them."
             ca_pem: {type: string, nullable: true, description: "Certificates of authorities that are trusted for this backend beside the node's. Left out: those before it, if the server is the same; an empty text removes them."}
+            exclusive: {type: boolean, nullable: true, description: "Whether only the backend's tenants can use it. With it, `tenants` replace the previous ones. Left out: as before, and `tenants` are added."}
             idle_timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long the server may be silent during a call; 10 minutes when left out."}
             model_settings:
               type: object
@@ -8643,7 +8647,7 @@ components:
         tenants:
           type: array
           items: {type: string}
-          description: "Who may use the backend from then on. Left out: the caller's tenant. Others keep what they are entitled to."
+          description: "Who may use the backend from then on, and to whom it belongs. Left out: the caller's tenant may use it. Others keep what they are entitled to, unless it is `exclusive`."
     BackendAnswer:
       type: object
       required: [backend, tenant_id, correlation_id]

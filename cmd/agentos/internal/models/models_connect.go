@@ -3,6 +3,7 @@ package models
 import (
 	"context"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -51,13 +52,15 @@ func modelsConnectCommand(a *cli.App) *cobra.Command {
 	var b client.BackendPut
 	var file, keyFile, onNodes string
 	var tenants []string
+	var exclusive bool
 	var credentials credentialFlags
 	cmd := &cobra.Command{
 		Use:   "connect NAME",
 		Short: "Connect a model server, or change its settings",
 		Long: `Connect a model server, or change its settings. All nodes use it at once. The node first lists the
 server's models, and stores nothing if the server doesn't respond. The tenant of your API key may then use the models,
-or the tenants that --tenant names.
+or the tenants that --tenant names, with commas between them. The backend then belongs to those: they get their own and
+shared backends by automatic choice, and none of other tenants. With --exclusive, no other tenant can use it.
 
 NAME becomes the prefix of the models' names. If NAME is one of the kinds below, --kind can be left out, and most kinds
 have a default URL. Here --key-file is the model server's API key; the key for the node comes from AGENTOS_KEY_FILE or
@@ -89,27 +92,11 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 			if a.Tenant != "" {
 				tenants = strings.Split(a.Tenant, ",")
 			}
+			if cmd.Flags().Changed("exclusive") {
+				b.Exclusive = &exclusive
+			}
 			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
-				got, err := c.PutBackend(cmd.Context(), args[0], b, tenants)
-				if fault.Is(err, fault.InvalidRequest) && b.Kind == "" && b.URL == "" && !slices.Contains(backend.Kinds(), args[0]) {
-					return cli.Fail(cli.ExitUsage, fmt.Errorf("%s is not the name of a service, so --url has to say where the model server is", args[0]),
-						cmd.CommandPath()+" "+args[0]+" --url http://127.0.0.1:8000/v1")
-				}
-				if f := fault.Of(err); err != nil && f.Details["service"] == args[0] {
-					hint := "start the model server, or correct --url"
-					if f.Details["reason"] == "not_ready" {
-						hint = "the server is running: wait, and repeat this command"
-					}
-					return cli.Fail(cli.ExitUnreachable, err, hint)
-				}
-				if err == nil {
-					err = a.PrintResponse(c, func(t *cli.Table) { backendRows(t, got) })
-				}
-				if err != nil {
-					return err
-				}
-				sayEmbedding(a, got)
-				return sayTiers(cmd.Context(), a, c)
+				return putBackend(a, cmd, c, args[0], b, tenants)
 			})
 		},
 	}
@@ -119,9 +106,40 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 	f.StringVar(&keyFile, "key-file", "", "file that holds the key of the model server; it is sent to the node and encrypted there; - reads standard input")
 	f.StringVar(&onNodes, "node-key-file", "", "instead of --key-file: absolute path of a file with the key, which every node reads")
 	f.StringVar(&b.Region, "region", "", "region of the model provider, if it has regions")
+	f.BoolVar(&exclusive, "exclusive", false, "only the tenants of --tenant can use the backend; it stays so until --exclusive=false")
 	credentials.define(cmd)
 	cli.FileFlag(cmd, &file, "JSON or YAML file with fields of the backend, such as model_settings")
 	return cmd
+}
+
+// putBackend stores a backend, and says who can use it and for what.
+func putBackend(a *cli.App, cmd *cobra.Command, c *cli.Conn, name string, b client.BackendPut, tenants []string) error {
+	got, err := c.PutBackend(cmd.Context(), name, b, tenants)
+	if fault.Is(err, fault.InvalidRequest) && b.Kind == "" && b.URL == "" && !slices.Contains(backend.Kinds(), name) {
+		return cli.Fail(cli.ExitUsage, fmt.Errorf("%s is not the name of a service, so --url has to say where the model server is", name),
+			cmd.CommandPath()+" "+name+" --url http://127.0.0.1:8000/v1")
+	}
+	if f := fault.Of(err); err != nil && f.Details["service"] == name {
+		hint := "start the model server, or correct --url"
+		if f.Details["reason"] == "not_ready" {
+			hint = "the server is running: wait, and repeat this command"
+		}
+		return cli.Fail(cli.ExitUnreachable, err, hint)
+	}
+	if err == nil {
+		err = a.PrintResponse(c, func(t *cli.Table) { backendRows(t, got) })
+	}
+	switch {
+	case err != nil:
+		return err
+	case b.Exclusive != nil && *b.Exclusive && !got.Exclusive:
+		return errors.New("the backend was stored, but is not exclusive: the node is of a release that can't restrict it")
+	case len(got.OtherTenants) > 0:
+		a.Say("other tenants can use this backend too: %s; --tenant with --exclusive restricts it",
+			cli.Escape(fault.Enumerate(got.OtherTenants)))
+	}
+	sayEmbedding(a, got)
+	return sayTiers(cmd.Context(), a, c, got)
 }
 
 // modelKey reads the key of a model server from a file, or from standard input for "-".
@@ -152,14 +170,16 @@ func sayEmbedding(a *cli.App, b *client.ConnectedBackend) {
 }
 
 // sayTiers says which models answer agents that name a tier.
-func sayTiers(ctx context.Context, a *cli.App, c *cli.Conn) error {
+func sayTiers(ctx context.Context, a *cli.App, c *cli.Conn, b *client.ConnectedBackend) error {
 	all, err := c.Tiers().Page(ctx, "", 0)
 	if err != nil {
 		return err
 	}
 	first := func(t client.Tier) string { return append(t.Models, "")[0] }
 	same := !slices.ContainsFunc(all.Items, func(t client.Tier) bool { return first(t) != first(all.Items[0]) })
-	if m := first(all.Items[0]); same && m != "" {
+	if m := first(all.Items[0]); len(b.Tenants) > 0 && !strings.HasPrefix(m, b.Name+"/") {
+		a.Say("its tenants get their own backends first, unless a tier is set; agentos models tier shows the tiers")
+	} else if same && m != "" {
 		a.Say("agents whose model is a tier are answered by %s; agentos models tier changes that for all tenants",
 			cli.Escape(m))
 	} else if !same {
@@ -176,6 +196,11 @@ func backendRows(t *cli.Table, b *client.ConnectedBackend) {
 		t.Row("region", b.Region)
 	}
 	credentialRows(t, b)
+	if b.Exclusive {
+		t.Row("exclusive to", b.Tenants)
+	} else if len(b.Tenants) > 0 {
+		t.Row("belongs to", b.Tenants)
+	}
 	if b.Source == "settings" {
 		t.Row("source", "settings of the node")
 	}

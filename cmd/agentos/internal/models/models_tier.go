@@ -139,6 +139,10 @@ func warnOfTier(ctx context.Context, a *cli.App, c *client.Client, t *client.Tie
 	for _, id := range t.Models {
 		name, _, _ := strings.Cut(id, "/")
 		b, err := c.GetBackend(ctx, name)
+		if err == nil && b.Exclusive {
+			a.Say("warning: the backend %s is exclusive, so it serves the tier only for %s",
+				cli.Escape(name), cli.Escape(strings.Join(b.Tenants, ", ")))
+		}
 		if err != nil || len(b.Models) == 0 || slices.ContainsFunc(b.Models, func(m client.Model) bool { return m.ID == id || m.ID == id+":latest" }) {
 			continue // it is there, or nothing is known
 		}
