@@ -166,6 +166,8 @@ type OfferUse struct {
 	// PolicyID is the ruleset that redacts what is sent. NoRedact turns redaction off.
 	PolicyID string `json:"policy_id,omitempty"`
 	NoRedact bool   `json:"no_redact,omitempty"`
+	// MaxDataClassification is the highest class of data that the partner gets; "" keeps the present limit.
+	MaxDataClassification string `json:"max_data_classification,omitempty"`
 	// NoFiles keeps the calling run's files from the tool. History makes its calls in one run a conversation.
 	NoFiles bool `json:"no_files,omitempty"`
 	History bool `json:"history,omitempty"`

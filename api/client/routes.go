@@ -48,6 +48,9 @@ type RouteTarget struct {
 	Announced *AnnouncedTerms `json:"announced,omitempty"`
 	// Redact, if set, replaces the route's ruleset for this target; "" is none.
 	Redact *string `json:"redact,omitempty"`
+	// MaxDataClassification is the highest class of data that is sent there; "" sets no limit. A put
+	// without it keeps the stored one.
+	MaxDataClassification string `json:"max_data_classification,omitempty"`
 }
 
 // RedactionFor returns the ruleset that redacts what the route sends to an organisation, or "" for none.
@@ -58,6 +61,16 @@ func (r *Route) RedactionFor(organization string) string {
 		}
 	}
 	return r.Redact
+}
+
+// MaxClassFor returns the highest data class that the route sends to an organisation, or "" without a limit.
+func (r *Route) MaxClassFor(organization string) string {
+	for _, t := range r.Targets {
+		if t.Organization == organization && t.MaxDataClassification != "" {
+			return t.MaxDataClassification
+		}
+	}
+	return ""
 }
 
 // GetRoute returns one route.

@@ -34,6 +34,8 @@ type Use struct {
 	// PolicyID is the ruleset that redacts what is sent. NoRedact turns redaction off.
 	PolicyID string `json:"policy_id"`
 	NoRedact bool   `json:"no_redact"`
+	// MaxDataClassification is the highest class of data that the partner gets; "" keeps the present limit.
+	MaxDataClassification string `json:"max_data_classification"`
 	// NoFiles and History are options of a tool: see tool.AgentConfig.
 	NoFiles bool `json:"no_files"`
 	History bool `json:"history"`
@@ -61,6 +63,12 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	}
 	if err := feature.Offers.Check(ctx, c.o.Store, storage.Read{}); err != nil {
 		return nil, 0, err
+	}
+	if u.MaxDataClassification != "" { // before the tool is written
+		invalid := placement.ValidMaxClass("use.max_data_classification", u.MaxDataClassification)
+		if err := cmp.Or(invalid, feature.TargetClasses.Check(ctx, c.o.Store, storage.Read{})); err != nil {
+			return nil, 0, err
+		}
 	}
 	entry, err := c.current(ctx, by.Auth.TenantID, organization, agentID)
 	if err != nil {
@@ -165,6 +173,7 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 		route.SetRedaction(i, cmp.Or(route.RedactionOf(t), policy.DefaultID))
 	}
 	t.Terms, t.Announced, t.Pinned = new(e.Terms), nil, e.Details
+	t.MaxDataClassification = cmp.Or(u.MaxDataClassification, t.MaxDataClassification)
 	if u.Announced {
 		t.Announced = e.Announced
 	}

@@ -114,6 +114,7 @@ func (d *decision) checkRules(o *option) {
 	default:
 		o.check("route", false, "", "No route of the tenant leads here for this run.")
 	}
+	d.checkClass(o)
 	if at := d.in.Asked.StepsAt; at != nil && o.led && *at != o.target.PeeringID {
 		o.check("selector", false, "selector", "The run continues steps that another cluster has made, and might repeat their effects here.")
 		o.cause = "The results of the client's tools can only go to the cluster whose run has called them; send a new message instead"

@@ -25,6 +25,9 @@ func Define(reg *storage.Registry) *Commands {
 		Dates: func(r *Route) (created, updated *time.Time) { return &r.CreatedAt, &r.UpdatedAt },
 	}}
 	c.put = storage.Define(reg, "route.put", func(tx storage.Tx, p putRoute) (routePut, error) {
+		if err := c.keepClasses(tx, &p.Route); err != nil {
+			return routePut{}, err
+		}
 		targets := make([]string, len(p.Route.Targets))
 		for i := range p.Route.Targets {
 			targets[i] = p.Route.Targets[i].name()

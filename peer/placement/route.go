@@ -80,6 +80,9 @@ type Target struct {
 	Announced *registry.AnnouncedTerms `json:"announced,omitempty"`
 	// Redact, if set, replaces the route's ruleset for this target; "" is none.
 	Redact *string `json:"redact,omitempty"`
+	// MaxDataClassification is the highest class of data that is sent there; "" sets no limit. A put
+	// without it keeps the stored one.
+	MaxDataClassification string `json:"max_data_classification,omitempty"`
 	// Pinned are the offer's details as they were when it was accepted, and ToolID is the tool that has them.
 	Pinned *agent.Details `json:"pinned,omitempty"`
 	ToolID string         `json:"tool_id,omitempty"`
@@ -206,8 +209,10 @@ func (t *Target) validate(at string) error {
 		return fault.Invalid(at+".weight", "A weight must be 0 to %d.", MaxWeight)
 	case t.Redact != nil && (t.Local || *t.Redact != "" && !id.Valid(*t.Redact)):
 		return fault.Invalid(at+".redact", "redact is the id of a ruleset, or \"\" for none; a local target has none.")
+	case t.Local && t.MaxDataClassification != "":
+		return fault.Invalid(at+".max_data_classification", "max_data_classification must be left out for a local target.")
 	}
-	return t.validateOffer(at)
+	return cmp.Or(ValidMaxClass(at+".max_data_classification", t.MaxDataClassification), t.validateOffer(at))
 }
 
 // tiers are the model tiers defined by the contract.

@@ -148,6 +148,9 @@ func (r *Routes) Check(ctx context.Context, by tenancy.Actor, route *Route) erro
 			return err
 		}
 	}
+	if err := r.checkClasses(ctx, route); err != nil {
+		return err
+	}
 	return r.checkOffers(ctx, route)
 }
 

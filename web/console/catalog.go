@@ -45,6 +45,8 @@ type entryView struct {
 	// Use has the values of the form; nil if the reader can't use the offer.
 	Use      *client.OfferUse
 	Rulesets []client.Ruleset
+	// Classes are the choices for Use.MaxDataClassification. "" is among them while there is no limit.
+	Classes []string
 	// Shown is a shownOffer in JSON, which the form sends back.
 	Shown string
 }
@@ -86,23 +88,27 @@ func (q *request) prepareUse(v *entryView) error {
 	if err != nil {
 		return err
 	}
-	v.Shown, v.Use = string(shown), &client.OfferUse{PolicyID: defaultRuleset}
+	v.Shown, v.Use = string(shown), &client.OfferUse{PolicyID: defaultRuleset, MaxDataClassification: "internal"}
 	v.Rulesets = []client.Ruleset{{ID: defaultRuleset}}
 	for _, r := range rulesets.Items {
 		if r.ID != defaultRuleset {
 			v.Rulesets = append(v.Rulesets, r)
 		}
 	}
-	switch {
-	case q.problem != nil:
-		*v.Use = q.offerUse()
-	case v.RouteID != "":
+	v.Classes = []string{"public", "internal", "confidential", "restricted", ""}
+	if v.RouteID != "" {
 		route, err := q.api.GetRoute(ctx, v.RouteID)
 		if err != nil {
 			return err
 		}
 		v.Use.PolicyID = route.RedactionFor(v.Organization)
 		v.Use.NoRedact = v.Use.PolicyID == ""
+		if class := route.MaxClassFor(v.Organization); class != "" {
+			v.Use.MaxDataClassification, v.Classes = class, v.Classes[:len(v.Classes)-1]
+		}
+	}
+	if q.problem != nil {
+		*v.Use = q.offerUse()
 	}
 	return nil
 }
@@ -111,6 +117,7 @@ func (q *request) prepareUse(v *entryView) error {
 func (q *request) offerUse() client.OfferUse {
 	u := client.OfferUse{
 		AsTool: strings.TrimSpace(q.form("as_tool")), Also: q.form("also") != "", Announced: q.form("announced") != "",
+		MaxDataClassification: q.form("max_class"),
 	}
 	if u.NoRedact = q.form("redact") == "(none)"; !u.NoRedact { // no ruleset can have this id
 		u.PolicyID = q.form("redact")

@@ -4137,6 +4137,7 @@ components:
             announced: {type: boolean, default: false, description: Also accepts the announced terms from their date on.}
             policy_id: {type: string, description: The ruleset that redacts what is sent to this partner; `pol_default` for a new route.}
             no_redact: {type: boolean, default: false}
+            max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
             expect_terms: {$ref: "../common.yaml#/components/schemas/Terms"}
             expect_announced: {$ref: "../common.yaml#/components/schemas/Terms"}
             expect_digest: {type: string}
@@ -4183,6 +4184,7 @@ components:
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         announced: {$ref: "#/components/schemas/AnnouncedTerms"}
         redact: {type: string, description: Replaces the route's ruleset for this target; the empty string is none.}
+        max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
         pinned: {$ref: "#/components/schemas/OfferDetails"}
         tool_id: {type: string, description: The tool that has the pinned details.}
     Route:
@@ -4228,6 +4230,7 @@ components:
                   local: {type: boolean}
                   weight: {type: integer, minimum: 0, maximum: 1000, default: 1}
                   terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+                  max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
                   pinned: {$ref: "#/components/schemas/OfferDetails"}
                   tool_id: {type: string, description: The tool that has the pinned details.}
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}

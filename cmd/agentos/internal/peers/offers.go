@@ -93,15 +93,25 @@ func offersUseCommand(a *cli.App) *cobra.Command {
 		Use: "use ORGANISATION/AGENT", Short: "Accept a partner's offer, and route its agent's runs to the partner",
 		Long: `Accept a partner's offer: write a route with its current price, and pin its description and schemas. A higher price is
 refused until you use the offer again. Personal data is redacted before it is sent, unless you pass --no-redact.`,
-		Example: "  agentos offers use globex/agt_summarizer\n  agentos offers use globex/agt_summarizer --as-tool tool.summarize",
-		Args:    cli.ExactArgs(1, "one offer, as ORGANISATION/AGENT"),
+		Example: "  agentos offers use globex/agt_summarizer --max-class internal\n" +
+			"  agentos offers use globex/agt_summarizer --as-tool tool.summarize",
+		Args: cli.ExactArgs(1, "one offer, as ORGANISATION/AGENT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			organization, agentID, err := offerName(args[0])
 			if err != nil {
 				return err
 			}
 			return cli.Fetch(a, cli.RoleTenantAdmin, usedOfferRows, func(c *cli.Conn) (*client.UsedOffer, error) {
-				return c.UseOffer(cmd.Context(), organization, agentID, u)
+				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
+				switch {
+				case err != nil || used.Route.MaxClassFor(used.Entry.Organization) != "":
+				case u.MaxDataClassification != "":
+					err = cli.ErrNoMaxClass
+				default:
+					a.Say("warning: %s can get data of every class; --max-class internal keeps confidential runs at home",
+						cli.Escape(organization))
+				}
+				return used, err
 			})
 		},
 	}
@@ -113,6 +123,7 @@ refused until you use the offer again. Personal data is redacted before it is se
 	flags.BoolVar(&u.Announced, "announced", false, "also accept the price that the partner has announced, from its date on")
 	flags.StringVar(&u.PolicyID, "ruleset", "", "ruleset that redacts what is sent; pol_default when left out")
 	cli.AliasFlag(flags, "ruleset", "policy")
+	flags.StringVar(&u.MaxDataClassification, "max-class", "", cli.MaxClassUsage)
 	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this partner without redacting them")
 	return cmd
 }
@@ -120,6 +131,9 @@ refused until you use the offer again. Personal data is redacted before it is se
 func usedOfferRows(t *cli.Table, used *client.UsedOffer) {
 	entryRows(t, &used.Entry)
 	t.Row("redacts by", cmp.Or(used.Route.RedactionFor(used.Entry.Organization), "nothing: inputs are sent as they are"))
+	if class := used.Route.MaxClassFor(used.Entry.Organization); class != "" {
+		t.Row("max class", class)
+	}
 	if used.Tool != nil {
 		t.Row("tool", used.Tool.ID)
 	}

@@ -56,6 +56,9 @@ func routeRows(t *cli.Table, v *client.Route) {
 		if a := target.Announced; a != nil {
 			t.Row("accepted later", cli.FormatPrice(a.Terms)+", from "+a.From.UTC().Format(time.RFC3339))
 		}
+		if target.MaxDataClassification != "" {
+			t.Row("max class", target.MaxDataClassification)
+		}
 		if target.Redact != nil {
 			t.Row("this peer gets", "everything "+redactionExposure(*target.Redact))
 			peers = "other peers get"

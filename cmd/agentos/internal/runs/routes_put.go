@@ -17,7 +17,7 @@ import (
 // routeFlags are the flags of routes put.
 type routeFlags struct {
 	file, agent, tier, region, class string
-	redact, onLost                   string
+	redact, onLost, maxClass         string
 	labels, capabilities, to         []string
 	lostAfter                        time.Duration
 }
@@ -34,7 +34,7 @@ lost_after_ms, …). They stand at the top level or under "route", as "routes sh
 its share of the runs (default 1). A target of weight 0 is only a fallback.
 
 If the route has accepted an offer from a target for the same agent, it keeps that offer and its redaction. With only
---lost-after or --on-lost, an existing route keeps everything else.
+--max-class, --lost-after or --on-lost, an existing route keeps everything else.
 
 With --on-lost replace, a run whose peer is lost starts again at the next target, so its work may be done twice.`,
 		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex
@@ -51,6 +51,10 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 				put, err := putRoute(a, cmd, c, args[0], v, &f)
 				if err != nil {
 					return err
+				}
+				unlimited := func(t client.RouteTarget) bool { return !t.Local && t.MaxDataClassification == "" }
+				if f.maxClass != "" && slices.ContainsFunc(put.Targets, unlimited) {
+					return cli.ErrNoMaxClass
 				}
 				err = a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) })
 				if err == nil {
@@ -74,6 +78,7 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 	flags.StringArrayVar(&f.capabilities, "capability", nil, "capability that every target must have; may be repeated")
 	flags.StringVar(&f.redact, "ruleset", "", "ruleset that redacts what is sent to another organisation, such as pol_default; none when left out")
 	cli.AliasFlag(flags, "ruleset", "redact")
+	flags.StringVar(&f.maxClass, "max-class", "", cli.MaxClassUsage)
 	flags.DurationVar(&f.lostAfter, "lost-after", 0, "how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
 	flags.StringVar(&f.onLost, "on-lost", "", "what happens to a run whose peer is lost: fail (the default) or replace")
 	return cmd
@@ -83,7 +88,7 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error) {
 	var v client.Route
 	if f.file != "" {
-		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset"} {
+		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset", "max-class"} {
 			if cmd.Flags().Changed(name) {
 				return v, cli.UsageError("%s takes the route from --file, so --%s belongs there", cmd.CommandPath(), name)
 			}
@@ -94,7 +99,8 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	}
 	matching := []string{"agent", "label", "tier", "region", "class", "capability", "ruleset"}
 	changed := cmd.Flags().Changed
-	if len(f.to) == 0 && (!changed("lost-after") && !changed("on-lost") || slices.ContainsFunc(matching, changed)) {
+	partial := []string{"lost-after", "on-lost", "max-class"}
+	if len(f.to) == 0 && (!slices.ContainsFunc(partial, changed) || slices.ContainsFunc(matching, changed)) {
 		return v, cli.UsageError("%s needs --to, which says where runs go, or --file", cmd.CommandPath())
 	}
 	labels, err := labelFlags(f.labels)
@@ -113,7 +119,17 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 		}
 		v.Targets = append(v.Targets, t)
 	}
+	f.limit(v.Targets)
 	return v, nil
+}
+
+// limit applies --max-class to the targets that may be in another cluster.
+func (f *routeFlags) limit(targets []client.RouteTarget) {
+	for i := range targets {
+		if f.maxClass != "" && !targets[i].Local {
+			targets[i].MaxDataClassification = f.maxClass
+		}
+	}
 }
 
 // targetFlag parses a target: ORG, ORG/NODE, node:NODE or local, with =WEIGHT.
@@ -166,6 +182,7 @@ func putRoute(a *cli.App, cmd *cobra.Command, c *cli.Conn, routeID string, v cli
 			stored.OnLost = v.OnLost
 		}
 		v = *stored
+		f.limit(v.Targets)
 	case !keepTerms(&v, stored):
 		return c.PutRoute(cmd.Context(), routeID, v)
 	case !changed("ruleset"):

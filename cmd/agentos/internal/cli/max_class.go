@@ -1,0 +1,10 @@
+package cli
+
+import "errors"
+
+// MaxClassUsage describes the flag --max-class of the commands that write routes.
+const MaxClassUsage = "the highest `CLASS` of data that is sent: public, internal, confidential or restricted; " +
+	"an existing limit stays when left out"
+
+// ErrNoMaxClass reports that a node has ignored that flag.
+var ErrNoMaxClass = errors.New("the route was stored without its --max-class: the node is of a release that has none")
