@@ -265,6 +265,9 @@ const minVectorBytes = 1 << 20
 // setVector stores the built-in model's vector of a value, or deletes it if vector is nil. That of a connected model is no longer right, and
 // is deleted in any case.
 func setVector(tx storage.Tx, tenantID, namespace, key string, vector []byte) error {
+	if err := keepModel(tx, place{tenantID, namespace, key}); err != nil {
+		return err
+	}
 	if err := setSearchData(tx, tenantID, connectedKey(place{tenantID, namespace, key}), connectedBytesKey(tenantID), connectedShare, nil); err != nil {
 		return err
 	}

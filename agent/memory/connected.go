@@ -409,3 +409,18 @@ func connectedBytesKey(tenantID string) string {
 
 // modelKey holds the name of the connected model that has last embedded a value of the tenant.
 func modelKey(tenantID string) string { return tenancy.TenantKey(tenantID, "memory_model") }
+
+// keepModel records the model of a vector that is about to be deleted, unless one is recorded. A vector
+// of an earlier release may be the last that says which model the tenant has.
+func keepModel(tx storage.Tx, p place) error {
+	vector, err := tx.Get(connectedKey(p))
+	if err != nil || len(vector) <= updatedBytes {
+		return err
+	}
+	name := modelOf(vector[updatedBytes:])
+	recorded, err := tx.Get(modelKey(p.tenantID))
+	if err == nil && recorded == nil {
+		tx.Set(modelKey(p.tenantID), []byte(name))
+	}
+	return err
+}

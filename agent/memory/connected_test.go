@@ -198,3 +198,34 @@ func TestStore_Connected_turns(t *testing.T) {
 		}
 	})
 }
+
+// faithful keeps the model that a tenant has.
+type faithful struct{ clever }
+
+func (f *faithful) Model(ctx context.Context, tenantID, current string) (string, error) {
+	if current != "" {
+		return current, nil
+	}
+	return f.clever.Model(ctx, tenantID, current)
+}
+
+// Earlier releases have a tenant's model only in its vectors. It is kept, also when the last of them goes.
+func TestStore_ModelOfEarlierRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &faithful{clever{model: "old"}}
+		w := newConnected(t, &letters{model: "letters"}, c, 1<<20)
+		w.store.Start()
+		w.mustPut(t, "n", "a", `"my hound"`, ``)
+		synctest.Wait()
+		if _, _, err := w.drop.Do(t.Context(), w.store, "drop", "tenant/tnt_a/memory_model"); err != nil {
+			t.Fatal(err)
+		}
+		c.set("new", nil)
+		for range 2 {
+			if got, err := w.memory.Model(t.Context(), "tnt_a"); got != "old" {
+				t.Errorf("got the model %q (%v), want old", got, err)
+			}
+			w.mustPut(t, "n", "a", `"my dog"`, ``)
+		}
+	})
+}

@@ -26,6 +26,7 @@ type world struct {
 	store  *mem.Store
 	memory *memory.Store
 	damage storage.Call[string, struct{}] // overwrites a record
+	drop   storage.Call[string, struct{}] // deletes a record
 	clear  storage.Call[string, struct{}] // clears a namespace
 }
 
@@ -64,6 +65,10 @@ func newConnected(tb testing.TB, embedder memory.Embedder, connected memory.Conn
 	w := &world{store: mem.New(mem.Options{Registry: reg})}
 	w.damage = storage.Define(reg, "test.damage", func(tx storage.Tx, key string) (none struct{}, err error) {
 		tx.Set(key, []byte("?"))
+		return none, nil
+	})
+	w.drop = storage.Define(reg, "test.drop", func(tx storage.Tx, key string) (none struct{}, err error) {
+		tx.Delete(key)
 		return none, nil
 	})
 	w.clear = storage.Define(reg, "test.clear", func(tx storage.Tx, namespace string) (none struct{}, err error) {
