@@ -138,7 +138,8 @@ func (o *organisation) delete() {
 		"cmd/",                              // saved responses, which expire
 		"feed/",                             // removed by the receivers of traces
 		"peerings/records/", "peers/heard/", // grants
-		"ledger/", // the bill between two organisations
+		"ledger/",                   // the bill between two organisations
+		"model/connected/backends/", // an exclusive one must not become shared
 	}
 	o.until(func() (left string) {
 		o.scan(func(key string, value []byte) {

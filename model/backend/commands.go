@@ -88,7 +88,7 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error)
 		return done, err
 	}
 	if len(r.Tenants) > 0 {
-		details["tenants"], details["exclusive"] = r.Tenants, r.Exclusive
+		details["exclusive"] = r.Exclusive // without the ids, because this is the log of the caller's tenant
 	}
 	if done.New, err = c.table.Put(tx, a.By, &r, details); err != nil {
 		return done, err
