@@ -83,6 +83,7 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) erro
 		{t.waits(), feature.WaitingRuns},
 		{t.usesSeparateApprover(), feature.SeparateApprover},
 		{t.SendCaller || len(t.Bind) > 0, feature.ToolCallers},
+		{t.Bind.UsesOrigin(), feature.FirstOrigins},
 		{t.Kind == KindSearch && !slices.Contains(c.kinds, KindSearch), feature.SearchTools},
 	})
 	if t.Offers, t.LeftOut, t.Card, t.Server = nil, nil, nil, ""; err != nil || c.prepare == nil {

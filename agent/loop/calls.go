@@ -19,7 +19,8 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 	}
 	ctx, callID, in := w.ctx, action.Requested.CallID, tool.Invocation{
 		Auth: new(w.work.Auth), Tenant: w.tenant, RunID: w.work.RunID, AgentID: w.work.AgentID, MemoryOwner: w.memoryOwner,
-		User: tool.User{ID: w.work.Request.Context.UserID, Origin: w.work.Origin}, Tool: action.Tool, EffectID: action.EffectID,
+		User: tool.User{ID: w.work.Request.Context.UserID, Origin: w.work.Origin, FirstOrigin: w.work.FirstOrigin},
+		Tool: action.Tool, EffectID: action.EffectID,
 		CorrelationID: w.work.CorrelationID, Traceparent: event.WithSpan(w.work.Traceparent, action.Span), Input: action.Requested.Input,
 		Question: action.Question, Answer: action.Answer, NoQuestions: !w.state.plan.CanPark || w.state.plan.NoQuestions,
 		Timeout: time.Duration(action.Requested.TimeoutMS) * time.Millisecond, Exchange: new(action.Exchange), Caller: w.work.Caller,

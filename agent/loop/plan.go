@@ -2,6 +2,7 @@ package loop
 
 import (
 	"errors"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -100,7 +101,7 @@ func (w *worker) plan() (*Plan, error) {
 			p.MaxParallel = work.Request.Options.MaxParallelCalls
 		}
 		p.Contexts = work.ToolContexts
-		p.omitBlocked(work.Auth.PolicyContext, func(t *agent.Tool) bool { return work.PrivateMemory && tools.Shares(a, t) })
+		p.omitBlocked(work.Auth.PolicyContext, func(t *agent.Tool) bool { return w.overshares(a, t) })
 		p.omitUnsupported()
 		p.ToolsOmitted = payload.Fit(p.ToolsOmitted, 4*maxList)
 		p.Terms = work.Terms
@@ -117,6 +118,15 @@ func (w *worker) plan() (*Plan, error) {
 		return w.planInput(p, a)
 	})
 	return p, err
+}
+
+// overshares reports whether a's calls of t would give a partner's run memory that it may not share.
+// A call uses the definitions that are checked here, so no later change of them gets past it.
+func (w *worker) overshares(a *agent.Agent, t *agent.Tool) bool {
+	if !w.r.o.Tools.Shares(a, t) {
+		return false
+	}
+	return w.work.PrivateMemory || slices.Contains(w.work.AddedScopes, tool.SharedScope(t))
 }
 
 // reauthorize looks up the rights of the run's creator after a wait during which the worker kept the

@@ -3,6 +3,8 @@ package run
 import (
 	"slices"
 	"strings"
+
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // Origin says where another organisation's run came from.
@@ -15,6 +17,21 @@ type Origin struct {
 	// TenantID is the tenant's id at the origin.
 	TenantID string `json:"tenant_id"`
 }
+
+// Brokering is what an executor knows of a run that its sender brokers for a third organisation.
+type Brokering struct {
+	// FirstOrigin is the sender's opaque name for the tenant at which the chain began. The sender
+	// chooses it, so it means something only together with the sender's own identity.
+	FirstOrigin string `json:"first_origin,omitempty"`
+	// SeparateMemory says that all brokers let the run use memory that is separate for its first
+	// origin, and search named namespaces.
+	SeparateMemory bool `json:"separate_memory,omitempty"`
+	// AddedScopes are the memory scopes that the run has only for that purpose.
+	AddedScopes []tenancy.Scope `json:"added_scopes,omitempty"`
+}
+
+// FirstOriginLen is the length of the names that this release gives to first origins.
+const FirstOriginLen = 32
 
 // TurnOf tells an executor that a run is a turn of a conversation, whose id stays with the origin.
 type TurnOf struct {

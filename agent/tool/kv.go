@@ -36,6 +36,18 @@ func ownerShares(a *agent.Agent) bool {
 	return a.MemoryOwner == "" || a.MemoryOwner == agent.AgentMemory
 }
 
+// SharedScope returns the scope with which t, for which Shares holds, uses the memory of the tenant or
+// of an agent. It is "" for a search of a named namespace, to which no run can write.
+func SharedScope(t *agent.Tool) tenancy.Scope {
+	switch {
+	case t.ID == KVPut:
+		return tenancy.MemoryWrite
+	case t.Kind == agent.KindSearch && searchConfigOf(t).Namespace != "":
+		return ""
+	}
+	return tenancy.MemoryRead
+}
+
 // checkGrant returns fault.Forbidden for a run from another organisation that lacks scope.
 func (in *Invocation) checkGrant(scope tenancy.Scope) error {
 	if in.User.Origin != "" && !in.Auth.Has(scope) {
@@ -61,7 +73,11 @@ func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
 		if in.User.Origin == "" {
 			return kvNamespace, nil
 		}
-		return fmt.Sprintf("%s.partner-%x", kvNamespace, sha256.Sum256([]byte(in.User.Origin))), nil
+		owner := in.User.Origin
+		if in.User.FirstOrigin != "" { // the partner chooses it, and so it only divides the partner's own part
+			owner += "\x00" + in.User.FirstOrigin
+		}
+		return fmt.Sprintf("%s.partner-%x", kvNamespace, sha256.Sum256([]byte(owner))), nil
 	case agent.UserMemory:
 		switch u := in.User; {
 		case u.ID == "":

@@ -61,6 +61,8 @@ type User struct {
 	ID string // "" if the run doesn't say
 	// Origin is the organisation and the tenant that the run comes from, or "" for a run of this tenant.
 	Origin string
+	// FirstOrigin is the opaque name under which Origin brokers the run for a customer, or "".
+	FirstOrigin string
 }
 
 // Kind is the interface that each kind of tool implements. Implementations must be safe for concurrent use.

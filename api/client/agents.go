@@ -104,7 +104,7 @@ type Tool struct {
 	// SeparateApprover says that the requester of a call may not approve it.
 	SeparateApprover bool `json:"separate_approver,omitempty"`
 	// SendCaller tells the tool whom each call is made for. Bind fills in arguments with that: it maps
-	// their names to user_id, principal_id or partner.
+	// their names to user_id, principal_id, partner or origin.
 	SendCaller bool              `json:"send_caller,omitempty"`
 	Bind       map[string]string `json:"bind,omitempty"`
 	// Offers are the tools of an MCP server as they were when the tenant last accepted them, and LeftOut those that can't be used. The node

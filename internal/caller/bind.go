@@ -22,6 +22,9 @@ const (
 // Names returns the bound arguments, sorted.
 func (b Bindings) Names() []string { return slices.Sorted(maps.Keys(b)) }
 
+// UsesOrigin reports whether an argument is bound to the source Origin.
+func (b Bindings) UsesOrigin() bool { return slices.Contains(slices.Collect(maps.Values(b)), Origin) }
+
 // Validate checks the names and the sources.
 func (b Bindings) Validate() error {
 	if len(b) > maxBindings {
@@ -31,8 +34,8 @@ func (b Bindings) Validate() error {
 		if name == "" || len(name) > maxName {
 			return fault.Invalid("tool.bind", "The name of a bound argument has 1 to %d bytes.", maxName)
 		}
-		if !slices.Contains([]string{UserID, PrincipalID, Partner}, b[name]) {
-			return fault.Invalid("tool.bind."+name, "%.64q is no source; bind %s to user_id, principal_id or partner.", b[name], name)
+		if !slices.Contains([]string{UserID, PrincipalID, Partner, Origin}, b[name]) {
+			return fault.Invalid("tool.bind."+name, "%.64q is no source; bind %s to user_id, principal_id, partner or origin.", b[name], name)
 		}
 	}
 	return nil

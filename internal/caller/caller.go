@@ -14,7 +14,8 @@ type Caller struct {
 	// Organization and TenantID are this organisation's, or the direct partner's as its peering proves them.
 	Organization string `json:"organization"`
 	TenantID     string `json:"tenant_id"`
-	// PrincipalID has created the run. A partner's ends in @ and the partner's trust domain.
+	// PrincipalID has created the run. A partner's ends in @ and the partner's trust domain, and
+	// begins with FirstOrigin and a slash if there is one.
 	PrincipalID string `json:"principal_id"`
 	// UserID is what the creator says in context.user_id.
 	UserID string `json:"user_id,omitempty"`
@@ -25,6 +26,8 @@ type Caller struct {
 
 	// TrustDomain is the direct partner's, or "" for a run of this organisation.
 	TrustDomain string `json:"-"`
+	// FirstOrigin is the partner's opaque name for the customer that it brokers the run for, or "".
+	FirstOrigin string `json:"-"`
 }
 
 // The sources of a bound argument.
@@ -32,6 +35,7 @@ const (
 	UserID      = "user_id"
 	PrincipalID = "principal_id"
 	Partner     = "partner"
+	Origin      = "origin"
 )
 
 // qualified matches the ids of partners' users.
@@ -61,7 +65,9 @@ func (c *Caller) value(source string) (string, error) {
 		return c.PrincipalID, nil
 	case source == PrincipalID:
 		return c.PrincipalID + "/" + c.TenantID, nil
-	case source == Partner && !own:
+	case source == Origin && !own && c.FirstOrigin != "":
+		return c.FirstOrigin + "@" + partner, nil
+	case (source == Partner || source == Origin) && !own:
 		return partner, nil
 	}
 	return "", fault.New(fault.Forbidden, "The tool serves only partners, and the run is this organisation's own.")

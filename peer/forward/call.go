@@ -167,7 +167,7 @@ func (f *Forwarder) claims(it *outbound.Forward) trust.ForwardClaims {
 	for _, s := range doing {
 		// A key of this organisation needs no memory scopes for the memory tools, here or there.
 		own := it.Origin == "" && (s == tenancy.MemoryRead || s == tenancy.MemoryWrite)
-		if it.Auth.Has(s) || own && it.Auth.Has(tenancy.ToolsInvoke) {
+		if it.Auth.Has(s) && !slices.Contains(it.Brokering.AddedScopes, s) || own && it.Auth.Has(tenancy.ToolsInvoke) {
 			scopes = append(scopes, s)
 		}
 	}

@@ -77,6 +77,9 @@ func (e *Executor) Accept(ctx context.Context, by *Caller, req *Request, agentID
 	if err == nil {
 		err = e.checkResale(ctx, &by.Peering, a)
 	}
+	if err == nil {
+		err = e.addMemoryScopes(ctx, &by.Peering, a)
+	}
 	if err != nil {
 		return nil, false, 0, notTaken{err}
 	}
@@ -138,6 +141,8 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 		return nil, fault.New(fault.Forbidden, "The run's origin is not who sends it.").With("field", "forward.origin")
 	case o.Attempt == 0 || o.RemainingMS <= 0:
 		return nil, fault.Invalid("forward.origin", "A forwarded run has an attempt and time left.")
+	case o.FirstOrigin != "" && !id.Valid(o.FirstOrigin):
+		return nil, fault.Invalid("forward.origin.first_origin", "first_origin must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
 	if slices.Contains(by.Claims.Via(), e.o.ClusterID) {
 		return nil, fault.New(fault.LoopDetected, "The run has come through this cluster before.").With("via", by.Claims.Via())
@@ -159,6 +164,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 		Inbound: inbound.Inbound{
 			Origin: origin, Attempt: o.Attempt, RemainingMS: o.RemainingMS, FinalAck: o.FinalAck, Waiting: o.RunWaiting,
 			Terms: o.Terms, Settlement: o.Settlement && len(o.ReceiptSalt) > 0, Via: via[:len(via)-1], Turn: o.Conversation,
+			Brokering: run.Brokering{FirstOrigin: o.FirstOrigin, SeparateMemory: o.SeparateMemory && o.FirstOrigin != ""},
 		},
 		RunID: o.RunID, AgentID: agentID, By: tenancy.Actor{Auth: by.Auth, CorrelationID: meta.CorrelationID},
 		Request: create, Journal: o.Journal, Meta: meta,

@@ -170,6 +170,8 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 			MultiHopWaiting: it.Target().Waiting && it.Target().MultiHop,
 			CheckApprovals:  it.ExplicitTooling,
 			Conversation:    it.Turn,
+			FirstOrigin:     it.Brokering.FirstOrigin,
+			SeparateMemory:  it.Brokering.SeparateMemory,
 		},
 	}})
 }

@@ -69,6 +69,9 @@ type Sender struct {
 	CheckApprovals bool `json:"check_approvals,omitempty"`
 	// Conversation is set if the run is a turn of one.
 	Conversation *run.TurnOf `json:"conversation,omitempty"`
+	// FirstOrigin and SeparateMemory are those of run.Brokering.
+	FirstOrigin    string `json:"first_origin,omitempty"`
+	SeparateMemory bool   `json:"separate_memory,omitempty"`
 	// Journal is the run's events so far, from the first, as {"event":{…}}.
 	Journal []json.RawMessage `json:"journal"`
 }

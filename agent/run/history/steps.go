@@ -48,7 +48,7 @@ func RunOfCalls(m *model.Message) string {
 // calls. It also returns the turns of these runs.
 func (s *Service) InputMessages(ctx context.Context, a *run.Assignment) (messages []model.Message, turns []run.Turn, err error) {
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		steps := stepReader{r, a.TenantID, a.AgentID, a.Origin, a.Request.Context.UserID, &a.Auth}
+		steps := stepReader{r, a.TenantID, a.RunID, a.AgentID, a.Origin, a.Request.Context.UserID, &a.Auth}
 		if messages, err = steps.restore(a.Request.Input.ForModel()); err == nil {
 			turns, err = steps.turns(messages)
 		}
@@ -57,11 +57,11 @@ func (s *Service) InputMessages(ctx context.Context, a *run.Assignment) (message
 	return messages, turns, err
 }
 
-// stepReader reads the steps of earlier runs for a run with this agent, origin, user and creator.
+// stepReader reads the steps of earlier runs for the run with this id, agent, origin, user and creator.
 type stepReader struct {
-	r                                 storage.Reader
-	tenantID, agentID, origin, userID string
-	auth                              *tenancy.Auth
+	r                                        storage.Reader
+	tenantID, runID, agentID, origin, userID string
+	auth                                     *tenancy.Auth
 }
 
 // restore inserts the steps of each run before the message with its calls, the latest runs first.
@@ -96,17 +96,31 @@ func (s stepReader) read(runID string, limit int) ([]model.Message, error) {
 	if err := t.read(s.r, st); err != nil {
 		return nil, err
 	}
-	if !s.continues(t.creator, t.origin, t.userID, t.policy) {
-		return nil, nil
+	if ok, err := s.continues(runID, t.creator, t.origin, t.userID, t.policy); !ok {
+		return nil, err
 	}
 	steps := t.messages[t.inputs:max(t.accepted, t.inputs)] // without the last answer
 	return slices.DeleteFunc(steps, func(m model.Message) bool { return !m.InStep() }), nil
 }
 
 // continues reports whether the run may go on with the work of one that has these properties.
-func (s stepReader) continues(creator, origin, userID string, policy tenancy.PolicyContext) bool {
+func (s stepReader) continues(runID, creator, origin, userID string, policy tenancy.PolicyContext) (bool, error) {
 	sameUser := s.origin != "" || userID == s.userID // a partner may redact its users' ids differently in each run
-	return creator == s.auth.Principal.ID && origin == s.origin && sameUser && s.auth.PolicyContext.Covers(policy)
+	same := creator == s.auth.Principal.ID && origin == s.origin && sameUser && s.auth.PolicyContext.Covers(policy)
+	if !same || origin == "" {
+		return same, nil
+	}
+	var firstOrigins [2]string // a broker's customers may have principals of the same name
+	for i, one := range [...]string{runID, s.runID} {
+		in, err := state.FindRecord[state.InboundRecord](s.r, state.KeysOf(s.tenantID, one).OriginKey())
+		if err != nil {
+			return false, err
+		}
+		if in != nil {
+			firstOrigins[i] = in.FirstOriginName()
+		}
+	}
+	return firstOrigins[0] == firstOrigins[1], nil
 }
 
 // turns returns the turns of the latest runs that have ended with tool calls in messages.
@@ -146,8 +160,8 @@ func (s stepReader) readTurns(k state.Keys) ([]run.Turn, error) {
 	if err != nil {
 		return nil, state.ErrDamaged("request", k, err)
 	}
-	if !s.continues(rec.Auth.Principal.ID, rec.Origin, req.Context.UserID, rec.Auth.PolicyContext) {
-		return nil, nil
+	if ok, err := s.continues(k.RunID, rec.Auth.Principal.ID, rec.Origin, req.Context.UserID, rec.Auth.PolicyContext); !ok {
+		return nil, err
 	}
 	return turns, nil
 }

@@ -74,7 +74,7 @@ func (t *transcript) read(r storage.Reader, st *state.State) error {
 	t.creator, t.origin, t.userID = rec.Auth.Principal.ID, rec.Origin, req.Context.UserID
 	input := req.Input.ForModel()
 	if !t.ownOnly && !t.forwarded {
-		if input, err = (stepReader{r, st.TenantID, st.AgentID, rec.Origin, t.userID, &rec.Auth}).restore(input); err != nil {
+		if input, err = (stepReader{r, st.TenantID, st.RunID, st.AgentID, rec.Origin, t.userID, &rec.Auth}).restore(input); err != nil {
 			return err
 		}
 	}

@@ -141,7 +141,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	}
 	from := state.InboundRecord{
 		Origin: in.Origin, Hash: a.Hash, Withheld: in.Withheld, Terms: limits.terms(in.Terms), Hops: in.Hops,
-		Receipt: in.Receipt, PrivateMemory: in.PrivateMemory, Via: in.Via,
+		Receipt: in.Receipt, PrivateMemory: in.PrivateMemory, Via: in.Via, Brokering: in.Brokering,
 	}
 	from.InheritedTooling = in.Tooling != nil && !in.Tooling.Explicit && in.Settlement
 	from.FetchesResults = in.Settlement // which came with the same release

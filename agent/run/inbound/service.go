@@ -113,6 +113,7 @@ type Inbound struct {
 	// Via has the trust domains that the run has passed before its sender.
 	Via    []string           `json:"via,omitempty"`
 	Create service.CreateArgs `json:"create"`
+	run.Brokering
 	inboundFiles
 }
 

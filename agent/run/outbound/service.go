@@ -110,6 +110,9 @@ type Forward struct {
 	Input run.Input
 	// Turn is set while a turn of a conversation is offered.
 	Turn *run.TurnOf
+	// Brokering is set for a run that works for another organisation. It has what the executor is
+	// told, and the scopes that it must not get.
+	Brokering run.Brokering
 	// Prefix is the journal as it was when the run was offered; empty while the run is held.
 	Prefix [][]byte
 
@@ -162,6 +165,9 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 			if f.Turn, err = turnAt(r, st, f.Target()); err != nil {
 				return err
 			}
+		}
+		if f.Brokering, err = brokering(r, st, &f.Assignment); err != nil {
+			return err
 		}
 		f.Unsent = f.Phase == run.Offered && f.Attempt == 1 && f.FirstEpoch == l.Epoch
 		if f.Waits = st.Phase() == state.AwaitingCalls; !st.Status.Final() {

@@ -19,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -34,6 +35,9 @@ type Work struct {
 	Withheld bool
 	// PrivateMemory is set for a partner's run whose offer doesn't share memory, and for the runs below it.
 	PrivateMemory bool
+	// FirstOrigin and AddedScopes are those of the brokered run that this one is, or is below.
+	FirstOrigin string
+	AddedScopes []tenancy.Scope
 	// Caller is whom the run works for, or nil if the partner's run above it can't be read.
 	Caller *caller.Caller
 	// Turns has what vendors want back of the answers in the journal.
@@ -191,7 +195,12 @@ func (s *Service) readRestrictions(r storage.Reader, st *state.State, w *Work) (
 		return err
 	}
 	_, in, err := st.InboundRoot(r)
-	w.PrivateMemory, w.Caller = in != nil && in.PrivateMemory, s.callerOf(a, in)
+	switch w.Caller = s.callerOf(a, in); {
+	case in != nil:
+		w.PrivateMemory, w.FirstOrigin, w.AddedScopes = in.PrivateMemory, in.FirstOriginName(), in.AddedScopes
+	case a.Origin != "": // an orphan, which is being canceled, gets nobody's memory
+		w.PrivateMemory, w.FirstOrigin = true, a.RunID
+	}
 	return err
 }
 
@@ -202,6 +211,9 @@ func (s *Service) callerOf(a *run.Assignment, in *state.InboundRecord) *caller.C
 	}
 	if in != nil {
 		c.Organization, c.TenantID, c.TrustDomain, c.Via = in.Organization, in.TenantID, in.TrustDomain, in.Via
+		if c.FirstOrigin = in.FirstOriginName(); c.FirstOrigin != "" {
+			c.PrincipalID = c.FirstOrigin + "/" + c.PrincipalID
+		}
 	} else if a.Origin != "" {
 		return nil
 	}

@@ -7334,7 +7334,7 @@ components:
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. Then it ends with `timeout`, and the run continues. Default: until the run's deadline."}
             config: {$ref: "#/components/schemas/ToolConfig"}
             send_caller: {type: boolean, nullable: true, description: "Each call carries the organisation, tenant, principal and user that it is made for. Not for `agent` and `search`. Default: `false`."}
-            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments that the node fills in, and the model doesn't see. Each name maps to `user_id`, `principal_id` or `partner`."}
+            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments that the node fills in, and the model doesn't see. Each name maps to `user_id`, `principal_id`, `partner` or `origin`."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ToolQueue:
@@ -7395,7 +7395,7 @@ components:
         approval: {type: string, enum: [never, always]}
         separate_approver: {type: boolean}
         send_caller: {type: boolean}
-        bind: {type: object, additionalProperties: {type: string, enum: [user_id, principal_id, partner]}}
+        bind: {type: object, additionalProperties: {type: string, enum: [user_id, principal_id, partner, origin]}}
         wait_ms: {type: integer, format: int64, minimum: 1}
         config:
           type: object

@@ -59,6 +59,7 @@ type InboundRecord struct {
 	Hops int `json:"hops,omitempty"`
 	// Via is that of Inbound.
 	Via []string `json:"via,omitempty"`
+	run.Brokering
 	// LiftsCalls and MayApprove are those of Inbound. Lifted is a digest of the calls below the run
 	// that its last run.waiting event stands for.
 	LiftsCalls bool   `json:"lifts_calls,omitempty"`
@@ -85,6 +86,15 @@ func ReadInbound(r storage.Reader, k Keys) (*InboundRecord, error) {
 		err = ErrDamaged("origin", k, nil)
 	}
 	return in, err
+}
+
+// FirstOriginName returns the sender's name for the first origin, or "" if the run isn't brokered. A
+// broker of an earlier release sends none, and only the organisations behind it can be told apart.
+func (in *InboundRecord) FirstOriginName() string {
+	if in.FirstOrigin != "" || len(in.Via) == 0 {
+		return in.FirstOrigin
+	}
+	return run.Hash(in.Via...)[:run.FirstOriginLen]
 }
 
 // Save stores the record of the run's origin.

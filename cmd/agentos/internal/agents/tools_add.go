@@ -204,5 +204,5 @@ func agentToolConfig(a *cli.App, f *agentToolFlags) (_ json.RawMessage, err erro
 // The help of the flags that tell a tool its caller.
 const (
 	sendCallerUsage = "tell the tool the organisation, tenant, principal and user of each call"
-	bindUsage       = "fill in an argument from the caller, as `NAME=SOURCE`; the source is user_id, principal_id or partner"
+	bindUsage       = "fill in an argument from the caller, as `NAME=SOURCE`; the source is user_id, principal_id, partner or origin"
 )
