@@ -126,7 +126,8 @@ func (w *worker) overshares(a *agent.Agent, t *agent.Tool) bool {
 	if !w.r.o.Tools.Shares(a, t) {
 		return false
 	}
-	return w.work.PrivateMemory || slices.Contains(w.work.AddedScopes, tool.SharedScope(t))
+	consented := !w.work.PrivateMemory || slices.Contains(w.work.SharedNamespaces, tool.SharedNamespace(a, t))
+	return !consented || slices.Contains(w.work.AddedScopes, tool.SharedScope(t))
 }
 
 // reauthorize looks up the rights of the run's creator after a wait during which the worker kept the

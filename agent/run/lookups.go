@@ -41,6 +41,9 @@ type Peerings interface {
 	Limit(r storage.Reader, from *Origin, tenantID string) (int64, error)
 	// Disclosure returns what from may see of its runs in a tenant. Without a grant, they are withheld.
 	Disclosure(r storage.Reader, from *Origin, tenantID string) (Disclosure, error)
+	// SharedNamespaces returns the namespaces that the offer of agentID lets from's runs share. It
+	// returns none without an offer, and limited is false then, or if the offer names none yet.
+	SharedNamespaces(r storage.Reader, from *Origin, tenantID, agentID string) (namespaces []string, limited bool, err error)
 	// Revoked reports whether a peering has ended for good.
 	Revoked(r storage.Reader, peeringID string) (bool, error)
 	// Replaced reports whether a peering has been reattached to another cluster than this one.

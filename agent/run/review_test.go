@@ -30,6 +30,10 @@ func (*limitedPeerings) Disclosure(storage.Reader, *run.Origin, string) (run.Dis
 	return run.Disclosure{}, nil
 }
 
+func (*limitedPeerings) SharedNamespaces(storage.Reader, *run.Origin, string, string) ([]string, bool, error) {
+	return nil, false, nil
+}
+
 func (*limitedPeerings) Revoked(storage.Reader, string) (bool, error) { return false, nil }
 
 func (*limitedPeerings) Replaced(storage.Reader, string, string) (bool, error) { return false, nil }

@@ -130,6 +130,15 @@ func (s *Set) Shares(a *agent.Agent, t *agent.Tool) bool {
 	return (builtin || t.Kind != agent.KindSearch) && Shares(a, t)
 }
 
+// SharedNamespace returns the namespace that a's calls of t use, if Shares holds for them.
+func SharedNamespace(a *agent.Agent, t *agent.Tool) string {
+	if t.Kind == agent.KindSearch && searchConfigOf(t).Namespace != "" {
+		return searchConfigOf(t).Namespace
+	}
+	namespace, _ := (&Invocation{AgentID: a.ID, MemoryOwner: a.MemoryOwner}).namespace("") // a shared owner needs no caller
+	return namespace
+}
+
 // Shares reports whether a's calls of t would give a partner's run memory that other runs use too. A
 // bound search is confined to its caller.
 func Shares(a *agent.Agent, t *agent.Tool) bool {

@@ -46,7 +46,12 @@ type Offer struct {
 	// ShareMemory and KeepGrant are as in NewOffer.
 	ShareMemory bool `json:"share_memory,omitempty"`
 	KeepGrant   bool `json:"keep_grant,omitempty"`
+	// SharedNamespaces are those for which ShareMemory was given. They are nil until the cluster records them.
+	SharedNamespaces []string `json:"shared_namespaces,omitzero"`
 }
+
+// SharesAnyNamespace reports whether the offer shares memory in a cluster that doesn't record namespaces yet.
+func (o Offer) SharesAnyNamespace() bool { return o.ShareMemory && o.SharedNamespaces == nil }
 
 // NewOffer describes an offer for AddOffer.
 type NewOffer struct {
@@ -68,8 +73,10 @@ type NewOffer struct {
 	// Budget and MaxRunCostUSD are set in the partner's grant, unless they are nil.
 	Budget        *GrantBudget `json:"budget,omitempty"`
 	MaxRunCostUSD *float64     `json:"max_run_cost_usd,omitempty"`
-	// ShareMemory confirms that the partner's runs may use memory that other runs use too.
+	// ShareMemory confirms that the partner's runs may use the namespaces that the agent now shares
+	// with other runs. False keeps an earlier consent, and EndSharing withdraws it.
 	ShareMemory bool `json:"share_memory,omitempty"`
+	EndSharing  bool `json:"end_sharing,omitempty"`
 	// KeepGrant confirms that the partner keeps a grant for all agents of the tenant.
 	KeepGrant bool `json:"keep_grant,omitempty"`
 	// Listed puts the agent's name on this organisation's card; nil keeps what an existing offer says.

@@ -40,6 +40,15 @@ func (Grants) Disclosure(r storage.Reader, from *run.Origin, tenantID string) (r
 	return run.Disclosure{Withheld: grant.Withholds(), Approves: slices.Contains(grant.Scopes, tenancy.CallsApprove)}, nil
 }
 
+// SharedNamespaces implements run.Peerings.
+func (Grants) SharedNamespaces(r storage.Reader, from *run.Origin, tenantID, agentID string) ([]string, bool, error) {
+	o, err := registry.GetOffer(r, from.PeeringID, &registry.Grant{TenantID: from.TenantID, LocalTenantID: tenantID}, agentID)
+	if o == nil || err != nil {
+		return nil, false, err
+	}
+	return o.SharedNamespaces, !o.SharesAnyNamespace(), nil
+}
+
 // Revoked implements run.Peerings.
 func (Grants) Revoked(r storage.Reader, peeringID string) (bool, error) {
 	p, err := registry.GetPeering(r, peeringID)

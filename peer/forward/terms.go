@@ -38,7 +38,7 @@ func applyOffer(tx storage.Tx, grant *registry.Grant, in *inbound.Inbound) error
 	}
 	terms := offer.At(tx.Now()).Terms
 	if !terms.Priced() || accepted != nil && !terms.Exceeds(accepted) {
-		in.Terms, in.PrivateMemory = &terms, !offer.ShareMemory
+		in.Terms, in.PrivateMemory = &terms, !offer.SharesAnyNamespace()
 		in.Withheld = in.Withheld || offer.Journal == registry.JournalWithheld
 		return nil
 	}

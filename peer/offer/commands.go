@@ -26,6 +26,7 @@ func Define(reg *storage.Registry, agents *agent.Commands) *Commands {
 	c.add = storage.Define(reg, "offer.add", c.evalAdd)
 	c.remove = storage.Define(reg, "offer.remove", evalRemove)
 	reg.Declare(agent.OnDelete(removeAll))
+	reg.Declare(registry.Migration{Feature: feature.SharedNamespaces, Apply: c.recordNamespaces})
 	return c
 }
 
@@ -78,7 +79,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if err := req.checkRoom(o, &g, offered); err != nil {
 		return done, err
 	}
-	if done.Warnings, err = c.extend(tx, &g, o, offered); err != nil {
+	if done.Warnings, err = c.extend(tx, &g, o, offered, req.consent(o, done.Created)); err != nil {
 		return done, err
 	}
 	if announced != nil && announced.Terms != *req.Terms {
@@ -128,7 +129,7 @@ func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, 
 	}
 	o.Conditions, o.UpdatedAt = o.At(now), now
 	o.Journal = cmp.Or(r.Journal, o.Journal, registry.JournalWithheld)
-	o.ShareMemory, o.KeepGrant = o.ShareMemory || r.ShareMemory, o.KeepGrant || r.KeepGrant
+	o.KeepGrant = o.KeepGrant || r.KeepGrant
 	if r.Listed != nil {
 		o.Listed = *r.Listed
 	}

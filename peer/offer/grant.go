@@ -38,7 +38,9 @@ func grantFor(p *registry.Peering, r *Request) (registry.Grant, error) {
 }
 
 // extend changes g so that the partner can run the offered agent.
-func (c *Commands) extend(r storage.Reader, g *registry.Grant, o *registry.Offer, a *agent.Agent) (warnings []string, err error) {
+func (c *Commands) extend(
+	r storage.Reader, g *registry.Grant, o *registry.Offer, a *agent.Agent, consent consent,
+) (warnings []string, err error) {
 	if g.Agents == nil && !o.KeepGrant {
 		command, err := narrow(r, o, o.AgentID)
 		if err != nil {
@@ -70,31 +72,13 @@ func (c *Commands) extend(r storage.Reader, g *registry.Grant, o *registry.Offer
 		}
 		plain = plain || offer == nil
 	}
-	searches, err := c.reach(r, g.LocalTenantID, []*agent.Agent{a}, c.hasSearch)
+	added, warnings, err := c.newScopes(r, g, a, others, consent)
 	if err != nil {
 		return nil, err
 	}
-	shared, err := c.sharesMemory(r, a)
-	if err != nil {
+	lacking, err := c.share(r, o, a, consent)
+	if warnings = append(warnings, lacking...); err != nil {
 		return nil, err
-	}
-	added := missingScopes(g, a, searches)
-	shared = shared || hasMemory(added) && g.Agents == nil
-	switch {
-	case shared || o.ShareMemory:
-	case hasMemory(added):
-		shared, err = c.reach(r, g.LocalTenantID, append(others, a), c.sharesMemory)
-	case hasMemory(g.Scopes):
-		shared, err = c.reach(r, g.LocalTenantID, []*agent.Agent{a}, c.sharesMemory)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if shared && !o.ShareMemory {
-		return nil, fault.New(fault.Conflict, "The partner's runs could read and overwrite memory that other runs use. Set memory_owner "+
-			"of the grant's agents, and of those that they call, to partner, user or run, and bind their searches; "+
-			"or confirm it with --share-memory.").
-			With("field", "offer.share_memory")
 	}
 	if g.Scopes = append(g.Scopes, added...); plain && len(added) > 0 {
 		warnings = append(warnings, fmt.Sprintf("The grant gains the scopes %v, also for its other agents.", added))
@@ -122,65 +106,6 @@ func missingScopes(g *registry.Grant, a *agent.Agent, searches bool) []tenancy.S
 		needed = append(needed, tenancy.MemoryWrite)
 	}
 	return slices.DeleteFunc(needed, func(s tenancy.Scope) bool { return slices.Contains(g.Scopes, s) })
-}
-
-func hasMemory(scopes []tenancy.Scope) bool {
-	return slices.Contains(scopes, tenancy.MemoryRead) || slices.Contains(scopes, tenancy.MemoryWrite)
-}
-
-// searchesOf returns a's tools of kind search.
-func (c *Commands) searchesOf(r storage.Reader, a *agent.Agent) (searches []*agent.Tool, err error) {
-	for _, toolID := range a.ToolIDs {
-		t, err := c.agents.Tool(r, a.TenantID, toolID)
-		if err == nil && t.Kind == agent.KindSearch {
-			searches = append(searches, t)
-		} else if err != nil && !fault.Is(err, fault.NotFound) {
-			return nil, err
-		}
-	}
-	return searches, nil
-}
-
-func (c *Commands) hasSearch(r storage.Reader, a *agent.Agent) (bool, error) {
-	searches, err := c.searchesOf(r, a)
-	return len(searches) > 0, err
-}
-
-// sharesMemory reports whether a's callers would use the same memory.
-func (c *Commands) sharesMemory(r storage.Reader, a *agent.Agent) (bool, error) {
-	searches, err := c.searchesOf(r, a)
-	return tool.SharesMemory(a) || slices.ContainsFunc(searches, func(t *agent.Tool) bool { return tool.Shares(a, t) }), err
-}
-
-// reach reports whether is holds for one of the agents, or for one that they call at any depth. A called
-// agent has the scopes of its caller.
-func (c *Commands) reach(
-	r storage.Reader, tenantID string, agents []*agent.Agent, is func(storage.Reader, *agent.Agent) (bool, error),
-) (bool, error) {
-	seen := make(map[string]bool) // by tool id
-	for ; len(agents) > 0; agents = agents[1:] {
-		if found, err := is(r, agents[0]); found || err != nil {
-			return found, err
-		}
-		for _, toolID := range agents[0].ToolIDs {
-			if seen[toolID] {
-				continue
-			}
-			seen[toolID] = true
-			var called *agent.Agent
-			t, err := c.agents.Tool(r, tenantID, toolID)
-			if err == nil && tool.AgentOf(t) != "" {
-				called, err = c.agents.Agent(r, tenantID, tool.AgentOf(t))
-			}
-			if err != nil && !fault.Is(err, fault.NotFound) {
-				return false, err
-			}
-			if err == nil && called != nil {
-				agents = append(agents, called)
-			}
-		}
-	}
-	return false, nil
 }
 
 // narrow returns the command that restricts the grant of o to the agents of its other offers, and to

@@ -39,6 +39,8 @@ type Request struct {
 	MaxRunCostUSD *float64 `json:"max_run_cost_usd"`
 	ShareMemory   bool     `json:"share_memory"`
 	KeepGrant     bool     `json:"keep_grant"`
+	// EndSharing withdraws the consent of an earlier ShareMemory, whose false means to keep it.
+	EndSharing bool `json:"end_sharing,omitempty"`
 	// Listed is nil to keep the offer's.
 	Listed *bool `json:"listed,omitempty"`
 }
@@ -80,6 +82,8 @@ func (r *Request) normalize() error {
 		return fault.Invalid("offer.model_ref", "A model is named by tier:fast, tier:balanced, tier:premium, its id, or backend/model.")
 	case !slices.Contains([]string{"", registry.JournalWithheld, registry.JournalFull}, r.Journal):
 		return fault.Invalid("offer.journal", "journal must be withheld or full.")
+	case r.ShareMemory && r.EndSharing:
+		return fault.Invalid("offer.end_sharing", "end_sharing must be false if share_memory is true.")
 	case r.Terms == nil && !r.From.IsZero():
 		return fault.Invalid("offer.from", "from needs the terms that it announces.")
 	}
@@ -173,8 +177,10 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 			return err
 		}
 		p, err := registry.FindPeering(r, req.Organization)
-		args.PeeringID = p.ID
-		return err
+		if args.PeeringID = p.ID; err != nil {
+			return err
+		}
+		return req.checkEndSharing(r, p.ID)
 	})
 	if err == nil {
 		args.Agent, err = s.agentFor(ctx, &req)

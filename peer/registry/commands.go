@@ -53,12 +53,12 @@ func Define(reg *storage.Registry) *Commands {
 		SetState:            storage.Define(reg, "cluster.member.state", setMemberState),
 		PutToken:            storage.Define(reg, "cluster.token.put", putToken),
 		RequestTransfer:     storage.Define(reg, "cluster.wish", requestTransfer),
-		RaiseVersion:        storage.Define(reg, "cluster.version.raise", raiseVersion),
+		RaiseVersion:        storage.Define(reg, "cluster.version.raise", migrations{reg}.raiseVersion),
 
 		PutSecret:    storage.Define(reg, "cluster.secret.put", putSecret),
 		RevokeSecret: storage.Define(reg, "cluster.secret.revoke", revokeSecret),
 		SecretJoin:   storage.Define(reg, "cluster.secret.join", joinBySecret),
-		Finalize:     storage.Define(reg, "cluster.version.finalize", finalize),
+		Finalize:     storage.Define(reg, "cluster.version.finalize", migrations{reg}.finalize),
 		ReplaceCA:    storage.Define(reg, "cluster.ca.replace", replaceCA),
 		RetireCA:     storage.Define(reg, "cluster.ca.retire", retireCA),
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -20,7 +19,7 @@ func PutOffer(tx storage.Tx, by tenancy.By, p *Peering, o *Offer, g Grant) error
 			MaxOffers, p.Organization)
 	}
 	tx.Set(offerIndex+o.Position(), nil)
-	if err := jsonkv.Set(tx, o.key(), o); err != nil {
+	if err := o.Save(tx); err != nil {
 		return err
 	}
 	if err := o.audit(tx, by, "offer.put"); err != nil {
@@ -77,6 +76,9 @@ func (o *Offer) audit(tx storage.Tx, by tenancy.By, action string) error {
 	}
 	if o.Listed {
 		details["listed"] = true
+	}
+	if len(o.SharedNamespaces) > 0 {
+		details["shared_namespaces"] = o.SharedNamespaces
 	}
 	if o.Announced != nil {
 		details["announced_price"] = o.Announced.Terms.Price()

@@ -31,6 +31,9 @@ type Offer struct {
 	Conditions
 	// Listed puts the agent's name on this organisation's card.
 	Listed bool `json:"listed,omitempty"`
+	// SharedNamespaces are those for which ShareMemory was given, sorted. They are nil before
+	// feature.SharedNamespaces, and the consent then covers any.
+	SharedNamespaces []string `json:"shared_namespaces,omitzero"`
 	// ShareMemory and KeepGrant record what the operator has confirmed.
 	ShareMemory bool      `json:"share_memory,omitempty"`
 	KeepGrant   bool      `json:"keep_grant,omitempty"`
@@ -83,6 +86,12 @@ func (o *Offer) OfferID() string {
 func (o *Offer) key() string {
 	return tenancy.TenantKey(o.TenantID, "offers", o.AgentID, o.PeeringID, o.PartnerTenantID)
 }
+
+// SharesAnyNamespace reports whether o has a consent to share memory that names no namespaces yet.
+func (o *Offer) SharesAnyNamespace() bool { return o.ShareMemory && o.SharedNamespaces == nil }
+
+// Save stores an existing offer again, without an audit record. It must be part of a command.
+func (o *Offer) Save(tx storage.Tx) error { return jsonkv.Set(tx, o.key(), o) }
 
 // Position returns o's place in lists.
 func (o *Offer) Position() string {

@@ -38,7 +38,7 @@ type Finalized struct {
 
 // finalize raises the cluster's version to the highest that any member supports. It refuses if one of them doesn't support it, so that
 // an operator who is in the middle of an upgrade keeps the way back.
-func finalize(tx storage.Tx, f Finalization) (done Finalized, err error) {
+func (m migrations) finalize(tx storage.Tx, f Finalization) (done Finalized, err error) {
 	done.ID, err = f.Request.once(tx, f.ID, func() error {
 		u, err := GetUpgrade(tx)
 		if err != nil {
@@ -47,7 +47,7 @@ func finalize(tx storage.Tx, f Finalization) (done Finalized, err error) {
 		if len(u.Behind) > 0 {
 			return u.Refusal()
 		}
-		_, err = raiseVersion(tx, f.By)
+		_, err = m.raiseVersion(tx, f.By)
 		return err
 	})
 	return done, err
@@ -160,12 +160,30 @@ const firstVersion = 1
 // storeVersion returns the highest store version that the member's binary supports.
 func (m *Member) storeVersion() int { return max(m.StoreVersion, firstVersion) }
 
+// A Migration is part of the command that gives the cluster a feature. A package whose records have
+// to change then declares one in the registry.
+type Migration struct {
+	Feature feature.Feature
+	Apply   func(tx storage.Tx) error
+}
+
+// migrations has the commands that apply the migrations which are declared in reg.
+type migrations struct{ reg *storage.Registry }
+
 // raiseVersion raises the cluster's version to the lowest version of its members, as reported by themselves, and returns the version
 // that is then in force. The version never decreases, because newer data may already be anywhere in the store.
-func raiseVersion(tx storage.Tx, by tenancy.By) (int, error) {
+func (m migrations) raiseVersion(tx storage.Tx, by tenancy.By) (int, error) {
 	u, err := GetUpgrade(tx)
 	if err != nil || u.Supported == u.InUse {
 		return u.InUse, err
+	}
+	for _, one := range storage.Declared[Migration](m.reg) {
+		if one.Feature.In(u.InUse) || !one.Feature.In(u.Supported) {
+			continue
+		}
+		if err := one.Apply(tx); err != nil {
+			return u.InUse, err
+		}
 	}
 	return u.Supported, putAudited(tx, versionKey, u.Supported, by, "cluster.store_version", "cluster", map[string]any{"from": u.InUse, "to": u.Supported})
 }

@@ -222,6 +222,10 @@ func offerGrants(t *testing.T, m *market) {
 	m.seller.Want(t, 201, "PUT", "/v1/agents/agt_front",
 		harness.JSON(`{"agent":{"tool_ids":["tool.kv.get","tool.colleague"],"memory_owner":"partner"}}`))
 	mentions(t, m.add(t, false, "agt_front"), "--share-memory")
+	for _, step := range [][2]string{{"--share-memory", "kv"}, {"--per-run=0", "kv"}, {"--share-memory=false", "none"}} {
+		printed := strings.Join(strings.Fields(m.add(t, true, "agt_front", step[0])), " ")
+		mentions(t, printed, "shared memory "+step[1])
+	}
 }
 
 func offerTools(t *testing.T, m *market) {

@@ -100,7 +100,8 @@ type Inbound struct {
 	MayApprove bool `json:"may_approve,omitempty"`
 	// Tooling is set if the request has lists of tools.
 	Tooling *inboundTooling `json:"tooling,omitempty"`
-	// PrivateMemory says that the run's offer doesn't share memory. It is set before Accept is called.
+	// PrivateMemory says that the run has an offer, and shares only the namespaces that this names.
+	// It is set before Accept is called.
 	PrivateMemory bool `json:"-"`
 	// Receipt is set if the origin gets a receipt.
 	Receipt *state.ReceivedOffer `json:"receipt,omitempty"`

@@ -33,8 +33,10 @@ type Work struct {
 	Terms *negotiation.Terms
 	// Withheld is set for a partner's run whose work the partner may not see, and for the runs below it.
 	Withheld bool
-	// PrivateMemory is set for a partner's run whose offer doesn't share memory, and for the runs below it.
-	PrivateMemory bool
+	// PrivateMemory is set for a partner's run under an offer, and for the runs below it. They share
+	// no memory with other runs but the SharedNamespaces that the offer has now.
+	PrivateMemory    bool
+	SharedNamespaces []string
 	// FirstOrigin and AddedScopes are those of the brokered run that this one is, or is below.
 	FirstOrigin string
 	AddedScopes []tenancy.Scope
@@ -194,12 +196,17 @@ func (s *Service) readRestrictions(r storage.Reader, st *state.State, w *Work) (
 	if w.Withheld, err = s.queries.IsWithheld(r, st); err != nil {
 		return err
 	}
-	_, in, err := st.InboundRoot(r)
+	root, in, err := st.InboundRoot(r)
 	switch w.Caller = s.callerOf(a, in); {
 	case in != nil:
 		w.PrivateMemory, w.FirstOrigin, w.AddedScopes = in.PrivateMemory, in.FirstOriginName(), in.AddedScopes
 	case a.Origin != "": // an orphan, which is being canceled, gets nobody's memory
 		w.PrivateMemory, w.FirstOrigin = true, a.RunID
+	}
+	if in != nil && s.peerings != nil {
+		var limited bool
+		w.SharedNamespaces, limited, err = s.peerings.SharedNamespaces(r, &in.Origin, root.TenantID, root.AgentID)
+		w.PrivateMemory = w.PrivateMemory || limited
 	}
 	return err
 }

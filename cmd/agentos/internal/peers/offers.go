@@ -189,6 +189,11 @@ func offerRows(t *cli.Table, o *client.Offer) {
 	t.Row("tenant", o.TenantID)
 	t.Row("to", partner(o))
 	termsRows(t, o.Terms, o.Announced, o.Journal)
+	if o.SharesAnyNamespace() {
+		t.Row("shared memory", "any namespace, until the cluster's upgrade is final")
+	} else {
+		t.Row("shared memory", cmp.Or(strings.Join(o.SharedNamespaces, ", "), "none"))
+	}
 	if o.Listed {
 		t.Row("listed", "yes: its name is on your card")
 	}

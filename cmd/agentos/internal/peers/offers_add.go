@@ -53,6 +53,9 @@ replaced as a whole, and everything that you leave out stays.`,
 				if err != nil {
 					return hintAtMissing(err, f.offer.TenantID)
 				}
+				if f.offer.EndSharing && o.ShareMemory {
+					return errIgnored("--share-memory=false")
+				}
 				limits := offerLimits(cmd.Context(), a, c, o)
 				return a.PrintResponse(c, func(t *cli.Table) {
 					offerRows(t, o)
@@ -75,7 +78,8 @@ replaced as a whole, and everything that you leave out stays.`,
 	flags.BoolVar(&f.subcontracts, "subcontracts", false, "declare that you may subcontract work to other organisations")
 	flags.BoolVar(&f.repeatable, "repeatable", false, "declare that runs are safe to repeat, so that a buyer may replace lost runs")
 	flags.StringVar(&f.offer.Journal, "journal", "", "how much of a run's journal the buyer sees: withheld (the default) or full")
-	flags.BoolVar(&f.offer.ShareMemory, "share-memory", false, "confirm that the partner's runs may use memory that other runs use")
+	flags.BoolVar(&f.offer.ShareMemory, "share-memory", false,
+		"confirm that the partner's runs may use the namespaces that the agent now shares with other runs; =false ends that")
 	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the partner keeps its grant for all agents of the tenant")
 	flags.BoolVar(&f.listed, "listed", false, "put the agent's name on your card, which introduced organisations see")
 	f.budget.add(flags)
@@ -94,6 +98,7 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 	case len(args) == 1:
 		o.AgentID = args[0]
 	}
+	o.EndSharing = cmd.Flags().Changed("share-memory") && !o.ShareMemory
 	if cmd.Flags().Changed("listed") {
 		o.Listed = &f.listed
 	}
@@ -118,6 +123,11 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 		o.Budget, o.MaxRunCostUSD = g.Quotas.Budget, g.Quotas.MaxRunCostUSD
 	}
 	return err
+}
+
+// errIgnored returns the error for a restriction that a node of an earlier release has ignored.
+func errIgnored(flag string) error {
+	return fault.New(fault.UnsupportedCapability, "The offer is stored, but the node has ignored %s; upgrade the node.", flag)
 }
 
 // hintAtMissing adds the list to look at to an error that says what a new offer names and doesn't exist.
