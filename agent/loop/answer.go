@@ -1,6 +1,7 @@
 package loop
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -19,6 +20,19 @@ const maxMisfits = 3
 const maxRefusal = 2 << 10
 
 const noJSON = "It isn't JSON, and nothing but JSON is allowed."
+
+// planSchemas sets the schemas of the answer. The request's replaces the agent's own, unless that is fixed.
+func (p *Plan) planSchemas(asked, own json.RawMessage, fixed bool) {
+	p.OutputSchema, p.TextOnly = own, !p.CanPark && len(asked) == 0
+	switch {
+	case len(asked) == 0 || bytes.Equal(asked, own):
+	case fixed:
+		p.SecondSchema = asked
+		p.Instructions = strings.TrimSpace(p.Instructions + "\n\nYour final answer also has to fit this JSON Schema:\n" + string(asked))
+	default:
+		p.OutputSchema = asked
+	}
+}
 
 // foldOutputText takes a text of the model as the run's answer. If it doesn't fit the run's schema, the model is told why, and answers again.
 func (s *State) foldOutputText(body *payload.ModelCompleted) {
@@ -69,7 +83,11 @@ func (p *Plan) answerOf(text string, files json.RawMessage) (answer *payload.Out
 	case tool.EncodedLen(string(value))+len(value)+len(files) > MaxOutput: // the output has text and value
 		return nil, "It is too long."
 	}
-	if err := p.CheckInput(&agent.Tool{InputSchema: p.OutputSchema}, value); err != nil {
+	err := p.CheckInput(&agent.Tool{InputSchema: p.OutputSchema}, value)
+	if err == nil && p.SecondSchema != nil {
+		err = p.CheckInput(&agent.Tool{InputSchema: p.SecondSchema}, value)
+	}
+	if err != nil {
 		_, reasons, found := strings.Cut(fault.Of(err).Message, ": ")
 		if !found {
 			return nil, "It can't be checked against the JSON Schema, because that costs too much."

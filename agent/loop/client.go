@@ -3,13 +3,11 @@ package loop
 import (
 	"cmp"
 	"slices"
-	"strings"
 
-	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
-	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/agent/run/partner"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 )
@@ -31,13 +29,17 @@ type Client struct {
 }
 
 // planClient adds the client's part of the input to the plan, and returns the messages before the task.
-// defined are all tools of the agent, also those that the run may not call.
-func (w *worker) planClient(p *Plan, defined []agent.Tool) (earlier []model.Message, err error) {
-	in := &w.work.Request.Input
+// host limits the input of a partner.
+func (w *worker) planClient(p *Plan, host *partner.Agent) (earlier []model.Message, err error) {
+	asked := *w.original()
+	in := &asked.Request.Input
+	if *in = w.work.Request.Input; asked.Origin != "" {
+		*in = host.Input(in)
+	}
 	input := in.ForModel()
 	var kept []run.Turn
 	if in.HasToolCalls() {
-		if input, kept, err = w.r.o.History.InputMessages(w.r.ctx, w.original()); err != nil {
+		if input, kept, err = w.r.o.History.InputMessages(w.r.ctx, &asked); err != nil {
 			return nil, err
 		}
 	}
@@ -53,23 +55,14 @@ func (w *worker) planClient(p *Plan, defined []agent.Tool) (earlier []model.Mess
 		return input[:task], nil
 	}
 	for _, t := range in.Tools {
-		if w.original().Origin != "" && namesTool(t.Name, defined) { // a partner can't replace the agent's tools
-			continue
-		}
 		p.Client.Tools = append(p.Client.Tools, model.Tool{
 			ID: clientToolID, Name: t.Name, Description: t.Description, InputSchema: t.InputSchema, Strict: t.Strict,
 		})
 	}
-	// A forced choice hides the agent's tools, and would show which of the client's were left out.
-	if (in.ToolChoice == "required" || p.Client.has(in.ToolChoice)) && in.ToolChoice != "auto" && (!p.Withheld || len(defined) == 0) {
+	if (in.ToolChoice == "required" || p.Client.has(in.ToolChoice)) && in.ToolChoice != "auto" {
 		p.Client.ToolChoice = in.ToolChoice
 	}
 	return input[:task], nil
-}
-
-// namesTool reports whether a model could take name for that of one of the tools.
-func namesTool(name string, tools []agent.Tool) bool {
-	return slices.ContainsFunc(tools, func(t agent.Tool) bool { return strings.EqualFold(agent.ToolName(name), tool.NameOf(&t)) })
 }
 
 // has reports whether the client has a tool with this name. It hides a tool of the agent.

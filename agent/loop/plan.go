@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run/partner"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
@@ -88,10 +89,8 @@ func (w *worker) plan() (*Plan, error) {
 		w.memoryOwner = a.MemoryOwner
 		w.caller = model.Caller{Auth: &work.Auth, Tenant: tenant, AgentID: work.AgentID, RunID: work.RunID, PolicyID: a.PolicyID}
 		p.ModelRef, p.Instructions, p.AgentRevision = a.ModelRef, a.Instructions, a.Revision
-		p.OutputSchema, p.TextOnly = work.Request.OutputSchema, !work.CanPark && len(work.Request.OutputSchema) == 0
-		if len(p.OutputSchema) == 0 {
-			p.OutputSchema = a.OutputSchema
-		}
+		fixed := work.FixedSchema && len(a.OutputSchema) > 0
+		p.planSchemas(work.Request.OutputSchema, a.OutputSchema, fixed)
 		entitled, tooling := tenant.Entitlements.ToolIDsAllowed, &work.Request.Tooling
 		p.Tools = tool.Allowed(defined, entitled, tooling.Allowlist, tooling.Denymap)
 		for _, one := range tool.Omitted(a.ToolIDs, defined, entitled, tooling.Allowlist, tooling.Denymap) {
@@ -108,7 +107,7 @@ func (w *worker) plan() (*Plan, error) {
 		if p.Parameters, err = parametersOf(a); err != nil {
 			return err
 		}
-		earlier, err := w.planClient(p, defined)
+		earlier, err := w.planClient(p, &partner.Agent{Tools: defined, Withheld: p.Withheld, FixedSchema: fixed})
 		if err != nil {
 			return err
 		}

@@ -99,6 +99,8 @@ type Plan struct {
 	// for readers that know no other.
 	OutputSchema json.RawMessage
 	TextOnly     bool
+	// SecondSchema, unless nil, is another schema that the answer must fit.
+	SecondSchema json.RawMessage
 	Source       Source
 	// Recording is set for a replay, and gives the outcomes of all its calls. LooseTools are run.Replay's.
 	Recording  *replay.Recording

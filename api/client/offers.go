@@ -39,6 +39,8 @@ type Offer struct {
 	Journal         string          `json:"journal"` // withheld or full
 	// Listed says that the agent's name is on this organisation's card.
 	Listed bool `json:"listed,omitempty"`
+	// FixedSchema says that answers must also fit the agent's own output schema.
+	FixedSchema bool `json:"fixed_schema,omitempty"`
 	// Granted is false while the peering's grants don't let the partner run the agent.
 	Granted   bool      `json:"granted"`
 	CreatedAt time.Time `json:"created_at"`
@@ -81,6 +83,8 @@ type NewOffer struct {
 	KeepGrant bool `json:"keep_grant,omitempty"`
 	// Listed puts the agent's name on this organisation's card; nil keeps what an existing offer says.
 	Listed *bool `json:"listed,omitempty"`
+	// FixedSchema makes answers also fit the agent's own output schema; nil keeps what an existing offer says.
+	FixedSchema *bool `json:"fixed_schema,omitempty"`
 }
 
 // AddOffer stores an offer, or changes the one for this agent and partner, and creates or extends

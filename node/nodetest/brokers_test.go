@@ -20,7 +20,14 @@ type trader struct {
 	organization, tenantID string
 }
 
-func traderAt(c *nodetest.Cluster, organization, tenantID string) trader {
+// traderAt returns a tenant, and lifts its limits on rates, which the tests would reach.
+func traderAt(t *testing.T, c *nodetest.Cluster, organization, tenantID string) trader {
+	t.Helper()
+	var u client.TenantUpdate
+	u.Quotas.Runs.RunCreateQPS, u.Quotas.Runs.RunCreateBurst = client.Some(new(1000.0)), client.Some(new(int64(1000)))
+	u.Quotas.Tools.ToolCallsPerMinute = client.Some[*int64](nil)
+	u.Quotas.Models.MaxRequestsPerMinute = client.Some[*int64](nil)
+	result(c.Node(0).Client().UpdateTenant(t.Context(), tenantID, u))(t)
 	return trader{c.Node(0).Client().With(client.Call{TenantID: tenantID}), organization, tenantID}
 }
 
@@ -131,10 +138,12 @@ func newBrokers(t *testing.T) *brokers {
 	transport := &http.Transport{DialContext: acme.Node(0).Network().DialContext}
 	t.Cleanup(transport.CloseIdleConnections)
 	shop := result(client.New(client.Options{BaseURL: acme.Node(0).URL(), Key: key.Secret, HTTP: &http.Client{Transport: transport}}))(t)
+	buyers := [2]trader{traderAt(t, acme, "acme", tenant), traderAt(t, acme, "acme", "tnt_other")}
+	buyers[0].Client, buyers[1].Client = shop, shop.With(client.Call{TenantID: "tnt_other"})
 	return &brokers{
-		buyers: [2]trader{{shop, "acme", tenant}, {shop.With(client.Call{TenantID: "tnt_other"}), "acme", "tnt_other"}},
-		first:  traderAt(globex, "globex", tenant), second: traderAt(initech, "initech", tenant),
-		supplier: traderAt(umbrella, "umbrella", tenant),
+		buyers: buyers,
+		first:  traderAt(t, globex, "globex", tenant), second: traderAt(t, initech, "initech", tenant),
+		supplier: traderAt(t, umbrella, "umbrella", tenant),
 	}
 }
 

@@ -29,7 +29,7 @@ func newLibrary(t *testing.T, configure ...func(*node.Options)) *library {
 	network := nodetest.NewNetwork(t)
 	acme, globex := network.NewOrg("acme", 1), network.NewOrg("globex", 1, configure...)
 	pair(t, acme.Node(0), globex.Node(0))
-	l := &library{traderAt(acme, "acme", tenant), traderAt(globex, "globex", tenant), globex}
+	l := &library{traderAt(t, acme, "acme", tenant), traderAt(t, globex, "globex", tenant), globex}
 	l.seller.remember(t, "manual", "press the red button")
 	l.seller.remember(t, "contracts", "a secret discount")
 	l.seller.remember(t, "kv", "a secret margin")
@@ -88,7 +88,7 @@ func TestSharedMemory_Upgrade(t *testing.T) {
 	t.Parallel()
 	version := int(feature.SharedNamespaces) - 1
 	l := newLibrary(t, func(o *node.Options) { o.StoreVersion = version })
-	for _, members := range []string{`"end_sharing":true`} {
+	for _, members := range []string{`"end_sharing":true`, `"fixed_schema":true`} {
 		if err := l.seller.offer(t, l.buyer, libraryAgent, members); !fault.Is(err, fault.UnsupportedCapability) {
 			t.Errorf("%s before the upgrade: got %v, want unsupported_capability", members, err)
 		}
@@ -97,7 +97,7 @@ func TestSharedMemory_Upgrade(t *testing.T) {
 	version++
 	l.cluster.Node(0).Restart()
 	l.cluster.WaitReady()
-	l.seller = traderAt(l.cluster, "globex", tenant)
+	l.seller = traderAt(t, l.cluster, "globex", tenant)
 	result(l.seller.FinalizeUpgrade(t.Context()))(t)
 	l.wantNothingNew(t)
 }

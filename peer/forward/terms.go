@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/inbound"
+	"github.com/nexixai/agentos/agent/run/partner"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
@@ -39,6 +40,7 @@ func applyOffer(tx storage.Tx, grant *registry.Grant, in *inbound.Inbound) error
 	terms := offer.At(tx.Now()).Terms
 	if !terms.Priced() || accepted != nil && !terms.Exceeds(accepted) {
 		in.Terms, in.PrivateMemory = &terms, !offer.SharesAnyNamespace()
+		in.Offer = &partner.Offer{Terms: terms, FixedSchema: offer.FixedSchema}
 		in.Withheld = in.Withheld || offer.Journal == registry.JournalWithheld
 		return nil
 	}

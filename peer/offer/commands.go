@@ -82,6 +82,9 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if done.Warnings, err = c.extend(tx, &g, o, offered, req.consent(o, done.Created)); err != nil {
 		return done, err
 	}
+	if o.FixedSchema && len(offered.OutputSchema) == 0 {
+		done.Warnings = append(done.Warnings, fmt.Sprintf("fixed_schema has no effect until %s has an output_schema.", offered.ID))
+	}
 	if announced != nil && announced.Terms != *req.Terms {
 		done.Warnings = append(done.Warnings, fmt.Sprintf("This replaces the announcement of %s from %s.",
 			announced.Terms.Price(), announced.From.Format(time.RFC3339)))
@@ -130,6 +133,9 @@ func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, 
 	o.Conditions, o.UpdatedAt = o.At(now), now
 	o.Journal = cmp.Or(r.Journal, o.Journal, registry.JournalWithheld)
 	o.KeepGrant = o.KeepGrant || r.KeepGrant
+	if r.FixedSchema != nil {
+		o.FixedSchema = *r.FixedSchema
+	}
 	if r.Listed != nil {
 		o.Listed = *r.Listed
 	}

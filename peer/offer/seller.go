@@ -41,8 +41,9 @@ type Request struct {
 	KeepGrant     bool     `json:"keep_grant"`
 	// EndSharing withdraws the consent of an earlier ShareMemory, whose false means to keep it.
 	EndSharing bool `json:"end_sharing,omitempty"`
-	// Listed is nil to keep the offer's.
-	Listed *bool `json:"listed,omitempty"`
+	// Listed and FixedSchema are nil to keep the offer's.
+	Listed      *bool `json:"listed,omitempty"`
+	FixedSchema *bool `json:"fixed_schema,omitempty"`
 }
 
 // Budget is a quota.GrantBudget in a request, where a missing amount must not pass for zero.
@@ -108,6 +109,19 @@ func (r *Request) normalize() error {
 	return nil
 }
 
+// newestFeature returns the newest feature that r needs. A leader without it would drop a member of r.
+func (r *Request) newestFeature() feature.Feature {
+	switch {
+	case r.FixedSchema != nil && *r.FixedSchema:
+		return feature.FixedSchemas
+	case r.Listed != nil && *r.Listed:
+		return feature.Introductions
+	case r.Terms != nil && r.Terms.Repeatable:
+		return feature.RunReplacement
+	}
+	return feature.Offers
+}
+
 // DerivedAgentID returns the default id of the agent that stands for a tool or a model.
 func DerivedAgentID(toolOrModel string) string { return identifier(id.Agent, toolOrModel) }
 
@@ -156,18 +170,8 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 	if err := req.normalize(); err != nil {
 		return nil, 0, err
 	}
-	if err := feature.Offers.Check(ctx, s.store, storage.Read{}); err != nil {
+	if err := req.newestFeature().Check(ctx, s.store, storage.Read{}); err != nil {
 		return nil, 0, err
-	}
-	if req.Listed != nil && *req.Listed { // an earlier leader would drop it
-		if err := feature.Introductions.Check(ctx, s.store, storage.Read{}); err != nil {
-			return nil, 0, err
-		}
-	}
-	if req.Terms != nil && req.Terms.Repeatable { // a leader of an earlier release would drop the mark
-		if err := feature.RunReplacement.Check(ctx, s.store, storage.Read{}); err != nil {
-			return nil, 0, err
-		}
 	}
 	args := addArgs{By: by.ForPlatform(), Request: req}
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {

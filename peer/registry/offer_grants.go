@@ -77,6 +77,9 @@ func (o *Offer) audit(tx storage.Tx, by tenancy.By, action string) error {
 	if o.Listed {
 		details["listed"] = true
 	}
+	if o.FixedSchema {
+		details["fixed_schema"] = true
+	}
 	if len(o.SharedNamespaces) > 0 {
 		details["shared_namespaces"] = o.SharedNamespaces
 	}

@@ -31,6 +31,8 @@ type Offer struct {
 	Conditions
 	// Listed puts the agent's name on this organisation's card.
 	Listed bool `json:"listed,omitempty"`
+	// FixedSchema makes answers fit the agent's output schema, also if a run has its own.
+	FixedSchema bool `json:"fixed_schema,omitempty"`
 	// SharedNamespaces are those for which ShareMemory was given, sorted. They are nil before
 	// feature.SharedNamespaces, and the consent then covers any.
 	SharedNamespaces []string `json:"shared_namespaces,omitzero"`

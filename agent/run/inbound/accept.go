@@ -110,7 +110,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	if options.TimeoutMS = min(options.TimeoutMS, in.RemainingMS); options.TimeoutMS <= 0 {
 		return fault.New(fault.Timeout, "The run's time is over.")
 	}
-	if err := c.narrow(tx, in, &options); err != nil {
+	if err := c.applyRules(tx, in, &options); err != nil {
 		return err
 	}
 	limits, err := c.admitLimits(tx, in, &options)
@@ -145,6 +145,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	}
 	from.InheritedTooling = in.Tooling != nil && !in.Tooling.Explicit && in.Settlement
 	from.FetchesResults = in.Settlement // which came with the same release
+	from.FixedSchema = in.Offer != nil && in.Offer.FixedSchema
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.Save(tx, st.Keys); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/partner"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
@@ -103,6 +104,8 @@ type Inbound struct {
 	// PrivateMemory says that the run has an offer, and shares only the namespaces that this names.
 	// It is set before Accept is called.
 	PrivateMemory bool `json:"-"`
+	// Offer is the run's offer, or nil. It is set before Accept is called.
+	Offer *partner.Offer `json:"-"`
 	// Receipt is set if the origin gets a receipt.
 	Receipt *state.ReceivedOffer `json:"receipt,omitempty"`
 	// Settlement says that the origin bills the run under that feature.
@@ -164,7 +167,7 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	if err := s.prepareReceipt(ctx, a); err != nil {
 		return nil, err
 	}
-	a.Request.Conversation = nil // it belongs to the origin
+	a.Request = partner.Request(&a.Request)
 	a.Meta.Origin = a.Origin.Name()
 	if err := s.localizeFiles(ctx, a); err != nil {
 		return nil, err

@@ -224,7 +224,7 @@ func findByKey(tx storage.Reader, a *CreateArgs) (runID string, err error) {
 // Admit checks that the agent exists and that the run can be executed here, and returns the complete options.
 func (c *Commands) Admit(r storage.Reader, a *CreateArgs) (run.RunOptions, error) {
 	if a.Forwarding != nil { // the executor has its own defaults, but a local agent's limits bind the run anywhere
-		own, err := c.RunDefaults(r, a)
+		own, err := c.runDefaults(r, a)
 		return a.Given.Complete(a.Options, agent.RunDefaults{MaxCostUSD: own.MaxCostUSD, MaxTokens: own.MaxTokens}), err
 	}
 	if a.isCheck() {
@@ -244,8 +244,8 @@ func (c *Commands) Admit(r storage.Reader, a *CreateArgs) (run.RunOptions, error
 	return a.Given.Complete(a.Options, defaults), nil
 }
 
-// RunDefaults returns the defaults of the run's agent, or none if this cluster doesn't have it.
-func (c *Commands) RunDefaults(r storage.Reader, a *CreateArgs) (none agent.RunDefaults, err error) {
+// runDefaults returns the defaults of the run's agent, or none if this cluster doesn't have it.
+func (c *Commands) runDefaults(r storage.Reader, a *CreateArgs) (none agent.RunDefaults, err error) {
 	own, err := c.agents.Agent(r, a.TenantID, a.AgentID)
 	if fault.Is(err, fault.NotFound) {
 		return none, nil

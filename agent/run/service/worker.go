@@ -37,6 +37,8 @@ type Work struct {
 	// no memory with other runs but the SharedNamespaces that the offer has now.
 	PrivateMemory    bool
 	SharedNamespaces []string
+	// FixedSchema is set for a partner's run whose answer must also fit its agent's output schema.
+	FixedSchema bool
 	// FirstOrigin and AddedScopes are those of the brokered run that this one is, or is below.
 	FirstOrigin string
 	AddedScopes []tenancy.Scope
@@ -200,6 +202,7 @@ func (s *Service) readRestrictions(r storage.Reader, st *state.State, w *Work) (
 	switch w.Caller = s.callerOf(a, in); {
 	case in != nil:
 		w.PrivateMemory, w.FirstOrigin, w.AddedScopes = in.PrivateMemory, in.FirstOriginName(), in.AddedScopes
+		w.FixedSchema = in.FixedSchema && st.ParentID == ""
 	case a.Origin != "": // an orphan, which is being canceled, gets nobody's memory
 		w.PrivateMemory, w.FirstOrigin = true, a.RunID
 	}

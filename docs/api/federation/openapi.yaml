@@ -4005,6 +4005,7 @@ components:
         journal: {type: string, enum: [withheld, full]}
         share_memory: {type: boolean}
         shared_namespaces: {type: array, items: {type: string}, description: "The namespaces for which `share_memory` was given. The partner's runs share no others."}
+        fixed_schema: {type: boolean, description: Answers must also fit the agent's own output_schema.}
         keep_grant: {type: boolean}
         listed: {type: boolean, description: The agent's name is on this organisation's card.}
         granted: {type: boolean, description: False while the peering's grants don't let the partner run the agent.}
@@ -4038,6 +4039,7 @@ components:
             max_run_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Is set in the grant."}
             share_memory: {type: boolean, default: false, description: "Confirms that the partner's runs may use the namespaces that the agent now shares with other runs. `false` keeps an earlier consent."}
             end_sharing: {type: boolean, default: false, description: "Withdraws the consent that `share_memory` gave."}
+            fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for."}
             listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
             keep_grant: {type: boolean, default: false, description: Confirms that the partner keeps a grant for all agents.}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}

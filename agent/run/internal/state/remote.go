@@ -51,6 +51,8 @@ type InboundRecord struct {
 	// Withheld and PrivateMemory are those of Inbound.
 	Withheld      bool `json:"withheld,omitempty"`
 	PrivateMemory bool `json:"private_memory,omitempty"`
+	// FixedSchema is that of the run's offer.
+	FixedSchema bool `json:"fixed_schema,omitempty"`
 	// InheritedTooling says that the origin didn't write the lists of tools for this run.
 	InheritedTooling bool `json:"inherited_tooling,omitempty"`
 	// Superseded says that the run's end here is not its end at the origin.

@@ -194,6 +194,9 @@ func offerRows(t *cli.Table, o *client.Offer) {
 	} else {
 		t.Row("shared memory", cmp.Or(strings.Join(o.SharedNamespaces, ", "), "none"))
 	}
+	if o.FixedSchema {
+		t.Row("fixed schema", "yes: answers must also fit the agent's output schema")
+	}
 	if o.Listed {
 		t.Row("listed", "yes: its name is on your card")
 	}

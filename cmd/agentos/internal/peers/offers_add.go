@@ -23,7 +23,7 @@ type offerFlags struct {
 	offer                        client.NewOffer
 	to, from                     string
 	perRun, perIn, perOut, limit string
-	listed                       bool
+	listed, fixedSchema          bool
 	subcontracts, repeatable     bool
 	budget                       budgetFlags
 }
@@ -56,6 +56,9 @@ replaced as a whole, and everything that you leave out stays.`,
 				if f.offer.EndSharing && o.ShareMemory {
 					return errIgnored("--share-memory=false")
 				}
+				if f.fixedSchema && !o.FixedSchema {
+					return errIgnored("--fixed-schema")
+				}
 				limits := offerLimits(cmd.Context(), a, c, o)
 				return a.PrintResponse(c, func(t *cli.Table) {
 					offerRows(t, o)
@@ -82,6 +85,7 @@ replaced as a whole, and everything that you leave out stays.`,
 		"confirm that the partner's runs may use the namespaces that the agent now shares with other runs; =false ends that")
 	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the partner keeps its grant for all agents of the tenant")
 	flags.BoolVar(&f.listed, "listed", false, "put the agent's name on your card, which introduced organisations see")
+	flags.BoolVar(&f.fixedSchema, "fixed-schema", false, "require that answers also fit the agent's output_schema if the buyer sends its own")
 	f.budget.add(flags)
 	return cmd
 }
@@ -99,6 +103,9 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 		o.AgentID = args[0]
 	}
 	o.EndSharing = cmd.Flags().Changed("share-memory") && !o.ShareMemory
+	if cmd.Flags().Changed("fixed-schema") {
+		o.FixedSchema = &f.fixedSchema
+	}
 	if cmd.Flags().Changed("listed") {
 		o.Listed = &f.listed
 	}

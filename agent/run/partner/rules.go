@@ -1,0 +1,160 @@
+package partner
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/negotiation"
+)
+
+// Options lowers the complete options o to the agent's defaults. The terms of an offer were set for
+// the runs that the agent makes by itself, so there the platform's defaults count too. Waiting takes no
+// slot, and is bounded only by an agent that says so.
+func Options(o run.RunOptions, own agent.RunDefaults, offered bool) run.RunOptions {
+	if offered {
+		own.TimeoutMS = cmp.Or(own.TimeoutMS, new(int64(run.DefaultTimeoutMS)))
+		own.MaxSteps = cmp.Or(own.MaxSteps, new(run.DefaultMaxSteps))
+		own.MaxParallelCalls = cmp.Or(own.MaxParallelCalls, new(1))
+	}
+	if most := own.TimeoutMS; most != nil && o.TimeoutMS > *most { // the rest may have been meant for waiting
+		o.TimeoutMS, o.MaxWaitMS = *most, min(o.MaxWaitMS+o.TimeoutMS-*most, agent.MaxWaitMS)
+	}
+	lower(&o.MaxWaitMS, own.MaxWaitMS)
+	lower(&o.MaxSteps, own.MaxSteps)
+	lower(&o.MaxParallelCalls, own.MaxParallelCalls)
+	highest := *cmp.Or(own.Priority, new(run.DefaultPriority))
+	asked, _ := queue.ParsePriority(o.Priority)
+	if rank, _ := queue.ParsePriority(highest); asked < rank { // High is the smallest
+		o.Priority = highest
+	}
+	return o
+}
+
+func lower[T cmp.Ordered](option, most *T) {
+	if most != nil {
+		*option = min(*option, *most)
+	}
+}
+
+// Offer has what an offer says about the requests under it.
+type Offer struct {
+	Terms       negotiation.Terms
+	FixedSchema bool
+}
+
+// Host has the facts under which a run is accepted.
+type Host struct {
+	// Offer is nil if the run has none.
+	Offer *Offer
+	// OutputSchema is the agent's, and PassesOn says that another organisation may execute the run.
+	OutputSchema json.RawMessage
+	PassesOn     bool
+	// HidesTools says that the partner may not learn the agent's tools, and ExplicitTooling that it
+	// has written its lists of tools for this run.
+	HidesTools, ExplicitTooling bool
+}
+
+// ignoresEffort reports whether the host alone would pay for longer reasoning.
+func (h *Host) ignoresEffort() bool {
+	return h.Offer != nil && h.Offer.Terms.Input == 0 && h.Offer.Terms.Output == 0
+}
+
+// sendsSchema reports whether the run needs the agent's schema as its own, because the next
+// organisation checks only one.
+func (h *Host) sendsSchema() bool {
+	return h.Offer != nil && h.Offer.FixedSchema && h.PassesOn && len(h.OutputSchema) > 0
+}
+
+// MayChange reports whether Accept may change the request in an encoded record. For most runs it
+// saves the leader from decoding that.
+func (h *Host) MayChange(record []byte) bool {
+	return h.HidesTools || h.sendsSchema() || h.ignoresEffort() && bytes.Contains(record, []byte(`"reasoning_effort"`))
+}
+
+// Accept returns the request that the run is stored with, or fault.InvalidRequest.
+func (h *Host) Accept(asked *run.Request) (req run.Request, err error) {
+	req = Request(asked)
+	if p := req.Input.Parameters; p != nil && h.ignoresEffort() {
+		p.ReasoningEffort = ""
+	}
+	if h.sendsSchema() {
+		if len(req.OutputSchema) > 0 && !sameJSON(req.OutputSchema, h.OutputSchema) {
+			return req, fault.Invalid("output_schema", "The offer has a fixed schema; output_schema must be the agent's, or left out.")
+		}
+		// The arguments of the partner's tools would be an answer that no schema binds.
+		req.OutputSchema, req.Input.Tools, req.Input.ToolChoice = h.OutputSchema, nil, ""
+	}
+	if h.HidesTools {
+		req.Tooling, err = builtinTooling(req.Tooling, h.ExplicitTooling)
+	}
+	return req, err
+}
+
+func sameJSON(a, b json.RawMessage) bool {
+	var x, y any
+	return json.Unmarshal(a, &x) == nil && json.Unmarshal(b, &y) == nil && reflect.DeepEqual(x, y)
+}
+
+// builtinTooling returns what asked says about the built-in tools. Any effect on one of the host's own
+// would confirm its name. Explicit lists that need more are refused.
+func builtinTooling(asked run.Tooling, explicit bool) (tooling run.Tooling, err error) {
+	others := slices.Concat(asked.Denymap, asked.RequireApproval)
+	for _, t := range tool.Builtins() {
+		if t.In(asked.Denymap) || asked.Allowlist != nil && !t.In(asked.Allowlist) {
+			tooling.Denymap = append(tooling.Denymap, t.ID)
+		}
+		if t.In(asked.RequireApproval) {
+			tooling.RequireApproval = append(tooling.RequireApproval, t.ID)
+		}
+		others = slices.DeleteFunc(others, func(toolID string) bool { return toolID == t.ID })
+	}
+	if explicit && (asked.Allowlist != nil || len(others) > 0) {
+		err = fault.Invalid("tooling", "The agent's tools are withheld, so the run can have no tool_allowlist, "+
+			"and tool_denymap and require_approval can name only built-in tools.")
+	}
+	return tooling, err
+}
+
+// renamePrefix is put before the name of a partner's call that looks like one of the agent's.
+const renamePrefix = "client_"
+
+// Agent has the facts under which a run is executed.
+type Agent struct {
+	// Tools are all of the agent's, also those that the run may not call.
+	Tools []agent.Tool
+	// Withheld says that the partner doesn't see the agent's work, and FixedSchema that its answers
+	// must fit the agent's output schema.
+	Withheld, FixedSchema bool
+}
+
+// Input returns the input that the agent's model gets. Nothing in it passes for one of the agent's tools.
+func (a *Agent) Input(asked *run.Input) run.Input {
+	in := input(asked)
+	in.Tools = slices.DeleteFunc(in.Tools, func(t run.ClientTool) bool { return a.FixedSchema || a.hasTool(t.Name) })
+	// A forced choice hides the agent's tools, and would show which of the partner's were left out.
+	if a.Withheld && len(a.Tools) > 0 && in.ToolChoice != "none" {
+		in.ToolChoice = ""
+	}
+	for _, m := range in.Messages {
+		for i := range m.ToolCalls {
+			for c := &m.ToolCalls[i]; a.hasTool(c.Name); {
+				c.Name = renamePrefix + agent.ToolName(c.Name)
+			}
+		}
+	}
+	return in
+}
+
+// hasTool reports whether a model could take name for that of one of the agent's tools.
+func (a *Agent) hasTool(name string) bool {
+	return slices.ContainsFunc(a.Tools, func(t agent.Tool) bool { return strings.EqualFold(agent.ToolName(name), tool.NameOf(&t)) })
+}
