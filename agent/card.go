@@ -68,4 +68,6 @@ type TaskStatus struct {
 	Err       error
 	// Question is the input of a call that needs an answer, and State what the tool wants back with it.
 	Question, State json.RawMessage
+	// Unreachable says that the agent has not answered. The task may still be open.
+	Unreachable bool
 }

@@ -31,14 +31,20 @@ func (c *chatCall) usage(m *candidate, resp *ChatResponse, finished bool) Usage 
 }
 
 // markUnreported records which tokens of the last attempt the backend has not reported.
-func (r *ChatResult) markUnreported(used Usage, reported *Usage) {
-	switch {
+func (c *chatCall) markUnreported(r *ChatResult, m *candidate, used Usage, resp *ChatResponse) {
+	switch reported := resp.Usage; {
 	case reported == nil:
 		r.Guessed, r.CountedOutput = r.Guessed.plus(Usage{InputTokens: used.InputTokens}), used.OutputTokens
 	case reported.Estimated: // by a program's own provider
 		r.Guessed = r.Guessed.plus(used)
 	default:
 		r.CountedOutput = used.OutputTokens - reported.OutputTokens
+	}
+	if r.CountedOutput == 0 {
+		return
+	}
+	if _, exact := c.g.o.Meter.CountMessage(m.Backend, m.Model, &resp.Message); !exact {
+		r.Guessed, r.CountedOutput = r.Guessed.plus(Usage{OutputTokens: r.CountedOutput}), 0
 	}
 }
 

@@ -22,14 +22,15 @@ type candidate struct {
 	req     *ChatRequest // after policy, and shortened if it was too long
 	whole   *ChatRequest // req before it was shortened
 	input   int64
-	exact   bool  // input is an exact count, not an estimate
-	counted bool  // input has been counted at all
-	bound   int64 // the lowest bound on output tokens that caller, policy and quotas set; 0 if there is none
-	sent    bool  // the backend is told the bound
-	reserve int64 // output tokens to reserve
-	ceiling Usage // the most that the call can spend; set only for a run with limits
-	cuts    int   // how often the backend has refused the call as too long
-	cut     Cut   // what is left out of a run's history
+	exact   bool   // input is an exact count, not an estimate
+	counted bool   // input has been counted at all
+	bound   int64  // the lowest bound on output tokens that caller, policy and quotas set; 0 if there is none
+	sent    bool   // the backend is told the bound
+	reserve int64  // output tokens to reserve
+	ceiling Usage  // the most that the call can spend; set only for a run with limits
+	boundBy string // see ChatResult.BoundBy
+	cuts    int    // how often the backend has refused the call as too long
+	cut     Cut    // what is left out of a run's history
 }
 
 func (m candidate) most() Usage {

@@ -235,7 +235,8 @@ func (c *chatCall) finish(t *try, m *candidate, result *ChatResult, failure erro
 	}
 	used := c.usage(m, t.resp, t.resp.FinishReason != "" && !t.clipped)
 	c.charge(result, m.Info, used)
-	result.markUnreported(used, t.resp.Usage)
+	result.BoundBy = m.boundBy
+	c.markUnreported(result, m, used, t.resp)
 	message, outcome, err := c.rules.Answer(t.resp.Message)
 	c.g.o.Observer.Governed(outcome)
 	c.logMarkedCall(outcome)

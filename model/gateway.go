@@ -56,11 +56,13 @@ type ChatResult struct {
 	FinishReason string
 	Usage        Usage
 	// Guessed is the part of Usage's tokens that belongs to attempts of which nothing reached the caller,
-	// or that was neither reported by the backend nor received from it.
+	// or that the backend has not reported and the node can't count exactly.
 	Guessed Usage
-	// CountedOutput is the part of Usage's output tokens that the node received and counted itself,
+	// CountedOutput is the part of Usage's output tokens that the node received and counted exactly,
 	// because the backend didn't report it. It is not part of Guessed.
 	CountedOutput int64
+	// BoundBy is max_tokens or max_cost_usd if what was left of that limit of a run has bounded the answer.
+	BoundBy       string
 	LatencyMS     int64
 	PolicyOutcome PolicyOutcome
 	Route         RouteTaken

@@ -3,6 +3,9 @@ package model
 import (
 	"cmp"
 	"sort"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // longestOutput is the assumed output limit of a model that doesn't state one.
@@ -22,6 +25,14 @@ type Allowance struct {
 	Measure func(Usage) int64
 	// Exceeded is the error for a call that doesn't fit into Left.
 	Exceeded error
+}
+
+// option returns the run option that sets the limit, or "" if the limit is the host's.
+func (a *Allowance) option() (name string) {
+	if e := fault.Of(a.Exceeded); e != nil && e.Details["reason"] == quota.ReasonRunLimit {
+		name, _ = e.Details["quota"].(string)
+	}
+	return name
 }
 
 // fitRun bounds an answer to what the run's limits allow. open says that its length is unknown, so that
@@ -44,6 +55,9 @@ func (c *chatCall) fitRun(b *candidate, open bool) error {
 			return a.Exceeded
 		}
 		least := min(max(share/2, leastOutput), usualOutput)
+		if left < output {
+			b.boundBy = a.option()
+		}
 		output = min(output, left, max(share, usualOutput), max(affordable(a.Free), least))
 	}
 	if open || output < wanted {

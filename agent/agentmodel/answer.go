@@ -352,11 +352,15 @@ func (a *answer) count(u *payload.Usage) {
 }
 
 // completeUsage estimates the input if the first model call had more or less than the client's history,
-// or if its input is unknown: a partner's journal has only what the backend has reported.
+// or if its input is unknown: a partner's journal has only what the backend has reported. So it does
+// for an unknown output.
 func (a *answer) completeUsage() {
 	u := &a.result.Usage
 	if u.InputTokens == 0 || a.continues || a.resumed != nil {
 		u.InputTokens, u.CachedInputTokens, u.Estimated = int64(model.Size(a.r.Chat.Messages)/bytesPerToken), 0, true
+	}
+	if u.OutputTokens == 0 && a.text.all.Len() > 0 {
+		u.OutputTokens, u.Estimated = int64(a.text.all.Len()/bytesPerToken+1), true
 	}
 	u.TotalTokens = u.InputTokens + u.OutputTokens
 }

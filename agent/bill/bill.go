@@ -59,11 +59,11 @@ type Bill struct {
 // unless the seller's fault or limit has ended the run.
 func Compute(j *Journal, p Price, b Buyer) Bill {
 	cause := j.cause(b)
-	begun := j.begun || j.end == event.RunCompleted
+	begun := j.begun() || j.end == event.RunCompleted
 	counted := Tokens{j.InputTokens, j.OutputTokens}
 	// The host pays for a call that was stopped, or whose usage is unknown. In a completed run with
 	// reported usage, estimates are of the host's own failures.
-	if cause != sellerFault && (j.end != event.RunCompleted || j.InputTokens == 0) {
+	if cause != sellerFault && (j.end != event.RunCompleted || j.InputTokens == 0 || j.OutputTokens == 0) {
 		counted = Tokens{max(counted.Input, j.Estimated.Input), max(counted.Output, j.Estimated.Output)}
 	}
 	return Bill{
@@ -104,31 +104,28 @@ func (j *Journal) cause(b Buyer) cause {
 	return c
 }
 
+// causeOf returns the cause of a failure. It is the seller's unless the error names a limit, or the code
+// that has raised it has marked it.
 func (j *Journal) causeOf(e *payload.Error, b Buyer) cause {
-	reason := e.Details["reason"]
-	outOfTime := e.Code == fault.Timeout && e.Details["timeout_ms"] != nil
-	outOfTokens := reason == quota.ReasonRunLimit && e.Details["quota"] == quota.MaxTokens
+	reason, marked := e.Details["reason"], e.Cause()
+	if reason == quota.ReasonRunLimit {
+		marked, _ = e.Details["quota"].(string)
+	}
 	switch {
-	case j.interrupted && (outOfTime || outOfTokens): // the seller's failure has used them up
-		return sellerFault
-	case outOfTime:
+	case j.interrupted && (e.RunTimedOut() || marked == quota.MaxTokens), j.stalled() && e.RunTimedOut():
+		return sellerFault // its failure has used up the time or the tokens
+	case e.RunTimedOut():
 		return limitOf(b.Time || j.waiting && (b.Wait || j.needsAnswer || j.needsApproval && b.Approvals))
-	case outOfTokens:
-		return limitOf(b.Tokens)
-	case reason == quota.ReasonRunLimit:
-		return limitOf(b.Cost)
+	case e.Code == fault.StepLimit:
+		return limitOf(b.Steps || j.answered && b.Schema)
 	case reason == "output_schema":
 		return limitOf(b.Schema)
 	case reason == "content_filter" || reason == "model_refusal" || reason == "empty_answer":
 		return sellerLimit
-	}
-	switch e.Code {
-	case fault.StepLimit:
-		return limitOf(b.Steps || j.answered && b.Schema)
-	case fault.InvalidRequest, fault.PayloadTooLarge:
+	case marked == payload.CauseInput, j.ByCode && (e.Code == fault.InvalidRequest || e.Code == fault.PayloadTooLarge):
 		return buyer
-	case fault.Internal, fault.Unavailable, fault.Timeout, fault.RateLimited, fault.Unauthorized:
-		return sellerFault
+	case marked != "" || e.Code == fault.QuotaExceeded || e.Code == fault.PolicyBlocked:
+		return limitOf(marked == quota.MaxTokens && b.Tokens || marked == quota.MaxCost && b.Cost)
 	}
-	return sellerLimit
+	return sellerFault
 }

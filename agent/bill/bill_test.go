@@ -1,6 +1,7 @@
 package bill_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/agent/bill"
@@ -30,10 +31,14 @@ func TestCompute(t *testing.T) {
 		unreachable = entry{event.ModelCompleted, `{"route":{},"error":{"code":"dependency_unavailable"}}`}
 		stopped     = entry{event.ModelCompleted, `{"route":{},"error":{"code":"conflict"}}`}
 		called      = entry{event.ToolCallRequested, `{}`}
+		returned    = entry{event.ToolCallCompleted, `{"error":{"code":"conflict"}}`}
+		unsent      = entry{event.ToolCallCompleted, `{"error":{"code":"conflict","details":{"undelivered":true}}}`}
+		rejected    = failed(`{"code":"invalid_request","details":{"cause":"input"}}`)
 		asks        = entry{event.RunWaiting, `{"calls":[{"needs":"answer"}]}`}
 		approval    = entry{event.RunWaiting, `{"calls":[{"needs":"approval"}]}`}
 		canceled    = entry{event.RunCanceled, `{}`}
-		timeout     = failed(`{"code":"timeout","details":{"timeout_ms":5}}`)
+		timeout     = failed(`{"code":"timeout","message":"The run did not end within its 5 ms.","details":{"timeout_ms":5}}`)
+		abandoned   = entry{event.RunFailed, strings.Replace(timeout.body, "{", `{"unreachable":true,`, 1)}
 		steps       = failed(`{"code":"step_limit"}`)
 		schema      = failed(`{"code":"internal_error","details":{"reason":"output_schema"}}`)
 		noTokens    = failed(`{"code":"quota_exceeded","details":{"reason":"run_limit","quota":"max_tokens"}}`)
@@ -49,7 +54,7 @@ func TestCompute(t *testing.T) {
 		"canceled before any work":    {[]entry{canceled}, all, waived},
 		"canceled in a model call":    {[]entry{stopped, canceled}, all, owed},
 		"canceled without a backend":  {[]entry{unreachable, canceled}, all, waived},
-		"canceled in a tool call":     {[]entry{called, canceled}, all, owed},
+		"canceled in a tool call":     {[]entry{called, returned, canceled}, all, owed},
 		"canceled by the seller":      {[]entry{answered, canceled}, bill.Buyer{}, waived},
 		"buyer's steps":               {[]entry{answered, steps}, bill.Buyer{Steps: true}, owed},
 		"seller's steps":              {[]entry{answered, steps}, bill.Buyer{Time: true}, counted},
@@ -70,9 +75,23 @@ func TestCompute(t *testing.T) {
 		"buyer's schema":              {[]entry{answered, schema}, bill.Buyer{Schema: true}, owed},
 		"steps for corrections":       {[]entry{{event.ModelCompleted, `{"output":{}}`}, steps}, bill.Buyer{Schema: true}, owed},
 		"seller's schema":             {[]entry{answered, schema}, bill.Buyer{}, counted},
-		"buyer's input":               {[]entry{called, failed(`{"code":"invalid_request"}`)}, bill.Buyer{}, owed},
-		"seller's failure":            {[]entry{answered, failed(`{"code":"internal_error"}`)}, all, waived},
-		"seller's budget":             {[]entry{answered, failed(`{"code":"quota_exceeded"}`)}, all, counted},
+		"buyer's input":               {[]entry{called, returned, rejected}, bill.Buyer{}, owed},
+		"input that was never sent":   {[]entry{called, unsent, rejected}, all, waived},
+		"unmarked failure":            {[]entry{called, returned, failed(`{"code":"invalid_request"}`)}, all, waived},
+		"canceled before a delivery":  {[]entry{called, unsent, canceled}, all, waived},
+		"time in a tool call":         {[]entry{called, returned, timeout}, all, owed},
+		"time without a worker":       {[]entry{answered, called, returned, abandoned}, all, waived},
+		"time without a connection":   {[]entry{answered, called, unsent, timeout}, all, waived},
+		"time without a model":        {[]entry{answered, unreachable, stopped, timeout}, all, waived},
+		"time after a recovery":       {[]entry{unreachable, answered, timeout}, all, owed},
+		"tool's own timeout": {
+			[]entry{called, returned, failed(`{"code":"timeout","details":{"timeout_ms":5}}`)}, all, waived,
+		},
+		"rejection at an earlier supplier": {
+			[]entry{called, returned, {event.RunFailed, `{"error":{"code":"invalid_request"},"fee_due":true}`}}, all, owed,
+		},
+		"seller's failure": {[]entry{answered, failed(`{"code":"internal_error"}`)}, all, waived},
+		"seller's budget":  {[]entry{answered, failed(`{"code":"quota_exceeded"}`)}, all, counted},
 		"vendor's filter": {
 			[]entry{answered, failed(`{"code":"invalid_request","details":{"reason":"content_filter"}}`)}, all, counted,
 		},
@@ -136,10 +155,29 @@ func TestCompute_StoppedCall(t *testing.T) {
 func TestCompute_UnreportedInput(t *testing.T) {
 	price := bill.Price{Terms: negotiation.Terms{Input: 1_000_000, Cap: 1_000_000}, Limit: 1_000_000}
 	for reported, want := range map[int64]negotiation.Amount{0: 500, 20: 20} {
-		j := bill.Journal{InputTokens: reported, Estimated: bill.Tokens{Input: 500}}
+		j := bill.Journal{InputTokens: reported, OutputTokens: 1, Estimated: bill.Tokens{Input: 500}}
 		j.Add(event.RunCompleted, []byte(`{}`))
 		if got := bill.Compute(&j, price, bill.Buyer{}).Counted; got != want {
 			t.Errorf("%d reported tokens: got %d counted, want %d", reported, got, want)
+		}
+	}
+}
+
+// A buyer without the feature buyer_faults keeps the rules that it has agreed to.
+func TestCompute_ByCode(t *testing.T) {
+	price := bill.Price{Terms: negotiation.Terms{Fee: 10, Cap: 10}, Limit: 10}
+	for _, end := range []string{
+		`{"error":{"code":"invalid_request"}}`,
+		`{"error":{"code":"timeout","message":"The run did not end within its 5 ms."},"unreachable":true}`,
+	} {
+		for _, byCode := range []bool{true, false} {
+			j := bill.Journal{ByCode: byCode}
+			j.Add(event.ToolCallRequested, []byte(`{}`))
+			j.Add(event.ToolCallCompleted, []byte(`{"error":{"code":"conflict"}}`))
+			j.Add(event.RunFailed, []byte(end))
+			if got := bill.Compute(&j, price, bill.Buyer{Time: true}).FeeDue; got != byCode {
+				t.Errorf("%s by code %v: got a fee %v, want %v", end, byCode, got, byCode)
+			}
 		}
 	}
 }

@@ -22,8 +22,17 @@ type Journal struct {
 	// Estimated are the tokens of the calls whose usage no backend has reported. They are never owed.
 	Estimated Tokens
 
+	// ByCode selects the rules for a buyer without the feature buyer_faults: a call begins when it is
+	// journaled, invalid_request is the buyer's failure, and time counts whoever is unreachable.
+	ByCode bool
+
 	started bool
-	begun   bool // a model or a tool was really called
+	// worked says that a model was reached or a tool has answered, and delivered that a call which
+	// has failed may have reached its tool.
+	worked, delivered bool
+	// These say that the latest model call has failed, that a tool call after it was not delivered,
+	// and that the run has ended while nobody worked on its call.
+	modelDown, toolDown, unreachable bool
 	// answered says that the model has given its answer. If the run goes on, that doesn't fit the schema.
 	answered bool
 	// interrupted says that an attempt has ended although the run didn't wait for a call.
@@ -49,21 +58,41 @@ func (j *Journal) Add(t event.Type, body []byte) {
 			j.needsAnswer, j.needsApproval = j.needsAnswer || c.Needs == "answer", j.needsApproval || c.Needs == "approval"
 		}
 	case t == event.ToolCallRequested:
-		j.begun = true
+		j.worked = j.worked || j.ByCode
+	case t == event.ToolCallCompleted:
+		failure := decode[struct{ Error *payload.Error }](body).Error
+		j.worked, j.delivered = j.worked || failure == nil, j.delivered || !failure.Undelivered()
+		j.toolDown = j.toolDown || failure.Undelivered() && failure.Cause() == ""
 	case t == event.ModelCompleted:
 		c := decode[payload.ModelCompleted](body)
-		j.begun = j.begun || reachedModel(c)
+		j.worked, j.toolDown = j.worked || reachedModel(c), false
+		if c.Error == nil || !stopped(c.Error) || c.Error.Undelivered() {
+			j.modelDown = c.Error != nil && c.Error.Code.Retryable()
+		}
 		j.answered = j.answered || c.Output != nil && len(c.Output.ToolCalls) == 0
 	case t == event.RunFailed || t == event.RunCanceled:
 		final := decode[struct {
-			Error  *payload.Error `json:"error"`
-			FeeDue *bool          `json:"fee_due"`
+			Error       *payload.Error `json:"error"`
+			FeeDue      *bool          `json:"fee_due"`
+			Unreachable bool           `json:"unreachable"`
 		}](body)
 		j.failure, j.waived = final.Error, final.FeeDue != nil && !*final.FeeDue
+		j.unreachable = final.Unreachable
+		// A supplier of an earlier release marks nothing, but has charged for what it took for a rejection.
+		j.ByCode = j.ByCode || final.FeeDue != nil && *final.FeeDue
 		j.interrupted = j.interrupted || j.end == event.ModelRequested || j.end == event.ToolCallRequested
 	}
 	j.end = t
 }
+
+// begun reports whether a model or a tool has received a call.
+func (j *Journal) begun() bool { return j.worked || j.delivered && !j.unreachable }
+
+// stalled reports whether the seller's part was unreachable when the run ended.
+func (j *Journal) stalled() bool { return !j.ByCode && (j.modelDown || j.toolDown || j.unreachable) }
+
+// stopped reports whether the run's cancel or deadline has stopped a model call.
+func stopped(e *payload.Error) bool { return e.Code == fault.Conflict || e.RunTimedOut() }
 
 // reachedModel reports whether a model has answered a call, or was at work on it when the run's
 // cancel or deadline stopped it.
@@ -71,7 +100,7 @@ func reachedModel(c payload.ModelCompleted) bool {
 	if c.Error == nil || c.Usage.InputTokens > 0 || c.Usage.OutputTokens > 0 {
 		return true
 	}
-	return c.Route != nil && (c.Error.Code == fault.Conflict || c.Error.Details["timeout_ms"] != nil)
+	return c.Route != nil && stopped(c.Error) && !c.Error.Undelivered()
 }
 
 func decode[T any](body []byte) (v T) {

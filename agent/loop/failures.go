@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -50,13 +51,33 @@ func (p *Plan) errNoTool(toolID string) error {
 
 const unknownTool = "unknown_tool"
 
-// blameSetup returns the error of a partner's run. If the agent lacks its model, ruleset or only tool,
-// the partner's request was right, and this organisation is unavailable.
-func blameSetup(e *payload.Error) *payload.Error {
-	if !e.LacksSetup() && e.Details["reason"] != unknownTool {
+// rejection returns err for the journal, marked as the caller's if it rejects an input: it is a
+// fault.Invalid that doesn't name a part of a tool's definition, or has an outside agent's explanation.
+func rejection(err error) *payload.Error {
+	e := errorOf(err)
+	field, _ := e.Details["field"].(string)
+	if e.Code == fault.InvalidRequest && (field != "" && !strings.HasPrefix(field, "tool.") || e.Details[a2a.ForCaller] != nil) {
+		return e.With(payload.DetailCause, payload.CauseInput)
+	}
+	return e
+}
+
+// forPartner returns the error of a partner's run. A code that asks to correct the request stays only if
+// the request was at fault. Otherwise this organisation is unavailable.
+func (p *Plan) forPartner(e *payload.Error) *payload.Error {
+	if e.LacksSetup() || e.Details["reason"] == unknownTool {
+		cause, _, _ := strings.Cut(strings.TrimSuffix(string(e.Message), "."), ";") // the advice isn't for the partner
+		return errorOf(fault.New(fault.Unavailable, "The agent is unavailable until its organisation has set it up. %s.", cause).
+			With("reason", payload.ReasonNotSetUp))
+	}
+	misleading := []fault.Code{fault.InvalidRequest, fault.NotFound, fault.PayloadTooLarge, fault.Unauthorized}
+	if p.OnlyCall == nil || e.Cause() != "" || !slices.Contains(misleading, e.Code) {
 		return e
 	}
-	cause, _, _ := strings.Cut(strings.TrimSuffix(string(e.Message), "."), ";") // the advice isn't for the partner
-	return errorOf(fault.New(fault.Unavailable, "The agent is unavailable until its organisation has set it up. %s.", cause).
-		With("reason", payload.ReasonNotSetUp))
+	hosts := *e
+	if !e.Undelivered() && e.Details["status"] == nil { // the tool had taken the call
+		hosts = *e.With("outcome", "unknown")
+	}
+	hosts.Code, hosts.Retryable = fault.Unavailable, !hosts.Uncertain()
+	return &hosts
 }

@@ -4,14 +4,12 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
@@ -66,9 +64,7 @@ func (s *State) foldOnlyOutput(body *payload.ToolCallCompleted) {
 	t := s.allowed(body.ToolID)
 	outside := t != nil && t.Card != nil
 	if body.Error != nil {
-		if s.fatal = body.Error; outside && s.plan.ForPartner {
-			s.fatal = blameHost(body.Error)
-		}
+		s.fatal = body.Error
 		return
 	}
 	value, words, truncated := json.RawMessage(body.Output), false, body.Truncated
@@ -122,20 +118,4 @@ func (p *Plan) answerIn(r *tool.A2AResult, whole json.RawMessage) (answer []byte
 		return r.Data, false
 	}
 	return whole, false
-}
-
-// blameHost returns the error of a partner's run whose outside agent has failed. Unless the agent has
-// objected to the message, the cause is the host's: its credentials, its address or its agent.
-func blameHost(e *payload.Error) *payload.Error {
-	fromAgent := e.Details["status"] != nil || e.Details["state"] != nil || e.Details["field"] == "tool.config.url"
-	if !fromAgent || e.Details[a2a.ForCaller] != nil || e.Code != fault.InvalidRequest && e.Code != fault.NotFound {
-		return e
-	}
-	hosts := *e
-	if hosts.Code = fault.Unavailable; e.Details["state"] != nil && e.Details["state"] != "refused" { // it had taken the task
-		hosts.Details = maps.Clone(e.Details)
-		hosts.Details["outcome"] = "unknown"
-	}
-	hosts.Retryable = !hosts.Uncertain()
-	return &hosts
 }

@@ -47,7 +47,7 @@ func (s *State) Step(in Outcome) Action {
 		s.toolReturned(in)
 	case WorkerFailed:
 		s.dropIntent()
-		s.fatal = errorOf(in.Err)
+		s.fatal = rejection(in.Err)
 		if c := s.call(in.CallID); c != nil {
 			c.running = false
 		}
@@ -263,7 +263,7 @@ func (s *State) fail(now time.Time, failure *payload.Error) Action {
 			c.answer == nil && c.requested != nil && (c.outside == nil || c.outside.Needs == run.NeedsResult) && !s.repeatable(c)
 	}
 	if s.plan.ForPartner {
-		failure = blameSetup(failure)
+		failure = s.plan.forPartner(failure)
 	}
 	if s.unreported || s.find(uncertain) != nil {
 		marked := *failure

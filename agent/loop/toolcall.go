@@ -181,7 +181,7 @@ func (s *State) refuse(now time.Time, c *toolCall, why error) {
 			s.fact(e)
 		}
 	}
-	s.toolDone(now, c, statusOf(why), &payload.ToolCallCompleted{Error: errorOf(why)})
+	s.toolDone(now, c, statusOf(why), &payload.ToolCallCompleted{Error: rejection(why).With(payload.DetailUndelivered, true)})
 }
 
 // toolReturned records the result of a tool call.
@@ -199,7 +199,7 @@ func (s *State) toolReturned(in Outcome) {
 		s.toolDone(in.Now, c, StatusOK, body)
 		return
 	}
-	body.Output, body.Truncated, body.Error = nil, false, errorOf(in.Err)
+	body.Output, body.Truncated, body.Error = nil, false, rejection(in.Err)
 	status := statusOf(in.Err)
 	switch {
 	case in.Interrupted && s.expired && s.repeatable(c):
@@ -213,6 +213,9 @@ func (s *State) toolReturned(in Outcome) {
 		body.Error = errorOf(fault.New(fault.Conflict, "The call was stopped, because the run is to be canceled. %s", tool.CheckFirst).Unknown())
 	case in.Interrupted && s.leaving:
 		return // the worker that continues the run decides what to do about the open call
+	}
+	if tool.Unsent(in.Err) {
+		body.Error = body.Error.With(payload.DetailUndelivered, true)
 	}
 	s.toolDone(in.Now, c, status, body)
 }

@@ -184,7 +184,8 @@ func emptyAnswer(r *model.ChatResult) error {
 	case r.FinishReason == "content_filter":
 		return filteredAnswer(r)
 	case r.FinishReason == "length":
-		return fault.Invalid("input", "The model reached its output limit before it had written an answer; ask for less at once, or have longer answers allowed.")
+		return fault.Invalid("input", "The model reached its output limit before it had written an answer; ask for less at once, or have longer answers allowed.").
+			With(payload.DetailCause, cmp.Or(r.BoundBy, payload.CauseLimit))
 	}
 	return fault.New(fault.Unavailable, "The model ended without an answer or a tool call; try again or name another model.").
 		With("reason", "empty_answer")
@@ -214,6 +215,9 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 		reasons, _ := err.Details["reasons"].([]string)
 		body.PolicyOutcome = policyOutcome(&model.PolicyOutcome{Decision: "blocked", Reasons: reasons})
 	}
+	if field, _ := err.Details["field"].(string); strings.HasPrefix(field, "messages") {
+		body.Error = rejection(err)
+	}
 	switch {
 	case in.Interrupted && s.expired:
 		body.Error = timedOut(s.plan.TimeoutMS)
@@ -233,6 +237,9 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 		} else {
 			body.Error.Message += payload.Text(fmt.Sprintf(" The run's %d ms leave no time for another try; give it more with run_options.timeout_ms.", s.plan.TimeoutMS))
 		}
+	}
+	if in.Interrupted && (in.Result == nil || in.Result.Usage.TotalTokens == 0) { // a call that was sent has used its input
+		body.Error = body.Error.With(payload.DetailUndelivered, true)
 	}
 }
 

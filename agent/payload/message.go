@@ -3,6 +3,7 @@ package payload
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 
 	"github.com/nexixai/agentos/model"
 )
@@ -28,6 +29,12 @@ func (c *ToolCallCompleted) ForModel() string {
 func (e *Error) ForModel() string {
 	shown := *e
 	shown.Retryable = e.Retryable && !e.Uncertain() // journals of earlier versions may have both
+	shown.Details = maps.Clone(e.Details)
+	delete(shown.Details, DetailCause) // these are for the bill
+	delete(shown.Details, DetailUndelivered)
+	if len(shown.Details) == 0 {
+		shown.Details = nil
+	}
 	raw, _ := Encode(struct {
 		Error Error `json:"error"`
 	}{shown})

@@ -206,6 +206,9 @@ func (e *CallError) ForJournal(needs Needs, repeatable bool) (status string, out
 	if e.Code != "" {
 		f = f.With("code", e.Code)
 	}
+	if code == fault.InvalidRequest || needs == NeedsAnswer { // a worker's rejection, or the lack of an answer
+		f = f.With(payload.DetailCause, payload.CauseInput)
+	}
 	if uncertain := e.Code == OutcomeUnknown || code == fault.Timeout && needs == NeedsResult; uncertain && !repeatable {
 		f.Message += checkFirst
 		f = f.Unknown()

@@ -62,6 +62,8 @@ type Target struct {
 	Receipts bool `json:"receipts,omitempty"`
 	// Settlement says that the peer has that feature, and Receipts.
 	Settlement bool `json:"settlement,omitempty"`
+	// BuyerFaults says that the peer has that feature.
+	BuyerFaults bool `json:"buyer_faults,omitempty"`
 	// Waiting says that the run may wait for calls there.
 	Waiting bool `json:"run_waiting,omitempty"`
 	// Files says that the peer takes files.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
@@ -113,7 +114,9 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 		prepare = k.answer
 	}
 	c, m, err := prepare(ctx, in)
-	if err != nil {
+	if err != nil && in.Answer == nil {
+		return nil, unsent(err)
+	} else if err != nil {
 		return nil, err
 	}
 	m.Metadata = metadataOf(in)
@@ -122,7 +125,7 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 			m.Transcript = transcript(exchange.Earlier)
 		}
 		if err := k.screen(ctx, in, &m); err != nil {
-			return nil, fmt.Errorf("%w: %w", errUnsent, err)
+			return nil, unsent(err)
 		}
 		return c.send(ctx, m, in.Tool.Idempotent, exchange)
 	}
@@ -132,8 +135,9 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 		m.ContextID, c.state.ContextID = "", ""
 		task, err = send()
 	}
-	if err != nil && !exchange.Delivered && in.Answer == nil {
-		return nil, fmt.Errorf("%w: %w", errUnsent, err)
+	rejected := err != nil && fault.Of(err).Details[a2a.ForCaller] != nil // the agent has read the message
+	if err != nil && !exchange.Delivered && in.Answer == nil && !rejected {
+		return nil, unsent(err)
 	} else if err != nil {
 		return nil, err
 	}
@@ -187,7 +191,7 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	defer cancel()
 	card, err := a2a.FetchCard(bounded, o)
 	if err != nil {
-		return nil, m, fmt.Errorf("%w: %w", errUnsent, err)
+		return nil, m, err
 	}
 	if changes := card.Changes((*a2a.Card)(in.Tool.Card)); len(changes) > 0 {
 		return nil, m, fault.New(fault.Conflict, "The agent card has changed (%s); accept it with 'agentos tools refresh %s'.",
@@ -271,7 +275,7 @@ func (c *a2aCall) outcome(ctx context.Context, task *a2a.Task) (json.RawMessage,
 		err.Code, err.Message = fault.Unavailable, err.Message+" "+CheckFirst
 		return nil, err.Unknown()
 	case task.State == a2a.Failed, task.State == a2a.Rejected:
-		return nil, err.With(a2a.ForCaller, cmp.Or(said, "The request was rejected."))
+		return nil, err.With(a2a.ForCaller, cmp.Or(said, "The request was rejected.")).With(payload.DetailCause, payload.CauseInput)
 	}
 	return nil, err
 }

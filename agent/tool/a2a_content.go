@@ -70,7 +70,7 @@ func (k *A2A) attach(ctx context.Context, m *a2a.Message, in *Invocation) error 
 			f.Data, err = k.Files.Load(ctx, in.Auth.TenantID, f.ID)
 		}
 		if err != nil {
-			return fmt.Errorf("%w: %w", errUnsent, err)
+			return err
 		}
 		m.Files = append(m.Files, a2a.File{ID: f.ID, Name: f.Name, MediaType: f.MediaType, Content: f.Data})
 	}

@@ -26,8 +26,8 @@ const (
 	maxAgentQuestion = 8 << 10
 )
 
-// Poll asks an outside agent about the task of a Pending. t is nil if the tool has been deleted. An
-// agent that can't be reached counts as being at work.
+// Poll asks an outside agent about the task of a Pending. t is nil if the tool has been deleted. The
+// task of an agent that can't be reached stays open.
 func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (status agent.TaskStatus) {
 	c, err := k.resume(t, state)
 	if err != nil {
@@ -43,6 +43,7 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 	task, err := get(bounded, c.state.TaskID)
 	switch {
 	case err != nil && fault.CodeOf(err).Retryable() && !errors.Is(err, a2a.ErrBadResponse):
+		status.Unreachable = true
 	case fault.Is(err, fault.NotFound) && age < unknownTaskGrace:
 	case err != nil:
 		c.cancel(ctx)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/url"
 	"strings"
 	"time"
@@ -117,7 +116,7 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 	}
 	o, err := k.options(in.Tool, &config.ServerConfig)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errUnsent, err)
+		return nil, unsent(err)
 	}
 	o.Questions = o.Questions && !in.NoQuestions
 	key, source := k.source(in, targetOf(config.ServerConfig), o)
@@ -137,7 +136,7 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 		}
 	}
 	if errors.Is(err, mcp.ErrUnsent) && in.Answer == nil { // a call that has asked something has begun
-		err = fmt.Errorf("%w: %w", errUnsent, err)
+		err = unsent(err)
 	}
 	if in.Attachments != nil && k.o.Runs != nil {
 		in.Attachments.SessionLost = lost && k.o.Durable() == nil

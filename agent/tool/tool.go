@@ -181,21 +181,22 @@ func (s *Set) Timeout(t *agent.Tool) time.Duration {
 func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage, truncated bool, err error) {
 	kind, ok := s.kinds[in.Tool.Kind]
 	if !ok {
-		return nil, false, fault.New(fault.UnsupportedCapability, "This node has no tools of kind %q.", in.Tool.Kind).With("missing", []string{"tools." + in.Tool.Kind})
+		return nil, false, unsent(fault.New(fault.UnsupportedCapability, "This node has no tools of kind %q.", in.Tool.Kind).
+			With("missing", []string{"tools." + in.Tool.Kind}))
 	}
 	if len(in.Input) == 0 {
 		in.Input = json.RawMessage("{}")
 	}
 	if err := s.checkInput(in.Tool, in.Input); err != nil {
-		return nil, false, err
+		return nil, false, unsent(err)
 	}
 	if !in.Tool.SendCaller {
 		in.Caller = nil
 	} else if in.Caller == nil {
-		return nil, false, caller.ErrUnknown()
+		return nil, false, unsent(caller.ErrUnknown())
 	}
 	if ctx.Err() != nil { // a kind may not notice that before it has sent its request
-		return nil, false, fmt.Errorf("tool: %s: %w", in.Tool.ID, context.Cause(ctx))
+		return nil, false, unsent(fmt.Errorf("tool: %s: %w", in.Tool.ID, context.Cause(ctx)))
 	}
 	timeout := in.Timeout
 	if timeout <= 0 {
@@ -216,6 +217,8 @@ func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage
 		return output, truncated, nil
 	case err == nil:
 		err = fault.New(fault.Internal, "tool %s gave output that is not JSON", in.Tool.ID)
+	case ctx.Err() != nil && Unsent(err):
+		return nil, false, unsent(fmt.Errorf("tool: %s: %w", in.Tool.ID, context.Cause(ctx)))
 	case ctx.Err() != nil:
 		return nil, false, fmt.Errorf("tool: %s: %w", in.Tool.ID, context.Cause(ctx))
 	case bounded.Err() != nil && !fault.Is(err, fault.Timeout) || errors.Is(err, context.DeadlineExceeded):
@@ -244,6 +247,11 @@ const CheckFirst = "It may have had its effect: check first whether it did, befo
 // errUnsent is in the chain of a failure that happened before anything was sent, so that the call can't have had an effect.
 var errUnsent = errors.New("tool: nothing was sent")
 
+// Unsent reports whether a call that has failed with err has not reached its tool.
+func Unsent(err error) bool { return errors.Is(err, errUnsent) }
+
+func unsent(err error) error { return fmt.Errorf("%w: %w", errUnsent, err) }
+
 // uncertain marks the failure of a call that may have had its effect. Failures that prove the opposite are returned unchanged: a
 // refusal, or a server that was never reached.
 func uncertain(err error) error {
@@ -261,7 +269,7 @@ func uncertain(err error) error {
 // cause returns err, with errUnsent in its chain if the request never had a connection.
 func cause(sent *sending.Trace, err error) error {
 	if sent.Unsent() {
-		return fmt.Errorf("%w: %w", errUnsent, err)
+		return unsent(err)
 	}
 	return err
 }

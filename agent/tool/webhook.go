@@ -141,6 +141,9 @@ func webhookOutput(
 		if status >= 400 { // unredacted like an output, so that a model can correct its call
 			refusal.Message += excerpt.Quote(said().Text)
 		}
+		if rejectsInput(status) {
+			refusal = refusal.With(payload.DetailCause, payload.CauseInput)
+		}
 		return nil, refusal.With("status", status)
 	case len(bytes.TrimSpace(body)) == 0:
 		return json.RawMessage("null"), nil
@@ -148,6 +151,12 @@ func webhookOutput(
 		return body, nil
 	}
 	return payload.AppendString(nil, string(body)), nil
+}
+
+// rejectsInput reports whether a status below 500 is about the call, and not about the tool's address or credentials.
+func rejectsInput(status int) bool {
+	credentials := status == http.StatusUnauthorized || status == http.StatusForbidden || status == http.StatusProxyAuthRequired
+	return status >= 400 && !credentials
 }
 
 // Check implements Kind.

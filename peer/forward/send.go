@@ -167,6 +167,7 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 			Files:           files,
 			ReceiptSalt:     salt,
 			Settlement:      it.Target().Settlement,
+			BuyerFaults:     it.Target().BuyerFaults,
 			MultiHopWaiting: it.Target().Waiting && it.Target().MultiHop,
 			CheckApprovals:  it.ExplicitTooling,
 			Conversation:    it.Turn,

@@ -55,6 +55,8 @@ type Sender struct {
 	ReceiptSalt []byte `json:"receipt_salt,omitempty"`
 	// Settlement says that the run is billed under that feature.
 	Settlement bool `json:"settlement,omitempty"`
+	// BuyerFaults says the same of the feature buyer_faults.
+	BuyerFaults bool `json:"buyer_faults,omitempty"`
 	// RunWaiting says that the origin knows runs that wait for calls at their executor.
 	RunWaiting bool `json:"run_waiting,omitempty"`
 	// Terms are the terms that the origin has accepted for the agent's offer.

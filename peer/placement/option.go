@@ -80,6 +80,7 @@ func (d *decision) option(p *Peer) *option {
 		o.target.FinalAck, o.target.Waiting = slices.Contains(p.Agreement.Features, finalAck), slices.Contains(p.Agreement.Features, runWaiting)
 		o.target.Receipts = slices.Contains(p.Agreement.Features, "receipts")
 		o.target.Settlement = o.target.Receipts && slices.Contains(p.Agreement.Features, "settlement")
+		o.target.BuyerFaults = slices.Contains(p.Agreement.Features, "buyer_faults")
 		o.target.Files = slices.Contains(p.Agreement.Features, "input_files")
 		o.target.EditedApprovals = slices.Contains(p.Agreement.Features, "edited_approvals")
 		o.target.MultiHop = slices.Contains(p.Agreement.Features, subcontracting)

@@ -46,6 +46,7 @@ func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *run.RunOptio
 	var err error
 	if ad.Sale != nil {
 		limit[state.Cost], ad.Sale.Settlement = ad.Sale.LimitNUSD, in.Settlement
+		ad.Sale.BuyerFaults = in.BuyerFaults
 		if ad.Sale.Causes, err = c.buyersLimits(tx, in, options, ad); err != nil {
 			return nil, err
 		}

@@ -110,6 +110,8 @@ type Inbound struct {
 	Receipt *state.ReceivedOffer `json:"receipt,omitempty"`
 	// Settlement says that the origin bills the run under that feature.
 	Settlement bool `json:"settlement,omitempty"`
+	// BuyerFaults says the same of the feature buyer_faults.
+	BuyerFaults bool `json:"buyer_faults,omitempty"`
 	// Hops is how many more organisations the run may cross.
 	Hops int `json:"hops,omitempty"`
 	// Turn is set if the run is a turn of a conversation at its origin.

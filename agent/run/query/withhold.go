@@ -183,12 +183,14 @@ type finalPayload struct {
 	By             *payload.Text   `json:"by,omitempty"`
 	TotalUsage     *payload.Usage  `json:"total_usage,omitempty"`
 	UnsettledUsage *payload.Usage  `json:"unsettled_usage,omitempty"`
+	Unreachable    bool            `json:"unreachable,omitempty"`
 }
 
 // final reduces the event that ends a run.
 func (w *withholding) final(v *event.View) finalPayload {
 	p := history.DecodePayload[finalPayload](v)
 	out := finalPayload{Status: p.Status, TotalUsage: withoutCost(p.TotalUsage), UnsettledUsage: withoutCost(p.UnsettledUsage)}
+	out.Unreachable = p.Unreachable
 	switch event.Type(v.Type) {
 	case event.RunCompleted:
 		out.Output = p.Output
@@ -233,7 +235,7 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 		out.Details[a2a.ForCaller] = said
 		out.Message = payload.Text("The agent at " + w.organization + " can't do this: " + strings.TrimSuffix(said, ".") + ".")
 	}
-	for _, name := range []string{"resets_at", "timeout_ms"} {
+	for _, name := range []string{"resets_at", "timeout_ms", payload.DetailCause, payload.DetailUndelivered} {
 		if value, ok := e.Details[name]; ok {
 			out.Details[name] = value
 		}
@@ -244,7 +246,6 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 // explain gives out, the reduced form of e, a message of its own if the origin can act on the cause.
 // It quotes nothing of e, which may name a tool, a model or the withheld answer.
 func (w *withholding) explain(e, out *payload.Error) {
-	const outOfTime = "The run did not end within its " // a tool's timeout has the same code and details
 	var message string
 	switch reason := e.Details["reason"]; {
 	case reason == FeatureOutputSchema:
@@ -256,8 +257,8 @@ func (w *withholding) explain(e, out *payload.Error) {
 		out.Details["reason"], message = reason, "The agent at %s can't take data of the run's "+fmt.Sprint(reason)+"."
 	case e.Code == fault.StepLimit:
 		message = "The run took all of its steps at %s; run_options.max_steps allows more, up to the agent's own limit."
-	case e.Code == fault.Timeout && strings.HasPrefix(string(e.Message), outOfTime):
-		message = outOfTime + "time at %s; run_options.timeout_ms and max_wait_ms allow more, up to the agent's own limits."
+	case e.RunTimedOut():
+		message = payload.OutOfTime + "time at %s; run_options.timeout_ms and max_wait_ms allow more, up to the agent's own limits."
 	case e.Code == fault.ContextLengthExceeded:
 		message = "The run's messages are too long for the agent at %s."
 	default:

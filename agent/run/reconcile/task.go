@@ -91,7 +91,7 @@ func (p *TaskPoller) handle(ctx context.Context, e leader.Entry) error {
 	default:
 		status := p.agents.Poll(ctx, q.tool, q.State)
 		args.Output, args.Truncated, args.Question, args.State = status.Output, status.Truncated, status.Question, status.State
-		if status.Err != nil {
+		if args.Unreachable = status.Unreachable; status.Err != nil {
 			args.Error = new(payload.ErrorOf(fault.Of(status.Err)))
 		}
 	}
@@ -141,7 +141,9 @@ func evalPolled(tx storage.Tx, a state.PollResult) (none struct{}, err error) {
 	if c == nil {
 		return none, err
 	}
-	c.Task.PollMS = 0
+	if c.Task.PollMS = 0; a.Confirmed == nil {
+		c.Task.Unreachable = a.Unreachable
+	}
 	switch {
 	case a.Confirmed != nil:
 		err = service.RecordTaskCancel(tx, st, c, &a)

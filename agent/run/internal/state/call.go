@@ -55,7 +55,8 @@ type CallRecord struct {
 	// Task is set while an outside agent may have an open task for the call.
 	Task *Task `json:"task,omitempty"`
 
-	polled *PollResult // the poll that ends the call
+	polled *PollResult     // the poll that ends the call
+	cause  payload.Details // from the child run that ends the call
 }
 
 // Answered reports whether the call goes on because of its outcome, which is the answer to a question of its tool.
@@ -376,6 +377,15 @@ func (c *CallRecord) completed() *payload.ToolCallCompleted {
 	}
 	if o.Error != nil {
 		p.Status, p.Error = o.Error.ForJournal(c.Needs, c.Repeatable)
+		if c.cause != nil {
+			delete(p.Error.Details, payload.DetailCause) // the child's code proves nothing
+		}
+		for key, value := range c.cause {
+			p.Error = p.Error.With(key, value)
+		}
+		if c.Needs == run.NeedsRun && c.ChildRunID == "" || c.Needs == run.NeedsResult && c.WorkerID == "" && o.By == tenancy.NodePrincipal {
+			p.Error = p.Error.With(payload.DetailUndelivered, true)
+		}
 	}
 	c.polled.complete(p)
 	return p

@@ -41,6 +41,9 @@ func (st *State) endCall(tx storage.Tx) error {
 	if err != nil {
 		return err
 	}
+	if st.Status != run.Completed {
+		call.cause = st.causeForParent(last.Payload)
+	}
 	if err := parent.ResolveCall(tx, call, st.resolution(event.Type(last.Type), last.Payload), call.EndID); err != nil {
 		return err
 	}

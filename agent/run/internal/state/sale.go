@@ -29,6 +29,8 @@ type Sale struct {
 	// Settlement says that the run is billed under that feature. FeeDue is then set when it ends.
 	Settlement bool `json:"settlement,omitempty"`
 	FeeDue     bool `json:"fee_due,omitempty"`
+	// BuyerFaults says that the run is billed under that feature too.
+	BuyerFaults bool `json:"buyer_faults,omitempty"`
 }
 
 // Counter returns the sale's limit as a counter, for a run with this charge so far.
@@ -119,6 +121,7 @@ func (s *Sale) price() bill.Price {
 // computeBill returns the bill of a priced run that has ended. A damaged journal owes no fee.
 func (st *State) computeBill(r storage.Reader, s *Sale) (bill.Bill, error) {
 	j, from := bill.Journal{InputTokens: st.InputTokens, OutputTokens: st.OutputTokens, Estimated: s.Estimated}, uint64(1)
+	j.ByCode = !s.BuyerFaults
 	if st.Status == run.Completed {
 		from = st.Sequence
 	}

@@ -35,6 +35,8 @@ type Task struct {
 	Polls  int   `json:"polls,omitempty"`
 	// Confirmed is set once the agent was asked to cancel the task, and says whether it did.
 	Confirmed *bool `json:"confirmed,omitempty"`
+	// Unreachable says that the agent has not answered the latest poll.
+	Unreachable bool `json:"unreachable,omitempty"`
 }
 
 // AbandonedTask is what is kept of a call that has ended before its task, to cancel the task.
@@ -90,6 +92,8 @@ type PollResult struct {
 	Question  json.RawMessage `json:"question,omitempty"`
 	State     json.RawMessage `json:"state,omitempty"`
 	Confirmed *bool           `json:"confirmed,omitempty"`
+	// Unreachable says that the agent has not answered a poll.
+	Unreachable bool `json:"unreachable,omitempty"`
 }
 
 // ResolveTask ends a call with the outcome of its task.

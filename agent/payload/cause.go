@@ -1,0 +1,55 @@
+package payload
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// The details of an error that a bill depends on. Its code can't say whose failure it is: a model gets
+// invalid_request for every call that it should not repeat.
+const (
+	// DetailCause is set by the code that raises an error if the caller may have caused it. Its value
+	// is CauseInput, CauseLimit, or the run option whose limit was reached. A failure without it is the host's.
+	DetailCause = "cause"
+	// DetailUndelivered is true if the call has not reached its tool or model.
+	DetailUndelivered = "undelivered"
+)
+
+// Values of DetailCause.
+const (
+	CauseInput = "input" // the caller's input or answer was rejected
+	CauseLimit = "limit" // a limit that is not the caller's
+)
+
+// UnreachableMember is the member of run.failed and run.canceled that is true if the run ended while it
+// waited for a tool worker, an outside agent or a child run that was not at work.
+const UnreachableMember = "unreachable"
+
+// With returns a copy of the error with one more detail.
+func (e *Error) With(key string, value any) *Error {
+	out := *e
+	out.Details = make(Details, len(e.Details)+1)
+	maps.Copy(out.Details, e.Details)
+	out.Details[key] = value
+	return &out
+}
+
+// Cause returns the error's DetailCause, or "".
+func (e *Error) Cause() string {
+	cause, _ := e.Details[DetailCause].(string)
+	return cause
+}
+
+// Undelivered reports whether the call that has failed with e never reached its tool or model. e may be nil.
+func (e *Error) Undelivered() bool { return e != nil && e.Details[DetailUndelivered] == true }
+
+// OutOfTime begins the message of a run that has reached its deadline.
+const OutOfTime = "The run did not end within its "
+
+// RunTimedOut reports whether e says that the run has reached its deadline. A tool's own timeout has
+// the same code and details.
+func (e *Error) RunTimedOut() bool {
+	return e.Code == fault.Timeout && strings.HasPrefix(string(e.Message), OutOfTime)
+}

@@ -1,0 +1,196 @@
+package nodetest_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/tests/a2aserver"
+)
+
+const soldFee = 0.4
+
+func loopbackTools(o *node.Options) { o.ToolNetworks = []string{"127.0.0.1"} }
+
+// sellTool defines the tool tool.NAME, and sells it as the agent agt_NAME for soldFee.
+func (m *market) sellTool(t *testing.T, name, kind, config string) {
+	t.Helper()
+	result(m.seller.PutTool(t.Context(), "tool."+name, client.Tool{Kind: kind, Config: json.RawMessage(config)}))(t)
+	m.sell(t, client.NewOffer{
+		AgentID: "agt_" + name, ToolID: "tool." + name, Terms: &client.Terms{PerRunUSD: soldFee},
+		Budget: &client.GrantBudget{MaxCostUSD: 100, Window: "month"},
+	})
+}
+
+// wantFailure checks the error code and the agreed amount of a run at its buyer.
+func (m *market) wantFailure(t *testing.T, name, runID, code string, usd float64) {
+	t.Helper()
+	if r := awaitRun(t, m.buyer, runID, ended); r.Error == nil || string(r.Error.Code) != code {
+		t.Errorf("%s: got a run that is %s with the error %+v, want %s", name, r.Status, r.Error, code)
+	}
+	if line := m.signedLine(t, runID); line.State != "agreed" || nanoDollars(line.CostUSD) != nanoDollars(usd) {
+		t.Errorf("%s: got a line that is %s for %v, want agreed for %v", name, line.State, line.CostUSD, usd)
+	}
+}
+
+func (m *market) wantSpent(t *testing.T, usd float64) {
+	t.Helper()
+	if got := result(m.seller.GetPeering(t.Context(), m.peeringID))(t).Budgets[0].Spent; nanoDollars(got) != nanoDollars(usd) {
+		t.Errorf("got %v spent in the grant's budget, want %v", got, usd)
+	}
+}
+
+// serveStatuses starts an HTTP tool that responds with the status in its input, and never to 0.
+func serveStatuses(t *testing.T) (url string) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var call struct{ Input struct{ Text string } }
+		_ = json.NewDecoder(r.Body).Decode(&call)
+		if status, _ := strconv.Atoi(call.Input.Text); status != 0 {
+			w.WriteHeader(status)
+			return
+		}
+		<-r.Context().Done()
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func textInput(text string) client.RunCreate { return input(fmt.Sprintf(`{"text":%q}`, text)) }
+
+// Only a tool's rejection of the input costs the fee, also if a child run has made the call.
+//
+// Requirements: P10, P11.
+func TestFailures_Tools(t *testing.T) {
+	t.Parallel()
+	m, url := newMarket(t, loopbackTools), serveStatuses(t)
+	m.sellTool(t, "http", "http", fmt.Sprintf(`{"url":%q}`, url))
+	m.sellTool(t, "parent", "agent", `{"agent_id":"agt_http"}`)
+	m.sellTool(t, "slow", "http", fmt.Sprintf(`{"url":%q,"timeout_ms":50}`, url))
+	m.sellTool(t, "worker", "worker", `{"queue":"q"}`)
+	const unavailable, invalid = "dependency_unavailable", "invalid_request"
+	cases := []struct {
+		agent, text, code string
+		usd               float64
+		runID             string
+	}{
+		{agent: "http", text: "400", code: invalid, usd: soldFee},
+		{agent: "http", text: "304", code: unavailable},
+		{agent: "http", text: "401", code: unavailable},
+		{agent: "http", text: "403", code: unavailable},
+		{agent: "http", text: "407", code: unavailable},
+		{agent: "http", text: "500", code: unavailable},
+		{agent: "parent", text: `{"text":"422"}`, code: invalid, usd: soldFee},
+		{agent: "parent", text: `{"text":"401"}`, code: unavailable},
+		{agent: "slow", code: "timeout"},
+		{agent: "worker", code: unavailable},
+		{agent: "worker", text: invalid, code: invalid, usd: soldFee},
+	}
+	for i, c := range cases {
+		req := textInput(c.text)
+		req.Options = &client.RunOptions{TimeoutMS: 60_000}
+		if cases[i].runID = m.order(t, "agt_"+c.agent, req); c.agent != "worker" {
+			continue
+		}
+		eventually(t, time.Minute, func(ctx context.Context) error {
+			fetched, err := m.seller.FetchCalls(ctx, client.Fetch{WorkerID: "w", Queue: "q", Max: 1})
+			if err != nil || len(fetched.Calls) == 0 {
+				return fmt.Errorf("no call was fetched: %w", err)
+			}
+			failure := client.Resolve{Error: &client.CallError{Code: c.text, Message: "It failed."}}
+			_, err = m.seller.ResolveCall(ctx, fetched.Calls[0].RunID, fetched.Calls[0].ID, failure)
+			return err
+		})
+	}
+	for _, c := range cases {
+		m.wantFailure(t, c.agent+" "+c.text, c.runID, c.code, c.usd)
+	}
+	m.wantSpent(t, 3*soldFee)
+}
+
+// A call that nobody has received costs nothing and counts in no budget, whatever ends its run.
+//
+// Requirements: P10, P11.
+func TestFailures_Undelivered(t *testing.T) {
+	t.Parallel()
+	m, remote := newMarket(t, loopbackTools), a2aserver.Start(t)
+	m.sellTool(t, "outside", "a2a", fmt.Sprintf(`{"url":%q,"max_data_classification":"internal"}`, remote.URL))
+	m.sellTool(t, "worker", "worker", `{"queue":"unserved"}`)
+
+	remote.SetCard(a2aserver.Card("Does something else.", remote.URL+"/rpc"))
+	unsent := m.order(t, "agt_outside", input("say hello"))
+	canceled := m.order(t, "agt_worker", textInput(""))
+	eventually(t, time.Minute, func(ctx context.Context) error {
+		r, err := m.seller.GetRun(ctx, canceled)
+		if err == nil && r.Waiting == nil {
+			err = fmt.Errorf("the run is %s, and doesn't wait", r.Status)
+		}
+		return err
+	})
+	result(m.buyer.CancelRun(t.Context(), canceled))(t)
+	m.wantFailure(t, "a changed card", unsent, "conflict", 0)
+	if line := m.signedLine(t, canceled); line.State != "agreed" || line.CostUSD != 0 {
+		t.Errorf("canceled: got a line that is %s for %v, want agreed for 0", line.State, line.CostUSD)
+	}
+	m.wantSpent(t, 0)
+}
+
+// thinkingModel uses all the output that it is allowed for reasoning, and reports that.
+type thinkingModel struct{ streamingModel }
+
+func (*thinkingModel) Chat(context.Context, string, *model.ChatRequest, func(model.Delta) error) (*model.ChatResponse, error) {
+	return &model.ChatResponse{
+		Message: model.Message{Role: "assistant"}, FinishReason: "length",
+		Usage: &model.Usage{InputTokens: 10, OutputTokens: 100, ReasoningTokens: 100},
+	}, nil
+}
+
+// If a limit stops a model before its answer, the fee is owed only if the limit is the buyer's.
+//
+// Requirements: P10, P11.
+func TestFailures_StoppedReasoning(t *testing.T) {
+	t.Parallel()
+	const fee, tokens = 0.30, 100 * 50e-6
+	m := newMarket(t, func(o *node.Options) { o.Providers = []model.Provider{new(thinkingModel)} })
+	m.sell(t, client.NewOffer{
+		AgentID: "agt_sold", ModelRef: "openai/gpt-4o", Terms: &client.Terms{PerRunUSD: fee, PerMillionOutputUSD: 50, CapUSD: 0.35},
+	})
+	limited := input("Think.")
+	limited.Options = &client.RunOptions{MaxTokens: new(int64(500))}
+	byCap, byBuyer := m.order(t, "agt_sold", input("Think.")), m.order(t, "agt_sold", limited)
+	m.wantFailure(t, "the cap", byCap, "invalid_request", tokens)
+	m.wantFailure(t, "the buyer's max_tokens", byBuyer, "invalid_request", fee+tokens)
+}
+
+// foreignModel is a streamingModel whose vocabulary the node doesn't know.
+type foreignModel struct{ streamingModel }
+
+func (*foreignModel) Models(context.Context) ([]model.Info, error) {
+	return []model.Info{{ID: "openai/foreign", Backend: "openai", Model: "foreign", Capabilities: []string{model.OpChat}}}, nil
+}
+
+// The node's count of an output is an estimate unless it knows the model's vocabulary.
+//
+// Requirements: P11.
+func TestBilledTokens_UnknownVocabulary(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, func(o *node.Options) { o.Providers = []model.Provider{new(foreignModel)} })
+	m.sell(t, client.NewOffer{AgentID: "agt_sold", ModelRef: "openai/foreign", Terms: &client.Terms{PerMillionOutputUSD: 15}})
+	wanted := map[string]int64{
+		m.order(t, "agt_sold", input("silent"+strings.Repeat(" word", 20))): 0,
+		m.order(t, "agt_sold", input("REPORT")):                             reportedOutput,
+	}
+	for runID, want := range wanted {
+		if line := m.signedLine(t, runID); line.State != "agreed" || line.Usage.OutputTokens != want {
+			t.Errorf("got a line that is %s with %+v, want agreed with %d output tokens", line.State, line.Usage, want)
+		}
+	}
+}
