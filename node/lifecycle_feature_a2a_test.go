@@ -66,6 +66,9 @@ func (w *world) serveOutside(o *org, r *http.Request) (*http.Response, error) {
 		if err != nil {
 			return nil, err
 		}
+		if r.Header.Get(diesHeader) != "" && r.Method == http.MethodPost && !bytes.Contains(body, []byte("SendMessage")) {
+			return nil, errRefused
+		}
 		w.observe(func(at moment) { w.onReceived(received{at, o, r.URL, r.Header, body}) })
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}

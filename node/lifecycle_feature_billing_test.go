@@ -15,11 +15,11 @@ import (
 )
 
 // A priced run has one amount on each hop: in the buyer's usage, in the seller's sales and on its line.
-// It has no guessed tokens, has the fee unless the seller has failed, and exceeds no limit.
+// The amount follows from the logs of the fake servers and docs/reference/billing.md, and exceeds no limit.
 var _ = register(feature{
 	name: "billing", always: true, actions: []action{{5, interruptPurchase}},
 	needs:    []string{"forwarding", "offers", "questions"},
-	counters: []string{"priced lines with a fee", "priced lines without a fee", "compared books"},
+	counters: []string{"priced lines with a fee", "priced lines without a fee", "compared books", "exact amounts"},
 	onEvent:  recordWork, windDown: awaitSignatures, atRest: checkBills,
 })
 
@@ -91,42 +91,100 @@ func (w *world) openRunOf(asked *request, o *org) *modelRun {
 	return nil
 }
 
-// work is what a run has done at a seller.
+// work is how a run has gone at a seller.
 type work struct {
-	outputTokens     int64 // of answers
-	worked, started  bool
-	waits, disturbed bool
-	owesFee          bool
+	started, waits, disturbed bool
+	// open has the tools of the calls that had no result, by call id. That of a child run is "".
+	open map[string]string
+	// byBuyer says that the buyer's cancel or time limit has ended the run, and byLimit that a limit on tokens or cost has.
+	byBuyer, byLimit bool
+	// calm says that no node or connection was missing during the run.
+	calm bool
 }
 
 type workDone struct{ byRun map[runKey]work }
 
 func recordWork(w *world, r *modelRun, e *journalEvent) {
+	recordModelPeriod(w, r, e)
 	all, key := stateOf[workDone](w), runKey{r.org, r.id}
 	done := all.byRun[key]
+	done.calm = !done.disturbed && w.disturbed.Before(r.created.time)
 	switch e.Type {
 	case event.RunStarted:
 		done.disturbed = done.disturbed || done.started && !done.waits
 		done.started, done.waits = true, false
 	case event.RunWaiting:
 		done.waits = true
-	case event.ModelCompleted:
-		done.worked = done.worked || e.Payload.Status == "ok"
-		// An answer that arrives together with the run's deadline fails the call, but was received.
-		if e.Payload.Status == "ok" || !e.Payload.Usage.Estimated {
-			done.outputTokens += e.Payload.Usage.OutputTokens
+	case event.ToolCallRequested:
+		if put(&done.open, e.Payload.CallID, e.Payload.ToolID); e.Payload.ChildRunID != "" {
+			done.open[e.Payload.CallID] = ""
 		}
-	case event.RunCompleted:
-		done.owesFee = true
+	case event.ToolCallCompleted:
+		if e.Payload.Status == "ok" {
+			delete(done.open, e.Payload.CallID)
+		}
 	case event.RunCanceled:
-		done.owesFee = done.worked && r.org.index > 0 && !r.forwarded &&
-			strings.HasSuffix(e.Payload.By, "@"+w.orgs[r.org.index-1].record.TrustDomain)
+		done.byBuyer = r.org.index > 0 && !r.forwarded && strings.HasSuffix(e.Payload.By, "@"+w.orgs[r.org.index-1].record.TrustDomain)
 	case event.RunFailed:
 		buyersLimit := r.request != nil && r.parent == nil && r.request.create.Options.TimeoutMS < run.DefaultTimeoutMS
-		done.owesFee = done.worked && buyersLimit && strings.HasPrefix(e.Payload.Error.Message, "The run did not end within") &&
-			!done.disturbed && w.disturbed.Before(r.created.time)
+		done.byBuyer = buyersLimit && done.calm && strings.HasPrefix(e.Payload.Error.Message, "The run did not end within")
+		done.byLimit = e.Payload.Error.Code == "quota_exceeded"
 	}
 	put(&all.byRun, key, done)
+}
+
+// expectedFee returns whether billing.md demands the fee for a run, and whether it forbids it. Neither is
+// set if that depends on a race, or on a limit that the test doesn't follow.
+func expectedFee(w *world, r *modelRun, done work, model modelWork) (owed, waived bool) {
+	log := stateOf[served](w)
+	sold, failed := log.sold[r.request], r.final == event.RunFailed
+	switch {
+	case r.final == event.RunCompleted:
+		return true, false
+	case model.calls == 0 && sold == notReceived:
+		return false, true
+	case failed && done.calm && (sold == serverFailed || model.exact && model.lastFailed && !done.byLimit):
+		w.tally["lines of failed sellers"]++
+		return false, true
+	case failed && done.calm && sold == rejectedInput:
+		w.tally["lines of rejected inputs"]++
+		return true, false
+	case sold != notReceived:
+		return sold == atWork && done.byBuyer && done.calm, false
+	case !failed:
+		return done.byBuyer && model.exact && model.output > 0, false
+	}
+	for callID, toolID := range done.open { // the time may have run out for lack of a tool
+		if !log.calls[callID] && toolID != "tool.ask" && toolID != "tool.wait" {
+			return false, false
+		}
+	}
+	return done.byBuyer && model.exact && model.calls > 0 && !model.failed, false
+}
+
+// checkAmount compares a seller's line with the logs of the fake servers.
+func checkAmount(w *world, r *modelRun, line *receipt.Line) {
+	const billedTokens = "only received tokens are billed"
+	done, model := stateOf[workDone](w).byRun[runKey{r.org, r.id}], stateOf[served](w).modelWork(r)
+	owed, waived := expectedFee(w, r, done, model)
+	const million = 1_000_000
+	amount := (model.input*int64(line.Terms.Input) + model.output*int64(line.Terms.Output) + million - 1) / million
+	if owed || !waived && line.Fee == receipt.FeeDue {
+		amount += int64(line.Terms.Fee)
+	}
+	exact := model.exact && model.complete && done.calm && !line.Capped && (!r.forwarded || r.final == event.RunCompleted)
+	switch {
+	case line.InputTokens > model.input || line.OutputTokens > model.output:
+		w.violate(billedTokens, "%v has %+v in the model's log, and the line %+v", r, model, line)
+	case owed && line.Fee != receipt.FeeDue:
+		w.violate("no work is free unless the seller has failed", "%v has the line %+v", r, line)
+	case waived && line.Fee == receipt.FeeDue:
+		w.violate("a seller's failure costs no fee", "%v has the line %+v", r, line)
+	case int64(line.Amount) > amount || exact && int64(line.Amount) != amount:
+		w.violate("the amount follows from the servers' logs", "%v has %+v in the model's log: got the line %+v, want %d", r, model, line, amount)
+	case exact:
+		w.tally["exact amounts"]++
+	}
 }
 
 // trades reports whether an organisation and the one before it can still sign all their lines.
@@ -186,17 +244,13 @@ func checkBills(w *world) {
 		if !ok || !found || sold.Line.Terms == (receipt.Terms{}) {
 			continue
 		}
-		line, done := &sold.Line, stateOf[workDone](w).byRun[there]
+		line := &sold.Line
 		if line.Fee == receipt.FeeDue {
 			w.tally["priced lines with a fee"]++
 		} else {
 			w.tally["priced lines without a fee"]++
 		}
-		switch {
-		case line.OutputTokens > done.outputTokens:
-			w.violate("only received tokens are billed", "%v has %d output tokens, and the line %+v", r, done.outputTokens, line)
-		case done.owesFee && line.Fee != receipt.FeeDue:
-			w.violate("no work is free unless the seller has failed", "%v has the line %+v", r, line)
+		switch checkAmount(w, r, line); {
 		case line.Amount > line.Terms.Cap:
 			w.violate(neverBeyond, "%v has the line %+v", r, line)
 		case bought.Line.Amount > line.Amount:

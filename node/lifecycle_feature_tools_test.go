@@ -70,6 +70,7 @@ func (w *world) onEffect(o *org, at moment, call client.FetchedCall) {
 		return
 	}
 	w.tally["effects"]++
+	put(&stateOf[served](w).calls, e.callID, true)
 	for _, f := range features {
 		if f.onEffect != nil {
 			f.onEffect(w, e)

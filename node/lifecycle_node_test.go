@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/node/internal/datadir"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/gossip"
@@ -37,6 +38,8 @@ type Simulation struct {
 	Transport  http.RoundTripper
 	Federation net.Listener
 	Bucket     bucket.Objects
+	// Models replace the built-in backend.
+	Models []model.Provider
 }
 
 // Commands returns a registry with all commands of a node.
@@ -56,6 +59,7 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 	}
 	n.failed, n.servers, n.secrets, n.down.log = make(chan error, 1), map[string]*server{}, newSecretReads(), n.log
 	n.dir = &dataDir{Dir: new(datadir.Dir), id: datadir.Identity{StackID: n.o.StackID, ServerID: n.o.StackID + ".1", ClusterID: s.Cluster.ID}}
+	n.o.BuiltinBackend, n.o.Providers = "off", s.Models
 	booted := time.Now()
 	replaced := func(context.Context) error {
 		w, c := &n.w, &n.cluster

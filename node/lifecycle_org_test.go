@@ -127,6 +127,7 @@ func (o *org) assemble(i int) *process {
 		Store: p.store, Cluster: o.record, Credentials: o.ca.Node(o.stackID(i)), Seal: o.seal,
 		Gossip: o.gossip, Outside: p, Transport: p, Federation: p.listener, Bucket: &o.bucket,
 	}
+	simulation.Models = o.models()
 	var err error
 	p.node, err = simulation.Assemble(o.w.ctx())
 	o.w.must(err)

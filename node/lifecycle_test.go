@@ -42,6 +42,7 @@ var pinnedCases = []struct {
 	{"forwarding,children", 4},
 	{"forwarding,conversations,policy", 4},
 	{"forwarding,offers,questions", 2},
+	{"forwarding,offers,seller_failures", 1},
 	{"forwarding,questions,revocation", 2},
 	{"forwarding,timers,revocation", 4},
 	{"limits,approvals,webhooks", 15},

@@ -62,6 +62,18 @@ var lifecycleBugs = []struct {
 	{"the buyer's time limit waives the fee", "no work is free", "forwarding,offers,questions", []edit{
 		{"agent/bill/bill.go", "return limitOf(b.Time || j.waiting &&", "return limitOf(false &&"},
 	}},
+	{"a refused credential is the buyer's failure", "seller's failure costs no fee", "forwarding,offers,seller_failures", []edit{
+		{"agent/tool/webhook.go", "return status >= 400 && !credentials", "return status >= 400 || credentials"},
+	}},
+	{"time without a worker is the buyer's", "seller's failure costs no fee", "forwarding,offers,seller_failures", []edit{
+		{"agent/run/internal/state/cause.go", `c.Needs == run.NeedsResult && c.WorkerID == "" || `, ""},
+	}},
+	{"time without an outside agent is the buyer's", "seller's failure costs no fee", "forwarding,offers,seller_failures", []edit{
+		{"agent/tool/a2a_task.go", "status.Unreachable = true", ""},
+	}},
+	{"the input of a broken stream is billed", "received tokens", "forwarding,offers,seller_failures", []edit{
+		{"model/account.go", "r.Guessed.plus(Usage{InputTokens: used.InputTokens})", "r.Guessed"},
+	}},
 	{"a lost run stays in the buyer's usage", "usage, sales and the statement", "forwarding,offers,questions", []edit{
 		{"agent/run/internal/state/slice.go", "case f.Target().Settlement:", `case f.Target().Settlement && f.Ending != "void":`},
 	}},
