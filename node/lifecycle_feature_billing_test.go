@@ -165,7 +165,7 @@ func expectedFee(w *world, r *modelRun, done work, model modelWork) (owed, waive
 // checkAmount compares a seller's line with the logs of the fake servers.
 func checkAmount(w *world, r *modelRun, line *receipt.Line) {
 	const billedTokens = "only received tokens are billed"
-	done, model := stateOf[workDone](w).byRun[runKey{r.org, r.id}], stateOf[served](w).modelWork(r)
+	done, model := stateOf[workDone](w).byRun[runKey{r.org, r.id}], w.modelWork(r)
 	owed, waived := expectedFee(w, r, done, model)
 	const million = 1_000_000
 	amount := (model.input*int64(line.Terms.Input) + model.output*int64(line.Terms.Output) + million - 1) / million

@@ -114,21 +114,29 @@ type modelWork struct {
 	// failed says that a call has failed, and lastFailed that the last one has.
 	failed, lastFailed bool
 	// exact says that the log has one entry for each call of the run. Otherwise some never arrived, or
-	// the sums include those of an equal run at the same time.
+	// the sums include those of another run of its request at the same time.
 	exact, complete bool
 }
 
-func (s *served) modelWork(r *modelRun) modelWork {
-	work, periods := modelWork{complete: true}, s.asked[r.id]
+// mayAnswer reports whether the entry may be that of a call of the run.
+func (s *served) mayAnswer(a *modelAnswer, r *modelRun) bool {
+	return slices.ContainsFunc(s.asked[r.id], func(p modelPeriod) bool {
+		return p.org == a.org && !a.began.Before(p.from) && (p.to.IsZero() || !a.began.After(p.to)) &&
+			(p.summary || slices.Contains(a.named, r.request))
+	})
+}
+
+func (w *world) modelWork(r *modelRun) modelWork {
+	s, work := stateOf[served](w), modelWork{exact: true, complete: true}
 	for _, a := range s.answers {
-		if slices.ContainsFunc(periods, func(p modelPeriod) bool {
-			return p.org == a.org && !a.began.Before(p.from) && (p.to.IsZero() || !a.began.After(p.to)) &&
-				(p.summary || slices.Contains(a.named, r.request))
-		}) {
-			work.calls, work.input, work.output = work.calls+1, work.input+a.input, work.output+a.output
-			work.failed, work.lastFailed, work.complete = work.failed || a.failed, a.failed, work.complete && a.complete
+		if !s.mayAnswer(&a, r) {
+			continue
 		}
+		work.calls, work.input, work.output = work.calls+1, work.input+a.input, work.output+a.output
+		work.failed, work.lastFailed, work.complete = work.failed || a.failed, a.failed, work.complete && a.complete
+		shared := slices.ContainsFunc(w.runs, func(other *modelRun) bool { return other.id != r.id && s.mayAnswer(&a, other) })
+		work.exact = work.exact && !shared
 	}
-	work.exact = work.calls == len(periods)
+	work.exact = work.exact && work.calls == len(s.asked[r.id])
 	return work
 }

@@ -91,8 +91,9 @@ func TestFailures_Tools(t *testing.T) {
 		{agent: "parent", text: `{"text":"422"}`, code: invalid, usd: soldFee},
 		{agent: "parent", text: `{"text":"401"}`, code: unavailable},
 		{agent: "slow", code: "timeout"},
-		{agent: "worker", code: unavailable},
-		{agent: "worker", text: invalid, code: invalid, usd: soldFee},
+		{agent: "worker", text: "|The program ended with exit code 1.", code: unavailable},
+		{agent: "worker", text: invalid + "|No such article.", code: invalid, usd: soldFee},
+		{agent: "worker", text: invalid + "|The call was not made: the server refuses the credentials.", code: unavailable},
 	}
 	for i, c := range cases {
 		req := textInput(c.text)
@@ -105,7 +106,8 @@ func TestFailures_Tools(t *testing.T) {
 			if err != nil || len(fetched.Calls) == 0 {
 				return fmt.Errorf("no call was fetched: %w", err)
 			}
-			failure := client.Resolve{Error: &client.CallError{Code: c.text, Message: "It failed."}}
+			code, message, _ := strings.Cut(c.text, "|")
+			failure := client.Resolve{Error: &client.CallError{Code: code, Message: message}}
 			_, err = m.seller.ResolveCall(ctx, fetched.Calls[0].RunID, fetched.Calls[0].ID, failure)
 			return err
 		})

@@ -333,9 +333,8 @@ func (s *Server) Call(ctx context.Context, c client.FetchedCall) (worker.Result,
 		code := e.Code
 		if code == fault.Timeout { // that code would say that the outcome is unknown
 			code = fault.Unavailable
-		} else if code == fault.InvalidRequest { // and this one that the call's input was rejected
-			code = ""
 		}
+		// The node recognises these words, and bills no buyer for the call.
 		return out, &client.CallError{Code: string(code), Message: "The call was not made: " + e.Message}
 	case e.Code == fault.Unavailable || e.Code == fault.Timeout:
 		return out, &client.CallError{Code: "outcome_unknown", Message: e.Message}

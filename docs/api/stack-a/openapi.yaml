@@ -7023,6 +7023,7 @@ components:
         status: {type: string, enum: [failed]}
         error: {$ref: "#/components/schemas/RunError"}
         fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
+        unreachable: {type: boolean, description: "Of a peer's run or a child run: it ended while nobody worked on a call that it waited for."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunCanceledPayload:
@@ -7033,6 +7034,7 @@ components:
         status: {type: string, enum: [canceled]}
         by: {type: string, nullable: true, description: Who asked.}
         fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
+        unreachable: {type: boolean, description: "Of a peer's run or a child run: it ended while nobody worked on a call that it waited for."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
 
