@@ -14,7 +14,9 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/node/nodetest"
 	"github.com/nexixai/agentos/tests/a2aserver"
+	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 const soldFee = 0.4
@@ -116,6 +118,54 @@ func TestFailures_Tools(t *testing.T) {
 		m.wantFailure(t, c.agent+" "+c.text, c.runID, c.code, c.usd)
 	}
 	m.wantSpent(t, 3*soldFee)
+}
+
+// An MCP server's error may be anybody's, so it is the seller's.
+//
+// Requirements: P10, P11.
+func TestFailures_MCP(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, loopbackTools)
+	server := mcpserver.Start(t, "2025-11-25", mcpserver.Tool{
+		Name: "fail", InputSchema: map[string]any{"type": "object"},
+		Call: func(http.ResponseWriter, *http.Request, mcpserver.Call) any {
+			return json.RawMessage(`{"isError":true,"content":[{"type":"text","text":"The database is down."}]}`)
+		},
+	})
+	result(m.seller.PutTool(t.Context(), "tool.db", client.Tool{Kind: "mcp", Config: fmt.Appendf(nil, `{"url":%q}`, server.URL)}))(t)
+	result(m.seller.PutAgent(t.Context(), "agt_db", client.Agent{OnlyTool: "tool.db.fail"}))(t)
+	m.sell(t, client.NewOffer{AgentID: "agt_db", Terms: &client.Terms{PerRunUSD: soldFee}})
+	m.wantFailure(t, "isError", m.order(t, "agt_db", input("{}")), "dependency_unavailable", 0)
+	if got := server.Calls(); got != 1 {
+		t.Errorf("got %d calls, want 1", got)
+	}
+}
+
+// A broker's buyer pays for a supplier's rejection, and not for its failure.
+//
+// Requirements: P10, P11.
+func TestFailures_Supplier(t *testing.T) {
+	t.Parallel()
+	network, inTenant := nodetest.NewNetwork(t), client.Call{TenantID: tenant}
+	acme, globex := network.NewOrg("acme", 1).Node(0), network.NewOrg("globex", 1).Node(0)
+	initech := network.NewOrg("initech", 1, loopbackTools).Node(0)
+	m := &market{buyer: acme.Client().With(inTenant), seller: globex.Client().With(inTenant), peeringID: pair(t, acme, globex)}
+	pair(t, globex, initech)
+	supplier, config := initech.Client().With(inTenant), fmt.Appendf(nil, `{"url":%q}`, serveStatuses(t))
+	result(supplier.PutTool(t.Context(), "tool.http", client.Tool{Kind: "http", Config: config}))(t)
+	result(supplier.AddOffer(t.Context(), client.NewOffer{
+		AgentID: "agt_http", ToolID: "tool.http", Organization: "globex", Terms: &client.Terms{PerRunUSD: 0.1},
+	}))(t)
+	eventually(t, time.Minute, func(ctx context.Context) error {
+		_, err := m.seller.UseOffer(ctx, "initech", "agt_http", client.OfferUse{})
+		return err
+	})
+	result(m.seller.PutTool(t.Context(), "tool.supplier", client.Tool{Kind: "agent", Config: []byte(`{"agent_id":"agt_http"}`)}))(t)
+	m.sell(t, client.NewOffer{AgentID: "agt_resold", ToolID: "tool.supplier", Terms: &client.Terms{PerRunUSD: soldFee, Subcontracts: true}})
+	rejected, failed := m.order(t, "agt_resold", textInput(`{"text":"400"}`)), m.order(t, "agt_resold", textInput(`{"text":"500"}`))
+	m.wantFailure(t, "a rejection", rejected, "invalid_request", soldFee)
+	m.wantFailure(t, "a failure", failed, "dependency_unavailable", 0)
+	m.wantFailure(t, "a credential", m.order(t, "agt_resold", textInput(`{"text":"401"}`)), "dependency_unavailable", 0)
 }
 
 // A call that nobody has received costs nothing and counts in no budget, whatever ends its run.
