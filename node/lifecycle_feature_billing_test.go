@@ -181,7 +181,8 @@ func checkAmount(w *world, r *modelRun, line *receipt.Line) {
 	case waived && line.Fee == receipt.FeeDue:
 		w.violate("a seller's failure costs no fee", "%v has the line %+v", r, line)
 	case int64(line.Amount) > amount || exact && int64(line.Amount) != amount:
-		w.violate("the amount follows from the servers' logs", "%v has %+v in the model's log: got the line %+v, want %d", r, model, line, amount)
+		w.violate("the amount follows from the servers' logs",
+			"%v has %+v in the model's log: got the line %+v, want %d", r, model, line, amount)
 	case exact:
 		w.tally["exact amounts"]++
 	}

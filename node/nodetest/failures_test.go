@@ -161,7 +161,9 @@ func TestFailures_Supplier(t *testing.T) {
 		return err
 	})
 	result(m.seller.PutTool(t.Context(), "tool.supplier", client.Tool{Kind: "agent", Config: []byte(`{"agent_id":"agt_http"}`)}))(t)
-	m.sell(t, client.NewOffer{AgentID: "agt_resold", ToolID: "tool.supplier", Terms: &client.Terms{PerRunUSD: soldFee, Subcontracts: true}})
+	m.sell(t, client.NewOffer{
+		AgentID: "agt_resold", ToolID: "tool.supplier", Terms: &client.Terms{PerRunUSD: soldFee, Subcontracts: true},
+	})
 	rejected, failed := m.order(t, "agt_resold", textInput(`{"text":"400"}`)), m.order(t, "agt_resold", textInput(`{"text":"500"}`))
 	m.wantFailure(t, "a rejection", rejected, "invalid_request", soldFee)
 	m.wantFailure(t, "a failure", failed, "dependency_unavailable", 0)

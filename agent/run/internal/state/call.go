@@ -383,7 +383,8 @@ func (c *CallRecord) completed() *payload.ToolCallCompleted {
 		for key, value := range c.cause {
 			p.Error = p.Error.With(key, value)
 		}
-		if c.Needs == run.NeedsRun && c.ChildRunID == "" || c.Needs == run.NeedsResult && c.WorkerID == "" && o.By == tenancy.NodePrincipal {
+		unfetched := c.Needs == run.NeedsResult && c.WorkerID == "" && o.By == tenancy.NodePrincipal
+		if unfetched || c.Needs == run.NeedsRun && c.ChildRunID == "" { // or its child was never created
 			p.Error = p.Error.With(payload.DetailUndelivered, true)
 		}
 	}

@@ -13,8 +13,11 @@ import (
 // This file has what only the store knows about the cause of a run's end. Package bill reads it from
 // the journal.
 
-// withUnreachable returns run.failed or run.canceled with payload.UnreachableMember, if that applies.
+// withUnreachable returns the event with payload.UnreachableMember, if that applies.
 func (st *State) withUnreachable(r storage.Reader, d *event.Draft) (*event.Draft, error) {
+	if !d.Type.Final() || d.Type == event.RunCompleted || st.Remote.ToPeer() || !st.Remote.FromPeer() && st.ParentID == "" {
+		return d, nil
+	}
 	unreachable, err := st.awaitsUnreachable(r)
 	if Unreadable(err) {
 		err = nil

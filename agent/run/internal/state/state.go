@@ -268,11 +268,9 @@ func (st *State) Append(tx storage.Tx, d *event.Draft) error {
 			return err
 		}
 	}
-	if d.Type.Final() && d.Type != event.RunCompleted && !st.Remote.ToPeer() && (st.Remote.FromPeer() || st.ParentID != "") {
-		var err error
-		if d, err = st.withUnreachable(tx, d); err != nil {
-			return err
-		}
+	d, err := st.withUnreachable(tx, d)
+	if err != nil {
+		return err
 	}
 	if err := st.Next(d.Type, d.Payload, at); err != nil {
 		return fault.Invalid("events", "%s", err.Error())
