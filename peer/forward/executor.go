@@ -164,7 +164,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 		Inbound: inbound.Inbound{
 			Origin: origin, Attempt: o.Attempt, RemainingMS: o.RemainingMS, FinalAck: o.FinalAck, Waiting: o.RunWaiting,
 			Terms: o.Terms, Settlement: o.Settlement && len(o.ReceiptSalt) > 0, Via: via[:len(via)-1], Turn: o.Conversation,
-			Brokering: run.Brokering{FirstOrigin: o.FirstOrigin, SeparateMemory: o.SeparateMemory && o.FirstOrigin != ""},
+			Brokering:   run.Brokering{FirstOrigin: o.FirstOrigin, SeparateMemory: o.SeparateMemory && o.FirstOrigin != ""},
 			BuyerFaults: o.BuyerFaults,
 		},
 		RunID: o.RunID, AgentID: agentID, By: tenancy.Actor{Auth: by.Auth, CorrelationID: meta.CorrelationID},
