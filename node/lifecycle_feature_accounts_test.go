@@ -23,7 +23,7 @@ var _ = register(feature{
 	setup: func(*draw) step {
 		return newStep(func(w *world) {
 			// These features' invariants need the built-in model's exact counts of tokens.
-			if slices.ContainsFunc([]string{"billing", "spending", "summaries"}, w.plan.has) {
+			if slices.ContainsFunc([]string{"offers", "spending", "summaries"}, w.plan.has) {
 				w.agent.ModelRef = builtin.Name + "/" + builtin.Echo
 			}
 		}, "tenants get their own model accounts")
