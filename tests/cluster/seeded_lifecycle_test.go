@@ -62,6 +62,19 @@ var lifecycleBugs = []struct {
 	{"the buyer's time limit waives the fee", "no work is free", "forwarding,offers,questions", []edit{
 		{"agent/bill/bill.go", "return limitOf(b.Time || j.waiting &&", "return limitOf(false &&"},
 	}},
+	{"a broker's customers share a memory", "party it is meant for", "forwarding,notes", []edit{{
+		"agent/tool/kv.go", `if in.User.FirstOrigin != "" {`, `if false {`,
+	}}},
+	{"consent to share memory covers any namespace", "party it is meant for", "forwarding,offers,documents", []edit{{
+		"agent/loop/plan.go", `slices.Contains(w.work.SharedNamespaces, tool.SharedNamespace(a, t))`,
+		`len(w.work.SharedNamespaces) > 0`,
+	}}},
+	{"a tenant gets another's model account", "party it is meant for", "accounts", []edit{{
+		"model/prepare.go", `l.backendsFor(caller.Tenant, ref)`, `l.backends`,
+	}}},
+	{"embedding ignores the run's ruleset", "party it is meant for", "accounts,rulesets", []edit{{
+		"agent/memory/screen.go", `if s != nil {`, `if false {`,
+	}}},
 	{"a refused credential is the buyer's failure", "seller's failure costs no fee", "forwarding,offers,seller_failures", []edit{
 		{"agent/tool/webhook.go", "return status >= 400 && !credentials", "return status >= 400 || credentials"},
 	}},
