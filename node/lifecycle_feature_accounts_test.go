@@ -51,7 +51,7 @@ func connectAccounts(w *world) {
 		for i, tenantID := range accountOwners {
 			name, key := accountName(tenantID), mark("accountkey", o.index, i)
 			_, err := o.operator.PutBackend(w.ctx(), name, client.BackendPut{
-				Kind: "vllm", URL: "https://" + name + accountDomain + "/v1", Key: &key,
+				Kind: "vllm", URL: "https://" + name + accountDomain + "/v1", Key: &key, Exclusive: new(o.index == 1),
 				ModelSettings: map[string]client.ModelSettings{
 					"chat":  {Capabilities: []string{"chat"}, ContextWindowTokens: 1 << 20},
 					"embed": {Capabilities: []string{"embed"}},

@@ -18,7 +18,7 @@ var _ = register(feature{
 	},
 	actions: []action{{2, dropRestriction}},
 	shape: func(d *draw, r *request) {
-		if r.host > 0 && d.chance(20) {
+		if nameUser(d, r); r.host > 0 && d.chance(20) {
 			r.origin = 1
 		}
 	},

@@ -43,6 +43,9 @@ func checkMemory(w *world, r *modelRun, e *journalEvent) {
 		w.tally["values read from memory"]++
 	}
 	for _, o := range w.orgs[r.request.origin+1 : r.org.index+1] {
+		if o != r.org && stateOf[sales](w).offered { // a broker's offer includes separate memory at its supplier
+			continue
+		}
 		if !stateOf[grants](w)[o.index].ever(r.root().created, e.tick, func(g *client.Grant) bool {
 			return g != nil && slices.Contains(g.Scopes, "memory:read")
 		}) {

@@ -1,6 +1,9 @@
 package node_test
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // Agents keep notes for each partner. A supplier keeps its direct customer apart from that
 // customer's own customers.
@@ -35,6 +38,9 @@ var noteDirectives = []directive{
 	}},
 	{3, func(*draw) string { return `/call tool.kv.get {"key":"shared"}` }},
 }
+
+// nameUser gives a request the user that the memory tools need.
+func nameUser(_ *draw, r *request) { r.create.Context.UserID = cmp.Or(r.create.Context.UserID, "ann") }
 
 // sharesNotes reports whether several users may have the same memory.
 func sharesNotes(w *world) bool { return w.plan.has("notes") || w.plan.has("documents") }

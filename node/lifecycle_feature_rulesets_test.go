@@ -14,7 +14,7 @@ var redactedMarkers = []client.Expression{{Name: "patient", Pattern: `~redacted\
 var _ = register(feature{
 	name:     "rulesets",
 	needs:    []string{"accounts"},
-	counters: []string{seen("redacted", toolSink), resultsOf + "tool.recall", resultsOf + "tool.kv.put"},
+	counters: []string{seen("redacted", toolSink), seen("note", embeddingSink), resultsOf + "tool.recall"},
 	setup: func(*draw) step {
 		return newStep(func(w *world) {
 			w.agent.PolicyID = "pol_patients"
@@ -27,13 +27,14 @@ var _ = register(feature{
 			}
 		}, "agents redact patients reversibly")
 	},
+	shape: nameUser,
 	directives: []directive{{4, func(d *draw) string {
-		patient := mark("redacted", d.request.number)
+		patient, note := mark("redacted", d.request.number), mark("note", d.request.number)
 		switch d.below(3) {
 		case 0:
-			return fmt.Sprintf(`/call tool.kv.put {"key":"patient","value":"about %s"}`, patient)
+			return fmt.Sprintf(`/call tool.kv.put {"key":"patient","value":"%s about %s"}`, note, patient)
 		case 1:
-			return fmt.Sprintf(`/call tool.recall {"query":"about %s"}`, patient)
+			return fmt.Sprintf(`/call tool.recall {"query":"%s about %s"}`, note, patient)
 		}
 		return withMember(d.effectCall(payTool), "patient", patient)
 	}}},

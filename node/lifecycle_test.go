@@ -37,10 +37,13 @@ var pinnedCases = []struct {
 	features string
 	seed     uint64
 }{
+	{"accounts,rulesets,credentials,readers,traces", 1},
 	{"approvals", 2},
 	{"conversations,revocation", 2},
 	{"forwarding,children", 4},
 	{"forwarding,conversations,policy", 4},
+	{"forwarding,notes,withheld", 5},
+	{"forwarding,offers,documents", 3},
 	{"forwarding,offers,questions", 2},
 	{"forwarding,offers,seller_failures", 1},
 	{"forwarding,questions,revocation", 2},
