@@ -92,6 +92,9 @@ func (c *call) putBackend() error {
 	if err != nil {
 		return err
 	}
+	if body.Backend.Owners == nil && len(done.Tenants) > 0 {
+		body.Tenants = done.Tenants
+	}
 	done.Models, done.EmbeddingModels = c.modelsAt(name), c.embeddingModels(body.Tenants)
 	done.Warnings = append(done.Warnings, c.unpricedWarning(done.Models)...)
 	done.Warnings = append(done.Warnings, variableWarnings("headers.", body.Backend.Headers, "give the value itself")...)

@@ -153,7 +153,10 @@ func (p *process) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Host != collectorHost {
 		serveAccount(response, r, body)
 	}
-	return response.Result(), cmp.Or(p.alive.Err(), r.Context().Err())
+	if err := cmp.Or(p.alive.Err(), r.Context().Err()); err != nil {
+		return nil, err
+	}
+	return response.Result(), nil
 }
 
 // Reach implements webhook.Client.

@@ -54,10 +54,13 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 		if err := rec.requireAPIs(s); err != nil {
 			return err
 		}
-		if warnings, err = narrow(s, tenants); err != nil {
+		if old, err = b.o.Commands.get(s, name); err != nil {
 			return err
 		}
-		if old, err = b.o.Commands.get(s, name); err != nil {
+		if r.Owners == nil && old != nil && len(old.Tenants) > 0 { // the caller's tenant must not gain another's account
+			tenants = []string{}
+		}
+		if warnings, err = narrow(s, tenants); err != nil {
 			return err
 		}
 		planned := *rec

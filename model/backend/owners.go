@@ -56,11 +56,8 @@ func otherTenants(r storage.Reader, rec *Record, named []string) (others []strin
 	}
 	ids, err := tenancy.TenantIDs(r)
 	for _, tenantID := range ids {
-		t, err := tenancy.GetTenant(r, tenantID)
-		if err != nil {
-			return nil, err
-		}
-		if t.MayUseBackend(rec.Name) && !slices.Contains(rec.Tenants, tenantID) && !slices.Contains(named, tenantID) {
+		t, err := tenancy.GetTenant(r, tenantID) // a damaged record must not stop the put
+		if err == nil && t.MayUseBackend(rec.Name) && !slices.Contains(rec.Tenants, tenantID) && !slices.Contains(named, tenantID) {
 			others = append(others, tenantID)
 		}
 	}

@@ -122,6 +122,14 @@ func (r *resale) fixesSchema(t *testing.T) {
 	wantStatus("agt_check", anyObject, fits, "completed")
 	wantStatus("agt_check", `{"required":["other"]}`, fits, "failed")
 
+	r.seller.put(t, "agt_priced", `"output_schema":`+schema)
+	r.seller.sell(t, r.buyer, "agt_priced", `"fixed_schema":true,"terms":{"per_run_usd":0.1}`, client.OfferUse{})
+	misfit := input("/say " + more)
+	misfit.OutputSchema = json.RawMessage(anyObject)
+	if line := (&market{buyer: r.buyer.Client}).signedLine(t, r.buyer.run(t, "agt_priced", misfit).ID); line.CostUSD != 0 {
+		t.Errorf("the seller has broken its own schema: got the line %+v, want no fee", line)
+	}
+
 	r.supplier.put(t, "agt_check", "")
 	r.seller.passOn(t, r.supplier, "agt_check", `"terms":{}`)
 	wantStatus("agt_check", anyObject, more, "failed")

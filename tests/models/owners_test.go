@@ -1,6 +1,7 @@
 package models_test
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -28,6 +29,11 @@ func TestBackends_OfTenants(t *testing.T) {
 	}
 	cli(b.ID, putArgs(t, "one", one, "--tenant", a.ID)...)
 	cli(a.ID, putArgs(t, "two", two, "--tenant", b.ID)...)
+	before := root.Want(t, 200, "GET", "/v1/admin/tenants/tnt_demo", nil).At("tenant.entitlements")
+	cli("the memory of "+b.ID, putArgs(t, "two", two)...)
+	if got := root.Want(t, 200, "GET", "/v1/admin/tenants/tnt_demo", nil).At("tenant.entitlements"); !reflect.DeepEqual(got, before) {
+		t.Errorf("after a put without tenants: got the caller's entitlements %v, want %v", got, before)
+	}
 	atOne, atTwo := "one/"+one.Model, "two/"+two.Model
 	for _, ref := range []string{"tier:fast", two.Model, "embed tier:fast"} {
 		answers(a, ref, "one")
@@ -37,7 +43,7 @@ func TestBackends_OfTenants(t *testing.T) {
 	answers(b, atOne, "one")
 	cli("", "models", "tier", "balanced", atOne+","+atTwo, "--canary", atOne, "--percent", "100")
 	answers(b, "tier:balanced", "two")
-	cli("", "models", "tier", "premium", atOne)
+	cli("other tenants' prompts", "models", "tier", "premium", atOne)
 	answers(b, "tier:premium", "one")
 	key := two.Key
 	two.SetKey("revoked")

@@ -177,8 +177,14 @@ func sayTiers(ctx context.Context, a *cli.App, c *cli.Conn, b *client.ConnectedB
 	}
 	first := func(t client.Tier) string { return append(t.Models, "")[0] }
 	same := !slices.ContainsFunc(all.Items, func(t client.Tier) bool { return first(t) != first(all.Items[0]) })
-	if m := first(all.Items[0]); len(b.Tenants) > 0 && !strings.HasPrefix(m, b.Name+"/") {
-		a.Say("its tenants get their own backends first, unless a tier is set; agentos models tier shows the tiers")
+	m, owned := first(all.Items[0]), len(b.Tenants) > 0
+	if name, _, _ := strings.Cut(m, "/"); name == b.Name {
+		owned = false
+	} else if serving, err := c.GetBackend(ctx, name); err == nil && len(serving.Tenants) > 0 {
+		owned = true
+	}
+	if owned {
+		a.Say("tenants get their own backends first, unless a tier is set; agentos models tier shows the tiers")
 	} else if same && m != "" {
 		a.Say("agents whose model is a tier are answered by %s; agentos models tier changes that for all tenants",
 			cli.Escape(m))

@@ -136,12 +136,16 @@ func chooser(t client.Tier) string {
 
 // warnOfTier warns of models that their backends don't list. They are only warnings, because a server may get a model later.
 func warnOfTier(ctx context.Context, a *cli.App, c *client.Client, t *client.Tier) {
+	warned := map[string]bool{} // by backend
 	for _, id := range t.Models {
 		name, _, _ := strings.Cut(id, "/")
 		b, err := c.GetBackend(ctx, name)
-		if err == nil && b.Exclusive {
-			a.Say("warning: the backend %s is exclusive, so it serves the tier only for %s",
-				cli.Escape(name), cli.Escape(strings.Join(b.Tenants, ", ")))
+		if err == nil && len(b.Tenants) > 0 && !warned[name] {
+			format := "warning: the backend %s belongs to %s, and the tier may send other tenants' prompts there"
+			if warned[name] = true; b.Exclusive {
+				format = "warning: the backend %s is exclusive, so it serves the tier only for %s"
+			}
+			a.Say(format, cli.Escape(name), cli.Escape(strings.Join(b.Tenants, ", ")))
 		}
 		if err != nil || len(b.Models) == 0 || slices.ContainsFunc(b.Models, func(m client.Model) bool { return m.ID == id || m.ID == id+":latest" }) {
 			continue // it is there, or nothing is known

@@ -23,7 +23,8 @@ type inputFlags struct {
 
 func (f *inputFlags) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.text, "text", "", "input; - reads standard input")
-	cmd.Flags().StringArrayVar(&f.files, "file", nil, "image, PDF or text to upload and send with the input; may be repeated")
+	cmd.Flags().StringArrayVar(&f.files, "file", nil,
+		"image, PDF or text to send with the input, or a type that an outside agent takes; only text is redacted; may be repeated")
 	charsetFlag(cmd, &f.charset)
 	cmd.Flags().StringVar(&f.messages, "messages", "", "JSON or YAML file with the messages that precede the input, or with the whole input; - reads standard input")
 }
