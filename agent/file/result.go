@@ -77,6 +77,10 @@ func Attached(r storage.Reader, tenantID, runID string) (fileIDs []string, err e
 	return fileIDs, err
 }
 
+// maxAttached is the length at which a run's list takes no more results, because one command has to
+// delete them all. Further ones expire by themselves.
+const maxAttached = 8 * MaxResults
+
 // Attach lets results go with a run. If that is gone already, so are they.
 func Attach(tx storage.Tx, tenantID, runID string, fileIDs ...string) error {
 	if len(fileIDs) == 0 {
@@ -88,7 +92,7 @@ func Attach(tx storage.Tx, tenantID, runID string, fileIDs ...string) error {
 		return deleteResults(tx, tenantID, fileIDs)
 	}
 	all, err := Attached(tx, tenantID, runID)
-	if err != nil {
+	if err != nil || len(all) >= maxAttached {
 		return err
 	}
 	return jsonkv.Set(tx, resultsKey(tenantID, runID), slices.Compact(slices.Sorted(slices.Values(append(all, fileIDs...)))))
