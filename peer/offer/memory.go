@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -56,7 +57,7 @@ func (c *Commands) share(r storage.Reader, o *registry.Offer, a *agent.Agent, co
 		return nil, nil
 	}
 	used, err := c.sharedNamespaces(r, a)
-	if consent == given {
+	if consent == given || o.SharesAnyNamespace() { // the upgrade had no room for it
 		o.SharedNamespaces = used
 		return nil, err
 	}
@@ -81,20 +82,19 @@ func (c *Commands) sharedNamespaces(r storage.Reader, a *agent.Agent) ([]string,
 }
 
 // recordNamespaces limits each consent that names no namespaces to those that its agent shares now.
-// A record that can't be read must not block the upgrade, and gives no consent.
+// Nothing may block the upgrade: an agent that can't be read gives no consent, and an offer that the
+// command has no room for stays as it is until it is next changed.
 func (c *Commands) recordNamespaces(tx storage.Tx) error {
 	offers, err := registry.ListOffers(tx, "")
-	for i := 0; i < len(offers) && err == nil; i++ {
+	offers = slices.DeleteFunc(offers, func(o registry.Offer) bool { return !o.SharesAnyNamespace() })
+	leader.Batch(tx, len(offers), func(i int) error {
 		o := &offers[i]
-		if !o.SharesAnyNamespace() {
-			continue
-		}
 		o.SharedNamespaces = []string{}
 		if a, err := c.agents.Agent(tx, o.TenantID, o.AgentID); err == nil {
 			o.SharedNamespaces, _ = c.sharedNamespaces(tx, a)
 		}
-		err = o.Save(tx)
-	}
+		return o.Save(tx)
+	})
 	return err
 }
 

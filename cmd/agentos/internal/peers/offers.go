@@ -190,7 +190,7 @@ func offerRows(t *cli.Table, o *client.Offer) {
 	t.Row("to", partner(o))
 	termsRows(t, o.Terms, o.Announced, o.Journal)
 	if o.SharesAnyNamespace() {
-		t.Row("shared memory", "any namespace, until the cluster's upgrade is final")
+		t.Row("shared memory", "any namespace; once the cluster's upgrade is final, add the offer again")
 	} else {
 		t.Row("shared memory", cmp.Or(strings.Join(o.SharedNamespaces, ", "), "none"))
 	}
