@@ -16,11 +16,7 @@ import (
 func TestOffers_OutsideAgent(t *testing.T) {
 	t.Parallel()
 	m, remote := pairUp(t, 1).market(t), a2aserver.Start(t)
-	seller := m.globex.Nodes[0]
-	seller.Stop(t)
-	seller.Readdress(seller.Host, "--federation-advertise="+m.proxy.Addr(), "--tool-networks=127.0.0.1")
-	seller.Launch(t)
-	seller.AwaitReady(t)
+	m.reachLoopback(t)
 	commandAs(t, m.globex, m.seller.Key, true,
 		"agents", "connect", "agt_travel", "--a2a", remote.URL, "--max-class", "internal", "--per-call", "0.013")
 	m.add(t, true, "agt_travel", "--per-run", "0.02")
