@@ -46,12 +46,18 @@ func (c *couple) market(t *testing.T) *market {
 // commandAs runs a command line at the first node of a cluster, and fails the test unless it succeeds as wanted.
 func commandAs(t *testing.T, at *harness.Cluster, key string, succeeds bool, args ...string) string {
 	t.Helper()
+	return commandOf(t, suite.Binary(t), at, key, succeeds, args...)
+}
+
+// commandOf is like commandAs, with the path of the command line's binary.
+func commandOf(t *testing.T, binary string, at *harness.Cluster, key string, succeeds bool, args ...string) string {
+	t.Helper()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "key"), []byte(key), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	env := []string{"AGENTOS_API_URL=" + at.Nodes[0].URL(), "AGENTOS_KEY_FILE=key"}
-	out := harness.Command(t, bound, dir, env, append([]string{suite.Binary(t)}, args...)...)
+	out := harness.Command(t, bound, dir, env, append([]string{binary}, args...)...)
 	if (out.Code == 0) != succeeds {
 		t.Fatalf("agentos %s: %+v", strings.Join(args, " "), out)
 	}
@@ -111,6 +117,7 @@ func TestOffers(t *testing.T) {
 	c := pairUp(t, 1)
 	t.Run("failures", func(t *testing.T) { offerFailures(t, c.market(t)) }) // first: it needs a check that passes
 	t.Run("prices", func(t *testing.T) { offerPrices(t, c.market(t)) })
+	t.Run("class", func(t *testing.T) { offerClass(t, c.market(t)) })
 	t.Run("grants", func(t *testing.T) { offerGrants(t, c.market(t)) })
 	t.Run("changed grants", func(t *testing.T) { offerGrantChanges(t, c.market(t)) })
 	t.Run("advice", func(t *testing.T) { offerAdvice(t, c.market(t)) })
@@ -119,6 +126,23 @@ func TestOffers(t *testing.T) {
 	t.Run("pinned text", func(t *testing.T) { offerText(t, c.market(t)) })
 	t.Run("resale", func(t *testing.T) { offerResale(t, c.market(t)) })
 	t.Run("ends", func(t *testing.T) { offerEnds(t, c.market(t)) })
+}
+
+// offerClass checks that "offers use" warns until the route limits the data class, and keeps a limit.
+func offerClass(t *testing.T, m *market) {
+	putAgent(t, m.seller, "agt_x", offeredAgent{Instructions: "Answer."})
+	m.add(t, true, "agt_x")
+	const warning = "warning: globex can get data of every class"
+	mentions(t, m.offers(t, true, "use", "globex/agt_x"), warning, "--max-class internal")
+	for _, flag := range []string{"--max-class=internal", "--no-redact"} {
+		got := strings.Join(strings.Fields(m.offers(t, true, "use", "globex/agt_x", flag)), " ")
+		if want := "max class internal"; !strings.Contains(got, want) || strings.Contains(got, warning) {
+			t.Errorf("%s: got %q, want %q and no warning", flag, got, want)
+		}
+	}
+	refusal := commandAs(t, m.acme, m.buyer.Key, false,
+		"runs", "create", "--agent", "agt_x", "--class", "confidential", "--text", "hi")
+	mentions(t, refusal, "at most internal")
 }
 
 func offerPrices(t *testing.T, m *market) {

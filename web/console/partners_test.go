@@ -60,6 +60,51 @@ func TestCatalog_Use(t *testing.T) {
 	}
 }
 
+// The form proposes the class internal, unless the route has a limit, which it then can't drop.
+func TestCatalog_MaxClass(t *testing.T) {
+	const used = `,"route_id":"rte_x"`
+	for name, c := range map[string]struct{ route, limit, want string }{
+		"new": {"", "", "internal"}, "without a limit": {used, "", "internal"}, "with a limit": {used, "public", "public"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			target := `{"organization":"globex","max_data_classification":"` + c.limit + `"}`
+			api := of(map[string]string{
+				"GET " + entryPath: `{"entry":` + entry(details+c.route) + `}`, "POST " + entryPath + ":use": `{"used":{}}`,
+				"GET /v1/federation/routes/rte_x": `{"route":{"targets":[` + target + `]}}`,
+				"GET /v1/policy/rulesets":         rulesets,
+			})
+			b, base := signedIn(t, api)
+			address := base + "/catalog/globex/agt_x"
+			page := b.page(address)
+			contains(t, page, `name="max_class"`, `value="`+c.want+`" selected`)
+			if got, want := strings.Contains(page, "no limit"), c.limit == ""; got != want {
+				t.Errorf("the choice of no limit: got %v, want %v", got, want)
+			}
+			shown := html.UnescapeString(regexp.MustCompile(`name="shown" value="([^"]+)"`).FindStringSubmatch(page)[1])
+			b.do("POST", address, url.Values{"token": {token(t, page)}, "shown": {shown}, "max_class": {c.want}})
+			if want := `"max_data_classification":"` + c.want + `"`; len(api.asked) != 1 || !strings.Contains(api.asked[0], want) {
+				t.Errorf("got the requests %q, want one with %s", api.asked, want)
+			}
+		})
+	}
+}
+
+// The seller sees which memory each offer shares.
+func TestOffers_SharedMemory(t *testing.T) {
+	for members, want := range map[string]string{
+		`"share_memory":true,"shared_namespaces":["kv","manual"]`: "shared memory: kv, manual",
+		`"share_memory":true`:  "shared memory: any namespace",
+		`"share_memory":false`: "",
+	} {
+		b, base := signedIn(t, of(map[string]string{
+			"GET /v1/federation/offers": `{"offers":[{"offer_id":"off_x","agent_id":"agt_x",` + members + `}],"next_cursor":null}`,
+		}))
+		if got := regexp.MustCompile(`shared memory: [^<]*`).FindString(b.page(base + "/offers")); got != want {
+			t.Errorf("%s: got %q, want %q", members, got, want)
+		}
+	}
+}
+
 func TestCatalog_SilentSeller(t *testing.T) {
 	stale := entry(`,"stale":true,"seen_at":"` + time.Now().Add(-50*time.Hour).Format(time.RFC3339) + `"`)
 	b, base := signedIn(t, of(map[string]string{
