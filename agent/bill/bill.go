@@ -98,7 +98,8 @@ func (j *Journal) cause(b Buyer) cause {
 	case j.end == event.RunFailed && j.failure != nil:
 		c = j.causeOf(j.failure, b)
 	}
-	if j.waived { // the supplier knows whose limit it was
+	undecided := j.Undecided || j.childLimited && j.failure != nil && j.failure.RunTimedOut()
+	if j.waived || undecided && !j.ByCode && !j.unanswered(b) { // only the supplier knows whose limit it was
 		return max(c, sellerLimit)
 	}
 	return c
@@ -107,15 +108,14 @@ func (j *Journal) cause(b Buyer) cause {
 // causeOf returns the cause of a failure. It is the seller's unless the error names a limit, or the code
 // that has raised it has marked it.
 func (j *Journal) causeOf(e *payload.Error, b Buyer) cause {
-	reason, marked := e.Details["reason"], e.Cause()
-	if reason == quota.ReasonRunLimit {
-		marked, _ = e.Details["quota"].(string)
-	}
+	reason, marked := e.Details["reason"], markOf(e)
 	switch {
-	case j.interrupted && (e.RunTimedOut() || marked == quota.MaxTokens), j.stalled() && e.RunTimedOut():
+	case j.interrupted && (e.RunTimedOut() || marked == quota.MaxTokens), e.RunTimedOut() && j.stalled() && !j.unanswered(b):
 		return sellerFault // its failure has used up the time or the tokens
 	case e.RunTimedOut():
-		return limitOf(b.Time || j.waiting && (b.Wait || j.needsAnswer || j.needsApproval && b.Approvals))
+		return limitOf(b.Time || j.waiting && (b.Wait || j.unanswered(b)))
+	case marked == payload.CauseTime:
+		return limitOf(b.Time || b.Wait)
 	case e.Code == fault.StepLimit:
 		return limitOf(b.Steps || j.answered && b.Schema)
 	case reason == "output_schema":
@@ -128,4 +128,27 @@ func (j *Journal) causeOf(e *payload.Error, b Buyer) cause {
 		return limitOf(marked == quota.MaxTokens && b.Tokens || marked == quota.MaxCost && b.Cost)
 	}
 	return sellerFault
+}
+
+func markOf(e *payload.Error) string {
+	if name, _ := e.Details["quota"].(string); e.Details["reason"] == quota.ReasonRunLimit {
+		return name
+	}
+	return e.Cause()
+}
+
+// CauseOf returns the payload.DetailCause for the call of a child run that has failed with e, or "" if
+// that is the host's failure. feeDue says that a supplier has charged for the run.
+func CauseOf(e *payload.Error, feeDue bool) string {
+	switch marked, c := markOf(e), (&Journal{ByCode: feeDue}).causeOf(e, Buyer{}); {
+	case e.RunTimedOut():
+		return payload.CauseTime
+	case marked == quota.MaxTokens || marked == quota.MaxCost || marked == payload.CauseTime:
+		return marked
+	case c == buyer:
+		return payload.CauseInput
+	case c == sellerLimit || feeDue:
+		return payload.CauseLimit
+	}
+	return ""
 }

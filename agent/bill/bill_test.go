@@ -32,7 +32,9 @@ func TestCompute(t *testing.T) {
 		stopped     = entry{event.ModelCompleted, `{"route":{},"error":{"code":"conflict"}}`}
 		called      = entry{event.ToolCallRequested, `{}`}
 		returned    = entry{event.ToolCallCompleted, `{"error":{"code":"conflict"}}`}
-		unsent      = entry{event.ToolCallCompleted, `{"error":{"code":"conflict","details":{"undelivered":true}}}`}
+		unsent      = entry{event.ToolCallCompleted, `{"error":{"code":"dependency_unavailable","details":{"undelivered":true}}}`}
+		late        = entry{event.ToolCallCompleted, `{"error":{"code":"timeout","details":{"cause":"limit"}}}`}
+		childsTime  = failed(`{"code":"timeout","details":{"cause":"timeout_ms"}}`)
 		rejected    = failed(`{"code":"invalid_request","details":{"cause":"input"}}`)
 		asks        = entry{event.RunWaiting, `{"calls":[{"needs":"answer"}]}`}
 		approval    = entry{event.RunWaiting, `{"calls":[{"needs":"approval"}]}`}
@@ -83,6 +85,9 @@ func TestCompute(t *testing.T) {
 		"time without a worker":       {[]entry{answered, called, returned, abandoned}, all, waived},
 		"time without a connection":   {[]entry{answered, called, unsent, timeout}, all, waived},
 		"time without a model":        {[]entry{answered, unreachable, stopped, timeout}, all, waived},
+		"time at a supplier":          {[]entry{called, late, timeout}, all, counted},
+		"buyer's time in a child":     {[]entry{called, returned, childsTime}, all, owed},
+		"seller's time in a child":    {[]entry{called, returned, childsTime}, bill.Buyer{}, counted},
 		"time after a recovery":       {[]entry{unreachable, answered, timeout}, all, owed},
 		"tool's own timeout": {
 			[]entry{called, returned, failed(`{"code":"timeout","details":{"timeout_ms":5}}`)}, all, waived,

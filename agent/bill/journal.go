@@ -25,6 +25,8 @@ type Journal struct {
 	// ByCode selects the rules for a buyer without the feature buyer_faults: a call begins when it is
 	// journaled, invalid_request is the buyer's failure, and time counts whoever is unreachable.
 	ByCode bool
+	// Undecided says that the run has ended before a supplier could say whose fault that is.
+	Undecided bool
 
 	started bool
 	// worked says that a model was reached or a tool has answered, and delivered that a call which
@@ -33,6 +35,8 @@ type Journal struct {
 	// These say that the latest model call has failed, that a tool call after it was not delivered,
 	// and that the run has ended while nobody worked on its call.
 	modelDown, toolDown, unreachable bool
+	// childLimited says that a child run after the latest model call has reached a limit that is not the buyer's.
+	childLimited bool
 	// answered says that the model has given its answer. If the run goes on, that doesn't fit the schema.
 	answered bool
 	// interrupted says that an attempt has ended although the run didn't wait for a call.
@@ -62,10 +66,13 @@ func (j *Journal) Add(t event.Type, body []byte) {
 	case t == event.ToolCallCompleted:
 		failure := decode[struct{ Error *payload.Error }](body).Error
 		j.worked, j.delivered = j.worked || failure == nil, j.delivered || !failure.Undelivered()
-		j.toolDown = j.toolDown || failure.Undelivered() && failure.Cause() == ""
+		if failure != nil { // a buyer can have the model make a call that is refused, so that doesn't count
+			j.toolDown = j.toolDown || failure.Undelivered() && failure.Code.Retryable()
+			j.childLimited = j.childLimited || failure.Cause() == payload.CauseLimit
+		}
 	case t == event.ModelCompleted:
 		c := decode[payload.ModelCompleted](body)
-		j.worked, j.toolDown = j.worked || reachedModel(c), false
+		j.worked, j.toolDown, j.childLimited = j.worked || reachedModel(c), false, false
 		if c.Error == nil || !stopped(c.Error) || c.Error.Undelivered() {
 			j.modelDown = c.Error != nil && c.Error.Code.Retryable()
 		}
@@ -90,6 +97,11 @@ func (j *Journal) begun() bool { return j.worked || j.delivered && !j.unreachabl
 
 // stalled reports whether the seller's part was unreachable when the run ended.
 func (j *Journal) stalled() bool { return !j.ByCode && (j.modelDown || j.toolDown || j.unreachable) }
+
+// unanswered reports whether the run waits for its buyer, and so could not have ended anyway.
+func (j *Journal) unanswered(b Buyer) bool {
+	return j.waiting && (j.needsAnswer || j.needsApproval && b.Approvals)
+}
 
 // stopped reports whether the run's cancel or deadline has stopped a model call.
 func stopped(e *payload.Error) bool { return e.Code == fault.Conflict || e.RunTimedOut() }

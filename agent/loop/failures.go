@@ -71,7 +71,7 @@ func (p *Plan) forPartner(e *payload.Error) *payload.Error {
 			With("reason", payload.ReasonNotSetUp))
 	}
 	misleading := []fault.Code{fault.InvalidRequest, fault.NotFound, fault.PayloadTooLarge, fault.Unauthorized}
-	if p.OnlyCall == nil || e.Cause() != "" || !slices.Contains(misleading, e.Code) {
+	if p.OnlyCall == nil || e.Cause() != "" && e.Cause() != payload.CauseLimit || !slices.Contains(misleading, e.Code) {
 		return e
 	}
 	hosts := *e

@@ -19,8 +19,9 @@ const (
 
 // Values of DetailCause.
 const (
-	CauseInput = "input" // the caller's input or answer was rejected
-	CauseLimit = "limit" // a limit that is not the caller's
+	CauseInput = "input"      // the caller's input or answer was rejected
+	CauseLimit = "limit"      // a limit that is not the caller's
+	CauseTime  = "timeout_ms" // a child run has used up its parent's time
 )
 
 // UnreachableMember is the member of run.failed and run.canceled that is true if the run ended while it

@@ -1,13 +1,14 @@
 package state
 
 import (
+	"encoding/json"
 	"slices"
 
+	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // This file has what only the store knows about the cause of a run's end. Package bill reads it from
@@ -18,11 +19,7 @@ func (st *State) withUnreachable(r storage.Reader, d *event.Draft) (*event.Draft
 	if !d.Type.Final() || d.Type == event.RunCompleted || st.Remote.ToPeer() || !st.Remote.FromPeer() && st.ParentID == "" {
 		return d, nil
 	}
-	unreachable, err := st.awaitsUnreachable(r)
-	if Unreadable(err) {
-		err = nil
-	}
-	if err != nil || !unreachable {
+	if a, err := st.awaited(r); err != nil || a != idle {
 		return d, err
 	}
 	final := *d
@@ -30,54 +27,109 @@ func (st *State) withUnreachable(r storage.Reader, d *event.Draft) (*event.Draft
 	return &final, nil
 }
 
-// awaitsUnreachable reports whether the run or one below it waits for a call that nobody works on.
-func (st *State) awaitsUnreachable(r storage.Reader) (bool, error) {
+// awaited is what is known of the calls that a run waits for. Of several, the greatest value counts.
+type awaited int
+
+const (
+	atWork     awaited = iota
+	atSupplier         // whose journal doesn't say whether a call has reached its tool, until it ends
+	offered            // to a supplier, which may have taken it
+	idle               // nobody works on it
+)
+
+// awaited returns the state of the calls that the run and those below it wait for.
+func (st *State) awaited(r storage.Reader) (all awaited, err error) {
 	calls, err := st.OpenCalls(r)
 	for _, c := range calls {
-		idle := c.Needs == run.NeedsResult && c.WorkerID == "" || c.Task != nil && c.Task.Unreachable
-		if c.ChildRunID != "" && !st.Remote.ToPeer() {
-			idle, err = Keys{st.TenantID, c.ChildRunID}.childIdle(r)
+		one := atWork
+		switch {
+		case st.Remote.ToPeer():
+			if c.Needs == run.NeedsResult || c.Needs == run.NeedsRun {
+				one = atSupplier
+			}
+		case c.ChildRunID != "":
+			one, err = Keys{st.TenantID, c.ChildRunID}.awaitedChild(r)
+		case c.Needs == run.NeedsResult && c.WorkerID == "" || c.Task != nil && c.Task.Unreachable:
+			one = idle
 		}
-		// A supplier's journal doesn't say whether a worker or an agent has its call, until it ends.
-		if idle = idle || st.Remote.ToPeer() && c.Needs == run.NeedsRun; idle || err != nil {
-			return idle, err
+		if err != nil {
+			break
 		}
+		all = max(all, one)
 	}
-	return false, err
+	if Unreadable(err) {
+		err = nil
+	}
+	return all, err
 }
 
-func (k Keys) childIdle(r storage.Reader) (bool, error) {
+func (k Keys) awaitedChild(r storage.Reader) (awaited, error) {
 	child, err := ReadState(r, k)
-	if err != nil || child.StartedMS == 0 {
-		return err == nil, err
+	if err != nil {
+		return atWork, err
 	}
-	return child.awaitsUnreachable(r)
+	if !child.Remote.ToPeer() {
+		if child.StartedMS == 0 {
+			return idle, nil
+		}
+		return child.awaited(r)
+	}
+	f, err := ReadForwarding(r, k)
+	switch {
+	case err != nil:
+		return atWork, err
+	case f.Phase == run.Held:
+		return idle, nil
+	case f.Phase == run.Offered:
+		return offered, nil
+	case child.Phase() == AwaitingCalls:
+		return child.awaited(r)
+	}
+	if last, err := child.LastEvent(r); err != nil || event.Type(last.Type) != event.ModelRequested {
+		return atSupplier, err
+	}
+	return atWork, nil
+}
+
+// undecided reports whether only a supplier's verdict, which has not come, could say whose fault the
+// end of the run is. A cancel needs none once the supplier has taken the child.
+func (st *State) undecided(r storage.Reader) (bool, error) {
+	if st.Status == run.Completed || st.Remote.ToPeer() {
+		return false, nil
+	}
+	a, err := st.awaited(r)
+	return a == offered || a == atSupplier && st.Status == run.Failed, err
 }
 
 // causeForParent returns the details that the error of a call takes over from the child run that has
-// ended with this final event.
-func (st *State) causeForParent(body []byte) payload.Details {
-	details := payload.Details{}
-	if st.Summary.ModelCalls+st.Summary.ToolCalls == 0 || string(JSONMember(body, payload.UnreachableMember)) == "true" {
-		details[payload.DetailUndelivered] = true
+// ended with this final event. They follow a supplier's FeeDueMember.
+func (st *State) causeForParent(r storage.Reader, body []byte) (payload.Details, error) {
+	fee := string(JSONMember(body, FeeDueMember))
+	due, unreachable := fee == "true", string(JSONMember(body, payload.UnreachableMember)) == "true"
+	undelivered := unreachable || st.Summary.ModelCalls+st.Summary.ToolCalls == 0
+	var cause string
+	if failure := decodeFailure(body); failure != nil && (due || !unreachable) {
+		cause = bill.CauseOf(failure, due)
+		undelivered = undelivered || failure.Undelivered() || cause == payload.CauseInput && fee == "false"
 	}
-	o, err := run.DecodeOutcome(body)
-	if err != nil || o.Error == nil {
-		return details
-	}
-	e := payload.Error{Details: o.Error.Details}
-	cause := e.Cause()
-	if e.Details["reason"] == quota.ReasonRunLimit {
-		cause, _ = e.Details["quota"].(string)
-	}
-	if cause != "" && cause != payload.CauseInput && st.Remote.ToPeer() && string(JSONMember(body, FeeDueMember)) != "true" {
+	undecided, err := st.undecided(r)
+	if cause != "" && cause != payload.CauseInput && (undecided || st.Remote.ToPeer() && !due) {
 		cause = payload.CauseLimit // it may be the supplier's own
 	}
+	details := payload.Details{}
 	if cause != "" {
 		details[payload.DetailCause] = cause
 	}
-	if e.Undelivered() {
+	if undelivered && !due {
 		details[payload.DetailUndelivered] = true
 	}
-	return details
+	return details, err
+}
+
+// decodeFailure returns the error of a final event, or nil.
+func decodeFailure(body []byte) (e *payload.Error) {
+	if json.Unmarshal(JSONMember(body, "error"), &e) != nil {
+		return nil
+	}
+	return e
 }

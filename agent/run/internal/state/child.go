@@ -42,7 +42,9 @@ func (st *State) endCall(tx storage.Tx) error {
 		return err
 	}
 	if st.Status != run.Completed {
-		call.cause = st.causeForParent(last.Payload)
+		if call.cause, err = st.causeForParent(tx, last.Payload); err != nil {
+			return err
+		}
 	}
 	if err := parent.ResolveCall(tx, call, st.resolution(event.Type(last.Type), last.Payload), call.EndID); err != nil {
 		return err

@@ -129,8 +129,8 @@ func (st *State) computeBill(r storage.Reader, s *Sale) (bill.Bill, error) {
 		j.Add(event.Type(v.Type), v.Payload)
 		return nil
 	})
-	if Unreadable(err) {
-		err = nil
+	if err == nil || Unreadable(err) {
+		j.Undecided, err = st.undecided(r)
 	}
 	buyer := s.Causes
 	buyer.Cancel = st.canceledBy(s)
