@@ -138,6 +138,10 @@ func recordWork(w *world, r *modelRun, e *journalEvent) {
 func expectedFee(w *world, r *modelRun, done work, model modelWork) (owed, waived bool) {
 	log := stateOf[served](w)
 	sold, failed := log.sold[r.request], r.final == event.RunFailed
+	const firstPoll = 500 * time.Millisecond // only then can the seller know that its agent has died
+	if sold == died && r.ended.time.Sub(log.soldAt[r.request]) > firstPoll {
+		sold = serverFailed
+	}
 	switch {
 	case r.final == event.RunCompleted:
 		return true, false

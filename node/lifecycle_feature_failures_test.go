@@ -111,8 +111,10 @@ func logSoldCall(w *world, r received) {
 	switch status, _ := strconv.Atoi(r.url.Query().Get("status")); {
 	case r.url.Path == "/sold" && status == http.StatusBadRequest:
 		v = rejectedInput
-	case r.url.Path == "/sold", r.header.Get(diesHeader) != "":
+	case r.url.Path == "/sold":
 		v = serverFailed
+	case r.header.Get(diesHeader) != "":
+		v = died
 	case r.header.Get("X-Lives") != "":
 		v = atWork
 	default:
@@ -120,5 +122,6 @@ func logSoldCall(w *world, r received) {
 	}
 	for _, asked := range w.requestsIn(r.body) {
 		put(&stateOf[served](w).sold, asked, v)
+		put(&stateOf[served](w).soldAt, asked, r.time)
 	}
 }

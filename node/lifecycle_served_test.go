@@ -33,7 +33,8 @@ type served struct {
 	// calls has the calls that tools and workers have received, by id.
 	calls map[string]bool
 	// sold has what the server of a sold tool has done with a request.
-	sold map[*request]verdict
+	sold   map[*request]verdict
+	soldAt map[*request]time.Time
 	// asked has the periods in which each run has waited for its model.
 	asked map[string][]modelPeriod
 }
@@ -52,6 +53,7 @@ const (
 	atWork              // or done
 	rejectedInput
 	serverFailed
+	died // after it has taken a task
 )
 
 // loggingModel is the built-in model with a log. An answer that breaks off has no usage.

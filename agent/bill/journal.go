@@ -95,6 +95,9 @@ func (j *Journal) Add(t event.Type, body []byte) {
 // begun reports whether a model or a tool has received a call.
 func (j *Journal) begun() bool { return j.worked || j.delivered && !j.unreachable }
 
+// ModelDown reports whether the latest model call has failed, and could be tried again.
+func (j *Journal) ModelDown() bool { return j.modelDown }
+
 // stalled reports whether the seller's part was unreachable when the run ended.
 func (j *Journal) stalled() bool { return !j.ByCode && (j.modelDown || j.toolDown || j.unreachable) }
 

@@ -156,3 +156,23 @@ func TestFailures_ProvokedCall(t *testing.T) {
 		m.wantFailure(t, name, runID, "timeout", soldFee)
 	}
 }
+
+// The failures of a child run's model are the seller's too.
+//
+// Requirements: P10, P11.
+func TestFailures_ModelOfChild(t *testing.T) {
+	t.Parallel()
+	m := &supplied{market: newMarket(t)}
+	trader{Client: m.seller}.put(t, "agt_failing", "")
+	m.sellTool(t, "parent", "agent", `{"agent_id":"agt_failing"}`)
+	runID := m.order(t, "agt_parent", textInput("/error dependency_unavailable"))
+	eventually(t, time.Minute, func(ctx context.Context) error {
+		page, err := m.seller.Runs(client.RunFilter{AgentID: "agt_failing"}).Page(ctx, "", 1)
+		if err == nil && (len(page.Items) == 0 || page.Items[0].Summary.ModelCalls < 2) {
+			err = fmt.Errorf("got the child runs %+v, want one that has tried its model again", page.Items)
+		}
+		return err
+	})
+	result(m.buyer.CancelRun(t.Context(), runID))(t)
+	m.wantFree(t, runID)
+}

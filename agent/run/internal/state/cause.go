@@ -57,10 +57,27 @@ func (st *State) awaited(r storage.Reader) (all awaited, err error) {
 		}
 		all = max(all, one)
 	}
+	if err == nil && st.ParentID != "" && !st.Remote.ToPeer() { // the bill reads only its parent's journal
+		var down bool
+		if down, err = st.modelDown(r); down {
+			all = idle
+		}
+	}
 	if Unreadable(err) {
 		err = nil
 	}
 	return all, err
+}
+
+// modelDown reports whether the latest attempt of the run's model has failed.
+func (st *State) modelDown(r storage.Reader) (bool, error) {
+	const tail = 16 // more than the events from the end of one attempt to that of the next
+	var j bill.Journal
+	err := st.ReadEvents(r, max(st.Sequence, tail)-tail+1, st.Sequence, func(v *event.View) error {
+		j.Add(event.Type(v.Type), v.Payload)
+		return nil
+	})
+	return j.ModelDown(), err
 }
 
 func (k Keys) awaitedChild(r storage.Reader) (awaited, error) {
