@@ -49,7 +49,7 @@ func writeFixture(t *testing.T, versionText string) {
 	w.Journals = map[string][]string{}
 	fills := []func(){
 		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
-		w.version10, w.version11, w.version12, w.version13, w.version14,
+		w.version10, w.version11, w.version12, w.version13, w.version14, w.version15,
 	}
 	for _, fill := range fills[:version] {
 		fill()
@@ -430,4 +430,23 @@ func (w *fixtureWriter) version14() {
 	joined := w.send(w.tenant, "POST", "/v1/responses", harness.JSON(`{"model":"tier:fast","input":[
 		{"role":"user","content":"one"},{"role":"assistant","content":"two"},{"role":"user","content":"three"}]}`))
 	w.expect(w.tenant, "/v1/responses/"+joined.Str("id"))
+}
+
+// version15 has an offer with shared namespaces and a fixed schema, a tool that is bound to the first
+// origin, an exclusive backend, a target with a class, and a value that a run's ruleset has screened.
+func (w *fixtureWriter) version15() {
+	w.put(w.tenant, "/v1/tools/tool.papers", `{"tool":{"kind":"search","config":{"namespace":"papers"}}}`)
+	w.put(w.tenant, "/v1/tools/tool.theirs", `{"tool":{"kind":"search","config":{"namespace":"contracts"},
+		"bind":{"owner":"origin"},"input_schema":{"properties":{"query":{},"owner":{"type":"string"}}}}}`)
+	w.put(w.tenant, "/v1/agents/agt_library", `{"agent":{"tool_ids":["tool.papers","tool.theirs"],"output_schema":{"type":"object"}}}`)
+	w.send(w.admin, "POST", "/v1/federation/offers", `{"offer":{"tenant_id":"tnt_fixture","agent_id":"agt_library",
+		"organization":"initech","partner_tenant_id":"tnt_demo","share_memory":true,"fixed_schema":true}}`)
+	w.put(w.admin, "/v1/admin/backends/own", `{"backend":{"kind":"vllm","url":"http://`+fixtureServer+`/v1","exclusive":true},
+		"tenants":["tnt_platform"]}`)
+	w.put(w.tenant, "/v1/federation/routes/rte_home", `{"route":{"match":{"labels":{"team":"violet"}},
+		"targets":[{"organization":"initech","max_data_classification":"internal"}]}}`)
+	w.put(w.tenant, "/v1/agents/agt_notes", `{"agent":{"tool_ids":["tool.kv.put"],"policy_id":"pol_reversible"}}`)
+	note := harness.Question(`/call tool.kv.put {"key":"contact","value":"ann@example.com"}`)
+	w.finish(w.send(w.tenant, "POST", "/v1/agents/agt_notes/runs", note).Str("run.run_id"))
+	w.expect(w.tenant, "/v1/memory/kv/contact")
 }
