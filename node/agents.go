@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/queue"
@@ -129,7 +130,7 @@ func (n *Node) reportedTools(ctx context.Context, tenantID, queue string) ([]mcp
 
 // openOutsideAgents returns the kind of tools a2a, and starts the leader's task that follows their calls.
 func (n *Node) openOutsideAgents() *tool.A2A {
-	kind := &tool.A2A{Client: n.w.serverClient, Usable: n.gate(feature.A2ATools), Files: n.w.files}
+	kind := &tool.A2A{Client: n.w.serverClient, Usable: n.gate(feature.A2ATools), Files: file.AnyType{Service: n.w.files}}
 	kind.Screen = func(ctx context.Context, tenantID, agentID, text string) error {
 		return n.w.runs.Outbound.ScreenMessage(ctx, tenantID, agentID, text) // runs are opened after tools
 	}
@@ -201,7 +202,7 @@ func (n *Node) openRuns() {
 		Policy:        w.gateway,
 		Rulesets:      w.policy,
 		Placer:        w.placer,
-		Files:         w.files,
+		Files:         file.AnyType{Service: w.files},
 		FilePolicy:    w.gateway,
 		CheckValue:    n.checkValue,
 		Principals:    w.directory,

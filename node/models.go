@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
@@ -77,7 +76,7 @@ func (n *Node) openModels(context.Context) error {
 		Observer:  w.metrics,
 		Passed:    n.auditPasses(),
 		Budget:    model.NewLedger(w.store, w.commands.model),
-		Files:     file.ForModels{Service: w.files},
+		Files:     w.files,
 		NodeID:    n.dir.id.StackID,
 		Logger:    n.log.Named("model"),
 	})

@@ -258,23 +258,23 @@ var _ model.Files = (*Service)(nil)
 
 // Describe implements model.Files. It refuses a file that no model takes.
 func (s *Service) Describe(ctx context.Context, tenantID, fileID string) (model.File, error) {
-	f, _, err := s.Get(ctx, storage.Read{}, tenantID, fileID)
-	if err != nil {
-		return model.File{}, err
-	}
-	return model.File{ID: f.ID, Name: f.Name, MediaType: f.MediaType, Bytes: f.Bytes}, nil
-}
-
-// ForModels gives models the files of a service. It refuses the types that they can't read.
-type ForModels struct{ *Service }
-
-// Describe implements model.Files.
-func (m ForModels) Describe(ctx context.Context, tenantID, fileID string) (model.File, error) {
-	f, err := m.Service.Describe(ctx, tenantID, fileID)
+	f, err := AnyType{s}.Describe(ctx, tenantID, fileID)
 	if err != nil {
 		return f, err
 	}
 	return f, CheckReadable("file_id", f.Name, f.MediaType)
+}
+
+// AnyType is a service for those who pass files on, and so also get the types that no model reads.
+type AnyType struct{ *Service }
+
+// Describe implements model.Files.
+func (a AnyType) Describe(ctx context.Context, tenantID, fileID string) (model.File, error) {
+	f, _, err := a.Get(ctx, storage.Read{}, tenantID, fileID)
+	if err != nil {
+		return model.File{}, err
+	}
+	return model.File{ID: f.ID, Name: f.Name, MediaType: f.MediaType, Bytes: f.Bytes}, nil
 }
 
 // touchInterval is how long a file was not used before another use is recorded. Conversations read their files with every call of a model.
