@@ -441,8 +441,9 @@ func (w *fixtureWriter) version15() {
 	w.put(w.tenant, "/v1/agents/agt_library", `{"agent":{"tool_ids":["tool.papers","tool.theirs"],"output_schema":{"type":"object"}}}`)
 	w.send(w.admin, "POST", "/v1/federation/offers", `{"offer":{"tenant_id":"tnt_fixture","agent_id":"agt_library",
 		"organization":"initech","partner_tenant_id":"tnt_demo","share_memory":true,"fixed_schema":true}}`)
+	w.send(w.admin, "POST", "/v1/admin/tenants", `{"tenant_create":{"tenant_id":"tnt_owner","name":"Owner"}}`)
 	w.put(w.admin, "/v1/admin/backends/own", `{"backend":{"kind":"vllm","url":"http://`+fixtureServer+`/v1","exclusive":true},
-		"tenants":["tnt_platform"]}`)
+		"tenants":["tnt_owner"]}`)
 	w.put(w.tenant, "/v1/federation/routes/rte_home", `{"route":{"match":{"labels":{"team":"violet"}},
 		"targets":[{"organization":"initech","max_data_classification":"internal"}]}}`)
 	w.put(w.tenant, "/v1/agents/agt_notes", `{"agent":{"tool_ids":["tool.kv.put"],"policy_id":"pol_reversible"}}`)
