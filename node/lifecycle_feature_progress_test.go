@@ -18,7 +18,7 @@ const allowedDelay = 2 * time.Second
 var _ = register(feature{
 	name:     "progress",
 	always:   true,
-	counters: []string{"deliveries to quiet tenants", seen("quiet", journalSink)},
+	counters: []string{"deliveries to quiet tenants"},
 	setup: func(*draw) step {
 		return newStep(func(w *world) {
 			for _, o := range w.orgs {

@@ -45,7 +45,7 @@ var pinnedCases = []struct {
 	{"forwarding,notes,withheld", 5},
 	{"forwarding,offers,documents", 3},
 	{"forwarding,offers,questions", 2},
-	{"forwarding,offers,seller_failures", 1},
+	{"forwarding,offers,seller_failures", 6},
 	{"forwarding,questions,revocation", 2},
 	{"forwarding,timers,revocation", 4},
 	{"limits,approvals,webhooks", 15},
