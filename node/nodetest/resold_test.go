@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/node/nodetest"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // supplied is a market whose seller buys from a supplier.
@@ -91,11 +92,21 @@ func TestResold_Cancel(t *testing.T) {
 	m.wantSpent(t, soldFee)
 }
 
-// Time that runs out at a supplier counts in the grant's budget. The broker's run and its child have the
-// same deadline, so the supplier's verdict may come in time or not.
+// These cases need a node that gets its work done before a real deadline, so they have only a long form.
 //
 // Requirements: P10, P11.
-func TestResold_Timeout(t *testing.T) {
+func TestFailures_Deadlines(t *testing.T) {
+	t.Parallel()
+	for name, check := range form.Pick(nil, map[string]func(*testing.T){
+		"timeout at a supplier": timeoutAtSupplier, "limit of a supplier": limitOfSupplier, "provoked call": provokedCall,
+	}) {
+		t.Run(name, check)
+	}
+}
+
+// Time that runs out at a supplier counts in the grant's budget. The broker's run and its child have the
+// same deadline, so the supplier's verdict may come in time or not.
+func timeoutAtSupplier(t *testing.T) {
 	t.Parallel()
 	m := newSupplied(t)
 	m.resell(t, "worker", "worker", `{"queue":"q"}`)
@@ -110,9 +121,7 @@ func TestResold_Timeout(t *testing.T) {
 }
 
 // The supplier's verdict comes first if its own limit ends the child.
-//
-// Requirements: P10, P11.
-func TestResold_LimitOfSupplier(t *testing.T) {
+func limitOfSupplier(t *testing.T) {
 	t.Parallel()
 	m := newSupplied(t)
 	m.resell(t, "slow", "http", fmt.Sprintf(`{"url":%q}`, serveStatuses(t)))
@@ -135,9 +144,7 @@ func TestFailures_LimitOfChild(t *testing.T) {
 }
 
 // A call that the buyer has had the model make in vain doesn't make the buyer's time the seller's.
-//
-// Requirements: P10, P11.
-func TestFailures_ProvokedCall(t *testing.T) {
+func provokedCall(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, loopbackTools)
 	seller := trader{Client: m.seller}
