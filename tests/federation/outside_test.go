@@ -83,7 +83,7 @@ func TestOutsideAgent(t *testing.T) {
 	o.exchangeFiles(t)
 	o.fail(t)
 	o.wait(t)
-	defer o.expireResults(t)
+	defer o.wantNoResults(t)
 
 	if sent := o.messages(t); int(sent) != len(o.fees) { // one run was refused, and one was sent again
 		t.Errorf("%d messages for %d runs", sent, len(o.fees))
@@ -240,16 +240,10 @@ func (o *outsideTrade) wait(t *testing.T) {
 	}
 }
 
-// expireResults checks that the seller's copies of the results go with their runs.
-func (o *outsideTrade) expireResults(t *testing.T) {
+// wantNoResults checks that the seller's copies of the results go once the buyers have them.
+func (o *outsideTrade) wantNoResults(t *testing.T) {
 	files := func() harness.Answer { return o.seller.Want(t, 200, "GET", "/v1/files", nil) }
-	if files().At("files.3") == nil {
-		t.Errorf("%s", files().Body)
-	}
-	for _, binding := range []string{"rpc", "rest", "old"} {
-		o.seller.Want(t, 200, "PUT", "/v1/agents/agt_"+binding, `{"agent":{"run_retention_ms":1000}}`)
-	}
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool { return files().At("files.0") == nil }) {
-		t.Errorf("%s", files().Body)
+		t.Errorf("got %s, want no files", files().Body)
 	}
 }

@@ -50,7 +50,7 @@ func TestUpgrade_Trade(t *testing.T) {
 		l.works(t, c.Organization+"-upgraded")
 	}
 	closedVerifies("closed-upgraded")
-	l.wantShared(t, "any namespace, until the cluster's upgrade is final", "none")
+	l.wantShared(t, "any namespace; once the cluster's upgrade is final, add the offer again", "none")
 	for _, c := range []*harness.Cluster{l.globex, l.acme} {
 		var last harness.Answer
 		if !harness.Poll(bound, 50*time.Millisecond, func() bool { // until the node has reported its release
