@@ -87,12 +87,9 @@ func (t *Tool) names() []string {
 	return all
 }
 
-// AllTools stands for every tool in a run's require_approval. No other list may have it.
-const AllTools = "*"
-
-// In reports whether a list of tool ids contains t, the server that offers it, or AllTools.
+// In reports whether a list of tool ids contains t, or the server that offers it.
 func (t *Tool) In(list []string) bool {
-	return slices.Contains(list, t.ID) || slices.Contains(list, AllTools) || t.Server != "" && slices.Contains(list, t.Server)
+	return slices.Contains(list, t.ID) || t.Server != "" && slices.Contains(list, t.Server)
 }
 
 // find returns the tools that an id in a list stands for: the tool with this id, the one that a server offers under it, or all that a server

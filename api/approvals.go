@@ -84,7 +84,7 @@ func (c *call) checkScheduleApprovals(v *schedule.Schedule) error {
 // tools are unknown here. prefix locates the run request in the body.
 func (c *call) checkRequiredApprovals(prefix, agentID string, toolIDs []string) error {
 	for i, toolID := range toolIDs {
-		if toolID == agent.AllTools || c.planned.hasTool(toolID) {
+		if c.planned.hasTool(toolID) {
 			continue
 		}
 		t, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, c.auth.TenantID, toolID)

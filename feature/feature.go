@@ -99,7 +99,7 @@ const (
 
 	MergedResponses Feature = 14 // several messages in a chunk, whose key has its time
 
-	ApproveAllTools  Feature = 15 // require_approval for every tool of a run
+	ApproveAllTools  Feature = 15 // tooling.approve_all
 	BuyerFaults      Feature = 15 // a failure is the seller's unless it is marked as the buyer's
 	FirstOrigins     Feature = 15 // of brokered runs, and the bind source origin
 	FixedSchemas     Feature = 15 // offers whose answers must fit the agent's output_schema

@@ -10,6 +10,7 @@ import (
 // because a peer may send its next request to any of them.
 func gatedFeatures() map[string]feature.Feature {
 	return map[string]feature.Feature{
+		"approve_all":    feature.ApproveAllTools,
 		"buyer_faults":   feature.BuyerFaults,
 		"chat_input":     feature.AgentModels,
 		"check":          feature.PeerChecks,

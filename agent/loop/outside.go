@@ -29,15 +29,16 @@ const maxAsked = 15 << 10
 
 // Approvals says which calls of a run need an approval, and which have one.
 type Approvals struct {
-	// Tools are the ids of tools each of whose calls needs one in this run.
+	// Tools are the ids of tools each of whose calls needs one in this run. All stands for every tool.
 	Tools []string
+	All   bool
 	// Given has the digests of the approved calls, by their ids.
 	Given map[string]string
 }
 
 // needed reports whether each call of t needs an approval.
 func (a *Approvals) needed(t *agent.Tool) bool {
-	return t.ID != tool.Ask && t.ID != tool.Wait && (t.Approval == agent.Always || t.In(a.Tools))
+	return t.ID != tool.Ask && t.ID != tool.Wait && (t.Approval == agent.Always || a.All || t.In(a.Tools))
 }
 
 // omitUnsupported leaves out the tools whose calls the run can't wait for.

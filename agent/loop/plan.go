@@ -63,7 +63,7 @@ func (w *worker) plan() (*Plan, error) {
 		CanPark: work.CanPark, NoQuestions: work.NoQuestions, Withheld: work.Withheld, ForPartner: work.Origin != "",
 		Caller:    work.Caller,
 		Limited:   work.Limited || work.Priced,
-		Approvals: Approvals{Tools: work.Request.Tooling.RequireApproval},
+		Approvals: Approvals{Tools: work.Request.Tooling.RequireApproval, All: work.Request.Tooling.ApproveAll},
 	}
 	if work.IsCheck() {
 		return p, nil

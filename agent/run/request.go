@@ -229,7 +229,7 @@ func (r *Request) Validate() error {
 			return fault.Invalid(list.field, "The list has at most %d tools.", maxToolList)
 		}
 		for i, tool := range list.ids {
-			if !id.ValidTool(tool) && (tool != agent.AllTools || list.field != "tooling.require_approval") {
+			if !id.ValidTool(tool) {
 				return fault.Invalid(fmt.Sprintf("%s[%d]", list.field, i), "A tool id is \"tool.\" and a dotted name.")
 			}
 		}

@@ -47,13 +47,15 @@ type Context struct {
 type Tooling struct {
 	Allowlist []string `json:"tool_allowlist"`
 	Denymap   []string `json:"tool_denymap"`
-	// RequireApproval names tools whose calls need an approval in this run, or has agent.AllTools.
+	// RequireApproval names tools whose calls need an approval in this run.
 	RequireApproval []string `json:"require_approval,omitempty"`
+	// ApproveAll says the same of all tools.
+	ApproveAll bool `json:"approve_all,omitempty"`
 }
 
 // Empty reports whether t leaves the agent's tools as they are.
 func (t *Tooling) Empty() bool {
-	return t.Allowlist == nil && len(t.Denymap)+len(t.RequireApproval) == 0
+	return t.Allowlist == nil && len(t.Denymap)+len(t.RequireApproval) == 0 && !t.ApproveAll
 }
 
 // RunOptions control how a run is executed. Create fills in the ones that are left out.

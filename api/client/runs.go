@@ -102,8 +102,10 @@ type RunContext struct {
 type Tooling struct {
 	Allowlist []string `json:"tool_allowlist,omitzero"`
 	Denymap   []string `json:"tool_denymap,omitzero"`
-	// RequireApproval names tools whose calls need a person's approval in this run. "*" stands for all.
+	// RequireApproval names tools whose calls need a person's approval in this run.
 	RequireApproval []string `json:"require_approval,omitzero"`
+	// ApproveAll says the same of all tools, also of those of child runs.
+	ApproveAll bool `json:"approve_all,omitempty"`
 }
 
 // RunOptions control how a run is executed.

@@ -36,7 +36,7 @@ type agentRequest struct {
 func References(kind string, definition json.RawMessage) (refs []Object) {
 	add := func(kind string, ids ...string) {
 		for _, id := range ids {
-			if id != "" && id != "*" { // all tools, in require_approval
+			if id != "" {
 				refs = append(refs, Object{kind, id})
 			}
 		}

@@ -65,7 +65,7 @@ func (q *request) sendMessage(v *workbenchView) error {
 		Context:      unlessEmpty(&client.RunContext{UserID: q.rights().PrincipalID}),
 	}
 	if q.form("ask") != "" {
-		req.Tooling = &client.Tooling{RequireApproval: []string{"*"}} // those of child runs too
+		req.Tooling = &client.Tooling{ApproveAll: true}
 	}
 	api := q.api.With(client.Call{IdempotencyKey: q.form("once")})
 	if candidate != nil {

@@ -16,7 +16,7 @@ func TestWorkbench_Chat(t *testing.T) {
 		"editor": {"form"}, "text": {`{"temperature":1}`}, "instructions": {"my draft"}, "ask": {"on"},
 	})
 	if len(api.asked) != 1 || !strings.Contains(api.asked[0], `"instructions":"my draft","temperature":1`) ||
-		!strings.Contains(api.asked[0], `"require_approval":["*"]`) ||
+		!strings.Contains(api.asked[0], `"approve_all":true`) ||
 		!strings.Contains(api.asked[0], `"conversation":{"id":"workbench-`) {
 		t.Errorf("asked %v", api.asked)
 	}

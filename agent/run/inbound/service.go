@@ -184,9 +184,6 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	if err := s.runs.CheckConversations(ctx, args); err != nil {
 		return nil, err
 	}
-	if err := s.runs.CheckApprovals(ctx, &a.Request); err != nil {
-		return nil, err
-	}
 	if a.Waiting {
 		if a.Waiting, err = outbound.RemoteWaitsEnabled(ctx, s.store); err != nil {
 			return nil, err

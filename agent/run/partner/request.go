@@ -16,7 +16,7 @@ func Request(asked *run.Request) run.Request {
 			Locale: c.Locale, Timezone: c.Timezone, Channel: c.Channel, UserID: c.UserID, SessionID: c.SessionID,
 			Labels: c.Labels, Metadata: c.Metadata,
 		},
-		Tooling: run.Tooling{Allowlist: t.Allowlist, Denymap: t.Denymap, RequireApproval: t.RequireApproval},
+		Tooling: run.Tooling{Allowlist: t.Allowlist, Denymap: t.Denymap, RequireApproval: t.RequireApproval, ApproveAll: t.ApproveAll},
 		Options: run.RunOptions{
 			Priority: o.Priority, TimeoutMS: o.TimeoutMS, MaxSteps: o.MaxSteps, StreamEvents: o.StreamEvents, MaxWaitMS: o.MaxWaitMS,
 			MaxParallelCalls: o.MaxParallelCalls, MaxHops: o.MaxHops, MaxCostUSD: o.MaxCostUSD, MaxTokens: o.MaxTokens,

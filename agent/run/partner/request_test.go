@@ -22,7 +22,7 @@ const (
 		Input.Parameters.Temperature Input.Parameters.TopP Input.Parameters.MaxOutputTokens Input.Parameters.Stop
 		Input.Parameters.Seed Input.Parameters.ReasoningEffort Input.Parameters.ParallelToolCalls
 		Context.Locale Context.Timezone Context.Channel Context.UserID Context.SessionID Context.Labels Context.Metadata
-		Tooling.Allowlist Tooling.Denymap Tooling.RequireApproval
+		Tooling.Allowlist Tooling.Denymap Tooling.RequireApproval Tooling.ApproveAll
 		Options.Priority Options.TimeoutMS Options.MaxSteps Options.StreamEvents Options.MaxWaitMS
 		Options.MaxParallelCalls Options.MaxHops Options.MaxCostUSD Options.MaxTokens
 		PolicyContext.DataClassification PolicyContext.Region PolicyContext.Purpose PolicyContext.ConsentTags

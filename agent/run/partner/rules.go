@@ -112,13 +112,13 @@ func builtinTooling(asked run.Tooling, explicit bool) (tooling run.Tooling, err 
 		if t.In(asked.Denymap) || asked.Allowlist != nil && !t.In(asked.Allowlist) {
 			tooling.Denymap = append(tooling.Denymap, t.ID)
 		}
-		if t.In(asked.RequireApproval) {
+		if asked.ApproveAll || t.In(asked.RequireApproval) {
 			tooling.RequireApproval = append(tooling.RequireApproval, t.ID)
 		}
 		others = slices.DeleteFunc(others, func(toolID string) bool { return toolID == t.ID })
 	}
-	if explicit && (asked.Allowlist != nil || len(others) > 0) {
-		err = fault.Invalid("tooling", "The agent's tools are withheld, so the run can have no tool_allowlist, "+
+	if explicit && (asked.Allowlist != nil || asked.ApproveAll || len(others) > 0) {
+		err = fault.Invalid("tooling", "The agent's tools are withheld, so the run can have no tool_allowlist or approve_all, "+
 			"and tool_denymap and require_approval can name only built-in tools.")
 	}
 	return tooling, err

@@ -90,21 +90,13 @@ func (s *Service) executable(ctx context.Context, r *run.Request) error {
 			return err
 		}
 	}
+	if r.Tooling.ApproveAll {
+		return feature.ApproveAllTools.Check(ctx, s.store, storage.Read{})
+	}
 	if len(r.Tooling.RequireApproval) == 0 && r.Options.MaxWaitMS == 0 {
 		return nil
 	}
-	if err := feature.WaitingRuns.Check(ctx, s.store, storage.Read{}); err != nil {
-		return err
-	}
-	return s.CheckApprovals(ctx, r)
-}
-
-// CheckApprovals refuses a request for the approval of all tools while a member would ignore it.
-func (s *Service) CheckApprovals(ctx context.Context, r *run.Request) error {
-	if !slices.Contains(r.Tooling.RequireApproval, agent.AllTools) {
-		return nil
-	}
-	return feature.ApproveAllTools.Check(ctx, s.store, storage.Read{})
+	return feature.WaitingRuns.Check(ctx, s.store, storage.Read{})
 }
 
 // Prepare validates a create request and encodes it for the writer.

@@ -93,6 +93,9 @@ func (a *CreateArgs) features(req *run.Request) (names []string) {
 	if len(req.Tooling.RequireApproval) > 0 {
 		names = append(names, runWaiting)
 	}
+	if req.Tooling.ApproveAll {
+		names = append(names, "approve_all")
+	}
 	if schema := string(req.OutputSchema); schema != "" && schema != "null" {
 		names = append(names, query.FeatureOutputSchema)
 	}

@@ -2959,7 +2959,7 @@ components:
       type: object
       description: >-
         What the node can do, by name; a name that is missing is false. `runs_forward`, `events_stream`, `events_ingest`,
-        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `forward_stream`, `run_waiting`, `subcontracting`, `edited_approvals`, `chat_input`, `input_messages`, `settlement` and `buyer_faults` are the names so far. `events.stream` is the same as
+        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `forward_stream`, `run_waiting`, `approve_all`, `subcontracting`, `edited_approvals`, `chat_input`, `input_messages`, `settlement` and `buyer_faults` are the names so far. `events.stream` is the same as
         `events_stream`.
       additionalProperties: {type: boolean}
     Limits:

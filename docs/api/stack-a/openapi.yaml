@@ -5913,10 +5913,14 @@ components:
         require_approval:
           type: array
           nullable: true
-          description: Calls of these need an approval, beside those of tools that always do. `*` stands for all tools, also of child runs.
+          description: Calls of these need an approval, beside those of tools that always do.
           default: []
           maxItems: 128
-          items: {type: string, maxLength: 128, pattern: '^(\*|tool\.[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*)$', example: tool.echo}
+          items: {$ref: "#/components/schemas/ToolId"}
+        approve_all:
+          type: boolean
+          default: false
+          description: Calls of all tools need an approval, also in child runs.
     Run:
       type: object
       required:

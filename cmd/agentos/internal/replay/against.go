@@ -99,7 +99,7 @@ func namesOwnTools(t *client.Tooling) bool {
 	for _, builtin := range tool.Builtins() {
 		others = slices.DeleteFunc(others, func(toolID string) bool { return toolID == builtin.ID })
 	}
-	return t.Allowlist != nil || len(others) > 0
+	return t.Allowlist != nil || t.ApproveAll || len(others) > 0
 }
 
 // lower returns the lower of two limits, of which nil is none.

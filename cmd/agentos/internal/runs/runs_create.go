@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -91,7 +92,8 @@ generated, so that a repeated request creates no second run.`,
 	flags.StringVar(&f.region, "region", "", "region that the run is bound to")
 	flags.StringArrayVar(&f.allow, "allow-tool", nil, "allow only these tools; may be repeated")
 	flags.StringArrayVar(&f.deny, "deny-tool", nil, "deny these tools; may be repeated")
-	flags.StringArrayVar(&f.ask, "require-approval", nil, "have each call of this tool, or of all with '*', approved by a person first; may be repeated")
+	flags.StringArrayVar(&f.ask, "require-approval", nil,
+		"have each call of this tool, or of all with '*', approved by a person first; may be repeated")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would happen, without creating a run")
 	return cmd
 }
@@ -120,6 +122,9 @@ func runRequest(a *cli.App, f runFlags) (client.RunCreate, error) {
 	}
 	if f.allow != nil || f.deny != nil || f.ask != nil {
 		req.Tooling = &client.Tooling{Allowlist: f.allow, Denymap: f.deny, RequireApproval: f.ask}
+		if slices.Contains(f.ask, "*") {
+			req.Tooling.RequireApproval, req.Tooling.ApproveAll = nil, true
+		}
 	}
 	if len(f.labels) > 0 {
 		labels, err := labelFlags(f.labels)
