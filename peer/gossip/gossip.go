@@ -6,6 +6,7 @@
 package gossip
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -239,10 +240,25 @@ func (p *Pool) publish(flag byte, meta []byte, wait time.Duration) error {
 	if list == nil {
 		return nil // it will be said from the start
 	}
-	if err := list.UpdateNode(wait); err != nil {
+	// Memberlist silently drops an update while it refutes what others remember of an earlier process.
+	err := list.UpdateNode(wait)
+	for try := 0; try < maxUpdates && !p.says(meta); try++ {
+		err = list.UpdateNode(wait)
+	}
+	if err != nil {
 		return fmt.Errorf("gossip: update: %w", err)
 	}
 	return nil
+}
+
+// maxUpdates limits how often a dropped update is repeated.
+const maxUpdates = 3
+
+// says reports whether memberlist has taken meta as this member's.
+func (p *Pool) says(meta []byte) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return bytes.Equal(p.known[p.o.Name].Meta, meta)
 }
 
 // Forget removes a member that has left the cluster, so that the pool no longer searches for it.
