@@ -108,8 +108,12 @@ var (
 // checkFlow applies the rules to data that has reached a sink.
 func (w *world) checkFlow(at sink, data []byte) {
 	for _, secret := range secretPatterns {
-		if found := secret.Find(data); found != nil {
-			w.violate(flowInvariant, "%v got the secret %s", at, found)
+		for _, found := range secret.FindAll(data, -1) {
+			// The short prefix of keys also occurs by chance, in the base64 of a peer's token.
+			issued := func(key string) bool { return strings.HasPrefix(key, string(found)) }
+			if !bytes.HasPrefix(found, []byte(tenancy.SecretPrefix)) || slices.ContainsFunc(w.keys, issued) {
+				w.violate(flowInvariant, "%v got the secret %s", at, found)
+			}
 		}
 	}
 	for _, match := range markerPattern.FindAllSubmatchIndex(data, -1) {

@@ -189,6 +189,7 @@ func (o *org) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (o *org) client(key string) *client.Client {
+	o.w.keys = append(o.w.keys, key)
 	c, err := client.New(client.Options{
 		BaseURL: "http://127.0.0.1", Key: key, HTTP: &http.Client{Transport: o}, Retries: -1, Timeout: time.Minute,
 	})

@@ -42,6 +42,7 @@ type world struct {
 
 	journals
 	agent     client.Agent // the definition of every agent of the busy tenants
+	keys      []string     // of all clients
 	flows     map[string]flowRule
 	states    map[reflect.Type]any
 	alarms    []alarm
