@@ -126,8 +126,13 @@ func (n *busyNode) work(h *world, count int) (err error) {
 // warm makes calls until the node has a block.
 func (n *busyNode) warm(t *testing.T, h *world) {
 	t.Helper()
-	if err := n.work(h, 130); err != nil || n.blocks.Load() == 0 {
-		t.Fatalf("%d commands for blocks, %v", n.blocks.Load(), err)
+	// Calls are counted by the second, so the end of one may split the first 130.
+	began, err := time.Now(), n.work(h, 130)
+	if err == nil && n.blocks.Load() == 0 {
+		err = n.work(h, 200)
+	}
+	if err != nil || n.blocks.Load() == 0 {
+		t.Fatalf("after %v: got %d commands for blocks and the error %v, want a block", time.Since(began), n.blocks.Load(), err)
 	}
 	for before := int64(-1); before != n.others.Load(); {
 		before = n.others.Load()
