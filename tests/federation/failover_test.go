@@ -130,7 +130,7 @@ func TestFailover(t *testing.T) {
 	for name, test := range cases {
 		subtests.Go(func() { t.Run(name, func(t *testing.T) { test(t, p) }) })
 	}
-	if !harness.Poll(bound, 20*time.Millisecond, func() bool { return p.hanging.Load() > int64(len(cases)) }) {
+	if !harness.Poll(bound, 20*time.Millisecond, func() bool { return p.hanging.Load() > int64(len(cases))+1 }) {
 		t.Errorf("only %d runs have reached globex", p.hanging.Load())
 	}
 	p.link.Cut()
@@ -234,6 +234,9 @@ func notAfterAnswer(t *testing.T, p *providers) {
 	runID := p.buyer.Ask(t, worker, asking+"\n"+work, `"run_options":{"timeout_ms":300000,"max_wait_ms":60000}`)
 	callID := awaitListed(t, p.buyer, runID, "answer").Str("calls.0.tool_call_id")
 	p.buyer.Want(t, 200, "POST", resolvePath(runID, callID), `{"resolve":{"output":"42"}}`)
+	// The link may be cut only once the buyer knows that the run no longer waits.
+	await(t, p.buyer.Client, runID, func(a harness.Answer) bool { return a.Int("run.summary.model_calls_total") >= 2 })
+	p.hanging.Add(1)
 	p.notReplaced(t, runID, "answer")
 }
 

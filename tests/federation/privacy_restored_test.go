@@ -19,7 +19,7 @@ func restoredValues(t *testing.T, c *couple) {
 	c.lead(t, map[string]any{"redact": "pol_phones"})
 	parent := await(t, c.here.Client, c.here.Ask(t, c.here.Agent, colleague("Greet zqkept@example.com")), status("completed"))
 	wantAll(t, parent.Str("run.output.text"), "Greet zqkept@example.com") // the partner has returned the placeholder
-	wantAbsentAtHost(t, c, "zqkept", "zqsent@example.com")
+	wantAbsentAtHost(t, c, "zqkept", "zqsent")                            // compressed tables may not have the domain beside it
 
 	const turn = `"conversation":{"id":"cnv_restored"}`
 	await(t, c.here.Client, c.here.Ask(t, c.here.Agent, "/say zqsaid@example.com", turn), status("completed"))
