@@ -29,6 +29,9 @@ type Options struct {
 	// BaseURL is the address of the node's API, such as http://127.0.0.1:8420. If it has a path, that path is put before every
 	// request path.
 	BaseURL string
+	// Fallbacks are the base URLs of other members of the cluster. When a node fails, the client moves
+	// to the next. It sends a request there again only if that was never sent, or is safe to repeat.
+	Fallbacks []string
 	// Key is the API key. Without one, only public endpoints can be called.
 	Key string
 	// HTTP makes the requests. Redirects are never followed, whatever its CheckRedirect says. If it is nil, the Client creates
@@ -91,18 +94,22 @@ type Call struct {
 
 // Client calls one node with one key. It is safe for concurrent use.
 type Client struct {
-	o    Options
-	base string
-	http *http.Client
-	own  bool // http was created by New
-	call Call
+	o     Options
+	nodes *nodes
+	http  *http.Client
+	own   bool // http was created by New
+	call  Call
 }
 
 // New returns a Client. It sends no request.
 func New(o Options) (*Client, error) {
-	u, err := url.Parse(o.BaseURL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
-		return nil, fmt.Errorf("client: the base URL %q is not http://HOST:PORT or https://HOST:PORT", o.BaseURL)
+	at := new(nodes)
+	for _, base := range append([]string{o.BaseURL}, o.Fallbacks...) {
+		u, err := url.Parse(base)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
+			return nil, fmt.Errorf("client: the base URL %q is not http://HOST:PORT or https://HOST:PORT", base)
+		}
+		at.urls = append(at.urls, strings.TrimRight(base, "/"))
 	}
 	if strings.ContainsAny(o.Key, " \t\r\n") {
 		return nil, fmt.Errorf("client: the API key holds white space")
@@ -114,7 +121,7 @@ func New(o Options) (*Client, error) {
 		o.MaxAnswer = DefaultMaxAnswer
 	}
 	o.Patience = cmp.Or(o.Patience, DefaultPatience)
-	c := &Client{o: o, base: strings.TrimRight(o.BaseURL, "/")}
+	c := &Client{o: o, nodes: at}
 	if o.HTTP != nil {
 		given := *o.HTTP
 		c.http = &given
@@ -147,7 +154,7 @@ func (c *Client) Close() {
 }
 
 // BaseURL returns the address of the node that c calls.
-func (c *Client) BaseURL() string { return c.base }
+func (c *Client) BaseURL() string { return c.nodes.urls[c.nodes.current.Load()] }
 
 // With returns a client for the same node and key that makes its calls with the given settings. It shares c's connections, which
 // only c can close.

@@ -202,9 +202,9 @@ func (c *Client) try(ctx context.Context, r Request, body []byte) (*Answer, erro
 	return c.read(ctx, r, resp)
 }
 
-// send makes the request and returns the response with its body unread. The caller closes the body.
-func (c *Client) send(ctx context.Context, r Request, body []byte, accept string) (*http.Response, error) {
-	target := c.base + r.Path
+// sendTo is send for one node.
+func (c *Client) sendTo(ctx context.Context, base string, r Request, body []byte, accept string) (*http.Response, error) {
+	target := base + r.Path
 	query := r.Query
 	if c.call.Consistency != "" && r.Method == http.MethodGet {
 		query = url.Values{}

@@ -93,7 +93,7 @@ It finds a node in the deployment that "agentos up" created (--state-dir, --org,
 	flags.StringVar(&a.Org, "org", "", "organisation of the deployment to call; the first when left out")
 	flags.StringVar(&a.as, "as", "", "role whose key to use: tenant_user, tenant_admin or platform_admin; by default the role that the command needs")
 	flags.StringVar(&a.Tenant, "tenant", "", "tenant to act in, to which the key must belong; the key's own, or the deployment's default tenant, when left out")
-	flags.StringVar(&a.apiURL, "api-url", "", "URL of the node to call, instead of the deployment's (AGENTOS_API_URL)")
+	flags.StringVar(&a.apiURL, "api-url", "", "URL of the node to call, or of several members with commas between them, instead of the deployment's (AGENTOS_API_URL)")
 	flags.StringVar(&a.keyFile, "key-file", "", "file that holds the API key to use (AGENTOS_KEY_FILE)")
 	flags.StringVar(&a.caFile, "ca-file", "", "certificates to trust for https, PEM, instead of the system's (AGENTOS_CA_FILE)")
 	flags.StringVar(&a.context.name, "context", "", "context to use, instead of the current one (AGENTOS_CONTEXT)")

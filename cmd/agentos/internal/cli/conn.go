@@ -3,10 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"iter"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,16 +19,12 @@ type Conn struct {
 	answer client.Answer
 	// tenantID is the tenant in which every call acts, if one was named.
 	tenantID string
-	// patience is how long a watcher waits in total; a negative value means without end. elsewhere switches to another node of
-	// the deployment; it is nil if there is no other, or if the node was named explicitly.
-	patience  time.Duration
-	elsewhere func() error
-	// aside is a second client for the same node, for calls that run concurrently with the command's own.
-	aside atomic.Pointer[client.Client]
+	// patience is how long Persist waits in total.
+	patience time.Duration
 }
 
-// turn is how long a watcher keeps calling an unreachable node before it switches to another.
-const turn = 2 * time.Second
+// persistPause is the pause between the attempts of Persist.
+const persistPause = 500 * time.Millisecond
 
 // WithConn calls do with a connection to a node, for which it uses a key of this role.
 func (a *App) WithConn(role string, do func(*Conn) error) error {
@@ -65,18 +58,14 @@ func (a *App) Connected(role string, run func(cmd *cobra.Command, c *Conn, args 
 	}
 }
 
-// open creates the client, and closes the previous one.
+// open creates the client.
 func (c *Conn) open(o client.Options) error {
 	base, err := client.New(o)
 	if err != nil {
 		return err
 	}
-	if c.base != nil {
-		c.base.Close()
-	}
 	c.base = base
 	c.Client = c.With(client.Call{})
-	c.aside.Store(base)
 	return nil
 }
 
@@ -95,7 +84,7 @@ func (c *Conn) BaseClient() *client.Client { return c.base }
 
 // Concurrent returns a client that may be used while c is in use. It stores its responses in answer.
 func (c *Conn) Concurrent(answer *client.Answer) *client.Client {
-	return c.aside.Load().With(client.Call{TenantID: c.tenantID, Answer: answer})
+	return c.base.With(client.Call{TenantID: c.tenantID, Answer: answer})
 }
 
 // ETag returns the ETag of the last response.
@@ -131,53 +120,12 @@ func (c *Conn) SaveKey(file *OutFile, k *client.Key) (err error) {
 }
 
 // Persist calls do, which has to be safe to repeat. While the node is unreachable, it calls do again,
-// with another node of the deployment if there is any, until c's patience is over.
+// until c's patience is over.
 func (c *Conn) Persist(ctx context.Context, do func() error) error {
 	for began := time.Now(); ; {
 		err := do()
-		if code, _ := judge(err); code != ExitUnreachable || time.Since(began) > c.patience || !retry.Wait(ctx, nil, turn/4) {
+		if code, _ := judge(err); code != ExitUnreachable || time.Since(began) > c.patience || !retry.Wait(ctx, nil, persistPause) {
 			return err
-		}
-		if c.elsewhere != nil {
-			_ = c.elsewhere() // without another node, the next attempt reports the error
-		}
-	}
-}
-
-// Journal follows a run to its end. If the node becomes unreachable, it continues at another one, if the deployment has any.
-func (c *Conn) Journal(ctx context.Context, runID string) iter.Seq2[client.Frame, error] {
-	return func(yield func(client.Frame, error) bool) {
-		last, progress := uint64(0), time.Now()
-		for {
-			began, cut := time.Now(), error(nil)
-			for f, err := range c.Follow(ctx, runID, last) {
-				if errors.Is(err, client.ErrCut) && c.elsewhere != nil {
-					cut = err
-					break
-				}
-				if f.Gap != nil {
-					last = f.Gap.To
-				}
-				if err == nil && f.Event != nil && !f.Delta() {
-					last, progress = f.Event.Sequence, time.Now()
-				}
-				if !yield(f, err) {
-					return
-				}
-			}
-			if cut == nil {
-				return
-			}
-			// If Follow gave up without retrying, it would do the same at the next node.
-			over := c.patience >= 0 && time.Since(progress) > c.patience
-			if over || time.Since(began) < turn || ctx.Err() != nil {
-				yield(client.Frame{}, cut)
-				return
-			}
-			if err := c.elsewhere(); err != nil {
-				yield(client.Frame{}, err)
-				return
-			}
 		}
 	}
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"net/url"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -30,8 +31,12 @@ func (a *App) contextsSetCommand() *cobra.Command {
 		Short: "Create or change a context",
 		Long: `Create a context from --api-url, --key-file, --ca-file, --tenant and the flags below, or change
 the values that you give. An empty value removes one. Commands of a platform administrator use
---admin-url and --admin-key-file if the context has them.`,
-		Example: "  agentos contexts set acme --api-url https://agents.acme.example\n" +
+--admin-url and --admin-key-file if the context has them.
+
+--api-url and --admin-url take several members' URLs, with commas between them. A command calls the first member that
+is ready, and moves to the next if that one fails. A request that may have arrived is repeated only if it is a read or
+has an idempotency key.`,
+		Example: "  agentos contexts set acme --api-url https://a.acme.example,https://b.acme.example\n" +
 			"  agentos contexts set acme --key-file sales.key --ca-file api.crt\n" +
 			"  agentos contexts set acme --admin-url https://127.0.0.1:8424 --admin-key-file admin.key",
 		Args: ExactArgs(1, "one context name"),
@@ -97,12 +102,16 @@ func (c *NamedContext) update(cmd *cobra.Command) error {
 	return nil
 }
 
-func checkNodeURL(text string) (string, error) {
-	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
-		return "", UsageError("it is not of the form https://HOST:PORT")
+func checkNodeURL(list string) (string, error) {
+	urls := splitURLs(strings.Trim(list, " ,"))
+	for _, text := range urls {
+		u, err := url.Parse(text)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil ||
+			strings.Contains(u.Host, ",") {
+			return "", UsageError("each URL must be of the form https://HOST:PORT")
+		}
 	}
-	return text, nil
+	return strings.Join(urls, ","), nil
 }
 
 // checkKeyFile returns the absolute path of a file that holds a key.

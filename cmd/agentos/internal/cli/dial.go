@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
-	"net/url"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -47,17 +47,6 @@ func (a *App) Dial(role string, patience time.Duration) (*Conn, error) {
 		return nil, err
 	}
 	o.Patience = patience
-	if at.others != nil {
-		if patience < 0 || patience > turn {
-			o.Patience = turn
-		}
-		c.elsewhere = func() (err error) {
-			if o.BaseURL, err = reachable(at.others); err != nil {
-				return err
-			}
-			return c.open(*o)
-		}
-	}
 	if err := c.open(*o); err != nil {
 		return nil, UsageError("%w", err)
 	}
@@ -65,11 +54,11 @@ func (a *App) Dial(role string, patience time.Duration) (*Conn, error) {
 }
 
 // target is the node that a command calls, with the files of the key and of the CA certificates for it.
+// apiURL may list several members, with commas between them.
 type target struct {
 	apiURL, keyFile, caFile string
 	tenant                  string
-	signedIn                *signedIn           // in the place of keyFile
-	others                  *fleet.Organization // set if there are other nodes to switch to
+	signedIn                *signedIn // in the place of keyFile
 }
 
 // target finds in the context, or else in the deployment, what neither flags nor the environment name.
@@ -107,12 +96,14 @@ func (a *App) target(role string) (target, error) {
 		return at, UsageError("%w", err)
 	}
 	if at.apiURL == "" {
-		if at.apiURL, err = reachable(org); err != nil {
-			return at, err
+		if len(org.Nodes) == 0 {
+			return at, fmt.Errorf("organisation %s has no node", org.Name)
 		}
-		if len(org.Nodes) > 1 {
-			at.others = org
+		var urls []string
+		for _, n := range org.Nodes {
+			urls = append(urls, n.APIURL)
 		}
+		at.apiURL = strings.Join(urls, ",")
 		if at.caFile == "" && org.CAFile != nil {
 			at.caFile = *org.CAFile
 		}
@@ -134,18 +125,30 @@ func (a *App) target(role string) (target, error) {
 	return at, nil
 }
 
+// anonymousOptions returns the options for calls without a key.
+func (a *App) anonymousOptions(at target) (*client.Options, error) {
+	roots, err := trusted(at.caFile)
+	if err != nil {
+		return nil, err
+	}
+	urls := readyFirst(splitURLs(at.apiURL), roots)
+	return &client.Options{
+		BaseURL: urls[0], Fallbacks: urls[1:], RootCAs: roots, UserAgent: "agentos/" + a.Version,
+		Retries: 2, Timeout: 20 * time.Second,
+	}, nil
+}
+
 // clientOptions returns the options for calls that a person waits for.
 func (a *App) clientOptions(at target) (o *client.Options, err error) {
-	o = &client.Options{BaseURL: at.apiURL, UserAgent: "agentos/" + a.Version, Retries: 2, Timeout: 20 * time.Second}
+	if o, err = a.anonymousOptions(at); err != nil {
+		return nil, err
+	}
 	if a.byToken = at.signedIn != nil; a.byToken {
 		o.Key, err = a.token(at.signedIn)
 	} else {
 		o.Key, err = readKey(at.keyFile)
 	}
 	if err != nil {
-		return nil, err
-	}
-	if o.RootCAs, err = trusted(at.caFile); err != nil {
 		return nil, err
 	}
 	o.Delayed = func(err error) {
@@ -175,24 +178,6 @@ func readKey(name string) (string, error) {
 		return "", UsageError("API key: %w", err)
 	}
 	return key, nil
-}
-
-// reachable returns the API URL of the organisation's first node that accepts connections, so that a node which is down doesn't
-// hide the others. If none does, it returns that of the first node.
-func reachable(org *fleet.Organization) (string, error) {
-	if len(org.Nodes) == 0 {
-		return "", fmt.Errorf("organisation %s has no node", org.Name)
-	}
-	for _, n := range org.Nodes {
-		u, err := url.Parse(n.APIURL)
-		if err != nil {
-			return "", fmt.Errorf("node %s: %w", n.StackID, err)
-		}
-		if conn, err := net.DialTimeout("tcp", u.Host, 500*time.Millisecond); err == nil {
-			return n.APIURL, conn.Close()
-		}
-	}
-	return org.Nodes[0].APIURL, nil
 }
 
 // trusted reads the CA certificates in a file; without a file it returns nil, which means the system's.
@@ -228,14 +213,8 @@ func (a *App) DialAll(fallbacks []string) (nodes []*client.Client, done func(), 
 		}
 	}
 	o.Delayed = nil // a fetch waits by itself
-	urls := append([]string{at.apiURL}, fallbacks...)
-	if at.others != nil {
-		for _, n := range at.others.Nodes {
-			if n.APIURL != at.apiURL {
-				urls = append(urls, n.APIURL)
-			}
-		}
-	}
+	urls := slices.Concat([]string{o.BaseURL}, fallbacks, o.Fallbacks)
+	o.Fallbacks = nil // a worker chooses the node itself
 	for _, o.BaseURL = range urls {
 		c, err := client.New(*o)
 		if err != nil {

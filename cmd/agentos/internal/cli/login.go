@@ -36,7 +36,7 @@ choose a key.`,
 			if err != nil {
 				return err
 			}
-			s := &signedIn{url: strings.TrimRight(at.apiURL, "/")}
+			s := &signedIn{url: loginKeys(at.apiURL)[0]}
 			if secretFile != "" {
 				source, err := secret.Parse(secretFile)
 				if s.SecretFile = secretFile; err == nil && source.Path != "" { // later commands may run in another directory
@@ -78,11 +78,11 @@ choose a key.`,
 
 // chooseIssuer returns the issuer with this name, or the only one.
 func (a *App) chooseIssuer(ctx context.Context, at target, name string) (one client.SignIn, err error) {
-	roots, err := trusted(at.caFile)
+	o, err := a.anonymousOptions(at)
 	if err != nil {
 		return one, err
 	}
-	c, err := client.New(client.Options{BaseURL: at.apiURL, RootCAs: roots, UserAgent: "agentos/" + a.Version, Retries: 2, Timeout: 20 * time.Second})
+	c, err := client.New(*o)
 	if err != nil {
 		return one, UsageError("%w", err)
 	}
@@ -199,11 +199,17 @@ func (a *App) logoutCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			name := strings.TrimRight(at.apiURL, "/")
-			if err := a.changeLogins(func(all map[string]*signedIn) error { delete(all, name); return nil }); err != nil {
+			names := loginKeys(at.apiURL)
+			err = a.changeLogins(func(all map[string]*signedIn) error {
+				for _, name := range names {
+					delete(all, name)
+				}
+				return nil
+			})
+			if err != nil {
 				return err
 			}
-			return a.PrintDone("signed out of", name)
+			return a.PrintDone("signed out of", names[0])
 		},
 	}
 }

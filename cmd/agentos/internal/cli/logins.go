@@ -42,11 +42,21 @@ func (a *App) signedInAt(apiURL string) (*signedIn, error) {
 	if err := a.readConfig(loginsFile, &all); err != nil {
 		return nil, err
 	}
-	s := all[strings.TrimRight(apiURL, "/")]
-	if s != nil {
-		s.url = strings.TrimRight(apiURL, "/")
+	for _, key := range loginKeys(apiURL) {
+		if s := all[key]; s != nil {
+			s.url = key
+			return s, nil
+		}
 	}
-	return s, nil
+	return nil, nil
+}
+
+// loginKeys returns the keys under which a sign-in for these members may be stored. It holds at all of them.
+func loginKeys(apiURL string) (keys []string) {
+	for _, u := range splitURLs(apiURL) {
+		keys = append(keys, strings.TrimRight(u, "/"))
+	}
+	return keys
 }
 
 // early is how long before its end a token is renewed, so that it doesn't end on its way.

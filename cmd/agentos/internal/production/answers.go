@@ -134,8 +134,14 @@ func (a Answers) AdminURL() (id, url string) {
 	return id, "https://" + a.adminListen(id)
 }
 
-// APIURL returns where the first node serves the API.
-func (a Answers) APIURL() string { return "https://" + a.address(a.ids()[0], apiPort) }
+// APIURL returns where the nodes serve the API, as the value of --api-url.
+func (a Answers) APIURL() string {
+	var urls []string
+	for _, id := range a.ids() {
+		urls = append(urls, "https://"+a.address(id, apiPort))
+	}
+	return strings.Join(urls, ",")
+}
 
 // validate returns what is wrong with the answers, all at once, so that nobody has to mend them one by one.
 func (a Answers) validate() error {

@@ -144,7 +144,7 @@ func (s *session) abandon(ctx context.Context, runID string) {
 
 // read waits for the end of a run, and returns what it did.
 func (s *session) read(ctx context.Context, runID string) (*runcompare.Side, error) {
-	one, err := runcompare.Read(s.c.Journal(ctx, runID), func() (r *client.Run, err error) {
+	one, err := runcompare.Read(s.c.Follow(ctx, runID, 0), func() (r *client.Run, err error) {
 		err = s.c.Persist(ctx, func() (err error) {
 			r, err = s.c.With(client.Call{Consistency: client.Linearizable}).GetRun(ctx, runID)
 			return err

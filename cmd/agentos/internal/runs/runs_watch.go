@@ -54,7 +54,7 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 	var final, replacement string
 	received, stop := reportWaits(ctx, a, c, runID)
 	defer stop()
-	for f, err := range c.Journal(ctx, runID) {
+	for f, err := range c.Follow(ctx, runID, 0) {
 		received()
 		switch {
 		case err != nil && ctx.Err() != nil:
