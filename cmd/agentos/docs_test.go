@@ -81,8 +81,8 @@ Standard output carries data, as a table or, with ` + "`--output json` or `yaml`
 ` + "`agentos: error: …`" + ` and hints. ` + "`agentos completion bash|zsh|fish|powershell`" + ` prints completions:
 commands, flags, and the names of what a node has, such as runs and agents.
 
-Resources have the commands ` + "`list`, `get`, `delete`, and `put` or `create`" + `. Some have a second name, such as
-` + "`keys issue` for `keys create`, and `show` for every `get`" + `. Nodes write calls, peers, receipts and audit records themselves, and
+Resources have the commands ` + "`list`, `get`, `delete`, and `put` or `create`" + `.
+Nodes write calls, peers, receipts and audit records themselves, and
 only retention deletes runs.
 
 | subject | rule |
@@ -114,6 +114,13 @@ idempotency key, so that a retry creates no second one.
 		fmt.Fprintf(&b, "| %d | %s |\n", c.code, c.meaning)
 	}
 	root := testApp().Root()
+	b.WriteString("\n## Former names\n\nThese keep working in place of a command's last word.\n\n" +
+		"| command | former names |\n|---|---|\n| every `get` | `show` |\n")
+	each(root, func(cmd *cobra.Command) {
+		if names := strings.Join(cmd.Aliases, "`, `"); names != "" && names != "show" {
+			fmt.Fprintf(&b, "| `%s` | `%s` |\n", cmd.CommandPath(), names)
+		}
+	})
 	b.WriteString("\n## Flags of every command\n\n")
 	flags(&b, root.PersistentFlags())
 	each(root, func(cmd *cobra.Command) {
@@ -121,9 +128,6 @@ idempotency key, so that a retry creates no second one.
 			return
 		}
 		fmt.Fprintf(&b, "\n## %s\n\n%s.\n", cmd.CommandPath(), cmd.Short)
-		if names := strings.Join(cmd.Aliases, "`, `"); names != "" && names != "show" {
-			fmt.Fprintf(&b, "\nAlso called `%s`.\n", names)
-		}
 		if cmd.Long != "" {
 			fmt.Fprintf(&b, "\n%s\n", cmd.Long)
 		}

@@ -76,6 +76,7 @@ func TestGrammar_flags(t *testing.T) {
 				problem = "has no counterpart that takes a duration"
 			case strings.HasPrefix(f.Usage, "ruleset ") && f.Name != "ruleset":
 				problem = "should be called --ruleset"
+			case f.Name == "file" && cmd.CommandPath() == "agentos models put": // its file adds to the flags
 			case f.Name == "file" && cmd.Name() == "put" && (f.Shorthand != "f" || flags.Lookup("copy") == nil):
 				problem = "should come from cli.DefinitionFlags"
 			}
@@ -95,7 +96,7 @@ func TestGrammar_help(t *testing.T) {
 		t.Errorf("commands without a task:%s", rest)
 	}
 	for _, cmd := range testApp().Root().Commands() {
-		listed := regexp.MustCompile(`(?m)^  (` + strings.ReplaceAll(cmd.NameAndAliases(), ", ", "|") + `)  `)
+		listed := regexp.MustCompile(`(?m)^  ` + cmd.Name() + `  `)
 		if n := len(listed.FindAllString(help, -1)); n != 1 {
 			t.Errorf("%s is listed %d times", cmd.Name(), n)
 		}

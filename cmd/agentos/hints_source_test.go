@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -20,17 +21,17 @@ var (
 	endOfClause = regexp.MustCompile(`[;\n|)` + "`" + `]|[,.:] |['"](?:[ ,.:]|$)| -- `)
 	commandWord = regexp.MustCompile(`^[a-z][a-z-]*$`)
 	// prose matches what follows the program's name in a sentence, and the versioned labels of signatures.
-	prose    = regexp.MustCompile(`^((runs nodes|has|command|reads|checks|that) |[a-z ]+ 1($|[:\n]))`)
+	prose    = regexp.MustCompile(`^((runs nodes|has|command|reads|checks|that) |join$|[a-z ]+ 1($|[:\n]))`)
 	flagWord = regexp.MustCompile(`^--([a-z][a-z0-9-]*)`)
 )
 
-// Every command that a hint, an error or a help text names exists, and has the flags that follow it.
+// Every command that a hint, an error or a help text names exists under that name, and has the flags that follow it.
 //
 // Requirements: O1.
 func TestHints_commandsExist(t *testing.T) {
 	root, files, checked := testApp().Root(), token.NewFileSet(), 0
 	root.InitDefaultHelpCmd()
-	for _, wrong := range []string{"run-list", "runs lsit", "runs list --colour red"} {
+	for _, wrong := range []string{"run-list", "runs lsit", "runs list --colour red", "peering list", "peers show x"} {
 		if checkMention(root, wrong) == nil {
 			t.Errorf("%q passes", wrong)
 		}
@@ -63,6 +64,8 @@ func TestHints_commandsExist(t *testing.T) {
 	}
 }
 
+var errFormerName = errors.New("a former name")
+
 // stringOf returns the text of a literal or a concatenation, with X for anything else.
 func stringOf(n ast.Node) string {
 	switch n := n.(type) {
@@ -79,18 +82,21 @@ func stringOf(n ast.Node) string {
 }
 
 // checkMention checks the command that text begins with, and the flags in the same clause.
-func checkMention(cmd *cobra.Command, text string) error {
+// It returns errFormerName if all is well but for an alias.
+func checkMention(cmd *cobra.Command, text string) (err error) {
 	words := strings.Fields(endOfClause.Split(text+" ", 2)[0])
 	for ; len(words) > 0 && cmd.HasSubCommands(); words = words[1:] {
 		sub, _, _ := cmd.Find(words[:1])
 		if sub != cmd {
-			cmd = sub
+			if cmd = sub; cmd.Name() != words[0] {
+				err = fmt.Errorf("%w: got %s, want %s", errFormerName, words[0], cmd.Name())
+			}
 		} else if cmd.HasLocalFlags() && cmd.HasParent() { // a command in its own right
 			break
 		} else if commandWord.MatchString(words[0]) {
 			return fmt.Errorf("%s has no command %s", cmd.CommandPath(), words[0])
 		} else {
-			return nil // the command is a variable
+			return err // the command is a variable
 		}
 	}
 	for _, word := range words {
@@ -98,5 +104,5 @@ func checkMention(cmd *cobra.Command, text string) error {
 			return fmt.Errorf("%s has no flag %s", cmd.CommandPath(), m[0])
 		}
 	}
-	return nil
+	return err
 }

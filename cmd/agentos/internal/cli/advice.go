@@ -80,14 +80,13 @@ func (a *App) commandIn(text string) string {
 	cmd, end := a.tree, 0
 	for {
 		rest := strings.TrimPrefix(text[end:], " ")
-		i := slices.IndexFunc(cmd.Commands(), func(sub *cobra.Command) bool {
-			after, ok := strings.CutPrefix(rest, sub.Name())
-			return ok && (after == "" || strings.ContainsAny(after[:1], " ,;:.)'\n"))
-		})
+		word := rest[:strings.IndexAny(rest+" ", " ,;:.)'\n")]
+		// Nodes of earlier releases use former names in their messages.
+		i := slices.IndexFunc(cmd.Commands(), func(sub *cobra.Command) bool { return sub.Name() == word || sub.HasAlias(word) })
 		if i < 0 {
 			return text[:end]
 		}
 		cmd = cmd.Commands()[i]
-		end = len(text) - len(rest) + len(cmd.Name())
+		end = len(text) - len(rest) + len(word)
 	}
 }

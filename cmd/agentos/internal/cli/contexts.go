@@ -27,8 +27,9 @@ func (a *App) contextsCommand() *cobra.Command {
 
 func (a *App) contextsSetCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "set CONTEXT",
-		Short: "Create or change a context",
+		Use:     "put CONTEXT",
+		Aliases: []string{"set"},
+		Short:   "Create or change a context",
 		Long: `Create a context from --api-url, --key-file, --ca-file, --tenant and the flags below, or change
 the values that you give. An empty value removes one. Commands of a platform administrator use
 --admin-url and --admin-key-file if the context has them.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// section is a titled part of a list of commands. names are standard names, in the order shown.
+// section is a titled part of a list of commands. names are in the order shown.
 type section struct{ title, names string }
 
 // tasks are the sections of "agentos --help".
@@ -28,7 +28,7 @@ var tasks = []section{
 func listCommands(b *strings.Builder, parent *cobra.Command, columns int) {
 	left, width := make(map[string]*cobra.Command), 0
 	for _, cmd := range parent.Commands() {
-		if name := standardName(cmd); cmd.IsAvailableCommand() || name == "help" {
+		if name := cmd.Name(); cmd.IsAvailableCommand() || name == "help" {
 			left[name], width = cmd, max(width, len(name))
 		}
 	}
@@ -46,11 +46,7 @@ func listCommands(b *strings.Builder, parent *cobra.Command, columns int) {
 			if delete(left, name); cmd == nil {
 				continue
 			}
-			text := cmd.Short
-			if name != cmd.Name() {
-				text += " (alias: " + cmd.Name() + ")"
-			}
-			for _, line := range Wrap(text, columns-width-2*len(Gap)) {
+			for _, line := range Wrap(cmd.Short, columns-width-2*len(Gap)) {
 				b.WriteString(Gap + pad(name, width) + Gap + line + "\n")
 				name = ""
 			}
@@ -74,16 +70,13 @@ func (a *App) help(cmd *cobra.Command, _ []string) {
 		b.WriteString(strings.Join(Wrap(strings.ReplaceAll(paragraph, "\n", " "), columns), "\n") + "\n\n")
 	}
 	if cmd.Example != "" {
-		fmt.Fprintf(&b, "Examples:\n%s\n\n", withStandardNames(cmd.Root(), cmd.Example))
+		fmt.Fprintf(&b, "Examples:\n%s\n\n", cmd.Example)
 	}
 	if cmd.HasAvailableSubCommands() {
 		listCommands(&b, cmd, columns)
 	}
 	if cmd.Runnable() && !cmd.HasSubCommands() || cmd.Name() == "models" {
-		fmt.Fprintf(&b, "Usage:\n  %s\n\n", withStandardNames(cmd.Root(), cmd.UseLine()))
-	}
-	if len(cmd.Aliases) > 0 {
-		fmt.Fprintf(&b, "Names:\n  %s\n\n", cmd.NameAndAliases())
+		fmt.Fprintf(&b, "Usage:\n  %s\n\n", cmd.UseLine())
 	}
 	if own := cmd.LocalNonPersistentFlags(); own.HasAvailableFlags() {
 		b.WriteString("Flags:\n" + own.FlagUsagesWrapped(columns) + "\n")

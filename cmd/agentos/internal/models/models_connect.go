@@ -40,10 +40,11 @@ func backendCommands(a *cli.App) []*cobra.Command {
 		modelsConnectCommand(a),
 		list.Command(a, &cobra.Command{Use: "backends", Short: "List the model backends and their health", Example: "  agentos models backends"}),
 		backends.Get(a, &cobra.Command{
-			Use: "show NAME", Short: "Show a connected model backend, with its models", Example: "  agentos models show local",
+			Use: "get NAME", Short: "Show a connected model backend, with its models", Example: "  agentos models show local",
 		}, (*client.Client).GetBackend),
 		a.NameDependents(a.ActionCommand(&cobra.Command{
-			Use: "disconnect NAME", Short: "Disconnect a model backend; calls in progress continue", Example: "  agentos models disconnect local",
+			Use: "delete NAME", Aliases: []string{"disconnect"},
+			Short: "Disconnect a model backend; calls in progress continue", Example: "  agentos models disconnect local",
 		}, cli.RolePlatformAdmin, id, "disconnected", (*client.Client).DeleteBackend), "model", cli.RolePlatformAdmin, cli.RoleTenantAdmin),
 	}
 }
@@ -55,8 +56,9 @@ func modelsConnectCommand(a *cli.App) *cobra.Command {
 	var exclusive bool
 	var credentials credentialFlags
 	cmd := &cobra.Command{
-		Use:   "connect NAME",
-		Short: "Connect a model server, or change its settings",
+		Use:     "put NAME",
+		Aliases: []string{"connect"},
+		Short:   "Connect a model server, or change its settings",
 		Long: `Connect a model server, or change its settings. All nodes use it at once. The node first lists the
 server's models, and stores nothing if the server doesn't respond. The tenant of your API key may then use the models,
 or the tenants that --tenant names, with commas between them. The backend then belongs to those: they get their own and

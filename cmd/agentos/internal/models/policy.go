@@ -25,7 +25,8 @@ func policyCommand(a *cli.App) *cobra.Command {
 	}
 	return cli.Group(
 		&cobra.Command{
-			Use: "policy", Short: "Check a text against policy; list, show, put and delete rulesets",
+			Use: "rulesets", Aliases: []string{"policy"},
+			Short:   "Check a text against policy; list, show, put and delete rulesets",
 			Example: "  agentos policy check --text \"write to ann@example.com\"\n  agentos policy put pol_mine --file policy.yaml",
 		},
 		policyCheckCommand(a),

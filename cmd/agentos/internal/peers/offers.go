@@ -68,7 +68,7 @@ func offersListCommand(a *cli.App) *cobra.Command {
 
 func offersShowCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "show ORGANISATION/AGENT", Short: "Show a partner's offer with its terms and schemas, or one of yours by its id",
+		Use: "get ORGANISATION/AGENT", Short: "Show a partner's offer with its terms and schemas, or one of yours by its id",
 		Example: "  agentos offers show globex/agt_summarizer", Args: cli.ExactArgs(1, "one offer, as ORGANISATION/AGENT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if isOfferID(args[0]) {

@@ -31,8 +31,9 @@ type offerFlags struct {
 func offersAddCommand(a *cli.App) *cobra.Command {
 	var f offerFlags
 	cmd := &cobra.Command{
-		Use:   "add (AGENT | --tool TOOL | --model MODEL) --to ORGANISATION[/TENANT]",
-		Short: "Offer an agent, a tool or a model to a partner",
+		Use:     "put (AGENT | --tool TOOL | --model MODEL) --to ORGANISATION[/TENANT]",
+		Aliases: []string{"add", "create"},
+		Short:   "Offer an agent, a tool or a model to a partner",
 		Long: `Offer an agent of --tenant, or of the context's tenant, to a tenant of a paired organisation, and grant
 that tenant what it needs to run it. Other grants stay as they are. --tool and --model create an agent that wraps the
 tool or the model; AGENT is then its id. Without a price the offer is free. Adding an offer again changes it: a price is
@@ -242,7 +243,8 @@ func findOffers(ctx context.Context, c *cli.Conn, tenantID, agentID, to string) 
 func offersRemoveCommand(a *cli.App) *cobra.Command {
 	var to, toolID, modelRef string
 	cmd := &cobra.Command{
-		Use: "remove (AGENT | --tool TOOL | --model MODEL)", Short: "Withdraw an offer, and remove its agent from the partner's grant",
+		Use: "delete (AGENT | --tool TOOL | --model MODEL)", Aliases: []string{"remove"},
+		Short: "Withdraw an offer, and remove its agent from the partner's grant",
 		Long: `Withdraw an offer, named by its agent or by its id, and remove the agent from the partner's grant. Runs
 in progress keep their terms. If the agent is offered more than once, --to and --tenant say which offer is meant.`,
 		Example: "  agentos offers remove agt_summarizer --to acme/tnt_sales",

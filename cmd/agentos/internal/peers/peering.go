@@ -66,7 +66,8 @@ func peeringCommand(a *cli.App) *cobra.Command {
 	}
 	return cli.Group(
 		&cobra.Command{
-			Use: "peering", Short: "Pair this cluster with another organisation's",
+			Use: "peerings", Aliases: []string{"peering"},
+			Short: "Pair this cluster with another organisation's",
 			Long: `Pair this cluster with another organisation's. One side invites, the other accepts; from then on each trusts the other's
 CA. The other organisation may do nothing here until you grant it rights with "agentos offers" or "agentos grants".
 
@@ -79,7 +80,7 @@ PEERING is the other organisation's name, or the peering's id.`,
 		list.Command(a, &cobra.Command{Use: "list", Short: "List peerings, open invitations and requests", Example: "  agentos peering list"}),
 		peeringReattachCommand(a),
 		peeringCall(a, &cobra.Command{
-			Use: "show PEERING", Short: "Show one peering: fingerprints, and each side's grants", Example: "  agentos peering show globex",
+			Use: "get PEERING", Short: "Show one peering: fingerprints, and each side's grants", Example: "  agentos peering show globex",
 		}, (*client.Client).GetPeering),
 		peeringCall(a, &cobra.Command{
 			Use: "suspend PEERING", Short: "Suspend a peering: nothing is sent either way until it is resumed", Example: "  agentos peering suspend globex",
@@ -94,8 +95,9 @@ func peeringInviteCommand(a *cli.App) *cobra.Command {
 	var ttl time.Duration
 	var out, peeringID, url string
 	cmd := &cobra.Command{
-		Use:   "invite",
-		Short: "Create an invitation for another organisation",
+		Use:     "create",
+		Aliases: []string{"invite"},
+		Short:   "Create an invitation for another organisation",
 		Long: `Create an invitation that lets one other cluster pair with this one. It contains the addresses of this cluster's federation
 listeners and the fingerprint of its CA. It is shown once: treat it like a password, and send the fingerprint over another channel.`,
 		Example: "  agentos peering invite\n  agentos peering invite --ttl 1h --out invitation\n" +
@@ -298,8 +300,9 @@ func grantTerms(g *client.Grant) string {
 func peeringRevokeCommand(a *cli.App) *cobra.Command {
 	var sure bool
 	cmd := a.ActionCommand(&cobra.Command{
-		Use:   "revoke PEERING --yes-really",
-		Short: "Permanently end a peering, or withdraw an invitation",
+		Use:     "delete PEERING --yes-really",
+		Aliases: []string{"revoke"},
+		Short:   "Permanently end a peering, or withdraw an invitation",
 		Long: `Permanently end a peering: its open connections are closed within 5 s at every node, and nothing is sent
 either way any more. The record stays. To work with that organisation again, both sides revoke the old peering and pair
 again.

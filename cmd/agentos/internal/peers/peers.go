@@ -66,7 +66,7 @@ seen; "peering request" asks one of them for a peering. Addresses that don't res
 
 func peersShowCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use:   "show PEER",
+		Use:   "get PEER",
 		Short: "Show a peer's capabilities and offers, the agreement with it, and what is missing",
 		Long: `Show the capabilities that a peer reports, what was negotiated with it, how old that is, and why each missing capability is
 missing. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,

@@ -40,7 +40,10 @@ func keysCommand(a *cli.App) *cobra.Command {
 			Use: "get KEY", Short: "Show one key, without its secret", Example: "  agentos keys get key_01J...",
 		}, "key", func(k *client.Key) string { return k.ID }),
 		keysRotateCommand(a),
-		a.ActionCommand(&cobra.Command{Use: "revoke KEY", Short: "Revoke a key at once", Example: "  agentos keys revoke key_01J..."}, cli.RolePlatformAdmin, "one key id", "revoked", revoke),
+		a.ActionCommand(&cobra.Command{
+			Use: "delete KEY", Aliases: []string{"revoke"},
+			Short: "Revoke a key at once", Example: "  agentos keys revoke key_01J...",
+		}, cli.RolePlatformAdmin, "one key id", "revoked", revoke),
 	)
 	for _, cmd := range group.Commands() {
 		run := cmd.RunE
@@ -90,8 +93,9 @@ func keysIssueCommand(a *cli.App) *cobra.Command {
 	var out string
 	var expires time.Duration
 	cmd := &cobra.Command{
-		Use:   "issue --principal PRINCIPAL",
-		Short: "Issue a key",
+		Use:     "create --principal PRINCIPAL",
+		Aliases: []string{"issue"},
+		Short:   "Issue a key",
 		Example: `  agentos keys issue --principal svc_ci --role tenant_service --expires 30d --out ci.key
   agentos keys issue --principal usr_ann --type user --role tenant_user --tenant tnt_mine`,
 		Args:    cli.NoArgs,
