@@ -128,7 +128,8 @@ func (s *Server) noPath(rt *router, method, path string) error {
 	}
 	switch {
 	case rt == s.public && served(s.admin):
-		return fault.New(fault.NotFound, "Admin calls work at the admin listener, and this is the one for all other calls.").With("listener", "admin")
+		return fault.New(fault.NotFound, "Admin calls work at the admin listener, and this is the one for all other calls.").
+			With("listener", "admin").With("port", s.o.AdminPort)
 	case rt == s.admin && served(s.public):
 		return fault.New(fault.NotFound, "This is the admin listener, which takes admin calls only.").With("listener", "api")
 	case rt == s.public:

@@ -71,7 +71,7 @@ func (c *call) listRuns() error {
 		return err
 	}
 	f := query.Filter{
-		AgentID: c.query.Get("agent_id"), Status: run.Status(c.query.Get("status")),
+		AgentID: c.query.Get("agent_id"), Status: run.Status(c.query.Get("status")), ForwardedFrom: c.query.Get("forwarded_from"),
 		UserID: c.query.Get("user_id"), ConversationID: c.query.Get("conversation_id"), ParentRunID: c.query.Get("parent_run_id"),
 	}
 	if f.From, err = c.time("from"); err != nil {

@@ -136,6 +136,8 @@ type Options struct {
 	Recover func(ctx context.Context, correlationID string, revokeOthers bool) (*tenancy.Recovered, uint64, error)
 	// AdminApart removes the admin routes from the public listener; only the admin listener then serves them.
 	AdminApart bool
+	// AdminPort is the port of the admin listener, which the public one names when it refuses an admin route.
+	AdminPort string
 	// AllowedOrigins are the origins whose web pages may call the public listener from a browser; "*" stands for all.
 	AllowedOrigins []string
 	// BodyMemory is how many bytes all request bodies in progress may use together beyond the first MiB of each; 0 means

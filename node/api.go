@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/a2a"
@@ -88,6 +89,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		},
 		Recover:        n.recoverAdmin,
 		AdminApart:     n.o.Mode == Prod,
+		AdminPort:      n.o.AdminListen[strings.LastIndexByte(n.o.AdminListen, ':')+1:],
 		AllowedOrigins: n.o.APIAllowOrigins,
 		Logger:         n.log.Named("api"),
 	})

@@ -364,6 +364,8 @@ type RunFilter struct {
 	From, To    time.Time // From ≤ Run.CreatedAt < To
 	// FailedCalls selects the runs with a tool call that has failed, timed out or been denied.
 	FailedCalls bool
+	// ForwardedFrom selects the runs that this organisation has forwarded here. Earlier releases ignore it.
+	ForwardedFrom string
 }
 
 // Runs lists runs, newest first.
@@ -374,6 +376,7 @@ func (c *Client) Runs(f RunFilter) *List[Run] {
 	set(q, "user_id", f.UserID)
 	set(q, "conversation_id", f.ConversationID)
 	set(q, "parent_run_id", f.ParentRunID)
+	set(q, "forwarded_from", f.ForwardedFrom)
 	set(q, "from", stamp(f.From))
 	set(q, "to", stamp(f.To))
 	if f.FailedCalls {

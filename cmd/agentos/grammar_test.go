@@ -76,7 +76,7 @@ func TestGrammar_flags(t *testing.T) {
 				problem = "has no counterpart that takes a duration"
 			case strings.HasPrefix(f.Usage, "ruleset ") && f.Name != "ruleset":
 				problem = "should be called --ruleset"
-			case f.Name == "file" && cmd.CommandPath() == "agentos models put": // its file adds to the flags
+			case f.Name == "file" && cmd.CommandPath() == "agentos models put": // its file holds only some fields, and no id
 			case f.Name == "file" && cmd.Name() == "put" && (f.Shorthand != "f" || flags.Lookup("copy") == nil):
 				problem = "should come from cli.DefinitionFlags"
 			}

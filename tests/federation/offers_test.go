@@ -120,6 +120,7 @@ func TestOffers(t *testing.T) {
 	t.Run("class", func(t *testing.T) { offerClass(t, c.market(t)) })
 	t.Run("grants", func(t *testing.T) { offerGrants(t, c.market(t)) })
 	t.Run("changed grants", func(t *testing.T) { offerGrantChanges(t, c.market(t)) })
+	t.Run("output", func(t *testing.T) { offerOutput(t, c.market(t)) })
 	t.Run("advice", func(t *testing.T) { offerAdvice(t, c.market(t)) })
 	t.Run("tools and models", func(t *testing.T) { offerTools(t, c.market(t)) })
 	t.Run("reports", func(t *testing.T) { offerReports(t, c.market(t)) })

@@ -40,6 +40,8 @@ type Filter struct {
 	From, To time.Time
 	// FailedCalls selects the runs with a tool call that has failed, timed out or been denied.
 	FailedCalls bool
+	// ForwardedFrom selects the runs that this organisation has forwarded here.
+	ForwardedFrom string
 
 	// searched counts the bytes of journals that find has read for FailedCalls.
 	searched int
@@ -82,6 +84,9 @@ func (f *Filter) String() string {
 	}
 	if f.FailedCalls {
 		b = append(b, "", "failed_calls")
+	}
+	if f.ForwardedFrom != "" {
+		b = append(b, "", "forwarded_from", f.ForwardedFrom)
 	}
 	return run.Hash(b...)
 }
@@ -253,9 +258,9 @@ func (f *Filter) find(r storage.Reader, tenantID, before string, limit int) (ent
 }
 
 // matches applies to the run of an entry what no index covers: whether it waits, whether its
-// user is one of this organisation, and whether a call has failed.
+// user is one of this organisation, who has forwarded it, and whether a call has failed.
 func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err error) {
-	if f.Status != run.StatusWaiting && f.UserID == "" && !f.FailedCalls {
+	if f.Status != run.StatusWaiting && f.UserID == "" && !f.FailedCalls && f.ForwardedFrom == "" {
 		return true, nil
 	}
 	_, runID, _ := strings.Cut(entry, "/")
@@ -270,6 +275,10 @@ func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err
 		var w *run.Waiting
 		w, err = readWaitsFor(r, st, new(run.Placement))
 		ok = w != nil
+	}
+	if ok = ok && (f.ForwardedFrom == "" || st.Remote.FromPeer()); ok && f.ForwardedFrom != "" {
+		in, unread := state.ReadInbound(r, st.Keys)
+		ok, err = unread == nil && in.Organization == f.ForwardedFrom, unread
 	}
 	if ok && f.FailedCalls {
 		ok, err = f.hasFailedCall(r, st)

@@ -151,6 +151,10 @@ paths:
             type: array
             maxItems: 32
             items: {type: string, pattern: "^[^:]{1,128}:.{0,256}$"}
+        - name: forwarded_from
+          in: query
+          description: Only runs that this organisation has forwarded here. A page may be empty and still have a cursor.
+          schema: {type: string}
         - name: failed_calls
           in: query
           description: Only runs with a tool call that has failed, timed out or been denied. A page may be empty and still have a cursor.

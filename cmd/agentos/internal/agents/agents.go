@@ -1,9 +1,14 @@
 package agents
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"maps"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -72,6 +77,10 @@ func agentRows(t *cli.Table, v *client.Agent) {
 		t.Row("time zone", v.Timezone)
 	}
 	t.Row("tools", v.ToolIDs)
+	if len(v.HostedBy) == 0 {
+		t.Row("ruleset", cmp.Or(v.PolicyID, "the tenant's default"))
+		t.Row("limits", cmp.Or(runDefaults(v.RunDefaults), "the defaults"))
+	}
 	if v.MemoryOwner != "" {
 		t.Row("memory of the", v.MemoryOwner)
 	}
@@ -95,6 +104,19 @@ func agentRows(t *cli.Table, v *client.Agent) {
 	if len(v.HostedBy) > 0 {
 		t.Row("hosted by", hostedBy(*v))
 	}
+}
+
+// runDefaults lists the run options that an agent sets, by their names in its file.
+func runDefaults(raw json.RawMessage) string {
+	var options map[string]json.RawMessage
+	_ = json.Unmarshal(raw, &options) // there may be none
+	var set []string
+	for _, name := range slices.Sorted(maps.Keys(options)) {
+		if value := strings.Trim(string(options[name]), `"`); value != "null" {
+			set = append(set, name+"="+value)
+		}
+	}
+	return strings.Join(set, " ")
 }
 
 // hostedBy returns the hosts of an agent that isn't local, each as ORGANISATION/STACK.

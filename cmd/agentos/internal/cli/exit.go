@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -278,9 +279,11 @@ func judge(err error) (code int, hint string) {
 func judgeFault(e *fault.Error) (code int, hint string) {
 	switch {
 	case e.Details["listener"] == "admin":
-		return ExitNotFound, "admin calls work at the admin listener, https://127.0.0.1:8424 on the node's machine: give that with --api-url"
+		port, _ := e.Details["port"].(string) // earlier releases don't say
+		return ExitNotFound, "use the admin listener, https://127.0.0.1:" + Escape(cmp.Or(port, "ADMIN_PORT")) +
+			" on the node's machine or through an SSH tunnel: pass it as --api-url, or as a context's --admin-url"
 	case e.Details["listener"] == "api":
-		return ExitNotFound, "all calls but those work at the API listener, https://HOST:8420: give that with --api-url"
+		return ExitNotFound, "pass the address of the node's API listener (api_listen) as --api-url"
 	case e.Details["scheme"] == "https":
 		return ExitUsage, "give its URL with https://, and its certificate with --ca-file"
 	}

@@ -60,6 +60,10 @@ replaced as a whole, and everything that you leave out stays.`,
 				if f.fixedSchema && !o.FixedSchema {
 					return errIgnored("--fixed-schema")
 				}
+				if f.offer.PartnerTenantID == "" {
+					a.Say("warning: only the tenant %s of %s sees this offer; if the buyer's tenant has another id, "+
+						"use --to %[2]s/TENANT", cli.Escape(o.PartnerTenantID), cli.Escape(f.offer.Organization))
+				}
 				limits := offerLimits(cmd.Context(), a, c, o)
 				return a.PrintResponse(c, func(t *cli.Table) {
 					offerRows(t, o)

@@ -37,7 +37,7 @@ func callsCommand(a *cli.App) *cobra.Command {
 			if v.SeparateApprover && v.Needs == "approval" {
 				approver = "a second person"
 			}
-			t.Row(v.RunID, v.ID, v.ToolID, v.Needs, v.RequestedAt, until, approver, organization, user, input)
+			t.Row(v.RunID, v.ID, toolName(v.ToolID), v.Needs, v.RequestedAt, until, approver, organization, user, input)
 		},
 		Footer: func() {
 			if soon {
@@ -182,7 +182,7 @@ func callsNeeded(r *client.Run) string {
 	needs := make([]string, 0, len(r.Waiting.Calls))
 	warned := false
 	for _, c := range r.Waiting.Calls {
-		text := need(c) + " for " + cli.Escape(c.ToolID)
+		text := need(c) + " for " + cli.Escape(toolName(c.ToolID))
 		switch {
 		case c.Needs == "timer":
 		case c.Until != nil && (r.Waiting.Deadline == nil || c.Until.Before(*r.Waiting.Deadline)):
@@ -218,7 +218,7 @@ func printCall(a *cli.App, c *cli.Conn, v *client.OpenCall) error {
 	return a.PrintResponse(c, func(t *cli.Table) {
 		t.Row("run", v.RunID)
 		t.Row("call", v.ID)
-		t.Row("tool", v.ToolID)
+		t.Row("tool", toolName(v.ToolID))
 		t.Row("input", cli.ReadableJSON(string(v.Input)))
 		if r := v.Resolved; r != nil {
 			outcome := r.Decision

@@ -52,7 +52,7 @@ func findCall(ctx context.Context, c *cli.Conn, args []string, needs, command st
 	}
 	for _, v := range page.Items {
 		problem += fmt.Sprintf("\n%s %s\n  "+command,
-			cli.Escape(v.ToolID), cli.Truncate(cli.Escape(cli.ReadableJSON(string(v.Input))), 200), cli.Escape(v.RunID), cli.Escape(v.ID))
+			cli.Escape(toolName(v.ToolID)), cli.Truncate(cli.Escape(cli.ReadableJSON(string(v.Input))), 200), cli.Escape(v.RunID), cli.Escape(v.ID))
 	}
 	return "", "", cli.Fail(cli.ExitUsage, errors.New(problem), "agentos calls list --run "+args[0])
 }
@@ -75,7 +75,7 @@ func childNeeds(children []client.ChildRun) (needs []string) {
 	for i := range children {
 		child := &children[i]
 		for _, c := range child.CallsForPeople() {
-			text := need(c) + " for " + cli.Escape(c.ToolID) + " of " + cli.Escape(child.AgentID)
+			text := need(c) + " for " + cli.Escape(toolName(c.ToolID)) + " of " + cli.Escape(child.AgentID)
 			needs = append(needs, text+howToResolve(child.ID, c))
 		}
 		needs = append(needs, childNeeds(child.Children)...)

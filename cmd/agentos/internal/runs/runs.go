@@ -24,7 +24,7 @@ func Commands(a *cli.App) []*cobra.Command {
 
 // runResource describes the commands that print a run. id says what their argument is.
 func runResource(a *cli.App, id string) cli.Resource[client.Run] {
-	printer := func(_ context.Context, c *cli.Conn, r *client.Run) error { return printRun(a, c, r) }
+	printer := func(ctx context.Context, c *cli.Conn, r *client.Run) error { return printRun(ctx, a, c, r) }
 	return cli.Resource[client.Run]{Argument: id, ReadRole: cli.RoleUser, WriteRole: cli.RoleUser, Printer: printer}
 }
 
@@ -82,7 +82,7 @@ func took(r *client.Run) string {
 	return r.CompletedAt.Sub(r.CreatedAt).Round(time.Millisecond).String()
 }
 
-func printRun(a *cli.App, c *cli.Conn, r *client.Run) error {
+func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error {
 	err := a.PrintResponse(c, func(t *cli.Table) {
 		t.Row("run", r.ID)
 		t.Row("agent", r.AgentID)
@@ -131,6 +131,7 @@ func printRun(a *cli.App, c *cli.Conn, r *client.Run) error {
 		if all := r.TotalUsage; all != nil {
 			t.Row("with its agents", fmt.Sprintf("%d, %.6f USD", all.TotalTokens, all.CostUSD))
 		}
+		chargeRows(ctx, t, c, r)
 		if limits := limitTerms(&r.Options); limits != "" {
 			t.Row("limits", limits)
 		}
@@ -139,7 +140,7 @@ func printRun(a *cli.App, c *cli.Conn, r *client.Run) error {
 			t.Row("cancel", "requested at "+cli.Cell(r.CancelRequestedAt))
 		}
 		if r.Error != nil {
-			t.Row("error", string(r.Error.Code)+": "+cli.WithCommands(r.Error.Message))
+			t.Row("error", string(r.Error.Code)+": "+explainError(r.Error.Message))
 		}
 	})
 	if err == nil && a.Output != "json" && r.Output != nil {
@@ -169,6 +170,9 @@ func placementRows(t *cli.Table, p *client.Placement) {
 	var path []string
 	if p.Path != nil {
 		for _, executor = range *p.Path {
+			if executor.Organization == withheldName {
+				executor = client.Stop{Organization: "a supplier"}
+			}
 			path = append(path, executor.Organization)
 		}
 	}
@@ -227,7 +231,7 @@ func runsListCommand(a *cli.App) *cobra.Command {
 	var since, until string
 	list := cli.Listing[client.Run]{
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
-		Heads:  []string{"run", "agent", "status", "created", "took", "tokens", "outcome"},
+		Heads:  []string{"run", "agent", "status", "created", "took", "tokens", "outcome", "buyer"},
 		Layout: cli.Layout{Optional: []string{"tokens", "took", "created"}, Below: []string{"outcome"}, MaxLines: 1},
 		Hide: func(r *client.Run) bool {
 			return r.ReplayOf != "" || r.Labels[fleet.ProbeLabel] != "" && f.Labels[fleet.ProbeLabel] == ""
@@ -238,7 +242,7 @@ func runsListCommand(a *cli.App) *cobra.Command {
 			if r.Error != nil && t.OnTerminal() { // programs compare the code
 				result = cli.Untruncated(outcome(&r) + ": " + cli.WithCommands(r.Error.Message))
 			}
-			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
+			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result, r.Placement.ForwardedFrom)
 		},
 	}
 	cmd := list.Command(a, &cobra.Command{
@@ -255,6 +259,7 @@ you give --all or --label, and replays, unless you give --all. JSON output inclu
 	cmd.Flags().StringVar(&f.Status, "status", "", "only runs that are queued, running, waiting (for a person, a quota, …), completed, failed or canceled")
 	cmd.Flags().StringVar(&f.ConversationID, "conversation", "", "only runs of this conversation")
 	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs of this user")
+	cmd.Flags().StringVar(&f.ForwardedFrom, "buyer", "", "only runs that this organisation has forwarded here")
 	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only child runs of this run")
 	cmd.Flags().StringVar(&since, "since", "", "only runs created since this time or for this long, such as 2026-01-31, 2h or 7d")
 	cmd.Flags().StringVar(&until, "until", "", "only runs created before this time")
@@ -304,7 +309,7 @@ func contextRows(t *cli.Table, h *client.RunMessages) {
 			t.Row(m.Role, "with "+f.ID)
 		}
 		for _, call := range m.ToolCalls {
-			t.Row(m.Role, "calls "+call.ToolID+" "+string(call.Arguments))
+			t.Row(m.Role, "calls "+toolName(call.ToolID)+" "+string(call.Arguments))
 		}
 	}
 }

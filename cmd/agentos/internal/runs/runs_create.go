@@ -206,7 +206,7 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 		a.Say("run %s", r.ID)
 		return watch(cmd.Context(), a, c, r.ID)
 	}
-	return printRun(a, c, r)
+	return printRun(cmd.Context(), a, c, r)
 }
 
 func printDryRun(a *cli.App, c *cli.Conn, d *client.DryRun) error {

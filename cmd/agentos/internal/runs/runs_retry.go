@@ -48,7 +48,7 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 				a.Say("run %s", r.ID)
 				return watch(cmd.Context(), a, c, r.ID)
 			}
-			return printRun(a, c, r)
+			return printRun(cmd.Context(), a, c, r)
 		},
 	}
 	cmd.Flags().BoolVar(&f.watch, "watch", false, "print the journal until the run ends, then its output")

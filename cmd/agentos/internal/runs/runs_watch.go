@@ -157,7 +157,7 @@ func printOutcome(a *cli.App, r *client.Run) error {
 	case r.Output != nil:
 		err = printOutput(a, r)
 	case r.Error != nil:
-		_, err = fmt.Fprintf(a.Out, "\n%s: %s\n", cli.Escape(string(r.Error.Code)), cli.Escape(cli.WithCommands(r.Error.Message)))
+		_, err = fmt.Fprintf(a.Out, "\n%s: %s\n", cli.Escape(string(r.Error.Code)), cli.Escape(explainError(r.Error.Message)))
 		if r.Placement.Phase != "" && r.Usage.CostUSD > 0 {
 			a.Say("the run has failed, but costs $%s", cli.FormatNumber(r.Usage.CostUSD))
 		}
@@ -222,6 +222,7 @@ type payload struct {
 		Backend string `json:"backend"`
 		Model   string `json:"model"`
 	} `json:"route"`
+	Withheld bool                 `json:"withheld"`
 	Decision string               `json:"decision"`
 	Reason   string               `json:"reason"`
 	Calls    []client.WaitingCall `json:"calls"`
@@ -272,7 +273,7 @@ func detail(kind string, raw json.RawMessage) string {
 			if i > 0 {
 				text += ", "
 			}
-			text += c.ToolID + " needs " + need(c)
+			text += toolName(c.ToolID) + " needs " + need(c)
 		}
 	case "model.requested":
 		text = fmt.Sprintf("%s, %d message(s)", p.ModelRef, p.Summary.Messages)
@@ -297,8 +298,11 @@ func detail(kind string, raw json.RawMessage) string {
 	default:
 		text = string(raw)
 	}
+	if p.Withheld {
+		text = withheldDetail(kind, &p, text)
+	}
 	if p.Error != nil {
-		text += fmt.Sprintf(" (%s: %s)", p.Error.Code, cli.WithCommands(p.Error.Message))
+		text += fmt.Sprintf(" (%s: %s)", p.Error.Code, explainError(p.Error.Message))
 	}
 	return cli.Escape(strings.TrimSpace(text))
 }
