@@ -106,6 +106,11 @@ const (
 	OwnBackends      Feature = 15 // model backends that belong to tenants
 	SharedNamespaces Feature = 15 // an offer names the memory that it shares
 	TargetClasses    Feature = 15 // the highest data class that a route's target receives
+
+	BlobKeys           Feature = 16 // a key for each file in the bucket, delayed removal of objects, and markers
+	Drills             Feature = 16 // copies of a cluster that reach nothing outside
+	IncrementalBackups Feature = 16 // backup targets that store each file once
+	RecordedBackups    Feature = 16 // a backup's name is recorded before it is written
 )
 
 // The keys that a gate reads. Package peer/registry writes them.
