@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
@@ -25,7 +26,7 @@ type Cluster interface {
 	Finalize(ctx context.Context, by tenancy.Actor) (replayed bool, index uint64, err error)
 	RotateCA(ctx context.Context, by tenancy.Actor, force bool) (replayed bool, index uint64, err error)
 	RetireCA(ctx context.Context, by tenancy.Actor) (replayed bool, index uint64, err error)
-	Backup(ctx context.Context, by tenancy.Actor) (*replica.Backup, error)
+	Backup(ctx context.Context, by tenancy.Actor, request backup.Request) (*replica.Backup, error)
 	// CreateSecret, Secrets and RevokeSecret manage the secrets with which nodes join.
 	CreateSecret(ctx context.Context, by tenancy.Actor, nodes []string) (*cluster.Secret, bool, uint64, error)
 	Secrets(ctx context.Context, r storage.Read) ([]cluster.Secret, uint64, error)
@@ -123,7 +124,13 @@ func (c *call) finalizeUpgrade() error {
 // backup streams a copy of the store. A truncated response has fewer bytes than its Content-Length says. Only one copy can be in
 // progress at a time, including those for lagging members, so a client that stops reading is disconnected.
 func (c *call) backup() error {
-	b, err := c.s.o.Cluster.Backup(c.ctx(), c.actor())
+	var request backup.Request
+	if allowed, err := c.flag("allow_incomplete"); err != nil {
+		return err
+	} else if allowed {
+		request.Incomplete = func(*backup.Missing) error { return nil } // the stream names the files
+	}
+	b, err := c.s.o.Cluster.Backup(c.ctx(), c.actor(), request)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/check"
 	"github.com/nexixai/agentos/peer/cluster"
@@ -41,7 +42,7 @@ func (nobody) RetireCA(context.Context, tenancy.Actor) (bool, uint64, error) { r
 
 func (nobody) Finalize(context.Context, tenancy.Actor) (bool, uint64, error) { return false, 1, nil }
 
-func (nobody) Backup(context.Context, tenancy.Actor) (*replica.Backup, error) {
+func (nobody) Backup(context.Context, tenancy.Actor, backup.Request) (*replica.Backup, error) {
 	return &replica.Backup{ReadCloser: io.NopCloser(strings.NewReader("all")), Index: 1, Size: 3}, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
@@ -433,7 +434,7 @@ type broken struct{ nobody }
 
 func (broken) RotateGossip(context.Context, tenancy.Actor) (bool, error) { panic("the secret reason") }
 
-func (broken) Backup(context.Context, tenancy.Actor) (*replica.Backup, error) {
+func (broken) Backup(context.Context, tenancy.Actor, backup.Request) (*replica.Backup, error) {
 	panic("the secret reason")
 }
 

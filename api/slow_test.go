@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -74,7 +75,7 @@ type endless struct {
 	closed chan struct{}
 }
 
-func (e endless) Backup(context.Context, tenancy.Actor) (*replica.Backup, error) {
+func (e endless) Backup(context.Context, tenancy.Actor, backup.Request) (*replica.Backup, error) {
 	return &replica.Backup{ReadCloser: e, Index: 1, Size: 1 << 40}, nil
 }
 

@@ -30,21 +30,28 @@ func copied(t *testing.T) []byte { return noted(t, "") }
 // noted returns a small backup with a note.
 func noted(t *testing.T, note string) []byte {
 	t.Helper()
+	files := []archivedFile{{"state", []byte("state")}}
+	if note != "" {
+		files = slices.Insert(files, 0, archivedFile{"0-about", []byte(note)})
+	}
+	return archived(t, files...)
+}
+
+type archivedFile struct {
+	name string
+	data []byte
+}
+
+// archived returns a backup with these files.
+func archived(t *testing.T, files ...archivedFile) []byte {
+	t.Helper()
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
-	type file struct {
-		name string
-		data []byte
-	}
-	files := []file{{"state", []byte("state")}}
-	if note != "" {
-		files = slices.Insert(files, 0, file{"0-about", []byte(note)})
-	}
 	var sums []byte
 	for _, f := range files {
 		sums = fmt.Appendf(sums, "%08x %s\n", crc32.Checksum(f.data, crc32.MakeTable(crc32.Castagnoli)), f.name)
 	}
-	for _, f := range append(files, file{"SUMS", sums}) {
+	for _, f := range append(files, archivedFile{"SUMS", sums}) {
 		if err := w.WriteHeader(&tar.Header{Name: f.name, Mode: 0o600, Size: int64(len(f.data))}); err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +83,7 @@ func TestTargets_Schedule(t *testing.T) {
 		commands := backup.Define(reg)
 		store := mem.New(mem.Options{Registry: reg})
 		var broken atomic.Bool
-		targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(context.Context) (*replica.Backup, error) {
+		targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(context.Context, backup.Request) (*replica.Backup, error) {
 			r := io.Reader(bytes.NewReader(stream))
 			if broken.Load() {
 				r = io.MultiReader(bytes.NewReader(stream[:700]), failing{})
@@ -129,7 +136,7 @@ func TestTargets_Share(t *testing.T) {
 		reg := storage.NewRegistry()
 		commands := backup.Define(reg)
 		store := mem.New(mem.Options{Registry: reg})
-		targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(context.Context) (*replica.Backup, error) {
+		targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(context.Context, backup.Request) (*replica.Backup, error) {
 			return &replica.Backup{ReadCloser: io.NopCloser(bytes.NewReader(stream)), Size: int64(len(stream))}, nil
 		}})
 		store.Start()
@@ -172,7 +179,7 @@ func TestTargets_Keep(t *testing.T) {
 	reg := storage.NewRegistry()
 	commands := backup.Define(reg)
 	store := mem.New(mem.Options{Registry: reg})
-	targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(context.Context) (*replica.Backup, error) {
+	targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(context.Context, backup.Request) (*replica.Backup, error) {
 		return nil, errors.New("not now")
 	}})
 	store.Start()
@@ -222,7 +229,7 @@ func TestTargets_Tried(t *testing.T) {
 		commands := backup.Define(reg)
 		store := mem.New(mem.Options{Registry: reg})
 		takes := time.Second
-		targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(ctx context.Context) (*replica.Backup, error) {
+		targets := backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Backup: func(context.Context, backup.Request) (*replica.Backup, error) {
 			time.Sleep(takes)
 			return &replica.Backup{ReadCloser: io.NopCloser(bytes.NewReader(stream)), Size: int64(len(stream))}, nil
 		}})
@@ -280,7 +287,7 @@ func TestTargets_WrongClock(t *testing.T) {
 			do(t, func() *backup.Targets {
 				targets = backup.New(backup.Options{
 					Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a",
-					Backup: func(context.Context) (*replica.Backup, error) {
+					Backup: func(context.Context, backup.Request) (*replica.Backup, error) {
 						return &replica.Backup{ReadCloser: io.NopCloser(bytes.NewReader(stream)), Size: int64(len(stream))}, nil
 					},
 				})

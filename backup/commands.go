@@ -16,11 +16,13 @@ const (
 
 // Commands are the commands with which this package changes the store.
 type Commands struct {
-	table  tenancy.Table[Target]
-	put    storage.Call[putArgs, putResult]
-	remove storage.Call[nameArgs, struct{}]
-	ask    storage.Call[nameArgs, *Target]
-	report storage.Call[reportArgs, struct{}]
+	table    tenancy.Table[Target]
+	put      storage.Call[putArgs, putResult]
+	remove   storage.Call[nameArgs, struct{}]
+	ask      storage.Call[nameArgs, *Target]
+	report   storage.Call[reportArgs, struct{}]
+	claim    storage.Call[claimArgs, bool]
+	progress storage.Call[progressArgs, struct{}]
 }
 
 // Define registers the commands with reg.
@@ -33,11 +35,14 @@ func Define(reg *storage.Registry) *Commands {
 	}}
 	c.put = storage.Define(reg, "backup.target.put", c.evalPut)
 	c.remove = storage.Define(reg, "backup.target.delete", func(tx storage.Tx, a nameArgs) (none struct{}, err error) {
+		tx.Delete(claimKeys + a.Name)
 		return none, c.table.Delete(tx, a.By, a.Name)
 	})
 	c.ask = storage.Define(reg, "backup.target.run", c.evalAsk)
 	c.report = storage.Define(reg, "backup.report", c.evalReport)
-	tenancy.Platform.Declare(reg, keys+"{name}")
+	c.claim = storage.Define(reg, "backup.claim", c.evalClaim)
+	c.progress = storage.Define(reg, "backup.progress", c.evalProgress)
+	tenancy.Platform.Declare(reg, keys+"{name}", claimKeys+"{name}")
 	return c
 }
 
@@ -59,6 +64,7 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error)
 	old, err := c.table.Get(tx, "", t.Name)
 	switch {
 	case err == nil:
+		resume(tx, old)
 		t.RequestedAt, t.LastBackup = old.RequestedAt, nil
 		if old.samePlace(&t) { // what was written elsewhere says nothing about a new place
 			t.LastBackup = old.LastBackup
@@ -106,7 +112,8 @@ func (c *Commands) evalAsk(tx storage.Tx, a nameArgs) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.RequestedAt, t.LastFailure, t.ClusterID = new(tx.Now()), nil, a.ClusterID
+	resume(tx, t)
+	t.RequestedAt, t.LastFailure, t.ClusterID, t.ForeignBackup = new(tx.Now()), nil, a.ClusterID, ""
 	return t, c.write(tx, t, a.By, "run", nil)
 }
 
@@ -118,18 +125,19 @@ type reportArgs struct {
 	Written *Written  `json:"written,omitempty"`
 	Reason  string    `json:"reason,omitempty"`
 	StackID string    `json:"stack_id"`
+	// Incomplete and FilesLost go with Reason; see Failure.
+	Incomplete string `json:"incomplete,omitempty"`
+	FilesLost  bool   `json:"files_lost,omitempty"`
 }
 
 func (c *Commands) evalReport(tx storage.Tx, a reportArgs) (none struct{}, err error) {
-	t, err := c.get(tx, a.Name)
-	if fault.Is(err, fault.NotFound) || err == nil && t.place() != a.Place { // changed meanwhile
-		return none, nil
-	}
-	if err != nil {
+	t, err := c.getAt(tx, a.Name, a.Place)
+	if t == nil || t.ForeignBackup != "" {
 		return none, err
 	}
+	t.Progress = nil
 	if a.Written == nil {
-		f := Failure{Time: tx.Now(), Reason: a.Reason, Attempts: 1}
+		f := Failure{Time: tx.Now(), Reason: a.Reason, Attempts: 1, IncompleteBackup: a.Incomplete, FilesLost: a.FilesLost}
 		if t.LastFailure != nil {
 			f.Attempts += t.LastFailure.Attempts
 		}
@@ -147,6 +155,15 @@ func (c *Commands) get(r storage.Reader, name string) (*Target, error) {
 		return nil, err
 	}
 	return new(*shared), nil
+}
+
+// getAt is like get, but returns nil if the target has been deleted, or has moved from a place.
+func (c *Commands) getAt(r storage.Reader, name, place string) (*Target, error) {
+	t, err := c.get(r, name)
+	if fault.Is(err, fault.NotFound) || err == nil && t.place() != place {
+		return nil, nil
+	}
+	return t, err
 }
 
 // write stores t, and audits act unless it is "".

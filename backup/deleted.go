@@ -45,46 +45,26 @@ func (t *Targets) deleted() ([]byte, error) {
 	return json.Marshal(list)
 }
 
-// listDeleted writes the file to a target, unless this leader has done so.
-func (t *Targets) listDeleted(ctx context.Context, v *Target) error {
-	list, err := t.deleted()
-	now := v.place() + "\n" + string(list)
-	if err != nil || len(list) == 0 || t.lists[v.Name] == now {
-		return err
-	}
-	if err = t.putDeleted(ctx, v, list); err != nil {
-		return errors.New(t.reason(v, err))
-	}
-	t.lists[v.Name] = now
-	return nil
-}
+func (t *Targets) deletedName() string { return namePrefix + t.o.ClusterID + deletedSuffix }
 
-func (t *Targets) putDeleted(ctx context.Context, v *Target, list []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, stall)
-	defer cancel()
-	at, done, err := t.open(ctx, v)
-	if err != nil {
+// correctDeleted empties the file if this cluster has deleted no tenant. A booted image has then
+// written it, and a restore would delete tenants that are in use.
+func (j *job) correctDeleted(ctx context.Context) error {
+	j.listMu.Lock()
+	defer j.listMu.Unlock()
+	if list, err := j.deleted(); list != nil || err != nil || !slices.Contains(j.names, j.deletedName()) {
 		return err
 	}
-	defer done()
-	return putBytes(ctx, at, "agentos-"+t.o.ClusterID+deletedSuffix, list)
+	empty := deletedTenants{ClusterID: j.o.ClusterID, SealKey: j.o.SealKey, Tenants: []json.RawMessage{}}
+	return putJSON(ctx, j.at, j.deletedName(), &empty)
 }
 
 // deletedBeside returns the tenants that the list beside a backup with this note names as deleted in its cluster. elsewhere are those that only other
 // clusters with the same seal key have deleted, which were restored from its backups: for a drill perhaps, so that they prove nothing about this one. A
 // place may have lists and backups of other organisations, too.
-func deletedBeside(ctx context.Context, at place, note []byte) (deleted []tenancy.Deletion, elsewhere []string, err error) {
-	var of struct {
-		ClusterID string `json:"cluster_id"`
-		SealKey   string `json:"seal_key"`
-	}
-	if note == nil || json.Unmarshal(note, &of) != nil {
-		return nil, nil, nil
-	}
-	names, err := at.list(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
+func deletedBeside(
+	ctx context.Context, at place, names []string, of note,
+) (deleted []tenancy.Deletion, elsewhere []string, err error) {
 	own, others := make(map[string]tenancy.Deletion), make(map[string]tenancy.Deletion)
 	for _, name := range names {
 		clusterID, is := strings.CutSuffix(strings.TrimPrefix(name, "agentos-"), deletedSuffix)

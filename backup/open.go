@@ -3,15 +3,18 @@ package backup
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
@@ -36,9 +39,14 @@ type Backup struct {
 	ListErr error
 	// DeletedElsewhere are the ids of tenants that only clusters which were restored from this one's backups have deleted.
 	DeletedElsewhere []string
+	// Missing is what an incomplete backup at a target lacks, or nil. LastComplete is then the full
+	// name of the cluster's newest complete backup there, or "".
+	Missing      *Missing
+	LastComplete string
 
-	file io.Closer
-	done func()
+	files place // the FileStore of an incremental backup
+	file  io.Closer
+	done  func()
 }
 
 // Close implements io.Closer.
@@ -49,6 +57,7 @@ func (b *Backup) Close() error {
 
 // Open opens a backup for reading. The caller closes it. The error is replica.ErrBackup if it isn't one.
 func Open(ctx context.Context, s Source) (*Backup, error) {
+	ctx = Background(ctx)
 	at, name, full, done, err := s.find(ctx)
 	if err != nil {
 		return nil, err
@@ -64,8 +73,42 @@ func Open(ctx context.Context, s Source) (*Backup, error) {
 		return nil, errors.Join(fmt.Errorf("%s: %w", full, err), b.Close())
 	}
 	b.Reader = whole
-	b.Deleted, b.DeletedElsewhere, b.ListErr = deletedBeside(ctx, at, about)
+	var n note
+	if about == nil || json.Unmarshal(about, &n) != nil {
+		return b, nil
+	}
+	if strings.HasPrefix(n.FileStore, namePrefix) && !strings.ContainsAny(n.FileStore, `/\`) {
+		b.files = at.folder(n.FileStore)
+	}
+	var names []string
+	if names, b.ListErr = at.list(ctx); b.ListErr == nil {
+		b.Deleted, b.DeletedElsewhere, b.ListErr = deletedBeside(ctx, at, names, n)
+	}
+	// The backup's own summary decides in the end. This only spares reading that far.
+	if m := new(Missing); slices.Contains(names, name+missingSuffix) && readJSON(ctx, at, name+missingSuffix, m) == nil {
+		b.Missing = m
+		if complete := newestComplete(names, n.ClusterID); complete != "" {
+			b.LastComplete = strings.TrimSuffix(full, name) + complete
+		}
+	}
 	return b, nil
+}
+
+func newestComplete(names []string, clusterID string) string {
+	slices.Sort(names)
+	newest, _ := newestOf(slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, incomplete := slices.BinarySearch(names, name+missingSuffix)
+		return incomplete || !strings.HasPrefix(name, namePrefix+clusterID+"-")
+	}), "")
+	return newest
+}
+
+// OpenFile opens the copy of a blob to which an incremental backup refers, or returns fs.ErrNotExist.
+func (b *Backup) OpenFile(ctx context.Context, blobID string) (io.ReadCloser, error) {
+	if b.files == nil || !id.Valid(blobID) {
+		return nil, os.ErrNotExist
+	}
+	return b.files.open(Background(ctx), namePrefix+blobID)
 }
 
 // find returns the place of a backup, its name there, and its full name. done closes the place.
@@ -105,7 +148,7 @@ func (s Source) findObject(ctx context.Context) (at place, name, full string, do
 	}
 	b.prefix, name = path.Split(s.Path)
 	where := "s3://" + v.Bucket + "/" + b.prefix
-	if name == "" {
+	if err = b.check(ctx); err == nil && name == "" { // a wrong address must not be retried for minutes
 		var names []string
 		if names, err = b.list(ctx); err == nil {
 			name, err = newestOf(names, where)

@@ -23,6 +23,8 @@ type place interface {
 	open(ctx context.Context, name string) (io.ReadCloser, error)
 	list(ctx context.Context) ([]string, error)
 	delete(ctx context.Context, name string) error
+	// folder returns a place below this one.
+	folder(name string) place
 }
 
 // errUnchecked means that reading a file back failed, which says nothing about the file.
@@ -73,7 +75,9 @@ func (d directory) check(context.Context) error {
 }
 
 func (d directory) put(ctx context.Context, name string, r io.Reader, size int64, check func(io.Reader) error) (err error) {
-	d.clear(name)
+	if strings.HasSuffix(name, ".backup") { // only this target's: those of another may be in progress
+		d.clear(name[:strings.LastIndexByte(name, '-')+1] + "*.backup")
+	}
 	final := filepath.Join(string(d), name)
 	f, err := os.OpenFile(final+unfinished, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -108,10 +112,11 @@ func (d directory) put(ctx context.Context, name string, r io.Reader, size int64
 	return errors.Join(checked, dir.Sync(), dir.Close())
 }
 
-// clear removes what a killed node has left of earlier backups of the same target. Those of another cluster may be in progress.
-func (d directory) clear(name string) {
-	own := name[:strings.LastIndexByte(name, '-')+1]
-	left, _ := filepath.Glob(filepath.Join(string(d), own+"*.backup"+unfinished))
+func (d directory) folder(name string) place { return directory(filepath.Join(string(d), name)) }
+
+// clear removes what a killed node has left of the files that match a pattern.
+func (d directory) clear(pattern string) {
+	left, _ := filepath.Glob(filepath.Join(string(d), pattern+unfinished))
 	for _, name := range left {
 		_ = os.Remove(name)
 	}

@@ -70,6 +70,15 @@ func openBucket(ctx context.Context, s *S3, policy safehttp.Policy) (*bucket, er
 
 func (b *bucket) close() { b.transport.CloseIdleConnections() }
 
+func (b *bucket) folder(name string) place {
+	f := &bucket{
+		endpoint: b.endpoint, transport: b.transport, keys: b.keys, name: b.name, prefix: b.prefix + name + "/",
+		encryption: b.encryption, anyRegion: b.anyRegion,
+	}
+	f.region.Store(b.region.Load())
+	return f
+}
+
 // probe makes the smallest request for the bucket.
 func (b *bucket) probe(c minio.Core) error {
 	_, err := c.ListObjectsV2(b.name, b.prefix+"agentos-", "", "", "/", 1)

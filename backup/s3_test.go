@@ -139,7 +139,7 @@ func firstAttempt(t *testing.T, target backup.Target) *backup.Target {
 	store := mem.New(mem.Options{Registry: reg})
 	targets := backup.New(backup.Options{
 		Store: store, Commands: commands, ClusterID: "clu_a", StackID: "stk_a", Seal: unsealed{},
-		Backup: func(context.Context) (*replica.Backup, error) {
+		Backup: func(context.Context, backup.Request) (*replica.Backup, error) {
 			return &replica.Backup{ReadCloser: io.NopCloser(bytes.NewReader(stream)), Size: int64(len(stream))}, nil
 		},
 	})

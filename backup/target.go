@@ -41,11 +41,15 @@ type Target struct {
 	// neither gets the default.
 	KeepLast *int `json:"keep_last"`
 	KeepDays int  `json:"keep_days"`
+	// Incremental stores each file of the file bucket once, beside the backups, instead of in each.
+	Incremental bool `json:"incremental,omitempty"`
 
 	// ClusterID is the cluster in which somebody last stored the target or asked for a backup; it is never returned. In a cluster that was restored
 	// from a backup, the target is Paused until somebody does so again: a drill must not write among the backups of production.
 	ClusterID string `json:"cluster_id,omitempty"`
 	Paused    bool   `json:"paused,omitempty"`
+	// ForeignBackup, which another copy of this cluster has written, pauses the target too; see claim.
+	ForeignBackup string `json:"foreign_backup,omitempty"`
 
 	CreatedAt time.Time `json:"created_at"`
 	UpdatedAt time.Time `json:"updated_at"`
@@ -54,6 +58,8 @@ type Target struct {
 	LastBackup  *Written   `json:"last_backup"`
 	// LastFailure is the last attempt if it failed.
 	LastFailure *Failure `json:"last_failure"`
+	// Progress is set while a long backup is being written.
+	Progress *Progress `json:"progress,omitempty"`
 }
 
 // S3 is a bucket at a server that speaks the S3 protocol.
@@ -99,6 +105,10 @@ type Failure struct {
 	Reason string    `json:"reason"`
 	// Attempts is how many attempts have failed since the last good one.
 	Attempts int `json:"attempts"`
+	// IncompleteBackup names the backup that the attempt has written, which lacks files. FilesLost is
+	// Missing.Lost.
+	IncompleteBackup string `json:"incomplete_backup,omitempty"`
+	FilesLost        bool   `json:"files_lost,omitempty"`
 }
 
 // complete sets the defaults of a request, and returns an error that names the field with a wrong value.
@@ -201,15 +211,19 @@ func (s *S3) validate(at string) error {
 	return nil
 }
 
-// pausedIn reports whether a cluster has the target only because it was restored from a backup of another one.
+// pausedIn reports whether a cluster must not write to the target: because a copy has, or because the
+// cluster was restored from a backup of another one.
 func (t *Target) pausedIn(clusterID string) bool {
-	return t.ClusterID != "" && t.ClusterID != clusterID
+	return t.ForeignBackup != "" || t.ClusterID != "" && t.ClusterID != clusterID
 }
 
 // shown returns t as a cluster shows it, without secrets.
 func (t *Target) shown(clusterID string) *Target {
 	v := *t
 	v.Paused, v.ClusterID = t.pausedIn(clusterID), ""
+	if v.Paused {
+		v.Progress = nil
+	}
 	if v.S3 != nil {
 		v.S3 = new(*v.S3)
 		v.S3.SecretKey, v.S3.Sealed, v.S3.SessionToken, v.S3.SealedToken = nil, nil, nil, nil
@@ -229,15 +243,22 @@ func (t *Target) due() time.Time {
 		t.LastFailure == nil && (t.LastBackup == nil || t.LastBackup.Time.After(soon)) {
 		return time.Time{}
 	}
-	if f := t.LastFailure; f != nil {
+	if f := t.LastFailure; f != nil && f.FilesLost { // an earlier attempt would only copy the others again
+		return t.next(f.Time)
+	} else if f != nil {
 		return f.Time.Add(retry.Backoff(time.Minute, min(time.Hour, t.every()), f.Attempts-1))
 	}
 	if r := t.RequestedAt; r != nil && r.After(t.LastBackup.Time) && r.Before(soon) {
 		return *r
 	}
+	return t.next(t.LastBackup.Time)
+}
+
+// next returns the first time of the schedule after a moment.
+func (t *Target) next(after time.Time) time.Time {
 	at, _ := time.Parse("15:04", t.At) // validated
 	begin := time.Date(2000, 1, 1, at.Hour(), at.Minute(), 0, 0, time.UTC)
-	past := t.LastBackup.Time.Sub(begin) / t.every()
+	past := after.Sub(begin) / t.every()
 	return begin.Add((past + 1) * t.every())
 }
 

@@ -36,7 +36,9 @@ type Options struct {
 	Store    storage.Store
 	Commands *Commands
 	// Backup returns a copy of the whole store.
-	Backup func(context.Context) (*replica.Backup, error)
+	Backup func(context.Context, Request) (*replica.Backup, error)
+	// Epoch, unless nil, returns a value that changes when the cluster is recovered from one member's data.
+	Epoch func(storage.Reader) (string, error)
 	// CheckRoom, unless nil, returns an error if a file of that size must not be written to a directory.
 	CheckRoom func(directory string, size int64) error
 	// ClusterID is part of the names of backups, and StackID names the node that writes them.
@@ -59,6 +61,7 @@ type Targets struct {
 	gone    *cache.Cache[cache.Records] // the deleted tenants
 	task    *leader.Task
 	lists   map[string]string // the list of deleted tenants that this leader has written, by target
+	listMu  sync.Mutex        // held while such a list is written
 
 	mu       sync.Mutex
 	failures map[string]int64
@@ -71,6 +74,7 @@ func New(o Options) *Targets {
 	t.records = tenancy.Records[Target]{Table: &o.Commands.table, Store: o.Store, Log: o.Logger}
 	t.task = leader.Start(leader.Options{
 		Store: o.Store, Name: "backups", Pass: t.pass, MaxBackoff: time.Minute, Logger: o.Logger,
+		Watch: []string{feature.VersionKey},
 		Begin: func() { t.lists = map[string]string{} },
 	})
 	wake := func(cache.Records) { t.task.Wake() }
@@ -106,7 +110,11 @@ func (t *Targets) List(ctx context.Context, r storage.Read) (all []Target, index
 // Put creates a target, or replaces its settings. A new place gets its first backup at once.
 func (t *Targets) Put(ctx context.Context, by tenancy.Actor, v Target) (stored *Target, isNew bool, index uint64, err error) {
 	v.LastBackup, v.LastFailure, v.RequestedAt, v.ClusterID, v.Paused = nil, nil, nil, t.o.ClusterID, false
-	if err := v.complete(); err != nil {
+	v.Progress, v.ForeignBackup = nil, ""
+	if err = v.complete(); err == nil && v.Incremental {
+		err = feature.IncrementalBackups.Check(ctx, t.o.Store, storage.Read{})
+	}
+	if err != nil {
 		return nil, false, 0, err
 	}
 	if v.S3 != nil {

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -18,14 +18,12 @@ import (
 	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
-	"github.com/nexixai/agentos/storage/replica"
 )
 
 const (
-	// stall is how long a place may accept or give nothing. Members that lag behind wait for the same copy of the store.
-	stall = 2 * time.Minute
-	// longest is how long a single backup may take.
-	longest = 12 * time.Hour
+	// filesTimeout is how long a backup reads files. It then goes on without the rest, until backupTimeout.
+	filesTimeout  = 12 * time.Hour
+	backupTimeout = 2 * filesTimeout
 	// maxReason limits the text of a failure, in bytes.
 	maxReason = 500
 )
@@ -48,7 +46,7 @@ func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
 		if idle && !v.due().After(time.Now()) {
 			delete(t.lists, v.Name) // somebody may have moved the file
 		}
-		t.task.Try(v.Name+"/deleted tenants", func() error { return t.listDeleted(ctx, v) })
+		t.task.Try(v.Name+"/deleted tenants", func() error { return t.maintain(ctx, v) })
 		if first == nil || v.due().Before(first.due()) {
 			first = v
 		}
@@ -66,24 +64,55 @@ func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
 	return leader.Idle, nil
 }
 
+// maintain writes the list of deleted tenants to a target, unless this leader has done so. It also
+// adopts the target's backups, once the upgrade is final and after a recovery.
+func (t *Targets) maintain(ctx context.Context, v *Target) error {
+	list, err := t.deleted()
+	_, enabled, current, claimErr := t.readClaim(ctx, v)
+	now := v.place() + "\n" + string(list)
+	adopt := enabled && !current && v.LastBackup != nil && v.LastFailure == nil // otherwise the next attempt does
+	if err = cmp.Or(err, claimErr); err != nil || !adopt && (len(list) == 0 || t.lists[v.Name] == now) {
+		return err
+	}
+	j, err := t.begin(ctx, v)
+	if err == nil {
+		defer j.close()
+		err = j.claim(ctx, "")
+	}
+	if err == nil && len(list) > 0 {
+		t.listMu.Lock()
+		defer t.listMu.Unlock()
+		err = putBytes(ctx, j.at, t.deletedName(), list)
+	}
+	if err == nil {
+		t.lists[v.Name] = now
+	} else if !errors.Is(err, errNotClaimed) {
+		return errors.New(t.reason(v, err))
+	}
+	return nil
+}
+
 // write writes one backup, and records what became of it.
 func (t *Targets) write(ctx context.Context, v *Target) {
-	began := time.Now()
-	args := reportArgs{Name: v.Name, Place: v.place(), Began: began, StackID: t.o.StackID}
-	written, err := t.attempt(ctx, v, began)
+	args := reportArgs{Name: v.Name, Place: v.place(), Began: time.Now(), StackID: t.o.StackID}
+	written, missing, err := t.attempt(ctx, v)
 	if ctx.Err() != nil {
 		return // the next leader does it
 	}
 	log := t.o.Logger.With(zap.String("target", v.Name))
+	if err == nil && missing != nil {
+		args.Incomplete, args.FilesLost, err = written.Name, missing.Lost, &IncompleteError{missing}
+	}
 	if err != nil {
 		args.Reason = t.reason(v, err)
 		t.mu.Lock()
 		t.failures[v.Name]++
 		t.mu.Unlock()
-		log.Error("a backup failed, and is tried again", zap.String("reason", args.Reason))
+		log.Error("a backup failed", zap.String("reason", args.Reason))
 	} else {
 		args.Written = written
-		log.Info("a backup is complete", zap.String("name", written.Name), zap.Int64("bytes", written.Bytes), zap.Duration("took", time.Since(began)))
+		log.Info("a backup is complete", zap.String("name", written.Name), zap.Int64("bytes", written.Bytes),
+			zap.Duration("took", time.Since(args.Began)))
 	}
 	if _, _, err := t.o.Commands.report.Do(ctx, t.o.Store, "", args); err != nil {
 		log.Warn("the result of a backup can't be stored", zap.Error(err))
@@ -91,49 +120,19 @@ func (t *Targets) write(ctx context.Context, v *Target) {
 	}
 }
 
-// attempt writes one backup and removes those that need not be kept.
-func (t *Targets) attempt(ctx context.Context, v *Target, began time.Time) (written *Written, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, longest, fmt.Errorf("it took longer than %v", longest))
+// attempt writes one backup, and also returns the files that it lacks, or nil.
+func (t *Targets) attempt(ctx context.Context, v *Target) (*Written, *Missing, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, backupTimeout, fmt.Errorf("it took longer than %v", backupTimeout))
 	defer cancel()
-	at, closePlace, err := t.open(ctx, v)
-	if err != nil {
-		return nil, err
-	}
-	defer closePlace()
-	if err := at.check(ctx); err != nil {
-		return nil, fmt.Errorf("%s can't write to %s: %w", t.o.StackID, v.place(), err)
-	}
-	copied, err := t.o.Backup(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer copied.Close()
-	if v.S3 == nil && t.o.CheckRoom != nil {
-		if err := t.o.CheckRoom(v.Directory, copied.Size); err != nil {
-			return nil, err
-		}
-	}
-	name := fileName(t.o.ClusterID, v.Name, began)
-	moving, stop := watchdog(ctx, stall)
+	p, stop := t.track(ctx, v)
 	defer stop()
-	check := func(stored io.Reader) error { return replica.Check(&watched{moving, stored}) }
-	if err := at.put(moving.ctx, name, &watched{moving, copied}, copied.Size, check); err != nil {
-		if cause := context.Cause(moving.ctx); cause != nil && !errors.Is(err, errUnchecked) {
-			err = cause
-		}
-		return nil, err
+	j, err := t.begin(Background(ctx), v)
+	if err != nil {
+		return nil, nil, err
 	}
-	written = &Written{Name: name, Time: began.UTC(), Bytes: copied.Size, Index: copied.Index}
-	if err := t.expire(moving.ctx, v, at, began); err != nil {
-		written.ExpiryFailure = t.reason(v, err)
-		t.o.Logger.Warn("old backups can't be deleted", zap.String("target", v.Name), zap.String("reason", written.ExpiryFailure))
-	}
-	if err := t.archive(ctx, at); err != nil {
-		t.o.Logger.Warn("pages of ledgers can't be copied; the next backup tries again",
-			zap.String("target", v.Name), zap.String("reason", t.reason(v, err)))
-	}
-	written.DurationMS = time.Since(began).Milliseconds()
-	return written, nil
+	defer j.close()
+	written, err := j.backUp(Background(ctx), p)
+	return written, j.missing, err
 }
 
 // open opens the place of a target.
@@ -177,94 +176,11 @@ func (s *S3) redact(err error) string {
 	return truncate.Text(text, maxReason)
 }
 
-// expire deletes the backups of this target that need not be kept: never the one that was begun now, and no other file.
-func (t *Targets) expire(ctx context.Context, v *Target, at place, now time.Time) error {
-	names, err := at.list(ctx)
-	if err != nil {
-		return err
-	}
-	names = slices.DeleteFunc(names, func(name string) bool {
-		_, ours := writtenAt(t.o.ClusterID, v.Name, name)
-		return !ours || name == fileName(t.o.ClusterID, v.Name, now)
-	})
-	// The newest first, but those that a wrong clock has dated in the future last.
-	slices.Sort(names)
-	past, _ := slices.BinarySearch(names, fileName(t.o.ClusterID, v.Name, now))
-	slices.Reverse(names[:past])
-	var faults error
-	last := 0
-	if v.KeepLast != nil {
-		last = *v.KeepLast
-	}
-	for i, name := range names {
-		written, _ := writtenAt(t.o.ClusterID, v.Name, name)
-		age := now.Sub(written)
-		expired := v.KeepDays > 0 && age > time.Duration(v.KeepDays)*24*time.Hour
-		if i == 0 && age > 2*v.every() { // after such a gap, it may be the clock that is wrong
-			expired = false
-		}
-		if last > 0 && i+2 > last || expired {
-			faults = cmp.Or(faults, at.delete(ctx, name))
-		}
-	}
-	return faults
-}
-
-// progress ends its context if nothing moves for too long.
-type progress struct {
-	ctx   context.Context //nolint:containedctx // it is what the readers keep alive
-	timer *time.Timer
-	limit time.Duration
-}
-
-func watchdog(ctx context.Context, limit time.Duration) (*progress, func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	p := &progress{ctx: ctx, limit: limit}
-	p.timer = time.AfterFunc(limit, func() { cancel(fmt.Errorf("nothing was transferred for %v", limit)) })
-	return p, func() { p.timer.Stop(); cancel(nil) }
-}
-
-// watched is a reader whose reads count as progress.
-type watched struct {
-	*progress
-	io.Reader
-}
-
-func (w *watched) Read(b []byte) (int, error) {
-	if err := context.Cause(w.ctx); err != nil {
-		return 0, err
-	}
-	n, err := w.Reader.Read(b)
-	w.timer.Reset(w.limit)
-	return n, err
-}
-
-// Archiver adds files to a target that outlast its backups. names are the files that are there, and
-// a new one's name must begin with "agentos-".
-type Archiver func(ctx context.Context, names []string, put func(name string, content []byte) error) error
-
-// archive lets the Archiver write to a place.
-func (t *Targets) archive(ctx context.Context, at place) error {
-	if t.o.Archive == nil {
-		return nil
-	}
-	listing, cancel := context.WithTimeout(ctx, stall)
-	defer cancel()
-	names, err := at.list(listing)
-	if err != nil {
-		return err
-	}
-	return t.o.Archive(ctx, names, func(name string, content []byte) error {
-		ctx, cancel := context.WithTimeout(ctx, stall)
-		defer cancel()
-		return putBytes(ctx, at, name, content)
-	})
-}
-
 // putBytes stores a file, and compares what is read back.
 func putBytes(ctx context.Context, at place, name string, content []byte) error {
 	return at.put(ctx, name, bytes.NewReader(content), int64(len(content)), func(stored io.Reader) error {
-		if got, err := io.ReadAll(stored); err != nil || !bytes.Equal(got, content) {
+		got := sha256.New()
+		if _, err := io.Copy(got, stored); err != nil || [sha256.Size]byte(got.Sum(nil)) != sha256.Sum256(content) {
 			return errors.Join(errors.New("what was written is read differently"), err)
 		}
 		return nil

@@ -29,6 +29,10 @@ type BackupNote struct {
 	SealKey string `json:"seal_key,omitempty"`
 	// Production says that the node belongs to production. A restore then leaves the seal key where it is.
 	Production bool `json:"production,omitempty"`
+	// ID tells a scheduled backup from one of the same name that a copy of the cluster has written.
+	ID string `json:"id,omitempty"`
+	// FileStore is the folder beside an incremental backup that holds its files.
+	FileStore string `json:"file_store,omitempty"`
 }
 
 // openBackups opens the backup targets.
@@ -36,6 +40,10 @@ func (n *Node) openBackups() {
 	o := backup.Options{
 		Store: n.w.store, Commands: n.w.commands.backup, Backup: n.backup, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID, Logger: n.log.Named("backup"),
 		Outbound: n.w.outbound, CheckRoom: n.checkBackupRoom,
+		Epoch: func(r storage.Reader) (string, error) {
+			record, err := registry.GetCluster(r)
+			return record.StoreEpoch, err
+		},
 		Archive: func(ctx context.Context, names []string, put func(string, []byte) error) error {
 			return n.w.ledger.Archive(ctx, names, put) // which is opened later
 		},
@@ -49,7 +57,7 @@ func (n *Node) openBackups() {
 }
 
 // backup returns a copy of the whole store, with a note.
-func (n *Node) backup(ctx context.Context) (*replica.Backup, error) {
+func (n *Node) backup(ctx context.Context, request backup.Request) (*replica.Backup, error) {
 	if err := n.checkSealed(ctx); err != nil {
 		return nil, err
 	}
@@ -57,11 +65,14 @@ func (n *Node) backup(ctx context.Context) (*replica.Backup, error) {
 		CreatedAt: time.Now().UTC().Truncate(time.Second), Organization: n.o.Organization, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID,
 		Version: n.o.Build.Version, SealKey: fingerprint(n.cluster.credentials.seal), Production: n.dir.id.Production,
 	}
+	if note.ID = request.ID; request.Files != nil {
+		note.FileStore = request.Files.Folder
+	}
 	raw, err := json.Marshal(note)
 	if err != nil {
 		return nil, err
 	}
-	return n.w.files.Backup(ctx, func(files replica.Patcher) (*replica.Backup, error) {
+	return n.w.files.Backup(ctx, request, func(files replica.Patcher) (*replica.Backup, error) {
 		return n.w.replica.BackupPatched(ctx, raw, files)
 	})
 }

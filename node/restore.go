@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
@@ -133,6 +134,8 @@ type Restored struct {
 	// whose release couldn't when the backup was made.
 	Reattach  []string `json:"reattach,omitempty"`
 	PairAgain []string `json:"pair_again,omitempty"`
+	// MissingFiles were deleted under BackupFiles.AllowIncomplete.
+	MissingFiles *MissingFiles `json:"missing_files,omitempty"`
 }
 
 // listPartners fills in the organisations with which the backup has a peering.
@@ -155,6 +158,11 @@ func (r *Restored) listPartners(s storage.Reader) error {
 
 // RestoreCluster is like Restore, and also returns what the cluster's partners have to be told.
 func RestoreCluster(o Options, backup io.Reader) (*Restored, error) {
+	return RestoreWithFiles(context.Background(), o, backup, BackupFiles{})
+}
+
+// RestoreWithFiles is like RestoreCluster, with choices for the files of a file bucket.
+func RestoreWithFiles(ctx context.Context, o Options, backup io.Reader, files BackupFiles) (*Restored, error) {
 	o.Init = true
 	n, err := idle(o)
 	if err != nil {
@@ -177,29 +185,33 @@ func RestoreCluster(o Options, backup io.Reader) (*Restored, error) {
 	}
 	n.dir = dir
 	r := &Restored{ClusterID: n.dir.id.ClusterID}
-	if err = n.restore(seal, backup, r); err == nil {
+	restorer, err := n.newRestorer(ctx, files, note, seal)
+	if err != nil {
+		return nil, errors.Join(err, s.Close(true))
+	}
+	if err = n.restore(ctx, seal, backup, restorer, r); err == nil {
 		err = dir.save()
 	}
 	if err == nil {
 		err = s.Finish()
 	}
-	if err = errors.Join(err, s.Close(err != nil)); err != nil {
+	if err = errors.Join(err, s.Close(err != nil), restorer.Close(ctx, err != nil)); err != nil {
 		return nil, err
 	}
+	r.MissingFiles = missingFiles(restorer)
 	return r, nil
 }
 
 // restore creates everything that the node needs in its directory, and describes the result in r.
-func (n *Node) restore(seal *trust.SealKey, backup io.Reader, r *Restored) (err error) {
+func (n *Node) restore(
+	ctx context.Context, seal *trust.SealKey, backup io.Reader, files *bucket.Restorer, r *Restored,
+) (err error) {
 	ro := replica.Options{Dir: n.dir.Store(), ServerID: n.dir.id.ServerID, ClusterID: n.dir.id.ClusterID, Registry: define().registry}
-	if r.Index, err = replica.Restore(ro, backup); err != nil {
+	if r.Index, err = n.restoreStore(ctx, ro, n.dir.id.StackID, backup, files); err != nil {
 		return err
 	}
 	var record registry.Cluster
 	err = peek(ro, func(s storage.Snapshot) error {
-		if err := readable(s, n.dir.id.StackID, n.o.StoreVersion); err != nil {
-			return err
-		}
 		if record, err = registry.GetCluster(s); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/bucket"
+	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node/internal/datadir"
@@ -35,11 +38,19 @@ type BackupReport struct {
 	Agents       int    `json:"agents"`
 	Runs         int    `json:"runs"`
 	AuditRecords int    `json:"audit_records"`
+	// MissingFiles is set if the backup is incomplete.
+	MissingFiles *MissingFiles `json:"missing_files,omitempty"`
 }
 
 // VerifyBackup restores a backup into a temporary directory, which it removes, and checks everything that a restore relies on: all checksums,
-// the seal key, the CA, and the audit chains of all tenants. It needs the seal key's settings in o and as much disk space as the backup takes.
+// the seal key, the CA, and the audit chains of all tenants. It needs the seal key's settings in o and as much disk space as the store takes.
+// For an incomplete backup, it returns both the report and an error.
 func VerifyBackup(o Options, backup io.Reader) (report *BackupReport, err error) {
+	return VerifyWithFiles(context.Background(), o, backup, BackupFiles{})
+}
+
+// VerifyWithFiles is like VerifyBackup, and uses Open and Progress of files.
+func VerifyWithFiles(ctx context.Context, o Options, from io.Reader, files BackupFiles) (report *BackupReport, err error) {
 	n, err := idle(o)
 	if err != nil {
 		return nil, err
@@ -48,7 +59,16 @@ func VerifyBackup(o Options, backup io.Reader) (report *BackupReport, err error)
 	if err != nil {
 		return nil, err
 	}
-	note, backup, err := readNote(backup, seal)
+	note, from, err := readNote(from, seal)
+	if err != nil {
+		return nil, err
+	}
+	reading, err := files.options(note, seal)
+	if err != nil {
+		return nil, err
+	}
+	reading.Verify = true
+	restorer, err := bucket.NewRestorer(ctx, reading)
 	if err != nil {
 		return nil, err
 	}
@@ -59,19 +79,15 @@ func VerifyBackup(o Options, backup io.Reader) (report *BackupReport, err error)
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	ro := replica.Options{Dir: filepath.Join(dir, datadir.StoreName), ServerID: "verify", ClusterID: "verify", Registry: define().registry}
 	report = &BackupReport{Note: note}
-	if report.Index, err = replica.Restore(ro, backup); err != nil {
+	if report.Index, err = n.restoreStore(ctx, ro, "verify", from, restorer); err != nil {
 		return nil, err
 	}
-	err = peek(ro, func(s storage.Snapshot) error {
-		if err := readable(s, "verify", n.o.StoreVersion); err != nil {
-			return err
-		}
-		return report.read(s, seal)
-	})
-	if err != nil {
+	if err = peek(ro, func(s storage.Snapshot) error { return report.read(s, seal) }); err != nil {
 		return nil, err
 	}
-	report.Hash, err = stateHash(ro)
+	if report.Hash, err = stateHash(ro); err == nil && restorer.Missing != nil {
+		report.MissingFiles, err = missingFiles(restorer), &backup.IncompleteError{Missing: restorer.Missing}
+	}
 	return report, err
 }
 

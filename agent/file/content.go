@@ -9,7 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/replica"
 )
 
 // Content calls visit for each piece of a file's bytes, in order. Each is read when the one before it
@@ -79,9 +78,4 @@ func (s *Service) ExportContent(ctx context.Context, read storage.Read, tenantID
 			return err
 		}
 	}
-}
-
-// Backup returns the backup that open makes, including the files in the bucket.
-func (s *Service) Backup(ctx context.Context, open func(replica.Patcher) (*replica.Backup, error)) (*replica.Backup, error) {
-	return s.bucket.Backup(ctx, pieceKey, open)
 }

@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -19,15 +21,37 @@ type BackupTarget struct {
 	// KeepLast is how many backups are kept, and KeepDays for how many days; 0 sets no limit. If KeepLast is nil and KeepDays 0, 14 are kept.
 	KeepLast *int `json:"keep_last,omitempty"`
 	KeepDays int  `json:"keep_days,omitempty"`
+	// Incremental stores each file of the file bucket once, beside the backups, instead of in each.
+	Incremental bool `json:"incremental,omitempty"`
 
-	// Paused says that the cluster was restored from a backup, and writes none here until somebody puts the target again or asks for one.
-	Paused bool `json:"paused,omitempty"`
+	// Paused says that the cluster writes nothing here until somebody puts the target again or asks for a
+	// backup. It was restored from a backup, or another copy of it has written ForeignBackup.
+	Paused        bool   `json:"paused,omitempty"`
+	ForeignBackup string `json:"foreign_backup,omitempty"`
 
 	CreatedAt   time.Time      `json:"created_at,omitzero"`
 	UpdatedAt   time.Time      `json:"updated_at,omitzero"`
 	RequestedAt *time.Time     `json:"requested_at,omitempty"`
 	LastBackup  *WrittenBackup `json:"last_backup,omitempty"`
 	LastFailure *BackupFailure `json:"last_failure,omitempty"`
+	// Progress is set while a long backup is being written.
+	Progress *BackupProgress `json:"progress,omitempty"`
+}
+
+// BackupProgress says how far a backup has come in its current phase.
+type BackupProgress struct {
+	Phase      string `json:"phase"` // preparing, copying_files, writing or verifying
+	Bytes      int64  `json:"bytes"`
+	TotalBytes int64  `json:"total_bytes"`
+}
+
+// String describes the progress for people.
+func (p *BackupProgress) String() string {
+	phase := strings.ReplaceAll(p.Phase, "_", " ")
+	if p.TotalBytes == 0 {
+		return phase
+	}
+	return fmt.Sprintf("%s, %d of %d MiB", phase, p.Bytes>>20, p.TotalBytes>>20)
 }
 
 // BackupS3 is a bucket at a server that speaks the S3 protocol.
@@ -64,6 +88,10 @@ type BackupFailure struct {
 	Time     time.Time `json:"time"`
 	Reason   string    `json:"reason"`
 	Attempts int       `json:"attempts"` // since the last good backup
+	// IncompleteBackup names the backup that the attempt has written, which lacks files.
+	IncompleteBackup string `json:"incomplete_backup,omitempty"`
+	// FilesLost says that the file bucket has lost those files, so the next attempt waits for the schedule.
+	FilesLost bool `json:"files_lost,omitempty"`
 }
 
 // BackupTargets lists the backup targets by name.

@@ -185,7 +185,24 @@ func (c *Client) member(ctx context.Context, method, stackID, verb string) error
 // Backup returns an error and the copy is unusable. progress, which may be nil, is called with the number of bytes received and
 // the total.
 func (c *Client) Backup(ctx context.Context, w io.Writer, progress func(done, size int64)) (index uint64, err error) {
+	return c.BackupWith(ctx, w, BackupOptions{Progress: progress})
+}
+
+// BackupOptions are the choices of BackupWith.
+type BackupOptions struct {
+	// AllowIncomplete leaves out the files that the file bucket doesn't serve, instead of failing. Only
+	// the backup itself says which: see node.VerifyBackup.
+	AllowIncomplete bool
+	// Progress is that of Backup.
+	Progress func(done, size int64)
+}
+
+// BackupWith is Backup with options.
+func (c *Client) BackupWith(ctx context.Context, w io.Writer, o BackupOptions) (index uint64, err error) {
 	r := Request{Method: http.MethodPost, Path: "/v1/admin/backup"}
+	if o.AllowIncomplete {
+		r.Query = url.Values{"allow_incomplete": {"true"}}
+	}
 	resp, err := c.send(ctx, r, nil, "application/x-tar")
 	if err != nil {
 		return 0, err
@@ -195,7 +212,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, progress func(done, si
 		_, err := c.read(ctx, r, resp)
 		return 0, err
 	}
-	from := &counted{Reader: resp.Body, size: resp.ContentLength, progress: progress}
+	from := &counted{Reader: resp.Body, size: resp.ContentLength, progress: o.Progress}
 	if _, err := io.Copy(w, from); err != nil {
 		return 0, fmt.Errorf("the backup broke off after %d of %d bytes: %w", from.done, from.size, withCause(ctx, err))
 	}

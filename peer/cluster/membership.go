@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/zaplog"
@@ -48,7 +49,7 @@ type MembershipOptions struct {
 	// Life is the lifetime of the certificates that this node signs; 0 means trust.CertificateLife.
 	Life time.Duration
 	// Backup streams a copy of the store.
-	Backup func(ctx context.Context) (*replica.Backup, error)
+	Backup func(context.Context, backup.Request) (*replica.Backup, error)
 	// Status returns this node's current state.
 	Status func() Status
 	// RunStorage returns how much disk runs take on this node, or nil if that is unknown. Optional.
@@ -403,10 +404,10 @@ func (m *Membership) CreateToken(ctx context.Context, by tenancy.Actor, ttl time
 }
 
 // Backup streams a copy of the whole store, including all tenants. The audit record is written before the first byte is sent.
-func (m *Membership) Backup(ctx context.Context, by tenancy.Actor) (*replica.Backup, error) {
+func (m *Membership) Backup(ctx context.Context, by tenancy.Actor, request backup.Request) (*replica.Backup, error) {
 	args := registry.AuditedAction{Action: "cluster.backup", By: by.ForPlatform()}
 	if _, _, err := m.o.Commands.AuditAction.Do(ctx, m.o.Store, id.New(id.Command), args); err != nil {
 		return nil, err
 	}
-	return m.o.Backup(ctx)
+	return m.o.Backup(ctx, request)
 }

@@ -3,11 +3,10 @@ package replica
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -25,7 +24,7 @@ func packAbout(fs vfs.FS, dir string, about []byte, patches []Patch) (*archive, 
 		if len(about) > maxAbout {
 			return nil, fmt.Errorf("storage: the note of a backup has %d bytes, and may have %d", len(about), maxAbout)
 		}
-		if _, err := writeFile(fs, fs.PathJoin(dir, aboutName), bytes.NewReader(about)); err != nil {
+		if err := writeFile(fs, fs.PathJoin(dir, aboutName), bytes.NewReader(about)); err != nil {
 			return nil, err
 		}
 	}
@@ -48,36 +47,20 @@ func ReadAbout(backup io.Reader) (about []byte, whole io.Reader, err error) {
 
 // Check reads a backup to its end and compares the checksums of all its files. The error is ErrBackup if it is damaged or cut short.
 func Check(backup io.Reader) error {
-	t := tar.NewReader(backup)
-	var got strings.Builder
-	for {
-		h, err := t.Next()
-		if err != nil {
-			return unusable(err)
-		}
-		if h.Name == sumsName {
-			want, err := io.ReadAll(io.LimitReader(t, maxSums))
-			if err == nil && string(want) != got.String() {
-				err = fmt.Errorf("%w: wrong checksums", ErrDamaged)
-			}
-			if err == nil {
-				_, err = t.Next()
-			}
-			if err == nil {
-				err = fmt.Errorf("%w: more files after the checksums", ErrDamaged)
-			}
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			return unusable(err)
-		}
-		sum := crc32.New(castagnoli)
-		if _, err := io.Copy(sum, t); err != nil {
-			return unusable(err)
-		}
-		if got.Len() > maxSums {
-			return fmt.Errorf("%w: too many files", ErrBackup)
-		}
-		got.WriteString(sumsLine(sum.Sum32(), h.Name))
+	return Inspect(backup, func(string, []byte) error { return nil })
+}
+
+// Inspect is like Check, and also visits the values of the backup's patches.
+func Inspect(backup io.Reader, visit func(key string, value []byte) error) error {
+	a, err := readArchive(backup)
+	if err == nil {
+		err = a.patches(visit)
 	}
+	if err != nil {
+		return unusable(err)
+	}
+	if _, err = a.tar.Next(); errors.Is(err, io.EOF) {
+		return nil
+	}
+	return unusable(cmp.Or(err, fmt.Errorf("%w: more files after the checksums", ErrDamaged)))
 }

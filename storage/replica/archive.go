@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"errors"
 	"fmt"
+	"hash"
 	"hash/crc32"
 	"io"
 	"sort"
@@ -115,55 +116,91 @@ func writeArchive(w io.Writer, entries []archiveEntry) error {
 	return t.Close()
 }
 
-// unpack writes the files of an archive to dir, verifies their checksums, and syncs files and directories.
-func unpack(fs vfs.FS, dir string, r io.Reader) error {
+// archiveReader reads the files of an archive in turn, and verifies their checksums after the last.
+type archiveReader struct {
+	tar  *tar.Reader
+	name string // of the current file; sumsName at the end
+	sum  hash.Hash32
+	sums strings.Builder
+}
+
+// readArchive returns a reader at the first file.
+func readArchive(r io.Reader) (*archiveReader, error) {
+	a := &archiveReader{tar: tar.NewReader(r), sum: crc32.New(castagnoli)}
+	return a, a.next()
+}
+
+// Read reads from the current file.
+func (a *archiveReader) Read(b []byte) (int, error) { return io.TeeReader(a.tar, a.sum).Read(b) }
+
+// next skips the rest of the current file.
+func (a *archiveReader) next() error {
+	if a.name != "" {
+		if _, err := io.Copy(io.Discard, a); err != nil {
+			return err
+		}
+		a.sums.WriteString(sumsLine(a.sum.Sum32(), a.name))
+		a.sum.Reset()
+	}
+	h, err := a.tar.Next()
+	if err != nil {
+		return fmt.Errorf("storage: the received state is cut short: %w", err)
+	}
+	switch a.name = h.Name; {
+	case a.name == "" || a.name == "." || a.name == ".." || strings.ContainsAny(a.name, "/\\\n"):
+		return fmt.Errorf("%w: the received state names a file %q", ErrDamaged, a.name)
+	case a.sums.Len() > maxSums:
+		return fmt.Errorf("%w: the received state has too many files", ErrDamaged)
+	case a.name != sumsName:
+		return nil
+	}
+	want, err := io.ReadAll(io.LimitReader(a.tar, maxSums))
+	if err == nil && string(want) != a.sums.String() {
+		err = fmt.Errorf("%w: the received state has wrong checksums", ErrDamaged)
+	}
+	return err
+}
+
+// unpackState writes the files before the first patch to dir, and syncs files and directories.
+func (a *archiveReader) unpackState(fs vfs.FS, dir string) error {
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	t := tar.NewReader(r)
-	var got strings.Builder
-	whole := false
-	for !whole {
-		h, err := t.Next()
-		if err != nil {
-			return fmt.Errorf("storage: the received state is cut short: %w", err)
-		}
-		if h.Name == sumsName {
-			want, err := io.ReadAll(io.LimitReader(t, maxSums))
-			if err != nil {
-				return err
-			}
-			if string(want) != got.String() {
-				return fmt.Errorf("%w: the received state has wrong checksums", ErrDamaged)
-			}
-			whole = true
-			continue
-		}
-		if h.Name == "" || h.Name != fs.PathBase(h.Name) || h.Name == "." || h.Name == ".." || strings.ContainsAny(h.Name, "/\\\n") {
-			return fmt.Errorf("%w: the received state names a file %q", ErrDamaged, h.Name)
-		}
-		sum, err := writeFile(fs, fs.PathJoin(dir, h.Name), t)
-		if err != nil {
+	for a.name != sumsName && !a.atPatch() {
+		if err := writeFile(fs, fs.PathJoin(dir, a.name), a); err != nil {
 			return err
 		}
-		got.WriteString(sumsLine(sum, h.Name))
-	}
-	if _, err := io.Copy(io.Discard, r); err != nil {
-		return err
+		if err := a.next(); err != nil {
+			return err
+		}
 	}
 	d := directory{fs: fs}
 	return errors.Join(d.sync(dir), d.sync(fs.PathDir(dir)))
 }
 
-func writeFile(fs vfs.FS, path string, r io.Reader) (uint32, error) {
+// unpack writes the files of an archive without patches to dir, and verifies their checksums.
+func unpack(fs vfs.FS, dir string, r io.Reader) error {
+	a, err := readArchive(r)
+	if err == nil {
+		err = a.unpackState(fs, dir)
+	}
+	if err == nil {
+		err = refusePatches(nil, a.patches)
+	}
+	if err == nil {
+		_, err = io.Copy(io.Discard, r)
+	}
+	return err
+}
+
+func writeFile(fs vfs.FS, path string, r io.Reader) error {
 	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	sum := crc32.New(castagnoli)
-	_, err = io.Copy(f, io.TeeReader(r, sum))
+	_, err = io.Copy(f, r)
 	if err == nil {
 		err = f.Sync()
 	}
-	return sum.Sum32(), errors.Join(err, f.Close())
+	return errors.Join(err, f.Close())
 }

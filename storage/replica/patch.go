@@ -1,28 +1,41 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/nexixai/agentos/storage"
 )
 
-// A Patch is a part of a backup that Restore applies to the state. It carries values that are kept
-// outside of the store. They are fetched while the backup is read, and take no space on its node.
+// A Patch is a part of a backup with values that are kept outside of the store. They are fetched while
+// the backup is read, and take no space on its node.
 type Patch struct {
-	// Drop, unless empty, is a prefix whose keys are deleted.
+	// Drop, unless empty, is a prefix whose keys earlier releases delete. They have no Applier, and
+	// store each value under its key.
 	Drop string
-	// Keys yields the keys to set, with the lengths of their values. It is used more than once.
+	// Keys yields the keys with the lengths of their values, which gives the patch its size.
 	Keys iter.Seq2[string, int]
-	// Values calls emit with the value of each key, in the same order.
-	Values func(emit func(value []byte) error) error
+	// Values must yield keys and values of those lengths.
+	Values Values
+}
+
+// Values calls visit for each key and its value, until that fails. A value belongs to visit.
+type Values func(visit func(key string, value []byte) error) error
+
+// An Applier completes a restored state with the values of the backup's patches. It must read them
+// all: only then have the backup's checksums been verified.
+type Applier func(state storage.Tx, patches Values) error
+
+func refusePatches(_ storage.Tx, patches Values) error {
+	return patches(func(key string, _ []byte) error { return fmt.Errorf("%w: unexpected patch %q", ErrDamaged, key) })
 }
 
 // A Patcher returns the patches for the state in a backup. They must not use the reader.
@@ -32,6 +45,7 @@ type Patcher func(storage.Reader) ([]Patch, error)
 const (
 	patchPrefix = "patch-"
 	lengthBytes = 4
+	maxField    = 1 << 20 // bytes
 )
 
 func (p Patch) entry(n int) archiveEntry {
@@ -46,15 +60,7 @@ func (p Patch) write(w io.Writer) error {
 	if err := writePatchFields(w, []byte(p.Drop)); err != nil {
 		return err
 	}
-	next, stop := iter.Pull2(p.Keys)
-	defer stop()
-	return p.Values(func(value []byte) error {
-		key, length, ok := next()
-		if !ok || length != len(value) {
-			return fmt.Errorf("storage: the value of %q has %d bytes, not %d", key, len(value), length)
-		}
-		return writePatchFields(w, []byte(key), value)
-	})
+	return p.Values(func(key string, value []byte) error { return writePatchFields(w, []byte(key), value) })
 }
 
 func writePatchFields(w io.Writer, fields ...[]byte) error {
@@ -72,8 +78,12 @@ func readPatchField(r io.Reader) ([]byte, error) {
 	if err := binary.Read(r, binary.BigEndian, &length); err != nil {
 		return nil, err
 	}
-	field, err := io.ReadAll(io.LimitReader(r, int64(length)))
-	if err == nil && len(field) != int(length) {
+	if length > maxField {
+		return nil, fmt.Errorf("%w: a patch has a field of %d bytes", ErrDamaged, length)
+	}
+	field := make([]byte, length)
+	_, err := io.ReadFull(r, field)
+	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
 	return field, err
@@ -94,35 +104,23 @@ func (s *Store) patchesOf(dir string, patcher Patcher) ([]Patch, error) {
 	return patches, errors.Join(err, db.Close())
 }
 
-// applyPatches applies the patches that were unpacked to dir. It removes each before the next, so
-// that their values don't take space twice. The caller flushes db.
-func (s *Store) applyPatches(db *pebble.DB, dir string) error {
-	names, err := s.disk.List(dir)
-	if err != nil {
-		return err
-	}
-	slices.Sort(names)
-	for _, name := range names {
-		if !strings.HasPrefix(name, patchPrefix) {
-			continue
+func (a *archiveReader) atPatch() bool { return strings.HasPrefix(a.name, patchPrefix) }
+
+// patches reads the rest of the archive, and visits the values of its patches.
+func (a *archiveReader) patches(visit func(key string, value []byte) error) (err error) {
+	for err == nil && a.name != sumsName {
+		if a.atPatch() {
+			err = readPatch(a, visit)
 		}
-		path := s.disk.PathJoin(dir, name)
-		f, err := s.disk.Open(path)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(applyPatch(db, f), f.Close(), s.disk.Remove(path)); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+		if err == nil {
+			err = a.next()
 		}
 	}
-	return nil
+	return err
 }
 
-func applyPatch(db *pebble.DB, r io.Reader) error {
-	drop, err := readPatchField(r)
-	if err == nil && len(drop) > 0 {
-		err = db.DeleteRange(dataKey(nil, string(drop)), dataKey(nil, storage.PrefixEnd(string(drop))), pebble.NoSync)
-	}
+func readPatch(r io.Reader, visit func(key string, value []byte) error) error {
+	_, err := readPatchField(r) // Drop
 	for err == nil {
 		var key, value []byte
 		if key, err = readPatchField(r); errors.Is(err, io.EOF) {
@@ -131,8 +129,38 @@ func applyPatch(db *pebble.DB, r io.Reader) error {
 			return err
 		}
 		if value, err = readPatchField(r); err == nil {
-			err = db.Set(dataKey(nil, string(key)), value, pebble.NoSync)
+			err = visit(string(key), value)
 		}
 	}
 	return err
+}
+
+// restoringTx writes straight to a state that isn't in use yet. Its owner checks err, and flushes db.
+type restoringTx struct {
+	reader
+	db  *pebble.DB
+	now time.Time
+	err error
+}
+
+// Now implements storage.Tx.
+func (t *restoringTx) Now() time.Time { return t.now }
+
+// Set implements storage.Tx.
+func (t *restoringTx) Set(key string, value []byte) {
+	t.err = cmp.Or(t.err, t.db.Set(dataKey(nil, key), value, pebble.NoSync))
+}
+
+// Delete implements storage.Tx.
+func (t *restoringTx) Delete(key string) {
+	t.err = cmp.Or(t.err, t.db.Delete(dataKey(nil, key), pebble.NoSync))
+}
+
+// DeleteRange implements storage.Tx.
+func (t *restoringTx) DeleteRange(r storage.Range) {
+	end := []byte(dataEnd)
+	if r.To != "" {
+		end = dataKey(nil, r.To)
+	}
+	t.err = cmp.Or(t.err, t.db.DeleteRange(dataKey(nil, r.From), end, pebble.NoSync))
 }

@@ -2,10 +2,12 @@ package replica
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
@@ -67,17 +69,23 @@ func unusable(err error) error {
 // with the ID o.ClusterID. Restore returns the last log entry that the state includes. If a crash interrupts it, the partial
 // result does not count as a replica, and the next attempt starts from scratch.
 func Restore(o Options, backup io.Reader) (index uint64, err error) {
+	return RestorePatched(o, backup, refusePatches)
+}
+
+// RestorePatched is Restore for a backup that may have patches. They are passed to apply as they
+// are read, so they need no room on the disk.
+func RestorePatched(o Options, backup io.Reader, apply Applier) (index uint64, err error) {
 	s, err := prepare(o)
 	if err != nil {
 		return 0, err
 	}
-	if err := s.unlessHalted(func() error { return s.restoreBackup(backup) }); err != nil {
+	if err := s.unlessHalted(func() error { return s.restoreBackup(backup, apply) }); err != nil {
 		return 0, err
 	}
 	return s.fsm.m.index, nil
 }
 
-func (s *Store) restoreBackup(backup io.Reader) error {
+func (s *Store) restoreBackup(backup io.Reader, apply Applier) error {
 	if exists, err := Exists(s.disk, s.o.Dir); err != nil {
 		return err
 	} else if exists {
@@ -87,12 +95,19 @@ func (s *Store) restoreBackup(backup io.Reader) error {
 		return err
 	}
 	path := s.dir.path("st", firstState)
-	if err := unpack(s.disk, path, backup); err != nil {
+	a, err := readArchive(backup)
+	if err == nil {
+		err = a.unpackState(s.disk, path)
+	}
+	if err != nil {
 		return unusable(err)
 	}
-	if err := s.adoptBackup(path); err != nil {
+	if err = s.adoptBackup(path, apply, a.patches); err == nil {
+		_, err = io.Copy(io.Discard, backup) // for the writer of a pipe
+	}
+	if err != nil {
 		s.discard()
-		return fmt.Errorf("storage: restoring: %w", unusable(err))
+		return unusable(s.withCause(err))
 	}
 	if err := s.closeFiles(); err != nil {
 		return err
@@ -102,19 +117,20 @@ func (s *Store) restoreBackup(backup io.Reader) error {
 
 // adoptBackup adapts an unpacked state to this replica: it assigns the new cluster ID and creates a log that continues after the
 // state.
-func (s *Store) adoptBackup(path string) error {
+func (s *Store) adoptBackup(path string, apply Applier, patches Values) error {
 	po := s.engine("state")
 	po.ErrorIfNotExists = true
 	db, err := pebble.Open(path, po)
-	if err != nil {
-		return damaged("the backup", err)
+	if err == nil {
+		s.cur = newState(db, path)
+		s.fsm.m, s.fsm.conf, err = readMeta(db)
 	}
-	s.cur = newState(db, path)
-	if s.fsm.m, s.fsm.conf, err = readMeta(db); err != nil {
-		return damaged("the backup", err)
+	if err != nil { // the checksums, which follow the patches, tell whether the backup is to blame
+		return cmp.Or(patches(func(string, []byte) error { return nil }), damaged("the backup", err))
 	}
-	if err := s.applyPatches(db, path); err != nil {
-		return err
+	tx := &restoringTx{reader: reader{src: db}, db: db, now: time.Now().UTC()}
+	if err := apply(tx, patches); err != nil || tx.err != nil {
+		return cmp.Or(tx.err, err)
 	}
 	if err := s.claim(db, s.fsm.m); err != nil {
 		return err

@@ -13,7 +13,9 @@ var backups = &objects{
 	Title: "Backups", One: "target", Page: "backups", plural: "backup_targets", writes: "platform:admin",
 	kind: resourcekind.Kind{
 		Noun: "backup_target", Path: "/v1/admin/backup-targets", IDField: "name",
-		ReadOnly: []string{"paused", "created_at", "updated_at", "requested_at", "last_backup", "last_failure"},
+		ReadOnly: []string{
+			"paused", "foreign_backup", "created_at", "updated_at", "requested_at", "last_backup", "last_failure", "progress",
+		},
 	},
 	empty:    func() any { return new(client.BackupTarget) },
 	Explains: "A target is a place to which the cluster writes backups by itself: a directory, or a bucket of S3.",
@@ -49,7 +51,7 @@ func backupLine(t *client.BackupTarget) objectLine {
 		l.Last = &t.LastBackup.Time
 	}
 	switch {
-	case t.Paused:
+	case t.Paused && t.ForeignBackup == "":
 		l.Status = "paused"
 	case t.LastFailure != nil:
 		l.Status, l.Gist = "failed", t.LastFailure.Reason

@@ -5226,6 +5226,10 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - name: allow_incomplete
+          in: query
+          description: Leave out the files that the file bucket doesn't serve, instead of failing. The backup names them.
+          schema: {type: boolean, default: false}
       responses:
         "200":
           description: The copy. One that broke off has fewer bytes than `Content-Length` says.
@@ -8925,6 +8929,7 @@ components:
             at: {type: string, default: "00:00", description: The time of day in UTC from which the intervals are counted.}
             keep_last: {type: integer, minimum: 0, maximum: 10000, description: "How many backups are kept; 0 sets no limit. Without `keep_last` and `keep_days`, 14."}
             keep_days: {type: integer, minimum: 0, maximum: 10000, default: 0, description: For how many days they are kept; 0 sets no limit.}
+            incremental: {type: boolean, default: false, description: "Store each file of the file bucket once, beside the backups, instead of in each."}
     BackupTarget:
       type: object
       required: [name, every_seconds, at, keep_last, keep_days, created_at, updated_at, last_backup, last_failure]
@@ -8947,7 +8952,17 @@ components:
         at: {type: string}
         keep_last: {type: integer}
         keep_days: {type: integer}
-        paused: {type: boolean, description: "The cluster was restored from a backup, and writes none here until the target is put again, or a backup is asked for."}
+        incremental: {type: boolean}
+        paused: {type: boolean, description: "The cluster was restored from a backup, or has found `foreign_backup`. It writes nothing here until the target is put again, or a backup is asked for."}
+        foreign_backup: {type: string, description: A backup that another copy of this cluster has written to the target.}
+        progress:
+          type: object
+          description: How far a long backup has come in its current phase.
+          required: [phase, bytes, total_bytes]
+          properties:
+            phase: {type: string, description: "`preparing`, `copying_files`, `writing` or `verifying`; more may come."}
+            bytes: {type: integer, format: int64}
+            total_bytes: {type: integer, format: int64}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
         requested_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -8972,6 +8987,8 @@ components:
             time: {$ref: "../common.yaml#/components/schemas/Time"}
             reason: {type: string}
             attempts: {type: integer, description: How many have failed since the last good one.}
+            incomplete_backup: {type: string, description: "The backup that the attempt has written. It has the whole store, but lacks files."}
+            files_lost: {type: boolean, description: "The file bucket has lost those files, so the next attempt waits for the schedule."}
     BackupTargetAnswer:
       type: object
       required: [backup_target, tenant_id, correlation_id]

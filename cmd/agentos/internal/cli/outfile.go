@@ -72,6 +72,15 @@ func (o *OutFile) PutSecret(secret string) (shown string, err error) {
 	return "in " + o.name, nil
 }
 
+// SpareExisting makes Commit add a suffix to the name instead of replacing a file. It returns the name.
+func (o *OutFile) SpareExisting(suffix string) string {
+	if _, err := os.Stat(o.replaces); err == nil {
+		o.replaces += suffix
+		o.name = o.replaces
+	}
+	return o.name
+}
+
 // Commit syncs the complete file and moves it to its path.
 func (o *OutFile) Commit() error {
 	if o.replaces == "" {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,7 +26,10 @@ func backupCommand(a *cli.App) *cobra.Command {
 		Short: "Back up a cluster to a file",
 		Long: `Copy a running cluster's whole store, with all tenants, into a file (mode 0600). The file appears only
 when it is complete; a pipe gets the data as it is copied. To restore it, you also need the cluster's seal key, which it
-doesn't contain.`,
+doesn't contain.
+
+If the file bucket doesn't serve some files, the command saves the rest, names them, and exits with 7. Such a backup
+replaces no existing FILE: it goes to FILE.incomplete.`,
 		Example: "  agentos backup --out acme.backup\n  agentos backup --out globex.backup --org globex",
 		Args:    cli.NoArgs,
 		PreRunE: cli.RequireFlags("out"),
@@ -39,17 +43,24 @@ doesn't contain.`,
 				began := time.Now()
 				var size int64
 				last := began
-				index, err := c.Backup(cmd.Context(), file, func(done, all int64) {
+				index, missing, err := download(cmd.Context(), c.Client, file, func(done, all int64) {
 					if size = all; time.Since(last) > time.Second {
 						last = time.Now()
 						a.Say("backup: %d of %d MiB", done>>20, all>>20)
 					}
 				})
+				if err == nil && missing != nil {
+					out = file.SpareExisting(".incomplete")
+				}
 				if err == nil {
 					err = file.Commit()
 				}
 				if err != nil {
 					return err
+				}
+				if missing != nil {
+					return cli.Fail(cli.ExitUnreachable, &backup.IncompleteError{Missing: missing},
+						"everything else is in "+out+"; restoring it needs --allow-incomplete")
 				}
 				result := map[string]any{"file": out, "index": index, "bytes": size, "duration_ms": time.Since(began).Milliseconds()}
 				return a.PrintResult(result, func(t *cli.Table) {
@@ -67,6 +78,7 @@ doesn't contain.`,
 func restoreCommand(a *cli.App) *cobra.Command {
 	var from, deletions string
 	var at backupSource
+	var files restoreFiles
 	cmd := &cobra.Command{
 		Use:   "restore --from FILE --data-dir DIR",
 		Short: "Create a new cluster from a backup",
@@ -76,6 +88,9 @@ which peers detect the restore. The old cluster must be stopped.
 
 Then start the node with "agentos node run". Further nodes join with the join secret in its settings, or with one from
 the backup. Peers refuse the new cluster until they confirm it; the command prints what to send them.
+
+Files that were in a file bucket go into the store, and the new cluster has no bucket. With the --files-s3 flags, they
+are streamed into a bucket instead. That may be the old one: the new cluster gets its own folder there.
 
 A node can start on the directory only after the restore is complete. A refused restore leaves nothing behind. After an
 interrupted one, the next attempt starts over.
@@ -102,9 +117,9 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 			if deletions == "" && len(b.DeletedElsewhere) > 0 {
 				a.Say("warning: another cluster with this seal key has deleted %s; this one keeps them, unless its list beside the backups is given by --deletions", fault.Enumerate(b.DeletedElsewhere))
 			}
-			restored, err := node.RestoreCluster(config.Options, b)
+			restored, err := files.restore(cmd.Context(), a, config.Options, b)
 			if err != nil {
-				return badBackup("restore", err, b.Name)
+				return err
 			}
 			result := struct {
 				*node.Restored
@@ -128,6 +143,7 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 	settingFlags(cmd.Flags())
 	cmd.Flags().StringVar(&from, "from", "", "the backup: a file, a directory, or s3://BUCKET/NAME; a directory, or a NAME that ends in a slash, selects the newest one there")
 	at.flags(cmd.Flags())
+	files.flags(cmd.Flags())
 	cmd.Flags().StringVar(&deletions, "deletions", "", "file with the tenants that were deleted, as \"tenants deletions --all --output json\" prints them; - reads standard input")
 	return cmd
 }
@@ -159,6 +175,8 @@ func badBackup(operation string, err error, from string) error {
 	switch refused, _ := errors.AsType[*fault.Error](err); {
 	case errors.Is(err, node.ErrBackup):
 		return cli.WithHint(err, "compare "+from+" with the copy that it came from, or take another backup: agentos backup --out FILE")
+	case errors.Is(err, syscall.ENOSPC) && operation == "restore":
+		return cli.WithHint(err, "if the cluster had a file bucket, the --files-s3 flags keep its files off this disk")
 	case refused != nil && refused.Code == fault.Forbidden:
 		return cli.WithHint(err, "--seal-key-file names the seal key of the cluster that the backup was made of")
 	case refused != nil && refused.Code == fault.UnsupportedCapability:

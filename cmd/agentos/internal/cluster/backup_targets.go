@@ -33,7 +33,7 @@ func backupTargetsCommand(a *cli.App) *cobra.Command {
 				failing = v.LastFailure.Reason
 			}
 			if v.Paused {
-				failing = "paused since the restore; to resume: agentos backup targets run " + v.Name
+				failing = "paused " + pauseReason(&v)
 			}
 			t.Row(v.Name, placeOf(&v), time.Duration(v.EverySeconds)*time.Second, last, failing)
 		},
@@ -53,7 +53,9 @@ back to verify it.`,
 		}, (*client.Client).DeleteBackupTarget),
 		targets.Change(a, &cobra.Command{
 			Use: "run TARGET", Short: "Write a backup now, and wait for it", Example: "  agentos backup targets run nightly",
-		}, runBackup),
+		}, func(c *client.Client, ctx context.Context, name string) (*client.BackupTarget, error) {
+			return runBackup(ctx, a, c, name)
+		}),
 	)
 }
 
@@ -91,18 +93,19 @@ stored encrypted; leave --s3-secret-file out to keep it.`,
 	flags.StringVar(&t.At, "at", "", "time of day in UTC from which the intervals are counted; 00:00 when left out")
 	flags.IntVar(&keepLast, "keep-last", 0, "how many backups to keep, 0 for all; 14 without this and --keep-days")
 	flags.IntVar(&t.KeepDays, "keep-days", 0, "how many days to keep backups")
+	flags.BoolVar(&t.Incremental, "incremental", false, "store each file of the file bucket once, beside the backups")
 	return targets.Change(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.BackupTarget, error) {
 		return c.PutBackupTarget(ctx, name, t)
 	})
 }
 
 // runBackup requests a backup, and waits until an attempt that began after the request has ended.
-func runBackup(c *client.Client, ctx context.Context, name string) (*client.BackupTarget, error) {
+func runBackup(ctx context.Context, a *cli.App, c *client.Client, name string) (*client.BackupTarget, error) {
 	t, err := c.RunBackupTarget(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	for after := *t.RequestedAt; ; {
+	for after, shown := *t.RequestedAt, ""; ; {
 		switch t, err = c.GetBackupTarget(ctx, name); {
 		case err != nil:
 			return nil, err
@@ -110,10 +113,21 @@ func runBackup(c *client.Client, ctx context.Context, name string) (*client.Back
 			return nil, fmt.Errorf("the backup failed: %s", cli.Escape(t.LastFailure.Reason))
 		case t.LastBackup != nil && !t.LastBackup.Time.Before(after):
 			return t, nil
+		case t.Progress != nil && t.Progress.String() != shown:
+			shown = t.Progress.String()
+			a.Say("backup: %s", cli.Escape(shown))
 		case !retry.Wait(ctx, nil, 500*time.Millisecond):
 			return nil, ctx.Err()
 		}
 	}
+}
+
+func pauseReason(v *client.BackupTarget) string {
+	why := "since the restore"
+	if v.ForeignBackup != "" {
+		why = "because another copy of this cluster has written " + v.ForeignBackup
+	}
+	return why + "; to resume: agentos backup targets run " + v.Name
 }
 
 func placeOf(v *client.BackupTarget) string {
@@ -127,7 +141,7 @@ func backupTargetRows(t *cli.Table, v *client.BackupTarget) {
 	t.Row("target", v.Name)
 	t.Row("place", placeOf(v))
 	if v.Paused {
-		t.Row("paused", "since the restore; to resume: agentos backup targets run "+v.Name)
+		t.Row("paused", pauseReason(v))
 	}
 	t.Row("every", time.Duration(v.EverySeconds)*time.Second)
 	t.Row("from", v.At+" UTC")
@@ -141,6 +155,12 @@ func backupTargetRows(t *cli.Table, v *client.BackupTarget) {
 	if !limited && v.KeepDays == 0 {
 		t.Row("keeps", "all")
 	}
+	if v.Incremental {
+		t.Row("incremental", "yes")
+	}
+	if v.Progress != nil {
+		t.Row("in progress", v.Progress.String())
+	}
 	if b := v.LastBackup; b != nil {
 		t.Row("last backup", b.Name)
 		t.Row("made", b.Time)
@@ -152,5 +172,8 @@ func backupTargetRows(t *cli.Table, v *client.BackupTarget) {
 	if f := v.LastFailure; f != nil {
 		t.Row("failure", f.Reason)
 		t.Row("attempts", f.Attempts)
+		if f.IncompleteBackup != "" {
+			t.Row("incomplete backup", f.IncompleteBackup)
+		}
 	}
 }

@@ -105,7 +105,8 @@ func backupVerifyCommand(a *cli.App) *cobra.Command {
 		Short: "Verify a backup and show its contents",
 		Long: `Verify a backup with the cluster's seal key, and show its date and contents. BACKUP is a file, a
 directory or s3://BUCKET/NAME. A directory, or a NAME that ends in a slash, selects the newest backup there. The backup
-is restored into a temporary directory (TMPDIR), which needs as much space as the backup.
+is restored into a temporary directory (TMPDIR), which needs as much space as the store. Files of a file bucket
+are only read. If any are missing, the command names them and exits with 1.
 
 The cluster writes a list of deleted tenants next to its scheduled backups. If the list is there, the command names the
 tenants that were deleted after the backup. A restore deletes them again.`,
@@ -127,8 +128,11 @@ tenants that were deleted after the backup. A restore deletes them again.`,
 			if err != nil {
 				return err
 			}
-			report, err := node.VerifyBackup(o, b)
-			if err = errors.Join(err, b.Close()); err != nil {
+			stream, files := withProgress(cmd.Context(), a, "verify", b)
+			report, err := node.VerifyWithFiles(cmd.Context(), o, stream, files)
+			if err = errors.Join(err, b.Close()); report != nil && report.MissingFiles != nil {
+				return incomplete(b, errors.Join(err, printBackup(a, b, report)))
+			} else if err != nil {
 				return badBackup("verify", err, b.Name)
 			}
 			if b.ListErr != nil {
@@ -170,5 +174,10 @@ func printBackup(a *cli.App, b *backup.Backup, r *node.BackupReport) error {
 		t.Row("agents", r.Agents)
 		t.Row("runs", r.Runs)
 		t.Row("audit records", r.AuditRecords)
+		if m := r.MissingFiles; m != nil {
+			for _, name := range m.Files {
+				t.Row("missing file", name)
+			}
+		}
 	})
 }

@@ -1,0 +1,145 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// A booted disk image can't tell that it is a copy. So a leader records each backup's name in its
+// store before it writes it. A backup of this cluster that the store doesn't know comes from another
+// copy, and pauses the target until an operator resumes it.
+const (
+	claimKeys = "backup/claims/" // backup/claims/{target}: a claim
+	// maxClaimed is how many names a claim keeps, and how many of the newest backups are compared with it.
+	maxClaimed = 100
+)
+
+// A claim lists the backups that a store has begun at a target.
+type claim struct {
+	// Place and Epoch say where and for which store it holds. If either changes, as after a recovery,
+	// the backups that exist are adopted.
+	Place string `json:"place"`
+	Epoch string `json:"epoch"`
+	// Adopted is the name below which all backups count as this store's.
+	Adopted string    `json:"adopted"`
+	Backups []claimed `json:"backups,omitempty"`
+}
+
+// claimed is one backup. Its ID, if known, tells apart copies that wrote in the same second.
+type claimed struct {
+	Name string `json:"name"`
+	ID   string `json:"id,omitempty"`
+}
+
+func (c *claim) has(b claimed) bool {
+	return b.Name < c.Adopted || slices.ContainsFunc(c.Backups, func(own claimed) bool {
+		return own.Name == b.Name && (own.ID == b.ID || own.ID == "" || b.ID == "")
+	})
+}
+
+type claimArgs struct {
+	Target string `json:"target"`
+	Place  string `json:"place"`
+	Epoch  string `json:"epoch"`
+	// Found are the newest backups at the place. Next has the name of one that begins now, and an ID
+	// if it will be written.
+	Found   []claimed `json:"found,omitempty"`
+	Next    claimed   `json:"next"`
+	StackID string    `json:"stack_id"`
+}
+
+// evalClaim records the next backup, or pauses the target. It reports whether the leader may write.
+func (c *Commands) evalClaim(tx storage.Tx, a claimArgs) (bool, error) {
+	t, err := c.getAt(tx, a.Target, a.Place)
+	if t == nil || t.ForeignBackup != "" {
+		return false, err
+	}
+	old, err := jsonkv.Find[claim](tx, claimKeys+a.Target)
+	if err != nil {
+		return false, err
+	}
+	own := claim{Place: a.Place, Epoch: a.Epoch, Adopted: a.Next.Name, Backups: a.Found}
+	if a.Next.ID == "" { // a backup from before the upgrade was final may have begun in this second
+		own.Backups = append(slices.Clip(own.Backups), a.Next)
+	}
+	if old != nil && old.Place == a.Place && old.Epoch == a.Epoch {
+		own = *old
+	}
+	if i := slices.IndexFunc(a.Found, func(b claimed) bool { return !own.has(b) }); i >= 0 {
+		t.ForeignBackup, t.Progress = a.Found[i].Name, nil
+		t.LastFailure = &Failure{Time: tx.Now(), Attempts: 1, Reason: fmt.Sprintf(
+			"another copy of this cluster has written %s; stop the copy, delete its backups, and resume the target",
+			a.Found[i].Name)}
+		return false, c.write(tx, t, tenancy.By{Principal: "node/" + a.StackID}, "paused", nil)
+	}
+	if a.Next.ID != "" {
+		own.Backups = append(slices.Clip(own.Backups), a.Next)
+	}
+	if len(own.Backups) > maxClaimed {
+		own.Adopted, own.Backups = max(own.Adopted, own.Backups[0].Name+"\x00"), own.Backups[1:]
+	}
+	return true, jsonkv.Set(tx, claimKeys+a.Target, own)
+}
+
+// resume lets a target that a copy has paused adopt the backups that it finds next.
+func resume(tx storage.Tx, t *Target) {
+	if t.ForeignBackup != "" {
+		tx.Delete(claimKeys + t.Name)
+	}
+}
+
+// errNotClaimed means that the target is paused or has changed. Its record says why.
+var errNotClaimed = errors.New("the target is paused, or has changed")
+
+// readClaim returns the store's epoch, and whether a target has a claim for it. enabled is false until
+// the upgrade is final, because leaders of earlier releases record no names.
+func (t *Targets) readClaim(ctx context.Context, v *Target) (epoch string, enabled, current bool, err error) {
+	err = t.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		if enabled = feature.RecordedBackups.Enabled(r); t.o.Epoch != nil {
+			if epoch, err = t.o.Epoch(r); err != nil {
+				return err
+			}
+		}
+		c, err := jsonkv.Find[claim](r, claimKeys+v.Name)
+		current = c != nil && c.Place == v.place() && c.Epoch == epoch
+		return err
+	})
+	return epoch, enabled, current, err
+}
+
+// claim must succeed before a job writes anything. backupID is "" if it writes no backup.
+func (j *job) claim(ctx context.Context, backupID string) error {
+	epoch, enabled, _, err := j.readClaim(ctx, j.target)
+	if err != nil || !enabled {
+		return err
+	}
+	a := claimArgs{
+		Target: j.target.Name, Place: j.target.place(), Epoch: epoch, Next: claimed{j.name, backupID},
+		StackID: j.o.StackID,
+	}
+	names := j.ownBackups()
+	for _, name := range names[max(0, len(names)-maxClaimed):] {
+		a.Found = append(a.Found, claimed{Name: name})
+	}
+	if len(a.Found) > 0 {
+		newest := &a.Found[len(a.Found)-1]
+		n, _ := readNote(ctx, j.at, newest.Name) // a damaged backup must not prevent the next
+		newest.ID = n.ID
+	}
+	mayWrite, _, err := j.o.Commands.claim.Do(ctx, j.o.Store, "", a)
+	if err == nil && !mayWrite {
+		j.o.Logger.Error("the backup target has changed, or is paused because another copy of this cluster writes to it",
+			zap.String("target", j.target.Name))
+		err = errNotClaimed
+	}
+	return err
+}
