@@ -225,6 +225,7 @@ var apiRoutes = []Route{
 	platform("PUT", "/v1/admin/file-bucket", (*call).putFileBucket),
 	platform("DELETE", "/v1/admin/file-bucket", (*call).deleteFileBucket),
 	platform("POST", "/v1/admin/file-bucket:move", (*call).moveFiles),
+	platform("POST", "/v1/admin/file-bucket:prune", (*call).pruneFileBucket),
 	platform("GET", "/v1/admin/cluster", (*call).getCluster),
 	platform("POST", "/v1/admin/cluster:transfer-leader", (*call).transferLeader),
 	platform("POST", "/v1/admin/cluster:rotate-gossip-key", (*call).rotateGossip),

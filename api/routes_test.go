@@ -81,6 +81,7 @@ var samples = map[string]sample{
 	"GET /v1/admin/file-bucket":                         {status: 200},
 	"PUT /v1/admin/file-bucket":                         {status: 200, body: s3server.Settings("https://s3.invalid")},
 	"DELETE /v1/admin/file-bucket":                      {status: 204},
+	"POST /v1/admin/file-bucket:prune":                  {status: 200, body: `{"older_than_seconds":0}`},
 	"POST /v1/admin/file-bucket:move":                   {status: 200},
 	"GET /v1/admin/backup-targets":                      {status: 200},
 	"GET /v1/admin/backup-targets/{name}":               {status: 200},
@@ -299,7 +300,7 @@ func eachRoute(t *testing.T, test func(t *testing.T, w *world, r api.Route, s sa
 			}
 			if strings.Contains(r.Template, "/file-bucket") {
 				s3 := backup.S3{Endpoint: "https://s3.invalid", Bucket: "files", Credentials: backup.FromEnvironment}
-				_, _, err := w.bucket.Put(t.Context(), actor("tnt_a"), s3)
+				_, _, err := w.bucket.Put(t.Context(), actor("tnt_a"), s3, 0)
 				w.must(err)
 			}
 			if strings.Contains(r.Template, "/calls/") {

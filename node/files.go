@@ -1,12 +1,13 @@
 package node
 
 import (
+	"context"
+	"sync"
 	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 )
@@ -16,12 +17,7 @@ func (n *Node) openFiles() {
 	w, log := &n.w, n.log.Named("file")
 	o := bucket.Options{
 		Store: w.store, Commands: w.commands.bucket, ClusterID: n.dir.id.ClusterID, CheckSeal: n.checkSealed,
-		Outbound: w.outbound, Objects: w.objects, Epoch: n.epochReader(), Logger: log,
-	}
-	var err error
-	if o.CopiedAt, err = n.dir.CopiedAt(); err != nil {
-		log.Warn("can't record the location of the data directory, so it counts as a copy", zap.Error(err))
-		o.CopiedAt = time.Now()
+		Outbound: w.outbound, Objects: w.objects, Epoch: readStoreEpoch, Logger: log,
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
 		o.Seal = seal
@@ -29,18 +25,35 @@ func (n *Node) openFiles() {
 	w.bucket = bucket.New(o)
 	n.down.close("file bucket", w.bucket.Close)
 	w.files = file.New(file.Options{Store: w.store, Commands: w.commands.file, Bucket: w.bucket, Logger: log})
+	w.metrics.Registry.MustRegister(metric.Read(n.bucketMetrics()))
 }
 
-// epochReader returns a function that reads the cluster's store epoch. Leader tasks start before a
-// pending renewal is applied, so its epoch counts from the start.
-func (n *Node) epochReader() func(storage.Reader) (string, error) {
-	var pending renewal
-	err := n.dir.readTrust(renewalName, &pending)
-	return func(r storage.Reader) (string, error) {
-		if err != nil || pending.StoreEpoch != "" {
-			return pending.StoreEpoch, err
+// bucketMetrics returns the leader's collector. It reads a record for each deleted file, so it reuses
+// a result that was slow to get.
+func (n *Node) bucketMetrics() func(metric.Set) {
+	var mu sync.Mutex
+	var v bucket.Removal
+	var expires time.Time
+	return func(set metric.Set) {
+		mu.Lock()
+		defer mu.Unlock()
+		if n.w.store.Status().Role != storage.Leader {
+			return
 		}
-		record, err := registry.GetCluster(r)
-		return record.StoreEpoch, err
+		if began := time.Now(); began.After(expires) {
+			read := func(r storage.Snapshot) (err error) { v, err = bucket.ReadRemoval(r); return err }
+			if n.w.store.View(context.Background(), storage.Read{Consistency: storage.Stale}, read) != nil {
+				return
+			}
+			expires = began.Add(100 * time.Since(began))
+		}
+		set("file_bucket_reclaimable_bytes", "Size of the deleted files whose objects are still in the bucket.",
+			float64(v.ReclaimableBytes))
+		set("file_bucket_removal_suspended", "1 while another copy of the cluster may use the bucket.", oneIf(v.Suspended))
 	}
+}
+
+func readStoreEpoch(r storage.Reader) (string, error) {
+	record, err := registry.GetCluster(r)
+	return record.StoreEpoch, err
 }

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // The keys lie outside of the tenants' prefixes, which are deleted without being read.
@@ -19,14 +21,20 @@ const (
 	garbageKeys  = allKeys + "garbage/"
 	holdKeys     = allKeys + "holds/"
 	heartbeatKey = allKeys + "heartbeat"
+	ownershipKey = allKeys + "ownership"
 )
 
-const (
-	// PieceBytes is the size of every piece of a blob but the last.
-	PieceBytes = 256 << 10
-	// WriteTime is how long after Begin a blob's pieces may be written.
-	WriteTime = 15 * time.Minute
-)
+// PieceBytes is the size of every piece of a blob but the last.
+const PieceBytes = 256 << 10
+
+// testWriteTime is set by the linker, for tests that wait for broken uploads to expire.
+var testWriteTime string
+
+// WriteTime returns how long after Begin a blob's pieces may be written.
+func WriteTime() time.Duration {
+	d, _ := time.ParseDuration(cmp.Or(testWriteTime, "15m"))
+	return d
+}
 
 // A Blob is the content of one file in the bucket.
 type Blob struct {
@@ -37,6 +45,10 @@ type Blob struct {
 	Bytes      int64     `json:"bytes"`
 	Complete   bool      `json:"complete,omitempty"`
 	WriteUntil time.Time `json:"write_until"`
+	// Key encrypts the pieces, and is sealed with the seal key. Blobs from before feature.BlobKeys
+	// have none, and use the seal key itself. NeedsKey is set until the first write.
+	Key      []byte `json:"key,omitempty"`
+	NeedsKey bool   `json:"needs_key,omitempty"`
 }
 
 func blobKey(tenantID, fileID string) string { return blobKeys + tenantID + "/" + fileID }
@@ -51,9 +63,12 @@ func Find(r storage.Reader, tenantID, fileID string) (*Blob, error) {
 }
 
 // Begin records a blob of up to size bytes for a file, or continues the one that it has. It returns
-// nil if the cluster has no bucket. token must be new for each call.
+// nil if the cluster has no bucket or is a drill. token must be new for each call.
 func Begin(tx storage.Tx, tenantID, fileID, token string, size int64) (*Blob, error) {
 	if on, err := Enabled(tx); !on {
+		return nil, err
+	}
+	if readOnly, err := drill.Active(tx); readOnly || err != nil {
 		return nil, err
 	}
 	b, err := Find(tx, tenantID, fileID)
@@ -63,8 +78,9 @@ func Begin(tx storage.Tx, tenantID, fileID, token string, size int64) (*Blob, er
 	if b == nil {
 		unique := fmt.Sprintf("%s %s %d", token, fileID, tx.Now().UnixNano())
 		b = &Blob{ID: id.Derive("", unique, 0), TenantID: tenantID, FileID: fileID, Bytes: size}
+		b.NeedsKey = feature.BlobKeys.Enabled(tx)
 	}
-	b.WriteUntil = tx.Now().Add(WriteTime)
+	b.WriteUntil = tx.Now().Add(WriteTime())
 	return b, jsonkv.Set(tx, blobKey(tenantID, fileID), b)
 }
 
@@ -79,14 +95,21 @@ func Complete(tx storage.Tx, tenantID, fileID, blobID string, size int64) error 
 	return jsonkv.Set(tx, blobKey(tenantID, fileID), b)
 }
 
-// Release turns a file's blob into garbage, if it has one. The leader then deletes its objects.
+// Release turns a file's blob into garbage, if it has one, and destroys its key.
 func Release(tx storage.Tx, tenantID, fileID string) error {
 	b, err := Find(tx, tenantID, fileID)
 	if b == nil || err != nil {
 		return err
 	}
 	tx.Delete(blobKey(tenantID, fileID))
-	g := garbage{Blob: *b, Due: tx.Now()}
+	o, err := readOwnership(tx)
+	if err != nil || b.NeedsKey { // it has no objects
+		return err
+	}
+	g := garbage{Blob: *b, Due: tx.Now(), Uptime: o.Uptime}
+	if b.Key != nil {
+		g.Erased, g.Key, g.TenantID, g.FileID = true, nil, "", ""
+	}
 	return jsonkv.Set(tx, g.key(), g)
 }
 
@@ -116,5 +139,4 @@ func first(r storage.Reader, prefix string, matches func(*Blob) bool) (found *Bl
 	return found, err
 }
 
-// owned reports whether a blob still has objects for a tenant; see garbage.
-func owned(b *Blob) bool { return b.TenantID != "" }
+func anyBlob(*Blob) bool { return true }

@@ -10,7 +10,7 @@ import (
 const (
 	// openTime is how long requests fail at once after a timeout.
 	openTime = 5 * time.Second
-	// halfOpenTime is how long after that they are tried one at a time, unless one gets an answer.
+	// halfOpenTime is how long after that they are tried one blob at a time, unless one gets an answer.
 	halfOpenTime = 30 * time.Second
 )
 
@@ -19,14 +19,21 @@ var errTimeout = errors.New("the bucket doesn't answer in time")
 // A breaker is a circuit breaker that keeps requests, and the memory that their callers hold, from
 // piling up at a server that hangs. Only timeouts open it: other failures hold nobody up.
 type breaker struct {
+	// tolerant makes it open only when two blobs have timed out without an answer since they were
+	// requested. One hung request or object says nothing about the others.
+	tolerant bool
+
 	mu       sync.Mutex
+	answered time.Time
 	timedOut time.Time // zero after an answer
-	trying   bool
+	suspect  string    // the blob of the first timeout since then
+	trying   string    // the blob whose requests are on trial
+	trials   int
 }
 
-// do calls request with a time limit, or returns errTimeout at once.
-func (b *breaker) do(ctx context.Context, limit time.Duration, request func(context.Context) error) error {
-	trial, ok := b.admit()
+// do calls a request for a blob with a time limit, or returns errTimeout at once.
+func (b *breaker) do(ctx context.Context, blobID string, limit time.Duration, request func(context.Context) error) error {
+	trial, ok := b.admit(blobID)
 	if !ok {
 		return errTimeout
 	}
@@ -38,27 +45,30 @@ func (b *breaker) do(ctx context.Context, limit time.Duration, request func(cont
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if trial {
-		b.trying = false
+		b.trials--
 	}
 	switch {
 	case ctx.Err() != nil: // says nothing about the server
-	case err != nil && !time.Now().Before(deadline):
-		b.timedOut = time.Now()
+	case err == nil || time.Now().Before(deadline) && !errors.Is(err, context.DeadlineExceeded):
+		b.answered, b.timedOut, b.suspect = time.Now(), time.Time{}, ""
+	case b.tolerant && b.answered.After(deadline.Add(-limit)):
+	case b.tolerant && !trial && (b.suspect == "" || b.suspect == blobID):
+		b.suspect = blobID
 	default:
-		b.timedOut = time.Time{}
+		b.timedOut = time.Now()
 	}
 	return err
 }
 
-func (b *breaker) admit() (trial, ok bool) {
+func (b *breaker) admit(blobID string) (trial, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch since := time.Since(b.timedOut); {
 	case since >= openTime+halfOpenTime:
 		return false, true
-	case since < openTime || b.trying:
+	case since < openTime || b.trials > 0 && b.trying != blobID || b.trials == atOnce:
 		return false, false
 	}
-	b.trying = true
+	b.trying, b.trials = blobID, b.trials+1
 	return true, true
 }

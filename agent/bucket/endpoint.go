@@ -60,7 +60,7 @@ func (s *Service) checkEndpoint(ctx context.Context, old, next *Settings) (check
 		return nil, err
 	}
 	defer c.Close()
-	lost, err := findLost(slices.Compact(ends), func(p pieceOf) ([]byte, error) { return c.read(ctx, p.object(p.n)) })
+	lost, err := findLost(slices.Compact(ends), func(p pieceOf) ([]byte, error) { return c.readPiece(ctx, p.Blob, p.n) })
 	if err != nil {
 		return nil, fault.New(fault.Conflict, "The bucket holds files, so a new endpoint has to serve them too: %v", err)
 	} else if len(lost) > 0 {

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/backup"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/zaplog"
@@ -29,6 +31,10 @@ type Commands struct {
 	collected storage.Call[garbage, struct{}]
 	purge     storage.Call[string, struct{}]
 	heartbeat storage.Call[time.Time, time.Time]
+	key       storage.Call[Blob, *Blob]
+	ownership storage.Call[ownershipArgs, bool]
+	prune     storage.Call[pruneArgs, time.Time]
+	abandon   storage.Call[tenancy.By, struct{}]
 }
 
 // Define registers the commands with reg.
@@ -44,7 +50,11 @@ func Define(reg *storage.Registry) *Commands {
 	c.collected = storage.Define(reg, "bucket.collected", evalCollected)
 	c.purge = storage.Define(reg, "bucket.purge", evalPurge)
 	c.heartbeat = storage.Define(reg, "bucket.heartbeat", evalHeartbeat)
-	tenancy.Platform.Declare(reg, settingsKeys+"{id}", holdKeys+"{id}", heartbeatKey)
+	c.key = storage.Define(reg, "bucket.key", evalKey)
+	c.ownership = storage.Define(reg, "bucket.ownership", evalOwnership)
+	c.prune = storage.Define(reg, "bucket.prune", evalPrune)
+	c.abandon = storage.Define(reg, "bucket.abandon", c.evalAbandon)
+	tenancy.Platform.Declare(reg, settingsKeys+"{id}", holdKeys+"{id}", heartbeatKey, ownershipKey)
 	tenancy.Transient.Declare(reg, blobKeys+"{tenant}/{file}", garbageKeys+"{due}/{blob}")
 	return c
 }
@@ -64,8 +74,6 @@ type Options struct {
 	ClusterID string
 	// Epoch, if set, returns a value that changes when a cluster is recovered from one member's data.
 	Epoch func(storage.Reader) (string, error)
-	// CopiedAt is when this node's data was found to be a copy. It deletes no object until a later put.
-	CopiedAt time.Time
 	// Seal encrypts objects and access keys; without it, this node can't use a bucket. CheckSeal, if
 	// set, returns an error unless it has the cluster's key.
 	Seal      backup.Sealer
@@ -82,12 +90,15 @@ type Service struct {
 	task     *leader.Task
 	client   atomic.Pointer[client]
 	failures *zaplog.Limiter
-	// hanging guards Read and Write. TryWrite also has its own breaker, so that a server that is only
+	// hanging guards reads and writes. Writers with a fallback also pass slow, so that a server that is only
 	// slow still serves the others. Backups and deletions can wait, and pass neither.
 	hanging, slow breaker
 	lost          atomic.Pointer[lostPieces] // as found by this node's last backup
-	started       time.Time
-	heartbeats    heartbeats
+
+	leadership leadership
+	purging    sync.Map    // the ids of the tenants for which Purge waits
+	collecting atomic.Bool // garbage may be due before the next tick
+	confirmed  atomic.Bool // this process has served a put
 }
 
 // New returns a Service, which must be closed. The store must not have been started.
@@ -96,9 +107,10 @@ func New(o Options) *Service {
 	if o.Epoch == nil {
 		o.Epoch = func(storage.Reader) (string, error) { return "", nil }
 	}
-	s := &Service{o: o, failures: zaplog.NewLimiter(time.Minute), started: time.Now()}
+	s := &Service{o: o, failures: zaplog.NewLimiter(time.Minute), hanging: breaker{tolerant: true}}
 	s.task = leader.Start(leader.Options{
-		Store: o.Store, Name: "file_bucket", Pass: s.pass, Watch: []string{settingsKeys, garbageKeys, holdKeys},
+		Store: o.Store, Name: "file_bucket", Pass: s.pass, Watch: []string{settingsKeys, ownershipKey, feature.VersionKey},
+		End: func() { s.leadership = leadership{}; s.purging.Clear() },
 		// Object to a copy several times between its heartbeats, because each can overwrite one objection.
 		MaxBackoff: heartbeatInterval / 4, Logger: o.Logger,
 	})
@@ -108,51 +120,15 @@ func New(o Options) *Service {
 // Close stops watching the store, and closes idle connections.
 func (s *Service) Close() {
 	s.task.Close()
-	s.replaceClient(nil)
-}
-
-// Write stores the piece of b with the number n, counted from 0.
-func (s *Service) Write(ctx context.Context, b *Blob, n int, piece []byte) error {
-	return s.write(ctx, b, n, func() error { return s.put(ctx, b.object(n), piece) })
-}
-
-// TryWrite is Write for a caller that can fall back to the store. It gives up early, and leaves time
-// for that before the deadline of ctx.
-func (s *Service) TryWrite(ctx context.Context, b *Blob, n int, piece []byte) error {
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < tryTime+fallbackTime {
-		return fault.New(fault.Unavailable, "There is no time left for the file bucket.").With("service", serviceName)
+	if c := s.client.Swap(nil); c != nil {
+		c.Close()
 	}
-	return s.write(ctx, b, n, func() error {
-		return s.slow.do(ctx, tryTime, func(ctx context.Context) error { return s.put(ctx, b.object(n), piece) })
-	})
 }
 
-func (s *Service) put(ctx context.Context, name string, piece []byte) error {
-	return s.hanging.do(ctx, requestTime, func(ctx context.Context) error {
-		return s.request(ctx, func(ctx context.Context, c *client) error { return c.write(ctx, name, piece) })
-	})
-}
-
-// write calls put if b still takes the piece with the number n.
-func (s *Service) write(ctx context.Context, b *Blob, n int, put func() error) error {
-	if n >= b.pieces() { // it would never be deleted
-		return fault.Invalid("body", "The file is longer than announced.")
-	}
-	switch now, err := s.current(ctx, storage.Read{}, b); {
-	case err != nil:
-		return err
-	case now == nil || time.Now().After(b.WriteUntil):
-		return errReleased()
-	case now.Complete: // by another node
-		return nil
-	}
-	return s.forTenant(ctx, b, put())
-}
-
-// Read returns the piece of b with the number n, or fault.NotFound if b has been released.
-func (s *Service) Read(ctx context.Context, b *Blob, n int) ([]byte, error) {
+// readForTenant returns the piece of b with the number n, or fault.NotFound if b has been released.
+func (s *Service) readForTenant(ctx context.Context, b *Blob, n int) ([]byte, error) {
 	var piece []byte
-	err := s.hanging.do(ctx, requestTime, func(ctx context.Context) (err error) {
+	err := s.hanging.do(ctx, b.ID, requestTime, func(ctx context.Context) (err error) {
 		piece, err = s.read(ctx, b, n)
 		return err
 	})
@@ -164,15 +140,23 @@ func (s *Service) Read(ctx context.Context, b *Blob, n int) ([]byte, error) {
 	return piece, s.forTenant(ctx, b, err)
 }
 
-// ReadAll is like Read for all pieces of b, in order. It reads several at a time.
+// Read returns the next few pieces of b from the number n on, which it reads concurrently. The error
+// is fault.NotFound if b has been released.
+func (s *Service) Read(ctx context.Context, b *Blob, n int) ([][]byte, error) {
+	pieces := make([][]byte, max(min(atOnce, b.pieces()-n), 1))
+	err := concurrently(len(pieces), func(i int) (err error) { pieces[i], err = s.readForTenant(ctx, b, n+i); return err })
+	return pieces, err
+}
+
+// ReadAll is like Read for all pieces of b, in order.
 func (s *Service) ReadAll(ctx context.Context, b *Blob, visit func(piece []byte)) error {
-	read := func(p pieceOf) ([]byte, error) { return s.Read(ctx, b, p.n) }
+	read := func(p pieceOf) ([]byte, error) { return s.readForTenant(ctx, b, p.n) }
 	return readAhead(piecesOf([]*Blob{b}), read, func(_ pieceOf, piece []byte) error { visit(piece); return nil })
 }
 
 func (s *Service) read(ctx context.Context, b *Blob, n int) (piece []byte, err error) {
 	err = s.request(ctx, func(ctx context.Context, c *client) (err error) {
-		piece, err = c.read(ctx, b.object(n))
+		piece, err = c.readPiece(ctx, b, n)
 		return err
 	})
 	return piece, err
@@ -216,53 +200,53 @@ func (s *Service) forTenant(ctx context.Context, b *Blob, err error) error {
 	return e.With("service", serviceName)
 }
 
-const (
-	// requestTime limits one request with its retries. The library alone would wait for a server that hangs.
-	requestTime = 20 * time.Second
-	// tryTime limits a request of TryWrite, and fallbackTime is what that leaves to its caller.
-	tryTime, fallbackTime = 2 * time.Second, 3 * time.Second
-	// clientLife is how long a client is used, and so how soon renewed credentials are read.
-	clientLife = time.Minute
-)
+// requestTime limits one request with its retries. The library alone would wait for a server that hangs.
+const requestTime = 20 * time.Second
 
 // request calls do with a client for the current settings.
 func (s *Service) request(ctx context.Context, do func(context.Context, *client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
+	c, err := s.currentClient(ctx)
+	if err != nil {
+		return err
+	}
+	return do(ctx, c)
+}
+
+// currentClient returns the one client for the current edition of the settings. Don't close it.
+func (s *Service) currentClient(ctx context.Context) (*client, error) {
 	var v *Settings
+	old := s.client.Load()
 	err := s.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
 		v, err = readSettings(r)
 		return err
 	})
 	if err != nil || v == nil {
-		return cmp.Or(err, errNoBucket())
+		return nil, cmp.Or(err, errNoBucket())
 	}
-	if c := s.client.Load(); c != nil && c.edition.Equal(v.UpdatedAt) && time.Since(c.opened) < clientLife {
-		return do(ctx, c)
+	if old != nil && old.edition.Equal(v.UpdatedAt) {
+		return old, nil
 	}
 	c, err := s.connect(ctx, v)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := do(ctx, c); err != nil { // it may have failed to learn the bucket's region, too
+	if !s.client.CompareAndSwap(old, c) {
 		c.Close()
-		return err
+		return s.currentClient(ctx)
 	}
-	s.replaceClient(c)
-	return nil
-}
-
-func (s *Service) replaceClient(c *client) {
-	if old := s.client.Swap(c); old != nil {
+	if old != nil {
 		old.Close()
 	}
+	return c, nil
 }
 
 // client seals each object for its name, so that none can stand in for another.
 type client struct {
 	Objects
-	seal            backup.Sealer
-	edition, opened time.Time
+	seal    backup.Sealer
+	edition time.Time
 }
 
 var errDamaged = errors.New("its content is damaged")
@@ -271,14 +255,21 @@ func errSealKey() error {
 	return fault.New(fault.Unavailable, "The file bucket needs the cluster's seal key: give this node --seal-key-file.")
 }
 
-func (s *Service) connect(ctx context.Context, v *Settings) (*client, error) {
+func (s *Service) checkSeal(v *Settings) error {
 	if s.o.Seal == nil {
-		return nil, errSealKey()
+		return errSealKey()
 	}
 	if _, err := s.o.Seal.Open(purpose, v.SealCheck); err != nil {
-		return nil, errSealKey()
+		return errSealKey()
 	}
-	c := &client{Objects: s.o.Objects, seal: s.o.Seal, edition: v.UpdatedAt, opened: time.Now()}
+	return nil
+}
+
+func (s *Service) connect(ctx context.Context, v *Settings) (*client, error) {
+	if err := s.checkSeal(v); err != nil {
+		return nil, err
+	}
+	c := &client{Objects: s.o.Objects, seal: s.o.Seal, edition: v.UpdatedAt}
 	s3, err := v.S3.Unseal(s.o.Seal, purpose)
 	if err == nil && c.Objects == nil {
 		s3.Prefix += v.Folder
@@ -287,7 +278,13 @@ func (s *Service) connect(ctx context.Context, v *Settings) (*client, error) {
 	return c, err
 }
 
-func objectPurpose(name string) string { return "the file object " + name }
+func (c *client) readPiece(ctx context.Context, b *Blob, n int) ([]byte, error) {
+	sealed, err := c.Get(ctx, b.object(n), 2*PieceBytes)
+	if err != nil {
+		return nil, fmt.Errorf("object %s: %w", b.object(n), err)
+	}
+	return b.open(c.seal, n, sealed)
+}
 
 func (c *client) write(ctx context.Context, name string, piece []byte) error {
 	sealed, err := c.seal.Seal(objectPurpose(name), piece)

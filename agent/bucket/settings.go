@@ -12,12 +12,15 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 const (
 	settingsID = "default" // a cluster has one bucket
 	purpose    = "the settings of the file bucket"
 	field      = "file_bucket.s3"
+
+	defaultGrace = 7 * 24 * time.Hour
 )
 
 // Settings say where the bucket is.
@@ -28,7 +31,9 @@ type Settings struct {
 	// SealCheck opens only with the cluster's seal key. It keeps a node with another key from writing
 	// objects that nobody else can read.
 	SealCheck []byte `json:"seal_check,omitempty"`
-	// Epoch is Options.Epoch at the last put. Objects are deleted only while that is unchanged.
+	// GraceSeconds is how long objects outlast their file, or 0 for the default.
+	GraceSeconds int64 `json:"grace_period_seconds,omitempty"`
+	// Epoch is Options.Epoch at the last put.
 	Epoch     string    `json:"epoch,omitempty"`
 	CreatedAt time.Time `json:"created_at"`
 	UpdatedAt time.Time `json:"updated_at"`
@@ -36,6 +41,47 @@ type Settings struct {
 
 func readSettings(r storage.Reader) (*Settings, error) {
 	return jsonkv.Find[Settings](r, settingsKeys+settingsID)
+}
+
+func (v *Settings) grace() time.Duration {
+	return cmp.Or(time.Duration(v.GraceSeconds)*time.Second, defaultGrace)
+}
+
+// state is what the store says about the bucket as a whole.
+type state struct {
+	settings *Settings // nil without a bucket
+	ownership
+	epoch                       string
+	heartbeat                   time.Time
+	drill, upgraded, hasGarbage bool
+}
+
+func (s *Service) state(ctx context.Context, read storage.Read) (v state, err error) {
+	err = s.o.Store.View(ctx, read, func(r storage.Snapshot) (err error) {
+		if v.settings, err = readSettings(r); v.settings == nil {
+			return err
+		}
+		var errs [5]error
+		v.ownership, errs[0] = readOwnership(r)
+		v.epoch, errs[1] = s.o.Epoch(r)
+		v.heartbeat, errs[2] = lastHeartbeat(r)
+		v.drill, errs[3] = drill.Active(r)
+		errs[4] = r.Scan(storage.Prefix(garbageKeys), func(string, []byte) bool { v.hasGarbage = true; return false })
+		v.upgraded = feature.BlobKeys.Enabled(r)
+		return cmp.Or(errs[:]...)
+	})
+	return v, err
+}
+
+// recovered reports whether the epoch has changed. The settings that a restore writes have none.
+func (v *state) recovered() bool { return v.epoch != cmp.Or(v.Epoch, v.settings.Epoch, v.epoch) }
+
+// RequireWritable returns fault.Conflict in a drill, whose bucket is that of production.
+func RequireWritable(r storage.Reader) error {
+	if active, err := drill.Active(r); !active {
+		return err
+	}
+	return fault.New(fault.Conflict, "This cluster is a drill, so its file bucket is read-only.")
 }
 
 // Enabled reports whether the cluster has a bucket.
@@ -51,6 +97,7 @@ func Get(r storage.Reader) (*Settings, error) {
 		return nil, cmp.Or(err, errNoBucket())
 	}
 	v.S3.Sealed, v.S3.SealedToken, v.SealCheck, v.Epoch = nil, nil, nil, ""
+	v.GraceSeconds = int64(v.grace().Seconds())
 	return v, nil
 }
 
@@ -68,46 +115,78 @@ type putArgs struct {
 	Checked []string `json:"checked,omitempty"`
 }
 
-// Put sets the bucket, after it has written, read and deleted an object there.
-func (s *Service) Put(ctx context.Context, by tenancy.Actor, s3 backup.S3) (isNew bool, index uint64, err error) {
+// prepare validates and seals new settings, and writes, reads and deletes an object with them. It
+// doesn't use the store.
+func (s *Service) prepare(ctx context.Context, s3 backup.S3) (v *Settings, err error) {
 	if err := s3.Complete(field); err != nil {
-		return false, 0, err
+		return nil, err
 	}
 	if s3.Credentials == "" && s3.SecretKey == nil {
-		return false, 0, fault.Invalid(field+".secret_access_key", "The access key needs its secret_access_key.")
+		return nil, fault.Invalid(field+".secret_access_key", "The access key needs its secret_access_key.")
 	}
-	a := putArgs{By: by.ForPlatform(), Settings: Settings{S3: s3, Folder: "files-" + s.o.ClusterID + "/"}}
-	var old *Settings
+	if s.o.Seal == nil || s.o.CheckSeal != nil && s.o.CheckSeal(ctx) != nil {
+		return nil, errSealKey()
+	}
+	v = &Settings{S3: s3, Folder: "files-" + s.o.ClusterID + "/"}
+	v.SealCheck, err = s.o.Seal.Seal(purpose, nil)
+	if err = cmp.Or(err, v.S3.Seal(s.o.Seal, purpose)); err != nil {
+		return nil, err
+	}
+	if err := s.probe(ctx, v, requestTime); err != nil {
+		return nil, fault.Invalid(field, "This node can't write, read and delete an object in the bucket: %v", err)
+	}
+	return v, nil
+}
+
+// Put sets the bucket, and confirms that this cluster owns it. A grace period of 0 keeps the current one.
+func (s *Service) Put(
+	ctx context.Context, by tenancy.Actor, s3 backup.S3, grace time.Duration,
+) (isNew bool, index uint64, err error) {
+	var old, v *Settings
+	var epoch string
 	err = s.o.Store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) (err error) {
-		if a.Settings.Epoch, err = s.o.Epoch(r); err != nil {
+		if epoch, err = s.o.Epoch(r); err != nil {
 			return err
 		}
-		old, err = readSettings(r)
-		return cmp.Or(err, feature.FileBucket.Require(r))
+		if old, err = readSettings(r); err == nil && grace != 0 {
+			err = feature.BlobKeys.Require(r)
+		}
+		return cmp.Or(err, feature.FileBucket.Require(r), RequireWritable(r))
 	})
+	if err == nil {
+		v, err = s.prepare(ctx, s3)
+	}
 	if err != nil {
 		return false, 0, err
 	}
-	if s.o.Seal == nil || s.o.CheckSeal != nil && s.o.CheckSeal(ctx) != nil {
-		return false, 0, errSealKey()
-	}
-	a.Settings.SealCheck, err = s.o.Seal.Seal(purpose, nil)
-	if err = cmp.Or(err, a.Settings.S3.Seal(s.o.Seal, purpose)); err != nil {
-		return false, 0, err
-	}
-	if err := s.probe(ctx, &a.Settings, requestTime); err != nil {
-		return false, 0, fault.Invalid(field, "This node can't write, read and delete an object in the bucket: %v", err)
-	}
-	if old != nil && old.sameFolder(&a.Settings) && old.S3.Endpoint != s3.Endpoint {
+	v.Epoch, v.GraceSeconds = epoch, int64(grace.Seconds())
+	a := putArgs{By: by.ForPlatform(), Settings: *v}
+	if old != nil && old.sameFolder(v) && old.S3.Endpoint != v.S3.Endpoint {
 		if a.Checked, err = s.checkEndpoint(ctx, old, &a.Settings); err != nil {
 			return false, 0, err
 		}
 		a.HasFiles = len(a.Checked) > 0
 	}
 	if isNew, index, err = s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), a); err == nil {
-		_ = s.resetHeartbeat(ctx) // the settings are in force; the leader's task reports what still fails
+		_ = s.confirmOwner(ctx) // the settings are in force; the leader's task reports what still fails
 	}
 	return isNew, index, err
+}
+
+// confirmOwner overrules the heartbeat and the markers of other copies.
+func (s *Service) confirmOwner(ctx context.Context) error {
+	v, err := s.state(ctx, storage.Read{Consistency: storage.Linearizable})
+	if err != nil {
+		return err
+	}
+	found, err := s.readHeartbeat(ctx)
+	if !v.upgraded || found.After(v.heartbeat) {
+		err = s.writeHeartbeat(ctx, v.heartbeat)
+	}
+	if s.confirmed.Store(true); err == nil && v.upgraded {
+		_, _, err = s.checkOwner(ctx, confirm)
+	}
+	return err
 }
 
 func (v *Settings) sameFolder(other *Settings) bool {
@@ -136,6 +215,9 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (isNew bool, err error) {
 	if err = cmp.Or(err, feature.FileBucket.Require(tx)); err != nil {
 		return false, err
 	}
+	if old != nil && a.Settings.GraceSeconds == 0 {
+		a.Settings.GraceSeconds = old.GraceSeconds
+	}
 	s3 := &a.Settings.S3
 	switch {
 	case old == nil:
@@ -151,21 +233,31 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (isNew bool, err error) {
 }
 
 func requireUnused(r storage.Reader, consequence string) error {
-	for _, prefix := range []string{blobKeys, garbageKeys} {
-		if b, err := first(r, prefix, owned); err != nil {
-			return err
-		} else if b != nil {
-			return fault.New(fault.Conflict, "The bucket holds files, so %s.", consequence)
-		}
+	switch u, err := ReadUsage(r); {
+	case err != nil:
+		return err
+	case u.Files > 0:
+		return fault.New(fault.Conflict, "The bucket holds files, so %s.", consequence)
+	case u.UnfinishedUploads+u.PendingDeletions > 0:
+		return fault.New(fault.Conflict, "The bucket holds unfinished uploads or deleted files, so %s. Let uploads end "+
+			"and run 'agentos cluster file-bucket prune --older-than 0s', or leave the objects there with "+
+			"'agentos cluster file-bucket delete --abandon'.", consequence)
 	}
 	return nil
 }
 
-// Delete removes the settings, or returns fault.Conflict while the bucket holds files.
-func (s *Service) Delete(ctx context.Context, by tenancy.Actor) (index uint64, err error) {
-	err = storage.Find(ctx, s.o.Store, storage.Read{}, func(r storage.Snapshot) error { _, err := Get(r); return err })
+// Delete removes the settings, or returns fault.Conflict while the bucket holds files. With abandon,
+// the objects of deleted files and unfinished uploads don't count, and stay in the bucket.
+func (s *Service) Delete(ctx context.Context, by tenancy.Actor, abandon bool) (index uint64, err error) {
+	command := s.o.Commands.remove
+	err = storage.Find(ctx, s.o.Store, storage.Read{}, func(r storage.Snapshot) (err error) {
+		if _, err = Get(r); err == nil && abandon {
+			command, err = s.o.Commands.abandon, feature.BlobKeys.Require(r)
+		}
+		return err
+	})
 	if err == nil { // so the leader knows the command
-		_, index, err = s.o.Commands.remove.Do(ctx, s.o.Store, id.New(id.Command), by.ForPlatform())
+		_, index, err = command.Do(ctx, s.o.Store, id.New(id.Command), by.ForPlatform())
 	}
 	return index, err
 }
@@ -175,5 +267,21 @@ func (c *Commands) evalRemove(tx storage.Tx, by tenancy.By) (none struct{}, err 
 		return none, err
 	}
 	tx.DeleteRange(storage.Prefix(garbageKeys))
+	tx.Delete(ownershipKey)
 	return none, c.table.Delete(tx, by, settingsID)
+}
+
+func (c *Commands) evalAbandon(tx storage.Tx, by tenancy.By) (none struct{}, err error) {
+	if b, err := first(tx, blobKeys, func(b *Blob) bool { return b.Complete }); err != nil {
+		return none, err
+	} else if b != nil {
+		return none, fault.New(fault.Conflict,
+			"The bucket holds files, such as %s of %s; they must be deleted before it is abandoned.", b.FileID, b.TenantID)
+	}
+	tx.DeleteRange(storage.Prefix(blobKeys))
+	tx.DeleteRange(storage.Prefix(garbageKeys))
+	if _, err := c.evalRemove(tx, by); err != nil {
+		return none, err
+	}
+	return none, by.Audit(tx, "file_bucket.abandon", "file_bucket/"+settingsID, nil)
 }

@@ -42,7 +42,7 @@ func (k *sealKey) Open(purpose string, sealed []byte) ([]byte, error) {
 
 func (w *world) putBucket(endpoint, name string) error {
 	s3 := backup.S3{Endpoint: endpoint, Bucket: name, Credentials: backup.FromEnvironment}
-	_, _, err := w.bucket.Put(w.Context(), actor("tnt_a", ""), s3)
+	_, _, err := w.bucket.Put(w.Context(), actor("tnt_a", ""), s3, 0)
 	return err
 }
 
@@ -127,7 +127,7 @@ func TestBucket_Abandoned(t *testing.T) {
 		}()
 		_, _ = sender.Write(threePieces)
 		names := w.wantObjects(0, 2)
-		w.wantObjects(file.UploadTime+time.Minute, 0)
+		w.wantObjects(file.UploadTime()+time.Minute, 0)
 		w.must(w.objects.Put(w.Context(), names[1], nil))
 		w.must(sender.Close())
 		w.wantCode(fault.Timeout, <-failed)
@@ -198,15 +198,15 @@ func TestBucket_Settings(t *testing.T) {
 		w.must(w.putBucket("https://b.invalid", "files"))
 		w.must(w.objects.Delete(w.Context(), w.wantObjects(0, 3)[0]))
 		w.wantCode(fault.Conflict, w.putBucket("https://c.invalid", "files"))
-		_, err := w.bucket.Delete(w.Context(), by)
+		_, err := w.bucket.Delete(w.Context(), by, false)
 		w.wantCode(fault.Conflict, err)
 		_, err = w.Delete(w.Context(), by, fileID)
 		w.must(err)
 		w.wantObjects(0, 0)
-		_, err = w.bucket.Delete(w.Context(), by)
+		_, err = w.bucket.Delete(w.Context(), by, false)
 		w.must(err)
 		w.wantContent(w.uploadThree())
-		w.wantObjects(bucket.WriteTime, 0)
+		w.wantObjects(bucket.WriteTime(), 0)
 
 		_, _, err = w.do.Do(w.Context(), w.store, "", func(tx storage.Tx) error {
 			tx.Set(feature.VersionKey, []byte("12"))

@@ -16,8 +16,8 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// UploadTime is how long an upload may take. It is longer than the time that the API gives a body of the largest size.
-const UploadTime = bucket.WriteTime
+// UploadTime returns how long an upload may take. It is longer than the time that the API gives a body of the largest size.
+func UploadTime() time.Duration { return bucket.WriteTime() }
 
 // Commands are the commands that change files.
 type Commands struct {

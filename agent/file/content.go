@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/internal/fault"
@@ -12,10 +13,11 @@ import (
 	"github.com/nexixai/agentos/storage/replica"
 )
 
-// Content calls visit for each piece of a file's bytes, in order. Each is read when the one before it
-// has been dealt with, and belongs to the caller. The last is withheld unless the file has its hash.
+// Content calls visit for each piece of a file's bytes, in order. It reads only a few ahead, and each
+// belongs to the caller. The last is withheld unless the file has its hash.
 func (s *Service) Content(ctx context.Context, f *File, visit func(piece []byte) error) error {
-	return verified(f, func(n int) ([]byte, error) { return s.Piece(ctx, f.TenantID, f.ID, n) }, visit)
+	var ahead ReadAhead
+	return verified(f, func(n int) ([]byte, error) { return s.Piece(ctx, f.TenantID, f.ID, n, &ahead) }, visit)
 }
 
 // verified is Content for the pieces that read returns.
@@ -37,8 +39,28 @@ func verified(f *File, read func(n int) ([]byte, error), visit func(piece []byte
 	return nil
 }
 
+// ReadAhead holds the pieces of one file that were read from the bucket before their turn. The zero
+// value is empty.
+type ReadAhead struct {
+	next   int
+	pieces [][]byte
+}
+
+func (a *ReadAhead) read(ctx context.Context, from *bucket.Service, b *bucket.Blob, n int) ([]byte, error) {
+	if len(a.pieces) == 0 || a.next != n {
+		pieces, err := from.Read(ctx, b, n)
+		if err != nil {
+			return nil, err
+		}
+		a.pieces = pieces
+	}
+	piece := a.pieces[0]
+	a.next, a.pieces = n+1, slices.Delete(a.pieces, 0, 1)
+	return piece, nil
+}
+
 // Piece returns the piece of a file with the number n, counted from 0, or fault.NotFound.
-func (s *Service) Piece(ctx context.Context, tenantID, fileID string, n int) (piece []byte, err error) {
+func (s *Service) Piece(ctx context.Context, tenantID, fileID string, n int, ahead *ReadAhead) (piece []byte, err error) {
 	var blob *bucket.Blob
 	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		raw, err := r.Get(pieceKey(tenantID, fileID, n))
@@ -53,7 +75,7 @@ func (s *Service) Piece(ctx context.Context, tenantID, fileID string, n int) (pi
 	case blob == nil || !blob.Complete: // it was deleted meanwhile
 		return nil, s.c.table.NotFound()
 	}
-	return s.bucket.Read(ctx, blob, n)
+	return ahead.read(ctx, s.bucket, blob, n)
 }
 
 // ExportedContent names the lines of a tenant's export that ExportContent writes.

@@ -61,7 +61,7 @@ func (f *stored) period() time.Duration {
 // unusedPeriod returns how long the file stays after its upload.
 func (f *stored) unusedPeriod() time.Duration {
 	if f.KeepMS != 0 && !f.Result {
-		return min(f.period(), UploadTime)
+		return min(f.period(), UploadTime())
 	}
 	return f.period()
 }

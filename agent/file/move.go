@@ -23,6 +23,8 @@ type BucketStatus struct {
 	*bucket.Settings
 	bucket.Usage
 	EmbeddedFiles int `json:"embedded_files"`
+	// MoreToPrune is set only in the response to a prune.
+	MoreToPrune bool `json:"more_to_prune,omitempty"`
 }
 
 // BucketStatus counts the files of all tenants, or returns fault.NotFound if there is no bucket.
@@ -62,7 +64,8 @@ func (s *Service) eachEmbedded(r storage.Reader, visit func(File)) error {
 func (s *Service) Move(ctx context.Context) error {
 	var files []File
 	err := s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
-		if _, err := bucket.Get(r); err != nil {
+		_, err := bucket.Get(r)
+		if err = cmp.Or(err, bucket.RequireWritable(r)); err != nil {
 			return err
 		}
 		return s.eachEmbedded(r, func(f File) {
@@ -89,17 +92,18 @@ func (s *Service) move(ctx context.Context, f *File) error {
 	if err != nil || b == nil || b.Complete {
 		return err
 	}
-	copyPiece := func(n int) ([]byte, error) {
-		piece, err := s.Piece(ctx, f.TenantID, f.ID, n)
-		if err == nil {
-			err = s.bucket.Write(ctx, b, n, piece)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return s.bucket.Read(ctx, b, n)
+	w, err := s.bucket.NewWriter(ctx, b, false)
+	if err != nil {
+		return err
 	}
-	if err := verified(f, copyPiece, func([]byte) error { return nil }); err != nil {
+	n := -1
+	err = s.Content(ctx, f, func(piece []byte) error { n++; return w.Write(ctx, n, piece) })
+	if err = cmp.Or(err, w.Wait()); err != nil {
+		return err
+	}
+	var ahead ReadAhead
+	readBack := func(n int) ([]byte, error) { return ahead.read(ctx, s.bucket, w.Blob, n) }
+	if err := verified(f, readBack, func([]byte) error { return nil }); err != nil {
 		return err
 	}
 	a.Written = b.ID

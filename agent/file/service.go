@@ -75,9 +75,10 @@ type Upload struct {
 	fallback bool         // the bytes go to the store if the bucket fails
 	embedded bool         // the bytes go to the store even if there is a bucket
 	blob     *bucket.Blob // where they went otherwise
+	writer   *bucket.Writer
 }
 
-// Create reads an upload to its end and stores it as a file. It needs memory for one piece only. With an idempotency key that the caller has
+// Create reads an upload to its end and stores it as a file. It needs memory for a few pieces only. With an idempotency key that the caller has
 // used for the same file, it returns that one (replayed). If it returns an error, nothing is left of the file; if the node ends meanwhile,
 // nothing is left after a while.
 func (s *Service) Create(ctx context.Context, by tenancy.Actor, u Upload) (f *File, replayed bool, index uint64, err error) {
@@ -129,8 +130,11 @@ func (s *Service) write(ctx context.Context, f *stored, u *Upload, known bool) (
 	body, seekable := u.Body.(io.Seeker)
 	u.fallback = seekable && (f.Result || u.OfRun)
 	written, err = s.writePieces(ctx, f, u, known)
+	if u.writer != nil {
+		err = cmp.Or(err, u.writer.Wait())
+	}
 	if u.fallback && u.blob != nil && (bucket.Unavailable(err) || fault.Is(err, fault.Timeout)) {
-		f.Bytes, u.embedded, u.blob = 0, true, nil
+		f.Bytes, u.embedded, u.blob, u.writer = 0, true, nil, nil
 		if _, err = body.Seek(0, io.SeekStart); err == nil {
 			_, err = s.writePieces(ctx, f, u, known)
 		}
@@ -201,14 +205,15 @@ func (s *Service) send(ctx context.Context, u *Upload, piece writeArgs) error {
 			args := beginArgs{piece.TenantID, piece.FileID, piece.Announced, piece.Paid, id.New("")}
 			u.blob, _, err = s.c.begin.Do(ctx, s.store, "", args)
 		}
+		if u.blob != nil {
+			u.writer, err = s.bucket.NewWriter(ctx, u.blob, u.fallback)
+		}
 		if err != nil {
 			return err
 		}
 	}
-	if u.blob != nil && u.fallback {
-		return s.bucket.TryWrite(ctx, u.blob, piece.Piece, piece.Data)
-	} else if u.blob != nil {
-		return s.bucket.Write(ctx, u.blob, piece.Piece, piece.Data)
+	if u.writer != nil {
+		return u.writer.Write(ctx, piece.Piece, piece.Data)
 	}
 	return s.inTurn(ctx, func() error {
 		_, _, err := s.c.write.Do(ctx, s.store, "", piece)

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -81,7 +82,7 @@ func Reserve(tx storage.Tx, t *tenancy.Tenant, f *Description, token string, d t
 	if err := Discard(tx, t.ID, f.ID); err != nil {
 		return 0, err
 	}
-	u = &upload{Charged: charged(f.Bytes), Size: f.Bytes, SHA256: f.SHA256, Token: token, Due: tx.Now().Add(min(d, UploadTime))}
+	u = &upload{Charged: charged(f.Bytes), Size: f.Bytes, SHA256: f.SHA256, Token: token, Due: tx.Now().Add(min(d, UploadTime()))}
 	if err := quota.TakeFileBytes(tx, t, u.Charged); err != nil {
 		return 0, err
 	}
@@ -133,7 +134,10 @@ func (s *Service) appendToBlob(ctx context.Context, a *appendArgs) error {
 	if err != nil || blob == nil || a.Offset < u.Bytes {
 		return err
 	}
-	err = s.bucket.Write(ctx, blob, u.Pieces, a.Data)
+	w, err := s.bucket.NewWriter(ctx, blob, false)
+	if err == nil {
+		err = cmp.Or(w.Write(ctx, u.Pieces, a.Data), w.Wait())
+	}
 	a.Blob, a.Data = blob.ID, nil
 	return err
 }

@@ -59,7 +59,7 @@ func openUpload(tx storage.Tx, tenantID, fileID string, first bool) (*upload, er
 	if !first {
 		return nil, errGivenUp()
 	}
-	tx.Set(tenancy.DueKey(tenancy.DueFile, tx.Now().Add(UploadTime), tenantID, fileID), nil)
+	tx.Set(tenancy.DueKey(tenancy.DueFile, tx.Now().Add(UploadTime()), tenantID, fileID), nil)
 	return new(upload), feature.Files.Require(tx)
 }
 

@@ -14,7 +14,7 @@ type Files interface {
 	model.Files
 	Create(ctx context.Context, by tenancy.Actor, u file.Upload) (f *file.File, replayed bool, index uint64, err error)
 	Get(ctx context.Context, r storage.Read, tenantID, fileID string) (*file.File, uint64, error)
-	Piece(ctx context.Context, tenantID, fileID string, n int) ([]byte, error)
+	Piece(ctx context.Context, tenantID, fileID string, n int, ahead *file.ReadAhead) ([]byte, error)
 	Append(ctx context.Context, tenantID, fileID string, offset int64, piece []byte) (received int64, index uint64, err error)
 	Verify(ctx context.Context, tenantID string, f *file.Incoming) (text []byte, err error)
 }

@@ -286,7 +286,7 @@ func (in *Inbound) expectFiles(tx storage.Tx) (received []int64, err error) {
 	if k == nil {
 		k = new(state.InboundNote)
 	}
-	within := time.Duration(min(in.RemainingMS, file.UploadTime.Milliseconds())) * time.Millisecond
+	within := time.Duration(min(in.RemainingMS, file.UploadTime().Milliseconds())) * time.Millisecond
 	slot, err := in.takeUploadSlot(tx, within)
 	if err != nil {
 		return nil, err

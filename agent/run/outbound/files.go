@@ -17,6 +17,7 @@ import (
 // OutgoingFile is a file of a forwarded run, as its executor gets it.
 type OutgoingFile struct {
 	file.Description
+	ahead file.ReadAhead
 	// redacted replaces the stored bytes if the route has changed them.
 	redacted []byte
 }
@@ -57,7 +58,7 @@ func (s *Service) ReadPiece(ctx context.Context, tenantID string, f *OutgoingFil
 	if f.redacted != nil {
 		return f.redacted[offset:min(offset+file.PieceBytes, f.Bytes)], nil
 	}
-	return s.files.Piece(ctx, tenantID, f.ID, int(offset/file.PieceBytes))
+	return s.files.Piece(ctx, tenantID, f.ID, int(offset/file.PieceBytes), &f.ahead)
 }
 
 // takesFiles reports whether the files of earlier turns may go along. While the run is held, any

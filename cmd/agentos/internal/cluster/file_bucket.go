@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -34,22 +35,59 @@ the command and repeat it.`,
 				a.Say("files left to move: %d", b.EmbeddedFiles)
 			}
 		}),
-		&cobra.Command{
-			Use: "delete", Short: "Stop using a bucket that holds no files", Args: cli.NoArgs,
-			Example: "  agentos cluster file-bucket delete",
-			RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, _ []string) error {
-				if err := c.DeleteFileBucket(cmd.Context()); err != nil {
-					return err
-				}
-				return a.PrintDone("deleted", "file-bucket")
-			}),
-		},
+		fileBucketPruneCommand(a),
+		fileBucketDeleteCommand(a),
 	)
+}
+
+func fileBucketPruneCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "prune", Short: "Remove the objects of deleted files now",
+		Long: `Remove the objects of deleted files before their grace period ends. Disk images and backups in progress
+that still list those files lose them. Never run it on a copy of a cluster whose original you still need.`,
+		Example: "  agentos cluster file-bucket prune --older-than 0s",
+	}
+	olderThan := cmd.Flags().Duration("older-than", 0, "only files that were deleted at least this long ago (required)")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if !cmd.Flags().Changed("older-than") || *olderThan < 0 {
+			return cli.UsageError("--older-than must be given, and be 0s or more")
+		}
+		return nil
+	}
+	return fileBucketCall(a, cmd, func(c *client.Client, ctx context.Context) (*client.FileBucket, error) {
+		for {
+			b, err := c.PruneFileBucket(ctx, *olderThan)
+			if err != nil || !b.MoreToPrune {
+				return b, err
+			}
+			a.Say("pending deletions: %d", b.PendingDeletions)
+		}
+	})
+}
+
+func fileBucketDeleteCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "delete", Short: "Stop using a bucket that holds no files", Args: cli.NoArgs,
+		Example: "  agentos cluster file-bucket delete",
+	}
+	abandon := cmd.Flags().Bool("abandon", false, "leave the objects of deleted files and unfinished uploads in the bucket")
+	cmd.RunE = a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, _ []string) error {
+		remove := c.DeleteFileBucket
+		if *abandon {
+			remove = c.AbandonFileBucket
+		}
+		if err := remove(cmd.Context()); err != nil {
+			return err
+		}
+		return a.PrintDone("deleted", "file-bucket")
+	})
+	return cmd
 }
 
 func fileBucketPutCommand(a *cli.App) *cobra.Command {
 	var s3 client.BackupS3
 	var secrets s3Secrets
+	var grace time.Duration
 	cmd := &cobra.Command{
 		Use: "put", Short: "Set the bucket for new files, or replace its credentials",
 		Long: `Set the bucket for new files, or replace its credentials. The node first writes, reads and deletes an
@@ -58,14 +96,18 @@ object there. Every member needs the seal key, and must be able to reach the buc
 It also resumes suspended deletions. Never run it on a copy of a cluster whose original you still need:
 the copy would delete the original's files.`,
 		Example: "  agentos cluster file-bucket put --s3-endpoint https://s3.example.com --s3-bucket files --s3-credentials environment",
-		PreRunE: func(*cobra.Command, []string) (err error) {
+		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if cmd.Flags().Changed("grace-period") && grace < time.Second {
+				return cli.UsageError("--grace-period must be at least 1s")
+			}
 			s3.SecretKey, s3.SessionToken, err = secrets.read()
 			return err
 		},
 	}
 	secrets.bucketFlags(cmd.Flags(), &s3)
+	cmd.Flags().DurationVar(&grace, "grace-period", 0, "how long the objects of deleted files stay; unchanged when left out, and 7d at first")
 	return fileBucketCall(a, cmd, func(c *client.Client, ctx context.Context) (*client.FileBucket, error) {
-		return c.PutFileBucket(ctx, s3)
+		return c.PutFileBucketSettings(ctx, client.FileBucketSettings{S3: s3, GracePeriodSeconds: int64(grace.Seconds())})
 	})
 }
 
@@ -91,4 +133,9 @@ func fileBucketRows(t *cli.Table, b *client.FileBucket) {
 	t.Row("files to move", b.EmbeddedFiles)
 	t.Row("unfinished uploads", b.UnfinishedUploads)
 	t.Row("pending deletions", b.PendingDeletions)
+	t.Row("reclaimable bytes", b.ReclaimableBytes)
+	t.Row("grace period", time.Duration(b.GracePeriodSeconds)*time.Second)
+	if b.RemovalSuspended {
+		t.Row("removal", "suspended: stop all copies of this cluster, then repeat 'put'")
+	}
 }

@@ -1,0 +1,94 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"fmt"
+
+	"github.com/nexixai/agentos/backup"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
+)
+
+const keyPurpose = "the key of a file"
+
+// newKey returns a value for Blob.Key.
+func newKey(seal backup.Sealer) ([]byte, error) {
+	key := make([]byte, 32)
+	_, _ = rand.Read(key)
+	return seal.Seal(keyPurpose, key)
+}
+
+// withKey returns b with its key. The first writer provides that, because commands have no seal key.
+func (s *Service) withKey(ctx context.Context, b *Blob) (*Blob, error) {
+	if !b.NeedsKey {
+		return b, nil
+	}
+	v, err := s.state(ctx, storage.Read{})
+	if err != nil || v.settings == nil {
+		return nil, cmp.Or(err, errReleased())
+	}
+	keyed := *b
+	if err = s.checkSeal(v.settings); err == nil {
+		keyed.Key, err = newKey(s.o.Seal)
+	}
+	if err != nil {
+		return nil, s.forTenant(ctx, b, err)
+	}
+	b, _, err = s.o.Commands.key.Do(ctx, s.o.Store, "", keyed) // with an id, the store would keep the result
+	return b, err
+}
+
+func evalKey(tx storage.Tx, keyed Blob) (*Blob, error) {
+	b, err := Find(tx, keyed.TenantID, keyed.FileID)
+	if err != nil || b == nil || b.ID != keyed.ID {
+		return nil, cmp.Or(err, errReleased())
+	}
+	if b.NeedsKey {
+		b.Key, b.NeedsKey = keyed.Key, false
+	}
+	return b, jsonkv.Set(tx, blobKey(b.TenantID, b.FileID), b)
+}
+
+// seal encrypts the piece with the number n for its object's name, so that none can replace another.
+func (b *Blob) seal(seal backup.Sealer, n int, piece []byte) ([]byte, error) {
+	if b.Key == nil {
+		return seal.Seal(objectPurpose(b.object(n)), piece)
+	}
+	aead, err := b.aead(seal)
+	if err != nil {
+		return nil, err
+	}
+	return aead.Seal(nil, nil, piece, []byte(b.object(n))), nil
+}
+
+// open decrypts the output of seal, or returns errDamaged.
+func (b *Blob) open(seal backup.Sealer, n int, sealed []byte) (piece []byte, err error) {
+	var aead cipher.AEAD
+	if b.Key == nil {
+		piece, err = seal.Open(objectPurpose(b.object(n)), sealed)
+	} else if aead, err = b.aead(seal); err == nil {
+		piece, err = aead.Open(nil, nil, sealed, []byte(b.object(n)))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("object %s: %w", b.object(n), errDamaged)
+	}
+	return piece, nil
+}
+
+func (b *Blob) aead(seal backup.Sealer) (cipher.AEAD, error) {
+	key, err := seal.Open(keyPurpose, b.Key)
+	if err != nil {
+		return nil, err
+	}
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(block)
+}
+
+func objectPurpose(name string) string { return "the file object " + name }
