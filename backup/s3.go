@@ -6,31 +6,35 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-	"github.com/nexixai/agentos/internal/id"
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/safehttp"
-	"github.com/nexixai/agentos/internal/textfile"
 )
 
-// bucket is a place at a server that speaks the S3 protocol.
+// bucket is a place at a server that speaks the S3 protocol. It is safe for concurrent use, and each
+// of its calls ends without a deadline from the caller.
 type bucket struct {
-	client     *minio.Client
+	endpoint   *url.URL
 	transport  *http.Transport
+	keys       keySource
 	name       string
 	prefix     string
 	encryption encrypt.ServerSide // nil leaves it to the bucket
+	anyRegion  bool               // the settings name no region, so the server may
+
+	region    atomic.Pointer[string]
+	notBefore atomic.Int64 // from Retry-After, in Unix milliseconds
+	cleared   sync.Once
 }
 
 // defaultRegion is the region of a target that names none.
@@ -43,8 +47,7 @@ func openBucket(ctx context.Context, s *S3, policy safehttp.Policy) (*bucket, er
 	if err != nil {
 		return nil, err
 	}
-	b := &bucket{transport: policy.Transport(), name: s.Bucket, prefix: s.Prefix}
-	b.transport.ResponseHeaderTimeout, b.transport.MaxIdleConnsPerHost = stall, 16
+	b := &bucket{endpoint: u, transport: newTransport(policy), name: s.Bucket, prefix: s.Prefix}
 	switch s.Encryption {
 	case EncryptS3:
 		b.encryption = encrypt.NewSSE()
@@ -53,83 +56,41 @@ func openBucket(ctx context.Context, s *S3, policy safehttp.Policy) (*bucket, er
 			return nil, err
 		}
 	}
-	o := minio.Options{Secure: u.Scheme == "https", Region: s.Region, Transport: &patient{next: b.transport}, MaxRetries: 3}
-	if o.Creds, err = s.credentials(&http.Client{Transport: b.transport, Timeout: stall}); err != nil {
+	if b.keys, err = s.keySource(policy); err != nil {
 		return nil, err
 	}
-	unnamed := s.Region == defaultRegion
-	if unnamed {
-		o.Region = cmp.Or(s3utils.GetRegionFromURL(*u), defaultRegion)
+	b.region.Store(new(s.Region))
+	if b.anyRegion = s.Region == defaultRegion || s.Region == ""; b.anyRegion {
+		b.region.Store(new(cmp.Or(s3utils.GetRegionFromURL(*u), defaultRegion)))
+		// Any request can learn the region, but a server may reset an upload instead of answering it.
+		_, _ = b.try(ctx, firstIdle, b.probe)
 	}
-	if b.client, err = minio.New(u.Host, &o); err != nil || !unnamed {
-		return b, err
-	}
-	if region := regionIn(b.probe(ctx)); region != "" && region != o.Region {
-		o.Region = region
-		b.client, err = minio.New(u.Host, &o)
-	}
-	return b, err
-}
-
-// regionIn returns the region that a server names when it refuses a request for another, or "".
-func regionIn(err error) string {
-	r := minio.ToErrorResponse(err)
-	if _, expected, named := strings.Cut(r.Message, "expecting '"); named {
-		r.Region, _, _ = strings.Cut(expected, "'")
-	}
-	if !id.Valid(r.Region) {
-		return ""
-	}
-	return r.Region
-}
-
-// patient holds requests back for as long as the server has asked. The library's retries would not.
-type patient struct {
-	next      http.RoundTripper
-	notBefore atomic.Int64 // Unix milliseconds
-}
-
-// RoundTrip implements http.RoundTripper.
-func (p *patient) RoundTrip(req *http.Request) (*http.Response, error) {
-	if wait := time.Until(time.UnixMilli(p.notBefore.Load())); wait > stall/2 {
-		return nil, fmt.Errorf("the server asks to wait %v", wait.Round(time.Second))
-	} else if wait > 0 {
-		retry.Wait(req.Context(), nil, wait)
-	}
-	resp, err := p.next.RoundTrip(req)
-	if err == nil && resp.StatusCode >= 400 {
-		p.notBefore.Store(time.Now().Add(safehttp.RetryAfter(resp.Header)).UnixMilli())
-	}
-	return resp, err
+	return b, nil
 }
 
 func (b *bucket) close() { b.transport.CloseIdleConnections() }
 
 // probe makes the smallest request for the bucket.
-func (b *bucket) probe(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	return (<-b.client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + "agentos-", MaxKeys: 1})).Err
+func (b *bucket) probe(c minio.Core) error {
+	_, err := c.ListObjectsV2(b.name, b.prefix+"agentos-", "", "", "/", 1)
+	return err
 }
 
 func (b *bucket) check(ctx context.Context) error {
-	err := b.probe(ctx)
-	if minio.ToErrorResponse(err).Code == "AccessDenied" { // a key may be allowed to write, and not to list
+	err := b.do(foreground(ctx), b.probe)
+	// A key may be allowed to write, and not to list. Background work waits for a busy S3 server.
+	if code := codeOf(err); code == minio.AccessDenied || code != "" && transient(err) && inBackground(ctx) {
 		return nil
 	}
-	return inWords(err)
+	return err
 }
 
 func (b *bucket) put(ctx context.Context, name string, r io.Reader, size int64, check func(io.Reader) error) error {
-	b.clear(ctx)
-	// A server shows an object only when all of it has arrived. Content-MD5 is the one checksum that all servers know.
-	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, r, size, minio.PutObjectOptions{
-		ContentType: "application/x-tar", SendContentMd5: true, ServerSideEncryption: b.encryption,
-	})
-	if err != nil {
-		return inWords(err)
+	b.cleared.Do(func() { b.clear(ctx) })
+	if err := b.upload(ctx, b.prefix+name, r, size); err != nil {
+		return err
 	}
-	err = readBack(ctx, b, name, check)
+	err := readBack(ctx, b, name, check)
 	// The list of deleted tenants has replaced the only other one. A restore reports a damaged list,
 	// but can't notice a missing one.
 	if err == nil || errors.Is(err, errUnchecked) || strings.HasSuffix(name, deletedSuffix) {
@@ -138,92 +99,114 @@ func (b *bucket) put(ctx context.Context, name string, r io.Reader, size int64, 
 	return errors.Join(fmt.Errorf("read again: %w", err), b.delete(ctx, name))
 }
 
+// open returns fs.ErrNotExist for a missing object. A download that breaks is resumed.
 func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, error) {
-	o, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
-	return o, inWords(err)
+	d, etag := &download{}, ""
+	get := func(c minio.Core) error {
+		var o minio.GetObjectOptions
+		if d.offset > 0 {
+			o.Set("Range", fmt.Sprintf("bytes=%d-", d.offset))
+		}
+		body, info, header, err := c.GetObject(ctx, b.name, b.prefix+name, o)
+		if err != nil {
+			return err
+		}
+		d.ReadCloser = body
+		switch {
+		case d.offset == 0:
+			etag = info.ETag
+		case info.ETag != etag:
+			err = fmt.Errorf("%s was replaced during its download", name)
+		case header.Get("Content-Range") == "": // a proxy has ignored the range
+			_, err = io.CopyN(io.Discard, body, d.offset)
+		}
+		return err
+	}
+	d.resume = func(p []byte) (n int, err error) {
+		failed := b.do(ctx, func(c minio.Core) error {
+			d.Close()
+			if err = get(c); err == nil {
+				if n, err = d.ReadCloser.Read(p); n > 0 || err == io.EOF {
+					return nil
+				}
+			}
+			return err
+		})
+		d.failed = failed
+		return n, cmp.Or(failed, err)
+	}
+	if err := b.do(ctx, get); codeOf(err) == minio.NoSuchKey {
+		return nil, fmt.Errorf("%s: %w (NoSuchKey)", name, fs.ErrNotExist)
+	} else if err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// download is the content of an object, from as many responses as it takes.
+type download struct {
+	io.ReadCloser
+	offset int64
+	failed error
+	// resume replaces the response and reads from it. An attempt that yields no byte has failed.
+	resume func([]byte) (int, error)
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	if d.failed != nil {
+		return 0, d.failed
+	}
+	n, err := d.ReadCloser.Read(p)
+	if n == 0 && err != nil && err != io.EOF {
+		n, err = d.resume(p)
+	}
+	if d.offset += int64(n); n > 0 {
+		return n, nil // the body repeats its error
+	}
+	return 0, err
 }
 
 // clear removes the parts of uploads that were broken off long ago, which cost money and are in no list. Not every server can.
 func (b *bucket) clear(ctx context.Context) {
-	for u := range b.client.ListIncompleteUploads(ctx, b.name, b.prefix+"agentos-", true) {
-		if u.Err == nil && time.Since(u.Initiated) > 24*time.Hour {
-			_ = b.client.RemoveIncompleteUpload(ctx, b.name, u.Key)
+	_, _ = b.try(ctx, 4*firstIdle, func(c minio.Core) error {
+		found, err := c.ListMultipartUploads(ctx, b.name, b.prefix+"agentos-", "", "", "", 1000)
+		for _, u := range found.Uploads {
+			if err == nil && time.Since(u.Initiated) > 24*time.Hour {
+				err = c.AbortMultipartUpload(ctx, b.name, u.Key, u.UploadID)
+			}
 		}
-	}
+		return err
+	})
 }
 
 func (b *bucket) list(ctx context.Context) (names []string, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for o := range b.client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + "agentos-"}) {
-		if o.Err != nil {
-			return nil, inWords(o.Err)
+	for token := ""; ; {
+		var page minio.ListBucketV2Result
+		if err := b.do(ctx, func(c minio.Core) (err error) {
+			page, err = c.ListObjectsV2(b.name, b.prefix+"agentos-", "", token, "/", 0)
+			return err
+		}); err != nil {
+			return nil, err
 		}
-		names = append(names, strings.TrimPrefix(o.Key, b.prefix))
+		for _, o := range page.Contents {
+			names = append(names, strings.TrimPrefix(o.Key, b.prefix))
+		}
+		if !page.IsTruncated {
+			return names, nil
+		}
+		if page.NextContinuationToken == token {
+			return nil, errors.New("the server repeats a page of its listing")
+		}
+		token = page.NextContinuationToken
 	}
-	return names, nil
 }
 
 func (b *bucket) delete(ctx context.Context, name string) error {
-	return inWords(b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
-}
-
-// inWords returns a server's error with its code, which the library leaves out.
-func inWords(err error) error {
-	if r, ok := errors.AsType[minio.ErrorResponse](err); ok && r.Code != "" {
-		return fmt.Errorf("%s (%s)", strings.TrimSuffix(r.Message, "."), r.Code)
-	}
-	if why := safehttp.CertificateTrouble(err); why != "" {
-		return fmt.Errorf("the server can't be reached%s", why)
+	err := b.do(ctx, func(c minio.Core) error {
+		return c.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+	})
+	if codeOf(err) == minio.NoSuchKey {
+		return nil
 	}
 	return err
-}
-
-// The values of S3.Credentials. Neither is a default, and no metadata service is ever asked.
-const (
-	// FromEnvironment takes the keys in the file that AWS_SHARED_CREDENTIALS_FILE names, or else those
-	// in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
-	FromEnvironment = "environment"
-	// FromWebIdentity exchanges the token in AWS_WEB_IDENTITY_TOKEN_FILE for keys of AWS_ROLE_ARN, at
-	// AWS_ENDPOINT_URL_STS. That address comes from the environment too, so that nobody can direct the
-	// token elsewhere through the API.
-	FromWebIdentity = "web_identity"
-)
-
-// credentials returns the keys for a bucket. s holds its secrets in plain form.
-func (s *S3) credentials(client *http.Client) (*credentials.Credentials, error) {
-	switch s.Credentials {
-	case FromEnvironment:
-		if file := os.Getenv("AWS_SHARED_CREDENTIALS_FILE"); file != "" {
-			return credentials.NewFileAWSCredentials(file, ""), nil
-		}
-		if err := requireEnv("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"); err != nil {
-			return nil, err
-		}
-		return credentials.NewEnvAWS(), nil
-	case FromWebIdentity:
-		if err := requireEnv("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN", "AWS_ENDPOINT_URL_STS"); err != nil {
-			return nil, err
-		}
-		return credentials.New(&credentials.STSWebIdentity{
-			Client: client, STSEndpoint: os.Getenv("AWS_ENDPOINT_URL_STS"), RoleARN: os.Getenv("AWS_ROLE_ARN"),
-			GetWebIDTokenExpiry: func() (*credentials.WebIdentityToken, error) {
-				token, err := textfile.ReadKey(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"))
-				return &credentials.WebIdentityToken{Token: token}, err
-			},
-		}), nil
-	}
-	if s.SecretKey == nil {
-		return nil, errors.New("the secret of the access key is missing")
-	}
-	return credentials.NewStaticV4(s.AccessKeyID, *s.SecretKey, *cmp.Or(s.SessionToken, new(string))), nil
-}
-
-func requireEnv(names ...string) error {
-	for _, name := range names {
-		if os.Getenv(name) == "" {
-			return fmt.Errorf("the credentials come from the environment, which lacks %s", name)
-		}
-	}
-	return nil
 }

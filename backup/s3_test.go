@@ -36,6 +36,7 @@ func (s *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	name := path.Base(r.URL.Path)
+	w.Header().Set("ETag", `"1"`)
 	switch {
 	case name == "bucket":
 		fmt.Fprint(w, "<ListBucketResult></ListBucketResult>")
@@ -86,7 +87,7 @@ func TestTargets_ReadBack(t *testing.T) {
 		reason string
 	}{
 		"403":                   {refuse(403, "AccessDenied"), true, "could not be checked: No (AccessDenied)"},
-		"503":                   {refuse(503, "SlowDown"), true, "could not be checked: No (SlowDown)"},
+		"503, then 403":         {refuse(503, "SlowDown"), true, "could not be checked: No (AccessDenied)"},
 		"no body":               {breakOff(0), true, "could not be checked"},
 		"broken off":            {breakOff(700), true, "could not be checked"},
 		"broken off at a block": {breakOff(1024), true, "could not be checked"},
@@ -98,7 +99,15 @@ func TestTargets_ReadBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s3 := &fakeS3{get: c.get, objects: map[string][]byte{}}
+			// The client repeats a read, for minutes in the background, until it is refused.
+			reads := map[string]int{}
+			s3 := &fakeS3{objects: map[string][]byte{}, get: func(w http.ResponseWriter, object []byte) {
+				if reads[string(object)]++; reads[string(object)] > 2 && c.kept {
+					refuse(403, "AccessDenied")(w, object)
+				} else {
+					c.get(w, object)
+				}
+			}}
 			server := httptest.NewServer(s3)
 			defer server.Close()
 			failure := firstAttempt(t, backup.Target{S3: withKey(server.URL)}).LastFailure

@@ -164,3 +164,14 @@ func (f S3Fault) Times(n int64) S3Fault {
 func (f S3Fault) When(match func(*http.Request) bool) S3Fault {
 	return func(w http.ResponseWriter, r *http.Request) bool { return match(r) && f(w, r) }
 }
+
+// S3Keys responds as a token service does, with an access key and S3Secret.
+func S3Keys(access string, validFor time.Duration) S3Fault {
+	return func(w http.ResponseWriter, r *http.Request) bool {
+		return S3Page(http.StatusOK, fmt.Sprintf(`<AssumeRoleWithWebIdentityResponse
+			xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult><Credentials>
+			<AccessKeyId>%s</AccessKeyId><SecretAccessKey>%s</SecretAccessKey><Expiration>%s</Expiration>
+			</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`,
+			access, S3Secret, time.Now().Add(validFor).UTC().Format(time.RFC3339)))(w, r)
+	}
+}

@@ -96,11 +96,12 @@ func (b *Bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		content, err = b.Get(r.Context(), r.URL.Path, 0)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		status = http.StatusNotFound
+		status, content = http.StatusNotFound, []byte("<Error><Code>NoSuchKey</Code></Error>")
 	} else if err != nil {
 		status = http.StatusServiceUnavailable
 	}
 	w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+	w.Header().Set("X-Amz-Request-Id", "1")
 	w.WriteHeader(status)
 	_, _ = w.Write(content)
 }
