@@ -83,7 +83,7 @@ func (g Gates) Check(released, now []string) (problems []string) {
 	}
 	for _, path := range added {
 		report("%s is new, and a leader of the latest release drops it: tests/stable/gates.txt must have a line %q "+
-			"(see docs/stability.md)", path, path+": feature.NAME")
+			"(see docs/releasing.md)", path, path+": feature.NAME")
 	}
 	return problems
 }
