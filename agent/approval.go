@@ -32,7 +32,7 @@ func (t *Tool) usesSeparateApprover() bool {
 
 // checkSeparateApprover refuses separate_approver where no call needs an approval.
 func (t *Tool) checkSeparateApprover() error {
-	const hint = "separate_approver says who approves, and needs approval: always"
+	const hint = "separate_approver requires approval: always"
 	approved, tools := t.Approval == Always, t.serverSettings().Tools
 	for _, name := range t.NamedTools() {
 		own := tools[name]

@@ -19,9 +19,10 @@ func (t *Tool) ModelSchema() json.RawMessage { return t.Bind.Hide(t.InputSchema)
 func (t *Tool) checkCaller() error {
 	switch {
 	case t.SendCaller && (t.Kind == KindAgent || t.Kind == KindSearch):
-		return fault.Invalid("tool.send_caller", "A tool of kind %s has no server that could be told its caller.", t.Kind)
+		return fault.Invalid("tool.send_caller", "send_caller is not supported for tools of kind %s.", t.Kind)
 	case len(t.Bind) > 0 && t.Kind == KindAgent:
-		return fault.Invalid("tool.bind", "Bind the tools of the called agent instead; its runs have the same caller.")
+		return fault.Invalid("tool.bind",
+			"bind is not supported for tools of kind agent; set bind on the called agent's tools instead.")
 	}
 	if err := t.Bind.Validate(); err != nil || t.Kind == mcp {
 		return err
@@ -29,7 +30,7 @@ func (t *Tool) checkCaller() error {
 	declared, err := t.Bind.Declared(t.InputSchema)
 	for _, name := range t.Bind.Names() {
 		if declared[name] == "" {
-			return fault.Invalid("tool.bind."+name, "The input schema has no property %s that could be bound.", name)
+			return fault.Invalid("tool.bind."+name, "The bound argument %s must be a property of input_schema.", name)
 		}
 	}
 	return err
@@ -111,7 +112,7 @@ func (t *Tool) unboundWarnings() (warnings []string) {
 			}
 		}
 		if len(without) > 0 {
-			const format = "These tools have no argument %s, so they serve all callers alike: %s."
+			const format = "These tools have no argument %s to bind, so they are not restricted by caller: %s."
 			warnings = append(warnings, fmt.Sprintf(format, name, fault.Enumerate(without)))
 		}
 	}

@@ -245,7 +245,8 @@ func (c *Catalog) RefreshTool(ctx context.Context, by tenancy.Actor, toolID stri
 		return nil, 0, err
 	}
 	if t.Kind != mcp && t.Card == nil {
-		return nil, 0, fault.New(fault.Conflict, "%s is no server: its definition is what was put.", toolID).With("field", "tool_id")
+		return nil, 0, fault.New(fault.Conflict, "%s can't be refreshed: only MCP servers and A2A agents support refresh.",
+			toolID).With("field", "tool_id")
 	}
 	former, updated := t.Offers, t.UpdatedAt
 	if err := c.pin(ctx, t); err != nil {
@@ -287,5 +288,6 @@ func (c *Catalog) readOnly(toolID string) error {
 	if !slices.ContainsFunc(c.builtins, func(t Tool) bool { return t.ID == toolID }) {
 		return nil
 	}
-	return fault.New(fault.Conflict, "%s is builtin and can't be changed; put a tool under another id.", toolID).With("field", "tool_id")
+	return fault.New(fault.Conflict, "%s is a built-in tool and can't be changed; use a different tool id.",
+		toolID).With("field", "tool_id")
 }

@@ -188,5 +188,6 @@ func (c *Commands) releaseNames(tx storage.Tx, tenantID, toolID string) error {
 
 // sameName returns the error for a tool that models could not distinguish from another one.
 func sameName(name, holder string) error {
-	return fault.New(fault.Conflict, "Models would know this tool by the name %s, which is that of %s; choose another id.", name, holder).With("field", "tool_id")
+	return fault.New(fault.Conflict, "The tool's function name %s is already used by %s; choose a different tool id.",
+		name, holder).With("field", "tool_id")
 }

@@ -69,11 +69,12 @@ func (d *Details) Normalize(field string, checkSchema func(json.RawMessage) erro
 	case !slices.Contains([]string{KindAgent, KindTool, KindModel}, d.Kind):
 		return fault.Invalid(field+".kind", "The kind must be agent, tool or model.")
 	case len(d.Name) > maxName || !utf8.ValidString(d.Name):
-		return fault.Invalid(field+".name", "The name has to be UTF-8 of at most %d bytes.", maxName)
+		return fault.Invalid(field+".name", "name must be valid UTF-8 and at most %d bytes.", maxName)
 	case len(d.Description) > maxDescription || !utf8.ValidString(d.Description):
-		return fault.Invalid(field+".description", "The description has to be UTF-8 of at most %d bytes.", maxDescription)
+		return fault.Invalid(field+".description", "description must be valid UTF-8 and at most %d bytes.", maxDescription)
 	case d.Outside != nil && (len(d.Outside.FileTypes) > maxFileTypes || len(strings.Join(d.Outside.FileTypes, "")) > maxFileTypes*maxName):
-		return fault.Invalid(field+".outside_agent", "An agent names at most %d media types of %d bytes.", maxFileTypes, maxName)
+		return fault.Invalid(field+".outside_agent", "outside_agent must list at most %d media types of up to %d bytes each.",
+			maxFileTypes, maxName)
 	}
 	if d.InputSchema, err = compactSchema("input", field+".input_schema", d.InputSchema, checkSchema); err != nil {
 		return err

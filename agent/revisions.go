@@ -129,7 +129,8 @@ func (c *Commands) evalRevert(tx storage.Tx, r revert) (Agent, error) {
 		return Agent{}, err
 	}
 	if !found {
-		return Agent{}, fault.New(fault.NotFound, "The agent has no revision %d; see GET /v1/agents/%s/revisions for those there are.", r.Revision, r.ID)
+		return Agent{}, fault.New(fault.NotFound,
+			"The agent has no revision %d; see GET /v1/agents/%s/revisions for the available revisions.", r.Revision, r.ID)
 	}
 	a.RunRetentionMS, a.A2A = current.RunRetentionMS, current.A2A
 	_, err = c.store(tx, r.By, &a, map[string]any{"revision": r.Revision})
@@ -139,7 +140,7 @@ func (c *Commands) evalRevert(tx storage.Tx, r revert) (Agent, error) {
 // RevertAgent makes an agent what it was in a former revision, or returns fault.NotFound.
 func (c *Catalog) RevertAgent(ctx context.Context, by tenancy.Actor, agentID string, revision int64) (*Agent, uint64, error) {
 	if revision < 1 {
-		return nil, 0, fault.Invalid("revert.revision", "A revision is a number from 1 on.")
+		return nil, 0, fault.Invalid("revert.revision", "revision must be at least 1.")
 	}
 	a, index, err := c.commands.revertAgent.Do(ctx, c.store, id.New(id.Command), revert{By: by.ForTenant(), ID: agentID, Revision: revision})
 	if err != nil {

@@ -60,23 +60,24 @@ func (a *Agent) normalize() error {
 	case !id.Valid(a.ID):
 		return badID("agent_id")
 	case !slices.Contains([]string{"", Tenant, Public}, a.A2A):
-		return fault.Invalid("agent.a2a", "An agent is offered by the Agent2Agent protocol to none, tenant or public.")
+		return fault.Invalid("agent.a2a", "a2a must be none, tenant or public.")
 	case !slices.Contains([]string{"", RunMemory, UserMemory, AgentMemory, PartnerMemory}, a.MemoryOwner):
-		return fault.Invalid("agent.memory_owner", "The owner of an agent's memory must be run, user, agent, partner or tenant.")
+		return fault.Invalid("agent.memory_owner", "memory_owner must be run, user, agent, partner or tenant.")
 	case a.Status != Active && a.Status != Inactive && a.Status != Deprecated:
 		return fault.Invalid("agent.status", "An agent's status must be active, inactive or deprecated.")
 	case !ValidModelRef(a.ModelRef):
-		return fault.Invalid("agent.model_ref", "A model is named by tier:fast, tier:balanced, tier:premium, its id, or backend/model.")
+		return fault.Invalid("agent.model_ref",
+			"model_ref must be tier:fast, tier:balanced, tier:premium, a model id, or BACKEND/MODEL.")
 	case a.OnlyTool != "" && (!id.ValidTool(a.OnlyTool) || !slices.Equal(a.ToolIDs, []string{a.OnlyTool})):
-		return fault.Invalid("agent.only_tool", "only_tool is a tool's id, and tool_ids may name no other.")
+		return fault.Invalid("agent.only_tool", "only_tool must be a valid tool id, and tool_ids must not list any other tool.")
 	case len(a.ToolIDs) > maxTools:
-		return fault.Invalid("agent.tool_ids", "An agent has at most %d tools.", maxTools)
+		return fault.Invalid("agent.tool_ids", "tool_ids must contain at most %d tools.", maxTools)
 	case a.PolicyID != "" && !id.Valid(a.PolicyID):
 		return badID("agent.policy_id")
 	}
 	for i, tool := range a.ToolIDs {
 		if !id.ValidTool(tool) {
-			return fault.Invalid("agent.tool_ids", "A tool id must be \"tool.\" and a dotted name; entry %d is not.", i)
+			return fault.Invalid("agent.tool_ids", "tool_ids[%d] must be \"tool.\" followed by a name, such as tool.orders.", i)
 		}
 		if slices.Contains(a.ToolIDs[:i], tool) {
 			return fault.Invalid("agent.tool_ids", "The tool %s is listed twice.", tool)
@@ -92,7 +93,7 @@ func (a *Agent) normalize() error {
 		{"agent.instructions", a.Instructions, maxInstructions},
 	} {
 		if len(text.value) > text.most || !utf8.ValidString(text.value) {
-			return fault.Invalid(text.field, "The text has to be UTF-8 of at most %d bytes.", text.most)
+			return fault.Invalid(text.field, "%s must be valid UTF-8 and at most %d bytes.", text.field, text.most)
 		}
 	}
 	if err := a.validateParameters(); err != nil {
@@ -145,15 +146,16 @@ func ParseRunDefaults(raw json.RawMessage) (RunDefaults, error) {
 	}
 	switch {
 	case d.Priority != nil && *d.Priority != "low" && *d.Priority != "normal" && *d.Priority != "high":
-		return d, fault.Invalid("agent.run_defaults.priority", "A priority must be low, normal or high.")
+		return d, fault.Invalid("agent.run_defaults.priority", "run_defaults.priority must be low, normal or high.")
 	case d.TimeoutMS != nil && (*d.TimeoutMS < 1 || *d.TimeoutMS > MaxTimeoutMS):
-		return d, fault.Invalid("agent.run_defaults.timeout_ms", "A time-out must be 1 to %d milliseconds.", MaxTimeoutMS)
+		return d, fault.Invalid("agent.run_defaults.timeout_ms", "run_defaults.timeout_ms must be between 1 and %d.", MaxTimeoutMS)
 	case d.MaxWaitMS != nil && (*d.MaxWaitMS < 0 || *d.MaxWaitMS > MaxWaitMS):
-		return d, fault.Invalid("agent.run_defaults.max_wait_ms", "A run waits 0 to %d milliseconds longer for calls.", MaxWaitMS)
+		return d, fault.Invalid("agent.run_defaults.max_wait_ms", "run_defaults.max_wait_ms must be between 0 and %d.", MaxWaitMS)
 	case d.MaxParallelCalls != nil && (*d.MaxParallelCalls < 1 || *d.MaxParallelCalls > MaxParallelCalls):
-		return d, fault.Invalid("agent.run_defaults.max_parallel_calls", "A run makes 1 to %d tool calls at a time.", MaxParallelCalls)
+		return d, fault.Invalid("agent.run_defaults.max_parallel_calls",
+			"run_defaults.max_parallel_calls must be between 1 and %d.", MaxParallelCalls)
 	case d.MaxSteps != nil && (*d.MaxSteps < 1 || *d.MaxSteps > MaxSteps):
-		return d, fault.Invalid("agent.run_defaults.max_steps", "A run takes 1 to %d steps.", MaxSteps)
+		return d, fault.Invalid("agent.run_defaults.max_steps", "run_defaults.max_steps must be between 1 and %d.", MaxSteps)
 	}
 	if err := ValidateLimits("agent.run_defaults", d.MaxTokens, d.MaxCostUSD); err != nil {
 		return d, err
@@ -164,7 +166,7 @@ func ParseRunDefaults(raw json.RawMessage) (RunDefaults, error) {
 // ValidateMaxHops checks the value of a field max_hops, which may be nil.
 func ValidateMaxHops(field string, hops *int) error {
 	if hops != nil && (*hops < 0 || *hops > MaxHops) {
-		return fault.Invalid(field, "A run crosses 0 to %d organisations.", MaxHops)
+		return fault.Invalid(field, "max_hops must be between 0 and %d.", MaxHops)
 	}
 	return nil
 }
@@ -204,21 +206,23 @@ func (t *Tool) normalize(kinds []string) error {
 	}
 	switch {
 	case !id.ValidTool(t.ID):
-		return fault.Invalid("tool_id", "A tool id must be \"tool.\" and a dotted name of letters, digits, '.', '_' and '-', at most %d bytes long.", id.MaxLen)
+		return fault.Invalid("tool_id",
+			"A tool id must start with \"tool.\", contain only letters, digits, '.', '_' and '-', and be at most %d bytes, such "+
+				"as tool.orders.", id.MaxLen)
 	case len(t.Name) > maxToolName:
-		return fault.Invalid("tool_id", "A tool's name can have at most %d characters, the most that models accept.", maxToolName)
+		return fault.Invalid("tool_id", "A tool's name must be at most %d characters, the maximum that models accept.", maxToolName)
 	case !slices.Contains([]string{"http", "agent", "mcp", "worker", KindA2A, KindSearch}, t.Kind) && !slices.Contains(kinds, t.Kind):
 		return fault.Invalid("tool.kind", "A tool's kind must be http, worker, mcp, a2a, agent or search.")
 	case t.Approval != "" && t.Approval != "never" && t.Approval != Always:
 		return fault.Invalid("tool.approval", "A tool's approval must be never or always.")
 	case t.WaitMS < 0 || t.WaitMS > MaxWaitMS:
-		return fault.Invalid("tool.wait_ms", "A call waits 1 to %d milliseconds.", MaxWaitMS)
+		return fault.Invalid("tool.wait_ms", "wait_ms must be between 1 and %d.", MaxWaitMS)
 	case len(t.Description) > maxDescription || !utf8.ValidString(t.Description):
-		return fault.Invalid("tool.description", "The text has to be UTF-8 of at most %d bytes.", maxDescription)
+		return fault.Invalid("tool.description", "description must be valid UTF-8 and at most %d bytes.", maxDescription)
 	case !isObject(t.InputSchema) || len(t.InputSchema) > maxSchema:
-		return fault.Invalid("tool.input_schema", "The input schema has to be a JSON Schema object of at most %d bytes.", maxSchema)
+		return fault.Invalid("tool.input_schema", "input_schema must be a JSON Schema object of at most %d bytes.", maxSchema)
 	case len(t.Config) > 0 && !isObject(t.Config) || len(t.Config) > t.configLimit():
-		return fault.Invalid("tool.config", "The configuration has to be a JSON object of at most %d bytes.", t.configLimit())
+		return fault.Invalid("tool.config", "config must be a JSON object of at most %d bytes.", t.configLimit())
 	}
 	return t.checkCaller()
 }
@@ -235,11 +239,11 @@ func compactSchema(role, field string, raw json.RawMessage, check func(json.RawM
 		return nil, nil
 	}
 	if !isObject(raw) || len(raw) > maxSchema {
-		return nil, fault.Invalid(field, "The %s schema has to be a JSON Schema object of at most %d bytes.", role, maxSchema)
+		return nil, fault.Invalid(field, "The %s schema must be a JSON Schema object of at most %d bytes.", role, maxSchema)
 	}
 	var line bytes.Buffer
 	if err := json.Compact(&line, raw); err != nil {
-		return nil, fault.Invalid(field, "The %s schema isn't JSON.", role)
+		return nil, fault.Invalid(field, "The %s schema must be valid JSON.", role)
 	}
 	if check != nil {
 		if err := check(line.Bytes()); err != nil {
@@ -267,7 +271,7 @@ const MaxTokens = 1_000_000_000_000
 // ValidateLimits checks max_tokens and max_cost_usd, which may be nil, in the object at path.
 func ValidateLimits(path string, maxTokens *int64, maxCostUSD *float64) error {
 	if maxTokens != nil && (*maxTokens < 0 || *maxTokens > MaxTokens) {
-		return fault.Invalid(path+".max_tokens", "A limit must be 0 to %d tokens.", int64(MaxTokens))
+		return fault.Invalid(path+".max_tokens", "max_tokens must be between 0 and %d.", int64(MaxTokens))
 	}
 	if maxCostUSD != nil {
 		return quota.ValidateUSD(path+".max_cost_usd", *maxCostUSD)
@@ -289,10 +293,10 @@ func (a *Agent) validateParameters() error {
 	efforts := []string{"", "none", "minimal", "low", "medium", "high", "xhigh", "max"}
 	switch {
 	case a.Temperature != nil && !(*a.Temperature >= 0 && *a.Temperature <= maxTemperature):
-		return fault.Invalid("agent.temperature", "A temperature is a number from 0 to %d.", maxTemperature)
+		return fault.Invalid("agent.temperature", "temperature must be between 0 and %d.", maxTemperature)
 	case !slices.Contains(efforts, a.ReasoningEffort):
 		return fault.Invalid("agent.reasoning_effort",
-			"A reasoning effort must be none, minimal, low, medium, high, xhigh or max.")
+			"reasoning_effort must be none, minimal, low, medium, high, xhigh or max.")
 	}
 	_, err := a.Location()
 	return err
@@ -315,5 +319,5 @@ func (a *Agent) Location() (*time.Location, error) {
 			return zone, nil
 		}
 	}
-	return nil, fault.Invalid("agent.timezone", "%.100q is no time zone; name one such as Europe/Berlin, or UTC.", a.Timezone)
+	return nil, fault.Invalid("agent.timezone", "Unknown time zone %.100q; use a name such as Europe/Berlin or UTC.", a.Timezone)
 }

@@ -51,7 +51,7 @@ func (c *call) agentCard() error {
 func (c *call) anonymousCard() error {
 	agentID := c.params.ByName("agent_id")
 	refusal := fault.New(fault.Unauthorized,
-		"Send an API key, or name the tenant of a public agent: /a2a/TENANT/AGENT%s.", cardPath)
+		"An API key is required. For a public agent, include its tenant in the path instead: /a2a/TENANT/AGENT%s.", cardPath)
 	tenants, next, _, err := c.s.o.Tenants.ListTenants(c.ctx(), storage.Read{}, "", maxCardTenants)
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func (c *call) notModifiedSince(modified time.Time) bool {
 
 // shownAgent returns an agent if it is shown.
 func (c *call) shownAgent(tenantID, agentID string, shown func(*agent.Agent) bool) (*agent.Agent, uint64, error) {
-	none := fault.New(fault.NotFound, "No such agent is offered to clients of the Agent2Agent protocol.")
+	none := fault.New(fault.NotFound, "Agent not found, or not available over the Agent2Agent protocol.")
 	if !id.Valid(tenantID) || !id.Valid(agentID) {
 		return nil, 0, none
 	}

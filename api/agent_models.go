@@ -38,7 +38,8 @@ func (c *call) agentProducer(
 	caller model.Caller, agentID string, req *model.ChatRequest, chain agentmodel.Chain,
 ) (producer, func(error), error) {
 	if !c.auth.Has(tenancy.RunsCreate) {
-		return nil, nil, fault.New(fault.Forbidden, "An agent answers with a run, which needs the scope %s.", tenancy.RunsCreate).
+		return nil, nil, fault.New(fault.Forbidden, "Calling an agent creates a run, which requires the scope %s.",
+			tenancy.RunsCreate).
 			With("scope", string(tenancy.RunsCreate))
 	}
 	own, details, err := c.findAgent(agentID)
@@ -77,7 +78,7 @@ func (c *call) agentProducer(
 	complete := func(sink func(model.Delta) error) (*model.ChatResult, error) {
 		r, err := started.Answer(c.ctx(), sink)
 		if answered = err == nil; errors.Is(err, agentmodel.ErrInterrupted) {
-			c.s.log.Info("a call of an agent is cut off", zap.String("run_id", started.RunID()), zap.Error(err))
+			c.s.log.Info("agent call interrupted", zap.String("run_id", started.RunID()), zap.Error(err))
 			panic(http.ErrAbortHandler)
 		}
 		return r, err
@@ -103,7 +104,7 @@ func (c *call) sideCall(caller model.Caller, own *agent.Agent, req *model.ChatRe
 
 // findAgent returns the details of an agent that the tenant can call, with its definition if it has one.
 func (c *call) findAgent(agentID string) (*agent.Agent, agent.Details, error) {
-	none := fault.New(fault.NotFound, "There is no agent %.128q; see GET /v1/models for those there are.", agentID).
+	none := fault.New(fault.NotFound, "There is no agent %.128q; see GET /v1/models for the available agents.", agentID).
 		With("param", "model")
 	if !id.Valid(agentID) {
 		return nil, agent.Details{}, none

@@ -49,15 +49,15 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 		t, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, a.TenantID, toolID)
 		switch {
 		case fault.Is(err, fault.NotFound) && !c.planned.hasTool(toolID):
-			warn("There is no tool %s; runs go on without it.", toolID)
+			warn("Tool %s not found; the agent will run without it.", toolID)
 		case err == nil && entitled != nil && !t.In(entitled) && !slices.ContainsFunc(t.Offered(), func(o agent.Tool) bool { return o.In(entitled) }):
-			warn("The tenant may not use the tool %s; runs go on without it.", toolID)
+			warn("The tenant may not use the tool %s; the agent will run without it.", toolID)
 		}
 	}
 	if a.PolicyID != "" {
 		if _, _, err := c.s.o.Rulesets.Get(c.ctx(), storage.Read{}, a.TenantID, a.PolicyID); fault.Is(err, fault.NotFound) {
 			if !c.planned.hasRuleset(a.PolicyID) {
-				warn("There is no policy %s; until there is, runs of this agent fail.", a.PolicyID)
+				warn("Ruleset %s not found; runs of this agent will fail until the ruleset is created.", a.PolicyID)
 			}
 			caller.PolicyID = "" // so that only a missing model fails the lookup
 		}
@@ -67,7 +67,8 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 	}
 	try := &model.ChatRequest{ModelRef: a.ModelRef, Messages: []model.Message{{Role: "user", Content: "?"}}}
 	if _, err := c.s.o.Models.Explain(c.ctx(), caller, try); fault.Is(err, fault.NotFound) {
-		warn("There is no model %s that the tenant may use; until there is, runs of this agent fail.", a.ModelRef)
+		warn("Model %s not found or not allowed for this tenant; runs of this agent will fail until the model is available.",
+			a.ModelRef)
 	}
 	return out
 }

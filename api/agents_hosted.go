@@ -79,7 +79,8 @@ func (c *call) hostedBy(agentID string, err error) error {
 	if failed != nil || hosted == nil || len(hosted.Hosts) == 0 {
 		return err
 	}
-	return fault.New(fault.NotFound, "The agent %s is hosted by %s: it can be changed and deleted there alone.", agentID, hosted.Hosts[0].Organization)
+	return fault.New(fault.NotFound, "The agent %s is hosted by %s; only that organisation can change or delete it.",
+		agentID, hosted.Hosts[0].Organization)
 }
 
 // listAgents lists the agents of this cluster, together with those hosted elsewhere that runs can be routed to.

@@ -44,8 +44,9 @@ func (c *call) checkMisplacedApproval() error {
 }
 
 func errMisplacedApproval(path string) error {
-	return fault.Invalid(path, "%q has no effect here, so calls would be made without an approval. Set approval on a tool "+
-		"or in config.tools.NAME of an MCP server, or list the tool in a run's tooling.require_approval.", path)
+	return fault.Invalid(path,
+		"%q is not supported here and would not enforce approval. Set approval on a tool or in config.tools.NAME of an MCP "+
+			"server, or list the tool in a run's tooling.require_approval.", path)
 }
 
 // checkIndentedApproval refuses a tool's approval that is indented too far, under a member that
@@ -93,7 +94,7 @@ func (c *call) checkRequiredApprovals(prefix, agentID string, toolIDs []string) 
 			var possible bool
 			if possible, err = c.mayHaveTool(agentID, cmp.Or(t, &agent.Tool{ID: toolID})); err == nil && !possible {
 				err = fault.Invalid(fmt.Sprintf("%stooling.require_approval[%d]", prefix, i),
-					"There is no tool %.200q to require an approval for; see GET /v1/tools for those there are.", toolID)
+					"Unknown tool %.200q in require_approval; see GET /v1/tools for the available tools.", toolID)
 			}
 		}
 		if err != nil {

@@ -40,7 +40,7 @@ func (c *call) listAudit() error {
 	case "desc":
 		f.Newest = true
 	default:
-		return fault.Invalid("order", "order must be asc, oldest first, or desc.")
+		return fault.Invalid("order", "order must be asc (oldest first) or desc.")
 	}
 	if f.From, err = c.time("from"); err != nil {
 		return err
@@ -92,7 +92,8 @@ func (c *call) getAuditRetention() error {
 }
 
 // cutWarning is what whoever lets records be deleted has to know.
-const cutWarning = "From the first deletion on, verifiers of earlier releases call the log broken: its first records are missing, and they don't know the signed record that stands for them."
+const cutWarning = "Once old records are deleted, earlier releases will report this audit log as broken. Verify it " +
+	"with this release or later."
 
 func (c *call) putAuditRetention() error {
 	chain, err := c.auditChain()
@@ -124,7 +125,7 @@ func auditPlace(cursor, chain, filter string) (uint64, error) {
 	}
 	after, err := strconv.ParseUint(place, 10, 64)
 	if err != nil {
-		return 0, fault.Invalid("cursor", "The cursor doesn't belong to this list; start again without it.")
+		return 0, fault.Invalid("cursor", "cursor is invalid for this list; omit it to start from the first page.")
 	}
 	return after, nil
 }

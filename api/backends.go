@@ -83,7 +83,7 @@ func (c *call) putBackend() error {
 		return err
 	}
 	if body.Backend == nil {
-		return fault.Invalid("backend", "The body is {\"backend\": {…}}.")
+		return fault.Invalid("backend", "The body must have the form {\"backend\": {…}}.")
 	}
 	if body.Backend.Owners = body.Tenants; body.Tenants == nil {
 		body.Tenants = []string{c.auth.TenantID}
@@ -97,7 +97,7 @@ func (c *call) putBackend() error {
 	}
 	done.Models, done.EmbeddingModels = c.modelsAt(name), c.embeddingModels(body.Tenants)
 	done.Warnings = append(done.Warnings, c.unpricedWarning(done.Models)...)
-	done.Warnings = append(done.Warnings, variableWarnings("headers.", body.Backend.Headers, "give the value itself")...)
+	done.Warnings = append(done.Warnings, variableWarnings("headers.", body.Backend.Headers, "use the literal value")...)
 	c.backendEdition(done.Description)
 	return c.result(index, nil, created(done.New), append([]member{{"backend", done.Description}}, warnings(done.Warnings)...)...)
 }
@@ -181,7 +181,7 @@ func (c *call) putTier() error {
 		return err
 	}
 	if body.Tier == nil || body.Tier.Models == nil {
-		return fault.Invalid("tier.models", "The body is {\"tier\": {\"models\": […]}}.")
+		return fault.Invalid("tier.models", "The body must have the form {\"tier\": {\"models\": […]}}.")
 	}
 	if c.index, err = c.s.o.Backends.SetTier(c.ctx(), c.actor(), name, body.Tier.Models, body.Tier.Canary); err != nil {
 		return err

@@ -34,7 +34,7 @@ func (c *call) putBackupTarget() error {
 		return err
 	}
 	if t.Name != "" && t.Name != name {
-		return fault.Invalid("backup_target.name", "backup_target.name is not the name in the path.")
+		return fault.Invalid("backup_target.name", "backup_target.name must match the name in the path.")
 	}
 	t.Name = name
 	stored, isNew, index, err := c.s.o.Backups.Put(c.ctx(), c.actor(), t)
@@ -43,7 +43,7 @@ func (c *call) putBackupTarget() error {
 	}
 	var wrong []string
 	if stored = c.s.o.Backups.Tried(c.ctx(), stored, index); stored.LastFailure != nil {
-		wrong = []string{"The first backup failed, and is tried again: " + stored.LastFailure.Reason}
+		wrong = []string{"The first backup failed and will be retried: " + stored.LastFailure.Reason}
 	}
 	c.edition(stored.UpdatedAt)
 	return c.result(index, nil, created(isNew), append([]member{{"backup_target", stored}}, warnings(wrong)...)...)

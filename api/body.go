@@ -102,7 +102,7 @@ func (c *call) rawBody() ([]byte, error) {
 	if kind := c.r.Header.Get("Content-Type"); kind != "" && kind != "application/json" {
 		media, _, err := mime.ParseMediaType(kind)
 		if err != nil || media != "application/json" && !strings.HasSuffix(media, "+json") {
-			return nil, fault.New(fault.UnsupportedMediaType, "The body is %.64q; send application/json.", kind)
+			return nil, fault.New(fault.UnsupportedMediaType, "Unsupported Content-Type %.64q; use application/json.", kind)
 		}
 	}
 	from, err := c.openBody()
@@ -118,7 +118,7 @@ func (c *call) rawBody() ([]byte, error) {
 	case len(buf) == 0:
 		return nil, fault.Invalid("body", "The body is empty; send a JSON object.")
 	case bytes.HasPrefix(buf, []byte("\xff\xfe")), bytes.HasPrefix(buf, []byte("\xfe\xff")):
-		return nil, fault.Invalid("body", "The body is UTF-16; send JSON in UTF-8.")
+		return nil, fault.Invalid("body", "The body must be encoded as UTF-8, not UTF-16.")
 	}
 	return bytes.TrimPrefix(buf, []byte("\ufeff")), nil // RFC 8259, section 8.1, allows to ignore the byte order mark
 }
@@ -135,7 +135,7 @@ func (c *call) openBody() (*bodyReader, error) {
 	limit := c.route.MaxBody
 	limit = cmp.Or(limit, defaultBody)
 	if coding := c.r.Header.Get("Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
-		return nil, fault.New(fault.UnsupportedMediaType, "The body's Content-Encoding is %.64q; send it as it is, without one.", coding)
+		return nil, fault.New(fault.UnsupportedMediaType, "Unsupported Content-Encoding %.64q; send the body uncompressed.", coding)
 	}
 	if c.r.ContentLength > limit {
 		return nil, c.tooLarge(limit)
@@ -160,9 +160,9 @@ func (b *bodyReader) Read(into []byte) (int, error) {
 	}
 	b.c.broken = true
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return n, fault.Invalid("body", "The body came too slowly; send it faster, or less.").Because(err)
+		return n, fault.Invalid("body", "Timed out reading the request body; use a faster connection or send a smaller body.").Because(err)
 	}
-	return n, fault.Invalid("body", "The body ended before it was complete.").Because(err)
+	return n, fault.Invalid("body", "The request body is truncated.").Because(err)
 }
 
 // dropBody reads the rest of the body of a refused request, within limits. Many clients read no response while they still send, and would only
@@ -254,7 +254,7 @@ func (c *call) release() {
 
 func (c *call) tooLarge(limit int64) error {
 	c.w.Header().Set("Connection", "close")
-	return fault.New(fault.PayloadTooLarge, "The body is larger than the %d bytes this call takes.", limit).With("limit", limit)
+	return fault.New(fault.PayloadTooLarge, "The request body exceeds the limit of %d bytes.", limit).With("limit", limit)
 }
 
 // envelope holds the members that any body may contain in addition to its own, as raw JSON.
@@ -317,14 +317,15 @@ func (c *call) agrees(a *claimed) error {
 		return nil
 	}
 	if a.TenantID != nil && *a.TenantID != c.auth.TenantID {
-		return fault.New(fault.Forbidden, "The body's auth.tenant_id is not the tenant of the credential.").With("field", "auth.tenant_id")
+		return fault.New(fault.Forbidden, "auth.tenant_id must match the credential's tenant.").With("field", "auth.tenant_id")
 	}
 	if a.Principal != nil && a.Principal.ID != nil && *a.Principal.ID != c.auth.Principal.ID {
-		return fault.New(fault.Forbidden, "The body's auth.principal is not the principal of the credential.").With("field", "auth.principal.principal_id")
+		return fault.New(fault.Forbidden, "auth.principal must match the credential's principal.").With("field", "auth.principal.principal_id")
 	}
 	for _, s := range a.Scopes {
 		if !c.auth.Has(s) {
-			return fault.New(fault.Forbidden, "The body's auth.scopes name %q, which the credential does not have.", s).With("field", "auth.scopes")
+			return fault.New(fault.Forbidden, "auth.scopes includes the scope %q, which the credential does not have.",
+				s).With("field", "auth.scopes")
 		}
 	}
 	return nil
@@ -341,7 +342,7 @@ func (c *call) ownTenant(field, tenantID string) error {
 		own = c.params.ByName("id")
 	}
 	if tenantID != "" && tenantID != own {
-		return fault.New(fault.Forbidden, "%s names another tenant than the object's own; leave it out.", field).With("field", field)
+		return fault.New(fault.Forbidden, "%s must match the tenant that owns the object, or be omitted.", field).With("field", field)
 	}
 	return nil
 }

@@ -146,7 +146,9 @@ func (c *call) await(index uint64) error {
 	defer cancel()
 	err := c.s.o.Store.View(ctx, storage.Read{MinIndex: index}, func(storage.Snapshot) error { return nil })
 	if err != nil && ctx.Err() != nil {
-		return fault.New(fault.Timeout, "This node has not reached the index %d in time; leave X-AgentOS-Index out, or ask again later.", index).With("field", "X-AgentOS-Index").Because(err)
+		return fault.New(fault.Timeout,
+			"Timed out waiting for this node to reach index %d; retry later, or omit X-AgentOS-Index.",
+			index).With("field", "X-AgentOS-Index").Because(err)
 	}
 	return err
 }
@@ -187,7 +189,7 @@ func (c *call) time(name string) (time.Time, error) {
 		t, err = time.Parse(time.DateOnly, v)
 	}
 	if err != nil {
-		return t, fault.Invalid(name, "%s is a time such as 2026-01-31T12:00:00Z, or a date.", name)
+		return t, fault.Invalid(name, "%s must be a date or a timestamp, such as 2026-01-31T12:00:00Z.", name)
 	}
 	return t.UTC(), nil
 }

@@ -56,7 +56,7 @@ func (c *call) readOutcome() (runID, callID string, outcome run.Resolve, err err
 		return "", "", outcome, err
 	}
 	if body.Resolve == nil {
-		return "", "", outcome, fault.Invalid("resolve", "The body is {\"resolve\": {…}}.")
+		return "", "", outcome, fault.Invalid("resolve", "The body must have the form {\"resolve\": {…}}.")
 	}
 	body.Resolve.Unknown = c.unknown
 	return runID, callID, *body.Resolve, nil

@@ -28,7 +28,7 @@ func (c *call) tryAgent() error {
 		return err
 	}
 	if !isSet(body.Agent) {
-		return fault.Invalid("agent", "agent is required: the definition to try.")
+		return fault.Invalid("agent", "agent (the definition to test) is required.")
 	}
 	if !isSet(body.Run) {
 		return fault.Invalid("run_request", "run_request is required.")
@@ -38,7 +38,8 @@ func (c *call) tryAgent() error {
 		return err
 	}
 	if req.Options.DryRun {
-		return fault.Invalid("run_request.run_options.dry_run", "A candidate has no dry run; the action :plan validates it.")
+		return fault.Invalid("run_request.run_options.dry_run",
+			"dry_run is not supported for a candidate definition; use the :plan action to validate it.")
 	}
 	meta := c.meta()
 	if meta.Candidate, err = c.candidate(agentID, body.Agent); err != nil {

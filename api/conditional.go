@@ -22,13 +22,13 @@ func (c *call) preconditions() error {
 	case !changes || len(match)+len(none) == 0:
 		return nil
 	case len(none) > 0 && (len(match) > 0 || len(none) > 1 || strings.TrimSpace(none[0]) != "*"):
-		return fault.Invalid("If-None-Match", "A change takes If-None-Match only as *, and not together with If-Match.")
+		return fault.Invalid("If-None-Match", "On a write request, If-None-Match must be * and must not be combined with If-Match.")
 	case len(none) > 0:
 		c.etags = tenancy.NoEdition
 	default:
 		etags, ok := parseIfMatch(strings.Join(match, ","))
 		if !ok || len(etags) > maxPrecondition {
-			return fault.Invalid("If-Match", "If-Match takes the ETag of an earlier answer, or *.")
+			return fault.Invalid("If-Match", "If-Match must be * or an ETag from an earlier response.")
 		}
 		c.etags = etags
 	}

@@ -24,8 +24,8 @@ func (c *call) pinConnection() error {
 	conn := connlimit.FromContext(c.ctx())
 	if !conn.Pin(owner) {
 		c.w.Header().Set("Connection", "close")
-		return fault.New(fault.RateLimited, "This node has no connection left for another request or stream of this caller; "+
-			"close some or use another node.").After(time.Second)
+		return fault.New(fault.RateLimited,
+			"Too many open connections to this node; close some requests or streams, or use another node.").After(time.Second)
 	}
 	c.conn = conn
 	return nil

@@ -30,7 +30,7 @@ func Status(c fault.Code) int {
 }
 
 // internalMessage is all that a client learns about an unexpected error.
-const internalMessage = "The node failed in a way it did not expect; try again, and give the correlation id to the operator if it stays."
+const internalMessage = "Internal error; retry the request. If the error persists, give the correlation id to the operator."
 
 // errorBody is the error object defined by the API documents.
 type errorBody struct {

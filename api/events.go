@@ -48,7 +48,7 @@ func (c *call) resumeAt() (uint64, error) {
 	take := func(name, v string) error {
 		n, err := strconv.ParseUint(v, 10, 63)
 		if err != nil {
-			return fault.Invalid(name, "%s is a whole number, 0 or above.", name)
+			return fault.Invalid(name, "%s must be a non-negative integer.", name)
 		}
 		after = max(after, n)
 		return nil

@@ -129,7 +129,7 @@ func (c *call) admitPeer() error {
 		return nil
 	}
 	if c.r.TLS == nil || len(c.r.TLS.PeerCertificates) == 0 || c.s.o.Federation == nil {
-		return fault.New(fault.Unauthorized, "Only nodes of paired organisations may connect here, with their certificate.")
+		return fault.New(fault.Unauthorized, "This endpoint requires the client certificate of a paired organisation's node.")
 	}
 	leaf := c.r.TLS.PeerCertificates[0]
 	who, err := trust.IDOf(leaf)
@@ -177,7 +177,7 @@ func (c *call) admitInstance(p *peer) error {
 // actForTenant verifies the forward token. The caller gets only those rights that its own side claims and this side grants.
 func (c *call) actForTenant(p *peer) error {
 	if len(c.r.Header.Values("X-API-Key")) > 0 {
-		return fault.Invalid("X-API-Key", "API keys are for the API's own listener; send a forward token here.")
+		return fault.Invalid("X-API-Key", "API keys are accepted only on the API listener; this endpoint requires a forward token.")
 	}
 	token, err := credential(c.r.Header)
 	if err != nil {
@@ -193,13 +193,13 @@ func (c *call) actForTenant(p *peer) error {
 		return err
 	}
 	if slices.Contains(p.claims.Via(), own) {
-		return fault.New(fault.LoopDetected, "The request has come through this cluster before.")
+		return fault.New(fault.LoopDetected, "Forwarding loop detected: the request has already passed through this cluster.")
 	}
 	if via := p.claims.Via(); via[len(via)-1] != p.peering.ClusterID {
-		return fault.New(fault.Forbidden, "The peering is with another cluster.").With("reason", registry.OtherCluster)
+		return fault.New(fault.Forbidden, "The calling cluster does not match the cluster recorded in the peering.").With("reason", registry.OtherCluster)
 	}
 	if want := c.r.Header.Values("X-Tenant-Id"); len(want) > 1 || len(want) == 1 && want[0] != p.claims.TenantID {
-		return fault.New(fault.Forbidden, "X-Tenant-Id names another tenant than the token's; leave it out.").With("field", "X-Tenant-Id")
+		return fault.New(fault.Forbidden, "X-Tenant-Id must match the token's tenant, or be omitted.").With("field", "X-Tenant-Id")
 	}
 	p.scopes = p.claims.Scopes
 	tenantID, err := c.callerTenant(p)
@@ -249,7 +249,8 @@ func bringsData(r *Route) bool {
 // authOf returns the current rights of a forwarded principal.
 func (s *Server) authOf(ctx context.Context, p *peer, route *Route) (*tenancy.Auth, error) {
 	// A caller without a grant for the tenant must not learn whether the tenant exists.
-	refused := fault.New(fault.Forbidden, "There is no grant for this organisation in that tenant; its operator gives one.")
+	refused := fault.New(fault.Forbidden,
+		"There is no grant for the calling organisation in the target tenant; ask that tenant's operator to create a grant.")
 	grant, ok := p.peering.ExportInto(p.claims.TenantID, p.tenantID, route.Scope)
 	if !ok {
 		return nil, refused
@@ -271,7 +272,8 @@ func (s *Server) authOf(ctx context.Context, p *peer, route *Route) (*tenancy.Au
 	class, ok := tenancy.ClassRank(p.claims.PolicyContext.DataClassification)
 	most, _ := tenancy.ClassRank(grant.MaxDataClassification)
 	if !ok || grant.MaxDataClassification != "" && class > most && bringsData(route) {
-		return nil, fault.New(fault.Forbidden, "The grant is for data up to the class %s.", grant.MaxDataClassification).With("field", "policy_context.data_classification")
+		return nil, fault.New(fault.Forbidden, "The grant only allows data classifications up to %s.",
+			grant.MaxDataClassification).With("field", "policy_context.data_classification")
 	}
 	return &tenancy.Auth{
 		TenantID: grant.LocalTenantID, HomeTenantID: grant.LocalTenantID,

@@ -33,7 +33,7 @@ func (c *call) checkRedaction(r *placement.Route) error {
 		}
 		_, _, err := c.s.o.Rulesets.Get(c.ctx(), storage.Read{}, c.auth.TenantID, *policyID)
 		if fault.Is(err, fault.NotFound) {
-			err = fault.Invalid(field, "There is no ruleset %.64q; create it, or use %s.", *policyID, policy.DefaultID)
+			err = fault.Invalid(field, "Ruleset %.64q not found; create it, or use %s.", *policyID, policy.DefaultID)
 		}
 		return err
 	}
@@ -66,7 +66,7 @@ func (c *call) explainRoute() error {
 		return err
 	}
 	if body.Run == nil {
-		return fault.Invalid("run_request", "The body is {\"run_request\": {\"agent_id\": …}}.")
+		return fault.Invalid("run_request", "The body must have the form {\"run_request\": {\"agent_id\": …}}.")
 	}
 	if body.Selector != nil {
 		if err := normalizeSelector(body.Selector); err != nil {
@@ -84,7 +84,7 @@ func (c *call) explainRoute() error {
 	if body.CalledFor != "" {
 		clusterID := c.s.o.Placement.ClusterOf(body.CalledFor)
 		if clusterID == "" {
-			return fault.Invalid("called_for", "No organisation of this name is paired with this one.")
+			return fault.Invalid("called_for", "called_for must be the name of a paired organisation.")
 		}
 		placing.CalledFor(clusterID)
 	}

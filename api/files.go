@@ -18,7 +18,8 @@ const uploadMemory = 1 << 20
 
 func (c *call) createFile() error {
 	if kind := c.r.Header.Get("Content-Type"); strings.HasPrefix(strings.ToLower(kind), "multipart/") {
-		return fault.New(fault.UnsupportedMediaType, "The body is a form; send the file's bytes alone, as curl --data-binary @FILE does.")
+		return fault.New(fault.UnsupportedMediaType,
+			"Form uploads are not supported; send the raw file as the body, for example with curl --data-binary @FILE.")
 	}
 	body, err := c.openBody()
 	if err != nil {

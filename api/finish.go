@@ -20,7 +20,8 @@ func (c *call) finish(err error) {
 		f := fault.Of(err)
 		code = f.Code
 		if code == fault.Internal && !c.left(err) {
-			c.s.log.Error("a request failed", zap.Error(err), zap.String("correlation_id", c.correlationID), zap.String("path", c.template()))
+			c.s.log.Error("request failed",
+				zap.Error(err), zap.String("correlation_id", c.correlationID), zap.String("path", c.template()))
 		}
 		if !c.wrote && !c.hijacked {
 			c.dropBody()
@@ -97,7 +98,8 @@ func (c *call) refused(f *fault.Error) {
 	if why := c.hiddenReason(f); why != "" {
 		rec.Details["reason"] = why
 		if left, ok := c.s.refusals.Allow(c.peer.id.String() + " " + why); ok {
-			c.s.log.Warn("refused a peer", zap.String("peer", c.peer.id.String()), zap.String("route", c.route.Template), zap.String("code", string(code)),
+			c.s.log.Warn("peer request rejected",
+				zap.String("peer", c.peer.id.String()), zap.String("route", c.route.Template), zap.String("code", string(code)),
 				zap.String("reason", why), zap.Int("left_out", left), zap.String("correlation_id", c.correlationID))
 		}
 	}

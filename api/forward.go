@@ -32,7 +32,7 @@ func (c *call) readForward() (req *forward.Request, agentID string, create run.R
 	}
 	f := body.Forward
 	if f == nil {
-		return nil, "", create, fault.Invalid("forward", "The body is {\"forward\":{…}}.")
+		return nil, "", create, fault.Invalid("forward", "The body must have the form {\"forward\":{…}}.")
 	}
 	if err := c.agrees(f.Auth); err != nil && c.peer == nil {
 		return nil, "", create, err
@@ -89,7 +89,8 @@ func (c *call) forwardRun() error {
 	}
 	switch {
 	case c.key != "" && create.IdempotencyKey != "" && c.key != create.IdempotencyKey:
-		return fault.Invalid("forward.run_request.idempotency_key", "The header's Idempotency-Key and the body's idempotency_key differ.")
+		return fault.Invalid("forward.run_request.idempotency_key",
+			"The Idempotency-Key header must match idempotency_key in the body.")
 	case create.Options.DryRun:
 		return errDryRun()
 	case c.key != "":
@@ -251,9 +252,9 @@ func (c *call) concludeForwarded() error {
 	}
 	switch {
 	case body.Final == nil:
-		return fault.Invalid("final", "The body is {\"final\":{\"sequence\":…,\"event_id\":…}}.")
+		return fault.Invalid("final", "The body must have the form {\"final\":{\"sequence\":…,\"event_id\":…}}.")
 	case len(body.Also) >= forward.MaxFinals:
-		return fault.Invalid("also", "One call concludes at most %d runs.", forward.MaxFinals)
+		return fault.Invalid("also", "The fields \"final\" and \"also\" must list at most %d runs in total.", forward.MaxFinals)
 	}
 	body.Final.RunID = runID
 	done, index, err := c.s.o.Executor.Conclude(c.ctx(), c.sender(), append([]forward.Final{*body.Final}, body.Also...), c.correlationID)

@@ -29,7 +29,8 @@ func (c *call) introduce() error {
 	}
 	var notes []string
 	if (p.Introduce.Me || p.Introduce.Others) && c.s.o.Introductions.Unsupported(p) {
-		notes = append(notes, p.Organization+" runs a release without introductions; this takes effect when it upgrades.")
+		notes = append(notes, p.Organization+" runs a version that does not support introductions; the change takes effect "+
+			"after that organisation upgrades.")
 	}
 	return c.result(index, nil, http.StatusOK, append([]member{{"peering", p}}, warnings(notes)...)...)
 }

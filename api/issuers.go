@@ -31,7 +31,7 @@ func (c *call) explainToken() error {
 		return err
 	}
 	if body.Token == "" {
-		return fault.Invalid("token", `The body is {"token": "…"}.`)
+		return fault.Invalid("token", "The body must have the form {\"token\": \"…\"}.")
 	}
 	e := c.s.o.Issuers.Explain(c.ctx(), body.Token)
 	if e.Accepted {

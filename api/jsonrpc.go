@@ -56,7 +56,7 @@ func (c *call) readRPC() (RPCRequest, error) {
 		err = r.validate()
 	}
 	if len(r.ID) > maxRPCID || len(r.ID) > 0 && strings.IndexByte("{[tf", r.ID[0]) >= 0 {
-		err = fault.Invalid("id", "The id of a request is a string or a number of at most %d bytes.", maxRPCID)
+		err = fault.Invalid("id", "id must be a string or a number of at most %d bytes.", maxRPCID)
 		return RPCRequest{}, &RPCError{rpcInvalidRequest, err}
 	}
 	if err != nil {
@@ -69,11 +69,11 @@ func (r *RPCRequest) validate() error {
 	switch {
 	case r.JSONRPC != "2.0":
 		const example = `{"jsonrpc":"2.0","id":1,"method":…,"params":…}`
-		return &RPCError{rpcInvalidRequest, fault.Invalid("jsonrpc", "Send a request of JSON-RPC 2.0: %s.", example)}
+		return &RPCError{rpcInvalidRequest, fault.Invalid("jsonrpc", "The body must be a JSON-RPC 2.0 request: %s.", example)}
 	case r.Method == "":
-		return &RPCError{rpcInvalidRequest, fault.Invalid("method", "The request names no method.")}
+		return &RPCError{rpcInvalidRequest, fault.Invalid("method", "method is required.")}
 	case len(r.Params) > 0 && r.Params[0] != '{' && string(r.Params) != "null":
-		return &RPCError{rpcInvalidParams, fault.Invalid("params", "The parameters must be an object.")}
+		return &RPCError{rpcInvalidParams, fault.Invalid("params", "params must be an object.")}
 	}
 	return nil
 }

@@ -45,11 +45,11 @@ const (
 // serveMCP responds to a message of the Model Context Protocol.
 func (c *call) serveMCP() error {
 	if origin := c.r.Header.Get("Origin"); origin != "" && !allowsOrigin(c.s.o.AllowedOrigins, origin) {
-		return fault.New(fault.Forbidden, "This node doesn't allow web pages of the origin %.200q.", origin).
+		return fault.New(fault.Forbidden, "Browser requests from the origin %.200q are not allowed.", origin).
 			With("field", "Origin")
 	}
 	if !c.auth.Has(tenancy.RunsRead) { // the caller would start runs and never get their results
-		return fault.New(fault.Forbidden, "This needs the scope %s, which the credential does not have.", tenancy.RunsRead).
+		return fault.New(fault.Forbidden, "The credential lacks the required scope %s.", tenancy.RunsRead).
 			With("scope", string(tenancy.RunsRead))
 	}
 	q := &MCPRequest{

@@ -34,7 +34,7 @@ func (c *call) checkPolicy() error {
 	}
 	switch b := body.Check; {
 	case b == nil:
-		return fault.Invalid("policy_check", "The body is {\"policy_check\": {…}}.")
+		return fault.Invalid("policy_check", "The body must have the form {\"policy_check\": {…}}.")
 	case b.Content == nil || b.Content.Text == nil:
 		return fault.Invalid("policy_check.content.text", "policy_check.content.text is missing.")
 	case b.Content.Type != "" && b.Content.Type != "text":
@@ -124,7 +124,7 @@ func (c *call) invocation() (*invocation, error) {
 	}
 	switch {
 	case v.Request == nil:
-		return nil, fault.Invalid("request", "The body is {\"request\": {…}}.")
+		return nil, fault.Invalid("request", "The body must have the form {\"request\": {…}}.")
 	case v.Request.Operation != model.OpChat && v.Request.Operation != model.OpEmbed:
 		return nil, fault.Invalid("request.operation", "request.operation must be chat or embed.")
 	case v.Request.Input == nil:

@@ -197,7 +197,7 @@ func (c *call) useOffer() error {
 	}
 	if policyID := body.Use.PolicyID; policyID != "" {
 		if _, _, err := c.s.o.Rulesets.Get(c.ctx(), storage.Read{}, c.auth.TenantID, policyID); fault.Is(err, fault.NotFound) {
-			return fault.Invalid("use.policy_id", "There is no ruleset %.130q.", policyID)
+			return fault.Invalid("use.policy_id", "Ruleset %.130q not found.", policyID)
 		} else if err != nil {
 			return err
 		}

@@ -52,7 +52,7 @@ func (c *call) createPeering() error {
 	}
 	if body.Peering != nil {
 		if body.peeringCreate != (peeringCreate{}) {
-			return fault.Invalid("peering", "Put the members either under peering or at the top level, not both.")
+			return fault.Invalid("peering", "The fields must be either under \"peering\" or at the top level, not both.")
 		}
 		return within("peering", c.pair(body.Peering))
 	}
@@ -63,9 +63,10 @@ func (c *call) createPeering() error {
 func (c *call) pair(in *peeringCreate) error {
 	switch {
 	case in.Token != "" && (in.PeeringID != "" || in.TTLSeconds != 0):
-		return fault.Invalid("token", "peering_id and ttl_seconds are set by the inviter; leave them out when you send a token.")
+		return fault.Invalid("token",
+			"peering_id and ttl_seconds must be omitted when token is set; the inviting organisation sets them.")
 	case in.Token == "" && in.ExpectFingerprint != "":
-		return fault.Invalid("expect_fingerprint", "expect_fingerprint needs an invitation's token; send it too.")
+		return fault.Invalid("expect_fingerprint", "expect_fingerprint requires an invitation token.")
 	case in.Token != "":
 		return c.acceptPeering(in)
 	}
@@ -146,7 +147,7 @@ func (c *call) putExports() error {
 		return err
 	}
 	if body.Exports == nil { // read as "none", a mistake would revoke all access; read as "no limit", it would grant everything
-		return fault.Invalid("exports", "The body is {\"exports\": [grant, …]}; an empty list grants nothing.")
+		return fault.Invalid("exports", "The body must have the form {\"exports\": [grant, …]}; an empty list grants nothing.")
 	}
 	p, index, err := c.s.o.Peerings.SetExports(c.ctx(), c.actor(), peeringID, body.Exports)
 	if err != nil {

@@ -21,7 +21,8 @@ func (c *call) missingAgentWarnings(grants []registry.Grant) (out []string) {
 			if !fault.Is(err, fault.NotFound) {
 				continue
 			}
-			out = append(out, fmt.Sprintf("%s has no agent %s; the grant has no effect for it unless a route leads to one.",
+			out = append(out, fmt.Sprintf("Tenant %s has no agent %s; granting access to this agent has no effect unless a "+
+				"route forwards its runs.",
 				g.LocalTenantID, agentID))
 			if len(out) == most {
 				return out
@@ -34,20 +35,20 @@ func (c *call) missingAgentWarnings(grants []registry.Grant) (out []string) {
 // addressWarnings names the addresses of this cluster that a partner in a network of the given scope
 // can't dial. If ingress isn't "", the partner is given that URL in place of the nodes' addresses.
 func (c *call) addressWarnings(partner netscope.Scope, ingress string) (out []string) {
-	addresses, remedy := []string{ingress}, "give the public URL of the ingress"
+	addresses, remedy := []string{ingress}, "use the public URL of the ingress"
 	if ingress == "" {
 		if f := c.s.o.Federation; f == nil || f.Members == nil {
 			return nil
 		}
 		addresses = c.s.o.Federation.Members()
-		remedy = "start the nodes with --federation-advertise HOST:PORT, or none if they can't be reached"
+		remedy = "start the nodes with --federation-advertise HOST:PORT (or \"none\" if they accept no inbound connections)"
 	}
-	for scope, where := range []string{netscope.Machine: "on the node's own machine", netscope.Private: "within your own network"} {
+	for scope, where := range []string{netscope.Machine: "from the node's own machine", netscope.Private: "within your own network"} {
 		narrow := slices.DeleteFunc(slices.Clone(addresses), func(a string) bool {
 			return a == trust.TunnelAddress || netscope.Of(a) != netscope.Scope(scope)
 		})
 		if len(narrow) > 0 && netscope.Scope(scope) < partner {
-			out = append(out, fmt.Sprintf("The other organisation can dial %s only %s. If it is elsewhere, %s.",
+			out = append(out, fmt.Sprintf("%s can be reached only %s. If the other organisation connects from elsewhere, %s.",
 				fault.Enumerate(narrow), where, remedy))
 		}
 	}

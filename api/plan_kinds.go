@@ -38,7 +38,8 @@ func (c *call) agentEffects(before, after *agent.Agent, _ []jsondiff.Change) (ef
 	if tenant, err := c.s.o.Tenants.Tenant(c.ctx(), c.auth.TenantID); err == nil {
 		old, now := cmp.Or(before.RunRetentionMS, tenant.RunRetentionMS), cmp.Or(after.RunRetentionMS, tenant.RunRetentionMS)
 		if now != nil && (old == nil || *now < *old) {
-			effects = append(effects, fmt.Sprintf("Runs that ended more than %v ago are deleted.", time.Duration(*now)*time.Millisecond))
+			effects = append(effects, fmt.Sprintf("Runs that ended more than %v ago will be deleted.",
+				time.Duration(*now)*time.Millisecond))
 		}
 	}
 	if !c.auth.Has(tenancy.TenantsAdmin) { // who may list offers
@@ -46,7 +47,7 @@ func (c *call) agentEffects(before, after *agent.Agent, _ []jsondiff.Change) (ef
 	}
 	offers, _, _ := c.s.o.Seller.List(c.ctx(), storage.Read{}, c.auth.TenantID)
 	if slices.ContainsFunc(offers, func(o offer.Listed) bool { return o.AgentID == after.ID }) {
-		effects = append(effects, "The agent is offered to partners, whose runs change at once.")
+		effects = append(effects, "The agent is offered to partners; the change affects their runs immediately.")
 	}
 	return effects
 }
@@ -72,13 +73,13 @@ func toolEffects(before, after *agent.Tool, changes []jsondiff.Change) (effects 
 	}
 	switch after.Kind {
 	case tool.KindMCP:
-		effects = append(effects, "The server's tools are read again.")
+		effects = append(effects, "The server's tool list will be refreshed.")
 	case tool.KindA2A:
-		effects = append(effects, "The outside agent's card is read again.")
+		effects = append(effects, "The outside agent's card will be refreshed.")
 	}
 	approved := slices.ContainsFunc(append(before.Offered(), *before), func(t agent.Tool) bool { return t.Approval == agent.Always })
 	if approved && (after.Kind == tool.KindMCP || changed("kind", "description", "input_schema", "config", "separate_approver")) {
-		effects = append(effects, "Calls that wait for an approval may need a second one.")
+		effects = append(effects, "Calls that are waiting for approval may need to be approved twice.")
 	}
 	return effects
 }
@@ -130,10 +131,11 @@ func (c *call) schedulePlanner() *planner[schedule.Schedule, schedule.Schedule] 
 		},
 		effects: func(before, after *schedule.Schedule, _ []jsondiff.Change) (effects []string) {
 			if before.Status == schedule.Paused {
-				effects = append(effects, "The paused schedule is resumed.")
+				effects = append(effects, "The paused schedule will be resumed.")
 			}
 			if before.PrincipalID != after.PrincipalID {
-				effects = append(effects, fmt.Sprintf("Its runs belong to %s instead of %s.", after.PrincipalID, before.PrincipalID))
+				effects = append(effects, fmt.Sprintf("The schedule's runs will belong to %s instead of %s.",
+					after.PrincipalID, before.PrincipalID))
 			}
 			return append(effects, after.LostBounds(before)...)
 		},
@@ -156,7 +158,7 @@ func (c *call) webhookPlanner() *planner[webhook.Webhook, webhook.Webhook] {
 			if before.Status != webhook.Paused {
 				return nil
 			}
-			return []string{"The paused webhook is resumed."}
+			return []string{"The paused webhook will be resumed."}
 		},
 	}
 }

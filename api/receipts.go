@@ -81,15 +81,17 @@ func (c *call) findReceipt(read storage.Read, runID string, role run.Side) (*led
 	case i >= 0 && records[i].Page != nil:
 		return &records[i], nil
 	case i >= 0 && records[i].State == receipt.Missing:
-		return absent("missing", "The run has no receipt: %s has not sent its line.", records[i].Ledger.Organization)
+		return absent("missing", "The run has no receipt: %s has not sent its ledger entry for the run.",
+			records[i].Ledger.Organization)
 	case i >= 0 && records[i].Ledger.State != ledger.Open:
-		return absent("unsettled", "The run has no receipt: the %s ended before its line was signed.", records[i].Ledger.Title())
+		return absent("unsettled", "The run has no receipt: the %s ended before the run's entry was signed.",
+			records[i].Ledger.Title())
 	case i < 0 && none != nil:
 		return nil, none
 	case i < 0 && !slices.ContainsFunc(crossings, func(x query.Crossing) bool { return x.Side == role }):
 		return absent("not_forwarded", "This cluster is not the %s of the run.", role)
 	}
-	return absent("pending", "The run has no receipt yet: its line is not on a signed page. That usually takes a few seconds.")
+	return absent("pending", "The run has no receipt yet: its ledger entry is waiting to be signed. Retry in a few seconds.")
 }
 
 func (c *call) receiptContent(read storage.Read, runID string, role run.Side) (*receipt.Content, error) {
@@ -99,7 +101,7 @@ func (c *call) receiptContent(read storage.Read, runID string, role run.Side) (*
 		return err
 	})
 	if fault.Is(err, fault.NotFound) {
-		return nil, fault.New(fault.NotFound, "The run and its content have been deleted; ask for the receipt without content.").
+		return nil, fault.New(fault.NotFound, "The run and its content have been deleted; request the receipt without content.").
 			With("reason", "content_deleted")
 	}
 	if err != nil {

@@ -29,7 +29,8 @@ func (s *Server) handler(rt *router) http.Handler {
 				c.finish(nil) // an aborted stream counts as answered all the same
 				panic(p)
 			default:
-				s.log.Error("a request panicked", zap.Any("panic", p), zap.String("correlation_id", c.correlationID), zap.ByteString("stack", debug.Stack()))
+				s.log.Error("request handler panicked",
+					zap.Any("panic", p), zap.String("correlation_id", c.correlationID), zap.ByteString("stack", debug.Stack()))
 				c.finish(errors.New("panic"))
 			}
 		}()
@@ -71,14 +72,14 @@ func (c *call) run(rt *router) error {
 			return err
 		}
 		if broken != nil { // ignoring it would return a list without its filter, or a stream from its beginning
-			return fault.Invalid("query", "The query can't be read: names and values are percent-encoded, with '&' between them.").Because(broken)
+			return fault.Invalid("query", "Invalid query string: parameters must be percent-encoded and separated by '&'.").Because(broken)
 		}
 		if scope := c.route.Scope; scope != "" && !c.auth.Has(scope) && (c.route.Or == "" || !c.auth.Has(c.route.Or)) {
-			return fault.New(fault.Forbidden, "This needs the scope %s, which the credential does not have.", scope).With("scope", string(scope))
+			return fault.New(fault.Forbidden, "The credential lacks the required scope %s.", scope).With("scope", string(scope))
 		}
 	}
 	if c.s.draining.Load() && !c.route.Open && c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
-		return fault.New(fault.Unavailable, "This node is stopping; try another node, or again in a moment.").With("service", "node").After(time.Second)
+		return fault.New(fault.Unavailable, "This node is stopping; try another node, or retry later.").With("service", "node").After(time.Second)
 	}
 	if err := c.preconditions(); err != nil {
 		return err
@@ -106,7 +107,8 @@ func (c *call) find(rt *router) error {
 		if message := unsupportedRoute(method, c.path); message != "" {
 			return fault.New(fault.MethodNotAllowed, "%s", message)
 		}
-		return fault.New(fault.MethodNotAllowed, "%.16s is not allowed here; use %s.", c.r.Method, strings.Join(allowed, " or "))
+		return fault.New(fault.MethodNotAllowed, "Method %.16s is not allowed on this path; use %s.",
+			c.r.Method, strings.Join(allowed, " or "))
 	case route == nil:
 		return c.s.noPath(rt, method, c.path)
 	}
@@ -128,10 +130,10 @@ func (s *Server) noPath(rt *router, method, path string) error {
 	}
 	switch {
 	case rt == s.public && served(s.admin):
-		return fault.New(fault.NotFound, "Admin calls work at the admin listener, and this is the one for all other calls.").
+		return fault.New(fault.NotFound, "This endpoint is served only on the admin listener.").
 			With("listener", "admin").With("port", s.o.AdminPort)
 	case rt == s.admin && served(s.public):
-		return fault.New(fault.NotFound, "This is the admin listener, which takes admin calls only.").With("listener", "api")
+		return fault.New(fault.NotFound, "This endpoint is not served on the admin listener; use the API listener.").With("listener", "api")
 	case rt == s.public:
 		message := cmp.Or(unsupportedRoute(method, path), "There is no such path."+rt.meantPath(method, path))
 		return fault.New(fault.NotFound, "%s", message)
@@ -149,7 +151,8 @@ func (c *call) identify() error {
 	}
 	c.continueTrace(h.Get("traceparent"))
 	if keys := h.Values("Idempotency-Key"); len(keys) > 1 || len(keys) == 1 && (keys[0] == "" || len(keys[0]) > tenancy.MaxIdempotencyKey) {
-		return fault.Invalid("Idempotency-Key", "Send Idempotency-Key once, with 1 to %d bytes.", tenancy.MaxIdempotencyKey)
+		return fault.Invalid("Idempotency-Key", "Idempotency-Key must be a single header of 1 to %d bytes.",
+			tenancy.MaxIdempotencyKey)
 	}
 	c.key = h.Get("Idempotency-Key")
 	return nil
@@ -163,7 +166,7 @@ func (c *call) authenticate() error {
 		return err
 	}
 	if len(h.Values("X-Tenant-Id")) > 1 {
-		return fault.Invalid("X-Tenant-Id", "Send X-Tenant-Id only once.")
+		return fault.Invalid("X-Tenant-Id", "The X-Tenant-Id header must be sent only once.")
 	}
 	auth, err := c.s.o.Tenants.Authenticate(c.ctx(), secret, c.source())
 	if err != nil {
@@ -183,24 +186,25 @@ func (c *call) authenticate() error {
 func credential(h http.Header) (string, error) {
 	bearers, keys := h.Values("Authorization"), h.Values("X-API-Key")
 	if len(bearers) > 1 || len(keys) > 1 {
-		return "", fault.Invalid("Authorization", "Send only one credential.")
+		return "", fault.Invalid("Authorization", "The request must contain only one credential.")
 	}
 	var found string
 	if len(bearers) == 1 {
 		kind, value, ok := strings.Cut(bearers[0], " ")
 		if !ok || !strings.EqualFold(kind, "Bearer") {
-			return "", fault.New(fault.Unauthorized, "Authorization must be 'Bearer' and an API key.")
+			return "", fault.New(fault.Unauthorized, "The Authorization header must be 'Bearer' followed by an API key.")
 		}
 		found = strings.TrimSpace(value)
 	}
 	if len(keys) == 1 {
 		if found != "" && found != keys[0] {
-			return "", fault.Invalid("X-API-Key", "Authorization and X-API-Key differ; send one of them.")
+			return "", fault.Invalid("X-API-Key",
+				"The Authorization and X-API-Key headers contain different credentials; send only one.")
 		}
 		found = keys[0]
 	}
 	if found == "" {
-		return "", fault.New(fault.Unauthorized, "Send an API key as 'Authorization: Bearer …' or 'X-API-Key: …'.")
+		return "", fault.New(fault.Unauthorized, "An API key is required; send it as 'Authorization: Bearer …' or 'X-API-Key: …'.")
 	}
 	return found, nil
 }

@@ -115,7 +115,7 @@ func (r *resource[T, V]) accept(c *call, name string, v *T) error {
 		return err
 	}
 	if *id != "" && *id != name {
-		return fault.Invalid(r.noun+"."+r.param, "%s.%s is not the id in the path.", r.noun, r.param)
+		return fault.Invalid(r.noun+"."+r.param, "%s.%s must match the id in the path.", r.noun, r.param)
 	}
 	*id, *tenantID = name, c.auth.TenantID
 	if r.check != nil {
@@ -207,7 +207,7 @@ func (c *call) object(noun string, v any) error {
 		}
 	}
 	if !ok || string(raw) == "null" {
-		return fault.Invalid(noun, `The body is {"%s": {…}}.`, noun)
+		return fault.Invalid(noun, "The body must have the form {\"%s\": {…}}.", noun)
 	}
 	return c.part(noun, raw, v)
 }

@@ -32,7 +32,7 @@ func (c *call) create(agentID string, req run.Request, meta run.Meta) error {
 	}
 	switch {
 	case c.key != "" && req.IdempotencyKey != "" && c.key != req.IdempotencyKey:
-		return fault.Invalid("idempotency_key", "The header's Idempotency-Key and the body's idempotency_key differ.")
+		return fault.Invalid("idempotency_key", "The Idempotency-Key header must match idempotency_key in the body.")
 	case c.key != "":
 		req.IdempotencyKey = c.key
 	}
@@ -98,7 +98,7 @@ func (c *call) listRuns() error {
 			f.Labels = make(map[string]string)
 		}
 		if former, twice := f.Labels[key]; twice && former != value {
-			return fault.Invalid("label", "The label %q is given with two values; no run can match both.", key)
+			return fault.Invalid("label", "The label filter %q must not have two different values.", key)
 		}
 		f.Labels[key] = value
 	}

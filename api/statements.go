@@ -157,7 +157,7 @@ func (c *call) listLedgerPages() error {
 	}
 	after, err := strconv.ParseUint(cmp.Or(c.query.Get("after"), "0"), 10, 53)
 	if err != nil {
-		return fault.Invalid("after", "after must be the number of a page, or 0.")
+		return fault.Invalid("after", "The parameter \"after\" must be a page number or 0.")
 	}
 	l, err := c.ledger(c.query.Get("ledger_id"))
 	if err != nil {
@@ -199,9 +199,9 @@ func (c *call) proposeAdjustment() error {
 	case err != nil:
 		return err
 	case body.Page < 1:
-		return fault.Invalid("page", "page must be the number of the disputed line's page.")
+		return fault.Invalid("page", "page must be the number of the ledger page that contains the disputed line.")
 	case body.Position == nil || *body.Position < 0 || *body.Position >= receipt.MaxLines:
-		return fault.Invalid("position", "position must be that of the disputed line on its page, from 0.")
+		return fault.Invalid("position", "position must be the zero-based index of the disputed line on its ledger page.")
 	case amount.UnmarshalText([]byte(body.Amount)) != nil || amount > receipt.MaxAmount:
 		return fault.Invalid("amount", "amount must be a string of digits in nano-dollars, and at most %v.", receipt.MaxAmount)
 	}

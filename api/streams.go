@@ -54,11 +54,11 @@ func (s *streams) begin(tenantID string) (*slot, error) {
 	}
 	if s.n >= s.limit {
 		return nil, fault.New(fault.RateLimited,
-			"This node follows %d streams, the most that it can; close some or use another node.", s.limit).After(time.Second)
+			"This node has reached its limit of %d open streams; close some or use another node.", s.limit).After(time.Second)
 	}
 	if held := s.of[tenantID]; held >= 3*(s.limit-s.n) { // three quarters of what the other tenants leave
 		return nil, fault.New(fault.RateLimited,
-			"This node follows %d streams of this tenant, the most that it may have now; close some or use another node.",
+			"The tenant has too many open streams on this node (%d); close some or use another node.",
 			held).After(time.Second)
 	}
 	s.n++
@@ -129,7 +129,7 @@ func (st *eventStream) run(ctx context.Context, out sink) (quiet bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			quiet = false
-			st.s.log.Error("an event stream panicked", zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
+			st.s.log.Error("event stream panicked", zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
 		}
 		if !quiet {
 			st.cursor.Close()
@@ -168,7 +168,7 @@ func (st *eventStream) run(ctx context.Context, out sink) (quiet bool) {
 	}
 }
 
-var errRevoked = errors.New("api: the stream's credential no longer holds")
+var errRevoked = errors.New("api: the stream's credential is no longer valid")
 
 // handlerSink writes through the HTTP server: with HTTP/2, TLS and HTTP/1.0, and at the beginning of every stream.
 type handlerSink struct {

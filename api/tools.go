@@ -47,7 +47,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			c.bodyWarnings = append(c.bodyWarnings, toolVariableWarnings(t.Config)...)
 			switch {
 			case !id.ValidTool(t.ID):
-				return fault.Invalid("tool_id", "A tool id must be 'tool.' and a dotted name.")
+				return fault.Invalid("tool_id", "tool_id must be 'tool.' followed by a dot-separated name.")
 			case t.Kind == tool.KindHTTP && len(t.Config) > 0:
 				return c.part("tool.config", t.Config, new(tool.WebhookConfig))
 			case t.Kind == tool.KindMCP && len(t.Config) > 0:
@@ -83,7 +83,7 @@ func (c *call) agentToolWarnings(t *agent.Tool) []string {
 	if hosted, err := c.elsewhere(agentID); err != nil || hosted != nil {
 		return nil
 	}
-	return []string{fmt.Sprintf("There is no agent %s; until there is, calls of this tool fail.", agentID)}
+	return []string{fmt.Sprintf("Agent %s not found; calls to this tool will fail until the agent is created.", agentID)}
 }
 
 // refreshTool takes over what an MCP server offers now.

@@ -44,7 +44,7 @@ func (c *call) usage() error {
 		from = time.Date(to.Year(), to.Month(), 1, 0, 0, 0, 0, time.UTC)
 	}
 	if from.After(to) {
-		return fault.Invalid("from", "from is later than to.")
+		return fault.Invalid("from", "\"from\" must not be later than \"to\".")
 	}
 	groupBy := c.usageGroups()
 	t, err := c.s.o.Tenants.Tenant(c.ctx(), c.auth.TenantID)

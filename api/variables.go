@@ -15,7 +15,7 @@ var variable = regexp.MustCompile(`\$\{.*\}|\$\(.+\)|\{\{.+\}\}|(^|[ =])(\$(env:
 func variableWarnings(prefix string, values map[string]string, remedy string) (out []string) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if variable.MatchString(values[name]) {
-			out = append(out, fmt.Sprintf("%s%.64s refers to a variable, which is sent as it is; %s.", prefix, name, remedy))
+			out = append(out, fmt.Sprintf("%s%.64s refers to a variable, but variables are not expanded; %s.", prefix, name, remedy))
 		}
 	}
 	return out
@@ -32,10 +32,10 @@ func toolVariableWarnings(raw json.RawMessage) []string {
 		} `json:"oauth"`
 	}
 	_ = json.Unmarshal(raw, &config) // the tool's kind reports an invalid config
-	const remedy = "give the value itself or, with 'agentos apply', {from_env: NAME} or {from_file: PATH} for the whole value"
+	const remedy = "use the literal value, or set the whole value to {from_env: NAME} or {from_file: PATH} with 'agentos apply'"
 	secrets := map[string]string{"signing_secret": config.SigningSecret, "oauth.client_secret": config.OAuth.ClientSecret}
 	return slices.Concat(
-		variableWarnings("config.", map[string]string{"url": config.URL}, "give the value itself"),
+		variableWarnings("config.", map[string]string{"url": config.URL}, "use the literal value"),
 		variableWarnings("config.", secrets, remedy),
 		variableWarnings("config.headers.", config.Headers, remedy),
 	)

@@ -60,7 +60,7 @@ func NewWaiting(o WaitingOptions) (*Server, error) {
 		if r := &s.routes[i]; !r.Open {
 			r.Open = true // there are no credentials yet
 			r.serve = func(*call) error {
-				return fault.New(fault.Unavailable, "This node belongs to no cluster yet; GET /readyz says what it waits for.").With("service", "cluster").After(time.Second)
+				return fault.New(fault.Unavailable, "This node has not joined a cluster yet; see GET /readyz for the reason.").With("service", "cluster").After(time.Second)
 			}
 		}
 	}
@@ -85,7 +85,7 @@ func (c *call) initCluster() error {
 	}
 	at, ok := c.s.joins.(Initiator)
 	if !ok {
-		return fault.New(fault.Conflict, "This node belongs to a cluster already.")
+		return fault.New(fault.Conflict, "This node already belongs to a cluster.")
 	}
 	made, err := at.Init(c.ctx(), source, c.correlationID, body)
 	return c.result(0, err, http.StatusOK, member{"", made})

@@ -33,7 +33,7 @@ func (c *call) webhookAgentWarnings(w *webhook.Webhook) (out []string) {
 			continue
 		}
 		if hosted, err := c.elsewhere(agentID); err == nil && hosted == nil {
-			out = append(out, "There is no agent "+agentID+"; until there is, the webhook gets no events for it.")
+			out = append(out, "There is no agent "+agentID+"; the webhook receives no events for this agent until the agent is created.")
 		}
 	}
 	return out

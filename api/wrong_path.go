@@ -17,7 +17,7 @@ var unsupportedRoutes = []struct {
 	},
 	{
 		regexp.MustCompile(`^POST /v1/responses/input_tokens$`),
-		"Counting the tokens of a response's input is not supported; POST /v1/messages/count_tokens counts those of messages.",
+		"Token counting is not supported for the Responses API; use POST /v1/messages/count_tokens with messages.",
 	},
 	{regexp.MustCompile(`^POST /v1/responses/compact$`), "Compacting responses is not supported; shorten the input in the client."},
 	{regexp.MustCompile(`^\w+ /v1/responses/[^/]+/input_items$`), "Listing the input items of a response is not supported."},
@@ -40,12 +40,12 @@ var a2aBase = regexp.MustCompile(`^/a2a/[\w.-]{1,128}/([\w.-]{1,128})/?$`)
 // meantPath returns a sentence that names the path which a client with a wrong base URL has meant, or "".
 func (rt *router) meantPath(method, path string) string {
 	if match := a2aBase.FindStringSubmatch(path); match != nil && method == http.MethodPost {
-		return " This is where the agent's card is; its JSON-RPC endpoint is /a2a/" + match[1] + "."
+		return " This path is for the agent card; the JSON-RPC endpoint is /a2a/" + match[1] + "."
 	}
 	path = strings.TrimSuffix(path, "/")
 	for _, other := range []struct{ path, advice string }{
-		{path, "Leave out the final slash."},
-		{"/v1" + path, "The base URL lacks /v1."},
+		{path, "Remove the trailing slash."},
+		{"/v1" + path, "Add /v1 to the base URL."},
 		{strings.TrimPrefix(path, "/v1"), "Remove /v1 from the base URL."},
 	} {
 		if !strings.HasPrefix(other.path, "/") {

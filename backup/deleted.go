@@ -97,7 +97,7 @@ func readDeleted(ctx context.Context, at place, name, clusterID string) (*delete
 	defer f.Close()
 	raw, err := io.ReadAll(io.LimitReader(f, maxDeleted+1))
 	if err == nil && len(raw) > maxDeleted {
-		err = fmt.Errorf("it is longer than %d MiB", maxDeleted>>20)
+		err = fmt.Errorf("the file exceeds %d MiB", maxDeleted>>20)
 	}
 	list := &deletedTenants{byID: make(map[string]tenancy.Deletion)}
 	if err == nil {
@@ -107,12 +107,12 @@ func readDeleted(ctx context.Context, at place, name, clusterID string) (*delete
 		return nil, err
 	}
 	if list.ClusterID != clusterID || list.Tenants == nil {
-		return nil, errors.New("it isn't the list of the cluster in its name")
+		return nil, errors.New("the file is not a list of deleted tenants for the cluster id in the file name")
 	}
 	for _, raw := range list.Tenants {
 		var d tenancy.Deletion
 		if err := json.Unmarshal(raw, &d); err != nil || d.TenantID == "" {
-			return nil, errors.Join(errors.New("an entry names no tenant"), err)
+			return nil, errors.Join(errors.New("an entry has no valid tenant id"), err)
 		}
 		list.byID[d.TenantID] = d
 	}

@@ -78,10 +78,10 @@ func (j *job) backUp(ctx context.Context, p *tracker) (*Written, error) {
 	log := j.o.Logger.With(zap.String("target", j.target.Name))
 	if err := j.expire(ctx); err != nil {
 		written.ExpiryFailure = j.reason(j.target, err)
-		log.Warn("old backups can't be deleted", zap.String("reason", written.ExpiryFailure))
+		log.Warn("failed to delete old backups", zap.String("reason", written.ExpiryFailure))
 	}
 	if err := j.archive(ctx); err != nil {
-		log.Warn("pages of ledgers can't be copied; the next backup tries again",
+		log.Warn("failed to copy ledger pages; will retry with the next backup",
 			zap.String("reason", j.reason(j.target, err)))
 	}
 	if err := j.correctDeleted(ctx); err != nil {

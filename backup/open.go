@@ -140,7 +140,7 @@ func (s Source) findObject(ctx context.Context) (at place, name, full string, do
 		return nil, "", "", nil, err
 	}
 	if v.SecretKey == nil && v.Credentials == "" {
-		return nil, "", "", nil, fault.Invalid("secret_access_key", "The secret of the access key is missing.")
+		return nil, "", "", nil, fault.Invalid("secret_access_key", "secret_access_key is required.")
 	}
 	b, err := openBucket(ctx, v, safehttp.Policy{})
 	if err != nil {
@@ -174,7 +174,7 @@ func newestOf(names []string, place string) (newest string, err error) {
 		}
 	}
 	if newest == "" {
-		err = errors.Join(os.ErrNotExist, fmt.Errorf("%s has no backup", place))
+		err = errors.Join(os.ErrNotExist, fmt.Errorf("no backup found in %s", place))
 	}
 	return newest, err
 }

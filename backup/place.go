@@ -28,7 +28,7 @@ type place interface {
 }
 
 // errUnchecked means that reading a file back failed, which says nothing about the file.
-var errUnchecked = errors.New("was written and is kept, but could not be checked")
+var errUnchecked = errors.New("was written and kept, but could not be verified")
 
 // readBack calls check with a stored file. If the reading failed, the error is errUnchecked.
 func readBack(ctx context.Context, at place, name string, check func(io.Reader) error) error {
@@ -90,7 +90,7 @@ func (d directory) put(ctx context.Context, name string, r io.Reader, size int64
 	}()
 	n, err := io.Copy(f, r)
 	if err == nil && n != size {
-		err = fmt.Errorf("%d of %d bytes were written", n, size)
+		err = fmt.Errorf("incomplete write: %d of %d bytes", n, size)
 	}
 	if err == nil {
 		err = f.Sync()

@@ -105,7 +105,7 @@ func (b *bucket) put(ctx context.Context, name string, r io.Reader, size int64, 
 	if err == nil || errors.Is(err, errUnchecked) || strings.HasSuffix(name, deletedSuffix) {
 		return err
 	}
-	return errors.Join(fmt.Errorf("read again: %w", err), b.delete(ctx, name))
+	return errors.Join(fmt.Errorf("failed to verify the upload: %w", err), b.delete(ctx, name))
 }
 
 // open returns fs.ErrNotExist for a missing object. A download that breaks is resumed.

@@ -48,7 +48,7 @@ func (s *S3) keySource(policy safehttp.Policy) (keySource, error) {
 		return w, requireEnv("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN", "AWS_ENDPOINT_URL_STS")
 	}
 	if s.SecretKey == nil {
-		return nil, errors.New("the secret of the access key is missing")
+		return nil, errors.New("the secret access key is missing")
 	}
 	return localKeys{credentials.NewStaticV4(s.AccessKeyID, *s.SecretKey, *cmp.Or(s.SessionToken, new(string)))}, nil
 }
@@ -56,7 +56,7 @@ func (s *S3) keySource(policy safehttp.Policy) (keySource, error) {
 func requireEnv(names ...string) error {
 	for _, name := range names {
 		if os.Getenv(name) == "" {
-			return fmt.Errorf("the credentials come from the environment, which lacks %s", name)
+			return fmt.Errorf("failed to read credentials from the environment: %s is not set", name)
 		}
 	}
 	return nil

@@ -75,7 +75,7 @@ func (b *bucket) do(ctx context.Context, request func(minio.Core) error) error {
 func (b *bucket) try(ctx context.Context, idle time.Duration, request func(minio.Core) error) (pause time.Duration, err error) {
 	if pause = time.Until(time.UnixMilli(b.notBefore.Load())); pause > 0 {
 		return pause + time.Millisecond, &s3Error{
-			text: fmt.Sprintf("the server asks to wait %v", pause.Round(time.Second)), code: "SlowDown", transient: true,
+			text: fmt.Sprintf("the server asked to retry after %v", pause.Round(time.Second)), code: "SlowDown", transient: true,
 		}
 	}
 	keys, err := b.keys.get(ctx)

@@ -114,15 +114,15 @@ type Failure struct {
 // complete sets the defaults of a request, and returns an error that names the field with a wrong value.
 func (t *Target) complete() error {
 	if !id.Valid(t.Name) || len(t.Name) > maxName {
-		return fault.Invalid("name", "The name of a backup target has 1 to %d of the characters A-Z a-z 0-9 . _ -", maxName)
+		return fault.Invalid("name", "The backup target name must be 1 to %d characters of [A-Za-z0-9._-].", maxName)
 	}
 	t.EverySeconds = cmp.Or(t.EverySeconds, daily)
 	if every := t.EverySeconds; every < int64(minEvery/time.Second) || every > int64(maxEvery/time.Second) {
-		return fault.Invalid("backup_target.every_seconds", "Backups are made every minute at most, and every 31 days at least.")
+		return fault.Invalid("backup_target.every_seconds", "every_seconds must be between 60 (1 minute) and 2678400 (31 days).")
 	}
 	t.At = cmp.Or(t.At, "00:00")
 	if _, err := time.Parse("15:04", t.At); err != nil {
-		return fault.Invalid("backup_target.at", "at is a time of day in UTC, such as 02:30.")
+		return fault.Invalid("backup_target.at", "backup_target.at must be a time of day in UTC, such as 02:30.")
 	}
 	if t.KeepLast == nil {
 		t.KeepLast = new(0)
@@ -131,10 +131,10 @@ func (t *Target) complete() error {
 		}
 	}
 	if *t.KeepLast < 0 || *t.KeepLast > maxKeep {
-		return fault.Invalid("backup_target.keep_last", "keep_last is from 0, which sets no limit, to %d.", maxKeep)
+		return fault.Invalid("backup_target.keep_last", "keep_last must be between 0 (no limit) and %d.", maxKeep)
 	}
 	if t.KeepDays < 0 || t.KeepDays > maxKeep {
-		return fault.Invalid("backup_target.keep_days", "keep_days is from 0, which sets no limit, to %d.", maxKeep)
+		return fault.Invalid("backup_target.keep_days", "keep_days must be between 0 (no limit) and %d.", maxKeep)
 	}
 	if t.S3 != nil {
 		if err := t.S3.complete(targetS3); err != nil {
@@ -143,11 +143,11 @@ func (t *Target) complete() error {
 	}
 	switch {
 	case t.S3 != nil && t.Directory != "":
-		return fault.Invalid("backup_target.s3", "A backup target has either a directory or s3.")
+		return fault.Invalid("backup_target.s3", "A backup target must set either directory or s3, not both.")
 	case t.S3 != nil:
 		return t.S3.validate(targetS3)
 	case !filepath.IsAbs(t.Directory) || len(t.Directory) > maxText || strings.ContainsRune(t.Directory, 0):
-		return fault.Invalid("backup_target.directory", "directory is an absolute path, the same on all nodes.")
+		return fault.Invalid("backup_target.directory", "directory must be an absolute path; all nodes use the same path.")
 	}
 	return nil
 }
@@ -165,14 +165,14 @@ func (s *S3) complete(at string) error {
 	s.Region = cmp.Or(s.Region, defaultRegion)
 	for _, v := range []struct{ name, text string }{{"endpoint", s.Endpoint}, {"bucket", s.Bucket}, {"access_key_id", s.AccessKeyID}, {"region", s.Region}} {
 		if v.text == "" && v.name != "access_key_id" || len(v.text) > maxText {
-			return fault.Invalid(at+v.name, "%s has 1 to %d bytes.", v.name, maxText)
+			return fault.Invalid(at+v.name, "%s must be 1 to %d bytes.", v.name, maxText)
 		}
 	}
 	if len(s.Prefix) > maxPrefix {
-		return fault.Invalid(at+"prefix", "prefix has up to %d bytes.", maxPrefix)
+		return fault.Invalid(at+"prefix", "prefix must be at most %d bytes.", maxPrefix)
 	}
 	if s.SecretKey != nil && (*s.SecretKey == "" || len(*s.SecretKey) > maxSecret) {
-		return fault.Invalid(at+"secret_access_key", "secret_access_key has 1 to %d bytes.", maxSecret)
+		return fault.Invalid(at+"secret_access_key", "secret_access_key must be 1 to %d bytes.", maxSecret)
 	}
 	return s.validateOptions(at)
 }
@@ -180,17 +180,18 @@ func (s *S3) complete(at string) error {
 func (s *S3) validateOptions(at string) error {
 	switch {
 	case s.Credentials != "" && s.Credentials != FromEnvironment && s.Credentials != FromWebIdentity:
-		return fault.Invalid(at+"credentials", "credentials is environment or web_identity.")
+		return fault.Invalid(at+"credentials", "credentials must be \"environment\" or \"web_identity\".")
 	case s.SessionToken != nil && (s.SecretKey == nil || *s.SessionToken == "" || len(*s.SessionToken) > maxSecret):
-		return fault.Invalid(at+"session_token", "session_token has 1 to %d bytes, and goes with secret_access_key.", maxSecret)
+		return fault.Invalid(at+"session_token", "session_token must be 1 to %d bytes, and requires secret_access_key.", maxSecret)
 	case s.Encryption != "" && s.Encryption != EncryptS3 && s.Encryption != EncryptKMS:
-		return fault.Invalid(at+"encryption", "encryption is AES256 or aws:kms.")
+		return fault.Invalid(at+"encryption", "encryption must be AES256 or aws:kms.")
 	case s.KMSKeyID != "" && s.Encryption != EncryptKMS, len(s.KMSKeyID) > maxText, !httpguts.ValidHeaderFieldValue(s.KMSKeyID):
-		return fault.Invalid(at+"kms_key_id", "kms_key_id is one line of up to %d bytes, and goes with the encryption aws:kms.", maxText)
+		return fault.Invalid(at+"kms_key_id",
+			"kms_key_id must be a single line of at most %d bytes, and requires encryption to be aws:kms.", maxText)
 	case s.Credentials != "" && (s.AccessKeyID != "" || s.SecretKey != nil):
-		return fault.Invalid(at+"credentials", "A bucket has either credentials or an access key.")
+		return fault.Invalid(at+"credentials", "The field \"credentials\" must not be combined with an access key.")
 	case s.Credentials == "" && s.AccessKeyID == "":
-		return fault.Invalid(at+"access_key_id", "A bucket needs access_key_id, or credentials.")
+		return fault.Invalid(at+"access_key_id", "Either access_key_id or credentials must be set.")
 	}
 	return nil
 }
@@ -198,15 +199,15 @@ func (s *S3) validateOptions(at string) error {
 func (s *S3) validate(at string) error {
 	u, err := url.Parse(s.Endpoint)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
-		return fault.Invalid(at+"endpoint", "endpoint is https://HOST or https://HOST:PORT, without a bucket.")
+		return fault.Invalid(at+"endpoint", "endpoint must be https://HOST or https://HOST:PORT, without a bucket name.")
 	}
 	for _, v := range []struct{ name, text string }{{"bucket", s.Bucket}, {"access_key_id", s.AccessKeyID}, {"region", s.Region}} {
 		if strings.ContainsAny(v.text, " /\r\n\t") {
-			return fault.Invalid(at+v.name, "%s has white space or a slash.", v.name)
+			return fault.Invalid(at+v.name, "%s must not contain whitespace or a slash.", v.name)
 		}
 	}
 	if strings.HasPrefix(s.Prefix, "/") || strings.ContainsAny(s.Prefix, "\r\n\x00") {
-		return fault.Invalid(at+"prefix", "prefix doesn't begin with a slash, and is one line.")
+		return fault.Invalid(at+"prefix", "prefix must be a single line and must not begin with a slash.")
 	}
 	return nil
 }

@@ -111,18 +111,18 @@ func (t *Targets) write(ctx context.Context, v *Target) {
 		log.Error("a backup failed", zap.String("reason", args.Reason))
 	} else {
 		args.Written = written
-		log.Info("a backup is complete", zap.String("name", written.Name), zap.Int64("bytes", written.Bytes),
+		log.Info("backup completed", zap.String("name", written.Name), zap.Int64("bytes", written.Bytes),
 			zap.Duration("took", time.Since(args.Began)))
 	}
 	if _, _, err := t.o.Commands.report.Do(ctx, t.o.Store, "", args); err != nil {
-		log.Warn("the result of a backup can't be stored", zap.Error(err))
+		log.Warn("failed to store backup result", zap.Error(err))
 		retry.Wait(ctx, nil, time.Minute) // as the target is still due
 	}
 }
 
 // attempt writes one backup, and also returns the files that it lacks, or nil.
 func (t *Targets) attempt(ctx context.Context, v *Target) (*Written, *Missing, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, backupTimeout, fmt.Errorf("it took longer than %v", backupTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, backupTimeout, fmt.Errorf("timed out after %v", backupTimeout))
 	defer cancel()
 	p, stop := t.track(ctx, v)
 	defer stop()
@@ -181,7 +181,7 @@ func putBytes(ctx context.Context, at place, name string, content []byte) error 
 	return at.put(ctx, name, bytes.NewReader(content), int64(len(content)), func(stored io.Reader) error {
 		got := sha256.New()
 		if _, err := io.Copy(got, stored); err != nil || [sha256.Size]byte(got.Sum(nil)) != sha256.Sum256(content) {
-			return errors.Join(errors.New("what was written is read differently"), err)
+			return errors.Join(errors.New("the data read back does not match the data written"), err)
 		}
 		return nil
 	})

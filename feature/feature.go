@@ -154,14 +154,14 @@ func (f Feature) Require(r storage.Reader) error {
 	}
 	if len(behind) > 0 {
 		return fault.New(fault.UnsupportedCapability,
-			"This needs version %d of the cluster's store, which these members' releases don't support: %s. "+
-				"Upgrade or remove them, then finalise the upgrade with 'agentos cluster finalize'.",
+			"This feature requires store version %d, which these members don't support: %s. Upgrade or remove them, then run "+
+				"'agentos cluster finalize'.",
 			int(f), fault.Enumerate(behind),
 		).With("store_version", now).With("required_store_version", int(f)).With("behind", behind)
 	}
 	return fault.New(fault.UnsupportedCapability,
-		"This needs version %d of the cluster's store, and version %d is in use. All members support it: finalise the "+
-			"upgrade with 'agentos cluster finalize'. After that, no member can return to the earlier release.",
+		"This feature requires store version %d, but the cluster is at version %d. All members are ready: finalise the "+
+			"upgrade with 'agentos cluster finalize'. Members can't be rolled back afterwards.",
 		int(f), now,
 	).With("store_version", now).With("required_store_version", int(f))
 }

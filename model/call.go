@@ -18,7 +18,7 @@ import (
 )
 
 // errOutOfTime is the cause of a call's context if the gateway's own timeout ended it.
-var errOutOfTime = errors.New("model: the call took longer than a call may take")
+var errOutOfTime = errors.New("model: the call exceeded the maximum duration")
 
 // Do implements Call.
 func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult, error) {
@@ -135,7 +135,7 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m *candidate, sink func
 		t.trace.Partial = resp
 	}
 	if err == nil && resp == nil {
-		err = fault.New(fault.Internal, "The backend gave no answer.")
+		err = fault.New(fault.Internal, "The model backend returned no response.")
 	}
 	if !e.inProcess {
 		// An adapter refuses what its format can't carry without asking the backend.
@@ -146,7 +146,7 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m *candidate, sink func
 		}
 	}
 	if err != nil {
-		c.g.log.Debug("attempt at a model backend failed", zap.String("tenant_id", c.caller.Tenant.ID), zap.String("run_id", c.caller.RunID),
+		c.g.log.Debug("model call attempt failed", zap.String("tenant_id", c.caller.Tenant.ID), zap.String("run_id", c.caller.RunID),
 			zap.String("backend", m.Backend), zap.String("model", m.Model), zap.String("code", string(fault.CodeOf(err))), zap.Error(err))
 	}
 	return t, err
@@ -293,11 +293,11 @@ func explainEnd(ctx, callCtx context.Context, err error) error {
 		return nil
 	case ctx.Err() != nil && !fault.Is(err, fault.PolicyBlocked):
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return fault.New(fault.Timeout, "The model did not answer before the caller's deadline.").Because(ctx.Err())
+			return fault.New(fault.Timeout, "The model did not respond before the caller's deadline.").Because(ctx.Err())
 		}
 		return ctx.Err()
 	case callCtx.Err() != nil && errors.Is(context.Cause(callCtx), errOutOfTime):
-		return fault.New(fault.Timeout, "The model did not answer within the time a call may take; ask for a shorter answer, or again.").Because(errOutOfTime)
+		return fault.New(fault.Timeout, "The model call timed out; retry, or request a shorter response.").Because(errOutOfTime)
 	}
 	return err
 }
@@ -354,5 +354,5 @@ func (t *troubles) tell(log *zap.Logger, backend string, err error, now time.Tim
 		t.logged = make(map[trouble]time.Time)
 	}
 	t.logged[this] = now
-	log.Warn("a model backend fails", zap.String("backend", backend), zap.String("error", f.Message))
+	log.Warn("model backend is failing", zap.String("backend", backend), zap.String("error", f.Message))
 }

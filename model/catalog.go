@@ -65,7 +65,7 @@ func newCatalog(providers []Provider, connected func() *Connected, ttl time.Dura
 	for _, p := range providers {
 		name := p.Name()
 		if name == "" || names[name] {
-			return nil, fmt.Errorf("model: two backends are named %q, or one has no name", name)
+			return nil, fmt.Errorf("model: duplicate or empty backend name %q", name)
 		}
 		names[name] = true
 		c.fixed = append(c.fixed, newEntry(ConnectedBackend{Provider: p}))
@@ -222,9 +222,9 @@ func (c *catalog) record(e *entry, models []Info, err error) {
 	backend := zap.String("backend", e.Provider.Name())
 	switch {
 	case err != nil && e.list.failure == nil:
-		c.log.Warn("listing a backend's models failed; using the known models", backend, zap.Error(err))
+		c.log.Warn("failed to list backend models; using the last known models", backend, zap.Error(err))
 	case err == nil && e.list.failure != nil:
-		c.log.Info("listing a backend's models works again", backend)
+		c.log.Info("backend model listing recovered", backend)
 	}
 	e.list.asked, e.list.failure = c.now(), err
 	if err == nil {

@@ -108,7 +108,7 @@ func (g *Gateway) checkTexts(caller Caller, rules Rules, m Info, texts []string,
 
 func (r *EmbedRequest) validate() error {
 	if len(r.Texts) == 0 || len(r.Texts) > MaxEmbedTexts {
-		return fault.Invalid("input", "Send 1 to %d texts; there are %d.", MaxEmbedTexts, len(r.Texts))
+		return fault.Invalid("input", "input must contain 1 to %d strings, got %d.", MaxEmbedTexts, len(r.Texts))
 	}
 	return r.Requirements.validate()
 }
@@ -170,7 +170,8 @@ func (g *Gateway) embedAt(ctx, callCtx context.Context, caller Caller, m Info, r
 	resp, err = e.Provider.Embed(sent.Watch(callCtx), m.Model, req)
 	worked = err == nil || abandoned(callCtx, err) && !sent.Unsent() || brokeOff(err)
 	if err == nil && (resp == nil || len(resp.Vectors) != len(req.Texts)) {
-		err = fault.New(fault.Unavailable, "The backend %q did not give one vector for each text.", m.Backend).With("service", m.Backend)
+		err = fault.New(fault.Unavailable, "The backend %q did not return exactly one embedding per input.",
+			m.Backend).With("service", m.Backend)
 	}
 	if err == nil {
 		err = checkDimensions(m, req, resp)
@@ -189,7 +190,7 @@ func (g *Gateway) embedAt(ctx, callCtx context.Context, caller Caller, m Info, r
 func checkDimensions(m Info, req *EmbedRequest, resp *EmbedResponse) error {
 	for _, v := range resp.Vectors {
 		if req.Dimensions > 0 && len(v) != req.Dimensions {
-			return fault.Invalid("dimensions", "The model %q gives vectors of %d dimensions, not %d; leave out dimensions.",
+			return fault.Invalid("dimensions", "The model %q returns embeddings with %d dimensions, not %d; omit the dimensions field.",
 				m.ID, len(v), req.Dimensions)
 		}
 	}

@@ -102,7 +102,7 @@ func (g *Gateway) describeFiles(ctx context.Context, caller Caller, req *ChatReq
 		return req, nil
 	}
 	if g.o.Files == nil && req.UsesUploads() {
-		return nil, fault.New(fault.UnsupportedCapability, "This node has no files for models.").With("missing", []string{"files"}).With("candidates", []string{})
+		return nil, fault.New(fault.UnsupportedCapability, "This node does not support uploaded files in model calls.").With("missing", []string{"files"}).With("candidates", []string{})
 	}
 	copied := *req
 	copied.Messages = slices.Clone(req.Messages)
@@ -167,7 +167,8 @@ func (g *Gateway) describe(
 			texts = append(texts, fmt.Sprintf("[The result has the file %q (%s).]", known.Name, known.MediaType))
 		case left.take(&known):
 		case needed:
-			return fault.New(fault.PayloadTooLarge, "The files of a message are too much for a model: there are at most %d, with %d bytes of images and PDFs, and %d of text.",
+			return fault.New(fault.PayloadTooLarge,
+				"A message must have at most %d files, with at most %d bytes of images and PDFs and %d bytes of text.",
 				MaxFiles, MaxFileBytes, MaxFileText).With("field", "messages")
 		default:
 			texts = append(texts, fmt.Sprintf("[The file %q was here.]", known.Name))

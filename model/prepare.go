@@ -136,7 +136,8 @@ func overInput(rules Rules, input int64) error {
 	if limit == 0 || input <= limit {
 		return nil
 	}
-	return fault.New(fault.PolicyBlocked, "The policy allows %d input tokens a call and this one has %d; send less.", limit, input).
+	return fault.New(fault.PolicyBlocked,
+		"The ruleset allows at most %d input tokens per call, but this call has %d; shorten the input.", limit, input).
 		With("reasons", []string{reasonInput})
 }
 
@@ -149,7 +150,9 @@ func overRequest(tenantID string, limit, input int64, asked *int64) error {
 	if used < limit {
 		return nil
 	}
-	err := fault.New(fault.QuotaExceeded, "One request may have %d tokens, input and answer together, and this one asks for %d; send less, or have max_tokens_per_request raised.", limit, max(used, input+1)).
+	err := fault.New(fault.QuotaExceeded,
+		"The request exceeds max_tokens_per_request (%d): it needs %d input and output tokens; shorten it, or ask the "+
+			"operator to raise the quota.", limit, max(used, input+1)).
 		With("tenant_id", tenantID).With("limit", limit).With("used", used).With("reserved", int64(0)).
 		With("window", nil).With("resets_at", nil).With("quota", "max_tokens_per_request")
 	if input >= limit {
@@ -160,13 +163,14 @@ func overRequest(tenantID string, limit, input int64, asked *int64) error {
 
 func validate(req *ChatRequest) error {
 	if len(req.Messages) == 0 {
-		return fault.Invalid("messages", "A chat needs at least one message.")
+		return fault.Invalid("messages", "messages must contain at least one message.")
 	}
 	for i := range req.Messages {
 		switch req.Messages[i].Role {
 		case "system", "user", "assistant", "tool":
 		default:
-			return fault.Invalid("messages", "Message %d has the role %q; use system, user, assistant or tool.", i, req.Messages[i].Role)
+			return fault.Invalid("messages",
+				"Message %d has the invalid role %q; the role must be system, user, assistant or tool.", i, req.Messages[i].Role)
 		}
 	}
 	if err := CheckGeneration(req.Temperature, req.TopP, req.MaxOutputTokens); err != nil {
@@ -182,7 +186,7 @@ func validate(req *ChatRequest) error {
 func CheckGeneration(temperature, topP *float64, maxOutputTokens *int64) error {
 	switch {
 	case maxOutputTokens != nil && *maxOutputTokens < 1:
-		return fault.Invalid("max_output_tokens", "max_output_tokens must be at least 1; leave it out for the model's own bound.")
+		return fault.Invalid("max_output_tokens", "max_output_tokens must be at least 1; omit it to use the model's limit.")
 	case temperature != nil && !(*temperature >= 0 && *temperature <= 2):
 		return fault.Invalid("temperature", "temperature must be a number from 0 to 2.")
 	case topP != nil && !(*topP >= 0 && *topP <= 1):
@@ -197,7 +201,7 @@ func validateTools(req *ChatRequest) error {
 	for i := range req.Tools {
 		name := req.Tools[i].Name
 		if name == "" || names[name] {
-			return fault.Invalid("tools", "Tool %d has no name, or the same name as another tool.", i)
+			return fault.Invalid("tools", "Tool %d must have a unique, non-empty name.", i)
 		}
 		names[name] = true
 	}
@@ -213,11 +217,11 @@ func validateTools(req *ChatRequest) error {
 func (r *Requirements) validate() error {
 	switch {
 	case r.MaxLatencyMS < 0:
-		return fault.Invalid("requirements.max_latency_ms", "max_latency_ms can't be negative; leave it out for no bound.")
+		return fault.Invalid("requirements.max_latency_ms", "max_latency_ms must not be negative; omit it for no limit.")
 	case !(r.MaxCostUSD >= 0) || math.IsInf(r.MaxCostUSD, 1):
-		return fault.Invalid("requirements.max_cost_usd", "max_cost_usd is a number, 0 or above; leave it out for no bound.")
+		return fault.Invalid("requirements.max_cost_usd", "max_cost_usd must be a non-negative number; omit it for no limit.")
 	case r.MinContextTokens < 0:
-		return fault.Invalid("requirements.min_context_tokens", "min_context_tokens can't be negative; leave it out for no bound.")
+		return fault.Invalid("requirements.min_context_tokens", "min_context_tokens must not be negative; omit it for no minimum.")
 	}
 	return nil
 }

@@ -127,13 +127,15 @@ func (a *Agreement) api(ours, theirs Offer) {
 		}
 	}
 	if best < 0 {
-		a.refuse("api_versions", fmt.Sprintf("we serve %s, they serve %s", names(ours.APIVersions), names(theirs.APIVersions)))
+		a.refuse("api_versions", fmt.Sprintf("this cluster serves %s, the peer serves %s",
+			names(ours.APIVersions), names(theirs.APIVersions)))
 	}
 }
 
 func (a *Agreement) contract(ours, theirs Range) {
 	if ours.Min.Compare(ours.Max) > 0 || theirs.Min.Compare(theirs.Max) > 0 {
-		a.refuse("contract", fmt.Sprintf("a range is upside down: ours %s to %s, theirs %s to %s", ours.Min, ours.Max, theirs.Min, theirs.Max))
+		a.refuse("contract", fmt.Sprintf("invalid version range (minimum exceeds maximum): local %s to %s, peer %s to %s",
+			ours.Min, ours.Max, theirs.Min, theirs.Max))
 		return
 	}
 	low := slices.MaxFunc([]Version{ours.Min, theirs.Min}, Version.Compare)
@@ -142,9 +144,11 @@ func (a *Agreement) contract(ours, theirs Range) {
 	case low.Compare(high) <= 0:
 		a.Contract = high.String()
 	case theirs.Min.Compare(ours.Max) > 0:
-		a.refuse("contract", fmt.Sprintf("they need at least %s, we speak up to %s: upgrade this side", theirs.Min, ours.Max))
+		a.refuse("contract", fmt.Sprintf("the peer requires at least %s, but this cluster supports up to %s: upgrade this cluster",
+			theirs.Min, ours.Max))
 	default:
-		a.refuse("contract", fmt.Sprintf("they speak up to %s, we need at least %s: they have to upgrade", theirs.Max, ours.Min))
+		a.refuse("contract", fmt.Sprintf("the peer supports up to %s, but this cluster requires at least %s: the peer must upgrade",
+			theirs.Max, ours.Min))
 	}
 }
 
@@ -156,9 +160,9 @@ func (a *Agreement) demand(list []string, required bool, mine, other map[string]
 		case mine[name] && other[name]:
 			continue
 		case !other[name]:
-			reason = "they do not support it"
+			reason = "not supported by the peer"
 		default:
-			reason = "we do not support it"
+			reason = "not supported by this cluster"
 		}
 		if slices.ContainsFunc(a.Missing, func(m Missing) bool { return m.Name == name }) {
 			continue
@@ -179,7 +183,7 @@ func (a *Agreement) limits(ours, theirs, atLeast map[string]int64) {
 	}
 	for name, want := range atLeast {
 		if have, ok := shared[name]; ok && have < want {
-			a.refuse(name, fmt.Sprintf("the limit is %d, at least %d is needed", have, want))
+			a.refuse(name, fmt.Sprintf("the limit is %d, but at least %d is required", have, want))
 		}
 	}
 	if len(shared) > 0 {

@@ -51,7 +51,7 @@ func (n *Node) warnOfLocalAddresses() {
 		{"federation-advertise", n.o.FederationListen, n.o.FederationAdvertise, false},
 	} {
 		if loopback(a.advertise) && (a.needed || !loopback(a.listen)) {
-			n.log.Warn("this node advertises an address that other machines can't dial",
+			n.log.Warn("advertised address is not reachable from other machines",
 				zap.String("setting", a.setting), zap.String("address", a.advertise))
 		}
 	}
@@ -67,8 +67,8 @@ func (n *Node) addressWarnings() (warnings []string) {
 	}
 	for _, m := range members {
 		if loopback(m.ClusterAddr) || loopback(m.GossipAddr) {
-			warnings = append(warnings, fmt.Sprintf("%s advertises a loopback address, which members on other machines can't dial: "+
-				"set its --cluster-advertise and --gossip-advertise, and listen there.", m.StackID))
+			warnings = append(warnings, fmt.Sprintf("%s advertises a loopback address, which other machines can't reach; set "+
+				"its --cluster-advertise and --gossip-advertise to reachable addresses, and listen on them.", m.StackID))
 		}
 	}
 	return warnings

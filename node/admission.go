@@ -29,11 +29,12 @@ func (n *Node) admit(who trust.ID, leaf *x509.Certificate) error {
 	}
 	pub, ok := leaf.PublicKey.(*ecdsa.PublicKey)
 	if !ok {
-		return fault.New(fault.Forbidden, "The certificate of %s has a key of another type.", who.Name)
+		return fault.New(fault.Forbidden, "The certificate of %s has an unsupported key type.", who.Name)
 	}
 	hash, err := cluster.KeyHash(pub)
 	if err == nil && hash != m.PublicKey {
-		err = fault.New(fault.Forbidden, "%s was replaced: this is not the key it joined with.", who.Name)
+		err = fault.New(fault.Forbidden,
+			"Node %s was replaced: the certificate's key doesn't match the member's registered key.", who.Name)
 	}
 	return err
 }
@@ -67,7 +68,7 @@ func (n *Node) predatesJoin(members *registry.MemberCache) bool {
 func (n *Node) refreshMembers(ctx context.Context) {
 	members, err := n.cluster.membership.CurrentMembers(ctx)
 	if err != nil {
-		n.log.Debug("no member returned the current member list", zap.Error(err))
+		n.log.Debug("failed to fetch member list from any member", zap.Error(err))
 		return
 	}
 	n.cluster.current.Store(&members)

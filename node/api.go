@@ -149,7 +149,7 @@ func (n *Node) dependencies(context.Context) map[string]error {
 		deps["store"] = err
 	}
 	if n.drained.Load() {
-		deps["node"] = fault.New(fault.Unavailable, "This node is drained: an operator wants no new runs here.").With("service", "node").With("drained", true)
+		deps["node"] = fault.New(fault.Unavailable, "This node is drained and accepts no new runs.").With("service", "node").With("drained", true)
 	}
 	if n.draining.Load() {
 		deps["node"] = fault.New(fault.Unavailable, "This node is stopping.").With("service", "node")

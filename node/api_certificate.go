@@ -48,7 +48,7 @@ func (n *Node) loadPair(certFile, keyFile string) error {
 func (n *Node) readPair(certFile, keyFile string) error {
 	cert, err := textfile.Read(certFile)
 	if err != nil {
-		return &FieldError{"api-tls-cert-file", err.Error(), "give a PEM certificate chain and its key"}
+		return &FieldError{"api-tls-cert-file", err.Error(), "provide a PEM certificate chain and its private key"}
 	}
 	key, err := n.readSecret("api-tls-key-file", keyFile)
 	if err != nil {
@@ -56,7 +56,7 @@ func (n *Node) readPair(certFile, keyFile string) error {
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
-		return &FieldError{"api-tls-cert-file", err.Error(), "give a PEM certificate chain and its key"}
+		return &FieldError{"api-tls-cert-file", err.Error(), "provide a PEM certificate chain and its private key"}
 	}
 	c := n.certs
 	c.certFile, c.keyFile, c.loaded, c.refused = certFile, keyFile, cert, nil
@@ -89,7 +89,7 @@ func (n *Node) refreshCertificate() {
 		n.log.Info("API certificate reloaded", zap.String("file", c.certFile))
 	} else if !again {
 		c.refused, c.refusedAt = cert, c.checked
-		n.log.Warn("the changed API certificate can't be loaded; the former one stays in use", zap.Error(err))
+		n.log.Warn("failed to reload API certificate; keeping the current certificate", zap.Error(err))
 	}
 }
 

@@ -86,7 +86,9 @@ func (n *Node) checkSealed(ctx context.Context) error {
 	if ours, err := n.sealsCluster(ctx, seal); err != nil || ours {
 		return err
 	}
-	return fault.New(fault.Unavailable, "This node's seal key is not that of its cluster, so nothing would open its backups: give it the right one by --seal-key-file, and restart it.")
+	return fault.New(fault.Unavailable,
+		"This node's seal key doesn't match the cluster's, so its backups could not be restored; set --seal-key-file to "+
+			"the cluster's key and restart the node.")
 }
 
 // sealsCluster reports whether a seal key is that of the cluster.

@@ -17,7 +17,7 @@ import (
 // checkEditedInput checks the input of an approval against the current schema of its tool.
 func (n *Node) checkEditedInput(ctx context.Context, tenantID, toolID string, input, original json.RawMessage) error {
 	if _, shallow := tool.Line(input); !shallow {
-		return fault.Invalid("resolve.input", "The input is nested too deep.")
+		return fault.Invalid("resolve.input", "The input is nested too deeply.")
 	}
 	t, _, err := n.w.catalog.GetTool(ctx, storage.Read{}, tenantID, toolID)
 	if fault.Is(err, fault.NotFound) {

@@ -56,7 +56,7 @@ func (n *Node) exchangeCapabilities(ctx context.Context) {
 		if digest := offerDigest(own); digest != published {
 			published = digest
 			if err := n.cluster.gossip.SetMeta(n.gossipMeta(digest)); err != nil { // it still spreads
-				n.log.Debug("the digest of capabilities was not gossiped in time", zap.Error(err))
+				n.log.Debug("timed out gossiping capabilities digest", zap.Error(err))
 			}
 		}
 		if next = seldom; !n.askMembers(ctx) {

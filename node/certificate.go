@@ -42,7 +42,7 @@ func (n *Node) syncCertificate(ctx context.Context) error {
 		return err
 	}
 	if now.Authority() != signs {
-		return errors.New("certificate: the member that signed it doesn't know the organisation's new CA yet")
+		return errors.New("certificate: the signing member has not received the organisation's new CA yet")
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (n *Node) readmit(ctx context.Context, refused error) error {
 		return n.useProvisionalCertificate()
 	}
 	if err != nil {
-		n.log.Debug("no member gave this node another certificate", zap.Error(err))
+		n.log.Debug("failed to obtain a new certificate from any member", zap.Error(err))
 		return nil // refused says what is wrong
 	}
 	return n.installCertificate(cert, bundle)
@@ -114,7 +114,7 @@ func (n *Node) caWarnings() []string {
 	if err != nil || trust.ValidAt(authorities[0], time.Now()) {
 		return nil
 	}
-	return []string{fmt.Sprintf("By the clock of %s, the CA is not valid now, but from %s to %s: partners and joining nodes "+
-		"refuse it. If that clock is right, replace the CA: agentos cluster rotate-ca", n.dir.id.StackID,
+	return []string{fmt.Sprintf("The clock of %s is outside the CA's validity period (%s to %s), so partners and "+
+		"joining nodes will reject the CA. If the clock is correct, replace the CA: agentos cluster rotate-ca", n.dir.id.StackID,
 		authorities[0].NotBefore.Format(time.RFC3339), authorities[0].NotAfter.Format(time.RFC3339))}
 }

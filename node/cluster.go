@@ -158,7 +158,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 		last, cancel := leaveContext(ctx)
 		defer cancel()
 		if err := c.gossip.Leave(last); err != nil { // perhaps the whole cluster is stopping
-			n.log.Info("this node could not announce its departure; the other members will detect it", zap.Error(err))
+			n.log.Info("failed to announce shutdown; other members will detect it", zap.Error(err))
 		}
 		return c.gossip.Close()
 	})
@@ -172,7 +172,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 func (n *Node) handleCommands(ctx context.Context, batch []byte) []byte {
 	answer, err := n.w.replica.HandleForward(ctx, batch)
 	if err != nil {
-		n.log.Warn("a batch of commands could not be read", zap.Error(err))
+		n.log.Warn("failed to read command batch", zap.Error(err))
 		return nil // the caller can't decode that either, and asks again
 	}
 	return answer
@@ -190,7 +190,7 @@ func (n *Node) transferLeadership(ctx context.Context) error {
 	ctx, cancel := leaveContext(ctx)
 	defer cancel()
 	if err := n.w.replica.Transfer(ctx, ""); err != nil {
-		n.log.Warn("leadership was not transferred; the other members will elect a leader", zap.Error(err))
+		n.log.Warn("failed to transfer leadership; other members will elect a leader", zap.Error(err))
 	}
 	return nil
 }

@@ -103,10 +103,10 @@ func parseYAML(raw []byte) (map[string]string, error) {
 		return nil, objectfile.Unreadable(raw, err)
 	}
 	if err := d.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return nil, errors.New("it holds more than one YAML document")
+		return nil, errors.New("the file must contain only one YAML document")
 	}
 	if doc.Kind != yaml.DocumentNode || len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {
-		return nil, errors.New("it is no mapping of keys to values")
+		return nil, errors.New("the file must be a YAML mapping of keys to values")
 	}
 	known := make(map[string]bool, len(table))
 	for _, s := range table {
@@ -122,7 +122,7 @@ func parseYAML(raw []byte) (map[string]string, error) {
 		case !known[key.Value]:
 			faults = append(faults, fmt.Errorf("line %d: unknown key %q%s", key.Line, key.Value, nearest(key.Value)))
 		case twice:
-			faults = append(faults, fmt.Errorf("line %d: key %q stands twice", key.Line, key.Value))
+			faults = append(faults, fmt.Errorf("line %d: duplicate key %q", key.Line, key.Value))
 		case err != nil:
 			faults = append(faults, fmt.Errorf("line %d: key %q: %w", value.Line, key.Value, err))
 		default:
@@ -136,20 +136,20 @@ func scalar(n *yaml.Node) (string, error) {
 	switch n.Kind {
 	case yaml.ScalarNode:
 		if n.Tag == "!!null" {
-			return "", errors.New("it has no value")
+			return "", errors.New("a value is required")
 		}
 		return n.Value, nil
 	case yaml.SequenceNode:
 		var parts []string
 		for _, item := range n.Content {
 			if item.Kind != yaml.ScalarNode || strings.Contains(item.Value, ",") {
-				return "", errors.New("it is no list of plain values")
+				return "", errors.New("must be a list of scalars")
 			}
 			parts = append(parts, item.Value)
 		}
 		return strings.Join(parts, ","), nil
 	}
-	return "", errors.New("it is neither a plain value nor a list of them")
+	return "", errors.New("must be a scalar or a list of scalars")
 }
 
 // nearest suggests the known key that an unknown one was probably meant to be, or "".
@@ -157,7 +157,7 @@ func nearest(key string) string {
 	folded := strings.ToLower(strings.ReplaceAll(strings.ReplaceAll(key, "-", ""), "_", ""))
 	for _, s := range table {
 		if strings.ReplaceAll(s.Name, "-", "") == folded {
-			return fmt.Sprintf("; %q was probably meant", Key(s.Name))
+			return fmt.Sprintf("; did you mean %q?", Key(s.Name))
 		}
 	}
 	return ""
@@ -242,7 +242,7 @@ func ReadEnvFile(name string) (map[string]string, error) {
 		key, value, ok := strings.Cut(strings.TrimPrefix(line, "export "), "=")
 		key = strings.TrimSpace(key)
 		if !ok || key == "" || strings.ContainsAny(key, " \t\"'") {
-			return nil, fmt.Errorf("%s:%d: it is no NAME=VALUE line", name, number)
+			return nil, fmt.Errorf("%s:%d: the line must have the form NAME=VALUE", name, number)
 		}
 		value = envValue(value)
 		if err := textfile.Check([]byte(value)); err != nil {

@@ -149,7 +149,7 @@ func (n *Node) nodeKey() (*ecdsa.PrivateKey, error) {
 func parseKey(keyPEM []byte) (*ecdsa.PrivateKey, error) {
 	block, _ := pem.Decode(keyPEM)
 	if block == nil {
-		return nil, errors.New("trust: the node's key is not PEM")
+		return nil, errors.New("trust: the node's key is not in PEM format")
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
@@ -157,7 +157,7 @@ func parseKey(keyPEM []byte) (*ecdsa.PrivateKey, error) {
 	}
 	key, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, errors.New("trust: the node's key is no ECDSA key")
+		return nil, errors.New("trust: the node's key must be an ECDSA key")
 	}
 	return key, nil
 }
@@ -243,7 +243,8 @@ func (n *Node) authority() (*trust.Authority, error) {
 		return trust.NewAuthority(n.o.Organization, n.o.TrustDomain, time.Now())
 	}
 	if n.o.CAKeyFile == "" {
-		return nil, &FieldError{"ca-key-file", "is needed beside --ca-cert-file on the first node, which signs the others", ""}
+		return nil, &FieldError{"ca-key-file", "is required with --ca-cert-file on the first node, which signs the other " +
+			"nodes' certificates", ""}
 	}
 	cert, err := textfile.Read(n.o.CACertFile)
 	if err != nil {
@@ -258,7 +259,8 @@ func (n *Node) authority() (*trust.Authority, error) {
 		return nil, &FieldError{"ca-cert-file", fault.Of(err).Message, ""}
 	}
 	if a.TrustDomain() != n.o.TrustDomain {
-		return nil, &FieldError{"trust-domain", fmt.Sprintf("is %q, and the CA speaks for %q", n.o.TrustDomain, a.TrustDomain()), "give --trust-domain " + a.TrustDomain()}
+		return nil, &FieldError{"trust-domain", fmt.Sprintf("%q doesn't match the CA's trust domain %q",
+			n.o.TrustDomain, a.TrustDomain()), "use --trust-domain " + a.TrustDomain()}
 	}
 	return a, nil
 }
@@ -309,7 +311,7 @@ func (n *Node) sealKey() (*trust.SealKey, error) {
 func decodeKey(setting string, raw []byte) ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(textfile.Trim(raw))
 	if err != nil || len(key) != trust.SealKeySize {
-		return nil, &FieldError{setting, "does not give 32 bytes in base64", "make one: head -c 32 /dev/urandom | base64"}
+		return nil, &FieldError{setting, "must provide a base64-encoded 32-byte key", "generate a key: head -c 32 /dev/urandom | base64"}
 	}
 	return key, nil
 }

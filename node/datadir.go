@@ -79,7 +79,8 @@ func (d *dataDir) identify(o Options) (err error) {
 	case len(o.Join) > 0:
 		d.id.Joined, d.id.Seeded = true, true // the cluster has been seeded already
 	default:
-		return &FieldError{"init", fmt.Sprintf("%s holds no node yet", d.Path), "give --join to join a cluster, --init to make a new one, or the directory of an existing node"}
+		return &FieldError{"init", fmt.Sprintf("%s is not initialised", d.Path), "use --join to join a cluster or --init to " +
+			"create a cluster, or specify an existing node's directory"}
 	}
 	if d.id.StackID == "" {
 		d.id.StackID = id.New(id.Stack)
@@ -103,10 +104,12 @@ func (d *dataDir) adopt(o *Options) error {
 		return nil
 	}
 	if v := explicit(o.Organization, "organization"); v != "" && v != d.id.Organization {
-		return &FieldError{"organization", fmt.Sprintf("is %q, and the cluster of %s belongs to %q", v, d.Path, d.id.Organization), "leave it out, or give the right directory or address"}
+		return &FieldError{"organization", fmt.Sprintf("%q doesn't match the cluster in %s, whose organisation is %q",
+			v, d.Path, d.id.Organization), "omit the setting, or check the data directory and the join address"}
 	}
 	if def := defaultTrustDomain(o.Organization); o.TrustDomain != "" && o.TrustDomain != def && o.TrustDomain != d.id.TrustDomain {
-		return &FieldError{"trust-domain", fmt.Sprintf("is %q, and the cluster of %s has %q", o.TrustDomain, d.Path, d.id.TrustDomain), "leave it out"}
+		return &FieldError{"trust-domain", fmt.Sprintf("%q doesn't match the cluster in %s, whose trust domain is %q",
+			o.TrustDomain, d.Path, d.id.TrustDomain), "omit the setting"}
 	}
 	o.Organization, o.TrustDomain = d.id.Organization, d.id.TrustDomain
 	return nil
@@ -115,11 +118,13 @@ func (d *dataDir) adopt(o *Options) error {
 func (d *dataDir) check(o Options) error {
 	switch {
 	case d.id.Format != datadir.Format:
-		return &FieldError{"data-dir", fmt.Sprintf("%s has format %d, and this binary reads format %d", d.Path, d.id.Format, datadir.Format), "use the version of agentos that wrote it"}
+		return &FieldError{"data-dir", fmt.Sprintf("%s has unsupported format %d; this binary supports format %d",
+			d.Path, d.id.Format, datadir.Format), "use the version of agentos that wrote it"}
 	case o.StackID != "" && o.StackID != d.id.StackID:
-		return &FieldError{"stack-id", fmt.Sprintf("%q is not the node of %s, which is %q", o.StackID, d.Path, d.id.StackID), "leave it out, or give the right directory"}
+		return &FieldError{"stack-id", fmt.Sprintf("%q doesn't match the data directory %s, which belongs to node %q",
+			o.StackID, d.Path, d.id.StackID), "omit the setting, or specify the correct directory"}
 	case d.id.StackID == "" || d.id.ServerID == "" || d.id.ClusterID == "" && !d.id.Joined:
-		return fmt.Errorf("data directory: %s names no node", filepath.Join(d.Path, datadir.IdentityName))
+		return fmt.Errorf("data directory: %s contains no node id", filepath.Join(d.Path, datadir.IdentityName))
 	}
 	return nil
 }

@@ -147,7 +147,7 @@ func (n *Node) ownNodes() []registry.Peer {
 		p.FreeSlots = free[m.StackID]
 		p.Reachable = self || answers[m.StackID]
 		if p.Ready = p.Reachable && m.State == registry.Active; !p.Reachable {
-			p.Reason = "It is silent in the cluster's gossip."
+			p.Reason = "The node is not responding to gossip."
 		}
 		list = append(list, p)
 	}
@@ -175,7 +175,7 @@ func (n *Node) freeSlots() map[string]int {
 		})
 	})
 	if err != nil {
-		n.log.Debug("free workers can't be read", zap.Error(err))
+		n.log.Debug("failed to count free workers", zap.Error(err))
 	}
 	return free
 }
@@ -203,7 +203,8 @@ func (n *Node) connected() error {
 		return err
 	}
 	if away := time.Since(time.Unix(0, n.federation.ledAt.Load())); away > maxLeaderless {
-		return fault.New(fault.Unavailable, "This node has been out of touch with its cluster for %s; ask another of its nodes.", away.Round(time.Second)).With("service", "quorum")
+		return fault.New(fault.Unavailable, "This node has had no contact with its cluster for %s; retry on another node.",
+			away.Round(time.Second)).With("service", "quorum")
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func (n *Node) applyGossipKeys(record registry.Cluster) {
 		err = c.gossip.Rotate(keys)
 	}
 	if err != nil {
-		n.log.Error("the cluster's new gossip keys could not be stored or used", zap.Error(err))
+		n.log.Error("failed to store or apply new gossip keys", zap.Error(err))
 		return
 	}
 	n.log.Info("gossip keys changed", zap.Int("keys", len(keys)))

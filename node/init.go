@@ -57,17 +57,19 @@ func (w *uninitialized) Init(ctx context.Context, source, _ string, body []byte)
 	}
 	s := w.secret.Load()
 	if s == nil {
-		return nil, fault.New(fault.Unauthorized, "Node %s waits with a join token: start the nodes with --join-secret-file to create their cluster in this way.", w.req.Member.StackID)
+		return nil, fault.New(fault.Unauthorized,
+			"Node %s was started with a join token; to initialise a cluster, start the nodes with --join-secret-file.",
+			w.req.Member.StackID)
 	}
 	if err := req.Authorize(ctx, s.ID, s.Key()); err != nil {
-		w.n.log.Warn("a request to create the cluster was refused", zap.String("source", source), zap.Error(err))
+		w.n.log.Warn("rejected request to create cluster", zap.String("source", source), zap.Error(err))
 		return nil, err
 	}
 	if req.Received {
 		return nil, fault.New(fault.Unavailable, "The cluster is not ready yet.").With("service", "cluster").After(time.Second)
 	}
 	if !w.initializing.CompareAndSwap(false, true) {
-		return nil, fault.New(fault.Conflict, "Node %s is creating the cluster at the moment, for somebody else.", w.req.Member.StackID)
+		return nil, fault.New(fault.Conflict, "Node %s is already creating the cluster for another request.", w.req.Member.StackID)
 	}
 	call := &initCall{req: req, done: make(chan initResult, 1)}
 	select {
@@ -97,8 +99,9 @@ func (w *uninitialized) initialize(ctx context.Context, call *initCall) bool {
 			call.done <- initResult{answer: answer}
 			return true
 		}
-		w.n.log.Error("the cluster was not created", zap.Error(err))
-		err = fault.New(fault.Unavailable, "Node %s can't create the cluster; its log says why.", w.req.Member.StackID).With("service", "cluster").Because(err)
+		w.n.log.Error("failed to create cluster", zap.Error(err))
+		err = fault.New(fault.Unavailable, "Node %s failed to create the cluster; see its log.",
+			w.req.Member.StackID).With("service", "cluster").Because(err)
 	}
 	w.initializing.Store(false)
 	call.refuse(err)
@@ -126,7 +129,9 @@ func (w *uninitialized) checkNoCluster(ctx context.Context, req *cluster.InitReq
 			case answered:
 				return mayBelong(addr, err)
 			default:
-				return fault.New(fault.Unavailable, "The node at %s can't be asked whether it belongs to a cluster: %s Start it first, or, if it is gone for good, say so with --without %s.", addr, fault.Of(err).Message, addr).
+				return fault.New(fault.Unavailable,
+					"Failed to check whether the node at %s belongs to a cluster: %s Start the node, or exclude it with --without "+
+						"%s if it is permanently lost.", addr, fault.Of(err).Message, addr).
 					With("service", "cluster").With("address", addr)
 			}
 		}
@@ -138,7 +143,8 @@ func (w *uninitialized) checkNoCluster(ctx context.Context, req *cluster.InitReq
 }
 
 func mayBelong(addr string, err error) error {
-	return fault.New(fault.Conflict, "The node at %s may belong to a cluster already, so none is created: %s", addr, fault.Of(err).Message).With("address", addr)
+	return fault.New(fault.Conflict, "No cluster was created, because the node at %s may already belong to a cluster: %s",
+		addr, fault.Of(err).Message).With("address", addr)
 }
 
 // own reports whether addr is this node's own address, at which no other node can answer.
@@ -185,7 +191,9 @@ func (w *uninitialized) checkAllNodes(ctx context.Context, addrs []string, respo
 			}
 		}
 		if !retry.Wait(ctx, nil, again) {
-			return fault.New(fault.Unavailable, "None of the addresses in --join is that of node %s alone, so there may be a cluster behind them, and %s did not answer there: give the address of each node.", w.req.Member.StackID, strings.Join(missing, ", ")).
+			return fault.New(fault.Unavailable,
+				"Failed to check for an existing cluster: --join has no direct address for node %s, and %s did not respond. List "+
+					"each node's own address in --join.", w.req.Member.StackID, strings.Join(missing, ", ")).
 				With("service", "cluster")
 		}
 	}
@@ -197,7 +205,7 @@ func (w *uninitialized) checkUninitialized(ctx context.Context, addr string) (wh
 	for {
 		a, err := w.request(ctx, addr)
 		if err == nil {
-			return "", true, fault.New(fault.Conflict, "It has just let this node into the cluster %s.", a.ClusterID)
+			return "", true, fault.New(fault.Conflict, "This node has just been admitted to cluster %s.", a.ClusterID)
 		}
 		other, waits := errors.AsType[*cluster.UninitializedError](err)
 		switch {
@@ -207,7 +215,7 @@ func (w *uninitialized) checkUninitialized(ctx context.Context, addr string) (wh
 		case other.ServerID == w.req.Member.ServerID || !other.Initializing:
 			return other.StackID, true, nil
 		case other.StackID < w.req.Member.StackID:
-			return "", true, fault.New(fault.Conflict, "Node %s is creating a cluster at the moment.", other.StackID)
+			return "", true, fault.New(fault.Conflict, "Node %s is already creating a cluster.", other.StackID)
 		} // of two nodes that found at the same time, the first by name waits until the other has given up, or has succeeded
 		answered = true
 		if !retry.Wait(ctx, nil, again) {
@@ -272,7 +280,7 @@ func (n *Node) initialized(received bool) (*cluster.InitResponse, error) {
 	name := n.dir.Trust(unclaimedName)
 	info, err := os.Stat(name)
 	if err != nil || time.Since(info.ModTime()) > claimPeriod {
-		return nil, fault.New(fault.Conflict, "Node %s belongs to the cluster %s already, and a cluster is created only once.", n.dir.id.StackID, n.dir.id.ClusterID)
+		return nil, fault.New(fault.Conflict, "Node %s already belongs to cluster %s.", n.dir.id.StackID, n.dir.id.ClusterID)
 	}
 	a, err := n.firstAnswer()
 	if err != nil || !received {

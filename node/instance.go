@@ -65,8 +65,9 @@ func (n *Node) recordCopy(other instance.Process) {
 
 // yieldTo ends this node, because another process holds its identity.
 func (n *Node) yieldTo(holder instance.Process) {
-	err := fault.New(fault.Conflict, "Another process runs as the node %s at %s, so one of the two data directories is a copy. "+
-		"To add a node, join with an empty directory. To move this one, stop that process first, and copy its directory then.",
+	err := fault.New(fault.Conflict,
+		"Node %s is already running at %s with a copy of this data directory. To add a node, join with an empty directory. "+
+			"To move a node, stop it before copying its directory.",
 		n.dir.id.StackID, holder.Address)
 	if n.instance.refused.CompareAndSwap(nil, err) {
 		n.fail("identity", err)
@@ -88,7 +89,7 @@ func (n *Node) checkLastAddress(ctx context.Context) error {
 	if who.ClusterAddr != own.Address && ctx.Err() == nil {
 		who.FormerAddr, who.ClusterAddr, who.MovedAt = who.ClusterAddr, own.Address, time.Now().UTC()
 		if err := n.dir.save(); err != nil { // a full disk must not prevent the start
-			n.log.Warn("the node's address could not be saved", zap.Error(err))
+			n.log.Warn("failed to save node address", zap.Error(err))
 		}
 	}
 	return ctx.Err()
@@ -136,8 +137,8 @@ func (n *Node) refusedByPartner(who datadir.Identity) func() {
 // duplicateWarnings returns a warning for each node of which a second process has been seen lately.
 func (n *Node) duplicateWarnings() (warnings []string) {
 	for _, d := range n.instance.duplicates.Recent() {
-		warnings = append(warnings, fmt.Sprintf("A second process with the identity of %s of %s was seen. It probably runs on "+
-			"a copy of the data directory, and has to be stopped; see the runbook AgentOSDuplicateIdentity.", d.StackID, d.Organization))
+		warnings = append(warnings, fmt.Sprintf("A second process is using the identity of node %s of %s, probably from a "+
+			"copied data directory. Stop the duplicate; see the runbook AgentOSDuplicateIdentity.", d.StackID, d.Organization))
 	}
 	slices.Sort(warnings)
 	return slices.Compact(warnings)

@@ -15,7 +15,8 @@ import (
 // joinRequest returns what the node sends to members, and the join secret, which is nil if the request contains a token.
 func (n *Node) joinRequest() (r cluster.JoinRequest, secret *trust.JoinSecret, err error) {
 	if len(n.o.Join) == 0 {
-		return r, nil, &FieldError{"join", fmt.Sprintf("%s began to join a cluster and has not been let in yet", n.dir.Path), "give --join and --join-secret-file or --join-token-file again"}
+		return r, nil, &FieldError{"join", fmt.Sprintf("the node in %s has not finished joining a cluster",
+			n.dir.Path), "restart with --join and either --join-secret-file or --join-token-file"}
 	}
 	r = cluster.JoinRequest{Hosts: n.hosts(), Member: n.memberRow(n.cluster.transport.Addr())}
 	if n.o.JoinSecretFile != "" {
@@ -37,10 +38,11 @@ func readJoinSecret(name, stackID string) (*trust.JoinSecret, error) {
 	}
 	s, err := trust.ParseJoinSecret(text)
 	if err != nil {
-		return nil, &FieldError{"join-secret-file", name + " holds no join secret", "make one: agentos cluster secret create"}
+		return nil, &FieldError{"join-secret-file", name + " contains no valid join secret", "create a secret: agentos cluster secret create"}
 	}
 	if !s.Admits(stackID) {
-		return nil, &FieldError{"stack-id", fmt.Sprintf("%q is not among the nodes that the join secret names (%s)", stackID, strings.Join(s.Nodes, ", ")), "give one of these names, or a secret that names this node"}
+		return nil, &FieldError{"stack-id", fmt.Sprintf("%q must be one of the nodes listed in the join secret (%s)",
+			stackID, strings.Join(s.Nodes, ", ")), "use a listed name, or a join secret that includes this node"}
 	}
 	return &s, nil
 }
@@ -48,7 +50,8 @@ func readJoinSecret(name, stackID string) (*trust.JoinSecret, error) {
 func (n *Node) joinToken() (string, error) {
 	if n.o.JoinTokenFile == "" {
 		if n.o.JoinToken == "" {
-			return "", &FieldError{"join-token", "is needed to join, or --join-secret-file", "make one on a member: agentos cluster token create, or agentos cluster secret create"}
+			return "", &FieldError{"join-token", "is required to join a cluster unless --join-secret-file is set", "on a member, run agentos " +
+				"cluster token create or agentos cluster secret create"}
 		}
 		return n.o.JoinToken, nil
 	}

@@ -22,7 +22,7 @@ func (n *Node) membersChanged() {
 		n.fail("store", err)
 		// Close it now rather than after all requests and steps have ended: they would use data that this binary can't read.
 		if err := n.w.replica.Close(); err != nil {
-			n.log.Error("the store was not closed cleanly", zap.Error(err))
+			n.log.Error("failed to close store cleanly", zap.Error(err))
 		}
 		return
 	}
@@ -43,9 +43,10 @@ func (n *Node) membersChanged() {
 	}
 	switch {
 	case own.ServerID != n.dir.id.ServerID:
-		n.fail("membership", fmt.Errorf("another machine has taken the place of %s: empty the data directory and join under another stack id", own.StackID))
+		n.fail("membership", fmt.Errorf("node %s was replaced by another machine; empty the data directory and rejoin with "+
+			"a different --stack-id", own.StackID))
 	case own.State == registry.Removed:
-		n.fail("membership", errors.New("this node was removed from its cluster: empty the data directory and join anew"))
+		n.fail("membership", errors.New("this node was removed from its cluster; empty the data directory and rejoin"))
 	default:
 		n.setDrained(own.State == registry.Draining)
 	}
@@ -61,7 +62,7 @@ func (n *Node) setDrained(drained bool) {
 		n.w.sessions.Drain()
 		return
 	}
-	n.log.Info("taking runs again")
+	n.log.Info("drain ended; accepting runs")
 	n.w.sessions.Resume()
 }
 
@@ -96,7 +97,7 @@ func (n *Node) startMembership(ctx context.Context) error {
 	case ctx.Err() != nil || c.credentials.founding != nil || !fault.Is(err, fault.Unavailable):
 		return fmt.Errorf("store: %w", err)
 	default:
-		n.log.Warn("no leader yet; this node serves the data it has, marked as stale, and waits", zap.Error(err))
+		n.log.Warn("waiting for Raft leader; serving stale reads", zap.Error(err))
 	}
 	c.members.Load().Subscribe(n.membersChanged)
 	c.members.Load().Subscribe(c.wakeMembership)
@@ -143,7 +144,7 @@ func (n *Node) maintainMembership(ctx context.Context) {
 				n.fail("membership", err)
 				return
 			}
-			n.log.Warn("the member list couldn't be updated with this node's data yet", zap.Error(err))
+			n.log.Warn("failed to update this node's entry in the member list", zap.Error(err))
 			next = soon
 		}
 		if untilRenewal := time.Until(n.cluster.credentials.tls.RenewAt()); untilRenewal > 0 {
@@ -231,6 +232,6 @@ func (n *Node) behind() error {
 	if n.cluster.missedChecks.Load() < behindAfter {
 		return nil
 	}
-	return fault.New(fault.Unavailable, "This node is behind its cluster, or has no leader; ask another node.").
+	return fault.New(fault.Unavailable, "This node has no leader or lags behind the cluster; retry on another node.").
 		With("service", "quorum").After(time.Second)
 }

@@ -61,7 +61,7 @@ func (n *Node) queued() float64 {
 		return err
 	})
 	if err != nil {
-		n.log.Warn("the queue's depth can't be read", zap.Error(err))
+		n.log.Warn("failed to read queue depth", zap.Error(err))
 	}
 	return depth
 }
@@ -175,9 +175,10 @@ func taskWarnings(tasks []leader.Health) (warnings []string) {
 	for _, h := range tasks {
 		switch {
 		case h.Stalled:
-			warnings = append(warnings, fmt.Sprintf("The leader's task %s is stalled; the leader's log says why.", h.Name))
+			warnings = append(warnings, fmt.Sprintf("Background task %s is stalled; see the leader's log.", h.Name))
 		case h.FailingItems > 0:
-			warnings = append(warnings, fmt.Sprintf("The leader's task %s keeps failing for %d of its items; the leader's log names them.", h.Name, h.FailingItems))
+			warnings = append(warnings, fmt.Sprintf("Background task %s keeps failing for %d items; see the leader's log.",
+				h.Name, h.FailingItems))
 		}
 	}
 	return warnings

@@ -76,7 +76,7 @@ func (t *tenantMetrics) figures() tenantFigures {
 	}
 	now := tenantFigures{tenants: make(map[string]*tenantFigure)}
 	if err := t.read(&now); err != nil {
-		t.n.log.Warn("the tenants' metrics can't be read", zap.Error(err))
+		t.n.log.Warn("failed to read tenant metrics", zap.Error(err))
 	} else {
 		t.now = now
 	}

@@ -80,7 +80,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.started {
-		return errors.New("node: started before")
+		return errors.New("node: already started")
 	}
 	n.started = true
 	began := time.Now()
@@ -90,7 +90,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 			undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), n.o.DrainTimeout)
 			defer cancel()
 			if downErr := n.down.run(undo); downErr != nil {
-				n.log.Error("cleaning up after a failed start failed", zap.Error(downErr))
+				n.log.Error("failed to clean up after startup error", zap.Error(downErr))
 			}
 			_ = n.log.Sync()
 		}
@@ -110,7 +110,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	n.log.Info("starting", zap.String("version", n.o.Build.Version), zap.String("git_sha", n.o.Build.GitSHA), zap.String("mode", string(n.o.Mode)),
 		zap.String("organization", n.o.Organization), zap.String("cluster_id", n.dir.id.ClusterID), zap.String("data_dir", n.dir.Path))
 	if n.o.Init && !n.dir.fresh {
-		n.log.Info("the data directory holds a node already, and is started as it is: --init has no effect")
+		n.log.Info("data directory already initialised; ignoring --init")
 	}
 	n.warnOfLocalAddresses()
 	if err := n.keepMode(); err != nil {
@@ -138,7 +138,7 @@ func (n *Node) keepMode() error {
 		id.Production = true
 		return n.dir.save()
 	case n.o.Mode != Prod && id.Production:
-		n.log.Warn("THIS NODE BELONGS TO PRODUCTION, and runs without the rules of mode prod: stop it, and start it with --mode prod and the settings of its cluster",
+		n.log.Warn("PRODUCTION NODE IS NOT RUNNING IN MODE PROD; restart it with --mode prod and its cluster's settings",
 			zap.String("mode", string(n.o.Mode)))
 	}
 	return nil
@@ -175,7 +175,7 @@ func (n *Node) Failed() <-chan error { return n.failed }
 
 // fail reports a failure on Failed; only the first is delivered.
 func (n *Node) fail(part string, err error) {
-	n.log.Error("a part of the node has failed", zap.String("part", part), zap.Error(err))
+	n.log.Error("node component failed", zap.String("part", part), zap.Error(err))
 	select {
 	case n.failed <- fmt.Errorf("%s: %w", part, err):
 	default:
@@ -184,7 +184,7 @@ func (n *Node) fail(part string, err error) {
 
 // ReloadFailed logs why settings can't be read or applied again, in the format of the log. The node goes on with those it has.
 func (n *Node) ReloadFailed(err error) {
-	n.log.Error("the settings can't be reloaded; keeping the current settings", zap.Error(err))
+	n.log.Error("failed to reload settings; keeping the current settings", zap.Error(err))
 }
 
 // Reload applies the settings of o that may change at run time: the log level and the API certificate files. It logs
@@ -199,7 +199,7 @@ func (n *Node) Reload(o Options) error {
 	_ = n.dir.adopt(&o) // a setting that it refuses differs, and is logged below
 	for _, s := range table {
 		if !s.Reload && s.Value(&o) != s.Value(&n.o) && s.Name != "init" {
-			n.log.Warn("a setting changed that needs a restart", zap.String("setting", s.Name))
+			n.log.Warn("changed setting requires a restart", zap.String("setting", s.Name))
 		}
 	}
 	if n.leveled {
@@ -259,7 +259,8 @@ func (t *teardowns) run(ctx context.Context) error {
 		if err != nil {
 			faults = append(faults, fmt.Errorf("stop %s: %w", t.stack[i].name, err))
 		}
-		t.log.Debug("stopped a part of the node", zap.String("part", t.stack[i].name), zap.Duration("took", time.Since(began)), zap.Error(err))
+		t.log.Debug("node component stopped",
+			zap.String("part", t.stack[i].name), zap.Duration("took", time.Since(began)), zap.Error(err))
 	}
 	t.stack = nil
 	return errors.Join(faults...)

@@ -28,7 +28,7 @@ func (n *Node) loadOutbound() error {
 		roots = x509.NewCertPool()
 	}
 	if !roots.AppendCertsFromPEM(pem) {
-		return refuse("outbound-ca-file", "%s holds no PEM certificate", n.o.OutboundCAFile)
+		return refuse("outbound-ca-file", "%s contains no PEM certificate", n.o.OutboundCAFile)
 	}
 	n.w.outbound.RootCAs = roots
 	return nil

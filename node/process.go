@@ -23,10 +23,10 @@ func (n *Node) ownProcess() {
 	tuneMemory(n.o, n.log)
 	files, err := raiseOpenFiles()
 	if err != nil {
-		n.log.Warn("raising the limit of open files failed", zap.Error(err))
+		n.log.Warn("failed to raise open file limit", zap.Error(err))
 		return
 	}
-	n.log.Info("limit of open files", zap.Uint64("open_files", files))
+	n.log.Info("open file limit", zap.Uint64("open_files", files))
 }
 
 // raiseOpenFiles raises the limit of open files to the system's maximum, because each open event stream takes one. It
@@ -135,7 +135,7 @@ func (n *Node) notify(lines string) {
 		return
 	}
 	if err := sendDatagram(socket, lines); err != nil {
-		n.log.Warn("notifying the service manager failed", zap.Error(err))
+		n.log.Warn("failed to notify service manager", zap.Error(err))
 	}
 }
 
@@ -155,7 +155,7 @@ func sendDatagram(socket, text string) error {
 func (n *Node) bufferLog() (err error) {
 	var log *zap.Logger // n.log changes during the start
 	n.logBuffer = zaplog.NewBuffer(os.Stderr, func(dropped int64) {
-		log.Warn("log lines were dropped, because standard error did not accept them", zap.Int64("dropped", dropped))
+		log.Warn("dropped log lines that could not be written to standard error", zap.Int64("dropped", dropped))
 	})
 	log, n.level, err = zaplog.New(zaplog.Options{Level: n.o.LogLevel, Format: n.o.LogFormat, Out: n.logBuffer})
 	n.log = log
@@ -200,7 +200,7 @@ func (n *Node) planDescriptors() {
 		limit = int(min(uint64(files.Cur), maxOpenFiles))
 	}
 	if limit < minOpenFiles {
-		n.log.Warn("the limit of open files is too low for a large store; raise it (ulimit -n, LimitNOFILE)",
+		n.log.Warn("open file limit is too low for a large store; raise it (ulimit -n, LimitNOFILE)",
 			zap.Int("open_files", limit), zap.Int("minimum", minOpenFiles))
 	}
 	rest := limit - min(256+limit/8, limit/2, 2560)

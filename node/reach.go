@@ -42,7 +42,7 @@ func (n *Node) loadCarrier() (err error) {
 		return err
 	}
 	if o.Proxy == nil && n.o.FederationProxy == "env" {
-		n.log.Warn("federation-proxy is env, but HTTPS_PROXY is not set: peers are dialled directly")
+		n.log.Warn("federation-proxy is set to env, but HTTPS_PROXY is not set; connecting to peers directly")
 	}
 	if name := n.o.FederationWebCAFile; name != "" {
 		certs, err := textfile.Read(name)

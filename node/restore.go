@@ -55,7 +55,7 @@ func (n *Node) renewed(ctx context.Context) error {
 		return fmt.Errorf("deleted tenants: %w", err)
 	}
 	if again > 0 {
-		n.log.Info("tenants of the backup were deleted after it was made, and are deleted again", zap.Int("tenants", again))
+		n.log.Info("reapplying tenant deletions made after the backup", zap.Int("tenants", again))
 	}
 	if r.Why == "restore" {
 		if err := n.w.runs.Reviewer.EndRestored(ctx); err != nil {
@@ -67,7 +67,8 @@ func (n *Node) renewed(ctx context.Context) error {
 			return fmt.Errorf("join secret: %w", err)
 		}
 	}
-	n.log.Info("the cluster was recreated with this node as its only member", zap.String("why", r.Why), zap.String("cluster_id", r.ClusterID), zap.String("store_epoch", r.StoreEpoch))
+	n.log.Info("cluster recreated with this node as its only member",
+		zap.String("why", r.Why), zap.String("cluster_id", r.ClusterID), zap.String("store_epoch", r.StoreEpoch))
 	return os.Remove(n.dir.Trust(renewalName))
 }
 
@@ -92,7 +93,7 @@ func (d *dataDir) plan(r renewal) error {
 func Recover(o Options) (stackID string, err error) {
 	o = o.withDefaults()
 	if !HoldsNode(o.DataDir) {
-		return "", &FieldError{"data-dir", o.DataDir + " holds no node", "give the directory of the node that is to go on"}
+		return "", &FieldError{"data-dir", o.DataDir + " contains no node data", "specify the data directory of the surviving node"}
 	}
 	d, err := openDataDir(Options{DataDir: o.DataDir})
 	if err != nil {

@@ -52,7 +52,7 @@ func (n *Node) measureRuns(ctx context.Context) (s *cluster.RunStorage, paged bo
 			}
 		}
 		if err != nil {
-			n.log.Warn("the size of runs can't be determined", zap.Error(err))
+			n.log.Warn("failed to measure run storage size", zap.Error(err))
 			return nil, false
 		}
 		if next == "" {

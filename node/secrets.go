@@ -57,7 +57,7 @@ func (n *Node) secretOf(setting, text string) (secret.Source, error) {
 		if n.o.Mode == Prod && source.Explicit {
 			return source, &FieldError{setting, why.Error(), ""}
 		}
-		n.log.Warn("a secret is not protected", zap.String("setting", setting), zap.String("reason", why.Error()))
+		n.log.Warn("secret is not protected", zap.String("setting", setting), zap.String("reason", why.Error()))
 	}
 	if n.secrets != nil {
 		n.secrets.add(registry.AuditedAction{Action: "secret.read", Resource: "setting/" + setting, Details: map[string]any{"source": source.String()}})
@@ -94,7 +94,7 @@ func (n *Node) auditSecrets(ctx context.Context) {
 				return err
 			})
 			if err != nil && ctx.Err() == nil {
-				n.log.Warn("writing the audit record for reading a secret failed", zap.String("resource", a.Resource), zap.Error(err))
+				n.log.Warn("failed to write audit record for secret access", zap.String("resource", a.Resource), zap.Error(err))
 			}
 		}
 	}
@@ -107,7 +107,7 @@ func (n *Node) checkSealKey() {
 	}
 	seal, err := n.sealKey()
 	if err != nil {
-		n.log.Warn("the seal key can't be read again; keeping the current key", zap.Error(err))
+		n.log.Warn("failed to reload seal key; keeping the current key", zap.Error(err))
 		return
 	}
 	now := n.cluster.credentials.seal
@@ -115,10 +115,10 @@ func (n *Node) checkSealKey() {
 		return
 	}
 	if ours, err := n.sealsCluster(context.Background(), seal); err == nil && ours {
-		n.log.Warn("the seal key is that of the cluster now, but the node started with another one: restart the node to use it")
+		n.log.Warn("reloaded seal key matches the cluster's key; restart the node to use it")
 		return
 	}
-	n.log.Warn("the seal key has changed, and is not that of the cluster; keeping the current key")
+	n.log.Warn("reloaded seal key doesn't match the cluster's key; keeping the current key")
 }
 
 // keyCommands reads the commands that print short-lived keys for model backends.

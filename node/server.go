@@ -87,7 +87,7 @@ func (n *Node) stopServer(name string, s *server) {
 	n.down.push(name, func(ctx context.Context) error {
 		err := s.http.Shutdown(ctx)
 		if errors.Is(err, context.DeadlineExceeded) { // some clients always keep their connections
-			n.log.Info("requests were cut off", zap.String("listener", name))
+			n.log.Info("in-flight requests aborted during shutdown", zap.String("listener", name))
 			err = nil
 		}
 		err = errors.Join(err, s.http.Close())
@@ -103,7 +103,8 @@ func (n *Node) listen(ctx context.Context, setting, addr string) (net.Listener, 
 		return n.w.descriptors.inbound.Listener(l), nil
 	}
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, &FieldError{setting, fmt.Sprintf("tcp %s is taken by another process", addr), "stop it, or give another address"}
+		return nil, &FieldError{setting, fmt.Sprintf("tcp %s is already in use", addr), "stop the other process, " +
+			"or use a different address"}
 	}
 	return nil, &FieldError{setting, fmt.Sprintf("listen on tcp %s: %v", addr, err), ""}
 }
@@ -147,7 +148,8 @@ func (n *Node) serveSocket(ctx context.Context, h http.Handler) {
 	name := filepath.Join(n.dir.Path, SocketName)
 	ln, err := unixsocket.Listen(ctx, name)
 	if err != nil {
-		n.log.Warn("the socket in the data directory can't be opened, so a lost administrator's key can't be recovered at this node", zap.String("file", name), zap.Error(err))
+		n.log.Warn("failed to open admin socket; admin key recovery is unavailable on this node",
+			zap.String("file", name), zap.Error(err))
 		return
 	}
 	n.serveOn("socket", n.w.descriptors.inbound.Listener(ln), h)
@@ -162,7 +164,8 @@ func (n *Node) recoverAdmin(ctx context.Context, correlationID string, revokeOth
 	by := tenancy.By{Principal: "operator/" + n.dir.id.StackID, CorrelationID: correlationID}
 	r, index, err := n.w.directory.Recover(ctx, by, home, PlatformAdminID, revokeOthers)
 	if err == nil {
-		n.log.Warn("emergency: a platform administrator's key was issued at the socket in the data directory", zap.String("key_id", r.Key.ID), zap.Int("revoked", len(r.Revoked)))
+		n.log.Warn("emergency platform administrator key issued through the admin socket",
+			zap.String("key_id", r.Key.ID), zap.Int("revoked", len(r.Revoked)))
 	}
 	return r, index, err
 }
@@ -184,7 +187,7 @@ func (o Options) trustedProxies() (all trustedProxies, err error) {
 			prefix, bad = ip.Prefix(ip.BitLen())
 		}
 		if bad != nil {
-			err = errors.Join(err, refuse("trusted-proxies", "%q is neither an address nor a network such as 10.1.0.0/16", text))
+			err = errors.Join(err, refuse("trusted-proxies", "%q must be an IP address or a CIDR range such as 10.1.0.0/16", text))
 		}
 		all = append(all, prefix)
 	}

@@ -112,15 +112,15 @@ func (s Setting) set(o *Options, v string) error {
 		*p = Mode(v)
 	case *bool:
 		if *p, err = strconv.ParseBool(v); err != nil {
-			err = fmt.Errorf("%q is neither true nor false", v)
+			err = fmt.Errorf("invalid value %q: must be true or false", v)
 		}
 	case *int:
 		if *p, err = strconv.Atoi(v); err != nil {
-			err = fmt.Errorf("%q is no whole number", v)
+			err = fmt.Errorf("invalid value %q: must be an integer", v)
 		}
 	case *time.Duration:
 		if *p, err = duration.Parse(v); err != nil {
-			err = fmt.Errorf("%q is no duration like 30s", v)
+			err = fmt.Errorf("invalid value %q: must be a duration such as 30s", v)
 		}
 	case *Bytes:
 		*p, err = ParseBytes(v)
@@ -158,10 +158,11 @@ func (s Setting) isZero(o *Options) bool { return s.Value(o) == s.Value(new(Opti
 // validate returns an error if the setting's value in o is not allowed, whatever the other settings are.
 func (s Setting) validate(o *Options) error {
 	if s.oneOf != "" && !slices.Contains(strings.Split(s.oneOf, ", "), s.Value(o)) {
-		return refuse(s.Name, "%q is none of %s", s.Value(o), s.oneOf)
+		return refuse(s.Name, "invalid value %q: must be one of %s", s.Value(o), s.oneOf)
 	}
 	if v := s.field(o); s.most > 0 && (v.Int() < int64(s.least) || v.Int() > int64(s.most)) {
-		return refuse(s.Name, "%v is not between %v and %v", v, reflect.ValueOf(s.least).Convert(v.Type()), reflect.ValueOf(s.most).Convert(v.Type()))
+		return refuse(s.Name, "invalid value %v: must be between %v and %v",
+			v, reflect.ValueOf(s.least).Convert(v.Type()), reflect.ValueOf(s.most).Convert(v.Type()))
 	}
 	return nil
 }
@@ -195,7 +196,7 @@ func ParseBytes(s string) (Bytes, error) {
 	}
 	n, err := strconv.ParseInt(number, 10, 64)
 	if err != nil || n < 0 || n > (1<<62)/size {
-		return 0, fmt.Errorf("%q is no amount like 512MiB", s)
+		return 0, fmt.Errorf("invalid value %q: must be a size such as 512MiB", s)
 	}
 	return Bytes(n * size), nil
 }

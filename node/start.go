@@ -200,7 +200,7 @@ func (n *Node) prepare(context.Context) error {
 	n.instance.duplicates = instance.NewDuplicates(n.log)
 	if n.o.OwnsProcess {
 		if err := metric.NewSink(w.metrics.Registry, 0); err != nil { // before raft is created, which looks up its sink only once
-			return fmt.Errorf("figures of libraries: %w", err)
+			return fmt.Errorf("failed to set up library metrics: %w", err)
 		}
 	}
 	if err := n.loadCarrier(); err != nil {
@@ -288,7 +288,7 @@ func (n *Node) serve(ctx context.Context) error {
 		err := w.runtime.Drain(bounded)
 		w.runtime.Close()
 		if errors.Is(err, context.DeadlineExceeded) {
-			n.log.Info("steps were cut off; their runs continue after the next start")
+			n.log.Info("run steps interrupted by shutdown; the runs resume after restart")
 			err = nil
 		}
 		return err

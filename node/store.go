@@ -33,7 +33,8 @@ func (n *Node) openStore(ctx context.Context) error {
 		return fmt.Errorf("store: %w", err)
 	}
 	if !there && who.Stored {
-		return &FieldError{"data-dir", fmt.Sprintf("%s held a store, and it is gone from %s", n.dir.Path, n.dir.Store()), "put it back, or restore a backup; a node must not forget what it has promised"}
+		return &FieldError{"data-dir", fmt.Sprintf("data directory %s is initialised, but its store is missing from %s",
+			n.dir.Path, n.dir.Store()), "put the store back, or restore a backup; a node can't start without its Raft state"}
 	}
 	store, err := replica.Open(replica.Options{
 		Dir: n.dir.Store(), ServerID: who.ServerID, ClusterID: who.ClusterID, Registry: n.w.commands.registry,
@@ -80,7 +81,8 @@ func readable(r storage.Reader, stackID string, highest int) error {
 // announceUpgrade says in the log what is left to do if this binary supports a higher store version than the one in use.
 func (n *Node) announceUpgrade() {
 	if inUse := n.cluster.members.Load().StoreVersion(); inUse < n.o.StoreVersion {
-		n.log.Info("this node can still return to its earlier release; when all members are upgraded and work well, make that final: agentos cluster finalize",
+		n.log.Info("upgrade not finalised, rollback is still possible; once all members are upgraded and healthy, run "+
+			"agentos cluster finalize",
 			zap.Int("store_version", inUse), zap.Int("binary_store_version", n.o.StoreVersion), zap.Duration("final_by_itself_after", n.o.FinalizeAfter))
 	}
 }
@@ -123,8 +125,8 @@ func (n *Node) checkBackupRoom(directory string, size int64) error {
 	if !sameDevice(directory, n.dir.Store()) || int64(n.w.replica.DiskFree())-size >= n.w.replica.DiskFloor() {
 		return nil
 	}
-	return fmt.Errorf("%s is on the store's own disk, which has no room for %d bytes above disk-floor: "+
-		"write backups to another disk", directory, size)
+	return fmt.Errorf("%s is on the same disk as the store, and writing %d bytes would leave less free space than "+
+		"disk-floor; write backups to another disk", directory, size)
 }
 
 func sameDevice(a, b string) bool {

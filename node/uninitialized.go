@@ -62,7 +62,7 @@ func (n *Node) awaitCluster(ctx context.Context) error {
 	}
 	w := &uninitialized{RateLimit: listener.NewRateLimit(), n: n, req: req, inits: make(chan *initCall), ended: make(chan struct{})}
 	w.secret.Store(secret)
-	w.why.Store(waitsBecause("it has asked nobody yet."))
+	w.why.Store(waitsBecause("no node has been contacted yet."))
 	s, err := api.NewWaiting(api.WaitingOptions{
 		Joins: w, Waits: func() error { return w.why.Load() }, About: api.About{Version: n.o.Build.Version}, Logger: n.log.Named("api"),
 	})
@@ -176,7 +176,7 @@ func (w *uninitialized) reloadSecret() {
 		return
 	}
 	if s, err := readJoinSecret(w.n.o.JoinSecretFile, w.req.Member.StackID); err == nil && s.ID != old.ID {
-		w.n.log.Info("the join secret was replaced", zap.String("secret_id", s.ID))
+		w.n.log.Info("join secret replaced", zap.String("secret_id", s.ID))
 		w.secret.Store(s)
 	}
 }
@@ -190,7 +190,7 @@ func (w *uninitialized) explain(faults []error, logged *zaplog.Limiter) {
 		}
 	}
 	if len(texts) == 0 {
-		texts = []string{"no node that it asked belongs to one; create the cluster once, with 'agentos cluster init'."}
+		texts = []string{"none of the contacted nodes belongs to a cluster; create the cluster with 'agentos cluster init'."}
 	}
 	why := waitsBecause(strings.Join(texts, " "))
 	w.why.Store(why)

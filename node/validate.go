@@ -27,7 +27,7 @@ func (o Options) Validate() error {
 	}
 	for name, v := range map[string]string{"stack-id": o.StackID, "organization": o.Organization, "region": o.Region, "trust-domain": o.TrustDomain} {
 		if v != "" && !id.Valid(v) {
-			faults = append(faults, refuse(name, "%q may hold only letters, digits, '.', '_' and '-', 1 to %d of them", v, id.MaxLen))
+			faults = append(faults, refuse(name, "%q must be 1 to %d letters, digits, '.', '_' or '-'", v, id.MaxLen))
 		}
 	}
 	faults = append(faults, o.validateTrustDomain(), o.validateAddresses(), o.validateURLs(), o.validateCombinations())
@@ -56,12 +56,13 @@ func (o Options) validateTrustDomain() error {
 		return refuse("trust-domain", "%q must be in lower case (SPIFFE ID standard, section 2.1)", o.TrustDomain)
 	case o.TrustDomain == defaultTrustDomain(o.Organization):
 		return &FieldError{
-			"organization", fmt.Sprintf("%q makes the trust domain %q, which no certificate can hold", o.Organization, o.TrustDomain),
-			"leave out dots at the end and double ones, or give --trust-domain as well",
+			"organization", fmt.Sprintf("%q results in the invalid trust domain %q", o.Organization, o.TrustDomain),
+			"remove trailing and consecutive dots, or set --trust-domain",
 		}
 	}
 	return &FieldError{
-		"trust-domain", fmt.Sprintf("%q can't stand in a certificate", o.TrustDomain), "give lower-case names with single dots between them, like acme.example",
+		"trust-domain", fmt.Sprintf("%q is not a valid trust domain", o.TrustDomain), "use lower-case names separated by " +
+			"single dots, such as acme.example",
 	}
 }
 
@@ -90,7 +91,8 @@ func (o Options) validateAddresses() error {
 		check(a.name+"-advertise", a.advertise)
 		host, _, err := net.SplitHostPort(a.advertise)
 		if ip := net.ParseIP(host); err == nil && (host == "" || ip != nil && ip.IsUnspecified()) {
-			faults = append(faults, refuse(a.name+"-advertise", "%q can't be dialled by others; give the address they reach this node at", a.advertise))
+			faults = append(faults, refuse(a.name+"-advertise",
+				"%q is not reachable from other machines; specify a routable address of this node", a.advertise))
 		}
 	}
 	for _, addr := range o.Join {
@@ -99,8 +101,8 @@ func (o Options) validateAddresses() error {
 	for name, addr := range map[string]string{"api-listen": o.APIListen, "admin-listen": o.AdminListen} {
 		if o.APITLSCertFile == "" && o.Mode != Prod && !bad[addr] && !loopback(addr) {
 			faults = append(faults, &FieldError{
-				name, fmt.Sprintf("%q is not on loopback, and there is no TLS: API keys would cross the network in the clear", addr),
-				"give --api-tls-cert-file and --api-tls-key-file, or listen on 127.0.0.1",
+				name, fmt.Sprintf("non-loopback address %q requires TLS to protect API keys", addr),
+				"set --api-tls-cert-file and --api-tls-key-file, or listen on 127.0.0.1",
 			})
 		}
 	}
@@ -112,19 +114,20 @@ func checkAddress(name, addr string) error {
 	_, port, err := net.SplitHostPort(addr)
 	if err == nil && port != "" {
 		if _, err := net.LookupPort("tcp", port); err != nil {
-			return refuse(name, "%q is no port", port)
+			return refuse(name, "invalid port %q", port)
 		}
 		return nil
 	}
 	if last := strings.LastIndex(addr, ":"); last > 0 {
 		if ip, err := netip.ParseAddr(addr[:last]); err == nil && ip.Is6() {
-			return &FieldError{name, fmt.Sprintf("%q is an IPv6 address without brackets", addr), "write " + net.JoinHostPort(ip.String(), addr[last+1:])}
+			return &FieldError{name, fmt.Sprintf("IPv6 address %q must be in brackets",
+				addr), "write " + net.JoinHostPort(ip.String(), addr[last+1:])}
 		}
 	}
 	if ip, err := netip.ParseAddr(strings.Trim(addr, "[]")); err == nil {
-		return &FieldError{name, fmt.Sprintf("%q has no port", addr), "write " + net.JoinHostPort(ip.String(), "PORT")}
+		return &FieldError{name, fmt.Sprintf("%q must include a port", addr), "write " + net.JoinHostPort(ip.String(), "PORT")}
 	}
-	return refuse(name, "%q is no HOST:PORT", addr)
+	return refuse(name, "%q must have the form HOST:PORT", addr)
 }
 
 // loopback reports whether addr is reachable from this machine only.
@@ -140,15 +143,16 @@ func (o Options) validateURLs() error {
 			continue
 		}
 		if u, err := url.Parse(raw); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			faults = append(faults, refuse(name, "%q is no http or https URL", raw))
+			faults = append(faults, refuse(name, "%q must be an http or https URL", raw))
 		} else if u.User != nil {
-			faults = append(faults, refuse(name, "holds a password; secrets belong in files"))
+			faults = append(faults, refuse(name, "must not contain a password; store secrets in files"))
 		}
 	}
 	for _, origin := range o.APIAllowOrigins {
 		u, err := url.Parse(origin)
 		if origin != "*" && (err != nil || u.Host == "" || origin != u.Scheme+"://"+u.Host) {
-			faults = append(faults, refuse("api-allow-origins", "%q is no origin; write SCHEME://HOST or SCHEME://HOST:PORT, as browsers send it, or * for all", origin))
+			faults = append(faults, refuse("api-allow-origins", "invalid origin %q: must be SCHEME://HOST, SCHEME://HOST:PORT or *",
+				origin))
 		}
 	}
 	return errors.Join(faults...)
@@ -186,14 +190,14 @@ func (o Options) validateCombinations() error {
 		{"otlp-headers-file", "otlp-endpoint"},
 	} {
 		if given(p[0]) && !given(p[1]) {
-			faults = append(faults, refuse(p[1], "is missing beside --%s", p[0]))
+			faults = append(faults, refuse(p[1], "is required when --%s is set", p[0]))
 		}
 	}
 	for _, p := range [][2]string{
 		{"init", "join"}, {"seal-key-file", "seal-key-command"}, {"join-token", "join-token-file"}, {"join-token", "join-secret-file"}, {"join-token-file", "join-secret-file"},
 	} {
 		if given(p[0]) && given(p[1]) {
-			faults = append(faults, refuse(p[1], "stands beside --%s; give one of them", p[0]))
+			faults = append(faults, refuse(p[1], "can't be used with --%s", p[0]))
 		}
 	}
 	return errors.Join(faults...)
@@ -207,15 +211,17 @@ func (o Options) validateProd() error {
 			faults = append(faults, &FieldError{name, "is required in mode prod", why})
 		}
 	}
-	need("api-tls-cert-file", o.APITLSCertFile, "the API is never served in plain HTTP there")
-	need("api-tls-key-file", o.APITLSKeyFile, "the API is never served in plain HTTP there")
-	need("gossip-key-file", o.GossipKeyFile, "gossip is always encrypted there (32 bytes, base64)")
+	need("api-tls-cert-file", o.APITLSCertFile, "the API must use TLS in production")
+	need("api-tls-key-file", o.APITLSKeyFile, "the API must use TLS in production")
+	need("gossip-key-file", o.GossipKeyFile, "gossip must be encrypted in production (32-byte key, base64)")
 	if o.SealKeyFile == "" && o.SealKeyCommand == "" {
-		faults = append(faults, &FieldError{"seal-key-file", "is required in mode prod, or --seal-key-command", "it seals the CA key within the store"})
+		faults = append(faults, &FieldError{"seal-key-file", "is required in mode prod unless --seal-key-command is set", "the seal key encrypts the CA key in the store"})
 	}
-	need("organization", explicit(o.Organization, "organization"), "its trust domain is made from it and can't change later")
+	need("organization", explicit(o.Organization, "organization"),
+		"the trust domain is derived from this name and can't be changed later")
 	if o.JoinToken != "" {
-		faults = append(faults, &FieldError{"join-token", "is not accepted in mode prod", "a secret on a command line or in an environment can be read by others; use --join-token-file"})
+		faults = append(faults, &FieldError{"join-token", "is not allowed in mode prod", "other users can read secrets in " +
+			"flags and environment variables; use --join-token-file"})
 	}
 	return errors.Join(faults...)
 }
@@ -229,7 +235,7 @@ func (o Options) validateExtensions() error {
 	}
 	for i, p := range o.Providers {
 		if p == nil || !id.Valid(p.Name()) || slices.Contains(taken, p.Name()) {
-			faults = append(faults, fmt.Errorf("Options.Providers[%d] is nil, or its name is invalid or taken", i))
+			faults = append(faults, fmt.Errorf("Options.Providers[%d] must be non-nil and have a valid, unique name", i))
 			continue
 		}
 		taken = append(taken, p.Name())
@@ -237,7 +243,7 @@ func (o Options) validateExtensions() error {
 	taken = []string{tool.KindBuiltin, tool.KindHTTP, tool.KindWorker, tool.KindAgent, tool.KindMCP}
 	for name, kind := range o.ToolKinds {
 		if kind == nil || !id.Valid(name) || slices.Contains(taken, name) {
-			faults = append(faults, fmt.Errorf("Options.ToolKinds[%q] is nil, or its name is invalid or taken", name))
+			faults = append(faults, fmt.Errorf("Options.ToolKinds[%q] must be non-nil and have a valid, unique name", name))
 		}
 	}
 	return errors.Join(faults...)

@@ -150,7 +150,7 @@ func stateHash(o replica.Options) (string, error) {
 // restoringKey returns the seal key that the settings name, which reading a backup needs.
 func (n *Node) restoringKey() (*trust.SealKey, error) {
 	if n.o.SealKeyFile == "" && n.o.SealKeyCommand == "" {
-		return nil, &FieldError{"seal-key-file", "is needed: what is sealed in the backup opens with the seal key of its cluster alone", "it lies outside the backup; in demo, in trust/seal.key of a node's data directory"}
+		return nil, &FieldError{"seal-key-file", "is required to decrypt the secrets in the backup", "the seal key is not part of the backup; in demo mode, it is trust/seal.key in a node's data directory"}
 	}
 	return n.sealKey()
 }
@@ -164,10 +164,12 @@ func readNote(backup io.Reader, seal *trust.SealKey) (*BackupNote, io.Reader, er
 	}
 	note := new(BackupNote)
 	if err := json.Unmarshal(raw, note); err != nil {
-		return nil, nil, fmt.Errorf("%w: its note: %w", ErrBackup, err)
+		return nil, nil, fmt.Errorf("%w: invalid metadata: %w", ErrBackup, err)
 	}
 	if given := seal.Fingerprint(); note.SealKey != "" && note.SealKey != given {
-		return nil, nil, fault.New(fault.Forbidden, "This seal key (fingerprint %s) does not open the CA's key in the backup, which was made of %s at %s with another one (fingerprint %.64s).",
+		return nil, nil, fault.New(fault.Forbidden,
+			"The seal key (fingerprint %s) can't decrypt the CA key in the backup. The backup of %s from %s uses a different "+
+				"seal key (fingerprint %.64s).",
 			given, note.Organization, note.CreatedAt.Format("2006-01-02 15:04:05Z07:00"), note.SealKey)
 	}
 	return note, backup, nil

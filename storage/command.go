@@ -118,7 +118,8 @@ func Encode(v any) ([]byte, error) {
 func (reg *Registry) DecodeArgs(kind string, b []byte) (any, error) {
 	def, ok := reg.kinds[kind]
 	if !ok {
-		return nil, fault.New(fault.Unavailable, "This node is of a version that does not know the command %q.", kind).With("service", "version")
+		return nil, fault.New(fault.Unavailable, "This node's release does not support the store command %q.",
+			kind).With("service", "version")
 	}
 	return def.decodeArgs(b)
 }
@@ -127,7 +128,7 @@ func (reg *Registry) DecodeArgs(kind string, b []byte) (any, error) {
 func (reg *Registry) DecodeResult(kind string, b []byte) (any, error) {
 	def, ok := reg.kinds[kind]
 	if !ok {
-		return nil, fmt.Errorf("storage: no command %q", kind)
+		return nil, fmt.Errorf("storage: unknown command %q", kind)
 	}
 	return def.decodeResult(b)
 }
@@ -149,7 +150,8 @@ const (
 func (reg *Registry) Evaluate(g *Group, cmd Command) (result any, err error) {
 	def, ok := reg.kinds[cmd.Kind]
 	if !ok {
-		return nil, fault.New(fault.Unavailable, "The leader is of a version that does not know the command %q.", cmd.Kind).With("service", "version")
+		return nil, fault.New(fault.Unavailable, "The leader's release does not support the store command %q.",
+			cmd.Kind).With("service", "version")
 	}
 	g.memos = &reg.memos
 	mark := g.mark()
@@ -165,7 +167,7 @@ func (reg *Registry) Evaluate(g *Group, cmd Command) (result any, err error) {
 		} else if kept != nil {
 			var a answer
 			if err := json.Unmarshal(kept, &a); err != nil {
-				return nil, fmt.Errorf("storage: kept answer of %s: %w", cmd.ID, err)
+				return nil, fmt.Errorf("storage: stored result of command %s: %w", cmd.ID, err)
 			}
 			return def.decodeResult(a.Result)
 		}
@@ -187,7 +189,7 @@ func (reg *Registry) Evaluate(g *Group, cmd Command) (result any, err error) {
 func keepAnswer(g *Group, id string, result any) error {
 	raw, err := Encode(result)
 	if err != nil {
-		return fmt.Errorf("storage: answer of %s: %w", id, err)
+		return fmt.Errorf("storage: result of command %s: %w", id, err)
 	}
 	expires := g.Now().Add(AnswerTTL).Unix()
 	kept, err := Encode(answer{Result: raw, Expires: expires})
@@ -233,7 +235,7 @@ func Attempt(tx Tx, do func() error) (err error) {
 	before := mark{undo: len(g.undo), bytes: g.bytes}
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("storage: a part of a command panicked: %v\n%s", p, debug.Stack())
+			err = fmt.Errorf("storage: command step panicked: %v\n%s", p, debug.Stack())
 		}
 		if g.failure != nil { // a refused write is the cause of whatever went wrong after it
 			err = g.failure

@@ -99,7 +99,7 @@ func (g *Group) Delete(key string) { g.put(cell{key: strings.Clone(key)}) }
 
 func (g *Group) put(c cell) {
 	if c.key == "" {
-		g.failure = fault.New(fault.Internal, "a command wrote an empty key")
+		g.failure = fault.New(fault.Internal, "A store command tried to write an empty key.")
 		return
 	}
 	size := len(c.key) + len(c.value)
@@ -290,7 +290,8 @@ func (g *Group) mark() mark {
 }
 
 func errTooLarge() error {
-	return fault.New(fault.PayloadTooLarge, "The change is larger than the store takes in one piece (%d bytes); send less at once.", MaxCommandBytes)
+	return fault.New(fault.PayloadTooLarge,
+		"The change exceeds the store's limit of %d bytes per write; split it into smaller requests.", MaxCommandBytes)
 }
 
 func (g *Group) fault() error { return g.failure }

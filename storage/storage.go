@@ -161,7 +161,7 @@ var ErrClosed = errors.New("storage: closed")
 // Closed returns the error for calls to a closed store. It is retryable, so that a caller that is still connected tries again
 // later or on another node.
 func Closed() error {
-	return fault.New(fault.Unavailable, "This node is stopping; ask another, or again in a moment.").With("service", "node").After(time.Second).Because(ErrClosed)
+	return fault.New(fault.Unavailable, "This node is shutting down; use another node, or retry shortly.").With("service", "node").After(time.Second).Because(ErrClosed)
 }
 
 // Within returns the part of changes that lies within span, as a watcher of that span sees it: removed ranges, clipped to the

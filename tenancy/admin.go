@@ -34,7 +34,7 @@ func (by Actor) act(request ...any) (actor, error) {
 	}
 	i := *by.Idem
 	if i.Key == "" || len(i.Key) > MaxIdempotencyKey {
-		return a, fault.Invalid("idempotency_key", "An idempotency key has 1 to %d bytes.", MaxIdempotencyKey)
+		return a, fault.Invalid("idempotency_key", "The idempotency key must be 1 to %d bytes.", MaxIdempotencyKey)
 	}
 	i.Principal = cmp.Or(i.Principal, a.Principal)
 	if i.RequestHash == "" {
@@ -55,7 +55,8 @@ func (d *Directory) CreateTenant(ctx context.Context, by Actor, c TenantCreate) 
 		return nil, false, 0, err
 	}
 	if c.ID == PlatformName {
-		return nil, false, 0, fault.Invalid("tenant_create.tenant_id", "No tenant can be called platform: that is the name of the platform's own audit log. Choose another id.")
+		return nil, false, 0, fault.Invalid("tenant_create.tenant_id",
+			"The tenant id \"platform\" is reserved for the platform's audit log; choose another id.")
 	}
 	a, err := by.act("tenant.create", c)
 	if err != nil {
@@ -199,7 +200,7 @@ func (d *Directory) RotateKey(ctx context.Context, by Actor, tenantID, keyID str
 		return nil, false, 0, err
 	}
 	if overlap < 0 || overlap > maxOverlap {
-		return nil, false, 0, fault.Invalid("overlap_seconds", "The old secret can live on for 0 seconds to 30 days.")
+		return nil, false, 0, fault.Invalid("overlap_seconds", "overlap_seconds must be between 0 and 2592000 (30 days).")
 	}
 	a, err := by.act("key.rotate", tenantID, keyID, overlap)
 	if err != nil {

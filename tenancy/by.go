@@ -51,7 +51,7 @@ func (b By) Audit(tx storage.Tx, action, resource string, details map[string]any
 // CheckTenant returns an error if sent, the tenant that a request's body names at field, is another than the credential's.
 func (by Actor) CheckTenant(field, sent string) error {
 	if sent != "" && sent != by.Auth.TenantID {
-		return fault.New(fault.Forbidden, "The body names another tenant than the credential; leave tenant_id out.").With("field", field)
+		return fault.New(fault.Forbidden, "tenant_id must match the credential's tenant, or be omitted.").With("field", field)
 	}
 	return nil
 }
@@ -79,9 +79,12 @@ func (b By) Unchanged(noun string, exists bool, updated time.Time) error {
 	case b.Editions == "" || slices.ContainsFunc(etags, fits):
 		return nil
 	case !exists:
-		return fault.New(fault.Conflict, "Somebody has deleted this %s meanwhile; nothing was changed.", noun).With("field", "If-Match")
+		return fault.New(fault.Conflict, "The %s has been deleted since you read it; nothing was changed.",
+			noun).With("field", "If-Match")
 	case slices.Contains(etags, NoEdition):
-		return fault.New(fault.Conflict, "There is already a definition of this %s; nothing was changed.", noun).With("field", "If-None-Match")
+		return fault.New(fault.Conflict, "The %s already exists; nothing was changed.", noun).With("field", "If-None-Match")
 	}
-	return fault.New(fault.Conflict, "Somebody else has changed this %s meanwhile; read it again, and make your change anew.", noun).With("field", "If-Match")
+	return fault.New(fault.Conflict,
+		"The %s has been modified since you read it; get the latest version and reapply your change.",
+		noun).With("field", "If-Match")
 }

@@ -86,7 +86,7 @@ func ReadAuditHead(r storage.Reader, tenantID string) (AuditHead, error) {
 	case raw == nil:
 		return AuditHead{Hash: NoHash}, nil
 	case len(raw) != 8+sha256.Size:
-		return AuditHead{}, fmt.Errorf("tenancy: audit head of %q has %d bytes", tenantID, len(raw))
+		return AuditHead{}, fmt.Errorf("tenancy: audit head of %q has an invalid length (%d bytes)", tenantID, len(raw))
 	}
 	return AuditHead{Sequence: binary.BigEndian.Uint64(raw), Hash: hex.EncodeToString(raw[8:])}, nil
 }

@@ -95,7 +95,8 @@ func addTenant(tx storage.Tx, by By, t Tenant) (*Tenant, error) {
 	if raw, err := tx.Get(tenantKeys + t.ID); err != nil {
 		return nil, err
 	} else if raw != nil {
-		return nil, fault.New(fault.Conflict, "There is a tenant of this id already; choose another, or change that one.").With("field", "tenant_create.tenant_id")
+		return nil, fault.New(fault.Conflict,
+			"A tenant with this id already exists; choose another id, or update the existing tenant.").With("field", "tenant_create.tenant_id")
 	}
 	if err := notDeleted(tx, t.ID); err != nil {
 		return nil, err
@@ -212,7 +213,7 @@ func evalIssueKey(tx storage.Tx, c issueKey) (done[Key], error) {
 func addKey(tx storage.Tx, by By, key Key, hash string) (Key, error) {
 	key.CreatedAt = tx.Now()
 	if key.ExpiresAt != nil && !key.ExpiresAt.After(key.CreatedAt) {
-		return Key{}, fault.Invalid("expires_at", "The key would have expired before it was issued.")
+		return Key{}, fault.Invalid("expires_at", "expires_at must be in the future.")
 	}
 	k := keyRecord{Key: key, Secrets: []secretRecord{{Hash: hash}}}
 	if err := k.write(tx); err != nil {

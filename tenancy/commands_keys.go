@@ -19,10 +19,10 @@ func evalRotateKey(tx storage.Tx, c rotateKey) (done[Key], error) {
 			return Key{}, err
 		}
 		if bounded, err := c.PolicyContext.Tighten(k.PolicyContext, "policy_context"); err != nil || !reflect.DeepEqual(bounded, k.PolicyContext) {
-			return Key{}, fault.New(fault.Forbidden, "The key's policy context is wider than the asker's.").With("field", "policy_context")
+			return Key{}, fault.New(fault.Forbidden, "The key's policy_context must not be less restrictive than the caller's.").With("field", "policy_context")
 		}
 		if k.ExpiresAt != nil && !k.ExpiresAt.After(now) {
-			return Key{}, fault.New(fault.Conflict, "The key has expired; issue a new one.")
+			return Key{}, fault.New(fault.Conflict, "The key has expired; create a new key.")
 		}
 		until := now.Add(time.Duration(c.Overlap))
 		for i := range k.Secrets {
@@ -41,7 +41,9 @@ func evalRotateKey(tx storage.Tx, c rotateKey) (done[Key], error) {
 		}
 		k.Secrets = append(k.Secrets, secretRecord{Hash: c.Hash})
 		if len(k.Secrets) > maxSecrets {
-			return Key{}, fault.New(fault.Conflict, "The key has %d secrets that still live; wait until one has ended, or rotate without an overlap.", len(k.Secrets)-1)
+			return Key{}, fault.New(fault.Conflict,
+				"The key has reached the limit of %d active secrets; wait for an old secret to expire, or rotate without an overlap.",
+				len(k.Secrets)-1)
 		}
 		if err := k.write(tx); err != nil {
 			return Key{}, err
@@ -58,7 +60,7 @@ func (k *keyRecord) guard(scopes []Scope) error {
 	asker := Auth{Scopes: scopes}
 	for _, s := range k.Scopes {
 		if !asker.Has(s) {
-			return fault.New(fault.Forbidden, "The key gives the scope %s, which the asker hasn't got.", s).With("scope", string(s))
+			return fault.New(fault.Forbidden, "The key has the scope %s, which your credential lacks.", s).With("scope", string(s))
 		}
 	}
 	return nil

@@ -109,22 +109,23 @@ func (c *KeyCreate) key(tenantID, keyID string) (Key, error) {
 		k.Roles = []Role{RoleTenantService}
 	}
 	if !id.Valid(k.PrincipalID) {
-		return k, fault.Invalid("principal_id", "A principal id has 1 to %d of the characters A-Z a-z 0-9 . _ -", id.MaxLen)
+		return k, fault.Invalid("principal_id", "principal_id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	if k.PrincipalType != User && k.PrincipalType != Service {
-		return k, fault.Invalid("principal_type", "A principal type must be user or service.")
+		return k, fault.Invalid("principal_type", "principal_type must be user or service.")
 	}
 	if err := text("display_name", k.DisplayName, 0); err != nil {
 		return k, err
 	}
 	if len(k.Roles) == 0 || len(k.Roles) > 5 || slices.ContainsFunc(k.Roles, func(r Role) bool { return !r.known() }) {
-		return k, fault.Invalid("roles", "A role must be platform_admin, tenant_admin, tenant_user, tenant_service or tenant_worker; a key has at least one.")
+		return k, fault.Invalid("roles",
+			"roles must be one or more of platform_admin, tenant_admin, tenant_user, tenant_service and tenant_worker.")
 	}
 	given := ScopesOf(k.Roles)
 	k.Scopes = given
 	if c.Scopes != nil {
 		if i := slices.IndexFunc(c.Scopes, func(s Scope) bool { return !slices.Contains(given, s) }); i >= 0 {
-			return k, fault.Invalid(fmt.Sprintf("scopes[%d]", i), "The key's roles don't give this scope; scopes can only narrow them.")
+			return k, fault.Invalid(fmt.Sprintf("scopes[%d]", i), "scopes must be a subset of the scopes of the key's roles.")
 		}
 		k.Narrowed = true
 		k.Scopes = slices.DeleteFunc(given, func(s Scope) bool { return !slices.Contains(c.Scopes, s) })
@@ -139,7 +140,7 @@ func (c *KeyCreate) key(tenantID, keyID string) (Key, error) {
 
 func validContext(p *PolicyContext) error {
 	if len(p.ConsentTags) > maxTags {
-		return fault.Invalid("policy_context.consent_tags", "A policy context has %d consent tags at most.", maxTags)
+		return fault.Invalid("policy_context.consent_tags", "consent_tags must contain at most %d tags.", maxTags)
 	}
 	if err := text("policy_context.region", p.Region, 0); err != nil {
 		return err
@@ -159,12 +160,13 @@ func validContext(p *PolicyContext) error {
 func (k *Key) withinRightsOf(issuer *Auth) error {
 	for _, s := range k.Scopes {
 		if !issuer.Has(s) {
-			return fault.New(fault.Forbidden, "Nobody can give the scope %s without having it.", s).With("scope", string(s))
+			return fault.New(fault.Forbidden, "You can't assign the scope %s, because your credential does not have it.",
+				s).With("scope", string(s))
 		}
 	}
 	for _, r := range k.Roles {
 		if r == RolePlatformAdmin && !issuer.HasRole(RolePlatformAdmin) {
-			return fault.New(fault.Forbidden, "Only a platform admin can make others platform admins.")
+			return fault.New(fault.Forbidden, "Only a platform administrator can assign the role platform_admin.")
 		}
 	}
 	var err error

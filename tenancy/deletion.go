@@ -80,7 +80,9 @@ func NotDeleting(r storage.Reader, tenantID string) error {
 		return err
 	}
 	if d != nil {
-		return fault.New(fault.Conflict, "The tenant %s is being deleted, or was, so that its data can't be read as a whole any more.", tenantID).With("tenant_id", tenantID)
+		return fault.New(fault.Conflict,
+			"The tenant %s has been deleted or is being deleted, so its complete data is no longer available.",
+			tenantID).With("tenant_id", tenantID)
 	}
 	_, err = GetTenant(r, tenantID)
 	return err
@@ -101,7 +103,8 @@ func evalDeleteTenant(tx storage.Tx, c deleteTenant) (*Deletion, error) {
 		return nil, err
 	}
 	if t.Status != Disabled {
-		return nil, fault.New(fault.Conflict, "Only a disabled tenant can be deleted. Disable it first, and export what has to stay.").With("status", string(t.Status))
+		return nil, fault.New(fault.Conflict,
+			"The tenant must be disabled before it can be deleted. Disable it, and export any data that you want to keep.").With("status", string(t.Status))
 	}
 	if err := c.By.Unchanged("tenant", true, t.UpdatedAt); err != nil {
 		return nil, err
@@ -195,7 +198,8 @@ func (d *Directory) DeleteTenant(ctx context.Context, by Actor, tenantID string)
 		return nil, 0, err
 	}
 	if by.Auth.HomeTenantID == tenantID {
-		return nil, 0, fault.New(fault.Conflict, "Your own key belongs to this tenant; use a platform admin's key of another one.")
+		return nil, 0, fault.New(fault.Conflict,
+			"You can't delete the tenant that your own key belongs to; use a platform administrator's key from another tenant.")
 	}
 	if err := feature.TenantDeletion.Check(ctx, d.store, storage.Read{}); err != nil {
 		return nil, 0, err

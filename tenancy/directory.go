@@ -82,7 +82,7 @@ func (d *Directory) Close() { d.memory.Close() }
 func (d *Directory) sync(ctx context.Context) error {
 	err := d.memory.Sync(ctx)
 	if err != nil && ctx.Err() != nil {
-		err = fault.New(fault.Timeout, "The store did not answer in time; try again.").Because(ctx.Err())
+		err = fault.New(fault.Timeout, "Timed out waiting for the store; retry the request.").Because(ctx.Err())
 	}
 	return err
 }
@@ -157,11 +157,11 @@ func (d *Directory) admit(ctx context.Context, auth *Auth, src Source) (*Auth, e
 
 func (d *Directory) refuse(src Source, keyID string) error {
 	d.failed.add(src.IP, keyID)
-	return fault.New(fault.Unauthorized, "The credential isn't valid; send an API key that is, as a bearer token or in X-API-Key.")
+	return fault.New(fault.Unauthorized, "Invalid credential; send a valid API key as a bearer token or in X-API-Key.")
 }
 
 func tooMany(wait time.Duration) error {
-	return fault.New(fault.RateLimited, "Too many invalid credentials have come from here; try again later.").After(wait)
+	return fault.New(fault.RateLimited, "Too many failed authentication attempts from this address; retry later.").After(wait)
 }
 
 // entry is a credential as kept in memory.
@@ -214,7 +214,7 @@ func (d *Directory) ActFor(auth *Auth, tenantID string) (*Auth, error) {
 		return auth, nil
 	}
 	if auth.Principal.Type != Service || !auth.HasRole(RolePlatformAdmin) || !auth.Has(PlatformAdmin) {
-		return nil, fault.New(fault.Forbidden, "X-Tenant-Id names another tenant than the credential's; leave it out.").With("field", "X-Tenant-Id")
+		return nil, fault.New(fault.Forbidden, "X-Tenant-Id must match the credential's tenant, or be omitted.").With("field", "X-Tenant-Id")
 	}
 	if _, err := d.Tenant(context.Background(), tenantID); err != nil {
 		return nil, err
@@ -236,7 +236,8 @@ func (d *Directory) Renew(ctx context.Context, auth Auth) (Auth, error) {
 		granted = append(granted, d.tokens.Granted(&auth)...)
 	}
 	if len(granted) == 0 {
-		return auth, fault.New(fault.Forbidden, "%s has no valid key any more, so nothing is done in its name.", auth.Principal.ID).With("principal_id", auth.Principal.ID)
+		return auth, fault.New(fault.Forbidden, "Can't act on behalf of %s: the principal no longer has a valid key.",
+			auth.Principal.ID).With("principal_id", auth.Principal.ID)
 	}
 	auth.Scopes = slices.DeleteFunc(slices.Clone(auth.Scopes), func(s Scope) bool { return !slices.Contains(granted, s) })
 	for _, tenantID := range []string{auth.TenantID, auth.HomeTenantID} {

@@ -28,7 +28,7 @@ func ExpireDue(tx storage.Tx, kind string, limit int, end func(DueItem) error) (
 		return len(due) < limit
 	})
 	if err != nil {
-		return 0, fmt.Errorf("tenancy: scan what is due: %w", err)
+		return 0, fmt.Errorf("tenancy: scan expiry index: %w", err)
 	}
 	var failed []error
 	for _, key := range due {
@@ -36,7 +36,7 @@ func ExpireDue(tx storage.Tx, kind string, limit int, end func(DueItem) error) (
 		e, _ := x.Parse(key)
 		tenantID, what := e.TenantID, e.ID
 		if what == "" {
-			failed = append(failed, fmt.Errorf("tenancy: %q is not an entry that can be due; it is removed", key))
+			failed = append(failed, fmt.Errorf("tenancy: removed invalid entry %q from the expiry index", key))
 			continue
 		}
 		if err := storage.Attempt(tx, func() error { return end(DueItem{tenantID, what}) }); err != nil {
@@ -81,7 +81,7 @@ func NextDue(r storage.Reader) (first time.Time, ok bool, err error) {
 			return !is
 		})
 		if err != nil {
-			return first, ok, fmt.Errorf("tenancy: scan what is due: %w", err)
+			return first, ok, fmt.Errorf("tenancy: scan expiry index: %w", err)
 		}
 	}
 	return first, ok, nil

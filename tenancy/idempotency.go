@@ -60,7 +60,7 @@ func Once[R any](tx storage.Tx, tenantID string, i *Idempotency, do func() (R, e
 			return result, false, fault.New(fault.Conflict, "The idempotency key was used for a different request; send the same request again, or choose a new key.").With("field", "idempotency_key")
 		}
 		if err := json.Unmarshal(k.Result, &result); err != nil {
-			return result, false, fmt.Errorf("tenancy: decode kept result: %w", err)
+			return result, false, fmt.Errorf("tenancy: decode stored result: %w", err)
 		}
 		return result, true, nil
 	}

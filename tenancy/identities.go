@@ -77,7 +77,7 @@ func (t *identities) apply(c storage.Change) {
 		}
 		tenant, err := decodeTenant(c.Value)
 		if err != nil {
-			t.log.Error("tenant record can't be read", zap.String("tenant_id", tenantID), zap.Error(err))
+			t.log.Error("failed to read tenant record", zap.String("tenant_id", tenantID), zap.Error(err))
 			return
 		}
 		t.tenants[tenantID] = tenant
@@ -95,7 +95,7 @@ func (t *identities) apply(c storage.Change) {
 	}
 	e, err := newEntry(c.Value)
 	if err != nil {
-		t.log.Error("credential can't be read", zap.Error(err))
+		t.log.Error("failed to read credential", zap.Error(err))
 		return
 	}
 	t.entries[sum] = e

@@ -25,7 +25,7 @@ type Tokens interface {
 
 // ErrTokenExpired is the cause of the error for a token that was valid once. Sending one is no guess,
 // and its owner has to learn that it needs renewing, whatever others at the same address have sent.
-var ErrTokenExpired = errors.New("it has expired")
+var ErrTokenExpired = errors.New("the credential has expired")
 
 // Rights are what an issuer's rule gives.
 type Rights struct {
@@ -38,7 +38,7 @@ type Rights struct {
 // CheckGrant returns an error unless by may give these rights to others. It restricts the policy context to by's.
 func (r *Rights) CheckGrant(by *Auth) error {
 	if len(r.Roles) == 0 {
-		return fault.Invalid("roles", "A rule names at least one role: none comes by default.")
+		return fault.Invalid("roles", "roles must contain at least one role.")
 	}
 	k, err := (&KeyCreate{PrincipalID: "any", Roles: r.Roles, Scopes: r.Scopes, PolicyContext: r.PolicyContext}).key("", "")
 	if err == nil {

@@ -21,7 +21,7 @@ func PageLimit(limit int) (int, error) {
 	case limit == 0:
 		return defaultPage, nil
 	case limit < 0 || limit > maxPage:
-		return 0, fault.Invalid("limit", "A list's limit must be 1 to %d.", maxPage)
+		return 0, fault.Invalid("limit", "limit must be between 1 and %d.", maxPage)
 	}
 	return limit, nil
 }
@@ -52,7 +52,7 @@ func ParseCursor(cursor, tenantID, list, filter string) (string, error) {
 			return position, nil
 		}
 	}
-	return "", fault.Invalid("cursor", "The cursor doesn't belong to this list; start again without it.")
+	return "", fault.Invalid("cursor", "cursor is invalid for this list; omit it to start from the first page.")
 }
 
 func cursorOf(tenantID, list, filter string) [sha256.Size]byte {

@@ -68,7 +68,7 @@ func (d *Directory) Recover(ctx context.Context, by By, home TenantCreate, princ
 	r := &Recovered{Key: IssuedKey{Key: key, Secret: secret}, Others: []Key{}, Revoked: []string{}}
 	others, err := d.platformKeys(ctx, index)
 	if err != nil { // the new key must arrive whatever happens to the others
-		d.keys.Log.Error("the keys of other platform administrators can't be read", zap.Error(err))
+		d.keys.Log.Error("failed to read keys of other platform administrators", zap.Error(err))
 	}
 	for _, k := range others {
 		if k.ID == key.ID {
@@ -80,7 +80,7 @@ func (d *Directory) Recover(ctx context.Context, by By, home TenantCreate, princ
 				r.Revoked, index = append(r.Revoked, k.ID), max(index, at)
 				continue
 			}
-			d.keys.Log.Error("the key of a platform administrator can't be revoked", zap.String("key_id", k.ID), zap.Error(err))
+			d.keys.Log.Error("failed to revoke platform administrator key", zap.String("key_id", k.ID), zap.Error(err))
 		}
 		r.Others = append(r.Others, k)
 	}

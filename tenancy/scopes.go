@@ -57,11 +57,11 @@ func (r Role) known() bool {
 func (a *Auth) Administers(tenantID string) error {
 	switch {
 	case a == nil:
-		return fault.New(fault.Unauthorized, "Nobody asked; send a credential.")
+		return fault.New(fault.Unauthorized, "Authentication is required; send a credential.")
 	case a.Has(PlatformAdmin):
 		return nil
 	case !a.Has(TenantsAdmin):
-		return fault.New(fault.Forbidden, "This needs the scope %s.", TenantsAdmin).With("scope", string(TenantsAdmin))
+		return fault.New(fault.Forbidden, "This operation requires the scope %s.", TenantsAdmin).With("scope", string(TenantsAdmin))
 	case a.TenantID != tenantID:
 		return noTenant()
 	}
@@ -77,7 +77,7 @@ func (a *Auth) platformFor(tenantID string) error {
 // platform returns nil if a is a platform admin, and fault.Forbidden otherwise.
 func (a *Auth) platform() error {
 	if a == nil || !a.Has(PlatformAdmin) {
-		return fault.New(fault.Forbidden, "This needs the scope %s.", PlatformAdmin).With("scope", string(PlatformAdmin))
+		return fault.New(fault.Forbidden, "This operation requires the scope %s.", PlatformAdmin).With("scope", string(PlatformAdmin))
 	}
 	return nil
 }
@@ -102,7 +102,8 @@ func (p PolicyContext) Tighten(want PolicyContext, field string) (PolicyContext,
 	have, _ := ClassRank(p.DataClassification)
 	rank, ok := ClassRank(want.DataClassification)
 	if !ok {
-		return p, fault.Invalid(field+".data_classification", "A data classification must be public, internal, confidential or restricted.")
+		return p, fault.Invalid(field+".data_classification",
+			"data_classification must be public, internal, confidential or restricted.")
 	}
 	if rank > have {
 		p.DataClassification = want.DataClassification
@@ -137,7 +138,7 @@ func (p PolicyContext) Tighten(want PolicyContext, field string) (PolicyContext,
 }
 
 func widened(field string) error {
-	return fault.New(fault.Forbidden, "The credential's policy context can be tightened, not widened.").With("field", field)
+	return fault.New(fault.Forbidden, "policy_context must not be less restrictive than the credential's policy context.").With("field", field)
 }
 
 // Covers reports whether p restricts where data may go at least as much as o does.
@@ -152,7 +153,8 @@ func (p PolicyContext) Covers(o PolicyContext) bool {
 // is fault.Conflict if they name different regions.
 func (p PolicyContext) Join(inherited PolicyContext) (PolicyContext, error) {
 	if p.Region != "" && inherited.Region != "" && p.Region != inherited.Region {
-		return p, fault.New(fault.Conflict, "The run is bound to the region %s, but gets data that is bound to %s.", p.Region, inherited.Region).
+		return p, fault.New(fault.Conflict,
+			"The run is restricted to the region %s, and can't receive data that is restricted to %s.", p.Region, inherited.Region).
 			With("field", "policy_context.region")
 	}
 	p.Region, p.Purpose = cmp.Or(p.Region, inherited.Region), cmp.Or(p.Purpose, inherited.Purpose)

@@ -67,7 +67,7 @@ func (t *Table[T]) NotFound() error {
 	if t.ListedBy == "" {
 		return fault.New(fault.NotFound, "There is no such %s.", t.name())
 	}
-	return fault.New(fault.NotFound, "There is no such %s; see %s for those there are.", t.name(), t.ListedBy)
+	return fault.New(fault.NotFound, "There is no such %s; see %s for a list.", t.name(), t.ListedBy)
 }
 
 // Get returns one of the tenant's records, or of builtins, which every tenant has; or fault.NotFound. The result is shared and must
@@ -162,7 +162,7 @@ func (t *Table[T]) checkSpace(tx storage.Tx, tenantID string) error {
 		if t.Prefix != "" {
 			owner = "cluster"
 		}
-		err = fault.New(fault.Conflict, "The %s has %d %s, as many as it may; delete one first.", owner, n, t.Plural)
+		err = fault.New(fault.Conflict, "The %s has reached its limit of %d %s; delete one first.", owner, n, t.Plural)
 	}
 	return err
 }
@@ -277,7 +277,7 @@ func (r *Records[T]) All(ctx context.Context, read storage.Read) (all []T, index
 func (r *Records[T]) Readable(key string, raw []byte) (v T, ok bool) {
 	shared, err := r.Table.Decode(key, raw)
 	if err != nil {
-		r.Log.Error("record can't be read, and is left out of a list", zap.String("key", key), zap.Error(err))
+		r.Log.Error("skipped unreadable record in list", zap.String("key", key), zap.Error(err))
 		return v, false
 	}
 	return *shared, true

@@ -23,13 +23,13 @@ const (
 // validate checks every user-supplied field of t. prefix is prepended to the field names in errors.
 func (t *Tenant) validate(prefix string) error {
 	if !id.Valid(t.ID) {
-		return fault.Invalid(prefix+"tenant_id", "A tenant id has 1 to %d of the characters A-Z a-z 0-9 . _ -", id.MaxLen)
+		return fault.Invalid(prefix+"tenant_id", "tenant_id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	if _, ok := planOf(t.PlanTier); !ok {
-		return fault.Invalid(prefix+"plan_tier", "A plan tier must be demo, standard or enterprise.")
+		return fault.Invalid(prefix+"plan_tier", "plan_tier must be demo, standard or enterprise.")
 	}
 	if !id.Valid(t.DefaultPolicyID) {
-		return fault.Invalid(prefix+"default_policy_id", "The policy id isn't one.")
+		return fault.Invalid(prefix+"default_policy_id", "default_policy_id must be a valid ruleset id.")
 	}
 	if err := text(prefix+"name", t.Name, 1); err != nil {
 		return err
@@ -50,7 +50,7 @@ func (t *Tenant) validate(prefix string) error {
 
 func (m *TenantMetadata) validate(prefix string) error {
 	if len(m.Tags) > maxTags {
-		return fault.Invalid(prefix+"tags", "A tenant has %d tags at most.", maxTags)
+		return fault.Invalid(prefix+"tags", "A tenant must have at most %d tags.", maxTags)
 	}
 	for i, tag := range m.Tags {
 		if err := text(fmt.Sprintf("%stags[%d]", prefix, i), tag, 1); err != nil {
@@ -66,16 +66,17 @@ func (e *Entitlements) validate(prefix string) error {
 		name  string
 		items []string
 		valid func(string) bool
+		want  string
 	}{
-		{"model_tiers_allowed", e.ModelTiersAllowed, tier},
-		{"model_backends_allowed", e.ModelBackendsAllowed, id.Valid},
-		{"tool_ids_allowed", e.ToolIDsAllowed, id.ValidTool},
+		{"model_tiers_allowed", e.ModelTiersAllowed, tier, "fast, balanced or premium"},
+		{"model_backends_allowed", e.ModelBackendsAllowed, id.Valid, "a valid backend name"},
+		{"tool_ids_allowed", e.ToolIDsAllowed, id.ValidTool, "a valid tool id"},
 	} {
 		if len(l.items) > maxList {
-			return fault.Invalid(prefix+l.name, "The list has more than %d entries.", maxList)
+			return fault.Invalid(prefix+l.name, "%s must contain at most %d entries.", l.name, maxList)
 		}
 		if i := slices.IndexFunc(l.items, func(s string) bool { return !l.valid(s) }); i >= 0 {
-			return fault.Invalid(fmt.Sprintf("%s%s[%d]", prefix, l.name, i), "This isn't one of what the list holds.")
+			return fault.Invalid(fmt.Sprintf("%s%s[%d]", prefix, l.name, i), "Each entry in %s must be %s.", l.name, l.want)
 		}
 	}
 	return nil
@@ -112,7 +113,7 @@ func (q *Quotas) validate(prefix string) error {
 	switch b.Window {
 	case "minute", "hour", "day", "month":
 	default:
-		return fault.Invalid(prefix+"window", "A window must be minute, hour, day or month.")
+		return fault.Invalid(prefix+"window", "window must be minute, hour, day or month.")
 	}
 	if b.MaxTokens != nil && *b.MaxTokens < 0 {
 		return negative(prefix + "max_tokens")
@@ -128,19 +129,19 @@ func amount(field string, v *float64) error {
 }
 
 func negative(field string) error {
-	return fault.Invalid(field, "A limit is a number, 0 or more; leave it out, or send null, for no limit.")
+	return fault.Invalid(field, "%s must be a non-negative number; for no limit, omit it or send null.", field)
 }
 
 func text(field, s string, least int) error {
 	switch {
 	case len(s) < least || len(s) > maxText:
-		return fault.Invalid(field, "This text has to have %d to %d bytes.", least, maxText)
+		return fault.Invalid(field, "%s must be %d to %d bytes.", field, least, maxText)
 	case !utf8.ValidString(s):
-		return fault.Invalid(field, "This text isn't UTF-8.")
+		return fault.Invalid(field, "%s must be valid UTF-8.", field)
 	}
 	for _, r := range s {
 		if unicode.IsControl(r) || r == '\u2028' || r == '\u2029' {
-			return fault.Invalid(field, "This text has control characters in it.")
+			return fault.Invalid(field, "%s must not contain control characters.", field)
 		}
 	}
 	return nil
@@ -153,12 +154,16 @@ const (
 )
 
 // CheckRunRetention returns an error if ended runs can't be kept for this many milliseconds. field is its name in the request.
-func CheckRunRetention(field string, ms int64) error { return CheckRetention(field, "Ended runs", ms) }
+func CheckRunRetention(field string, ms int64) error {
+	return CheckRetention(field, "finished runs", ms)
+}
 
 // CheckRetention returns an error if what is kept can't be kept for this many milliseconds. field is its name in the request.
 func CheckRetention(field, what string, ms int64) error {
 	if ms < minRetention || ms > maxRetention {
-		return fault.Invalid(field, "%s are kept for %d to %d milliseconds; send null to keep them for ever.", what, minRetention, maxRetention)
+		return fault.Invalid(field,
+			"The retention period for %s must be between %d and %d milliseconds, or null to keep them indefinitely.",
+			what, minRetention, maxRetention)
 	}
 	return nil
 }

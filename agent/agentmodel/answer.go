@@ -322,7 +322,7 @@ func (a *answer) endedBefore(ctx context.Context) error {
 	}
 	last := a.history.dialogue[len(a.history.dialogue)-1].Content
 	if a.resumed.question == "" && approval.ParseDecisions(last) == nil && (r.Output == nil || r.Output.Type != "json") {
-		a.text.say("(The run had ended meanwhile. The agent didn't get your last message; send it again if it still applies.)")
+		a.text.say("(The run had already ended, so the agent did not receive your last message. Send it again if it still applies.)")
 	}
 	return nil
 }
@@ -331,10 +331,10 @@ func (a *answer) endedBefore(ctx context.Context) error {
 func failureOf(r *run.Run) error {
 	code, message := string(run.Canceled), "The run "+r.ID+" was canceled."
 	if r.Error != nil {
-		code, message = r.Error.Code, "The run "+r.ID+" has failed: "+r.Error.Message
+		code, message = r.Error.Code, "The run "+r.ID+" failed: "+r.Error.Message
 	}
 	if r.Summary.ToolCalls > 0 {
-		message += " Its tool calls may have had their effect."
+		message += " Its tool calls may have taken effect."
 	}
 	return fault.New(fault.InvalidRequest, "%s", message).With("run_id", r.ID).With("reason", "run_ended").With("run_error", code)
 }

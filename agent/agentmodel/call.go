@@ -133,7 +133,7 @@ func (c *Call) describe() (chat.Call, error) {
 	c.create.PolicyContext = &c.r.Actor.Auth.PolicyContext // keys of one principal may differ in it
 	rest, err := json.Marshal(&c.create)
 	if c.create.PolicyContext = nil; err != nil {
-		return chat.Call{}, fault.Invalid("tools", "A schema isn't JSON.").Because(err)
+		return chat.Call{}, fault.Invalid("tools", "Each tool schema must be valid JSON.").Because(err)
 	}
 	turnID, dialogue := codexTurnOf(h).ID, c.dialogueDigest(c.history.dialogue)
 	return chat.Call{

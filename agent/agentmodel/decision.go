@@ -48,9 +48,10 @@ func (c *Call) decidedRun(ctx context.Context) (runID string, err error) {
 	if !slices.ContainsFunc(decisions, hasCode) {
 		return "", nil
 	}
-	return "", fault.New(fault.NotFound, "No call of this conversation waits for a decision with this code, so nothing "+
-		"was decided, and the agent didn't get the message. If a call still waits, send the decision after the history "+
-		"that ends with the request for it, or decide in the console.")
+	return "", fault.New(fault.NotFound,
+		"No pending approval in this conversation matches this code. Nothing was decided, and the agent did not receive "+
+			"the message. If an approval is still pending, send the decision as the next message after the approval request, "+
+			"or use the console.")
 }
 
 // namedRun returns the run of the named conversation that waits for one of the decisions. Failing that,

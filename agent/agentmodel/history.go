@@ -30,9 +30,10 @@ func historyOf(messages []model.Message, dropPartial bool) (h clientHistory, err
 	}
 	switch n := len(h.dialogue); {
 	case n == 0 || h.dialogue[n-1].Role == "assistant":
-		return h, fault.Invalid("messages", "An agent can't continue an answer; end with the user's message or a tool's result.")
+		return h, fault.Invalid("messages",
+			"The last message must be a user message or a tool result; agents can't continue an assistant message.")
 	case isEmptyQuestion(h.dialogue[n-1]):
-		return h, fault.Invalid("messages", "The user's last message is empty.")
+		return h, fault.Invalid("messages", "The last user message must not be empty.")
 	}
 	h.dialogue = slices.DeleteFunc(h.dialogue, isEmptyQuestion)
 	return h, nil

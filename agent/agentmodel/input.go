@@ -57,7 +57,7 @@ func outputSchema(responseFormat json.RawMessage) (json.RawMessage, error) {
 	case len(responseFormat) == 0, err == nil && (format.Type == "" || format.Type == "text"):
 		return nil, nil
 	case err != nil || format.Type != "json_schema" && format.Type != "json_object":
-		return nil, fault.Invalid("response_format", "An agent answers in the formats text, json_object and json_schema.")
+		return nil, fault.Invalid("response_format", "response_format must be text, json_object or json_schema.")
 	case len(format.JSONSchema.Schema) == 0:
 		return json.RawMessage(`{"type":"object"}`), nil
 	}

@@ -128,9 +128,9 @@ func (c *Call) unrecognised(open []run.Call, decisions []approval.Decision) stri
 	switch {
 	case c.resumed.question != "" || !slices.ContainsFunc(open, needsApproval):
 	case slices.ContainsFunc(decisions, func(d approval.Decision) bool { return !awaited(open, d) }):
-		return "The code was not recognised: no call that still waits has it."
+		return "The code was not recognised: it matches no pending approval."
 	case len(decisions) == 0 && c.mayApprove(): // others are asked to send any message
-		return "Your reply was not recognised as a decision, and the agent didn't get it."
+		return "Your reply was not recognised as a decision, and was not sent to the agent."
 	}
 	return ""
 }
@@ -162,7 +162,7 @@ func (c *Call) prompt(ctx context.Context, elsewhere string) (string, error) {
 	case len(open) > 0: // one question at a time, because the whole next message is its answer
 		paragraphs, fragment = []string{questionPrompt(&open[0])}, "question-"+questionCode(&open[0])
 	case elsewhere != "":
-		paragraphs = []string{"A call needs an approval at " + visible(elsewhere) + ". Send any message to look again."}
+		paragraphs = []string{"A call needs an approval at " + visible(elsewhere) + ". Send any message to check again."}
 	default:
 		return "", nil
 	}
@@ -178,16 +178,16 @@ func approvalPrompt(call *run.Call, mayApprove bool) string {
 	if mayApprove {
 		fmt.Fprintf(&text, "Answer \"approve %s\" or \"deny %[1]s\"", visible(approval.Code(call.ID)))
 	} else {
-		text.WriteString("You can't decide on it here. Send any message once an approver has decided in the console")
+		text.WriteString("You can't approve or deny this call here. Send any message after an approver has decided in the console")
 	}
 	if call.Deadline != nil {
 		if !mayApprove {
-			text.WriteString(", which has to happen")
+			text.WriteString(". The decision must be made")
 		}
 		text.WriteString(" before " + call.Deadline.UTC().Format(time.DateTime) + " UTC")
 	}
 	if call.SeparateApprover {
-		return text.String() + ". Who has asked for the call can't approve it."
+		return text.String() + ". The requester of the call can't approve it."
 	}
 	return text.String() + "."
 }

@@ -14,7 +14,7 @@ const (
 	halfOpenTime = 30 * time.Second
 )
 
-var errTimeout = errors.New("the bucket doesn't answer in time")
+var errTimeout = errors.New("the request to the bucket timed out")
 
 // A breaker is a circuit breaker that keeps requests, and the memory that their callers hold, from
 // piling up at a server that hangs. Only timeouts open it: other failures hold nobody up.

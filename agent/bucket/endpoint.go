@@ -62,16 +62,17 @@ func (s *Service) checkEndpoint(ctx context.Context, old, next *Settings) (check
 	defer c.Close()
 	lost, err := findLost(slices.Compact(ends), func(p pieceOf) ([]byte, error) { return c.readPiece(ctx, p.Blob, p.n) })
 	if err != nil {
-		return nil, fault.New(fault.Conflict, "The bucket holds files, so a new endpoint has to serve them too: %v", err)
+		return nil, fault.New(fault.Conflict, "Failed to read the bucket's existing files from the new endpoint: %v", err)
 	} else if len(lost) > 0 {
-		return nil, fault.New(fault.Conflict, "The new endpoint doesn't serve all files. %s", describeLost(lost))
+		return nil, fault.New(fault.Conflict, "Files are missing at the new endpoint. %s", describeLost(lost))
 	}
 	return checked, nil
 }
 
 func errWriting() error {
 	return fault.New(fault.Conflict,
-		"Uploads or moves are writing to the old endpoint; let them end, copy their objects, and try again.")
+		"Uploads or file moves are still writing to the old endpoint. Wait for them to finish, copy their objects to the "+
+			"new endpoint, and try again.")
 }
 
 // changeEndpoint fails if files have arrived since checkEndpoint. It replaces unfinished blobs, so that

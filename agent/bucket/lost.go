@@ -46,6 +46,6 @@ func describeLost(lost []pieceOf) string {
 	for _, p := range lost[:min(len(lost), maxNamed)] {
 		names = append(names, p.FileID+" of "+p.TenantID)
 	}
-	return fmt.Sprintf("Copy the missing or damaged objects to the bucket, or run 'agentos files delete FILE' "+
-		"with a key of the tenant for: %s.", strings.Join(names, ", "))
+	return fmt.Sprintf("Restore the missing or damaged objects to the bucket, or run 'agentos files delete FILE' with "+
+		"the tenant's key. Affected files: %s.", strings.Join(names, ", "))
 }

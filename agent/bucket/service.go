@@ -188,13 +188,13 @@ func (s *Service) forTenant(ctx context.Context, b *Blob, err error) error {
 	} else if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	e := fault.New(fault.Unavailable, "The storage of files is unavailable; try again later.").After(time.Second)
+	e := fault.New(fault.Unavailable, "File storage is unavailable; try again later.").After(time.Second)
 	if isLost(err) {
 		e = fault.New(fault.Unavailable,
-			"The file's content is missing or damaged in its storage; upload it again, or ask the operator.")
+			"The stored file is missing or damaged; upload it again, or contact the operator.")
 	}
 	if left, ok := s.failures.Allow(e.Message); ok {
-		s.o.Logger.Warn("a request to the file bucket failed", zap.String("tenant_id", b.TenantID),
+		s.o.Logger.Warn("file bucket request failed", zap.String("tenant_id", b.TenantID),
 			zap.String("file_id", b.FileID), zap.Int("left_out", left), zap.Error(err))
 	}
 	return e.With("service", serviceName)
@@ -249,10 +249,10 @@ type client struct {
 	edition time.Time
 }
 
-var errDamaged = errors.New("its content is damaged")
+var errDamaged = errors.New("the object is damaged")
 
 func errSealKey() error {
-	return fault.New(fault.Unavailable, "The file bucket needs the cluster's seal key: give this node --seal-key-file.")
+	return fault.New(fault.Unavailable, "The file bucket requires the cluster's seal key; start this node with --seal-key-file.")
 }
 
 func (s *Service) checkSeal(v *Settings) error {

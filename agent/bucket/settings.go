@@ -103,7 +103,8 @@ func Get(r storage.Reader) (*Settings, error) {
 
 func errNoBucket() error {
 	return fault.New(fault.NotFound,
-		"This cluster has no file bucket, so its members store all files; 'agentos cluster file-bucket put' sets one.")
+		"No file bucket is configured, so files are stored on the cluster's nodes. To configure a bucket, run 'agentos "+
+			"cluster file-bucket put'.")
 }
 
 type putArgs struct {
@@ -122,7 +123,7 @@ func (s *Service) prepare(ctx context.Context, s3 backup.S3) (v *Settings, err e
 		return nil, err
 	}
 	if s3.Credentials == "" && s3.SecretKey == nil {
-		return nil, fault.Invalid(field+".secret_access_key", "The access key needs its secret_access_key.")
+		return nil, fault.Invalid(field+".secret_access_key", "secret_access_key is required with an access key.")
 	}
 	if s.o.Seal == nil || s.o.CheckSeal != nil && s.o.CheckSeal(ctx) != nil {
 		return nil, errSealKey()
@@ -133,7 +134,7 @@ func (s *Service) prepare(ctx context.Context, s3 backup.S3) (v *Settings, err e
 		return nil, err
 	}
 	if err := s.probe(ctx, v, requestTime); err != nil {
-		return nil, fault.Invalid(field, "This node can't write, read and delete an object in the bucket: %v", err)
+		return nil, fault.Invalid(field, "The bucket access test (write, read and delete an object) failed on this node: %v", err)
 	}
 	return v, nil
 }
@@ -237,7 +238,7 @@ func requireUnused(r storage.Reader, consequence string) error {
 	case err != nil:
 		return err
 	case u.Files > 0:
-		return fault.New(fault.Conflict, "The bucket holds files, so %s.", consequence)
+		return fault.New(fault.Conflict, "The bucket still contains files, so %s.", consequence)
 	case u.UnfinishedUploads+u.PendingDeletions > 0:
 		return fault.New(fault.Conflict, "The bucket holds unfinished uploads or deleted files, so %s. Let uploads end "+
 			"and run 'agentos cluster file-bucket prune --older-than 0s', or leave the objects there with "+

@@ -63,7 +63,7 @@ func (w *Writer) await(atMost int) {
 func (w *Writer) write(ctx context.Context, n int, piece []byte) error {
 	s, b := w.s, w.Blob
 	if n >= b.pieces() { // it would never be deleted
-		return fault.Invalid("body", "The file is longer than announced.")
+		return fault.Invalid("body", "The file exceeds its declared size.")
 	}
 	switch now, err := s.current(ctx, storage.Read{}, b); {
 	case err != nil:
@@ -89,7 +89,7 @@ func (w *Writer) write(ctx context.Context, n int, piece []byte) error {
 		return s.forTenant(ctx, b, put(ctx))
 	}
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < tryTime+fallbackTime {
-		return fault.New(fault.Unavailable, "There is no time left for the file bucket.").With("service", serviceName)
+		return fault.New(fault.Unavailable, "The request's deadline is too close to write to the file bucket.").With("service", serviceName)
 	}
 	return s.forTenant(ctx, b, s.slow.do(ctx, b.ID, tryTime, put))
 }

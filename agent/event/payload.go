@@ -93,14 +93,14 @@ func checkPayload(t Type, raw []byte) error {
 		case seen[i]:
 			return errTwice(members[i].name)
 		case members[i].begins != "" && strings.IndexByte(members[i].begins, value[0]) < 0:
-			return fmt.Errorf("its %s is of another kind", key)
+			return fmt.Errorf("field %s has the wrong type", key)
 		}
 		seen[i] = true
 		return nil
 	})
 	for i := 0; err == nil && i < len(members); i++ {
 		if !seen[i] && !members[i].optional {
-			err = fmt.Errorf("it has no %s", members[i].name)
+			err = fmt.Errorf("field %s is missing", members[i].name)
 		}
 	}
 	return err

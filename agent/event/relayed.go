@@ -49,18 +49,18 @@ func CheckRelayed(raw []byte, head *Head, after uint64, tenantID string) (View, 
 	case err != nil:
 		return v, nil, err
 	case v.Sequence <= after:
-		return v, nil, reject(Duplicate, "event %d comes after event %d", v.Sequence, after)
+		return v, nil, reject(Duplicate, "event %d is out of sequence: the previous event is %d", v.Sequence, after)
 	case v.Sequence != after+1:
-		return v, nil, reject(Gap, "event %d comes after event %d", v.Sequence, after)
+		return v, nil, reject(Gap, "event %d is out of sequence: the previous event is %d", v.Sequence, after)
 	case payloads[Type(v.Type)] == nil:
-		return v, nil, reject(TypeNotAllowed, "an executor doesn't write %.64q", v.Type)
+		return v, nil, reject(TypeNotAllowed, "an executor must not send events of type %.64q", v.Type)
 	}
 	if err := v.checkForm(); err != nil {
 		return v, nil, err
 	}
 	kept := v.AppendAs(make([]byte, 0, len(raw)+16), tenantID)
 	if err := checkPayload(Type(v.Type), v.Payload); err != nil {
-		return v, kept, reject(TypeNotAllowed, "the payload is not one of %s: %v", v.Type, err)
+		return v, kept, reject(TypeNotAllowed, "invalid payload for event type %s: %v", v.Type, err)
 	}
 	return v, kept, nil
 }
@@ -72,9 +72,9 @@ func scanOf(raw []byte, head *Head) (View, error) {
 	case err != nil:
 		return v, reject(Malformed, "%v", err)
 	case string(v.TenantID) != head.TenantID:
-		return v, reject(WrongTenant, "the event names another tenant")
+		return v, reject(WrongTenant, "the event belongs to a different tenant")
 	case string(v.RunID) != head.RunID || string(v.AgentID) != head.AgentID:
-		return v, reject(NotOwner, "the event names another run or agent")
+		return v, reject(NotOwner, "the event belongs to a different run or agent")
 	}
 	return v, nil
 }
@@ -82,10 +82,10 @@ func scanOf(raw []byte, head *Head) (View, error) {
 // checkForm checks the ids and the time of an event.
 func (v *View) checkForm() error {
 	if !id.Valid(string(v.ID)) || v.hasStep && !id.Valid(string(v.StepID)) {
-		return reject(Malformed, "an id is broken")
+		return reject(Malformed, "invalid event id or step id")
 	}
 	if _, err := time.Parse(time.RFC3339, string(v.Time)); err != nil {
-		return reject(Malformed, "the time is not RFC 3339")
+		return reject(Malformed, "the event time must be in RFC 3339 format")
 	}
 	return nil
 }
@@ -98,9 +98,9 @@ func CheckPrefix(raw []byte, head *Head, sequence uint64, localTenant string) ([
 	case err != nil:
 		return nil, err
 	case v.Sequence != sequence:
-		return nil, reject(Gap, "event %d stands at %d", v.Sequence, sequence)
+		return nil, reject(Gap, "the event has sequence number %d, expected %d", v.Sequence, sequence)
 	case sequence == 1 && Type(v.Type) != RunCreated || sequence > 1 && Type(v.Type) != RunForwarded:
-		return nil, reject(TypeNotAllowed, "a forwarded journal holds %.64q at %d", v.Type, sequence)
+		return nil, reject(TypeNotAllowed, "event type %.64q is not allowed at position %d of a forwarded journal", v.Type, sequence)
 	}
 	if err := v.checkForm(); err != nil {
 		return nil, err

@@ -32,11 +32,11 @@ func Scan(b []byte) (View, error) {
 	var v View
 	switch {
 	case len(b) > MaxEnvelope:
-		return v, fmt.Errorf("event: envelope of %d bytes is longer than %d", len(b), MaxEnvelope)
+		return v, fmt.Errorf("event: envelope of %d bytes exceeds the limit of %d", len(b), MaxEnvelope)
 	case bytes.IndexByte(b, '\n') >= 0 || bytes.IndexByte(b, '\r') >= 0:
-		return v, errors.New("event: envelope isn't on one line")
+		return v, errors.New("event: envelope must be a single line")
 	case !utf8.Valid(b):
-		return v, errors.New("event: envelope isn't UTF-8")
+		return v, errors.New("event: envelope must be valid UTF-8")
 	case rawjson.Deeper(b, 1+maxDepth):
 		return v, errors.New("event: envelope is nested too deeply")
 	}
@@ -44,7 +44,7 @@ func Scan(b []byte) (View, error) {
 		return v, v.complete()
 	}
 	if !rawjson.Valid(b) {
-		return v, errors.New("event: envelope isn't JSON")
+		return v, errors.New("event: envelope must be valid JSON")
 	}
 	inner, err := unwrap(b)
 	if err != nil {
@@ -108,10 +108,10 @@ func (v *View) complete() error {
 		}
 	}
 	if len(v.ID) == 0 || !v.hasSequence || v.Sequence == 0 {
-		return errors.New("event: envelope has no event_id or no sequence")
+		return errors.New("event: envelope must have an event_id and a sequence")
 	}
 	if v.Payload[0] != '{' {
-		return errors.New("event: payload isn't an object")
+		return errors.New("event: payload must be a JSON object")
 	}
 	return nil
 }
@@ -157,11 +157,11 @@ func memberOf(key []byte) (int, error) {
 		}
 	}
 	if bytes.IndexByte(key, '\\') >= 0 {
-		return -1, errors.New("event: a member's name is written with escapes")
+		return -1, errors.New("event: field names must not contain escape sequences")
 	}
 	for _, name := range envelopeMembers {
 		if bytes.EqualFold(key, []byte(name)) {
-			return -1, fmt.Errorf("event: member %q must be written %q", key, name)
+			return -1, fmt.Errorf("event: field %q must be spelled %q", key, name)
 		}
 	}
 	return -1, nil
@@ -221,17 +221,17 @@ func (v *View) trace(value []byte) error {
 }
 
 func errTwice(name string) error {
-	return fmt.Errorf("event: member %q stands twice, or in odd spelling", name)
+	return fmt.Errorf("event: field %q is duplicated or has a non-canonical spelling", name)
 }
 
 // plainString returns the contents of a JSON string without escapes; identifiers, times and types never need any.
 func plainString(value []byte) ([]byte, error) {
 	if len(value) < 2 || value[0] != '"' || value[len(value)-1] != '"' {
-		return nil, errors.New("event: a member that has to be a string isn't one")
+		return nil, errors.New("event: field must be a string")
 	}
 	inside := value[1 : len(value)-1]
 	if bytes.IndexByte(inside, '\\') >= 0 {
-		return nil, errors.New("event: an identifier is written with escapes")
+		return nil, errors.New("event: identifiers must not contain escape sequences")
 	}
 	return inside, nil
 }
@@ -239,12 +239,12 @@ func plainString(value []byte) ([]byte, error) {
 // Uint parses a JSON number that is a non-negative integer without a fraction or an exponent.
 func Uint(value []byte) (uint64, error) {
 	if len(value) == 0 || len(value) > 19 {
-		return 0, errors.New("event: not a whole number in range")
+		return 0, errors.New("event: value is not an integer, or is out of range")
 	}
 	var n uint64
 	for _, c := range value {
 		if c < '0' || c > '9' {
-			return 0, errors.New("event: not a whole number in range")
+			return 0, errors.New("event: value is not an integer, or is out of range")
 		}
 		n = n*10 + uint64(c-'0')
 	}

@@ -62,7 +62,7 @@ func parseEntry(receiver, key string) (Entry, error) {
 	runID, number, _ := strings.Cut(e.ID, "/")
 	sequence, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {
-		return Entry{}, fmt.Errorf("feed: broken entry %q: %w", key, err)
+		return Entry{}, fmt.Errorf("feed: corrupt entry %q: %w", key, err)
 	}
 	return Entry{TenantID: e.TenantID, RunID: runID, Sequence: sequence, Due: time.UnixMilli(e.MS), key: key}, nil
 }

@@ -47,7 +47,7 @@ type Busy struct {
 
 // Error implements error.
 func (b *Busy) Error() string {
-	return fmt.Sprintf("%v, and asks to wait %v", b.Cause, b.Wait.Round(time.Second))
+	return fmt.Sprintf("%v; retry after %v", b.Cause, b.Wait.Round(time.Second))
 }
 
 // Target is a receiver and how it is treated.
@@ -115,7 +115,7 @@ func (s *Service) Stats(receiver string) metric.Delivery {
 		return err
 	})
 	if err != nil {
-		d.log.Warn("reading a receiver's backlog failed", zap.Error(err))
+		d.log.Warn("failed to read export backlog", zap.Error(err))
 	}
 	return n
 }
@@ -133,7 +133,8 @@ func (s *Service) forget(ctx context.Context) (time.Duration, error) {
 	for i := 0; i < len(list) && err == nil; i++ {
 		if _, has := s.o.Targets[list[i].Name]; !has {
 			_, _, err = s.o.Commands.close.Do(ctx, s.o.Store, "", closeArgs{list[i].Name})
-			s.o.Logger.Info("receiver removed: it is not in the leader's settings", zap.String("receiver", list[i].Name), zap.Error(err))
+			s.o.Logger.Info("export receiver removed: not configured on the leader",
+				zap.String("receiver", list[i].Name), zap.Error(err))
 		}
 	}
 	return leader.Idle, err
@@ -167,7 +168,7 @@ func (d *delivery) pass(ctx context.Context) (time.Duration, error) {
 		err = errors.Join(err, d.trim(ctx))
 	}
 	if busy, ok := errors.AsType[*Busy](err); ok {
-		d.log.Warn("a receiver is busy", zap.Error(err))
+		d.log.Warn("export receiver is busy", zap.Error(err))
 		retry.Wait(ctx, nil, busy.Wait)
 	}
 	return wait, err
@@ -188,7 +189,7 @@ func (d *delivery) deliver(ctx context.Context) (wait time.Duration, err error) 
 		d.dropped.Add(int64(refused))
 	}
 	if err == nil && done == 0 {
-		err = errors.New("the receiver takes nothing")
+		err = errors.New("the export receiver accepted no entries")
 	}
 	return 0, err
 }

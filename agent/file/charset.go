@@ -50,8 +50,9 @@ func (i *inspector) legacyText(declared, name string) (mediaType, charset string
 	case i.controls && !strings.HasPrefix(charset, "utf-16"):
 		return "", "", nil
 	case parameters["charset"] == "" && !i.spelling.western():
-		return "", "", fault.New(fault.InvalidRequest, "The text of %.200q is not UTF-8, and doesn't read as Windows-1252. "+
-			"Save it as UTF-8, or declare its charset in its media type, such as text/csv; charset=windows-1251.",
+		return "", "", fault.New(fault.InvalidRequest,
+			"The text of %.200q is neither UTF-8 nor Windows-1252. Save the file as UTF-8, or declare the charset in the "+
+				"media type, such as text/csv; charset=windows-1251.",
 			cmp.Or(name, "the file")).With("reason", ReasonCharset)
 	}
 	return mediaType, charset, nil

@@ -287,7 +287,8 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err e
 		return none, err
 	}
 	if runID != "" {
-		return none, fault.New(fault.Conflict, "An unfinished run names the file; wait for its end, or cancel it.").With("run_id", runID)
+		return none, fault.New(fault.Conflict,
+			"The file is in use by an unfinished run; wait for the run to finish, or cancel it.").With("run_id", runID)
 	}
 	if err := forget(tx, f); err != nil {
 		return none, err

@@ -29,7 +29,7 @@ func verified(f *File, read func(n int) ([]byte, error), visit func(piece []byte
 		}
 		hash.Write(piece)
 		if left -= int64(len(piece)); left <= 0 && hex.EncodeToString(hash.Sum(nil)) != f.SHA256 {
-			return fmt.Errorf("file: the content of %s of %s doesn't have its hash", f.ID, f.TenantID)
+			return fmt.Errorf("file: checksum mismatch for file %s of tenant %s", f.ID, f.TenantID)
 		}
 		if err := visit(piece); err != nil {
 			return err

@@ -74,13 +74,13 @@ func cleanName(name string) (string, error) {
 	name = name[strings.LastIndexAny(name, `/\`)+1:]
 	switch {
 	case name == "" || len(name) > MaxName:
-		return "", fault.Invalid("name", "A file needs a name of 1 to %d bytes: POST /v1/files?name=invoice.pdf.", MaxName)
+		return "", fault.Invalid("name", "The file name must be 1 to %d bytes, for example POST /v1/files?name=invoice.pdf.", MaxName)
 	case name == "." || name == "..":
-		return "", fault.Invalid("name", "%q is the name of a directory; give the file's own.", name)
+		return "", fault.Invalid("name", "name must be a file name, but %q is a directory name.", name)
 	case !utf8.ValidString(name):
-		return "", fault.Invalid("name", "The file's name isn't UTF-8.")
+		return "", fault.Invalid("name", "The file name must be valid UTF-8.")
 	case strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
-		return "", fault.Invalid("name", "The file's name has characters in it that can't be printed.")
+		return "", fault.Invalid("name", "The file name must contain only printable characters.")
 	}
 	return name, nil
 }

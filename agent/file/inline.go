@@ -71,7 +71,7 @@ func (in Inline) FromBytes(content []byte) (model.File, error) {
 	case len(content) == 0:
 		return model.File{}, fault.Invalid(in.Field, "%s is empty.", in.Field)
 	case len(content) > MaxBytes:
-		return model.File{}, fault.New(fault.PayloadTooLarge, "A file has at most %d bytes.", MaxBytes).
+		return model.File{}, fault.New(fault.PayloadTooLarge, "The file must be at most %d bytes.", MaxBytes).
 			With("limit", MaxBytes).With("field", in.Field)
 	}
 	var look inspector
@@ -83,7 +83,8 @@ func (in Inline) FromBytes(content []byte) (model.File, error) {
 		f.MediaType, f.Charset = mediaType, charset
 	}
 	if in.Image && !IsImage(f.MediaType) {
-		return model.File{}, fault.Invalid(in.Field, "%s is %s; an image is a PNG, JPEG, GIF or WebP.", in.Field, f.MediaType)
+		return model.File{}, fault.Invalid(in.Field, "%s has type %s; an image must be PNG, JPEG, GIF or WebP.",
+			in.Field, f.MediaType)
 	}
 	err := CheckReadable(in.Field, in.Field, f.MediaType)
 	if err == nil && IsText(f.MediaType) {
@@ -110,7 +111,7 @@ func CheckReadable(field, name, mediaType string) error {
 	if IsImage(mediaType) || IsPDF(mediaType) || IsText(mediaType) {
 		return nil
 	}
-	return fault.Invalid(field, "%s is %s; models take images, PDFs and texts. Convert it first.", name, mediaType)
+	return fault.Invalid(field, "%s has the unsupported type %s; convert it to an image, a PDF or text.", name, mediaType)
 }
 
 // inlineName returns the client's name for a file, or a generic one if that is missing or unusable.

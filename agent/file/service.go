@@ -88,7 +88,8 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, u Upload) (f *Fi
 	}
 	if by.Idem != nil {
 		if len(by.Idem.Key) > tenancy.MaxIdempotencyKey {
-			return nil, false, 0, fault.Invalid("idempotency_key", "An idempotency key has 1 to %d bytes.", tenancy.MaxIdempotencyKey)
+			return nil, false, 0, fault.Invalid("idempotency_key", "The idempotency key must be 1 to %d bytes.",
+				tenancy.MaxIdempotencyKey)
 		}
 		one.Key = idempotencyKey(one.TenantID, by.Auth.Principal.ID, by.Idem.Key)
 	}
@@ -153,7 +154,7 @@ func (s *Service) writePieces(ctx context.Context, f *stored, u *Upload, known b
 			return written, err
 		}
 		if f.Bytes += int64(size); f.Bytes > MaxBytes {
-			return written, fault.New(fault.PayloadTooLarge, "A file has at most %d bytes.", MaxBytes).With("limit", MaxBytes)
+			return written, fault.New(fault.PayloadTooLarge, "The file must be at most %d bytes.", MaxBytes).With("limit", MaxBytes)
 		}
 		if size > 0 {
 			look.add(piece[:size])
@@ -249,7 +250,8 @@ func (s *Service) giveUp(ctx context.Context, f *stored) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), giveUpTime)
 	defer cancel()
 	if _, _, err := s.c.drop.Do(ctx, s.store, "", dropArgs{f.TenantID, f.ID}); err != nil {
-		s.log.Info("deleting an incomplete upload failed", zap.String("tenant_id", f.TenantID), zap.String("file_id", f.ID), zap.Error(err))
+		s.log.Info("failed to delete incomplete upload",
+			zap.String("tenant_id", f.TenantID), zap.String("file_id", f.ID), zap.Error(err))
 	}
 }
 
@@ -298,7 +300,8 @@ func (s *Service) Load(ctx context.Context, tenantID, fileID string) ([]byte, er
 	}
 	if time.Until(f.ExpiresAt) < Kept-touchInterval {
 		if _, _, err := s.c.touch.Do(ctx, s.store, "", dropArgs{tenantID, fileID}); err != nil {
-			s.log.Info("recording a file's last use failed", zap.String("tenant_id", tenantID), zap.String("file_id", fileID), zap.Error(err))
+			s.log.Info("failed to update file's last-used time",
+				zap.String("tenant_id", tenantID), zap.String("file_id", fileID), zap.Error(err))
 		}
 	}
 	if IsText(f.MediaType) {

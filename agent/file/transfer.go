@@ -43,9 +43,9 @@ func (d *Description) Validate(field string) error {
 	case !id.Valid(d.ID):
 		return fault.Invalid(field+".file_id", "A file id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case err != nil || name != d.Name:
-		return fault.Invalid(field+".name", "A file's name is 1 to %d bytes of printable UTF-8, without a directory.", MaxName)
+		return fault.Invalid(field+".name", "The file name must be 1 to %d bytes of printable UTF-8, without a directory.", MaxName)
 	case d.Bytes > MaxBytes:
-		return fault.New(fault.PayloadTooLarge, "The file %q has %d bytes; a file has at most %d.", d.Name, d.Bytes, MaxBytes).
+		return fault.New(fault.PayloadTooLarge, "The file %q is %d bytes, which exceeds the limit of %d.", d.Name, d.Bytes, MaxBytes).
 			With("limit", MaxBytes).With("field", field+".bytes")
 	case d.Bytes <= 0:
 		return fault.Invalid(field+".bytes", "The file %q is empty.", d.Name)
@@ -153,12 +153,13 @@ func (a *appendArgs) reserved(r storage.Reader) (*upload, *bucket.Blob, error) {
 	case err != nil:
 		return nil, nil, err
 	case u == nil || u.Token == "" || !u.intact(blob):
-		return nil, nil, fault.New(fault.NotFound, "No such file is expected; forward its run again.")
+		return nil, nil, fault.New(fault.NotFound, "No upload is pending for this file; forward the run again.")
 	case a.Offset > u.Bytes:
-		return nil, nil, fault.Invalid("offset", "The next piece begins at byte %d.", u.Bytes)
+		return nil, nil, fault.Invalid("offset", "offset must be %d, the start of the next chunk.", u.Bytes)
 	}
 	if want := u.nextPiece(); a.Offset == u.Bytes && a.Blob == "" && (int64(len(a.Data)) != want || want == 0) {
-		return nil, nil, fault.Invalid("body", "The piece has %d bytes; that at byte %d of this file has %d.", len(a.Data), a.Offset, want)
+		return nil, nil, fault.Invalid("body", "The chunk is %d bytes, but the chunk at offset %d must be %d bytes.",
+			len(a.Data), a.Offset, want)
 	}
 	return u, blob, nil
 }
@@ -177,7 +178,7 @@ func evalAppend(tx storage.Tx, a appendArgs) (received int64, err error) {
 	case a.Offset < u.Bytes:
 		return u.Bytes, nil
 	case a.Blob != idOf(blob):
-		return 0, fault.New(fault.Unavailable, "The storage of the file has changed; send the piece again.")
+		return 0, fault.New(fault.Unavailable, "The file's storage location changed during the upload; send the chunk again.")
 	case blob == nil:
 		tx.Set(pieceKey(a.TenantID, a.FileID, u.Pieces), a.Data)
 	}
@@ -222,9 +223,10 @@ func (s *Service) Verify(ctx context.Context, tenantID string, f *Incoming) (tex
 	found := look.mediaType(f.MediaType, f.Name)
 	switch {
 	case hex.EncodeToString(hash.Sum(nil)) != f.SHA256:
-		return nil, fault.Invalid("forward.origin.files", "The bytes of %q don't have the announced sha256.", f.Name)
+		return nil, fault.Invalid("forward.origin.files", "The content of %q does not match the declared sha256.", f.Name)
 	case found != f.MediaType && (!IsText(found) || !IsText(f.MediaType)):
-		return nil, fault.Invalid("forward.origin.files", "The file %q was announced as %s, and is %s.", f.Name, f.MediaType, found)
+		return nil, fault.Invalid("forward.origin.files", "The file %q was declared as %s, but its content is %s.",
+			f.Name, f.MediaType, found)
 	}
 	f.MediaType, f.Verified = found, u.Token
 	return text, nil

@@ -44,7 +44,8 @@ type writeArgs struct {
 }
 
 func errGivenUp() error {
-	return fault.New(fault.Timeout, "The upload took too long, or the file that it repeats was deleted meanwhile; send it again.")
+	return fault.New(fault.Timeout,
+		"The upload timed out, or the file from an earlier attempt was deleted; upload the file again.")
 }
 
 // openUpload returns an upload, which it begins if first is set. It returns nil if the file is

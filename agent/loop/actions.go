@@ -57,7 +57,7 @@ func (w *worker) append(action *Action) (Outcome, error) {
 		return Outcome{Kind: AppendConflict}, nil
 	}
 	if n := len(action.Entries); n > 0 && action.Entries[n-1].Type.Final() {
-		w.log().Error("the store refused the final event of a run", zap.Error(err))
+		w.log().Error("failed to store run's final event", zap.Error(err))
 	}
 	return Outcome{Kind: AppendRefused, Err: err}, nil
 }
@@ -102,7 +102,8 @@ func (w *worker) reload() (Outcome, error) {
 func (w *worker) prepareModel(request *model.ChatRequest) Outcome {
 	if now, err := w.r.o.Tenants.Tenant(w.ctx, w.lease.TenantID); err == nil {
 		if now.Status != tenancy.Active { // disabled since the run began: no more spending
-			return Outcome{Kind: ModelPrepared, Err: fault.New(fault.Forbidden, "The tenant has been disabled; its runs end with their next model call.")}
+			return Outcome{Kind: ModelPrepared, Err: fault.New(fault.Forbidden,
+				"The run was stopped because the tenant has been disabled.")}
 		}
 		w.tenant, w.caller.Tenant = now, now
 	}

@@ -62,7 +62,9 @@ func (s *State) reopenAnswer() {
 func (s *State) correct(why string) {
 	if s.misfits = append(s.misfits, why); len(s.misfits) == maxMisfits {
 		different := slices.Compact(s.misfits) // the last answer may have been about the correction, and not say what went wrong
-		failure := payload.ErrorOf(fault.New(fault.Internal, "The model's answer doesn't fit the run's output_schema, also after it was told so: %s", strings.Join(different, " Then: ")).With("reason", "output_schema"))
+		failure := payload.ErrorOf(fault.New(fault.Internal,
+			"The model's answer still doesn't match the run's output_schema after retries: %s",
+			strings.Join(different, " Then: ")).With("reason", "output_schema"))
 		s.fatal = &failure
 		return
 	}

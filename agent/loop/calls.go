@@ -31,7 +31,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 		result := Outcome{Kind: WorkerFailed, CallID: callID, Err: errPanic}
 		defer func() {
 			if p := recover(); p != nil {
-				w.log().Error("a tool panicked", zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
+				w.log().Error("tool panicked", zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
 			}
 			w.results <- result
 		}()

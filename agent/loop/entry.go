@@ -55,8 +55,8 @@ const (
 
 // The messages that tenants see for internal errors; the original ones are for logs only.
 const (
-	unexpected      = "The node failed in a way it did not expect; try again, and give the correlation id to the operator if it stays."
-	unexpectedAfter = "The call failed in a way the node did not expect. " + tool.CheckFirst
+	unexpected      = "Internal error; retry the request. If the error persists, give the correlation id to the operator."
+	unexpectedAfter = "The call failed with an internal error. " + tool.CheckFirst
 )
 
 // errorOf returns the part of err that tenants may see.

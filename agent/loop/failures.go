@@ -14,25 +14,25 @@ import (
 
 func timedOut(timeoutMS int64) *payload.Error {
 	return errorOf(fault.New(fault.Timeout,
-		"The run did not end within its %d ms; give it more time with run_options.timeout_ms.", timeoutMS).
+		"The run did not end within its %d ms timeout; increase run_options.timeout_ms.", timeoutMS).
 		With("timeout_ms", timeoutMS))
 }
 
 func stepLimit(maxSteps int) *payload.Error {
 	return errorOf(fault.New(fault.StepLimit,
-		"The run took all of its %d steps without an answer; allow more with run_options.max_steps.", maxSteps).
+		"The run reached its limit of %d steps without an answer; increase run_options.max_steps.", maxSteps).
 		With("max_steps", maxSteps))
 }
 
 func lostWorker() *payload.Error {
 	return errorOf(fault.New(fault.Unavailable,
-		"The node that had asked the model stopped before the answer was recorded.").
+		"The node stopped before the model's response was recorded.").
 		With("service", "worker"))
 }
 
 func unknownOutcome(why string) *payload.Error {
 	return errorOf(fault.New(fault.Unavailable,
-		"The call was begun, and its outcome is unknown. %s %s", tool.CheckFirst, why).Unknown())
+		"The call was started, but its outcome is unknown. %s %s", tool.CheckFirst, why).Unknown())
 }
 
 // errNoTool says why a tool isn't among those of the run.

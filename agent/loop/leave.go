@@ -39,7 +39,7 @@ func (w *worker) report() {
 		return err
 	})
 	if err != nil {
-		w.log().Warn("reporting the spending of a lost lease failed; its whole reservation stays charged", zap.Error(err))
+		w.log().Warn("failed to report usage after losing run lease; the full reserved amount stays charged", zap.Error(err))
 	}
 }
 

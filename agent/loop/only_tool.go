@@ -81,7 +81,7 @@ func (s *State) foldOnlyOutput(body *payload.ToolCallCompleted) {
 	if len(s.plan.OutputSchema) > 0 {
 		answer, why := s.plan.answerOf(string(value), files)
 		if why != "" {
-			misfit := fault.New(fault.Internal, "The tool's output doesn't fit the run's output_schema: %s", why)
+			misfit := fault.New(fault.Internal, "The tool's output doesn't match the run's output_schema: %s", why)
 			s.fatal = new(payload.ErrorOf(misfit.With("reason", "output_schema")))
 			return
 		}

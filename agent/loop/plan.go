@@ -46,7 +46,7 @@ func (w *worker) load() (Action, error) {
 		w.state.answerCheck(&w.work.Assignment)
 	}
 	if planErr != nil {
-		w.log().Warn("the run can't be executed", zap.Error(planErr))
+		w.log().Warn("failed to prepare run for execution", zap.Error(planErr))
 		return w.state.Step(w.input(Outcome{Kind: WorkerFailed, Err: planErr})), nil
 	}
 	return w.state.Step(w.input(Outcome{Kind: Loaded})), nil

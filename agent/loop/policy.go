@@ -104,7 +104,7 @@ func deniedOutput(check func(json.RawMessage) *fault.Error, output json.RawMessa
 	if blocked == nil {
 		return nil
 	}
-	blocked.Message = "The tool was called, and its output can't be the answer. " + blocked.Message
+	blocked.Message = "The tool was called, but policy blocked its output. " + blocked.Message
 	blocked.Code = fault.PolicyBlocked // also for a deleted ruleset: nobody may repeat the call
 	return blocked
 }
@@ -122,7 +122,7 @@ func (r *Runtime) withExcerpt(of model.Caller, failure error) error {
 	shown := *fault.Of(failure)
 	quoted, _ := json.Marshal(body.Text) // strings always encode
 	if rules.CheckOutbound([]string{body.Text}) != nil || rules.CheckOutput(quoted) != nil {
-		shown.Message += " Policy withholds its answer."
+		shown.Message += " The tool's response is withheld by policy."
 	} else {
 		shown.Message += excerpt.Quote(rules.Redact(body.Text))
 	}

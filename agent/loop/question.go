@@ -31,7 +31,8 @@ func (s *State) ask(c *toolCall, err error) error {
 	case !ok:
 		return err
 	case !s.plan.CanPark || s.plan.NoQuestions:
-		return fault.New(fault.UnsupportedCapability, "The tool asks for further input, and this run can't wait for an answer.").With("missing", []string{"run_waiting"})
+		return fault.New(fault.UnsupportedCapability,
+			"The tool requested more input, but this run does not support waiting for input.").With("missing", []string{"run_waiting"})
 	}
 	c.question = question{asks: asks}
 	return nil
@@ -42,7 +43,7 @@ func (s *State) registerQuestion(now time.Time, c *toolCall) Action {
 	open := service.OpenCall{ID: c.CallID, ToolID: c.ToolID, Needs: run.NeedsAnswer, StepID: c.step.id, SpanID: c.step.span, Question: c.asks.State}
 	var err error
 	if open.Input, err = json.Marshal(map[string]any{"question": c.asks.Text, "schema": c.asks.Schema}); err != nil {
-		panic("loop: a question that is no JSON: " + err.Error()) // package mcp has encoded the schema
+		panic("loop: question is not valid JSON: " + err.Error()) // package mcp has encoded the schema
 	}
 	if t := s.allowed(c.ToolID); t != nil && t.WaitMS > 0 {
 		open.Until = now.Add(time.Duration(t.WaitMS) * time.Millisecond)

@@ -133,7 +133,7 @@ func (s *State) proceed(now time.Time, running bool) (action Action, ok bool) {
 	case spent && !running && (next != nil || !unanswered):
 		s.fatal = stepLimit(s.plan.MaxSteps)
 		if s.find(func(c *toolCall) bool { return c.Unfit == cutOff }) != nil {
-			s.fatal.Message += " The model's output limit cut off its last tool call; allow longer answers first."
+			s.fatal.Message += " The last tool call was truncated at the model's output limit; increase that limit first."
 		}
 		return Action{}, false
 	case next != nil && !spent:
@@ -169,7 +169,8 @@ func (s *State) adopt(now time.Time, c *toolCall) (Action, bool) {
 		s.refuse(now, c, s.refusal(c))
 		return Action{}, false
 	case c.workers != 1 && !s.repeatable(c):
-		s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: unknownOutcome("It was not repeated, because the tool isn't declared idempotent.")})
+		s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: unknownOutcome("The call was not retried, " +
+			"because the tool isn't declared idempotent.")})
 		return Action{}, false
 	case len(s.facts) == 0:
 		return s.run(c), true
@@ -240,7 +241,7 @@ func (s *State) finish(now time.Time, t event.Type, body any) Action {
 		case c.answer == nil && c.requested != nil && c.outside != nil:
 			s.intent = append(s.intent, s.withdraw(now, c)...) // only if no outcome comes first
 		case c.answer == nil && c.requested != nil:
-			s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: unknownOutcome("The run ended before it was known.")})
+			s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: unknownOutcome("The run ended before the call returned.")})
 		case c.step.id != "":
 			s.closeStep(now, &c.step, c.status)
 		}

@@ -33,7 +33,7 @@ func (p *Plan) omitBlocked(policy tenancy.PolicyContext, oversharing func(*agent
 	p.Tools = slices.DeleteFunc(p.Tools, func(t agent.Tool) bool {
 		err := tool.CheckPolicy(&t, policy)
 		if oversharing(&t) {
-			err = fault.New(fault.Forbidden, "The agent shares its memory with other runs, and the partner's offer doesn't allow that.")
+			err = fault.New(fault.Forbidden, "The agent shares its memory between runs, which the offer to this partner does not allow.")
 		}
 		if err == nil {
 			return false

@@ -161,7 +161,7 @@ func (s *State) refusal(c *toolCall) error {
 	case client:
 		return errClientCall()
 	case !s.plan.MayInvoke:
-		return fault.New(fault.Forbidden, "The run's principal may call no tools: it lacks the scope tools:invoke.")
+		return fault.New(fault.Forbidden, "The run can't call tools: its principal lacks the scope tools:invoke.")
 	case s.plan.Blocked[c.ToolID] != nil:
 		return s.plan.Blocked[c.ToolID]
 	case s.allowed(c.ToolID) == nil:
@@ -206,11 +206,13 @@ func (s *State) toolReturned(in Outcome) {
 		status, body.Error = StatusTimeout, timedOut(s.plan.TimeoutMS)
 	case in.Interrupted && s.expired:
 		status = StatusTimeout
-		body.Error = errorOf(fault.New(fault.Timeout, "The call was stopped, because the run's %d ms were over. %s", s.plan.TimeoutMS, tool.CheckFirst).
+		body.Error = errorOf(fault.New(fault.Timeout, "The call was stopped because the run timed out after %d ms. %s",
+			s.plan.TimeoutMS, tool.CheckFirst).
 			With("timeout_ms", s.plan.TimeoutMS).Unknown())
 	case in.Interrupted && (s.signaled || s.cancel != nil):
 		status = StatusError
-		body.Error = errorOf(fault.New(fault.Conflict, "The call was stopped, because the run is to be canceled. %s", tool.CheckFirst).Unknown())
+		body.Error = errorOf(fault.New(fault.Conflict, "The call was stopped because the run is being canceled. %s",
+			tool.CheckFirst).Unknown())
 	case in.Interrupted && s.leaving:
 		return // the worker that continues the run decides what to do about the open call
 	}

@@ -172,7 +172,7 @@ func filteredAnswer(r *model.ChatResult) error {
 	if r.FinishReason != "content_filter" {
 		return nil
 	}
-	return fault.Invalid("input", "The content filter of the model's vendor withheld the answer, or its end.").
+	return fault.Invalid("input", "The model provider's content filter blocked all or part of the answer.").
 		With("reason", "content_filter")
 }
 
@@ -184,10 +184,11 @@ func emptyAnswer(r *model.ChatResult) error {
 	case r.FinishReason == "content_filter":
 		return filteredAnswer(r)
 	case r.FinishReason == "length":
-		return fault.Invalid("input", "The model reached its output limit before it had written an answer; ask for less at once, or have longer answers allowed.").
+		return fault.Invalid("input",
+			"The model reached its output limit before producing an answer; request less output, or increase the limit.").
 			With(payload.DetailCause, cmp.Or(r.BoundBy, payload.CauseLimit))
 	}
-	return fault.New(fault.Unavailable, "The model ended without an answer or a tool call; try again or name another model.").
+	return fault.New(fault.Unavailable, "The model returned neither an answer nor a tool call; try again, or use another model.").
 		With("reason", "empty_answer")
 }
 
@@ -222,7 +223,7 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 	case in.Interrupted && s.expired:
 		body.Error = timedOut(s.plan.TimeoutMS)
 	case in.Interrupted && s.overtaken:
-		body.Error = errorOf(fault.New(fault.Conflict, "The call was stopped, because the run is to be canceled."))
+		body.Error = errorOf(fault.New(fault.Conflict, "The call was stopped because the run is being canceled."))
 		body.RetryInMS = new(int64)
 	case in.Interrupted:
 		body.Error, body.Lost, body.RetryInMS = lostWorker(), true, new(int64)
@@ -235,7 +236,8 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 		if pause := s.pause(in.Now, err.RetryAfter); in.Now.Add(pause).Before(s.plan.Deadline) {
 			body.RetryInMS = new(pause.Milliseconds())
 		} else {
-			body.Error.Message += payload.Text(fmt.Sprintf(" The run's %d ms leave no time for another try; give it more with run_options.timeout_ms.", s.plan.TimeoutMS))
+			body.Error.Message += payload.Text(fmt.Sprintf(" The run's timeout of %d ms leaves no time to retry; increase "+
+				"run_options.timeout_ms.", s.plan.TimeoutMS))
 		}
 	}
 	if in.Interrupted && (in.Result == nil || in.Result.Usage.TotalTokens == 0) { // a call that was sent has used its input

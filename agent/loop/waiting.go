@@ -44,7 +44,7 @@ func (w *worker) recordWait(e *Action) {
 	defer cancel()
 	err := w.r.o.Waits.RecordWait(ctx, service.Wait{Lease: w.lease, After: w.state.Last(), For: e.For, Limit: e.Limit, Until: e.Until})
 	if err != nil {
-		w.log().Debug("the reason why the run waits could not be recorded", zap.Error(err))
+		w.log().Debug("failed to record run's wait reason", zap.Error(err))
 		return
 	}
 	w.pause.noted = true

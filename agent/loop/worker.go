@@ -52,7 +52,7 @@ type worker struct {
 
 var (
 	// errGone says that this worker no longer holds the run's lease.
-	errGone  = errors.New("loop: the lease is another's")
+	errGone  = errors.New("loop: the lease is held by another worker")
 	errPanic = errors.New("panic")
 )
 
@@ -80,9 +80,9 @@ func (r *Runtime) work(lease run.Lease, memory *capacity.Account) {
 	case errors.Is(err, errGone):
 		w.report()
 	default:
-		w.log().Warn("a run was interrupted by an error; it is released for another attempt", zap.Error(err))
+		w.log().Warn("run interrupted by an error; releasing it for retry", zap.Error(err))
 		if err := w.end(Action{Release: true}); err != nil {
-			w.log().Warn("run not released", zap.Error(err))
+			w.log().Warn("failed to release run", zap.Error(err))
 		}
 		w.report()
 	}

@@ -78,11 +78,11 @@ func (r *record) encode() []byte {
 // decode parses a record without copying it.
 func decode(raw []byte) (r record, err error) {
 	if len(raw) < recordHead || raw[0] != 1 {
-		return r, fmt.Errorf("memory: broken record of %d bytes", len(raw))
+		return r, fmt.Errorf("memory: corrupt record (%d bytes)", len(raw))
 	}
 	n := int(binary.BigEndian.Uint32(raw[17:]))
 	if len(raw) < recordHead+n {
-		return r, fmt.Errorf("memory: broken record of %d bytes", len(raw))
+		return r, fmt.Errorf("memory: corrupt record (%d bytes)", len(raw))
 	}
 	r.created = time.UnixMilli(int64(binary.BigEndian.Uint64(raw[1:]))).UTC()
 	r.updated = time.UnixMilli(int64(binary.BigEndian.Uint64(raw[9:]))).UTC()
@@ -125,7 +125,7 @@ func count(r storage.Reader, key string) (int64, error) {
 		return 0, err
 	}
 	if len(raw) != 8 {
-		return 0, fmt.Errorf("memory: broken count of %d bytes", len(raw))
+		return 0, fmt.Errorf("memory: corrupt usage counter (%d bytes)", len(raw))
 	}
 	return int64(binary.BigEndian.Uint64(raw)), nil
 }
@@ -149,7 +149,9 @@ func account(tx storage.Tx, tenantID string, delta int64) error {
 		limit = *q
 	}
 	if delta > 0 && used+delta > limit {
-		return fault.New(fault.QuotaExceeded, "The tenant's memory is full: %d of %d bytes are used, and this takes %d more. Delete something, or ask for more.", used, limit, delta).
+		return fault.New(fault.QuotaExceeded,
+			"The tenant's memory is full: %d of %d bytes are used, and this write needs %d more. Delete entries, or request a "+
+				"higher quota.", used, limit, delta).
 			With("quota", "max_memory_bytes").With("tenant_id", tenantID).With("limit", limit).With("used", used).
 			With("reserved", 0).With("window", nil).With("resets_at", nil)
 	}

@@ -151,7 +151,8 @@ func (x *indexing) follow(ctx context.Context) {
 
 func (x *indexing) report(ctx context.Context, tenantID string, err error) {
 	if err != nil && ctx.Err() == nil {
-		x.s.log.Info("memory not embedded by the connected model yet", zap.String("tenant_id", tenantID), zap.Error(err))
+		x.s.log.Info("failed to embed memory entries with the embedding model; will retry",
+			zap.String("tenant_id", tenantID), zap.Error(err))
 	}
 }
 

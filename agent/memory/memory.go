@@ -111,10 +111,10 @@ func ValidName(s string) bool {
 
 func checkNames(namespace, key string) error {
 	if !ValidName(namespace) {
-		return fault.Invalid("namespace", "A namespace has 1 to %d of the characters A-Z a-z 0-9 . _ -.", MaxName)
+		return fault.Invalid("namespace", "namespace must be 1 to %d letters, digits, '.', '_' and '-'.", MaxName)
 	}
 	if !ValidName(key) {
-		return fault.Invalid("key", "A key has 1 to %d of the characters A-Z a-z 0-9 . _ -.", MaxName)
+		return fault.Invalid("key", "key must be 1 to %d letters, digits, '.', '_' and '-'.", MaxName)
 	}
 	return nil
 }
@@ -126,19 +126,19 @@ func (w *Write) validate() error {
 	}
 	var value, metadata bytes.Buffer
 	if len(w.Value) == 0 || json.Compact(&value, w.Value) != nil {
-		return fault.Invalid("value", "The value is missing or not JSON.")
+		return fault.Invalid("value", "value is required and must be valid JSON.")
 	}
 	if value.Len() > MaxValue {
-		return fault.New(fault.PayloadTooLarge, "A value takes at most %d bytes.", MaxValue).With("field", "value")
+		return fault.New(fault.PayloadTooLarge, "value must be at most %d bytes.", MaxValue).With("field", "value")
 	}
 	if len(w.Metadata) == 0 || string(bytes.TrimSpace(w.Metadata)) == "null" {
 		w.Metadata = json.RawMessage("{}")
 	}
 	if json.Compact(&metadata, w.Metadata) != nil || metadata.Bytes()[0] != '{' {
-		return fault.Invalid("metadata", "The metadata is not a JSON object.")
+		return fault.Invalid("metadata", "metadata must be a JSON object.")
 	}
 	if metadata.Len() > MaxMetadata {
-		return fault.New(fault.PayloadTooLarge, "Metadata takes at most %d bytes.", MaxMetadata).With("field", "metadata")
+		return fault.New(fault.PayloadTooLarge, "metadata must be at most %d bytes.", MaxMetadata).With("field", "metadata")
 	}
 	w.Value, w.Metadata = value.Bytes(), metadata.Bytes()
 	return nil
@@ -186,7 +186,8 @@ func (s *Store) embed(ctx context.Context, by *tenancy.Auth, value json.RawMessa
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err != nil:
-		s.log.Warn("value kept without an embedding", zap.String("tenant_id", by.TenantID), zap.Error(err))
+		s.log.Warn("failed to embed memory value; storing it without an embedding",
+			zap.String("tenant_id", by.TenantID), zap.Error(err))
 		return nil, nil
 	}
 	return encodeVector(vector, model), nil
@@ -224,4 +225,4 @@ func (s *Store) Get(ctx context.Context, r storage.Read, tenantID, namespace, ke
 	return item, index, nil
 }
 
-func notFound() error { return fault.New(fault.NotFound, "There is no such memory.") }
+func notFound() error { return fault.New(fault.NotFound, "Memory entry not found.") }

@@ -61,9 +61,9 @@ func (q *Query) validate() error {
 	case strings.TrimSpace(q.Query) == "":
 		return fault.Invalid("query", "query is missing.")
 	case len(q.Query) > maxQuery:
-		return fault.Invalid("query", "A query has at most %d bytes.", maxQuery)
+		return fault.Invalid("query", "query must be at most %d bytes.", maxQuery)
 	case q.Limit < 0 || q.Limit > MaxLimit:
-		return fault.Invalid("limit", "The limit is between 1 and %d.", MaxLimit)
+		return fault.Invalid("limit", "limit must be between 1 and %d.", MaxLimit)
 	}
 	q.Limit = cmp.Or(q.Limit, DefaultLimit)
 	switch q.Mode {

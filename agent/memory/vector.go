@@ -27,7 +27,8 @@ const queryTimeout = 5 * time.Second
 // meanings returns the vectors of a query: that of the built-in model and, if there is one and it answers, that of the connected model.
 func (s *Store) meanings(ctx context.Context, by *tenancy.Auth, query string, screen Screen) (builtin, connected meaning, err error) {
 	if s.embedder == nil {
-		return builtin, connected, fault.New(fault.UnsupportedCapability, "This node has no embeddings; search with mode keyword.").With("missing", []string{"embeddings"})
+		return builtin, connected, fault.New(fault.UnsupportedCapability,
+			"Embeddings are not available on this node; set mode to keyword.").With("missing", []string{"embeddings"})
 	}
 	if builtin.vector, builtin.model, err = s.embedder.Embed(ctx, by, query); err != nil {
 		return builtin, connected, err
@@ -50,7 +51,7 @@ func (s *Store) meanings(ctx context.Context, by *tenancy.Auth, query string, sc
 	case ctx.Err() != nil:
 		return builtin, connected, ctx.Err()
 	case err != nil: // the built-in model still finds something
-		s.log.Info("memory searched without the connected model", zap.String("tenant_id", by.TenantID), zap.Error(err))
+		s.log.Info("embedding model unavailable; searching memory without it", zap.String("tenant_id", by.TenantID), zap.Error(err))
 		return builtin, connected, nil
 	}
 	unit(vectors[0])

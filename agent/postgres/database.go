@@ -84,14 +84,14 @@ func (d *database) connect(ctx context.Context) error {
 	}
 	url, err := secret.ReadKey(d.urlFile)
 	if err != nil {
-		return fmt.Errorf("the connection string can't be read: %w", err)
+		return fmt.Errorf("failed to read the connection string: %w", err)
 	}
 	config, err := pgx.ParseConfig(url)
 	if file, ok := errors.AsType[*fs.PathError](err); ok {
-		return fmt.Errorf("a file that the connection string names can't be read: %w", file)
+		return fmt.Errorf("failed to read a file referenced by the connection string: %w", file)
 	}
 	if err != nil { // the error may repeat the password
-		return errors.New("postgres-url-file gives no connection string such as postgres://USER:PASSWORD@HOST/DATABASE")
+		return errors.New("postgres-url-file must contain a connection string such as postgres://USER:PASSWORD@HOST/DATABASE")
 	}
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec
 	config.StatementCacheCapacity, config.DescriptionCacheCapacity = 0, 0
@@ -103,7 +103,7 @@ func (d *database) connect(ctx context.Context) error {
 	}
 	if d.conn, err = pgx.ConnectConfig(ctx, config); err != nil {
 		d.conn = nil
-		return explain(fmt.Sprintf("the database %s at %s can't be reached", config.Database, config.Host), err)
+		return explain(fmt.Sprintf("failed to connect to database %s at %s", config.Database, config.Host), err)
 	}
 	d.months = make(map[string]bool)
 	return d.prepare(ctx)
@@ -124,7 +124,7 @@ func (d *database) prepare(ctx context.Context) error {
 	}
 	if err != nil {
 		d.disconnect()
-		return explain("the tables in the schema agentos can't be created", err)
+		return explain("failed to create tables in schema agentos", err)
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func explain(what string, err error) error {
 		return fmt.Errorf("%s: %s (SQLSTATE %s)", what, refused.Message, refused.Code)
 	}
 	if pgconn.Timeout(err) || errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%s: no answer within %v", what, answerIn)
+		return fmt.Errorf("%s: timed out after %v", what, answerIn)
 	}
 	if strings.Contains(err.Error(), "connection refused") {
 		return fmt.Errorf("%s: connection refused", what)
@@ -143,7 +143,7 @@ func explain(what string, err error) error {
 	if why := safehttp.CertificateTrouble(err); why != "" {
 		return fmt.Errorf("%s%s; see sslmode and sslrootcert in the connection string", what, why)
 	}
-	return fmt.Errorf("%s: %s", what, cmp.Or(safehttp.Trouble(err), "the connection broke"))
+	return fmt.Errorf("%s: %s", what, cmp.Or(safehttp.Trouble(err), "connection lost"))
 }
 
 // unfit reports whether an error is the fault of a row, which the database would refuse again: wrong data (class 22), a constraint (23), a limit (54), or
@@ -230,7 +230,7 @@ func (d *database) insert(ctx context.Context, rows []row) error {
 		return err
 	}
 	d.disconnect()
-	return explain("the database doesn't take what it is sent", err)
+	return explain("failed to write to the database", err)
 }
 
 func (d *database) insertInto(ctx context.Context, tx pgx.Tx, t *table, rows []row) error {
@@ -281,7 +281,7 @@ func (d *database) positions(ctx context.Context) (map[string]uint64, error) {
 	}
 	if err != nil {
 		d.disconnect()
-		return nil, explain("the positions can't be read", err)
+		return nil, explain("failed to read table agentos.positions", err)
 	}
 	return all, nil
 }

@@ -157,9 +157,9 @@ func endSession(tx storage.Tx, id string) error {
 // errEnded returns the error for a session that has ended. superseded means that another process has opened a newer one under its
 // stack id.
 func errEnded(superseded bool) error {
-	e := fault.New(fault.Conflict, "The session has ended; open a new one.").With("reason", "ended")
+	e := fault.New(fault.Conflict, "The node's cluster session has ended; open a new session.").With("reason", "ended")
 	if superseded {
-		e = fault.New(fault.Conflict, "Another process has opened a session under this stack id.").With("reason", "superseded")
+		e = fault.New(fault.Conflict, "Another process has opened a cluster session with the same stack id.").With("reason", "superseded")
 	}
 	return e
 }

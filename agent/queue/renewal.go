@@ -26,7 +26,7 @@ func (s *Sessions) run(ctx context.Context) {
 		s.releaseAll()
 		var f *fault.Error
 		if errors.As(err, &f) && f.Details["reason"] == "superseded" {
-			s.log.Error("another process runs under this stack id; this one executes no runs until the other has stopped")
+			s.log.Error("another process is using the same stack id; this node executes no runs until that process stops")
 			if !s.awaitDuplicate(ctx) {
 				return
 			}
@@ -94,7 +94,7 @@ func (s *Sessions) begin(ctx context.Context) bool {
 			continue
 		}
 		if _, ok := failures.Allow(""); ok && ctx.Err() == nil {
-			s.log.Warn("session not opened yet", zap.Error(err))
+			s.log.Warn("failed to open session; retrying", zap.Error(err))
 		}
 		if !retry.Wait(ctx, nil, s.ttl/10) {
 			break
@@ -158,7 +158,7 @@ func (s *Sessions) renewing(ctx context.Context) error {
 		case ctx.Err() != nil, errors.Is(err, errExpired), fault.Is(err, fault.Conflict):
 			return err
 		default:
-			s.log.Warn("session not renewed yet", zap.Error(err))
+			s.log.Warn("failed to renew session; retrying", zap.Error(err))
 			next.Reset(s.ttl / 20)
 		}
 	}

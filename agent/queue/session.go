@@ -209,7 +209,7 @@ func (l *Lease) key() string { return leaseKeys + l.SessionID + "/" + l.TenantID
 func parseLease(key string, value []byte) (l Lease, canceled bool, err error) {
 	part := strings.SplitN(strings.TrimPrefix(key, leaseKeys), "/", 3)
 	if len(part) != 3 {
-		return l, false, fmt.Errorf("queue: broken lease %q", key)
+		return l, false, fmt.Errorf("queue: corrupt lease %q", key)
 	}
 	in := field.Read(value)
 	l = Lease{SessionID: part[0], TenantID: part[1], RunID: part[2], Epoch: in.Uint()}

@@ -131,7 +131,8 @@ func (s *Sessions) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), s.ttl/3)
 	defer cancel()
 	if err := s.commands.End(ctx, s.store, session); err != nil {
-		s.log.Warn("closing the session failed; its runs continue on other nodes when it expires", zap.String("session_id", session), zap.Error(err))
+		s.log.Warn("failed to close session; other nodes will resume its runs when it expires",
+			zap.String("session_id", session), zap.Error(err))
 	}
 }
 
@@ -188,9 +189,10 @@ func (s *Sessions) Err() error {
 	defer s.mu.Unlock()
 	switch {
 	case s.duplicated:
-		return fault.New(fault.Unavailable, "Another process runs under the stack id %s; give each node its own.", s.stackID).With("service", "session")
+		return fault.New(fault.Unavailable, "Another process is using the stack id %s; each node must have a unique stack id.",
+			s.stackID).With("service", "session")
 	case !s.open, s.expired:
-		return fault.New(fault.Unavailable, "This node has no session with its cluster at the moment.").With("service", "session")
+		return fault.New(fault.Unavailable, "This node has no active cluster session; retry later.").With("service", "session")
 	}
 	return nil
 }
@@ -219,7 +221,7 @@ func (s *Sessions) Valid(l Lease) error {
 	defer s.mu.Unlock()
 	h := s.held[l.run()]
 	if h == nil || h.Lease != l {
-		return fault.New(fault.Conflict, "The run has gone to another worker.").With("reason", "fenced")
+		return fault.New(fault.Conflict, "The run was reassigned to another worker.").With("reason", "fenced")
 	}
 	if !s.expired && s.moment().since(s.renewed) >= s.validity() {
 		// A renewal may be in flight and still succeed. But the worker stops now, and nobody would continue its run as long as
@@ -228,7 +230,7 @@ func (s *Sessions) Valid(l Lease) error {
 		retry.Signal(s.change)
 	}
 	if !s.open || s.expired {
-		return fault.New(fault.Unavailable, "This node has lost touch with its cluster and stops its work.").With("service", "session")
+		return fault.New(fault.Unavailable, "This node has lost contact with its cluster and is stopping its runs.").With("service", "session")
 	}
 	return nil
 }

@@ -57,9 +57,10 @@ const MaxTurn = 256 << 10
 func (t *Turn) Validate() error {
 	switch {
 	case !id.Valid(t.EventID):
-		return fault.Invalid("turns", "A turn has a broken event id.")
+		return fault.Invalid("turns", "A conversation turn has an invalid event id.")
 	case len(t.State) > MaxTurn:
-		return fault.New(fault.PayloadTooLarge, "What is kept of a turn has at most %d bytes.", MaxTurn).With("field", "turns")
+		return fault.New(fault.PayloadTooLarge, "A stored conversation turn must be at most %d bytes.",
+			MaxTurn).With("field", "turns")
 	}
 	return nil
 }

@@ -134,7 +134,7 @@ func (o *Resolution) Describe() string {
 	case o.Decision == Deny:
 		return "denied"
 	case o.Error != nil:
-		return "ended with an error"
+		return "resolved with an error"
 	}
 	return "answered"
 }
@@ -186,7 +186,7 @@ const notMade = "The call was not made: "
 
 // EndedFirst returns the error of a call that has no outcome when its run ends. repeatable is set if the tool recognises a repetition.
 func EndedFirst(needs Needs, repeatable bool) *payload.Error {
-	f := fault.New(fault.Conflict, "The run ended before the call had an outcome.")
+	f := fault.New(fault.Conflict, "The run ended before the call completed.")
 	if needs == NeedsResult && !repeatable {
 		f = fault.New(fault.Unavailable, "The run ended before the outcome of the call was known."+checkFirst).Unknown()
 	}
@@ -239,13 +239,13 @@ const CancelConfirmed = "cancel_confirmed"
 // TaskCanceled returns the error of a call whose task was given up, because the run ends or, with
 // fault.Timeout, because the call's time is over.
 func TaskCanceled(code fault.Code, confirmed bool) *payload.Error {
-	why := "The run ended before the agent's task did."
+	why := "The run ended before the agent's task finished."
 	if code == fault.Timeout {
-		why = "The agent's task did not end in time."
+		why = "The agent's task timed out."
 	}
-	f := fault.New(code, "%s The agent has canceled it.", why)
+	f := fault.New(code, "%s The agent has canceled the task.", why)
 	if !confirmed {
-		f = fault.New(code, "%s The agent has not confirmed a cancel.%s", why, checkFirst).Unknown()
+		f = fault.New(code, "%s The agent has not confirmed the cancellation.%s", why, checkFirst).Unknown()
 	}
 	return new(payload.ErrorOf(f.With(CancelConfirmed, confirmed)))
 }

@@ -197,17 +197,17 @@ const (
 // Error completes the sentence "It was not replaced, because".
 func (o Obstacle) Error() string {
 	return map[Obstacle]string{
-		ObstacleNotOrigin:     "only the organisation that created a run replaces it",
-		ObstacleCallEnded:     "the run that called it no longer waits for it",
-		ObstacleApproval:      "it has asked for an approval, which may have been given",
+		ObstacleNotOrigin:     "only the organisation that created a run can replace it",
+		ObstacleCallEnded:     "its parent run is no longer waiting for it",
+		ObstacleApproval:      "it requested an approval that may have been granted",
 		ObstacleAnswer:        "one of its questions was answered",
-		ObstacleCalledAgent:   "it has called another agent, whose approvals and effects are not known here",
+		ObstacleCalledAgent:   "it called another agent, which may have had side effects",
 		ObstacleNotRepeatable: "the offer is not marked as repeatable",
-		ObstacleReplacedTwice: "its work has been replaced twice already",
-		ObstacleNoTarget:      "its route has no other target that can take it",
-		ObstacleNoTime:        "its time is over",
-		ObstacleNoMoney:       "too little is left of its limit or of the tenant's budget",
-		ObstacleRefused:       "the tenant is not active, or something that the run needs is gone",
+		ObstacleReplacedTwice: "the limit of two replacements has been reached",
+		ObstacleNoTarget:      "its route has no other eligible target",
+		ObstacleNoTime:        "its deadline has passed",
+		ObstacleNoMoney:       "too little remains of the run's spending limit or the tenant's budget",
+		ObstacleRefused:       "the tenant is not active, or a resource that the run needs no longer exists",
 	}[o]
 }
 

@@ -170,23 +170,26 @@ func (in *Input) Validate() error {
 	}
 	switch {
 	case in.Type != TextInput && in.Type != MessagesInput:
-		return fault.Invalid("input.type", "An input is of type text or messages.")
+		return fault.Invalid("input.type", "input.type must be text or messages.")
 	case in.Type == TextInput && in.Messages != nil:
-		return fault.Invalid("input.messages", "An input with messages is of type messages.")
+		return fault.Invalid("input.messages", "input.type must be messages when input.messages is set.")
 	case len(in.Text) > MaxInput:
-		return fault.New(fault.PayloadTooLarge, "An input has at most %d bytes; send less, or put it where a tool can read it.", MaxInput).With("field", "input."+in.Type)
+		return fault.New(fault.PayloadTooLarge,
+			"The input must be at most %d bytes; shorten it, or provide the data through a tool.",
+			MaxInput).With("field", "input."+in.Type)
 	case !utf8.ValidString(in.Text):
-		return fault.Invalid("input.text", "The input has to be UTF-8.")
+		return fault.Invalid("input.text", "input.text must be valid UTF-8.")
 	case in.Type == TextInput && in.NeedsChatInput():
-		return fault.Invalid("input.type", "An input with tools or parameters is of type messages.")
+		return fault.Invalid("input.type", "input.type must be messages when the input has tools or parameters.")
 	case in.Type == TextInput:
 		return nil
 	case len(in.Messages) == 0 || len(in.Messages) > MaxMessages:
-		return fault.Invalid("input.messages", "An input has 1 to %d messages.", MaxMessages)
+		return fault.Invalid("input.messages", "input.messages must contain 1 to %d messages.", MaxMessages)
 	case !slices.Contains([]string{"user", "tool"}, in.Messages[len(in.Messages)-1].Role):
-		return fault.Invalid(fmt.Sprintf("input.messages[%d].role", len(in.Messages)-1), "The last message is the user's, or a tool's result.")
+		return fault.Invalid(fmt.Sprintf("input.messages[%d].role", len(in.Messages)-1),
+			"The last message must have the role user or tool.")
 	case !slices.ContainsFunc(in.Messages, func(m InputMessage) bool { return m.Role == "user" }):
-		return fault.Invalid("input.messages", "An input has a message of the user.")
+		return fault.Invalid("input.messages", "input.messages must contain a user message.")
 	}
 	for i := range in.Messages {
 		if err := in.Messages[i].validate(fmt.Sprintf("input.messages[%d]", i)); err != nil {
@@ -194,10 +197,13 @@ func (in *Input) Validate() error {
 		}
 	}
 	if n := len(in.FileIDs()); n > model.MaxFiles {
-		return fault.Invalid("input.messages", "The messages name %d files, and at most %d may be; leave some out.", n, model.MaxFiles)
+		return fault.Invalid("input.messages", "input.messages references %d files, which exceeds the limit of %d.",
+			n, model.MaxFiles)
 	}
 	if raw, err := json.Marshal(in.Messages); err != nil || len(raw)+in.toolBytes() > MaxMessageBytes {
-		return fault.New(fault.PayloadTooLarge, "The messages and tools have at most %d bytes together; leave out the oldest.", MaxMessageBytes).With("field", "input.messages")
+		return fault.New(fault.PayloadTooLarge,
+			"input.messages and input.tools must total at most %d bytes; remove the oldest messages.",
+			MaxMessageBytes).With("field", "input.messages")
 	}
 	return nil
 }
@@ -207,24 +213,25 @@ func (m *InputMessage) validate(field string) error {
 	case !slices.Contains([]string{"system", "user", "assistant", "tool"}, m.Role):
 		return fault.Invalid(field+".role", "A role must be system, user, assistant or tool.")
 	case len(m.Content) == 0:
-		return fault.Invalid(field+".content", "A message has at least one part, such as {\"type\":\"text\",\"text\":\"…\"}.")
+		return fault.Invalid(field+".content",
+			"A message's content must have at least one part, such as {\"type\":\"text\",\"text\":\"…\"}.")
 	}
 	for i := range m.Content {
 		at := fmt.Sprintf("%s.content[%d]", field, i)
 		switch p := &m.Content[i]; {
 		case p.Type == ImagePart || p.Type == FilePart:
 			if !id.Valid(p.FileID) {
-				return fault.Invalid(at+".file_id", "This part needs the id of a file that was uploaded with POST /v1/files.")
+				return fault.Invalid(at+".file_id", "file_id must be the id of a file uploaded with POST /v1/files.")
 			}
 			if m.Role != "user" && m.Role != "tool" {
-				return fault.Invalid(at+".type", "Only messages of the user and of tools have images and files.")
+				return fault.Invalid(at+".type", "A message with images or files must have the role user or tool.")
 			}
 		case p.Type != TextPart:
 			return fault.Invalid(at+".type", "A part must be of type text, image or file.")
 		case p.Text == "" && !m.mayBeEmpty():
-			return fault.Invalid(at+".text", "The part has no text; leave it out, or say something.")
+			return fault.Invalid(at+".text", "A text part must not be empty.")
 		case !utf8.ValidString(p.Text):
-			return fault.Invalid(at+".text", "The text has to be UTF-8.")
+			return fault.Invalid(at+".text", "text must be valid UTF-8.")
 		}
 	}
 	return m.validateCalls(field)

@@ -78,18 +78,18 @@ func (in *Input) toolBytes() int {
 
 func (in *Input) validateTools() error {
 	if len(in.Tools) > maxClientTools {
-		return fault.Invalid("input.tools", "An input has at most %d tools.", maxClientTools)
+		return fault.Invalid("input.tools", "input.tools must contain at most %d tools.", maxClientTools)
 	}
 	names := make(map[string]bool, len(in.Tools))
 	for i, t := range in.Tools {
 		field := fmt.Sprintf("input.tools[%d]", i)
 		switch {
 		case !validToolName(t.Name) || names[t.Name]:
-			return fault.Invalid(field+".name", "A tool has a unique name of 1 to %d printable bytes.", maxToolName)
+			return fault.Invalid(field+".name", "A tool name must be unique, and 1 to %d bytes of printable text.", maxToolName)
 		case !utf8.ValidString(t.Description):
-			return fault.Invalid(field+".description", "The description has to be UTF-8.")
+			return fault.Invalid(field+".description", "description must be valid UTF-8.")
 		case len(t.InputSchema) > 0 && !isObject(t.InputSchema):
-			return fault.Invalid(field+".input_schema", "A schema must be a JSON object.")
+			return fault.Invalid(field+".input_schema", "input_schema must be a JSON object.")
 		}
 		names[t.Name] = true
 	}
@@ -119,9 +119,10 @@ func (p *Parameters) validate() error {
 	unfit := func(stop string) bool { return len(stop) > maxStopBytes || !utf8.ValidString(stop) }
 	switch {
 	case len(p.Stop) > maxStops || slices.ContainsFunc(p.Stop, unfit):
-		return fault.Invalid("input.parameters.stop", "There are at most %d stop sequences of %d bytes.", maxStops, maxStopBytes)
+		return fault.Invalid("input.parameters.stop",
+			"input.parameters.stop must contain at most %d sequences of up to %d bytes each.", maxStops, maxStopBytes)
 	case len(p.ReasoningEffort) > maxToolName || !Printable(p.ReasoningEffort):
-		return fault.Invalid("input.parameters.reasoning_effort", "A reasoning effort is a word such as low or high.")
+		return fault.Invalid("input.parameters.reasoning_effort", "reasoning_effort must be a word such as low or high.")
 	}
 	return nil
 }
@@ -131,19 +132,20 @@ func (m *InputMessage) validateCalls(field string) error {
 	validID := func(callID string) bool { return callID != "" && len(callID) <= maxCallID && Printable(callID) }
 	switch {
 	case len(m.ToolCalls) > 0 && m.Role != "assistant":
-		return fault.Invalid(field+".tool_calls", "Only messages of the assistant have tool calls.")
+		return fault.Invalid(field+".tool_calls", "A message with tool_calls must have the role assistant.")
 	case m.Role == "tool" && !validID(m.ToolCallID), m.Role != "tool" && m.ToolCallID != "":
-		return fault.Invalid(field+".tool_call_id", "A tool message, and no other, has the id of the call that it answers.")
+		return fault.Invalid(field+".tool_call_id",
+			"tool_call_id must be a valid call id in tool messages, and must be omitted in other messages.")
 	}
 	for i, c := range m.ToolCalls {
 		at := fmt.Sprintf("%s.tool_calls[%d]", field, i)
 		switch {
 		case !validID(c.ID):
-			return fault.Invalid(at+".tool_call_id", "A call has an id of 1 to %d printable bytes.", maxCallID)
+			return fault.Invalid(at+".tool_call_id", "tool_call_id must be 1 to %d bytes of printable text.", maxCallID)
 		case !validToolName(c.Name):
-			return fault.Invalid(at+".name", "A call names its tool with 1 to %d printable bytes.", maxToolName)
+			return fault.Invalid(at+".name", "A tool call's name must be 1 to %d bytes of printable text.", maxToolName)
 		case !json.Valid(c.Arguments):
-			return fault.Invalid(at+".arguments", "A call has its arguments as JSON.")
+			return fault.Invalid(at+".arguments", "A tool call's arguments must be valid JSON.")
 		}
 	}
 	return nil

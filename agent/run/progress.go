@@ -29,7 +29,7 @@ type Progress struct {
 func (p *Progress) Next(t event.Type, body []byte, at time.Time) error {
 	status, ok := transition(p.Status, t)
 	if !ok {
-		return fmt.Errorf("run: %s may not follow when the run is %s", t, orNew(p.Status))
+		return fmt.Errorf("run: event %s is not allowed when the run is %s", t, orNew(p.Status))
 	}
 	next := *p
 	next.Status = status
@@ -120,15 +120,15 @@ func UsageIn(body []byte, member string) (Spend, error) {
 		return json.Unmarshal(value, &u)
 	})
 	if err != nil {
-		return Spend{}, fmt.Errorf("run: usage can't be read: %w", err)
+		return Spend{}, fmt.Errorf("run: invalid usage: %w", err)
 	}
 	if least, most := min(u.InputTokens, u.OutputTokens, u.TotalTokens), max(u.InputTokens, u.OutputTokens, u.TotalTokens); least < 0 || most > maxCount {
-		return Spend{}, errors.New("run: usage has counts that are out of range")
+		return Spend{}, errors.New("run: usage counts are out of range")
 	}
 	cost := math.Round(float64(u.CostUSD) * 1e9)
 	_, decimals, _ := strings.Cut(strconv.FormatFloat(float64(u.CostUSD), 'f', -1, 64), ".")
 	if cost < 0 || cost > maxCount || len(decimals) > 9 {
-		return Spend{}, fmt.Errorf("run: cost %v is not an amount with at most nine decimals", u.CostUSD)
+		return Spend{}, fmt.Errorf("run: cost %v must be a valid amount with at most nine decimal places", u.CostUSD)
 	}
 	return Spend{u.InputTokens, u.OutputTokens, u.TotalTokens, int64(cost)}, nil
 }

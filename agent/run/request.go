@@ -71,9 +71,9 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	}
 	switch {
 	case body.Input == nil:
-		return fault.Invalid("input", "The input is missing: {\"type\":\"text\",\"text\":\"…\"}.")
+		return fault.Invalid("input", "input is required, for example {\"type\":\"text\",\"text\":\"…\"}.")
 	case body.Input.Text == nil && (body.Input.Type == "" || body.Input.Type == "text"):
-		return fault.Invalid("input.text", "The input's text is missing.")
+		return fault.Invalid("input.text", "input.text is required.")
 	case body.Input.Text != nil:
 		body.Input.Input.Text = *body.Input.Text
 	}
@@ -197,17 +197,19 @@ func (r *Request) Validate() error {
 	}
 	switch {
 	case g&GivenPriority != 0 && !known:
-		return fault.Invalid("run_options.priority", "A priority must be low, normal or high.")
+		return fault.Invalid("run_options.priority", "run_options.priority must be low, normal or high.")
 	case g&GivenTimeout != 0 && (r.Options.TimeoutMS < 1 || r.Options.TimeoutMS > agent.MaxTimeoutMS):
-		return fault.Invalid("run_options.timeout_ms", "A time-out must be 1 to %d milliseconds.", agent.MaxTimeoutMS)
+		return fault.Invalid("run_options.timeout_ms", "run_options.timeout_ms must be between 1 and %d.", agent.MaxTimeoutMS)
 	case g&GivenSteps != 0 && (r.Options.MaxSteps < 1 || r.Options.MaxSteps > agent.MaxSteps):
-		return fault.Invalid("run_options.max_steps", "A run takes 1 to %d steps.", agent.MaxSteps)
+		return fault.Invalid("run_options.max_steps", "run_options.max_steps must be between 1 and %d.", agent.MaxSteps)
 	case r.Options.MaxWaitMS < 0 || r.Options.MaxWaitMS > agent.MaxWaitMS:
-		return fault.Invalid("run_options.max_wait_ms", "A run waits 0 to %d milliseconds longer for calls.", agent.MaxWaitMS)
+		return fault.Invalid("run_options.max_wait_ms", "run_options.max_wait_ms must be between 0 and %d.", agent.MaxWaitMS)
 	case g&GivenParallel != 0 && (r.Options.MaxParallelCalls < 1 || r.Options.MaxParallelCalls > agent.MaxParallelCalls):
-		return fault.Invalid("run_options.max_parallel_calls", "A run makes 1 to %d tool calls at a time.", agent.MaxParallelCalls)
+		return fault.Invalid("run_options.max_parallel_calls", "run_options.max_parallel_calls must be between 1 and %d.",
+			agent.MaxParallelCalls)
 	case len(r.IdempotencyKey) > tenancy.MaxIdempotencyKey || !Printable(r.IdempotencyKey):
-		return fault.Invalid("idempotency_key", "An idempotency key has 1 to %d bytes of printable text.", tenancy.MaxIdempotencyKey)
+		return fault.Invalid("idempotency_key", "The idempotency key must be 1 to %d bytes of printable text.",
+			tenancy.MaxIdempotencyKey)
 	}
 	if err := agent.ValidateMaxHops("run_options.max_hops", r.Options.MaxHops); err != nil {
 		return err
@@ -226,11 +228,12 @@ func (r *Request) Validate() error {
 		ids   []string
 	}{{"tooling.tool_allowlist", r.Tooling.Allowlist}, {"tooling.tool_denymap", r.Tooling.Denymap}, {"tooling.require_approval", r.Tooling.RequireApproval}} {
 		if len(list.ids) > maxToolList {
-			return fault.Invalid(list.field, "The list has at most %d tools.", maxToolList)
+			return fault.Invalid(list.field, "%s must contain at most %d tools.", list.field, maxToolList)
 		}
 		for i, tool := range list.ids {
 			if !id.ValidTool(tool) {
-				return fault.Invalid(fmt.Sprintf("%s[%d]", list.field, i), "A tool id is \"tool.\" and a dotted name.")
+				return fault.Invalid(fmt.Sprintf("%s[%d]", list.field, i),
+					"A tool id must be \"tool.\" followed by a name, such as tool.orders.")
 			}
 		}
 	}
@@ -246,11 +249,11 @@ func (c *Context) validate() error {
 		{"context.session_id", c.SessionID},
 	} {
 		if len(t.value) > MaxContextText || !Printable(t.value) {
-			return fault.Invalid(t.field, "The text has at most %d bytes and no control characters.", MaxContextText)
+			return fault.Invalid(t.field, "%s must be at most %d bytes, without control characters.", t.field, MaxContextText)
 		}
 	}
 	if len(c.Labels) > MaxLabels {
-		return fault.Invalid("context.labels", "A run has at most %d labels.", MaxLabels)
+		return fault.Invalid("context.labels", "context.labels must contain at most %d labels.", MaxLabels)
 	}
 	for key, value := range c.Labels {
 		if err := ValidateLabel(key, value); err != nil {
@@ -260,7 +263,7 @@ func (c *Context) validate() error {
 	if len(c.Metadata) > 0 {
 		raw, err := json.Marshal(c.Metadata)
 		if err != nil || len(raw) > maxMetadata {
-			return fault.Invalid("context.metadata", "The metadata has at most %d bytes as JSON.", maxMetadata)
+			return fault.Invalid("context.metadata", "context.metadata must be at most %d bytes of JSON.", maxMetadata)
 		}
 	}
 	return nil
@@ -270,9 +273,11 @@ func (c *Context) validate() error {
 func ValidateLabel(key, value string) error {
 	switch {
 	case key == "" || len(key) > maxLabelKey || !Printable(key) || containsColon(key):
-		return fault.Invalid("context.labels", "A label's name has 1 to %d bytes, without ':' and control characters.", maxLabelKey)
+		return fault.Invalid("context.labels", "A label's name must be 1 to %d bytes, without ':' or control characters.",
+			maxLabelKey)
 	case len(value) > maxLabelValue || !Printable(value):
-		return fault.Invalid("context.labels."+key, "A label's value has at most %d bytes and no control characters.", maxLabelValue)
+		return fault.Invalid("context.labels."+key, "A label's value must be at most %d bytes, without control characters.",
+			maxLabelValue)
 	}
 	return nil
 }
@@ -302,9 +307,10 @@ func TightenPolicy(own tenancy.PolicyContext, asked *tenancy.PolicyContext) (ten
 	case own.Purpose == "" && asked.Purpose != "" && unfit(asked.Purpose):
 		return own, fault.Invalid("policy_context.purpose", "The text has at most %d bytes and no control characters.", MaxContextText)
 	case len(asked.ConsentTags) > maxTags:
-		return own, fault.Invalid("policy_context.consent_tags", "There are at most %d consent tags.", maxTags)
+		return own, fault.Invalid("policy_context.consent_tags", "consent_tags must contain at most %d tags.", maxTags)
 	case slices.ContainsFunc(asked.ConsentTags, unfit):
-		return own, fault.Invalid("policy_context.consent_tags", "A consent tag has 1 to %d bytes and no control characters.", MaxContextText)
+		return own, fault.Invalid("policy_context.consent_tags",
+			"A consent tag must be 1 to %d bytes, without control characters.", MaxContextText)
 	}
 	own, err := own.Tighten(*asked, "policy_context")
 	if asked.ConsentTags != nil { // unlike a key, a request may give up all of them

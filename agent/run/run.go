@@ -289,7 +289,7 @@ func (c *Conversation) validate() error {
 	case c == nil:
 		return nil
 	case !id.Valid(c.ID):
-		return fault.Invalid("conversation.id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+		return fault.Invalid("conversation.id", "conversation.id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case c.IfBusy != Reject && c.IfBusy != Enqueue && c.IfBusy != CancelBusy:
 		return fault.Invalid("conversation.if_busy", "if_busy must be reject, enqueue or cancel.")
 	}

@@ -87,7 +87,7 @@ func (s *Service) decide(ctx context.Context, v *stored, a *recordArgs) error {
 	}
 	if v.QueuedMS != 0 {
 		if !at.IsZero() {
-			a.skip(at, "Another run waits already.")
+			a.skip(at, "Another run is already queued.")
 		}
 		at = time.UnixMilli(v.QueuedMS)
 	}
@@ -107,7 +107,7 @@ func (s *stored) missed(l *line, now time.Time, a *recordArgs) (newest time.Time
 	if s.NextMS == 0 {
 		return newest
 	}
-	const why = "It was missed, and only the newest time is made up for, within catch_up_ms."
+	const why = "The scheduled time was missed. Only the latest missed time within catch_up_ms is run."
 	t, oldest := time.UnixMilli(s.NextMS), now.Add(-max(time.Duration(*s.CatchUpMS)*time.Millisecond, late))
 	if t.Before(oldest) {
 		a.skip(t, why)
@@ -206,7 +206,7 @@ func (s *Service) before(ctx context.Context, by tenancy.Actor, v *stored, at ti
 		}
 		return false, nil
 	default:
-		a.skip(at, "The run before, "+last.ID+", had not ended.")
+		a.skip(at, "The previous run, "+last.ID+", had not finished.")
 	}
 	return true, nil
 }

@@ -29,10 +29,11 @@ func parse(text, zone string) (*line, error) {
 	l := new(line)
 	var err error
 	if l.zone, err = time.LoadLocation(zone); err != nil || zone == "Local" {
-		return nil, fault.Invalid("schedule.timezone", "%.100q is no time zone; name one such as Europe/Berlin, or UTC.", zone)
+		return nil, fault.Invalid("schedule.timezone", "Unknown time zone %.100q; use a name such as Europe/Berlin or UTC.", zone)
 	}
 	if len(text) > maxLine || strings.Contains(text, "=") { // the parser would take a time zone from the line
-		return nil, fault.Invalid("schedule.cron", "A cron line has five fields: minute, hour, day of the month, month and day of the week.")
+		return nil, fault.Invalid("schedule.cron",
+			"The cron expression must have five fields: minute, hour, day of the month, month and day of the week.")
 	}
 	spec, err := read(text)
 	if err != nil {
@@ -41,7 +42,7 @@ func parse(text, zone string) (*line, error) {
 	spec.Location = time.UTC
 	l.spec, l.finer = spec, spec.Hour&allHours == allHours
 	if l.next(time.Now()).IsZero() {
-		return nil, fault.Invalid("schedule.cron", "There is no such day in the next years.")
+		return nil, fault.Invalid("schedule.cron", "The cron expression matches no date in the next few years.")
 	}
 	return l, nil
 }
@@ -50,27 +51,32 @@ func parse(text, zone string) (*line, error) {
 func read(text string) (*cron.SpecSchedule, error) {
 	if name, ok := nickname(text); ok {
 		if text = nicknames()[name]; text == "" {
-			return nil, fault.Invalid("schedule.cron", "The names of cron lines are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually.")
+			return nil, fault.Invalid("schedule.cron",
+				"A cron shortcut must be @hourly, @daily, @midnight, @weekly, @monthly, @yearly or @annually.")
 		}
 	}
 	fields := strings.Fields(text)
 	if len(fields) != 5 {
-		return nil, fault.Invalid("schedule.cron", "A cron line has five fields: minute, hour, day of the month, month and day of the week, such as \"0 8 * * 1-5\". This one has %d.", len(fields))
+		return nil, fault.Invalid("schedule.cron",
+			"The cron expression must have five fields (minute, hour, day of the month, month, day of the week), such as \"0 8 "+
+				"* * 1-5\"; got %d.", len(fields))
 	}
 	fields[4] = weekdays(fields[4])
 	parser := cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow)
-	for i, what := range []string{"minute is 0 to 59", "hour is 0 to 23", "day of the month is 1 to 31", "month is 1 to 12 or jan to dec", "day of the week is 0 to 7 or sun to sat"} {
+	for i, what := range []string{"minute must be 0 to 59", "hour must be 0 to 23", "day of the month must be 1 to 31", "month must be 1 to 12 or jan to dec", "day of the week must be 0 to 7 or sun to sat"} {
 		alone := []string{"*", "*", "*", "*", "*"}
 		alone[i] = fields[i]
 		// The parser takes an empty list of minutes or hours, and would search years for one of them.
 		if _, err := parser.Parse(strings.Join(alone, " ")); err != nil || i < 2 && strings.Trim(fields[i], ",") == "" {
-			return nil, fault.Invalid("schedule.cron", "The %s, with lists such as 1,3, ranges such as 1-5 and steps such as */2; %q can't be read.", what, strings.Fields(text)[i]).Because(err)
+			return nil, fault.Invalid("schedule.cron",
+				"Invalid cron expression: the %s; got %q. Lists (1,3), ranges (1-5) and steps (*/2) are allowed.",
+				what, strings.Fields(text)[i]).Because(err)
 		}
 	}
 	parsed, err := parser.Parse(strings.Join(fields, " "))
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if err != nil || !ok {
-		return nil, fault.Invalid("schedule.cron", "The cron line can't be read.").Because(err)
+		return nil, fault.Invalid("schedule.cron", "The cron expression is invalid.").Because(err)
 	}
 	return spec, nil
 }

@@ -85,10 +85,11 @@ func (s *Service) inheritPolicy(ctx context.Context, auth tenancy.Auth, v *Sched
 func (s *Schedule) LostBounds(before *Schedule) (warnings []string) {
 	old, now := before.policy(), s.policy()
 	if rank(now) < rank(old) {
-		warnings = append(warnings, fmt.Sprintf("Its runs are no longer bound to the class %s.", old.DataClassification))
+		warnings = append(warnings, fmt.Sprintf("The schedule's runs are no longer bound to the data class %s.",
+			old.DataClassification))
 	}
 	if old.Region != "" && now.Region != old.Region {
-		warnings = append(warnings, fmt.Sprintf("Its runs are no longer bound to the region %s.", old.Region))
+		warnings = append(warnings, fmt.Sprintf("The schedule's runs are no longer bound to the region %s.", old.Region))
 	}
 	return warnings
 }

@@ -102,15 +102,17 @@ func (s *Schedule) normalize() (*line, error) {
 	raw := bytes.TrimSpace(s.RunRequest)
 	switch {
 	case !id.Valid(s.ID):
-		return nil, fault.Invalid("schedule.schedule_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+		return nil, fault.Invalid("schedule.schedule_id", "schedule_id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case len(raw) == 0 || raw[0] != '{':
-		return nil, fault.Invalid("schedule.run_request", "run_request is missing: the body of a create request, with the agent_id.")
+		return nil, fault.Invalid("schedule.run_request",
+			"run_request is required; it must be the request body for creating a run, including agent_id.")
 	case len(raw) > maxRequest:
-		return nil, fault.New(fault.PayloadTooLarge, "A run request has at most %d bytes here.", maxRequest).With("field", "schedule.run_request")
+		return nil, fault.New(fault.PayloadTooLarge, "run_request must be at most %d bytes.",
+			maxRequest).With("field", "schedule.run_request")
 	case s.Overlap != skip && s.Overlap != enqueue && s.Overlap != cancel && s.Overlap != allow:
-		return nil, fault.Invalid("schedule.overlap", "An overlap must be skip, enqueue, cancel or allow.")
+		return nil, fault.Invalid("schedule.overlap", "overlap must be skip, enqueue, cancel or allow.")
 	case *s.CatchUpMS < 0 || *s.CatchUpMS > maxCatchUpMS:
-		return nil, fault.Invalid("schedule.catch_up_ms", "A missed time is made up for within 0 to %d milliseconds.", maxCatchUpMS)
+		return nil, fault.Invalid("schedule.catch_up_ms", "catch_up_ms must be between 0 and %d.", maxCatchUpMS)
 	}
 	agentID, r, err := s.request()
 	switch {
@@ -119,9 +121,10 @@ func (s *Schedule) normalize() (*line, error) {
 	case !id.Valid(agentID):
 		return nil, fault.Invalid("schedule.run_request.agent_id", "agent_id is missing.")
 	case r.IdempotencyKey != "":
-		return nil, fault.Invalid("schedule.run_request.idempotency_key", "Each run of a schedule has a key of its own.")
+		return nil, fault.Invalid("schedule.run_request.idempotency_key",
+			"idempotency_key must be omitted; the schedule generates a key for each run.")
 	case r.Options.DryRun:
-		return nil, fault.Invalid("schedule.run_request.run_options.dry_run", "A dry run creates no run.")
+		return nil, fault.Invalid("schedule.run_request.run_options.dry_run", "dry_run must not be set in a schedule.")
 	}
 	l, err := parse(s.Cron, s.Timezone)
 	s.Status, s.PausedBecause, s.LastRunID, s.Skips, s.NextAt = Active, "", "", []Skip{}, nil
@@ -133,7 +136,7 @@ func (s *Schedule) checkScopes(auth *tenancy.Auth) error {
 	if s.Overlap != cancel || auth.Has(tenancy.RunsCancel) {
 		return nil
 	}
-	err := fault.New(fault.Forbidden, "The credential lacks the scope runs:cancel, which overlap needs to be cancel.")
+	err := fault.New(fault.Forbidden, "The credential lacks the scope runs:cancel, which is required to set overlap to cancel.")
 	return err.With("scope", string(tenancy.RunsCancel))
 }
 

@@ -107,7 +107,8 @@ func (s *Service) Check(ctx context.Context, by tenancy.Actor, v *Schedule, plan
 // check validates v, and sets by.Auth to the rights with which it is stored.
 func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, agentPlanned bool) (*line, error) {
 	if by.Auth.Login != nil {
-		return nil, fault.New(fault.Forbidden, "A schedule goes on for longer than any sign-in; put it with an API key.")
+		return nil, fault.New(fault.Forbidden,
+			"A schedule must be created or updated with an API key, because sign-in tokens expire.")
 	}
 	v.TenantID, v.PrincipalID = by.Auth.TenantID, by.Auth.Principal.ID
 	l, err := v.normalize()

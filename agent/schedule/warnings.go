@@ -37,11 +37,11 @@ func (s *Schedule) Warnings() (warnings []string) {
 			case step > f.values:
 				effect = "it matches once"
 			case f.regular && f.values%step != 0 && !strings.Contains(from, "-"):
-				effect = "the intervals differ, because it starts again"
+				effect = "the intervals are uneven, because the count restarts"
 			default:
 				continue
 			}
-			warnings = append(warnings, fmt.Sprintf("%q in the cron line doesn't mean every %d %s: %s each %s.",
+			warnings = append(warnings, fmt.Sprintf("%q in the cron expression doesn't mean every %d %s: %s each %s.",
 				part, step, f.unit, effect, f.cycle))
 		}
 	}

@@ -36,7 +36,7 @@ type A2A struct {
 var _ Kind = (*A2A)(nil)
 
 // errNotSaved is in the chain of an error of the store that has kept a result's file from being saved.
-var errNotSaved = errors.New("tool: a file of the result was not saved")
+var errNotSaved = errors.New("tool: failed to save a result file")
 
 // Pending is the error of a call whose outcome is that of an outside agent's open task.
 type Pending struct {
@@ -185,7 +185,7 @@ type a2aCall struct {
 func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Message, err error) {
 	o, err := k.options(in.Tool)
 	if err != nil || in.Tool.Card == nil {
-		return nil, m, cmp.Or[error](err, fault.New(fault.Internal, "%s has no card", in.Tool.ID))
+		return nil, m, cmp.Or[error](err, fault.New(fault.Internal, "%s has no A2A agent card", in.Tool.ID))
 	}
 	bounded, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
@@ -231,7 +231,7 @@ func (k *A2A) answer(_ context.Context, in *Invocation) (c *a2aCall, m a2a.Messa
 func (k *A2A) resume(t *agent.Tool, state json.RawMessage) (*a2aCall, error) {
 	c := new(a2aCall)
 	if t == nil || t.Card == nil || json.Unmarshal(state, &c.state) != nil || c.state.Target != interfaceOf(t.Card) {
-		return nil, fault.New(fault.Conflict, "The tool was deleted or given another address while the agent had the task. %s",
+		return nil, fault.New(fault.Conflict, "The tool was deleted or its URL was changed while the call was in progress. %s",
 			CheckFirst).Unknown()
 	}
 	o, err := k.options(t)

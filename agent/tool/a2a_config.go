@@ -58,15 +58,16 @@ func (k *A2A) Check(t *agent.Tool) error {
 	}
 	for _, host := range c.AllowedHosts {
 		if u, err := url.Parse("https://" + host); err != nil || host == "" || u.Host != host {
-			return fault.Invalid("tool.config.allowed_hosts", "%.200q is not a host, or a host and a port.", host)
+			return fault.Invalid("tool.config.allowed_hosts", "The allowed_hosts entry %.200q must be HOST or HOST:PORT.", host)
 		}
 	}
 	switch rank, _ := tenancy.ClassRank(c.MaxDataClassification); {
 	case rank < 0:
 		return fault.Invalid("tool.config.max_data_classification",
-			"Name the highest class of data that the agent may get: public, internal, confidential or restricted.")
+			"max_data_classification must be public, internal, confidential or restricted. It is the highest data class that "+
+				"the agent may receive.")
 	case c.Region != "" && !id.Valid(c.Region):
-		return fault.Invalid("tool.config.region", "A region is 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+		return fault.Invalid("tool.config.region", "region must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case c.TimeoutMS < 0 || c.TimeoutMS > MaxTimeout.Milliseconds():
 		return fault.Invalid("tool.config.timeout_ms", "The timeout must be between 0 and %d ms.", MaxTimeout.Milliseconds())
 	}
@@ -83,7 +84,7 @@ func (k *A2A) Check(t *agent.Tool) error {
 func (k *A2A) options(t *agent.Tool) (o a2a.Options, err error) {
 	var c A2AConfig
 	if err := json.Unmarshal(t.Config, &c); err != nil {
-		return o, fault.New(fault.Internal, "config of %s", t.ID).Because(err)
+		return o, fault.New(fault.Internal, "invalid config for %s", t.ID).Because(err)
 	}
 	quote := func(text []byte) string {
 		secrets := strings.Fields(strings.Join(slices.Collect(maps.Values(c.Headers)), " "))
@@ -94,7 +95,7 @@ func (k *A2A) options(t *agent.Tool) (o a2a.Options, err error) {
 		return o, nil
 	}
 	if o.Keys, err = a2a.ParseKeys(c.CardKey); err != nil {
-		return o, fault.Invalid("tool.config.card_key", "The card key can't be used: %v.", err)
+		return o, fault.Invalid("tool.config.card_key", "card_key is invalid: %v.", err)
 	}
 	return o, nil
 }
@@ -108,10 +109,10 @@ func CheckPolicy(t *agent.Tool, p tenancy.PolicyContext) error {
 	most, _ := tenancy.ClassRank(c.MaxDataClassification)
 	switch class, known := tenancy.ClassRank(p.DataClassification); {
 	case !known || class > most:
-		return fault.New(fault.PolicyBlocked, "The run's data is %s, and %s may get at most %s data.",
+		return fault.New(fault.PolicyBlocked, "The run's data class is %s, but the highest class allowed for %s is %s.",
 			p.DataClassification, t.ID, c.MaxDataClassification).With("reason", "data_classification")
 	case p.Region != "" && p.Region != c.Region:
-		return fault.New(fault.PolicyBlocked, "The run is bound to the region %s, which is not that of %s.", p.Region, t.ID).
+		return fault.New(fault.PolicyBlocked, "The run is restricted to region %s, and %s is not in that region.", p.Region, t.ID).
 			With("reason", "region")
 	}
 	return nil

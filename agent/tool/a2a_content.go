@@ -49,11 +49,12 @@ func (s *Set) CheckFiles(ctx context.Context, t *agent.Tool, files []model.File)
 		case err != nil:
 			return err
 		case len(t.Card.InputModes) == 0:
-			return refuse("The agent takes no files, such as %q.", f.Name)
+			return refuse("The agent does not accept files; remove %q.", f.Name)
 		case !t.Card.Takes(f.MediaType):
-			return refuse("The file %q is %s, and the agent takes only %s.", f.Name, f.MediaType, fault.Enumerate(t.Card.InputModes))
+			return refuse("The file %q has type %s, but the agent accepts only %s.",
+				f.Name, f.MediaType, fault.Enumerate(t.Card.InputModes))
 		case size > maxSentBytes:
-			return refuse("The agent takes at most %d MiB of files in one message.", maxSentBytes>>20)
+			return refuse("The files exceed the agent's limit of %d MiB per message.", maxSentBytes>>20)
 		}
 	}
 	return nil
@@ -119,13 +120,15 @@ func (c *a2aCall) saveFiles(ctx context.Context, result *a2a.Content) error {
 			continue
 		}
 		if saved++; saved > file.MaxResults {
-			return fault.New(fault.Unavailable, "The agent has returned more than %d files. %s", file.MaxResults, CheckFirst).Unknown()
+			return fault.New(fault.Unavailable, "The call to the agent returned more than the limit of %d files. %s",
+				file.MaxResults, CheckFirst).Unknown()
 		}
 		d, err := c.files.SaveResult(ctx, file.Result{
 			TenantID: c.tenantID, RunID: c.state.RunID, Name: f.Name, MediaType: f.MediaType, Content: f.Content, ForPartner: c.state.ForPartner,
 		})
 		if fault.Is(err, fault.QuotaExceeded) {
-			return fault.New(fault.Unavailable, "The agent's file can't be stored. %s %s", fault.Of(err).Message, CheckFirst).Unknown()
+			return fault.New(fault.Unavailable, "Failed to store a file returned by the agent. %s %s",
+				fault.Of(err).Message, CheckFirst).Unknown()
 		} else if err != nil {
 			return fmt.Errorf("%w: %w", errNotSaved, err)
 		}

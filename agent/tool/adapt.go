@@ -38,7 +38,8 @@ func (a *adapter) adapt(doc any) (note string) {
 	if named && !knownDraft(dialect) {
 		delete(root, "$schema")
 		named = false
-		note, _ = CutText(fmt.Sprintf("input_schema.$schema is not checked: the dialect %s is unknown here, and read as draft 2020-12", dialect), 300)
+		note, _ = CutText(fmt.Sprintf("input_schema.$schema is not checked: the dialect %s is unsupported, so draft 2020-12 is used",
+			dialect), 300)
 	}
 	a.booleanLimits, a.latest = strings.Contains(dialect, "draft-04"), !named
 	a.schema(root, "")

@@ -36,7 +36,7 @@ var _ Kind = Agents{}
 
 // Invoke implements Kind.
 func (Agents) Invoke(context.Context, *Invocation) (json.RawMessage, error) {
-	return nil, fault.New(fault.Internal, "tools of kind agent are not invoked")
+	return nil, fault.New(fault.Internal, "tools of kind agent can't be invoked directly")
 }
 
 // Check implements Kind. The agent need not exist yet, and may be another organisation's.
@@ -48,10 +48,11 @@ func (k Agents) Check(t *agent.Tool) error {
 		}
 	}
 	if !id.Valid(config.AgentID) {
-		return fault.Invalid("tool.config.agent_id", "A tool of kind agent names the agent: 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+		return fault.Invalid("tool.config.agent_id", "config.agent_id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
 	if config.Organization != "" && !id.Valid(config.Organization) {
-		return fault.Invalid("tool.config.organization", "An organisation's name is 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+		return fault.Invalid("tool.config.organization",
+			"config.organization must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
 	schema, err := agent.OutputSchema("tool.config.output_schema", config.OutputSchema, k.CheckSchema)
 	if err != nil || k.OptionsUsable == nil || !config.Files && !config.History && config.Organization == "" && schema == nil {
@@ -97,7 +98,7 @@ func (s *Set) InputValue(schema json.RawMessage, text string) (json.RawMessage, 
 	}
 	wrapped, err := rawjson.Marshal(map[string]string{"text": text})
 	if err == nil {
-		err = s.schemas.check(schema, wrapped, `The input, which isn't JSON and so stands for {"text": …},`, against)
+		err = s.schemas.check(schema, wrapped, "The plain-text input, treated as {\"text\": …},", against)
 	}
 	if err != nil && misfit != nil {
 		err = misfit

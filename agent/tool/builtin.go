@@ -97,14 +97,15 @@ func (b *Builtin) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 	case HTTPFetch:
 		return fetch(ctx, b.fetcher, in.Input)
 	case Ask, Wait:
-		return nil, fault.New(fault.UnsupportedCapability, "%s works only where runs can wait.", in.Tool.ID).With("missing", []string{"run_waiting"})
+		return nil, fault.New(fault.UnsupportedCapability, "%s is unavailable, because this run does not support waiting.",
+			in.Tool.ID).With("missing", []string{"run_waiting"})
 	}
 	return nil, fault.New(fault.NotFound, "There is no builtin tool %s.", in.Tool.ID)
 }
 
 // Check implements Kind. It rejects every definition: only the tools in Builtins are builtin.
 func (b *Builtin) Check(*agent.Tool) error {
-	return fault.Invalid("tool.kind", "Builtin tools come with the node; define one of kind http.")
+	return fault.Invalid("tool.kind", "Tools of kind builtin can't be created; use another kind, such as http.")
 }
 
 // Repeatable implements Kind. Only HTTP requests that may change something elsewhere are not repeatable.
@@ -118,7 +119,7 @@ func (b *Builtin) put(ctx context.Context, in *Invocation) (json.RawMessage, err
 		Value json.RawMessage `json:"value"`
 	}
 	if err := strictjson.Decode(in.Input, &args); err != nil {
-		return nil, fault.Invalid("input", "The input is not an object with key and value.")
+		return nil, fault.Invalid("input", "The input must be an object with the fields key and value.")
 	}
 	if err := b.kv.PutKV(ctx, in, args.Key, args.Value); err != nil {
 		return nil, fmt.Errorf("tool: %s: %w", KVPut, err)
@@ -131,7 +132,7 @@ func (b *Builtin) get(ctx context.Context, in *Invocation) (json.RawMessage, err
 		Key string `json:"key"`
 	}
 	if err := strictjson.Decode(in.Input, &args); err != nil {
-		return nil, fault.Invalid("input", "The input is not an object with a key.")
+		return nil, fault.Invalid("input", "The input must be an object with the field key.")
 	}
 	value, err := b.kv.GetKV(ctx, in, args.Key)
 	if err != nil {

@@ -24,7 +24,7 @@ type nothingElse struct{}
 
 // Load implements jsonschema.URLLoader.
 func (nothingElse) Load(string) (any, error) {
-	return nil, errors.New("a schema can refer only to itself")
+	return nil, errors.New("external schema references are not supported")
 }
 
 // compile compiles a schema. What is valid, but beyond this node, is left out of the checks and described in unchecked.
@@ -36,7 +36,7 @@ func compile(raw json.RawMessage) (compiled *schema, err error) {
 	}()
 	doc, err := decode(raw)
 	if err != nil {
-		return nil, fault.Invalid("tool.input_schema", "The schema is not usable: %s.", err)
+		return nil, fault.Invalid("tool.input_schema", "The schema is invalid: %s.", err)
 	}
 	s := &schema{patterns: make(map[string]*pattern)}
 	a := adapter{places: make(map[string]string)}
@@ -77,7 +77,8 @@ func (a *adapter) explain(err error) error {
 	if invalid, ok := errors.AsType[*jsonschema.SchemaValidationError](err); ok {
 		why = reasons(invalid.Err)
 	} else if away, ok := errors.AsType[*jsonschema.LoadURLError](err); ok {
-		why = fmt.Sprintf("%s refers to %s, but a schema can refer only to itself", a.place(away.URL), strings.TrimPrefix(away.URL, self))
+		why = fmt.Sprintf("%s refers to %s, but external schema references are not supported",
+			a.place(away.URL), strings.TrimPrefix(away.URL, self))
 	} else if lost, ok := errors.AsType[*jsonschema.JSONPointerNotFoundError](err); ok {
 		why = fmt.Sprintf("%s refers to %s, which the schema doesn't contain", a.place(lost.URL), strings.TrimPrefix(lost.URL, self))
 	}
@@ -149,7 +150,7 @@ func (s *schema) relax() {
 	dynamic := false
 	for _, sub := range all {
 		if sub.DynamicRef != nil || sub.RecursiveRef != nil {
-			s.note(sub, "$dynamicRef", "only $ref is followed here")
+			s.note(sub, "$dynamicRef", "only $ref is supported")
 			sub.DynamicRef, sub.RecursiveRef = nil, nil
 			dynamic = true
 			weak = append(weak, sub)
@@ -176,7 +177,7 @@ func (s *schema) relax() {
 			weak = append(weak, parents[sub]...)
 		}
 	}
-	const why = "it depends on a part that is not checked"
+	const why = "it depends on a subschema that is not checked"
 	for sub := range is {
 		if is[sub.Not] {
 			s.note(sub, "not", why)
@@ -191,7 +192,7 @@ func (s *schema) relax() {
 			sub.MaxContains = nil
 		}
 		if slices.ContainsFunc(sub.OneOf, func(option *jsonschema.Schema) bool { return is[option] }) {
-			s.note(sub, "oneOf", "it accepts several matches, because it depends on a part that is not checked")
+			s.note(sub, "oneOf", "multiple matches are accepted, because it depends on a subschema that is not checked")
 			sub.AllOf = append(sub.AllOf, &jsonschema.Schema{DraftVersion: sub.DraftVersion, Location: sub.Location, AnyOf: sub.OneOf})
 			sub.OneOf = nil
 		}

@@ -91,18 +91,18 @@ func fetch(ctx context.Context, client Doer, input json.RawMessage) (json.RawMes
 func fetchRequest(ctx context.Context, input json.RawMessage) (*http.Request, error) {
 	var in fetchInput
 	if err := strictjson.Decode(input, &in); err != nil {
-		return nil, fault.Invalid("input", "The input is not an object with a url.")
+		return nil, fault.Invalid("input", "The input must be an object with the field url.")
 	}
 	target, err := url.Parse(in.URL)
 	switch {
 	case err != nil || target.Host == "":
-		return nil, fault.Invalid("input.url", "The url is not an absolute http or https address.")
+		return nil, fault.Invalid("input.url", "url must be an absolute http or https URL.")
 	case !safehttp.ValidPort(target):
-		return nil, fault.Invalid("input.url", "The url's port is larger than 65535.")
+		return nil, fault.Invalid("input.url", "The port in url must be at most 65535.")
 	case target.Scheme != "http" && target.Scheme != "https":
-		return nil, fault.Invalid("input.url", "Only http and https addresses can be fetched.")
+		return nil, fault.Invalid("input.url", "url must use the scheme http or https.")
 	case target.User != nil:
-		return nil, fault.Invalid("input.url", "The url must not hold a user or password; use a header.")
+		return nil, fault.Invalid("input.url", "url must not contain a user name or password; use a header.")
 	}
 	in.Method = cmp.Or(in.Method, http.MethodGet)
 	var body io.Reader
@@ -111,11 +111,11 @@ func fetchRequest(ctx context.Context, input json.RawMessage) (*http.Request, er
 	}
 	request, err := http.NewRequestWithContext(ctx, in.Method, target.String(), body)
 	if err != nil {
-		return nil, fault.Invalid("input", "The request can't be made.").Because(err)
+		return nil, fault.Invalid("input", "The input does not describe a valid HTTP request.").Because(err)
 	}
 	for name, value := range in.Headers {
 		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) || refusedHeader(name) {
-			return nil, fault.Invalid("input.headers", "The header %.64q can't be sent.", name)
+			return nil, fault.Invalid("input.headers", "The header %.64q is invalid or not allowed.", name)
 		}
 		request.Header.Set(name, value)
 	}
@@ -169,7 +169,7 @@ func unreachable(ctx context.Context, host string, err error) error {
 		error
 		Timeout() bool
 	}](err); ok && timeout.Timeout() {
-		return fault.New(fault.Timeout, "%.200s did not answer in time.", host).Because(err)
+		return fault.New(fault.Timeout, "The request to %.200s timed out.", host).Because(err)
 	}
 	return fault.New(fault.Unavailable, "%.200s could not be reached%s.", host, safehttp.CertificateTrouble(err)).
 		With("service", host).Because(err)

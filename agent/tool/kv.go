@@ -51,7 +51,7 @@ func SharedScope(t *agent.Tool) tenancy.Scope {
 // checkGrant returns fault.Forbidden for a run from another organisation that lacks scope.
 func (in *Invocation) checkGrant(scope tenancy.Scope) error {
 	if in.User.Origin != "" && !in.Auth.Has(scope) {
-		return fault.New(fault.Forbidden, "The grant doesn't give the scope %s.", scope).With("scope", string(scope))
+		return fault.New(fault.Forbidden, "The grant lacks the scope %s.", scope).With("scope", string(scope))
 	}
 	return nil
 }
@@ -81,14 +81,15 @@ func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
 	case agent.UserMemory:
 		switch u := in.User; {
 		case u.ID == "":
-			return "", fault.New(fault.Forbidden, "The memory belongs to the user, and the run doesn't say who that is; it has no context.user_id.")
+			return "", fault.New(fault.Forbidden, "context.user_id is required, because the agent's memory is stored per user.")
 		case u.Origin == "" && id.Valid(u.ID):
 			return kvNamespace + ".user." + u.ID, nil
 		default:
 			return fmt.Sprintf("%s.user-%x", kvNamespace, sha256.Sum256([]byte(u.Origin+"\x00"+u.ID))), nil
 		}
 	}
-	return "", fault.New(fault.UnsupportedCapability, "This node doesn't know the memory of the %s.", in.MemoryOwner).With("missing", []string{"memory:" + in.MemoryOwner})
+	return "", fault.New(fault.UnsupportedCapability, "This node does not support memory_owner %s.",
+		in.MemoryOwner).With("missing", []string{"memory:" + in.MemoryOwner})
 }
 
 // MemoryKV returns a KV that stores values in the tenants' memory, where they count against the memory quota.

@@ -40,7 +40,8 @@ func (s *Set) Offers(ctx context.Context, t *agent.Tool) ([]agent.Offer, []agent
 // all fit, those whose names are in wanted, which is sorted, take precedence.
 func (s *Set) divide(serverID string, tools []mcp.Tool, wanted []string) (offers []agent.Offer, left []agent.LeftOut) {
 	names := map[string]string{agent.ToolName(serverID): "the server itself"}
-	full := fmt.Sprintf("a server can offer %d tools, described in %d bytes together; those named in config.tools come first",
+	full := fmt.Sprintf("the server exceeds the limit of %d tools or %d bytes of definitions; tools listed in "+
+		"config.tools have priority",
 		maxOffers, maxOffersSize)
 	isWanted := func(i int) bool { _, found := slices.BinarySearch(wanted, tools[i].Name); return found }
 	all, reasons := make([]agent.Offer, len(tools)), make([]string, len(tools))
@@ -74,7 +75,7 @@ func (s *Set) divide(serverID string, tools []mcp.Tool, wanted []string) (offers
 		}
 	}
 	if unlisted > 0 {
-		left = append(left, agent.LeftOut{Name: "…", Reason: fmt.Sprintf("%d more tools are left out", unlisted)})
+		left = append(left, agent.LeftOut{Name: "…", Reason: fmt.Sprintf("%d more tools are omitted", unlisted)})
 	}
 	return offers, left
 }
@@ -96,11 +97,11 @@ func (s *Set) unfit(o *agent.Offer, names map[string]string) string {
 	name := agent.ToolName(o.ToolID)
 	switch {
 	case !id.ValidTool(o.ToolID):
-		return "its name can't be part of a tool's id, which has letters, digits, '.', '_' and '-'"
+		return "its name is not valid in a tool id, which must contain only letters, digits, '.', '_' and '-'"
 	case len(name) > maxNameOfModel:
-		return fmt.Sprintf("models would know it as %s, which is longer than %d characters", name, maxNameOfModel)
+		return fmt.Sprintf("its function name %s is longer than %d characters", name, maxNameOfModel)
 	case names[name] != "":
-		return fmt.Sprintf("models would know it as %s, which is the name of %s", name, names[name])
+		return fmt.Sprintf("its function name %s is already used by %s", name, names[name])
 	}
 	if _, err := s.schemas.of(o.InputSchema); err != nil {
 		return fault.Of(err).Message

@@ -15,7 +15,7 @@ func (s *Set) CheckInput(t *agent.Tool, input json.RawMessage) error {
 		return err
 	}
 	if err := s.CheckSchema(answerSchema(input)); err != nil {
-		return fault.Invalid("input.schema", "The schema for the answer can't be used. %s", fault.Of(err).Message)
+		return fault.Invalid("input.schema", "The answer schema is invalid. %s", fault.Of(err).Message)
 	}
 	return nil
 }
@@ -62,14 +62,14 @@ func WaitUntil(input json.RawMessage, now time.Time) (time.Time, error) {
 		Until   string  `json:"until"`
 	}
 	if err := strictjson.Decode(input, &in); err != nil {
-		return time.Time{}, fault.Invalid("input", "The input is not an object with seconds or until.")
+		return time.Time{}, fault.Invalid("input", "The input must be an object with the field \"seconds\" or \"until\".")
 	}
 	if in.Until == "" {
 		return now.Add(time.Duration(in.Seconds * float64(time.Second))), nil
 	}
 	until, err := time.Parse(time.RFC3339, in.Until)
 	if year := until.UTC().Year(); err != nil || year < 0 || year > 9999 { // others can't be written in UTC
-		return time.Time{}, fault.Invalid("input", "until must be a time such as 2026-01-31T08:00:00Z, with a time zone.")
+		return time.Time{}, fault.Invalid("input", "\"until\" must be a timestamp with a time zone, such as 2026-01-31T08:00:00Z.")
 	}
 	return until, nil
 }

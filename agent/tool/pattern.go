@@ -38,9 +38,9 @@ func (s *schema) pattern(source string) (jsonschema.Regexp, error) {
 		if broken(wrong.Code, source) {
 			return nil, errors.New(wrong.Code.String())
 		}
-		p.why, _ = CutText(fmt.Sprintf("expressions here can't have %s", wrong.Expr), 100)
+		p.why, _ = CutText(fmt.Sprintf("the regular expression syntax %s is not supported", wrong.Expr), 100)
 	} else if p.size = instructions(parsed); s.instructions+p.size > maxPatterns {
-		p.why = "the schema's expressions are too large"
+		p.why = "the schema's regular expressions are too large"
 	} else if p.re, err = regexp.Compile(source); err != nil {
 		return nil, err
 	}

@@ -90,7 +90,7 @@ func (s *schemas) of(raw json.RawMessage) (*schema, error) {
 		return nil, nil
 	}
 	if len(raw) > maxSchema {
-		return nil, fault.Invalid("tool.input_schema", "The schema is longer than %d bytes.", maxSchema)
+		return nil, fault.Invalid("tool.input_schema", "The schema must be at most %d bytes.", maxSchema)
 	}
 	s.mu.RLock()
 	found := s.compiled[string(raw)]
@@ -122,18 +122,18 @@ func (s *schemas) check(schema, input json.RawMessage, what, against string) (er
 	}
 	value, err := decode(input)
 	if err != nil {
-		return fault.Invalid("input", "%s is not usable: %s.", what, err)
+		return fault.Invalid("input", "%s is invalid: %s.", what, err)
 	}
 	compiled.mu.Lock()
 	defer compiled.mu.Unlock()
 	defer func() {
 		if p := recover(); p != nil {
-			err = fault.Invalid("input", "%s can't be checked against %s, because that costs too much.", what, against).Because(fmt.Errorf("panic: %v", p))
+			err = fault.Invalid("input", "%s is too complex to validate against %s.", what, against).Because(fmt.Errorf("panic: %v", p))
 		}
 	}()
 	compiled.fuel = fuelPerCheck
 	if err := compiled.root.Validate(value); err != nil {
-		return fault.Invalid("input", "%s does not fit %s: %s.", what, against, reasons(err))
+		return fault.Invalid("input", "%s does not match %s: %s.", what, against, reasons(err))
 	}
 	return nil
 }

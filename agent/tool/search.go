@@ -53,17 +53,21 @@ func (Search) Check(t *agent.Tool) error {
 	}
 	switch {
 	case c.Namespace != "" && !memory.ValidName(c.Namespace):
-		return fault.Invalid("tool.config.namespace", "A namespace has 1 to %d of the characters A-Z a-z 0-9 . _ -.", memory.MaxName)
+		return fault.Invalid("tool.config.namespace", "config.namespace must be 1 to %d letters, digits, '.', '_' and '-'.",
+			memory.MaxName)
 	case IsRunMemory(c.Namespace):
-		return fault.Invalid("tool.config.namespace", "kv holds the memory of runs; leave the namespace out to search a run's own.")
+		return fault.Invalid("tool.config.namespace",
+			"The namespace kv is reserved; omit config.namespace to search the run's own memory.")
 	case c.Mode != "" && c.Mode != memory.Keyword && c.Mode != memory.Vector && c.Mode != memory.Hybrid:
 		return fault.Invalid("tool.config.mode", "The mode must be keyword, vector or hybrid.")
 	case c.Limit < 0 || c.Limit > maxResults:
-		return fault.Invalid("tool.config.limit", "A search returns 1 to %d results.", maxResults)
+		return fault.Invalid("tool.config.limit", "config.limit must be between 1 and %d.", maxResults)
 	case caller.Properties(t.InputSchema)[queryArgument] == nil:
-		return fault.Invalid("tool.input_schema", "The schema of a search needs the property query. All others are filters.")
+		return fault.Invalid("tool.input_schema",
+			"The input_schema of a search tool must have the property \"query\". Other properties are used as filters.")
 	case t.Bind[queryArgument] != "":
-		return fault.Invalid("tool.bind.query", "A bound query confines nothing; bind a property that filters by metadata.")
+		return fault.Invalid("tool.bind.query",
+			"bind must not include \"query\", which does not restrict access; bind a metadata filter property instead.")
 	}
 	return nil
 }
@@ -84,7 +88,7 @@ func (k Search) Invoke(ctx context.Context, in *Invocation) (_ json.RawMessage, 
 	}
 	q := memory.Query{Mode: cmp.Or(c.Mode, memory.Hybrid), Limit: cmp.Or(c.Limit, defaultResults), Screen: in.Screen}
 	if json.Unmarshal(in.Input, &q.Filters) != nil {
-		return nil, fault.Invalid("input", "The input is not an object with a query.")
+		return nil, fault.Invalid("input", "The input must be an object with the field query.")
 	}
 	q.Query, _ = q.Filters[queryArgument].(string)
 	declared := caller.Properties(in.Tool.InputSchema)

@@ -109,10 +109,11 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 		Name string `json:"name"`
 	}
 	if err := json.Unmarshal(in.Tool.Config, &config); err != nil || config.Name == "" {
-		return nil, fault.New(fault.Internal, "config of %s", in.Tool.ID).Because(err)
+		return nil, fault.New(fault.Internal, "invalid config for %s", in.Tool.ID).Because(err)
 	}
 	if config.Queue != "" {
-		return nil, fault.New(fault.UnsupportedCapability, "Calls of this tool wait for a worker, which a run of another organisation can't do yet.")
+		return nil, fault.New(fault.UnsupportedCapability,
+			"Tools served by a worker are not supported in this run, which was forwarded by another organisation.")
 	}
 	o, err := k.options(in.Tool, &config.ServerConfig)
 	if err != nil {
@@ -149,18 +150,19 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 func (k *Server) Check(t *agent.Tool) error {
 	var config ServerConfig
 	if len(t.Config) == 0 {
-		return fault.Invalid("tool.config", "A tool of kind mcp needs a config with the url of a server, or with a queue.")
+		return fault.Invalid("tool.config", "A tool of kind mcp must have config.url or config.queue.")
 	}
 	if err := strictjson.Decode(t.Config, &config); err != nil {
 		return strictjson.Within("tool.config", err)
 	}
 	switch {
 	case (config.URL == "") == (config.Queue == ""):
-		return fault.Invalid("tool.config", "The config of a tool of kind mcp has either a url, which the node calls, or a queue, which a worker serves.")
+		return fault.Invalid("tool.config", "A tool of kind mcp must have exactly one of config.url and config.queue.")
 	case config.Queue != "" && !id.Valid(config.Queue):
 		return fault.Invalid("tool.config.queue", "A queue's name must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case config.Queue != "" && len(config.Headers) > 0:
-		return fault.Invalid("tool.config.headers", "A server behind a queue gets its headers from the worker that calls it.")
+		return fault.Invalid("tool.config.headers",
+			"config.headers must be omitted when config.queue is set; configure headers on the worker.")
 	}
 	most := MaxTimeout
 	if config.Queue != "" {
@@ -189,15 +191,16 @@ func checkRequest(address string, headers map[string]string) error {
 		return fault.Invalid("tool.config.url", "The url must be an absolute http or https address without user and password.")
 	}
 	if !safehttp.ValidPort(target) {
-		return fault.Invalid("tool.config.url", "The url's port is larger than 65535.")
+		return fault.Invalid("tool.config.url", "The port in url must be at most 65535.")
 	}
 	for name, value := range headers {
 		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) || refusedHeader(name) {
 			name, _, _ = strings.Cut(name, ":") // what follows may be the value
-			return fault.Invalid("tool.config.headers", "The header %.64q can't be sent.", name)
+			return fault.Invalid("tool.config.headers", "The header %.64q is invalid or not allowed.", name)
 		}
 		if value == shownSecret {
-			return fault.Invalid("tool.config.headers", "This is how the value of %.64q is shown; send the value itself, or leave it out.", name)
+			return fault.Invalid("tool.config.headers",
+				"The value of header %.64q is a masked placeholder; send the real value, or omit the header.", name)
 		}
 	}
 	return nil
@@ -213,7 +216,7 @@ const listTimeout = 30 * time.Second
 func (k *Server) list(ctx context.Context, t *agent.Tool) ([]mcp.Tool, error) {
 	var config ServerConfig
 	if err := json.Unmarshal(t.Config, &config); err != nil {
-		return nil, fault.New(fault.Internal, "config of %s", t.ID).Because(err)
+		return nil, fault.New(fault.Internal, "invalid config for %s", t.ID).Because(err)
 	}
 	if config.Queue != "" {
 		return k.o.Reported(ctx, t.TenantID, config.Queue)
@@ -222,7 +225,7 @@ func (k *Server) list(ctx context.Context, t *agent.Tool) ([]mcp.Tool, error) {
 	defer cancel()
 	tools, err := k.ask(bounded, t, &config)
 	if err != nil && ctx.Err() == nil && bounded.Err() != nil {
-		return nil, fault.New(fault.Timeout, "The server did not say what it offers within %v.", listTimeout).Because(err)
+		return nil, fault.New(fault.Timeout, "The MCP server did not list its tools within %v.", listTimeout).Because(err)
 	}
 	return tools, err
 }

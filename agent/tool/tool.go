@@ -125,7 +125,7 @@ func New(o Options) *Set {
 func (s *Set) Check(t *agent.Tool) error {
 	kind, ok := s.kinds[t.Kind]
 	if !ok {
-		return fault.Invalid("tool.kind", "This node has no tools of kind %q.", t.Kind)
+		return fault.Invalid("tool.kind", "This node does not support tools of kind %q.", t.Kind)
 	}
 	if _, err := s.schemas.of(t.InputSchema); err != nil {
 		return err
@@ -181,7 +181,8 @@ func (s *Set) Timeout(t *agent.Tool) time.Duration {
 func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage, truncated bool, err error) {
 	kind, ok := s.kinds[in.Tool.Kind]
 	if !ok {
-		return nil, false, unsent(fault.New(fault.UnsupportedCapability, "This node has no tools of kind %q.", in.Tool.Kind).
+		return nil, false, unsent(fault.New(fault.UnsupportedCapability, "This node does not support tools of kind %q.",
+			in.Tool.Kind).
 			With("missing", []string{"tools." + in.Tool.Kind}))
 	}
 	if len(in.Input) == 0 {
@@ -216,13 +217,14 @@ func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage
 		output, truncated = Cut(output)
 		return output, truncated, nil
 	case err == nil:
-		err = fault.New(fault.Internal, "tool %s gave output that is not JSON", in.Tool.ID)
+		err = fault.New(fault.Internal, "tool %s returned invalid JSON", in.Tool.ID)
 	case ctx.Err() != nil && Unsent(err):
 		return nil, false, unsent(fmt.Errorf("tool: %s: %w", in.Tool.ID, context.Cause(ctx)))
 	case ctx.Err() != nil:
 		return nil, false, fmt.Errorf("tool: %s: %w", in.Tool.ID, context.Cause(ctx))
 	case bounded.Err() != nil && !fault.Is(err, fault.Timeout) || errors.Is(err, context.DeadlineExceeded):
-		err = fault.New(fault.Timeout, "The tool did not answer within %d ms.", timeout.Milliseconds()).With("timeout_ms", timeout.Milliseconds()).Because(err)
+		err = fault.New(fault.Timeout, "The tool did not respond within %d ms.",
+			timeout.Milliseconds()).With("timeout_ms", timeout.Milliseconds()).Because(err)
 	}
 	if kind.Repeatable(in.Tool, in.Input) {
 		return nil, false, err

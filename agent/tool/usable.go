@@ -34,7 +34,8 @@ func usable(root *jsonschema.Schema) error {
 		}
 	}
 	if u.fitting(root) == 0 {
-		return fault.Invalid("schema", "No value can fit the schema: what it asks for at %s contradicts itself.", pointerOf(u.contradiction))
+		return fault.Invalid("schema", "No value can match the schema: the constraints at %s contradict each other.",
+			pointerOf(u.contradiction))
 	}
 	return nil
 }
@@ -63,10 +64,11 @@ func (u *usability) count(sub *jsonschema.Schema) error {
 			return err
 		}
 		if u.visits[part] == 0 {
-			return fault.Invalid("schema", "The schema can't be checked: at %s it refers to itself without end.", pointerOf(sub))
+			return fault.Invalid("schema", "The schema is invalid: it has a circular reference at %s.", pointerOf(sub))
 		}
 		if all += u.visits[part]; all > fuelPerCheck {
-			return fault.Invalid("schema", "The schema can't be checked: at %s, its parts refer to others more than %d times.", pointerOf(sub), fuelPerCheck)
+			return fault.Invalid("schema", "The schema is too complex: at %s, it expands to more than %d references.",
+				pointerOf(sub), fuelPerCheck)
 		}
 	}
 	u.visits[sub] = all
@@ -172,7 +174,7 @@ func pointerOf(sub *jsonschema.Schema) string {
 		pointer = plain
 	}
 	if pointer == "" {
-		return "its beginning"
+		return "the root"
 	}
 	return pointer
 }

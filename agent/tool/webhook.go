@@ -66,7 +66,7 @@ type webhookBody struct {
 func (w *Webhook) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, error) {
 	var config WebhookConfig
 	if err := strictjson.Decode(in.Tool.Config, &config); err != nil {
-		return nil, fault.New(fault.Internal, "config of %s", in.Tool.ID).Because(err)
+		return nil, fault.New(fault.Internal, "invalid config for %s", in.Tool.ID).Because(err)
 	}
 	body, err := json.Marshal(webhookBody{
 		TenantID: in.Auth.TenantID, RunID: in.RunID, ToolID: in.Tool.ID, CallID: in.EffectID, Input: in.Input, Caller: in.Caller,
@@ -129,10 +129,11 @@ func webhookOutput(
 	said := func() *excerpt.Body { return excerpt.New(request, body, config.SigningSecret) }
 	switch {
 	case status == http.StatusTooManyRequests:
-		return nil, fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(safehttp.RetryAfter(response.Header)).
+		return nil, fault.New(fault.RateLimited, "%.200s is rate limiting requests.",
+			host).After(safehttp.RetryAfter(response.Header)).
 			Because(said())
 	case status == http.StatusRequestTimeout || status == http.StatusGatewayTimeout:
-		return nil, fault.New(fault.Timeout, "%.200s timed out by itself.", host).With("status", status).Because(said())
+		return nil, fault.New(fault.Timeout, "%.200s reported a timeout.", host).With("status", status).Because(said())
 	case status >= 500:
 		return nil, fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).
 			With("service", host).With("status", status).Because(said())
@@ -163,7 +164,7 @@ func rejectsInput(status int) bool {
 func (w *Webhook) Check(t *agent.Tool) error {
 	var config WebhookConfig
 	if len(t.Config) == 0 {
-		return fault.Invalid("tool.config", "A tool of kind http needs a config with at least a url.")
+		return fault.Invalid("tool.config", "A tool of kind http must have config.url.")
 	}
 	if err := strictjson.Decode(t.Config, &config); err != nil {
 		return strictjson.Within("tool.config", err)
@@ -172,7 +173,8 @@ func (w *Webhook) Check(t *agent.Tool) error {
 		return err
 	}
 	if config.SigningSecret == shownSecret {
-		return fault.Invalid("tool.config.signing_secret", "This is the mask that replaces a secret in answers; send the secret itself, or leave it out.")
+		return fault.Invalid("tool.config.signing_secret",
+			"signing_secret is a masked placeholder; send the real secret, or omit the field.")
 	}
 	if config.TimeoutMS < 0 || config.TimeoutMS > MaxTimeout.Milliseconds() {
 		return fault.Invalid("tool.config.timeout_ms", "The timeout must be between 0 and %d ms.", MaxTimeout.Milliseconds())

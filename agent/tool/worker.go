@@ -35,7 +35,8 @@ var _ Kind = (*Worker)(nil)
 
 // Invoke implements Kind.
 func (*Worker) Invoke(context.Context, *Invocation) (json.RawMessage, error) {
-	return nil, fault.New(fault.UnsupportedCapability, "Calls of this tool wait for a worker, which a run of another organisation can't do yet.")
+	return nil, fault.New(fault.UnsupportedCapability,
+		"Tools served by a worker are not supported in this run, which was forwarded by another organisation.")
 }
 
 // Check implements Kind.
@@ -44,11 +45,12 @@ func (w *Worker) Check(t *agent.Tool) error {
 	err := strictjson.Decode(t.Config, &c)
 	switch {
 	case err != nil:
-		return fault.Invalid("tool.config", "The config of a tool that workers serve has queue and timeout_ms.").Because(err)
+		return fault.Invalid("tool.config",
+			"The config of a worker tool must be an object with queue and, optionally, timeout_ms.").Because(err)
 	case !id.Valid(c.Queue):
 		return fault.Invalid("tool.config.queue", "A queue's name must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case c.TimeoutMS < 0 || c.TimeoutMS > maxWorkerTimeout.Milliseconds():
-		return fault.Invalid("tool.config.timeout_ms", "A worker may take 0 to %d milliseconds.", maxWorkerTimeout.Milliseconds())
+		return fault.Invalid("tool.config.timeout_ms", "config.timeout_ms must be between 0 and %d.", maxWorkerTimeout.Milliseconds())
 	}
 	return w.Usable()
 }

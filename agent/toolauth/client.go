@@ -60,7 +60,8 @@ func (s *server) keepInMemory() {
 func (s *server) Do(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	if !oauth.SameOrigin(req.URL, s.url) {
-		return nil, fault.New(fault.Forbidden, "The token for %.200s is not sent to %.200s.", s.url.Host, req.URL.Host)
+		return nil, fault.New(fault.Forbidden, "The OAuth token for %.200s can't be sent to a different server, %.200s.",
+			s.url.Host, req.URL.Host)
 	}
 	t, err := s.current(ctx)
 	for repeated := false; err == nil; repeated = true {
@@ -95,7 +96,7 @@ func (s *server) send(req *http.Request, t tokens, repeated bool) (_ *http.Respo
 
 // answer returns the tokens with which to repeat a refused request, or why there are none.
 func (s *server) answer(ctx context.Context, t tokens, c *oauth.Challenge, repeated bool) (tokens, error) {
-	why := fmt.Sprintf("%.200s refuses the access token.", s.url.Host)
+	why := fmt.Sprintf("%.200s rejected the access token.", s.url.Host)
 	if c.StepUp {
 		why = fmt.Sprintf("%.200s requires the OAuth scopes %.500q.", s.url.Host, strings.Join(c.Scopes, " "))
 	}

@@ -73,30 +73,31 @@ func (c *serverConfig) validate() error {
 	o, secret := c.OAuth, c.OAuth.ClientSecret+c.OAuth.PrivateKey
 	for name := range c.Headers {
 		if strings.EqualFold(name, "Authorization") {
-			return fault.Invalid("tool.config.headers", "With OAuth, the node sets the Authorization header.")
+			return fault.Invalid("tool.config.headers", "config.headers must not include Authorization when OAuth is configured.")
 		}
 	}
 	switch {
 	case c.URL == "":
-		return fault.Invalid(field, "OAuth needs a url; a server behind a queue gets its credentials from the worker.")
+		return fault.Invalid(field, "OAuth requires config.url; with config.queue, configure credentials on the worker instead.")
 	case o.Grant != "" && o.Grant != AuthorizationCode && o.Grant != ClientCredentials:
-		return fault.Invalid(field+".grant", "The grant must be %s or %s.", AuthorizationCode, ClientCredentials)
+		return fault.Invalid(field+".grant", "oauth.grant must be %s or %s.", AuthorizationCode, ClientCredentials)
 	case max(len(o.ClientID), len(secret)) > maxMember:
-		return fault.Invalid(field, "A client id, secret or private key can have at most %d bytes.", maxMember)
+		return fault.Invalid(field, "client_id, client_secret and private_key must each be at most %d bytes.", maxMember)
 	case o.ClientSecret != "" && o.PrivateKey != "":
-		return fault.Invalid(field, "Give either client_secret or private_key.")
+		return fault.Invalid(field, "client_secret and private_key must not both be set.")
 	case secret == agent.ShownSecret:
-		return fault.Invalid(field, "This is how the client's secret or key is shown; send the value itself.")
+		return fault.Invalid(field, "client_secret or private_key is a masked placeholder; send the real value.")
 	case o.ClientID == "" && (secret != "" || !c.interactive()):
 		return fault.Invalid(field+".client_id", "The client_id is missing.")
 	case secret == "" && !c.interactive():
-		return fault.Invalid(field+".client_secret", "This grant needs a client_secret or a private_key.")
+		return fault.Invalid(field+".client_secret", "This OAuth grant type requires client_secret or private_key.")
 	case o.PrivateKey != "" && !oauth.ValidPrivateKey(o.PrivateKey):
 		return fault.Invalid(field+".private_key", "The key must be P-256, or RSA with at least 2048 bits, in PKCS #8 PEM.")
 	case o.Issuer != "" && !oauth.Secure(o.Issuer):
 		return fault.Invalid(field+".issuer", "The issuer must be an https URL.")
 	case len(o.Scopes) > oauth.MaxScopes || slices.ContainsFunc(o.Scopes, func(s string) bool { return !oauth.ValidScope(s) }):
-		return fault.Invalid(field+".scopes", "There can be %d scopes, each of 1 to %d ASCII characters without spaces or quotes.",
+		return fault.Invalid(field+".scopes",
+			"scopes must contain at most %d entries, each 1 to %d ASCII characters without spaces or quotes.",
 			oauth.MaxScopes, oauth.MaxScopeBytes)
 	}
 	return nil

@@ -53,7 +53,7 @@ func (s *Service) loginServer(ctx context.Context, tenantID, toolID string) (*se
 	}
 	c := configOf(t)
 	if c == nil || !c.interactive() {
-		return nil, tokens{}, fault.New(fault.Conflict, "%s has no login: it is not an MCP server with the OAuth grant %s.",
+		return nil, tokens{}, fault.New(fault.Conflict, "%s does not support login: it is not an MCP server with the OAuth grant %s.",
 			toolID, AuthorizationCode).With("field", "tool_id")
 	}
 	server, err := s.server(t, c)
@@ -71,7 +71,7 @@ func (s *Service) BeginLogin(ctx context.Context, by tenancy.By, toolID, redirec
 		return nil, err
 	}
 	if !oauth.Secure(redirect) {
-		return nil, fault.Invalid("login.redirect_uri", "The redirect_uri must be an https URL, or an http URL of loopback.")
+		return nil, fault.Invalid("login.redirect_uri", "redirect_uri must be an https URL, or an http URL with a loopback address.")
 	}
 	credentials, err := server.credentials()
 	if err != nil {
@@ -107,7 +107,8 @@ func (s *Service) CompleteLogin(ctx context.Context, by tenancy.By, toolID strin
 	plain, err := server.open("login", back.Attempt)
 	if err != nil || json.Unmarshal(plain, &a) != nil || a.Principal != by.Principal || reached(a.Expiry) {
 		return 0, fault.Invalid("login.attempt",
-			"This login is older than %v, was begun by somebody else, or its tool has changed; begin again.", loginTTL)
+			"The login attempt is invalid: it expired after %v, another user started it, or the tool has changed. Start a new login.",
+			loginTTL)
 	}
 	if current.Login == a.State {
 		return 0, nil

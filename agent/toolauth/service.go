@@ -80,7 +80,7 @@ type server struct {
 // server returns the server that t is, or that offers t.
 func (s *Service) server(t *agent.Tool, c *serverConfig) (*server, error) {
 	if s.o.Seal == nil {
-		return nil, fault.New(fault.Unavailable, "This node has no seal key, which OAuth needs: give it --seal-key-file.").
+		return nil, fault.New(fault.Unavailable, "OAuth requires a seal key; start this node with --seal-key-file.").
 			With("service", "seal")
 	}
 	address, err := url.Parse(c.URL)
@@ -142,7 +142,7 @@ func (s *server) discover(ctx context.Context, earlier []string) (*oauth.Provide
 	found := challenge
 	mu.Unlock()
 	if errors.Is(err, context.DeadlineExceeded) {
-		return nil, nil, fault.New(fault.Timeout, "%.200s did not answer within %v.", s.url.Host, requestTimeout)
+		return nil, nil, fault.New(fault.Timeout, "%.200s did not respond within %v.", s.url.Host, requestTimeout)
 	}
 	if found == nil && err != nil && !fault.Is(err, fault.InvalidRequest) {
 		return nil, nil, err

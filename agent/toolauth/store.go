@@ -68,7 +68,7 @@ func (c *Commands) set(tx storage.Tx, ch change) error {
 		return err
 	}
 	if config := configOf(t); config == nil || config.binding() != ch.Binding {
-		return fault.New(fault.InvalidRequest, "%s was changed in the meantime; try again.", ch.ToolID)
+		return fault.New(fault.InvalidRequest, "%s was modified concurrently; try again.", ch.ToolID)
 	}
 	return jsonkv.Set(tx, key(ch.By.TenantID, ch.ToolID), ch.record)
 }

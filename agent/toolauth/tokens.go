@@ -61,7 +61,7 @@ func (s *server) loginRequired(why string) error {
 	if why != "" {
 		why += " "
 	}
-	return fault.New(fault.InvalidRequest, "%s%s needs a login: an administrator has to run `agentos tools login %[2]s`.",
+	return fault.New(fault.InvalidRequest, "%s%s needs a login: an administrator must run `agentos tools login %[2]s`.",
 		why, s.toolID).With(agent.LoginRequired, s.toolID)
 }
 

@@ -77,7 +77,7 @@ var _ feed.Receiver = (*Exporter)(nil)
 func New(o Options) (*Exporter, error) {
 	target, err := url.Parse(o.Endpoint)
 	if err != nil || target.Host == "" {
-		return nil, errors.New("trace: the endpoint is no URL")
+		return nil, errors.New("trace: the endpoint is not a valid URL")
 	}
 	if !strings.HasSuffix(target.Path, "/v1/traces") {
 		target.Path = cmp.Or(target.Path, "/")
@@ -144,7 +144,7 @@ func (e *Exporter) read(ctx context.Context, entry *feed.Entry) ([]*tracepb.Span
 }
 
 // errRefused says that the collector will never take a request.
-var errRefused = errors.New("trace: the collector refuses the request")
+var errRefused = errors.New("trace: the collector rejected the request")
 
 // send sends the spans of runs, and returns how many of the runs the collector refuses for good. It finds those by sending half as many at a time.
 func (e *Exporter) send(ctx context.Context, batch [][]*tracepb.Span) (refused int, err error) {
@@ -156,7 +156,7 @@ func (e *Exporter) send(ctx context.Context, batch [][]*tracepb.Span) (refused i
 		return min(rejected, len(batch)), err
 	}
 	if len(batch) == 1 {
-		e.complain("the collector refuses traces of runs, which are dropped", err.Error())
+		e.complain("collector rejected run traces; dropping them", err.Error())
 		return 1, nil
 	}
 	for _, half := range [][][]*tracepb.Span{batch[:len(batch)/2], batch[len(batch)/2:]} {
@@ -219,7 +219,7 @@ func (e *Exporter) headers(h http.Header) error {
 		text, err = source.Read()
 	}
 	if err != nil {
-		return fmt.Errorf("the headers for the collector can't be read: %w", err)
+		return fmt.Errorf("failed to read the collector headers: %w", err)
 	}
 	for i, line := range strings.Split(string(text), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
@@ -227,7 +227,7 @@ func (e *Exporter) headers(h http.Header) error {
 		}
 		name, value, ok := strings.Cut(line, ":")
 		if name, value = strings.TrimSpace(name), strings.TrimSpace(value); !ok || name == "" || strings.ContainsAny(name, " \t") || value == "" {
-			return fmt.Errorf("line %d of %s is no header: write NAME: VALUE", i+1, source)
+			return fmt.Errorf("line %d of %s must be a header in the form NAME: VALUE", i+1, source)
 		}
 		h.Set(name, value)
 	}
@@ -244,25 +244,26 @@ func (e *Exporter) unreachable(err error) error {
 		cause = wrapped.Err
 	}
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
-		return fmt.Errorf("the collector at %s didn't answer within %v", e.target.Host, answerIn)
+		return fmt.Errorf("the collector at %s did not respond within %v", e.target.Host, answerIn)
 	}
 	if strings.Contains(cause.Error(), "malformed HTTP") {
-		return fmt.Errorf("%s doesn't speak HTTP/1.1; a collector's port for OTLP over HTTP is usually 4318, and 4317 that for gRPC", e.target.Host)
+		return fmt.Errorf("%s did not respond with HTTP/1.1; use the collector's OTLP/HTTP port (usually 4318), not its "+
+			"gRPC port (4317)", e.target.Host)
 	}
 	return fmt.Errorf("the collector at %s can't be reached%s: %w", e.target.Host, safehttp.CertificateTrouble(err), cause)
 }
 
 // checkAnswer returns what is wrong with an answer, or nil.
 func (e *Exporter) checkAnswer(resp *http.Response) error {
-	said := fmt.Sprintf("%s%s answered %d", e.target.Host, e.target.Path, resp.StatusCode)
+	said := fmt.Sprintf("%s%s returned status %d", e.target.Host, e.target.Path, resp.StatusCode)
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	switch code := resp.StatusCode; {
 	case code/100 == 2 && kind == "text/html":
-		return fmt.Errorf("%s with a web page: that is no collector", said)
+		return fmt.Errorf("%s with a web page; otlp-endpoint must point to an OTLP collector", said)
 	case code/100 == 2:
 		return nil
 	case code/100 == 3:
-		return fmt.Errorf("%s, a redirect, which isn't followed: set otlp-endpoint to the address it leads to", said)
+		return fmt.Errorf("%s: redirects are not followed; set otlp-endpoint to the redirect target", said)
 	case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge, code == http.StatusUnprocessableEntity:
 		return fmt.Errorf("%w: %s", errRefused, said)
 	case safehttp.RetryAfter(resp.Header) > 0:
@@ -274,7 +275,7 @@ func (e *Exporter) checkAnswer(resp *http.Response) error {
 	case code == http.StatusInternalServerError:
 		return fmt.Errorf("%w: %s", errFailed, said)
 	case code == http.StatusNotFound, code == http.StatusMethodNotAllowed, code == http.StatusUnsupportedMediaType:
-		return fmt.Errorf("%s: otlp-endpoint doesn't lead to a collector's OTLP over HTTP", said)
+		return fmt.Errorf("%s: otlp-endpoint must point to a collector's OTLP/HTTP endpoint", said)
 	}
 	return errors.New(said)
 }
@@ -286,7 +287,7 @@ func (e *Exporter) partly(answer []byte) int {
 		return 0
 	}
 	if n := a.PartialSuccess.RejectedSpans; n > 0 {
-		e.complain("the collector drops spans; its own log says why", "")
+		e.complain("collector dropped spans; see the collector's log", "")
 		return int(min(n, 1<<30))
 	}
 	return 0

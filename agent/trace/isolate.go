@@ -83,7 +83,7 @@ func (e *Exporter) retrySuspects(ctx context.Context, suspects []feed.Entry) (do
 	for ; done < len(suspects); done++ {
 		_, lost, err := e.sendOne(ctx, &suspects[done])
 		if errors.Is(err, errFailed) {
-			e.complain("the collector fails for the traces of some runs, which are dropped", err.Error())
+			e.complain("collector failed to process some run traces; dropping them", err.Error())
 			lost = 1
 		} else if err != nil {
 			return done, refused, err

@@ -221,7 +221,8 @@ func (d *storedDelivery) save(tx storage.Tx, tenantID string, at time.Time) erro
 }
 
 func errNoDelivery() error {
-	return fault.New(fault.NotFound, "There is no such delivery; see GET /v1/webhooks/{webhook_id}/deliveries for those of the last days.")
+	return fault.New(fault.NotFound,
+		"There is no such delivery; see GET /v1/webhooks/{webhook_id}/deliveries for recent deliveries.")
 }
 
 func readDelivery(r storage.Reader, tenantID, webhookID, eventID string) (*storedDelivery, error) {
@@ -287,7 +288,7 @@ func (c *Commands) evalRecord(tx storage.Tx, a recordArgs) (none struct{}, err e
 	case a.Attempt.delivered():
 		d.Status = Delivered
 	case code == gone:
-		d.Status, why = Failed, "The address answered 410 Gone."
+		d.Status, why = Failed, "The webhook URL returned 410 Gone."
 	case d.Tries > len(pauses):
 		d.Status, why = Failed, fmt.Sprintf("A delivery failed %d times.", d.Tries)
 	default:
@@ -302,7 +303,7 @@ func (c *Commands) evalRecord(tx storage.Tx, a recordArgs) (none struct{}, err e
 		return none, err
 	}
 	if open >= MaxOpen && why == "" { // not in Notify, whose command has no room for many webhooks
-		why = fmt.Sprintf("%d deliveries wait.", open)
+		why = fmt.Sprintf("%d deliveries are pending.", open)
 	}
 	if why != "" {
 		if err := pause(tx, &c.table, e.TenantID, e.WebhookID, why); err != nil && !fault.Is(err, fault.NotFound) {

@@ -100,7 +100,7 @@ func (s *Service) attempt(ctx context.Context, w *stored, d *storedDelivery) (*A
 	}
 	switch a.StatusCode = resp.StatusCode; {
 	case a.StatusCode/100 == 3:
-		a.Error = "The address redirects, which isn't followed."
+		a.Error = "The webhook URL returned a redirect; redirects are not followed."
 	case a.StatusCode >= 400:
 		return a, safehttp.RetryAfter(resp.Header)
 	}
@@ -110,7 +110,7 @@ func (s *Service) attempt(ctx context.Context, w *stored, d *storedDelivery) (*A
 // post returns the response with its body closed.
 func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (*http.Response, error) {
 	if s.o.Seal == nil {
-		return nil, fault.New(fault.Unavailable, "The leading node has no seal key to read the webhook's secret with.")
+		return nil, fault.New(fault.Unavailable, "Failed to decrypt the webhook's secret: the leader node has no seal key.")
 	}
 	key, err := s.o.Seal.Open(purpose(w.TenantID, w.ID), w.Sealed)
 	if err != nil {
@@ -128,7 +128,7 @@ func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (*http
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
 	if err != nil {
-		return nil, fault.New(fault.InvalidRequest, "The address can't be used.").Because(err)
+		return nil, fault.New(fault.InvalidRequest, "The webhook URL is invalid.").Because(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "agentos-webhook")
@@ -139,7 +139,7 @@ func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (*http
 			return nil, err
 		}
 		if ctx.Err() != nil {
-			return nil, fault.New(fault.Timeout, "%s didn't answer within %v.", req.URL.Host, answerIn)
+			return nil, fault.New(fault.Timeout, "%s did not respond within %v.", req.URL.Host, answerIn)
 		}
 		return nil, fault.New(fault.Unavailable, "%s can't be reached%s.", req.URL.Host, safehttp.CertificateTrouble(err)).Because(err)
 	}

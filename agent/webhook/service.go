@@ -103,7 +103,8 @@ func (s *Service) Check(ctx context.Context, by tenancy.Actor, w *Webhook) error
 		return err
 	}
 	if s.o.Seal == nil {
-		return fault.New(fault.Unavailable, "This node has no seal key to keep the webhook's secret with; ask another node.").With("service", "seal")
+		return fault.New(fault.Unavailable,
+			"Failed to encrypt the webhook's secret: this node has no seal key. Send the request to another node.").With("service", "seal")
 	}
 	return feature.Webhooks.Check(ctx, s.o.Store, storage.Read{})
 }

@@ -64,19 +64,20 @@ func (w *Webhook) normalize() error {
 	target, err := url.Parse(w.URL)
 	switch {
 	case !id.Valid(w.ID):
-		return fault.Invalid("webhook.webhook_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+		return fault.Invalid("webhook.webhook_id", "webhook_id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case err != nil || target.Host == "" || target.User != nil || target.Scheme != "http" && target.Scheme != "https" || len(w.URL) > maxURL:
 		return fault.Invalid("webhook.url", "The url must be an absolute http or https address of at most %d bytes, without user and password.", maxURL)
 	case !safehttp.ValidPort(target):
-		return fault.Invalid("webhook.url", "The url's port is larger than 65535.")
+		return fault.Invalid("webhook.url", "The port in url must be at most 65535.")
 	case len(w.AgentIDs) > maxAgents || slices.ContainsFunc(w.AgentIDs, func(s string) bool { return !id.Valid(s) }):
-		return fault.Invalid("webhook.agent_ids", "A webhook names at most %d agents by their ids.", maxAgents)
+		return fault.Invalid("webhook.agent_ids", "agent_ids must contain at most %d valid agent ids.", maxAgents)
 	case len(w.Labels) > maxLabels:
-		return fault.Invalid("webhook.labels", "A webhook names at most %d labels.", maxLabels)
+		return fault.Invalid("webhook.labels", "labels must contain at most %d entries.", maxLabels)
 	}
 	for key, value := range w.Labels {
 		if key == "" || len(key) > maxText || len(value) > maxText {
-			return fault.Invalid("webhook.labels", "A label's key and value have at most %d bytes.", maxText)
+			return fault.Invalid("webhook.labels",
+				"A label's key must not be empty, and its key and value must each be at most %d bytes.", maxText)
 		}
 	}
 	if len(w.Events) == 0 {
@@ -84,7 +85,7 @@ func (w *Webhook) normalize() error {
 	}
 	for _, kind := range w.Events {
 		if !slices.Contains(Events(), kind) {
-			return fault.Invalid("webhook.events", "A webhook can't be told of %.100q, only of %q.", kind, Events())
+			return fault.Invalid("webhook.events", "Unsupported webhook event %.100q; it must be one of %q.", kind, Events())
 		}
 	}
 	w.Events = slices.Compact(slices.Sorted(slices.Values(w.Events)))

@@ -68,10 +68,11 @@ func (q *request) check() (err error) {
 		return q.Malformed
 	}
 	if q.version != v1 && q.version != v03 {
-		return &protocolError{versionNotSupported, "This agent speaks the versions 1.0 and 0.3 of the protocol; name one of them in the header A2A-Version."}
+		return &protocolError{versionNotSupported, "The A2A-Version header must be 1.0 or 0.3."}
 	}
 	if q.method = q.version.method(q.Method); q.method == "" {
-		return &protocolError{methodNotFound, "Version " + string(q.version) + " of the protocol has no such method. The header A2A-Version names the version; without it, 0.3 is meant."}
+		return &protocolError{methodNotFound, "Version " + string(q.version) + " of the A2A protocol does not support this " +
+			"method. Set the version with the A2A-Version header (default 0.3)."}
 	}
 	q.api, err = runwatch.NewClient(q.API)
 	return err
@@ -108,12 +109,13 @@ func (q *request) serve(ctx context.Context) (any, follow, error) {
 		page, err := q.list(ctx)
 		return page, nil, err
 	case "GetExtendedAgentCard":
-		return nil, nil, &protocolError{unsupportedOperation, "This agent has only one card."}
+		return nil, nil, &protocolError{unsupportedOperation, "This agent has no extended agent card."}
 	}
-	return nil, nil, &protocolError{methodNotFound, "The protocol has no such method."}
+	return nil, nil, &protocolError{methodNotFound, "Unknown A2A method."}
 }
 
-var errNoPush = &protocolError{pushNotSupported, "This agent pushes nothing to its clients; subscribe to the task, or have the tenant's administrator register a webhook."}
+var errNoPush = &protocolError{pushNotSupported, "Push notifications are not supported; subscribe to the task, or " +
+	"ask a tenant administrator to register a webhook."}
 
 // stream returns how to send events as frames.
 func (q *request) stream(events follow) func(context.Context, func([]byte) error) error {

@@ -36,7 +36,7 @@ func (q *request) wantHistory(field string, length *int) error {
 		return nil
 	}
 	if *length < 0 {
-		return fault.Invalid(field, "The length of a history can't be negative.")
+		return fault.Invalid(field, "historyLength must not be negative.")
 	}
 	q.historyLength = min(*length, maxHistory)
 	return nil

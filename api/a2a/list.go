@@ -60,14 +60,15 @@ func (l *listing) check() (err error) {
 		l.Status = ""
 	}
 	if _, known := runStatuses[l.Status]; !known && l.Status != "" {
-		return fault.Invalid("params.status", "Name a state such as %s.", completed)
+		return fault.Invalid("params.status", "status must be a task state, such as %s.", completed)
 	}
 	if l.PageSize = cmp.Or(l.PageSize, new(defaultPageSize)); *l.PageSize < 1 || *l.PageSize > maxPageSize {
-		return fault.Invalid("params.pageSize", "A page has 1 to %d tasks.", maxPageSize)
+		return fault.Invalid("params.pageSize", "pageSize must be between 1 and %d.", maxPageSize)
 	}
 	if l.After != "" {
 		if l.after, err = time.Parse(time.RFC3339, l.After); err != nil {
-			return fault.Invalid("params.statusTimestampAfter", "Send a time such as 2026-01-31T12:00:00Z.")
+			return fault.Invalid("params.statusTimestampAfter",
+				"statusTimestampAfter must be a timestamp, such as 2026-01-31T12:00:00Z.")
 		}
 	}
 	return nil
@@ -87,7 +88,7 @@ func (q *request) list(ctx context.Context) (*taskList, error) {
 	filter := fmt.Sprintf("%q %q %q %q", q.AgentID, l.ContextID, l.Status, l.After)
 	last, err := tenancy.ParseCursor(l.PageToken, q.TenantID, "a2a-tasks", filter)
 	if err != nil {
-		return nil, fault.Invalid("params.pageToken", "The token doesn't belong to this list; start again without it.")
+		return nil, fault.Invalid("params.pageToken", "pageToken is invalid for this list; omit it to start from the first page.")
 	}
 	matches, err := q.matching(ctx, &l)
 	if err != nil {

@@ -72,7 +72,7 @@ func (q *request) subscribe(ctx context.Context) (follow, error) {
 		return nil, err
 	}
 	if t.Status.State.final() && q.After == 0 {
-		return nil, &protocolError{unsupportedOperation, "The task has ended; get it instead."}
+		return nil, &protocolError{unsupportedOperation, "Can't subscribe to a task that has ended; get the task to read its result."}
 	}
 	return q.from(t), nil
 }
@@ -96,7 +96,7 @@ func (q *request) deliver(ctx context.Context) (t *task, waits bool, err error) 
 	}
 	m := s.Message
 	if m == nil {
-		return nil, false, fault.Invalid("params.message", "Send a message.")
+		return nil, false, fault.Invalid("params.message", "params.message is required.")
 	}
 	if err := m.check(); err != nil {
 		return nil, false, err
@@ -127,7 +127,7 @@ func given(raw json.RawMessage) bool { return len(raw) > 0 && string(raw) != "nu
 // create creates a run with a message. The same message again leads to the same run.
 func (q *request) create(ctx context.Context, m *message) (taskID string, err error) {
 	if m.ContextID != "" && !id.Valid(m.ContextID) {
-		return "", fault.Invalid("params.message.contextId", "A context id has 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+		return "", fault.Invalid("params.message.contextId", "contextId must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	sum := sha256.Sum256([]byte(q.PrincipalID + "\x00" + q.AgentID + "\x00" + m.MessageID))
 	key := "a2a-" + hex.EncodeToString(sum[:16])
@@ -207,7 +207,7 @@ func (q *request) resume(ctx context.Context, m *message) (taskID string, err er
 		return "", err
 	}
 	if m.ContextID != "" && m.ContextID != cmp.Or(run.ConversationID, m.TaskID) {
-		return "", fault.Invalid("params.message.contextId", "The task belongs to another context.")
+		return "", fault.Invalid("params.message.contextId", "contextId must match the task's context.")
 	}
 	open, err := runwatch.OpenCalls(ctx, q.api, run)
 	if err != nil {
@@ -217,9 +217,10 @@ func (q *request) resume(ctx context.Context, m *message) (taskID string, err er
 	if callID == "" {
 		switch {
 		case run.Final():
-			return "", &protocolError{unsupportedOperation, "The task has ended. Leave out taskId and keep contextId to go on with the conversation."}
+			return "", &protocolError{unsupportedOperation, "The task has ended. To continue the conversation, omit taskId " +
+				"and keep contextId."}
 		case len(open) == 0:
-			return "", &protocolError{unsupportedOperation, "The task needs no input. Leave out taskId to begin another."}
+			return "", &protocolError{unsupportedOperation, "The task is not waiting for input. Omit taskId to start a new task."}
 		}
 		if callID, outcome, err = m.meant(open); err != nil {
 			return "", err
@@ -267,7 +268,9 @@ func (m *message) meant(open []client.OpenCall) (callID string, outcome client.R
 		}
 	}
 	if len(questions) != 1 {
-		return "", outcome, fault.Invalid("params.message.parts", "Answer as the task's status says, or send data with the tool_call_id of the call that is meant.")
+		return "", outcome, fault.Invalid("params.message.parts",
+			"The reply can't be matched to a pending call; follow the instructions in the task's status, or send a data part "+
+				"with the tool_call_id.")
 	}
 	if len(m.Parts) == 1 && len(m.Parts[0].Data) > 0 {
 		return questions[0], client.Resolve{Output: m.Parts[0].Data}, nil

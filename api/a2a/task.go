@@ -47,7 +47,7 @@ func (q *request) find(ctx context.Context) (*task, error) {
 		return nil, err
 	}
 	if p.ID == "" {
-		return nil, fault.Invalid("params.id", "Name a task.")
+		return nil, fault.Invalid("params.id", "params.id (the task id) is required.")
 	}
 	if err := q.wantHistory("params.historyLength", p.HistoryLength); err != nil {
 		return nil, err
@@ -71,13 +71,13 @@ func (q *request) get(ctx context.Context, taskID string) (*task, error) {
 // decodeParams reads the request's parameters into p. A tenant in them may only repeat that of the credential.
 func (q *request) decodeParams(p any, tenant *string) error {
 	if len(q.Params) == 0 {
-		return fault.Invalid("params", "The method %s needs parameters.", q.method)
+		return fault.Invalid("params", "The method %s requires params.", q.method)
 	}
 	if err := strictjson.Decode(q.Params, p); err != nil {
 		return strictjson.Within("params", err)
 	}
 	if *tenant != "" && *tenant != q.TenantID {
-		return fault.Invalid("params.tenant", "The credential belongs to another tenant; leave this out.")
+		return fault.Invalid("params.tenant", "params.tenant must match the credential's tenant, or be omitted.")
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (q *request) decodeParams(p any, tenant *string) error {
 // run returns the run of this agent that does a task's work: the one with its id, or the last
 // replacement of that one.
 func (q *request) run(ctx context.Context, taskID string) (*client.Run, error) {
-	none := fault.New(fault.NotFound, "This agent has no such task.")
+	none := fault.New(fault.NotFound, "Task not found for this agent.")
 	if taskID == "" || strings.ContainsAny(taskID, "/%") {
 		return nil, none
 	}

@@ -67,11 +67,11 @@ func textPart(s string) part { return part{Text: &s} }
 func (m *message) check() error {
 	switch {
 	case m.MessageID == "" || len(m.MessageID) > 1024:
-		return fault.Invalid("message.messageId", "A message has an id of 1 to 1024 bytes, which no other message of the same caller has.")
+		return fault.Invalid("message.messageId", "messageId must be 1 to 1024 bytes, and unique among the caller's messages.")
 	case m.Role != roleUser && m.Role != "user":
-		return fault.Invalid("message.role", "Messages to an agent have the role of the user.")
+		return fault.Invalid("message.role", "message.role must be the user role.")
 	case len(m.Parts) == 0 || len(m.Parts) > maxParts:
-		return fault.Invalid("message.parts", "A message has 1 to %d parts.", maxParts)
+		return fault.Invalid("message.parts", "message.parts must contain 1 to %d parts.", maxParts)
 	}
 	files := 0
 	for i := range m.Parts {
@@ -81,15 +81,15 @@ func (m *message) check() error {
 		}
 		switch {
 		case p.URL != "":
-			return &protocolError{code: contentTypeNotSupported, message: "Send the bytes of a file, not its address: this agent fetches nothing for its callers."}
+			return &protocolError{code: contentTypeNotSupported, message: "File URLs are not supported; send the file's bytes inline."}
 		case len(p.Raw) > 0:
 			files++
 		case p.Text == nil && len(p.Data) == 0:
-			return fault.Invalid("message.parts", "Part %d has neither a text nor data nor the bytes of a file.", i)
+			return fault.Invalid("message.parts", "Part %d must contain text, data or file bytes.", i)
 		}
 	}
 	if files > maxFiles {
-		return fault.Invalid("message.parts", "A message has at most %d files.", maxFiles)
+		return fault.Invalid("message.parts", "message.parts must contain at most %d files.", maxFiles)
 	}
 	return nil
 }

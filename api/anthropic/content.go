@@ -32,7 +32,7 @@ func (x *exchange) decodeConversation(o *strictjson.Object) {
 		x.ignoreRest(m)
 	}
 	if len(messages) == 0 || len(x.req.Messages) == 0 {
-		o.Fail("messages", "A chat needs at least one message.")
+		o.Fail("messages", "messages must contain at least one message.")
 		return
 	}
 	draft.Mark(&x.req.Messages[len(x.req.Messages)-1], x.cacheTTL(o))
@@ -57,7 +57,7 @@ func (x *exchange) endBlock(block *strictjson.Object, m *model.Message) {
 }
 
 func refuseBlock(block *strictjson.Object, kind, allowed string) {
-	block.Fail("type", "A block of the type %.64q is not supported here; use %s.", kind, allowed)
+	block.Fail("type", "Content block type %.64q is not supported here; use %s.", kind, allowed)
 }
 
 // decodeSystem adds one system message for each text of member.
@@ -193,7 +193,7 @@ func (x *exchange) decodeSource(o *strictjson.Object, name string, image bool) (
 		in.Field, in.MediaType = o.Name("content"), "text/plain"
 		f, err = in.FromBytes([]byte(x.sourceText(o)))
 	default:
-		o.Fail("type", "A source of the type %.64q is not supported here; use base64 or file.", kind)
+		o.Fail("type", "Source type %.64q is not supported here; use base64 or file.", kind)
 	}
 	if err != nil {
 		o.Record(err)

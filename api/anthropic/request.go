@@ -75,7 +75,7 @@ func decode(o *strictjson.Object, needsMaxTokens bool) (api.Exchange, error) {
 	}
 	x := &exchange{}
 	if x.req.ModelRef = o.Text("model"); x.req.ModelRef == "" {
-		o.Fail("model", "Name the model; GET /v1/models lists those there are.")
+		o.Fail("model", "model is required; see GET /v1/models for the available models.")
 	}
 	if o.Into("max_tokens", &x.req.MaxOutputTokens) && o.Err() == nil && *x.req.MaxOutputTokens < 1 {
 		o.Fail("max_tokens", "max_tokens must be at least 1.")
@@ -137,14 +137,14 @@ func (x *exchange) decodeSampling(o *strictjson.Object) {
 		o.Fail("stop_sequences", "At most %d stop sequences are allowed.", maxStops)
 	}
 	if slices.Contains(x.req.Stop, "") {
-		o.Fail("stop_sequences", "A stop sequence can't be empty.")
+		o.Fail("stop_sequences", "stop_sequences must not contain an empty string.")
 	}
 }
 
 // fraction returns an optional number from 0 to 1.
 func fraction(o *strictjson.Object, member string) (n *float64) {
 	if o.Into(member, &n); n != nil && (*n < 0 || *n > 1) {
-		o.Fail(member, "%s is a number from 0 to 1.", member)
+		o.Fail(member, "%s must be a number from 0 to 1.", member)
 	}
 	return n
 }

@@ -90,7 +90,8 @@ func (x *exchange) Last(r *model.ChatResult, a api.AnswerInfo) []byte {
 	if r.FinishReason == "tool_calls" && slices.ContainsFunc(calls[:min(x.calls, len(calls))], malformed) {
 		// Libraries would make the call with as much of the arguments as they can parse.
 		return x.Failed(api.Failure{
-			Code: fault.Unavailable, Retryable: true, Message: "The model wrote a tool call whose arguments are not JSON; try again.",
+			Code: fault.Unavailable, Retryable: true, Message: "The model returned a tool call with invalid JSON arguments; " +
+				"retry the request.",
 		}, a)
 	}
 	if !x.carried || x.state != nil || w.open == "thinking" {

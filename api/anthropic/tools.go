@@ -28,7 +28,7 @@ func (x *exchange) decodeTools(o *strictjson.Object) {
 		tool.Into("defer_loading", &later)
 		t := x.decodeTool(tool)
 		if names[t.Name] {
-			tool.Fail("name", "Two tools are named %q.", t.Name)
+			tool.Fail("name", "Duplicate tool name %q; tool names must be unique.", t.Name)
 		}
 		if names[t.Name] = true; later {
 			deferred[t.Name] = t
@@ -65,10 +65,10 @@ func (x *exchange) load(deferred map[string]model.Tool) {
 // decodeTool reads a tool that the client defines. Such a tool has no id, so its name serves as one.
 func (x *exchange) decodeTool(o *strictjson.Object) (t model.Tool) {
 	if kind := o.Text("type"); kind != "" && kind != "custom" {
-		o.Fail("type", "Tools of the type %.64q are not supported; define the tool with an input_schema.", kind)
+		o.Fail("type", "Tool type %.64q is not supported; define the tool with an input_schema.", kind)
 	}
 	if t.Name = o.Text("name"); !toolName.MatchString(t.Name) {
-		o.Fail("name", "A tool's name has 1 to 128 letters, digits, '_' and '-'.")
+		o.Fail("name", "The tool name must be 1 to 128 characters of [A-Za-z0-9_-].")
 	}
 	t.ID, t.Description, t.InputSchema = t.Name, o.Text("description"), rawObject(o, "input_schema")
 	o.Into("strict", &t.Strict)
@@ -88,11 +88,11 @@ func (x *exchange) decodeChoice(o *strictjson.Object, names map[string]bool) {
 		x.req.ToolChoice = kind
 	case "any":
 		if x.req.ToolChoice = "required"; len(names) == 0 {
-			o.Fail("type", "tool_choice any needs tools.")
+			o.Fail("type", "tools must not be empty when tool_choice.type is \"any\".")
 		}
 	case "tool":
 		if x.req.ToolChoice = name; !names[name] {
-			o.Fail("name", "tool_choice names the tool %.128q, which is not among the tools.", name)
+			o.Fail("name", "tool_choice refers to the tool %.128q, which is not defined in tools.", name)
 		}
 	default:
 		o.Fail("type", "tool_choice.type must be auto, any, tool or none.")

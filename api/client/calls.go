@@ -118,8 +118,9 @@ func (c *Client) checkEditable(ctx context.Context, runID, callID string) error 
 			return err
 		}
 		if call.ID == callID && !call.Editable {
-			return fault.New(fault.UnsupportedCapability, "The input of this call can't be edited, because this cluster "+
-				"or the organisation that has the run isn't upgraded yet; approve the call as it is, or deny it.").
+			return fault.New(fault.UnsupportedCapability,
+				"Editing this call's input requires an upgrade of this cluster or of the organisation that executes the run; "+
+					"approve the call unchanged, or deny it.").
 				With("missing", []string{"edited_approvals"})
 		}
 	}

@@ -107,12 +107,12 @@ func New(o Options) (*Client, error) {
 	for _, base := range append([]string{o.BaseURL}, o.Fallbacks...) {
 		u, err := url.Parse(base)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
-			return nil, fmt.Errorf("client: the base URL %q is not http://HOST:PORT or https://HOST:PORT", base)
+			return nil, fmt.Errorf("client: the base URL %q must be http://HOST:PORT or https://HOST:PORT", base)
 		}
 		at.urls = append(at.urls, strings.TrimRight(base, "/"))
 	}
 	if strings.ContainsAny(o.Key, " \t\r\n") {
-		return nil, fmt.Errorf("client: the API key holds white space")
+		return nil, fmt.Errorf("client: the API key must not contain whitespace")
 	}
 	o.UserAgent = cmp.Or(o.UserAgent, DefaultUserAgent)
 	o.Retries = cmp.Or(o.Retries, DefaultRetries)

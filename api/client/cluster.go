@@ -214,7 +214,7 @@ func (c *Client) BackupWith(ctx context.Context, w io.Writer, o BackupOptions) (
 	}
 	from := &counted{Reader: resp.Body, size: resp.ContentLength, progress: o.Progress}
 	if _, err := io.Copy(w, from); err != nil {
-		return 0, fmt.Errorf("the backup broke off after %d of %d bytes: %w", from.done, from.size, withCause(ctx, err))
+		return 0, fmt.Errorf("backup download interrupted after %d of %d bytes: %w", from.done, from.size, withCause(ctx, err))
 	}
 	return (&Answer{Header: resp.Header}).Index(), nil
 }

@@ -24,7 +24,7 @@ import (
 )
 
 // ErrTooLong means that a response was longer than Options.MaxAnswer.
-var ErrTooLong = errors.New("the answer is longer than this client takes")
+var ErrTooLong = errors.New("the response exceeds the client's size limit")
 
 // Request is one call, for endpoints without a method of their own.
 type Request struct {
@@ -191,7 +191,7 @@ func (c *Client) try(ctx context.Context, r Request, body []byte) (*Answer, erro
 	if c.o.Timeout > 0 && !r.Slow {
 		var cancel context.CancelFunc
 		timeout := c.o.Timeout + time.Duration(c.waitSeconds(r))*time.Second
-		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v: %w", timeout, os.ErrDeadlineExceeded))
+		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v: %w", timeout, os.ErrDeadlineExceeded))
 		defer cancel()
 	}
 	resp, err := c.send(ctx, r, body, "application/json")
@@ -277,7 +277,7 @@ func (c *Client) read(ctx context.Context, r Request, resp *http.Response) (*Ans
 	}
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
 	if err != nil {
-		return nil, fmt.Errorf("%s %s: the answer broke off: %w", r.Method, r.Path, withCause(ctx, err))
+		return nil, fmt.Errorf("%s %s: response interrupted: %w", r.Method, r.Path, withCause(ctx, err))
 	}
 	a := &Answer{Status: resp.StatusCode, Header: resp.Header, Body: raw}
 	if resp.StatusCode >= 300 {
@@ -298,7 +298,7 @@ func route(template string, ids ...string) (string, error) {
 		before, rest, _ := strings.Cut(template, "{")
 		name, after, _ := strings.Cut(rest, "}")
 		if v == "" {
-			return "", fault.Invalid(name, "%s is empty.", name)
+			return "", fault.Invalid(name, "%s must not be empty.", name)
 		}
 		b.WriteString(before)
 		b.WriteString(url.PathEscape(v))
@@ -316,7 +316,7 @@ func whole[T any](ctx context.Context, c *Client, r Request) (*T, error) {
 	}
 	v := new(T)
 	if err := json.Unmarshal(a.Body, v); err != nil {
-		return nil, fmt.Errorf("%s %s: the answer can't be read: %w", r.Method, r.Path, err)
+		return nil, fmt.Errorf("%s %s: failed to decode the response: %w", r.Method, r.Path, err)
 	}
 	return v, nil
 }
@@ -338,14 +338,14 @@ func request[T any](ctx context.Context, c *Client, r Request, noun string) (*T,
 func (a *Answer) member(name string, v any) error {
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(a.Body, &members); err != nil {
-		return fmt.Errorf("the answer can't be read: %w", err)
+		return fmt.Errorf("failed to decode the response: %w", err)
 	}
 	raw, ok := members[name]
 	if !ok {
-		return fmt.Errorf("the answer holds no %q", name)
+		return fmt.Errorf("the response has no field %q", name)
 	}
 	if err := json.Unmarshal(raw, v); err != nil {
-		return fmt.Errorf("%q of the answer can't be read: %w", name, err)
+		return fmt.Errorf("failed to decode response field %q: %w", name, err)
 	}
 	return nil
 }

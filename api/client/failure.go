@@ -45,12 +45,12 @@ func failure(a *Answer) *fault.Error {
 		default:
 			code = fault.InvalidRequest
 		}
-		f = fault.New(code, "The server that responded may not be a node: %d %s", a.Status, http.StatusText(a.Status))
+		f = fault.New(code, "Unexpected response; the server may not be an AgentOS node: %d %s", a.Status, http.StatusText(a.Status))
 		if text := excerpt(a.Body); text != "" {
 			f.Message += ": " + text
 		}
 		if a.Status == http.StatusBadRequest && bytes.Contains(a.Body, []byte("HTTP request")) && bytes.Contains(a.Body, []byte("HTTPS")) { // as Go and nginx say it
-			f = fault.New(code, "The server speaks HTTPS, and its URL was given with http://.").With("scheme", "https")
+			f = fault.New(code, "The server requires HTTPS, but the URL begins with http://.").With("scheme", "https")
 		}
 	}
 	if f.CorrelationID == "" {

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrCut means that an event stream ended prematurely and could not be resumed.
-var ErrCut = errors.New("the event stream ended before its end was seen")
+var ErrCut = errors.New("the event stream ended unexpectedly")
 
 // Names of the frames of a run's stream, and of the final events of a run.
 const (
@@ -153,7 +153,7 @@ func (s *follower) listen(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s.up, s.r.after = 0, s.last
-	watch := time.AfterFunc(quiet, func() { cancel(fmt.Errorf("nothing came for %v, not even a heartbeat", quiet)) })
+	watch := time.AfterFunc(quiet, func() { cancel(fmt.Errorf("no event or heartbeat received for %v", quiet)) })
 	defer watch.Stop()
 	resp, err := s.c.stream(ctx, s.r, nil)
 	if err != nil {
@@ -170,16 +170,16 @@ func (s *follower) listen(ctx context.Context) error {
 	for stale := (&Answer{Header: resp.Header}).Stale(); ; {
 		f, err := frames.Next()
 		if stale && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
-			return errors.New("the node is behind its cluster, or has no leader")
+			return errors.New("the node is lagging behind the cluster, or has no leader")
 		}
 		if frames.Retry() > 0 {
 			s.retry = min(frames.Retry(), maxPause)
 		}
 		if errors.Is(err, io.EOF) {
-			return errors.New("the connection ended")
+			return errors.New("the connection was closed")
 		}
 		if errors.Is(err, sse.ErrTooLong) {
-			return s.wrong("a frame is longer than %d bytes", maxFrame)
+			return s.wrong("a frame exceeds %d bytes", maxFrame)
 		}
 		if err != nil {
 			return why(ctx, err)
@@ -229,21 +229,21 @@ func (s *follower) handleEvent(f sse.Frame) error {
 		Event *Event `json:"event"`
 	}
 	if err := json.Unmarshal(f.Data, &body); err != nil || body.Event == nil {
-		return s.wrong("a frame is no event: %s", excerpt(f.Data))
+		return s.wrong("invalid event frame: %s", excerpt(f.Data))
 	}
 	e := body.Event
 	switch {
 	case e.RunID != s.runID:
-		return s.wrong("an event is of run %q", e.RunID)
+		return s.wrong("received an event for a different run, %q", e.RunID)
 	case !f.HasID && e.Sequence == 0:
 		s.pass(f, e, nil)
 		return nil
 	case f.ID != strconv.FormatUint(e.Sequence, 10) || e.Sequence == 0:
-		return s.wrong("the frame with id %q holds the event with sequence %d", f.ID, e.Sequence)
+		return s.wrong("frame id %q does not match event sequence %d", f.ID, e.Sequence)
 	case e.Sequence <= s.last: // delivery is at least once
 		return nil
 	case e.Sequence > s.last+1: // reconnecting delivers the missing events
-		return fmt.Errorf("event %d came after event %d", e.Sequence, s.last)
+		return fmt.Errorf("events out of sequence: received event %d after event %d", e.Sequence, s.last)
 	}
 	s.last = e.Sequence
 	s.pass(f, e, nil)
@@ -256,15 +256,15 @@ func (s *follower) handleGap(f sse.Frame) error {
 		Gap *Gap `json:"gap"`
 	}
 	if err := json.Unmarshal(f.Data, &body); err != nil || body.Gap == nil || body.Gap.From > body.Gap.To {
-		return s.wrong("a frame is no gap: %s", excerpt(f.Data))
+		return s.wrong("invalid gap frame: %s", excerpt(f.Data))
 	}
 	switch g := body.Gap; {
 	case g.RunID != s.runID:
-		return s.wrong("a gap is in run %q", g.RunID)
+		return s.wrong("received a gap frame for a different run, %q", g.RunID)
 	case g.To <= s.last:
 		return nil
 	case g.From > s.last+1:
-		return fmt.Errorf("a gap from %d came after event %d", g.From, s.last)
+		return fmt.Errorf("events out of sequence: received a gap starting at %d after event %d", g.From, s.last)
 	}
 	s.last = body.Gap.To
 	s.pass(f, nil, body.Gap)
@@ -279,7 +279,7 @@ func (s *follower) pass(f sse.Frame, e *Event, g *Gap) {
 }
 
 func (s *follower) wrong(format string, args ...any) error {
-	return errWrong{fmt.Errorf("the stream of run %s is not its journal: "+format, append([]any{s.runID}, args...)...)}
+	return errWrong{fmt.Errorf("invalid event stream for run %s: "+format, append([]any{s.runID}, args...)...)}
 }
 
 // stream requests an event stream and returns the response, with its body unread, after checking that it is one.
@@ -297,7 +297,7 @@ func (c *Client) stream(ctx context.Context, r Request, body []byte) (*http.Resp
 		_, err := c.read(ctx, r, resp)
 		return nil, err
 	}
-	return nil, fmt.Errorf("%s %s: the answer is %q, and no event stream", r.Method, r.Path, kind)
+	return nil, fmt.Errorf("%s %s: expected an event stream, got Content-Type %q", r.Method, r.Path, kind)
 }
 
 func isStream(contentType string) bool {

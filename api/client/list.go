@@ -80,14 +80,14 @@ func (p *Page[T]) decode(plural string) error {
 	p.Items = make([]T, len(p.Raw))
 	for i, raw := range p.Raw {
 		if err := json.Unmarshal(raw, &p.Items[i]); err != nil {
-			return fmt.Errorf("item %d of the %s can't be read: %w", i+1, plural, err)
+			return fmt.Errorf("failed to decode item %d of the %s list: %w", i+1, plural, err)
 		}
 	}
 	var beside struct {
 		Next *string `json:"next_cursor"`
 	}
 	if err := json.Unmarshal(p.answer.Body, &beside); err != nil {
-		return fmt.Errorf("the cursor can't be read: %w", err)
+		return fmt.Errorf("failed to decode the cursor: %w", err)
 	}
 	if beside.Next != nil {
 		p.Next = *beside.Next
@@ -108,7 +108,7 @@ func (l *List[T]) Pages(ctx context.Context) iter.Seq2[*Page[T], error] {
 				return
 			}
 			if p.Next == cursor {
-				yield(nil, fmt.Errorf("GET %s: the list leads back to where it was", l.path))
+				yield(nil, fmt.Errorf("GET %s: pagination loop: the server repeated a cursor", l.path))
 				return
 			}
 			cursor = p.Next

@@ -185,7 +185,7 @@ func (c *Client) chatStream(ctx context.Context, req ChatRequest, yield func(*Ch
 		}
 		piece := new(ChatAnswer)
 		if err := json.Unmarshal(f.Data, piece); err != nil {
-			return fmt.Errorf("POST %s: a piece of the answer can't be read: %w", chatPath, err)
+			return fmt.Errorf("POST %s: failed to decode a response chunk: %w", chatPath, err)
 		}
 		if !yield(piece, nil) {
 			return nil

@@ -162,7 +162,7 @@ func (c *Client) UsageCSV(ctx context.Context, u UsageQuery) ([]byte, error) {
 		return nil, err
 	}
 	if !strings.HasPrefix(a.Header.Get("Content-Type"), "text/csv") {
-		return nil, errors.New("this node's release can't report usage as CSV; upgrade it, or ask for JSON")
+		return nil, errors.New("this node's version does not support CSV usage reports; upgrade the node, or request JSON")
 	}
 	return a.Body, nil
 }

@@ -281,7 +281,7 @@ func getWhole[T any](ctx context.Context, c *Client, template, id string, query 
 	}
 	v := new(T)
 	if err := json.Unmarshal(a.Body, v); err != nil {
-		return nil, fmt.Errorf("GET %s: the answer can't be read: %w", template, err)
+		return nil, fmt.Errorf("GET %s: failed to decode the response: %w", template, err)
 	}
 	return v, nil
 }

@@ -23,9 +23,9 @@ func (r *Run) RetryObstacle() string {
 	case !r.Final():
 		return "it has not ended"
 	case r.ReplayOf != "" || r.Candidate:
-		return "it was a test, and a new run would use the stored agent and call its tools"
+		return "it was a test run, and a retry would use the stored agent and call real tools"
 	case r.Placement.ForwardedFrom != "":
-		return "another organisation has sent it, and has to retry it itself"
+		return "only the organisation that forwarded it can retry it"
 	case r.ParentRunID != "":
 		return "it is a child run"
 	case r.ReplacedBy != "":

@@ -206,7 +206,7 @@ func (c *Client) ExportTenant(ctx context.Context, tenantID string, w io.Writer)
 		return err
 	}
 	if _, err := io.Copy(w, resp.Body); err != nil {
-		return fmt.Errorf("the export broke off: %w", withCause(ctx, err))
+		return fmt.Errorf("export interrupted: %w", withCause(ctx, err))
 	}
 	return nil
 }

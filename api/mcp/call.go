@@ -66,7 +66,7 @@ func inputText(inputSchema, arguments json.RawMessage) (string, error) {
 		}
 		err := decodeArguments(arguments, &args)
 		if err == nil && args.Text == "" {
-			err = fault.Invalid("arguments.text", "Send the task for the agent as text.")
+			err = fault.Invalid("arguments.text", "The argument \"text\" is required and must contain the task for the agent.")
 		}
 		return args.Text, err
 	}
@@ -76,7 +76,7 @@ func inputText(inputSchema, arguments json.RawMessage) (string, error) {
 		}
 		err := decodeArguments(arguments, &args)
 		if err == nil && args.Value == nil {
-			err = fault.Invalid("arguments.value", "Send the input for the agent as value.")
+			err = fault.Invalid("arguments.value", "The argument \"value\" is required and must contain the input for the agent.")
 		}
 		return string(args.Value), err
 	}
@@ -97,7 +97,7 @@ func decodeArguments(arguments json.RawMessage, v any) error {
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Message == strictjson.Unknown {
 		field, _ := f.Details["field"].(string)
 		known, _ := f.Details["known"].([]string)
-		return fault.Invalid(field, "There is no such argument; the tool takes %s.", strings.Join(known, ", "))
+		return fault.Invalid(field, "Unknown argument; the tool accepts %s.", strings.Join(known, ", "))
 	}
 	return err
 }
@@ -154,7 +154,7 @@ func (t *tools) watchNamed(ctx context.Context, call *server.Call) (*watch, erro
 // watchOf returns a watch of the tenant's run with this id.
 func (t *tools) watchOf(ctx context.Context, call *server.Call, runID string) (*watch, error) {
 	if !id.Valid(runID) {
-		return nil, fault.Invalid("arguments.run_id", "Send the run_id of an earlier result.")
+		return nil, fault.Invalid("arguments.run_id", "run_id is required; use the run_id from an earlier result.")
 	}
 	run, err := t.api.LatestRun(ctx, runID)
 	if fault.Is(err, fault.NotFound) { // another node may have created it a moment ago
@@ -200,7 +200,7 @@ func (t *tools) answerQuestion(ctx context.Context, call *server.Call) (*server.
 		return nil, err
 	}
 	if args.Answer == nil {
-		return nil, fault.Invalid("arguments.answer", "Send the answer.")
+		return nil, fault.Invalid("arguments.answer", "The argument \"answer\" is required.")
 	}
 	if err := runwatch.CatchUp(ctx, t.api, args.RunID); err != nil {
 		return nil, err
@@ -212,9 +212,9 @@ func (t *tools) answerQuestion(ctx context.Context, call *server.Call) (*server.
 	i := slices.IndexFunc(w.open, func(c client.OpenCall) bool { return c.ID == args.QuestionID })
 	switch {
 	case i < 0:
-		return nil, fault.New(fault.NotFound, "The run has no such open question; %s tells its state.", waitTool)
+		return nil, fault.New(fault.NotFound, "Pending question not found; call %s to get the run's status.", waitTool)
 	case w.open[i].Needs != "answer":
-		return nil, fault.New(fault.Forbidden, "This call needs a person's approval, which can't be given by MCP.")
+		return nil, fault.New(fault.Forbidden, "This call requires a person's approval, which can't be given over MCP.")
 	}
 	question := w.open[i]
 	_, err = t.api.ResolveCall(ctx, question.RunID, question.ID, client.Resolve{Output: args.Answer})

@@ -58,7 +58,7 @@ func (t *tools) List(ctx context.Context, cursor string) (list []server.Tool, ne
 	if cursor == "" {
 		list = runTools()
 	} else if !ok {
-		return nil, "", fmt.Errorf("%w: the cursor doesn't belong to this list", server.ErrInvalidParams)
+		return nil, "", fmt.Errorf("%w: the cursor is invalid for this list", server.ErrInvalidParams)
 	}
 	agents, err := t.agentsByName(ctx)
 	if err != nil {
@@ -114,7 +114,7 @@ func (t *tools) agentNamed(ctx context.Context, name string) (*api.CallableAgent
 	}
 	agents, err := t.agentsByName(ctx)
 	if err == nil && agents[name] == nil {
-		err = fmt.Errorf("%w: there is no tool %.130q", server.ErrInvalidParams, name)
+		err = fmt.Errorf("%w: unknown tool %.130q", server.ErrInvalidParams, name)
 	}
 	return agents[name], err
 }

@@ -71,7 +71,7 @@ func (t *tools) Call(ctx context.Context, call *server.Call) (result *server.Res
 func describe(err error) string {
 	f := fault.Of(err)
 	if f.Code == fault.Internal {
-		return string(f.Code) + ": The node failed in a way it did not expect."
+		return string(f.Code) + ": An internal error occurred."
 	}
 	text := fmt.Sprintf("%s: %s", f.Code, f.Message)
 	if field, ok := f.Details["field"].(string); ok {

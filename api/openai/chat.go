@@ -75,9 +75,9 @@ func (c *Chat) decodeMessages(o *object) {
 	}
 	if len(c.req.Messages) == 0 {
 		if o.Kind("input") != 0 {
-			o.Fail("messages", "A chat needs messages; input is a field of POST /v1/responses.")
+			o.Fail("messages", "messages is required; the field \"input\" is only valid for POST /v1/responses.")
 		}
-		o.Fail("messages", "A chat needs at least one message.")
+		o.Fail("messages", "messages must contain at least one message.")
 		return
 	}
 	markEnd(o, &c.req.Messages[len(c.req.Messages)-1])
@@ -91,7 +91,7 @@ func (c *Chat) decodeMessage(o *object) model.Message {
 		m.Role = "system"
 	case "system", "user", "assistant", "tool":
 	default:
-		o.Fail("role", "%s is system, developer, user, assistant or tool.", o.Name("role"))
+		o.Fail("role", "%s must be system, developer, user, assistant or tool.", o.Name("role"))
 	}
 	hasContent := o.Kind("content") != 0
 	c.decodeContent(o, &m)
@@ -100,11 +100,11 @@ func (c *Chat) decodeMessage(o *object) model.Message {
 	if m.Role == "assistant" {
 		decodeAssistant(o, &m)
 	} else if !hasContent {
-		o.Fail("content", "A message of the %s needs content.", m.Role)
+		o.Fail("content", "content is required in a message with the role %s.", m.Role)
 	}
 	if m.Role == "tool" {
 		if m.ToolCallID = o.Text("tool_call_id"); m.ToolCallID == "" {
-			o.Fail("tool_call_id", "A tool's message says which call it answers.")
+			o.Fail("tool_call_id", "tool_call_id is required in a message with the role tool.")
 		}
 	}
 	o.Refuse("tool_calls", "tool_call_id", "function_call", "audio")
@@ -138,7 +138,7 @@ func decodeCall(o *object) (call model.ToolCall) {
 	call.ID = o.Text("id")
 	o.Only("type", `"function"`)
 	if o.Kind("function") == 0 || call.ID == "" {
-		o.Record(fault.Invalid(o.Path(), "A tool call has an id and a function."))
+		o.Record(fault.Invalid(o.Path(), "A tool call must have the fields id and function."))
 		return call
 	}
 	f := o.Object("function")
@@ -180,7 +180,7 @@ func (c *Chat) decodeSampling(o *object) {
 		most   float64
 	}{{"temperature", &c.req.Temperature, maxTemperature}, {"top_p", &c.req.TopP, 1}} {
 		if o.Into(f.member, f.to); *f.to != nil && (**f.to < 0 || **f.to > f.most) {
-			o.Fail(f.member, "%s is a number from 0 to %v.", f.member, f.most)
+			o.Fail(f.member, "%s must be a number from 0 to %v.", f.member, f.most)
 		}
 	}
 	c.req.FrequencyPenalty, c.req.PresencePenalty = draft.Penalty(o, "frequency_penalty"), draft.Penalty(o, "presence_penalty")
@@ -204,7 +204,7 @@ func (c *Chat) decodeStop(o *object) {
 		o.Fail("stop", "At most %d stop sequences are allowed.", maxStops)
 	}
 	if slices.Contains(c.req.Stop, "") {
-		o.Fail("stop", "A stop sequence can't be empty.")
+		o.Fail("stop", "A stop sequence must not be empty.")
 	}
 }
 
@@ -216,9 +216,9 @@ func (c *Chat) decodeBound(o *object) {
 		case !o.Into(member, &n):
 			continue
 		case n < 1:
-			o.Fail(member, "%s is at least 1; leave it out for the model's own bound.", member)
+			o.Fail(member, "%s must be at least 1; omit it to use the model's limit.", member)
 		case c.req.MaxOutputTokens != nil && *c.req.MaxOutputTokens != n:
-			o.Fail(member, "max_tokens is the old name of max_completion_tokens; they can't differ.")
+			o.Fail(member, "max_tokens and max_completion_tokens must be equal if both are set.")
 		}
 		c.req.MaxOutputTokens = &n
 	}
@@ -248,7 +248,7 @@ func (c *Chat) decodeStream(o *object) {
 		return
 	}
 	if !c.stream {
-		o.Fail("stream_options", "stream_options needs stream: true.")
+		o.Fail("stream_options", "stream_options requires stream: true.")
 	}
 	options := o.Object("stream_options")
 	options.Into("include_usage", &c.includeUsage)
@@ -295,9 +295,9 @@ const ignoredDetail = "messages.content.image_url.detail"
 func (c *Chat) decodeFilePart(part *object, kind string, m *draft.Message) {
 	switch {
 	case kind != "image_url" && kind != "file":
-		part.Fail("type", "A part of a message is text, image_url or file; %.64q is not supported.", kind)
+		part.Fail("type", "Content part type %.64q is not supported; use text, image_url or file.", kind)
 	case m.Role != "user" && m.Role != "tool":
-		part.Fail("type", "Only messages of the user and of tools can have images and files.")
+		part.Fail("type", "Images and files are only allowed in user and tool messages.")
 	}
 	if part.Err() != nil {
 		return

@@ -68,7 +68,7 @@ func ReadEmbed(o *strictjson.Object, v Vocabulary) (*Embed, error) {
 	return e, nil
 }
 
-const wantedInput = "input must be a text, or a list of texts."
+const wantedInput = "input must be a string or an array of strings."
 
 // decodeInput reads a text, a list of texts, a list of tokens, or a list of such lists.
 func (e *Embed) decodeInput(o *object, raw json.RawMessage, v Vocabulary) {
@@ -80,7 +80,7 @@ func (e *Embed) decodeInput(o *object, raw json.RawMessage, v Vocabulary) {
 		list = []json.RawMessage{raw} // one text, or one list of tokens
 	}
 	if len(list) == 0 || len(list) > model.MaxEmbedTexts {
-		o.Fail("input", "input must have 1 to %d texts; it has %d.", model.MaxEmbedTexts, len(list))
+		o.Fail("input", "input must contain 1 to %d strings, got %d.", model.MaxEmbedTexts, len(list))
 		return
 	}
 	e.req.Texts = make([]string, len(list))
@@ -105,7 +105,9 @@ func (e *Embed) textOf(o *object, raw json.RawMessage, v Vocabulary) string {
 			return text
 		}
 	}
-	o.Fail("input", "input has tokens, which can't be read for the model %q; send texts. (LangChain for Python does with check_embedding_ctx_length=False.)", e.req.ModelRef)
+	o.Fail("input",
+		"Token arrays are not supported as input for the model %q; send strings. In LangChain for Python, set "+
+			"check_embedding_ctx_length=False.", e.req.ModelRef)
 	return ""
 }
 

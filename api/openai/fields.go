@@ -13,7 +13,7 @@ type object = strictjson.Object
 func modelName(o *object) string {
 	name := o.Text("model")
 	if name == "" {
-		o.Fail("model", "Name the model; GET /v1/models lists those there are.")
+		o.Fail("model", "model is required; see GET /v1/models for the available models.")
 	}
 	return name
 }

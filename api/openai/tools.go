@@ -21,7 +21,7 @@ func (c *Chat) decodeTools(o *object) {
 		}
 		t := decodeTool(raw)
 		if names[t.Name] {
-			raw.Fail("function.name", "Two tools are named %q.", t.Name)
+			raw.Fail("function.name", "Duplicate tool name %q; tool names must be unique.", t.Name)
 		}
 		names[t.Name] = true
 		c.req.Tools = append(c.req.Tools, t)
@@ -45,22 +45,24 @@ func validToolName(name string) bool {
 // decodeTool reads a tool that the client defines. Such a tool has no id, so its name serves as one.
 func decodeTool(o *object) (t model.Tool) {
 	if o.Text("type") != "function" {
-		o.Fail("type", "%s is function.", o.Name("type"))
+		o.Fail("type", "%s must be \"function\".", o.Name("type"))
 	}
 	if o.Kind("function") == 0 && o.Kind("name") != 0 {
-		o.Fail("function", "%s has the flat form of Responses; in a chat, name and parameters are inside function.", o.Path())
+		o.Fail("function",
+			"%s uses the Responses API format; for chat completions, name and parameters must be nested under \"function\".",
+			o.Path())
 	}
 	f := o.Object("function")
 	t.Name = f.Text("name")
 	t.Description = f.Text("description")
 	f.Into("strict", &t.Strict)
 	if !validToolName(t.Name) {
-		f.Fail("name", "A function's name has 1 to 64 letters, digits, '_' and '-'.")
+		f.Fail("name", "The function name must be 1 to 64 characters of [A-Za-z0-9_-].")
 	}
 	t.ID, t.Cache = t.Name, cmp.Or(cacheTTL(o), cacheTTL(f))
 	if parameters, ok := f.Take("parameters"); ok {
 		if parameters[0] != '{' {
-			f.Fail("parameters", "%s is a JSON Schema, an object.", f.Name("parameters"))
+			f.Fail("parameters", "%s must be a JSON Schema object.", f.Name("parameters"))
 		}
 		t.InputSchema = parameters
 	}
@@ -78,7 +80,7 @@ func (c *Chat) decodeChoice(o *object, names map[string]bool) {
 		case "auto", "none":
 		case "required":
 			if len(names) == 0 {
-				o.Fail("tool_choice", "tool_choice required needs tools.")
+				o.Fail("tool_choice", "tools must not be empty when tool_choice is \"required\".")
 			}
 		default:
 			o.Fail("tool_choice", "tool_choice must be auto, none or required, or name a function.")
@@ -89,6 +91,6 @@ func (c *Chat) decodeChoice(o *object, names map[string]bool) {
 	choice.Only("type", `"function"`)
 	f := choice.Object("function")
 	if f.Into("name", &c.req.ToolChoice); !names[c.req.ToolChoice] {
-		f.Fail("name", "tool_choice names the function %q, which is not among the tools.", c.req.ToolChoice)
+		f.Fail("name", "tool_choice refers to the function %q, which is not defined in tools.", c.req.ToolChoice)
 	}
 }

@@ -30,7 +30,7 @@ type history struct {
 
 func (h *history) reserve(n int64) error {
 	if h.size += n; h.size > maxHistory {
-		return fault.New(fault.PayloadTooLarge, "The stored conversation is larger than %d bytes; begin a new one.", maxHistory).
+		return fault.New(fault.PayloadTooLarge, "The stored conversation exceeds %d bytes; start a new conversation.", maxHistory).
 			With("limit", maxHistory)
 	}
 	return h.hold(n)
@@ -44,7 +44,8 @@ func (h *history) read(responseID string, withInput bool) (items []json.RawMessa
 	}
 	region := h.bound.Region
 	if h.bound, err = h.bound.Join(c.Bound); err != nil {
-		return nil, nil, fault.New(fault.Conflict, "The call is bound to the region %s, and the response to %s.",
+		return nil, nil, fault.New(fault.Conflict,
+			"Region mismatch: the request is restricted to %s, but the stored response is restricted to %s.",
 			region, c.Bound.Region)
 	}
 	var response struct {
@@ -96,7 +97,7 @@ func (h *history) item(id string) (json.RawMessage, error) {
 	}
 	n, err := strconv.Atoi(position)
 	if err != nil || n < 0 || n >= len(items) {
-		return nil, fault.New(fault.NotFound, "There is no such item.")
+		return nil, fault.New(fault.NotFound, "Item not found.")
 	}
 	if !known {
 		return items[n], nil

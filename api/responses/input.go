@@ -36,7 +36,7 @@ func (x *exchange) decodeInput(o *object, stored *history) {
 		}
 	}
 	if x.req.Messages = d.end(); len(x.req.Messages) == 0 {
-		o.Fail("input", "input is a text, or a list with at least one message.")
+		o.Fail("input", "input must be a string or an array with at least one message.")
 	}
 	for i := range x.req.Messages {
 		for j := range x.req.Messages[i].ToolCalls {
@@ -95,7 +95,7 @@ func (d *inputDecoder) item(o *object) {
 		d.ignore(o, kind)
 		return
 	default:
-		o.Fail("type", "Items of the type %.64q are not supported.", kind)
+		o.Fail("type", "Item type %.64q is not supported.", kind)
 	}
 	d.ignoreRest(o)
 }
@@ -107,7 +107,7 @@ func (d *inputDecoder) message(o *object) {
 		m.Role = "system"
 	case "system", "user", "assistant":
 	default:
-		o.Fail("role", "%s is system, developer, user or assistant.", o.Name("role"))
+		o.Fail("role", "%s must be system, developer, user or assistant.", o.Name("role"))
 	}
 	if m.Role != "assistant" {
 		d.content(o, "content", &m, "")
@@ -116,7 +116,7 @@ func (d *inputDecoder) message(o *object) {
 	}
 	phase := o.Text("phase")
 	if phase != "" && phase != commentary && phase != finalAnswer {
-		o.Fail("phase", "%s is commentary or final_answer.", o.Name("phase"))
+		o.Fail("phase", "%s must be commentary or final_answer.", o.Name("phase"))
 	}
 	d.content(o, "content", &d.assistant().Message, phase)
 }
@@ -183,11 +183,11 @@ func (d *inputDecoder) content(o *object, member string, m *draft.Message, phase
 			m.AddText(part.Text("refusal"), phase)
 		case "input_image", "input_file":
 			if m.Role != "user" && m.Role != "tool" {
-				part.Fail("type", "Only messages of the user and outputs of tools can have images and files.")
+				part.Fail("type", "Images and files are only allowed in user messages and tool outputs.")
 			}
 			m.AddFile(d.file(part, kind == "input_image"))
 		default:
-			part.Fail("type", "A part is a text, input_image or input_file; %.64q is not supported.", kind)
+			part.Fail("type", "Content part type %.64q is not supported; use a text part, input_image or input_file.", kind)
 		}
 		if d.ignoreRest(part); o.Err() != nil {
 			return

@@ -27,7 +27,7 @@ const maxIgnored = 10
 // decode reads the body of POST /v1/responses. Errors are recorded in o.
 func (x *exchange) decode(o *object, stored *history) {
 	if x.req.ModelRef = o.Text("model"); x.req.ModelRef == "" {
-		o.Fail("model", "Name the model; GET /v1/models lists those there are.")
+		o.Fail("model", "model is required; see GET /v1/models for the available models.")
 	}
 	x.req.RequestID = o.Text("request_id")
 	o.Into("stream", &x.stream)
@@ -86,7 +86,7 @@ func (x *exchange) decodeHints(o *object) {
 	var include []string
 	o.Into("include", &include)
 	if slices.Contains(include, "message.output_text.logprobs") {
-		o.Fail("include", "include can't have message.output_text.logprobs; leave it out.")
+		o.Fail("include", "message.output_text.logprobs is not supported; remove it from \"include\".")
 	}
 	if slices.ContainsFunc(include, func(name string) bool { return name != "reasoning.encrypted_content" }) {
 		x.ignore(o, "include")
@@ -141,7 +141,7 @@ func (x *exchange) decodeFormat(o *object) {
 	case "json_schema":
 		format := schemaFormat{Name: o.RequiredText("name"), Description: o.Text("description")}
 		if o.Kind("schema") != '{' {
-			o.Fail("schema", "%s is a JSON Schema, an object.", o.Name("schema"))
+			o.Fail("schema", "%s must be a JSON Schema object.", o.Name("schema"))
 			return
 		}
 		format.Schema, _ = o.Take("schema")
@@ -160,7 +160,7 @@ func (x *exchange) decodeMetadata(o *object) {
 		fits = fits && utf8.RuneCountInString(key) <= maxMetadataKey && utf8.RuneCountInString(value) <= maxMetadataValue
 	}
 	if !fits {
-		o.Fail("metadata", "metadata has at most %d keys of %d characters, with values of %d characters.",
+		o.Fail("metadata", "metadata must have at most %d keys, with at most %d characters per key and %d per value.",
 			maxMetadata, maxMetadataKey, maxMetadataValue)
 	}
 }

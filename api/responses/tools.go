@@ -86,10 +86,12 @@ func (x *exchange) decodeNamespace(o *object, first int) {
 func toolName(o *object) string {
 	name := o.Text("name")
 	if name == "" && (o.Kind("function") == '{' || o.Kind("custom") == '{') {
-		o.Fail("name", "%s has the nested form of chat completions; in Responses, name and the other fields are beside type.", o.Path())
+		o.Fail("name",
+			"%s uses the nested chat completions format; in the Responses API, name and the other fields must be at the same "+
+				"level as type.", o.Path())
 	}
 	if name == "" || len(name) > maxName {
-		o.Fail("name", "%s has 1 to %d bytes.", o.Name("name"), maxName)
+		o.Fail("name", "%s must be 1 to %d bytes.", o.Name("name"), maxName)
 	}
 	return name
 }
@@ -98,7 +100,7 @@ func toolName(o *object) string {
 // if that came before first, where the present list begins.
 func (x *exchange) decodeTool(o *object, kind, namespace, preface string, first int) {
 	if kind != "function" && kind != "custom" {
-		o.Fail("type", "%s is function, custom or namespace; %.64q is not supported.", o.Name("type"), kind)
+		o.Fail("type", "%s must be function, custom or namespace; %.64q is not supported.", o.Name("type"), kind)
 	}
 	origin := toolOrigin{namespace: namespace, name: toolName(o), custom: kind == "custom"}
 	if o.Err() != nil {
@@ -111,13 +113,13 @@ func (x *exchange) decodeTool(o *object, kind, namespace, preface string, first 
 	} else {
 		o.Into("strict", &t.Strict)
 		if t.InputSchema, _ = o.Take("parameters"); t.InputSchema != nil && t.InputSchema[0] != '{' {
-			o.Fail("parameters", "%s is a JSON Schema, an object.", o.Name("parameters"))
+			o.Fail("parameters", "%s must be a JSON Schema object.", o.Name("parameters"))
 		}
 	}
 	x.ignoreRest(o)
 	switch i := x.findTool(name); {
 	case i >= first, i >= 0 && x.tools[i] != origin:
-		o.Fail("name", "Two tools are named %q.", name)
+		o.Fail("name", "Duplicate tool name %q; tool names must be unique.", name)
 	case i >= 0:
 		x.req.Tools[i] = t
 	case len(x.tools) == maxTools:
@@ -138,7 +140,7 @@ func grammarOf(tool *object) string {
 	case "grammar":
 		return "The argument input must match this " + o.RequiredText("syntax") + " grammar:\n" + o.RequiredText("definition")
 	default:
-		o.Fail("type", "%s is text or grammar.", o.Name("type"))
+		o.Fail("type", "%s must be text or grammar.", o.Name("type"))
 	}
 	return ""
 }
@@ -175,7 +177,7 @@ func (x *exchange) decodeMode(o *object, member string) {
 	case "", "auto", "none":
 	case "required":
 		if len(x.tools) == 0 {
-			o.Fail(member, "%s required needs a function or a custom tool.", o.Name(member))
+			o.Fail(member, "When %s is \"required\", tools must contain a function or a custom tool.", o.Name(member))
 		}
 	default:
 		o.Fail(member, "%s must be auto, none or required.", o.Name(member))
@@ -185,11 +187,11 @@ func (x *exchange) decodeMode(o *object, member string) {
 // chosenTool returns the name under which models see the tool that o refers to.
 func (x *exchange) chosenTool(o *object, kind string) string {
 	if kind != "function" && kind != "custom" {
-		o.Fail("type", "%s is function or custom; %.64q is not supported.", o.Name("type"), kind)
+		o.Fail("type", "%s must be function or custom; %.64q is not supported.", o.Name("type"), kind)
 	}
 	name := toolOrigin{namespace: o.Text("namespace"), name: toolName(o)}.modelName()
 	if o.Err() == nil && x.findTool(name) < 0 {
-		o.Fail("name", "tool_choice names %q, which is not among the tools.", name)
+		o.Fail("name", "tool_choice refers to %q, which is not defined in tools.", name)
 	}
 	return name
 }

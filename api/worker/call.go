@@ -49,7 +49,7 @@ func (c *call) make() (r client.Resolve) {
 	defer cancel()
 	defer func() {
 		if p := recover(); p != nil {
-			r = client.Resolve{Error: &client.CallError{Code: unknown, Message: "The program that serves the tool failed in a way it did not expect."}}
+			r = client.Resolve{Error: &client.CallError{Code: unknown, Message: "The tool worker failed unexpectedly."}}
 			c.w.o.Report(Event{Call: &c.FetchedCall, What: Retrying, Err: fmt.Errorf("the function panicked: %v", p)})
 		}
 	}()
@@ -71,11 +71,11 @@ func outcomeOf(ctx context.Context, output json.RawMessage, err error) client.Re
 	case err == nil && json.Valid(output):
 		return client.Resolve{Output: output}
 	case err == nil:
-		return client.Resolve{Error: &client.CallError{Message: "The tool gave an output that is no JSON."}}
+		return client.Resolve{Error: &client.CallError{Message: "The tool's output is not valid JSON."}}
 	case ok:
 		return client.Resolve{Error: &client.CallError{Code: coded.Code, Message: cut(coded.Message)}}
 	case ctx.Err() != nil:
-		return client.Resolve{Error: &client.CallError{Code: unknown, Message: "The call was stopped before it had ended."}}
+		return client.Resolve{Error: &client.CallError{Code: unknown, Message: "The call was stopped before it finished."}}
 	}
 	return client.Resolve{Error: &client.CallError{Message: cut(err.Error())}}
 }
@@ -96,7 +96,7 @@ func (c *call) deliver(r client.Resolve) {
 			r.Images = nil
 			continue
 		case refused && r.Output != nil && !passing(err): // too long, for example
-			r.Output, r.Error = nil, &client.CallError{Message: cut("The tool's output was refused: " + coded.Message)}
+			r.Output, r.Error = nil, &client.CallError{Message: cut("The tool's output was rejected: " + coded.Message)}
 			continue
 		case !passing(err):
 			c.w.o.Report(Event{Call: &c.FetchedCall, What: Canceled, Err: err})

@@ -70,7 +70,7 @@ const (
 )
 
 // ErrCanceled is the cause with which the context of a call ends when nobody waits for its result any more.
-var ErrCanceled = errors.New("nobody waits for the result of this call any more")
+var ErrCanceled = errors.New("the result of this call is no longer needed")
 
 var errStopping = errors.New("the worker is stopping")
 
@@ -175,7 +175,7 @@ func (w *worker) fetch(ctx, working context.Context) error {
 }
 
 // errAgain ends a fetch that waits although the worker could say or take more than when it began.
-var errAgain = errors.New("worker: fetch again")
+var errAgain = errors.New("worker: the fetch must be retried")
 
 // ask makes one fetch. It is given up when the worker begins to stop, when its offers change and, if it asks for no new calls, when a call has
 // ended.

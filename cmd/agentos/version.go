@@ -88,7 +88,7 @@ func stampedStoreVersion() (int, error) {
 	}
 	v, err := strconv.Atoi(storeVersion)
 	if err != nil || v < 1 {
-		return 0, fmt.Errorf("this binary was built with the store version %q, which is none", storeVersion)
+		return 0, fmt.Errorf("this binary was built with an invalid store version %q", storeVersion)
 	}
 	return v, nil
 }

@@ -103,7 +103,7 @@ func refuseCard(reason, format string, args ...any) error {
 func FetchCard(ctx context.Context, o Options) (*Card, error) {
 	base, err := url.Parse(o.URL)
 	if err != nil {
-		return nil, fault.Invalid("tool.config.url", "The url is invalid.").Because(err)
+		return nil, fault.Invalid("tool.config.url", "config.url must be a valid URL.").Because(err)
 	}
 	places := []*url.URL{base}
 	if !strings.HasSuffix(base.Path, ".json") { // agents before version 0.3 have the second name
@@ -225,7 +225,8 @@ func (o *Options) choose(endpoints []endpoint) (*endpoint, error) {
 		}
 	}
 	return nil, cmp.Or(refusal, refuseCard("card_unsupported",
-		"The agent card has no supported interface: JSONRPC (version 1.0 or 0.3) or HTTP+JSON (1.0) at an absolute URL."))
+		"The agent card has no supported interface; it must list JSONRPC (version 1.0 or 0.3) or HTTP+JSON (1.0) with an "+
+			"absolute URL."))
 }
 
 func errOtherHost(verb string, target *url.URL) error {

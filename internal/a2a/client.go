@@ -165,7 +165,7 @@ func (c *Client) call(do func(transport, a2aclient.ServiceParams) (sdk.SendMessa
 	task := taskOf(result)
 	if len(task.ID) > maxID || len(task.ContextID) > maxID || task.ID == "" && !task.State.Final() ||
 		c.card.Binding == rest && !pathSegment(task.ID) {
-		return nil, c.translate(target.Host, errors.New("the id of its task or context is unusable"))
+		return nil, c.translate(target.Host, errors.New("invalid task id or context id"))
 	}
 	return task, nil
 }
@@ -175,14 +175,14 @@ func (c *Client) translate(host string, err error) error {
 	if _, coded := errors.AsType[*fault.Error](err); coded {
 		return err
 	}
-	said := cmp.Or(c.o.Quote([]byte(err.Error())), "no reason")
+	said := cmp.Or(c.o.Quote([]byte(err.Error())), "no reason given")
 	_, ofProtocol := errors.AsType[*sdk.Error](err)
 	switch {
 	case !ofProtocol:
 		return fault.New(fault.Unavailable, "The response of %.200s violates the A2A protocol: %s", host, said).
 			With("service", host).Because(ErrBadResponse)
 	case errors.Is(err, sdk.ErrTaskNotFound):
-		return fault.New(fault.NotFound, "%.200s doesn't know the task.", host).With("state", "unknown")
+		return fault.New(fault.NotFound, "Task not found at %.200s.", host).With("state", "unknown")
 	case errors.Is(err, sdk.ErrInternalError), errors.Is(err, sdk.ErrServerError), errors.Is(err, sdk.ErrInvalidAgentResponse):
 		return fault.New(fault.Unavailable, "%.200s failed: %s", host, said).With("service", host)
 	}

@@ -22,7 +22,7 @@ const (
 
 var (
 	// ErrUnsent is in the chain of an error if the request never had a connection.
-	ErrUnsent = errors.New("a2a: nothing was sent")
+	ErrUnsent = errors.New("a2a: the request was not sent")
 	// ErrBadResponse is in the chain of an error if the response was too large or violated the protocol.
 	ErrBadResponse = errors.New("a2a: bad response")
 
@@ -68,7 +68,7 @@ func (o *Options) do(request *http.Request, limit int64) (*http.Response, []byte
 	coded, isCoded := errors.AsType[*fault.Error](err)
 	switch {
 	case int64(len(body)) > limit:
-		return nil, nil, fault.New(fault.Unavailable, "The response of %.200s is larger than %d bytes.", host, limit).
+		return nil, nil, fault.New(fault.Unavailable, "The response from %.200s exceeds %d bytes.", host, limit).
 			With("service", host).Because(errTooLarge)
 	case err == nil:
 		return response, body, nil
@@ -87,7 +87,7 @@ func (o *Options) statusError(host string, response *http.Response, body []byte)
 	var err *fault.Error
 	switch status := response.StatusCode; {
 	case status == http.StatusTooManyRequests:
-		err = fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(safehttp.RetryAfter(response.Header))
+		err = fault.New(fault.RateLimited, "%.200s is rate limiting requests.", host).After(safehttp.RetryAfter(response.Header))
 	case status == http.StatusRequestTimeout || status >= 500:
 		err = fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).With("service", host).
 			Because(excerpt.New(response.Request, body))

@@ -112,11 +112,13 @@ func (c *Client) unsent(test string) error {
 	case err != nil:
 		return err
 	case suppressed:
-		return &UndeliveredError{"Alertmanager has the alert, but a silence or an inhibition keeps it back.", "end the silence, or change it so that it leaves out AgentOSTest"}
+		return &UndeliveredError{"Alertmanager received the alert, but a silence or an inhibition suppressed it.", "expire the silence, or change it to exclude AgentOSTest"}
 	}
 	return &UndeliveredError{
-		fmt.Sprintf("Alertmanager has the alert for %s, but made no notification in time.", strings.Join(receivers, ", ")),
-		"give the receiver an email_configs, and wait for longer than group_wait with --timeout; if group_by leaves out job, for longer than group_interval",
+		fmt.Sprintf("Alertmanager routed the alert to %s, but sent no notification before the timeout.",
+			strings.Join(receivers, ", ")),
+		"add email_configs to the receiver, and set --timeout above group_wait (or above group_interval, if group_by " +
+			"doesn't include job)",
 	}
 }
 
@@ -145,7 +147,7 @@ func (c *Client) attempts(ctx context.Context) (map[string]attempts, error) {
 			all[string(m[2])] = now
 		}
 		if len(all) == 0 {
-			return nil, fmt.Errorf("%s has no metrics of an Alertmanager", c.URL)
+			return nil, fmt.Errorf("no Alertmanager metrics found at %s", c.URL)
 		}
 	}
 	return all, nil
@@ -170,7 +172,7 @@ func (c *Client) state(ctx context.Context, test string) (receivers []string, su
 		Status    struct{ State string }
 	}
 	if err := json.Unmarshal(text, &alerts); err != nil {
-		return nil, false, fmt.Errorf("alerts of %s: %w", c.URL, err)
+		return nil, false, fmt.Errorf("failed to read alerts from %s: %w", c.URL, err)
 	}
 	for _, a := range alerts {
 		suppressed = suppressed || a.Status.State == "suppressed"

@@ -22,7 +22,8 @@ type mailConfig struct {
 // explain says why a notification failed, as far as that can be seen from outside.
 func (c *Client) explain(ctx context.Context, integration string) error {
 	e := &UndeliveredError{
-		fmt.Sprintf("Alertmanager could not send the notification (%s).", integration), "its log says why: journalctl -u prometheus-alertmanager",
+		fmt.Sprintf("Alertmanager could not send the notification (%s).", integration), "check Alertmanager's log: " +
+			"journalctl -u prometheus-alertmanager",
 	}
 	if integration != "email" {
 		return e
@@ -78,17 +79,19 @@ func (m *mailConfig) fault(ctx context.Context) (why, hint string) {
 	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
 	client, err := smtp.NewClient(conn, host)
 	if err != nil {
-		return fmt.Sprintf("%s doesn't greet like a mail server: %v.", m.Smarthost, err), "correct smtp_smarthost in Alertmanager's configuration"
+		return fmt.Sprintf("%s did not send a valid SMTP greeting: %v.",
+			m.Smarthost, err), "correct smtp_smarthost in Alertmanager's configuration"
 	}
 	defer client.Close()
 	secure, _ := client.Extension("STARTTLS")
 	login, _ := client.Extension("AUTH")
 	switch {
 	case !secure && (m.RequireTLS == nil || *m.RequireTLS):
-		return fmt.Sprintf("%s offers no STARTTLS, on which Alertmanager insists unless told otherwise.", m.Smarthost),
-			"give the mail server a certificate, or, on your own machine or network, set smtp_require_tls: false"
+		return fmt.Sprintf("%s does not support STARTTLS, which Alertmanager requires by default.", m.Smarthost),
+			"enable TLS on the mail server, or set smtp_require_tls: false if the server is on your own machine or network"
 	case m.Username != "" && !login && !secure:
-		return fmt.Sprintf("%s offers no AUTH, but the configuration has a user name.", m.Smarthost), "leave out smtp_auth_username, or use the port for clients, 587"
+		return fmt.Sprintf("%s does not support AUTH, but smtp_auth_username is set.",
+			m.Smarthost), "remove smtp_auth_username, or use the submission port 587"
 	}
 	return "", ""
 }

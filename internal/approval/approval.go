@@ -55,8 +55,9 @@ func CheckArguments(unknown []Member, input json.RawMessage) error {
 	}
 	for _, m := range unknown {
 		if m.carriesArguments(names) {
-			return fault.Invalid(m.Path, "%.200q would be ignored, so the call was not approved. "+
-				"To change its arguments, send all of them as the resolve's \"input\".", m.Path)
+			return fault.Invalid(m.Path,
+				"The call was not approved because the field %.200q is not supported. To edit the call's arguments, send all of "+
+					"them in resolve.input.", m.Path)
 		}
 	}
 	return nil

@@ -28,14 +28,15 @@ func (b Bindings) UsesOrigin() bool { return slices.Contains(slices.Collect(maps
 // Validate checks the names and the sources.
 func (b Bindings) Validate() error {
 	if len(b) > maxBindings {
-		return fault.Invalid("tool.bind", "At most %d arguments can be bound.", maxBindings)
+		return fault.Invalid("tool.bind", "tool.bind must have at most %d arguments.", maxBindings)
 	}
 	for _, name := range b.Names() {
 		if name == "" || len(name) > maxName {
-			return fault.Invalid("tool.bind", "The name of a bound argument has 1 to %d bytes.", maxName)
+			return fault.Invalid("tool.bind", "Argument names in tool.bind must be 1 to %d bytes.", maxName)
 		}
 		if !slices.Contains([]string{UserID, PrincipalID, Partner, Origin}, b[name]) {
-			return fault.Invalid("tool.bind."+name, "%.64q is no source; bind %s to user_id, principal_id, partner or origin.", b[name], name)
+			return fault.Invalid("tool.bind."+name,
+				"Invalid source %.64q; the argument %s must be bound to user_id, principal_id, partner or origin.", b[name], name)
 		}
 	}
 	return nil
@@ -53,7 +54,7 @@ func (b Bindings) Declared(schema json.RawMessage) (declared Bindings, err error
 			continue
 		}
 		if declared[name] = b[name]; !takesString(property) {
-			err = fault.Invalid("tool.bind."+name, "The argument %s can't be bound, because it isn't a string.", name)
+			err = fault.Invalid("tool.bind."+name, "The argument %s must have the type string to be used in tool.bind.", name)
 		}
 	}
 	return declared, err
@@ -118,7 +119,7 @@ func (b Bindings) Hide(schema json.RawMessage) json.RawMessage {
 func (b Bindings) free(object json.RawMessage) ([]rawjson.Member, error) {
 	members, err := rawjson.Members(object)
 	if err != nil {
-		return nil, fault.Invalid("arguments", "The arguments are not a JSON object.")
+		return nil, fault.Invalid("arguments", "The arguments must be a JSON object.")
 	}
 	return slices.DeleteFunc(members, func(m rawjson.Member) bool { return b.covers(m.Name) }), nil
 }
@@ -155,7 +156,8 @@ func (b Bindings) Keep(edit, input json.RawMessage) (json.RawMessage, error) {
 	_, _ = json.Unmarshal(edit, &edited), json.Unmarshal(input, &bound)
 	for name, value := range edited {
 		if b.covers(name) && (bound[name] == nil || rawjson.TextOrRaw(value) != rawjson.TextOrRaw(bound[name])) {
-			return nil, fault.Invalid("resolve.input", "The argument %.64s is bound to the caller, and can't be edited.", name)
+			return nil, fault.Invalid("resolve.input", "The argument %.64s is set from the caller's identity, and can't be edited.",
+				name)
 		}
 	}
 	for _, name := range b.Names() {

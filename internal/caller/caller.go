@@ -43,7 +43,7 @@ var qualified = regexp.MustCompile(`@[^@/]+/[^@/]+$`)
 
 // ErrUnknown returns the error for a call that needs a caller and has none.
 func ErrUnknown() error {
-	return fault.New(fault.Forbidden, "The tool needs to know its caller, who can't be determined.")
+	return fault.New(fault.Forbidden, "The tool requires the caller's identity, which could not be determined.")
 }
 
 // value returns the value of a source, or fault.Forbidden if the run has none. c may be nil.
@@ -54,9 +54,9 @@ func (c *Caller) value(source string) (string, error) {
 	partner := c.TrustDomain + "/" + c.TenantID
 	switch own := c.TrustDomain == ""; {
 	case source == UserID && c.UserID == "":
-		return "", fault.New(fault.Forbidden, "The tool needs the run's user, and the run has no context.user_id.")
+		return "", fault.New(fault.Forbidden, "The tool requires context.user_id, which is not set on this run.")
 	case source == UserID && own && qualified.MatchString(c.UserID):
-		return "", fault.New(fault.Forbidden, "The run's context.user_id has the form that is reserved for partners' users.")
+		return "", fault.New(fault.Forbidden, "The run's context.user_id must not use the format reserved for partners' users.")
 	case source == UserID && own:
 		return c.UserID, nil
 	case source == UserID:
@@ -70,5 +70,5 @@ func (c *Caller) value(source string) (string, error) {
 	case (source == Partner || source == Origin) && !own:
 		return partner, nil
 	}
-	return "", fault.New(fault.Forbidden, "The tool serves only partners, and the run is this organisation's own.")
+	return "", fault.New(fault.Forbidden, "The tool can only be called in runs sent by a partner organisation.")
 }

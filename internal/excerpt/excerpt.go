@@ -72,5 +72,5 @@ func Quote(text string) string {
 	if text == "" {
 		return ""
 	}
-	return " It answered: " + Line(text)
+	return " Response: " + Line(text)
 }

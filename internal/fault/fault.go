@@ -153,7 +153,8 @@ func Of(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
-	return &Error{Code: Internal, Message: "The node failed in a way it did not expect; try again, and give the correlation id to the operator if it stays.", Err: err}
+	return &Error{Code: Internal, Message: "Internal error; retry the request. If the error persists, give the " +
+		"correlation id to the operator.", Err: err}
 }
 
 // CodeOf returns the code of err, Internal if err has none, and "" for nil.

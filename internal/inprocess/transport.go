@@ -26,7 +26,7 @@ var errAborted = errors.New("inprocess: the response was cut off")
 // RoundTrip implements http.RoundTripper.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if path.Clean(r.URL.Path) != r.URL.Path { // an id such as ../runs would lead to another call than the caller means
-		return nil, fault.Invalid("path", "This is no id: it may only have the characters A-Z a-z 0-9 . _ -")
+		return nil, fault.Invalid("path", "Invalid id in the path; an id must contain only the characters [A-Za-z0-9._-].")
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	in := r.Clone(ctx)

@@ -41,7 +41,7 @@ func (s *Session) explain(ctx context.Context, x *exchange, err error, what stri
 		return fault.New(fault.Unavailable, "%.200s %s.", s.host, fmt.Sprintf(format, args...)).With("service", s.host).Because(err)
 	}
 	if x.exceeded.Load() {
-		return unavailable("could not %s: it sends too much", what)
+		return unavailable("could not %s: the response is too large", what)
 	}
 	if wire, ok := errors.AsType[*jsonrpc.Error](err); ok && wire.Code != rejected {
 		code, data := fault.InvalidRequest, ""
@@ -57,14 +57,14 @@ func (s *Session) explain(ctx context.Context, x *exchange, err error, what stri
 		error
 		Timeout() bool
 	}](err); ok && timeout.Timeout() {
-		return fault.New(fault.Timeout, "%.200s did not answer in time.", s.host).Because(err)
+		return fault.New(fault.Timeout, "The request to %.200s timed out.", s.host).Because(err)
 	}
 	why := safehttp.CertificateTrouble(err)
 	if dial, ok := errors.AsType[*net.OpError](err); why != "" || ok && dial.Op == "dial" {
 		return unavailable("could not be reached%s", why)
 	}
 	if status := x.status.Load(); status >= 300 {
-		return unavailable("could not %s: it answered with status %d, or doesn't speak the protocol", what, status)
+		return unavailable("could not %s: it returned status %d and may not be an MCP server", what, status)
 	}
-	return unavailable("could not %s: it broke off, or doesn't speak the protocol", what)
+	return unavailable("could not %s: the connection was interrupted, or the response is not valid MCP", what)
 }

@@ -134,7 +134,7 @@ func (s *Session) elicit(ctx context.Context, call *openCall, params *sdk.Elicit
 	admitted, leave := s.calls.admit()
 	defer leave()
 	if !admitted {
-		return nil, &jsonrpc.Error{Code: jsonrpc.CodeInvalidRequest, Message: "too many questions are open"}
+		return nil, &jsonrpc.Error{Code: jsonrpc.CodeInvalidRequest, Message: "too many pending questions"}
 	}
 	canceled := &sdk.ElicitResult{Action: "cancel"}
 	if call == nil {
@@ -188,7 +188,8 @@ func (s *Session) answer(ctx context.Context, name string, answer *sdk.ElicitRes
 	}
 	o.mu.Unlock()
 	if q == nil {
-		return Result{}, fault.New(fault.Unavailable, "The connection to %.200s was lost while its question waited for the answer.", s.host).
+		return Result{}, fault.New(fault.Unavailable,
+			"The connection to %.200s was lost while the server was waiting for an answer to its question.", s.host).
 			With("service", s.host)
 	}
 	q.answer <- answer

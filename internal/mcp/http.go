@@ -42,7 +42,8 @@ func (s *Session) roundTrip(req *http.Request) (*http.Response, error) {
 	case x.exceeded.Load() && !post:
 		return nil, errTooMuch
 	case s.sse && !sameOrigin(req.URL, s.o.URL): // the server chooses this address, and would get the credentials sent there
-		return nil, fault.New(fault.Forbidden, "%.200s names an address for messages that belongs to another origin.", s.host)
+		return nil, fault.New(fault.Forbidden, "%.200s returned a message endpoint on a different origin, which is not allowed.",
+			s.host)
 	case s.sse && post && s.sseBudget.Load() < maxSSEBudget:
 		s.sseBudget.Add(MaxMessage)
 	}
@@ -144,9 +145,9 @@ func refusal(req *http.Request, resp *http.Response) error {
 	host, status := req.URL.Host, resp.StatusCode
 	switch {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		return fault.New(fault.InvalidRequest, "%.200s refuses the credentials with status %d.", host, status).With("status", status)
+		return fault.New(fault.InvalidRequest, "%.200s rejected the credentials with status %d.", host, status).With("status", status)
 	case status == http.StatusTooManyRequests:
-		return fault.New(fault.RateLimited, "%.200s asks for fewer calls.", host).After(safehttp.RetryAfter(resp.Header))
+		return fault.New(fault.RateLimited, "%.200s is rate limiting requests.", host).After(safehttp.RetryAfter(resp.Header))
 	case status >= 500:
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 2*excerpt.MaxBytes)) // as far as it goes
 		sent := cmp.Or(resp.Request, req)                                    // with its OAuth token
@@ -160,7 +161,7 @@ func emptyResponse(req *http.Request, status int) *http.Response {
 	return &http.Response{StatusCode: status, Header: http.Header{}, Body: http.NoBody, Request: req}
 }
 
-var errTooMuch = errors.New("mcp: the server sends too much")
+var errTooMuch = errors.New("mcp: the server's response is too large")
 
 // limited limits a body to left bytes.
 type limited struct {

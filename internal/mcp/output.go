@@ -119,7 +119,7 @@ func (r *callResult) failure() string {
 	}
 	text := strings.ToValidUTF8(strings.Join(texts, "\n"), "\uFFFD")
 	if text == "" {
-		return "The tool failed without saying why."
+		return "The tool failed without an error message."
 	}
 	return truncate.WithEllipsis(text, maxFailure)
 }

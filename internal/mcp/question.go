@@ -48,7 +48,7 @@ type questionState struct {
 
 func (s *Session) errNoForm() error {
 	return fault.New(fault.UnsupportedCapability,
-		"%.200s asks for something other than the answer of a person to a form, which is not supported.", s.host).
+		"%.200s requested an unsupported kind of input; only forms for a person to fill in are supported.", s.host).
 		With("missing", []string{"mcp.input"})
 }
 
@@ -83,7 +83,7 @@ func (s *Session) newQuestion(requests sdk.InputRequestMap, state questionState)
 		q.State, err = json.Marshal(state)
 	}
 	if err != nil || len(q.Text)+len(q.Schema) > maxQuestion || len(q.State) > maxState {
-		return fault.New(fault.PayloadTooLarge, "%.200s asks a question that is too long.", s.host).Because(err)
+		return fault.New(fault.PayloadTooLarge, "The question from %.200s exceeds the size limit.", s.host).Because(err)
 	}
 	return q
 }
@@ -110,20 +110,20 @@ func defaultsOf(schema json.RawMessage) map[string]json.RawMessage {
 func (s *Session) Continue(ctx context.Context, name string, input, state, answer json.RawMessage) (Result, error) {
 	var asked questionState
 	if err := json.Unmarshal(state, &asked); err != nil || len(asked.Requests) == 0 {
-		return Result{}, fmt.Errorf("mcp: the state of a question is broken: %w", err)
+		return Result{}, fmt.Errorf("mcp: invalid saved state for a pending question: %w", err)
 	}
 	answers := map[string]json.RawMessage{asked.Requests[0]: answer}
 	if len(asked.Requests) > 1 {
 		clear(answers)
 		if err := json.Unmarshal(answer, &answers); err != nil {
-			return Result{}, fault.New(fault.InvalidRequest, "The answer is not an object with a member for each question.")
+			return Result{}, fault.New(fault.InvalidRequest, "The answer must be a JSON object with a field for each question.")
 		}
 	}
 	responses := make(sdk.InputResponseMap, len(asked.Requests))
 	for _, request := range asked.Requests {
 		fields, ok := decodeValue(answers[request]).(map[string]any)
 		if !ok {
-			return Result{}, fault.New(fault.InvalidRequest, "The answer is not an object, as the server wants it.")
+			return Result{}, fault.New(fault.InvalidRequest, "The answer to the MCP server's question must be a JSON object.")
 		}
 		for field, value := range asked.Defaults[request] {
 			if _, given := fields[field]; !given {

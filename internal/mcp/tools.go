@@ -53,7 +53,7 @@ func (s *Session) listTools(ctx context.Context, client *sdk.ClientSession) ([]T
 		params.Cursor = page.NextCursor
 	}
 	return nil, fault.New(fault.PayloadTooLarge,
-		"%s has more than %d tools, describes them in more than %d bytes, or lists them on more than %d pages.",
+		"The tool list of %s exceeds the limit of %d tools, %d bytes or %d pages.",
 		s.host, MaxTools, MaxMessage, maxPages)
 }
 

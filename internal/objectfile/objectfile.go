@@ -58,7 +58,7 @@ func Explain(err error) error {
 		if meant := strictjson.Nearest(field, known); meant != "" {
 			return fmt.Errorf("unknown field %q; did you mean %s?", field, meant)
 		}
-		return fmt.Errorf("unknown field %q; the fields there are %s", field, strings.Join(known, ", "))
+		return fmt.Errorf("unknown field %q; valid fields are %s", field, strings.Join(known, ", "))
 	}
 	if want, got, ok := strings.Cut(strings.TrimPrefix(invalid.Message, "Expected "), ", got "); ok {
 		return fmt.Errorf("%v can't be %s; expected %s", invalid.Details["field"], strings.TrimSuffix(got, "."), want)
@@ -66,14 +66,14 @@ func Explain(err error) error {
 	return fmt.Errorf("%v: %s", invalid.Details["field"], invalid.Message)
 }
 
-var errNoObject = errors.New("it is neither a JSON nor a YAML object")
+var errNoObject = errors.New("not a valid JSON or YAML object")
 
 // Unreadable returns the error for a text that is neither JSON nor YAML, with its cause, if there is one, and with the mistake that
 // often is behind it.
 func Unreadable(text []byte, cause error) error {
 	err := errNoObject
 	if cause != nil && strings.Contains(cause.Error(), "unknown anchor") { // its name may be a secret
-		err = fmt.Errorf("%w: a value begins with *, and there is no such anchor", err)
+		err = fmt.Errorf("%w: a value that begins with * refers to an unknown YAML anchor", err)
 	} else if cause != nil {
 		err = fmt.Errorf("%w: %w", err, cause)
 	}
@@ -85,7 +85,7 @@ func Unreadable(text []byte, cause error) error {
 		case bytes.HasPrefix(unindented, []byte("```")):
 			return fmt.Errorf("%w; line %d is a Markdown fence", err, number)
 		case bytes.HasPrefix(unindented, []byte("//")):
-			return fmt.Errorf("%w; line %d begins with //, but comments begin with # in YAML, and JSON has none", err, number)
+			return fmt.Errorf("%w; line %d begins with //, which is not a valid comment (use # in YAML)", err, number)
 		case bytes.Contains(line, []byte(":\u00a0")):
 			return fmt.Errorf("%w; line %d has a no-break space after a colon", err, number)
 		case bytes.Contains(line[:len(line)-len(unindented)], []byte("\t")) && text[0] != '{':
@@ -93,7 +93,7 @@ func Unreadable(text []byte, cause error) error {
 		}
 	}
 	if number := unquoted(text, cause); number > 0 {
-		return fmt.Errorf("%w; line %d has a text that needs quotes", err, number)
+		return fmt.Errorf("%w; line %d has a string that needs quotes", err, number)
 	}
 	return err
 }
@@ -131,9 +131,9 @@ func fromYAML(text []byte, noun string, t reflect.Type) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case len(roots) == 0:
-		return nil, errors.New("it is empty")
+		return nil, errors.New("the document is empty")
 	case len(roots) > 1:
-		return nil, fmt.Errorf("line %d begins a second YAML document; put each into a file of its own", roots[1].Line)
+		return nil, fmt.Errorf("line %d begins a second YAML document; use one file per document", roots[1].Line)
 	case roots[0].Kind != yaml.MappingNode:
 		return nil, Unreadable(text, nil)
 	}
@@ -161,11 +161,11 @@ func (w *writer) value(n *yaml.Node, t reflect.Type, depth int) error {
 	}
 	switch {
 	case depth > strictjson.MaxDepth:
-		return fmt.Errorf("line %d is nested more than %d deep", n.Line, strictjson.MaxDepth)
+		return fmt.Errorf("line %d exceeds the maximum nesting depth of %d", n.Line, strictjson.MaxDepth)
 	case n.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(n.ShortTag(), "!!"): // it may be a secret, so it isn't quoted
-		return fmt.Errorf("line %d has a YAML tag, which means nothing here; put a text that begins with ! in quotes", n.Line)
+		return fmt.Errorf("line %d has a YAML tag, which is not supported; quote strings that begin with !", n.Line)
 	case w.Len() > maxJSON:
-		return fmt.Errorf("it is longer than %d MiB with its aliases written out", maxJSON>>20)
+		return fmt.Errorf("the document exceeds %d MiB after expanding YAML aliases", maxJSON>>20)
 	}
 	switch n.Kind {
 	case yaml.AliasNode:
@@ -208,7 +208,7 @@ func (w *writer) object(n *yaml.Node, t reflect.Type, depth int) error {
 			name = name.Alias
 		}
 		if name.Kind != yaml.ScalarNode {
-			return fmt.Errorf("line %d has a name that is not text", name.Line)
+			return fmt.Errorf("line %d: a mapping key must be a string", name.Line)
 		}
 		w.Write(rawjson.Quote(name.Value))
 		w.WriteByte(':')
@@ -223,7 +223,7 @@ func (w *writer) object(n *yaml.Node, t reflect.Type, depth int) error {
 // merged returns the names and values of a mapping, with those that its "<<" members add.
 func merged(n *yaml.Node, depth int) ([]*yaml.Node, error) {
 	if depth > strictjson.MaxDepth {
-		return nil, fmt.Errorf("line %d is nested more than %d deep", n.Line, strictjson.MaxDepth)
+		return nil, fmt.Errorf("line %d exceeds the maximum nesting depth of %d", n.Line, strictjson.MaxDepth)
 	}
 	var own, added []*yaml.Node
 	for i := 0; i < len(n.Content); i += 2 {
@@ -241,7 +241,7 @@ func merged(n *yaml.Node, depth int) ([]*yaml.Node, error) {
 				source = source.Alias
 			}
 			if source.Kind != yaml.MappingNode {
-				return nil, fmt.Errorf("line %d merges what is not a mapping", source.Line)
+				return nil, fmt.Errorf("line %d: the value of a merge key (<<) must be a mapping", source.Line)
 			}
 			members, err := merged(source, depth+1)
 			if err != nil {
@@ -280,7 +280,7 @@ func (w *writer) scalar(n *yaml.Node, t reflect.Type) error {
 	case (tag == "!!int" || tag == "!!float") && n.Style&yaml.TaggedStyle == 0 && zeroPadded.MatchString(n.Value):
 		decimal, err := strconv.ParseInt(n.Value, 10, 64)
 		if err != nil || t == nil || t.Kind() < reflect.Int || t.Kind() > reflect.Float64 {
-			return fmt.Errorf("line %d: %s begins with 0; put a text in quotes, or leave the zeros out of a number", n.Line, n.Value)
+			return fmt.Errorf("line %d: %s has a leading zero; quote it if it is a string, or remove the leading zeros", n.Line, n.Value)
 		}
 		w.WriteString(strconv.FormatInt(decimal, 10))
 	default:
@@ -290,7 +290,7 @@ func (w *writer) scalar(n *yaml.Node, t reflect.Type) error {
 		}
 		raw, err := json.Marshal(v)
 		if err != nil {
-			return fmt.Errorf("line %d contains %s, which JSON can't express", n.Line, n.Value)
+			return fmt.Errorf("line %d contains %s, which can't be represented in JSON", n.Line, n.Value)
 		}
 		w.Write(raw)
 	}

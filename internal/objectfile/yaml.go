@@ -18,7 +18,7 @@ func YAML(value []byte) ([]byte, error) {
 		return nil, err
 	}
 	if len(roots) != 1 {
-		return nil, errors.New("objectfile: not one JSON value")
+		return nil, errors.New("objectfile: expected exactly one JSON value")
 	}
 	unquote(roots[0])
 	var encoded, safe bytes.Buffer

@@ -28,7 +28,7 @@ func startOf(pid int) (string, error) {
 	fields := strings.Fields(string(stat[end+1:]))
 	const state, start = 0, 19
 	if end < 0 || len(fields) <= start {
-		return "", fmt.Errorf("process: /proc/%d/stat can't be read: %q", pid, stat)
+		return "", fmt.Errorf("process: failed to parse /proc/%d/stat: %q", pid, stat)
 	}
 	if s := fields[state]; s == "Z" || s == "X" {
 		return "", ErrGone

@@ -19,7 +19,7 @@ func startOf(pid int) (string, error) {
 		return "", ErrGone
 	}
 	if err != nil {
-		return "", fmt.Errorf("process: ask ps for %d: %w", pid, err)
+		return "", fmt.Errorf("process: failed to run ps for pid %d: %w", pid, err)
 	}
 	state, start, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
 	if state == "" || strings.HasPrefix(state, "Z") {

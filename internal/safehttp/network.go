@@ -22,7 +22,7 @@ func ParseNetwork(s string) (Network, error) {
 	if at := strings.LastIndexByte(s, ':'); at > 0 && (strings.Count(s, ":") == 1 || strings.Contains(s[:at], "]")) {
 		n, err := strconv.ParseUint(s[at+1:], 10, 16)
 		if err != nil || n == 0 {
-			return Network{}, fmt.Errorf("%q is no port", s[at+1:])
+			return Network{}, fmt.Errorf("invalid port %q", s[at+1:])
 		}
 		text, port = s[:at], uint16(n)
 	}
@@ -32,13 +32,13 @@ func ParseNetwork(s string) (Network, error) {
 		prefix, err = netip.PrefixFrom(ip, ip.BitLen()), nil
 	}
 	if err != nil {
-		return Network{}, fmt.Errorf("%q is no network such as 10.1.0.0/16, 10.1.2.3:8080 or [fd12::]/48:8080", s)
+		return Network{}, fmt.Errorf("invalid network %q; use a form such as 10.1.0.0/16, 10.1.2.3:8080 or [fd12::]/48:8080", s)
 	}
 	if prefix != prefix.Masked() {
-		return Network{}, fmt.Errorf("%q has bits beyond its length; the network is %s", s, prefix.Masked())
+		return Network{}, fmt.Errorf("%q has host bits set; use %s", s, prefix.Masked())
 	}
 	if !slices.ContainsFunc(private, func(p netip.Prefix) bool { return p.Bits() <= prefix.Bits() && p.Contains(prefix.Addr()) }) {
-		return Network{}, fmt.Errorf("%q is not within a private network (%s)", s, join(private))
+		return Network{}, fmt.Errorf("%q must be within a private network (%s)", s, join(private))
 	}
 	return Network{Prefix: prefix, Port: port}, nil
 }

@@ -84,7 +84,7 @@ func New(o Options) *Client {
 				return http.ErrUseLastResponse
 			}
 			if len(via) > o.MaxRedirects {
-				return fault.New(fault.Unavailable, "The address redirects more than %d times.", o.MaxRedirects)
+				return fault.New(fault.Unavailable, "The request was redirected more than %d times.", o.MaxRedirects)
 			}
 			// Any header may hold a credential, which is for the first host and must stay encrypted.
 			if first := via[0].URL; req.URL.Host != first.Host || first.Scheme == "https" && req.URL.Scheme != "https" {
@@ -180,10 +180,10 @@ func (c *Client) Do(req *http.Request) (*http.Response, error) {
 
 func scheme(req *http.Request) error {
 	if req.URL == nil || req.URL.Host == "" || req.URL.Scheme != "http" && req.URL.Scheme != "https" {
-		return fault.Invalid("url", "Only http and https addresses are supported.")
+		return fault.Invalid("url", "The URL must use http or https.")
 	}
 	if req.URL.User != nil {
-		return fault.Invalid("url", "A URL with a password in it is not accepted.")
+		return fault.Invalid("url", "The URL must not contain a password.")
 	}
 	return nil
 }
@@ -201,7 +201,7 @@ func (b *bounded) Read(p []byte) (int, error) {
 		if n, err := b.ReadCloser.Read(one[:]); n == 0 {
 			return 0, err
 		}
-		return 0, fault.New(fault.PayloadTooLarge, "The answer is larger than %d bytes.", b.max)
+		return 0, fault.New(fault.PayloadTooLarge, "The response exceeds %d bytes.", b.max)
 	}
 	if int64(len(p)) > b.left {
 		p = p[:b.left]
@@ -229,11 +229,13 @@ func (o *Options) permit(network, address string, privately bool) error {
 		return nil
 	}
 	entry := Network{Prefix: netip.PrefixFrom(at.Addr(), at.Addr().BitLen()), Port: at.Port()}
-	return fault.New(fault.Forbidden, "%s is a private address, which this node connects to only if its operator allows it. For that, %s has to contain %s.", at, o.Setting, entry)
+	return fault.New(fault.Forbidden,
+		"Connections to the private address %s are blocked. To allow them, the operator must set %s to include %s.",
+		at, o.Setting, entry)
 }
 
 func refused() error {
-	return fault.New(fault.Forbidden, "The address is not one of the public internet; this node does not connect to it on anyone's behalf.")
+	return fault.New(fault.Forbidden, "The connection was blocked because the address is not a public internet address.")
 }
 
 // Trouble says in words what is wrong with a connection, such as "nothing listens at its address", or returns "" if it doesn't know. It names
@@ -248,23 +250,23 @@ func Trouble(err error) string {
 	var step *net.OpError
 	switch {
 	case errors.As(err, &step) && step.Op == "proxyconnect":
-		return "the proxy can't be used"
+		return "the proxy connection failed"
 	case errors.As(err, &name):
-		return "its host name can't be resolved"
+		return "the host name can't be resolved"
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "nothing listens at its address"
+		return "the connection was refused"
 	case errors.As(err, &unknown):
-		return "its certificate comes from an authority that isn't trusted here"
+		return "the certificate is signed by an unknown authority"
 	case errors.As(err, &other):
-		return "its certificate is for another name"
+		return "the certificate does not match the host name"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return "its certificate has expired, or isn't valid yet by this machine's clock"
+		return "the certificate has expired or is not yet valid, according to this machine's clock"
 	case errors.As(err, &invalid):
-		return "its certificate is not valid here"
+		return "the certificate is invalid"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, &plain):
-		return "it doesn't speak TLS"
+		return "the server does not use TLS"
 	case errors.As(err, &slow) && slow.Timeout():
-		return "it doesn't answer in time"
+		return "the connection timed out"
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
 		return "the connection was closed"
 	}

@@ -51,7 +51,7 @@ func Parse(text string) (Source, error) {
 	case !found || kind != "credential":
 		return Source{Path: text}, nil
 	case rest == "" || rest != filepath.Base(rest) || rest == "." || rest == "..":
-		return Source{}, fmt.Errorf("%q is no name of a credential", rest)
+		return Source{}, fmt.Errorf("invalid credential name %q", rest)
 	}
 	dir := os.Getenv(directory)
 	if dir == "" {
@@ -91,7 +91,7 @@ func (s Source) Exposed() error {
 			return nil // nobody else gets as far as the file
 		}
 		if dir == filepath.Dir(dir) {
-			return fmt.Errorf("everybody on this machine can read %s (%v); take that right away: chmod o-r", s.Path, file.Mode().Perm())
+			return fmt.Errorf("%s is world-readable (%v); restrict it with chmod o-r", s.Path, file.Mode().Perm())
 		}
 	}
 }
@@ -131,10 +131,10 @@ func (s Source) Bytes(ctx context.Context) ([]byte, error) {
 		err = ended
 	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = fmt.Errorf("it took longer than %v", patience)
+		err = fmt.Errorf("timed out after %v", patience)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the command for the secret: %w", err)
+		return nil, fmt.Errorf("failed to run the command that provides the secret: %w", err)
 	}
 	return text, nil
 }
@@ -152,7 +152,7 @@ func terminal() bool {
 func (s Source) limited(r io.Reader) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(r, most+1))
 	if err == nil && len(text) > most {
-		err = fmt.Errorf("%s contains more than a key or certificate", s)
+		err = fmt.Errorf("%s is too large to be a key or certificate", s)
 	}
 	return text, err
 }

@@ -61,7 +61,7 @@ type Refusal struct{ Code, Description string }
 
 // Error implements error.
 func (r *Refusal) Error() string {
-	return fmt.Sprintf("the issuer refuses: %.100q %.300q", r.Code, r.Description)
+	return fmt.Sprintf("the issuer rejected the request: %.100q %.300q", r.Code, r.Description)
 }
 
 // Discover asks an issuer where it signs people in.
@@ -72,12 +72,12 @@ func Discover(ctx context.Context, o Options) (*Provider, error) {
 	}
 	resp, err := o.HTTP.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("the issuer does not answer: %w", err)
+		return nil, fmt.Errorf("failed to reach the issuer: %w", err)
 	}
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxDocument))
 	if err != nil || resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the issuer's discovery document can't be read (status %d)", resp.StatusCode)
+		return nil, fmt.Errorf("failed to read the issuer's discovery document (status %d)", resp.StatusCode)
 	}
 	endpoints, err := ParseEndpoints(raw, o.Issuer)
 	if err != nil {
@@ -109,15 +109,15 @@ func ParseEndpoints(raw []byte, issuer string) (e oauth2.Endpoint, err error) {
 		Device string `json:"device_authorization_endpoint"`
 	}
 	if err := json.Unmarshal(raw, &doc); err != nil || doc.Issuer != issuer {
-		return e, fmt.Errorf("this is not the discovery document of %s", issuer)
+		return e, fmt.Errorf("the discovery document is not valid for the issuer %s", issuer)
 	}
 	for _, address := range []string{doc.Auth, doc.Token, doc.Device} {
 		if u, err := url.Parse(address); err != nil || address != "" && (u.Scheme != "https" && u.Scheme != "http" || u.Host == "") {
-			return e, errors.New("the issuer's discovery document has an endpoint that is no URL")
+			return e, errors.New("the issuer's discovery document has an invalid endpoint URL")
 		}
 	}
 	if doc.Auth == "" || doc.Token == "" {
-		return e, errors.New("the issuer signs nobody in by a browser")
+		return e, errors.New("the issuer does not support browser sign-in")
 	}
 	return oauth2.Endpoint{AuthURL: doc.Auth, TokenURL: doc.Token, DeviceAuthURL: doc.Device}, nil
 }
@@ -134,7 +134,7 @@ func (p *Provider) Begin(redirect string) Attempt {
 // Finish ends a sign-in with the parameters that the browser brought back.
 func (p *Provider) Finish(ctx context.Context, a Attempt, back url.Values) (*Session, error) {
 	if a.State == "" || subtle.ConstantTimeCompare([]byte(back.Get("state")), []byte(a.State)) == 0 {
-		return nil, errors.New("this is the answer to another sign-in; begin again")
+		return nil, errors.New("the response belongs to a different sign-in attempt; sign in again")
 	}
 	if reason := back.Get("error"); reason != "" {
 		return nil, &Refusal{reason, back.Get("error_description")}
@@ -148,7 +148,7 @@ func (p *Provider) Finish(ctx context.Context, a Attempt, back url.Values) (*Ses
 	}
 	s, nonce, err := session(token)
 	if err == nil && nonce != a.Nonce {
-		err = errors.New("the issuer's token belongs to another sign-in; begin again")
+		err = errors.New("the issuer's token belongs to a different sign-in attempt; sign in again")
 	}
 	return s, err
 }
@@ -157,7 +157,7 @@ func (p *Provider) Finish(ctx context.Context, a Attempt, back url.Values) (*Ses
 // or when the code or ctx ends.
 func (p *Provider) Device(ctx context.Context, show func(address, code string)) (*Session, error) {
 	if p.config.Endpoint.DeviceAuthURL == "" {
-		return nil, errors.New("the issuer signs nobody in by another device")
+		return nil, errors.New("the issuer does not support device code sign-in")
 	}
 	ctx = p.with(ctx)
 	asked, err := p.config.DeviceAuth(ctx)
@@ -176,7 +176,7 @@ func (p *Provider) Device(ctx context.Context, show func(address, code string)) 
 // Renew returns the next session of somebody.
 func (p *Provider) Renew(ctx context.Context, s *Session) (*Session, error) {
 	if s.Refresh == "" {
-		return nil, errors.New("the sign-in has ended")
+		return nil, errors.New("the session has expired")
 	}
 	token, err := p.request(func(config oauth2.Config) (*oauth2.Token, error) {
 		return config.TokenSource(p.with(ctx), &oauth2.Token{RefreshToken: s.Refresh}).Token()
@@ -229,7 +229,7 @@ func explain(err error) error {
 func session(token *oauth2.Token) (s *Session, nonce string, err error) {
 	text, _ := token.Extra("id_token").(string)
 	if text == "" {
-		return nil, "", errors.New("the issuer gave no ID token")
+		return nil, "", errors.New("the issuer returned no ID token")
 	}
 	ends, nonce, err := ParseIDToken(text)
 	return &Session{Token: text, Refresh: token.RefreshToken, Ends: ends}, nonce, err
@@ -244,14 +244,14 @@ func ParseIDToken(token string) (ends time.Time, nonce string, err error) {
 	}
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
-		return ends, "", errors.New("the issuer's ID token is none")
+		return ends, "", errors.New("the issuer's ID token is not a JWT")
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(parts[1])
 	if err == nil {
 		err = json.Unmarshal(raw, &claims)
 	}
 	if err != nil || claims.Expires < 1 || claims.Expires > 1<<37 {
-		return ends, "", errors.New("the issuer's ID token can't be read")
+		return ends, "", errors.New("failed to decode the issuer's ID token")
 	}
 	return time.Unix(int64(claims.Expires), 0).UTC(), claims.Nonce, nil
 }

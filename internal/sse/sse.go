@@ -15,7 +15,7 @@ import (
 const DefaultMaxFrame = 1 << 20
 
 // ErrTooLong means that a frame, or one of its lines, exceeds the reader's limit. The stream can't be read any further.
-var ErrTooLong = errors.New("sse: a frame is longer than this reader takes")
+var ErrTooLong = errors.New("sse: a frame exceeds the size limit")
 
 // Frame is one event of a stream.
 type Frame struct {

@@ -264,7 +264,7 @@ func (o *Object) Only(member string, harmless ...string) {
 		return // however it is spelled
 	}
 	if !slices.Contains(harmless, strings.Join(strings.Fields(string(raw)), "")) {
-		o.Fail(member, "%s can only be %s here; leave it out.", o.Name(member), strings.Join(harmless, " or "))
+		o.Fail(member, "%s must be %s, or be omitted.", o.Name(member), strings.Join(harmless, " or "))
 	}
 }
 
@@ -272,7 +272,7 @@ func (o *Object) Only(member string, harmless ...string) {
 func (o *Object) Refuse(members ...string) {
 	for _, m := range members {
 		if o.find(m) > 0 {
-			o.Fail(m, "The field %s is not supported; leave it out.", o.Name(m))
+			o.Fail(m, "The field %s is not supported; remove it.", o.Name(m))
 		}
 	}
 }

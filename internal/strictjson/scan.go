@@ -74,7 +74,7 @@ func (s *scanner) broken(err error) error {
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok && !errors.Is(err, io.ErrUnexpectedEOF) {
 		if at = int(syntax.ByteOffset); errors.Is(err, jsontext.ErrDuplicateName) {
 			s.path = append(s.path, step{name: append([]byte{}, syntax.JSONPointer.LastToken()...)})
-			return s.fail("This name appears twice in the same object.")
+			return s.fail("Duplicate field name in a JSON object.")
 		}
 	}
 	return s.fail("The body is not valid JSON; the error is at byte %d.", at)
@@ -108,7 +108,7 @@ const whitespace = " \t\r\n"
 // scan checks the whole text.
 func (s *scanner) scan(target *shape) error {
 	if !utf8.Valid(s.b) {
-		return s.fail("The body isn't UTF-8.")
+		return s.fail("The body must be valid UTF-8.")
 	}
 	if len(bytes.TrimLeft(s.b, whitespace)) == 0 {
 		return s.fail("The body is empty; send a JSON object.")
@@ -119,7 +119,7 @@ func (s *scanner) scan(target *shape) error {
 		return err
 	}
 	if rest := s.rest(); len(rest) > 0 {
-		return s.fail("The body must hold one JSON value; there is more after it, at byte %d.", len(s.b)-len(rest))
+		return s.fail("The body must contain exactly one JSON value; found extra data at byte %d.", len(s.b)-len(rest))
 	}
 	return nil
 }
@@ -212,7 +212,7 @@ func (s *scanner) mistake(t *shape, got string) {
 func (s *scanner) container(t *shape, kind byte, depth int) ([]byte, error) {
 	if depth > MaxDepth {
 		s.path = s.path[:0]
-		return nil, s.fail("The body is nested more than %d deep.", MaxDepth)
+		return nil, s.fail("The body exceeds the maximum nesting depth of %d.", MaxDepth)
 	}
 	if _, err := s.tokens.ReadToken(); err != nil {
 		return nil, s.broken(err)
@@ -281,7 +281,7 @@ func (s *scanner) member(t *shape, depth int) (name, raw []byte, err error) {
 	if bytes.IndexByte(name, '\\') >= 0 {
 		name = []byte(Unquote(quoted))
 		if bytes.ContainsRune(name, utf8.RuneError) { // half a surrogate pair: different names would become equal
-			return nil, nil, s.fail("A name in the body contains an invalid character.")
+			return nil, nil, s.fail("A field name contains an invalid character.")
 		}
 	}
 	s.path = append(s.path, step{name: name})
@@ -317,5 +317,5 @@ func (s *scanner) count() error {
 }
 
 func errTooMany() error {
-	return fault.Invalid(whole, "The body has too many members; at most %d are allowed.", MaxMembers)
+	return fault.Invalid(whole, "The body has too many fields; at most %d are allowed.", MaxMembers)
 }

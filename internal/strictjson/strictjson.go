@@ -88,7 +88,7 @@ func read(b []byte, v any, visit func(name, raw []byte), strict bool) (unknown [
 		return s.unknown, own
 	}
 	if err != nil {
-		err = fault.Invalid(whole, "The body can't be read; compare it with the documentation.").Because(err)
+		err = fault.Invalid(whole, "The body could not be decoded; check it against the documented format.").Because(err)
 	}
 	return s.unknown, err
 }
@@ -197,7 +197,7 @@ func wanted(t reflect.Type) string {
 		}
 		return "an object"
 	}
-	return "something else"
+	return "a different type"
 }
 
 // whole is the field that an error names if it concerns the whole text.

@@ -70,7 +70,7 @@ func Read(name string) ([]byte, error) {
 // Text is Read for a text that something else has read. name stands for it in errors.
 func Text(name string, text []byte) ([]byte, error) {
 	if len(text) > maxFile {
-		return nil, fmt.Errorf("%s is longer than %d MiB", name, maxFile>>20)
+		return nil, fmt.Errorf("%s exceeds %d MiB", name, maxFile>>20)
 	}
 	text = bytes.ReplaceAll(Decode(text), []byte("\r\n"), []byte("\n"))
 	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), nil
@@ -91,7 +91,7 @@ func Key(name string, text []byte) (string, error) {
 	case key == "":
 		return "", fmt.Errorf("%s is empty", name)
 	case len(text) > maxKey, strings.ContainsAny(key, "\r\n\x00"):
-		return "", fmt.Errorf("%s contains more than a key", name)
+		return "", fmt.Errorf("%s must contain only the key, on a single line", name)
 	default:
 		return key, nil
 	}

@@ -66,7 +66,7 @@ func short(path string) (name string, done func(), err error) {
 	name = fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path))
 	if _, err := os.Stat(filepath.Dir(name)); err != nil || len(name) > maxPath {
 		dir.Close()
-		return "", nil, fmt.Errorf("%s is longer than the %d bytes that the path of a socket can have", path, maxPath)
+		return "", nil, fmt.Errorf("the socket path %s exceeds the limit of %d bytes", path, maxPath)
 	}
 	return name, func() { dir.Close() }, nil
 }

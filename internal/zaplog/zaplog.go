@@ -30,7 +30,7 @@ type Level struct{ at zap.AtomicLevel }
 func (l Level) Set(name string) error {
 	level, err := zapcore.ParseLevel(name)
 	if err != nil {
-		return fmt.Errorf("zaplog: %q is no level", name)
+		return fmt.Errorf("zaplog: unknown log level %q", name)
 	}
 	l.at.SetLevel(level)
 	return nil
@@ -57,7 +57,7 @@ func New(o Options) (*zap.Logger, Level, error) {
 	case "console":
 		encoder = zapcore.NewConsoleEncoder(config)
 	default:
-		return nil, Level{}, fmt.Errorf("zaplog: %q is no format", o.Format)
+		return nil, Level{}, fmt.Errorf("zaplog: unknown log format %q", o.Format)
 	}
 	out, buffered := o.Out.(*Buffer)
 	sink := zapcore.WriteSyncer(out) // without a lock, which Sync would hold against all writers

@@ -180,7 +180,7 @@ func (b *Backends) openStored(name string, raw []byte) {
 			return
 		}
 	}
-	b.o.Logger.Error("a connected model backend can't be used by this node", zap.String("backend", name), zap.Error(err))
+	b.o.Logger.Error("failed to load model backend", zap.String("backend", name), zap.Error(err))
 }
 
 // reach waits until this node uses what was stored at index. The change has happened in any case, so there is no error.

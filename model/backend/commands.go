@@ -129,7 +129,9 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none removal, err er
 	for _, tier := range slices.Sorted(maps.Keys(set)) {
 		elsewhere := func(m string) bool { return !strings.HasPrefix(m, a.Name+"/") }
 		if models := set[tier]; len(models) > 0 && !slices.ContainsFunc(models, elsewhere) {
-			return none, fault.New(fault.Conflict, "Only models of %q serve the tier %s: choose others first ('agentos models tier %s').", a.Name, tier, tier).With("tier", tier)
+			return none, fault.New(fault.Conflict,
+				"The backend %q provides all models of the tier %s; assign other models first with 'agentos models tier %s'.",
+				a.Name, tier, tier).With("tier", tier)
 		}
 	}
 	if more, err := tenancy.WithdrawBackend(tx, a.By, a.Name, maxWithdrawn); err != nil || more {
@@ -139,7 +141,7 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none removal, err er
 }
 
 func notConnected(name string) error {
-	return fault.New(fault.NotFound, "There is no model backend %.64q; 'agentos models backends' lists them.", name)
+	return fault.New(fault.NotFound, "Model backend %.64q not found; list the backends with 'agentos models backends'.", name)
 }
 
 // tierArgs sets the models of a tier; a nil list leaves it to the node again.
@@ -177,14 +179,16 @@ func (a tierArgs) run(tx storage.Tx) error {
 // ValidTier checks a tier and the models that are to serve it.
 func ValidTier(tier string, models []string) error {
 	if !slices.Contains(model.Tiers(), tier) {
-		return fault.Invalid("tier", "There is no tier %.64q; use %s.", tier, strings.Join(model.Tiers(), ", "))
+		return fault.Invalid("tier", "Unknown tier %.64q; it must be one of %s.", tier, strings.Join(model.Tiers(), ", "))
 	}
 	if len(models) > maxTier {
-		return fault.Invalid("tier.models", "A tier has at most %d models.", maxTier)
+		return fault.Invalid("tier.models", "tier.models must contain at most %d models.", maxTier)
 	}
 	for i, m := range models {
 		if backend, name, ok := strings.Cut(m, "/"); !ok || backend == "" || name == "" || slices.Contains(models[:i], m) {
-			return fault.Invalid(fmt.Sprintf("tier.models[%d]", i), "A model stands here once, with its backend, as in openai/gpt-4o; 'agentos models list' shows them.")
+			return fault.Invalid(fmt.Sprintf("tier.models[%d]", i),
+				"Each entry in tier.models must be unique and have the form BACKEND/MODEL, such as openai/gpt-4o; see 'agentos "+
+					"models list'.")
 		}
 	}
 	return nil

@@ -95,10 +95,13 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 // free returns an error if a name belongs to a backend that isn't connected but part of this node.
 func (b *Backends) free(name string) error {
 	if slices.Contains(b.o.Taken, name) {
-		return fault.New(fault.Conflict, "The backend %q is a part of the node and stays as it is; choose another name to connect one.", name).With("field", "name")
+		return fault.New(fault.Conflict,
+			"The backend %q is built in and can't be changed; use a different name for a new backend.", name).With("field", "name")
 	}
 	if slices.ContainsFunc(b.o.Own, func(r Record) bool { return r.Name == name }) {
-		return fault.New(fault.Conflict, "The backend %q comes from this node's settings (--openai-base-url); choose another name, or remove the settings first.", name).With("field", "name")
+		return fault.New(fault.Conflict,
+			"The backend %q is defined by this node's settings (--openai-base-url); choose another name, or remove the settings first.",
+			name).With("field", "name")
 	}
 	return nil
 }
@@ -140,17 +143,18 @@ func (b *Backends) giveKey(rec *Record, r *Request, old *Record) error {
 		return err
 	case r.KeyFile != "":
 		if !filepath.IsAbs(r.KeyFile) {
-			return fault.Invalid("backend.key_file", "key_file is the absolute path of a file that every node can read.")
+			return fault.Invalid("backend.key_file", "key_file must be the absolute path of a file that every node can read.")
 		}
 		if _, err := os.Stat(r.KeyFile); err != nil {
-			return fault.Invalid("backend.key_file", "This node can't read the file %.256q; it has to be there on every node.", r.KeyFile).Because(err)
+			return fault.Invalid("backend.key_file",
+				"This node can't read the key file %.256q; the file must be readable on every node.", r.KeyFile).Because(err)
 		}
 	case r.KeyCommand != "":
 		rec.KeyCommand = r.KeyCommand
 	case r.Key == nil && old != nil && sameServer(old.URL, rec.URL):
 		rec.Key, rec.KeyFile, rec.KeyCommand = old.Key, old.KeyFile, old.KeyCommand
 	case rec.Headers == nil && strings.HasPrefix(DefaultURL(rec.Kind), "https://") && sameServer(DefaultURL(rec.Kind), rec.URL):
-		return fault.Invalid("backend.key", "%s takes no call without a key; send it as key, or name a file with key_file.", rec.Kind)
+		return fault.Invalid("backend.key", "%s requires an API key; set key or key_file.", rec.Kind)
 	}
 	return nil
 }
@@ -167,12 +171,13 @@ func (b *Backends) ask(ctx context.Context, rec *Record) (models []model.Info, w
 			other.URL = rec.URL + "/v1"
 		}
 		if found, err2 := b.list(ctx, &other); err2 == nil {
-			warnings = append(warnings, fmt.Sprintf("%s has no models, but %s has: that is the URL which was stored.", rec.URL, other.URL))
+			warnings = append(warnings, fmt.Sprintf("No models were found at %s, so the working URL %s was stored instead.",
+				rec.URL, other.URL))
 			rec.URL, models, err = other.URL, found, nil
 		}
 	}
 	if noSuchPath(err) && len(rec.Models) > 0 {
-		warnings = append(warnings, "The server doesn't list its models; those with model_settings are used.")
+		warnings = append(warnings, "The server doesn't list its models; using the models in model_settings.")
 		err = nil
 	}
 	if err != nil {
@@ -214,26 +219,35 @@ func explain(rec *Record, err error) error {
 	case fault.Is(err, fault.InvalidRequest) && !refused:
 		return err
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return fault.Invalid("backend.url", "The server at %s speaks http, not https: begin the URL with http://. Nothing was stored.", rec.URL).Because(err)
+		return fault.Invalid("backend.url",
+			"The server at %s does not use HTTPS; the URL must begin with http://. Nothing was stored.", rec.URL).Because(err)
 	case refused && r.Status == http.StatusBadRequest && strings.HasPrefix(rec.URL, "http://") && strings.Contains(reason, "HTTPS"):
-		return fault.Invalid("backend.url", "The server at %s speaks https, not http: begin the URL with https://. Nothing was stored.", rec.URL).Because(err)
+		return fault.Invalid("backend.url",
+			"The server at %s requires HTTPS; the URL must begin with https://. Nothing was stored.", rec.URL).Because(err)
 	case refused && r.Status == http.StatusUnauthorized && !rec.hasKey():
-		return fault.Invalid("backend.key", "%s takes no call without a key%s; send it as key, or name a file with key_file. Nothing was stored.", rec.URL, reason).Because(err)
+		return fault.Invalid("backend.key", "%s requires an API key%s; set key or key_file. Nothing was stored.",
+			rec.URL, reason).Because(err)
 	case refused && (r.Status == http.StatusUnauthorized || r.Status == http.StatusForbidden || r.Status == http.StatusBadRequest):
-		return fault.Invalid("backend.key", "%s doesn't take the key%s. Nothing was stored.", rec.URL, reason).Because(err)
+		return fault.Invalid("backend.key", "%s rejected the API key%s. Nothing was stored.", rec.URL, reason).Because(err)
 	case refused && (r.Status == http.StatusServiceUnavailable || r.Status == http.StatusTooManyRequests):
-		return fault.New(fault.Unavailable, "%s answers, but isn't ready%s. Wait until it is; loading a model can take minutes. Nothing was stored.",
+		return fault.New(fault.Unavailable,
+			"%s is reachable but not ready%s. Retry later; loading a model can take minutes. Nothing was stored.",
 			rec.URL, reason).With("service", rec.Name).With("reason", "not_ready").Because(err)
 	case noSuchPath(err):
-		return fault.Invalid("backend.url", "%s answers, but lists no models there%s. %s Nothing was stored.", rec.URL, reason, pathOf(rec.Kind)).Because(err)
+		return fault.Invalid("backend.url", "%s is reachable but returned no model list%s. %s Nothing was stored.",
+			rec.URL, reason, pathOf(rec.Kind)).Because(err)
 	case errors.Is(err, context.DeadlineExceeded):
 		return fault.New(fault.Timeout, "%s didn't list its models within %v. Nothing was stored.", rec.URL, askTimeout).With("service", rec.Name).Because(err)
 	}
 	if _, invalid := errors.AsType[*tls.CertificateVerificationError](err); invalid {
-		return fault.New(fault.Unavailable, "The certificate of %s isn't valid at this node%s. Name its authority in ca_pem (--server-ca-file). Nothing was stored.", rec.URL, reason).
+		return fault.New(fault.Unavailable,
+			"Failed to verify the certificate of %s%s. Provide its CA certificate in ca_pem (--server-ca-file). Nothing was stored.",
+			rec.URL, reason).
 			With("service", rec.Name).Because(err)
 	}
-	return fault.New(fault.Unavailable, "%s can't be asked for its models%s. Is the server running, and can this node reach it? Nothing was stored.", rec.URL, reason).
+	return fault.New(fault.Unavailable,
+		"Failed to list the models at %s%s. Check that the server is running and reachable from this node. Nothing was stored.",
+		rec.URL, reason).
 		With("service", rec.Name).Because(err)
 }
 
@@ -242,9 +256,9 @@ func pathOf(name string) string {
 	k := kinds()[name]
 	u, err := url.Parse(k.url + k.example) // one of them is empty
 	if err != nil || strings.Trim(u.Path, "/") == "" {
-		return fmt.Sprintf("Is the kind right? The URL of a server of the kind %s usually has no path.", name)
+		return fmt.Sprintf("Check the backend kind: URLs for the kind %s usually have no path.", name)
 	}
-	return fmt.Sprintf("Are path and kind right? Servers of the kind %s usually have their models below %s.", name, u.Path)
+	return fmt.Sprintf("Check the URL path and the backend kind: URLs for the kind %s usually end in %s.", name, u.Path)
 }
 
 // reasonOf returns what the server or the network says about a failure, in brackets, or "".
@@ -263,15 +277,16 @@ func warningsOf(rec *Record, all []model.Info) (list []string) {
 	chat := slices.ContainsFunc(all, func(m model.Info) bool { return slices.Contains(m.Capabilities, model.OpChat) })
 	switch {
 	case len(all) == 0:
-		list = append(list, "The server has no models yet. Those that it gets can be used at once.")
+		list = append(list, "The server has no models yet. Models that are added later can be used immediately.")
 	case !chat:
-		list = append(list, "None of the models can chat, so no agent can use this backend.")
+		list = append(list, "None of the models supports chat, so agents can't use this backend.")
 	}
 	if rec.Kind == "openai" && slices.ContainsFunc(all, func(m model.Info) bool { return strings.HasPrefix(m.Model, "claude-") }) {
-		list = append(list, "The models look like those of Anthropic, whose servers speak a format of their own: if a test fails, connect it as kind anthropic.")
+		list = append(list,
+			"These look like Anthropic models, which use a different API; if a test fails, set the backend kind to anthropic.")
 	}
 	if u, err := url.Parse(rec.URL); err == nil && u.Scheme == "http" && (rec.hasKey() || rec.Headers != nil) && !netscope.IsLoopback(u.Hostname()) {
-		list = append(list, "The key and all texts are sent without encryption; use https if the server has it.")
+		list = append(list, "The API key and all content are sent without encryption; use https if the server supports it.")
 	}
 	return list
 }
@@ -287,7 +302,8 @@ func narrow(r storage.Reader, tenants []string) (list []string, err error) {
 			return nil, err
 		}
 		if most := t.Quotas.Models.MaxTokensPerRequest; most != nil && *most < agentRequest {
-			list = append(list, fmt.Sprintf("The tenant %s may use %d tokens a request, which few agents fit in; raise its quota max_tokens_per_request.", t.ID, *most))
+			list = append(list, fmt.Sprintf("The tenant %s is limited to %d tokens per request, which is too low for most "+
+				"agents; raise its quota max_tokens_per_request.", t.ID, *most))
 		}
 	}
 	return list, nil
@@ -332,7 +348,7 @@ func (b *Backends) Test(ctx context.Context, backend, name string) (*Trial, erro
 		all := o.Complete(listed)
 		i := slices.IndexFunc(all, func(m model.Info) bool { return slices.Contains(m.Capabilities, model.OpChat) })
 		if i < 0 {
-			return failed(fault.New(fault.Unavailable, "The server has no model that can chat."))
+			return failed(fault.New(fault.Unavailable, "The server has no chat model."))
 		}
 		name = all[i].Model
 	}

@@ -77,13 +77,15 @@ func sealed(name string) string { return "the key of the model backend " + name 
 
 func (b *Backends) unseal(purpose string, value []byte) ([]byte, error) {
 	if b.o.Seal == nil {
-		return nil, fault.New(fault.Unavailable, "This node has no seal key, so it can't open %s: give it --seal-key-file.", purpose)
+		return nil, fault.New(fault.Unavailable, "This node has no seal key to decrypt %s; start the node with --seal-key-file.",
+			purpose)
 	}
 	return b.o.Seal.Open(purpose, value)
 }
 
 func errNoSealKey(what string) error {
-	return fault.New(fault.Unavailable, "This node has no seal key, so it can't store %s: ask another node, or give this one --seal-key-file.", what).
+	return fault.New(fault.Unavailable,
+		"This node has no seal key to encrypt %s; use another node, or start this node with --seal-key-file.", what).
 		With("service", "seal")
 }
 
@@ -98,16 +100,16 @@ func giveCA(rec *Record, r *Request, old *Record) error {
 	case r.CAPEM == nil || *r.CAPEM == "":
 		return nil
 	case len(*r.CAPEM) > maxCA:
-		return fault.Invalid(field, "ca_pem has at most %d bytes.", maxCA)
+		return fault.Invalid(field, "ca_pem must be at most %d bytes.", maxCA)
 	}
 	for block, rest := pem.Decode([]byte(*r.CAPEM)); block != nil; block, rest = pem.Decode(rest) {
 		if _, err := x509.ParseCertificate(block.Bytes); err != nil || block.Type != "CERTIFICATE" {
-			return fault.Invalid(field, "ca_pem must hold only valid certificates, and no private key.")
+			return fault.Invalid(field, "ca_pem must contain only valid certificates, and no private key.")
 		}
 		rec.CAPEM += string(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes}))
 	}
 	if rec.CAPEM == "" {
-		return fault.Invalid(field, "ca_pem holds no certificate in PEM form, which begins with -----BEGIN CERTIFICATE-----.")
+		return fault.Invalid(field, "ca_pem must contain a PEM certificate, beginning with -----BEGIN CERTIFICATE-----.")
 	}
 	return nil
 }

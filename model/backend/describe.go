@@ -151,7 +151,7 @@ func (b *Backends) SetTier(ctx context.Context, actor tenancy.Actor, tier string
 	}
 	for i, m := range models {
 		if backend, _, _ := strings.Cut(m, "/"); !b.has(backend) {
-			return 0, fault.Invalid(fmt.Sprintf("tier.models[%d]", i), "The backend of %.128q isn't connected.", m)
+			return 0, fault.Invalid(fmt.Sprintf("tier.models[%d]", i), "The backend of the model %.128q isn't connected.", m)
 		}
 	}
 	needs := feature.ConnectedBackends
@@ -194,15 +194,15 @@ func (b *Backends) checkCanary(c *model.Canary, models []string) error {
 	c.By = cmp.Or(c.By, model.CanaryByTenant)
 	switch backend, name, _ := strings.Cut(c.Model, "/"); {
 	case c.Percent < 1 || c.Percent > 100:
-		return fault.Invalid("tier.canary.percent", "A canary's percent is a whole number from 1 to 100.")
+		return fault.Invalid("tier.canary.percent", "canary.percent must be an integer from 1 to 100.")
 	case c.By != model.CanaryByTenant && c.By != model.CanaryByAgent:
-		return fault.Invalid("tier.canary.by", "A canary is by tenant or by agent.")
+		return fault.Invalid("tier.canary.by", "canary.by must be tenant or agent.")
 	case name == "":
-		return fault.Invalid("tier.canary.model", "Name the canary with its backend, as in openai/gpt-4o.")
+		return fault.Invalid("tier.canary.model", "canary.model must have the form BACKEND/MODEL, such as openai/gpt-4o.")
 	case !b.has(backend):
-		return fault.Invalid("tier.canary.model", "The backend of %.128q isn't connected.", c.Model)
+		return fault.Invalid("tier.canary.model", "The backend of the model %.128q isn't connected.", c.Model)
 	case len(models) == 0:
-		return fault.Invalid("tier.models", "A tier with a canary needs models for the other calls.")
+		return fault.Invalid("tier.models", "tier.models must not be empty when a canary is set.")
 	}
 	return nil
 }

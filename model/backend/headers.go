@@ -38,7 +38,7 @@ func reservedHeader(name string) bool {
 func validHeaders(given map[string]string) (http.Header, error) {
 	const field = "backend.headers"
 	if len(given) > maxHeaders {
-		return nil, fault.Invalid(field, "A backend has at most %d extra headers.", maxHeaders)
+		return nil, fault.Invalid(field, "A backend must have at most %d extra headers.", maxHeaders)
 	}
 	headers, size := http.Header{}, 0
 	for _, written := range slices.Sorted(maps.Keys(given)) {
@@ -46,17 +46,18 @@ func validHeaders(given map[string]string) (http.Header, error) {
 		size += len(name) + len(value)
 		switch {
 		case !headerName.MatchString(name):
-			return nil, fault.Invalid(field, "A header's name has 1 to 128 letters, digits and hyphens, without a colon.")
+			return nil, fault.Invalid(field, "A header name must be 1 to 128 letters, digits or hyphens, without a colon.")
 		case reservedHeader(name):
-			return nil, fault.Invalid(field, "The header %s controls the connection or the format, and can't be set.", name)
+			return nil, fault.Invalid(field, "The header %s is reserved and can't be set.", name)
 		case headers[name] != nil:
-			return nil, fault.Invalid(field, "The header %s is given twice.", name)
+			return nil, fault.Invalid(field, "The header %s must be set only once.", name)
 		case value == "" || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }):
 			return nil, fault.Invalid(field, "The value of the header %s must be one line of printable ASCII characters.", name)
 		case strings.HasPrefix(strings.TrimPrefix(value, "Bearer "), "aos_"):
-			return nil, fault.Invalid(field, "The header %s holds a key of AgentOS; it has not been sent to the model server.", name)
+			return nil, fault.Invalid(field,
+				"The header %s must not contain an AgentOS API key. The key was not sent to the model server.", name)
 		case size > maxHeaderBytes:
-			return nil, fault.Invalid(field, "A backend's extra headers have at most %d bytes together.", maxHeaderBytes)
+			return nil, fault.Invalid(field, "A backend's extra headers must be at most %d bytes in total.", maxHeaderBytes)
 		}
 		headers[name] = []string{value}
 	}
@@ -98,7 +99,8 @@ func (r *Record) checkKeyHeader() error {
 		name = "Api-Key"
 	}
 	if r.hasKey() && slices.Contains(r.HeaderNames, name) {
-		return fault.Invalid("backend.headers", "The header %s carries the backend's key; give the key or this header, not both.", name)
+		return fault.Invalid("backend.headers",
+			"The header %s is used to send the backend's key; set either the key or this header, not both.", name)
 	}
 	return nil
 }
@@ -113,7 +115,7 @@ func (b *Backends) openHeaders(r *Record) (headers http.Header, err error) {
 		return nil, err
 	}
 	if json.Unmarshal(plain, &headers) != nil { // the decoder's error could quote a value
-		return nil, fmt.Errorf("%s are damaged", sealedHeaders(r.Name))
+		return nil, fmt.Errorf("failed to decode %s", sealedHeaders(r.Name))
 	}
 	return headers, nil
 }

@@ -49,7 +49,7 @@ func ParseKeyCommands(text []byte) (map[string]KeyCommand, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(commands)) {
 		if !id.Valid(name) {
-			return nil, errors.New("a key command's name consists of the characters A-Z a-z 0-9 . _ -")
+			return nil, errors.New("a key command's name must contain only the characters [A-Za-z0-9._-]")
 		}
 		if err := commands[name].validate(); err != nil {
 			return nil, fmt.Errorf("key command %s: %w", name, err)
@@ -63,7 +63,7 @@ func (c KeyCommand) validate() error {
 	case strings.TrimSpace(c.Command) == "":
 		return errors.New("command is missing")
 	case len(c.URLs) == 0:
-		return errors.New("urls is missing; it lists the servers that may receive the key")
+		return errors.New("urls is required and must list the servers that may receive the key")
 	case c.Lifetime != 0 && c.Lifetime < time.Second:
 		return errors.New("lifetime must be at least 1s")
 	}
@@ -112,9 +112,9 @@ func (b *Backends) commandKey(r *Record) (transport.Key, error) {
 	switch {
 	case !ok:
 		return nil, fault.Invalid("backend.key_command",
-			"This node has no key command of that name; the operator defines them in the file of --model-key-commands-file, on every node.")
+			"Key command not found on this node; the operator must define it in --model-key-commands-file on every node.")
 	case !command.allows(r.URL):
-		return nil, fault.Invalid("backend.url", "The key of the command %q may only be sent to %s.",
+		return nil, fault.Invalid("backend.url", "The key from the key command %q may only be sent to %s.",
 			r.KeyCommand, strings.Join(command.URLs, ", "))
 	}
 	return b.commandKeys[r.KeyCommand].Key, nil
@@ -130,7 +130,8 @@ func (b *Backends) tryKeyCommand(ctx context.Context, r *Record) error {
 		return err
 	}
 	if _, err := key(ctx, nil); err != nil {
-		return fault.Invalid("backend.key_command", "The key command %q failed at this node (%s). Nothing was stored.", r.KeyCommand, err)
+		return fault.Invalid("backend.key_command", "The key command %q failed on this node (%s). Nothing was stored.",
+			r.KeyCommand, err)
 	}
 	return nil
 }

@@ -26,7 +26,8 @@ func (o ownership) apply(r storage.Reader, rec, old *Record) (warnings []string,
 			return nil, err
 		}
 		if len(o.Tenants) > 0 {
-			warnings = []string{"The backend doesn't belong to its tenants yet: put it again once the upgrade is final."}
+			warnings = []string{"The backend is not yet exclusive to its tenants; repeat 'agentos models put' after the " +
+				"cluster upgrade is finalised."}
 		}
 		return warnings, nil
 	}
@@ -42,9 +43,10 @@ func (o ownership) apply(r storage.Reader, rec, old *Record) (warnings []string,
 	rec.Tenants = slices.Compact(slices.Sorted(slices.Values(slices.Concat(before, o.Tenants))))
 	switch {
 	case rec.Exclusive && len(rec.Tenants) == 0:
-		return nil, fault.Invalid("tenants", "tenants (--tenant) must name the tenants of an exclusive backend.")
+		return nil, fault.Invalid("tenants", "tenants (--tenant) is required for an exclusive backend.")
 	case rec.Exclusive && o.Exclusive == nil && len(rec.Tenants) > len(before):
-		warnings = []string{fmt.Sprintf("The backend was exclusive to %s; the tenants of this put were added.", fault.Enumerate(before))}
+		warnings = []string{fmt.Sprintf("The backend was exclusive to %s; the tenants in this request now have access too.",
+			fault.Enumerate(before))}
 	}
 	return warnings, nil
 }

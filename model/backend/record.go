@@ -100,7 +100,7 @@ const (
 // record returns the record that r asks for, without its key.
 func (r *Request) record(name string) (*Record, error) {
 	if !id.Valid(name) || len(name) > maxName {
-		return nil, fault.Invalid("name", "A backend's name has 1 to %d of the characters A-Z a-z 0-9 . _ -", maxName)
+		return nil, fault.Invalid("name", "The backend name must be 1 to %d characters of [A-Za-z0-9._-].", maxName)
 	}
 	kind := r.Kind
 	if kind == "" {
@@ -111,7 +111,8 @@ func (r *Request) record(name string) (*Record, error) {
 	}
 	k, ok := kinds()[kind]
 	if !ok {
-		return nil, fault.Invalid("backend.kind", "There is no kind %.64q; use %s.", kind, strings.Join(Kinds(), ", "))
+		return nil, fault.Invalid("backend.kind", "Unknown backend kind %.64q; it must be one of %s.",
+			kind, strings.Join(Kinds(), ", "))
 	}
 	rec := &Record{
 		Name: name, Kind: kind, URL: strings.TrimRight(strings.TrimSpace(r.URL), "/"), Region: r.Region, KeyFile: r.KeyFile, IdleTimeoutMS: r.IdleTimeoutMS, Models: r.Models,
@@ -121,24 +122,25 @@ func (r *Request) record(name string) (*Record, error) {
 	}
 	switch {
 	case rec.URL == "":
-		return nil, fault.Invalid("backend.url", "A backend of the kind %s needs a URL, such as %s.", kind, k.example)
+		return nil, fault.Invalid("backend.url", "The backend kind %s requires a URL, such as %s.", kind, k.example)
 	case strings.Contains(k.url, "REGION") && r.URL == "" && !id.Valid(r.Region):
-		return nil, fault.Invalid("backend.region", "A backend of the kind %s needs a region, such as eu-central-1, or a URL.", kind)
+		return nil, fault.Invalid("backend.region", "The backend kind %s requires a URL or a region, such as eu-central-1.", kind)
 	}
 	if err := validURL(rec.URL); err != nil {
 		return nil, err
 	}
 	if r.IdleTimeoutMS < 0 || r.IdleTimeoutMS > maxIdle.Milliseconds() {
-		return nil, fault.Invalid("backend.idle_timeout_ms", "idle_timeout_ms is from 1 to %d; leave it out for 10 minutes.", maxIdle.Milliseconds())
+		return nil, fault.Invalid("backend.idle_timeout_ms",
+			"idle_timeout_ms must be between 1 and %d; omit it for the default of 10 minutes.", maxIdle.Milliseconds())
 	}
 	if r.Key != nil && *r.Key != "" && r.KeyFile != "" {
-		return nil, fault.Invalid("backend.key_file", "Give the key itself or a key file, not both.")
+		return nil, fault.Invalid("backend.key_file", "key and key_file must not both be set.")
 	}
 	if err := rec.validAPIs(); err != nil {
 		return nil, err
 	}
 	if r.KeyCommand != "" && (r.Key != nil && *r.Key != "" || r.KeyFile != "") {
-		return nil, fault.Invalid("backend.key_command", "Give one of key, key_file and key_command.")
+		return nil, fault.Invalid("backend.key_command", "Only one of key, key_file and key_command may be set.")
 	}
 	return rec, validSettings(r.Models)
 }
@@ -147,13 +149,14 @@ func validURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-		return fault.Invalid("backend.url", "A backend's URL begins with http:// or https:// and a host, as in http://127.0.0.1:8000/v1.")
+		return fault.Invalid("backend.url", "backend.url must be an http or https URL with a host, such as http://127.0.0.1:8000/v1.")
 	case !safehttp.ValidPort(u):
-		return fault.Invalid("backend.url", "The URL's port is larger than 65535.")
+		return fault.Invalid("backend.url", "The URL's port must be at most 65535.")
 	case u.User != nil:
-		return fault.Invalid("backend.url", "The URL holds a user or a password; send the key as key, where it is sealed.")
+		return fault.Invalid("backend.url",
+			"backend.url must not contain a user name or password; use backend.key, which is stored encrypted.")
 	case u.Fragment != "":
-		return fault.Invalid("backend.url", "The URL has a part after #, which no server sees; leave it out.")
+		return fault.Invalid("backend.url", "backend.url must not contain a fragment (#).")
 	}
 	return nil
 }
@@ -165,28 +168,31 @@ var setting = regexp.MustCompile(`^[A-Z][A-Z0-9]*(_[A-Z0-9]+)+=[^=]`)
 func validKey(key string) error {
 	switch {
 	case strings.HasPrefix(key, "aos_"):
-		return fault.Invalid("backend.key", "This is a key of AgentOS, not of the model server; it has not been sent there.")
+		return fault.Invalid("backend.key",
+			"backend.key must be the model server's API key, not an AgentOS key. The key was not sent to the model server.")
 	case setting.MatchString(key):
-		return fault.Invalid("backend.key", "This is a setting, NAME=KEY; send only the key, which is what follows the equals sign.")
+		return fault.Invalid("backend.key",
+			"backend.key must contain only the key, not NAME=KEY; remove the name and the equals sign.")
 	case len(key) > maxKey || strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }):
-		return fault.Invalid("backend.key", "A key is one line of up to %d printable characters without spaces.", maxKey)
+		return fault.Invalid("backend.key",
+			"backend.key must be a single line of at most %d printable characters, without spaces.", maxKey)
 	}
 	return nil
 }
 
 func validSettings(models map[string]Settings) error {
 	if len(models) > maxSettings {
-		return fault.Invalid("backend.model_settings", "A backend has settings for at most %d models.", maxSettings)
+		return fault.Invalid("backend.model_settings", "model_settings must contain at most %d models.", maxSettings)
 	}
 	for name, s := range models {
 		field := fmt.Sprintf("backend.model_settings.%.128s", name)
 		switch {
 		case name == "" || len(name) > 256 || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' }):
-			return fault.Invalid(field, "A model's name has 1 to 256 printable characters without spaces.")
+			return fault.Invalid(field, "A model name must be 1 to 256 printable ASCII characters, without spaces.")
 		case s.ContextWindowTokens < 0 || s.MaxOutputTokens < 0:
-			return fault.Invalid(field, "A limit is a number of tokens above 0; leave it out if it isn't known.")
+			return fault.Invalid(field, "context_window_tokens and max_output_tokens must be positive; omit them if they are unknown.")
 		case slices.ContainsFunc(s.Capabilities, func(c string) bool { return c != model.OpChat && c != model.OpEmbed }):
-			return fault.Invalid(field+".capabilities", "A model's capabilities are chat and embed.")
+			return fault.Invalid(field+".capabilities", "capabilities must contain only chat or embed.")
 		}
 	}
 	return nil
@@ -215,9 +221,9 @@ func (r *Record) validAPIs() error {
 		field := fmt.Sprintf("backend.model_settings.%.128s.api", name)
 		switch {
 		case slices.Contains([]string{"anthropic", "bedrock", "ollama"}, r.Kind):
-			return fault.Invalid(field, "A backend of the kind %s has only one API; leave api out.", r.Kind)
+			return fault.Invalid(field, "The field \"api\" must be omitted for the backend kind %s, which has only one API.", r.Kind)
 		case api != openai.ChatAPI && api != openai.ResponsesAPI:
-			return fault.Invalid(field, "A model's api is chat or responses; leave it out to let the node choose.")
+			return fault.Invalid(field, "The field \"api\" must be chat or responses; omit it to choose automatically.")
 		}
 	}
 	return nil

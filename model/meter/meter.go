@@ -291,7 +291,7 @@ func WordsOf(m *model.Message) int64 {
 }
 
 // ErrNoVocabulary means that the node doesn't know which vocabulary a model has.
-var ErrNoVocabulary = errors.New("meter: the vocabulary of the model is not known")
+var ErrNoVocabulary = errors.New("meter: unknown tokenizer vocabulary for this model")
 
 // Text returns the text that tokens stand for in the vocabulary of a model, which is named as callers name it: with or without a backend.
 func (m *Meter) Text(modelRef string, tokens []uint) (string, error) {

@@ -73,7 +73,7 @@ func DefaultTable() Table {
 func (t Table) Validate() error {
 	for name, p := range t.Prices {
 		if p.negative() {
-			return fmt.Errorf("meter: the price of %q is negative", name)
+			return fmt.Errorf("meter: the price of %q must not be negative", name)
 		}
 	}
 	if t.Default.InputNUSD <= 0 || t.Default.OutputNUSD <= 0 || t.Default.negative() {

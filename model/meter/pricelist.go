@@ -59,10 +59,10 @@ func (l *PriceList) Table(now time.Time) (Table, error) {
 		t.AsOf = l.AsOf.UTC()
 	}
 	if l.Default == nil {
-		return t, fault.Invalid("default", "The list needs a default price, for models that it doesn't name.")
+		return t, fault.Invalid("default", "The price list must have a default price for unlisted models.")
 	}
 	if len(l.Models) > maxPrices {
-		return t, fault.Invalid("models", "The list has at most %d models.", maxPrices)
+		return t, fault.Invalid("models", "The price list must contain at most %d models.", maxPrices)
 	}
 	var err error
 	if t.Default, err = l.Default.price("default"); err != nil {
@@ -78,7 +78,8 @@ func (l *PriceList) Table(now time.Time) (Table, error) {
 	}
 	for name, p := range l.Models {
 		if name == "" || len(name) > maxName {
-			return t, fault.Invalid("models", "A model's name is backend/model, with '*' at the end for all that begin so, and has 1 to %d bytes.", maxName)
+			return t, fault.Invalid("models",
+				"A model name must have the form BACKEND/MODEL and be 1 to %d bytes; a trailing '*' matches a prefix.", maxName)
 		}
 		if t.Prices[name], err = p.price(fmt.Sprintf("models.%s", name)); err != nil {
 			return t, err
@@ -94,7 +95,8 @@ func (p *ModelPrice) price(field string) (Price, error) {
 		usd  float64
 	}{{"input", p.Input}, {"cached_input", *cached}, {"cache_write", *write}, {"output", p.Output}} {
 		if !(part.usd >= 0 && part.usd <= maxUSD) {
-			return Price{}, fault.Invalid(field+"."+part.name+"_usd_per_million", "A price must be 0 to %d dollars for a million tokens.", int(maxUSD))
+			return Price{}, fault.Invalid(field+"."+part.name+"_usd_per_million",
+				"A price must be between 0 and %d USD per million tokens.", int(maxUSD))
 		}
 	}
 	price := usdPerMillion(p.Input, *cached, p.Output)
@@ -103,12 +105,13 @@ func (p *ModelPrice) price(field string) (Price, error) {
 		price.CacheWriteNUSD = &write
 	}
 	if len(p.Long) > maxLong {
-		return price, fault.Invalid(field+".long_context", "A model has prices for at most %d lengths.", maxLong)
+		return price, fault.Invalid(field+".long_context", "long_context must contain at most %d entries.", maxLong)
 	}
 	for i, l := range p.Long {
 		field := fmt.Sprintf("%s.long_context[%d]", field, i)
 		if l.AboveTokens < 1 || l.AboveTokens > maxContext || i > 0 && l.AboveTokens <= p.Long[i-1].AboveTokens {
-			return price, fault.Invalid(field+".above_input_tokens", "above_input_tokens is a number of tokens, and each is above the one before.")
+			return price, fault.Invalid(field+".above_input_tokens",
+				"above_input_tokens must be a valid token count, and greater than in the previous entry.")
 		}
 		same := ModelPrice{Input: l.Input, CachedInput: l.CachedInput, CacheWrite: l.CacheWrite, Output: l.Output}
 		long, err := same.price(field)

@@ -60,7 +60,7 @@ func (r Rates) price() ModelPrice {
 }
 
 // errNoPrice means that an entry has no price for tokens.
-var errNoPrice = errors.New("meter: no price for tokens")
+var errNoPrice = errors.New("meter: the entry has no token price")
 
 // Skipped are entries of the public list that were left out because they have no price for tokens.
 type Skipped struct {
@@ -73,10 +73,11 @@ type Skipped struct {
 // Warnings says in words what was left out.
 func (s *Skipped) Warnings() (list []string) {
 	if len(s.Unpriced) > 0 {
-		list = append(list, "These have no price for tokens in the list, so it doesn't count for them: "+strings.Join(s.Unpriced, ", ")+".")
+		list = append(list, "Skipped models that have no token price in the list: "+strings.Join(s.Unpriced, ", ")+".")
 	}
 	if s.Others > 0 {
-		list = append(list, fmt.Sprintf("%d entries were left out because they aren't priced by tokens, such as those for images and speech.", s.Others))
+		list = append(list, fmt.Sprintf("Skipped %d entries that aren't priced by tokens, such as image and speech models.",
+			s.Others))
 	}
 	return list
 }
@@ -122,7 +123,9 @@ func (r *PriceRequest) List() (l *PriceList, skipped Skipped, err error) {
 }
 
 func noPrice(field string) error {
-	return fault.Invalid(field, "There is no price; give input_usd_per_million and output_usd_per_million, or input_cost_per_token and output_cost_per_token.")
+	return fault.Invalid(field,
+		"A price is required; set input_usd_per_million and output_usd_per_million, or input_cost_per_token and "+
+			"output_cost_per_token.")
 }
 
 func (r *ModelPriceRequest) price(field string) (*ModelPrice, error) {

@@ -120,7 +120,7 @@ func inMillion(token *float64, field string) (*float64, error) {
 		return nil, nil
 	}
 	if !(*token >= 0 && *token <= maxUSD/tokens) {
-		return nil, fault.Invalid(field, "A price must be 0 to %d dollars for a token.", int(maxUSD/tokens))
+		return nil, fault.Invalid(field, "A price must be between 0 and %d USD per token.", int(maxUSD/tokens))
 	}
 	usd := *token * tokens
 	return &usd, nil

@@ -79,7 +79,9 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err e
 	}
 	t, err := tenancy.GetTenant(tx, a.TenantID)
 	if err == nil && t.DefaultPolicyID == a.ID {
-		err = fault.New(fault.Conflict, "%s is the tenant's default policy; give it another one first.", a.ID).With("field", "policy_id")
+		err = fault.New(fault.Conflict,
+			"%s is the tenant's default ruleset and can't be deleted; change the tenant's default_policy_id first.",
+			a.ID).With("field", "policy_id")
 	}
 	return none, err
 }

@@ -64,7 +64,8 @@ func (e *Engine) Compiled(ctx context.Context, tenantID, policyID string) (*Rule
 			return rules, nil
 		}
 	}
-	return nil, fault.New(fault.NotFound, "There is no policy %q; without its rules nothing is sent to a model. Use %q or create it.", policyID, DefaultID).
+	return nil, fault.New(fault.NotFound,
+		"There is no ruleset %q, so the model call is blocked; use %q, or create the ruleset.", policyID, DefaultID).
 		With("policy_id", policyID)
 }
 

@@ -26,17 +26,17 @@ type exceptions struct {
 
 func compileExceptions(list []Exception) (e exceptions, err error) {
 	if len(list) > MaxExceptions {
-		return e, fault.Invalid("allow", "A ruleset may have %d exceptions.", MaxExceptions)
+		return e, fault.Invalid("allow", "The allow list must contain at most %d exceptions.", MaxExceptions)
 	}
 	for i, one := range list {
 		field := fmt.Sprintf("allow[%d]", i)
 		switch {
 		case (one.Text == "") == (one.Pattern == ""):
-			return e, fault.Invalid(field, "An exception has either a text or a pattern.")
+			return e, fault.Invalid(field, "An exception must set exactly one of text and pattern.")
 		case len(one.Text) > MaxMatch:
-			return e, fault.Invalid(field+".text", "The text of an exception may have %d bytes.", MaxMatch)
+			return e, fault.Invalid(field+".text", "An exception's text must be at most %d bytes.", MaxMatch)
 		case len(one.Pattern) > MaxExpression:
-			return e, fault.Invalid(field+".pattern", "An expression may have %d bytes.", MaxExpression)
+			return e, fault.Invalid(field+".pattern", "pattern must be at most %d bytes.", MaxExpression)
 		case one.Text != "":
 			if e.texts == nil {
 				e.texts = make(map[string]bool)
@@ -46,7 +46,7 @@ func compileExceptions(list []Exception) (e exceptions, err error) {
 		}
 		pattern, err := regexp.Compile(`^(?:` + one.Pattern + `)$`)
 		if err != nil {
-			return e, fault.Invalid(field+".pattern", "The expression can't be read: %v.", err)
+			return e, fault.Invalid(field+".pattern", "pattern must be a valid regular expression: %v.", err)
 		}
 		e.patterns = append(e.patterns, pattern)
 	}

@@ -89,7 +89,7 @@ func (r *restorer) err() error {
 		return nil
 	}
 	return fault.New(fault.PayloadTooLarge,
-		"The placeholders in the model's answer stand for more than %d bytes; ask for less at once.", maxRestored)
+		"The redacted values to restore in the model's response exceed %d bytes; request a shorter response.", maxRestored)
 }
 
 // arguments restores the strings of a tool call's arguments, and leaves all else as it is. A

@@ -118,7 +118,9 @@ func (p *pass) outcome(policyID string) (model.PolicyOutcome, error) {
 }
 
 func blocked(policyID string, reasons []string) error {
-	return fault.New(fault.PolicyBlocked, "The policy %q does not allow this content (%s); leave it out, or ask the tenant's admin.", policyID, strings.Join(reasons, ", ")).
+	return fault.New(fault.PolicyBlocked,
+		"The ruleset %q does not allow this content (%s); remove the content, or contact a tenant administrator.",
+		policyID, strings.Join(reasons, ", ")).
 		With("policy_id", policyID).With("reasons", reasons)
 }
 
@@ -131,7 +133,9 @@ func (r *Rules) Files() (model.PolicyOutcome, error) {
 		return allowed, nil
 	}
 	return model.PolicyOutcome{Decision: model.Blocked, Reasons: []string{ReasonFiles}, Redactions: []model.Redaction{}},
-		fault.New(fault.PolicyBlocked, "The policy %q can't read images and PDFs, and so refuses them; leave them out, or have the tenant's admin set its files to allow.", r.id).
+		fault.New(fault.PolicyBlocked,
+			"The ruleset %q blocks images and PDFs because it can't scan them; remove them, or ask a tenant administrator to "+
+				"set \"files: allow\" in the ruleset.", r.id).
 			With("policy_id", r.id).With("reasons", []string{ReasonFiles})
 }
 

@@ -120,21 +120,22 @@ type expression struct {
 // Compile validates and compiles r. Errors name the invalid field.
 func Compile(r Ruleset) (*Rules, error) {
 	if !id.Valid(r.ID) {
-		return nil, fault.Invalid("policy_id", "A policy_id has 1 to %d characters of A-Z a-z 0-9 . _ -.", id.MaxLen)
+		return nil, fault.Invalid("policy_id", "policy_id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	rules := &Rules{id: r.ID, source: r, limits: r.Limits, reportOnly: r.ReportOnly}
 	rules.reversible = r.Reversible && !r.ReportOnly
 	rules.in.wholeAddresses = rules.reversible
 	if r.Limits.MaxInputTokens < 0 || r.Limits.MaxOutputTokens < 0 {
-		return nil, fault.Invalid("limits", "A token limit must not be negative; 0 sets none.")
+		return nil, fault.Invalid("limits", "A token limit must not be negative; use 0 for no limit.")
 	}
 	if len(r.Redact) > len(detectors) {
-		return nil, fault.Invalid("redact", "A ruleset lists each type once; there are %d.", len(detectors))
+		return nil, fault.Invalid("redact", "The redact list must contain at most %d types, without duplicates.", len(detectors))
 	}
 	for i, name := range r.Redact {
 		k, ok := kindOf(name)
 		if !ok {
-			return nil, fault.Invalid(fmt.Sprintf("redact[%d]", i), "There is no type %q; use some of %s.", name, strings.Join(Types(), ", "))
+			return nil, fault.Invalid(fmt.Sprintf("redact[%d]", i), "Unknown redaction type %q; it must be one of %s.",
+				name, strings.Join(Types(), ", "))
 		}
 		rules.in.kinds, rules.in.types = rules.in.kinds|k, append(rules.in.types, name)
 		if !rules.reversible {
@@ -147,10 +148,10 @@ func Compile(r Ruleset) (*Rules, error) {
 	case AllowFiles, RefuseFiles:
 		rules.noFiles = r.Files == RefuseFiles
 	default:
-		return nil, fault.Invalid("files", "files must be allow or refuse.")
+		return nil, fault.Invalid("files", "The field \"files\" must be \"allow\" or \"refuse\".")
 	}
 	if len(r.Custom)+len(r.Deny) > MaxExpressions {
-		return nil, fault.Invalid("custom", "A ruleset may have %d expressions, custom and deny together.", MaxExpressions)
+		return nil, fault.Invalid("custom", "The custom and deny lists must contain at most %d patterns in total.", MaxExpressions)
 	}
 	for i, e := range r.Custom {
 		if err := rules.add(e, customPrefix, fmt.Sprintf("custom[%d]", i)); err != nil {
@@ -203,28 +204,29 @@ func (e Expression) compile(prefix, field string) (*expression, int, error) {
 	switch e.Direction {
 	case "", In, Out, Both:
 	default:
-		return nil, 0, fault.Invalid(field+".direction", "A direction must be in, out or both.")
+		return nil, 0, fault.Invalid(field+".direction", "direction must be \"in\", \"out\" or \"both\".")
 	}
 	if !id.Valid(e.Name) {
-		return nil, 0, fault.Invalid(field+".name", "A rule's name has 1 to %d characters of A-Z a-z 0-9 . _ -.", id.MaxLen)
+		return nil, 0, fault.Invalid(field+".name", "The rule name must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	if len(e.Pattern) > MaxExpression {
-		return nil, 0, fault.Invalid(field+".pattern", "An expression may have %d bytes.", MaxExpression)
+		return nil, 0, fault.Invalid(field+".pattern", "pattern must be at most %d bytes.", MaxExpression)
 	}
 	tree, err := syntax.Parse(e.Pattern, syntax.Perl)
 	if err != nil {
-		return nil, 0, fault.Invalid(field+".pattern", "The expression can't be read: %v.", err)
+		return nil, 0, fault.Invalid(field+".pattern", "pattern must be a valid regular expression: %v.", err)
 	}
 	least, longest := span(tree)
 	if least == 0 {
-		return nil, 0, fault.Invalid(field+".pattern", "The expression matches an empty text; make it need at least one character.")
+		return nil, 0, fault.Invalid(field+".pattern", "pattern must not match the empty string.")
 	}
 	if longest > MaxMatch {
-		return nil, 0, fault.Invalid(field+".pattern", "The expression's longest match must be at most %d bytes; write {1,%d} instead of + and {0,%d} instead of *.", MaxMatch, 64, 64)
+		return nil, 0, fault.Invalid(field+".pattern",
+			"pattern must match at most %d bytes; use {1,%d} instead of + and {0,%d} instead of *.", MaxMatch, 64, 64)
 	}
 	program, err := syntax.Compile(tree.Simplify())
 	if err != nil || len(program.Inst) > MaxInstructions {
-		return nil, 0, fault.Invalid(field+".pattern", "The expression is too large; make it simpler.")
+		return nil, 0, fault.Invalid(field+".pattern", "The pattern is too complex; simplify it.")
 	}
 	// The limits apply to the pattern as written, so that stored rulesets stay valid.
 	tree = widenSpaces(tree)
@@ -232,11 +234,11 @@ func (e Expression) compile(prefix, field string) (*expression, int, error) {
 	pattern := tree.String()
 	first, err := regexp.Compile(pattern)
 	if err != nil {
-		return nil, 0, fault.Invalid(field+".pattern", "The expression can't be read: %v.", err)
+		return nil, 0, fault.Invalid(field+".pattern", "pattern must be a valid regular expression: %v.", err)
 	}
 	later, err := regexp.Compile("(?s:.)((?:" + pattern + "))")
 	if err != nil {
-		return nil, 0, fault.Invalid(field+".pattern", "The expression can't be read: %v.", err)
+		return nil, 0, fault.Invalid(field+".pattern", "pattern must be a valid regular expression: %v.", err)
 	}
 	return &expression{name: prefix + e.Name, first: first, later: later}, longest, nil
 }

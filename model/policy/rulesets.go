@@ -157,7 +157,8 @@ func (r *Rulesets) Delete(ctx context.Context, by tenancy.Actor, policyID string
 }
 
 func isDefault() error {
-	return fault.New(fault.Conflict, "%s is the same for everybody and can't be changed; put a policy under another id, and name it.", DefaultID).With("field", "policy_id")
+	return fault.New(fault.Conflict, "The ruleset %s is built in and can't be changed; create a ruleset with a different id.",
+		DefaultID).With("field", "policy_id")
 }
 
 // A tenant's placeholders are hashed with a random key, which is stored at their first use and never
@@ -193,7 +194,7 @@ func (r *Rulesets) Key(ctx context.Context, tenantID string) (key []byte, err er
 	err = storage.Find(ctx, r.records.Store, storage.Read{}, func(s storage.Snapshot) error {
 		stored, err := s.Get(placeholderKey(tenantID))
 		if key = bytes.Clone(stored); err == nil && key == nil {
-			return fault.New(fault.NotFound, "The tenant has no key for placeholders.")
+			return fault.New(fault.NotFound, "The tenant has no key for generating redaction placeholders.")
 		}
 		return err
 	})

@@ -153,7 +153,7 @@ func (c *Commands) evalWrite(tx storage.Tx, a writeArgs) (none struct{}, err err
 	case r == nil && a.Batch == 0:
 		r, added = &a.Record, overheadBytes
 	case r == nil || r.State == deleting:
-		return none, fault.New(fault.Timeout, "Storing the response took too long.")
+		return none, fault.New(fault.Timeout, "Timed out storing the response.")
 	case a.Batch < r.Batches: // a retry, because the first answer was lost
 		return none, nil
 	}
@@ -181,7 +181,7 @@ func (r *record) advance(tx storage.Tx, text int, s suffix) (int64, error) {
 		if known, err := tx.Get(linkKey(r.TenantID, s.Parent)); err != nil {
 			return 0, err
 		} else if known == nil {
-			return 0, fault.New(fault.Conflict, "A part of the conversation was deleted while the response was stored.")
+			return 0, fault.New(fault.Conflict, "Part of the conversation was deleted while the response was being stored.")
 		}
 	}
 	head, added, err := extend(tx, r.TenantID, s)

@@ -189,10 +189,10 @@ func notFound(from storage.Reader, tenantID string) error {
 	}
 	full := ""
 	if limit := t.Quotas.Storage.MaxFileBytes; limit != nil {
-		full = fmt.Sprintf(", or didn't fit into the quota max_file_bytes (responses take %d of %d bytes)", used, *limit)
+		full = fmt.Sprintf(", or exceeded the quota max_file_bytes (responses use %d of %d bytes)", used, *limit)
 	}
 	return fault.New(fault.NotFound,
-		"There is no such response: it has expired, was deleted, was created with store: false%s. %s", full, remedy)
+		"Response not found: it has expired, was deleted, or was created with store: false%s. %s", full, remedy)
 }
 
 // body returns the members of the response's output and settings as one object.

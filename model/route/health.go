@@ -82,9 +82,11 @@ func (h *health) reason(t model.Target) model.Reason {
 		switch c := h.circuits[s.key]; {
 		case c == nil:
 		case c.limited.After(now):
-			return model.Reason{Check: "health", Detail: fmt.Sprintf("the %s asked to be left alone for %s", s.name(), c.limited.Sub(now).Round(time.Second))}
+			return model.Reason{Check: "health", Detail: fmt.Sprintf("the %s is rate limited for another %s",
+				s.name(), c.limited.Sub(now).Round(time.Second))}
 		case c.openFor(t.TenantID) && c.until.After(now):
-			return model.Reason{Check: "health", Detail: fmt.Sprintf("the circuit of the %s is open for %s after %d failures in a row", s.name(), c.until.Sub(now).Round(time.Second), c.failures)}
+			return model.Reason{Check: "health", Detail: fmt.Sprintf("the circuit breaker of the %s is open for %s after %d "+
+				"consecutive failures", s.name(), c.until.Sub(now).Round(time.Second), c.failures)}
 		}
 	}
 	return model.Reason{Check: "health", OK: true, Detail: "the backend answers"}
@@ -101,11 +103,12 @@ func (h *health) begin(t model.Target) error {
 			continue
 		}
 		if wait := c.limited.Sub(now); wait > 0 {
-			return fault.New(fault.RateLimited, "The %s takes no more calls for now; try again later or name another model.", s.name()).
+			return fault.New(fault.RateLimited, "The %s is rate limited; retry later or use another model.", s.name()).
 				With("service", s.backend).After(wait)
 		}
 		if wait := c.wait(t.TenantID, now, h.cooldown); wait > 0 {
-			return fault.New(fault.Unavailable, "The %s has failed several times in a row, so its circuit breaker is open; try again later or name another model.", s.name()).
+			return fault.New(fault.Unavailable,
+				"The %s has failed repeatedly, so its circuit breaker is open; retry later or use another model.", s.name()).
 				With("service", s.backend).After(wait)
 		}
 	}

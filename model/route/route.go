@@ -95,10 +95,13 @@ func (r *Router) Decide(q model.RouteQuery) (model.Decision, error) {
 	case len(entitled) > 0:
 		return d, unmet(q, d, entitled)
 	case len(unfit) > 0 && !strings.HasPrefix(q.ModelRef, TierPrefix):
-		return d, fault.Invalid("model", "The model %q can't do %q; see GET /v1/models for what each can do. "+
-			"If that is wrong, the operator corrects its capabilities in the backend's model_settings.", q.ModelRef, q.Operation)
+		return d, fault.Invalid("model",
+			"The model %q does not support %q; see GET /v1/models for each model's capabilities. The operator can override "+
+				"them in the backend's model_settings.", q.ModelRef, q.Operation)
 	case len(unfit) > 0:
-		return d, fault.New(fault.NotFound, "No model of %q can do %q; name a model that can, or have one added to the tier.", q.ModelRef, q.Operation).With("param", "model")
+		return d, fault.New(fault.NotFound,
+			"No model in %q supports %q; use another model, or ask the operator to add a suitable model to the tier.",
+			q.ModelRef, q.Operation).With("param", "model")
 	}
 	return d, notFound(q.ModelRef)
 }
@@ -108,7 +111,8 @@ func notFound(ref string) error {
 	if name := ref[strings.LastIndexAny(ref, "/:")+1:]; slices.Contains(model.Tiers(), name) && ref != TierPrefix+name {
 		hint = " Did you mean " + TierPrefix + name + "?"
 	}
-	return fault.New(fault.NotFound, "There is no model %q that this tenant may use; see GET /v1/models for those there are.%s", ref, hint).
+	return fault.New(fault.NotFound,
+		"There is no model %q that this tenant may use; see GET /v1/models for the available models.%s", ref, hint).
 		With("param", "model")
 }
 
@@ -127,9 +131,9 @@ func unmet(q model.RouteQuery, d model.Decision, candidates []string) error {
 			}
 		}
 	}
-	text := "No model of %q meets the requirements; loosen them or name another model."
+	text := "No model for %q meets the requirements; relax the requirements or use another model."
 	if len(missing) > 0 && !slices.ContainsFunc(missing, func(check string) bool { return !strings.HasPrefix(check, inputCheck) }) {
-		text = "No model of %q takes the images or files of this call; leave them out or name another model."
+		text = "No model for %q supports the images or files in this request; remove them or use another model."
 	}
 	return fault.New(fault.UnsupportedCapability, text, q.ModelRef).
 		With("missing", missing).With("candidates", candidates)
@@ -284,7 +288,7 @@ func (r *Router) entitlement(q model.RouteQuery, m model.Info) model.Reason {
 			reason.OK, reason.Detail = false, fmt.Sprintf("the tenant may not use the tier %q", tier)
 		}
 	} else if !tierAllowed(t, m) {
-		reason.OK, reason.Detail = false, "the tenant may use none of the model's tiers"
+		reason.OK, reason.Detail = false, "the tenant may not use any of the model's tiers"
 	}
 	return reason
 }
@@ -309,9 +313,9 @@ func capability(op string, m model.Info) model.Reason {
 func (r *Router) requirements(q model.RouteQuery, m model.Info) []model.Reason {
 	var list []model.Reason
 	for _, kind := range q.Inputs {
-		reason := model.Reason{Check: inputCheck + kind, OK: !slices.Contains(m.UnsupportedInputs, kind), Detail: "it may take " + kind + "s"}
+		reason := model.Reason{Check: inputCheck + kind, OK: !slices.Contains(m.UnsupportedInputs, kind), Detail: "the model may support " + kind + "s"}
 		if !reason.OK {
-			reason.Detail = "it takes no " + kind + "s"
+			reason.Detail = "the model does not support " + kind + "s"
 		}
 		list = append(list, reason)
 	}
@@ -319,7 +323,7 @@ func (r *Router) requirements(q model.RouteQuery, m model.Info) []model.Reason {
 		known := m.ContextWindowTokens > 0
 		list = append(list, model.Reason{
 			Check: "min_context_tokens", OK: !known || m.ContextWindowTokens >= least,
-			Detail: bound(known, "its context has %d tokens, %d are required", m.ContextWindowTokens, least),
+			Detail: bound(known, "the context window is %d tokens; %d are required", m.ContextWindowTokens, least),
 		})
 	}
 	if most := q.Requirements.MaxCostUSD; most > 0 && q.Cost != nil {
@@ -332,7 +336,7 @@ func (r *Router) requirements(q model.RouteQuery, m model.Info) []model.Reason {
 		seen, known := r.health.latency(m.ID)
 		list = append(list, model.Reason{
 			Check: "max_latency_ms", OK: !known || seen.Milliseconds() <= most,
-			Detail: bound(known, "it takes %d ms of late, %d is the bound", seen.Milliseconds(), most),
+			Detail: bound(known, "recent latency is %d ms; the limit is %d", seen.Milliseconds(), most),
 		})
 	}
 	return list
@@ -400,7 +404,7 @@ func selected(q model.RouteQuery) bool { return q.CanaryBucket <= q.Canary.Perce
 func canaryReason(q model.RouteQuery) model.Reason {
 	return model.Reason{
 		Check: "canary", OK: selected(q),
-		Detail: fmt.Sprintf("it is the canary for %d%% by %s, and the caller is number %d of 100",
+		Detail: fmt.Sprintf("the model is the canary for %d%% of traffic, split by %s; the caller is in bucket %d of 100",
 			q.Canary.Percent, q.Canary.By, q.CanaryBucket),
 	}
 }

@@ -16,14 +16,14 @@ import (
 // The remedies for a node that refuses our certificate, and for one that shows a certificate of
 // another CA. A caller that knows the peering can replace them with commands.
 const (
-	RefusedRemedy = "ask the other organisation for the state of the peering; its log has the reason"
-	OtherCARemedy = "check that the address is the other organisation's, and compare the fingerprints of the CAs"
+	RefusedRemedy = "ask the other organisation to check the state of the peering; its node logs show the reason"
+	OtherCARemedy = "check that the address belongs to the other organisation, and compare the CA fingerprints"
 )
 
 // TerminatedRemedy is the remedy for a server that speaks TLS or HTTP in place of a node.
 const TerminatedRemedy = "the other organisation must pass TCP through to its federation listeners, or start its " +
-	"nodes with --federation-web-listen behind the ingress; then give the ingress's URL to " +
-	"'agentos peering accept --url' or 'agentos peering addresses'"
+	"nodes with --federation-web-listen behind the ingress; then give the ingress's URL to 'agentos peerings accept " +
+	"--url' or 'agentos peerings addresses'"
 
 // Conn is a connection to a federation listener before mutual TLS. Its owner must call Handshake.
 type Conn struct {
@@ -76,18 +76,19 @@ func diagnose(err error, verified bool, foreign *x509.Certificate) (reason, reme
 		if len(foreign.DNSNames) > 0 {
 			name = strings.Join(foreign.DNSNames, ", ")
 		}
-		return fmt.Sprintf("an ingress or proxy terminates TLS: the certificate there is for %.100q, not for a node", name),
+		return fmt.Sprintf("an ingress or proxy terminates TLS: the server certificate is for %.100q, not for a node", name),
 			TerminatedRemedy
 	case plain:
-		return "the server there does not speak TLS", TerminatedRemedy
+		return "the server does not use TLS", TerminatedRemedy
 	case alert && verified:
-		return "it does not accept this node's certificate (" + op.Err.Error() + "): the peering may be suspended or revoked there",
+		return "the peer rejected this node's certificate (" + op.Err.Error() + "): the peer may have suspended or " +
+				"revoked the peering",
 			RefusedRemedy
 	case alert:
-		return "an ingress or proxy terminates TLS, and refuses the handshake (" + op.Err.Error() + ")", TerminatedRemedy
+		return "an ingress or proxy terminates TLS and rejected the handshake (" + op.Err.Error() + ")", TerminatedRemedy
 	case rejected:
 		return Reason(err), OtherCARemedy
 	}
 	return "TLS handshake: " + Reason(err),
-		"check that a node runs behind the address, and that a load balancer which routes by SNI knows this host name"
+		"check that a node is running at this address, and that any SNI-based load balancer routes this host name"
 }

@@ -45,7 +45,7 @@ func New(o Options) *Dialer {
 // attempt. A failure of the path is an *Error.
 func (d *Dialer) Dial(ctx context.Context, address string) (*Conn, error) {
 	if address == trust.TunnelAddress {
-		return Through(func() (net.Conn, error) { return nil, errors.New("it only dials out") })
+		return Through(func() (net.Conn, error) { return nil, errors.New("the peer accepts no inbound connections") })
 	}
 	c := &Conn{path: path{since: time.Now()}, address: address}
 	var web *url.URL
@@ -76,7 +76,7 @@ func Through(open func() (net.Conn, error)) (*Conn, error) {
 	var err error
 	if c.raw, err = open(); err != nil {
 		return nil, c.fail(Tunnel, c.address, err, Reason(err),
-			"the other organisation's nodes open the tunnel: 'agentos peers check' there shows why they can't")
+			"the other organisation must open the tunnel: ask its operator to run 'agentos peers check'")
 	}
 	c.pass(Tunnel, c.address)
 	return c, nil
@@ -117,9 +117,9 @@ func webTLSRemedy(err error) string {
 		return "if the server has a private CA, or a proxy inspects TLS, give that CA with --federation-web-ca-file"
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return "the server needs a certificate that is valid now for the URL's host name"
+		return "the server needs a currently valid certificate for the URL's host name"
 	}
-	return "check the URL's scheme and port, and that the server there serves this host name"
+	return "check the URL's scheme and port, and that the server serves this host name"
 }
 
 // Within runs exchange, and interrupts its reads and writes on conn when ctx ends. After an error,

@@ -62,8 +62,8 @@ func parseProxyURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Path != "" && u.Path != "/" ||
 		strings.ContainsAny(text, "?#") || trust.ValidAddresses([]string{trust.HostPort(u)}) != nil {
-		return nil, errors.New("is no URL of the form http[s]://[USER:PASSWORD@]HOST:PORT, " +
-			"with special characters in the password percent-encoded")
+		return nil, errors.New("must be a URL of the form http[s]://[USER:PASSWORD@]HOST:PORT, with special characters in " +
+			"the password percent-encoded")
 	}
 	return u, nil
 }
@@ -73,7 +73,7 @@ func parseProxyURL(text string) (*url.URL, error) {
 func (d *Dialer) connect(ctx context.Context, p *path, proxy *url.URL, target string) (net.Conn, error) {
 	address := trust.HostPort(proxy)
 	prefix := "proxy " + address + ": "
-	const unusable = "check --federation-proxy, and that an HTTP proxy runs there"
+	const unusable = "check that --federation-proxy points to a running HTTP proxy"
 	tcp, err := d.tcp(ctx, p, address, prefix, unusable)
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (d *Dialer) connect(ctx context.Context, p *path, proxy *url.URL, target st
 		return fail(err, "CONNECT "+target+": "+Reason(err), unusable)
 	}
 	if status/100 != 2 {
-		reason := fmt.Sprintf("CONNECT %s is answered with %s", target, statusLine(status))
+		reason := fmt.Sprintf("CONNECT %s returned %s", target, statusLine(status))
 		return fail(nil, reason, proxyRemedy(status, target))
 	}
 	p.pass(Proxy, address)
@@ -132,9 +132,9 @@ func proxyRemedy(status int, target string) string {
 	case status == http.StatusProxyAuthRequired, status == http.StatusUnauthorized:
 		return "put valid credentials into the URL of --federation-proxy or HTTPS_PROXY; only Basic authentication is supported"
 	case status >= 500:
-		return "the proxy can't reach " + target + ": check the address, and that the other organisation's listener runs"
+		return "the proxy can't reach " + target + ": check the address, and that the other organisation's listener is running"
 	}
-	return "have the proxy allow CONNECT to " + target + "; many allow only port 443"
+	return "configure the proxy to allow CONNECT to " + target + "; many proxies allow only port 443"
 }
 
 func statusLine(status int) string {

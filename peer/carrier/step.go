@@ -102,9 +102,9 @@ func Reason(err error) string {
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "nothing came back in time"
+		return "timed out waiting for a response"
 	case errors.Is(err, net.ErrClosed):
-		return "the connection fell silent and was closed"
+		return "the connection stopped responding and was closed"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "the other side closed the connection"
 	}

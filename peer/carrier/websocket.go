@@ -39,7 +39,7 @@ func (d *Dialer) upgrade(ctx context.Context, p *path, tcp net.Conn, u *url.URL)
 		reason, status := Reason(err), 0
 		if resp != nil && resp.StatusCode != http.StatusSwitchingProtocols {
 			status = resp.StatusCode
-			reason = "the upgrade is answered with " + statusLine(status)
+			reason = "the WebSocket upgrade returned " + statusLine(status)
 		}
 		return nil, p.fail(WebSocket, u.String(), err, "WebSocket: "+reason, upgradeRemedy(status))
 	}
@@ -52,13 +52,13 @@ func upgradeRemedy(status int) string {
 	case status/100 == 3:
 		return "redirects are not followed: use the final URL, and exempt its path from any login at the ingress"
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return "the ingress must let this path through without a login; the nodes authenticate each other inside"
+		return "the ingress must allow this path without a login; the nodes authenticate each other with mutual TLS"
 	case status == http.StatusNotFound, status/100 == 2:
 		return "check the URL: the ingress must route " + trust.ConnectPath + " to the nodes' --federation-web-listen"
 	case status >= 500:
-		return "the ingress reaches no node: check its upstreams, and that the nodes run with --federation-web-listen"
+		return "the ingress can't reach any node: check its upstreams, and that the nodes run with --federation-web-listen"
 	}
-	return "the ingress must use HTTP/1.1 to the nodes' --federation-web-listen, and pass on the headers Upgrade and Connection"
+	return "the ingress must use HTTP/1.1 to the nodes' --federation-web-listen, and forward the Upgrade and Connection headers"
 }
 
 // Handler returns the handler of the web listener. It passes each WebSocket to admit, which then

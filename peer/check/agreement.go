@@ -57,7 +57,7 @@ func (k *check) agreement(ctx context.Context) (steps []Step, usable bool) {
 	return steps, features.Status == OK
 }
 
-const upgradeRemedy = "upgrade the side with the older release, then run there: agentos cluster finalize"
+const upgradeRemedy = "upgrade the cluster with the older release, then run on that cluster: agentos cluster finalize"
 
 // features fails if the peer lacks a feature that every run needs. It only names the others.
 func (k *check) features(wanted, agreed []string) Step {
@@ -65,12 +65,13 @@ func (k *check) features(wanted, agreed []string) Step {
 		return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(agreed, name) })
 	}
 	if lacking := missing(append(placement.NeededFeatures(), "tenant_isolation")); len(lacking) > 0 {
-		return failed(featuresStep, upgradeRemedy, "it lacks %s, which every run needs", strings.Join(lacking, ", "))
+		return failed(featuresStep, upgradeRemedy, "the peer does not support %s, which every run requires",
+			strings.Join(lacking, ", "))
 	}
 	if lacking := missing(wanted); len(lacking) > 0 {
-		return passed(featuresStep, "it takes runs, except those that need %s", strings.Join(lacking, ", "))
+		return passed(featuresStep, "the peer accepts runs, except those that require %s", strings.Join(lacking, ", "))
 	}
-	return passed(featuresStep, "it has all %d features of this cluster", len(wanted))
+	return passed(featuresStep, "the peer supports all %d features of this cluster", len(wanted))
 }
 
 // routeTarget is a route's target that leads to the peer.
@@ -102,7 +103,8 @@ func summarize(failures []Step, otherwise Step) []Step {
 		return []Step{otherwise}
 	}
 	if more := len(failures) - maxFindings; more > 0 {
-		return append(failures[:maxFindings], failed(otherwise.Name, "fix those above, and check again", "%d more failures", more))
+		return append(failures[:maxFindings], failed(otherwise.Name, "fix the failures above, then check again",
+			"%d more failures", more))
 	}
 	return failures
 }
@@ -111,9 +113,9 @@ func summarize(failures []Step, otherwise Step) []Step {
 func (k *check) routes(ctx context.Context, targets []routeTarget, features []string) []Step {
 	switch {
 	case len(targets) == 0:
-		return skipped("no route leads there", routesStep)
+		return skipped("no route targets the peer", routesStep)
 	case k.caps.Grants == nil:
-		return skipped("it does not tell its grants", routesStep)
+		return skipped("the peer does not report its grants", routesStep)
 	}
 	failures := k.unavailableOffers(ctx, targets)
 	for _, t := range targets {
@@ -133,10 +135,10 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 		if i >= 0 {
 			theirs = k.caps.Grants[i].LocalTenantID
 		}
-		return "the offer of " + match.AgentID + " has been withdrawn, or has lost its grant", k.withdrawnRemedy(t, theirs)
+		return "the offer of " + match.AgentID + " was withdrawn or no longer has a grant", k.withdrawnRemedy(t, theirs)
 	}
 	if i < 0 {
-		return k.peering.Organization + " grants nothing to this tenant", k.shareRemedy(match.AgentID, "TENANT", tenantID)
+		return k.peering.Organization + " has no grant for this tenant", k.shareRemedy(match.AgentID, "TENANT", tenantID)
 	}
 	g := &k.caps.Grants[i]
 	hosted := func(a registry.AgentOffered) bool { return a.ID == match.AgentID }
@@ -146,24 +148,24 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 	case g.MissingScope() != "":
 		return "the grant lacks the scope " + string(g.MissingScope()), k.scopeRemedy(g, g.MissingScope())
 	case match.AgentID != "" && !g.Allows(match.AgentID):
-		return "the grant does not name the agent " + match.AgentID, k.shareRemedy(match.AgentID, g.LocalTenantID, tenantID)
+		return "the grant does not include the agent " + match.AgentID, k.shareRemedy(match.AgentID, g.LocalTenantID, tenantID)
 	case match.AgentID != "" && g.ShowsAgents() && k.caps.Agents != nil && !slices.ContainsFunc(k.caps.Agents, hosted) &&
 		!k.caps.PassesOn(match.AgentID):
-		return "it does not host the agent " + match.AgentID,
+		return "the peer does not host the agent " + match.AgentID,
 			k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)
 	case g.MaxDataClassification != "" && class > most:
-		return "the grant takes data up to the class " + g.MaxDataClassification,
-			k.atPeer("agentos peering exports %s --add --tenant %s --max-class %s",
+		return "the highest data class that the grant allows is " + g.MaxDataClassification,
+			k.atPeer("agentos peerings exports %s --add --tenant %s --max-class %s",
 				k.o.Self.Organization, g.TenantID, match.DataClassification)
 	case t.target.StackID != "" && k.caps.Nodes != nil && !slices.Contains(k.caps.Nodes, t.target.StackID):
-		return "it has no node " + t.target.StackID,
-			fmt.Sprintf("name the organisation instead: 'agentos routes put %s' with --to %s", t.route.ID, k.peering.Organization)
+		return "the peer has no node " + t.target.StackID,
+			fmt.Sprintf("target the organisation instead: 'agentos routes put %s' with --to %s", t.route.ID, k.peering.Organization)
 	}
 	lacking := slices.DeleteFunc(slices.Clone(match.RequiredCapabilities), func(name string) bool {
 		return slices.Contains(features, name)
 	})
 	if len(lacking) > 0 {
-		return "it lacks the required " + fault.Enumerate(lacking), upgradeRemedy
+		return "the peer lacks required capabilities: " + fault.Enumerate(lacking), upgradeRemedy
 	}
 	return "", ""
 }
@@ -172,16 +174,16 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 func (k *check) shareRemedy(agentID, theirs, ours string) string {
 	agentID = cmp.Or(agentID, "AGENT")
 	if !k.caps.Supports[offersFeature] { // such a release replaces all grants, and takes only the peering's id
-		return k.atPeer("add a grant for %s=%s and %s to the others: agentos peering exports %s --file FILE",
+		return k.atPeer("add a grant for %s=%s and %s to the existing grants: agentos peerings exports %s --file FILE",
 			ours, theirs, agentID, k.peering.ID)
 	}
-	return k.atPeer("agentos offers add %s --tenant %s --to %s/%s", agentID, theirs, k.o.Self.Organization, ours)
+	return k.atPeer("agentos offers put %s --tenant %s --to %s/%s", agentID, theirs, k.o.Self.Organization, ours)
 }
 
 // scopeRemedy returns how the peer adds a scope to one of its grants.
 func (k *check) scopeRemedy(g *registry.Grant, scope tenancy.Scope) string {
 	if !k.caps.Supports[Feature] {
-		return k.atPeer("add %s to the grant for %s: agentos peering exports %s --file FILE", scope, g.TenantID, k.peering.ID)
+		return k.atPeer("add %s to the grant for %s: agentos peerings exports %s --file FILE", scope, g.TenantID, k.peering.ID)
 	}
 	return k.atPeer("%s", addScope(k.o.Self.Organization, g, scope))
 }
@@ -192,7 +194,7 @@ func (k *check) grants(ctx context.Context) []Step {
 	toolless := func(g *registry.Grant) bool {
 		return g.MissingScope() == "" && !slices.Contains(g.Scopes, tenancy.ToolsInvoke)
 	}
-	const reason = "the grant of %s for %s lacks tools:invoke, so every tool call of its runs is denied"
+	const reason = "the grant from %s to %s lacks the scope tools:invoke, so all tool calls are denied"
 	us, them := k.o.Self.Organization, k.peering.Organization
 	failures := k.strayOffers(ctx)
 	for i := range k.caps.Grants {
@@ -205,10 +207,11 @@ func (k *check) grants(ctx context.Context) []Step {
 			failures = append(failures, failed(grantsStep, addScope(them, g, tenancy.ToolsInvoke), reason, us, them+"/"+g.TenantID))
 		}
 	}
-	return summarize(failures, passed(grantsStep, "%d from %s, %d for it", len(k.caps.Grants), them, len(k.peering.Exports)))
+	return summarize(failures, passed(grantsStep, "%d received from %s, %d given",
+		len(k.caps.Grants), them, len(k.peering.Exports)))
 }
 
 // addScope returns the command that adds a scope to a grant for an organisation, and keeps its limits.
 func addScope(organization string, g *registry.Grant, scope tenancy.Scope) string {
-	return fmt.Sprintf("agentos peering exports %s --tenant %s --add-scope %s", organization, g.TenantID, scope)
+	return fmt.Sprintf("agentos peerings exports %s --tenant %s --add-scope %s", organization, g.TenantID, scope)
 }

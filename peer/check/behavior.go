@@ -47,12 +47,12 @@ func (k *check) behavior(ctx context.Context) []Step {
 	switch {
 	case grant == nil && (k.req.AgentID != "" || k.req.TenantID != ""):
 		remedy := k.shareRemedy(k.req.AgentID, "TENANT", cmp.Or(k.req.TenantID, "OUR_TENANT"))
-		refused := failed(forwardStep, remedy, "it has no grant that allows the requested run")
+		refused := failed(forwardStep, remedy, "the peer has no grant that allows the requested run")
 		return append([]Step{refused}, skipped("there is no grant", k.behaviorSteps()[1:]...)...)
 	case grant == nil:
-		return skipped("it lets no tenant of this cluster create runs", k.behaviorSteps()...)
+		return skipped("the peer does not allow any tenant of this cluster to create runs", k.behaviorSteps()...)
 	case !builtin && k.req.AgentID == "":
-		return skipped("its release has no check agent; name one of its agents with --agent", k.behaviorSteps()...)
+		return skipped("the peer's release has no built-in check agent; choose an agent with --agent", k.behaviorSteps()...)
 	}
 	first := k.newRun(grant, run.CheckAgent, run.CheckWait)
 	if !builtin {
@@ -60,17 +60,17 @@ func (k *check) behavior(ctx context.Context) []Step {
 	}
 	steps := k.lifecycle(ctx, first)
 	if steps[0].Status != OK {
-		return append(steps, skipped("it has not taken the run", k.behaviorSteps()[1:]...)...)
+		return append(steps, skipped("the peer did not accept the run", k.behaviorSteps()[1:]...)...)
 	}
 	if builtin && k.caps.Supports["run_limits"] {
 		steps = append(steps, k.timed(limitStep, func() (string, error) { return k.zeroLimit(ctx, grant) }))
 	} else {
-		steps = append(steps, skipped("its release has no limits on runs", limitStep)...)
+		steps = append(steps, skipped("the peer's release does not support run limits", limitStep)...)
 	}
 	steps = append(steps, k.timed(unknownRunStep, func() (string, error) { return k.unknownRun(ctx, grant) }))
 	if k.req.AgentID != "" {
 		steps = append(steps, k.timed(agentStep, func() (string, error) {
-			return k.req.AgentID + " has completed a run", k.newRun(grant, k.req.AgentID, agentPrompt).complete(ctx)
+			return k.req.AgentID + " completed a run", k.newRun(grant, k.req.AgentID, agentPrompt).complete(ctx)
 		}))
 	}
 	return steps
@@ -106,7 +106,7 @@ func (k *check) timed(name string, test func() (string, error)) Step {
 	case tooOften(err):
 		step = skipped(tooOftenReason, name)[0]
 	case refused && no.Details.Reason == "terms_not_accepted":
-		step = skipped("the agent has a price, and a check spends no money; use 'agentos runs create'", name)[0]
+		step = skipped("checks don't run priced agents; use 'agentos runs create'", name)[0]
 	case refused:
 		step = failed(name, k.refusalRemedy(no), "%v", no)
 	default:
@@ -123,9 +123,9 @@ func (k *check) refusalRemedy(no *refusal) string {
 	case fault.Unauthorized:
 		return "compare the clocks; " + k.atPeer("agentos audit list --tenant platform")
 	case fault.Forbidden, fault.NotFound:
-		return k.atPeer("check the grant, its tenant and the agent: agentos peering show %s", us)
+		return k.atPeer("check the grant, its tenant and the agent: agentos peerings get %s", us)
 	case fault.RateLimited, fault.QuotaExceeded:
-		return "wait, or have the limit raised; " + k.atPeer("agentos peering show %s", us)
+		return "retry later, or ask for a higher limit; " + k.atPeer("agentos peerings get %s", us)
 	}
 	return k.askPeer()
 }
@@ -138,7 +138,7 @@ func (k *check) lifecycle(ctx context.Context, r *testRun) []Step {
 	if forward.Status != OK {
 		return []Step{forward}
 	}
-	repeat := k.timed(repeatStep, func() (string, error) { return "it answers with the same run", r.forward(ctx) })
+	repeat := k.timed(repeatStep, func() (string, error) { return "the peer returned the same run", r.forward(ctx) })
 	var cancelErr error = skip("the grant lacks runs:cancel")
 	resume := k.timed(resumeStep, func() (string, error) {
 		if err := r.follow(ctx, 1); err != nil {
@@ -151,16 +151,16 @@ func (k *check) lifecycle(ctx context.Context, r *testRun) []Step {
 		if r.final != "" {
 			return "", skip("the run ended with its first event")
 		}
-		return fmt.Sprintf("the stream goes on after event %d", cut), r.follow(ctx, maxEvents)
+		return fmt.Sprintf("the stream resumed after event %d", cut), r.follow(ctx, maxEvents)
 	})
 	cancel := k.timed(cancelStep, func() (string, error) {
 		switch {
 		case r.final == "":
-			return "", skip("the run could not be followed to its end")
+			return "", skip("the run's final event was not received")
 		case cancelErr == nil && r.final != event.RunCanceled:
-			return "", skip("the run ended before the cancel arrived")
+			return "", skip("the run ended before the cancellation arrived")
 		}
-		return "the run is canceled", cancelErr
+		return "the run was canceled", cancelErr
 	})
 	return []Step{forward, repeat, resume, cancel}
 }
@@ -169,17 +169,17 @@ func (k *check) lifecycle(ctx context.Context, r *testRun) []Step {
 func (k *check) zeroLimit(ctx context.Context, grant *registry.Grant) (string, error) {
 	r := k.newRun(grant, run.CheckAgent, "now")
 	r.options = json.RawMessage(`{"max_cost_usd":0,"max_tokens":0}`)
-	return "a run with a limit of zero completes", r.complete(ctx)
+	return "a run with a limit of zero completed", r.complete(ctx)
 }
 
 // unknownRun tests that the peer denies having a run that it never got. An origin relies on that.
 func (k *check) unknownRun(ctx context.Context, grant *registry.Grant) (string, error) {
 	err := k.newRun(grant, "", "").call(ctx, http.MethodGet, "/v1/federation/runs/"+id.New(id.Run), nil, new(struct{}))
 	if no, ok := errors.AsType[*refusal](err); ok && no.status == http.StatusNotFound {
-		return "it answers 404", nil
+		return "the peer returned 404", nil
 	}
 	if err == nil {
-		err = errors.New("it claims to have a run that was never sent")
+		err = errors.New("the peer returned a run that was never sent to it")
 	}
 	return "", err
 }

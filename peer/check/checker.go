@@ -146,12 +146,12 @@ func (k *check) run(ctx context.Context, probe ProbeRequest, result *Result) {
 	if reached < 0 {
 		k.markDetached(result)
 		result.add(pathGroup, k.detachment(path)...)
-		skipRest(k.o.Self.StackID + " has no path to " + k.peering.Organization)
+		skipRest(k.o.Self.StackID + " can't reach " + k.peering.Organization)
 		return
 	}
 	k.target = link.Target{PeeringID: k.peering.ID, Address: path[reached].Address}
 	if err := k.describe(ctx); err != nil {
-		skipRest("its capabilities are unknown", failed(versionStep, k.askPeer(), "%s", carrier.Reason(err)))
+		skipRest("the peer's capabilities are unknown", failed(versionStep, k.askPeer(), "%s", carrier.Reason(err)))
 		return
 	}
 	if detached := k.detachment(path); detached != nil && !k.caps.Supports[registry.ReattachFeature] {
@@ -164,7 +164,7 @@ func (k *check) run(ctx context.Context, probe ProbeRequest, result *Result) {
 	var wg sync.WaitGroup
 	wg.Go(func() { wayBack = k.wayBack(ctx) })
 	agreement, usable := k.agreement(ctx)
-	behavior := skipped("there is no agreement on forwarding runs", k.behaviorSteps()...)
+	behavior := skipped("run forwarding could not be negotiated", k.behaviorSteps()...)
 	if usable {
 		behavior = k.behavior(ctx)
 	}
@@ -181,11 +181,13 @@ func (k *check) state() Step {
 	case registry.PeeringActive:
 		return passed(name, "%s is active", p.ID)
 	case registry.PeeringSuspended:
-		return failed(name, "agentos peering resume "+p.Organization, "the peering is suspended at this side")
+		return failed(name, "agentos peerings resume "+p.Organization, "the peering is suspended on this cluster")
 	case registry.PeeringInvited:
-		return failed(name, "at the other organisation: agentos peering accept --token-file FILE", "nobody has accepted the invitation")
+		return failed(name, "at the other organisation: agentos peerings accept --token-file FILE",
+			"the invitation has not been accepted")
 	}
-	return failed(name, "revoke it at the other side too, then pair again: agentos peering invite", "the peering is revoked")
+	return failed(name, "delete the peering on the other side too, then pair again: agentos peerings create",
+		"the peering is revoked")
 }
 
 // describe asks the peer what it is and what it can do. Stored reports may be outdated.
@@ -200,7 +202,7 @@ func (k *check) describe(ctx context.Context) error {
 		}
 	}
 	if body.Peer == nil || body.Capabilities == nil {
-		return fault.New(fault.Unavailable, "it does not describe itself")
+		return fault.New(fault.Unavailable, "the peer did not return its node info or capabilities")
 	}
 	k.info, k.caps = *body.Peer, *body.Capabilities
 	k.caps.Grants = registry.SupportedGrants(k.caps.Grants)
@@ -214,7 +216,7 @@ func (k *check) atPeer(format string, args ...any) string {
 
 // askPeer is the remedy for a failure whose cause only the peer can see.
 func (k *check) askPeer() string {
-	return k.atPeer("agentos cluster status; the log of its nodes has the cause")
+	return k.atPeer("agentos cluster status; the node logs show the cause")
 }
 
 // refusal is a peer's error response.
@@ -230,7 +232,7 @@ type refusal struct {
 }
 
 func (r *refusal) Error() string {
-	return fmt.Sprintf("it answers %d %.64s: %.300s", r.status, r.Code, r.Message)
+	return fmt.Sprintf("the peer returned %d %.64s: %.300s", r.status, r.Code, r.Message)
 }
 
 // open makes a call, and returns a *refusal unless the status is 2xx. The caller must close the body.
@@ -263,7 +265,7 @@ func (c *Checker) call(ctx context.Context, to link.Target, r link.Request, v an
 		err = strictjson.Decode(raw, v)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the answer to %s %s can't be read: %s", r.Method, r.Path, carrier.Reason(err))
+		return nil, fmt.Errorf("failed to read the response to %s %s: %s", r.Method, r.Path, carrier.Reason(err))
 	}
 	return resp.Header, nil
 }

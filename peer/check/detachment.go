@@ -10,7 +10,7 @@ import (
 func (k *check) otherCluster(v registry.PeerView) Step {
 	d := k.peering.Diagnose(&k.o.Self, v, k.o.Nodes(k.peering.ID))
 	if d.Reason == "" {
-		return failed(clusterStep, k.askPeer(), "it names no valid cluster")
+		return failed(clusterStep, k.askPeer(), "the peer did not report a valid cluster id")
 	}
 	if k.o.RecordMismatch != nil { // the remedy must be accepted before the next poll
 		k.o.RecordMismatch(k.peering.ID, v, nil)

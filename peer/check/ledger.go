@@ -27,20 +27,20 @@ type Ledgers interface {
 // ledgers names the head of each ledger with the peer, and fails for one that makes no progress.
 func (k *check) ledgers(ctx context.Context) []Step {
 	if !k.caps.Supports[receiptsFeature] || k.o.Ledgers == nil {
-		return skipped("its release has no receipts", ledgerStep)
+		return skipped("the peer's release does not support receipts", ledgerStep)
 	}
 	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
 	defer cancel()
 	var failures []Step
 	var heads []string
-	none := "no run has a line yet"
+	none := "no runs recorded yet"
 	for _, l := range k.o.Ledgers.Known() {
 		if l.PeeringID != k.peering.ID {
 			continue
 		}
 		if l.State == ledger.Closed {
 			if l.Head > 0 || l.OpenLines > 0 {
-				none = "all lines so far are in closed ledgers: agentos peering statement " + k.peering.Organization
+				none = "all recorded runs are in closed ledgers: agentos peerings statement " + k.peering.Organization
 			}
 			continue
 		}
@@ -68,7 +68,7 @@ func (k *check) ledgers(ctx context.Context) []Step {
 
 func (k *check) ledgerRemedy(l *ledger.Ledger) string {
 	if l.State == ledger.Stopped {
-		return "settle it with the partner; then at both sides: agentos peering reattach, here with " + k.peering.Organization
+		return "resolve the cause with the partner, then run 'agentos peerings reattach' on both sides; on this side, specify " + k.peering.Organization
 	}
 	return k.askPeer()
 }

@@ -47,7 +47,8 @@ func (c *Checker) probeRequest(p *registry.Peering, stackID string) (ProbeReques
 		}
 	}
 	if stackID != "" {
-		return ProbeRequest{}, fault.New(fault.NotFound, "No node %q of %s is known; check the whole organisation.", stackID, p.Organization)
+		return ProbeRequest{}, fault.New(fault.NotFound,
+			"Node %q of %s was not found; omit the node name to check the whole organisation.", stackID, p.Organization)
 	}
 	return ProbeRequest{p.ID, addresses[:min(len(addresses), maxAddresses)]}, nil
 }
@@ -75,10 +76,10 @@ func (c *Checker) probeAll(ctx context.Context, r ProbeRequest) []Step {
 		if err == nil {
 			return steps
 		}
-		step := failed("member", "start it, or remove it: agentos cluster remove "+member+" --yes-really",
-			"it can't be asked: %s", carrier.Reason(err))
+		step := failed("member", "start the member, or remove it: agentos cluster remove "+member+" --yes-really",
+			"failed to query the member: %s", carrier.Reason(err))
 		if fault.Is(err, fault.UnsupportedCapability) {
-			step = skipped("its release can't test its path", step.Name)[0]
+			step = skipped("the member's release does not support connectivity checks", step.Name)[0]
 		}
 		step.Member = member
 		return []Step{step}
@@ -87,7 +88,7 @@ func (c *Checker) probeAll(ctx context.Context, r ProbeRequest) []Step {
 		s := &steps[i]
 		other := slices.IndexFunc(steps, func(o Step) bool { return o.reached() && o.Address == s.Address })
 		if s.Status == Failed && s.Name == string(carrier.TCP) && other >= 0 {
-			s.Remedy = fmt.Sprintf("%s reaches this address: give %s the same routes, firewall rules and --federation-proxy",
+			s.Remedy = fmt.Sprintf("%s can reach this address: give %s the same network routes, firewall rules and --federation-proxy",
 				steps[other].Member, s.Member)
 		}
 	}
@@ -152,29 +153,29 @@ func (k *check) probe(ctx context.Context, to link.Target) (steps []Step) {
 	case body.Peer.ClusterID != k.peering.ClusterID:
 		return append(steps, k.otherCluster(registry.PeerView{ClusterID: body.Peer.ClusterID}))
 	}
-	cluster := passed(clusterStep, "%.128s of %s answers", body.Peer.StackID, k.peering.ClusterID)
+	cluster := passed(clusterStep, "%.128s of %s responded", body.Peer.StackID, k.peering.ClusterID)
 	cluster.TookMS = milliseconds(received.Sub(sent))
 	return append(steps, cluster, clock(header.Get("Date"), sent, received))
 }
 
 func (k *check) addressCommand() string {
-	return "agentos peering addresses " + k.peering.Organization + " ADDRESS"
+	return "agentos peerings addresses " + k.peering.Organization + " ADDRESS"
 }
 
 // pathRemedy completes a carrier's remedy with the commands for this peering.
 func (k *check) pathRemedy(s carrier.Step) string {
 	switch {
 	case s.Remedy == carrier.RefusedRemedy:
-		return k.atPeer("agentos peering resume %s; if it is revoked there, pair again; "+
-			"if this cluster was restored with an earlier CA: agentos peering trust %[1]s --ca FILE", k.o.Self.Organization)
+		return k.atPeer("agentos peerings resume %s; if the peer revoked the peering, pair again; if this cluster was "+
+			"restored with an earlier CA: agentos peerings trust %[1]s --ca FILE", k.o.Self.Organization)
 	case s.Remedy == carrier.OtherCARemedy:
-		return fmt.Sprintf("%s; if %s has a new CA, or was restored with an earlier one: agentos peering trust %[2]s --ca FILE",
+		return fmt.Sprintf("%s; if %s has a new CA, or was restored with an earlier one: agentos peerings trust %[2]s --ca FILE",
 			k.addressCommand(), k.peering.Organization)
 	case s.Remedy == carrier.TerminatedRemedy:
-		return k.atPeer("pass TCP through to the federation listeners; or start the nodes with --federation-web-listen behind the ingress, "+
-			"and then here: agentos peering addresses %s URL", k.peering.Organization)
+		return k.atPeer("pass TCP through to the federation listeners; or start the nodes with --federation-web-listen "+
+			"behind the ingress, and then here: agentos peerings addresses %s URL", k.peering.Organization)
 	case s.Name == carrier.Tunnel:
-		return "its nodes open the tunnel, and see why they can't; " + k.atPeer("agentos peers check %s", k.o.Self.Organization)
+		return "the peer must open the tunnel, so check from its side; " + k.atPeer("agentos peers check %s", k.o.Self.Organization)
 	}
 	return s.Remedy + "; to correct the address: " + k.addressCommand()
 }
@@ -186,7 +187,7 @@ func (k *check) expiry(leaf *x509.Certificate, now time.Time) Step {
 	ending := func(c *x509.Certificate) bool { return c.NotAfter.Sub(now) < c.NotAfter.Sub(c.NotBefore)/10 }
 	end := func(c *x509.Certificate) string { return c.NotAfter.UTC().Format(time.RFC3339) }
 	if authorities, _, err := trust.ParseBundle(k.peering.Bundle); err == nil && ending(authorities[0]) {
-		return failed(name, k.atPeer("agentos cluster rotate-ca"), "its CA expires at %s", end(authorities[0]))
+		return failed(name, k.atPeer("agentos cluster rotate-ca"), "the peer's CA expires at %s", end(authorities[0]))
 	}
 	if ending(leaf) {
 		return failed(name, k.askPeer(), "the node's certificate expires at %s, and has not been renewed", end(leaf))
@@ -199,7 +200,7 @@ func clock(date string, sent, received time.Time) Step {
 	const name = "clock"
 	theirs, err := http.ParseTime(date)
 	if err != nil {
-		return skipped("it does not tell its time", name)[0]
+		return skipped("the peer does not report its time", name)[0]
 	}
 	ahead, behind := theirs.Sub(received), sent.Sub(theirs.Add(time.Second))
 	offset, direction := max(ahead, behind, 0), "ahead of"
@@ -210,5 +211,6 @@ func clock(date string, sent, received time.Time) Step {
 		return passed(name, "within %v", offset.Truncate(time.Second)+time.Second)
 	}
 	return failed(name, "synchronise the clocks of both machines: timedatectl set-ntp true",
-		"its clock is %v %s this member's; runs may be refused beyond %v", offset.Round(time.Second), direction, trust.ForwardTokenLeeway)
+		"the peer's clock is %v %s this member's; runs may be rejected if the skew exceeds %v",
+		offset.Round(time.Second), direction, trust.ForwardTokenLeeway)
 }

@@ -99,7 +99,7 @@ func (r *testRun) forward(ctx context.Context) error {
 		return err
 	}
 	if answer.Forwarded.RunID != r.head.RunID {
-		return fmt.Errorf("it answers with the run %.64q instead of %s", answer.Forwarded.RunID, r.head.RunID)
+		return fmt.Errorf("the peer returned run %.64q, expected %s", answer.Forwarded.RunID, r.head.RunID)
 	}
 	return nil
 }
@@ -121,14 +121,14 @@ func (r *testRun) follow(ctx context.Context, count int) error {
 	for frames := sse.NewReader(resp.Body, maxEventBytes); count > 0 && r.final == ""; {
 		frame, err := frames.Next()
 		if err != nil {
-			return fmt.Errorf("the stream has stopped after event %d: %s", r.last, carrier.Reason(err))
+			return fmt.Errorf("the stream was interrupted after event %d: %s", r.last, carrier.Reason(err))
 		}
 		if !frame.HasID { // a delta
 			continue
 		}
 		v, _, err := event.CheckRelayed(frame.Data, &r.head, r.last, r.grant.TenantID)
 		if err != nil {
-			return fmt.Errorf("it has sent an invalid event: %w", err)
+			return fmt.Errorf("the peer sent an invalid event: %w", err)
 		}
 		r.last, r.lastID, count = v.Sequence, string(v.ID), count-1
 		if t := event.Type(v.Type); t.Final() {
@@ -153,7 +153,7 @@ func (r *testRun) complete(ctx context.Context) error {
 	case r.final == "":
 		return errors.New("the run has too many events")
 	case r.final != event.RunCompleted:
-		return fmt.Errorf("the run %s has ended with %s: %.300s", r.head.RunID, r.final, r.failure)
+		return fmt.Errorf("run %s ended with %s: %.300s", r.head.RunID, r.final, r.failure)
 	}
 	return nil
 }

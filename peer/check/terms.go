@@ -22,7 +22,7 @@ const offersFeature = "offers"
 // terms finds routes whose runs the peer refuses because of its price, and exhausted budgets.
 func (k *check) terms(targets []routeTarget) []Step {
 	if !k.caps.Supports[offersFeature] {
-		return skipped("its release has no offers", termsStep)
+		return skipped("the peer's release does not support offers", termsStep)
 	}
 	offers := k.caps.Offers[:min(len(k.caps.Offers), registry.MaxOffers)]
 	var failures []Step
@@ -40,21 +40,23 @@ func (k *check) terms(targets []routeTarget) []Step {
 		case !terms.Priced():
 		case accepted == nil:
 			failures = append(failures, failed(termsStep, remedy,
-				"%v has accepted no price, and the agent costs %s", t, terms.Price()))
+				"%v has not accepted the agent's price of %s", t, terms.Price()))
 		case terms.Exceeds(accepted):
 			failures = append(failures, failed(termsStep, remedy,
-				"%v has accepted %s, and the price is now %s", t, accepted.Price(), terms.Price()))
+				"%v accepted %s, but the price is now %s", t, accepted.Price(), terms.Price()))
 		}
 	}
 	for _, b := range k.caps.ExhaustedBudgets[:min(len(k.caps.ExhaustedBudgets), registry.MaxOffers)] {
 		if id.Valid(b.TenantID) {
-			remedy := "wait, or have the budget raised; " + k.atPeer("agentos peering exports %s --add --tenant %s=TENANT --budget AMOUNT/month",
+			remedy := "wait for the reset, or ask for a higher budget; " + k.atPeer("agentos peerings exports %s --add --tenant %s=TENANT "+
+				"--budget AMOUNT/month",
 				k.o.Self.Organization, b.TenantID)
-			failures = append(failures, failed(termsStep, remedy, "the budget of the grant for %s has no room for another run until %s",
+			failures = append(failures, failed(termsStep, remedy,
+				"another run would exceed the grant's budget for %s, which resets at %s",
 				b.TenantID, b.ResetsAt.UTC().Format(time.RFC3339)))
 		}
 	}
-	return summarize(failures, passed(termsStep, "no price exceeds what a route has accepted"))
+	return summarize(failures, passed(termsStep, "all routes have accepted the current prices"))
 }
 
 // unavailableOffers asks the peer whether the offered agents that routes lead to can run. Failed
@@ -72,7 +74,7 @@ func (k *check) unavailableOffers(ctx context.Context, targets []routeTarget) (f
 		path := offer.Path + "?" + url.Values{"tenant_id": {tenantID}, "agent_id": {agentID}}.Encode()
 		_, err := k.call(ctx, k.target, link.Request{Method: http.MethodGet, Path: path}, &page)
 		if err == nil && len(page.Offers) == 1 && page.Offers[0].Unavailable {
-			remedy := k.atPeer("add the missing model, ruleset or tool that 'agentos agents get %s' names", agentID)
+			remedy := k.atPeer("add the missing model, ruleset or tool; see 'agentos agents get %s'", agentID)
 			failures = append(failures, failed(routesStep, remedy, "%v: %s is unavailable until it is set up", t, agentID))
 		}
 	}
@@ -83,9 +85,9 @@ func (k *check) unavailableOffers(ctx context.Context, targets []routeTarget) (f
 func (k *check) strayOffers(ctx context.Context) (failures []Step) {
 	for _, o := range k.caps.Offers[:min(len(k.caps.Offers), registry.MaxOffers)] {
 		if id.Valid(o.TenantID) && id.Valid(o.AgentID) && k.o.LacksTenant(ctx, o.TenantID) {
-			remedy := k.atPeer("'agentos offers remove %s --to %s/%s', then offer it to the right tenant",
+			remedy := k.atPeer("'agentos offers delete %s --to %s/%s', then offer it to the right tenant",
 				o.AgentID, k.o.Self.Organization, o.TenantID)
-			failures = append(failures, failed(grantsStep, remedy, "%s is offered to %s, and this cluster has no such tenant",
+			failures = append(failures, failed(grantsStep, remedy, "%s is offered to tenant %s, which does not exist in this cluster",
 				o.AgentID, o.TenantID))
 		}
 	}
@@ -97,7 +99,7 @@ func (k *check) strayOffers(ctx context.Context) (failures []Step) {
 func (k *check) withdrawnRemedy(t routeTarget, theirs string) string {
 	giveUp := fmt.Sprintf("as an administrator of %s: agentos routes delete %s", t.route.TenantID, t.route.ID)
 	if len(t.route.Targets) > 1 {
-		giveUp = fmt.Sprintf("take %s out of the route with 'agentos routes put %s'", k.peering.Organization, t.route.ID)
+		giveUp = fmt.Sprintf("remove %s from the route with 'agentos routes put %s'", k.peering.Organization, t.route.ID)
 	}
 	terms, again := t.target.Terms, k.shareRemedy(t.route.Match.AgentID, theirs, t.route.TenantID)
 	for _, flag := range [...]struct {

@@ -83,7 +83,7 @@ func (c *Checker) allow(key string, perMinute int) error {
 	if c.limits[key].Allow() {
 		return nil
 	}
-	return fault.New(fault.RateLimited, "A peering may be checked %d times a minute.", checksPerMinute).
+	return fault.New(fault.RateLimited, "A peering can be checked at most %d times per minute; retry later.", checksPerMinute).
 		With("limit", checkLimit).With("max", checksPerMinute).After(every)
 }
 
@@ -93,12 +93,12 @@ func tooOften(err error) bool {
 	return ok && no.Details.Limit == checkLimit
 }
 
-const tooOftenReason = "it has been checked too often; try again in a minute"
+const tooOftenReason = "too many checks; retry in a minute"
 
 // wayBack asks the peer whether its members reach this cluster.
 func (k *check) wayBack(ctx context.Context) (steps []Step) {
 	if !k.caps.Supports[Feature] {
-		return skipped("its release can't test the way back", wayBackStep)
+		return skipped("the peer's release can't test the reverse connection", wayBackStep)
 	}
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout+3*time.Second)
 	defer cancel()
@@ -113,22 +113,23 @@ func (k *check) wayBack(ctx context.Context) (steps []Step) {
 	case err != nil:
 		return []Step{failed(wayBackStep, k.askPeer(), "%s", carrier.Reason(err))}
 	}
-	remedy := k.atPeer("'agentos peers check %s' shows the cause, and 'agentos peering addresses %[1]s ADDRESS' corrects the address; "+
-		"if this cluster can only dial out, start its nodes with --federation-advertise none", k.o.Self.Organization)
+	remedy := k.atPeer("'agentos peers check %s' shows the cause, and 'agentos peerings addresses %[1]s ADDRESS' "+
+		"corrects the address; if this cluster accepts no inbound connections, start its nodes with --federation-advertise none",
+		k.o.Self.Organization)
 	for _, p := range body.Paths[:min(len(body.Paths), maxPaths)] {
 		if !id.Valid(p.StackID) {
-			return []Step{failed(wayBackStep, k.askPeer(), "its answer names an invalid node")}
+			return []Step{failed(wayBackStep, k.askPeer(), "the peer's response contains an invalid node")}
 		}
 		step := Step{Name: wayBackStep, Status: OK}
 		if !p.Reached {
-			step = failed(wayBackStep, remedy, "it can't reach this cluster at %s", carrier.Describe(p.Address))
+			step = failed(wayBackStep, remedy, "the peer can't reach this cluster at %s", carrier.Describe(p.Address))
 		}
 		step.Member, step.TookMS = k.peering.Organization+"/"+p.StackID, milliseconds(time.Since(began))
 		step.Protocol, step.Address = protocol(p.Address), carrier.Printable(p.Address)
 		steps = append(steps, step)
 	}
 	if steps == nil {
-		return []Step{failed(wayBackStep, remedy, "it knows no address of this cluster")}
+		return []Step{failed(wayBackStep, remedy, "the peer has no address for this cluster")}
 	}
 	return steps
 }

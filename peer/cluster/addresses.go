@@ -106,7 +106,7 @@ func (t *Transport) dialAt(ctx context.Context, addr, want string, p Protocol) (
 	var name string
 	admit := func(who trust.ID, leaf *x509.Certificate) error {
 		if want != "" && who.Name != want {
-			return fault.New(fault.Unauthorized, "At %s answers %s, not %s.", addr, who.Name, want)
+			return fault.New(fault.Unauthorized, "Wrong node at %s: got %s, expected %s.", addr, who.Name, want)
 		}
 		name = who.Name
 		return t.o.Admit(who, leaf)

@@ -90,7 +90,9 @@ func canRotate(r storage.Reader, force bool) error {
 		return err
 	}
 	shown := lost[:min(len(lost), maxBehind)]
-	return fault.New(fault.UnsupportedCapability, "The other sides of these peerings would refuse the nodes of this organisation, because they haven't said that they can follow: %s. They may need a later release, or are away.",
+	return fault.New(fault.UnsupportedCapability,
+		"The partners in these peerings have not confirmed support for the CA change, and would reject this organisation's "+
+			"nodes: %s. They may be offline or need an upgrade.",
 		fault.Enumerate(lost)).With("peerings", shown)
 }
 
@@ -131,7 +133,7 @@ func (m *Membership) finishRotation(ctx context.Context) error {
 	args := registry.CARetirement{ID: id.New(id.Command), CA: c.CA, By: by}
 	_, _, err = m.o.Commands.RetireCA.Do(ctx, m.o.Store, id.New(id.Command), args)
 	if err == nil {
-		m.log.Info("the organisation's old CA is retired", zap.String("ca_fingerprint", fingerprint))
+		m.log.Info("old CA retired", zap.String("ca_fingerprint", fingerprint))
 	}
 	return err
 }
@@ -185,7 +187,7 @@ func (m *Membership) describeCA(c *registry.Cluster, responses states) *CADescri
 // Readmit returns a new certificate, and the CAs by which nodes are verified now, for a member whose own certificate is of a CA that isn't trusted
 // any more. It identifies itself by its key, which the member list has. fault.Forbidden means that a member's list doesn't.
 func (m *Membership) Readmit(ctx context.Context, hosts []string) (cert, bundle []byte, err error) {
-	err = fault.New(fault.Unavailable, "No member has signed a certificate.")
+	err = fault.New(fault.Unavailable, "Failed to get a signed certificate from any cluster member.")
 	for _, other := range m.others() {
 		r, failed := m.o.Transport.callOn(ctx, Inquiry, other.ClusterAddr, other.StackID, Request{Renew: &RenewRequest{Hosts: hosts}})
 		switch {
@@ -218,7 +220,7 @@ func checkIssued(certPEM, signer string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("the certificate that %s has signed is not valid now: compare the clocks", signer)
+	return fmt.Errorf("the certificate signed by %s has expired or is not yet valid: check the clocks of both nodes", signer)
 }
 
 // readmit gives a member a new certificate whose present one is of a CA that is no longer trusted. That proves nothing any more, but the member list
@@ -226,14 +228,14 @@ func checkIssued(certPEM, signer string) error {
 func (m *Membership) readmit(c *registry.Cluster, row registry.Member, leaf *x509.Certificate, hosts []string) (*Response, error) {
 	pub, ok := leaf.PublicKey.(*ecdsa.PublicKey)
 	if !ok {
-		return nil, fault.Invalid("certificate", "Node keys are ECDSA P-256.")
+		return nil, fault.Invalid("certificate", "The node key must be ECDSA P-256.")
 	}
 	key, err := KeyHash(pub)
 	if err != nil {
 		return nil, err
 	}
 	if row.State == registry.Removed || row.PublicKey == "" || row.PublicKey != key {
-		return nil, fault.New(fault.Forbidden, "The member list doesn't have %s with this key.", row.StackID)
+		return nil, fault.New(fault.Forbidden, "Node %s is not in the member list with this key.", row.StackID)
 	}
 	authority, err := m.authority()
 	if err != nil {
@@ -243,7 +245,7 @@ func (m *Membership) readmit(c *registry.Cluster, row registry.Member, leaf *x50
 	if err != nil {
 		return nil, err
 	}
-	m.log.Info("issued a new certificate to a member that had one from an old CA", zap.String("member", row.StackID))
+	m.log.Info("reissued member certificate under the new CA", zap.String("member", row.StackID))
 	return &Response{Certificate: string(cert), CABundle: string(c.Bundle())}, nil
 }
 

@@ -26,7 +26,7 @@ type Claims struct {
 }
 
 // errNotHolder is the error of a request that is refused because another process holds the identity.
-var errNotHolder = errors.New("another process holds the identity of this node")
+var errNotHolder = errors.New("another process is using this node's identity")
 
 // process returns this process, or nil if the transport makes no claims.
 func (t *Transport) process() *instance.Process {

@@ -91,7 +91,7 @@ func (t *Transport) ServeCommands(handle func(ctx context.Context, batch []byte)
 			}
 			if err != nil {
 				if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-					t.log.Info("a member's command connection ended", zap.Stringer("remote", conn.RemoteAddr()), zap.Error(err))
+					t.log.Info("command connection from member closed", zap.Stringer("remote", conn.RemoteAddr()), zap.Error(err))
 				}
 				return
 			}

@@ -152,14 +152,15 @@ func (m *Membership) lastKnown(stackID string) (status string, lastContactMS *in
 func storeWarnings(st, own *Status) (warnings []string) {
 	switch {
 	case st.Diverged:
-		warnings = append(warnings, fmt.Sprintf("The data of %s differs from the cluster's, and it has stopped serving. "+
-			"Follow /runbooks/AgentOSMemberDiverged before you empty any data directory.", st.StackID))
+		warnings = append(warnings, fmt.Sprintf("Member %s has stopped serving because its data differs from the "+
+			"cluster's. Follow /runbooks/AgentOSMemberDiverged before you empty any data directory.", st.StackID))
 	case st.Applied == own.Applied && st.Hash != own.Hash && !own.Diverged:
 		warnings = append(warnings, fmt.Sprintf("The data of %s and %s differs at entry %d: see /runbooks/AgentOSMemberDiverged.",
 			st.StackID, own.StackID, st.Applied))
 	}
 	if st.DiskFull {
-		warnings = append(warnings, fmt.Sprintf("The disk of %s is below its floor: make space, or delete data.", st.StackID))
+		warnings = append(warnings, fmt.Sprintf("Free disk space on %s is below the minimum: free up space, or delete data.",
+			st.StackID))
 	}
 	return warnings
 }
@@ -179,20 +180,24 @@ func (d *Description) addWarnings(voters int, selfDiverged bool) {
 	}
 	switch {
 	case 2*diverged > voters:
-		d.Warnings = append(d.Warnings, "Most voters differ from their last leader, so its data is probably the odd one: "+
-			"keep the directories of the others.")
+		d.Warnings = append(d.Warnings,
+			"The data of most voters differs from the last leader's, so the leader's data is probably wrong: keep the other "+
+				"members' data directories.")
 	case selfDiverged:
-		d.Warnings = append(d.Warnings, "This node no longer follows the cluster: ask another member who leads.")
+		d.Warnings = append(d.Warnings, "This node has stopped replicating: query another member to find the leader.")
 	case d.Leader == nil:
-		d.Warnings = append(d.Warnings, "There is no leader: nothing can be written until more than half of the voters are back. If they are lost for good, one that is left can go on: agentos cluster recover.")
+		d.Warnings = append(d.Warnings,
+			"There is no leader: writes fail until a majority of voters is up. If the voters are permanently lost, run "+
+				"'agentos cluster recover' on a surviving node.")
 	case voters > 1 && alive <= voters/2+1 && alive < voters:
-		d.Warnings = append(d.Warnings, "One more voter lost, and nothing can be written: bring the dead ones back, "+
-			"or let others join and remove them with 'agentos cluster remove NODE --yes-really'.")
+		d.Warnings = append(d.Warnings, fmt.Sprintf("%d of %d voters down; another failure will stop writes. "+
+			"Restart the failed voters, or add new nodes and remove the failed voters with "+
+			"'agentos cluster remove NODE --yes-really'.", voters-alive, voters))
 	case voters == 2:
-		d.Warnings = append(d.Warnings, "Two voters survive no failure: "+d.thirdVoter())
+		d.Warnings = append(d.Warnings, "A cluster with two voters can't tolerate a failure: "+d.thirdVoter())
 	}
 	if !d.CanSign {
-		d.Warnings = append(d.Warnings, "This node has no seal key: it can't sign certificates for nodes that join or renew.")
+		d.Warnings = append(d.Warnings, "This node has no seal key, so it can't issue or renew node certificates.")
 	}
 }
 
@@ -204,15 +209,15 @@ func (d *Description) thirdVoter() string {
 		case m.State == string(registry.Draining):
 			drained = m.StackID
 		case m.Role != "voter" && m.Status == "alive":
-			return m.StackID + " becomes the third by itself, once it has caught up."
+			return m.StackID + " will become the third voter once it has caught up."
 		case m.Role != "voter":
-			return m.StackID + " becomes the third by itself, once it answers and has caught up."
+			return m.StackID + " will become the third voter once it is reachable and has caught up."
 		}
 	}
 	if drained != "" {
-		return drained + " is drained, and gets its vote back with: agentos cluster drain " + drained + " --undo"
+		return drained + " is drained; make it a voter again with: agentos cluster drain " + drained + " --undo"
 	}
-	return "let a third node join."
+	return "add a third node."
 }
 
 // RunStorage says how much disk the runs of all tenants take, on the node that is asked.
@@ -258,7 +263,7 @@ func (m *MemberDescription) transferWarnings() []string {
 	if m.Status != "alive" || m.Transfer == nil || m.Transfer.Problem == "" {
 		return nil
 	}
-	return []string{fmt.Sprintf("The copy of the store for %s doesn't proceed: %s.",
+	return []string{fmt.Sprintf("The snapshot transfer to %s is stalled: %s.",
 		m.StackID, strings.TrimSuffix(m.Transfer.Problem, "."))}
 }
 

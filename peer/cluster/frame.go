@@ -20,7 +20,7 @@ const (
 )
 
 // ErrFrame is returned for a frame that is longer than the limit.
-var ErrFrame = errors.New("cluster: a frame is too long")
+var ErrFrame = errors.New("cluster: frame exceeds the size limit")
 
 // A frame is a length of four bytes, big-endian, followed by that many bytes. On each connection, a request is sent only after the
 // previous one has been answered.

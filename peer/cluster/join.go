@@ -115,7 +115,8 @@ func (m *Membership) Join(ctx context.Context, source, correlationID string, bod
 	}
 	code := fault.CodeOf(err)
 	if left, tell := m.refusals.Allow("join " + string(code)); tell {
-		m.log.Warn("a join was refused", zap.String("source", source), zap.String("code", string(code)), zap.Int("left_out", left), zap.Error(err))
+		m.log.Warn("join request rejected",
+			zap.String("source", source), zap.String("code", string(code)), zap.Int("left_out", left), zap.Error(err))
 	}
 	return nil, err
 }
@@ -140,12 +141,12 @@ func ReadJoin(body []byte) (*JoinRequest, trust.JoinToken, *ecdsa.PublicKey, err
 func parsePublic(text string) (*ecdsa.PublicKey, error) {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil {
-		return nil, fault.Invalid("public_key", "The public key is not PEM.")
+		return nil, fault.Invalid("public_key", "public_key must be PEM-encoded.")
 	}
 	parsed, err := x509.ParsePKIXPublicKey(block.Bytes)
 	pub, ok := parsed.(*ecdsa.PublicKey)
 	if err != nil || !ok {
-		return nil, fault.Invalid("public_key", "The public key is not an ECDSA key in PKIX form.")
+		return nil, fault.Invalid("public_key", "public_key must be an ECDSA key in PKIX form.")
 	}
 	return pub, nil
 }
@@ -193,7 +194,7 @@ func refusedAt(addr string, err error) error {
 		return err
 	}
 	f := *fault.Of(err)
-	f.Message = fmt.Sprintf("The cluster at %s refused: %s", addr, f.Message)
+	f.Message = fmt.Sprintf("The cluster at %s refused the request: %s", addr, f.Message)
 	return &f
 }
 
@@ -202,7 +203,8 @@ func unusable(addr string, err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		why = op.Err // which doesn't repeat the address
 	}
-	return fault.New(fault.Unavailable, "The cluster listener at TCP %s can't be used: %v.", addr, why).With("service", "cluster").Because(err)
+	return fault.New(fault.Unavailable, "Failed to connect to the cluster listener at TCP %s: %v.",
+		addr, why).With("service", "cluster").Because(err)
 }
 
 // refusedBy is the detail that marks an error as the answer of the node at an address, rather than a failure to reach it.
@@ -221,7 +223,8 @@ func post[A any](ctx context.Context, conn *tls.Conn, addr, path string, req any
 	r.Header.Set("Content-Type", "application/json")
 	calls := &http.Transport{DisableKeepAlives: true, DialTLSContext: func(context.Context, string, string) (net.Conn, error) { return joinConn{conn}, nil }}
 	broke := func(err error) (*A, error) {
-		return nil, fault.New(fault.Unavailable, "The join call to TCP %s broke off: %v; asking again is safe.", addr, err).With("service", "cluster").Because(err)
+		return nil, fault.New(fault.Unavailable, "The join request to TCP %s was interrupted: %v; it is safe to retry.",
+			addr, err).With("service", "cluster").Because(err)
 	}
 	resp, err := calls.RoundTrip(r)
 	if err != nil {

@@ -29,13 +29,13 @@ func (m *Membership) eligible(to string) error {
 	servers := m.o.Log.Configuration()
 	if to == "" {
 		if !slices.ContainsFunc(servers, func(s replica.Server) bool { return s.Voter && StackOf(s.ID) != StackOf(m.o.Status().Leader) }) {
-			return fault.New(fault.Conflict, "There is no other voter that could lead.")
+			return fault.New(fault.Conflict, "There is no other voter to transfer leadership to.")
 		}
 		return nil
 	}
 	member, known := m.o.Members.Member(to)
 	if known && !slices.ContainsFunc(servers, func(s replica.Server) bool { return s.Voter && s.ID == member.ServerID }) {
-		return fault.New(fault.Conflict, "Member %s has no vote, so it can't lead.", to)
+		return fault.New(fault.Conflict, "Member %s is not a voter, so it can't become the leader.", to)
 	}
 	return nil // an unknown member is refused by the command
 }
@@ -77,18 +77,22 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 		return o.StackID != member.StackID && o.State == registry.Active
 	})
 	if !others {
-		return fault.New(fault.Conflict, "Node %s is the last active member; to be rid of the cluster, stop it and remove its data directory.", member.StackID)
+		return fault.New(fault.Conflict,
+			"Node %s is the last active member; to delete the cluster, stop the node and remove its data directory.", member.StackID)
 	}
 	servers, healthy, err := m.awaitHealthy(ctx, member.ServerID)
 	if err != nil {
 		return err
 	}
 	if !HasQuorumWithout(servers, "", healthy) {
-		return fault.New(fault.Conflict, "The voters that answer are not more than half, so nobody can be removed: bring the others back. If they are lost for good, one that is left can go on: agentos cluster recover.")
+		return fault.New(fault.Conflict,
+			"Members can't be removed while the cluster has no quorum: restart the voters that are down. If they are "+
+				"permanently lost, run 'agentos cluster recover' on a surviving node.")
 	}
 	if !HasQuorumWithout(servers, member.ServerID, healthy) {
-		return fault.New(fault.Conflict, "Without %s the voters that answer are not more than half of those left: "+
-			"bring the others back, let them catch up, or remove the dead ones first.", member.StackID)
+		return fault.New(fault.Conflict,
+			"The cluster would lose quorum without %s. First restart the voters that are down and let them catch up, or remove them.",
+			member.StackID)
 	}
 	if !HasQuorumWithout(servers, "", func(id string) bool { return id != member.ServerID && healthy(id) }) {
 		return m.demote(ctx, by, member)
@@ -106,7 +110,8 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 		return now != "" && now != member.ServerID
 	})
 	if err != nil {
-		return fault.New(fault.Unavailable, "Node %s leads, and no other node has taken the leadership yet; ask again.", member.StackID).
+		return fault.New(fault.Unavailable, "Node %s is still the leader; retry after leadership has been transferred.",
+			member.StackID).
 			With("service", "cluster").After(time.Second)
 	}
 	return nil
@@ -152,7 +157,7 @@ func (m *Membership) demote(ctx context.Context, by tenancy.Actor, member regist
 		return !slices.ContainsFunc(m.o.Log.Configuration(), func(s replica.Server) bool { return s.Voter && s.ID == member.ServerID })
 	})
 	if err != nil {
-		return fault.New(fault.Unavailable, "Node %s is drained, but still has its vote; ask again.", member.StackID).
+		return fault.New(fault.Unavailable, "Node %s is drained but is still a voter; retry shortly.", member.StackID).
 			With("service", "cluster").After(time.Second)
 	}
 	return nil

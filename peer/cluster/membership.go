@@ -138,7 +138,8 @@ func (m *Membership) admit(ctx context.Context, pub *ecdsa.PublicKey, r *JoinReq
 		}
 		return err
 	})
-	m.log.Info("a node was admitted", zap.String("member", r.Member.StackID), zap.String("server_id", r.Member.ServerID), zap.String("replaces", replaces), zap.String("by", by.Principal))
+	m.log.Info("node admitted to cluster",
+		zap.String("member", r.Member.StackID), zap.String("server_id", r.Member.ServerID), zap.String("replaces", replaces), zap.String("by", by.Principal))
 	return a, err
 }
 
@@ -159,7 +160,9 @@ func (m *Membership) replaceable(ctx context.Context, joiner registry.Member, ke
 		return old.ServerID, nil
 	}
 	if st, err := m.Probe(ctx, old); err == nil && st.ServerID == old.ServerID {
-		return "", fault.New(fault.Conflict, "Node %s is a member, and it answers at %s: join under another stack id, or stop that node first.", old.StackID, old.ClusterAddr)
+		return "", fault.New(fault.Conflict,
+			"Node %s is already a member and is running at %s: join with a different stack id, or stop that node first.",
+			old.StackID, old.ClusterAddr)
 	}
 	return old.ServerID, nil
 }
@@ -168,7 +171,7 @@ func (m *Membership) replaceable(ctx context.Context, joiner registry.Member, ke
 func (m *Membership) record() (registry.Cluster, error) {
 	c := m.o.Members.Cluster()
 	if c.ID == "" {
-		return c, fault.New(fault.Unavailable, "This node does not hold the cluster's record yet; ask again in a moment.").With("service", "cluster").After(time.Second)
+		return c, fault.New(fault.Unavailable, "This node has not received the cluster's configuration yet; retry shortly.").With("service", "cluster").After(time.Second)
 	}
 	return c, nil
 }
@@ -176,7 +179,8 @@ func (m *Membership) record() (registry.Cluster, error) {
 // authority returns the CA, with its key decrypted.
 func (m *Membership) authority() (*trust.Authority, error) {
 	if m.o.Seal == nil {
-		return nil, fault.New(fault.Unavailable, "This node has no seal key, so it can't sign certificates: ask another node, or give this one --seal-key-file.").With("service", "ca")
+		return nil, fault.New(fault.Unavailable,
+			"This node has no seal key, so it can't sign certificates: use another node, or restart this node with --seal-key-file.").With("service", "ca")
 	}
 	c, err := m.record()
 	if err != nil {
@@ -195,7 +199,7 @@ const maxHosts = 16
 // sign returns a certificate for a node in PEM, with the endorsements of the CA.
 func (m *Membership) sign(a *trust.Authority, stackID string, pub *ecdsa.PublicKey, hosts []string) ([]byte, error) {
 	if len(hosts) > maxHosts {
-		return nil, fault.Invalid("hosts", "A certificate holds at most %d host names, not %d.", maxHosts, len(hosts))
+		return nil, fault.Invalid("hosts", "hosts must contain at most %d host names, got %d.", maxHosts, len(hosts))
 	}
 	who := trust.ID{TrustDomain: a.TrustDomain(), Role: trust.Node, Name: stackID}
 	cert, err := a.Sign(trust.Request{ID: who, Public: pub, Hosts: hosts, Life: m.o.Life}, time.Now())
@@ -219,7 +223,8 @@ func (m *Membership) Handle(ctx context.Context, caller trust.ID, leaf *x509.Cer
 		return &Response{Status: &st}, nil
 	case q.Announce != nil:
 		if q.Announce.StackID != caller.Name {
-			return nil, fault.New(fault.Forbidden, "%s may announce itself only, not %.128s.", caller.Name, q.Announce.StackID)
+			return nil, fault.New(fault.Forbidden, "Node %s may update only its own member record, not the record of %.128s.",
+				caller.Name, q.Announce.StackID)
 		}
 		_, _, err := m.o.Commands.Update.Do(ctx, m.o.Store, "", *q.Announce)
 		return &Response{}, err
@@ -233,7 +238,7 @@ func (m *Membership) Handle(ctx context.Context, caller trust.ID, leaf *x509.Cer
 	case q.Renew != nil:
 		pub, ok := leaf.PublicKey.(*ecdsa.PublicKey)
 		if !ok {
-			return nil, fault.Invalid("certificate", "Node keys are ECDSA P-256.")
+			return nil, fault.Invalid("certificate", "The node key must be ECDSA P-256.")
 		}
 		authority, err := m.authority()
 		if err != nil {
@@ -242,7 +247,7 @@ func (m *Membership) Handle(ctx context.Context, caller trust.ID, leaf *x509.Cer
 		cert, err := m.sign(authority, caller.Name, pub, q.Renew.Hosts)
 		return &Response{Certificate: string(cert)}, err
 	}
-	return nil, fault.New(fault.UnsupportedCapability, "This node is of a version that does not know the request.")
+	return nil, fault.New(fault.UnsupportedCapability, "This node's release does not support the request.")
 }
 
 // Probe asks a member for its current state.
@@ -253,7 +258,7 @@ func (m *Membership) Probe(ctx context.Context, other registry.Member) (*Status,
 		return nil, err
 	}
 	if r.Status == nil {
-		return nil, fault.New(fault.Unavailable, "Node %s answered something else.", other.StackID)
+		return nil, fault.New(fault.Unavailable, "Node %s returned an unexpected response.", other.StackID)
 	}
 	m.recordContact(other.StackID)
 	m.recordHealth(other.StackID, r.Status, began)
@@ -307,7 +312,7 @@ func (m *Membership) raiseVersion(ctx context.Context) error {
 	by := tenancy.By{Principal: "leader/" + m.o.Self().StackID, CorrelationID: id.New(id.Correlation)}
 	version, _, err := m.o.Commands.RaiseVersion.Do(ctx, m.o.Store, "", by)
 	if err == nil {
-		m.log.Info("the store's version is now the highest that all members support", zap.Int("store_version", version))
+		m.log.Info("store version upgraded", zap.Int("store_version", version))
 	}
 	return err
 }
@@ -346,7 +351,7 @@ func (m *Membership) Renew(ctx context.Context, pub *ecdsa.PublicKey, hosts []st
 			return []byte(r.Certificate), nil
 		}
 	}
-	return nil, fmt.Errorf("cluster: no member could sign: %w", err)
+	return nil, fmt.Errorf("cluster: no member could sign the certificate: %w", err)
 }
 
 // Token is a new join token, whose text is shown only once.
@@ -372,7 +377,7 @@ const (
 func (m *Membership) CreateToken(ctx context.Context, by tenancy.Actor, ttl time.Duration, uses int) (t *Token, replayed bool, index uint64, err error) {
 	ttl = cmp.Or(ttl, DefaultTokenTTL)
 	if ttl < time.Second || ttl > maxTokenTTL {
-		return nil, false, 0, fault.Invalid("ttl_seconds", "A join token lives from a second to 30 days.")
+		return nil, false, 0, fault.Invalid("ttl_seconds", "ttl_seconds must be between 1 second and 30 days.")
 	}
 	uses = max(uses, 1)
 	c, err := m.record()

@@ -13,9 +13,9 @@ type kind string
 
 const (
 	changeNone     kind = ""
-	changeAdd      kind = "add without a vote, or move"
-	changeVote     kind = "give a vote, or move"
-	changeDemote   kind = "remove the vote"
+	changeAdd      kind = "add or update non-voter"
+	changeVote     kind = "add or update voter"
+	changeDemote   kind = "demote voter"
 	changeRemove   kind = "remove"
 	changeStepDown kind = "transfer leadership"
 )

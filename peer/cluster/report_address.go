@@ -45,16 +45,18 @@ func (m *Membership) ReportAddress(ctx context.Context) error {
 	case err == nil: // there are no others
 		return nil
 	case len(refused) == 0:
-		return fault.New(fault.Unavailable, "No member could pass on the address of this node: %v.", err)
+		return fault.New(fault.Unavailable, "Failed to report this node's address to the cluster: %v.", err)
 	}
 	if err := m.confirmRemoval(ctx); err != nil {
 		return err
 	}
-	why := "Compare the clocks of the machines; a member that was away for long may also have an old member list."
+	why := "Check the machines' clocks. A member that was offline for a long time may also have an outdated member list."
 	if end := m.o.Transport.o.Credentials.Leaf().NotAfter; time.Now().After(end) {
-		why = "By the clock of this machine, it expired at " + end.Format(time.RFC3339) + "."
+		why = "According to this machine's clock, the certificate expired at " + end.Format(time.RFC3339) + "."
 	}
-	return fault.New(fault.Unavailable, "The certificate of this node is refused by %s, but the cluster doesn't say that the node was removed. %s The data directory is needed: don't delete it.", strings.Join(refused, ", "), why).With(refusedCertificateOf, m.o.Self().StackID)
+	return fault.New(fault.Unavailable,
+		"This node's certificate was rejected by %s, but the cluster has not reported the node as removed. %s Do not "+
+			"delete the data directory.", strings.Join(refused, ", "), why).With(refusedCertificateOf, m.o.Self().StackID)
 }
 
 // refusedCertificateOf is the detail that marks an error as the others' refusal of this node's certificate.
@@ -119,9 +121,13 @@ func (m *Membership) confirmRemoval(ctx context.Context) error {
 		switch {
 		case l == nil || l.ClusterID != clusterID:
 		case l.State == registry.Removed:
-			gone = fault.New(fault.Forbidden, "This node was removed from its cluster, says the member list that %s has read from the majority. Empty its data directory and join anew.", others[i].StackID)
+			gone = fault.New(fault.Forbidden,
+				"This node was removed from its cluster (confirmed by %s with a quorum read). Empty the data directory and join again.",
+				others[i].StackID)
 		case l.ServerID != self.ServerID:
-			gone = fault.New(fault.Forbidden, "Another machine has taken the place of %s, says the member list that %s has read from the majority. Empty the data directory and join under another stack id.", self.StackID, others[i].StackID)
+			gone = fault.New(fault.Forbidden,
+				"Another machine has replaced node %s (confirmed by %s with a quorum read). Empty the data directory and join "+
+					"with a different stack id.", self.StackID, others[i].StackID)
 		default:
 			return nil
 		}
@@ -132,7 +138,7 @@ func (m *Membership) confirmRemoval(ctx context.Context) error {
 // HandleInquiry answers the requests of the protocol Inquiry.
 func (m *Membership) HandleInquiry(ctx context.Context, caller trust.ID, leaf *x509.Certificate, q Request) (*Response, error) {
 	if q.Listed == nil && q.Renew == nil {
-		return nil, fault.New(fault.Forbidden, "A node that was refused may only ask for the reason, or for a new certificate.")
+		return nil, fault.New(fault.Forbidden, "A rejected node may request only the reason for its rejection or a new certificate.")
 	}
 	var c registry.Cluster
 	var row registry.Member

@@ -47,7 +47,8 @@ func OpenGossipKeys(seal *trust.SealKey, c registry.Cluster) ([][]byte, error) {
 // that the same request had already achieved that earlier.
 func (m *Membership) RotateGossip(ctx context.Context, by tenancy.Actor) (replayed bool, err error) {
 	if m.o.Seal == nil {
-		return false, fault.New(fault.Unavailable, "This node has no seal key, so it can't seal a new gossip key: ask another node.").With("service", "ca")
+		return false, fault.New(fault.Unavailable,
+			"This node has no seal key, so it can't encrypt a new gossip key: use another node.").With("service", "ca")
 	}
 	record, err := m.record()
 	if err != nil {
@@ -121,7 +122,8 @@ func (m *Membership) awaitKeys(ctx context.Context, name string) error {
 		return true
 	})
 	if err != nil {
-		return fault.New(fault.Unavailable, "Not every member has taken the new gossip keys; ask again to go on from there.").With("service", "gossip").Because(err)
+		return fault.New(fault.Unavailable,
+			"Some members have not installed the new gossip keys yet; retry to resume the rotation.").With("service", "gossip").Because(err)
 	}
 	return nil
 }

@@ -50,7 +50,8 @@ func joinerFacts(key string, who registry.Member) []string {
 
 // notProven is the only error that a caller gets who can't prove a secret, whatever the reason.
 func notProven() error {
-	return fault.New(fault.Unauthorized, "The join secret is not known here: give the node a secret of this cluster ('agentos cluster secret create').")
+	return fault.New(fault.Unauthorized,
+		"Unknown join secret: give the node a join secret from this cluster ('agentos cluster secret create').")
 }
 
 // secretKey returns the record and the key of a join secret, whether it is revoked or not.
@@ -119,12 +120,16 @@ func (m *Membership) checkNameFree(joiner registry.Member, key string) error {
 			continue
 		}
 		if g.State == gossip.Alive {
-			return fault.New(fault.Conflict, "Node %s is a member, and other members still see it in gossip: stop that node, or join under another stack id.", old.StackID)
+			return fault.New(fault.Conflict,
+				"Node %s is already a member and is still alive in gossip: stop that node, or join with a different stack id.",
+				old.StackID)
 		}
 		since = g.Since
 	}
 	if left := m.o.ReleaseNameAfter - time.Since(since); left > 0 && joiner.ClusterAddr != old.ClusterAddr {
-		return fault.New(fault.Conflict, "Node %s is a member at %s, and may be restarting: its name is free for another machine when it has been silent for %v.", old.StackID, old.ClusterAddr, m.o.ReleaseNameAfter).After(left)
+		return fault.New(fault.Conflict,
+			"Node %s is already a member at %s and may be restarting. Another machine can use the name after the node has "+
+				"been unreachable for %v.", old.StackID, old.ClusterAddr, m.o.ReleaseNameAfter).After(left)
 	}
 	return nil
 }
@@ -141,7 +146,9 @@ func (m *Membership) explainOutdated(err error) error {
 			release = l.Version + " " + l.GitSHA
 		}
 	}
-	return fault.New(fault.Unavailable, "%s runs %s, which has no join secrets: upgrade it, or use a join token until then.", leader, release).With("service", "version").Because(err)
+	return fault.New(fault.Unavailable,
+		"%s runs %s, which does not support join secrets: upgrade the leader, or use a join token.",
+		leader, release).With("service", "version").Because(err)
 }
 
 // Secret is a join secret. Its text is shown only once.
@@ -183,7 +190,8 @@ func (m *Membership) CreateSecret(ctx context.Context, by tenancy.Actor, nodes [
 // SealSecret returns the record of a join secret. seal encrypts its key; nil is an error.
 func SealSecret(seal *trust.SealKey, s trust.JoinSecret, by tenancy.By) (registry.JoinSecret, error) {
 	if seal == nil {
-		return registry.JoinSecret{}, fault.New(fault.Unavailable, "This node has no seal key, so it can't keep a join secret: ask another node, or give this one --seal-key-file.").With("service", "ca")
+		return registry.JoinSecret{}, fault.New(fault.Unavailable,
+			"This node has no seal key, so it can't store a join secret: use another node, or restart this node with --seal-key-file.").With("service", "ca")
 	}
 	key, err := seal.Seal(SealedJoin, s.Key())
 	return registry.JoinSecret{ID: s.ID, Nodes: s.Nodes, Key: key, By: by}, err
@@ -217,7 +225,7 @@ func (m *Membership) Init(ctx context.Context, source, correlationID string, bod
 	if err != nil {
 		return nil, err
 	}
-	taken := fault.New(fault.Conflict, "This node belongs to a cluster already, and a cluster is created only once.")
+	taken := fault.New(fault.Conflict, "This node already belongs to a cluster and can't be initialised again.")
 	_, key, err := m.secretKey(ctx, r.Secret.ID)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return nil, err
@@ -230,6 +238,7 @@ func (m *Membership) Init(ctx context.Context, source, correlationID string, bod
 		return nil, err
 	}
 	a.Sign(ctx, key)
-	m.log.Info("answered a repeated request to create the cluster", zap.String("source", source), zap.String("correlation_id", correlationID), zap.Bool("received", r.Received))
+	m.log.Info("responded to repeated cluster init request",
+		zap.String("source", source), zap.String("correlation_id", correlationID), zap.Bool("received", r.Received))
 	return a, nil
 }

@@ -118,7 +118,7 @@ func (t *Transport) serverConfig() *tls.Config {
 		MinVersion: tls.VersionTLS13,
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			if len(hello.SupportedProtos) != 1 {
-				return nil, fault.New(fault.Unauthorized, "A caller of the cluster listener names exactly one protocol.")
+				return nil, fault.New(fault.Unauthorized, "A connection to the cluster listener must specify exactly one ALPN protocol.")
 			}
 			switch Protocol(hello.SupportedProtos[0]) {
 			case Raft, Commands, Requests, Tunnels:
@@ -128,7 +128,7 @@ func (t *Transport) serverConfig() *tls.Config {
 			case Join:
 				return joiner, nil
 			}
-			return nil, fault.New(fault.Unauthorized, "Unknown protocol at the cluster listener.")
+			return nil, fault.New(fault.Unauthorized, "The cluster listener does not support the requested protocol.")
 		},
 	}
 }
@@ -147,7 +147,7 @@ func (t *Transport) check(c *listener.Caller) (err error) {
 		}
 	}
 	if _, ok := t.evicting.Load(who.Name); ok && (c.Protocol == string(Raft) || c.Protocol == string(Commands)) {
-		return fault.New(fault.Conflict, "%s runs in another process now.", who.Name)
+		return fault.New(fault.Conflict, "Another process is now running as node %s.", who.Name)
 	}
 	return t.o.Admit(who, c.Certificate)
 }
@@ -277,7 +277,7 @@ func (s *Stream) DialServer(id, address string, timeout time.Duration) (net.Conn
 	stackID := StackOf(id)
 	if known := s.transport.o.Server; known != nil {
 		if now := known(stackID); now != "" && now != id {
-			return nil, fault.New(fault.Conflict, "The server %s is gone: %s has taken its place.", id, now)
+			return nil, fault.New(fault.Conflict, "Raft server %s has been replaced by %s.", id, now)
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)

@@ -55,7 +55,8 @@ func (w Uninitialized) Refuse(ctx context.Context, key trust.JoinKey) error {
 	if binding := bindingOf(ctx); key != nil && binding != nil {
 		w.Proof = key.Prove(trust.Uninitialized, binding, w.facts()...)
 	}
-	return fault.New(fault.Unavailable, "Node %s waits for a cluster itself.", w.StackID).With("service", "cluster").With("waiting", w).After(time.Second)
+	return fault.New(fault.Unavailable, "Node %s is not part of a cluster yet.",
+		w.StackID).With("service", "cluster").With("waiting", w).After(time.Second)
 }
 
 // uninitializedAt returns err as a UninitializedError if it is a proven one.
@@ -71,7 +72,8 @@ func uninitializedAt(err error, key trust.JoinKey, binding []byte) error {
 	w.Initializing, _ = detail["founding"].(bool)
 	w.Proof, _ = detail["proof"].(string)
 	if !key.Proven(w.Proof, trust.Uninitialized, binding, w.facts()...) {
-		return fault.New(fault.Unavailable, "%s It was given another join secret than this node.", f.Message).With("service", "cluster").With(refusedBy, f.Details[refusedBy])
+		return fault.New(fault.Unavailable, "%s Its join secret differs from this node's.",
+			f.Message).With("service", "cluster").With(refusedBy, f.Details[refusedBy])
 	}
 	return &UninitializedError{Uninitialized: w, Err: err}
 }
@@ -140,14 +142,17 @@ func (d Dial) RequestJoinWithSecret(ctx context.Context, addr string, key *ecdsa
 	switch {
 	case err == nil:
 	case fault.Is(err, fault.InvalidRequest) && fault.Of(err).Details["field"] == "token":
-		return nil, fault.New(fault.Unavailable, "%s runs a release without join secrets: upgrade it, or join with a token (--join-token-file).", nodeAt(conn, addr)).
+		return nil, fault.New(fault.Unavailable,
+			"%s runs a release that does not support join secrets: upgrade it, or join with a token (--join-token-file).",
+			nodeAt(conn, addr)).
 			With("service", "version").With(refusedBy, addr).Because(err)
 	default:
 		return nil, refusedAt(addr, uninitializedAt(err, known, binding))
 	}
 	ca, err := trust.BundleFingerprint([]byte(a.CABundle))
 	if err != nil || !known.Proven(a.Proof, trust.Admitter, binding, ca, a.ClusterID) {
-		return nil, fault.New(fault.Unavailable, "%s does not know the join secret: is this the right address?", nodeAt(conn, addr)).With("service", "cluster").With(refusedBy, addr)
+		return nil, fault.New(fault.Unavailable, "%s does not recognise the join secret: check the address.",
+			nodeAt(conn, addr)).With("service", "cluster").With(refusedBy, addr)
 	}
 	return a, nil
 }
@@ -192,12 +197,12 @@ func ReadInit(body []byte) (*InitRequest, error) {
 		return nil, err
 	}
 	if r.Secret == nil {
-		return nil, fault.Invalid("secret", "Creating a cluster needs the proof of a join secret.")
+		return nil, fault.Invalid("secret", "A request to create a cluster must be authenticated with a join secret.")
 	}
 	for name, list := range map[string][]string{"addresses": r.Addresses, "without": r.Without} {
 		if len(list) > 0 {
 			if err := trust.ValidAddresses(list); err != nil || len(list) > maxInitAddresses {
-				return nil, fault.Invalid(name, "These are at most %d addresses, each HOST:PORT.", maxInitAddresses)
+				return nil, fault.Invalid(name, "The list must contain at most %d addresses, each in the form HOST:PORT.", maxInitAddresses)
 			}
 		}
 	}
@@ -231,11 +236,13 @@ func (d Dial) RequestInit(ctx context.Context, addr string, secret trust.JoinSec
 	a, err := post[InitResponse](ctx, conn, addr, InitPath, req)
 	switch {
 	case fault.Is(err, fault.NotFound): // only a member of a release without this call has no such path
-		return nil, fault.New(fault.Conflict, "%s belongs to a cluster already.", nodeAt(conn, addr)).With(refusedBy, addr).Because(err)
+		return nil, fault.New(fault.Conflict, "%s already belongs to a cluster.",
+			nodeAt(conn, addr)).With(refusedBy, addr).Because(err)
 	case err != nil:
 		return nil, err
 	case !key.Proven(a.Proof, trust.Founder, binding, a.CAFingerprint, a.ClusterID):
-		return nil, fault.New(fault.Forbidden, "%s does not know the join secret: is this the right address?", nodeAt(conn, addr)).With(refusedBy, addr)
+		return nil, fault.New(fault.Forbidden, "%s does not recognise the join secret: check the address.",
+			nodeAt(conn, addr)).With(refusedBy, addr)
 	}
 	return a, nil
 }

@@ -62,7 +62,8 @@ func (p *poller) exchange(ctx context.Context) (*answer, error) {
 		case !errors.Is(err, link.ErrOtherNode):
 			return a, p.diagnose(err)
 		case tries == exchangeTries:
-			return nil, fault.New(fault.Unavailable, "A node at %s says that it is %.64q, and its certificate doesn't.", carrier.Describe(p.address), p.stackID).Because(err)
+			return nil, fault.New(fault.Unavailable, "The node at %s reports the name %.64q, which does not match its certificate.",
+				carrier.Describe(p.address), p.stackID).Because(err)
 		}
 	}
 }
@@ -86,14 +87,15 @@ func (p *poller) identify(ctx context.Context) (*answer, error) {
 	peering := p.peering.Load()
 	switch i := &who.Peer; {
 	case i.TrustDomain != peering.TrustDomain || i.ClusterID != peering.ClusterID || i.Organization != peering.Organization:
-		other := fault.New(fault.Unavailable, "At %s answers a node of the cluster %.64q of %.64q, not of %s of %s.",
+		other := fault.New(fault.Unavailable, "The node at %s belongs to cluster %.64q of %.64q; expected cluster %s of %s.",
 			carrier.Describe(p.address), i.ClusterID, i.Organization, peering.ClusterID, peering.Organization)
 		if i.TrustDomain != peering.TrustDomain || i.Organization != peering.Organization {
 			return nil, other // a restore changes neither
 		}
 		return nil, other.Because(otherCluster{registry.PeerView{ClusterID: i.ClusterID}})
 	case !id.Valid(i.StackID):
-		return nil, fault.New(fault.Unavailable, "At %s answers a node of %s without a proper name.", carrier.Describe(p.address), peering.Organization)
+		return nil, fault.New(fault.Unavailable, "The node at %s (organisation %s) reported an invalid name.",
+			carrier.Describe(p.address), peering.Organization)
 	}
 	p.info, p.infoTag, p.stackID = who.Peer, a.tag, who.Peer.StackID
 	return a, nil
@@ -173,7 +175,7 @@ func (p *poller) store(ctx context.Context, writes *rate.Limiter) error {
 	defer cancel()
 	if _, _, err := p.d.o.Commands.Put.Do(ctx, p.d.o.Store, "", h); err != nil {
 		if fault.Is(err, fault.Unavailable) { // no leader at the moment: the next exchange tries again
-			p.d.log.Debug("a peer's report can't be stored yet", zap.Error(err))
+			p.d.log.Debug("failed to store peer report; will retry", zap.Error(err))
 			return nil
 		}
 		return fmt.Errorf("directory: store the report of %s: %w", h.StackID, err)
@@ -216,12 +218,13 @@ func get(ctx context.Context, links Links, to link.Target, r link.Request, v any
 	a := &answer{tag: resp.Header.Get("ETag"), head: resp.Header}
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "The answer at %s to GET %s broke off: %v.", carrier.Describe(to.Address), r.Path, err).Because(err)
+		return nil, fault.New(fault.Unavailable, "The response from %s to GET %s was interrupted: %v.",
+			carrier.Describe(to.Address), r.Path, err).Because(err)
 	}
 	switch resp.StatusCode {
 	case http.StatusNotModified:
 		if r.Header.Get("If-None-Match") == "" {
-			return nil, errors.New("directory: 304 for an unconditional request")
+			return nil, errors.New("directory: unexpected HTTP 304 for an unconditional request")
 		}
 		a.unchanged = true
 		return a, nil
@@ -230,7 +233,8 @@ func get(ctx context.Context, links Links, to link.Target, r link.Request, v any
 		return a, refusal(to.Address, r.Path, resp.StatusCode, body)
 	}
 	if err := strictjson.Decode(body, v); err != nil {
-		return nil, fault.New(fault.Unavailable, "The answer at %s to GET %s can't be read: %s", carrier.Describe(to.Address), r.Path, fault.Of(err).Message).Because(err)
+		return nil, fault.New(fault.Unavailable, "The response from %s to GET %s is invalid: %s",
+			carrier.Describe(to.Address), r.Path, fault.Of(err).Message).Because(err)
 	}
 	return a, nil
 }
@@ -248,7 +252,7 @@ func refusal(address, path string, status int, body []byte) error {
 		} `json:"error"`
 	}
 	_ = strictjson.Decode(body, &said)
-	err := fault.New(fault.Unavailable, "The listener at %s answers %d to GET %s: %.64s %.200s",
+	err := fault.New(fault.Unavailable, "The listener at %s returned %d for GET %s: %.64s %.200s",
 		carrier.Describe(address), status, path, said.Error.Code, said.Error.Message)
 	switch details := &said.Error.Details; details.Reason {
 	case registry.OtherCluster:
@@ -280,10 +284,11 @@ func (d *Directory) Ping(ctx context.Context, name string) (*PingResult, error) 
 	case err != nil:
 		return nil, err
 	case len(namesakes) > 0:
-		return nil, fault.Invalid("stack_id", "%s is a member of this cluster; to ping a peer of that name, use %s.",
+		return nil, fault.Invalid("stack_id", "%s is a member of this cluster; to ping a peer with the same name, use %s.",
 			name, fault.Enumerate(namesakes)).With("candidates", namesakes)
 	case p.PeeringID == "":
-		return nil, fault.Invalid("stack_id", "%s is a member of this cluster; 'agentos cluster status' says how it is.", p.StackID)
+		return nil, fault.Invalid("stack_id",
+			"%s is a member of this cluster, not a peer; use 'agentos cluster status' to check its health.", p.StackID)
 	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)

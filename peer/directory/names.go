@@ -83,10 +83,10 @@ func unavailability(p *registry.Peer) int {
 func (d *Directory) notFound(name string) error {
 	organization, _, _ := strings.Cut(name, "/")
 	if p, ok := d.Unmet(organization); ok {
-		return fault.New(fault.NotFound, "No node of %s has answered yet. %s 'agentos peers check %s' finds the cause.",
+		return fault.New(fault.NotFound, "No node of %s has responded yet. %s Run 'agentos peers check %s' to find the cause.",
 			organization, p.Reason, organization)
 	}
-	return fault.New(fault.NotFound, "There is no peer %q; 'agentos peers list' shows who is known.", name)
+	return fault.New(fault.NotFound, "Peer %q was not found; 'agentos peers list' lists the known peers.", name)
 }
 
 // Unmet describes a paired organisation none of whose nodes has ever answered. The result has no
@@ -100,7 +100,7 @@ func (d *Directory) Unmet(organization string) (registry.Peer, bool) {
 	}
 	p := registry.Peer{
 		Info:   registry.Info{Organization: organization, TrustDomain: r.peering.TrustDomain, ClusterID: r.peering.ClusterID},
-		Source: registry.FromPeering, State: registry.PeerAdmitted, PeeringID: r.id, Reason: "It has not been asked yet.",
+		Source: registry.FromPeering, State: registry.PeerAdmitted, PeeringID: r.id, Reason: "The peer has not been contacted yet.",
 	}
 	if r.peering.State == registry.PeeringSuspended {
 		p.State, p.Reason = registry.PeerSuspended, "The peering is suspended."

@@ -53,7 +53,7 @@ func (d *Directory) Fetch(ctx context.Context, p *registry.Peering, path string,
 			<-responses
 		}
 	}()
-	var err error = fault.New(fault.Unavailable, "No address of %s is known.", p.Organization)
+	var err error = fault.New(fault.Unavailable, "No address is known for %s.", p.Organization)
 	for len(addresses) > 0 || open > 0 {
 		var slow <-chan time.Time
 		if len(addresses) > 0 {
@@ -104,7 +104,8 @@ func fetch(ctx context.Context, links Links, to link.Target, path string, limit 
 	body, err := io.ReadAll(resp.Body)
 	switch {
 	case err != nil:
-		return nil, fault.New(fault.Unavailable, "The answer of TCP %s to GET %s broke off: %v.", to.Address, path, err).Because(err)
+		return nil, fault.New(fault.Unavailable, "The response from TCP %s to GET %s was interrupted: %v.",
+			to.Address, path, err).Because(err)
 	case resp.StatusCode != http.StatusOK:
 		return nil, refusal(to.Address, path, resp.StatusCode, body)
 	}

@@ -197,7 +197,7 @@ func (r *relation) peer(stored *registry.Report) registry.Peer {
 	}
 	address, last := r.reach(stored)
 	if last == nil {
-		q.Reason = "It has not been asked yet."
+		q.Reason = "The peer has not been contacted yet."
 		return q
 	}
 	q.Address, q.NextTryAt, q.Reason = address, last.nextTry, last.reason

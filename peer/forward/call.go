@@ -70,7 +70,7 @@ func (e *refusal) publicReason() string {
 
 // Error implements error.
 func (e *refusal) Error() string {
-	return fmt.Sprintf("the peer answered %d %s: %s", e.status, e.code, e.message)
+	return fmt.Sprintf("the peer returned %d %s: %s", e.status, e.code, e.message)
 }
 
 // refusalOf reads an error response. If its body can't be read, the refusal contains only the HTTP status.
@@ -90,7 +90,7 @@ func refusalOf(r *http.Response) *refusal {
 		} `json:"error"`
 	}
 	if json.NewDecoder(io.LimitReader(r.Body, maxAnswer)).Decode(&body) != nil || !body.Error.Code.Known() {
-		return &refusal{status: r.StatusCode, code: fault.Unavailable, message: "the answer was HTTP status " + strconv.Itoa(r.StatusCode)}
+		return &refusal{status: r.StatusCode, code: fault.Unavailable, message: "HTTP status " + strconv.Itoa(r.StatusCode)}
 	}
 	e := &body.Error
 	no := &refusal{

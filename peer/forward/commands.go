@@ -69,7 +69,8 @@ func tokenOf(c *Caller) token {
 
 // errReplayed returns the error for a token that was used before. Its message is that of any unacceptable token.
 func errReplayed() error {
-	return fault.New(fault.Unauthorized, "The forward token is not acceptable.").Because(errors.New("its jti has been used"))
+	return fault.New(fault.Unauthorized, "The forward token is invalid.").Because(errors.New("token id (jti) was " +
+		"already used"))
 }
 
 // use records that a token was used, and deletes a few expired records.
@@ -100,7 +101,7 @@ func (t *token) use(tx storage.Tx) error {
 func admit(tx storage.Tx, peeringID string, t *token) (registry.Peering, error) {
 	p, err := registry.GetPeering(tx, peeringID)
 	if fault.Is(err, fault.NotFound) || err == nil && p.State != registry.PeeringActive {
-		return p, fault.New(fault.Unauthorized, "There is no peering in force.")
+		return p, fault.New(fault.Unauthorized, "There is no active peering.")
 	}
 	if err == nil && t != nil {
 		err = t.use(tx)
@@ -121,7 +122,7 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (inbound.Result, erro
 		return inbound.Result{}, err
 	}
 	if p.Replaced(in.Origin.ClusterID) {
-		return inbound.Result{}, fault.New(fault.Unauthorized, "The peering is with another cluster.")
+		return inbound.Result{}, fault.New(fault.Unauthorized, "The caller's cluster is not the cluster that was paired.")
 	}
 	grant, ok := p.Export(in.Origin.TenantID)
 	if ok && grant.LocalTenantID != in.Create.TenantID {
@@ -151,14 +152,15 @@ func allowed(there bool, g *registry.Grant, agentID, class string) error {
 		return fault.New(fault.Forbidden, "There is no grant for this tenant.")
 	}
 	if s := g.MissingScope(); s != "" {
-		return fault.New(fault.Forbidden, "The grant does not give the scope %s.", s).With("scope", string(s))
+		return fault.New(fault.Forbidden, "The grant does not include the scope %s.", s).With("scope", string(s))
 	}
 	if !covers(g, agentID) {
 		return errNoAgent()
 	}
 	most, _ := tenancy.ClassRank(g.MaxDataClassification)
 	if rank, ok := tenancy.ClassRank(class); g.MaxDataClassification != "" && (!ok || rank > most) {
-		return fault.New(fault.Forbidden, "The grant takes data up to the class %s.", g.MaxDataClassification).With("field", "policy_context.data_classification")
+		return fault.New(fault.Forbidden, "The run's data class is too high: the grant allows at most %s.",
+			g.MaxDataClassification).With("field", "policy_context.data_classification")
 	}
 	return nil
 }
@@ -169,7 +171,7 @@ func covers(g *registry.Grant, agentID string) bool {
 }
 
 func errNoAgent() error {
-	return fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for those there are.")
+	return fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for a list.")
 }
 
 type refuseArgs struct {

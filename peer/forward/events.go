@@ -21,7 +21,7 @@ const (
 )
 
 // errLate says that a peer has completed the run after its deadline.
-var errLate = errors.New("forward: completed after the run's deadline")
+var errLate = errors.New("forward: run completed after its deadline")
 
 // group collects checked events for one append.
 type group struct {
@@ -41,11 +41,11 @@ type group struct {
 func (g *group) add(f *frame, deltas func(event.Delta)) error {
 	switch {
 	case errors.Is(f.err, sse.ErrTooLong):
-		return &event.Rejection{Reason: event.Malformed, Detail: "a frame is longer than any event may be"}
+		return &event.Rejection{Reason: event.Malformed, Detail: "a frame exceeds the maximum event size"}
 	case f.err != nil:
 		return f.err
 	case f.gap:
-		return &event.Rejection{Reason: event.Gap, Detail: "it no longer has all of the run's events"}
+		return &event.Rejection{Reason: event.Gap, Detail: "the peer no longer has all of the run's events"}
 	case f.delta:
 		if deltas != nil {
 			g.delta(f.data, deltas)
@@ -57,7 +57,7 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 		return err
 	}
 	if g.final != "" {
-		return &event.Rejection{Reason: event.AfterFinal, Detail: "an event came after the final one"}
+		return &event.Rejection{Reason: event.AfterFinal, Detail: "an event arrived after the final event"}
 	}
 	if at, err := time.Parse(time.RFC3339, string(v.Time)); err == nil && event.Type(v.Type) == event.RunCompleted && outbound.CompletedLate(g.it.Deadline, at, time.Now()) {
 		return errLate

@@ -135,17 +135,17 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 	o := req.Origin
 	switch {
 	case o == nil:
-		return nil, fault.Invalid("forward.origin", "A node that forwards a run says where it comes from.")
+		return nil, fault.Invalid("forward.origin", "forward.origin is required when a node forwards a run.")
 	case len(by.Claims.Actors) == 0 || o.ClusterID != by.Claims.Actors[len(by.Claims.Actors)-1].ClusterID || o.ClusterID != by.Peering.ClusterID || o.StackID != by.StackID,
 		by.TenantID != "" && o.TenantID != by.TenantID:
-		return nil, fault.New(fault.Forbidden, "The run's origin is not who sends it.").With("field", "forward.origin")
+		return nil, fault.New(fault.Forbidden, "forward.origin must match the sender's cluster, node and tenant.").With("field", "forward.origin")
 	case o.Attempt == 0 || o.RemainingMS <= 0:
-		return nil, fault.Invalid("forward.origin", "A forwarded run has an attempt and time left.")
+		return nil, fault.Invalid("forward.origin", "forward.origin.attempt and forward.origin.remaining_ms must be greater than 0.")
 	case o.FirstOrigin != "" && !id.Valid(o.FirstOrigin):
 		return nil, fault.Invalid("forward.origin.first_origin", "first_origin must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
 	if slices.Contains(by.Claims.Via(), e.o.ClusterID) {
-		return nil, fault.New(fault.LoopDetected, "The run has come through this cluster before.").With("via", by.Claims.Via())
+		return nil, fault.New(fault.LoopDetected, "Forwarding loop detected: the run has already passed through this cluster.").With("via", by.Claims.Via())
 	}
 	origin := by.origin()
 	origin.TenantID = o.TenantID
@@ -202,7 +202,7 @@ func (e *Executor) Conclude(ctx context.Context, by *Caller, ends []Final, corre
 		case !id.Valid(end.RunID):
 			return nil, 0, fault.Invalid("run_id", "A run id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 		case end.Sequence == 0 || !id.Valid(end.EventID):
-			return nil, 0, fault.Invalid(field, "The event that ended the run is identified by its sequence and its event_id.")
+			return nil, 0, fault.Invalid(field, "The run's final event must have a sequence greater than 0 and a valid event_id.")
 		}
 		all[i] = inbound.Conclusion{
 			Origin: by.origin(), TenantID: by.Auth.TenantID, RunID: end.RunID, Sequence: end.Sequence, FinalID: end.EventID,
@@ -263,7 +263,8 @@ func (e *Executor) Owns(ctx context.Context, r storage.Read, by *Caller, runID s
 }
 
 func errParted(at *Position) error {
-	return fault.New(fault.Conflict, "Event %d of the run is another one here.", at.Sequence).With("reason", "diverged")
+	return fault.New(fault.Conflict, "Event %d of the run does not match the event stored in this cluster.",
+		at.Sequence).With("reason", "diverged")
 }
 
 func errNoRun() error { return fault.New(fault.NotFound, "There is no such run.") }

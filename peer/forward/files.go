@@ -37,7 +37,7 @@ const maxFailedPieces = 3
 
 // errFilesMissing says that a run would be accepted with its files, and how many bytes of each are there.
 func errFilesMissing(received []int64) error {
-	return fault.New(fault.Conflict, "The run's files are expected; send them, and forward the run again.").
+	return fault.New(fault.Conflict, "The run's files are missing; upload them, then forward the run again.").
 		With("reason", filesMissing).With("received", received)
 }
 
@@ -86,9 +86,9 @@ func (r *relay) sendFiles(peer *registry.Peer, received []int64) error {
 	case bucket.Unavailable(err):
 		return r.awaitBucket()
 	case err != nil && r.failedPieces >= maxFailedPieces && r.outstanding == 0:
-		return r.withdraw(peer.StackID, fault.Unavailable, "It could not store the run's files.", false)
+		return r.withdraw(peer.StackID, fault.Unavailable, "The peer failed to store the run's files.", false)
 	case err != nil:
-		r.log().Info("the files of a run could not be sent yet", zap.String("peer_stack_id", peer.StackID), zap.Error(err))
+		r.log().Info("failed to send run files to peer; will retry", zap.String("peer_stack_id", peer.StackID), zap.Error(err))
 	case r.uploadedFor != r.it.Attempt:
 		r.uploadedFor = r.it.Attempt
 		return nil
@@ -99,7 +99,7 @@ func (r *relay) sendFiles(peer *registry.Peer, received []int64) error {
 
 func (r *relay) sendPieces(peer *registry.Peer, received []int64) error {
 	if len(received) != len(r.files) {
-		return fmt.Errorf("forward: the peer expects %d files, and the run has %d", len(received), len(r.files))
+		return fmt.Errorf("forward: the peer expects %d files, but the run has %d", len(received), len(r.files))
 	}
 	for i := range r.files {
 		f := &r.files[i]

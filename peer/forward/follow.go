@@ -56,20 +56,23 @@ func (r *relay) follow() error {
 			if more, err := r.extended(); more || err != nil {
 				return err
 			}
-			return r.timeOut(fault.Timeout, "%s did not complete the run within its %v; give it more time with run_options.timeout_ms.")
+			return r.timeOut(fault.Timeout, "%s did not complete the run within the timeout of %v; increase run_options.timeout_ms.")
 		case disbelieved:
-			return r.giveUp(r.errPeer("%s sent an event that can't be part of the run (%s); the run was ended here after event %d.", string(bad.Reason)+": "+clip(bad.Detail)).
+			return r.giveUp(r.errPeer("%s sent an invalid event (%s); this cluster ended the run after event %d.",
+				string(bad.Reason)+": "+clip(bad.Detail)).
 				With("reason", string(bad.Reason)))
 		case refused && no.reason == TenantDeleted:
 			return r.giveUp(r.errDeleted())
 		case refused && (no.status == http.StatusNotFound || no.status == http.StatusConflict):
-			return r.giveUp(r.errPeer("%s took the run, but no longer has it or has a different journal (%s); the run was ended here after event %d.", string(no.code)).
+			return r.giveUp(r.errPeer("%s accepted the run, but has lost it or has a different journal (%s); this cluster "+
+				"ended the run after event %d.", string(no.code)).
 				With("peer_lost", true))
 		case err != nil:
 			if refused && no.status == http.StatusForbidden {
 				pause = refusedPause // a grant may be given back at any time
 			}
-			r.log().Info("a peer's event stream was interrupted", zap.String("peer_stack_id", peer.StackID), zap.Uint64("last_sequence", r.it.Last), zap.Error(err))
+			r.log().Info("peer event stream interrupted",
+				zap.String("peer_stack_id", peer.StackID), zap.Uint64("last_sequence", r.it.Last), zap.Error(err))
 		}
 	}
 	r.tries++
@@ -87,19 +90,21 @@ func (r *relay) revoked() bool {
 }
 
 func (r *relay) errRevoked() *fault.Error {
-	return r.errPeer("%s took the run, and the peering %s with it was revoked; the run was ended here after event %d.", r.it.Target().PeeringID).
+	return r.errPeer("%s accepted the run, but peering %s was then revoked; this cluster ended the run after event %d.",
+		r.it.Target().PeeringID).
 		With("peer_lost", true).With("reason", "peering_revoked")
 }
 
 func (r *relay) errDeleted() *fault.Error {
-	return r.errPeer("%s took the run, and has deleted the tenant %s in which it was; the run was ended here after event %d.", r.it.Target().TenantID).
+	return r.errPeer("%s accepted the run, but then deleted the run's tenant %s; this cluster ended the run after event %d.",
+		r.it.Target().TenantID).
 		With("peer_lost", true).With("reason", TenantDeleted)
 }
 
 // errPeer returns the error of a run whose executor is given up. The arguments of format are the organisation, why, and the last event.
 func (r *relay) errPeer(format, why string) *fault.Error {
 	t := r.it.Target()
-	e := fault.New(fault.Unavailable, format+" It may have had effects: check first, before you create it again.", t.Organization, why, r.it.Last)
+	e := fault.New(fault.Unavailable, format+" The run may have had side effects: check before you retry.", t.Organization, why, r.it.Last)
 	return e.With("service", "peer").With("peer", t.Organization).With("last_sequence", r.it.Last).Unknown()
 }
 
@@ -125,7 +130,7 @@ func (r *relay) back() {
 func (r *relay) recordWait(what run.WaitsFor) bool {
 	err := r.f.o.Holder.RecordWait(r.ctx, service.Wait{Lease: r.lease, After: r.it.Last, For: what})
 	if err != nil && r.ctx.Err() == nil {
-		r.log().Info("the reason why a run waits could not be recorded", zap.Error(err))
+		r.log().Info("failed to record why the run is waiting", zap.Error(err))
 	}
 	return err == nil
 }
@@ -199,7 +204,7 @@ func (r *relay) stream(peer *registry.Peer) error {
 // watch checks a stream on which nothing has come for this long.
 func (r *relay) watch(quiet time.Duration) error {
 	if r.lost() || quiet > silence {
-		return fmt.Errorf("forward: not a byte for %v", quiet.Round(time.Millisecond))
+		return fmt.Errorf("forward: no data received for %v", quiet.Round(time.Millisecond))
 	}
 	if quiet > absence { // the connection may outlive the peer
 		if _, ok := r.f.node(r.it.Target(), 0); ok {

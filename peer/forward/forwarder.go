@@ -182,7 +182,8 @@ func (f *Forwarder) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTime)
 	defer cancel()
 	if err := f.o.Holder.Release(ctx, leases...); err != nil {
-		f.log.Warn("relays could not be released; other nodes take them over when the session has expired", zap.Int("relays", len(leases)), zap.Error(err))
+		f.log.Warn("failed to release leases of forwarded runs; other nodes will take over when the session expires",
+			zap.Int("relays", len(leases)), zap.Error(err))
 	}
 }
 

@@ -68,7 +68,7 @@ func unread(i int, raw []byte, err error) error {
 	if err := strictjson.Decode(raw, &e); err != nil {
 		return strictjson.Within(at, err)
 	}
-	return fault.Invalid(at, "The event can't be read: %s.", strings.TrimPrefix(err.Error(), "event: "))
+	return fault.Invalid(at, "The event is invalid: %s.", strings.TrimPrefix(err.Error(), "event: "))
 }
 
 type ingestArgs struct {
@@ -98,11 +98,11 @@ func (e *Executor) Ingest(ctx context.Context, by *Caller, tenantID string, in I
 	out := &Ingested{Rejections: []Rejection{}}
 	switch {
 	case len(events) == 0 || len(events) > MaxIngest:
-		return nil, 0, fault.Invalid("events", "An ingest holds 1 to %d events.", MaxIngest)
+		return nil, 0, fault.Invalid("events", "events must contain 1 to %d events.", MaxIngest)
 	case in.Dedupe.Mode != "" && in.Dedupe.Mode != "event_id":
-		return nil, 0, fault.Invalid("ingest.dedupe.mode", "Events are told apart by event_id, and by nothing else.")
+		return nil, 0, fault.Invalid("ingest.dedupe.mode", "ingest.dedupe.mode must be event_id.")
 	case by != nil && in.SourceStackID != by.StackID:
-		return nil, 0, fault.New(fault.Forbidden, "The source is not who sends.").With("field", "ingest.source_stack_id")
+		return nil, 0, fault.New(fault.Forbidden, "ingest.source_stack_id must match the sending node.").With("field", "ingest.source_stack_id")
 	}
 	pushed := make([]outbound.Pushed, len(events))
 	ids := make([]string, len(events))

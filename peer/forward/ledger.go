@@ -31,15 +31,15 @@ func (c *Commands) checkLedger(tx storage.Tx, in *inbound.Inbound) error {
 	}
 	reason, err := c.ledger(tx, in.Origin.PeeringID, tx.Now())
 	if err == nil && reason == "" && in.Receipt == nil && feature.Receipts.Enabled(tx) {
-		return fault.New(fault.Conflict, "A priced run needs a receipt, and the forward has no origin.receipt_salt.").
+		return fault.New(fault.Conflict, "origin.receipt_salt is required to forward a priced run.").
 			With("reason", ReceiptRequired)
 	}
 	if err != nil || reason == "" {
 		return err
 	}
-	why := "the ledger of their receipts has stopped; both operators have to begin a new one with 'agentos peering reattach'"
+	why := "the receipt ledger has stopped; both operators must run 'agentos peerings reattach' to start a new ledger"
 	if reason == NotCountersigned {
-		why = "receipts have gone without a countersignature for 7 days; an operator can see why with 'agentos peering statement'"
+		why = "receipts have not been countersigned for 7 days; an operator can find the cause with 'agentos peerings statement'"
 	}
-	return fault.New(fault.Conflict, "Priced runs are refused, because %s.", why).With("reason", reason)
+	return fault.New(fault.Conflict, "Priced runs are refused because %s.", why).With("reason", reason)
 }

@@ -38,11 +38,11 @@ func (c *Commands) evalNotify(tx storage.Tx, a notifyArgs) (found int, err error
 // of them the other side executes. A call that names others changes nothing, and neither does a repeated one.
 func (e *Executor) Notify(ctx context.Context, peeringID string, runs []run.News) (found int, index uint64, err error) {
 	if len(runs) == 0 || len(runs) > inbound.MaxNews {
-		return 0, 0, fault.Invalid("runs", "One call tells of 1 to %d runs.", inbound.MaxNews)
+		return 0, 0, fault.Invalid("runs", "runs must contain 1 to %d entries.", inbound.MaxNews)
 	}
 	for i := range runs {
 		if n := &runs[i]; !id.Valid(n.TenantID) || !id.Valid(n.RunID) {
-			return 0, 0, fault.Invalid(fmt.Sprintf("runs[%d]", i), "A run is named by its tenant_id and its run_id.")
+			return 0, 0, fault.Invalid(fmt.Sprintf("runs[%d]", i), "Each entry in runs must have a valid tenant_id and run_id.")
 		}
 	}
 	return e.o.Commands.notify.Do(ctx, e.o.Store, "", notifyArgs{PeeringID: peeringID, Runs: runs})
@@ -108,7 +108,7 @@ func (n *Notifier) pass(ctx context.Context) (time.Duration, error) {
 
 // tell makes one call, and returns an error unless it was answered.
 func (n *Notifier) tell(ctx context.Context, peeringID string, runs []run.News) error {
-	unreachable := fault.New(fault.Unavailable, "The origin can't be notified.")
+	unreachable := fault.New(fault.Unavailable, "Failed to notify the run's origin cluster.")
 	peer, ok := reachable(n.o.Peers.ByPeering(peeringID))
 	if !ok { // nothing is left to do for a revoked peering
 		return n.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {

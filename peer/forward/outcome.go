@@ -86,7 +86,7 @@ func (r *relay) sendOutcome(it *outbound.Forward, c *run.Call) {
 	o, target, tries := c.Resolved, it.Target(), 0
 	body, err := storage.Encode(map[string]run.Resolve{"resolve": {Decision: o.Decision, Reason: o.Reason, Output: o.Output, Error: o.Error, Input: o.Input}})
 	if err != nil {
-		r.log().Error("the outcome of a call can't be encoded", zap.Error(err))
+		r.log().Error("failed to encode tool call outcome", zap.Error(err))
 		return
 	}
 	_ = retry.Do(r.ctx, func() error {
@@ -111,13 +111,15 @@ func (r *relay) sendOutcome(it *outbound.Forward, c *run.Call) {
 		no, refused := errors.AsType[*refusal](err)
 		switch {
 		case err == nil:
-			r.log().Info("the outcome of a call was sent to the peer", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID))
+			r.log().Info("sent tool call outcome to peer",
+				zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID))
 		case refused && (no.code == fault.Conflict || no.code == fault.NotFound): // its events say how the call has ended
 		case refused && no.permanent():
-			r.log().Warn("a peer refused the outcome of a call; the call is waiting again", zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID), zap.Error(err))
+			r.log().Warn("peer rejected tool call outcome; the call is pending again",
+				zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID), zap.Error(err))
 			return r.f.o.Runs.ReopenCall(r.ctx, r.lease, c.ID, &run.CallError{Code: string(no.code), Message: no.message})
 		default:
-			r.log().Info("the outcome of a call could not be sent to the peer yet", zap.String("tool_call_id", c.ID), zap.Error(err))
+			r.log().Info("failed to send tool call outcome to peer; will retry", zap.String("tool_call_id", c.ID), zap.Error(err))
 			return err
 		}
 		if o.Decision != "" && target.MultiHop { // a decision that came before ours may be refused too
@@ -145,7 +147,7 @@ func (r *relay) watchDecision(it *outbound.Forward, callID string) {
 			return
 		}
 		if r.needsApproval(it, callID, tries) && r.f.o.Runs.ReopenCall(r.ctx, r.lease, callID, nil) == nil {
-			r.log().Warn("a downstream organisation refused a decision; the call is waiting again",
+			r.log().Warn("downstream organisation rejected a tool call decision; the call is pending again",
 				zap.String("organization", it.Target().Organization), zap.String("tool_call_id", callID))
 			return
 		}

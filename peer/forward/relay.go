@@ -64,7 +64,7 @@ type relay struct {
 var errDone = errors.New("forward: nothing left to do")
 
 // errLeft ends a relay whose run waits at its executor.
-var errLeft = errors.New("forward: the run waits elsewhere")
+var errLeft = errors.New("forward: the run is waiting at the peer")
 
 func newRelay(f *Forwarder, l run.Lease) *relay {
 	r := &relay{f: f, lease: l, wake: make(chan struct{}, 1)}
@@ -86,7 +86,7 @@ func (r *relay) work() {
 		if errors.Is(err, errDone) || errors.Is(err, errLeft) || r.ctx.Err() != nil {
 			return errDone
 		}
-		r.log().Error("a relay failed unexpectedly and starts over", zap.Error(err))
+		r.log().Error("relay of forwarded run failed unexpectedly; restarting", zap.Error(err))
 		return r.valid()
 	})
 }
@@ -121,7 +121,7 @@ func (r *relay) advance() error {
 	case err != nil:
 		return err
 	case !r.it.Ended:
-		return errors.New("forward: this node's copy of the store is behind")
+		return errors.New("forward: this node's store replica is lagging")
 	}
 	return r.conclude()
 }
@@ -288,10 +288,12 @@ func (r *relay) lost() bool {
 func (r *relay) giveUp(failure *fault.Error) error {
 	t := r.it.Target()
 	if failure != nil {
-		r.log().Error("a forwarded run has failed because of its peer", zap.String("organization", t.Organization), zap.String("peer_stack_id", t.StackID), zap.Error(failure))
+		r.log().Error("forwarded run failed because of a peer error",
+			zap.String("organization", t.Organization), zap.String("peer_stack_id", t.StackID), zap.Error(failure))
 		return r.endHere("disbelieved", failure)
 	}
-	r.log().Warn("a forwarded run has failed: its peer has been silent for too long", zap.String("organization", t.Organization), zap.Duration("silent", r.silent()))
+	r.log().Warn("forwarded run failed: timed out waiting for peer",
+		zap.String("organization", t.Organization), zap.Duration("silent", r.silent()))
 	return r.endHere("lost", nil)
 }
 

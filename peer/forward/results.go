@@ -43,12 +43,13 @@ func (r *relay) fetchResults(peer *registry.Peer, files []file.Description) erro
 	room := int64(file.MaxResultBytes)
 	for i, d := range files {
 		if i == file.MaxResults || d.Bytes <= 0 || d.Bytes > room {
-			return &event.Rejection{Reason: event.Malformed, Detail: "the files of the output are empty, too large or too many"}
+			return &event.Rejection{Reason: event.Malformed, Detail: "an output file is empty, or the output files exceed the " +
+				"size or count limit"}
 		}
 		room -= d.Bytes
 		content, err := r.download(peer, &d)
 		if no, ok := errors.AsType[*refusal](err); ok && no.status == http.StatusMethodNotAllowed {
-			r.log().Warn("a run's files stay at its executor, because the peer in between has an earlier release")
+			r.log().Warn("skipped download of run output files: the intermediate peer's release is too old")
 			return nil
 		} else if err != nil {
 			return err
@@ -83,7 +84,7 @@ func (r *relay) download(peer *registry.Peer, d *file.Description) ([]byte, erro
 	}
 	r.seen(r.f.o.Now())
 	if sum := sha256.Sum256(content); int64(len(content)) != d.Bytes || hex.EncodeToString(sum[:]) != d.SHA256 {
-		return nil, &event.Rejection{Reason: event.Malformed, Detail: "a file of the output differs from its description"}
+		return nil, &event.Rejection{Reason: event.Malformed, Detail: "an output file does not match its metadata"}
 	}
 	return content, nil
 }

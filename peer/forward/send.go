@@ -27,7 +27,8 @@ func (r *relay) send() error {
 	peer, ok := r.f.node(target, r.tries)
 	switch {
 	case r.lost() && r.outstanding == 0 && len(r.files) > 0: // it takes no run before it has the files
-		return r.withdraw(target.StackID, fault.Unavailable, "It stopped answering while the run's files were sent.", false)
+		return r.withdraw(target.StackID, fault.Unavailable, "The peer stopped responding during the upload of the run's files.",
+			false)
 	case r.lost():
 		return r.giveUp(nil)
 	case r.outstanding > 0 && r.revoked():
@@ -36,9 +37,9 @@ func (r *relay) send() error {
 		r.tries++
 		return r.idle(changed, longPause)
 	case !ok:
-		return r.withdraw(target.StackID, fault.Unavailable, "None of its nodes can be reached.", false)
+		return r.withdraw(target.StackID, fault.Unavailable, "None of the peer's nodes can be reached.", false)
 	case r.it.Canceled && r.outstanding == 0: // nobody has it, and nobody should get it
-		return r.withdraw(peer.StackID, fault.Conflict, "It was canceled before it was sent.", true)
+		return r.withdraw(peer.StackID, fault.Conflict, "The run was canceled before it was sent.", true)
 	case r.outstanding == 0 && target.Terms.Priced() && r.f.o.Recovering != nil && r.f.o.Recovering(target.PeeringID):
 		return r.withdraw(peer.StackID, fault.Unavailable, "Receipts are still being recovered after a restore.", false)
 	}
@@ -82,11 +83,13 @@ func (r *relay) send() error {
 		return r.giveUp(r.errDeleted())
 	case !refused && r.f.o.Wire.Unsent(err) && r.outstanding == 0:
 		r.f.observe(target.Organization, "unreachable", began)
-		return r.withdraw(peer.StackID, fault.Unavailable, fmt.Sprintf("It could not be reached at %s.", carrier.Describe(peer.Address)), false)
+		return r.withdraw(peer.StackID, fault.Unavailable, fmt.Sprintf("The peer could not be reached at %s.",
+			carrier.Describe(peer.Address)), false)
 	case refused && !no.sure(), !refused && !r.f.o.Wire.Unsent(err):
 		r.outstanding++
 	}
-	r.log().Info("a peer may have taken a run, but did not confirm it; asking again", zap.String("peer_stack_id", peer.StackID), zap.String("address", peer.Address), zap.Error(err))
+	r.log().Info("peer did not confirm forwarded run; retrying",
+		zap.String("peer_stack_id", peer.StackID), zap.String("address", peer.Address), zap.Error(err))
 	r.tries++
 	return r.idle(nil, r.again(longPause))
 }
@@ -99,7 +102,7 @@ func (r *relay) withdraw(stackID string, code fault.Code, message string, perman
 // recordRefusal is withdraw for a refusal by the current target.
 func (r *relay) recordRefusal(why run.Refusal) error {
 	why.Organization = r.it.Target().Organization
-	r.log().Info("a peer did not take a run", zap.String("organization", why.Organization), zap.String("peer_stack_id", why.StackID),
+	r.log().Info("peer did not accept run", zap.String("organization", why.Organization), zap.String("peer_stack_id", why.StackID),
 		zap.String("code", string(why.Code)), zap.String("reason", why.Message))
 	if err := r.store(func() error { return r.f.o.Runs.Withdraw(r.ctx, r.lease, r.it.Attempt, why) }); err != nil {
 		return err
@@ -123,11 +126,11 @@ func (r *relay) accepted(peer *registry.Peer, answer []byte) error {
 	}
 	// In a stream, every event names the run, and is checked.
 	if r.opened == nil && (json.Unmarshal(answer, &body) != nil || body.Forwarded.RunID != r.lease.RunID) {
-		return r.giveUp(fault.New(fault.Unavailable, "%s answered with another run than it was asked for.", target.Organization).
+		return r.giveUp(fault.New(fault.Unavailable, "%s returned a different run than requested.", target.Organization).
 			With("service", "peer").With("peer", target.Organization))
 	}
 	r.f.observe(target.Organization, "accepted", r.it.CreatedAt)
-	r.log().Info("a peer has taken a run", zap.String("organization", target.Organization), zap.String("peer_stack_id", peer.StackID))
+	r.log().Info("peer accepted run", zap.String("organization", target.Organization), zap.String("peer_stack_id", peer.StackID))
 	r.it.Phase = run.Accepted // the store is updated with the first event that comes back
 	return nil
 }
@@ -188,22 +191,24 @@ func (r *relay) sendCancel(it *outbound.Forward) {
 		}
 		_, err := r.f.call(r.ctx, it, &peer, http.MethodPost, runPath+it.RunID+":cancel", nil)
 		if no, ok := errors.AsType[*refusal](err); ok && no.status == http.StatusForbidden {
-			r.log().Info("a peer refused a cancellation; the run ends at the origin", zap.String("organization", target.Organization), zap.Error(err))
+			r.log().Info("peer rejected cancellation; ending the run locally",
+				zap.String("organization", target.Organization), zap.Error(err))
 			if err = r.store(func() error { return r.f.o.Runs.GiveUp(r.ctx, r.lease, it.Attempt, nil) }); err == nil || errors.Is(err, errDone) {
 				retry.Signal(r.wake)
 				return nil
 			}
 		}
 		if err != nil {
-			r.log().Info("a cancellation could not be sent to the peer yet", zap.String("peer_stack_id", peer.StackID), zap.Error(err))
+			r.log().Info("failed to send cancellation to peer; will retry", zap.String("peer_stack_id", peer.StackID), zap.Error(err))
 			return err
 		}
-		r.log().Info("a cancellation was sent to the peer", zap.String("organization", target.Organization), zap.String("peer_stack_id", peer.StackID))
+		r.log().Info("sent cancellation to peer",
+			zap.String("organization", target.Organization), zap.String("peer_stack_id", peer.StackID))
 		return nil
 	}, func(error) error { return r.ctx.Err() })
 }
 
-var errNoNode = errors.New("forward: no node of the peer can be asked")
+var errNoNode = errors.New("forward: no peer node is available")
 
 // inTime reports whether the run has any time left.
 func (r *relay) inTime() bool { return time.Until(r.it.Deadline) >= time.Millisecond }
@@ -212,7 +217,7 @@ func (r *relay) inTime() bool { return time.Until(r.it.Deadline) >= time.Millise
 // to a refusal.
 func (r *relay) overdue(peer *registry.Peer) error {
 	if r.outstanding == 0 {
-		return r.withdraw(peer.StackID, fault.Unavailable, "The run's time was over before it could be sent.", false)
+		return r.withdraw(peer.StackID, fault.Unavailable, "The run timed out before it could be sent.", false)
 	}
 	_, err := r.f.call(r.ctx, r.it, peer, http.MethodGet, runPath+r.it.RunID, nil)
 	if err == nil { // it was accepted, and its end will arrive
@@ -221,7 +226,7 @@ func (r *relay) overdue(peer *registry.Peer) error {
 		return nil
 	}
 	if no, ok := errors.AsType[*refusal](err); ok && no.status == http.StatusNotFound { // if it still arrives there, it is refused: it has ended here
-		return r.timeOut(fault.Unavailable, "%s did not take the run within its %v.")
+		return r.timeOut(fault.Unavailable, "%s did not accept the run within the timeout of %v.")
 	}
 	r.tries++
 	return r.idle(nil, r.again(longPause))
@@ -237,6 +242,7 @@ func (r *relay) timeOut(code fault.Code, format string) error {
 	} else {
 		why = why.With("timeout_ms", took.Milliseconds())
 	}
-	r.log().Info("a forwarded run has reached its deadline", zap.String("organization", t.Organization), zap.String("peer_stack_id", t.StackID), zap.Error(why))
+	r.log().Info("forwarded run timed out",
+		zap.String("organization", t.Organization), zap.String("peer_stack_id", t.StackID), zap.Error(why))
 	return r.endHere("ended", why)
 }

@@ -49,12 +49,13 @@ func applyOffer(tx storage.Tx, grant *registry.Grant, in *inbound.Inbound) error
 		return err
 	}
 	// Released origins pass on only the message, so it has the reason too.
-	const remedy = " Nothing is charged; accept the price with 'agentos offers use %s/%s'."
+	const remedy = " Nothing was charged; accept the price with 'agentos offers use %s/%s'."
 	if accepted == nil {
-		return fault.New(fault.Conflict, "The agent costs %s, and the route has accepted no price (terms_not_accepted)."+remedy,
+		return fault.New(fault.Conflict, "The agent costs %s, but this price has not been accepted for the route "+
+			"(terms_not_accepted)."+remedy,
 			terms.Price(), cluster.Organization, agentID).With("reason", termsNotAccepted)
 	}
-	return fault.New(fault.Conflict, "The agent now costs %s; the route has accepted %s (price_changed)."+remedy,
+	return fault.New(fault.Conflict, "The agent now costs %s; the price accepted for the route is %s (price_changed)."+remedy,
 		terms.Price(), accepted.Price(), cluster.Organization, agentID).With("reason", priceChanged)
 }
 

@@ -47,7 +47,7 @@ func (p *Pool) ownIP(ctx context.Context) (string, error) {
 	}
 	if ip := net.ParseIP(host); ip != nil {
 		if ip.IsUnspecified() {
-			return "", fault.Invalid("gossip_advertise", "Others can't dial %q: set the gossip address to advertise.", host)
+			return "", fault.Invalid("gossip_advertise", "gossip_advertise must be an address that other nodes can reach, not %q.", host)
 		}
 		return host, nil
 	}
@@ -76,7 +76,8 @@ func (p *Pool) open(ctx context.Context, ip string) error {
 		return err
 	}
 	unusable := func(err error) error {
-		return fault.New(fault.Unavailable, "Gossip can't listen on %s (UDP and TCP): %v.", p.o.Bind, err).With("service", "gossip").Because(err)
+		return fault.New(fault.Unavailable, "Failed to listen for gossip on %s (UDP and TCP): %v.",
+			p.o.Bind, err).With("service", "gossip").Because(err)
 	}
 	streams, err := bind(conf, p.o.Network, &p.dropped)
 	if err != nil {
@@ -127,7 +128,7 @@ func (p *Pool) followName(ctx context.Context) {
 		}
 		if err != nil && ctx.Err() == nil {
 			next = lookupRetry
-			p.log.Debug("gossip could not change its address", zap.Error(err))
+			p.log.Debug("failed to change gossip address", zap.Error(err))
 		}
 		if p.current() == nil || p.o.Fast {
 			next = lookupRetry
@@ -149,17 +150,18 @@ func (p *Pool) move(ctx context.Context, ip string) error {
 	case l != nil:
 		// The others accept another address only from a member that has left or is long dead.
 		if err := l.Leave(leaveTimeout); err != nil {
-			p.log.Info("this node could not announce its new address; the other members will detect it", zap.Error(err))
+			p.log.Info("failed to announce new address; other members will detect the change", zap.Error(err))
 		}
 		if err := p.close(); err != nil {
-			p.log.Warn("gossip at the old address has not ended cleanly", zap.Error(err))
+			p.log.Warn("failed to shut down gossip on the old address", zap.Error(err))
 		}
 	}
 	p.markDead()
 	if err := p.open(ctx, ip); err != nil {
 		return err
 	}
-	p.log.Info("this node's name resolves to a new address; gossip uses it now", zap.String("address", p.Addr()), zap.String("before", before))
+	p.log.Info("node host name resolves to a new address; gossip address updated",
+		zap.String("address", p.Addr()), zap.String("before", before))
 	p.Seek()
 	return nil
 }

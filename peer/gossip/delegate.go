@@ -58,7 +58,7 @@ func (p *Pool) NotifyLeave(n *memberlist.Node) {
 
 var (
 	errRefused = errors.New("refused")
-	errTooMany = errors.New("too many names that nobody expects")
+	errTooMany = errors.New("too many unknown nodes in the gossip pool")
 )
 
 // NotifyAlive implements memberlist.AliveDelegate. It rejects names that are not valid identifiers, and too many unexpected
@@ -97,7 +97,8 @@ func (p *Pool) NotifyConflict(existing, other *memberlist.Node) {
 	if _, tell := p.conflicts.Allow(existing.Name); !tell {
 		return
 	}
-	p.log.Warn("two nodes gossip under one name", zap.String("member", existing.Name), zap.String("known", existing.Address()), zap.String("other", other.Address()))
+	p.log.Warn("duplicate node name in gossip",
+		zap.String("member", existing.Name), zap.String("known", existing.Address()), zap.String("other", other.Address()))
 }
 
 func (p *Pool) record(n *memberlist.Node, s State) {

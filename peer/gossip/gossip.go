@@ -122,13 +122,13 @@ const changeBacklog = 256
 // any of them.
 func Join(o Options) (*Pool, error) {
 	if !id.Valid(o.Name) || !id.Valid(o.Label) {
-		return nil, fault.Invalid("gossip", "A gossip pool needs a name and a label that are identifiers.")
+		return nil, fault.Invalid("gossip", "The gossip name and label must be valid identifiers.")
 	}
 	if len(o.Meta) > MaxMeta {
-		return nil, fault.Invalid("gossip", "A member says at most %d bytes of itself, not %d.", MaxMeta, len(o.Meta))
+		return nil, fault.Invalid("gossip", "Gossip metadata must be at most %d bytes, got %d.", MaxMeta, len(o.Meta))
 	}
 	if len(o.Keys) == 0 {
-		return nil, fault.Invalid("gossip", "Gossip is always encrypted: give at least one key.")
+		return nil, fault.Invalid("gossip", "At least one gossip encryption key is required.")
 	}
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	if o.Lookup == nil {
@@ -136,7 +136,7 @@ func Join(o Options) (*Pool, error) {
 	}
 	ring, err := memberlist.NewKeyring(o.Keys, o.Keys[0])
 	if err != nil {
-		return nil, fault.Invalid("gossip", "A gossip key is not usable: %v.", err)
+		return nil, fault.Invalid("gossip", "Invalid gossip key: %v.", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Pool{
@@ -148,7 +148,8 @@ func Join(o Options) (*Pool, error) {
 		err = p.open(ctx, ip)
 	}
 	if _, unresolved := errors.AsType[*net.DNSError](err); unresolved {
-		p.log.Warn("gossip begins once its own name resolves", zap.String("address", p.advertised()), zap.Error(err))
+		p.log.Warn("failed to resolve advertised address; gossip will start once it resolves",
+			zap.String("address", p.advertised()), zap.Error(err))
 	} else if err != nil {
 		cancel()
 		return nil, err
@@ -162,11 +163,11 @@ func Join(o Options) (*Pool, error) {
 func splitPort(addr string) (string, int, error) {
 	host, portText, err := net.SplitHostPort(addr)
 	if err != nil {
-		return "", 0, fault.Invalid("gossip", "The gossip address %q is not host:port.", addr)
+		return "", 0, fault.Invalid("gossip", "The gossip address %q must have the form HOST:PORT.", addr)
 	}
 	port, err := strconv.Atoi(portText)
 	if err != nil || port < 0 || port > 65535 {
-		return "", 0, fault.Invalid("gossip", "The gossip address %q has no usable port.", addr)
+		return "", 0, fault.Invalid("gossip", "The gossip address %q must have a valid port.", addr)
 	}
 	return host, port, nil
 }
@@ -225,7 +226,7 @@ func (p *Pool) Dropped() int64 { return p.dropped.Load() }
 // SetMeta changes this node's metadata.
 func (p *Pool) SetMeta(meta []byte) error {
 	if len(meta) > MaxMeta {
-		return fault.Invalid("gossip", "A member says at most %d bytes of itself, not %d.", MaxMeta, len(meta))
+		return fault.Invalid("gossip", "Gossip metadata must be at most %d bytes, got %d.", MaxMeta, len(meta))
 	}
 	p.addressMu.Lock() // a list that is just being opened has read the old metadata
 	defer p.addressMu.Unlock()
@@ -275,11 +276,11 @@ func (p *Pool) Keys() [][]byte { return p.ring.GetKeys() }
 // three steps, each across the whole pool: add the new key at the end, move it to the front, remove the old key.
 func (p *Pool) Rotate(keys [][]byte) error {
 	if len(keys) == 0 {
-		return fault.Invalid("gossip", "Gossip is always encrypted: give at least one key.")
+		return fault.Invalid("gossip", "At least one gossip encryption key is required.")
 	}
 	for _, k := range keys {
 		if err := p.ring.AddKey(k); err != nil {
-			return fault.Invalid("gossip", "A gossip key is not usable: %v.", err)
+			return fault.Invalid("gossip", "Invalid gossip key: %v.", err)
 		}
 	}
 	if err := p.ring.UseKey(keys[0]); err != nil {

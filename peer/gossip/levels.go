@@ -39,9 +39,9 @@ func (w *levels) Write(b []byte) (int, error) {
 	message := "gossip"
 	switch strings.TrimPrefix(level, "[") {
 	case "ERR", "ERROR":
-		tell, message = w.log.Warn, "gossip trouble"
+		tell, message = w.log.Warn, "gossip error"
 	case "WARN":
-		tell, message = w.log.Info, "gossip notice"
+		tell, message = w.log.Info, "gossip warning"
 	default:
 		tell(message, zap.String("detail", text))
 		return len(b), nil

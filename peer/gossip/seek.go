@@ -35,7 +35,8 @@ func (p *Pool) seek(ctx context.Context) {
 		} else if n, err := list.Join(missing); n > 0 {
 			wait = seekMin
 		} else {
-			p.log.Debug("gossip reached nobody", zap.Strings("addresses", missing), zap.Error(err), zap.Duration("next_try", wait))
+			p.log.Debug("failed to reach any gossip address",
+				zap.Strings("addresses", missing), zap.Error(err), zap.Duration("next_try", wait))
 		}
 		timer.Reset(wait)
 		wait = min(2*wait, seekMax)

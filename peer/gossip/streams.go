@@ -149,7 +149,7 @@ func (s *stream) Read(p []byte) (int, error) {
 	return n, err
 }
 
-var errFormat = errors.New("a format that no member uses")
+var errFormat = errors.New("unsupported gossip message format")
 
 // wellFormed checks the start of the stream, as sift does for packets.
 func (s *stream) wellFormed() bool {

@@ -45,7 +45,7 @@ func (d *Duplicates) Record(one Duplicate, address string) {
 		if len(d.seen) >= maxDuplicates {
 			return
 		}
-		d.log.Warn("a second process has the identity of a node; it probably runs on a copy of the data directory",
+		d.log.Warn("duplicate node identity; a second process is probably using a copy of the data directory",
 			zap.String("organization", one.Organization), zap.String("member", one.StackID),
 			zap.String("address", address), zap.String("reported_by", one.ReportedBy))
 	}

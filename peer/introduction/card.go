@@ -57,7 +57,7 @@ func seal(signer Signer, fingerprint, label string, v any) (json.RawMessage, err
 		return nil, err
 	}
 	if sum := sha256.Sum256(signature.CA); hex.EncodeToString(sum[:]) != fingerprint {
-		return nil, fault.New(fault.Unavailable, "This node has no certificate of the new CA yet; try again in a moment.").
+		return nil, fault.New(fault.Unavailable, "This node has no certificate from the new CA yet; retry shortly.").
 			With("service", "node").After(time.Second)
 	}
 	return json.Marshal(envelope{payload, signature})
@@ -66,7 +66,7 @@ func seal(signer Signer, fingerprint, label string, v any) (json.RawMessage, err
 // unseal decodes an envelope of at most limit bytes, and its payload into v. It verifies nothing.
 func unseal(raw []byte, limit int, v any) (e envelope, err error) {
 	if len(raw) > limit {
-		return e, fault.Invalid("payload", "It has more than %d bytes.", limit)
+		return e, fault.Invalid("payload", "payload must be at most %d bytes.", limit)
 	}
 	if err := strictjson.Decode(raw, &e); err != nil {
 		return e, err
@@ -83,15 +83,16 @@ func (e *envelope) verify(label string, author trust.Party, issued, expires, now
 	case strings.HasPrefix(author.Organization, "-"): // it would be a flag in a suggested command
 		return fault.Invalid("organization", "An organisation's name must not begin with '-'.")
 	case len(author.Addresses) > maxAddresses:
-		return fault.Invalid("addresses", "It names more than %d addresses.", maxAddresses)
+		return fault.Invalid("addresses", "addresses must contain at most %d entries.", maxAddresses)
 	case !now.Before(expires):
-		return fault.Invalid("expires_at", "It has expired.")
+		return fault.Invalid("expires_at", "The introduction card or message has expired.")
 	case issued.After(now.Add(maxSkew)) || expires.Sub(issued) > Validity:
-		return fault.Invalid("expires_at", "It is from the future, or valid for more than 7 days.")
+		return fault.Invalid("expires_at",
+			"The introduction card or message must not be dated in the future or be valid for more than 7 days.")
 	}
 	node, ca, err := e.Signature.Verify(append([]byte(label), e.Payload...), issued)
 	if err != nil || ca != author.CA || node.TrustDomain != author.TrustDomain {
-		return fault.Invalid("signature", "It is not signed by the organisation that it names.").Because(err)
+		return fault.Invalid("signature", "The introduction card or message must be signed by the organisation that it names.").Because(err)
 	}
 	return nil
 }
@@ -129,7 +130,7 @@ func signCard(signer Signer, c registry.Card, now time.Time) (json.RawMessage, e
 			return raw, err
 		}
 		if len(c.Offers) == 0 {
-			return nil, fault.New(fault.Conflict, "This organisation's certificates are too large for a card.")
+			return nil, fault.New(fault.Conflict, "This organisation's certificates exceed the size limit of an introduction card.")
 		}
 		c.Offers = c.Offers[:len(c.Offers)-1] // an operator's own CA may have a large certificate
 	}
@@ -143,7 +144,7 @@ func DecodeCard(raw []byte, now time.Time) (c registry.Card, err error) {
 		return registry.Card{}, err
 	}
 	if slices.ContainsFunc(c.Offers, func(title string) bool { return utf8.RuneCountInString(title) > maxTitle }) {
-		return registry.Card{}, fault.Invalid("offers", "A title has at most %d characters.", maxTitle)
+		return registry.Card{}, fault.Invalid("offers", "An offer's title must be at most %d characters.", maxTitle)
 	}
 	if err := e.verify(cardLabel, partyOf(&c), c.IssuedAt, c.ExpiresAt, now); err != nil {
 		return registry.Card{}, err

@@ -74,7 +74,7 @@ func decodeCards(body []byte, from *registry.Peering, now time.Time) (*fetched, 
 	if raw := sent.Cards.Card; len(raw) > 0 {
 		c, err := DecodeCard(raw, now)
 		if err == nil && !isPartner(from, partyOf(&c)) {
-			err = fault.Invalid("card", "It is not the partner's own.")
+			err = fault.Invalid("card", "The introduction card must belong to the partner that sent it.")
 		}
 		if err == nil {
 			f.own = &partnerCard{c, slices.Clone(raw), contentDigest(c)}
@@ -90,7 +90,8 @@ func decodeCards(body []byte, from *registry.Peering, now time.Time) (*fetched, 
 		}
 	}
 	if surplus := len(others) - MaxCards; surplus > 0 {
-		f.refused, f.why = f.refused+surplus, fault.Invalid("others", "There are more than %d cards.", MaxCards)
+		f.refused, f.why = f.refused+surplus, fault.Invalid("others", "The response must contain at most %d introduction cards.",
+			MaxCards)
 	}
 	return f, nil
 }
@@ -192,9 +193,9 @@ func (s *Service) renew(ctx context.Context, peeringID string, src *source) {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
-		log.Warn("a partner's cards can't be fetched", zap.Error(err))
+		log.Warn("failed to fetch introduction cards from partner", zap.Error(err))
 	case cards.refused > 0:
-		log.Warn("ignored invalid or surplus cards from a partner", zap.Int("cards", cards.refused), zap.Error(cards.why))
+		log.Warn("ignored invalid or excess introduction cards from partner", zap.Int("cards", cards.refused), zap.Error(cards.why))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -57,7 +57,8 @@ func decodeMessage(raw []byte, now time.Time) (m message, inv trust.Invitation, 
 		return m, inv, err
 	}
 	if m.Type != typeRequest && m.Type != typeAnswer || !id.Valid(m.To) || !trust.ValidFingerprint(m.ToFingerprint) {
-		return m, inv, fault.Invalid("type", "A message is a request or an answer, to a name and a fingerprint.")
+		return m, inv, fault.Invalid("type",
+			"The message type must be request or answer, and the recipient's name and fingerprint must be valid.")
 	}
 	if inv, err = trust.ParseInvitation(m.Invitation); err != nil {
 		return m, inv, err
@@ -85,11 +86,11 @@ func (s *Service) Handle(ctx context.Context, from *registry.Peering, correlatio
 	}
 	switch {
 	case !s.allow(key, perMinute):
-		return fault.New(fault.RateLimited, "Too many introductions; try again in a minute.").After(time.Minute)
+		return fault.New(fault.RateLimited, "Too many introductions; retry in a minute.").After(time.Minute)
 	case m.To != self.Organization:
 		return s.relay(ctx, from, &m, &inv, raw)
 	case m.ToFingerprint != self.CA:
-		return fault.New(fault.Conflict, "The message is for another CA than the present one of %s; request anew.", m.To)
+		return fault.New(fault.Conflict, "The message is not addressed to the current CA of %s; send a new peering request.", m.To)
 	case m.Type == typeAnswer:
 		return s.takeAnswer(ctx, from, correlationID, &inv)
 	}
@@ -118,9 +119,10 @@ func (s *Service) allow(key string, perMinute int) bool {
 // and for a partner that hasn't consented, so it doesn't tell who the partners are.
 func (s *Service) relay(ctx context.Context, from *registry.Peering, m *message, inv *trust.Invitation, raw []byte) error {
 	if !isPartner(from, inv.Party) {
-		return fault.New(fault.Forbidden, "Only a partner's own messages are relayed, under its present CA.")
+		return fault.New(fault.Forbidden, "A relayed message must come from the sending partner and be signed under its current CA.")
 	}
-	refused := fault.New(fault.NotFound, "%s and %s are not introduced to each other here.", from.Organization, m.To)
+	refused := fault.New(fault.NotFound, "This organisation has not enabled introductions between %s and %s.",
+		from.Organization, m.To)
 	all := s.o.Peerings.All()
 	i := slices.IndexFunc(all, func(p registry.Peering) bool {
 		return p.State == registry.PeeringActive && p.Organization == m.To && p.Fingerprints.Theirs == m.ToFingerprint
@@ -149,17 +151,18 @@ func (s *Service) takeAnswer(ctx context.Context, from *registry.Peering, correl
 		return err
 	case err != nil || !p.Awaits(inv.Organization, inv.CA) || p.Introduction.Via != from.Organization ||
 		!time.Now().Before(*p.InvitationExpiresAt):
-		return fault.New(fault.NotFound, "There is no open request to %s.", inv.Organization)
+		return fault.New(fault.NotFound, "There is no pending peering request to %s.", inv.Organization)
 	case inv.URL != "" && !p.Introduction.Verified:
-		return fault.New(fault.Conflict, "A URL is followed only if the request was made with --expect-fingerprint; "+
-			"ask for such a request.")
+		return fault.New(fault.Conflict,
+			"An ingress URL can be used only if the peering request was made with --expect-fingerprint; ask the requester to "+
+				"resend it with that flag.")
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	by := tenancy.Actor{Auth: &tenancy.Auth{Principal: tenancy.Principal{ID: "invitation/" + p.ID}}, CorrelationID: correlationID}
 	if _, _, _, err = s.o.Pairing.Accept(ctx, by, pairing.AcceptRequest{Token: inv.Encode(), Signer: s.o.Signer}); err != nil {
-		s.o.Logger.Warn("the answer to a request can't be accepted", zap.String("peering_id", p.ID), zap.Error(err))
-		return fault.New(fault.Conflict, "The invitation of %s could not be accepted in turn; the node's log says why.",
+		s.o.Logger.Warn("failed to accept response to peering request", zap.String("peering_id", p.ID), zap.Error(err))
+		return fault.New(fault.Conflict, "Failed to accept the return invitation from %s; see the node's log for the cause.",
 			inv.Organization)
 	}
 	return nil
@@ -192,12 +195,12 @@ func (s *Service) post(ctx context.Context, to *registry.Peering, raw json.RawMe
 			defer resp.Body.Close()
 			return refusal(to, resp)
 		}
-		s.o.Logger.Warn("an introduction can't be sent", zap.String("peering_id", to.ID), zap.Error(err))
+		s.o.Logger.Warn("failed to send introduction", zap.String("peering_id", to.ID), zap.Error(err))
 		if !link.Unsent(err) {
 			break
 		}
 	}
-	return errUnreachable(to, "doesn't answer")
+	return errUnreachable(to, "did not respond")
 }
 
 func errUnreachable(p *registry.Peering, what string) error {
@@ -215,7 +218,7 @@ func refusal(from *registry.Peering, resp *http.Response) error {
 		} `json:"error"`
 	}
 	if body, err := io.ReadAll(resp.Body); err != nil || strictjson.Decode(body, &said) != nil {
-		return errUnreachable(from, "has sent an invalid response")
+		return errUnreachable(from, "sent an invalid response")
 	}
 	// It is a conflict with the other side, whatever the code: it says nothing about the caller's rights,
 	// and a client must not repeat the request by itself.

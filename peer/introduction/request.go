@@ -37,7 +37,7 @@ type Request struct {
 // Repeating it replaces the invitation.
 func (s *Service) Request(ctx context.Context, by tenancy.Actor, r Request) (*registry.Peering, uint64, error) {
 	if r.TTL = cmp.Or(r.TTL, Validity); r.TTL < time.Second || r.TTL > Validity {
-		return nil, 0, fault.Invalid("ttl_seconds", "A request lives from a second to 7 days.")
+		return nil, 0, fault.Invalid("ttl_seconds", "ttl_seconds must be between 1 second and 7 days.")
 	}
 	if err := feature.Introductions.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, 0, err
@@ -83,15 +83,15 @@ func (s *Service) findCard(ctx context.Context, via *registry.Peering, r *Reques
 	case via.State != registry.PeeringActive:
 		return nil, fault.New(fault.Conflict, "The peering with %s is %s.", r.Via, via.State)
 	case s.Unsupported(via):
-		return nil, fault.New(fault.UnsupportedCapability, "%s runs a release without introductions.", via.Organization)
+		return nil, fault.New(fault.UnsupportedCapability, "%s runs a release that does not support introductions.", via.Organization)
 	}
 	cards, err := s.fetch(ctx, via)
 	if err != nil {
-		return nil, errUnreachable(via, "doesn't send its cards: "+strings.TrimSuffix(fault.Of(err).Message, "."))
+		return nil, errUnreachable(via, "failed to send its introduction cards: "+strings.TrimSuffix(fault.Of(err).Message, "."))
 	}
 	named := slices.DeleteFunc(cards.others, func(c registry.Card) bool { return c.Organization != r.Organization })
 	if len(named) == 0 {
-		return nil, fault.New(fault.NotFound, "%s doesn't introduce %s; 'agentos peers list' shows who is introduced.",
+		return nil, fault.New(fault.NotFound, "%s has not introduced %s; 'agentos peers list' lists the introduced organisations.",
 			via.Organization, r.Organization)
 	}
 	if r.Fingerprint != "" {
@@ -107,15 +107,17 @@ func (s *Service) findCard(ctx context.Context, via *registry.Peering, r *Reques
 		}
 	}
 	if slices.ContainsFunc(named, func(c registry.Card) bool { return c.Fingerprint != named[0].Fingerprint }) {
-		return nil, fault.New(fault.Conflict, "Cards with different fingerprints use the name %s. Ask that organisation "+
-			"for its fingerprint, and give it with --expect-fingerprint.", r.Organization)
+		return nil, fault.New(fault.Conflict,
+			"Several introduced organisations use the name %s. Ask the intended organisation for its CA fingerprint, and pass "+
+				"it with --expect-fingerprint.", r.Organization)
 	}
 	return &named[0], nil
 }
 
 func errFingerprint(what, organization, via string) error {
-	return fault.New(fault.Forbidden, "The %s of %s has another fingerprint than the expected one. Check what you were told; "+
-		"if that is right, the %[1]s from %[3]s is false or out of date.", what, organization, via).With("field", "expect_fingerprint")
+	return fault.New(fault.Forbidden,
+		"The %s of %s does not have the expected fingerprint. Check the fingerprint that you entered; if it is correct, "+
+			"the %[1]s from %[3]s is forged or out of date.", what, organization, via).With("field", "expect_fingerprint")
 }
 
 func (s *Service) newInvitation(peeringID, url string, expires time.Time) (trust.Invitation, error) {
@@ -171,8 +173,9 @@ func (s *Service) Accept(
 ) (*registry.Peering, uint64, error) {
 	want := trust.PlainFingerprint(a.Fingerprint)
 	if !trust.ValidFingerprint(want) {
-		return nil, 0, fault.Invalid("expect_fingerprint", "A request is accepted only with the fingerprint, 64 hex digits, "+
-			"that its sender has told you in another way: the introducer could have invented it.")
+		return nil, 0, fault.Invalid("expect_fingerprint",
+			"expect_fingerprint must be the requester's CA fingerprint (64 hex digits). Get it directly from the requester, "+
+				"because the introducing organisation could forge a request.")
 	}
 	if a.OwnURL != "" {
 		if _, err := trust.ParseURL("own_url", a.OwnURL); err != nil {
@@ -187,7 +190,7 @@ func (s *Service) Accept(
 	if err != nil {
 		return nil, 0, err
 	}
-	unreached := organization + " only dials out."
+	unreached := organization + " accepts no inbound connections."
 	if a.URL != "" || reachable(&inv) {
 		by.Idem = nil // a repeated call finds no open request
 		p, _, index, err := s.o.Pairing.Accept(ctx, by, pairing.AcceptRequest{
@@ -200,7 +203,7 @@ func (s *Service) Accept(
 	}
 	p, index, err := s.answer(ctx, by, q, inv.Party, a.OwnURL)
 	if f := fault.Of(err); f != nil && f.Code != fault.Internal {
-		err = fault.New(fault.Conflict, "%s Inviting it in turn has failed too. %s", unreached, f.Message).Because(err)
+		err = fault.New(fault.Conflict, "%s Sending a return invitation also failed. %s", unreached, f.Message).Because(err)
 	}
 	return p, index, err
 }
@@ -237,7 +240,8 @@ func (s *Service) answer(
 		return nil, 0, err
 	}
 	if !reachable(&inv) {
-		return nil, 0, fault.Invalid("own_url", "This cluster only dials out. One side needs an address or an ingress.")
+		return nil, 0, fault.Invalid("own_url",
+			"This cluster accepts no inbound connections. One of the two clusters must have a reachable address or an ingress URL.")
 	}
 	err = s.o.Store.View(ctx, latest(), func(snap storage.Snapshot) error { return registry.CanPair(snap, asker) })
 	if err != nil {
@@ -254,7 +258,7 @@ func (s *Service) answer(
 	}
 	p, index, err := s.o.Pairing.Get(ctx, latest(), q.PeeringID)
 	if err == nil && p.State != registry.PeeringActive {
-		err = fault.New(fault.Conflict, "%s says that it has delivered the invitation, but nobody has accepted it.", q.Via)
+		err = fault.New(fault.Conflict, "%s reports that the invitation was delivered, but it has not been accepted.", q.Via)
 	}
 	return p, index, err
 }

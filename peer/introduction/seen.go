@@ -59,9 +59,9 @@ func (s *Service) Seen() []registry.Peer {
 
 // peerOf returns a card as an entry of the list of peers. A card names no node, so its id is made up.
 func peerOf(c *registry.SeenCard) registry.Peer {
-	reason := "It is only introduced; there is no peering with it."
+	reason := "The organisation has been introduced, but is not paired with this cluster."
 	if c.Conflict {
-		reason = "Another organisation, with another fingerprint, uses the same name."
+		reason = "Another organisation with a different fingerprint uses the same name."
 	}
 	return registry.Peer{
 		Info: registry.Info{

@@ -109,11 +109,11 @@ func (s *Service) verify(l *Ledger, p *receipt.Page, certs *receipt.Certificates
 	switch {
 	case err != nil:
 	case c.Parties != l.Parties():
-		err = errors.New("it is of another ledger")
+		err = errors.New("the page belongs to a different ledger")
 	case c.Time.After(s.now().Add(maxAhead)):
-		err = errors.New("it is dated more than a day ahead")
+		err = errors.New("the page is dated more than a day in the future")
 	case c.Statement == nil && slices.ContainsFunc(p.Lines, func(line string) bool { return len(line) > receipt.MaxLineBytes }):
-		err = fmt.Errorf("a line has more than %d bytes", receipt.MaxLineBytes)
+		err = fmt.Errorf("a ledger line exceeds %d bytes", receipt.MaxLineBytes)
 	}
 	return c, signer, err
 }

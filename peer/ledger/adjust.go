@@ -46,7 +46,7 @@ func (s *Service) Propose(ctx context.Context, by tenancy.By, l *Ledger, a recei
 	}
 	if l.State == Open && !s.o.Settlement(l.PeeringID) {
 		return 0, fault.New(fault.UnsupportedCapability,
-			"%s is not known to support adjustments; 'agentos peers show %[1]s' has to list the feature settlement.",
+			"%s has not reported support for adjustments; 'agentos peers get %[1]s' must list the feature \"settlement\".",
 			l.Organization)
 	}
 	_, index, err := s.o.Commands.propose.Do(ctx, s.o.Store, "", proposeArgs{s.target(l), a, by})
@@ -60,9 +60,10 @@ func evalPropose(tx storage.Tx, l *Ledger, a proposeArgs) error {
 	}
 	switch l.withdraw(a.Adjustment); {
 	case l.State != Open:
-		return fault.New(fault.Conflict, "The %s is %s, and takes no more lines.", l.Title(), l.State)
+		return fault.New(fault.Conflict, "The %s is %s and can't be adjusted.", l.Title(), l.State)
 	case len(l.Proposals) >= maxProposals:
-		return fault.New(fault.Conflict, "%d adjustments wait for %s already.", maxProposals, l.Organization)
+		return fault.New(fault.Conflict, "The limit of %d pending adjustments with %s has been reached.",
+			maxProposals, l.Organization)
 	}
 	l.Revision++
 	l.Proposals = append(l.Proposals, Proposal{a.Adjustment, line.RunID, a.Now.Add(proposalLife)})
@@ -96,15 +97,15 @@ func (l *Ledger) adjustment(r storage.Reader, a receipt.Adjustment) (*receipt.Li
 		return nil, err
 	}
 	if a.Position < 0 || a.Position >= len(c.Lines) || c.Lines[a.Position] == nil || c.Adjustment() != nil {
-		return nil, fault.New(fault.NotFound, "Page %d has no run's line at position %d.", a.Page, a.Position)
+		return nil, fault.New(fault.NotFound, "Ledger page %d has no run at position %d.", a.Page, a.Position)
 	}
 	line := c.Lines[a.Position]
 	if state, _ := page.Countersignature.State(a.Position); state != receipt.Disputed {
-		return nil, fault.New(fault.Conflict, "The line of %s is %s, not disputed.", line.RunID, state)
+		return nil, fault.New(fault.Conflict, "Only disputed runs can be adjusted; the ledger line for %s is %s.", line.RunID, state)
 	}
 	done, err := r.Get(adjustedKey(l.ID, a))
 	if done != nil {
-		err = fault.New(fault.Conflict, "The line of %s has been adjusted already.", line.RunID)
+		err = fault.New(fault.Conflict, "The ledger line for %s has already been adjusted.", line.RunID)
 	}
 	return line.Adjust(a), err
 }

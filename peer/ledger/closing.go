@@ -99,8 +99,9 @@ func (l *Ledger) precedes(other Ledger) bool {
 // succeed closes a stopped ledger, and stores the next generation.
 func (l *Ledger) succeed(tx storage.Tx) error {
 	if !l.StopShared { // it would go on writing this one
-		return fault.New(fault.Conflict, "%s doesn't know yet that the ledger has stopped. "+
-			"Try again when 'agentos peers check %[1]s' reaches it.", l.Organization)
+		return fault.New(fault.Conflict,
+			"%s has not been notified that the ledger has stopped. Retry when 'agentos peers check %[1]s' shows that the peer "+
+				"is reachable.", l.Organization)
 	}
 	name := l.Name
 	name.Generation++

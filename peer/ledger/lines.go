@@ -76,7 +76,7 @@ func (s *Service) sortFacts(r storage.Reader, facts []facts.Facts) map[Name]*bat
 		f := &facts[i]
 		line, err := lineOf(f)
 		if err != nil { // the marker must not keep its run and its tenant forever
-			s.log.Error("a run gets no receipt", zap.String("tenant_id", f.TenantID), zap.String("run_id", f.RunID),
+			s.log.Error("failed to create receipt for run", zap.String("tenant_id", f.TenantID), zap.String("run_id", f.RunID),
 				zap.Error(err))
 			b := cmp.Or(batches[Name{}], &batch{})
 			batches[Name{}], b.held = b, append(b.held, ownLine{Marker: &f.Marker})
@@ -140,7 +140,7 @@ func (b *batch) add(r storage.Reader, f *facts.Facts, line *receipt.Line) error 
 // lineOf returns the line of a run's facts.
 func lineOf(f *facts.Facts) (*receipt.Line, error) {
 	if f.Damaged {
-		return nil, errors.New("it can't be read")
+		return nil, errors.New("the record can't be decoded")
 	}
 	line := &receipt.Line{
 		RunID: f.RunID, Attempt: f.Attempt, OriginTenant: f.OriginTenantID, ExecutorTenant: f.ExecutorTenantID,

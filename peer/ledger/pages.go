@@ -49,12 +49,12 @@ func unpack(body []byte) (leaves []string, err error) {
 	for err == nil && len(raw) > 0 {
 		size, n := binary.Uvarint(raw)
 		if n <= 0 || size > uint64(len(raw)-n) {
-			return nil, errors.New("a leaf is cut off")
+			return nil, errors.New("an entry in the ledger page is truncated")
 		}
 		leaves, raw = append(leaves, string(raw[n:n+int(size)])), raw[n+int(size):]
 	}
 	if err == nil && len(leaves) == 0 {
-		err = errors.New("it has no leaves")
+		err = errors.New("the ledger page has no entries")
 	}
 	return leaves, err
 }
@@ -82,7 +82,7 @@ func (l *Ledger) append(tx storage.Tx, p *packedPage, month receipt.Month) error
 func (p *pageRecord) hash() receipt.Hash { return (&receipt.Page{Head: p.Head}).Hash() }
 
 func errNoPage(ledgerID string, number int64) error {
-	return fault.New(fault.NotFound, "Page %d of the ledger %s is not stored here.", number, ledgerID)
+	return fault.New(fault.NotFound, "Page %d of ledger %s was not found in this cluster.", number, ledgerID)
 }
 
 func loadHead(r storage.Reader, ledgerID string, number int64) (*pageRecord, error) {

@@ -36,19 +36,19 @@ func ProblemNames() []string {
 // Problems returns what is wrong with the ledger at a time.
 func (l *Ledger) Problems(now time.Time) (all []Problem) {
 	if l.DisputedLines > 0 && now.Sub(l.DisputedAt) < recent {
-		all = append(all, Problem{"disputed", fmt.Sprintf("has new disputed lines (%d in all)", l.DisputedLines), false})
+		all = append(all, Problem{"disputed", fmt.Sprintf("has new disputed lines (%d in total)", l.DisputedLines), false})
 	}
 	if l.MissingLines > 0 && now.Sub(l.MissingAt) < recent {
-		all = append(all, Problem{"missing", fmt.Sprintf("has new missing lines (%d in all)", l.MissingLines), false})
+		all = append(all, Problem{"missing", fmt.Sprintf("has new missing lines (%d in total)", l.MissingLines), false})
 	}
 	if l.State != Stopped && l.Rejected != "" {
-		all = append(all, Problem{"rejected", "gets invalid responses (" + l.Rejected + ")", true})
+		all = append(all, Problem{"rejected", "is receiving invalid responses from the peer (" + l.Rejected + ")", true})
 	}
 	if l.State == Open && l.Overdue {
-		all = append(all, Problem{"overdue", "has a page or a statement that is not signed by both after 7 days", true})
+		all = append(all, Problem{"overdue", "has a page or statement that still lacks a signature after 7 days", true})
 	}
 	if l.State == Stopped {
-		all = append(all, Problem{"stopped", "has stopped (" + l.Reason + "), and priced runs with it", true})
+		all = append(all, Problem{"stopped", "has stopped (" + l.Reason + "), so priced runs are refused", true})
 	}
 	return all
 }
@@ -105,7 +105,7 @@ type stopArgs struct {
 
 func (s *Service) stop(ctx context.Context, l *Ledger, a stopArgs) error {
 	if l.State != Open {
-		return peerError{fmt.Errorf("it contradicts the closed ledger (%s)", a.Reason)}
+		return peerError{fmt.Errorf("the peer's response conflicts with the closed ledger (%s)", a.Reason)}
 	}
 	a.target = s.target(l)
 	return update(ctx, s, l, s.o.Commands.stop, a)

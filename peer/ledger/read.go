@@ -235,12 +235,12 @@ func (s *Service) Probe(ctx context.Context, l *Ledger) (head int64, err error) 
 		return 0, err
 	}
 	if a.Head < l.Head {
-		return 0, fmt.Errorf("it ends at page %d there", a.Head)
+		return 0, fmt.Errorf("the peer's copy of the ledger ends early, at page %d", a.Head)
 	}
 	if len(a.Pages) > 0 {
 		next, err := receipt.DecodeHead(a.Pages[0].Head)
 		if err != nil || next.Prev != l.HeadHash {
-			return 0, fmt.Errorf("the pages there don't continue page %d", l.Head)
+			return 0, fmt.Errorf("the peer's next ledger page does not link to local page %d", l.Head)
 		}
 	}
 	return a.Head, nil

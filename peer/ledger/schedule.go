@@ -130,7 +130,7 @@ func (s *Service) turn(ctx context.Context, l Ledger, t *timing, calls bool) err
 			return err
 		}
 		if current = err == nil; !current {
-			s.log.Debug("ledger not synced", zap.String("organization", l.Organization), zap.Error(err))
+			s.log.Debug("failed to sync ledger", zap.String("organization", l.Organization), zap.Error(err))
 		}
 	}
 	if !reviews {

@@ -90,7 +90,8 @@ func (s *Service) requested(r storage.Reader, p *registry.Peering, name Name) (*
 	}
 	if fault.Is(err, fault.NotFound) || err == nil && l.Role != Executor {
 		return nil, fault.New(fault.NotFound,
-			"This cluster writes no such ledger. After a restore or a stop, both sides run 'agentos peering reattach'.")
+			"The ledger was not found in this cluster. If a cluster was restored or the ledger has stopped, both sides must "+
+				"run 'agentos peerings reattach'.")
 	}
 	return l, err
 }
@@ -175,7 +176,7 @@ func (s *Service) checkAnswer(
 		err = errUnknownCA
 	}
 	if err != nil {
-		return nil, fault.Invalid("countersignatures", "Page %d: %.300v.", c.Number, err)
+		return nil, fault.Invalid("countersignatures", "Invalid countersignature for page %d: %.300v.", c.Number, err)
 	}
 	contents, err := page.Open()
 	if err != nil {
@@ -196,7 +197,7 @@ func (s *Service) checkAnswer(
 	}, nil
 }
 
-var errUnknownCA = errors.New("the signer's CA is not trusted here")
+var errUnknownCA = errors.New("the signer's CA is not trusted by this cluster")
 
 // authorityOf returns the fingerprint of a signer's CA.
 func authorityOf(s receipt.Signer) string {
@@ -251,7 +252,7 @@ func (s *Service) writeStatement(ctx context.Context, p *registry.Peering, q *Sy
 			return err
 		}
 		if month != first && (first != "" && first < month || month < receipt.MonthOf(p.CreatedAt.AddDate(0, 0, -1))) {
-			return fault.Invalid("statement.month", "The next statement is not that of %s.", month)
+			return fault.Invalid("statement.month", "statement.month must be the month of the next statement due, not %s.", month)
 		}
 		st, err = l.statement(r, month, q.Statement.Missing)
 		return err

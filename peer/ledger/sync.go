@@ -29,7 +29,7 @@ type peerError struct{ error }
 type rejection struct{ error }
 
 // errEarly postpones a page until the origin has made its own line for each run on it.
-var errEarly = errors.New("a run of the page has no line here yet")
+var errEarly = errors.New("a run on the peer's ledger page has not been recorded locally yet")
 
 // syncOnce makes one call to the executor, stores what it brings, and updates l. more says that the
 // next call should follow at once. A nil error without more means that l has all pages.
@@ -56,7 +56,7 @@ func (s *Service) syncOnce(ctx context.Context, l *Ledger) (more bool, err error
 	backlog := a.Head > l.Head || l.Head-l.Countersigned > maxPages || q.Statement != nil ||
 		len(q.Adjustments) > 0 || slices.ContainsFunc(a.Pages, full)
 	if l.State != Stopped && a.Head > l.Head && !progress {
-		return false, peerError{errors.New("it holds back pages")}
+		return false, peerError{errors.New("the peer reports newer ledger pages but did not send them")}
 	}
 	return l.State != before.State || progress && backlog, nil
 }
@@ -148,7 +148,7 @@ func (s *Service) call(ctx context.Context, l *Ledger, q *SyncRequest) (*SyncRes
 	}
 	addresses := s.o.Addresses(l.PeeringID)
 	if len(addresses) == 0 {
-		return nil, peerError{errors.New("no address of it is known")}
+		return nil, peerError{errors.New("the peer has no known address")}
 	}
 	to := link.Target{PeeringID: l.PeeringID, Address: addresses[rand.N(len(addresses))]}
 	resp, err := s.o.Links.Do(ctx, to, link.Request{
@@ -168,7 +168,7 @@ func (s *Service) call(ctx context.Context, l *Ledger, q *SyncRequest) (*SyncRes
 			} `json:"error"`
 		}
 		_ = strictjson.Decode(body, &said)
-		return nil, peerError{fmt.Errorf("it answers %d: %s", resp.StatusCode, carrier.Printable(said.Error.Message))}
+		return nil, peerError{fmt.Errorf("the peer returned %d: %s", resp.StatusCode, carrier.Printable(said.Error.Message))}
 	}
 	a, err := DecodeResponse(body)
 	if err != nil {

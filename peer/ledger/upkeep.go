@@ -117,7 +117,7 @@ func (u *upkeep) turn(ctx context.Context, l Ledger, r *round, calls bool) error
 		r.waitingSince, r.reached = time.Time{}, 0
 	}
 	if _, theirs := errors.AsType[peerError](err); theirs || errors.Is(err, errPending) || errors.Is(err, errEarly) || stale(err) {
-		s.log.Debug("closed ledger not synced", zap.String("organization", l.Organization), zap.Error(err))
+		s.log.Debug("failed to sync closed ledger", zap.String("organization", l.Organization), zap.Error(err))
 		return nil
 	}
 	return err

@@ -92,21 +92,24 @@ func (q *SyncRequest) Validate() error {
 	incomplete := func(c Countersigned) bool { return c.Signature == nil || c.Countersignature == nil }
 	switch n := q.Ledger; {
 	case !id.Valid(n.PeeringID) || !id.Valid(n.OriginClusterID) || !id.Valid(n.ExecutorClusterID):
-		return fault.Invalid("ledger", "A ledger is named by the ids of a peering and of two clusters.")
+		return fault.Invalid("ledger", "ledger must contain valid ids for the peering, the origin cluster and the executor cluster.")
 	case q.After < 0:
-		return fault.Invalid("after", "after must not be negative.")
+		return fault.Invalid("after", "The field \"after\" must not be negative.")
 	case len(q.Countersignatures) > maxPages || slices.ContainsFunc(q.Countersignatures, incomplete):
-		return fault.Invalid("countersignatures", "Send at most %d, each with both signatures.", maxPages)
+		return fault.Invalid("countersignatures",
+			"countersignatures must contain at most %d entries, each with a signature and a countersignature.", maxPages)
 	case len(q.Returned) > maxPages || slices.Contains(q.Returned, nil) || len(q.Authorities) > receipt.MaxAuthorities:
-		return fault.Invalid("returned", "Return at most %d pages, with at most %d authorities.", maxPages, receipt.MaxAuthorities)
+		return fault.Invalid("returned", "The request must contain at most %d returned pages (none null) and %d authorities.",
+			maxPages, receipt.MaxAuthorities)
 	case len(q.Adjustments) > maxProposals:
-		return fault.Invalid("adjustments", "Send at most %d adjustments.", maxProposals)
+		return fault.Invalid("adjustments", "adjustments must contain at most %d entries.", maxProposals)
 	case len(q.Signers) > 2*maxPages:
-		return fault.Invalid("signers", "Send at most %d signers.", 2*maxPages)
+		return fault.Invalid("signers", "signers must contain at most %d entries.", 2*maxPages)
 	case q.Stopped != "" && !id.Valid(q.Stopped), q.Stopped == closedRestored, q.Stopped == closedRevoked:
-		return fault.Invalid("stopped", "The reason must be one word, and not one for which a ledger is closed.")
+		return fault.Invalid("stopped", "The field \"stopped\" must be a single word other than \"restored\" or \"revoked\".")
 	case q.Statement != nil && !q.Statement.valid():
-		return fault.Invalid("statement", "Name a month, and at most %d rows of missing lines up to it.", receipt.MaxRows+1)
+		return fault.Invalid("statement",
+			"statement must have a valid month and at most %d rows of missing lines, none later than that month.", receipt.MaxRows+1)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ type Target struct {
 }
 
 // ErrOtherNode is the cause of an error of Do if the connection led to another node than the one that was asked for.
-var ErrOtherNode = errors.New("link: another node answers")
+var ErrOtherNode = errors.New("link: connected to the wrong node")
 
 // Request is one call to a peer. It is sent at most once, and never retried automatically.
 type Request struct {
@@ -134,7 +134,8 @@ func (l *Links) cut() {
 	l.retired = slices.DeleteFunc(l.retired, ends)
 	l.mu.Unlock()
 	for _, p := range over {
-		l.log.Info("closed the connections to a listener: its peering is not active", zap.String("peering_id", p.target.PeeringID), zap.String("address", p.target.Address))
+		l.log.Info("closed connections to peer: peering is not active",
+			zap.String("peering_id", p.target.PeeringID), zap.String("address", p.target.Address))
 		p.close()
 	}
 }
@@ -175,7 +176,7 @@ func (l *Links) activePool(to Target) (*pool, error) {
 		if ok {
 			state = peering.State
 		}
-		err := fault.New(fault.Unavailable, "Nothing goes to the peering %s: it is %s.", to.PeeringID, state)
+		err := fault.New(fault.Unavailable, "The request can't be sent because peering %s is %s.", to.PeeringID, state)
 		return nil, err.With("service", "federation").With("peer", peering.Organization)
 	}
 	return l.pool(to, &peering)
@@ -188,7 +189,7 @@ func (l *Links) pool(to Target, peering *registry.Peering) (*pool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
-		return nil, fault.New(fault.Unavailable, "This node is stopping.").With("service", "node")
+		return nil, fault.New(fault.Unavailable, "This node is shutting down.").With("service", "node")
 	}
 	p := l.pools[to]
 	if p != nil && p.current(peering) && p.signer.Leaf().Equal(leaf) {
@@ -260,7 +261,7 @@ func (b *limitedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-var errTooLong = errors.New("link: the answer is longer than it may be")
+var errTooLong = errors.New("link: response exceeds the size limit")
 
 // newJTI returns the id for a new token.
 func newJTI() string { return id.New("jti_") }

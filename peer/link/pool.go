@@ -256,7 +256,7 @@ func (p *pool) unanswered(ctx context.Context, err error, unsent bool) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		code = fault.Timeout
 	}
-	f := fault.New(code, "The peer %s does not answer at %s: %v.",
+	f := fault.New(code, "The peer %s is unreachable at %s: %v.",
 		p.peering.Organization, carrier.Describe(p.target.Address), carrier.Reason(err)).Because(err)
 	return &callError{unsent: unsent, err: f.With("service", "federation").With("peer", p.peering.Organization)}
 }
@@ -301,7 +301,7 @@ func (s *writeTracker) gotConn(info httptrace.GotConnInfo) {
 	s.taken = append(s.taken, position{c, c.written.Load()})
 	s.other = nil
 	if s.want != "" && c.node != s.want {
-		s.other = fault.New(fault.Unauthorized, "%s answers there, not %s.", c.node, s.want).Because(ErrOtherNode)
+		s.other = fault.New(fault.Unauthorized, "Connected to node %s, expected %s.", c.node, s.want).Because(ErrOtherNode)
 		c.seal()
 	}
 }
@@ -422,7 +422,7 @@ func checkAccepted(raw net.Conn, addr string) error {
 		return err
 	}
 	if resp.Close || in.Buffered() > 0 {
-		return errors.New("the listener does not keep connections")
+		return errors.New("the listener does not support keep-alive connections")
 	}
 	return nil
 }

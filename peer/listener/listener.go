@@ -241,7 +241,8 @@ func (l *Listener) handshake(raw net.Conn, done func()) {
 	defer cancel()
 	if err := t.HandshakeContext(ctx); err != nil {
 		if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
-			err = fmt.Errorf("it refuses the certificate of this node, which may have joined or been replaced just now: %w", err)
+			err = fmt.Errorf("the remote node rejected this node's certificate (this node may have just joined or been replaced): %w",
+				err)
 		}
 		if l.ctx.Err() == nil {
 			l.refuse(raw.RemoteAddr(), err)
@@ -260,7 +261,7 @@ func (l *Listener) handshake(raw net.Conn, done func()) {
 	l.mu.Unlock()
 	err := l.check(c)
 	if err == nil && !l.pin(c) {
-		err = errors.New("this node has no connection left for it")
+		err = errors.New("this node has reached its connection limit")
 	}
 	if err != nil {
 		l.refuse(raw.RemoteAddr(), err)
@@ -299,7 +300,7 @@ func (l *Listener) refuse(remote net.Addr, why error) {
 		line += " " + string(f.Code)
 	}
 	if left, tell := l.refusals.Allow(line); tell {
-		l.o.Logger.Warn(l.o.Name+" refused a caller", zap.String("protocol", "TLS"), zap.Stringer("remote", remote), zap.Stringer("local", l.Addr()), zap.Int("left_out", left), zap.Error(why))
+		l.o.Logger.Warn(l.o.Name+" refused a connection", zap.String("protocol", "TLS"), zap.Stringer("remote", remote), zap.Stringer("local", l.Addr()), zap.Int("left_out", left), zap.Error(why))
 	}
 	if l.o.Refused != nil {
 		l.o.Refused(host, why)

@@ -48,7 +48,7 @@ func (l *RateLimit) Allow(source string) error {
 	if one.Allow() {
 		return nil
 	}
-	return fault.New(fault.RateLimited, "Too many tries from %s; try again in a second.", source).After(time.Second)
+	return fault.New(fault.RateLimited, "Too many attempts from %s; retry in a second.", source).After(time.Second)
 }
 
 // network returns what counts as one source: an IPv4 address, or an IPv6 /64, since one host usually has all of it.

@@ -55,7 +55,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 		return done, err
 	}
 	if !p.Live() {
-		return done, fault.New(fault.Conflict, "The peering %s is %s; offers need one that is in force.", p.ID, p.State)
+		return done, fault.New(fault.Conflict, "The peering %s is %s; offers require an active or suspended peering.", p.ID, p.State)
 	}
 	offered, err := c.offeredAgent(tx, &a)
 	if err != nil {
@@ -86,7 +86,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 		done.Warnings = append(done.Warnings, fmt.Sprintf("fixed_schema has no effect until %s has an output_schema.", offered.ID))
 	}
 	if announced != nil && announced.Terms != *req.Terms {
-		done.Warnings = append(done.Warnings, fmt.Sprintf("This replaces the announcement of %s from %s.",
+		done.Warnings = append(done.Warnings, fmt.Sprintf("This replaces the announced price of %s, which was to take effect at %s.",
 			announced.Terms.Price(), announced.From.Format(time.RFC3339)))
 	}
 	done.Offer = listed(*o, &registry.Peering{Exports: []registry.Grant{g}}, tx.Now())
@@ -110,7 +110,8 @@ func (c *Commands) offeredAgent(tx storage.Tx, a *addArgs) (*agent.Agent, error)
 	case a.Agent.OnlyTool == "" && existing.Details().Kind == agent.KindModel && existing.ModelRef == a.Agent.ModelRef:
 		return existing, nil
 	default:
-		return nil, fault.New(fault.Conflict, "The tenant has another agent %s; choose another id.", agentID).With("field", "offer.agent_id")
+		return nil, fault.New(fault.Conflict, "Agent %s already exists in the tenant; choose a different id.",
+			agentID).With("field", "offer.agent_id")
 	}
 	by, stored := a.By.In(tenantID), *a.Agent
 	by.Editions = "" // they are the offer's
@@ -144,9 +145,10 @@ func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, 
 	case r.From.IsZero():
 		o.Terms, o.Announced = *r.Terms, nil
 	case !exists:
-		return nil, fault.Invalid("offer.from", "Only a change of an existing offer can be announced.")
+		return nil, fault.Invalid("offer.from",
+			"offer.from must be omitted for a new offer; it schedules a price change for an existing offer.")
 	case !r.From.After(now):
-		return nil, fault.Invalid("offer.from", "from has to be in the future.")
+		return nil, fault.Invalid("offer.from", "offer.from must be in the future.")
 	default:
 		o.Announced = &registry.AnnouncedTerms{Terms: *r.Terms, From: r.From.UTC()}
 	}
@@ -176,8 +178,9 @@ func evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
 		if err != nil {
 			return none, err
 		}
-		return none, fault.New(fault.Conflict, "%s/%s has a grant for all agents, under which %s would stay available without the "+
-			"offer's price and privacy. Narrow the grant to the agents that stay, then remove the offer: %s.",
+		return none, fault.New(fault.Conflict,
+			"%s/%s has a grant for all agents, so %s would remain available without the offer's price and privacy settings. "+
+				"Restrict the grant to the other agents before you delete the offer: %s.",
 			p.Organization, g.TenantID, o.AgentID, command)
 	}
 	return none, registry.RemoveOffer(tx, a.By, o)
@@ -194,5 +197,5 @@ func removeAll(tx storage.Tx, by tenancy.By, agentID string) error {
 }
 
 func errNoOffer() error {
-	return fault.New(fault.NotFound, "There is no such offer; see GET /v1/federation/offers for those there are.")
+	return fault.New(fault.NotFound, "There is no such offer; see GET /v1/federation/offers for the existing offers.")
 }

@@ -35,7 +35,7 @@ func DecodePage(body []byte, tenantID string) (page Page, invalid, err error) {
 		return page, nil, err
 	}
 	if len(sent.Offers) > pageSize {
-		return page, nil, fault.Invalid("offers", "A page has at most %d offers.", pageSize)
+		return page, nil, fault.Invalid("offers", "A page must contain at most %d offers.", pageSize)
 	}
 	page.NextCursor = sent.NextCursor
 	for _, o := range sent.Offers {
@@ -62,7 +62,7 @@ func validSummary(o *registry.OfferSummary, tenantID string) error {
 	case err != nil:
 		return fault.Invalid("terms", "The terms are invalid: %v.", err)
 	case o.TenantID != tenantID || !id.Valid(o.AgentID) || !id.Valid(o.Digest):
-		return fault.Invalid("agent_id", "The offer is for another tenant, or has no valid agent id and digest.")
+		return fault.Invalid("agent_id", "The offer must be for the requesting tenant and have a valid agent id and digest.")
 	case o.Journal != registry.JournalFull && o.Journal != registry.JournalWithheld:
 		return fault.Invalid("journal", "journal must be withheld or full.")
 	}
@@ -100,11 +100,11 @@ func (c *Catalog) fetchOne(ctx context.Context, p *registry.Peering, tenantID, a
 	query := url.Values{"tenant_id": {tenantID}, "agent_id": {agentID}}
 	body, err := c.o.Peers.Fetch(ctx, p, Path+"?"+query.Encode(), maxPage)
 	if err != nil {
-		return nil, errSeller(p, "doesn't answer", err)
+		return nil, errSeller(p, "did not respond", err)
 	}
 	page, invalid, err := DecodePage(body, tenantID)
 	if err != nil || invalid != nil {
-		return nil, errSeller(p, "has sent an invalid offer", cmp.Or(err, invalid))
+		return nil, errSeller(p, "sent an invalid offer", cmp.Or(err, invalid))
 	}
 	if len(page.Offers) == 0 || page.Offers[0].AgentID != agentID {
 		return nil, errNotOffered(p, tenantID, agentID)
@@ -120,6 +120,7 @@ func errSeller(p *registry.Peering, what string, why error) error {
 }
 
 func errNotOffered(p *registry.Peering, tenantID, agentID string) error {
-	return fault.New(fault.NotFound, "%s doesn't offer %s to the tenant %s; see GET /v1/federation/catalog for what it does.",
+	return fault.New(fault.NotFound,
+		"%s doesn't offer %s to the tenant %s; see GET /v1/federation/catalog for the available offers.",
 		p.Organization, agentID, tenantID)
 }

@@ -22,8 +22,9 @@ func grantFor(p *registry.Peering, r *Request) (registry.Grant, error) {
 	case !ok:
 		g = registry.Grant{TenantID: r.PartnerTenantID, LocalTenantID: r.TenantID, Agents: []string{}}
 	case g.LocalTenantID != r.TenantID:
-		return g, fault.New(fault.Conflict, "%s/%s has a grant into the tenant %s, and can have only one; offer an agent of that "+
-			"tenant, or remove the grant.", p.Organization, g.TenantID, g.LocalTenantID).With("field", "offer.tenant_id")
+		return g, fault.New(fault.Conflict,
+			"%s/%s already has a grant for local tenant %s and can't have a second grant; offer an agent of that tenant, or "+
+				"delete the grant.", p.Organization, g.TenantID, g.LocalTenantID).With("field", "offer.tenant_id")
 	}
 	g.Scopes, g.Agents = slices.Clone(g.Scopes), slices.Clone(g.Agents)
 	if r.Budget != nil || r.MaxRunCostUSD != nil {
@@ -46,8 +47,9 @@ func (c *Commands) extend(
 		if err != nil {
 			return nil, err
 		}
-		return nil, fault.New(fault.Conflict, "%s/%s has a grant for all agents, which gives the others away. Narrow it first: %s. "+
-			"Or confirm that it stays with --keep-grant.", o.Organization, g.TenantID, command).With("field", "offer.keep_grant")
+		return nil, fault.New(fault.Conflict,
+			"%s/%s has a grant for all agents, so it can run your other agents for free. Restrict the grant first: %s. To "+
+				"keep the grant unchanged, use --keep-grant.", o.Organization, g.TenantID, command).With("field", "offer.keep_grant")
 	}
 	// The grant may include agents without an offer. What changes for them needs a warning.
 	plain := g.Agents == nil
@@ -81,7 +83,7 @@ func (c *Commands) extend(
 		return nil, err
 	}
 	if g.Scopes = append(g.Scopes, added...); plain && len(added) > 0 {
-		warnings = append(warnings, fmt.Sprintf("The grant gains the scopes %v, also for its other agents.", added))
+		warnings = append(warnings, fmt.Sprintf("The scopes %v are added to the grant and also apply to its other agents.", added))
 	}
 	if !g.Allows(a.ID) {
 		g.Agents = append(g.Agents, a.ID)
@@ -90,7 +92,7 @@ func (c *Commands) extend(
 	case !plain: // every agent of the grant has an offer that decides for itself
 		g.Journal = journal
 	case o.Journal == registry.JournalFull && g.Withholds():
-		warnings = append(warnings, "The grant withholds the journal, and so it stays withheld for this agent too.")
+		warnings = append(warnings, "The journal stays hidden from the partner for this agent too, because the grant withholds it.")
 	}
 	return warnings, nil
 }
@@ -118,6 +120,6 @@ func narrow(r storage.Reader, o *registry.Offer, also ...string) (string, error)
 			agents = append(agents, other.AgentID)
 		}
 	}
-	return fmt.Sprintf("'agentos peering exports %s --add --tenant %s=%s --agents=%s'",
+	return fmt.Sprintf("'agentos peerings exports %s --add --tenant %s=%s --agents=%s'",
 		cmp.Or(o.Organization, o.PeeringID), o.PartnerTenantID, o.TenantID, strings.Join(agents, ",")), err
 }

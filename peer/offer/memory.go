@@ -62,8 +62,8 @@ func (c *Commands) share(r storage.Reader, o *registry.Offer, a *agent.Agent, co
 		return nil, err
 	}
 	if used = slices.DeleteFunc(used, func(name string) bool { return slices.Contains(o.SharedNamespaces, name) }); len(used) > 0 {
-		warnings = append(warnings, fmt.Sprintf("The partner's runs lack the tools that share the namespaces %s; "+
-			"confirm these with --share-memory.", strings.Join(used, ", ")))
+		warnings = append(warnings, fmt.Sprintf("The partner's runs can't use the tools that share the memory namespaces "+
+			"%s; allow them with --share-memory.", strings.Join(used, ", ")))
 	}
 	return warnings, err
 }
@@ -118,7 +118,8 @@ func (c *Commands) newScopes(
 	if consent != noConsent {
 		if opensOthers {
 			added = slices.DeleteFunc(added, isMemory)
-			warnings = []string{"The grant gains no memory scopes, which its other agents would get too; confirm them with --share-memory."}
+			warnings = []string{"Memory scopes were not added to the grant because they would also apply to its other agents; " +
+				"add them with --share-memory."}
 		}
 		return added, warnings, nil
 	}
@@ -127,9 +128,10 @@ func (c *Commands) newScopes(
 		shares, err = c.reach(r, g.LocalTenantID, []*agent.Agent{a}, c.sharesMemory)
 	}
 	if err == nil && (shares || opensOthers) {
-		err = fault.New(fault.Conflict, "The partner's runs could read and overwrite memory that other runs use. Set memory_owner "+
-			"of the grant's agents, and of those that they call, to partner, user or run, and bind their searches; "+
-			"or confirm it with --share-memory.").
+		err = fault.New(fault.Conflict,
+			"The partner's runs could read and overwrite the memory of other runs. To allow this, use --share-memory. "+
+				"Otherwise set memory_owner to partner, user or run on the grant's agents and the agents they call, and bind "+
+				"their memory searches.").
 			With("field", "offer.share_memory")
 	}
 	return added, nil, err

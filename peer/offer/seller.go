@@ -63,9 +63,9 @@ func (r *Request) validateCosts() error {
 	case b == nil:
 		return nil
 	case b.MaxCostUSD == nil:
-		return fault.Invalid("offer.budget.max_cost_usd", "A budget needs an amount.")
+		return fault.Invalid("offer.budget.max_cost_usd", "offer.budget.max_cost_usd is required for a budget.")
 	case !quota.ValidWindow(b.Window):
-		return fault.Invalid("offer.budget.window", "A window must be minute, hour, day or month.")
+		return fault.Invalid("offer.budget.window", "offer.budget.window must be minute, hour, day or month.")
 	}
 	return quota.ValidateUSD("offer.budget.max_cost_usd", *r.Budget.MaxCostUSD)
 }
@@ -78,15 +78,16 @@ func (r *Request) normalize() error {
 	}
 	switch {
 	case r.ToolID != "" && r.ModelRef != "":
-		return fault.Invalid("offer.model_ref", "An offer is for a tool or for a model, not for both.")
+		return fault.Invalid("offer.model_ref", "offer.tool_id and offer.model_ref must not both be set.")
 	case r.ModelRef != "" && !agent.ValidModelRef(r.ModelRef):
-		return fault.Invalid("offer.model_ref", "A model is named by tier:fast, tier:balanced, tier:premium, its id, or backend/model.")
+		return fault.Invalid("offer.model_ref",
+			"offer.model_ref must be tier:fast, tier:balanced, tier:premium, a model id or BACKEND/MODEL.")
 	case !slices.Contains([]string{"", registry.JournalWithheld, registry.JournalFull}, r.Journal):
 		return fault.Invalid("offer.journal", "journal must be withheld or full.")
 	case r.ShareMemory && r.EndSharing:
 		return fault.Invalid("offer.end_sharing", "end_sharing must be false if share_memory is true.")
 	case r.Terms == nil && !r.From.IsZero():
-		return fault.Invalid("offer.from", "from needs the terms that it announces.")
+		return fault.Invalid("offer.from", "offer.terms is required when offer.from is set.")
 	}
 	for _, f := range [...][2]string{
 		{"tenant_id", r.TenantID}, {"agent_id", r.AgentID}, {"organization", r.Organization}, {"partner_tenant_id", r.PartnerTenantID},
@@ -226,7 +227,7 @@ func (s *Seller) agentFor(ctx context.Context, req *Request) (*agent.Agent, erro
 		return nil, err
 	}
 	if t.Kind == "mcp" && t.Server == "" {
-		return nil, fault.Invalid("offer.tool_id", "%s is a server; offer one of its tools.", t.ID)
+		return nil, fault.Invalid("offer.tool_id", "%s is a tool server; offer.tool_id must name one of its tools.", t.ID)
 	}
 	a.Name, a.Description, a.InputSchema, a.OnlyTool = t.Name, t.Description, t.ModelSchema(), t.ID
 	return a, nil
@@ -366,6 +367,7 @@ func (r *Request) checkRoom(o *registry.Offer, g *registry.Grant, a *agent.Agent
 	if !price.Charge(tokens, tokens, true).Capped {
 		return nil
 	}
-	return fault.Invalid("offer.terms", "No run fits: the agent costs %s, and a run may cost at most %v. Raise --cap or --max-run-cost.",
+	return fault.Invalid("offer.terms",
+		"Every run would exceed the cost limit: the agent costs %s, but the limit per run is %v. Raise --cap or --max-run-cost.",
 		terms.Price(), price.Limit)
 }

@@ -57,9 +57,9 @@ type Used struct {
 func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agentID string, u Use) (*Used, uint64, error) {
 	switch {
 	case u.NoRedact && u.PolicyID != "":
-		return nil, 0, fault.Invalid("use.no_redact", "no_redact and policy_id contradict each other.")
+		return nil, 0, fault.Invalid("use.no_redact", "no_redact and policy_id must not both be set.")
 	case u.AsTool == "" && (u.NoFiles || u.History):
-		return nil, 0, fault.Invalid("use.as_tool", "no_files and history are options of as_tool.")
+		return nil, 0, fault.Invalid("use.as_tool", "as_tool is required when no_files or history is set.")
 	}
 	if err := feature.Offers.Check(ctx, c.o.Store, storage.Read{}); err != nil {
 		return nil, 0, err
@@ -101,7 +101,8 @@ func (u *Use) unchanged(e *Entry) error {
 	case worse(&e.Terms, u.ExpectTerms):
 		return fault.New(fault.Conflict, "The terms have changed; the price is now %s.", e.Terms.Price()).With("reason", PriceChanged)
 	case e.Announced != nil && worse(&e.Announced.Terms, u.ExpectAnnounced):
-		return fault.New(fault.Conflict, "The announced terms have changed; their price is now %s.", e.Announced.Terms.Price()).
+		return fault.New(fault.Conflict, "The announced terms have changed; the upcoming price is now %s.",
+			e.Announced.Terms.Price()).
 			With("reason", PriceChanged)
 	case u.ExpectDigest != "" && u.ExpectDigest != e.Digest:
 		return fault.New(fault.Conflict, "The offer's description or schemas have changed.").With("reason", DetailsChanged)
@@ -120,7 +121,7 @@ func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID s
 		return nil, err
 	}
 	if err := o.Details.Normalize("details", c.o.CheckSchema); err != nil {
-		return nil, fault.New(fault.Conflict, "The offer has a schema that can't be used. %s", fault.Of(err).Message)
+		return nil, fault.New(fault.Conflict, "The offer has an invalid schema. %s", fault.Of(err).Message)
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
@@ -133,7 +134,8 @@ func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID s
 		})
 	})
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "%s has not reported a grant for the offer within %v; try again.", p.Organization, refreshTimeout).
+		return nil, fault.New(fault.Unavailable, "%s did not report a grant for the offer within %v; retry later.",
+			p.Organization, refreshTimeout).
 			With("service", "peer").With("peer", p.Organization)
 	}
 	return new(newEntry(p.Organization, &o.OfferSummary, &o.Details, time.Now())), nil
@@ -160,7 +162,8 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	i := targetOf(&route, e.Organization)
 	if i < 0 {
 		if i = len(route.Targets); i > 0 && !u.Also {
-			return nil, "", fault.New(fault.Conflict, "The tenant has an agent or a route for %s already; with --also, %s gets a share of its runs.",
+			return nil, "", fault.New(fault.Conflict,
+				"The tenant already has an agent or a route for %s; use --also to send a share of the runs to %s.",
 				e.AgentID, e.Organization).With("field", "use.also")
 		}
 		route.Targets = append(route.Targets, placement.Target{Organization: e.Organization})
@@ -199,7 +202,8 @@ func (c *Catalog) putTool(ctx context.Context, by tenancy.Actor, e *Entry, targe
 	case u.AsTool == "": // it was deleted or replaced since
 		return nil, nil
 	case !missing:
-		return nil, fault.New(fault.Conflict, "The tenant has another tool %s; choose another id.", toolID).With("field", "use.as_tool")
+		return nil, fault.New(fault.Conflict, "Tool %s already exists in the tenant; choose a different id.",
+			toolID).With("field", "use.as_tool")
 	default:
 		t = &agent.Tool{ID: toolID, Kind: tool.KindAgent}
 	}

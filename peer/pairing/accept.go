@@ -71,7 +71,8 @@ func (s *Service) recordRefusal(by tenancy.Actor, inv *trust.Invitation, err err
 	if f == nil || f.Code.Retryable() {
 		return
 	}
-	s.log.Warn("an invitation was not accepted", zap.String("peering_id", inv.PeeringID), zap.String("correlation_id", by.CorrelationID), zap.String("reason", f.Message))
+	s.log.Warn("failed to accept invitation",
+		zap.String("peering_id", inv.PeeringID), zap.String("correlation_id", by.CorrelationID), zap.String("reason", f.Message))
 	details := map[string]any{"reason": f.Message}
 	if inv.CA != "" {
 		details["fingerprint"], details["organization"] = inv.CA, inv.Organization
@@ -96,10 +97,13 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 		addresses = []string{record.URL}
 	}
 	if len(addresses) == 0 {
-		return nil, false, 0, fault.Invalid("token", "The inviter only dials out: let it accept an invitation from this cluster.")
+		return nil, false, 0, fault.Invalid("token",
+			"The inviting cluster accepts no inbound connections: send it an invitation from this cluster instead.")
 	}
 	if want := trust.PlainFingerprint(r.Fingerprint); want != "" && want != inv.CA {
-		return nil, false, 0, fault.New(fault.Forbidden, "The invitation is for a CA with the fingerprint %s, which is not the one that was expected (%.64s): ask the other organisation which is right.", inv.CA, want)
+		return nil, false, 0, fault.New(fault.Forbidden,
+			"The invitation's CA fingerprint %s does not match the expected fingerprint %.64s: confirm the fingerprint with "+
+				"the other organisation.", inv.CA, want)
 	}
 	self, err := s.Self()
 	if err != nil {
@@ -115,7 +119,8 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 	})
 	switch {
 	case err == nil && !s.o.Now().Before(inv.ExpiresAt):
-		return nil, false, 0, fault.New(fault.Forbidden, "The invitation has expired at %s: ask %s for a new one.", inv.ExpiresAt.Format(time.RFC3339), inv.Organization)
+		return nil, false, 0, fault.New(fault.Forbidden, "The invitation expired at %s: ask %s for a new invitation.",
+			inv.ExpiresAt.Format(time.RFC3339), inv.Organization)
 	case err == nil:
 		answer, err := s.request(ctx, &r, inv, self, addresses)
 		if err != nil {
@@ -179,7 +184,9 @@ func (a *JoinResponse) check(inv trust.Invitation, self trust.Party, addr string
 	domain, fingerprint, err := trust.ReadAuthority([]byte(a.Bundles.Inviter), time.Now())
 	if err != nil || fingerprint != inv.CA || domain != inv.TrustDomain || a.PeeringID != inv.PeeringID || a.ClusterID != inv.ClusterID ||
 		a.Organization != inv.Organization || a.TrustDomain != inv.TrustDomain || a.Fingerprints != (Pair{inv.CA, self.CA}) {
-		return fault.New(fault.Forbidden, "The federation listener at %s answered for another cluster than the invitation's: the text was altered, or the address is wrong.", place(addr))
+		return fault.New(fault.Forbidden,
+			"The federation listener at %s belongs to a different cluster than the invitation names: the invitation was "+
+				"altered, or the address is wrong.", place(addr))
 	}
 	return trust.ValidAddresses(a.Addresses)
 }
@@ -193,9 +200,11 @@ func (s *Service) requestAt(ctx context.Context, addr, fingerprint string, body 
 	conn, err := s.dial(ctx, addr, fingerprint)
 	if err != nil {
 		if fault.Is(err, fault.Unauthorized) { // the pinned fingerprint doesn't match
-			no := fault.New(fault.Forbidden, "The federation listener at %s is not the inviter's: %s.", place(addr), carrier.Reason(err))
+			no := fault.New(fault.Forbidden, "The federation listener at %s does not belong to the inviting organisation: %s.",
+				place(addr), carrier.Reason(err))
 			if netscope.Of(addr) == netscope.Machine {
-				no.Message += " That is a loopback address: an inviter on another machine has to set federation-advertise."
+				no.Message += " This is a loopback address: if the inviting cluster is on another machine, it must set " +
+					"--federation-advertise."
 			}
 			return nil, no.Because(err)
 		}
@@ -220,7 +229,9 @@ func (s *Service) requestAt(ctx context.Context, addr, fingerprint string, body 
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxJoinResponse))
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "The answer of The federation listener at %s broke off: %v; asking again is safe.", place(addr), err).Because(err)
+		return nil, fault.New(fault.Unavailable,
+			"The response from the federation listener at %s was interrupted: %v; it is safe to retry.",
+			place(addr), err).Because(err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, refusal(addr, resp.StatusCode, raw)
@@ -229,7 +240,8 @@ func (s *Service) requestAt(ctx context.Context, addr, fingerprint string, body 
 		Peering *JoinResponse `json:"peering"`
 	}
 	if err := strictjson.Decode(raw, &answer); err != nil || answer.Peering == nil {
-		return nil, fault.New(fault.Unavailable, "The federation listener at %s answered something else than a peering.", place(addr)).Because(err)
+		return nil, fault.New(fault.Unavailable, "The federation listener at %s returned an invalid pairing response.",
+			place(addr)).Because(err)
 	}
 	return answer.Peering, nil
 }
@@ -295,7 +307,8 @@ func refusal(addr string, status int, raw []byte) error {
 		} `json:"error"`
 	}
 	if err := strictjson.Decode(raw, &e); err != nil || !e.Error.Code.Known() {
-		return fault.New(fault.Unavailable, "The federation listener at %s answered HTTP %d, and nothing that is understood.", place(addr), status)
+		return fault.New(fault.Unavailable, "The federation listener at %s returned HTTP %d with an unrecognised body.",
+			place(addr), status)
 	}
 	code := e.Error.Code
 	switch code {
@@ -305,5 +318,6 @@ func refusal(addr string, status int, raw []byte) error {
 	default:
 		code = fault.Unavailable
 	}
-	return fault.New(code, "The federation listener at %s refused: %s", place(addr), carrier.Printable(e.Error.Message))
+	return fault.New(code, "The federation listener at %s refused the request: %s",
+		place(addr), carrier.Printable(e.Error.Message))
 }

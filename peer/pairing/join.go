@@ -58,7 +58,8 @@ type Pair struct {
 
 // notAccepted is the only error that a caller gets who can't prove an invitation, whatever the reason.
 func notAccepted() error {
-	return fault.New(fault.Forbidden, "The invitation is not accepted here: it is unknown, used, expired, withdrawn or altered. Ask who sent it for a new one.")
+	return fault.New(fault.Forbidden,
+		"The invitation is unknown, already used, expired, withdrawn or altered. Ask the sender for a new invitation.")
 }
 
 // Join answers another cluster's request to pair. body has at most MaxJoinBody bytes and comes from an unauthenticated caller,
@@ -83,7 +84,7 @@ func (s *Service) Join(ctx context.Context, source, correlationID string, body [
 		return nil, s.refuse(source, correlationID, &r, err)
 	}
 	c, ca := s.o.Cluster(), done.Peering.Fingerprints.Ours // that of the invitation
-	s.log.Info("a cluster has accepted an invitation", zap.String("peering_id", r.PeeringID), zap.String("organization", r.Organization),
+	s.log.Info("invitation accepted by peer", zap.String("peering_id", r.PeeringID), zap.String("organization", r.Organization),
 		zap.String("trust_domain", r.TrustDomain), zap.String("cluster_id", r.ClusterID), zap.String("fingerprint", r.Fingerprint), zap.String("source", source))
 	return &JoinResponse{
 		PeeringID: done.Peering.ID, State: done.Peering.State, Organization: self.Organization, TrustDomain: self.TrustDomain, ClusterID: self.ClusterID,
@@ -99,7 +100,7 @@ func (s *Service) refuse(source, correlationID string, r *JoinRequest, err error
 	default:
 		return err // nothing was decided
 	}
-	s.log.Warn("a pairing request was refused", zap.String("source", source), zap.String("peering_id", clip(r.PeeringID)),
+	s.log.Warn("pairing request rejected", zap.String("source", source), zap.String("peering_id", clip(r.PeeringID)),
 		zap.String("correlation_id", correlationID), zap.String("reason", f.Message))
 	s.audit(audit.Record{
 		Principal: "invitation/" + clip(r.PeeringID), Action: "peering.join", Resource: "peering/" + clip(r.PeeringID), Outcome: string(f.Code), CorrelationID: correlationID,

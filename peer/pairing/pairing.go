@@ -93,15 +93,16 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 	ttl := w.TTL
 	ttl = cmp.Or(ttl, DefaultTTL)
 	if ttl < time.Second || ttl > maxTTL {
-		return nil, false, 0, fault.Invalid("ttl_seconds", "An invitation lives from a second to 30 days.")
+		return nil, false, 0, fault.Invalid("ttl_seconds", "ttl_seconds must be between 1 second and 30 days.")
 	}
 	self, err := s.Self()
 	if err != nil {
 		return nil, false, 0, err
 	}
 	if w.URL == "" && !slices.ContainsFunc(self.Addresses, dialable) {
-		return nil, false, 0, fault.Invalid("url", "Nobody could accept the invitation: this cluster only dials out "+
-			"(--federation-advertise none). Let the other organisation invite, or give the URL of an ingress with --url.")
+		return nil, false, 0, fault.Invalid("url",
+			"An invitation requires a reachable address, but this cluster accepts no inbound connections "+
+				"(--federation-advertise none). Pass an ingress URL with --url, or ask the other organisation to create the invitation.")
 	}
 	request := []any{"invite", w.PeeringID, ttl}
 	if w.URL != "" {
@@ -131,7 +132,7 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 		return out, true, index, nil
 	}
 	out.Token = inv.Encode()
-	s.log.Info("an invitation was made", zap.String("peering_id", peeringID), zap.Time("expires_at", inv.ExpiresAt))
+	s.log.Info("invitation created", zap.String("peering_id", peeringID), zap.Time("expires_at", inv.ExpiresAt))
 	return out, false, index, nil
 }
 
@@ -141,7 +142,8 @@ func dialable(address string) bool { return address != trust.TunnelAddress }
 func (s *Service) Self() (trust.Party, error) {
 	c := s.o.Cluster()
 	if c.ID == "" {
-		return trust.Party{}, fault.New(fault.Unavailable, "This node does not hold the cluster's record yet; ask again in a moment.").With("service", "cluster").After(time.Second)
+		return trust.Party{}, fault.New(fault.Unavailable,
+			"This node has not received the cluster's configuration yet; retry shortly.").With("service", "cluster").After(time.Second)
 	}
 	ca, err := trust.ParseCertificate(c.CA)
 	if err != nil {

@@ -38,15 +38,15 @@ func (d *decision) local(n *Node) *option {
 		supports = d.in.Here.Supports()
 	}
 	d.checkFeatures(o, supports, d.required)
-	o.check("classification", true, "", "Data of any class may be worked on within the own organisation.")
+	o.check("classification", true, "", "All data classes are allowed within this organisation.")
 	d.checkRegion(o, n.Region)
 	switch {
 	case n.Drained:
-		o.check("live", false, "live:"+n.StackID, "The node is drained, and takes no new runs.")
+		o.check("live", false, "live:"+n.StackID, "The node is drained and accepts no new runs.")
 	case n.Silent:
 		o.idle = 3 // checkSilent goes on
 	default:
-		o.check("live", true, "", "The node is one of this cluster.")
+		o.check("live", true, "", "The node is a member of this cluster.")
 	}
 	if o.StackID != d.in.Here.StackID {
 		o.draw = d.draw("node/" + o.StackID) // the node that received the request keeps 0 and goes first
@@ -61,9 +61,9 @@ func (d *decision) checkSilent() {
 		switch {
 		case o.idle == 0:
 		case answers:
-			o.check("live", false, "live:"+o.StackID, "The node doesn't answer at the moment; others of this cluster do.")
+			o.check("live", false, "live:"+o.StackID, "The node is not responding; other members of this cluster are available.")
 		default:
-			o.check("live", true, "", "The node doesn't answer at the moment; a run would wait for it.")
+			o.check("live", true, "", "The node is not responding; a run would wait for it.")
 		}
 	}
 }
@@ -100,24 +100,26 @@ func (d *decision) checkRules(o *option) {
 	o.led = d.weigh(o)
 	switch {
 	case d.route != nil && o.led:
-		o.check("route", true, "", "The route %s leads here.", d.route.ID)
+		o.check("route", true, "", "The route %s targets this node.", d.route.ID)
 	case d.route != nil && slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.StackID == o.StackID && !t.qualified() }):
 		o.led = true
-		o.check("route", false, "route:"+o.StackID, "The route %s names this node, and nodes of several organisations have the name: use %s or %s/%s.",
+		o.check("route", false, "route:"+o.StackID,
+			"The route %s uses a node name that exists in several organisations: use %s or %s/%s.",
 			d.route.ID, o.Organization, o.Organization, o.StackID)
 	case d.route != nil:
-		o.check("route", false, "", "The route %s is the one for this run, and it doesn't lead here.", d.route.ID)
+		o.check("route", false, "", "The route %s matches this run but does not target this node.", d.route.ID)
 	case d.free:
-		o.check("route", true, "", "No route is for this run, and the caller chooses.")
+		o.check("route", true, "", "No route matches this run, so the caller's selector applies.")
 	case o.led:
-		o.check("route", true, "", "No route is for this run, so it stays in this cluster.")
+		o.check("route", true, "", "No route matches this run, so it stays in this cluster.")
 	default:
-		o.check("route", false, "", "No route of the tenant leads here for this run.")
+		o.check("route", false, "", "No matching route targets this node.")
 	}
 	d.checkClass(o)
 	if at := d.in.Asked.StepsAt; at != nil && o.led && *at != o.target.PeeringID {
-		o.check("selector", false, "selector", "The run continues steps that another cluster has made, and might repeat their effects here.")
-		o.cause = "The results of the client's tools can only go to the cluster whose run has called them; send a new message instead"
+		o.check("selector", false, "selector",
+			"The run continues work from another cluster and could repeat its side effects on this node.")
+		o.cause = "Client tool results must go to the cluster that made the tool calls; send a new message instead"
 	}
 	s := &d.selector
 	var off []string
@@ -133,16 +135,16 @@ func (d *decision) checkRules(o *option) {
 	switch {
 	case d.in.Asked.Selector == nil:
 	case off != nil:
-		o.check("selector", false, "selector", "The caller asks for %s.", strings.Join(off, " and "))
+		o.check("selector", false, "selector", "The caller's selector requires %s.", strings.Join(off, " and "))
 	default:
-		o.check("selector", true, "", "It is what the caller asks for.")
+		o.check("selector", true, "", "The node matches the caller's selector.")
 	}
 }
 
 // ambiguity returns an addition for a selector whose node name is correct but ambiguous.
 func ambiguity(stackID string, o *option) string {
 	if stackID == o.StackID {
-		return ", which is the name of several organisations' nodes; this one is " + o.Organization + "/" + o.StackID
+		return ", which exists in several organisations; this node is " + o.Organization + "/" + o.StackID
 	}
 	return ""
 }
@@ -154,18 +156,18 @@ func (d *decision) checkRegion(o *option, region string) {
 		if want.region == "" || want.region == region {
 			continue
 		}
-		where := "it's in " + region
+		where := "the node is in " + region
 		if region == "" {
-			where = "its region isn't known"
+			where = "the node's region is unknown"
 		}
-		o.check("region", false, "region:"+want.region, "The run's %s asks for the region %s, and %s.", want.who, want.region, where)
+		o.check("region", false, "region:"+want.region, "The run's %s requires the region %s, but %s.", want.who, want.region, where)
 		return
 	}
 	if d.region == "" && d.selector.Region == "" {
-		o.check("region", true, "", "The run is bound to no region.")
+		o.check("region", true, "", "The run has no region constraint.")
 		return
 	}
-	o.check("region", true, "", "It's in the region %s.", region)
+	o.check("region", true, "", "The node is in the region %s.", region)
 }
 
 // checkPeering checks that there is an active peering with the peer's cluster.
@@ -180,9 +182,9 @@ func (d *decision) checkPeering(o *option, p *Peer) {
 	case p.State != registry.PeerAdmitted:
 		o.check("peering", false, "peering:"+p.Organization, "The peer is %s, not admitted.", p.State)
 	case peering.Organization != p.Organization || peering.ClusterID != "" && peering.ClusterID != o.target.ClusterID:
-		o.check("peering", false, "peering:"+p.Organization, "The peer isn't of the cluster that the peering is with.")
+		o.check("peering", false, "peering:"+p.Organization, "The node does not belong to the paired cluster.")
 	case o.target.ClusterID == "":
-		o.check("peering", false, "peering:"+p.Organization, "Its cluster isn't known yet.")
+		o.check("peering", false, "peering:"+p.Organization, "The node's cluster is not known yet.")
 	default:
 		o.check("peering", true, "", "The peering with %s is active.", p.Organization)
 	}
@@ -193,10 +195,10 @@ func (d *decision) checkAgreement(o *option, p *Peer) {
 	a := p.Agreement
 	switch {
 	case a == nil:
-		o.check("agreement", false, "agreement:"+p.StackID, "Nothing has been negotiated with it yet: it hasn't reported its capabilities.")
+		o.check("agreement", false, "agreement:"+p.StackID, "The peer has not reported its capabilities yet.")
 		return
 	case !a.Usable:
-		o.check("agreement", false, "agreement:"+p.StackID, "No agreement: %s.", lacks(a.Missing, nil))
+		o.check("agreement", false, "agreement:"+p.StackID, "Negotiation with the peer failed: %s.", lacks(a.Missing, nil))
 		return
 	}
 	o.check("agreement", true, "", "Agreed on contract %s.", a.Contract)
@@ -216,11 +218,11 @@ func (d *decision) checkFeatures(o *option, have map[string]bool, want []string,
 		}
 	}
 	if len(lacking) == 0 {
-		o.check("capabilities", true, "", "It has all that is required.")
+		o.check("capabilities", true, "", "The node has all required capabilities.")
 		return
 	}
 	slices.Sort(lacking)
-	o.check("capabilities", false, lacking[0], "It lacks %s.", lacks(known, lacking))
+	o.check("capabilities", false, lacking[0], "The node lacks %s.", lacks(known, lacking))
 	if o.led {
 		o.missing = append(o.missing, lacking[1:]...)
 	}
@@ -258,9 +260,9 @@ func (d *decision) checkDistance(o *option) {
 		o.check("hops", true, "", "The run may cross %d more organisations.", hops)
 	}
 	if slices.Contains(d.in.Asked.Via, o.target.ClusterID) {
-		o.check("loop", false, "loop:"+o.target.ClusterID, "The run has come through the cluster %s already.", o.target.ClusterID)
+		o.check("loop", false, "loop:"+o.target.ClusterID, "The run has already passed through the cluster %s.", o.target.ClusterID)
 	} else {
-		o.check("loop", true, "", "The run has not been there.")
+		o.check("loop", true, "", "The run has not passed through the node's cluster.")
 	}
 }
 
@@ -269,16 +271,16 @@ func (d *decision) checkDistance(o *option) {
 func (d *decision) checkLoad(o *option, p *Peer) {
 	switch {
 	case p.Reachable && p.Ready && p.FreeSlots > 0:
-		o.check("live", true, "", "It answers, and has room for %d more runs.", p.FreeSlots)
+		o.check("live", true, "", "The node is healthy and has capacity for %d more runs.", p.FreeSlots)
 	case p.Reachable && p.Ready:
 		o.idle = 1
-		o.check("live", true, "", "It answers, and takes new runs, which wait for a free worker there.")
+		o.check("live", true, "", "The node is healthy; new runs will wait for a free worker.")
 	case p.Reachable:
 		o.idle = 2
-		o.check("live", true, "", "It answers, but takes no new runs at the moment; a run would wait for it.")
+		o.check("live", true, "", "The node is reachable but is not accepting new runs; a run would wait for it.")
 	default:
 		o.idle = 3
-		o.check("live", true, "", "It doesn't answer at the moment%s; a run would wait while it is unreachable.", because(p.Reason))
+		o.check("live", true, "", "The node is not responding%s; a run would wait while it is unreachable.", because(p.Reason))
 	}
 }
 

@@ -34,7 +34,7 @@ func (d *decision) checkClass(o *option) {
 	}
 	most, _ := tenancy.ClassRank(limit)
 	if class, known := tenancy.ClassRank(d.class); limit != "" && (!known || class > most) {
-		o.cause = fmt.Sprintf("The run's data is %s, and the route's target may get at most %s data", d.class, limit)
+		o.cause = fmt.Sprintf("The run's data class is %s, but the route's target allows at most %s", d.class, limit)
 		o.check("classification", false, "classification:"+d.class, "%s.", o.cause)
 	}
 }

@@ -78,7 +78,7 @@ func (d *decision) cause(o *option) string {
 	case len(o.missing) == 0:
 		return ""
 	case o.cause == "" && o.pinned != nil && slices.Contains(o.missing, "grant:"+d.tenantID):
-		return "The offer that the route uses has been withdrawn, or has lost its grant; ask its seller, or delete the route"
+		return "The route's offer was withdrawn or no longer has a grant; contact the seller, or delete the route"
 	}
 	return o.cause
 }
@@ -236,9 +236,11 @@ const (
 
 // refusal returns the error that says why no matching place takes the run.
 func (d *Decision) refusal() error {
-	why := "no place comes into question"
-	if len(d.Missing) > 0 {
-		why = "what is missing: " + strings.Join(d.Missing, ", ")
+	why := "No eligible node for this run"
+	if slices.Equal(d.Missing, []string{"hops"}) {
+		why = "No place may or can take this run; what is missing: hops" // agent/loop matches this text, also in released nodes
+	} else if len(d.Missing) > 0 {
+		why += "; missing: " + strings.Join(d.Missing, ", ")
 	}
 	if d.cause != "" {
 		why += ". " + d.cause
@@ -246,6 +248,6 @@ func (d *Decision) refusal() error {
 	if slices.Contains(d.Missing, "hops") {
 		why += ". " + strings.TrimSuffix(d.noHops, ".")
 	}
-	return fault.New(fault.UnsupportedCapability, "No place may or can take this run; %s. Ask POST /v1/federation/routes:explain for each place's reasons.", why).
+	return fault.New(fault.UnsupportedCapability, "%s. Use POST /v1/federation/routes:explain to see why each node was rejected.", why).
 		With("missing", d.Missing).With("candidates", d.Candidates[:min(len(d.Candidates), maxCandidates)])
 }

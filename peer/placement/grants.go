@@ -12,15 +12,15 @@ import (
 // checkAgent checks whether the peer hosts the agent, if the peer reports its agents.
 func (d *decision) checkAgent(o *option, p *Peer) {
 	if !d.reportsAgents(p) {
-		o.check("agent", true, "", "It doesn't tell which agents it hosts.")
+		o.check("agent", true, "", "The peer does not report which agents it hosts.")
 		return
 	}
 	there := slices.ContainsFunc(p.Capabilities.Agents, func(a registry.AgentOffered) bool { return a.ID == d.agentID })
 	if !there && p.Capabilities.PassesOn(d.agentID) {
-		o.check("agent", true, "", "It passes runs on to other organisations.")
+		o.check("agent", true, "", "The peer forwards runs to other organisations.")
 		return
 	}
-	o.check("agent", there, "agent:"+d.agentID, "The agent %s is %s there.", d.agentID, hosted(there))
+	o.check("agent", there, "agent:"+d.agentID, "The agent %s is %s by the peer.", d.agentID, hosted(there))
 }
 
 // reportsAgents reports whether the peer has reported the agents available to our tenant. It does so if one of the tenant's grants permits
@@ -43,8 +43,8 @@ func (d *decision) checkGrant(o *option, p *Peer) {
 		}
 	}
 	if len(grants) == 0 {
-		o.check("grant", false, "grant:"+d.tenantID, "%s grants nothing to the tenant %s.", p.Organization, d.tenantID)
-		o.check("classification", false, "", "Without a grant no data may cross.")
+		o.check("grant", false, "grant:"+d.tenantID, "%s has no grant for the tenant %s.", p.Organization, d.tenantID)
+		o.check("classification", false, "", "No data can be sent to the peer without a grant.")
 		return
 	}
 	slices.SortFunc(grants, func(a, b registry.Grant) int { return strings.Compare(a.TenantID, b.TenantID) })
@@ -59,17 +59,18 @@ func (d *decision) checkGrant(o *option, p *Peer) {
 		o.check("grant", false, "grant:"+d.tenantID, "%s", why)
 	} else {
 		o.target.TenantID, o.target.Approving = best.TenantID, slices.Contains(best.Scopes, tenancy.CallsApprove)
-		o.check("grant", true, "", "It may be run there for the tenant %s.", best.TenantID)
+		o.check("grant", true, "", "The peer's grant allows this run for the tenant %s.", best.TenantID)
 	}
 	class, bound := d.class, best.MaxDataClassification
 	class = cmp.Or(class, "none")
 	switch {
 	case !d.within(best):
-		o.check("classification", false, "classification:"+d.class, "Data of class %s may not go there; class %s may at most.", class, bound)
+		o.check("classification", false, "classification:"+d.class,
+			"The data class %s is not allowed; the maximum for this peer is %s.", class, bound)
 	case bound == "":
-		o.check("classification", true, "", "The grant sets no bound to the class of data.")
+		o.check("classification", true, "", "The grant allows all data classes.")
 	default:
-		o.check("classification", true, "", "Data of class %s may go there; up to %s may.", class, bound)
+		o.check("classification", true, "", "The data class %s is allowed; the maximum for this peer is %s.", class, bound)
 	}
 }
 
@@ -80,9 +81,9 @@ func (d *decision) may(g *registry.Grant) string {
 	case lacks != "":
 		return "The grant lacks the scope " + string(lacks) + "."
 	case !g.Allows(d.agentID):
-		return "The grant doesn't name the agent " + d.agentID + "."
+		return "The grant doesn't include the agent " + d.agentID + "."
 	case g.TenantID == "":
-		return "The grant names no tenant there."
+		return "The grant does not specify a tenant at the peer."
 	}
 	return ""
 }

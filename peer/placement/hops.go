@@ -19,13 +19,15 @@ const subcontracting = "subcontracting"
 func noHopsLeft(a *run.Placing) string {
 	switch {
 	case a.Subcontracted:
-		return "The run is called for another organisation, and no subcontracting from here is allowed. " +
-			"The first caller allows it with max_hops of 2 or more (runs create --max-hops), " +
-			"and an offer has to allow it: its seller adds it again with --subcontracts, then the buyer runs 'agentos offers use' again."
+		return "The run belongs to another organisation's request, which does not allow subcontracting. The original " +
+			"caller must set max_hops to 2 or more (runs create --max-hops). For an offer, the seller must also update it " +
+			"with --subcontracts, and the buyer must run 'agentos offers use' again."
 	case len(a.Via) > 0:
-		return "The run may cross no further organisation: max_hops, or an offer without --subcontracts, ends it here."
+		return "The run can't be forwarded to another organisation: it has reached max_hops, or the offer was made without " +
+			"--subcontracts."
 	}
-	return "The run may cross no organisation: max_hops is 0 in its run_options, its agent's run_defaults, or a run above it."
+	return "The run can't be forwarded to another organisation: max_hops is 0 in run_options, in the agent's " +
+		"run_defaults or in a parent run."
 }
 
 // applyAgentHops lowers a.Hops to the default of the local agent, unless the request has its own
@@ -41,7 +43,7 @@ func applyAgentHops(a *run.Placing, own *agent.Agent) *int {
 
 // errLoop refuses a run from another organisation that has nowhere left to go.
 func (d *Decision) errLoop(a *run.Placing) error {
-	why := "The run is in a loop: from here it could only go on to where it has been, or to one organisation too many."
+	why := "Forwarding loop detected: every remaining target has already been visited or would exceed the hop limit."
 	if slices.Contains(d.Missing, "hops") {
 		why += " " + d.noHops
 	}
@@ -62,8 +64,9 @@ func (p *Placer) ClusterOf(organization string) (clusterID string) {
 // agents that work for its partners.
 func (d *decision) checkSubcontracting(o *option) {
 	if d.hostsPartners {
-		o.check("subcontracting", true, "", "Called for a partner's run, it goes there only if that partner allows subcontracting; "+
-			"explain that case with called_for (--called-for).")
+		o.check("subcontracting", true, "",
+			"A child of a partner's run can go to this peer only if the partner allows subcontracting; use called_for "+
+				"(--called-for) to check that case.")
 	}
 }
 

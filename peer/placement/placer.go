@@ -95,7 +95,7 @@ func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Pla
 	case made.found():
 		return made.Placed, nil
 	case made.resale, !made.agent && made.RouteID == "" && a.Selector == nil:
-		return nil, fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for those there are.")
+		return nil, fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for a list.")
 	case len(a.Via) > 0 && returns(made.Placed, a.Subcontracted):
 		return nil, made.errLoop(&a)
 	}

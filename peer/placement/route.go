@@ -105,9 +105,10 @@ func SplitName(field string, organization, stackID *string) error {
 	case !qualified:
 		return nil
 	case !id.Valid(owner) || !id.Valid(node):
-		return fault.Invalid(field, "A node is named NODE or ORG/NODE, each part with 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+		return fault.Invalid(field,
+			"A node name must be NODE or ORG/NODE, where each part is 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case *organization != "" && *organization != owner:
-		return fault.Invalid(field, "stack_id names a node of %s, and organization names another organisation.", owner)
+		return fault.Invalid(field, "The field organization must match the organisation in stack_id (%s).", owner)
 	}
 	*organization, *stackID = owner, node
 	return nil
@@ -164,13 +165,13 @@ func (r *Route) normalize() error {
 	case !id.Valid(r.ID):
 		return fault.Invalid("route_id", "A route id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case r.Redact != "" && !id.Valid(r.Redact):
-		return fault.Invalid("route.redact", "redact is the id of a ruleset, such as pol_default.")
+		return fault.Invalid("route.redact", "route.redact must be a ruleset id, such as pol_default.")
 	case r.OnLost != OnLostFail && r.OnLost != OnLostReplace:
 		return fault.Invalid("route.on_lost", "on_lost must be \"fail\" or \"replace\".")
 	case r.LostAfterMS != 0 && (r.LostAfterMS < minLostAfterMS || r.LostAfterMS > agent.MaxTimeoutMS):
 		return fault.Invalid("route.lost_after_ms", "lost_after_ms must be %d to %d, or 0 to wait for the run's own deadline.", minLostAfterMS, agent.MaxTimeoutMS)
 	case len(r.Targets) == 0 || len(r.Targets) > MaxTargets:
-		return fault.Invalid("route.targets", "A route has 1 to %d targets.", MaxTargets)
+		return fault.Invalid("route.targets", "route.targets must contain 1 to %d targets.", MaxTargets)
 	}
 	if err := r.Match.validate(); err != nil {
 		return err
@@ -186,7 +187,7 @@ func (r *Route) normalize() error {
 			return err
 		}
 		if seen[t.name()] {
-			return fault.Invalid(at, "The target %s is named twice.", t.name())
+			return fault.Invalid(at, "The target %s must not be listed more than once.", t.name())
 		}
 		seen[t.name()] = true
 	}
@@ -200,7 +201,7 @@ func (r *Route) normalize() error {
 func (t *Target) validate(at string) error {
 	switch {
 	case t.Local == (t.StackID != "" || t.Organization != ""):
-		return fault.Invalid(at, "A target has a stack_id, an organization or both; or else it is \"local\": true.")
+		return fault.Invalid(at, "A target must be either local (\"local\": true) or specify stack_id and/or organization.")
 	case t.StackID != "" && !id.Valid(t.StackID):
 		return fault.Invalid(at+".stack_id", "A stack id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case t.Organization != "" && !id.Valid(t.Organization):
@@ -208,9 +209,10 @@ func (t *Target) validate(at string) error {
 	case *t.Weight < 0 || *t.Weight > MaxWeight:
 		return fault.Invalid(at+".weight", "A weight must be 0 to %d.", MaxWeight)
 	case t.Redact != nil && (t.Local || *t.Redact != "" && !id.Valid(*t.Redact)):
-		return fault.Invalid(at+".redact", "redact is the id of a ruleset, or \"\" for none; a local target has none.")
+		return fault.Invalid(at+".redact",
+			"redact must be a ruleset id or \"\" (no redaction), and must be omitted for a local target.")
 	case t.Local && t.MaxDataClassification != "":
-		return fault.Invalid(at+".max_data_classification", "max_data_classification must be left out for a local target.")
+		return fault.Invalid(at+".max_data_classification", "max_data_classification must be omitted for a local target.")
 	}
 	return cmp.Or(ValidMaxClass(at+".max_data_classification", t.MaxDataClassification), t.validateOffer(at))
 }
@@ -227,14 +229,16 @@ func (m *Match) validate() error {
 	case m.ModelTier != "" && !slices.Contains(tiers[:], m.ModelTier):
 		return fault.Invalid("route.match.model_tier", "A model tier must be fast, balanced or premium.")
 	case len(m.Labels) > maxLabels:
-		return fault.Invalid("route.match.labels", "A route matches at most %d labels.", maxLabels)
+		return fault.Invalid("route.match.labels", "route.match.labels must contain at most %d labels.", maxLabels)
 	}
 	if _, known := tenancy.ClassRank(m.DataClassification); !known {
 		return fault.Invalid("route.match.data_classification", "A data classification must be public, internal, confidential or restricted.")
 	}
 	for name, value := range m.Labels {
 		if name == "" || strings.Contains(name, ":") || !plain(name) || !plain(value) {
-			return fault.Invalid("route.match.labels", "A label's name has no ':', and name and value have at most %d bytes without control characters.", maxText)
+			return fault.Invalid("route.match.labels",
+				"Label names must not be empty or contain ':'. Names and values must be at most %d bytes, without control characters.",
+				maxText)
 		}
 	}
 	return validCapabilities("route.match.required_capabilities", m.RequiredCapabilities)
@@ -242,11 +246,12 @@ func (m *Match) validate() error {
 
 func validCapabilities(field string, names []string) error {
 	if len(names) > maxCapabilities {
-		return fault.Invalid(field, "At most %d capabilities can be required.", maxCapabilities)
+		return fault.Invalid(field, "The list of required capabilities must contain at most %d entries.", maxCapabilities)
 	}
 	for i, name := range names {
 		if !id.Valid(name) {
-			return fault.Invalid(fmt.Sprintf("%s[%d]", field, i), "A capability's name is 1 to %d of [A-Za-z0-9._-].", id.MaxLen)
+			return fault.Invalid(fmt.Sprintf("%s[%d]", field, i), "A capability name must be 1 to %d characters of [A-Za-z0-9._-].",
+				id.MaxLen)
 		}
 	}
 	return nil

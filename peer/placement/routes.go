@@ -104,7 +104,7 @@ func (r *Routes) scan(s storage.Reader, tenantID string) (list []*Route, err err
 func (r *Routes) decode(key string, raw []byte) *Route {
 	route, err := r.commands.table.Decode(key, raw)
 	if err != nil {
-		r.records.Log.Error("route can't be read", zap.String("key", key), zap.Error(err))
+		r.records.Log.Error("failed to read route", zap.String("key", key), zap.Error(err))
 		return nil
 	}
 	return route

@@ -24,15 +24,15 @@ func (t *Target) validateOffer(at string) error {
 	case !t.usesOffer():
 		return nil
 	case t.Terms == nil || t.Organization == "":
-		return fault.Invalid(at+".terms", "A target that uses an offer names an organization and has terms.")
+		return fault.Invalid(at+".terms", "A target that uses an offer must set organization and terms.")
 	case t.ToolID != "" && !id.ValidTool(t.ToolID):
-		return fault.Invalid(at+".tool_id", "A tool id must be \"tool.\" and a dotted name.")
+		return fault.Invalid(at+".tool_id", "tool_id must be a dot-separated name that starts with \"tool.\".")
 	}
 	if err := t.Terms.Validate(); err != nil {
 		return fault.Invalid(at+".terms", "The terms are invalid: %v.", err)
 	}
 	if a := t.Announced; a != nil && (a.From.IsZero() || a.Terms.Validate() != nil) {
-		return fault.Invalid(at+".announced", "announced has valid terms, and the time from which they are accepted.")
+		return fault.Invalid(at+".announced", "The field \"announced\" must contain valid terms and a start time (\"from\").")
 	}
 	if t.Pinned == nil {
 		return nil
@@ -75,7 +75,7 @@ func (d *decision) checkTerms(o *option, p *Peer) {
 	}
 	accepted := o.target.Terms
 	if limit := d.in.Asked.Request.Options.MaxCostUSD; limit != nil && accepted != nil && quota.NUSD(*limit) < int64(accepted.Fee) {
-		o.check("terms", false, "terms", "The run's limit of %s USD has no room for the price of %s.",
+		o.check("terms", false, "terms", "The run's cost limit of %s USD is too low for the price of %s.",
 			quota.FormatUSD(quota.NUSD(*limit)), accepted.Price())
 	}
 	offers := p.Capabilities.Offers
@@ -84,16 +84,18 @@ func (d *decision) checkTerms(o *option, p *Peer) {
 		switch terms := offers[i].At(d.in.Now).Terms; {
 		case !terms.Priced():
 		case accepted == nil:
-			o.check("terms", false, "terms", "The agent costs %s, and the route has accepted no price (terms_not_accepted)."+remedy,
+			o.check("terms", false, "terms", "The agent costs %s, but this price has not been accepted for the route "+
+				"(terms_not_accepted)."+remedy,
 				terms.Price(), o.Organization, d.agentID)
 		case terms.Exceeds(accepted):
-			o.check("terms", false, "terms", "The agent now costs %s; the route has accepted %s (price_changed)."+remedy,
+			o.check("terms", false, "terms", "The agent now costs %s; the price accepted for the route is %s (price_changed)."+remedy,
 				terms.Price(), accepted.Price(), o.Organization, d.agentID)
 		}
 	}
 	for _, b := range p.Capabilities.ExhaustedBudgets {
 		if b.TenantID == d.tenantID && d.in.Now.Before(b.ResetsAt) {
-			o.check("terms", false, "terms", "The grant's budget has no room for another run until %s.", b.ResetsAt.UTC().Format(time.RFC3339))
+			o.check("terms", false, "terms", "Another run would exceed the grant's budget, which resets at %s.",
+				b.ResetsAt.UTC().Format(time.RFC3339))
 			return
 		}
 	}
@@ -104,7 +106,9 @@ func (d *decision) checkLedger(o *option) {
 	if stopped := d.in.Here.LedgerStopped; stopped == nil || !o.target.Terms.Priced() || !stopped(o.target.PeeringID) {
 		return
 	}
-	o.check("terms", false, "ledger", "The ledger with %s has stopped, so priced runs aren't sent there; "+
-		"see 'agentos peering statement %[1]s'.", o.Organization)
-	o.cause = "The ledger of receipts with the seller has stopped; an operator has to begin a new one with 'agentos peering reattach'"
+	o.check("terms", false, "ledger",
+		"Priced runs can't be sent to %s because the receipt ledger has stopped; see 'agentos peerings statement %[1]s'.",
+		o.Organization)
+	o.cause = "The receipt ledger with the seller has stopped; an operator must run 'agentos peerings reattach' to " +
+		"start a new ledger"
 }

@@ -26,18 +26,18 @@ func (d *decision) unknown() {
 		o := &option{ok: true, led: true}
 		o.Candidate = run.Candidate{StackID: t.StackID, Organization: t.Organization, Reasons: []run.Reason{}}
 		if d.route != nil {
-			o.check("route", true, "", "The route %s leads here.", d.route.ID)
+			o.check("route", true, "", "The route %s targets this node.", d.route.ID)
 		}
 		missing := "peering:" + strings.Trim(t.Organization+"/"+t.StackID, "/")
 		switch {
 		case at < 0:
-			o.check("peering", false, missing, "No peer of that name is known.")
+			o.check("peering", false, missing, "No peer with this name was found.")
 		case d.in.Unmet[at].State == registry.PeerSuspended:
 			o.check("peering", false, missing, "The peering with %s is suspended.", t.Organization)
 		default:
 			p := &d.in.Unmet[at]
 			o.check("peering", true, "", "The peering with %s is active.", t.Organization)
-			o.check("live", false, "live:"+t.Organization, "It is unreachable at %s%s; none of its nodes has answered yet.",
+			o.check("live", false, "live:"+t.Organization, "The peer is unreachable at %s%s; none of its nodes has responded yet.",
 				p.Address, because(p.Reason))
 		}
 		d.options = append(d.options, o)

@@ -75,13 +75,13 @@ func DecodeHead(text string) (Head, error) {
 	}
 	switch {
 	case !h.Parties.valid() || !validTime(h.Time):
-		return Head{}, errors.New("the head's organisations or time are malformed")
+		return Head{}, errors.New("the page header has an invalid organisation or time")
 	case h.Number < 1 || h.Number > maxPageNumber || (h.Number == 1) != (h.Prev == Hash{}):
-		return Head{}, errors.New("the head's number is out of range, or doesn't fit its prev")
+		return Head{}, errors.New("the page number is out of range or inconsistent with the previous-page hash (prev)")
 	case h.Kind != KindLines && h.Kind != KindStatement:
-		return Head{}, errors.New("the head's kind is unknown")
+		return Head{}, errors.New("the page header has an unknown kind")
 	case h.Count < 1 || h.Count > MaxLines || h.Kind == KindStatement && h.Count != 1:
-		return Head{}, fmt.Errorf("a page has 1 to %d lines, or one statement", MaxLines)
+		return Head{}, fmt.Errorf("a page must contain 1 to %d lines, or one statement", MaxLines)
 	}
 	return h, nil
 }

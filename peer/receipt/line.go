@@ -93,17 +93,17 @@ func DecodeLine(text string) (Line, error) {
 	}
 	switch {
 	case !id.Valid(l.RunID) || !id.Valid(l.OriginTenant) || !id.Valid(l.AgentID) || !optionalID(l.ExecutorTenant):
-		return Line{}, errors.New("the line has a malformed id")
+		return Line{}, errors.New("the ledger line has a malformed id")
 	case l.Status != "completed" && l.Status != "failed" && l.Status != "canceled":
-		return Line{}, errors.New("the line's status is not completed, failed or canceled")
+		return Line{}, errors.New("the ledger line's status must be completed, failed or canceled")
 	case !validTime(l.StartedAt) || !validTime(l.CompletedAt):
-		return Line{}, errors.New("the line's times are out of range or not in UTC")
+		return Line{}, errors.New("the ledger line's timestamps are out of range or not in UTC")
 	case min(l.InputTokens, l.OutputTokens) < 0 || max(l.InputTokens, l.OutputTokens) > MaxTokens:
-		return Line{}, errors.New("the line's tokens are out of range")
+		return Line{}, errors.New("the ledger line's token counts are out of range")
 	case !l.Terms.valid() || l.Amount > MaxAmount:
-		return Line{}, errors.New("the line's terms or amount are out of range")
+		return Line{}, errors.New("the ledger line's terms or amount are out of range")
 	case l.Fee != FeeDue && l.Fee != FeeNotDue && (l.Fee != "" || l.Capped):
-		return Line{}, errors.New("the line's fee is not due or not_due")
+		return Line{}, errors.New("the ledger line's fee must be \"due\" or \"not_due\"")
 	}
 	return l, nil
 }

@@ -95,7 +95,7 @@ func (p *Page) Receipts(certs *Certificates, positions ...int) ([]Receipt, error
 	t, receipts := p.tree(), make([]Receipt, len(positions))
 	for i, at := range positions {
 		if at < 0 || at >= len(p.Lines) {
-			return nil, fmt.Errorf("the page has no position %d", at)
+			return nil, fmt.Errorf("the page has no line at position %d", at)
 		}
 		r := &receipts[i]
 		r.Proof = shared

@@ -78,7 +78,7 @@ func (s Signer) verify(sig Signature, payloadType, payload string, by Party, at 
 		return fmt.Errorf("the signature of %s is not valid (%s)", by.Organization, why)
 	}
 	if node.TrustDomain != by.TrustDomain {
-		return fmt.Errorf("the signature is by %s, which is no node of %s", node, by.TrustDomain)
+		return fmt.Errorf("the signer %s is not a node of %s", node, by.TrustDomain)
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (s Signer) VerifyHead(head string, sig *Signature) error {
 		return err
 	}
 	if sig == nil {
-		return fmt.Errorf("%s has not signed it", h.Executor.Organization)
+		return fmt.Errorf("the signature of %s is missing", h.Executor.Organization)
 	}
 	return s.verify(*sig, headType, head, h.Executor, h.Time)
 }
@@ -156,13 +156,13 @@ func (s Signer) VerifyCountersignature(head string, c *Countersignature) error {
 		return err
 	}
 	if c == nil {
-		return fmt.Errorf("%s has not countersigned it", h.Origin.Organization)
+		return fmt.Errorf("the countersignature of %s is missing", h.Origin.Organization)
 	}
 	last := -1
 	for _, d := range c.Disputes {
 		word := d.Reason != "" && len(d.Reason) <= 32 && strings.Trim(d.Reason, "abcdefghijklmnopqrstuvwxyz0123456789_") == ""
 		if d.Position <= last || d.Position >= h.Count || !word {
-			return errors.New("the disputes are malformed, out of order, or beyond the page")
+			return errors.New("the disputes are malformed, out of order, or refer to lines outside the page")
 		}
 		last = d.Position
 	}

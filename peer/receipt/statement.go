@@ -184,7 +184,7 @@ func DecodeStatement(text string) (*Statement, error) {
 	}
 	switch {
 	case !s.Parties.valid() || !s.Month.Valid() || s.Rows == nil || len(s.Rows) > MaxRows+len(States()):
-		return nil, errors.New("the statement's organisations or month are malformed, or it has too many rows")
+		return nil, errors.New("the statement has an invalid organisation or month, or too many rows")
 	case s.FirstPage < 1 || s.LastPage > maxPageNumber || s.FirstPage > s.LastPage+1 ||
 		min(s.Previous, s.Countersigned) < 0 || max(s.Previous, s.Countersigned) > s.LastPage:
 		return nil, errors.New("the statement's page numbers are out of range")

@@ -23,7 +23,7 @@ func (n Nanos) MarshalText() ([]byte, error) { return strconv.AppendInt(nil, int
 func (n *Nanos) UnmarshalText(b []byte) error {
 	v, err := strconv.ParseUint(string(b), 10, 63)
 	if err != nil {
-		return errors.New("an amount is a string of digits, in nano-dollars")
+		return errors.New("an amount must be a string of digits, in nano-dollars")
 	}
 	*n = Nanos(v)
 	return nil
@@ -58,7 +58,7 @@ func (h *Hash) UnmarshalText(b []byte) error {
 			return nil
 		}
 	}
-	return errors.New("a hash is 64 lower-case hexadecimal digits")
+	return errors.New("a hash must be 64 lower-case hexadecimal digits")
 }
 
 func hashOf(text string) Hash { return sha256.Sum256([]byte(text)) }
@@ -102,7 +102,7 @@ func encode(v any) string {
 // meaning: no repeated, unknown or missing member, and no other spelling of a value.
 func decodeExact(what, text string, limit int, v any) error {
 	if len(text) > limit {
-		return fmt.Errorf("the %s has more than %d bytes", what, limit)
+		return fmt.Errorf("the %s exceeds %d bytes", what, limit)
 	}
 	if json.Unmarshal([]byte(text), v) != nil || encode(v) != text {
 		return fmt.Errorf("the %s is malformed", what)

@@ -39,7 +39,7 @@ type verifier struct {
 
 func newVerifier(certs *Certificates, expect Expect) (*verifier, error) {
 	if len(certs.Authorities) > MaxAuthorities {
-		return nil, fmt.Errorf("it has more than %d CA certificates", MaxAuthorities)
+		return nil, fmt.Errorf("the file contains more than %d CA certificates", MaxAuthorities)
 	}
 	v := &verifier{certs: certs, expect: expect, signers: map[Hash]Signer{}}
 	for _, s := range certs.Signers {
@@ -53,7 +53,8 @@ func (v *verifier) concerns(p Parties) error {
 	names := []string{p.Origin.Organization, p.Origin.TrustDomain, p.Executor.Organization, p.Executor.TrustDomain}
 	for name := range v.expect {
 		if !slices.Contains(names, name) {
-			return fmt.Errorf("it is between %s and %s, and %q is neither", p.Origin.Organization, p.Executor.Organization, name)
+			return fmt.Errorf("the parties are %s and %s; the expected organisation %q is not a party",
+				p.Origin.Organization, p.Executor.Organization, name)
 		}
 	}
 	return nil
@@ -87,7 +88,7 @@ func (v *verifier) accept(s Signer, by Party) error {
 		return nil
 	}
 	if a.Expected && !v.endorsed(s.CA, expected) {
-		return fmt.Errorf("%s has signed it under the CA %s, which is not the expected one and not endorsed by it",
+		return fmt.Errorf("%s signed under the CA %s, which is neither the expected CA nor endorsed by it",
 			by.Organization, a.Fingerprint)
 	}
 	v.authorities = append(v.authorities, a)
@@ -152,7 +153,7 @@ func decodeFile(raw []byte, v any) error {
 		}
 		return errors.New(why)
 	case len(unknown) > 0:
-		return fmt.Errorf("it has the unknown member %q", unknown[0])
+		return fmt.Errorf("unknown field %q", unknown[0])
 	}
 	return nil
 }

@@ -30,16 +30,16 @@ func (x *exportCheck) csv(statements []Standing) error {
 		case errors.Is(err, io.EOF):
 			return fmt.Errorf("row %d is missing", i+1)
 		case err != nil || len(got) != len(record):
-			return fmt.Errorf("row %d is not %d cells with commas, semicolons or tabs between them", i+1, len(record))
+			return fmt.Errorf("row %d must have %d cells, separated by commas, semicolons or tabs", i+1, len(record))
 		}
 		for j, column := range want[0] {
 			if !sameCell(column, got[j], record[j], r.Comma) {
-				return fmt.Errorf("row %d has %.80q as %s, and the statements give %q", i+1, got[j], column, record[j])
+				return fmt.Errorf("row %d has %.80q in column %s, but the signed statements have %q", i+1, got[j], column, record[j])
 			}
 		}
 	}
 	if _, err := nextRecord(r); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("it has more than the %d rows that the statements give", len(want))
+		return fmt.Errorf("the file has more rows than the %d expected from the signed statements", len(want))
 	}
 	return nil
 }

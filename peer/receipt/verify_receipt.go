@@ -14,7 +14,7 @@ const MaxReceiptBytes = 64 << 20
 // DecodeReceipt decodes a receipt's file, or a saved response of the API. It verifies nothing.
 func DecodeReceipt(raw []byte) (*Receipt, error) {
 	if len(raw) > MaxReceiptBytes {
-		return nil, fmt.Errorf("it has more than %d MiB", MaxReceiptBytes>>20)
+		return nil, fmt.Errorf("the receipt exceeds %d MiB", MaxReceiptBytes>>20)
 	}
 	var file struct {
 		Receipt
@@ -26,7 +26,7 @@ func DecodeReceipt(raw []byte) (*Receipt, error) {
 		return nil, err
 	}
 	if file.Proof.Head == "" {
-		return nil, errors.New("it is no receipt: it has no proof")
+		return nil, errors.New("not a receipt: the proof is missing")
 	}
 	return &file.Receipt, nil
 }
@@ -51,20 +51,20 @@ func (r *Receipt) Verify(expect Expect) ([]Authority, error) {
 		return nil, err
 	}
 	if h.Kind != KindLines || !h.includes(p.Line, p.Position, p.Path) {
-		return nil, errors.New("its line is not on the signed page: the line, its position or its path was changed")
+		return nil, errors.New("the receipt does not match the signed ledger page: its line, position or proof path was changed")
 	}
 	if p.Countersignature == nil && len(expect.of(h.Origin)) > 0 {
-		return nil, fmt.Errorf("%s has not countersigned it, or the countersignature was removed", h.Origin.Organization)
+		return nil, fmt.Errorf("%s has not countersigned the receipt, or the countersignature was removed", h.Origin.Organization)
 	}
 	summary, signatures, err := p.summarize()
 	if err != nil {
 		return nil, err
 	}
 	if name := differingMember(summary, r.Summary); name != "" {
-		return nil, fmt.Errorf("receipt.%s is not what was signed", name)
+		return nil, fmt.Errorf("receipt.%s does not match the signed value", name)
 	}
 	if encode(signatures) != encode(r.Signatures) {
-		return nil, errors.New("its list of signatures is not that of its proof")
+		return nil, errors.New("the receipt's list of signatures does not match its proof")
 	}
 	if r.Content != nil {
 		if err := r.Content.verify(summary); err != nil {
@@ -92,11 +92,11 @@ func (c *Content) verify(s Summary) error {
 	hash := func(label, text string) Hash { return hashOf(string(c.Salt) + label + "\x00" + text) }
 	switch {
 	case len(c.Salt) != SaltSize:
-		return fmt.Errorf("content.salt doesn't have %d bytes", SaltSize)
+		return fmt.Errorf("content.salt must be %d bytes", SaltSize)
 	case c.Input != nil && hash("input", *c.Input) != s.Input:
-		return errors.New("content.input and content.salt don't give the signed hash")
+		return errors.New("content.input and content.salt don't match the signed hash")
 	case hash("output", c.Output) != s.Output:
-		return errors.New("content.output and content.salt don't give the signed hash")
+		return errors.New("content.output and content.salt don't match the signed hash")
 	}
 	return nil
 }

@@ -53,7 +53,9 @@ func makeRoom(tx storage.Tx) error {
 	}
 	surplus := len(all) - maxPeerings + 1
 	if len(ended) < surplus {
-		return fault.New(fault.QuotaExceeded, "There are %d peerings in force or to be accepted, which is as many as are kept.", len(all)-len(ended))
+		return fault.New(fault.QuotaExceeded,
+			"The cluster has reached its limit of peerings and open invitations (%d); delete any that are no longer needed.",
+			len(all)-len(ended))
 	}
 	slices.SortFunc(ended, func(a, b Peering) int {
 		x, _ := a.endedAt(tx.Now())

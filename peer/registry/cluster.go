@@ -108,7 +108,7 @@ func resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
 
 // GetCluster reads the cluster's record.
 func GetCluster(r storage.Reader) (Cluster, error) {
-	return find[Cluster](r, clusterKey, "This store holds no cluster yet.")
+	return find[Cluster](r, clusterKey, "The cluster has not been initialised yet.")
 }
 
 // GossipKeys are the next keys of the gossip pool, encrypted. The first one is used for encryption.
@@ -129,7 +129,7 @@ func setGossipKeys(tx storage.Tx, g GossipKeys) (Cluster, error) {
 	case same(c.GossipKeys, g.Keys): // a retry
 		return c, nil
 	case !same(c.GossipKeys, g.Instead):
-		return Cluster{}, fault.New(fault.Conflict, "The gossip keys are being rotated by somebody else; try again when that is done.")
+		return Cluster{}, fault.New(fault.Conflict, "Another gossip key rotation is in progress; retry when it has finished.")
 	}
 	c.GossipKeys = g.Keys
 	return c, putAudited(tx, clusterKey, c, g.By, "cluster.gossip_keys", "cluster/"+c.ID, map[string]any{"keys": len(g.Keys)})

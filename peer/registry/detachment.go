@@ -17,7 +17,7 @@ const (
 // OtherCluster is the details.reason with which a call from or to another cluster is refused.
 const OtherCluster = "other_cluster"
 
-const pairAgain = "both sides revoke the peering and pair again"
+const pairAgain = "both sides must delete the peering and pair again"
 
 // PeerView is how a cluster of the other organisation sees a peering. It is unverified input.
 type PeerView struct {
@@ -42,7 +42,7 @@ func (d Detachment) String() string {
 
 // ReattachCommand returns the command with which a partner confirms an organisation's cluster.
 func ReattachCommand(organization, clusterID string) string {
-	return "agentos peering reattach " + organization + " --cluster " + clusterID
+	return "agentos peerings reattach " + organization + " --cluster " + clusterID
 }
 
 // Diagnose compares the other side's view with the peering at the cluster self. nodes are the
@@ -52,26 +52,26 @@ func (p *Peering) Diagnose(self *Info, v PeerView, nodes []Peer) Detachment {
 	add := func(remedy, format string, args ...any) {
 		reasons, remedies = append(reasons, fmt.Sprintf(format, args...)), append(remedies, remedy)
 	}
-	const other = "%s shows the cluster %s in place of %s, as after a restore"
+	const other = "%s reports the cluster id %s instead of %s, possibly after a restore"
 	switch them := p.Organization; {
 	case v.ClusterID == p.ClusterID || !id.Valid(v.ClusterID):
 	case p.Replaced(v.ClusterID):
 		return Detachment{
-			fmt.Sprintf("%s shows its former cluster %s in place of %s", them, v.ClusterID, p.ClusterID),
-			"have it stopped, or set the new one's address: agentos peering addresses " + them + " ADDRESS",
+			fmt.Sprintf("%s reports its former cluster id %s instead of %s", them, v.ClusterID, p.ClusterID),
+			"ask the peer to stop the old cluster, or set the new cluster's address: agentos peerings addresses " + them + " ADDRESS",
 		}
 	case !Reattachable(nodes):
-		return Detachment{fmt.Sprintf(other, them, v.ClusterID, p.ClusterID), "its release can't be reattached, so " + pairAgain}
+		return Detachment{fmt.Sprintf(other, them, v.ClusterID, p.ClusterID), "the peer's release does not support reattaching, so " + pairAgain}
 	default:
-		add("if its operator confirms that this is no drill: "+ReattachCommand(them, v.ClusterID), other, them, v.ClusterID, p.ClusterID)
+		add("if the peer's operator confirms that this is not a test restore: "+ReattachCommand(them, v.ClusterID), other, them, v.ClusterID, p.ClusterID)
 	}
 	switch them := p.Organization; {
 	case v.PairedWith == self.ClusterID || !id.Valid(v.PairedWith):
 	case v.Replaced:
-		add("stop this cluster", "%s has been reattached to the cluster %s, which replaces this one", them, v.PairedWith)
+		add("stop this cluster", "%s has been reattached to the cluster %s, which replaces this cluster", them, v.PairedWith)
 	default:
-		add("unless this cluster is a drill, at "+them+": "+ReattachCommand(self.Organization, self.ClusterID),
-			"%s is still paired with the cluster %s, not with this one", them, v.PairedWith)
+		add("unless this cluster is a test restore, at "+them+": "+ReattachCommand(self.Organization, self.ClusterID),
+			"%s is still paired with the cluster %s, not with this cluster", them, v.PairedWith)
 	}
 	return Detachment{strings.Join(reasons, "; "), strings.Join(remedies, "; ")}
 }
@@ -79,7 +79,7 @@ func (p *Peering) Diagnose(self *Info, v PeerView, nodes []Peer) Detachment {
 // Stranded is the Detachment of a restored cluster whose peer lacks ReattachFeature.
 func (p *Peering) Stranded() Detachment {
 	return Detachment{
-		Reason: fmt.Sprintf("this cluster was restored after it paired with %s, which refuses its runs", p.Organization),
-		Remedy: "its release can't reattach, so " + pairAgain,
+		Reason: fmt.Sprintf("%s refuses runs from this cluster because this cluster was restored after pairing", p.Organization),
+		Remedy: "the peer's release does not support reattaching, so " + pairAgain,
 	}
 }

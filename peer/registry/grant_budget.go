@@ -30,7 +30,7 @@ func (g *Grant) MaxRunCost() *float64 {
 func (g *Grant) validateBudget(at func(string) string) error {
 	if b := g.Budget(); b != nil {
 		if !quota.ValidWindow(b.Window) {
-			return fault.Invalid(at("quotas.budget.window"), "A window must be minute, hour, day or month.")
+			return fault.Invalid(at("quotas.budget.window"), "quotas.budget.window must be minute, hour, day or month.")
 		}
 		if err := quota.ValidateUSD(at("quotas.budget.max_cost_usd"), b.MaxCostUSD); err != nil {
 			return err

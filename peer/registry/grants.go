@@ -154,12 +154,15 @@ func ValidateExports(grants []Grant) error {
 		return err
 	}
 	if raw, err := json.Marshal(grants); err != nil || len(raw) > maxExports {
-		return fault.Invalid("exports", "The grants of a peering take at most %d KiB; leave agents out of a grant to allow all of the tenant's.", maxExports>>10).Because(err)
+		return fault.Invalid("exports",
+			"The grants of a peering must total at most %d KiB; a grant that omits its list of agents is smaller, but allows "+
+				"all of the tenant's agents.", maxExports>>10).Because(err)
 	}
 	for i := range grants {
 		for _, s := range grants[i].Scopes {
 			if !slices.Contains(grantable[:], s) {
-				return fault.Invalid(grantField("exports", i, "scopes"), "The scope %.64q can't be given to another organisation; these can: %v.", s, grantable)
+				return fault.Invalid(grantField("exports", i, "scopes"),
+					"The scope %.64q can't be granted to another organisation; allowed scopes: %v.", s, grantable)
 			}
 		}
 	}
@@ -170,7 +173,7 @@ func ValidateExports(grants []Grant) error {
 // does no harm.
 func validGrants(field string, grants []Grant) error {
 	if len(grants) > maxGrants {
-		return fault.Invalid(field, "There are at most %d grants in a peering.", maxGrants)
+		return fault.Invalid(field, "A peering must have at most %d grants.", maxGrants)
 	}
 	seen := make(map[[2]string]bool, len(grants))
 	for i := range grants {
@@ -184,7 +187,7 @@ func validGrants(field string, grants []Grant) error {
 			key = [2]string{g.LocalTenantID, g.TenantID}
 		}
 		if seen[key] {
-			return fault.Invalid(grantField(field, i, "tenant_id"), "There are two grants for the tenant %s.", g.TenantID)
+			return fault.Invalid(grantField(field, i, "tenant_id"), "The tenant %s must not have more than one grant.", g.TenantID)
 		}
 		seen[key] = true
 	}
@@ -211,29 +214,30 @@ func (g *Grant) validate(field string, i int) error {
 	at := func(name string) string { return grantField(field, i, name) }
 	switch {
 	case !id.Valid(g.TenantID):
-		return fault.Invalid(at("tenant_id"), "A tenant id is 1 to %d of [A-Za-z0-9._-].", id.MaxLen)
+		return fault.Invalid(at("tenant_id"), "A tenant id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case !id.Valid(g.LocalTenantID):
-		return fault.Invalid(at("local_tenant_id"), "A tenant id is 1 to %d of [A-Za-z0-9._-].", id.MaxLen)
+		return fault.Invalid(at("local_tenant_id"), "A tenant id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case g.Scopes == nil:
-		return fault.Invalid(at("scopes"), "A grant names its scopes; an empty list gives none.")
+		return fault.Invalid(at("scopes"), "A grant must specify scopes; use an empty list for no scopes.")
 	case len(g.Scopes) > 64:
-		return fault.Invalid(at("scopes"), "A grant has at most 64 scopes.")
+		return fault.Invalid(at("scopes"), "A grant must have at most 64 scopes.")
 	case len(g.Agents) > maxGrantAgents:
-		return fault.Invalid(at("agents"), "A grant names at most %d agents.", maxGrantAgents)
+		return fault.Invalid(at("agents"), "A grant must list at most %d agents.", maxGrantAgents)
 	case g.Quotas != nil && g.Quotas.MaxConcurrentRuns != nil && *g.Quotas.MaxConcurrentRuns < 0:
-		return fault.Invalid(at("quotas.max_concurrent_runs"), "A quota is 0 or more; leave it out for no limit.")
+		return fault.Invalid(at("quotas.max_concurrent_runs"), "quotas.max_concurrent_runs must be 0 or more; omit it for no limit.")
 	}
 	if slices.ContainsFunc(g.Scopes, func(s tenancy.Scope) bool { return s == "" || len(s) > 64 }) {
-		return fault.Invalid(at("scopes"), "A scope has 1 to 64 bytes.")
+		return fault.Invalid(at("scopes"), "A scope must be 1 to 64 bytes.")
 	}
 	if slices.ContainsFunc(g.Agents, func(a string) bool { return !id.Valid(a) }) {
-		return fault.Invalid(at("agents"), "An agent id is 1 to %d of [A-Za-z0-9._-].", id.MaxLen)
+		return fault.Invalid(at("agents"), "An agent id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	if err := g.validateBudget(at); err != nil {
 		return err
 	}
 	if _, ok := tenancy.ClassRank(g.MaxDataClassification); !ok {
-		return fault.Invalid(at("max_data_classification"), "A data classification is public, internal, confidential or restricted.")
+		return fault.Invalid(at("max_data_classification"),
+			"max_data_classification must be public, internal, confidential or restricted.")
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ func setConsent(tx storage.Tx, c ConsentChange) (Peering, error) {
 		return Peering{}, err
 	}
 	if !p.Live() {
-		return Peering{}, fault.New(fault.Conflict, "The peering %s is %s; introductions need one that is in force.",
+		return Peering{}, fault.New(fault.Conflict, "The peering %s is %s; introductions require an active or suspended peering.",
 			p.ID, p.State)
 	}
 	consent := p.Introduce
@@ -181,9 +181,9 @@ func putRequest(tx storage.Tx, q StoredRequest) (none struct{}, err error) {
 	case err != nil:
 		return none, err
 	case via.State != PeeringActive || !via.Introduce.Me:
-		return none, fault.New(fault.NotFound, "This organisation takes no requests through %s.", via.Organization)
+		return none, fault.New(fault.NotFound, "This organisation does not accept peering requests through %s.", via.Organization)
 	case q.answered(tx):
-		return none, fault.New(fault.Conflict, "The request for the peering %s has been answered.", q.PeeringID)
+		return none, fault.New(fault.Conflict, "The request for the peering %s has already been answered.", q.PeeringID)
 	}
 	all, err := list[StoredRequest](tx, requestKeys, skip)
 	if err != nil {
@@ -196,7 +196,7 @@ func putRequest(tx storage.Tx, q StoredRequest) (none struct{}, err error) {
 			tx.Delete(old.key())
 		case old.key() == q.key() && old.Fingerprint == q.Fingerprint:
 			if old.Invitation == "" {
-				return none, fault.New(fault.Conflict, "The request was declined; it can be repeated after %s.",
+				return none, fault.New(fault.Conflict, "The peering request was declined; retry after %s.",
 					old.ExpiresAt.Format(time.RFC3339))
 			}
 			if !q.IssuedAt.After(old.IssuedAt) { // delivered again
@@ -209,7 +209,7 @@ func putRequest(tx storage.Tx, q StoredRequest) (none struct{}, err error) {
 		}
 	}
 	if open >= maxRequests || openVia >= maxRequestsVia {
-		return none, fault.New(fault.QuotaExceeded, "Too many requests wait for an answer; ask again later.")
+		return none, fault.New(fault.QuotaExceeded, "Too many peering requests are pending; retry later.")
 	}
 	return none, q.put(tx, tenancy.By{Principal: "spiffe://" + via.TrustDomain}, "peering.request")
 }
@@ -250,7 +250,7 @@ func declineRequests(tx storage.Tx, d RequestDecline) (none struct{}, err error)
 
 // ErrNoRequest returns the error for an organisation without an open request.
 func ErrNoRequest(organization string) error {
-	return fault.New(fault.NotFound, "There is no open request of %s; 'agentos peering list' shows those there are.",
+	return fault.New(fault.NotFound, "There is no pending peering request from %s; 'agentos peerings list' lists the requests.",
 		organization)
 }
 

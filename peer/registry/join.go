@@ -45,7 +45,8 @@ type Join struct {
 }
 
 func joinByToken(tx storage.Tx, j Join) (Cluster, error) {
-	refused := fault.New(fault.Unauthorized, "The join token is unknown, expired or used up: make a new one with 'agentos cluster token create'.")
+	refused := fault.New(fault.Unauthorized,
+		"The join token is unknown, expired or used up: create a new token with 'agentos cluster token create'.")
 	var tok JoinToken
 	if ok, err := jsonkv.Get(tx, tokenKeys+j.TokenID, &tok); err != nil {
 		return Cluster{}, err
@@ -82,7 +83,9 @@ func (j *Join) enter(tx storage.Tx, again bool, details map[string]any) (Cluster
 	case again && old.ServerID == m.ServerID:
 		m.JoinedAt = old.JoinedAt
 	case old.State != Removed && old.ServerID != j.Replaces:
-		return Cluster{}, fault.New(fault.Conflict, "Node %s is a member already: join under another stack id, or remove it first with 'agentos cluster remove %s'.", m.StackID, m.StackID)
+		return Cluster{}, fault.New(fault.Conflict,
+			"Node %s is already a member: join with a different stack id, or remove the member first with 'agentos cluster remove %s'.",
+			m.StackID, m.StackID)
 	}
 	if m.UpgradedAt = old.UpgradedAt; m == old {
 		return GetCluster(tx)
@@ -107,10 +110,10 @@ func putToken(tx storage.Tx, n NewToken) (done JoinToken, err error) {
 
 func (t JoinToken) put(tx storage.Tx) error {
 	if t.UsesLeft < 1 || t.UsesLeft > 1000 {
-		return fault.Invalid("uses", "A join token can admit 1 to 1000 nodes.")
+		return fault.Invalid("uses", "A join token's number of uses must be 1 to 1000.")
 	}
 	if !t.ExpiresAt.After(tx.Now()) {
-		return fault.Invalid("expires_at", "The join token would already have expired.")
+		return fault.Invalid("expires_at", "The join token's expires_at must be in the future.")
 	}
 	if err := deleteOldTokens(tx); err != nil {
 		return err

@@ -75,7 +75,9 @@ func (s JoinSecret) put(tx storage.Tx) error {
 	}
 	all = slices.DeleteFunc(all, func(old JoinSecret) bool { return old.RevokedAt != nil })
 	if len(all) >= maxSecrets {
-		return fault.New(fault.Conflict, "The cluster has %d join secrets: revoke those that are no longer used.", len(all))
+		return fault.New(fault.Conflict,
+			"The cluster has reached its limit of %d join secrets: delete unused secrets with 'agentos cluster secret delete'.",
+			len(all))
 	}
 	s.CreatedAt, s.RevokedAt = tx.Now(), nil
 	return putAudited(tx, secretKeys+s.ID, s, s.By, "cluster.secret.create", "join-secret/"+s.ID, map[string]any{"nodes": s.Nodes})
@@ -108,7 +110,8 @@ func joinBySecret(tx storage.Tx, j SecretJoin) (Cluster, error) {
 	// Two machines may be started under one name at the same time. Nobody hears from the first one yet, but it isn't gone.
 	left := settling - tx.Now().Sub(old.JoinedAt)
 	if err == nil && old.State != Removed && old.PublicKey != j.Join.PublicKey && old.ClusterAddr != j.Join.Member.ClusterAddr && left > 0 {
-		return Cluster{}, fault.New(fault.Conflict, "Node %s has just joined from %s: join under another stack id.", old.StackID, old.ClusterAddr).After(left)
+		return Cluster{}, fault.New(fault.Conflict, "Node %s has just joined from %s: join with a different stack id.",
+			old.StackID, old.ClusterAddr).After(left)
 	}
 	return j.Join.enter(tx, old.PublicKey == j.Join.PublicKey, map[string]any{"secret_id": s.ID})
 }
@@ -117,9 +120,9 @@ func joinBySecret(tx storage.Tx, j SecretJoin) (Cluster, error) {
 func (s JoinSecret) Admits(stackID string) error {
 	switch {
 	case s.RevokedAt != nil:
-		return fault.New(fault.Forbidden, "The join secret %s was revoked: give the node another one.", s.ID)
+		return fault.New(fault.Forbidden, "The join secret %s was revoked: give the node a valid join secret.", s.ID)
 	case !slices.Contains(s.Nodes, stackID):
-		return fault.New(fault.Forbidden, "The join secret %s does not name the node %.128s.", s.ID, stackID)
+		return fault.New(fault.Forbidden, "The join secret %s is not valid for the node %.128s.", s.ID, stackID)
 	}
 	return nil
 }

@@ -76,7 +76,8 @@ func updateMember(tx storage.Tx, m Member) (Member, error) {
 		return Member{}, err
 	}
 	if old.ServerID != m.ServerID || old.State == Removed {
-		return Member{}, fault.New(fault.Forbidden, "Node %s is no longer a member under this identity; join again with a token.", m.StackID)
+		return Member{}, fault.New(fault.Forbidden,
+			"The identity of node %s is no longer in the member list; join again with a join token.", m.StackID)
 	}
 	if err := m.check(tx); err != nil {
 		return Member{}, err
@@ -121,7 +122,7 @@ func (c *StateChange) apply(tx storage.Tx) error {
 	switch c.State {
 	case Active, Draining:
 		if m.State == Removed {
-			return fault.New(fault.Conflict, "Node %s was removed; it can only join anew, with a token.", c.StackID)
+			return fault.New(fault.Conflict, "Node %s was removed; it must join again with a join token.", c.StackID)
 		}
 	case Removed:
 	default:
@@ -142,7 +143,8 @@ func (m *Member) check(r storage.Reader) error {
 	case !id.Valid(m.ServerID):
 		return fault.Invalid("server_id", "A server id must be 1 to 128 characters of [A-Za-z0-9._-].")
 	case m.ClusterAddr == "" || len(m.ClusterAddr) > 512:
-		return fault.Invalid("cluster_addr", "A member says at which host:port its cluster listener is.")
+		return fault.Invalid("cluster_addr",
+			"cluster_addr must be the HOST:PORT of the member's cluster listener, at most 512 bytes.")
 	}
 	inUse, err := feature.StoreVersion(r)
 	if err != nil {
@@ -193,7 +195,7 @@ func (r TransferRequest) apply(tx storage.Tx) error {
 		if m, err := GetMember(tx, r.To); err != nil {
 			return err
 		} else if m.State != Active {
-			return fault.New(fault.Conflict, "Node %s is %s and can't lead.", r.To, m.State)
+			return fault.New(fault.Conflict, "Node %s is %s and can't become the leader.", r.To, m.State)
 		}
 	}
 	r.Request = Request{}

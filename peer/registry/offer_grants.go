@@ -15,7 +15,7 @@ func PutOffer(tx storage.Tx, by tenancy.By, p *Peering, o *Offer, g Grant) error
 		return err
 	}
 	if len(others) >= MaxOffers && !slices.ContainsFunc(others, func(other Offer) bool { return other.ID == o.ID }) {
-		return fault.New(fault.Conflict, "There are %d offers to %s, as many as a peering may have; remove one first.",
+		return fault.New(fault.Conflict, "The limit of %d offers to %s has been reached; delete an offer first.",
 			MaxOffers, p.Organization)
 	}
 	tx.Set(offerIndex+o.Position(), nil)
@@ -139,8 +139,9 @@ func protectOffers(r storage.Reader, c *PeeringChange) ([]Grant, error) {
 }
 
 func errGivesAway(p *Peering, g *Grant, o *Offer) *fault.Error {
-	return fault.New(fault.Conflict, "The grant for %s would give away %s, which is offered to %s (%s, journal %s). "+
-		"Name only other agents in the grant, and share this one with 'agentos offers add %s --tenant %s --to %s/%s'.",
+	return fault.New(fault.Conflict,
+		"The grant for %s would give free access to %s, which is offered to %s (%s, journal %s). Exclude this agent from "+
+			"the grant, and share it with 'agentos offers put %s --tenant %s --to %s/%s'.",
 		g.TenantID, o.AgentID, o.Organization, o.Terms.Price(), o.Journal, o.AgentID, o.TenantID, p.ID, g.TenantID)
 }
 

@@ -55,7 +55,7 @@ func (n *NewInvitation) apply(tx storage.Tx) error {
 		return fault.Invalid("peering_id", "A peering id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	if !n.ExpiresAt.After(tx.Now()) {
-		return fault.Invalid("expires_at", "The invitation would already have expired.")
+		return fault.Invalid("expires_at", "The invitation's expires_at must be in the future.")
 	}
 	_, ours, err := own(tx)
 	if err != nil {
@@ -66,7 +66,7 @@ func (n *NewInvitation) apply(tx storage.Tx) error {
 	case err == nil && n.Introduction != nil && former.Awaits(n.Introduction.Organization, n.Introduction.Fingerprint):
 		exports = former.Exports
 	case err == nil:
-		return fault.New(fault.Conflict, "There is a peering %s already.", n.PeeringID)
+		return fault.New(fault.Conflict, "The peering %s already exists.", n.PeeringID)
 	case !fault.Is(err, fault.NotFound):
 		return err
 	}
@@ -108,10 +108,10 @@ type PeeringJoin struct {
 // audit; the listener tells unauthenticated callers less. The code Forbidden means that the invitation itself is not accepted.
 func joinPeering(tx storage.Tx, j PeeringJoin) (done PeeringResult, err error) {
 	refused := func(why string) (PeeringResult, error) {
-		return PeeringResult{}, fault.New(fault.Forbidden, "The invitation of peering %s is not accepted: %s.", j.PeeringID, why)
+		return PeeringResult{}, fault.New(fault.Forbidden, "The invitation for peering %s was rejected: %s.", j.PeeringID, why)
 	}
 	if !id.Valid(j.PeeringID) || len(j.Nonce) == 0 || len(j.Nonce) > maxNonce {
-		return PeeringResult{}, fault.Invalid("peering_id", "The request names a peering and a nonce.")
+		return PeeringResult{}, fault.Invalid("peering_id", "The request must contain a valid peering_id and nonce.")
 	}
 	if err := j.Accepter.Validate(); err != nil {
 		return PeeringResult{}, err
@@ -139,20 +139,20 @@ func joinPeering(tx storage.Tx, j PeeringJoin) (done PeeringResult, err error) {
 	ours := p.Fingerprints.Ours // that of the invitation, which may be older than the present CA
 	terms := trust.Terms{PeeringID: j.PeeringID, InviterCA: ours, InviterCluster: c.ID, Accepter: j.Accepter, Nonce: j.Nonce}
 	if !trust.Proven(kept.Key, terms, j.Proof) {
-		return refused("the proof is wrong, so the text was altered, or the caller doesn't hold it")
+		return refused("the proof is invalid (the invitation was altered, or the caller doesn't have it)")
 	}
 	if i := p.Introduction; i != nil && !i.admits(&j, tx.Now()) {
-		return refused("it is bound to " + i.Organization + ", and no node of that organisation has signed the request")
+		return refused("it is restricted to " + i.Organization + ", but the request is not signed by a node of that organisation")
 	}
 	if c.TrustedCA(ours) == nil {
-		return refused("it names a CA that this organisation has replaced since")
+		return refused("it was created before this organisation replaced its CA")
 	}
 	if p.State != PeeringInvited {
 		// The answer may have been lost: the same cluster may repeat the request until the invitation's original expiry.
 		if p.State == PeeringActive && p.ClusterID == j.Accepter.ClusterID && p.Fingerprints.Theirs == j.Accepter.CA {
 			return PeeringResult{ID: p.ID, Peering: p}, nil
 		}
-		return refused("it was used, by cluster " + p.ClusterID + " of " + p.TrustDomain)
+		return refused("it was already used by cluster " + p.ClusterID + " of " + p.TrustDomain)
 	}
 	if err := pair(tx, &p, j.Accepter, j.Bundle); err != nil {
 		return PeeringResult{}, err
@@ -183,14 +183,14 @@ func own(r storage.Reader) (c Cluster, fingerprint string, err error) {
 // pair makes p the active peering with other, whose CA is bundle.
 func pair(tx storage.Tx, p *Peering, other trust.Party, bundle []byte) error {
 	if len(bundle) > maxBundle {
-		return fault.Invalid("bundle", "A CA bundle has at most %d bytes.", maxBundle)
+		return fault.Invalid("bundle", "A CA bundle must be at most %d bytes.", maxBundle)
 	}
 	domain, fingerprint, err := trust.ReadAuthority(bundle, tx.Now())
 	if err != nil {
 		return err
 	}
 	if domain != other.TrustDomain || fingerprint != other.CA {
-		return fault.Invalid("bundle", "The CA certificate is not the one that its owner named, by trust domain and fingerprint.")
+		return fault.Invalid("bundle", "The CA certificate must match the trust domain and fingerprint that the peer declared.")
 	}
 	ours, err := canPair(tx, p.ID, &other)
 	if err != nil {
@@ -213,11 +213,11 @@ func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours strin
 		return "", fault.New(fault.Conflict, "A cluster can't pair with itself (%s).", c.ID)
 	case other.TrustDomain == c.TrustDomain && other.CA != ours:
 		return "", fault.New(fault.Conflict,
-			"The trust domain %s is this organisation's own, and the other side has another CA for it: a trust domain has one CA. %s",
+			"Both clusters use the trust domain %s, but with different CAs. %s",
 			c.TrustDomain, cellAdvice(c.Organization))
 	case other.TrustDomain != c.TrustDomain && other.Organization == c.Organization:
 		return "", fault.New(fault.Conflict,
-			"The organisation %s is this cluster's own, and the other side gives it another trust domain (%s). %s",
+			"Both clusters use the organisation name %s, but the other cluster has a different trust domain (%s). %s",
 			c.Organization, other.TrustDomain, cellAdvice(c.Organization))
 	}
 	some, err := searchPeerings(r, other.TrustDomain, other.Organization)
@@ -226,7 +226,7 @@ func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours strin
 	}
 	for i := range some {
 		if q := &some[i]; q.ID != peeringID && q.Live() && (q.TrustDomain == other.TrustDomain || q.Organization == other.Organization) {
-			refusal := fault.New(fault.Conflict, "There is a peering with %s (%s) already, %s: revoke it first.",
+			refusal := fault.New(fault.Conflict, "A peering with %s (%s) already exists: delete %s first.",
 				q.Organization, q.TrustDomain, q.ID)
 			if q.ClusterID != other.ClusterID {
 				refusal.Message += " " + cellAdvice(q.Organization)
@@ -239,8 +239,8 @@ func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours strin
 
 // cellAdvice says how an organisation gets a second cluster that can be paired.
 func cellAdvice(organization string) string {
-	return "A further cluster of the same owner has to be a cell with its own name, trust domain and CA: " +
-		"found it with a name such as --organization " + organization + ".west."
+	return "An additional cluster of the same owner (a cell) must have its own name, trust domain and CA: create it " +
+		"with a name such as --organization " + organization + ".west."
 }
 
 // PeeringAccept is the accepter's own record, written after the inviter has agreed.
@@ -297,7 +297,9 @@ func CanAccept(r storage.Reader, peeringID string, inviter trust.Party) error {
 	case err != nil:
 		return err
 	case p.State == PeeringInvited:
-		return fault.New(fault.Conflict, "This cluster made the invitation itself: give it to the other organisation, who accepts it there.").With("peering_id", p.ID)
+		return fault.New(fault.Conflict,
+			"A cluster can't accept its own invitation: send the invitation to the other organisation.").With("peering_id", p.ID)
 	}
-	return fault.New(fault.Conflict, "The invitation was used already: the peering %s with %s is %s.", p.ID, p.Organization, p.State).With("peering_id", p.ID)
+	return fault.New(fault.Conflict, "The invitation was already used: the peering %s with %s is %s.",
+		p.ID, p.Organization, p.State).With("peering_id", p.ID)
 }

@@ -63,14 +63,15 @@ func setPeeringCA(tx storage.Tx, c PeeringCA) (Peering, error) {
 	case !p.Live():
 		return Peering{}, fault.New(fault.Conflict, "The peering %s is %s, so there is no CA to replace.", p.ID, p.State)
 	case len(c.Bundle) > maxBundle:
-		return Peering{}, fault.Invalid("bundle", "A CA bundle has at most %d bytes.", maxBundle)
+		return Peering{}, fault.Invalid("bundle", "A CA bundle must be at most %d bytes.", maxBundle)
 	}
 	authorities, domain, err := trust.ParseBundle(c.Bundle)
 	switch {
 	case err != nil:
 		return Peering{}, fault.Invalid("bundle", "%s", fault.Of(err).Message)
 	case domain != p.TrustDomain:
-		return Peering{}, fault.Invalid("bundle", "These are CA certificates of %s, and the peering %s is with %s.", domain, p.ID, p.TrustDomain)
+		return Peering{}, fault.Invalid("bundle", "The CA bundle is for the trust domain %s, but the peering %s is with %s.",
+			domain, p.ID, p.TrustDomain)
 	case tx.Now().After(authorities[0].NotAfter):
 		return Peering{}, fault.Invalid("bundle", "The first CA certificate has expired.")
 	}

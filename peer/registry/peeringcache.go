@@ -125,7 +125,7 @@ func (r *peeringReader) read(s storage.Snapshot) (*peerings, error) {
 			former := one.peering
 			one = peeringRecord{raw: bytes.Clone(raw)}
 			if err := jsonkv.Decode(key, raw, &one.peering); err != nil {
-				r.log.Error("peering can't be read; keeping the cached version", zap.String("key", key), zap.Error(err))
+				r.log.Error("failed to read peering; keeping the cached version", zap.String("key", key), zap.Error(err))
 				one.peering = former
 			}
 		}

@@ -150,15 +150,16 @@ func (c *PeeringStateChange) apply(tx storage.Tx, revoked func(storage.Tx, *Peer
 	case PeeringRevoked:
 		action = "peering.revoke"
 	default:
-		return fault.Invalid("state", "A peering can be suspended, resumed or revoked.")
+		return fault.Invalid("state", "state must be active, suspended or revoked.")
 	}
 	switch {
 	case p.State == c.State:
 		return nil
 	case p.State == PeeringRevoked:
-		return fault.New(fault.Conflict, "The peering %s was revoked, which is final; pair anew with an invitation.", p.ID)
+		return fault.New(fault.Conflict, "The peering %s was permanently revoked; pair again with a new invitation.", p.ID)
 	case p.State == PeeringInvited && c.State != PeeringRevoked:
-		return fault.New(fault.Conflict, "Nobody has accepted the invitation of %s yet; it can only be revoked.", p.ID)
+		return fault.New(fault.Conflict,
+			"The peering %s can't be suspended or resumed until its invitation is accepted; it can only be deleted.", p.ID)
 	}
 	p.State, p.InvitationExpiresAt = c.State, nil
 	if c.State == PeeringRevoked {
@@ -201,7 +202,8 @@ func setExports(tx storage.Tx, c PeeringChange) (Peering, error) {
 	for i := range c.Grants {
 		_, err := tenancy.GetTenant(tx, c.Grants[i].LocalTenantID)
 		if fault.Is(err, fault.NotFound) {
-			return Peering{}, fault.Invalid(grantField("exports", i, "local_tenant_id"), "There is no tenant %q here.", c.Grants[i].LocalTenantID)
+			return Peering{}, fault.Invalid(grantField("exports", i, "local_tenant_id"), "There is no tenant %q in this cluster.",
+				c.Grants[i].LocalTenantID)
 		}
 		if err != nil {
 			return Peering{}, err
@@ -227,7 +229,8 @@ func setAddresses(tx storage.Tx, c PeeringChange) (Peering, error) {
 		return Peering{}, err
 	}
 	if p, err := GetPeering(tx, c.PeeringID); err == nil && p.State == PeeringInvited {
-		return Peering{}, fault.New(fault.Conflict, "Nobody has accepted the invitation of %s yet; who does will name its addresses.", p.ID)
+		return Peering{}, fault.New(fault.Conflict, "The addresses of peering %s can't be set until its invitation is accepted.",
+			p.ID)
 	}
 	return set(tx, &c, "peering.addresses", func(p *Peering) *[]string { return &p.Addresses }, c.Addresses)
 }
@@ -257,7 +260,7 @@ func set[T any](tx storage.Tx, c *PeeringChange, action string, field func(*Peer
 		return Peering{}, err
 	}
 	if p.State == PeeringRevoked {
-		return Peering{}, fault.New(fault.Conflict, "The peering %s was revoked, which is final; pair anew with an invitation.", p.ID)
+		return Peering{}, fault.New(fault.Conflict, "The peering %s was permanently revoked; pair again with a new invitation.", p.ID)
 	}
 	if err := c.By.Unchanged("peering", true, p.UpdatedAt); err != nil {
 		return Peering{}, err

@@ -88,7 +88,7 @@ func (a *Reattachment) check(r storage.Reader) (Peering, error) {
 	case !p.Live():
 		return p, fault.New(fault.Conflict, "The peering %s is %s, so it can't be reattached.", p.ID, p.State)
 	case a.ClusterID == own.ID:
-		return p, fault.Invalid("cluster_id", "%s is this cluster's own id. If this cluster was restored, %s runs: %s",
+		return p, fault.Invalid("cluster_id", "%s is this cluster's own id. If this cluster was restored, %s must run: %s",
 			own.ID, p.Organization, ReattachCommand(own.Organization, own.ID))
 	}
 	return p, a.By.Unchanged("peering", true, p.UpdatedAt)
@@ -99,13 +99,14 @@ func (a *Reattachment) checkSeen(organization string) error {
 	if a.Unseen || slices.Contains(a.Seen, a.ClusterID) {
 		return nil
 	}
-	seen := "no new cluster, so " + a.ClusterID + " may be mistyped"
+	seen := "no new cluster id, so " + a.ClusterID + " may be mistyped"
 	if len(a.Seen) > 0 {
 		seen = fault.Enumerate(a.Seen) + ", not " + a.ClusterID
 	}
-	return fault.New(fault.Conflict, "Nothing was changed: %s has recently shown this node %s. "+
-		"Compare the id with its operator, and see 'agentos peers check %[1]s'. "+
-		"If the id is right and that cluster can't be in touch yet, add --unseen.", organization, seen).
+	return fault.New(fault.Conflict,
+		"Nothing was changed: %s has recently reported %s. Confirm the cluster id with the peer's operator, and run "+
+			"'agentos peers check %[1]s'. If the id is correct but that cluster can't connect yet, add --unseen.",
+		organization, seen).
 		With("reason", "cluster_not_seen").With("seen", append([]string{}, a.Seen...))
 }
 
@@ -116,7 +117,7 @@ func (p *Peering) replaceCluster(tx storage.Tx, clusterID string) error {
 		return err
 	}
 	if !reattachable(reports) {
-		return fault.New(fault.UnsupportedCapability, "The cluster of %s lacked the feature %s, so %s.",
+		return fault.New(fault.UnsupportedCapability, "The cluster of %s did not support the feature %s, so %s.",
 			p.Organization, ReattachFeature, pairAgain).With("missing", []string{ReattachFeature})
 	}
 	for i := range reports {

@@ -135,12 +135,12 @@ func (r *Report) check(p *Peering) error {
 	case p.State != PeeringActive:
 		return fault.New(fault.Conflict, "The peering %s is %s.", p.ID, p.State)
 	case r.Info.TrustDomain != p.TrustDomain || r.Info.ClusterID != p.ClusterID:
-		return fault.Invalid("cluster_id", "%s is not of the cluster that the peering %s is with.", r.StackID, p.ID)
+		return fault.Invalid("cluster_id", "Node %s does not belong to the remote cluster of peering %s.", r.StackID, p.ID)
 	case !id.Valid(r.StackID) || r.Info.StackID != r.StackID:
 		return fault.Invalid("stack_id", "A stack id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	if raw, err := json.Marshal(r); err != nil || len(raw) > MaxReport {
-		return fault.Invalid("capabilities", "What is kept of a peer has at most %d bytes.", MaxReport)
+		return fault.Invalid("capabilities", "A peer's capability report must be at most %d bytes.", MaxReport)
 	}
 	return nil
 }

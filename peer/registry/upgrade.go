@@ -55,7 +55,9 @@ func (m migrations) finalize(tx storage.Tx, f Finalization) (done Finalized, err
 
 // Refusal returns the error that says why the upgrade can't become final: some members are behind.
 func (u Upgrade) Refusal() error {
-	return fault.New(fault.UnsupportedCapability, "The upgrade to store version %d can't become final, because these members' releases don't support it: %s. Upgrade or remove them first.",
+	return fault.New(fault.UnsupportedCapability,
+		"The upgrade to store version %d can't be finalised because these members don't support it: %s. Upgrade or remove "+
+			"them first.",
 		u.Highest, fault.Enumerate(u.Behind)).With("store_version", u.InUse).With("required_store_version", u.Highest).With("behind", u.Behind)
 }
 
@@ -194,6 +196,8 @@ func CheckStoreVersion(stackID string, cluster, own int) error {
 	if own >= cluster {
 		return nil
 	}
-	return fault.New(fault.UnsupportedCapability, "The store of this cluster is at version %d, and the binary of %s reads it up to version %d: use the release that the other members run, or a later one.",
+	return fault.New(fault.UnsupportedCapability,
+		"The cluster is at store version %d, but node %s supports only up to version %d: upgrade the node to at least the "+
+			"release that the other members run.",
 		cluster, stackID, own).With("store_version", cluster).With("binary_store_version", own)
 }

@@ -27,13 +27,14 @@ func IsURL(address string) bool { return strings.Contains(address, "://") }
 // field, and don't quote the text, which may contain a password.
 func ParseURL(field, text string) (*url.URL, error) {
 	if len(text) > MaxURL {
-		return nil, fault.Invalid(field, "A URL has at most %d bytes.", MaxURL)
+		return nil, fault.Invalid(field, "The URL must be at most %d bytes.", MaxURL)
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" ||
 		strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c > '~' }) ||
 		ValidAddresses([]string{HostPort(u)}) != nil {
-		return nil, fault.Invalid(field, "A URL has the form https://HOST[:PORT]%s, in ASCII.", ConnectPath)
+		return nil, fault.Invalid(field, "The URL must have the form https://HOST[:PORT]%s and contain only ASCII characters.",
+			ConnectPath)
 	}
 	if u.User != nil || strings.ContainsAny(text, "?#") {
 		return nil, fault.Invalid(field, "The URL must not have a user, a password, a query or a fragment.")

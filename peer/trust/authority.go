@@ -71,11 +71,11 @@ func OpenAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 	}
 	block, _ := pem.Decode(keyPEM)
 	if block == nil {
-		return nil, fault.Invalid("ca_key", "The CA key is not PEM.")
+		return nil, fault.Invalid("ca_key", "The CA key must be PEM-encoded.")
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return nil, fault.Invalid("ca_key", "The CA key is not PKCS #8: convert it with 'openssl pkcs8 -topk8 -nocrypt'.")
+		return nil, fault.Invalid("ca_key", "The CA key must be in PKCS #8 format: convert it with 'openssl pkcs8 -topk8 -nocrypt'.")
 	}
 	key, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok || !key.PublicKey.Equal(cert.PublicKey) {
@@ -137,13 +137,14 @@ type Request struct {
 // never be used to run a cluster listener.
 func (a *Authority) Sign(r Request, now time.Time) ([]byte, error) {
 	if r.ID.TrustDomain != a.trustDomain {
-		return nil, fault.New(fault.Forbidden, "This CA signs for %q, not for %q.", a.trustDomain, r.ID.TrustDomain)
+		return nil, fault.New(fault.Forbidden, "This CA issues certificates for the trust domain %q, not %q.",
+			a.trustDomain, r.ID.TrustDomain)
 	}
 	if _, err := ParseID(r.ID.uri()); err != nil {
 		return nil, err
 	}
 	if key, ok := r.Public.(*ecdsa.PublicKey); !ok || key.Curve != elliptic.P256() {
-		return nil, fault.Invalid("csr", "Node keys are ECDSA P-256.")
+		return nil, fault.Invalid("csr", "The node key must be ECDSA P-256.")
 	}
 	if r.Life <= 0 || r.Life > CertificateLife {
 		r.Life = CertificateLife
@@ -185,11 +186,11 @@ func Fingerprint(cert *x509.Certificate) string {
 func ParseCertificate(certPEM []byte) (*x509.Certificate, error) {
 	block, rest := pem.Decode(certPEM)
 	if block == nil || block.Type != "CERTIFICATE" || len(strings.TrimSpace(string(rest))) > 0 {
-		return nil, fault.Invalid("certificate", "One PEM certificate is needed.")
+		return nil, fault.Invalid("certificate", "certificate must contain one PEM-encoded certificate.")
 	}
 	cert, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
-		return nil, fault.Invalid("certificate", "The certificate does not parse.").Because(err)
+		return nil, fault.Invalid("certificate", "Failed to parse the certificate.").Because(err)
 	}
 	return cert, nil
 }

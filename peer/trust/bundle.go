@@ -25,22 +25,23 @@ func ParseBundle(caPEM []byte) (authorities []*x509.Certificate, trustDomain str
 	for block, rest := pem.Decode(caPEM); block != nil; block, rest = pem.Decode(rest) {
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, "", fault.Invalid("ca", "A certificate of the CA bundle does not parse.").Because(err)
+			return nil, "", fault.Invalid("ca", "Failed to parse a certificate in the CA bundle.").Because(err)
 		}
 		of, err := authorityDomain(cert)
 		if err != nil {
 			return nil, "", err
 		}
 		if trustDomain != "" && of != trustDomain {
-			return nil, "", fault.Invalid("ca", "A CA bundle holds the certificates of exactly one trust domain; this one of %s and %s.", trustDomain, of)
+			return nil, "", fault.Invalid("ca", "All certificates in a CA bundle must have the same trust domain; found %s and %s.",
+				trustDomain, of)
 		}
 		trustDomain = of
 		if authorities = append(authorities, cert); len(authorities) > maxAuthorities {
-			return nil, "", fault.Invalid("ca", "A CA bundle holds at most %d certificates.", maxAuthorities)
+			return nil, "", fault.Invalid("ca", "A CA bundle must contain at most %d certificates.", maxAuthorities)
 		}
 	}
 	if len(authorities) == 0 {
-		return nil, "", fault.Invalid("ca", "A CA bundle holds at least one certificate.")
+		return nil, "", fault.Invalid("ca", "A CA bundle must contain at least one certificate.")
 	}
 	return authorities, trustDomain, nil
 }
@@ -70,14 +71,14 @@ func Follow(known []byte, a Announcement, now time.Time) ([]byte, error) {
 	}
 	if !signs.Equal(trusted[0]) {
 		if now.Before(signs.NotBefore) || now.After(signs.NotAfter) {
-			return known, fault.Invalid("ca", "The new CA of %s isn't valid now.", domain)
+			return known, fault.Invalid("ca", "The new CA certificate of %s has expired or is not yet valid.", domain)
 		}
 		vouched := func(ca *x509.Certificate) bool {
 			return bytes.Equal(ca.RawSubjectPublicKeyInfo, signs.RawSubjectPublicKeyInfo) && signs.CheckSignatureFrom(signs) == nil
 		}
 		endorsements, _, _ := ParseBundle(a.Endorsements)
 		if of != domain || !slices.ContainsFunc(endorsed(trusted, endorsements, domain, now), vouched) {
-			return known, fault.New(fault.Forbidden, "No CA of %s that is trusted here vouches for the new one.", domain)
+			return known, fault.New(fault.Forbidden, "The new CA of %s is not endorsed by any of its currently trusted CAs.", domain)
 		}
 	}
 	next := EncodeBundle(signs)
@@ -113,7 +114,7 @@ func EncodeBundle(authorities ...*x509.Certificate) (caPEM []byte) {
 // together with the certificates that the successor signs, so that those are accepted also where only this CA is known yet.
 func (a *Authority) Endorse(next *Authority, now time.Time) ([]byte, error) {
 	if next.trustDomain != a.trustDomain {
-		return nil, fault.New(fault.Forbidden, "The CA of %q can't be replaced by that of %q.", a.trustDomain, next.trustDomain)
+		return nil, fault.New(fault.Forbidden, "The new CA must have the trust domain %q, not %q.", a.trustDomain, next.trustDomain)
 	}
 	tmpl := *next.cert
 	tmpl.SerialNumber, tmpl.NotBefore, tmpl.NotAfter = serial(), now.Add(-backdate), earlier(a.cert.NotAfter, next.cert.NotAfter)

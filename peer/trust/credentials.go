@@ -58,7 +58,7 @@ func NewCredentials(certPEM, keyPEM, caPEM []byte, now func() time.Time) (*Crede
 func (c *Credentials) Replace(certPEM, keyPEM, caPEM []byte) error {
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
-		return fault.Invalid("certificate", "The certificate and the key do not belong together.").Because(err)
+		return fault.Invalid("certificate", "The certificate does not match the private key.").Because(err)
 	}
 	shown, err := parseChain(pair.Certificate)
 	if err != nil {
@@ -69,7 +69,7 @@ func (c *Credentials) Replace(certPEM, keyPEM, caPEM []byte) error {
 		return err
 	}
 	if old := c.current.Load(); old != nil && old.id != who && old.id.TrustDomain != waitingDomain {
-		return fault.Invalid("certificate", "The new certificate names %s, the node is %s.", who, old.id)
+		return fault.Invalid("certificate", "The new certificate is for %s, but this node is %s.", who, old.id)
 	}
 	c.current.Store(&material{cert: pair, id: who, ca: caPEM})
 	return nil
@@ -80,7 +80,7 @@ func parseChain(chain [][]byte) (shown []*x509.Certificate, err error) {
 	for _, der := range chain {
 		cert, err := x509.ParseCertificate(der)
 		if err != nil {
-			return nil, fault.Invalid("certificate", "The certificate does not parse.").Because(err)
+			return nil, fault.Invalid("certificate", "Failed to parse the certificate.").Because(err)
 		}
 		shown = append(shown, cert)
 	}

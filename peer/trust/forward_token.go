@@ -118,7 +118,7 @@ func (a *audience) UnmarshalJSON(b []byte) error {
 			return err
 		}
 		if len(list) != 1 {
-			return errors.New("aud names more than one, or none")
+			return errors.New("aud claim must contain exactly one audience")
 		}
 		*a = audience(list[0])
 		return nil
@@ -187,7 +187,9 @@ func (s *ForwardSigner) Sign(c ForwardClaims, clusterID string, now time.Time) (
 		return "", time.Time{}, fmt.Errorf("trust: forward token: %w", err)
 	}
 	if len(token) > MaxForwardToken {
-		return "", time.Time{}, fault.New(fault.PayloadTooLarge, "The request's authorization is too large to be passed on: it takes %d bytes of %d.", len(token), MaxForwardToken)
+		return "", time.Time{}, fault.New(fault.PayloadTooLarge,
+			"The request's authorisation data is too large to forward: %d bytes exceeds the limit of %d.",
+			len(token), MaxForwardToken)
 	}
 	return token, expires, nil
 }
@@ -212,13 +214,13 @@ func unacceptable(cause error) error {
 	if cause == nil {
 		return nil
 	}
-	return fault.New(fault.Unauthorized, "The forward token is not acceptable.").Because(cause)
+	return fault.New(fault.Unauthorized, "The forward token is invalid.").Because(cause)
 }
 
 // verifySignature verifies that a token is signed with the key of leaf, and returns its claims.
 func verifySignature(token string, leaf *x509.Certificate) (*forwardWire, error) {
 	if token == "" || len(token) > MaxForwardToken {
-		return nil, fmt.Errorf("it has %d bytes, 1 to %d are taken", len(token), MaxForwardToken)
+		return nil, fmt.Errorf("token is %d bytes, but must be 1 to %d", len(token), MaxForwardToken)
 	}
 	alg, err := forwardAlgorithm(leaf)
 	if err != nil {
@@ -229,15 +231,15 @@ func verifySignature(token string, leaf *x509.Certificate) (*forwardWire, error)
 	}
 	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{alg})
 	if err != nil {
-		return nil, fmt.Errorf("it does not parse: %w", err)
+		return nil, fmt.Errorf("failed to parse token: %w", err)
 	}
 	payload, err := signed.Verify(leaf.PublicKey)
 	if err != nil {
-		return nil, errors.New("the signature is not of the certificate's key")
+		return nil, errors.New("token signature does not match the certificate's key")
 	}
 	var w forwardWire
 	if err := strictjson.Decode(payload, &w); err != nil {
-		return nil, fmt.Errorf("the claims can't be read: %w", err)
+		return nil, fmt.Errorf("failed to parse token claims: %w", err)
 	}
 	return &w, nil
 }
@@ -253,7 +255,7 @@ func forwardAlgorithm(leaf *x509.Certificate) (jose.SignatureAlgorithm, error) {
 	case ed25519.PublicKey:
 		return jose.EdDSA, nil
 	}
-	return "", errors.New("the certificate's key is neither P-256 nor Ed25519")
+	return "", errors.New("the certificate's key must be P-256 or Ed25519")
 }
 
 // checkForwardHeader accepts only headers that say how the token is signed; anything that says where to find a key is refused.
@@ -261,7 +263,7 @@ func checkForwardHeader(token string, alg jose.SignatureAlgorithm, thumb string)
 	head, _, _ := strings.Cut(token, ".")
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(head)
 	if err != nil {
-		return errors.New("its header is not base64url")
+		return errors.New("token header is not valid base64url")
 	}
 	var said struct {
 		Algorithm string  `json:"alg"`
@@ -278,15 +280,15 @@ func checkForwardHeader(token string, alg jose.SignatureAlgorithm, thumb string)
 	})
 	switch {
 	case err != nil:
-		return fmt.Errorf("its header can't be read: %w", err)
+		return fmt.Errorf("failed to parse token header: %w", err)
 	case odd != nil:
-		return fmt.Errorf("its header has a %.32q, which it may not have", odd)
+		return fmt.Errorf("token header must not contain the field %.32q", odd)
 	case said.Algorithm != string(alg):
-		return fmt.Errorf("it is signed by %.32q, the certificate's key by %s", said.Algorithm, alg)
+		return fmt.Errorf("token algorithm is %.32q, but the certificate's key requires %s", said.Algorithm, alg)
 	case said.Type != nil && !strings.EqualFold(*said.Type, "JWT"):
-		return fmt.Errorf("it is a %.32q, not a JWT", *said.Type)
+		return fmt.Errorf("token type must be JWT, got %.32q", *said.Type)
 	case said.KeyID != nil && *said.KeyID != thumb:
-		return errors.New("its kid is not the certificate's thumbprint")
+		return errors.New("token kid does not match the certificate's thumbprint")
 	}
 	return nil
 }
@@ -298,23 +300,23 @@ func (w *forwardWire) check(leaf *x509.Certificate, audience string, now time.Ti
 	case err != nil:
 		return nil, err
 	case who.Role != Node:
-		return nil, fmt.Errorf("%s is no node", who)
+		return nil, fmt.Errorf("%s is not a node identity", who)
 	case w.Issuer != who.TrustDomain:
-		return nil, fmt.Errorf("iss is %.64q, the certificate's trust domain %s", w.Issuer, who.TrustDomain)
+		return nil, fmt.Errorf("iss claim %.64q does not match the certificate's trust domain %s", w.Issuer, who.TrustDomain)
 	case audience == "" || string(w.Audience) != audience:
-		return nil, fmt.Errorf("aud is %.64q, this cluster %s", string(w.Audience), audience)
+		return nil, fmt.Errorf("aud claim %.64q does not match this cluster (%s)", string(w.Audience), audience)
 	case subtle.ConstantTimeCompare([]byte(w.Confirm.Thumbprint), []byte(Thumbprint(leaf))) != 1:
-		return nil, errors.New("cnf is not of the connection's certificate")
+		return nil, errors.New("cnf claim does not match the connection's certificate")
 	case w.Hops == nil || *w.Hops < 0 || *w.Hops > MaxHops:
-		return nil, fmt.Errorf("hops are missing, or not 0 to %d", MaxHops)
+		return nil, fmt.Errorf("hops claim is required and must be 0 to %d", MaxHops)
 	case !id.Valid(w.TenantID):
 		return nil, errors.New("tenant_id is missing or malformed")
 	case w.CallerTenant != "" && !id.Valid(w.CallerTenant):
 		return nil, errors.New("caller_tenant_id is malformed")
 	case !id.Valid(w.ID):
-		return nil, errors.New("jti is missing or malformed")
+		return nil, errors.New("jti claim is missing or malformed")
 	case !principal(w.Subject):
-		return nil, errors.New("sub is missing or malformed")
+		return nil, errors.New("sub claim is missing or malformed")
 	}
 	if err := w.timely(now); err != nil {
 		return nil, err
@@ -334,7 +336,7 @@ func (w *forwardWire) check(leaf *x509.Certificate, audience string, now time.Ti
 	}
 	for scope := range strings.FieldsSeq(w.Scope) {
 		if len(c.Scopes) == maxForwardScopes || len(scope) > maxForwardName {
-			return nil, errors.New("scope names too much")
+			return nil, errors.New("scope claim has too many scopes, or a scope is too long")
 		}
 		c.Scopes = append(c.Scopes, tenancy.Scope(scope))
 	}
@@ -349,17 +351,17 @@ func (w *forwardWire) timely(now time.Time) error {
 	at := now.Unix()
 	switch {
 	case w.Expires == nil:
-		return errors.New("exp is missing")
+		return errors.New("exp claim is missing")
 	case *w.Expires <= at-leeway:
-		return errors.New("it has expired")
+		return errors.New("token has expired")
 	case *w.Expires > at+life+leeway:
-		return errors.New("exp lies too far ahead")
+		return errors.New("exp claim is too far in the future")
 	case w.IssuedAt != nil && (*w.IssuedAt > at+leeway || *w.IssuedAt > *w.Expires):
-		return errors.New("iat lies ahead")
+		return errors.New("iat claim is in the future or later than exp")
 	case w.IssuedAt != nil && *w.IssuedAt < *w.Expires-life:
-		return errors.New("it lives longer than a minute")
+		return errors.New("token lifetime exceeds one minute")
 	case w.NotBefore != nil && *w.NotBefore > at+leeway:
-		return errors.New("nbf lies ahead")
+		return errors.New("token is not valid yet (nbf claim is in the future)")
 	}
 	return nil
 }
@@ -368,20 +370,20 @@ func (w *forwardWire) timely(now time.Time) error {
 // token.
 func (a *forwardActor) chain(who ID) ([]ForwardActor, error) {
 	if a == nil {
-		return nil, errors.New("act is missing")
+		return nil, errors.New("act claim is missing")
 	}
 	if a.Subject != who.String() {
-		return nil, fmt.Errorf("act is %.64q, the certificate %s", a.Subject, who)
+		return nil, fmt.Errorf("act claim %.64q does not match the certificate's identity %s", a.Subject, who)
 	}
 	var list []ForwardActor
 	for ; a != nil; a = a.Before {
 		switch {
 		case len(list) == MaxHops:
-			return nil, fmt.Errorf("act is longer than %d", MaxHops)
+			return nil, fmt.Errorf("act claim has more than %d nested actors", MaxHops)
 		case !id.Valid(a.ClusterID):
-			return nil, errors.New("act has a missing or malformed cluster_id")
+			return nil, errors.New("act.cluster_id claim is missing or malformed")
 		case !plainName(a.Subject):
-			return nil, errors.New("act has a missing or malformed sub")
+			return nil, errors.New("act.sub claim is missing or malformed")
 		}
 		list = append(list, ForwardActor{Node: a.Subject, ClusterID: a.ClusterID})
 	}

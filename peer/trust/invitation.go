@@ -74,7 +74,8 @@ func NewInvitation(i Invitation) (Invitation, error) {
 		return Invitation{}, err
 	}
 	if len(i.Encode()) > MaxInvitation {
-		return Invitation{}, fault.Invalid("organization", "The names of this cluster are too long for an invitation.")
+		return Invitation{}, fault.Invalid("organization",
+			"This cluster's names and addresses exceed the size limit of an invitation.")
 	}
 	return i, nil
 }
@@ -101,7 +102,8 @@ func (i Invitation) text() invitationText {
 // ParseInvitation parses the output of Encode.
 func ParseInvitation(s string) (Invitation, error) {
 	bad := func(why string) (Invitation, error) {
-		return Invitation{}, fault.Invalid("token", "This is not an invitation (%s): ask the other organisation for the text that 'agentos peering invite' printed.", why)
+		return Invitation{}, fault.Invalid("token",
+			"The invitation is invalid (%s): ask the other organisation for the text that 'agentos peerings create' printed.", why)
 	}
 	s = strings.TrimSpace(s)
 	body, ok := strings.CutPrefix(s, invitationPrefix)
@@ -113,21 +115,21 @@ func ParseInvitation(s string) (Invitation, error) {
 	}
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(body)
 	if err != nil {
-		return bad("it is damaged")
+		return bad("it is malformed")
 	}
 	var t invitationText
 	if err := strictjson.Decode(raw, &t); err != nil {
-		return bad("it is damaged")
+		return bad("it is malformed")
 	}
 	if t.Form != invitationForm && t.Form != urlForm {
-		return bad("it is of another version")
+		return bad("its version is unsupported")
 	}
 	secret, err := base64.RawURLEncoding.Strict().DecodeString(t.Secret)
 	if err != nil || len(secret) != 32 {
-		return bad("it is damaged")
+		return bad("it is malformed")
 	}
 	if t.ExpiresAt < 0 || t.ExpiresAt > 1<<40 {
-		return bad("it is damaged")
+		return bad("it is malformed")
 	}
 	i := Invitation{
 		PeeringID: t.PeeringID, ExpiresAt: time.Unix(t.ExpiresAt, 0).UTC(), URL: t.URL,
@@ -135,7 +137,7 @@ func ParseInvitation(s string) (Invitation, error) {
 	}
 	copy(i.secret[:], secret)
 	if i.validate() != nil || i.text().Form != t.Form {
-		return bad("it is damaged")
+		return bad("it is malformed")
 	}
 	return i, nil
 }
@@ -178,13 +180,14 @@ const maxAddresses = 64
 func (p *Party) Validate() error {
 	switch {
 	case !id.Valid(p.Organization):
-		return fault.Invalid("organization", "An organisation must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+		return fault.Invalid("organization", "An organisation name must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case !ValidTrustDomain(p.TrustDomain):
-		return fault.Invalid("trust_domain", "A trust domain is lower-case letters, digits, '.', '-' or '_', at most %d bytes.", maxTrustDomain)
+		return fault.Invalid("trust_domain",
+			"trust_domain must contain only lower-case letters, digits, '.', '-' or '_', and be at most %d bytes.", maxTrustDomain)
 	case !id.Valid(p.ClusterID):
 		return fault.Invalid("cluster_id", "A cluster id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case !ValidFingerprint(p.CA):
-		return fault.Invalid("fingerprint", "A fingerprint is 64 lower-case hex digits.")
+		return fault.Invalid("fingerprint", "A fingerprint must be 64 lower-case hex digits.")
 	}
 	return ValidAddresses(p.Addresses)
 }
@@ -192,13 +195,13 @@ func (p *Party) Validate() error {
 // ValidAddresses checks a list of HOST:PORT.
 func ValidAddresses(addresses []string) error {
 	if len(addresses) == 0 || len(addresses) > maxAddresses {
-		return fault.Invalid("addresses", "There are 1 to %d addresses of federation listeners.", maxAddresses)
+		return fault.Invalid("addresses", "addresses must contain 1 to %d federation listener addresses.", maxAddresses)
 	}
 	for n, a := range addresses {
 		host, port, err := net.SplitHostPort(a)
 		number, numberErr := strconv.ParseUint(port, 10, 16)
 		if err != nil || numberErr != nil || number == 0 || len(a) > MaxAddress || !plainHost(host) {
-			return fault.Invalid(fmt.Sprintf("addresses[%d]", n), "An address is HOST:PORT.")
+			return fault.Invalid(fmt.Sprintf("addresses[%d]", n), "An address must have the form HOST:PORT.")
 		}
 	}
 	return nil
@@ -266,7 +269,8 @@ func ReadAuthority(certPEM []byte, now time.Time) (trustDomain, fingerprint stri
 		return "", "", err
 	}
 	if now.Before(cert.NotBefore) || now.After(cert.NotAfter) {
-		return "", "", fault.Invalid("ca", "The CA certificate of %s is valid from %s to %s only.", trustDomain, cert.NotBefore.UTC().Format(time.RFC3339), cert.NotAfter.UTC().Format(time.RFC3339))
+		return "", "", fault.Invalid("ca", "The CA certificate of %s has expired or is not yet valid (valid from %s to %s).",
+			trustDomain, cert.NotBefore.UTC().Format(time.RFC3339), cert.NotAfter.UTC().Format(time.RFC3339))
 	}
 	return trustDomain, Fingerprint(cert), nil
 }

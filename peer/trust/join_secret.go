@@ -59,7 +59,7 @@ func NewJoinSecret(nodes []string) (JoinSecret, error) {
 // ValidJoinNodes checks the list of nodes of a join secret.
 func ValidJoinNodes(nodes []string) error {
 	if len(nodes) == 0 || len(nodes) > MaxJoinNodes {
-		return fault.Invalid("nodes", "A join secret names 1 to %d nodes by their stack ids, not %d.", MaxJoinNodes, len(nodes))
+		return fault.Invalid("nodes", "nodes must contain 1 to %d stack ids, got %d.", MaxJoinNodes, len(nodes))
 	}
 	for i, n := range nodes {
 		if !id.Valid(n) {
@@ -77,7 +77,7 @@ func (s JoinSecret) Encode() string {
 
 // ParseJoinSecret parses the output of Encode.
 func ParseJoinSecret(text string) (JoinSecret, error) {
-	bad := fault.Invalid("join_secret", "This is not a join secret: make one with 'agentos cluster secret create'.")
+	bad := fault.Invalid("join_secret", "The join secret is malformed: create a secret with 'agentos cluster secret create'.")
 	text = strings.TrimSpace(text)
 	body, ok := strings.CutPrefix(text, joinSecretPrefix)
 	if !ok || len(text) > maxJoinSecret {

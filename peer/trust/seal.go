@@ -32,7 +32,7 @@ func NewSealKey() SealKey {
 func ParseSealKey(b []byte) (SealKey, error) {
 	var k SealKey
 	if len(b) != SealKeySize {
-		return k, fault.Invalid("seal_key", "A seal key is %d bytes; this one has %d.", SealKeySize, len(b))
+		return k, fault.Invalid("seal_key", "The seal key must be %d bytes, got %d.", SealKeySize, len(b))
 	}
 	copy(k[:], b)
 	return k, nil
@@ -64,12 +64,13 @@ func (k SealKey) Open(purpose string, sealed []byte) ([]byte, error) {
 		return nil, err
 	}
 	if len(sealed) < 1+aead.NonceSize() || sealed[0] != sealVersion {
-		return nil, fault.New(fault.Internal, "What was to be opened for %s is not a sealed value.", purpose)
+		return nil, fault.New(fault.Internal, "Failed to decrypt %s: the encrypted value is malformed.", purpose)
 	}
 	nonce, body := sealed[1:1+aead.NonceSize()], sealed[1+aead.NonceSize():]
 	plain, err := aead.Open(nil, nonce, body, sealed[:1])
 	if err != nil {
-		return nil, fault.New(fault.Forbidden, "This node's seal key does not open %s: give the node the seal key of its cluster.", purpose)
+		return nil, fault.New(fault.Forbidden, "This node's seal key can't decrypt %s: give the node its cluster's seal key.",
+			purpose)
 	}
 	return plain, nil
 }

@@ -67,11 +67,11 @@ func (m *material) authority() *x509.Certificate {
 func (s Signature) Verify(statement []byte, at time.Time) (node ID, ca string, err error) {
 	leaf, err := x509.ParseCertificate(s.Certificate)
 	if err != nil {
-		return ID{}, "", fault.New(fault.Unauthorized, "The signer's certificate does not parse.").Because(err)
+		return ID{}, "", fault.New(fault.Unauthorized, "Failed to parse the signer's certificate.").Because(err)
 	}
 	root, err := x509.ParseCertificate(s.CA)
 	if err != nil {
-		return ID{}, "", fault.New(fault.Unauthorized, "The certificate of the signer's CA does not parse.").Because(err)
+		return ID{}, "", fault.New(fault.Unauthorized, "Failed to parse the signer's CA certificate.").Because(err)
 	}
 	bundle := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.CA})
 	node, err = VerifyPeer([]*x509.Certificate{leaf}, func(string) ([]byte, error) { return bundle, nil }, at)
@@ -80,7 +80,7 @@ func (s Signature) Verify(statement []byte, at time.Time) (node ID, ca string, e
 	}
 	sum := sha256.Sum256(statement)
 	if key, ok := leaf.PublicKey.(*ecdsa.PublicKey); !ok || !ecdsa.VerifyASN1(key, sum[:], s.Value) {
-		return ID{}, "", fault.New(fault.Unauthorized, "%s has not signed this.", node)
+		return ID{}, "", fault.New(fault.Unauthorized, "The signature does not match the content or the certificate of %s.", node)
 	}
 	return node, Fingerprint(root), nil
 }
@@ -91,7 +91,7 @@ func CheckSignature(cas ...string) func(statement []byte, signature json.RawMess
 	return func(statement []byte, signature json.RawMessage, at time.Time) (string, error) {
 		var s Signature
 		if err := json.Unmarshal(signature, &s); err != nil {
-			return "", fault.New(fault.Unauthorized, "The signature does not parse.").Because(err)
+			return "", fault.New(fault.Unauthorized, "Failed to parse the signature.").Because(err)
 		}
 		_, by, err := s.Verify(statement, at)
 		if err == nil && len(cas) > 0 && !slices.Contains(cas, by) {

@@ -59,7 +59,7 @@ func ValidTrustDomain(s string) bool {
 // name; no port, user, query, fragment, escape or further segment.
 func ParseID(u *url.URL) (ID, error) {
 	bad := func(why string) (ID, error) {
-		return ID{}, fault.New(fault.Unauthorized, "The certificate's SPIFFE ID is not acceptable: %s.", why)
+		return ID{}, fault.New(fault.Unauthorized, "The certificate's SPIFFE ID is invalid: %s.", why)
 	}
 	switch {
 	case len(u.String()) > maxSPIFFEID:
@@ -84,7 +84,8 @@ func ParseID(u *url.URL) (ID, error) {
 // IDOf returns the identity in a certificate, which must contain exactly one URI name.
 func IDOf(cert *x509.Certificate) (ID, error) {
 	if len(cert.URIs) != 1 {
-		return ID{}, fault.New(fault.Unauthorized, "The certificate holds %d URI names; exactly one SPIFFE ID is needed.", len(cert.URIs))
+		return ID{}, fault.New(fault.Unauthorized, "The certificate has %d URI names; it must have exactly one, a SPIFFE ID.",
+			len(cert.URIs))
 	}
 	return ParseID(cert.URIs[0])
 }

@@ -58,7 +58,7 @@ func (c *Credentials) ClusterClient(admit Admit) *tls.Config {
 // ownBundle is the Bundles of a cluster, whose nodes are all of one organisation.
 func (c *Credentials) ownBundle(domain string) ([]byte, error) {
 	if own := c.ID().TrustDomain; domain != own {
-		return nil, fault.New(fault.Forbidden, "A node of %s is no node of %s.", domain, own)
+		return nil, fault.New(fault.Forbidden, "The remote node belongs to the trust domain %s, expected %s.", domain, own)
 	}
 	return c.BundlePEM(), nil
 }
@@ -87,7 +87,9 @@ func PinnedClient(caFingerprint string, now func() time.Time) *tls.Config {
 				return err
 			}
 		}
-		return fault.New(fault.Unauthorized, "The server does not show the CA that the token pins (fingerprint %.16s…): is this the right address? If its organisation has renewed its CA since, request a new token.", caFingerprint)
+		return fault.New(fault.Unauthorized,
+			"The server did not present the CA that the token pins (fingerprint %.16s…): check the address. If the CA has "+
+				"been rotated, request a new token.", caFingerprint)
 	}
 	return conf
 }
@@ -133,10 +135,10 @@ func (c *Credentials) FederationClient(bundles Bundles, wantDomain, wantStack st
 	conf.InsecureSkipVerify = true // as for ClusterClient
 	conf.VerifyConnection = c.verify(bundles, func(who ID, _ *x509.Certificate) error {
 		if who.TrustDomain != wantDomain {
-			return fault.New(fault.Unauthorized, "%s answers there, which is not of %s.", who, wantDomain)
+			return fault.New(fault.Unauthorized, "The server %s does not belong to the trust domain %s.", who, wantDomain)
 		}
 		if wantStack != "" && who.Name != wantStack {
-			return fault.New(fault.Unauthorized, "%s answers there, not %s.", who.Name, wantStack)
+			return fault.New(fault.Unauthorized, "Connected to node %s, expected %s.", who.Name, wantStack)
 		}
 		return nil
 	})
@@ -146,7 +148,7 @@ func (c *Credentials) FederationClient(bundles Bundles, wantDomain, wantStack st
 func (c *Credentials) verify(bundles Bundles, admit Admit) func(tls.ConnectionState) error {
 	return func(cs tls.ConnectionState) error {
 		if len(cs.PeerCertificates) == 0 {
-			return fault.New(fault.Unauthorized, "The other side showed no certificate.")
+			return fault.New(fault.Unauthorized, "The remote side presented no certificate.")
 		}
 		who, err := VerifyPeer(cs.PeerCertificates, bundles, c.now())
 		if err == nil && admit != nil {
@@ -187,7 +189,7 @@ func verifyChain(
 		return ID{}, err
 	}
 	if claimed.Role != Node || leaf.IsCA {
-		return ID{}, fault.New(fault.Unauthorized, "%s is no node; only nodes speak here.", claimed)
+		return ID{}, fault.New(fault.Unauthorized, "%s is not a node identity; a node certificate is required.", claimed)
 	}
 	bundle, err := bundles(claimed.TrustDomain)
 	if err != nil {
@@ -198,7 +200,8 @@ func verifyChain(
 		return ID{}, err
 	}
 	if domain != claimed.TrustDomain {
-		return ID{}, fault.New(fault.Unauthorized, "The CA for %s is that of %s.", claimed.TrustDomain, domain)
+		return ID{}, fault.New(fault.Unauthorized, "The CA bundle configured for %s belongs to a different trust domain, %s.",
+			claimed.TrustDomain, domain)
 	}
 	authorities, roots := adjust(authorities), x509.NewCertPool()
 	for _, ca := range append(authorities, endorsed(authorities, shown[1:], domain, now)...) {
@@ -206,7 +209,7 @@ func verifyChain(
 	}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}}); err != nil {
-			return ID{}, fault.New(fault.Unauthorized, "The certificate is not acceptable: %v.", err).Because(err)
+			return ID{}, fault.New(fault.Unauthorized, "Failed to verify the certificate: %v.", err).Because(err)
 		}
 	}
 	return claimed, nil

@@ -40,7 +40,8 @@ func (t JoinToken) Encode() string {
 
 // ParseJoinToken parses the output of Encode.
 func ParseJoinToken(s string) (JoinToken, error) {
-	bad := fault.Invalid("join_token", "This is not a join token: make one with 'agentos cluster token create' on a node of the cluster.")
+	bad := fault.Invalid("join_token",
+		"The join token is malformed: create a token with 'agentos cluster token create' on a node of the cluster.")
 	rest, ok := strings.CutPrefix(strings.TrimSpace(s), joinPrefix)
 	if !ok || len(rest) > 256 {
 		return JoinToken{}, bad

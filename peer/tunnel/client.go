@@ -243,7 +243,7 @@ func (c *Client) openAny(ctx context.Context, k *keeper) *outbound {
 			if failed, ok := errors.AsType[*carrier.Error](err); ok {
 				log = log.With(zap.String("step", string(failed.Failed().Name)), zap.String("remedy", failed.Failed().Remedy))
 			}
-			log.Warn("no tunnel can be opened to a peer", zap.String("reason", carrier.Reason(err)), zap.Int("left_out", omitted))
+			log.Warn("failed to open tunnel to peer", zap.String("reason", carrier.Reason(err)), zap.Int("left_out", omitted))
 		}
 	}
 	return nil
@@ -265,14 +265,14 @@ func (c *Client) open(ctx context.Context, peering *registry.Peering, address st
 		_ = t.session.Close()
 		return nil, err
 	}
-	log.Info("opened a tunnel to a peer")
+	log.Info("opened tunnel to peer")
 	c.work.Go(func() {
 		_, _ = t.control.Read(make([]byte, 1))
 		close(t.evicted)
 	})
 	c.work.Go(func() {
 		defer context.AfterFunc(ctx, func() { _ = t.session.Close() })()
-		log.Info("a tunnel to a peer has ended", zap.String("reason", carrier.Reason(c.serve(t.session))))
+		log.Info("tunnel to peer closed", zap.String("reason", carrier.Reason(c.serve(t.session))))
 	})
 	return t, nil
 }
@@ -288,7 +288,7 @@ func (c *Client) handshake(ctx context.Context, peering *registry.Peering, addre
 	var refused string
 	conn, err := raw.Handshake(ctx, conf, func(conn *tls.Conn) (err error) {
 		if conn.ConnectionState().NegotiatedProtocol != Protocol {
-			refused = "its release has no tunnels, so it can't send runs to this cluster"
+			refused = "the peer's release does not support tunnels, so the peer can't send runs to this cluster"
 			return nil
 		}
 		refused, err = ask(conn, hello{From: c.o.ClusterID, To: peering.ClusterID, InstanceID: c.o.InstanceID})
@@ -296,7 +296,7 @@ func (c *Client) handshake(ctx context.Context, peering *registry.Peering, addre
 	})
 	if err == nil && refused != "" {
 		_ = conn.Close()
-		return nil, fmt.Errorf("the peer refuses the tunnel: %s", carrier.Printable(refused))
+		return nil, fmt.Errorf("the peer refused the tunnel: %s", carrier.Printable(refused))
 	}
 	return conn, err
 }
@@ -318,7 +318,7 @@ func (c *Client) serve(session *muxSession) error {
 			return err
 		}
 		if session.NumStreams() > 2*maxStreams { // the ends count closing streams differently
-			return fmt.Errorf("the peer exceeds the limit of %d streams", maxStreams)
+			return fmt.Errorf("the peer exceeded the limit of %d streams", maxStreams)
 		}
 		c.o.Admit(session.adopt(accepted))
 	}

@@ -26,7 +26,7 @@ import (
 const maxTunnels = 64
 
 // errNoTunnel is the error of Open if no member holds a tunnel of the peering.
-var errNoTunnel = errors.New("it only dials out, and has no tunnel to this cluster at the moment")
+var errNoTunnel = errors.New("the peer accepts no inbound connections and has no open tunnel to this cluster")
 
 // Peerings provides the peerings. *registry.PeeringCache implements it.
 type Peerings interface {
@@ -182,7 +182,7 @@ func (s *Server) hold(conn *tls.Conn) {
 	}
 	if refused != "" {
 		if omitted, ok := s.refusals.Allow(who.TrustDomain); ok {
-			log.Warn("refused a tunnel", zap.String("reason", refused), zap.Int("left_out", omitted))
+			log.Warn("refused tunnel from peer", zap.String("reason", refused), zap.Int("left_out", omitted))
 		}
 		_ = writeMessage(conn, reply{Refused: refused})
 		return
@@ -200,15 +200,15 @@ func (s *Server) hold(conn *tls.Conn) {
 		return
 	}
 	first := s.ready(t, session, control)
-	log.Info("a peer has opened a tunnel", zap.String("peering_id", t.peeringID))
+	log.Info("accepted tunnel from peer", zap.String("peering_id", t.peeringID))
 	s.o.Opened(t.peeringID)
 	if first {
 		s.announce(t.peeringID)
 	}
 	if _, err = session.AcceptStream(); err == nil {
-		err = errors.New("the peer has opened a stream, which only this side may do")
+		err = errors.New("tunnel protocol violation: the peer must not open streams")
 	}
-	log.Info("a peer's tunnel has ended", zap.String("peering_id", t.peeringID), zap.String("reason", carrier.Reason(err)))
+	log.Info("tunnel from peer closed", zap.String("peering_id", t.peeringID), zap.String("reason", carrier.Reason(err)))
 }
 
 // add registers a tunnel, or returns why it is refused. It looks up the peering under the lock, so
@@ -223,9 +223,9 @@ func (s *Server) add(t *inbound, h hello) (refused string) {
 	case h.From != peering.ClusterID:
 		return fmt.Sprintf("the peering is with the cluster %s, not with %.64q", peering.ClusterID, h.From)
 	case h.To != s.o.ClusterID:
-		return fmt.Sprintf("the cluster %s answers, not %.64q", s.o.ClusterID, h.To)
+		return fmt.Sprintf("connected to cluster %s, expected %.64q", s.o.ClusterID, h.To)
 	case !s.o.Enabled():
-		return "the upgrade of the cluster is not final yet"
+		return "the cluster's upgrade has not been finalised"
 	case len(s.tunnels[peering.ID]) >= maxTunnels:
 		return fmt.Sprintf("the peering has reached its limit of %d tunnels to this node", maxTunnels)
 	}

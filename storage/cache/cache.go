@@ -259,7 +259,8 @@ func (c *Cache[T]) invalidate() {
 // logDamage logs, at most once a minute, that the store can be read but the data can't.
 func (c *Cache[T]) logDamage(err error) {
 	if omitted, log := c.damaged.Allow(""); log {
-		c.o.Logger.Error("stored data can't be read, and its changes have no effect", zap.String("what", c.o.What), zap.Int("left_out", omitted), zap.Error(err))
+		c.o.Logger.Error("failed to read stored data; changes to it will not take effect",
+			zap.String("what", c.o.What), zap.Int("left_out", omitted), zap.Error(err))
 	}
 }
 
@@ -287,7 +288,7 @@ func (c *Cache[T]) follow(ctx context.Context) {
 			return
 		default: // also reached, repeatedly, while the store has not been started
 			if !failing {
-				c.o.Logger.Debug("can't be read yet", zap.String("what", c.o.What), zap.Error(err))
+				c.o.Logger.Debug("failed to load cache; will retry", zap.String("what", c.o.What), zap.Error(err))
 			}
 			failing = true
 			again.Reset(retryPause)

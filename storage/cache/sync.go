@@ -65,7 +65,8 @@ func (s *syncs) serve(ctx context.Context, what string, refresh func(context.Con
 		reading, cancel := context.WithTimeout(ctx, syncTimeout)
 		r.err = refresh(reading, storage.Read{Consistency: storage.Linearizable})
 		if r.err != nil && reading.Err() != nil {
-			r.err = fault.New(fault.Unavailable, "The %s can't be looked up at the moment; ask again.", what).With("service", "quorum").Because(r.err)
+			r.err = fault.New(fault.Unavailable, "Failed to look up the %s; retry shortly.",
+				what).With("service", "quorum").Because(r.err)
 		}
 		cancel()
 		close(r.done)

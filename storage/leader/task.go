@@ -195,7 +195,7 @@ func (t *Task) finish(err error) (backoff time.Duration) {
 	began := t.passBegan
 	t.passBegan = time.Time{}
 	if err != nil {
-		return t.fail(&t.failed, err, "leader task failed; it is retried")
+		return t.fail(&t.failed, err, "leader task failed; will retry")
 	}
 	if t.failed.count > 0 {
 		t.o.Logger.Info("leader task recovered")
@@ -308,7 +308,7 @@ func (t *Task) record(key string, err error) {
 	}
 	f := cmp.Or(t.items[key], &failure{})
 	t.items[strings.Clone(key)], f.wanted = f, true
-	t.fail(f, err, "item of a leader task failed; it is retried alone", zap.String("item", key))
+	t.fail(f, err, "leader task item failed; will retry it separately", zap.String("item", key))
 }
 
 // A pass or an item keeps failing if it has not succeeded for lasting since its first failure. A

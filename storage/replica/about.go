@@ -22,7 +22,7 @@ const (
 func packAbout(fs vfs.FS, dir string, about []byte, patches []Patch) (*archive, error) {
 	if about != nil {
 		if len(about) > maxAbout {
-			return nil, fmt.Errorf("storage: the note of a backup has %d bytes, and may have %d", len(about), maxAbout)
+			return nil, fmt.Errorf("storage: backup metadata of %d bytes exceeds the limit of %d", len(about), maxAbout)
 		}
 		if err := writeFile(fs, fs.PathJoin(dir, aboutName), bytes.NewReader(about)); err != nil {
 			return nil, err
@@ -62,5 +62,5 @@ func Inspect(backup io.Reader, visit func(key string, value []byte) error) error
 	if _, err = a.tar.Next(); errors.Is(err, io.EOF) {
 		return nil
 	}
-	return unusable(cmp.Or(err, fmt.Errorf("%w: more files after the checksums", ErrDamaged)))
+	return unusable(cmp.Or(err, fmt.Errorf("%w: unexpected files after the checksums", ErrDamaged)))
 }

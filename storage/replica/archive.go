@@ -144,11 +144,11 @@ func (a *archiveReader) next() error {
 	}
 	h, err := a.tar.Next()
 	if err != nil {
-		return fmt.Errorf("storage: the received state is cut short: %w", err)
+		return fmt.Errorf("storage: the received snapshot is truncated: %w", err)
 	}
 	switch a.name = h.Name; {
 	case a.name == "" || a.name == "." || a.name == ".." || strings.ContainsAny(a.name, "/\\\n"):
-		return fmt.Errorf("%w: the received state names a file %q", ErrDamaged, a.name)
+		return fmt.Errorf("%w: invalid file %q in the received snapshot", ErrDamaged, a.name)
 	case a.sums.Len() > maxSums:
 		return fmt.Errorf("%w: the received state has too many files", ErrDamaged)
 	case a.name != sumsName:
@@ -156,7 +156,7 @@ func (a *archiveReader) next() error {
 	}
 	want, err := io.ReadAll(io.LimitReader(a.tar, maxSums))
 	if err == nil && string(want) != a.sums.String() {
-		err = fmt.Errorf("%w: the received state has wrong checksums", ErrDamaged)
+		err = fmt.Errorf("%w: checksum mismatch in the received snapshot", ErrDamaged)
 	}
 	return err
 }

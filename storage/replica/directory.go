@@ -40,12 +40,12 @@ func (d directory) marker() string { return d.path("making") }
 // Errors for directories that can't be used as they are.
 var (
 	// ErrExists means that a directory to be bootstrapped or restored into already holds a replica.
-	ErrExists = errors.New("storage: the directory already holds a replica")
+	ErrExists = errors.New("storage: the directory already contains a replica")
 	// ErrDamaged means that a directory is inconsistent. It must be emptied, and the server must rejoin under a new server ID.
 	ErrDamaged = errors.New("storage: the directory is damaged")
 	// ErrLogLost means that the log ends before entries that the state contains or the log had acknowledged: acknowledged
 	// entries, or votes, are lost. The directory must be emptied, and the server must rejoin under a new server ID.
-	ErrLogLost = errors.New("storage: the log is behind the state")
+	ErrLogLost = errors.New("storage: the Raft log is behind the applied state")
 )
 
 // Exists reports whether dir holds a replica. A directory whose creation was interrupted does not.
@@ -167,12 +167,12 @@ func (d directory) readCurrent() (current, error) {
 	}
 	words := strings.Fields(string(b))
 	if len(words) != 3 {
-		return current{}, fmt.Errorf("%w: st/CURRENT says %q", ErrDamaged, b)
+		return current{}, fmt.Errorf("%w: st/CURRENT has invalid content %q", ErrDamaged, b)
 	}
 	installed, err := strconv.ParseUint(words[1], 10, 64)
 	sum := fmt.Sprintf("%08x", crc32.Checksum([]byte(words[0]+" "+words[1]), castagnoli))
 	if err != nil || sum != words[2] || d.fs.PathBase(words[0]) != words[0] {
-		return current{}, fmt.Errorf("%w: st/CURRENT says %q", ErrDamaged, b)
+		return current{}, fmt.Errorf("%w: st/CURRENT has invalid content %q", ErrDamaged, b)
 	}
 	return current{name: words[0], installed: installed}, nil
 }

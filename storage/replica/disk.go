@@ -73,9 +73,10 @@ func (d *disk) check() (known bool) {
 	low := use.AvailBytes < d.floor
 	if d.low.Swap(low) != low {
 		if low {
-			d.log.Error("disk space below the floor, new work is refused", zap.Uint64("free_bytes", use.AvailBytes), zap.Uint64("floor_bytes", d.floor))
+			d.log.Error("free disk space below minimum; refusing new work",
+				zap.Uint64("free_bytes", use.AvailBytes), zap.Uint64("floor_bytes", d.floor))
 		} else {
-			d.log.Info("disk space above the floor again", zap.Uint64("free_bytes", use.AvailBytes))
+			d.log.Info("free disk space above minimum again", zap.Uint64("free_bytes", use.AvailBytes))
 		}
 	}
 	return true
@@ -92,19 +93,19 @@ func errDisk() error { return errFull("The node's disk is") }
 
 func errFull(subject string) error {
 	return fault.New(fault.Unavailable,
-		"%s nearly full; nothing new is taken until there is space again. Deleting data and backups still work.", subject).
+		"%s nearly full; new work is refused until space is freed. You can still delete data and create backups.", subject).
 		With("service", "disk").After(5 * time.Second)
 }
 
 // errNoRoom rejects even essential commands and backups, below the lower floor and without a reserve.
 func errNoRoom() error {
 	return fault.New(fault.Unavailable,
-		"The node's disk is too full even to delete data or write a backup; remove other files from it, or enlarge it.").
+		"The node's disk is too full to delete data or write a backup; remove other files from the disk, or enlarge it.").
 		With("service", "disk").After(5 * time.Second)
 }
 
 // errLogFloor is the log's error to raft below the lower floor. A follower then just stops acknowledging entries.
-var errLogFloor = errors.New("storage: the disk is full to the log's floor")
+var errLogFloor = errors.New("storage: not enough free disk space to write the Raft log")
 
 // guard wraps a writable file.
 func (d *disk) guard(name string, f vfs.File, err error) (vfs.File, error) {

@@ -21,8 +21,9 @@ const divergedName = "DIVERGED"
 func (s *Store) Diverged() error {
 	select {
 	case <-s.diverged:
-		return fault.New(fault.Unavailable, "This node's data differs from its cluster's, so it has stopped serving: ask another node. "+
-			"Its operator finds the remedy at /runbooks/AgentOSMemberDiverged.").With("service", "diverged")
+		return fault.New(fault.Unavailable,
+			"This node has stopped serving because its data differs from the cluster's: use another node. Operators should "+
+				"follow /runbooks/AgentOSMemberDiverged.").With("service", "diverged")
 	default:
 		return nil
 	}
@@ -34,8 +35,8 @@ func (s *Store) diverge(format string, args ...any) {
 	s.divergeOnce.Do(func() {
 		reason := fmt.Sprintf(format, args...)
 		close(s.diverged)
-		s.log.Error("this member's data differs from its cluster's, and it stops serving: keep a copy of its data directory, "+
-			"empty it, and let the node join again", zap.String("reason", reason))
+		s.log.Error("member stopped serving because its data differs from the cluster's; keep a copy of the data "+
+			"directory, empty the directory and rejoin", zap.String("reason", reason))
 		if err := s.dir.write(s.dir.path("log", divergedName), reason+"\n"); err != nil {
 			s.fail(err)
 		}
@@ -85,7 +86,7 @@ func (m meta) stateStamp() []byte {
 func (s *Store) agrees(m meta, next *raft.Log) bool {
 	if stamp := next.Extensions; len(stamp) == 16 && binary.BigEndian.Uint64(stamp) == m.index {
 		if hash := binary.BigEndian.Uint64(stamp[8:]); hash != m.hash && s.started.Load() && next.Term == s.raft.CurrentTerm() {
-			s.diverge("its hash at entry %d is %d, and the leader's is %d", m.index, m.hash, hash)
+			s.diverge("hash mismatch at Raft entry %d: this member has %d, the leader has %d", m.index, m.hash, hash)
 		}
 	}
 	return s.Diverged() == nil
@@ -104,6 +105,6 @@ func (s *Store) checkOutcome(o outcome, applied uint64) {
 		}
 	}
 	if voters > 1 {
-		s.diverge("it has applied entry %d, and the leader's log ends at %d", applied, o.index)
+		s.diverge("this member has applied Raft entry %d, but the leader's log ends at %d", applied, o.index)
 	}
 }

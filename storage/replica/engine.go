@@ -74,10 +74,10 @@ func (engineLog) Infof(string, ...any) {}
 
 // Errorf implements pebble.Logger.
 func (l engineLog) Errorf(format string, args ...any) {
-	l.s.log.Error("engine error", zap.String("engine", l.what), zap.String("detail", fmt.Sprintf(format, args...)))
+	l.s.log.Error("storage engine error", zap.String("engine", l.what), zap.String("detail", fmt.Sprintf(format, args...)))
 }
 
 // Fatalf implements pebble.Logger. The engine relies on it not returning.
 func (l engineLog) Fatalf(format string, args ...any) {
-	l.s.halt(fmt.Errorf("storage: the %s engine can't go on: %s", l.what, fmt.Sprintf(format, args...)))
+	l.s.halt(fmt.Errorf("storage: fatal error in the %s engine: %s", l.what, fmt.Sprintf(format, args...)))
 }

@@ -80,7 +80,7 @@ func appendKey(b []byte, key string) []byte {
 	return append(b, key...)
 }
 
-var errEntry = errors.New("storage: a log entry has an unknown form")
+var errEntry = errors.New("storage: Raft log entry has an unknown format")
 
 func decodeEntry(b []byte) (entry, error) {
 	if len(b) < entryHeader || b[0] != entryFormat {
@@ -105,7 +105,7 @@ func (e entry) changes() ([]storage.Change, error) {
 	for r := batchrepr.Read(e.repr); ; {
 		kind, key, value, ok, err := r.Next()
 		if err != nil {
-			return nil, fmt.Errorf("storage: batch of a log entry: %w", err)
+			return nil, fmt.Errorf("storage: invalid batch in Raft log entry: %w", err)
 		}
 		if !ok {
 			return out, nil

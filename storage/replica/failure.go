@@ -11,7 +11,7 @@ import (
 func (s *Store) fail(err error) {
 	s.failure.CompareAndSwap(nil, &err) // first, so that a concurrent Start can't miss it
 	if s.armed.Load() && !s.failed.Swap(true) {
-		s.log.Error("the store has failed, the process ends", zap.Error(err))
+		s.log.Error("store failed; exiting", zap.Error(err))
 		s.o.Fatal(err)
 	}
 }

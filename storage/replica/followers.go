@@ -122,7 +122,7 @@ type trackedTransport struct {
 }
 
 // errCopying fails an append that would only wait at a member until it has received the state.
-var errCopying = errors.New("storage: the member is receiving a copy of the state")
+var errCopying = errors.New("storage: the member is receiving a snapshot")
 
 // update calls change with the record of a follower, unless term is over.
 func (t trackedTransport) update(id raft.ServerID, term uint64, change func(f *follower, lastIndex uint64)) {
@@ -201,7 +201,7 @@ func (s *Store) neededByFollowers(limit uint64) uint64 {
 	needed := uint64(math.MaxUint64)
 	s.eachFollower(func(_ raft.ServerID, f *follower) {
 		if f.copy.active() && f.copy.index < limit {
-			f.copy.abort(errors.New("the leader's disk has no room for what is written during the copy"))
+			f.copy.abort(errors.New("the leader does not have enough disk space for writes made during the snapshot transfer"))
 		} else if f.needsLog() {
 			needed = min(needed, max(f.match, limit))
 		}

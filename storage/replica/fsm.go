@@ -144,7 +144,7 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 		}
 		w, ok := rc.(raft.ReadCloserWrapper)
 		if !ok {
-			return errors.New("storage: a snapshot that was not installed can't be restored")
+			return errors.New("storage: can't restore a snapshot that has not been installed")
 		}
 		rc = w.WrappedReadCloser()
 	}

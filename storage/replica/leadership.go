@@ -47,7 +47,7 @@ func (s *Store) leaderLoop(leads <-chan bool, duties *duties) {
 		return
 	}
 	if err := s.mayLead(); err != nil {
-		s.log.Debug("this member must not evaluate commands", zap.Error(err))
+		s.log.Debug("member is not ready to process commands as Raft leader", zap.Error(err))
 		s.pause(leads)
 		return
 	}
@@ -57,14 +57,14 @@ func (s *Store) leaderLoop(leads <-chan bool, duties *duties) {
 	s.leading.Store(term)
 	s.queue.setOpen(true)
 	s.leaderChanged.broadcast()
-	s.log.Info("leadership begins", zap.Uint64("term", term))
+	s.log.Info("Raft leadership acquired", zap.Uint64("term", term))
 	duties.begin(ctx)
 	err := l.run(leads)
 	cancel()
 	s.leading.Store(0)
 	l.close()
 	s.leaderChanged.broadcast()
-	s.log.Info("leadership ends", zap.Uint64("term", term), zap.Error(err))
+	s.log.Info("Raft leadership ended", zap.Uint64("term", term), zap.Error(err))
 	s.watchTransfer(err)
 	if err != errLeadershipChanged && err != errSkipped && err != storage.ErrClosed {
 		s.pause(leads)
@@ -100,7 +100,7 @@ func (s *Store) watchTransfer(err error) {
 		s.transferring = time.Now()
 	}
 	if hung := time.Since(s.transferring); hung > 5*s.o.timeouts().election {
-		s.fail(errors.New("storage: a transfer of leadership hangs; the process must start again"))
+		s.fail(errors.New("storage: Raft leadership transfer is stuck; the process must be restarted"))
 	}
 }
 

@@ -64,7 +64,7 @@ var (
 )
 
 // errGap rejects an operation that would leave a gap in the log.
-var errGap = errors.New("storage: an entry would leave a gap in the log")
+var errGap = errors.New("storage: entry would leave a gap in the Raft log")
 
 func logKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{logPrefix}, index) }
 
@@ -103,7 +103,7 @@ func (l *logStore) verify(index uint64) error {
 	for ok := it.First(); ok && err == nil; ok = it.Next() {
 		got := binary.BigEndian.Uint64(it.Key()[1:])
 		if got != want {
-			err = fmt.Errorf("%w: log entry %d is missing", ErrDamaged, want)
+			err = fmt.Errorf("%w: Raft log entry %d is missing", ErrDamaged, want)
 			break
 		}
 		var entry raft.Log
@@ -146,7 +146,7 @@ func (l *logStore) GetLog(index uint64, entry *raft.Log) error {
 		err = errors.Join(decodeRecord(index, v, entry), closer.Close())
 	}
 	if err != nil {
-		err = fmt.Errorf("storage: log entry %d: %w", index, err)
+		err = fmt.Errorf("storage: Raft log entry %d: %w", index, err)
 		l.fail(err)
 	}
 	return err
@@ -169,7 +169,8 @@ func (l *logStore) StoreLogs(entries []*raft.Log) error {
 	l.pace()
 	err := l.store(entries)
 	if err != nil && replacing {
-		l.fail(fmt.Errorf("storage: replacing the end of the log: %w", err)) // raft would keep the removed entries for its end
+		l.fail(fmt.Errorf("storage: failed to replace the end of the Raft log: %w",
+			err)) // raft would keep the removed entries for its end
 	}
 	return err
 }
@@ -231,12 +232,12 @@ func (l *logStore) follows(entries []*raft.Log) error {
 	next := l.last + 1
 	if l.last == 0 {
 		if next = entries[0].Index; next > l.applied()+1 {
-			return fmt.Errorf("%w: %d after the state's %d", errGap, next, l.applied())
+			return fmt.Errorf("%w: got index %d, but the last applied index is %d", errGap, next, l.applied())
 		}
 	}
 	for _, e := range entries {
 		if e.Index != next {
-			return fmt.Errorf("%w: %d instead of %d", errGap, e.Index, next)
+			return fmt.Errorf("%w: got index %d, expected %d", errGap, e.Index, next)
 		}
 		next++
 	}
@@ -264,11 +265,11 @@ func (l *logStore) DeleteRange(from, to uint64) error {
 		return nil
 	}
 	if from > l.first && to < l.last {
-		return fmt.Errorf("%w: cutting %d–%d out of %d–%d", errGap, from, to, l.first, l.last)
+		return fmt.Errorf("%w: can't delete entries %d–%d from the middle of %d–%d", errGap, from, to, l.first, l.last)
 	}
 	if from > l.first && from <= l.applied() {
-		l.diverge("it has applied entry %d, and the leader has another one in its place", from)
-		return fmt.Errorf("storage: entry %d is applied, and can't be replaced", from)
+		l.diverge("this member has applied Raft entry %d, but the leader has a different entry at that index", from)
+		return fmt.Errorf("storage: Raft entry %d is already applied and can't be replaced", from)
 	}
 	overruled := to == l.last && from > l.flushed()
 	if overruled && l.full() {
@@ -311,7 +312,7 @@ func (l *logStore) commit(b *pebble.Batch) error {
 	err := b.Commit(pebble.Sync)
 	l.busy.Store(0)
 	if err != nil {
-		l.fail(fmt.Errorf("storage: writing the log: %w", err))
+		l.fail(fmt.Errorf("storage: failed to write the Raft log: %w", err))
 		return err
 	}
 	return b.Close()
@@ -348,11 +349,11 @@ func recordSum(index uint64, b []byte) uint32 {
 
 func decodeRecord(index uint64, b []byte, e *raft.Log) error {
 	if len(b) < recordHeader || binary.BigEndian.Uint32(b) != recordSum(index, b) {
-		return fmt.Errorf("%w: log entry %d has a wrong checksum", ErrDamaged, index)
+		return fmt.Errorf("%w: checksum mismatch in Raft log entry %d", ErrDamaged, index)
 	}
 	n := int(binary.BigEndian.Uint32(b[21:]))
 	if recordHeader+n > len(b) {
-		return fmt.Errorf("%w: log entry %d has a wrong length", ErrDamaged, index)
+		return fmt.Errorf("%w: Raft log entry %d has an invalid length", ErrDamaged, index)
 	}
 	*e = raft.Log{Index: index, Term: binary.BigEndian.Uint64(b[4:]), Type: raft.LogType(b[20])}
 	if at := int64(binary.BigEndian.Uint64(b[12:])); at != 0 {

@@ -72,7 +72,7 @@ func (s *Store) Transfer(ctx context.Context, id string) error {
 	voters = slices.DeleteFunc(voters, func(v raft.Server) bool { return followers[string(v.ID)].Lag > maxRound })
 	to, ok := s.firstToRespond(ctx, term, voters)
 	if !ok {
-		return fault.New(fault.Unavailable, "No voter that could take over the leadership answered.").With("service", "quorum").After(time.Second)
+		return fault.New(fault.Unavailable, "Failed to transfer leadership: no eligible voter responded.").With("service", "quorum").After(time.Second)
 	}
 	return s.change(ctx, func() raft.Future { return s.raft.LeadershipTransferToServer(to.ID, to.Address) })
 }
@@ -110,7 +110,7 @@ func (s *Store) updateAddress() {
 	for _, server := range s.servers() {
 		if server.ID == raft.ServerID(s.o.ServerID) && server.Address != want {
 			if err := s.raft.AddVoter(server.ID, want, 0, time.Second).Error(); err != nil {
-				s.log.Warn("this server's new address could not be recorded", zap.Error(err))
+				s.log.Warn("failed to record this server's new Raft address", zap.Error(err))
 			}
 		}
 	}

@@ -91,24 +91,24 @@ func (s *Store) address() string {
 
 func (s *Store) openLog() error {
 	if err := s.dir.checkEngineFiles(s.dir.log()); err != nil {
-		return fmt.Errorf("the log: %w", err)
+		return fmt.Errorf("the Raft log: %w", err)
 	}
 	newest, err := s.dir.newestWAL(s.dir.log()) // before the engine creates a new one
 	if err != nil {
-		return fmt.Errorf("the log: %w", err)
+		return fmt.Errorf("the Raft log: %w", err)
 	}
 	db, err := pebble.Open(s.dir.log(), s.engine("log"))
 	if err != nil {
-		return s.dir.unopened("the log", s.dir.log(), err)
+		return s.dir.unopened("the Raft log", s.dir.log(), err)
 	}
 	s.logDB = db
 	tail, seen, err := openTail(s.disk, s.dir.path("log", tailName))
 	if err != nil {
-		return fmt.Errorf("the log: %w", err)
+		return fmt.Errorf("the Raft log: %w", err)
 	}
 	s.tail = tail
 	if s.logs, err = openLog(db, tail, s.fail); err != nil {
-		return damaged("the log", err)
+		return damaged("the Raft log", err)
 	}
 	s.logs.seen, s.logs.newest = seen, newest
 	s.logs.applied = func() uint64 { return s.position.Load().index }
@@ -140,7 +140,7 @@ func (s *Store) reopen() error {
 			return err
 		}
 		if !ok {
-			return fmt.Errorf("%w: the folder %s is missing", ErrDamaged, folder)
+			return fmt.Errorf("%w: the directory %s is missing", ErrDamaged, folder)
 		}
 	}
 	cur, err := s.dir.readCurrent()
@@ -149,25 +149,25 @@ func (s *Store) reopen() error {
 	}
 	path := s.dir.path("st", cur.name)
 	if ok, err := s.dir.has(path); err != nil || !ok {
-		return errors.Join(err, fmt.Errorf("%w: the state st/%s, which CURRENT names, is missing", ErrDamaged, cur.name))
+		return errors.Join(err, fmt.Errorf("%w: CURRENT points to the state directory st/%s, which is missing", ErrDamaged, cur.name))
 	}
 	if err := s.dir.checkEngineFiles(path); err != nil {
-		return fmt.Errorf("the state: %w", err)
+		return fmt.Errorf("the state database: %w", err)
 	}
 	readBy := fmt.Sprintf("log/%s and st/%s/%s", s.dir.manifest(s.dir.log()), cur.name, s.dir.manifest(path)) // before they create new ones
 	po := s.engine("state")
 	po.ErrorIfNotExists = true
 	db, err := pebble.Open(path, po)
 	if err != nil {
-		return s.dir.unopened("the state", path, err)
+		return s.dir.unopened("the state database", path, err)
 	}
 	s.cur = newState(db, path)
 	if err := checkIdentity(db, s.o.ClusterID); err != nil {
-		return damaged("the state", err)
+		return damaged("the state database", err)
 	}
 	m, conf, err := readMeta(db)
 	if err != nil {
-		return damaged("the state", err)
+		return damaged("the state database", err)
 	}
 	s.fsm.m, s.fsm.conf = m, conf
 	s.setPosition(m)
@@ -183,9 +183,9 @@ func (s *Store) reopen() error {
 	}
 	if string(owner) != s.owner() {
 		if len(owner) == 0 {
-			return misfit(fmt.Errorf("%w: the log has no owner", ErrLogLost), readBy)
+			return misfit(fmt.Errorf("%w: the Raft log has no owner record", ErrLogLost), readBy)
 		}
-		return fmt.Errorf("storage: the log is of %q, not of %q", owner, s.owner())
+		return fmt.Errorf("storage: the Raft log belongs to %q, expected %q", owner, s.owner())
 	}
 	if err := s.reconcile(m, cur.installed); err != nil {
 		return misfit(err, readBy)
@@ -232,7 +232,7 @@ func misfit(err error, readBy string) error {
 	if !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrLogLost) {
 		return err
 	}
-	return fmt.Errorf("%w (read by %s, of which one may have lost its end)", err, readBy)
+	return fmt.Errorf("%w (one of the manifests %s may be truncated)", err, readBy)
 }
 
 // reconcile compares the log with the state's own record of the last entry it has applied.
@@ -243,12 +243,12 @@ func (s *Store) reconcile(m meta, installed uint64) error {
 		return errShortened(l)
 	case l.last < m.index:
 		if m.index > installed {
-			return fmt.Errorf("%w: it ends at entry %d, the state holds %d", ErrLogLost, l.last, m.index)
+			return fmt.Errorf("%w: the log ends at entry %d, but the state is at entry %d", ErrLogLost, l.last, m.index)
 		}
 		// A snapshot install was interrupted before raft emptied the log.
 		return l.DeleteRange(l.first, l.last)
 	case l.first > m.index+1:
-		return fmt.Errorf("%w: the log begins at entry %d, the state ends at %d", ErrDamaged, l.first, m.index)
+		return fmt.Errorf("%w: the Raft log begins at entry %d, but the state ends at entry %d", ErrDamaged, l.first, m.index)
 	case m.index > 0 && l.first <= m.index:
 		var entry raft.Log
 		if err := l.GetLog(m.index, &entry); err != nil {
@@ -258,7 +258,8 @@ func (s *Store) reconcile(m meta, installed uint64) error {
 			break
 		}
 		if m.index != installed {
-			return fmt.Errorf("%w: entry %d is of term %d in the log and of %d in the state", ErrDamaged, m.index, entry.Term, m.term)
+			return fmt.Errorf("%w: entry %d has term %d in the Raft log but term %d in the state",
+				ErrDamaged, m.index, entry.Term, m.term)
 		}
 		return l.DeleteRange(l.first, l.last)
 	}

@@ -137,7 +137,7 @@ func ended(err error) error {
 }
 
 func errQuorum(cause error) error {
-	return fault.New(fault.Unavailable, "No leader of the cluster answered in time; what was asked may or may not have happened.").
+	return fault.New(fault.Unavailable, "Timed out waiting for the cluster leader; the request may or may not have been applied.").
 		With("service", "quorum").After(time.Second).Because(cause)
 }
 

@@ -161,7 +161,7 @@ func (s *Store) snapshotLoop() {
 			err = s.truncate(2 * s.o.SnapshotBytes)
 		}
 		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && !s.stopped() {
-			s.log.Debug("no snapshot now", zap.Error(err))
+			s.log.Debug("Raft snapshot skipped", zap.Error(err))
 		}
 	}
 }
@@ -189,7 +189,7 @@ func (s *Store) watchDisk() {
 		}
 		for what, w := range writes {
 			if hung := w.check(); hung > pick(s.alone(), stallAlone, stall) {
-				s.fail(fmt.Errorf("storage: a write to the %s hangs since %d s", what, hung))
+				s.fail(fmt.Errorf("storage: a write to the %s has been blocked for %d s", what, hung))
 			}
 		}
 		if !s.disk.low.Load() || !s.queue.isOpen() || s.soleVoter() || time.Since(transferred) < transferRetry {
@@ -202,7 +202,7 @@ func (s *Store) watchDisk() {
 		transferred = time.Now()
 		ctx, cancel := context.WithTimeout(context.Background(), 2*s.o.timeouts().election)
 		if err := s.Transfer(ctx, to); err != nil {
-			s.log.Warn("the disk is nearly full, and leadership could not be transferred", zap.Error(err))
+			s.log.Warn("disk nearly full; failed to transfer leadership", zap.Error(err))
 		}
 		cancel()
 	}

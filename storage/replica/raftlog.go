@@ -82,13 +82,13 @@ func (w *raftLines) responds(names ...string) {
 		return slices.ContainsFunc(names, func(name string) bool { return name != "" && strings.Contains(key, name) })
 	})
 	if ended > 0 {
-		w.log.Info("a member of the log responds again", zap.String("server_id", names[0]), zap.Int("left_out", left))
+		w.log.Info("Raft member reachable again", zap.String("server_id", names[0]), zap.Int("left_out", left))
 	}
 }
 
 // led logs that there is a leader again if there were problems. Problems in a new term are logged anew.
 func (w *raftLines) led(leader string) {
 	if ended, left := w.repeats.Forget(func(string) bool { return true }); ended > 0 {
-		w.log.Info("the log has a leader", zap.String("server_id", leader), zap.Int("left_out", left))
+		w.log.Info("Raft leader elected", zap.String("server_id", leader), zap.Int("left_out", left))
 	}
 }

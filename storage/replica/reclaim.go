@@ -67,7 +67,7 @@ func (s *Store) reclaimLoop() {
 				return
 			}
 			if err := s.reclaim(r); err != nil {
-				s.log.Warn("compacting a deleted range failed", zap.Error(err))
+				s.log.Warn("failed to compact deleted range", zap.Error(err))
 			}
 		}
 	}

@@ -53,7 +53,7 @@ func (s *Store) BackupPatched(ctx context.Context, about []byte, patcher Patcher
 }
 
 // ErrBackup means that the input of Restore is not a complete backup.
-var ErrBackup = errors.New("the backup is damaged or cut short, or is none")
+var ErrBackup = errors.New("the file is damaged, truncated or not a backup")
 
 // unusable distinguishes a damaged backup from an error of the disk to which it is unpacked.
 func unusable(err error) error {

@@ -63,7 +63,7 @@ func (p snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	in := p.s.received
 	p.s.installMu.Unlock()
 	if in == nil || in.id != id {
-		return nil, nil, fmt.Errorf("storage: no snapshot %q", id)
+		return nil, nil, fmt.Errorf("storage: snapshot %q not found", id)
 	}
 	return &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, ID: id, Index: in.index, Term: in.term, Size: 1}, in, nil
 }
@@ -77,7 +77,7 @@ type localSnapshot struct {
 }
 
 // errReplaced aborts a local snapshot of a state that is no longer the current one.
-var errReplaced = errors.New("storage: the state was replaced meanwhile")
+var errReplaced = errors.New("storage: the state database was replaced concurrently")
 
 // Persist implements raft.FSMSnapshot. It only flushes the state. When Persist returns, raft records this snapshot as its
 // latest, even if it has installed a newer one in the meantime. It would then assume an index far behind its state, with an
@@ -140,7 +140,7 @@ func (s *Store) openCheckpoint(about []byte, patcher Patcher) (*raft.SnapshotMet
 	}
 	out.end = append(out.end, func() {
 		if err := s.disk.RemoveAll(dir); err != nil {
-			s.log.Warn("removing a sent checkpoint failed", zap.Error(err))
+			s.log.Warn("failed to remove checkpoint after sending it", zap.Error(err))
 		}
 	})
 	return at.describe(flushedID, out.size), out, nil
@@ -173,7 +173,7 @@ func (s *Store) checkpoint(dir string) (at flushed, _ string, err error) {
 }
 
 // errOlder rejects a received state that does not replace this member's whole log.
-var errOlder = errors.New("storage: this member's log goes beyond the state that was sent")
+var errOlder = errors.New("storage: this member's Raft log is ahead of the received snapshot")
 
 // outdated reports whether a received state, which ends with the entry index of term, must not replace this member's. Raft only
 // compares the leader's term, so it would accept one that the network delivers late, and lose what was acknowledged since. It
@@ -294,7 +294,8 @@ func (s *Store) install(f *fsm, in *installed) error {
 		err = checkIdentity(db, s.o.ClusterID)
 	}
 	if err == nil && (m.index != in.index || m.term != in.term) {
-		err = fmt.Errorf("storage: the snapshot holds entry %d of term %d instead of %d of %d", m.index, m.term, in.index, in.term)
+		err = fmt.Errorf("storage: the snapshot is at entry %d, term %d; expected entry %d, term %d",
+			m.index, m.term, in.index, in.term)
 	}
 	if err == nil {
 		err = s.dir.writeCurrent(current{name: s.disk.PathBase(in.dir), installed: m.index})
@@ -313,12 +314,12 @@ func (s *Store) install(f *fsm, in *installed) error {
 	s.received = nil
 	s.installMu.Unlock()
 	s.stateReplaced(m)
-	s.log.Info("state installed from the leader", zap.Uint64("index", m.index))
+	s.log.Info("installed snapshot from leader", zap.Uint64("index", m.index))
 	old.release()
 	s.background.Go(func() {
 		<-old.done
 		if err := errors.Join(old.err, s.disk.RemoveAll(old.dir)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			s.log.Warn("removing a replaced state failed", zap.Error(err))
+			s.log.Warn("failed to remove old state directory", zap.Error(err))
 		}
 	})
 	return nil

@@ -41,7 +41,7 @@ func (l *logStore) Get(key []byte) ([]byte, error) {
 		return nil, errNotFound
 	}
 	if len(v) < 4 || binary.BigEndian.Uint32(v) != stableSum(key, v[4:]) {
-		return nil, fmt.Errorf("%w: the log's value %q has a wrong checksum", ErrDamaged, key)
+		return nil, fmt.Errorf("%w: checksum mismatch in Raft metadata %q", ErrDamaged, key)
 	}
 	return v[4:], nil
 }
@@ -58,7 +58,7 @@ func (l *logStore) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(v) != 8 {
-		return 0, fmt.Errorf("%w: the log's value %q has %d bytes", ErrDamaged, key, len(v))
+		return 0, fmt.Errorf("%w: Raft metadata %q has an invalid length of %d bytes", ErrDamaged, key, len(v))
 	}
 	return binary.BigEndian.Uint64(v), nil
 }
@@ -85,7 +85,7 @@ func (l *logStore) committed() (uint64, error) {
 	}
 	defer closer.Close()
 	if len(v) != 12 || crc32.Checksum(v[4:], castagnoli) != binary.BigEndian.Uint32(v) {
-		return 0, fmt.Errorf("%w: the record of what is committed", ErrDamaged)
+		return 0, fmt.Errorf("%w: invalid Raft commit record", ErrDamaged)
 	}
 	return binary.BigEndian.Uint64(v[4:]), nil
 }

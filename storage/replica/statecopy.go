@@ -99,15 +99,15 @@ func (t trackedTransport) InstallSnapshot(
 		err = t.networkTransport.InstallSnapshot(id, target, req, resp, c)
 	}
 	if err != nil || !resp.Success {
-		c.abort(cmp.Or(err, errors.New("the member has refused the copy")))
+		c.abort(cmp.Or(err, errors.New("the member rejected the snapshot")))
 		t.update(id, req.Term, func(f *follower, _ uint64) { f.match, f.catchingUp = 0, false })
 		return err
 	}
 	t.update(id, req.Term, func(f *follower, _ uint64) {
 		f.copy, f.catchingUp, f.failing = nil, true, time.Time{}
 	})
-	c.abort(errors.New("the term has changed")) // the record of a later term may still refer to c
-	t.s.log.Info("state sent to a member", zap.String("server_id", string(id)), zap.Int64("bytes", req.Size))
+	c.abort(errors.New("the Raft term has changed")) // the record of a later term may still refer to c
+	t.s.log.Info("sent snapshot to member", zap.String("server_id", string(id)), zap.Int64("bytes", req.Size))
 	return nil
 }
 

@@ -309,7 +309,7 @@ func checkIdentity(db *pebble.DB, clusterID string) error {
 		return err
 	}
 	if want := identity(clusterID); string(got) != want {
-		return fmt.Errorf("storage: the state is of %q, not of %q: it belongs to another cluster or version", got, want)
+		return fmt.Errorf("storage: the state belongs to another cluster or version: got %q, expected %q", got, want)
 	}
 	return nil
 }

@@ -59,6 +59,7 @@ func (t *tail) close() error { return t.f.Close() }
 
 // errShortened returns the error for a log that ends before its last acknowledged entry.
 func errShortened(l *logStore) error {
-	return fmt.Errorf("%w: the last record of %s can't be read: the log ends at entry %d, and had %d (once log/%s is removed it's taken as it is)",
+	return fmt.Errorf("%w: failed to read the last record of %s: the log ends at entry %d, but previously reached %d "+
+		"(remove log/%s to accept the shortened log)",
 		ErrLogLost, l.newest, l.last, l.seen, tailName)
 }

@@ -101,7 +101,8 @@ func (d directory) manifest(dir string) string {
 // still refers to no longer exist.
 func (d directory) unopened(what, dir string, err error) error {
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w: %s: %s names tables that are not there; either they or its end are lost: %w", ErrDamaged, what, d.manifest(dir), err)
+		return fmt.Errorf("%w: %s: %s refers to missing tables; the tables were lost or the manifest is truncated: %w",
+			ErrDamaged, what, d.manifest(dir), err)
 	}
 	return damaged(what, err)
 }
@@ -116,7 +117,7 @@ func (d directory) checkRecords(dir, name string, j recordFormat) error {
 		return err
 	}
 	if at, ok := j.check(b); !ok {
-		return fmt.Errorf("%w: %s can't be read at byte %d, but goes on behind it", ErrDamaged, name, at)
+		return fmt.Errorf("%w: %s has an unreadable record at byte %d, followed by more data", ErrDamaged, name, at)
 	}
 	return nil
 }

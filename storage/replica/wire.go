@@ -20,7 +20,7 @@ const (
 	outcomeRetry  = 2
 )
 
-var errBatch = errors.New("storage: a forwarded batch can't be read")
+var errBatch = errors.New("storage: failed to decode a forwarded batch")
 
 func appendBytes[T string | []byte](b []byte, v T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(v))), v...)

@@ -26,9 +26,9 @@ type leadership struct {
 
 var (
 	// errLeadershipChanged ends a leadership after a change, even if this node has become the leader again.
-	errLeadershipChanged = errors.New("storage: the leadership is over")
+	errLeadershipChanged = errors.New("storage: Raft leadership lost")
 	// errSkipped means that every replica skipped the entry, because it had been evaluated on an outdated state.
-	errSkipped = errors.New("storage: the entry was skipped")
+	errSkipped = errors.New("storage: the Raft entry was skipped")
 )
 
 // run evaluates and proposes groups until this node loses leadership, the store stops, or an entry fails.

@@ -70,7 +70,7 @@ func (p *cutProof) look(r Record, check Check) {
 	}
 	if check == nil {
 		check = func([]byte, json.RawMessage, time.Time) (string, error) {
-			return "", fmt.Errorf("nobody can check signatures here")
+			return "", fmt.Errorf("no signature verifier is configured")
 		}
 	}
 	if p.cut.SignedBy, p.wrong = check(statement(r.TenantID, p.cut.Head), d.Signature, r.Time); p.wrong == nil {
@@ -81,9 +81,10 @@ func (p *cutProof) look(r Record, check Check) {
 // missing says why the chain isn't complete.
 func (p *cutProof) missing() string {
 	if p.wrong != nil {
-		return fmt.Sprintf("it is missing, and the signature that allows the records up to %d to be deleted doesn't count: %v", p.cut.Sequence, p.wrong)
+		return fmt.Sprintf("the record is missing, and the signature that authorises deleting records up to %d could not "+
+			"be verified: %v", p.cut.Sequence, p.wrong)
 	}
-	return fmt.Sprintf("it is missing; record %d stands in its place", p.cut.Sequence+1)
+	return fmt.Sprintf("the record is missing; found record %d instead", p.cut.Sequence+1)
 }
 
 type cutArgs struct {

@@ -256,7 +256,7 @@ func (d *Denials) run() {
 		if d.ctx.Err() != nil {
 			return
 		}
-		d.log.Warn("refusals could not be written to the audit log yet", zap.Error(err))
+		d.log.Warn("failed to write denied requests to the audit log; will retry", zap.Error(err))
 		pause = min(2*pause, 30*time.Second)
 		retry.Signal(d.first)
 	}
@@ -320,6 +320,6 @@ func (d *Denials) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeWithin)
 	defer cancel()
 	if err := d.flush(ctx); err != nil {
-		d.log.Error("refusals were lost: they could not be written to the audit log", zap.Error(err))
+		d.log.Error("failed to write denied requests to the audit log; the records are lost", zap.Error(err))
 	}
 }

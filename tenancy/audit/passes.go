@@ -85,7 +85,7 @@ func (p *Passes) run(ctx context.Context) {
 			return
 		}
 		if err := p.flush(ctx, 10*time.Second); err != nil && ctx.Err() == nil {
-			p.log.Warn("policy decisions could not be written to the audit log yet", zap.Error(err))
+			p.log.Warn("failed to write policy decisions to the audit log; will retry", zap.Error(err))
 			retry.Signal(p.first)
 		}
 	}
@@ -142,6 +142,6 @@ func (p *Passes) Close() {
 	p.cancel()
 	<-p.done
 	if err := p.flush(context.Background(), time.Second); err != nil {
-		p.log.Warn("the last policy decisions could not be written to the audit log", zap.Error(err))
+		p.log.Warn("failed to write remaining policy decisions to the audit log", zap.Error(err))
 	}
 }

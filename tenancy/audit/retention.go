@@ -119,7 +119,7 @@ func (r *Retention) Get(ctx context.Context, read storage.Read, tenantID string)
 // Put changes how long a chain is kept. The caller must check that the request comes from a platform admin.
 func (r *Retention) Put(ctx context.Context, by tenancy.Actor, tenantID string, ms *int64) (p Period, index uint64, err error) {
 	if ms != nil {
-		if err := tenancy.CheckRetention("audit_retention.retention_ms", "Audit records", *ms); err != nil {
+		if err := tenancy.CheckRetention("audit_retention.retention_ms", "audit records", *ms); err != nil {
 			return p, 0, err
 		}
 		if chainName(tenantID) == tenancy.PlatformName {
@@ -143,7 +143,9 @@ func (r *Retention) unambiguous(ctx context.Context) error {
 			return nil
 		}
 		if err == nil {
-			err = fault.New(fault.Conflict, "A tenant is called platform here, like the platform's own audit log. The records of both are kept for ever while it exists.")
+			err = fault.New(fault.Conflict,
+				"A tenant named \"platform\" conflicts with the platform's audit log. Audit records of both are kept indefinitely "+
+					"while this tenant exists.")
 		}
 		return err
 	})

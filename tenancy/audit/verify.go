@@ -91,22 +91,22 @@ func (c *chain) add(r Record) error {
 	}
 	switch {
 	case r.TenantID != c.tenantID:
-		return broken("its tenant is %q", r.TenantID)
+		return broken("the record belongs to a different tenant, %q", r.TenantID)
 	case r.Sequence <= c.last.Sequence:
-		return broken("record %d stands in its place, a second time or out of order", r.Sequence)
+		return broken("found record %d instead, which is duplicated or out of order", r.Sequence)
 	case r.Sequence > c.last.Sequence+1:
-		return broken("it is missing; record %d stands in its place", r.Sequence)
+		return broken("the record is missing; found record %d instead", r.Sequence)
 	}
 	hash, auditID, err := tenancy.AuditSum(r)
 	switch {
 	case err != nil:
-		return broken("it can't be hashed: %v", err)
+		return broken("failed to hash the record: %v", err)
 	case r.PrevHash != c.last.Hash:
-		return broken("it doesn't follow the record before it: one of the two was changed")
+		return broken("prev_hash does not match the previous record; one of the two records was modified")
 	case r.Hash != hash:
-		return broken("its content isn't what its hash says")
+		return broken("the record's content does not match its hash")
 	case r.ID != auditID:
-		return broken("its id isn't the one of its content")
+		return broken("the record's id does not match its content")
 	}
 	c.last = Head{Sequence: r.Sequence, Hash: r.Hash}
 	return nil
@@ -116,11 +116,14 @@ func (c *chain) add(r Record) error {
 func (c *chain) endsWith(head Head) error {
 	switch {
 	case head.Sequence > c.last.Sequence:
-		return &BrokenError{TenantID: c.tenantID, Sequence: c.last.Sequence + 1, Reason: fmt.Sprintf("it is missing; the chain goes on to record %d", head.Sequence)}
+		return &BrokenError{TenantID: c.tenantID, Sequence: c.last.Sequence + 1, Reason: fmt.Sprintf("the record is missing; the chain should continue to record %d",
+			head.Sequence)}
 	case head.Sequence < c.last.Sequence:
-		return &BrokenError{TenantID: c.tenantID, Sequence: head.Sequence + 1, Reason: "the chain ends before it"}
+		return &BrokenError{TenantID: c.tenantID, Sequence: head.Sequence + 1, Reason: "the record is past the expected " +
+			"end of the chain"}
 	case head.Hash != c.last.Hash:
-		return &BrokenError{TenantID: c.tenantID, Sequence: c.last.Sequence, Reason: "its hash isn't the one that the chain ends with"}
+		return &BrokenError{TenantID: c.tenantID, Sequence: c.last.Sequence, Reason: "the record's hash does not match the " +
+			"chain's final hash"}
 	}
 	return nil
 }
@@ -163,7 +166,7 @@ func parseLine(raw []byte) (rec Record, err error) {
 		return rec, err
 	}
 	if written := rec.Time.UTC().Format(time.RFC3339Nano); !bytes.Contains(raw, []byte(`"`+written+`"`)) {
-		return rec, fmt.Errorf("its time isn't written as %s", written)
+		return rec, fmt.Errorf("the record's time must be written as %s", written)
 	}
 	return rec, nil
 }
@@ -174,7 +177,7 @@ const members = " audit_id sequence time tenant_id principal action resource out
 // onlyOnce reads one value and checks that no object in it has duplicate members, and that the outermost one has only a record's.
 func onlyOnce(dec *json.Decoder, depth int) error {
 	if depth > 64 {
-		return errors.New("it is nested too deeply")
+		return errors.New("the record is nested too deeply")
 	}
 	token, err := dec.Token()
 	if err != nil {
@@ -183,7 +186,7 @@ func onlyOnce(dec *json.Decoder, depth int) error {
 	open, ok := token.(json.Delim)
 	if !ok {
 		if depth == 0 {
-			return errors.New("it isn't an object")
+			return errors.New("the record must be a JSON object")
 		}
 		return nil
 	}
@@ -196,10 +199,10 @@ func onlyOnce(dec *json.Decoder, depth int) error {
 			}
 			member := name.(string) // a JSON object's names are strings
 			if seen[member] {
-				return fmt.Errorf("the member %q stands there twice", member)
+				return fmt.Errorf("duplicate field %q", member)
 			}
 			if depth == 0 && !strings.Contains(members, " "+member+" ") {
-				return fmt.Errorf("a record has no member %q", member)
+				return fmt.Errorf("unknown field %q in audit record", member)
 			}
 			seen[member] = true
 		}

@@ -17,12 +17,12 @@ type claims map[string]any
 // parseClaims decodes the content of a token. A name that appears twice is an error, since readers disagree on which one counts.
 func parseClaims(payload []byte) (c claims, err error) {
 	if !strictjson.Valid(payload) {
-		return nil, errors.New("its claims are no valid JSON")
+		return nil, errors.New("the token's claims are not valid JSON")
 	}
 	d := json.NewDecoder(bytes.NewReader(payload))
 	d.UseNumber()
 	if err := d.Decode(&c); err != nil || c == nil {
-		return nil, errors.New("its claims are no JSON object")
+		return nil, errors.New("the token's claims are not a JSON object")
 	}
 	return c, nil
 }

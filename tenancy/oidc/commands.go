@@ -59,7 +59,7 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error)
 			continue
 		}
 		if _, err := tenancy.GetTenant(tx, r.TenantID); fault.Is(err, fault.NotFound) {
-			return done, fault.Invalid(fmt.Sprintf("issuer.rules[%d].tenant_id", n), "There is no tenant %.128s.", r.TenantID)
+			return done, fault.Invalid(fmt.Sprintf("issuer.rules[%d].tenant_id", n), "Tenant %.128s not found.", r.TenantID)
 		} else if err != nil {
 			return done, err
 		}

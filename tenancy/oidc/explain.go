@@ -56,7 +56,7 @@ func (s *Issuers) Explain(ctx context.Context, token string) *Explanation {
 			e.Reason, e.Warnings = strings.Join(e.Warnings, " "), nil
 		}
 		if cause := errors.Unwrap(err); cause != nil && cause != tenancy.ErrTokenExpired && fault.Is(err, fault.Unauthorized) {
-			e.Reason = "The token isn't valid here: " + cause.Error() + "."
+			e.Reason = "Invalid token: " + cause.Error() + "."
 		}
 		return e
 	}
@@ -73,6 +73,6 @@ func (s *Issuers) Explain(ctx context.Context, token string) *Explanation {
 		}
 		return e
 	}
-	e.Reason = "None of the issuer's rules fits the token."
+	e.Reason = "None of the issuer's rules matches the token."
 	return e
 }

@@ -63,10 +63,10 @@ type Login struct {
 
 func (l *Login) validate(audiences []string) error {
 	if !slices.Contains(audiences, l.ClientID) {
-		return fault.Invalid("issuer.login.client_id", "The client id has to be one of the audiences, since it is that of the tokens that people get.")
+		return fault.Invalid("issuer.login.client_id", "login.client_id must be listed in audiences.")
 	}
 	if len(l.Scopes) > maxScopes || slices.ContainsFunc(l.Scopes, func(s string) bool { return s == "" || len(s) > maxText || strings.ContainsAny(s, " \t\r\n") }) {
-		return fault.Invalid("issuer.login.scopes", "There are up to %d scopes, each of them one word.", maxScopes)
+		return fault.Invalid("issuer.login.scopes", "login.scopes must contain at most %d scopes, each a single word.", maxScopes)
 	}
 	if l.ConsoleURL != "" {
 		return checkConsole(l.ConsoleURL)
@@ -79,7 +79,7 @@ func checkConsole(text string) error {
 	const field = "issuer.login.console_url"
 	u, err := url.Parse(text)
 	if err != nil || strings.Trim(u.Path, "/") != "" {
-		return fault.Invalid(field, "This is the address of the console without its path, such as https://agentos.example.com.")
+		return fault.Invalid(field, "console_url must be the console's URL without a path, such as https://agentos.example.com.")
 	}
 	return checkURL(field, text)
 }
@@ -87,7 +87,7 @@ func checkConsole(text string) error {
 // validate checks an issuer that by puts, and restricts the policy contexts of its rules to by's.
 func (i *Issuer) validate(by *tenancy.Auth) error {
 	if !validID.MatchString(i.ID) {
-		return fault.Invalid("issuer_id", "An issuer's id has 1 to 32 of the characters a-z 0-9 - and begins with a letter or a digit.")
+		return fault.Invalid("issuer_id", "issuer_id must be 1 to 32 characters of [a-z0-9-], and begin with a letter or a digit.")
 	}
 	if err := checkURL("issuer.url", i.URL); err != nil {
 		return err
@@ -98,7 +98,7 @@ func (i *Issuer) validate(by *tenancy.Auth) error {
 		}
 	}
 	if len(i.Audiences) == 0 || len(i.Audiences) > maxAudiences || slices.ContainsFunc(i.Audiences, func(a string) bool { return a == "" || len(a) > maxText }) {
-		return fault.Invalid("issuer.audiences", "An issuer has 1 to %d audiences: without one, tokens for other programs would count here.", maxAudiences)
+		return fault.Invalid("issuer.audiences", "audiences must contain 1 to %d non-empty entries.", maxAudiences)
 	}
 	if i.Login != nil {
 		if err := i.Login.validate(i.Audiences); err != nil {
@@ -106,19 +106,19 @@ func (i *Issuer) validate(by *tenancy.Auth) error {
 		}
 	}
 	if i.TokenFile != "" && !filepath.IsAbs(i.TokenFile) {
-		return fault.Invalid("issuer.token_file", "token_file is the absolute path of a file that every node can read.")
+		return fault.Invalid("issuer.token_file", "token_file must be the absolute path of a file that every node can read.")
 	}
 	if _, err := i.authorities(); err != nil {
 		return err
 	}
 	if len(i.Rules) == 0 || len(i.Rules) > maxRules {
-		return fault.Invalid("issuer.rules", "An issuer has 1 to %d rules: without one, its tokens may do nothing.", maxRules)
+		return fault.Invalid("issuer.rules", "An issuer must have 1 to %d rules.", maxRules)
 	}
 	for n := range i.Rules {
 		r := &i.Rules[n]
 		err := r.validate(by)
 		if err == nil && slices.ContainsFunc(i.Rules[:n], func(other Rule) bool { return other.Name == r.Name }) {
-			err = fault.Invalid("name", "Two rules have this name.")
+			err = fault.Invalid("name", "Rule names must be unique.")
 		}
 		if fault.Is(err, fault.InvalidRequest) {
 			return strictjson.Within(fmt.Sprintf("issuer.rules[%d]", n), err)
@@ -135,13 +135,13 @@ func checkURL(field, text string) error {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || len(text) > maxText || u.Host == "" || u.Scheme != "https" && u.Scheme != "http":
-		return fault.Invalid(field, "This isn't a URL such as https://login.example.com.")
+		return fault.Invalid(field, "The URL must be a valid absolute URL, such as https://login.example.com.")
 	case !safehttp.ValidPort(u):
-		return fault.Invalid(field, "The URL's port is larger than 65535.")
+		return fault.Invalid(field, "The URL's port must be at most 65535.")
 	case u.Scheme == "http" && !netscope.IsLoopback(u.Hostname()):
-		return fault.Invalid(field, "The URL has to begin with https://, unless it leads to this machine itself.")
+		return fault.Invalid(field, "The URL must begin with https://, unless its host is a loopback address.")
 	case u.User != nil || u.Fragment != "" || u.RawQuery != "":
-		return fault.Invalid(field, "The URL has a user, a query or a part after #; leave that out.")
+		return fault.Invalid(field, "The URL must not contain a user name, a query or a fragment (#).")
 	}
 	return nil
 }
@@ -161,7 +161,8 @@ func (i *Issuer) authorities() (*x509.CertPool, error) {
 	}
 	roots := x509.NewCertPool()
 	if len(i.CACertificate) > maxCA || !roots.AppendCertsFromPEM([]byte(i.CACertificate)) {
-		return nil, fault.Invalid("issuer.ca_certificate", "This holds no certificate; it is PEM text of up to %d bytes that begins with -----BEGIN CERTIFICATE-----.", maxCA)
+		return nil, fault.Invalid("issuer.ca_certificate",
+			"ca_certificate must be a PEM certificate of at most %d bytes, beginning with -----BEGIN CERTIFICATE-----.", maxCA)
 	}
 	return roots, nil
 }

@@ -98,14 +98,14 @@ func (s *Issuers) use(stored cache.Records) {
 			next = append(next, o)
 		}
 		if err != nil {
-			s.o.Logger.Error("an issuer can't be used by this node", zap.String("issuer_id", name), zap.Error(err))
+			s.o.Logger.Error("failed to load OIDC issuer", zap.String("issuer_id", name), zap.Error(err))
 		}
 	}
 	next = slices.DeleteFunc(next, func(o *opened) bool { return o.keys == nil })
 	for _, o := range next {
 		if raw := stored[keptKeys+o.ID]; raw != nil {
 			if err := o.learn(raw); err != nil {
-				s.o.Logger.Error("the stored keys of an issuer can't be used", zap.String("issuer_id", o.ID), zap.Error(err))
+				s.o.Logger.Error("failed to load stored keys of OIDC issuer", zap.String("issuer_id", o.ID), zap.Error(err))
 			}
 		}
 	}
@@ -206,7 +206,8 @@ func (s *Issuers) Warnings(ctx context.Context, i *Issuer) (warnings []string) {
 	for _, o := range *s.current.Load() {
 		if o.ID != i.ID {
 			if o.URL == i.URL && slices.ContainsFunc(o.Audiences, func(a string) bool { return slices.Contains(i.Audiences, a) }) {
-				warnings = append(warnings, fmt.Sprintf("The issuer %s has the same URL and audience. If its keys are the same too, only the rules of %s count.", o.ID, min(o.ID, i.ID)))
+				warnings = append(warnings, fmt.Sprintf("The issuer %s has the same URL and audience. If both use the same "+
+					"signing keys, only the rules of %s apply.", o.ID, min(o.ID, i.ID)))
 			}
 			continue
 		}
@@ -234,11 +235,12 @@ func (o *opened) trouble() string {
 	if err == nil {
 		return ""
 	}
-	text := fmt.Sprintf("This node can't read the keys of the issuer %s: %v. It tries again every minute", o.ID, err)
+	text := fmt.Sprintf("This node can't read the keys of the issuer %s: %v. The node retries every minute", o.ID, err)
 	if until.IsZero() {
-		return text + ", and refuses the issuer's tokens until then."
+		return text + ", and rejects the issuer's tokens until it has the keys."
 	}
-	return fmt.Sprintf("%s. Those read at %s count until %s.", text, until.Add(-keptFor).UTC().Format(time.DateTime), until.UTC().Format(time.DateTime+" UTC"))
+	return fmt.Sprintf("%s. The keys cached at %s remain valid until %s.",
+		text, until.Add(-keptFor).UTC().Format(time.DateTime), until.UTC().Format(time.DateTime+" UTC"))
 }
 
 // Fetches returns how often this node has read issuers' keys, and how often that has failed.

@@ -97,7 +97,7 @@ func (o *opened) learn(stored []byte) error {
 	}
 	keys, err := parseKeys(k.Keys)
 	if err != nil {
-		return fmt.Errorf("oidc: kept keys: %w", err)
+		return fmt.Errorf("oidc: stored keys: %w", err)
 	}
 	o.keys.learn(keys, k.ReadAt)
 	return nil

@@ -59,7 +59,7 @@ func (k *keySet) follow(ctx context.Context) {
 		if keys, err := k.refresh(ctx); err != nil {
 			pause = pauseAfter(err)
 		} else if err := k.keep(ctx, keys); err != nil && ctx.Err() == nil {
-			k.log.Warn("storing an issuer's keys failed; nodes that start while it is down will lack them", zap.Error(err))
+			k.log.Warn("failed to store OIDC issuer keys; nodes that start during an issuer outage won't have them", zap.Error(err))
 			pause = askAgain
 		}
 		retry.Wait(ctx, k.wanted, pause)
@@ -103,7 +103,8 @@ func (k *keySet) refresh(ctx context.Context) (map[string]jose.JSONWebKey, error
 		k.count.answered.Add(1)
 	} else if ctx.Err() == nil {
 		k.count.failed.Add(1)
-		k.log.Warn("an issuer's keys can't be fetched; the cached keys stay valid for a week", zap.Int("keys", len(k.keys)), zap.Time("read_at", k.readAt), zap.Error(err))
+		k.log.Warn("failed to fetch OIDC issuer keys; cached keys stay valid for a week",
+			zap.Int("keys", len(k.keys)), zap.Time("read_at", k.readAt), zap.Error(err))
 	}
 	k.err = err
 	close(k.coming)
@@ -130,7 +131,7 @@ func (k *keySet) find(ctx context.Context, keyID string) (*jose.JSONWebKey, erro
 		select {
 		case <-coming:
 		case <-ctx.Done():
-			return nil, fault.New(fault.Timeout, "The token's issuer did not answer in time; try again.").Because(ctx.Err())
+			return nil, fault.New(fault.Timeout, "Timed out waiting for the token's issuer; retry the request.").Because(ctx.Err())
 		}
 		key, _, err = k.look(keyID, false)
 	}
@@ -159,7 +160,7 @@ func (k *keySet) look(keyID string, wait bool) (_ *jose.JSONWebKey, coming chan 
 	case !k.valid():
 		return nil, nil, fault.New(fault.Unavailable, "This node can't read the keys of the token's issuer; try again in a minute, or use an API key.").With("service", "issuer").After(askAgain).Because(k.err)
 	}
-	return nil, nil, errors.New("its issuer has no such key")
+	return nil, nil, errors.New("the token's signing key is not among the issuer's keys")
 }
 
 // first waits until the issuer has been asked once, or ctx ends.
@@ -182,5 +183,5 @@ func (k *keySet) state() (until time.Time, err error) {
 	if k.valid() {
 		return k.readAt.Add(keptFor), k.err
 	}
-	return time.Time{}, cmp.Or(k.err, errors.New("it hasn't answered yet"))
+	return time.Time{}, cmp.Or(k.err, errors.New("the issuer has not responded yet"))
 }

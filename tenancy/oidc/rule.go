@@ -39,30 +39,32 @@ type Rule struct {
 // validate checks a rule that by puts, and sets what was left out. Errors name the field within the rule.
 func (r *Rule) validate(by *tenancy.Auth) error {
 	if !id.Valid(r.Name) {
-		return fault.Invalid("name", "A rule's name has 1 to %d of the characters A-Z a-z 0-9 . _ -", id.MaxLen)
+		return fault.Invalid("name", "The rule name must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	if len(r.Claims) == 0 || len(r.Claims) > maxConditions {
-		return fault.Invalid("claims", `A rule names 1 to %d claims that a token must have; {"sub": ["*"]} stands for everybody whom the issuer knows.`, maxConditions)
+		return fault.Invalid("claims",
+			"A rule must list 1 to %d claims to match; use {\"sub\": [\"*\"]} to match all of the issuer's users.", maxConditions)
 	}
 	for name, values := range r.Claims {
 		if name == "" || len(name) > maxText || len(values) == 0 || len(values) > maxValues || slices.ContainsFunc(values, func(v string) bool { return v == "" || len(v) > maxText }) {
-			return fault.Invalid(fmt.Sprintf("claims.%.128s", name), `A claim has a list of 1 to %d values of which one must be there; "*" stands for any.`, maxValues)
+			return fault.Invalid(fmt.Sprintf("claims.%.128s", name),
+				"A claim must list 1 to %d accepted values; use \"*\" to accept any value.", maxValues)
 		}
 	}
 	switch {
 	case (r.TenantID == "") == (r.TenantClaim == ""):
-		return fault.Invalid("tenant_id", "A rule has either tenant_id, or tenant_claim with the name of the claim that holds it.")
+		return fault.Invalid("tenant_id", "A rule must set exactly one of tenant_id and tenant_claim.")
 	case r.TenantID != "" && !id.Valid(r.TenantID):
-		return fault.Invalid("tenant_id", "The tenant id isn't one.")
+		return fault.Invalid("tenant_id", "tenant_id must be a valid tenant id.")
 	case r.TenantClaim != "" && slices.Contains(r.Roles, tenancy.RolePlatformAdmin):
-		return fault.Invalid("tenant_claim", "A rule for platform admins names their tenant itself, with tenant_id.")
+		return fault.Invalid("tenant_claim", "A rule with the role platform_admin must use tenant_id, not tenant_claim.")
 	case len(r.TenantClaim) > maxText || len(r.PrincipalClaim) > maxText:
-		return fault.Invalid("principal_claim", "The name of a claim has up to %d bytes.", maxText)
+		return fault.Invalid("principal_claim", "A claim name must be at most %d bytes.", maxText)
 	}
 	r.PrincipalClaim = cmp.Or(r.PrincipalClaim, "sub")
 	r.PrincipalType = cmp.Or(r.PrincipalType, tenancy.User)
 	if r.PrincipalType != tenancy.User && r.PrincipalType != tenancy.Service {
-		return fault.Invalid("principal_type", "A principal type must be user or service.")
+		return fault.Invalid("principal_type", "principal_type must be user or service.")
 	}
 	return r.CheckGrant(by)
 }
@@ -73,12 +75,13 @@ func (r *Rule) mismatch(c claims) string {
 		have, wanted := c.texts(name), r.Claims[name]
 		if len(have) == 0 {
 			if _, elsewhere := c.at("/_claim_names/" + name).(string); elsewhere {
-				return fmt.Sprintf("The issuer left out the claim %s, because it would be too long; use a claim with fewer values, such as app roles.", name)
+				return fmt.Sprintf("The issuer omitted the claim %s because it is too long; use a claim with fewer values, such "+
+					"as app roles.", name)
 			}
 			return fmt.Sprintf("The token has no claim %s.", name)
 		}
 		if !slices.Contains(wanted, anyValue) && !slices.ContainsFunc(wanted, func(v string) bool { return slices.Contains(have, v) }) {
-			return fmt.Sprintf("The token's claim %s has none of the values that the rule names.", name)
+			return fmt.Sprintf("The token's claim %s matches none of the rule's values.", name)
 		}
 	}
 	return ""
@@ -89,12 +92,13 @@ func (r *Rule) auth(issuer string, c claims) (*tenancy.Auth, error) {
 	tenantID := r.TenantID
 	if r.TenantClaim != "" {
 		if tenantID = c.text(r.TenantClaim); !id.Valid(tenantID) {
-			return nil, forbidden("The token's claim %s holds no tenant's id, which the rule %s needs.", r.TenantClaim, r.Name)
+			return nil, forbidden("The token's claim %s must contain a valid tenant id, as required by the rule %s.",
+				r.TenantClaim, r.Name)
 		}
 	}
 	subject := c.text(r.PrincipalClaim)
 	if subject == "" {
-		return nil, forbidden("The token has no claim %s, by which the rule %s tells people apart.", r.PrincipalClaim, r.Name)
+		return nil, forbidden("The token has no claim %s, which the rule %s uses to identify the user.", r.PrincipalClaim, r.Name)
 	}
 	a := &tenancy.Auth{
 		TenantID: tenantID, HomeTenantID: tenantID, Scopes: r.Granted(), Roles: r.Roles, PolicyContext: r.PolicyContext,

@@ -110,7 +110,7 @@ type unread struct {
 func (u *unread) Error() string {
 	why := safehttp.Trouble(u.cause)
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(u.cause, &unknown) {
-		why += "; ca_certificate of the issuer can name it"
+		why += "; add the CA to the issuer's ca_certificate"
 	}
 	if f := fault.Of(u.cause); f.Code != fault.Internal {
 		why = strings.TrimSuffix(f.Message, ".")
@@ -133,7 +133,7 @@ func (s *source) get(ctx context.Context, address string) ([]byte, error) {
 		if s.issuer.TokenFile != "" {
 			token, err := textfile.ReadKey(s.issuer.TokenFile) // each time, because Kubernetes replaces it
 			if err != nil {
-				return nil, fmt.Errorf("token_file on this node: %w", err)
+				return nil, fmt.Errorf("failed to read token_file on this node: %w", err)
 			}
 			req.Header.Set("Authorization", "Bearer "+token)
 		}
@@ -145,10 +145,10 @@ func (s *source) get(ctx context.Context, address string) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	if wait := safehttp.RetryAfter(resp.Header); wait > 0 && resp.StatusCode != http.StatusOK {
-		return nil, fault.New(fault.Unavailable, "the issuer answers with status %d", resp.StatusCode).After(wait)
+		return nil, fault.New(fault.Unavailable, "the issuer returned status %d", resp.StatusCode).After(wait)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the issuer answers with status %d", resp.StatusCode)
+		return nil, fmt.Errorf("the issuer returned status %d", resp.StatusCode)
 	}
 	return io.ReadAll(resp.Body)
 }
@@ -174,10 +174,10 @@ func (s *source) isNamed(u *url.URL) bool {
 // parseDocument decodes the discovery document of the issuer with this URL.
 func parseDocument(raw []byte, issuer string) (d document, err error) {
 	if err := json.Unmarshal(raw, &d); err != nil {
-		return d, errors.New("it is no JSON object with issuer and jwks_uri")
+		return d, errors.New("the document must be a JSON object with issuer and jwks_uri")
 	}
 	if d.Issuer != issuer {
-		return d, fmt.Errorf("it belongs to the issuer %.256q; the URL has to be the same, letter by letter", d.Issuer)
+		return d, fmt.Errorf("the document is for the issuer %.256q; the configured URL must match exactly", d.Issuer)
 	}
 	if err := checkKeysURL("jwks_uri", d.KeysURL); err != nil {
 		return d, fmt.Errorf("jwks_uri: %w", err)
@@ -201,10 +201,10 @@ func parseKeys(raw []byte) (map[string]jose.JSONWebKey, error) {
 		} `json:"keys"`
 	}
 	if err := json.Unmarshal(raw, &set); err != nil {
-		return nil, errors.New("this is no set of keys")
+		return nil, errors.New("not a valid JSON Web Key Set")
 	}
 	if len(set.Keys) > maxKeys {
-		return nil, fmt.Errorf("the set has %d keys, more than %d", len(set.Keys), maxKeys)
+		return nil, fmt.Errorf("the key set has %d keys; the limit is %d", len(set.Keys), maxKeys)
 	}
 	keys, size := make(map[string]jose.JSONWebKey), 0
 	for _, one := range set.Keys {
@@ -225,10 +225,10 @@ func parseKeys(raw []byte) (map[string]jose.JSONWebKey, error) {
 		}
 	}
 	if size > maxKeySet {
-		return nil, fmt.Errorf("the set's keys take %d bytes, more than %d", size, maxKeySet)
+		return nil, fmt.Errorf("the key set is %d bytes; the limit is %d", size, maxKeySet)
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("the set has no key that verifies signatures")
+		return nil, errors.New("the key set has no signature verification key")
 	}
 	return keys, nil
 }

@@ -42,7 +42,8 @@ func (s *Issuers) Authenticate(ctx context.Context, token string) (*tenancy.Auth
 	}
 	r := v.rule()
 	if r == nil {
-		return nil, forbidden("The token is valid, but no rule of the issuer %s gives it any rights; ask the platform's operator.", v.issuer.ID)
+		return nil, forbidden("The token is valid, but matches no access rule of the issuer %s; contact the platform's operator.",
+			v.issuer.ID)
 	}
 	a, err := r.auth(v.issuer.ID, v.claims)
 	if err == nil {
@@ -87,7 +88,7 @@ func (s *Issuers) verify(ctx context.Context, token string) (*verified, error) {
 			return nil, err
 		}
 	}
-	err = errors.New("no issuer with this URL and audience is known here")
+	err = errors.New("no issuer is configured for the token's issuer URL and audience")
 	for _, o := range s.judges(c) {
 		var key *jose.JSONWebKey
 		if key, err = o.keys.find(ctx, signed.Signatures[0].Header.KeyID); err != nil {
@@ -122,11 +123,11 @@ func (i *Issuer) issued(c claims) bool {
 // parseToken decodes a token. Its claims prove nothing yet.
 func parseToken(token string) (*jose.JSONWebSignature, claims, error) {
 	if len(token) > maxToken {
-		return nil, nil, errors.New("it is too long")
+		return nil, nil, errors.New("the token is too long")
 	}
 	signed, err := jose.ParseSignedCompact(token, algorithms())
 	if err != nil {
-		return nil, nil, errors.New("it is no JWT that is signed with a key pair")
+		return nil, nil, errors.New("the token must be a JWT signed with an asymmetric algorithm")
 	}
 	c, err := parseClaims(signed.UnsafePayloadWithoutVerification())
 	return signed, c, err
@@ -136,13 +137,13 @@ func parseToken(token string) (*jose.JSONWebSignature, claims, error) {
 func checkSignature(signed *jose.JSONWebSignature, key *jose.JSONWebKey) error {
 	head := signed.Signatures[0].Header
 	if key.Algorithm != "" && key.Algorithm != head.Algorithm {
-		return errors.New("its algorithm isn't that of its key")
+		return errors.New("the token's algorithm does not match the signing key")
 	}
 	if kind, _ := head.ExtraHeaders[jose.HeaderType].(string); strings.HasPrefix(strings.ToLower(kind), "logout") {
-		return errors.New("it tells of the end of a session")
+		return errors.New("a logout token can't be used for authentication")
 	}
 	if _, err := signed.Verify(key.Key); err != nil {
-		return errors.New("its signature is wrong")
+		return errors.New("the token's signature is invalid")
 	}
 	return nil
 }
@@ -151,14 +152,14 @@ func checkSignature(signed *jose.JSONWebSignature, key *jose.JSONWebKey) error {
 func checkTimes(c claims, now time.Time) (ends time.Time, err error) {
 	ends, ok := c.time("exp")
 	if !ok {
-		return ends, unaccepted(errors.New("it doesn't say when it expires"))
+		return ends, unaccepted(errors.New("the token has no expiry (exp claim)"))
 	}
 	if !now.Before(ends.Add(tolerance)) {
 		return ends, fault.New(fault.Unauthorized, "The token has expired; sign in again.").Because(tenancy.ErrTokenExpired)
 	}
 	for _, name := range []string{"nbf", "iat"} {
 		if from, ok := c.time(name); ok && now.Add(tolerance).Before(from) {
-			return ends, unaccepted(errors.New("it isn't valid yet; compare the clocks of the issuer and this node"))
+			return ends, unaccepted(errors.New("the token isn't valid yet; check the clocks of the issuer and this node"))
 		}
 	}
 	return ends, nil
@@ -169,5 +170,5 @@ func unaccepted(cause error) error {
 	if f := fault.Of(cause); f.Code != fault.Internal {
 		return cause
 	}
-	return fault.New(fault.Unauthorized, "The token isn't valid here; sign in again, or send an API key.").Because(cause)
+	return fault.New(fault.Unauthorized, "Invalid token; sign in again, or send an API key.").Because(cause)
 }

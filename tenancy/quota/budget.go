@@ -41,7 +41,9 @@ func Reserve(tx storage.Tx, t *tenancy.Tenant, r Reservation) error {
 	}
 	now := tx.Now()
 	if !r.Expires.After(now) {
-		return fault.New(fault.Timeout, "The call's time had passed before its budget was reserved; try again, and see that the nodes' clocks agree if it stays.")
+		return fault.New(fault.Timeout,
+			"The call's deadline passed before its budget was reserved; retry. If the error persists, check that the nodes' "+
+				"clocks are in sync.")
 	}
 	h := held{Reservation: r, made: now}
 	if b := t.Quotas.Models.TokenBudget; b != nil {
@@ -66,9 +68,9 @@ func (r *Reservation) validate() error {
 	case !id.Valid(r.ID):
 		return fault.Invalid("reservation.id", "The reservation's id is invalid.")
 	case r.Tokens < 0:
-		return fault.Invalid("reservation.tokens", "A reservation can't be negative.")
+		return fault.Invalid("reservation.tokens", "A budget reservation must not be negative.")
 	case r.CostNUSD < 0:
-		return fault.Invalid("reservation.cost_nusd", "A reservation can't be negative.")
+		return fault.Invalid("reservation.cost_nusd", "A budget reservation must not be negative.")
 	}
 	return nil
 }
@@ -143,7 +145,7 @@ func (u *Usage) Validate() error {
 		{"requests", u.Requests}, {"input_tokens", u.InputTokens}, {"output_tokens", u.OutputTokens}, {"cost_nusd", u.CostNUSD},
 	} {
 		if n.value < 0 {
-			return fault.Invalid("usage."+n.field, "Usage can't be negative.")
+			return fault.Invalid("usage."+n.field, "Usage must not be negative.")
 		}
 	}
 	return nil
@@ -214,7 +216,9 @@ func (s *spend) add(u *Usage) {
 }
 
 func exceeded(tenantID string, w window, now time.Time, what string, limit, used, reserved any) error {
-	return fault.New(fault.QuotaExceeded, "The tenant's budget of this %s for %s has no room for this call; wait until it is reset, or ask the operator for a larger one.", w.name, what).
+	return fault.New(fault.QuotaExceeded,
+		"This call would exceed the tenant's per-%s budget for %s; wait for the budget to reset, or ask the operator to raise it.",
+		w.name, what).
 		With("tenant_id", tenantID).
 		With("limit", limit).
 		With("used", used).

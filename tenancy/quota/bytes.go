@@ -16,7 +16,9 @@ func TakeFileBytes(tx storage.Tx, t *tenancy.Tenant, n int64) error {
 		return err
 	}
 	if most := t.Quotas.Storage.MaxFileBytes; most != nil && used+n > *most {
-		return fault.New(fault.QuotaExceeded, "The tenant's files take %d of %d bytes, and this one needs at least %d more. Delete some, or ask for more.", used, *most, n).
+		return fault.New(fault.QuotaExceeded,
+			"The file would exceed the tenant's quota max_file_bytes: %d of %d bytes are used, and at least %d more are "+
+				"needed. Delete files, or ask the operator to raise the quota.", used, *most, n).
 			With("quota", maxFileBytes).With("tenant_id", t.ID).With("limit", *most).With("used", used).
 			With("reserved", 0).With("window", nil).With("resets_at", nil)
 	}
@@ -51,8 +53,9 @@ func TakeResponseBytes(tx storage.Tx, t *tenancy.Tenant, n int64) error {
 		return err
 	}
 	if most := t.Quotas.Storage.MaxFileBytes; most != nil && used+n > *most {
-		return fault.New(fault.QuotaExceeded, "The tenant's stored responses take %d of %d bytes (%s), and this one needs "+
-			"at least %d more. Delete some, or have the quota raised.", used, *most, maxFileBytes, n).
+		return fault.New(fault.QuotaExceeded,
+			"The response would exceed the tenant's storage quota: %d of %d bytes are used (%s), and at least %d more are "+
+				"needed. Delete stored responses, or ask the operator to raise the quota.", used, *most, maxFileBytes, n).
 			With("quota", maxFileBytes).With("tenant_id", t.ID).With("limit", *most).With("used", used).
 			With("reserved", 0).With("window", nil).With("resets_at", nil)
 	}

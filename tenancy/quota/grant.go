@@ -145,11 +145,11 @@ func (s *GrantSpend) Check(b GrantBudget, nusd int64) error {
 	switch {
 	case left <= 0 || nusd > left:
 		refusal = fault.New(fault.QuotaExceeded,
-			"The grant's budget of %s USD per %s has no room for a run that may cost %s USD; it is reset at %s.",
+			"The run would exceed the grant's budget of %s USD per %s, because it may cost %s USD; the budget resets at %s.",
 			FormatUSD(NUSD(b.MaxCostUSD)), w.name, FormatUSD(nusd), resets).After(max(w.end.Sub(s.at), time.Second))
 	case nusd > left-s.reserved[i]:
 		refusal = fault.New(fault.RateLimited,
-			"The rest of the grant's budget of %s USD per %s is reserved for runs that have not ended.",
+			"The rest of the grant's budget of %s USD per %s is reserved for active runs.",
 			FormatUSD(NUSD(b.MaxCostUSD)), w.name).After(time.Second)
 	default:
 		return nil
@@ -206,7 +206,7 @@ const MaxUSD = 1_000_000
 // ValidateUSD refuses an amount that is negative or above MaxUSD.
 func ValidateUSD(field string, usd float64) error {
 	if !(usd >= 0 && usd <= MaxUSD) {
-		return fault.Invalid(field, "An amount must be 0 to %d USD.", MaxUSD)
+		return fault.Invalid(field, "The amount must be between 0 and %d USD.", MaxUSD)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func readMinute(r storage.Reader, key string) (m minute, err error) {
 		return m, err
 	}
 	if len(raw) != minuteSize {
-		return m, fmt.Errorf("quota: %s has %d bytes", key, len(raw))
+		return m, fmt.Errorf("quota: record %s has an invalid length (%d bytes)", key, len(raw))
 	}
 	m.head = int64(binary.BigEndian.Uint64(raw))
 	for i := range m.counts {

@@ -46,10 +46,11 @@ func AdmitRun(tx storage.Tx, t *tenancy.Tenant) error {
 	}
 	limits := &t.Quotas.Runs
 	if most := limits.MaxConcurrentRuns; most != nil && s.slots >= *most {
-		return limited(MaxConcurrentRuns, slotRetry, "The tenant has %d runs that have not ended, as many as it may have at once; try again when one has ended.", s.slots).With("max", *most)
+		return limited(MaxConcurrentRuns, slotRetry, "The tenant has reached max_concurrent_runs (%d active); retry later.",
+			s.slots).With("max", *most)
 	}
 	if wait := s.take(limits, tx.Now()); wait > 0 {
-		return limited(runCreateQPS, wait, "The tenant creates runs faster than it may; try again later.")
+		return limited(runCreateQPS, wait, "The tenant has exceeded its rate limit for creating runs (run_create_qps); retry later.")
 	}
 	s.slots++
 	s.write(tx)
@@ -96,7 +97,7 @@ func takeMinute(tx storage.Tx, tenantID, part string, most *int64, name string) 
 		return err
 	}
 	if wait := m.take(*most, tx.Now()); wait > 0 {
-		return limited(name, wait, "The tenant has done this %d times within a minute, as often as it may; try again later.", *most).With("max", *most)
+		return limited(name, wait, "The tenant has reached %s (%d); retry later.", name, *most).With("max", *most)
 	}
 	m.write(tx, key)
 	return nil
@@ -198,7 +199,7 @@ func readNumbers(r storage.Reader, key string, into ...*int64) (ok bool, err err
 
 func parseNumbers(raw []byte, into ...*int64) error {
 	if len(raw) != 8*len(into) {
-		return fmt.Errorf("it has %d bytes", len(raw))
+		return fmt.Errorf("invalid record length (%d bytes)", len(raw))
 	}
 	for i, n := range into {
 		*n = int64(binary.BigEndian.Uint64(raw[8*i:]))

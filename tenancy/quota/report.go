@@ -51,19 +51,20 @@ const maxReport = 400
 // them.
 func UsageRows(r storage.Reader, tenantID string, from, to time.Time, window string, groupBy []string) ([]UsageRow, error) {
 	if window != "day" && window != "month" {
-		return nil, fault.Invalid("window", "Usage is kept by day; ask for the window day or month.")
+		return nil, fault.Invalid("window", "window must be day or month.")
 	}
 	for _, name := range groupBy {
 		if !slices.Contains(GroupNames[:], name) {
-			return nil, fault.Invalid("group_by", "Usage can be grouped by window, principal, agent, model, operation, organization and executor.")
+			return nil, fault.Invalid("group_by",
+				"group_by must contain only window, principal, agent, model, operation, organization or executor.")
 		}
 	}
 	first, end := windowAt(window, from).start, windowAt(window, to).end
 	if end.Before(first) {
-		return nil, fault.Invalid("from", "from is later than to.")
+		return nil, fault.Invalid("from", "\"from\" must not be later than \"to\".")
 	}
 	if end.Sub(first) > maxReport*24*time.Hour {
-		return nil, fault.Invalid("from", "A report spans %d days at most; ask for less at once.", maxReport)
+		return nil, fault.Invalid("from", "A usage report must span at most %d days; request a shorter period.", maxReport)
 	}
 	prefix := len(tenancy.TenantKey(tenantID, "usage", "day", ""))
 	sums := make(map[string]*UsageRow)
@@ -71,7 +72,7 @@ func UsageRows(r storage.Reader, tenantID string, from, to time.Time, window str
 	err := r.Scan(rows(tenantID, first, end), func(key string, value []byte) bool {
 		parts := strings.Split(key[prefix:], "/")
 		if len(parts) != len(GroupNames) {
-			failed = fmt.Errorf("quota: %s isn't the key of a row", key)
+			failed = fmt.Errorf("quota: invalid usage record key %s", key)
 			return false
 		}
 		t, err := parseTally(value)

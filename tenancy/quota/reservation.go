@@ -45,7 +45,7 @@ func (h *held) write(tx storage.Tx, tenantID string) {
 	tx.Set(tenancy.DueKey(dueReservation, h.Expires, tenantID, h.ID), nil)
 }
 
-var errShort = errors.New("it ends too early")
+var errShort = errors.New("the record is truncated")
 
 func readHeld(r storage.Reader, tenantID, reservationID string) (h held, ok bool, err error) {
 	raw, err := r.Get(reservationKey(tenantID, reservationID))
@@ -61,7 +61,7 @@ func readHeld(r storage.Reader, tenantID, reservationID string) (h held, ok bool
 
 func (h *held) parse(b []byte) error {
 	if len(b) == 0 || b[0] != heldForm {
-		return errors.New("its form is unknown")
+		return errors.New("unknown record format")
 	}
 	b = b[1:]
 	var expires, made int64

@@ -75,7 +75,7 @@ func UnbookSale(tx storage.Tx, tenantID string, at time.Time, s Sale) error {
 
 func parseSale(parts []string, value []byte) (Sale, error) {
 	if len(parts) != 4 {
-		return Sale{}, fmt.Errorf("quota: %q isn't the key of a sale", parts)
+		return Sale{}, fmt.Errorf("quota: invalid sales record key %q", parts)
 	}
 	s := Sale{Window: parts[0], Organization: nameOf(parts[1]), PartnerTenantID: nameOf(parts[2]), AgentID: nameOf(parts[3])}
 	err := parseNumbers(value, &s.Runs, &s.ChargedNUSD)

@@ -16,7 +16,7 @@ func AdmitWaitingRun(tx storage.Tx, t *tenancy.Tenant) error {
 		return err
 	}
 	if wait := s.take(&t.Quotas.Runs, tx.Now()); wait > 0 {
-		return limited(runCreateQPS, wait, "The tenant creates runs faster than it may; try again later.")
+		return limited(runCreateQPS, wait, "The tenant has exceeded its rate limit for creating runs (run_create_qps); retry later.")
 	}
 	s.write(tx)
 	return HoldRun(tx, t, false)
@@ -41,7 +41,7 @@ func HoldRun(tx storage.Tx, t *tenancy.Tenant, always bool) error {
 		return err
 	}
 	if most := t.Quotas.Runs.MaxWaitingRuns; !always && most != nil && n >= *most {
-		return limited(maxWaitingRuns, slotRetry, "The tenant has %d runs that wait, as many as it may have; try again when one goes on.", n).With("max", *most)
+		return limited(maxWaitingRuns, slotRetry, "The tenant has reached max_waiting_runs (%d); retry later.", n).With("max", *most)
 	}
 	setWaiting(tx, t.ID, n+1)
 	return nil

@@ -100,7 +100,7 @@ func (s *Sweeper) Close() { s.task.Close() }
 func (s *Sweeper) pass(ctx context.Context) (time.Duration, error) {
 	out, _, err := s.cmds.sweep.Do(ctx, s.store, "", struct{}{})
 	for _, what := range out.Failed {
-		s.log.Error("expired records can't be removed; they are tried again in an hour", zap.String("error", what))
+		s.log.Error("failed to remove expired records; will retry in an hour", zap.String("error", what))
 	}
 	switch {
 	case err != nil || out.More:

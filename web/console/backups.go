@@ -18,7 +18,7 @@ var backups = &objects{
 		},
 	},
 	empty:    func() any { return new(client.BackupTarget) },
-	Explains: "A target is a place to which the cluster writes backups by itself: a directory, or a bucket of S3.",
+	Explains: "A target is a directory or S3 bucket to which the cluster writes scheduled backups.",
 	Blank:    "{\n  \"directory\": \"/mnt/backups\",\n  \"every_seconds\": 86400,\n  \"at\": \"02:30\",\n  \"keep_last\": 30\n}",
 	line: func(raw json.RawMessage) (objectLine, bool) {
 		return backupLine(new(decoded[client.BackupTarget](raw))), true

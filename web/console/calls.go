@@ -148,16 +148,16 @@ func (q *request) resolve(runID, callID string) (*client.OpenCall, error) {
 		r = client.Resolve{Decision: q.form("do"), Reason: q.form("reason")}
 		if r.Decision == "approve" && q.r.PostForm.Has("input") && editorDigest(q.form("input")) != q.form("unedited") {
 			if r.Input = answerOf(q.form("input"), true); r.Input == nil || strings.TrimSpace(string(r.Input)) == "null" {
-				return nil, fault.Invalid("input", "The input has to be JSON with all arguments of the call.")
+				return nil, fault.Invalid("input", "The input must be valid JSON containing all arguments of the call.")
 			}
 		}
 	case "answer":
 		r.Output = answerOf(q.form("answer"), q.form("json") != "")
 		if r.Output == nil {
-			return nil, fault.Invalid("answer", "The answer has to be JSON that fits the schema; a text needs its quotes.")
+			return nil, fault.Invalid("answer", "The answer must be JSON that matches the schema; put strings in quotes.")
 		}
 	default:
-		return nil, fault.Invalid("do", "The form says neither approve, deny nor answer.")
+		return nil, fault.Invalid("do", "The action must be approve, deny or answer.")
 	}
 	return q.api.ResolveCall(q.r.Context(), runID, callID, r)
 }

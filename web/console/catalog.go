@@ -143,7 +143,7 @@ func (q *request) useOffer() error {
 func (q *request) accept(organization, agentID string) (*client.UsedOffer, error) {
 	var shown shownOffer
 	if json.Unmarshal([]byte(q.form("shown")), &shown) != nil || shown.Digest == "" {
-		return nil, fault.Invalid("shown", "The form doesn't say which terms it has shown. Read them below, and try again.")
+		return nil, fault.Invalid("shown", "The form is missing the offer's terms. Review the terms below and try again.")
 	}
 	u := q.offerUse()
 	u.ExpectTerms, u.ExpectDigest = &shown.Terms, shown.Digest

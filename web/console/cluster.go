@@ -81,7 +81,7 @@ func (q *request) changeMember() error {
 	case "lead":
 		_, err = q.api.TransferLeader(ctx, stackID)
 	default:
-		err = fault.Invalid("do", "The form says neither drain, undrain nor lead.")
+		err = fault.Invalid("do", "The action must be drain, undrain or lead.")
 	}
 	if err != nil {
 		return q.again(err, Root+"cluster", (*request).showCluster)
@@ -112,7 +112,9 @@ func (v clusterView) Upgrading() string {
 	case u == nil || u.Final:
 		return ""
 	case len(u.Behind) > 0:
-		return fmt.Sprintf("An upgrade is under way: %s can’t use store version %d yet.", cmp.Or(set(u.Behind), "some members"), u.StoreVersion)
+		return fmt.Sprintf("An upgrade is in progress: %s can’t use store version %d yet.",
+			cmp.Or(set(u.Behind), "some members"), u.StoreVersion)
 	}
-	return fmt.Sprintf("All members can use store version %d. Until it is in use, they can return to their earlier release.", u.StoreVersion)
+	return fmt.Sprintf("All members support store version %d. Rollback is possible until the upgrade is finalised.",
+		u.StoreVersion)
 }

@@ -82,7 +82,7 @@ func New(o Options) (*Console, error) {
 	return c, nil
 }
 
-var errNoPage = fault.New(fault.NotFound, "There is no such page.")
+var errNoPage = fault.New(fault.NotFound, "Page not found.")
 
 // Close waits for what requests have begun and others wait for too. Nobody may call the console any more.
 func (c *Console) Close() { c.renewals.running.Wait() }
@@ -154,7 +154,8 @@ func (q *request) run() error {
 func (q *request) fail(err error) {
 	f := fault.Of(err)
 	if f.Code == fault.Internal {
-		q.c.log.Error("a page failed", zap.String("path", q.r.URL.Path), zap.String("correlation_id", f.CorrelationID), zap.Error(err))
+		q.c.log.Error("failed to serve console page",
+			zap.String("path", q.r.URL.Path), zap.String("correlation_id", f.CorrelationID), zap.Error(err))
 	}
 	if f.Code == fault.Unauthorized && !q.page.open {
 		q.signOut(q.session != nil)
@@ -162,8 +163,8 @@ func (q *request) fail(err error) {
 	}
 	q.status = cmp.Or(statuses[f.Code], http.StatusInternalServerError)
 	if err := q.show("problem.html", cmp.Or(titles[f.Code], "Something went wrong"), f); err != nil {
-		q.c.log.Error("rendering an error page failed", zap.Error(err))
-		http.Error(q.w, "The page can't be shown.", http.StatusInternalServerError)
+		q.c.log.Error("failed to render error page", zap.Error(err))
+		http.Error(q.w, "Failed to render the page.", http.StatusInternalServerError)
 	}
 }
 
@@ -175,8 +176,8 @@ var (
 		fault.Unavailable: http.StatusServiceUnavailable, fault.Timeout: http.StatusGatewayTimeout, fault.PayloadTooLarge: http.StatusRequestEntityTooLarge,
 	}
 	titles = map[fault.Code]string{
-		fault.InvalidRequest: "That can't be done as it is", fault.Forbidden: "Not allowed", fault.NotFound: "Not found", fault.Conflict: "It has changed in the meantime",
-		fault.RateLimited: "Too many requests", fault.QuotaExceeded: "Quota used up", fault.Unavailable: "Not available at the moment", fault.Timeout: "It took too long",
-		fault.PayloadTooLarge: "Too long",
+		fault.InvalidRequest: "Invalid request", fault.Forbidden: "Not allowed", fault.NotFound: "Not found", fault.Conflict: "Conflict",
+		fault.RateLimited: "Too many requests", fault.QuotaExceeded: "Quota exceeded", fault.Unavailable: "Not available at the moment", fault.Timeout: "Request timed out",
+		fault.PayloadTooLarge: "Request too large",
 	}
 )

@@ -58,7 +58,7 @@ func unreadable(text, noun string, into any) *misfit {
 		if f := fault.Of(strictjson.DecodeKnown([]byte(text), into)); f != nil && f.Message == strictjson.Unknown {
 			m := misfitOf(f, text, noun)
 			known, _ := f.Details["known"].([]string)
-			m.Message = "There is no such field here, only " + strings.Join(known, ", ") + "."
+			m.Message = "Unknown field. Valid fields: " + strings.Join(known, ", ") + "."
 			field, _ := f.Details["field"].(string)
 			if meant := strictjson.Nearest(field, known); meant != "" {
 				m.Message += " Did you mean " + meant + "?"
@@ -68,11 +68,11 @@ func unreadable(text, noun string, into any) *misfit {
 		return nil
 	}
 	if wrong, ok := errors.AsType[*json.SyntaxError](err); ok {
-		m := &misfit{Message: "This is no JSON: " + wrong.Error() + "."}
+		m := &misfit{Message: "Invalid JSON: " + wrong.Error() + "."}
 		m.at(text, int(wrong.Offset))
 		return m
 	}
-	return &misfit{Message: "The definition is a JSON object: { … }."}
+	return &misfit{Message: "The definition must be a JSON object: { … }."}
 }
 
 // misfitOf returns why the node refuses a definition, which it has got as the member noun.

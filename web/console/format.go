@@ -295,10 +295,11 @@ func labelsOf(text string) (map[string]string, error) {
 	for text = strings.TrimLeft(text, ", "); text != ""; text = strings.TrimLeft(text, ", ") {
 		name, rest, ok := labelPart(text, ":=,")
 		if !ok || rest == "" || rest[0] == ',' {
-			return nil, fault.Invalid("label", `A label is given as name:value or name=value, with quotation marks around a comma: city:"Paris, France".`)
+			return nil, fault.Invalid("label",
+				"A label must be name:value or name=value. Quote values that contain a comma: city:\"Paris, France\".")
 		}
 		if labels[name], text, ok = labelPart(rest[1:], ","); !ok {
-			return nil, fault.Invalid("label", `The value of the label %s lacks a quotation mark at its end.`, name)
+			return nil, fault.Invalid("label", "The value of label %s is missing a closing quotation mark.", name)
 		}
 	}
 	return labels, nil

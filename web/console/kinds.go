@@ -17,7 +17,7 @@ var (
 		Title: "Agents", One: "agent", Page: "agents", plural: "agents", writes: "agents:write",
 		kind:     resourcekind.Of("agent"),
 		empty:    func() any { return new(client.Agent) },
-		Explains: "An agent is a model with instructions and tools. Runs are its work.",
+		Explains: "An agent is a model with instructions and tools. A run is one execution of an agent.",
 		Blank:    "{\n  \"model_ref\": \"tier:fast\",\n  \"instructions\": \"\",\n  \"tool_ids\": []\n}",
 		line:     agentLine, page: showAgent,
 	}
@@ -33,16 +33,16 @@ var (
 	models = &objects{
 		Title: "Models", One: "model", Page: "models", plural: "models", tries: "models:invoke",
 		kind:     resourcekind.Kind{Noun: "model", Path: "/v1/models", IDField: "model_id"},
-		Explains: "These are the models that you may use. An operator connects more: agentos models connect.",
-		line:     modelLine, try: (*request).tryModel, Hint: "Ask it something",
+		Explains: "These are the models that you may use. An operator can add more with agentos models put.",
+		line:     modelLine, try: (*request).tryModel, Hint: "Enter a prompt",
 	}
 	policies = &objects{
 		Title: "Policies", One: "policy", Page: "policies", plural: "rulesets", writes: "tenants:admin", tries: "policy:check",
 		kind:     resourcekind.Of("ruleset"),
 		empty:    func() any { return new(client.Ruleset) },
-		Explains: "A policy says which data models don’t get, and which texts are refused. Agents name theirs as policy_id.",
+		Explains: "A policy defines which data is redacted and which text is blocked. Agents select a policy with policy_id.",
 		Blank:    "{\n  \"redact\": [\"email\", \"card\", \"secret\"],\n  \"deny\": [{\"name\": \"project\", \"pattern\": \"Project Falcon\"}]\n}",
-		line:     policyLine, try: (*request).tryPolicy, Hint: "Check a text",
+		line:     policyLine, try: (*request).tryPolicy, Hint: "Enter text to check",
 	}
 )
 
@@ -94,10 +94,10 @@ func policyLine(raw json.RawMessage) (objectLine, bool) {
 		l.Gist = "Replaces " + strings.Join(p.Redact, ", ") + "."
 	}
 	if n := len(p.Deny); n > 0 {
-		l.Tags = append(l.Tags, fmt.Sprintf("refuses %d patterns", n))
+		l.Tags = append(l.Tags, fmt.Sprintf("blocks %d patterns", n))
 	}
 	if p.ReportOnly {
-		l.Tags = append(l.Tags, "only reports")
+		l.Tags = append(l.Tags, "report only")
 	}
 	if p.Reversible {
 		l.Tags = append(l.Tags, "reversible")
@@ -191,11 +191,11 @@ var issuers = &objects{
 		i := decoded[client.Issuer](raw)
 		l := objectLine{ID: i.ID, Gist: i.URL, Tags: []string{fmt.Sprintf("rules: %d", len(i.Rules))}}
 		if i.Login != nil && i.Login.ConsoleURL != "" {
-			l.Tags = append(l.Tags, "at the sign-in")
+			l.Tags = append(l.Tags, "sign-in enabled")
 		}
 		return l, true
 	},
-	try: (*request).tryToken, Hint: "Paste a token, to see what it may do", secret: true,
+	try: (*request).tryToken, Hint: "Paste a token to see its permissions", secret: true,
 }
 
 // tryToken says what a token may do, and which rule decides it.
@@ -206,7 +206,8 @@ func (q *request) tryToken(_, token string) (*tried, error) {
 	}
 	t := &tried{Status: "denied", Text: e.Reason, Notes: some(e.IssuerID)}
 	if e.Accepted && e.Auth != nil {
-		t.Status, t.Text = "ok", fmt.Sprintf("It acts as %s in %s, with the roles %s.", e.Auth.Principal.ID, e.Auth.TenantID, strings.Join(e.Auth.Roles, ", "))
+		t.Status, t.Text = "ok", fmt.Sprintf("The token acts as %s in %s, with the roles %s.",
+			e.Auth.Principal.ID, e.Auth.TenantID, strings.Join(e.Auth.Roles, ", "))
 	}
 	for _, r := range e.Rules {
 		if r.Fits {

@@ -101,7 +101,7 @@ func (q *request) signedIn() error {
 		sealed, err = q.c.o.Seal.Open(attemptPurpose, sealed)
 	}
 	if err != nil || json.Unmarshal(sealed, &a) != nil || q.c.o.Issuers == nil {
-		return q.notSignedIn(Root, "This sign-in did not begin in this browser, or took too long; begin again.")
+		return q.notSignedIn(Root, "The sign-in has expired or was started in another browser; sign in again.")
 	}
 	q.keep(name, "", attemptLife, http.SameSiteLaxMode)
 	p, err := q.c.o.Issuers.Provider(q.r.Context(), a.Issuer)
@@ -123,15 +123,16 @@ func (q *request) signedIn() error {
 // organisation, go to the log.
 func (q *request) issuerFailed(next string, err error) error {
 	if refusal, ok := errors.AsType[*signin.Refusal](err); ok && refusal.Code != "" {
-		return q.notSignedIn(next, strings.TrimSpace(fmt.Sprintf("The identity provider refuses: %.100s. %.300s", refusal.Code, refusal.Description)))
+		return q.notSignedIn(next, strings.TrimSpace(fmt.Sprintf("The identity provider rejected the sign-in: %.100s. %.300s",
+			refusal.Code, refusal.Description)))
 	}
-	q.c.log.Warn("sign-in with an issuer failed", zap.Error(err))
+	q.c.log.Warn("failed to sign in with issuer", zap.Error(err))
 	return q.notSignedIn(next, "The identity provider did not sign you in. Try again, or ask the platform’s operator.")
 }
 
 // issuerAway says that an issuer can't be asked. Why is in the log.
 func (q *request) issuerAway(next, name string, err error) error {
-	q.c.log.Warn("starting a sign-in with an issuer failed", zap.String("issuer", name), zap.Error(err))
+	q.c.log.Warn("failed to start sign-in with issuer", zap.String("issuer", name), zap.Error(err))
 	return q.notSignedIn(next, "The identity provider "+name+" can’t be reached. Try again in a minute, or ask the platform’s operator.")
 }
 
@@ -212,7 +213,7 @@ func (q *request) renew() error {
 		return nil
 	}
 	if r.err != nil {
-		q.c.log.Info("a session can't be renewed", zap.String("issuer_id", l.Issuer), zap.Error(r.err))
+		q.c.log.Info("failed to renew session", zap.String("issuer_id", l.Issuer), zap.Error(r.err))
 		return nil
 	}
 	q.session.Key, q.session.Login = r.next.Token, &login{l.Issuer, r.next.Refresh, r.next.Ends}
@@ -233,7 +234,8 @@ func (q *request) keepSession() error {
 		return err
 	}
 	if len(sealed) > maxCookie*maxCookies {
-		return fault.New(fault.PayloadTooLarge, "The identity provider's tokens are too long for a browser to keep. Ask its operator to leave claims out.")
+		return fault.New(fault.PayloadTooLarge,
+			"The identity provider's tokens are too large to store in the browser. Ask its administrator to include fewer claims.")
 	}
 	q.setCookie(sealed)
 	return nil

@@ -26,7 +26,7 @@ type newRunView struct {
 
 // waits are the times to choose from that a run may wait for approvals and answers, beyond its time-out.
 func waits(chosen string) []choice {
-	list := []choice{{Name: "as its agent says"}, {Name: "1 hour", Value: "1h"}, {Name: "1 day", Value: "24h"}, {Name: "7 days", Value: "168h"}, {Name: "30 days", Value: "720h"}}
+	list := []choice{{Name: "agent default"}, {Name: "1 hour", Value: "1h"}, {Name: "1 day", Value: "24h"}, {Name: "7 days", Value: "168h"}, {Name: "30 days", Value: "720h"}}
 	for i := range list {
 		list[i].Chosen = list[i].Value == chosen
 	}
@@ -64,7 +64,7 @@ func (q *request) showNewRun() error {
 	}
 	v.Classes, v.Waits = classes, waits(q.form("wait"))
 	if v.Like != "" {
-		v.Waits[0].Name = "as that run"
+		v.Waits[0].Name = "same as the original run"
 	}
 	page, err := q.api.Agents().Page(q.r.Context(), "", client.MaxLimit)
 	if err != nil && q.problem == nil && !fault.Is(err, fault.Forbidden) { // whoever may not list agents may still know one
@@ -94,7 +94,8 @@ func (q *request) wanted() (client.RunCreate, error) {
 	if runID := q.form("like"); runID != "" {
 		r, err := q.api.GetRun(q.r.Context(), runID)
 		if fault.Is(err, fault.NotFound) {
-			err = fault.Invalid("like", "The run %s, which this one is to be like, isn't there any more. Look whether user and class are right.", runID)
+			err = fault.Invalid("like", "The original run %s no longer exists. Check the user and data class before you continue.",
+				runID)
 		}
 		if err != nil {
 			return req, err
@@ -132,7 +133,7 @@ func (q *request) wanted() (client.RunCreate, error) {
 	if text := q.form("wait"); text != "" {
 		wait, err := time.ParseDuration(text)
 		if err != nil {
-			return req, fault.Invalid("wait", "A time to wait is given as 24h.")
+			return req, fault.Invalid("wait", "The wait time must be a duration such as 24h.")
 		}
 		if req.Options == nil {
 			req.Options = new(client.RunOptions)
@@ -162,7 +163,7 @@ func (q *request) createRun() error {
 	agentID := strings.TrimSpace(q.form("agent"))
 	r, err := q.api.With(client.Call{IdempotencyKey: q.form("once")}).CreateRun(q.r.Context(), agentID, req)
 	if fault.Is(err, fault.NotFound) {
-		err = fault.Invalid("agent", "There is no agent %s that a run could be sent to.", agentID)
+		err = fault.Invalid("agent", "Agent %s was not found locally or through a route.", agentID)
 	}
 	if err != nil {
 		return q.again(err, Root+"runs/new", (*request).showNewRun)
@@ -189,7 +190,7 @@ func (q *request) input() (client.Text, error) {
 		q.r.PostForm.Add("attached", kind+" "+f.ID)
 	}
 	if strings.TrimSpace(text) == "" {
-		return client.Text{}, fault.Invalid("text", "Write what the run is to work on.")
+		return client.Text{}, fault.Invalid("text", "Enter an input for the run.")
 	}
 	attached := q.r.PostForm["attached"]
 	if len(attached) == 0 {

@@ -113,7 +113,7 @@ func (o *objects) list(q *request) error {
 	var all []json.RawMessage
 	var next string
 	if err := cmp.Or(json.Unmarshal(a.Body, &body), json.Unmarshal(body[o.plural], &all), json.Unmarshal(body["next_cursor"], &next)); err != nil {
-		return fmt.Errorf("the list of %s can't be read: %w", o.plural, err)
+		return fmt.Errorf("failed to read the list of %s: %w", o.plural, err)
 	}
 	v := objectsView{objects: o, New: o.Blank != "" && q.rights().May(o.writes), Pages: q.paging(o.Page, next)}
 	for _, raw := range all {
@@ -152,14 +152,14 @@ func (o *objects) read(q *request, objectID string) (*objectView, error) {
 func (o *objects) view(q *request, a *client.Answer) (*objectView, error) {
 	var body map[string]json.RawMessage
 	if err := json.Unmarshal(a.Body, &body); err != nil || len(body[o.kind.Noun]) == 0 {
-		return nil, fmt.Errorf("the %s can't be read: %w", o.kind.Noun, err)
+		return nil, fmt.Errorf("failed to read the %s: %w", o.kind.Noun, err)
 	}
 	v := &objectView{objects: o, Warnings: a.Warnings(), etag: a.ETag()}
 	v.objectLine, v.Own = o.line(body[o.kind.Noun])
 	v.Own = v.Own && o.Blank != "" && q.rights().May(o.writes)
 	v.Try = o.Hint != "" && q.rights().May(o.tries)
 	for _, name := range a.Ignored() {
-		v.Warnings = append(v.Warnings, strings.TrimPrefix(name, o.kind.Noun+".")+" means nothing here, and was left out.")
+		v.Warnings = append(v.Warnings, strings.TrimPrefix(name, o.kind.Noun+".")+" is an unknown field and was ignored.")
 	}
 	v.ManagedBy = decoded[struct {
 		Set string `json:"managed_by"`
@@ -214,7 +214,7 @@ func (o *objects) put(q *request) error {
 	text := strings.ReplaceAll(q.form("text"), "\r\n", "\n")
 	wrong, wrongID := unreadable(text, o.kind.Noun, o.empty()), ""
 	if made && !id.Valid(objectID) {
-		wrongID = fmt.Sprintf("An id has 1 to %d of the characters A-Z a-z 0-9 . _ -", id.MaxLen)
+		wrongID = fmt.Sprintf("The id must be 1 to %d letters, digits, '.', '_' or '-'.", id.MaxLen)
 	}
 	overlap := Overlap{Seen: q.form("seen")}
 	if wrong == nil && wrongID == "" {
@@ -303,7 +303,7 @@ func (o *objects) free(q *request, objectID string) error {
 	}
 	var body map[string]json.RawMessage
 	if err := json.Unmarshal(a.Body, &body); err != nil {
-		return fmt.Errorf("the %s can't be read: %w", o.kind.Noun, err)
+		return fmt.Errorf("failed to read the %s: %w", o.kind.Noun, err)
 	}
 	if _, own := o.line(body[o.kind.Noun]); !own { // an agent of another organisation may have the same id
 		return nil
@@ -317,7 +317,8 @@ func (o *objects) taken(objectID string) error {
 	if o.One == "agent" {
 		article = "an"
 	}
-	return fault.New(fault.Conflict, "There is already %s %s %s.", article, o.One, objectID).With("field", o.kind.IDField)
+	return fault.New(fault.Conflict, "There is already %s %s with the id %s.",
+		article, o.One, objectID).With("field", o.kind.IDField)
 }
 
 // tryOut tries an object with the text of the form, and shows the result beside it.

@@ -168,7 +168,7 @@ func (q *request) clusterHealth(ctx context.Context) (clusterHealth, error) {
 	h := clusterHealth{State: "healthy"}
 	ready, err := q.api.Ready(ctx)
 	if ready == nil {
-		return h, cmp.Or[error](err, fault.New(fault.Unavailable, "The node doesn’t report its state."))
+		return h, cmp.Or[error](err, fault.New(fault.Unavailable, "Failed to get the node’s status."))
 	}
 	if ready.Drained() {
 		h.State = "draining"

@@ -213,7 +213,7 @@ func (c *Console) render(file, name string, view any) ([]byte, error) {
 	}
 	t := all[file]
 	if t == nil {
-		return nil, fmt.Errorf("console: there is no template %s", file)
+		return nil, fmt.Errorf("console: template %s not found", file)
 	}
 	var b bytes.Buffer
 	if err := t.ExecuteTemplate(&b, name, view); err != nil {

@@ -45,7 +45,7 @@ func (q *request) showPeer() error {
 	}
 	v := peerView{peerLine: lineOf(p)}
 	if p.PeeringID != "" && p.State == "suspended" {
-		v.Advice = "agentos peering resume " + shellQuote(p.PeeringID)
+		v.Advice = "agentos peerings resume " + shellQuote(p.PeeringID)
 	}
 	agreed := p.Agreement
 	if agreed == nil {
@@ -127,13 +127,14 @@ func (q *request) comparePeers() error {
 	for i, name := range []string{v.First, v.Second} {
 		p, err := q.api.GetPeer(q.r.Context(), name)
 		if fault.Is(err, fault.InvalidRequest) {
-			err = fault.New(fault.NotFound, "There is no peer of that name.")
+			err = fault.New(fault.NotFound, "Peer not found.")
 		}
 		if err != nil {
 			return err
 		}
 		if len(p.Namesakes) > 0 {
-			return fault.New(fault.Conflict, "Several peers are called %s: %s, %s.", name, p.FullName(), strings.Join(p.Namesakes, ", "))
+			return fault.New(fault.Conflict, "The peer name %s is ambiguous: it matches %s, %s.",
+				name, p.FullName(), strings.Join(p.Namesakes, ", "))
 		}
 		v.Both[i], facts[i] = lineOf(p), make(map[string]string)
 		for _, f := range factsOf(&v.Both[i]) {

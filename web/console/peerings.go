@@ -101,7 +101,7 @@ func (q *request) changePeering() (err error) {
 	case "resume":
 		_, err = q.api.ResumePeering(ctx, peeringID)
 	default:
-		err = fault.Invalid("do", "The form says neither check, suspend nor resume.")
+		err = fault.Invalid("do", "The action must be check, suspend or resume.")
 	}
 	if err != nil {
 		return q.again(err, joinPath("peerings", peeringID), (*request).showPeering)
@@ -113,7 +113,7 @@ func (q *request) changePeering() (err error) {
 func reachedBy(address string) string {
 	switch {
 	case strings.HasPrefix(address, "tunnel.invalid:"): // what a node advertises that only dials out
-		return "through a tunnel that it opens"
+		return "through a tunnel opened by the peer"
 	case strings.Contains(address, "://"):
 		return "by WebSocket at " + address
 	}

@@ -189,7 +189,7 @@ func lineOf(p *client.KnownPeer) peerLine {
 		l.Status = "usable"
 		l.Gist = cmp.Or(l.Gist, abilities(p.Capabilities))
 		if p.Idle {
-			l.Gist = "Idle: asked once a minute. " + l.Gist
+			l.Gist = "Idle: polled once a minute. " + l.Gist
 		}
 	}
 	return l

@@ -195,7 +195,7 @@ func (o *organization) Flow() string {
 	case len(o.Nodes) == 0:
 		return "doesn’t respond"
 	}
-	return "no runs lately"
+	return "no recent runs"
 }
 
 func runs(n int) string {

@@ -58,7 +58,7 @@ func (c *Console) client(r *http.Request, key string) *client.Client {
 // session, also if somebody has signed in meanwhile in another tab.
 func (q *request) checkForm() error {
 	if err := q.c.origin.Check(q.r); err != nil {
-		return fault.New(fault.Forbidden, "This was sent by a page of another site, and has changed nothing.").Because(err)
+		return fault.New(fault.Forbidden, "Cross-site request rejected. Nothing was changed.").Because(err)
 	}
 	body, most, parse := q.r.Body, int64(maxForm), q.r.ParseForm
 	if q.page.files {
@@ -67,15 +67,16 @@ func (q *request) checkForm() error {
 	q.r.Body = http.MaxBytesReader(q.w, body, most)
 	if err := parse(); err != nil {
 		if _, large := errors.AsType[*http.MaxBytesError](err); !large {
-			return fault.New(fault.InvalidRequest, "The form can't be read.").Because(err)
+			return fault.New(fault.InvalidRequest, "The form data is invalid.").Because(err)
 		}
 		// Browsers show no answer that comes while they still send.
 		_ = http.NewResponseController(q.w).SetReadDeadline(time.Now().Add(5 * time.Second))
 		_, _ = io.CopyN(io.Discard, body, 4*maxUpload)
-		return fault.New(fault.PayloadTooLarge, "The form is too long, and has changed nothing. It can have %s.", size(most)).Because(err)
+		return fault.New(fault.PayloadTooLarge, "The form exceeds the size limit of %s. Nothing was changed.",
+			size(most)).Because(err)
 	}
 	if q.session != nil && !q.page.open && subtle.ConstantTimeCompare([]byte(q.form("token")), []byte(q.session.Token)) == 0 {
-		return fault.New(fault.Forbidden, "This form belongs to an earlier session; open the page again.")
+		return fault.New(fault.Forbidden, "This form is from an earlier session; reload the page.")
 	}
 	return nil
 }

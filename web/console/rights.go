@@ -40,7 +40,7 @@ func (q *request) need(scope string) error {
 	if q.rights().May(scope) {
 		return nil
 	}
-	return fault.New(fault.Forbidden, "This needs the scope %s, which your key doesn't have.", scope)
+	return fault.New(fault.Forbidden, "Your key lacks the required scope %s.", scope)
 }
 
 // tabsView is the view of the template peer-tabs.

@@ -15,7 +15,7 @@ var routes = &objects{
 	Title: "Routes", One: "route", Page: "routes", plural: "routes", writes: "tenants:admin",
 	kind:     resourcekind.Of("route"),
 	empty:    func() any { return new(client.Route) },
-	Explains: "A route sends runs to another organisation. Using an offer in the catalogue writes one.",
+	Explains: "A route sends runs to another organisation. Accepting an offer in the catalogue creates a route.",
 	Blank: `{
   "match": {"agent_id": "agt_summarizer"},
   "targets": [{"organization": "globex"}],
@@ -45,7 +45,7 @@ func routeLine(raw json.RawMessage) (objectLine, bool) {
 	switch {
 	case !r.Leaves():
 	case r.Varies():
-		l.Tags = append(l.Tags, "redacts by target")
+		l.Tags = append(l.Tags, "per-target redaction")
 	case r.Redact != "":
 		l.Tags = append(l.Tags, "redacts")
 	default:
@@ -65,9 +65,9 @@ func (routeCard) Redaction(t client.RouteTarget) string {
 	case t.Redact == nil:
 		return ""
 	case *t.Redact == "":
-		return "What is sent there isn’t redacted: personal data leaves as it is."
+		return "Data sent to this target isn’t redacted, including personal data."
 	}
-	return "What is sent there is redacted with " + *t.Redact + "."
+	return "Data sent to this target is redacted with " + *t.Redact + "."
 }
 
 // Matches says which runs the route applies to.

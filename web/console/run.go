@@ -124,7 +124,7 @@ func number(name, text string) (uint64, error) {
 	}
 	n, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
-		return 0, fault.Invalid(name, "%s is a whole number, 0 or above.", name)
+		return 0, fault.Invalid(name, "%s must be a non-negative integer.", name)
 	}
 	return n, nil
 }
@@ -267,7 +267,7 @@ func (q *request) runAgain() error {
 		return err
 	}
 	if why := r.RetryObstacle(); why != "" {
-		return fault.New(fault.Conflict, "This run can’t be repeated: %s.", why)
+		return fault.New(fault.Conflict, "This run can’t be retried: %s.", why)
 	}
 	made, err := q.api.With(client.Call{IdempotencyKey: q.form("once")}).CreateRun(ctx, r.AgentID, r.Request())
 	if err != nil {

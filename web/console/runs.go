@@ -207,7 +207,7 @@ func moment(name, text string, now time.Time) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return t, fault.Invalid(name, "%s is a duration such as 24h, or a time such as 2026-01-31T12:00:00Z.", name)
+		return t, fault.Invalid(name, "%s must be a duration such as 24h, or a time such as 2026-01-31T12:00:00Z.", name)
 	}
 	return t, nil
 }
@@ -241,17 +241,17 @@ func waitsFor(w *client.Waiting) string {
 	switch w.For {
 	case "worker":
 		if w.Region != "" {
-			return "Waits for a worker in the region " + w.Region + "."
+			return "Waiting for a worker in the region " + w.Region + "."
 		}
-		return "Waits for a worker."
+		return "Waiting for a worker."
 	case "quota":
-		return "Waits for a slot: the quota " + w.Limit + " is used up."
+		return "Waiting for a slot: the quota " + w.Limit + " has been reached."
 	case "model":
-		return "Waits for its model, which doesn’t answer."
+		return "Waiting for the model, which is not responding."
 	case "peer":
-		return "Waits for the organisation " + w.Peer + "."
+		return "Waiting for the organisation " + w.Peer + "."
 	case "conversation":
-		return "Waits for its turn in the conversation."
+		return "Waiting for its turn in the conversation."
 	case "call":
 		needs := make([]string, 0, len(w.Calls))
 		for _, c := range w.Calls {
@@ -259,7 +259,7 @@ func waitsFor(w *client.Waiting) string {
 		}
 		return strings.Join(needs, ", ")
 	}
-	return "Waits for " + w.For + "."
+	return "Waiting for " + w.For + "."
 }
 
 // need says in words what a call needs, or waits for.
@@ -268,11 +268,11 @@ func need(needs string) string {
 	case "approval", "answer":
 		return "needs an " + needs
 	case "timer":
-		return "waits for a time"
+		return "is waiting for a timer"
 	case "result":
-		return "waits for a tool worker"
+		return "is waiting for a tool worker"
 	case "run":
-		return "waits for another run"
+		return "is waiting for another run"
 	}
 	return "needs " + needs
 }

@@ -16,7 +16,7 @@ var schedules = &objects{
 	Title: "Schedules", One: "schedule", Page: "schedules", plural: "schedules", writes: "runs:create",
 	kind:     resourcekind.Of("schedule"),
 	empty:    func() any { return new(client.Schedule) },
-	Explains: "A schedule creates a run whenever its time comes.",
+	Explains: "A schedule creates runs at set times.",
 	Blank: "{\n  \"run_request\": {\n    \"agent_id\": \"agt_support\",\n    \"input\": {\"type\": \"text\", \"text\": \"Summarize what is open.\"}\n  },\n" +
 		"  \"cron\": \"0 8 * * 1-5\",\n  \"timezone\": \"Europe/Berlin\"\n}",
 	begin: scheduleAnAgent, line: scheduleLine,

@@ -108,7 +108,8 @@ func (q *request) begin(s *session, next string) error {
 	if len(q.entries()) == 0 {
 		q.session, q.status = nil, http.StatusForbidden
 		return q.show("sign-in.html", "Sign in", signInView{
-			Next: next, Problem: "This key is valid, but there are no pages for it. It is for a program, such as one that serves tools.", Issuers: q.issuers(next),
+			Next: next, Problem: "This key is valid, but has no access to console pages. It is meant for a program, such as a " +
+				"tool worker.", Issuers: q.issuers(next),
 		})
 	}
 	if err := q.storeTokens(); err != nil {
@@ -124,7 +125,7 @@ func (q *request) begin(s *session, next string) error {
 func (q *request) tenantOf(key string) (string, error) {
 	api := q.c.client(q.r, key)
 	if key == "" || api == nil {
-		return "", fault.New(fault.Unauthorized, "This is no key.")
+		return "", fault.New(fault.Unauthorized, "Invalid API key.")
 	}
 	var answer client.Answer
 	_, err := api.With(client.Call{Answer: &answer}).Runs(client.RunFilter{}).Page(q.r.Context(), "", 1)
@@ -150,7 +151,7 @@ func (q *request) signOut(ended bool) {
 	}
 	if s := q.session; s != nil && s.StoredAs != "" {
 		if err := q.c.o.Sessions.Delete(q.r.Context(), s.TenantID, s.StoredAs); err != nil {
-			q.c.log.Warn("a session can't be deleted; it stays until it expires", zap.Error(err))
+			q.c.log.Warn("failed to delete session; it remains until it expires", zap.Error(err))
 		}
 	}
 	q.setCookie("")

@@ -30,7 +30,7 @@ var tenantParts = []*tenantPart{
 		},
 	},
 	{
-		Name: "entitlements", Title: "Entitlements", Hint: "what it may use at all; null means everything", noun: "tenant_update.entitlements",
+		Name: "entitlements", Title: "Entitlements", Hint: "what the tenant may use; null means everything", noun: "tenant_update.entitlements",
 		empty: func() any { return new(client.Entitlements) }, of: func(t *client.Tenant) any { return t.Entitlements },
 		save: func(text json.RawMessage) client.Request {
 			// An update leaves alone what isn't in it, and whoever has removed a line means no limit.
@@ -79,7 +79,7 @@ func (q *request) partForms(t *client.Tenant, refused *partForm) ([]*partForm, e
 func (p *tenantPart) text(t *client.Tenant) (string, error) {
 	raw, err := json.Marshal(p.of(t))
 	if err != nil {
-		return "", fmt.Errorf("the %s of %s: %w", p.Name, t.ID, err)
+		return "", fmt.Errorf("failed to encode the %s of %s: %w", p.Name, t.ID, err)
 	}
 	return definition(raw, nil), nil
 }
@@ -141,7 +141,8 @@ func (q *request) unknownTools() (warnings []string) {
 	}
 	for _, toolID := range e.ToolIDsAllowed {
 		if !known[toolID] {
-			warnings = append(warnings, fmt.Sprintf("%s is not built in, and unknown here: it means something only if the tenant has a tool of that id.", toolID))
+			warnings = append(warnings, fmt.Sprintf("%s is not a built-in tool; the entry has no effect unless the tenant has "+
+				"a tool with that id.", toolID))
 		}
 	}
 	return warnings

@@ -36,7 +36,7 @@ type tenantLine struct {
 // Kept is how long its runs are kept after they have ended.
 func (t tenantLine) Kept() string {
 	if t.RunRetentionMS == nil {
-		return "for ever"
+		return "forever"
 	}
 	return took(time.Duration(*t.RunRetentionMS) * time.Millisecond)
 }
@@ -53,7 +53,7 @@ func (t tenantLine) Days() string {
 func (t tenantLine) Limits() string {
 	var all []string
 	if n := t.Quotas.Runs.MaxConcurrentRuns; n != nil {
-		all = append(all, count(*n)+" runs at a time")
+		all = append(all, count(*n)+" concurrent runs")
 	}
 	if b := t.Quotas.Models.TokenBudget; b != nil {
 		if b.MaxTokens != nil {
@@ -181,7 +181,7 @@ func (q *request) changeTenant() error {
 		}
 		saved = strings.Join(append([]string{"Saved."}, q.unknownTools()...), " ")
 	default:
-		err = fault.Invalid("do", "The form says neither enable, disable, keep, issue, revoke, quotas nor entitlements.")
+		err = fault.Invalid("do", "The action must be enable, disable, keep, issue, revoke, quotas or entitlements.")
 	}
 	if err != nil {
 		return q.again(err, here, (*request).showTenant)
@@ -208,7 +208,8 @@ func (q *request) keepRuns(tenantID string) error {
 	if text := strings.TrimSpace(q.form("days")); text != "" {
 		days, err := strconv.ParseFloat(text, 64)
 		if err != nil || !(days > 0 && days <= 36_500) {
-			return fault.Invalid("days", "Runs are kept for more than 0 and at most 36,500 days, or for ever if the field is empty.")
+			return fault.Invalid("days",
+				"Run retention must be more than 0 and at most 36,500 days. Leave the field empty to keep runs forever.")
 		}
 		ms := int64(days * float64(day/time.Millisecond))
 		u.RunRetentionMS = client.Some(&ms)

@@ -196,7 +196,7 @@ func (t *timeline) model(e *client.Event, p *journalPayload) []*item {
 	i.State, i.Took, i.Usage = p.Status, time.Duration(p.LatencyMS)*time.Millisecond, p.Usage
 	if p.RetryInMS != nil {
 		i.State = "retry"
-		i.Notes = append(i.Notes, "tried again in "+took(time.Duration(*p.RetryInMS)*time.Millisecond))
+		i.Notes = append(i.Notes, "retry in "+took(time.Duration(*p.RetryInMS)*time.Millisecond))
 	}
 	if r := p.Route; r != nil && r.Backend != "" {
 		if name := r.Backend + "/" + r.Model; name != p.ModelRef {
@@ -291,7 +291,7 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 	case "run started":
 		i.Title = "Started at " + p.StackID
 		if p.Attempt > 1 {
-			i.Title = "Continued at " + p.StackID
+			i.Title = "Resumed at " + p.StackID
 		}
 		if p.Terms != nil {
 			i.Notes = append(i.Notes, price(*p.Terms))
@@ -315,7 +315,7 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 	case "run completed", "run failed", "run canceled":
 		i.Kind, i.State, i.Title, i.At = "end", p.Status, "Ended", ""
 		if t.at != "" {
-			i.Title = "Ended; the result came back from " + t.at
+			i.Title = "Finished; result received from " + t.at
 		}
 		if p.By != "" {
 			i.Notes = append(i.Notes, "by "+p.By)

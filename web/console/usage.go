@@ -293,7 +293,8 @@ func (q *request) period(now time.Time) (period, error) {
 	if month := q.query("month"); month != "" {
 		from, err := time.Parse(monthLayout, month)
 		if err != nil || from.After(now) || from.Unix() < 0 {
-			return period{}, fault.Invalid("month", "A month is written like %s, and must have begun.", now.Format(monthLayout))
+			return period{}, fault.Invalid("month", "The month must have the form %s and must not be in the future.",
+				now.Format(monthLayout))
 		}
 		p := period{from: from, to: from.AddDate(0, 1, 0).Add(-time.Second), Query: "month=" + month, Month: month}
 		if p.to.After(now) {

@@ -16,7 +16,7 @@ var webhooks = &objects{
 	Title: "Webhooks", One: "webhook", Page: "webhooks", plural: "webhooks", writes: "tenants:admin",
 	kind:     resourcekind.Of("webhook"),
 	empty:    func() any { return new(client.Webhook) },
-	Explains: "A webhook is told when runs end, or wait for a person.",
+	Explains: "A webhook is notified when a run finishes or waits for a person.",
 	Blank:    "{\n  \"url\": \"https://shop.example/hooks/agentos\",\n  \"events\": [\"agentos.run.completed\", \"agentos.run.failed\", \"agentos.run.canceled\", \"agentos.run.waiting\"],\n  \"agent_ids\": null,\n  \"labels\": {}\n}",
 	line: func(raw json.RawMessage) (objectLine, bool) {
 		w := decoded[client.Webhook](raw)

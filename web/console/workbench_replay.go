@@ -42,11 +42,11 @@ func (q *request) startReplays(v *workbenchView) error {
 	ctx := q.r.Context()
 	last, err := strconv.Atoi(q.form("last"))
 	if err != nil || last < 1 || last > maxReplays {
-		return fault.New(fault.InvalidRequest, "Replay 1 to %d runs.", maxReplays)
+		return fault.New(fault.InvalidRequest, "The number of runs to replay must be between 1 and %d.", maxReplays)
 	}
 	limit, err := strconv.ParseFloat(q.form("max_cost"), 64)
 	if err != nil || limit < 0 || math.IsNaN(limit) || math.IsInf(limit, 0) {
-		return fault.New(fault.InvalidRequest, "The cost limit is an amount in US dollars, such as 0.50.")
+		return fault.New(fault.InvalidRequest, "The cost limit must be an amount in US dollars, such as 0.50.")
 	}
 	candidate, err := v.candidate()
 	if err != nil {
@@ -61,7 +61,7 @@ func (q *request) startReplays(v *workbenchView) error {
 		return err
 	}
 	if len(sources) == 0 {
-		return fault.New(fault.Conflict, "This agent has no recent runs to replay. Those of partners aren’t replayed here.")
+		return fault.New(fault.Conflict, "This agent has no recent runs to replay. Runs sent by partners are excluded.")
 	}
 	req := client.Replay{Agent: candidate, MaxCostUSD: new(math.Floor(limit*1e9/float64(len(sources))) / 1e9)}
 	for i := range sources {

@@ -341,7 +341,7 @@ func (s *Service) ResumeChat(ctx context.Context, by tenancy.Actor, agentID, run
 		return nil, err
 	}
 	if !own && !by.Auth.Has(tenancy.RunsRead) {
-		return nil, fault.New(fault.Forbidden, "The run is another principal's, and the credential lacks the scope runs:read.").
+		return nil, fault.New(fault.Forbidden, "The run belongs to another principal, and the credential lacks the scope runs:read.").
 			With("scope", string(tenancy.RunsRead))
 	}
 	a := &Attachment{s: s, by: by, RunID: runID, mayCancel: own || by.Auth.Has(tenancy.RunsCancel)}

@@ -157,7 +157,7 @@ func NoReceipt(r storage.Reader, tenantID, runID string) error {
 		return fault.New(fault.NotFound, "The run has no receipt, because one of the two organisations ran a version without receipts.").
 			With("reason", "peer_without_receipts")
 	}
-	return fault.New(fault.NotFound, "The run has no receipt: only runs that another organisation sent or executed have one.").
+	return fault.New(fault.NotFound, "The run has no receipt: receipts exist only for runs forwarded between organisations.").
 		With("reason", "not_forwarded")
 }
 

@@ -28,7 +28,7 @@ func (c *Commands) Accept(tx storage.Tx, in Inbound) (Result, error) {
 	case k != nil && k.TenantID != "":
 		return in.again(tx, k)
 	case k != nil && k.Canceled:
-		return Result{}, fault.New(fault.Conflict, "The run was canceled before it came.").With("reason", "canceled").With("refused_attempt", in.Attempt)
+		return Result{}, fault.New(fault.Conflict, "The run was canceled before it reached this cluster.").With("reason", "canceled").With("refused_attempt", in.Attempt)
 	case k != nil && k.Refused != nil && in.Attempt <= k.Refused.Attempt:
 		return Result{Refused: k.Refused}, k.Save(tx, key) // remembered from now on: its origin may have sent more copies
 	}
@@ -51,7 +51,7 @@ func (c *Commands) Accept(tx storage.Tx, in Inbound) (Result, error) {
 }
 
 func errForeignRun() *fault.Error {
-	return fault.New(fault.Conflict, "Another run has this id here.").With("field", "run_id")
+	return fault.New(fault.Conflict, "A different run with this id already exists.").With("field", "run_id")
 }
 
 // Refuse records a refusal, unless the run is already here: its acceptance can't be undone, whatever has changed since. The same
@@ -108,7 +108,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		return err
 	}
 	if options.TimeoutMS = min(options.TimeoutMS, in.RemainingMS); options.TimeoutMS <= 0 {
-		return fault.New(fault.Timeout, "The run's time is over.")
+		return fault.New(fault.Timeout, "The run's deadline has passed.")
 	}
 	if err := c.applyRules(tx, in, &options); err != nil {
 		return err
@@ -167,23 +167,23 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 // prefix applies the journal that came with the run to st.
 func (in *Inbound) prefix(st *state.State) error {
 	if len(in.Prefix) == 0 || len(in.Prefix) > outbound.MaxPrefix {
-		return fault.Invalid("journal", "A forwarded run comes with its journal so far, of 1 to %d events.", outbound.MaxPrefix)
+		return fault.Invalid("journal", "The journal of a forwarded run must contain 1 to %d events.", outbound.MaxPrefix)
 	}
 	for i, raw := range in.Prefix {
 		v, err := event.ScanOwn(raw)
 		if err != nil {
-			return fault.Invalid("journal", "Event %d of the journal can't be read.", i+1).Because(err)
+			return fault.Invalid("journal", "Event %d of the journal is malformed.", i+1).Because(err)
 		}
 		at, err := time.Parse(time.RFC3339, string(v.Time))
 		if err != nil || v.Sequence != uint64(i)+1 || event.Type(v.Type).Final() {
-			return fault.Invalid("journal", "Event %d of the journal is not one that a forwarded run can begin with.", i+1)
+			return fault.Invalid("journal", "Event %d of the journal is not valid at the start of a forwarded run.", i+1)
 		}
 		if err := st.Next(event.Type(v.Type), v.Payload, at); err != nil {
 			return fault.Invalid("journal", "%s", err.Error())
 		}
 	}
 	if st.Status != run.Queued {
-		return fault.Invalid("journal", "The journal says that the run is %s; a forwarded run is queued.", st.Status)
+		return fault.Invalid("journal", "The run's status in the journal is %s; a forwarded run must be queued.", st.Status)
 	}
 	return nil
 }

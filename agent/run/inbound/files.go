@@ -74,7 +74,8 @@ func (in *Inbound) takeUploadSlot(tx storage.Tx, d time.Duration) (key string, e
 		return "", err
 	}
 	if free <= 0 {
-		return "", fault.New(fault.RateLimited, "The grant's free slots are taken by runs whose files are being sent.").
+		return "", fault.New(fault.RateLimited,
+			"The grant's limit on concurrent runs has been reached, including runs that are still uploading files; retry later.").
 			With("limit", "grant.max_concurrent_runs").After(time.Second)
 	}
 	for _, other := range expired {
@@ -116,7 +117,7 @@ func (s *Service) localizeFiles(ctx context.Context, a *Arrival) error {
 		return nil
 	}
 	if in.SetDefaults(); len(a.Described) > model.MaxFiles {
-		return fault.Invalid(filesField, "The run has %d files, and at most %d may be; leave some out.", len(a.Described), model.MaxFiles)
+		return fault.Invalid(filesField, "The run has %d files, which exceeds the limit of %d.", len(a.Described), model.MaxFiles)
 	}
 	if err := in.Validate(); err != nil {
 		return err
@@ -135,13 +136,13 @@ func (s *Service) localizeFiles(ctx context.Context, a *Arrival) error {
 		if f := described[fileID]; f != nil {
 			return f, nil
 		}
-		return nil, fault.Invalid(filesField, "The input names a file that isn't described in files.")
+		return nil, fault.Invalid(filesField, "The input references a file that is missing from forward.origin.files.")
 	})
 	if err != nil {
 		return err
 	}
 	if len(in.FileIDs()) != len(a.Described) {
-		return fault.Invalid(filesField, "files must describe each file of the input once, and no others.")
+		return fault.Invalid(filesField, "forward.origin.files must list each input file exactly once, and no other files.")
 	}
 	for i := range in.Messages {
 		for j := range in.Messages[i].Content {
@@ -186,7 +187,8 @@ func (s *Service) inspectEach(ctx context.Context, a *Arrival) error {
 		}
 		if binary, ok := rules.(model.FileRules); ok && !file.IsText(f.MediaType) {
 			if _, err := binary.Files(); err != nil {
-				return fault.New(fault.PolicyBlocked, "The policy of %s takes no images or PDFs, such as %q.", s.org, f.Name).Because(err)
+				return fault.New(fault.PolicyBlocked, "The policy of %s does not allow images or PDFs, such as %q.",
+					s.org, f.Name).Because(err)
 			}
 		}
 		if len(text) == 0 {
@@ -194,7 +196,7 @@ func (s *Service) inspectEach(ctx context.Context, a *Arrival) error {
 		}
 		_, _, err = rules.Texts([]string{string(textfile.Decode(text))}, "files")
 		if fault.Is(err, fault.PolicyBlocked) { // which rule it was is this side's own matter
-			return fault.New(fault.PolicyBlocked, "The policy of %s refuses the text of %q.", s.org, f.Name).Because(err)
+			return fault.New(fault.PolicyBlocked, "The policy of %s blocks the content of file %q.", s.org, f.Name).Because(err)
 		}
 		if err != nil {
 			return err
@@ -227,7 +229,7 @@ func (s *Service) inboundRules(ctx context.Context, a *Arrival) (model.Rules, er
 	}
 	rules, err := s.filePolicy.RulesOf(ctx, caller)
 	if fault.Is(err, fault.NotFound) { // the message would name the ruleset
-		err = fault.New(fault.PolicyBlocked, "The policy of %s takes no files at present.", s.org).Because(err)
+		err = fault.New(fault.PolicyBlocked, "The policy of %s does not currently allow files.", s.org).Because(err)
 	}
 	return rules, err
 }
@@ -320,6 +322,7 @@ func (in *Inbound) errFileQuota(limit int64) error {
 	for i := range in.Files {
 		needed += in.Files[i].Charge()
 	}
-	return fault.New(fault.QuotaExceeded, "The run's files need %d bytes, and the quota for files there, %d bytes, has no room for them.", needed, limit).
+	return fault.New(fault.QuotaExceeded,
+		"The run's files (%d bytes) would exceed the receiving organisation's file quota of %d bytes.", needed, limit).
 		With("reason", event.FileQuota).With("needed", needed).With("limit", limit)
 }

@@ -157,11 +157,12 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 		return nil, fault.Invalid("run_id", "A run id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
 	if len(a.Journal) == 0 || len(a.Journal) > outbound.MaxPrefix {
-		return nil, fault.Invalid("journal", "A forwarded run comes with its journal so far, of 1 to %d events.", outbound.MaxPrefix)
+		return nil, fault.Invalid("journal", "The journal of a forwarded run must contain 1 to %d events.", outbound.MaxPrefix)
 	}
 	invalid := func(runID string) bool { return !id.Valid(runID) }
 	if t := a.Turn; t != nil && (len(t.Earlier) > run.MaxEarlierTurns || slices.ContainsFunc(t.Earlier, invalid)) {
-		return nil, fault.Invalid("forward.origin.conversation", "earlier_run_ids has up to %d run ids.", run.MaxEarlierTurns)
+		return nil, fault.Invalid("forward.origin.conversation", "earlier_run_ids must contain at most %d valid run ids.",
+			run.MaxEarlierTurns)
 	}
 	if err := a.restrictCheck(); err != nil {
 		return nil, err
@@ -211,7 +212,7 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	for i, raw := range a.Journal {
 		kept, err := event.CheckPrefix(raw, &head, uint64(i)+1, args.TenantID)
 		if err != nil {
-			return nil, fault.Invalid("journal", "Event %d of the journal is not acceptable: %v", i+1, err)
+			return nil, fault.Invalid("journal", "Event %d of the journal is invalid: %v", i+1, err)
 		}
 		a.Prefix = append(a.Prefix, kept)
 	}
@@ -263,7 +264,7 @@ func (s *Service) prepareReceipt(ctx context.Context, a *Arrival) error {
 	case len(a.Salt) == 0 || a.AgentID == run.CheckAgent:
 		return nil
 	case len(a.Salt) != outbound.SaltBytes:
-		return fault.Invalid("forward.origin.receipt_salt", "The salt of a receipt has %d bytes.", outbound.SaltBytes)
+		return fault.Invalid("forward.origin.receipt_salt", "receipt_salt must be %d bytes.", outbound.SaltBytes)
 	}
 	needed := feature.Receipts
 	if a.Settlement {
@@ -290,7 +291,8 @@ func (a *Arrival) restrictCheck() error {
 		return nil
 	}
 	if len(a.Journal) > 2 || slices.ContainsFunc(a.Journal, func(e json.RawMessage) bool { return len(e) > maxCheckEvent }) {
-		return fault.Invalid("journal", "A run of %s comes with at most two events of %d bytes.", run.CheckAgent, maxCheckEvent)
+		return fault.Invalid("journal", "The journal of a %s run must contain at most two events of up to %d bytes each.",
+			run.CheckAgent, maxCheckEvent)
 	}
 	text := "now"
 	if a.Request.Input.Text == run.CheckWait {

@@ -40,7 +40,7 @@ func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
 		case f.Phase == run.Held || f.Attempt != a.Attempt:
 			return errPhase(f)
 		case a.After != st.Sequence:
-			return fault.New(fault.Conflict, "The journal has gone on; read it, and ask from there.").With("last_sequence", st.Sequence)
+			return fault.New(fault.Conflict, "The run's journal has newer events; read them and retry from the latest event.").With("last_sequence", st.Sequence)
 		}
 		packed := feature.PackedJournals.Enabled(tx)
 		if packed { // an error below discards them
@@ -84,14 +84,14 @@ func CompletedLate(deadline, ended, came time.Time) bool {
 func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, stored bool) error {
 	v, err := event.ScanOwn(raw)
 	if err != nil {
-		return fault.Invalid("events", "An event can't be read.").Because(err)
+		return fault.Invalid("events", "An event is malformed.").Because(err)
 	}
 	at, err := time.Parse(time.RFC3339, string(v.Time))
 	if err != nil || v.Sequence != st.Sequence+1 || v.Sequence > maxJournal {
-		return fault.Invalid("events", "Event %d may not follow event %d.", v.Sequence, st.Sequence).Because(err)
+		return fault.Invalid("events", "Event %d is not valid after event %d.", v.Sequence, st.Sequence).Because(err)
 	}
 	if err := readable(event.Type(v.Type), v.Payload); err != nil {
-		return fault.Invalid("events", "The payload of a %s can't be read: %v", v.Type, err)
+		return fault.Invalid("events", "The payload of a %s event is invalid: %v", v.Type, err)
 	}
 	before := st.TotalSpend()
 	if err := st.Next(event.Type(v.Type), v.Payload, at); err != nil {
@@ -144,11 +144,11 @@ func readable(t event.Type, payload []byte) error {
 	case err != nil:
 		return err
 	case t == event.RunCompleted && o.Output == nil:
-		return errors.New("it has no output")
+		return errors.New("output is missing")
 	case t == event.RunFailed && (o.Error == nil || !fault.Code(o.Error.Code).Known()):
-		return errors.New("it has no error with a known code")
+		return errors.New("error is missing or has an unknown code")
 	case t == event.RunFailed && o.Error.Details["replaced_by"] != nil: // clients would follow it
-		return errors.New("only a run's origin replaces it")
+		return errors.New("only the cluster that created a run can replace it")
 	}
 	return nil
 }

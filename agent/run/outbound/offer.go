@@ -103,7 +103,8 @@ func updateRelayed(tx storage.Tx, l run.Lease, change func(st *state.State, f *r
 }
 
 func errPhase(f *run.Forwarding) error {
-	return fault.New(fault.Conflict, "The run is %s, in attempt %d.", f.Phase, f.Attempt).With("reason", "phase")
+	return fault.New(fault.Conflict, "The operation is not allowed in the run's current forwarding phase (%s, attempt %d).",
+		f.Phase, f.Attempt).With("reason", "phase")
 }
 
 type offerArgs struct {
@@ -324,7 +325,7 @@ func recordRefusal(f *run.Forwarding, why run.Refusal) bool {
 func errNotTaken(f *run.Forwarding, st *state.State) *fault.Error {
 	t := f.Target()
 	e := fault.New(fault.Unavailable,
-		"No peer took the run within its %v: %s was tried last; 'agentos peers check %[2]s' finds the cause.",
+		"No peer accepted the run within %v. The last peer tried was %s; run 'agentos peers check %[2]s' to find the cause.",
 		time.Duration(st.DeadlineMS-st.CreatedMS)*time.Millisecond, t.Organization)
 	return withRefusals(f, e.With("service", "peer").With("peer", t.Organization))
 }
@@ -358,7 +359,9 @@ func withRefusals(f *run.Forwarding, e *fault.Error) *fault.Error {
 // errLost says that the peer that has the run did not respond in time.
 func errLost(f *run.Forwarding, st *state.State) *fault.Error {
 	t := f.Target()
-	e := fault.New(fault.Unavailable, "%s took the run and did not respond in time; whatever it reports from now on does not count. It may have had effects: check first, before you create it again.", t.Organization)
+	e := fault.New(fault.Unavailable,
+		"%s accepted the run but did not respond in time; any later result will be ignored. The run may have had effects: "+
+			"check first, before you create it again.", t.Organization)
 	return e.With("service", "peer").With("peer", t.Organization).With("peer_lost", true).With("last_sequence", st.Sequence).Unknown()
 }
 

@@ -39,8 +39,9 @@ func checkSchema(rules *policy.Rules, schema json.RawMessage) error {
 	if asserted := withoutAnnotations(schema, false); approval.SameInput(rules.RedactJSON(asserted), asserted) {
 		return nil
 	}
-	return fault.New(fault.PolicyBlocked, "Nothing was sent to the other organisation, because the route would redact names or "+
-		"values in the output schema, so that no answer could fit. Remove them from the schema, or change the redaction.").
+	return fault.New(fault.PolicyBlocked,
+		"Nothing was sent to the other organisation: the route would redact names or values in output_schema. Remove them "+
+			"from the schema, or change the route's redaction rules.").
 		With("field", "output_schema")
 }
 

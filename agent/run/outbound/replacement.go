@@ -45,7 +45,7 @@ func endLost(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replacemen
 		err = run.ObstacleRefused
 	}
 	if o, ok := errors.AsType[run.Obstacle](err); ok {
-		why.Message += " It was not replaced, because " + o.Error() + "."
+		why.Message += " The run was not replaced, because " + o.Error() + "."
 		return st.EndFailed(tx, eventID, why.With("not_replaced", string(o)))
 	}
 	if err != nil {
@@ -61,7 +61,7 @@ func endLost(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replacemen
 	if err != nil {
 		return err
 	}
-	why.Message = peer + " was lost after it may have begun the run; whatever it reports from now on does not count. " +
+	why.Message = peer + " became unreachable and may have started the run; any later result will be ignored. " +
 		"The run was replaced by " + runID + ", so its work may be done twice."
 	return st.EndFailed(tx, eventID, why.With("replaced_by", runID))
 }
@@ -190,7 +190,7 @@ func couldAfford(tx storage.Tx, st *state.State, counters []*state.Counter, shar
 	if !t.Terms.Priced() {
 		return true, nil
 	}
-	undo := errors.New("run: the reservation was only tried")
+	undo := errors.New("run: trial reservation rolled back")
 	s, err := newSlice(shares, counters, t.Terms)
 	if err == nil {
 		err = storage.Attempt(tx, func() error {

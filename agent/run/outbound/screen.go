@@ -105,7 +105,8 @@ func (s *Screener) outboundRules(ctx context.Context, tenantID, agentID, redact 
 		}
 		rules, err := s.rulesets.Compiled(ctx, tenantID, policyID)
 		if fault.Is(err, fault.NotFound) {
-			err = fault.New(fault.NotFound, "There is no policy %q; without its rules nothing is sent to another organisation.", policyID).
+			err = fault.New(fault.NotFound,
+				"There is no ruleset %q; it must exist before data can be sent to another organisation.", policyID).
 				With("policy_id", policyID)
 		}
 		if err != nil {
@@ -264,7 +265,8 @@ func (s *Screener) ScreenOutcome(ctx context.Context, k state.Keys, needs run.Ne
 		return err
 	}
 	if r.Input != nil && !approval.SameInput(o.redacting.RedactJSON(r.Input), r.Input) { // the tool would get the marks
-		return fault.New(fault.PolicyBlocked, "The run's route would redact the edited input; remove what it redacts, or deny the call.").
+		return fault.New(fault.PolicyBlocked,
+			"The run's route would redact part of the edited input; remove the sensitive text, or deny the call.").
 			With("field", "resolve.input")
 	}
 	redactResolve(r, o.redacting)

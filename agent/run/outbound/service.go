@@ -216,7 +216,7 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 		} else if errors.Is(err, service.ErrGrantClosed) && f.Phase == run.Accepted {
 			f.GrantClosed, err = true, nil
 		} else if errors.Is(err, service.ErrGrantClosed) { // a run that is being offered has no wait to be held in
-			f.Forbidden, err = fault.New(fault.Forbidden, "The grant was withdrawn while the run waited."), nil
+			f.Forbidden, err = fault.New(fault.Forbidden, "The grant was withdrawn while the run was waiting."), nil
 		}
 	}
 	return f, err
@@ -287,7 +287,7 @@ func (s *Service) CheckOutput(schema json.RawMessage, payload []byte) error {
 	}
 	o, err := run.DecodeOutcome(payload)
 	if err != nil || o.Output == nil || o.Output.Type != "json" || len(o.Output.Value) == 0 || !json.Valid([]byte(o.Output.Text)) {
-		return &event.Rejection{Reason: event.OutputSchema, Detail: "its answer isn't JSON"}
+		return &event.Rejection{Reason: event.OutputSchema, Detail: "the run's output is not valid JSON"}
 	}
 	err = s.values(schema, o.Output.Value)
 	if text := []byte(o.Output.Text); err == nil && !bytes.Equal(text, o.Output.Value) {
@@ -296,7 +296,7 @@ func (s *Service) CheckOutput(schema json.RawMessage, payload []byte) error {
 	if err == nil {
 		return nil
 	}
-	detail := "its answer doesn't fit the schema"
+	detail := "the run's output doesn't match the schema"
 	if _, reasons, found := strings.Cut(fault.Of(err).Message, ": "); found {
 		detail += ": " + reasons
 	}

@@ -88,7 +88,8 @@ func (h *Host) Accept(asked *run.Request) (req run.Request, err error) {
 	}
 	if h.sendsSchema() {
 		if len(req.OutputSchema) > 0 && !sameJSON(req.OutputSchema, h.OutputSchema) {
-			return req, fault.Invalid("output_schema", "The offer has a fixed schema; output_schema must be the agent's, or left out.")
+			return req, fault.Invalid("output_schema",
+				"The offer has a fixed schema; output_schema must be omitted or equal the agent's schema.")
 		}
 		// The arguments of the partner's tools would be an answer that no schema binds.
 		req.OutputSchema, req.Input.Tools, req.Input.ToolChoice = h.OutputSchema, nil, ""
@@ -118,8 +119,9 @@ func builtinTooling(asked run.Tooling, explicit bool) (tooling run.Tooling, err 
 		others = slices.DeleteFunc(others, func(toolID string) bool { return toolID == t.ID })
 	}
 	if explicit && (asked.Allowlist != nil || asked.ApproveAll || len(others) > 0) {
-		err = fault.Invalid("tooling", "The agent's tools are withheld, so the run can have no tool_allowlist or approve_all, "+
-			"and tool_denymap and require_approval can name only built-in tools.")
+		err = fault.Invalid("tooling",
+			"The agent's tools are hidden from partners. tool_allowlist and approve_all must be omitted; tool_denymap and "+
+				"require_approval must list only built-in tools.")
 	}
 	return tooling, err
 }

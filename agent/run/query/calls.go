@@ -27,7 +27,7 @@ type CallFilter struct {
 func (f *CallFilter) validate() error {
 	switch {
 	case f.Needs != "" && !slices.Contains([]run.Needs{run.NeedsApproval, run.NeedsAnswer, run.NeedsTimer, run.NeedsResult, run.NeedsRun}, f.Needs):
-		return fault.Invalid("needs", "A call needs an approval, an answer, a result, a run or a timer.")
+		return fault.Invalid("needs", "The needs filter must be approval, answer, result, run or timer.")
 	case f.RunID != "" && !id.Valid(f.RunID):
 		return fault.Invalid("run_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case f.AgentID != "" && !id.Valid(f.AgentID):
@@ -89,7 +89,7 @@ func (s *Service) readCalls(v storage.Snapshot, tenantID string, f CallFilter, s
 		}
 		c, err := state.KeysOf(tenantID, part[1]).ReadCall(v, part[2])
 		if state.Unreadable(err) {
-			s.log.Error("call can't be read, and is left out of a list", zap.Error(err))
+			s.log.Error("failed to read call; omitting it from the list", zap.Error(err))
 			continue
 		}
 		if err != nil {

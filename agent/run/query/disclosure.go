@@ -127,12 +127,13 @@ func (s *Service) withholdRun(ctx context.Context, index uint64, out *run.Run) e
 func (s *Service) ResolvedForPeer(ctx context.Context, tenantID, runID string, c *run.Call, refused error) (*run.Call, error) {
 	// A missing ruleset is included, because not_found would tell the origin that the call has ended.
 	if refused != nil && fault.Of(refused).Details["policy_id"] != nil {
-		return nil, fault.New(fault.PolicyBlocked, "The policy of %s doesn't let this outcome be passed on.", s.org).Because(refused)
+		return nil, fault.New(fault.PolicyBlocked, "The policy of %s blocks forwarding this response to the call.",
+			s.org).Because(refused)
 	}
 	view := originView{s: s, Keys: state.KeysOf(tenantID, runID)}
 	err := view.withhold(ctx, storage.Read{Consistency: storage.Stale}, func(w *withholding) error {
 		if fault.Is(refused, fault.Conflict) {
-			refused = fault.New(fault.Conflict, "The call doesn't wait for this outcome; the run's events say how it has ended.")
+			refused = fault.New(fault.Conflict, "The call is not waiting for this response; see the run's events for its result.")
 		}
 		if refused != nil {
 			return nil

@@ -56,15 +56,15 @@ func (f *Filter) validate() error {
 	case f.Status != "" && f.Status != run.StatusWaiting && state.StatusNumber(f.Status) == 0:
 		return fault.Invalid("status", "A status must be queued, running, waiting, completed, failed or canceled.")
 	case len(f.UserID) > run.MaxContextText || !run.Printable(f.UserID):
-		return fault.Invalid("user_id", "The text has at most %d bytes and no control characters.", run.MaxContextText)
+		return fault.Invalid("user_id", "user_id must be at most %d bytes, without control characters.", run.MaxContextText)
 	case f.ConversationID != "" && !id.Valid(f.ConversationID):
 		return fault.Invalid("conversation_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case len(f.Labels) > run.MaxLabels:
-		return fault.Invalid("label", "A run has at most %d labels.", run.MaxLabels)
+		return fault.Invalid("label", "The filter must have at most %d labels.", run.MaxLabels)
 	}
 	for key, value := range f.Labels {
 		if err := run.ValidateLabel(key, value); err != nil {
-			return fault.Invalid("label", "A label is given as name:value; %q can't be one.", key)
+			return fault.Invalid("label", "The label filter %q is invalid; it must be a valid name:value pair.", key)
 		}
 	}
 	return nil
@@ -174,7 +174,7 @@ func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f F
 			_, runID, _ := strings.Cut(entry, "/")
 			one, err := ReadRun(v, state.KeysOf(tenantID, runID), false)
 			if state.Unreadable(err) {
-				s.log.Error("run can't be read, and is left out of a list", zap.Error(err))
+				s.log.Error("failed to read run; omitting it from the list", zap.Error(err))
 				continue
 			}
 			if err != nil {

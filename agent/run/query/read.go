@@ -178,7 +178,7 @@ func addOutcome(s storage.Reader, r *run.Run, st *state.State) error {
 	}
 	out, err := run.DecodeOutcome(v.Payload)
 	if err != nil { // one unreadable run must not hide the others in a list
-		out.Error = &run.Error{Code: string(fault.Internal), Message: "How the run ended can't be read from its journal.", Details: map[string]any{}}
+		out.Error = &run.Error{Code: string(fault.Internal), Message: "Failed to read the run's result from its journal.", Details: map[string]any{}}
 	}
 	r.Output, r.Error = out.Output, out.Error
 	return nil

@@ -223,7 +223,8 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 	if !out.Code.Known() { // tool workers choose their own codes
 		out.Code = fault.Internal
 	}
-	out.Message = payload.Text(w.organization + " reports the error " + string(out.Code) + " and withholds the details.")
+	out.Message = payload.Text(w.organization + " reports the error " + string(out.Code) + " and withholds the details. " +
+		"To learn the cause, send the run id to the seller.")
 	if e.Uncertain() {
 		out.Details["outcome"] = "unknown"
 	}
@@ -233,7 +234,7 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 	w.explain(e, out)
 	if said, ok := e.Details[a2a.ForCaller].(string); ok {
 		out.Details[a2a.ForCaller] = said
-		out.Message = payload.Text("The agent at " + w.organization + " can't do this: " + strings.TrimSuffix(said, ".") + ".")
+		out.Message = payload.Text("The agent at " + w.organization + " rejected the request: " + strings.TrimSuffix(said, ".") + ".")
 	}
 	for _, name := range []string{"resets_at", "timeout_ms", payload.DetailCause, payload.DetailUndelivered} {
 		if value, ok := e.Details[name]; ok {
@@ -249,16 +250,17 @@ func (w *withholding) explain(e, out *payload.Error) {
 	var message string
 	switch reason := e.Details["reason"]; {
 	case reason == FeatureOutputSchema:
-		out.Details["reason"], message = reason, "The answer at %s doesn't fit the run's output_schema, and is withheld."
+		out.Details["reason"], message = reason, "The answer from %s was withheld because it doesn't match the run's output_schema."
 	case reason == payload.ReasonNotSetUp || e.LacksSetup():
 		out.Code, out.Retryable, out.Details["reason"] = fault.Unavailable, !e.Uncertain(), payload.ReasonNotSetUp
-		message = "The agent is unavailable until %s has set it up; the request is not at fault."
+		message = "The agent is unavailable until %s has set it up; your request did not cause this error."
 	case e.Code == fault.PolicyBlocked && (reason == "data_classification" || reason == "region"):
-		out.Details["reason"], message = reason, "The agent at %s can't take data of the run's "+fmt.Sprint(reason)+"."
+		out.Details["reason"], message = reason, "The agent at %s does not accept data with the run's "+fmt.Sprint(reason)+"."
 	case e.Code == fault.StepLimit:
-		message = "The run took all of its steps at %s; run_options.max_steps allows more, up to the agent's own limit."
+		message = "The run reached its step limit at %s; increase run_options.max_steps, up to the agent's own limit."
 	case e.RunTimedOut():
-		message = payload.OutOfTime + "time at %s; run_options.timeout_ms and max_wait_ms allow more, up to the agent's own limits."
+		message = payload.OutOfTime + "time limit at %s; increase run_options.timeout_ms or max_wait_ms, up to the agent's " +
+			"own limits."
 	case e.Code == fault.ContextLengthExceeded:
 		message = "The run's messages are too long for the agent at %s."
 	default:

@@ -49,7 +49,7 @@ func NewRecording(journal []event.Envelope) (*Recording, error) {
 		e := &journal[i]
 		body, err := e.Decoded()
 		if err != nil {
-			return nil, fmt.Errorf("replay: event %d of the source: %w", e.Sequence, err)
+			return nil, fmt.Errorf("replay: event %d of the original run: %w", e.Sequence, err)
 		}
 		at, _ := time.Parse(time.RFC3339Nano, e.Time) // this cluster has written it
 		if i == 0 {
@@ -133,17 +133,17 @@ func quote(callID, toolID string, arguments json.RawMessage) *quotedCall {
 // remaining one of the same tool, or else of any.
 func (r *Recording) Divergence(c *payload.ToolCall) *fault.Error {
 	var recorded *quotedCall
-	why := "the source made no further call"
+	why := "the original run made no further call"
 	if len(r.calls) > 0 {
 		next := r.Find(c.ToolID, nil, true)
 		switch {
 		case next == nil:
 			next = r.calls[0]
-			why = "the source called " + next.ToolID
+			why = "the original run called " + next.ToolID
 		case r.Find(c.ToolID, c.Arguments, false) != nil:
-			why = "the replay may not call it"
+			why = "the replay is not allowed to call this tool"
 		default:
-			why = "the source called it with other arguments"
+			why = "the original run used different arguments"
 		}
 		recorded = quote(next.ID, next.ToolID, next.Arguments)
 	}

@@ -84,7 +84,8 @@ func (s *Service) Create(
 
 func (r *Request) validate() error {
 	if len(r.LooseTools) > maxLooseTools || slices.ContainsFunc(r.LooseTools, func(t string) bool { return !id.ValidTool(t) }) {
-		return fault.Invalid("replay.loose_tools", "loose_tools lists up to %d tool ids, such as tool.orders.", maxLooseTools)
+		return fault.Invalid("replay.loose_tools", "loose_tools must contain at most %d valid tool ids, such as tool.orders.",
+			maxLooseTools)
 	}
 	return agent.ValidateLimits("replay", nil, r.MaxCostUSD)
 }
@@ -110,7 +111,7 @@ func (s *Service) limitCost(v storage.Reader, source *state.State, r *Request, o
 	definition := r.Candidate
 	if definition == nil {
 		if definition, err = s.agents.Agent(v, source.TenantID, source.AgentID); fault.Is(err, fault.NotFound) {
-			return refusal("agent_deleted", "Its agent no longer exists; send a candidate.")
+			return refusal("agent_deleted", "Its agent no longer exists; provide a candidate agent definition.")
 		} else if err != nil {
 			return err
 		}
@@ -140,9 +141,9 @@ func checkSource(r storage.Reader, st *state.State, input *run.Input, policy ten
 	case !st.Status.Final():
 		return refusal("unfinished", "It has not ended.")
 	case st.Remote.ToPeer():
-		return refusal("executed_elsewhere", "Another organisation has executed it.")
+		return refusal("executed_elsewhere", "It was executed by another organisation.")
 	case st.ReplayOf != "" || st.IsCheck():
-		return refusal("not_original", "It is itself a replay, or a peer's check.")
+		return refusal("not_original", "It is itself a replay, or a peer's connectivity check.")
 	}
 	replay := &state.State{Keys: st.Keys, AgentID: st.AgentID} // as it is before its first event
 	replay.ReplayOf = st.RunID

@@ -42,10 +42,11 @@ func (s *Service) prepareApproval(ctx context.Context, k state.Keys, c *state.Ca
 	}
 	var line bytes.Buffer
 	if json.Compact(&line, r.Input) != nil || bytes.HasPrefix(c.Input, []byte("{")) && line.Bytes()[0] != '{' {
-		return fault.Invalid("resolve.input", "The input has to be a JSON object with all arguments of the call.")
+		return fault.Invalid("resolve.input", "The edited input must be a JSON object with all of the call's arguments.")
 	}
 	if r.Input = line.Bytes(); len(r.Input) > maxEditedInput {
-		return fault.New(fault.PayloadTooLarge, "An edited input has at most %d bytes.", maxEditedInput).With("field", "resolve.input")
+		return fault.New(fault.PayloadTooLarge, "The edited input must be at most %d bytes.",
+			maxEditedInput).With("field", "resolve.input")
 	}
 	if known != nil { // a repetition or a conflict
 		return nil
@@ -91,7 +92,8 @@ func (s *Service) screenEdit(ctx context.Context, k state.Keys, input json.RawMe
 		rules, err = s.rulesets.Compiled(ctx, k.TenantID, policyID)
 	}
 	if fault.Is(err, fault.NotFound) { // an origin would take this code for the end of the call
-		return fault.Invalid("resolve.input", "The input can't be checked, because its agent or ruleset no longer exists.")
+		return fault.Invalid("resolve.input",
+			"The edited input can't be validated, because the run's agent or ruleset no longer exists.")
 	} else if err != nil {
 		return err
 	}
@@ -110,7 +112,7 @@ func checkApprover(r storage.Reader, st *state.State, principal string) error {
 			return err
 		}
 		if principal == rec.Auth.Principal.ID || principal == rec.Author {
-			return fault.New(fault.Forbidden, "This call has to be approved by someone other than its requester, %s.", principal).
+			return fault.New(fault.Forbidden, "This call must be approved by someone other than its requester, %s.", principal).
 				With("reason", SeparateApprover)
 		}
 		if st.ParentID == "" {

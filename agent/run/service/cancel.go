@@ -90,7 +90,8 @@ func Cancel(tx storage.Tx, st *state.State, a *CancelArgs, peer Executor) error 
 		if err != nil || again {
 			return err
 		}
-		return fault.New(fault.Conflict, "The run is %s already; there is nothing to cancel.", st.Status).With("status", string(st.Status))
+		return fault.New(fault.Conflict, "The run is already %s; there is nothing to cancel.",
+			st.Status).With("status", string(st.Status))
 	}
 	if st.CancelMS != 0 {
 		return nil

@@ -139,7 +139,8 @@ func (c *Commands) createChildren(tx storage.Tx, st *state.State, calls []OpenCa
 
 func (c *Commands) writeChild(tx storage.Tx, parent *state.State, callID string, a *CreateArgs) error {
 	if parent.Generation >= maxGeneration {
-		return fault.New(fault.LoopDetected, "Agents have called agents %d times in a row; no more is allowed.", maxGeneration).With("max", maxGeneration)
+		return fault.New(fault.LoopDetected, "Nested agent calls have reached the maximum depth of %d.",
+			maxGeneration).With("max", maxGeneration)
 	}
 	tenant, err := c.tenants.Tenant(tx, a.TenantID)
 	if err != nil {

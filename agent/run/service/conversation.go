@@ -104,19 +104,21 @@ func (a *CreateArgs) findTurn(tx storage.Tx) (*turn, error) {
 	case t.before != nil && a.Conversation.IfBusy == run.Reject:
 		return nil, errBusy(tx, t.before)
 	case a.Forwarding != nil && !a.Continues, c.Policy != nil && !a.PolicyContext.Covers(*c.Policy):
-		return nil, fault.New(fault.Conflict, "The conversation has just got another run; try again.").
+		return nil, fault.New(fault.Conflict, "Another run was added to the conversation at the same time; try again.").
 			With("run_id", c.LastRunID).With("reason", "conversation_changed")
 	case t.before == nil:
 		return t, nil
 	case len(c.Waiting) >= maxEnqueued:
-		return nil, fault.New(fault.Conflict, "%d runs of the conversation wait for their turn already, as many as may.", maxEnqueued).With("run_id", c.LastRunID)
+		return nil, fault.New(fault.Conflict, "The conversation has reached its limit of %d queued runs; retry later.",
+			maxEnqueued).With("run_id", c.LastRunID)
 	}
 	return t, nil
 }
 
 // errBusy says that the conversation of st takes no other run, because st has not ended.
 func errBusy(r storage.Reader, st *state.State) error {
-	err := fault.New(fault.Conflict, "The conversation has an unfinished run; wait for its end, or set conversation.if_busy to enqueue or cancel.").With("run_id", st.RunID)
+	err := fault.New(fault.Conflict,
+		"The conversation has an unfinished run; wait for it to finish, or set conversation.if_busy to enqueue or cancel.").With("run_id", st.RunID)
 	if st.Phase() != state.AwaitingCalls {
 		return err
 	}

@@ -106,14 +106,15 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 	case !auth.Has(tenancy.RunsCreate) && (meta.Selector == nil || !auth.Has(tenancy.RunsForward)):
 		return nil, fault.New(fault.Forbidden, "The credential lacks the scope runs:create.").With("scope", string(tenancy.RunsCreate))
 	case !id.Valid(agentID):
-		return nil, fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for those there are.")
+		return nil, fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for a list.")
 	}
 	req.SetDefaults()
 	if err := req.Validate(); err != nil {
 		return nil, err
 	}
 	if c := req.Conversation; c != nil && c.IfBusy == run.CancelBusy && !auth.Has(tenancy.RunsCancel) {
-		return nil, fault.New(fault.Forbidden, "The credential lacks the scope runs:cancel, which conversation.if_busy needs to be cancel.").With("scope", string(tenancy.RunsCancel))
+		return nil, fault.New(fault.Forbidden,
+			"The credential lacks the scope runs:cancel, which is required to set conversation.if_busy to cancel.").With("scope", string(tenancy.RunsCancel))
 	}
 	var err error
 	if req.OutputSchema, err = agent.OutputSchema("output_schema", req.OutputSchema, s.checks.CheckOutputSchema); err != nil {

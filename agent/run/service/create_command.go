@@ -267,7 +267,7 @@ func regional(r storage.Reader, region, asked string) error {
 		return !found
 	})
 	if err == nil && !found {
-		err = fault.New(fault.UnsupportedCapability, "The run may only be run in region %s, and this cluster has no node there.", region).
+		err = fault.New(fault.UnsupportedCapability, "The run is restricted to region %s, where this cluster has no node.", region).
 			With("missing", []string{"region:" + region}).With("candidates", []string{})
 	}
 	return err

@@ -23,7 +23,8 @@ func (s *Service) prepareDefinition(ctx context.Context, by *tenancy.Auth, a *Cr
 	case !a.staysHere():
 		return nil
 	case a.Candidate != nil && !by.Has(tenancy.AgentsWrite):
-		return fault.New(fault.Forbidden, "The credential lacks the scope agents:write, which a candidate needs.").
+		return fault.New(fault.Forbidden,
+			"The credential lacks the scope agents:write, which is required to run a candidate agent definition.").
 			With("scope", string(tenancy.AgentsWrite))
 	case a.Key != "": // the same key with another candidate is another request
 		extra, err := json.Marshal([]any{meta.Candidate, meta.Replay})

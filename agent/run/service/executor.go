@@ -88,7 +88,7 @@ func (workers) Cancel(tx storage.Tx, st *state.State, eventID string) error {
 }
 
 // inCall is what whoever created a run is told if it ended in a tool call of unknown outcome.
-const inCall = " It was in a tool call, which may have had its effect: check first whether it did, before you create the run again."
+const inCall = " A tool call was in progress and may have taken effect: check first, before you create the run again."
 
 // maxStalled is how many leases in a row may end without progress before the run is given up: each of them may have crashed its
 // node.
@@ -105,7 +105,9 @@ func (workers) Released(tx storage.Tx, st *state.State, _, eventID string) error
 		st.Stalled = 0
 		return st.Wake(tx)
 	case st.Stalled >= maxStalled:
-		return st.EndFailed(tx, eventID, fault.New(fault.Internal, "The run was begun %d times and its worker was lost each time before anything was done; it may be what takes the worker down.", st.Stalled))
+		return st.EndFailed(tx, eventID, fault.New(fault.Internal,
+			"The run was started %d times, and each time its worker stopped without making progress. The run may be crashing "+
+				"the worker.", st.Stalled))
 	}
 	st.Place, err = queue.Requeue(tx, st.QueueItem())
 	return err
@@ -121,7 +123,9 @@ func (workers) Overdue(tx storage.Tx, st *state.State, eventID string, a Grace) 
 		return st.EndCanceled(tx, eventID)
 	case st.Phase() == state.AwaitingCalls && now >= st.EndMS():
 		took := time.Duration(st.EndMS()-st.CreatedMS) * time.Millisecond
-		failure := fault.New(fault.Timeout, "The run did not end within its %v, while it waited for a call; give it more time with run_options.timeout_ms or max_wait_ms.", took).With("timeout_ms", took.Milliseconds())
+		failure := fault.New(fault.Timeout,
+			"The run did not end within its %v timeout while waiting for a call; increase run_options.timeout_ms or max_wait_ms.",
+			took).With("timeout_ms", took.Milliseconds())
 		uncertain, err := st.HasUncertainCall(tx)
 		if err != nil {
 			return err
@@ -147,9 +151,10 @@ func (workers) Overdue(tx storage.Tx, st *state.State, eventID string, a Grace) 
 		return nil
 	}
 	took := time.Duration(st.DeadlineMS-st.CreatedMS) * time.Millisecond
-	failure := fault.New(fault.Timeout, "The run did not end within its %v; give it more time with run_options.timeout_ms.", took).With("timeout_ms", took.Milliseconds())
+	failure := fault.New(fault.Timeout, "The run did not end within its %v timeout; increase run_options.timeout_ms.",
+		took).With("timeout_ms", took.Milliseconds())
 	if st.Phase() == state.AwaitingSlot {
-		failure.Message += " It was waiting for room under max_concurrent_runs, or for its grant."
+		failure.Message += " The run was held back by max_concurrent_runs or by its grant."
 	}
 	last, err := st.LastEvent(tx)
 	if err != nil {

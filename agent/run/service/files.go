@@ -68,7 +68,7 @@ func CheckFiles(in *run.Input, anyType func() bool, get func(fileID string) (*fi
 				known[p.FileID] = f
 			}
 			if p.Type == run.ImagePart && !file.IsImage(f.MediaType) {
-				return fault.Invalid(field+".type", "%s is %s; an image is a PNG, JPEG, GIF or WebP.", f.Name, f.MediaType)
+				return fault.Invalid(field+".type", "%s has type %s; an image must be PNG, JPEG, GIF or WebP.", f.Name, f.MediaType)
 			}
 			if err := file.CheckReadable(field+".file_id", f.Name, f.MediaType); err != nil && !anyType() {
 				return err
@@ -77,7 +77,9 @@ func CheckFiles(in *run.Input, anyType func() bool, get func(fileID string) (*fi
 		}
 	}
 	if !total.fits() {
-		return fault.New(fault.PayloadTooLarge, "The images and PDFs of the messages have %d bytes, and the texts %d; there may be %d and %d. Leave some out.",
+		return fault.New(fault.PayloadTooLarge,
+			"The attached files are too large: %d bytes of images and PDFs, and %d bytes of text. The limits are %d and %d "+
+				"bytes; remove some files.",
 			total.binary, total.text, model.MaxFileBytes, model.MaxFileText).With("field", "input.messages")
 	}
 	return nil
@@ -97,7 +99,7 @@ func (b fileBytes) fits() bool { return b.binary <= model.MaxFileBytes && b.text
 
 // ErrNoFiles returns the error for an input with files at a node that stores none.
 func ErrNoFiles() error {
-	return fault.New(fault.UnsupportedCapability, "The input names files, and this node takes none; send their text.").
+	return fault.New(fault.UnsupportedCapability, "This node does not support input files; send their content as text.").
 		With("missing", []string{inputFiles}).With("candidates", []string{})
 }
 
@@ -108,8 +110,8 @@ func (a *CreateArgs) keptByFiles(err error) error {
 	if len(a.Files) == 0 || !slices.ContainsFunc(missing, func(what string) bool { return strings.HasSuffix(what, inputFiles) }) {
 		return err
 	}
-	told.Message = "The run names files, and the organisation that hosts this agent takes none (feature input_files): " +
-		"one of the two clusters has to finish its upgrade. Send their text, or choose another agent."
+	told.Message = "Files can't be sent to the organisation that hosts this agent until both clusters have finished " +
+		"upgrading (feature input_files). Send the content as text, or choose another agent."
 	return &told
 }
 

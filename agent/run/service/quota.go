@@ -93,7 +93,7 @@ func (s *Service) Limits(ctx context.Context, l run.Lease, after uint64) (*model
 			return err
 		}
 		if st.Sequence < after {
-			return fault.New(fault.Unavailable, "This node's copy of the run is behind.")
+			return fault.New(fault.Unavailable, "This node's replica of the run is out of date.")
 		}
 		a, err := st.ReadAccount(r)
 		if err != nil {

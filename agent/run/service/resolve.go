@@ -31,27 +31,27 @@ func ValidateResolve(r *run.Resolve, needs run.Needs) error {
 	}
 	switch {
 	case needs == run.NeedsRun:
-		return fault.New(fault.Conflict, "The call ends with the run that it created; nobody else resolves it.")
+		return fault.New(fault.Conflict, "The call is waiting for a child run and can't be resolved manually.")
 	case needs == run.NeedsTimer:
-		return fault.New(fault.Conflict, "The call waits for a time to come; nobody else resolves it.")
+		return fault.New(fault.Conflict, "The call is waiting for a timer and can't be resolved manually.")
 	case needs == run.NeedsApproval && r.Decision == "":
-		return fault.Invalid("resolve.decision", "The call needs an approval: the decision is approve or deny.")
+		return fault.Invalid("resolve.decision", "The call needs an approval: decision must be approve or deny.")
 	case needs != run.NeedsApproval && r.Decision != "":
-		return fault.Invalid("resolve.output", "The call needs an answer: give an output, or an error.")
+		return fault.Invalid("resolve.output", "The call needs an answer: set output or error instead of decision.")
 	case r.Decision != "" && r.Decision != run.Approve && r.Decision != run.Deny:
 		return fault.Invalid("resolve.decision", "A decision must be approve or deny.")
 	case r.Reason != "" && r.Decision == "":
-		return fault.Invalid("resolve.reason", "Only a decision has a reason.")
+		return fault.Invalid("resolve.reason", "reason must be omitted unless decision is set.")
 	case len(r.Reason) > maxReason || !utf8.ValidString(r.Reason):
-		return fault.Invalid("resolve.reason", "A reason has to be UTF-8 of at most %d bytes.", maxReason)
+		return fault.Invalid("resolve.reason", "reason must be valid UTF-8 and at most %d bytes.", maxReason)
 	case len(r.Output) > run.MaxInput:
-		return fault.New(fault.PayloadTooLarge, "An output has at most %d bytes.", run.MaxInput).With("field", "resolve.output")
+		return fault.New(fault.PayloadTooLarge, "output must be at most %d bytes.", run.MaxInput).With("field", "resolve.output")
 	case r.Error != nil && (r.Error.Message == "" || len(r.Error.Message) > maxReason || !utf8.ValidString(r.Error.Message)):
-		return fault.Invalid("resolve.error.message", "An error has a message of at most %d bytes.", maxReason)
+		return fault.Invalid("resolve.error.message", "error.message must be 1 to %d bytes of valid UTF-8.", maxReason)
 	case r.Error != nil && r.Error.Code != "" && !id.Valid(r.Error.Code):
-		return fault.Invalid("resolve.error.code", "A code has 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+		return fault.Invalid("resolve.error.code", "error.code must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case n != 1:
-		return fault.Invalid("resolve", "The outcome is exactly one of decision, output and error.")
+		return fault.Invalid("resolve", "Exactly one of decision, output and error must be set.")
 	}
 	return nil
 }
@@ -106,10 +106,11 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 		return nil, err
 	}
 	if stored.Elsewhere != "" && !fromOrigin {
-		return nil, fault.New(fault.Conflict, "The outcome of this call is given at %s.", stored.Elsewhere).With("peer", stored.Elsewhere)
+		return nil, fault.New(fault.Conflict, "This call must be resolved by the organisation %s.",
+			stored.Elsewhere).With("peer", stored.Elsewhere)
 	}
 	if stored.Elsewhere != "" && stored.Needs == run.NeedsApproval {
-		return nil, fault.New(fault.Forbidden, "A grant further on the run's path lacks the scope %s.", tenancy.CallsApprove).
+		return nil, fault.New(fault.Forbidden, "The run was forwarded under a grant that lacks the scope %s.", tenancy.CallsApprove).
 			With("scope", string(tenancy.CallsApprove))
 	}
 	needs, _ := stored.Expects(&r)
@@ -128,7 +129,7 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 	if r.Output != nil {
 		var line bytes.Buffer
 		if err := json.Compact(&line, r.Output); err != nil {
-			return nil, fault.Invalid("resolve.output", "The output isn't JSON.")
+			return nil, fault.Invalid("resolve.output", "output must be valid JSON.")
 		}
 		r.Output = line.Bytes()
 		if s.checks.CheckAnswer != nil && stored.Needs == run.NeedsAnswer { // only a question says what fits it
@@ -206,7 +207,7 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 }
 
 func errResolved(how, by string) *fault.Error {
-	return fault.New(fault.Conflict, "The call was %s already, by %s.", how, cmp.Or(by, "somebody else")).With("by", by)
+	return fault.New(fault.Conflict, "The call was already %s by %s.", how, cmp.Or(by, "somebody else")).With("by", by)
 }
 
 // errLate says why an outcome comes too late for a call whose run has ended. Only the journal still knows the call, and who has decided it.

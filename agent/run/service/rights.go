@@ -50,7 +50,7 @@ func (s *Service) Reauthorize(ctx context.Context, a *run.Assignment) (tenancy.A
 	}
 	for _, scope := range needed {
 		if a.Auth.Has(scope) && !auth.Has(scope) {
-			lost := fault.New(fault.Forbidden, "%s has lost the scope %s while its run waited.", auth.Principal.ID, scope)
+			lost := fault.New(fault.Forbidden, "%s lost the scope %s while the run was waiting.", auth.Principal.ID, scope)
 			return a.Auth, lost.With("scope", string(scope))
 		}
 	}
@@ -91,5 +91,5 @@ func (s *Service) reauthorizePeer(ctx context.Context, a *run.Assignment) (auth 
 
 // ErrPeeringRevoked returns the error that ends a run whose peering was revoked.
 func ErrPeeringRevoked() *fault.Error {
-	return fault.New(fault.Forbidden, "The peering that the run came by was revoked.").With("reason", "peering_revoked")
+	return fault.New(fault.Forbidden, "The peering with the organisation that sent this run was revoked.").With("reason", "peering_revoked")
 }

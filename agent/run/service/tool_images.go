@@ -61,7 +61,8 @@ func (s *Service) SaveToolImages(ctx context.Context, by tenancy.Actor, runID st
 		upload := file.Upload{Name: "tool-image", MediaType: mediaType, Size: int64(len(data)), Body: bytes.NewReader(data), OfRun: true}
 		f, _, _, err := s.files.Create(ctx, by, upload)
 		if err != nil {
-			s.log.Info("storing a tool's image failed", zap.String("tenant_id", args.TenantID), zap.String("run_id", runID), zap.Error(err))
+			s.log.Info("failed to store image returned by tool",
+				zap.String("tenant_id", args.TenantID), zap.String("run_id", runID), zap.Error(err))
 			break
 		}
 		saved, args.FileIDs = append(saved, model.File{ID: f.ID, MediaType: f.MediaType, Bytes: f.Bytes}), append(args.FileIDs, f.ID)

@@ -311,35 +311,36 @@ const maxEvents = event.MaxPacked
 // validate checks an append before it is sent to the writer, and compacts payloads to one line.
 func (a *Append) validate() error {
 	if len(a.Events) == 0 && len(a.Open) == 0 || len(a.Events) > maxEvents {
-		return fault.Invalid("events", "An append has 1 to %d events.", maxEvents)
+		return fault.Invalid("events", "events must contain 1 to %d events.", maxEvents)
 	}
 	for i := range a.Events {
 		d := &a.Events[i]
 		switch {
 		case !id.Valid(d.ID) || d.StepID != "" && !id.Valid(d.StepID) || d.SpanID != "" && !id.Valid(d.SpanID):
-			return fault.Invalid("events", "Event %d has a broken id.", i)
+			return fault.Invalid("events", "Event %d has an invalid id.", i)
 		case d.Type == event.RunCreated || d.Type == event.CancelRequested || d.Type == event.ModelDelta:
-			return fault.Invalid("events", "A worker doesn't write %s.", d.Type)
+			return fault.Invalid("events", "A worker must not write %s events.", d.Type)
 		case d.Type.Final() && i < len(a.Events)-1:
-			return fault.Invalid("events", "Nothing follows a final event.")
+			return fault.Invalid("events", "An event that ends the run must be the last event.")
 		}
 		if len(d.Payload) > state.MaxPayload {
-			return fault.New(fault.PayloadTooLarge, "An event's payload has at most %d bytes.", state.MaxPayload).With("field", "events")
+			return fault.New(fault.PayloadTooLarge, "An event's payload must be at most %d bytes.",
+				state.MaxPayload).With("field", "events")
 		}
 		if len(d.Payload) == 0 || d.Payload[0] != '{' || !rawjson.Valid(d.Payload) {
-			return fault.Invalid("events", "The payload of event %d isn't a JSON object.", i)
+			return fault.Invalid("events", "The payload of event %d must be a JSON object.", i)
 		}
 		if !oneLine(d.Payload) {
 			var b bytes.Buffer
 			if err := json.Compact(&b, d.Payload); err != nil {
-				return fault.Invalid("events", "The payload of event %d isn't a JSON object.", i).Because(err)
+				return fault.Invalid("events", "The payload of event %d must be a JSON object.", i).Because(err)
 			}
 			d.Payload = b.Bytes()
 		}
 	}
 	for i := range a.Open {
 		if c := &a.Open[i]; !id.Valid(c.ID) || len(c.Input) > state.MaxPayload {
-			return fault.Invalid("open", "Call %d has a broken id, or too long an input.", i)
+			return fault.Invalid("open", "Call %d has an invalid id, or its input is too large.", i)
 		}
 	}
 	for i := range a.Turns {
@@ -369,9 +370,9 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 	case !st.LeasedTo(a.Lease):
 		return 0, state.ErrFenced()
 	case st.Sequence != a.After:
-		return 0, fault.New(fault.Conflict, "The journal has gone on; read it, and decide again.").With("last_sequence", st.Sequence)
+		return 0, fault.New(fault.Conflict, "The run's journal has newer events; read them and retry.").With("last_sequence", st.Sequence)
 	case st.ReplayOf != "" && (a.ToolCall || len(a.Open) > 0):
-		return 0, fault.New(fault.Forbidden, "A replay calls no tools.")
+		return 0, fault.New(fault.Forbidden, "Tool calls are not allowed in a replay.")
 	}
 	if err := st.SettleCall(tx, a.Settle...); err != nil { // first, so that new children find the rest free
 		return 0, err
@@ -383,10 +384,11 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 	for i := range a.Events {
 		d := &a.Events[i]
 		if d.Type == event.StepStarted && st.Summary.Steps >= st.MaxSteps {
-			return 0, fault.New(fault.StepLimit, "The run took all of its %d steps; allow more with run_options.max_steps.", st.MaxSteps).With("max_steps", st.MaxSteps)
+			return 0, fault.New(fault.StepLimit, "The run reached its limit of %d steps; increase run_options.max_steps.",
+				st.MaxSteps).With("max_steps", st.MaxSteps)
 		}
 		if !oneLine(d.Payload) {
-			return 0, fault.Invalid("events", "A payload has to be on one line.")
+			return 0, fault.Invalid("events", "An event's payload must be a single line.")
 		}
 		if err := st.Append(tx, d); err != nil {
 			return 0, err

@@ -78,23 +78,23 @@ type FetchedCall struct {
 func (f *Fetch) validate() error {
 	switch {
 	case !id.Valid(f.WorkerID):
-		return fault.Invalid("fetch.worker_id", "A worker's id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+		return fault.Invalid("fetch.worker_id", "worker_id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case f.StartID != "" && !id.Valid(f.StartID):
-		return fault.Invalid("fetch.start_id", "A start's id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+		return fault.Invalid("fetch.start_id", "start_id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case !id.Valid(f.Queue):
 		return fault.Invalid("fetch.queue", "A queue's name must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case f.Max != nil && (*f.Max < 0 || *f.Max > maxFetchCalls):
-		return fault.Invalid("fetch.max", "A fetch gives 0 to %d calls.", maxFetchCalls)
+		return fault.Invalid("fetch.max", "fetch.max must be between 0 and %d.", maxFetchCalls)
 	case f.WaitMS < 0 || f.WaitMS > maxFetchWait.Milliseconds():
-		return fault.Invalid("fetch.wait_ms", "A fetch waits 0 to %d milliseconds.", maxFetchWait.Milliseconds())
+		return fault.Invalid("fetch.wait_ms", "fetch.wait_ms must be between 0 and %d.", maxFetchWait.Milliseconds())
 	case len(f.Holding) > maxFetchHolding:
-		return fault.Invalid("fetch.holding", "A worker holds at most %d calls.", maxFetchHolding)
+		return fault.Invalid("fetch.holding", "fetch.holding must contain at most %d calls.", maxFetchHolding)
 	case len(f.Sessions) > maxFetchHolding || slices.ContainsFunc(f.Sessions, func(runID string) bool { return !id.Valid(runID) }):
-		return fault.Invalid("fetch.sessions", "A fetch names at most %d sessions, each by the id of its run.", maxFetchHolding)
+		return fault.Invalid("fetch.sessions", "fetch.sessions must contain at most %d valid run ids.", maxFetchHolding)
 	}
 	for i, call := range f.Holding {
 		if !id.Valid(call) {
-			return fault.Invalid("fetch.holding", "Entry %d is no id of a call.", i)
+			return fault.Invalid("fetch.holding", "fetch.holding[%d] must be a valid call id.", i)
 		}
 	}
 	return nil

@@ -33,23 +33,23 @@ type Offer struct {
 // encodeOffers checks what a worker offers, and returns it as it is stored.
 func encodeOffers(offers []Offer) ([]byte, error) {
 	if len(offers) > maxToolOffers {
-		return nil, fault.Invalid("fetch.offers", "A worker offers at most %d tools.", maxToolOffers)
+		return nil, fault.Invalid("fetch.offers", "fetch.offers must contain at most %d tools.", maxToolOffers)
 	}
 	for i := range offers {
 		o, field := &offers[i], fmt.Sprintf("fetch.offers[%d]", i)
 		schema := bytes.TrimSpace(o.InputSchema)
 		switch {
 		case o.Name == "" || len(o.Name) > maxOfferName || !utf8.ValidString(o.Name):
-			return nil, fault.Invalid(field+".name", "A tool's name has 1 to %d bytes.", maxOfferName)
+			return nil, fault.Invalid(field+".name", "A tool's name must be 1 to %d bytes.", maxOfferName)
 		case len(o.Description) > maxOfferText || !utf8.ValidString(o.Description):
-			return nil, fault.Invalid(field+".description", "A description has at most %d bytes.", maxOfferText)
+			return nil, fault.Invalid(field+".description", "A tool's description must be at most %d bytes.", maxOfferText)
 		case len(schema) > maxOfferSchema || len(schema) > 0 && schema[0] != '{':
-			return nil, fault.Invalid(field+".input_schema", "An input schema is an object of at most %d bytes.", maxOfferSchema)
+			return nil, fault.Invalid(field+".input_schema", "input_schema must be a JSON object of at most %d bytes.", maxOfferSchema)
 		}
 	}
 	raw, err := storage.Encode(offers)
 	if err == nil && len(raw) > maxOfferBytes {
-		err = fault.Invalid("fetch.offers", "All offers together have at most %d bytes.", maxOfferBytes)
+		err = fault.Invalid("fetch.offers", "fetch.offers must total at most %d bytes.", maxOfferBytes)
 	}
 	return raw, err
 }
@@ -92,7 +92,8 @@ func (s *Service) Offers(ctx context.Context, read storage.Read, tenantID, queue
 	err = storage.Find(ctx, s.store, read, func(r storage.Snapshot) error {
 		found, err := jsonkv.Get(r, offersKey(tenantID, queue), &offers)
 		if err == nil && !found {
-			return fault.New(fault.NotFound, "No worker has told yet what the queue %q offers; start one with agentos tools serve.", queue)
+			return fault.New(fault.NotFound,
+				"No worker has registered tools for queue %q yet; start a worker with agentos tools serve.", queue)
 		}
 		return err
 	})

@@ -112,7 +112,7 @@ func (s *Service) whyForbidden(ctx context.Context, k state.Keys, callID string)
 	switch {
 	case fault.Is(err, fault.Forbidden), errors.Is(err, service.ErrGrantClosed), state.Unreadable(err),
 		err == nil && !a.Auth.Has(tenancy.ToolsInvoke):
-		return "The run lost the right to call tools while the call waited.", nil
+		return "The run lost permission to call tools while the call was queued.", nil
 	case err != nil || s.served == nil:
 		return "", err
 	}
@@ -120,5 +120,5 @@ func (s *Service) whyForbidden(ctx context.Context, k state.Keys, callID string)
 	if served || err != nil && !state.Unreadable(err) {
 		return "", err
 	}
-	return "The call was not handed out, because its tool was withdrawn or changed while it waited.", nil
+	return "The call was not sent to a worker, because the tool was removed or changed while the call was queued.", nil
 }

@@ -108,7 +108,7 @@ func (l *workerCheck) calls() (left bool, err error) {
 	changed := false
 	out := leader.Batch(l.tx, len(over), func(i int) error {
 		if len(l.a.EventIDs) == 0 {
-			return fault.New(fault.PayloadTooLarge, "The command has no event id left.")
+			return fault.New(fault.PayloadTooLarge, "The batch has run out of event ids.")
 		}
 		g, ids := over[i], len(l.a.EventIDs)
 		err := storage.Attempt(l.tx, func() error { return l.end(g, l.heard && g.stopsMS <= now) })
@@ -156,9 +156,9 @@ func (l *workerCheck) end(g givenCall, late bool) error {
 	if err != nil {
 		return err
 	}
-	o := run.CallError{Code: run.OutcomeUnknown, Message: "The tool worker that made the call is gone."}
+	o := run.CallError{Code: run.OutcomeUnknown, Message: "Lost contact with the tool worker that was executing the call."}
 	if late {
-		o = run.CallError{Code: string(fault.Timeout), Message: "The tool worker did not answer within " + (time.Duration(c.TimeoutMS) * time.Millisecond).String() + "."}
+		o = run.CallError{Code: string(fault.Timeout), Message: "The tool worker did not respond within " + (time.Duration(c.TimeoutMS) * time.Millisecond).String() + "."}
 	}
 	if err := st.ResolveCall(l.tx, c, run.Resolution{Error: &o}, l.a.EventIDs[0]); err != nil {
 		return err

@@ -10,7 +10,7 @@ func Penalty(o *strictjson.Object, member string) (n *float64) {
 		return nil
 	}
 	if *n < -maxPenalty || *n > maxPenalty {
-		o.Fail(member, "%s is a number from -%d to %[2]d.", member, maxPenalty)
+		o.Fail(member, "%s must be a number from -%d to %[2]d.", member, maxPenalty)
 	}
 	return n
 }

@@ -63,7 +63,7 @@ func Each(words []string) func(context.Context, client.FetchedCall) (json.RawMes
 		case err != nil:
 			return nil, &client.CallError{Code: "outcome_unknown", Message: failure.say(fmt.Sprintf("The program was stopped: %v.", err))}
 		case output.cut:
-			return nil, &client.CallError{Message: fmt.Sprintf("The program wrote more than %d bytes.", maxOutput)}
+			return nil, &client.CallError{Message: fmt.Sprintf("The program's output exceeds %d bytes.", maxOutput)}
 		case text == "":
 			return json.RawMessage("null"), nil
 		case json.Valid([]byte(text)):
@@ -153,9 +153,9 @@ func Words(line string) ([]string, error) {
 	}
 	switch {
 	case quote != 0 || escaped:
-		return nil, errors.New("a quote is not closed, or nothing follows the last backslash")
+		return nil, errors.New("unterminated quote or trailing backslash")
 	case len(words) == 0 || words[0] == "":
-		return nil, errors.New("there is no program")
+		return nil, errors.New("the command is empty")
 	}
 	return words, nil
 }

@@ -65,7 +65,7 @@ func requireSecure(what, address string) error {
 	if Secure(address) {
 		return nil
 	}
-	return fault.New(fault.InvalidRequest, "The OAuth %s %.200q is not an https URL of at most %d bytes.",
+	return fault.New(fault.InvalidRequest, "The OAuth %s %.200q must be an https URL of at most %d bytes.",
 		what, address, maxURL)
 }
 
@@ -87,7 +87,7 @@ func (t *transport) resourceMetadata(
 			return nil, t.failure
 		case !found || len(doc.AuthorizationServers) == 0:
 		case !covers(doc.Resource, server):
-			return nil, fault.New(fault.InvalidRequest, "%.200s asks for a token of another resource, %.200q.",
+			return nil, fault.New(fault.InvalidRequest, "The OAuth metadata of %.200s is for a different resource, %.200q.",
 				server.Host, doc.Resource)
 		default:
 			return &doc, nil

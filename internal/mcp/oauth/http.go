@@ -58,12 +58,13 @@ func failure(to *url.URL, resp *http.Response, err error) error {
 	}
 	switch {
 	case err != nil:
-		return fault.New(fault.Unavailable, "%.200s did not answer an OAuth request%s.",
+		return fault.New(fault.Unavailable, "%.200s did not respond to an OAuth request%s.",
 			to.Host, safehttp.CertificateTrouble(err)).With("service", to.Host)
 	case resp.Request != nil && Secure(to.String()) && !Secure(resp.Request.URL.String()):
-		return fault.New(fault.InvalidRequest, "%.200s redirects an OAuth request to an address without TLS.", to.Host)
+		return fault.New(fault.InvalidRequest, "%.200s redirected an OAuth request to a URL without TLS, which is not allowed.",
+			to.Host)
 	case resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode >= http.StatusInternalServerError:
-		return fault.New(fault.Unavailable, "%.200s failed an OAuth request with status %d.", to.Host, resp.StatusCode).
+		return fault.New(fault.Unavailable, "An OAuth request to %.200s failed with status %d.", to.Host, resp.StatusCode).
 			With("service", to.Host).After(safehttp.RetryAfter(resp.Header))
 	}
 	return nil

@@ -66,7 +66,7 @@ func (p *Provider) register(ctx context.Context, client mcp.Doer, redirect strin
 			"%.200q %s. Register a client there, and add the tool with its client id.", p.meta.Issuer, why)
 	}
 	if !Secure(p.meta.RegistrationEndpoint) {
-		return refused("does not offer client registration")
+		return refused("does not support client registration")
 	}
 	asked := &oauthex.ClientRegistrationMetadata{
 		ClientName: "AgentOS", RedirectURIs: []string{redirect}, Scope: strings.Join(scopes, " "),
@@ -79,13 +79,13 @@ func (p *Provider) register(ctx context.Context, client mcp.Doer, redirect strin
 	t := &transport{client: client}
 	got, err := oauthex.RegisterClient(ctx, p.meta.RegistrationEndpoint, asked, t.httpClient())
 	if reason, ok := errors.AsType[*oauthex.ClientRegistrationError](err); ok {
-		return refused("refuses to register a client" + describe(reason.ErrorCode, reason.ErrorDescription))
+		return refused("rejected the client registration" + describe(reason.ErrorCode, reason.ErrorDescription))
 	}
 	switch {
 	case t.failure != nil:
 		return Client{}, t.failure
 	case err != nil || len(got.ClientID) > maxURL || len(got.ClientSecret) > maxCredential:
-		return refused("refuses to register a client, or its response is invalid")
+		return refused("rejected the client registration, or returned an invalid response")
 	}
 	c := p.Client(Credentials{ID: got.ClientID, Secret: got.ClientSecret})
 	if slices.Contains([]string{methodNone, methodBasic, methodPost}, got.TokenEndpointAuthMethod) {
@@ -98,11 +98,11 @@ func (p *Provider) register(ctx context.Context, client mcp.Doer, redirect strin
 func (a *Attempt) Finish(ctx context.Context, client mcp.Doer, code, state, issuer string) (Token, error) {
 	switch {
 	case state != a.State:
-		return Token{}, fault.Invalid("login.state", "This response belongs to another login.")
+		return Token{}, fault.Invalid("login.state", "The OAuth state does not match this login.")
 	case code == "":
 		return Token{}, fault.Invalid("login.code", "The authorization code is missing.")
 	case issuer != a.Client.Issuer && (issuer != "" || a.NamesIssuer):
-		return Token{}, fault.Invalid("login.iss", "The response is from %.200q, not from %.200q.", issuer, a.Client.Issuer)
+		return Token{}, fault.Invalid("login.iss", "OAuth issuer mismatch: got %.200q, expected %.200q.", issuer, a.Client.Issuer)
 	}
 	return a.Client.request(ctx, client, url.Values{
 		"grant_type": {"authorization_code"}, "code": {code}, "redirect_uri": {a.Redirect}, "code_verifier": {a.Verifier},

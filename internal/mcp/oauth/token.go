@@ -134,7 +134,7 @@ func (c *Client) requestOnce(ctx context.Context, client mcp.Doer, form url.Valu
 	if c.PrivateKey != "" {
 		assertion, err := c.assertion()
 		if err != nil {
-			return Token{}, fault.New(fault.Internal, "sign a client assertion").Because(err)
+			return Token{}, fault.New(fault.Internal, "Failed to sign the OAuth client assertion.").Because(err)
 		}
 		form.Set("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
 		form.Set("client_assertion", assertion)
@@ -153,7 +153,7 @@ func (c *Client) requestOnce(ctx context.Context, client mcp.Doer, form url.Valu
 		return Token{}, t.failure
 	case err != nil || !httpguts.ValidHeaderFieldValue(got.AccessToken) ||
 		max(len(got.AccessToken), len(got.RefreshToken)) > maxCredential:
-		return Token{}, fault.New(fault.Unavailable, "%.200q sent an invalid token, or one of more than %d bytes.",
+		return Token{}, fault.New(fault.Unavailable, "%.200q returned a token that is invalid or exceeds %d bytes.",
 			c.Issuer, maxCredential).With("service", c.Issuer)
 	}
 	token := Token{Access: got.AccessToken, Refresh: got.RefreshToken}
@@ -172,7 +172,7 @@ func (c *Client) refused(refusal *oauth2.RetrieveError, form url.Values) error {
 			code, text = mask.Replace(code), mask.Replace(text)
 		}
 	}
-	message := fmt.Sprintf("%.200q refuses a token with status %d%s.",
+	message := fmt.Sprintf("%.200q rejected the token request with status %d%s.",
 		c.Issuer, refusal.Response.StatusCode, describe(code, text))
 	status := refusal.Response.StatusCode
 	fromProxy := code == "" && status != http.StatusBadRequest && status != http.StatusUnauthorized

@@ -23,7 +23,7 @@ func (x *exchange) intercept(next sdk.MethodHandler) sdk.MethodHandler {
 	return func(ctx context.Context, method string, request sdk.Request) (result sdk.Result, err error) {
 		defer func() { // this is a goroutine of the SDK, in which a panic would end the process
 			if recover() != nil {
-				result, err = nil, &jsonrpc.Error{Code: jsonrpc.CodeInternalError, Message: "The server has failed."}
+				result, err = nil, &jsonrpc.Error{Code: jsonrpc.CodeInternalError, Message: "Internal server error."}
 			}
 		}()
 		switch request := request.(type) {

@@ -109,7 +109,7 @@ func (s Server) Serve(w http.ResponseWriter, r *http.Request, m Message, tools T
 		if stateless {
 			status = http.StatusNotFound
 		}
-		WriteError(w, status, m.ID, jsonrpc.CodeMethodNotFound, fmt.Sprintf("This server has no method %.64q.", m.Method))
+		WriteError(w, status, m.ID, jsonrpc.CodeMethodNotFound, fmt.Sprintf("Method %.64q not found.", m.Method))
 		return
 	case m.Method == "initialize":
 		w.Header().Set(sessionHeader, rand.Text())

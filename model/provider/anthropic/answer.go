@@ -58,7 +58,7 @@ func (a *answer) read(resp *transport.Response) error {
 		frame, err := resp.Event()
 		if errors.Is(err, io.EOF) {
 			if a.stop == "" {
-				return a.client.Odd("an answer that broke off")
+				return a.client.Odd("a truncated response")
 			}
 			return nil // some servers omit the last event
 		}
@@ -94,10 +94,10 @@ func (a *answer) add(e *event) (bool, error) {
 	case "message_delta":
 		a.count(e.Usage)
 		if e.Delta.StopReason == "pause_turn" { // only tools that the service runs itself can lead to this, and none are offered
-			return true, a.client.Error(transport.Failure{Reason: "it interrupted its answer"})
+			return true, a.client.Error(transport.Failure{Reason: "the server interrupted the response"})
 		}
 		if turns.Garbled(e.Delta.StopReason) {
-			return true, a.client.Error(transport.Failure{Kind: transport.Garbled, Reason: "the model's answer was malformed: " + e.Delta.StopReason})
+			return true, a.client.Error(transport.Failure{Kind: transport.Garbled, Reason: "the model's response was malformed: " + e.Delta.StopReason})
 		}
 		a.stop, a.sequence = cmp.Or(e.Delta.StopReason, a.stop), cmp.Or(e.Delta.Sequence, a.sequence)
 	case "message_stop":
@@ -135,7 +135,7 @@ func (a *answer) extend(e *event) error {
 	d := &e.Delta
 	switch a.open.kind {
 	case "":
-		return a.client.Odd("a piece of an answer without its beginning")
+		return a.client.Odd("a response chunk without a start event")
 	case "text":
 		return a.Text(d.Text)
 	case "tool_use":

@@ -29,7 +29,7 @@ func explain(r *transport.Refusal) transport.Failure {
 	f := r.Failure()
 	e := errorOf(r)
 	if f.Kind == transport.NoModel && e.Type == "" {
-		return transport.Failure{Reason: "it has nothing at this path; its URL may be wrong"}
+		return transport.Failure{Reason: "path not found; the backend's URL may be wrong"}
 	}
 	return e.refine(f)
 }

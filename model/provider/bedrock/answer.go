@@ -60,7 +60,7 @@ func (a *answer) readWhole(resp *transport.Response) error {
 		return err
 	}
 	if a.stop, a.usage = body.StopReason, body.Usage; a.stop == "" {
-		return a.client.Odd("an answer without an end")
+		return a.client.Odd("an incomplete response")
 	}
 	for _, b := range body.Output.Message.Content {
 		var err error
@@ -96,9 +96,9 @@ func (a *answer) readStream(resp *transport.Response) error {
 		case errors.Is(err, io.EOF) && a.stop != "":
 			return a.judge()
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-			return a.client.Odd("an answer that broke off")
+			return a.client.Odd("a truncated response")
 		case errors.Is(err, errFrame):
-			return a.client.Odd("a damaged piece of an answer")
+			return a.client.Odd("a corrupt response chunk")
 		case err != nil:
 			return err
 		}
@@ -166,7 +166,7 @@ func (a *answer) end() error {
 // judge returns an error if the end reason means that the model failed.
 func (a *answer) judge() error {
 	if turns.Garbled(a.stop) {
-		return a.client.Error(transport.Failure{Kind: transport.Garbled, Reason: "the model's answer was malformed: " + a.stop})
+		return a.client.Error(transport.Failure{Kind: transport.Garbled, Reason: "the model's response was malformed: " + a.stop})
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ const runtime = "bedrock-runtime."
 func New(o Options) (*Provider, error) {
 	o.Name = cmp.Or(o.Name, "bedrock")
 	if o.BaseURL == "" && o.Region == "" {
-		return nil, errors.New("bedrock: the region or the URL has to be set")
+		return nil, errors.New("bedrock: the region or the URL must be set")
 	}
 	if o.BaseURL == "" {
 		o.BaseURL = "https://" + runtime + o.Region + ".amazonaws.com"

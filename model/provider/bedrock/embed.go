@@ -35,7 +35,7 @@ func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedReque
 		return nil, err
 	}
 	if len(resp.Vectors) != len(req.Texts) {
-		return nil, p.client.Odd("another number of embeddings than texts")
+		return nil, p.client.Odd("the wrong number of embeddings")
 	}
 	for _, v := range resp.Vectors {
 		if len(v) == 0 {

@@ -25,7 +25,7 @@ func explain(r *transport.Refusal) transport.Failure {
 	kind, _, _ := strings.Cut(r.Header.Get("X-Amzn-Errortype"), ":")
 	f := r.Failure()
 	if kind == "" && f.Kind == transport.NoModel && messageOf(r) == "" {
-		return transport.Failure{Reason: "it has nothing at this path; its URL may be wrong"}
+		return transport.Failure{Reason: "path not found; the backend's URL may be wrong"}
 	}
 	return refine(f, kind, messageOf(r))
 }

@@ -13,7 +13,7 @@ const maxFrame = 2 << 20
 // preludeSize is the size of what comes before the headers of a frame: its length, that of the headers, and a checksum of both.
 const preludeSize = 12
 
-var errFrame = errors.New("bedrock: a damaged frame")
+var errFrame = errors.New("bedrock: corrupt stream frame")
 
 // frame is a message of AWS's event streams.
 type frame struct {

@@ -107,7 +107,7 @@ func (*Provider) MaxOutput(name string, req *model.ChatRequest) int64 {
 // answer outputs text word by word. MaxOutputTokens and Stop can end it early.
 func answer(ctx context.Context, text string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
 	if wantsJSON(req) && !json.Valid([]byte(text)) {
-		return nil, fault.Invalid("response_format", "%s answers plain text; leave response_format out.", Echo)
+		return nil, fault.Invalid("response_format", "%s supports only plain text output; omit response_format.", Echo)
 	}
 	text, stop := beforeStop(text, req.Stop)
 	limit := int64(maxOutputTokens)
@@ -193,7 +193,9 @@ func beforeStop(text string, stops []string) (kept, matched string) {
 }
 
 func unknown(name string) error {
-	return fault.New(fault.NotFound, "The builtin backend has no model %q for this; it has %s for chat and %s for embeddings.", name, Echo, Embed).With("param", "model")
+	return fault.New(fault.NotFound,
+		"The builtin backend has no model %q for this operation; use %s for chat or %s for embeddings.",
+		name, Echo, Embed).With("param", "model")
 }
 
 // lastUser returns the last user message's text and the messages after it.

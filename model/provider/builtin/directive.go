@@ -165,7 +165,7 @@ func parse(line string) (t turn, known bool, err error) {
 	case "error":
 		t.code = fault.Code(arg)
 		if !t.code.Known() || t.code == fault.StepLimit {
-			err = misread(line, "an error code of the contract that a backend can answer; %q is none", arg)
+			err = misread(line, "an API error code that a backend can return, not %q", arg)
 		}
 	case "call", "and":
 		tool, args, _ := strings.Cut(arg, " ")
@@ -174,7 +174,7 @@ func parse(line string) (t turn, known bool, err error) {
 			t.args = json.RawMessage("{}")
 		}
 		if tool == "" || !json.Valid(t.args) {
-			err = misread(line, "a tool id and then JSON")
+			err = misread(line, "a tool id followed by JSON")
 		}
 	default:
 		return turn{}, false, nil
@@ -184,7 +184,8 @@ func parse(line string) (t turn, known bool, err error) {
 
 func misread(line, wants string, args ...any) error {
 	line = truncate.WithEllipsis(line, 80)
-	return fault.Invalid("messages", "The builtin model can't read the directive %q: after its name comes %s.", line, fmt.Sprintf(wants, args...))
+	return fault.Invalid("messages", "Invalid directive %q for the builtin model: the argument must be %s.",
+		line, fmt.Sprintf(wants, args...))
 }
 
 func (t *turn) act(ctx context.Context, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
@@ -194,7 +195,7 @@ func (t *turn) act(ctx context.Context, req *model.ChatRequest, sink func(model.
 	case "tokens":
 		return answer(ctx, wordsUpTo(t.n), req, sink)
 	case "cut":
-		broken := fault.New(fault.Unavailable, "The builtin model broke its answer off, as it was told to.").With("service", Name).With("reason", "requested")
+		broken := fault.New(fault.Unavailable, "The builtin model simulated an interrupted response, as requested.").With("service", Name).With("reason", "requested")
 		if sink == nil || t.n == 0 {
 			return nil, broken
 		}
@@ -210,7 +211,7 @@ func (t *turn) act(ctx context.Context, req *model.ChatRequest, sink func(model.
 }
 
 func (t *turn) failure() error {
-	err := fault.New(t.code, "The builtin model fails, as it was told to (%s).", t.line)
+	err := fault.New(t.code, "The builtin model simulated a failure, as requested (%s).", t.line)
 	switch t.code {
 	case fault.RateLimited:
 		err.With("reason", "requested").RetryAfter = time.Second
@@ -239,7 +240,7 @@ func wordsUpTo(n int64) string {
 
 func (t *turn) callTool(ctx context.Context, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
 	if req.ToolChoice == "none" {
-		return nil, fault.Invalid("tool_choice", "The directive %q asks for a tool, and tool_choice none forbids it.", t.line)
+		return nil, fault.Invalid("tool_choice", "The directive %q requests a tool call, but tool_choice is \"none\".", t.line)
 	}
 	resp := &model.ChatResponse{Message: model.Message{Role: "assistant"}, FinishReason: "tool_calls"}
 	for i, one := range append([]turn{*t}, t.more...) {

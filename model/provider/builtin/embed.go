@@ -24,7 +24,7 @@ func (*Provider) Embed(ctx context.Context, name string, req *model.EmbedRequest
 	size := req.Dimensions
 	size = cmp.Or(size, Dimensions)
 	if size < 1 || size > Dimensions {
-		return nil, fault.Invalid("dimensions", "%s has %d dimensions; ask for as many or fewer.", Embed, Dimensions)
+		return nil, fault.Invalid("dimensions", "dimensions for the model %s must be at most %d.", Embed, Dimensions)
 	}
 	resp := &model.EmbedResponse{Vectors: make([][]float32, len(req.Texts)), Usage: &model.Usage{}}
 	for i, text := range req.Texts {

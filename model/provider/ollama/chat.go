@@ -90,7 +90,7 @@ func (a *answer) read(resp *transport.Response) error {
 	for {
 		line, err := resp.Line()
 		if errors.Is(err, io.EOF) {
-			return a.client.Odd("an answer that broke off")
+			return a.client.Odd("a truncated response")
 		}
 		if err != nil {
 			return err
@@ -106,7 +106,7 @@ func (a *answer) read(resp *transport.Response) error {
 		}
 		if next.Done {
 			if a.last = next; next.DoneReason == "load" || next.DoneReason == "unload" {
-				return a.client.Odd("no answer, but loaded or unloaded the model")
+				return a.client.Odd("a model load or unload status instead of a completion")
 			}
 			resp.Drain()
 			return nil
@@ -164,7 +164,7 @@ func messageOf(r *transport.Refusal) string {
 func explain(r *transport.Refusal) transport.Failure {
 	f, message := r.Failure(), messageOf(r)
 	if message == "" && f.Kind == transport.NoModel {
-		return transport.Failure{Reason: "it has nothing at this path; its URL may be wrong"}
+		return transport.Failure{Reason: "path not found; the backend's URL may be wrong"}
 	}
 	f.Reason = cmp.Or(message, f.Reason)
 	return f

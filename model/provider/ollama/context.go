@@ -84,7 +84,8 @@ func (p *Provider) fit(body *request) error {
 	if limit > 0 && int64(size) > limit {
 		if least := model.LeastTokens(body.asked); least > limit {
 			return p.client.Error(transport.Failure{
-				Kind: transport.TooLong, Reason: fmt.Sprintf("it has at least %d tokens, and the model's context %d", least, limit), Field: "messages",
+				Kind: transport.TooLong, Reason: fmt.Sprintf("the input has at least %d tokens, but the model's context window is %d",
+					least, limit), Field: "messages",
 			})
 		}
 	}
@@ -147,6 +148,7 @@ func (p *Provider) shrink(body *request, err error) error {
 	p.mu.Unlock()
 	return p.client.Error(transport.Failure{
 		Kind: transport.TooLong, Cause: refusal, Field: "messages",
-		Reason: fmt.Sprintf("it needs a context of %d tokens, for which the server says: %s", body.Options.NumCtx, messageOf(refusal)),
+		Reason: fmt.Sprintf("the input needs a context window of %d tokens, but the server reported: %s",
+			body.Options.NumCtx, messageOf(refusal)),
 	})
 }

@@ -232,7 +232,7 @@ func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedReque
 		return nil, err
 	}
 	if len(answer.Embeddings) != len(req.Texts) || slices.ContainsFunc(answer.Embeddings, func(v []float32) bool { return len(v) == 0 }) {
-		return nil, p.client.Odd("another number of embeddings than texts")
+		return nil, p.client.Odd("the wrong number of embeddings")
 	}
 	usage := &model.Usage{InputTokens: int64(answer.Input), TotalTokens: int64(answer.Input)}
 	return &model.EmbedResponse{Vectors: answer.Embeddings, Usage: turns.Plausible(usage)}, nil

@@ -280,13 +280,14 @@ func (b *builder) response() (*model.ChatResponse, error) {
 		reason = native
 	}
 	if turns.Garbled(reason) || turns.Garbled(native) {
-		return b.partial(), b.client.Error(transport.Failure{Kind: transport.Garbled, Reason: "the model's answer was malformed"})
+		return b.partial(), b.client.Error(transport.Failure{Kind: transport.Garbled, Reason: "the model's response was malformed"})
 	}
 	if interrupted(reason) {
-		return b.partial(), b.client.Error(transport.Failure{Reason: "it gave up its answer: " + reason})
+		return b.partial(), b.client.Error(transport.Failure{Reason: "the server aborted the response: " + reason})
 	}
 	if empty && b.d.emptyIsTooLong && reason != "length" {
-		return nil, b.client.Error(transport.Failure{Kind: transport.TooLong, Reason: "it answers nothing, as it does if a prompt is longer than the model's context"})
+		return nil, b.client.Error(transport.Failure{Kind: transport.TooLong, Reason: "the response is empty, which " +
+			"usually means that the prompt is longer than the model's context"})
 	}
 	for i := range b.calls {
 		if b.calls[i].Name == "" {

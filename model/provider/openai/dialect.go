@@ -162,7 +162,7 @@ func dialectOf(name, baseURL string) (*dialect, error) {
 		if i := slices.IndexFunc(table, func(d dialect) bool { return d.name == name }); i >= 0 {
 			return &table[i], nil
 		}
-		return nil, fmt.Errorf("openai: there is no dialect %q; there are %s", name, strings.Join(Dialects(), ", "))
+		return nil, fmt.Errorf("openai: unknown dialect %q; valid dialects are %s", name, strings.Join(Dialects(), ", "))
 	}
 	if u, err := url.Parse(baseURL); err == nil {
 		for i := range table {

@@ -109,12 +109,12 @@ func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedReque
 	resp := &model.EmbedResponse{Vectors: make([][]float32, len(req.Texts)), Usage: answer.Usage.ofEmbedding()}
 	for _, d := range answer.Data {
 		if d.Index < 0 || d.Index >= len(resp.Vectors) || resp.Vectors[d.Index] != nil || len(d.Embedding) == 0 {
-			return nil, p.client.Odd("an embedding without its text")
+			return nil, p.client.Odd("an embedding that matches no input")
 		}
 		resp.Vectors[d.Index] = d.Embedding
 	}
 	if slices.ContainsFunc(resp.Vectors, func(v []float32) bool { return v == nil }) {
-		return nil, p.client.Odd("fewer embeddings than texts")
+		return nil, p.client.Odd("fewer embeddings than inputs")
 	}
 	return resp, nil
 }

@@ -119,7 +119,7 @@ func (p *Provider) whole(resp *transport.Response, b *builder, sink func(model.D
 		return err
 	}
 	if len(answer.Choices) == 0 {
-		return p.client.Odd("an answer without a choice")
+		return p.client.Odd("a response with no choices")
 	}
 	choice := &answer.Choices[0]
 	b.finish, b.native, b.usage = choice.FinishReason, choice.Native, answer.Usage
@@ -133,7 +133,7 @@ func (p *Provider) stream(resp *transport.Response, b *builder, sink func(model.
 		event, err := resp.Event()
 		if errors.Is(err, io.EOF) || err == nil && string(event.Data) == "[DONE]" { // some servers omit the latter
 			if b.finish == "" {
-				return p.client.Odd("an answer that broke off")
+				return p.client.Odd("a truncated response")
 			}
 			resp.Drain()
 			return nil

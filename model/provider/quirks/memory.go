@@ -138,5 +138,5 @@ func (m *Memory) Send(
 		}
 		form = next
 	}
-	return nil, form, c.Odd("a new refusal for every form of the request")
+	return nil, form, c.Odd("an error for every request format that was tried")
 }

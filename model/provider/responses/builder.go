@@ -77,7 +77,7 @@ func (b *builder) item(kind string, index *int, itemID string) (*item, error) {
 
 func (b *builder) add(kind string, index *int, itemID string) (*item, error) {
 	if len(b.items) == maxItems {
-		return nil, b.odd("an answer of too many pieces")
+		return nil, b.odd("a response with too many parts")
 	}
 	it := &item{index: *cmp.Or(index, new(-1)), kept: keptItem{Type: kind, ID: itemID}}
 	b.items = append(b.items, it)
@@ -145,7 +145,7 @@ func (b *builder) begin(it *item, out *outputItem) error {
 	case out.Name == "":
 		return b.odd("a tool call without a name")
 	case b.calls == maxCalls:
-		return b.odd("an answer with too many tool calls")
+		return b.odd("a response with too many tool calls")
 	}
 	if err := b.decide(asText); err != nil {
 		return err

@@ -70,7 +70,7 @@ func (b *builder) readStream(resp *transport.Response) error {
 	for b.finish == "" {
 		frame, err := resp.Event()
 		if errors.Is(err, io.EOF) || err == nil && string(frame.Data) == "[DONE]" {
-			return b.odd("an answer that broke off")
+			return b.odd("a truncated response")
 		}
 		if err != nil {
 			return err
@@ -140,9 +140,9 @@ func (b *builder) end(r *response) error {
 	case present(r.Error):
 		return b.failure(nil, r.Error)
 	case r.Status == "":
-		return b.odd("an answer without output")
+		return b.odd("a response without output")
 	case r.Status != "completed" && r.Status != "incomplete":
-		return b.adapter.Client.Error(transport.Failure{Reason: "its answer has the status " + r.Status})
+		return b.adapter.Client.Error(transport.Failure{Reason: "the response has the status " + r.Status})
 	}
 	if err := b.completeAll(r.Output, r.Status != "completed"); err != nil {
 		return err

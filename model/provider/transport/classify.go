@@ -156,7 +156,7 @@ func (f Failure) Classified() Failure {
 	case f.Kind == Denied && contentWords.MatchString(text) && !accessWords.MatchString(said):
 		f.Kind = Filtered
 	case f.Kind == Garbled: // the message quotes the model's output, which hasn't passed policy
-		f.Reason, f.Wait = "it can't parse what the model wrote", 0
+		f.Reason, f.Wait = "the server can't parse the model's output", 0
 	}
 	f.Reason = amazonNames.ReplaceAllString(f.Reason, "…")
 	return f

@@ -84,9 +84,9 @@ func (c *Client) Error(f Failure) error {
 	scope := model.ScopeModel
 	switch f.Kind {
 	case Invalid, Filtered, TooLong:
-		format := "The model backend %q refuses the request: %s"
+		format := "The model backend %q rejected the request: %s"
 		if f.Kind == Filtered {
-			format = "The content filter of the model backend %q refuses the request: %s"
+			format = "The content filter of the model backend %q rejected the request: %s"
 			f.Cause = fmt.Errorf("%w: %w", ErrFiltered, orUnknown(f.Cause))
 		}
 		e, scope = fault.New(fault.InvalidRequest, format, name, orNoReason(f.Reason)), model.ScopeRequest
@@ -96,10 +96,11 @@ func (c *Client) Error(f Failure) error {
 	case NoModel:
 		e = fault.New(fault.NotFound, "The model backend %q does not have this model%s.", name, after(f.Reason)).With("param", "model")
 	case Limited:
-		e = fault.New(fault.RateLimited, "The model backend %q takes no more calls for now%s; try again later or name another model.", name, after(f.Reason)).
+		e = fault.New(fault.RateLimited, "The model backend %q is rate limiting requests%s; retry later or use another model.",
+			name, after(f.Reason)).
 			With("service", name).After(max(f.Wait, time.Second))
 	case TimedOut:
-		e = fault.New(fault.Timeout, "The model backend %q ran out of time; try again.", name).With("service", name).After(f.Wait)
+		e = fault.New(fault.Timeout, "The model backend %q timed out; retry the request.", name).With("service", name).After(f.Wait)
 	case KeyRefused:
 		e, scope = down("The model backend %q refused this node's key; contact the operator.", "key"), model.ScopeBackend
 	case Denied:
@@ -107,12 +108,14 @@ func (c *Client) Error(f Failure) error {
 	case KeyUnreadable:
 		e, scope = down("The node can't read its key for the model backend %q; contact the operator.", "key"), model.ScopeBackend
 	case NoCredit:
-		e, scope = down("The model backend %q has no credit left for this node; contact the operator.", "credit").After(f.Wait), model.ScopeBackend
+		e, scope = down("The account at the model backend %q has no credit left; contact the operator.",
+			"credit").After(f.Wait), model.ScopeBackend
 		if strings.Contains(f.Reason, "fewer max_tokens") { // OpenRouter: the credit covers cheaper calls
 			scope = model.ScopeModel
 		}
 	default:
-		e = fault.New(fault.Unavailable, "The model backend %q failed%s; try again or name another model.", name, after(f.Reason)).With("service", name).After(f.Wait)
+		e = fault.New(fault.Unavailable, "The model backend %q failed%s; retry or use another model.",
+			name, after(f.Reason)).With("service", name).After(f.Wait)
 		if f.Kind == Garbled {
 			scope = model.ScopeRequest
 			e.With("reason", "answer")
@@ -127,14 +130,14 @@ func (c *Client) Error(f Failure) error {
 
 func orUnknown(err error) error {
 	if err == nil {
-		return errors.New("the server reports a failure")
+		return errors.New("the server reported an error")
 	}
 	return err
 }
 
 func orNoReason(reason string) string {
 	if reason == "" {
-		return "it gives no reason"
+		return "no reason given"
 	}
 	return reason
 }
@@ -152,7 +155,8 @@ func after(reason string) string {
 func (c *Client) Odd(what string) error { return c.odd(what, nil) }
 
 func (c *Client) odd(what string, cause error) error {
-	return model.WithScope(fault.New(fault.Unavailable, "The model backend %q gave %s; try again or name another model.", c.o.Name, what).
+	return model.WithScope(fault.New(fault.Unavailable, "The model backend %q returned %s; retry or use another model.",
+		c.o.Name, what).
 		With("service", c.o.Name).With("reason", "answer").Because(cause), model.ScopeRequest)
 }
 
@@ -160,7 +164,7 @@ func (c *Client) odd(what string, cause error) error {
 // broken connection is likely to break for others as well.
 func (c *Client) broken(ctx context.Context, err error, before bool) error {
 	if errors.Is(context.Cause(ctx), errSilent) {
-		return model.WithScope(fault.New(fault.Timeout, "The model backend %q took too long; try again or name another model.", c.o.Name).
+		return model.WithScope(fault.New(fault.Timeout, "The model backend %q timed out; retry or use another model.", c.o.Name).
 			With("service", c.o.Name).Because(errSilent), model.ScopeModel)
 	}
 	if ctx.Err() != nil {
@@ -170,7 +174,9 @@ func (c *Client) broken(ctx context.Context, err error, before bool) error {
 	if before {
 		scope = model.ScopeBackend
 	}
-	return model.WithScope(fault.New(fault.Unavailable, "The model backend %q can't be reached or broke off%s; try again or name another model.", c.o.Name, after(safehttp.Trouble(err))).
+	return model.WithScope(fault.New(fault.Unavailable,
+		"The model backend %q can't be reached or closed the connection%s; retry or use another model.",
+		c.o.Name, after(safehttp.Trouble(err))).
 		With("service", c.o.Name).Because(err), scope)
 }
 
@@ -188,7 +194,7 @@ func (r *Refusal) Error() string { return "status " + strconv.Itoa(r.Status) }
 func (r *Refusal) Failure() Failure {
 	f := Failure{Kind: KindOf(r.Status), Status: r.Status, Wait: RetryAfter(r.Header, time.Now())}
 	if r.Status >= 300 && r.Status < 400 {
-		f.Reason = "it redirects to another address, where the key is not sent"
+		f.Reason = "the server returned a redirect, which is not followed to protect the key"
 	}
 	return f
 }

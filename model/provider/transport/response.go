@@ -30,7 +30,7 @@ const drainTimeout = 5 * time.Millisecond
 
 // errSilent is the cause of a context that ended because the server was silent. It wraps context.DeadlineExceeded, by which the gateway
 // knows that the server was still at work.
-var errSilent = fmt.Errorf("the server was silent for too long: %w", context.DeadlineExceeded)
+var errSilent = fmt.Errorf("timed out waiting for data from the server: %w", context.DeadlineExceeded)
 
 // patience cancels a context if the server is silent for too long. Time that the reader of an answer takes for itself doesn't count.
 type patience struct {
@@ -86,7 +86,7 @@ func (r *Response) IsJSON() bool {
 // Read implements io.Reader. It waits while the node is short of memory for the answer.
 func (r *Response) Read(p []byte) (int, error) {
 	if r.left <= 0 {
-		return 0, r.client.Odd("an answer larger than the node takes")
+		return 0, r.client.Odd("a response that exceeds the size limit")
 	}
 	r.wait.resume(r.client.o.IdleTimeout)
 	n, err := r.body.Read(p[:min(int64(len(p)), r.left)])
@@ -173,16 +173,16 @@ func (r *Response) Line() ([]byte, error) {
 }
 
 func (r *Response) tooLong() error {
-	return r.client.Odd("a piece of an answer larger than the node takes")
+	return r.client.Odd("a response chunk that exceeds the size limit")
 }
 
 // Decode decodes JSON that the server sent, and returns an error that says so if it is none, or nested too deeply.
 func (c *Client) Decode(raw []byte, v any) error {
 	if rawjson.Deeper(raw, maxDepth) {
-		return c.Odd("an answer that is nested too deeply")
+		return c.Odd("a response that is nested too deeply")
 	}
 	if err := json.Unmarshal(raw, v); err != nil {
-		return c.odd("an answer that is not the JSON it should be", err)
+		return c.odd("a response with invalid or unexpected JSON", err)
 	}
 	return nil
 }

@@ -54,15 +54,16 @@ type Options struct {
 func (o Options) Validate() error {
 	u, err := url.Parse(o.BaseURL)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil || u.Fragment != "" {
-		return fmt.Errorf("the base URL has to be an http or https URL without user and password")
+		return fmt.Errorf("the base URL must be an http or https URL without a user name or password")
 	}
 	for name := range u.Query() {
 		if name != "api-version" {
-			return fmt.Errorf("the base URL has the query parameter %q; only api-version is possible", name) // its value may be a key
+			return fmt.Errorf("the base URL has the unsupported query parameter %q; only api-version is allowed",
+				name) // its value may be a key
 		}
 	}
 	if o.Name == "" || strings.ContainsAny(o.Name, "/:") {
-		return fmt.Errorf("the backend's name %q must not be empty or hold '/' or ':'", o.Name)
+		return fmt.Errorf("the backend name %q must not be empty or contain '/' or ':'", o.Name)
 	}
 	return nil
 }
@@ -270,7 +271,7 @@ func (c *Client) RefusePDFs(name string, req *model.ChatRequest) error {
 	for i := range req.Messages {
 		if slices.ContainsFunc(req.Messages[i].Files, func(f model.File) bool { return f.Input() == model.InputFile }) {
 			id := c.o.Name + "/" + name
-			return fault.New(fault.UnsupportedCapability, "The model %q takes no PDFs; leave them out or name another model.", id).
+			return fault.New(fault.UnsupportedCapability, "The model %q does not support PDFs; remove them or use another model.", id).
 				With("missing", []string{"input:" + model.InputFile}).With("candidates", []string{id})
 		}
 	}

@@ -43,7 +43,7 @@ func (a *Answer) push(d model.Delta) error {
 // add begins a block, which ends the one before.
 func (a *Answer) add(b Block) error {
 	if len(a.blocks) == maxBlocks {
-		return a.Odd("an answer of too many pieces")
+		return a.Odd("a response with too many parts")
 	}
 	if err := a.fillCall(); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (a *Answer) Call(callID, name string) error {
 // Arguments adds a piece of the latest tool call's arguments.
 func (a *Answer) Arguments(piece string) error {
 	if len(a.calls) == 0 {
-		return a.Odd("a piece of a tool call without its beginning")
+		return a.Odd("a tool call chunk without a start event")
 	}
 	if piece == "" {
 		return nil

@@ -54,9 +54,10 @@ func (d *Dir) takeLock() error {
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()
 		if owner, _, ownerErr := LockOwner(d.Path); ownerErr == nil && owner.PID != 0 {
-			return &Error{fmt.Sprintf("%s is in use by process %d", d.Path, owner.PID), "stop that node first, or give this one a directory of its own"}
+			return &Error{fmt.Sprintf("%s is in use by process %d", d.Path, owner.PID), "stop that process, or use a " +
+				"different data directory"}
 		}
-		return &Error{fmt.Sprintf("%s is in use by another process", d.Path), "stop that node first, or give this one a directory of its own"}
+		return &Error{fmt.Sprintf("%s is in use by another process", d.Path), "stop that process, or use a different data directory"}
 	}
 	d.lock = f
 	self, err := process.Self()
@@ -162,9 +163,10 @@ func restrict(path string) error {
 	case err == nil:
 		return nil
 	case !errors.Is(err, os.ErrPermission):
-		return fmt.Errorf("data directory: make it private: %w", err)
+		return fmt.Errorf("data directory: failed to set mode 0700: %w", err)
 	case mode.Perm()&0o002 != 0 && mode&os.ModeSticky == 0:
-		return &Error{fmt.Sprintf("%s belongs to another user, and everybody can write to it (%v)", path, mode), "take that right from others, or give a folder in it, which the node makes for itself"}
+		return &Error{fmt.Sprintf("%s is owned by another user and is world-writable (%v)",
+			path, mode), "remove write permission for others, or specify a new subdirectory for the node to create"}
 	}
 	return nil
 }

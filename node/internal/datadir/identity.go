@@ -50,7 +50,7 @@ func (d *Dir) ReadIdentity() (who Identity, found bool, err error) {
 		return who, false, fmt.Errorf("data directory: %w", err)
 	}
 	if err := json.Unmarshal(raw, &who); err != nil {
-		return who, false, fmt.Errorf("data directory: %s is damaged: %w", name, err)
+		return who, false, fmt.Errorf("data directory: %s is corrupt: %w", name, err)
 	}
 	return who, true, nil
 }
@@ -65,9 +65,11 @@ func (d *Dir) unused() error {
 		switch n := e.Name(); n {
 		case lockName, IdentityName + ".tmp", "lost+found":
 		case stagingName:
-			return &Error{d.Path + " holds a restore that was cut short", "run agentos restore again, which begins anew, or give an empty directory"}
+			return &Error{d.Path + " contains an incomplete restore", "run agentos restore again, or specify an empty directory"}
 		default:
-			return &Error{fmt.Sprintf("%s holds %q but no %s", d.Path, n, IdentityName), "it is no data directory, or a damaged one; give an empty directory"}
+			return &Error{fmt.Sprintf("%s is not empty (found %q), but has no %s",
+				d.Path, n, IdentityName), "this is not a valid data directory; " +
+				"specify an empty directory"}
 		}
 	}
 	return nil

@@ -37,7 +37,7 @@ func Stage(path string) (*Staging, error) {
 // stage opens the staging folder of a directory that doesn't belong to a node.
 func (d *Dir) stage() (*Dir, error) {
 	if HoldsNode(d.Path) {
-		return nil, &Error{d.Path + " already holds a node", "give an empty directory"}
+		return nil, &Error{d.Path + " already contains node data", "specify an empty directory"}
 	}
 	if err := d.clear(); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)

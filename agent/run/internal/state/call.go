@@ -104,7 +104,7 @@ func (k Keys) EndedCallKey(callID string) string { return k.join("/runs/", "/end
 
 // ErrNoCall returns the error for a call that doesn't exist or doesn't wait.
 func ErrNoCall() error {
-	return fault.New(fault.NotFound, "There is no such call that waits; see GET /v1/calls for those there are.")
+	return fault.New(fault.NotFound, "There is no such call pending; see GET /v1/calls for the pending calls.")
 }
 
 // ReadCall reads one call of a run, or returns fault.NotFound.
@@ -266,7 +266,7 @@ func (k Keys) CheckEditable(r storage.Reader) (forwarded bool, err error) {
 		return true, err
 	}
 	return true, fault.New(fault.UnsupportedCapability,
-		"The organisation that has this run doesn't support edited approvals; approve the call as it is, or deny it.",
+		"The organisation executing this run doesn't support approvals with edited input; approve the call unchanged, or deny it.",
 	).With("missing", []string{"edited_approvals"})
 }
 
@@ -278,7 +278,7 @@ func (st *State) Suspend(tx storage.Tx, pause time.Duration) error {
 	} else if open, err := st.OpenCalls(tx); err != nil {
 		return err
 	} else if len(open) == 0 {
-		return fault.Invalid("park", "The run has nothing to wait for.")
+		return fault.Invalid("park", "The run can't be suspended: it has no pending calls.")
 	} else {
 		st.Park(AwaitingCalls, tx.Now())
 	}
@@ -317,9 +317,9 @@ func (c *CallRecord) timedOut() run.Resolution {
 	case run.NeedsTimer:
 		return run.Resolution{Output: json.RawMessage("{}")}
 	case run.NeedsApproval:
-		return run.Resolution{Decision: run.Deny, Reason: "Nobody decided in time."}
+		return run.Resolution{Decision: run.Deny, Reason: "The approval request expired."}
 	}
-	return run.Resolution{Error: &run.CallError{Code: string(fault.Timeout), Message: "Nobody answered in time."}}
+	return run.Resolution{Error: &run.CallError{Code: string(fault.Timeout), Message: "Timed out waiting for an answer."}}
 }
 
 // ResolveCall gives an open call its outcome and writes that to the journal, whoever it comes from; without a principal in o.By, it is the node's.

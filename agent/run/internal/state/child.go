@@ -91,7 +91,8 @@ func (st *State) resolution(t event.Type, body []byte) run.Resolution {
 		r.Error = &run.CallError{Code: string(fault.Conflict), Message: "The agent's run was canceled."}
 	}
 	if r.Output == nil && r.Error == nil || err != nil {
-		r.Output, r.Error = nil, &run.CallError{Code: string(fault.Internal), Message: "How the agent's run ended can't be read from its journal."}
+		r.Output, r.Error = nil, &run.CallError{Code: string(fault.Internal), Message: "Failed to read the child run's " +
+			"result from its journal."}
 	}
 	return r
 }

@@ -120,7 +120,7 @@ func (g *grant) Admit(tx storage.Tx, limit *int64) error {
 	if held, err := g.firstHeld(tx); err != nil || room && len(held) == 0 {
 		return err
 	}
-	return fault.New(fault.RateLimited, "The grant allows %d runs at once, and so many have not ended.", *limit).
+	return fault.New(fault.RateLimited, "The grant's limit of %d concurrent runs has been reached; retry later.", *limit).
 		With("limit", "grant.max_concurrent_runs").With("max", *limit).After(time.Second)
 }
 

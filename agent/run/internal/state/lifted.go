@@ -96,7 +96,7 @@ func (st *State) OpenDescendantCalls(r storage.Reader, in *InboundRecord) (open 
 func (st *State) waitingForOrigin(tx storage.Tx, body []byte) ([]byte, error) {
 	var w payload.RunWaiting
 	if err := json.Unmarshal(body, &w); err != nil {
-		return nil, fault.Invalid("events", "The payload of run.waiting can't be read.").Because(err)
+		return nil, fault.Invalid("events", "The payload of the run.waiting event is malformed.").Because(err)
 	}
 	w.Deadline = new(TimeOf(st.HardDeadline()))
 	in, err := ReadInbound(tx, st.Keys)

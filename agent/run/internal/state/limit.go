@@ -231,7 +231,7 @@ func CheckFree(counters []*Counter, need Amount) error {
 	for _, c := range counters {
 		for u := range Cost + 1 {
 			if c.Closed || c.Limit[u] != Unlimited && need[u] > c.Free(u) {
-				return fault.New(fault.RateLimited, "Other runs have reserved the rest of the run's limit.").
+				return fault.New(fault.RateLimited, "The rest of the run's spending limit is reserved by other runs.").
 					With("limit", u.option()).After(run.LimitRetry)
 			}
 		}
@@ -332,21 +332,22 @@ func (u Unit) number(n int64) any {
 
 // Exceeded returns the error for something that doesn't fit into what is left of the limit in u.
 func (c *Counter) Exceeded(u Unit, what string) *fault.Error {
-	whose, advice := "The run's limit", "allow more with run_options."+u.option()
+	whose, advice := "The run's limit", "increase run_options."+u.option()
 	switch c.Source[u] {
 	case ByGrant:
-		whose, advice = "The grant's limit", "the host can allow more with --max-run-cost"
+		whose, advice = "The grant's limit", "the executing organisation can increase it with --max-run-cost"
 	case ByOffer:
-		whose, advice = "The offer's cap", "ask for less at once"
+		whose, advice = "The offer's cap", "split the work into smaller runs"
 	case ByHost:
-		whose, advice = "The agent's limit", "allow more with run_defaults."+u.option()
+		whose, advice = "The agent's limit", "increase run_defaults."+u.option()
 	}
-	used := ", of which " + u.Format(c.Spent[u]) + " are spent,"
+	used := " (" + u.Format(c.Spent[u]) + " already spent)"
 	hidden := c.Inbound && u == Cost
 	if hidden || c.Spent[u] == 0 {
 		used = ""
 	}
-	err := fault.New(fault.QuotaExceeded, "%s of %s%s has no room for %s; %s.", whose, u.Format(c.Limit[u]), used, what, advice).
+	err := fault.New(fault.QuotaExceeded, "%s of %s%s would be exceeded by %s; %s.",
+		whose, u.Format(c.Limit[u]), used, what, advice).
 		With("quota", u.option()).With("limit", u.number(c.Limit[u]))
 	if !hidden {
 		err = err.With("used", u.number(c.Spent[u])).With("reserved", u.number(c.Reserved[u]))

@@ -102,7 +102,8 @@ func (k *InboundNote) count(tx storage.Tx, key string, before *InboundNote) erro
 	if k.Concluded || k.Refused != nil && !k.Canceled {
 		k.Brief = n >= maxNotes/2
 	} else if k.absent() && n >= maxNotes {
-		return fault.New(fault.RateLimited, "So many runs of this peer have been canceled before they came that no more can be recorded; try again later.").
+		return fault.New(fault.RateLimited,
+			"This peer has too many cancellations pending for runs that have not arrived; try again later.").
 			With("limit", "federation.notes").With("max", maxNotes).After(time.Minute)
 	}
 	if k.counted() {

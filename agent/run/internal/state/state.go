@@ -172,7 +172,8 @@ var errBroken = errors.New("run: damaged record")
 
 // ErrDamaged returns the error for a record that can't be decoded. err may be nil if the record lacks something.
 func ErrDamaged(what string, k Keys, err error) error {
-	return fmt.Errorf("%w: %s of %s of %s: %v", errBroken, what, k.RunID, k.TenantID, cmp.Or(err, errors.New("it is incomplete")))
+	return fmt.Errorf("%w: %s of run %s in tenant %s: %v",
+		errBroken, what, k.RunID, k.TenantID, cmp.Or(err, errors.New("incomplete data")))
 }
 
 // FindRecord reads a JSON record, which is nil if there is none. One that can't be decoded is unreadable.
@@ -214,12 +215,12 @@ func (st *State) LeasedTo(l run.Lease) bool {
 
 // ErrFenced returns the error for a writer that no longer holds the run's lease.
 func ErrFenced() error {
-	return fault.New(fault.Conflict, "The run has gone to another node, or has ended.").With("reason", "fenced")
+	return fault.New(fault.Conflict, "The run has ended or was reassigned to another node.").With("reason", "fenced")
 }
 
 // ErrFinal returns the error for a change to a run that has ended.
 func ErrFinal(st *State) error {
-	return fault.New(fault.Conflict, "The run is %s; its journal is closed.", st.Status).With("reason", "final")
+	return fault.New(fault.Conflict, "The run is already %s; no more events can be added.", st.Status).With("reason", "final")
 }
 
 // Lease returns the run's current lease.

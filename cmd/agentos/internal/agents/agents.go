@@ -82,16 +82,16 @@ func agentRows(t *cli.Table, v *client.Agent) {
 		t.Row("limits", cmp.Or(runDefaults(v.RunDefaults), "the defaults"))
 	}
 	if v.MemoryOwner != "" {
-		t.Row("memory of the", v.MemoryOwner)
+		t.Row("memory owner", v.MemoryOwner)
 	}
 	if v.SummarizeContext {
-		t.Row("context", "summarised when it is full")
+		t.Row("context", "summarised when full")
 	}
 	if v.RunRetentionMS != nil {
-		t.Row("ended runs kept", cli.FormatRetention(v.RunRetentionMS))
+		t.Row("run retention", cli.FormatRetention(v.RunRetentionMS))
 	}
 	if v.A2A != "" {
-		t.Row("offered by A2A to", v.A2A)
+		t.Row("A2A access", v.A2A)
 	}
 	if v.PinRuns {
 		t.Row("runs", "pinned to their revision")
@@ -132,7 +132,7 @@ func agentRevisionsCommand(a *cli.App) *cobra.Command {
 	var agentID string
 	return cli.Listing[client.Agent]{
 		Role: cli.RoleUser, Plural: "revisions", From: func(c *client.Client) *client.List[client.Agent] { return c.AgentRevisions(agentID) },
-		Heads:  []string{"revision", "since", "version", "status", "model", "tools", "instructions"},
+		Heads:  []string{"revision", "created", "version", "status", "model", "tools", "instructions"},
 		Layout: cli.Layout{Optional: []string{"version", "tools"}, Below: []string{"instructions"}, MaxLines: 3},
 		Row: func(t *cli.Table, v client.Agent) {
 			t.Row(v.Revision, v.UpdatedAt, v.Version, v.Status, v.ModelRef, v.ToolIDs, v.Instructions)
@@ -157,7 +157,7 @@ func agentRevertCommand(a *cli.App, agents cli.Resource[client.Agent]) *cobra.Co
 				return nil, err
 			}
 			if len(newest.Items) < 2 {
-				return nil, errors.New("the agent has no former revision")
+				return nil, errors.New("the agent has no previous revision")
 			}
 			to = newest.Items[1].Revision
 		}

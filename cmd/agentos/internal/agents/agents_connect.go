@@ -74,18 +74,18 @@ again. The agent keeps what "agentos agents put" has set.`,
 func (o *connectFlags) read(agentID string) (err error) {
 	switch {
 	case !id.Valid(agentID):
-		return cli.UsageError("an agent's id is 1 to %d letters, digits, '.', '_' and '-'", id.MaxLen)
+		return cli.UsageError("the agent id must be 1 to %d letters, digits, '.', '_' or '-'", id.MaxLen)
 	case o.config.URL == "":
-		return cli.UsageError("--a2a is missing: the agent's URL")
+		return cli.UsageError("--a2a is required: specify the agent's URL")
 	case o.config.MaxDataClassification == "":
-		return cli.UsageError("--max-class is missing: the highest class of data that the agent may get " +
-			"(public, internal, confidential or restricted)")
+		return cli.UsageError("--max-class is required: specify the highest data class that the agent may receive (public, " +
+			"internal, confidential or restricted)")
 	case !(o.config.PerCallUSD >= 0 && o.config.PerCallUSD <= 1e6):
-		return cli.UsageError("--per-call is 0 to 1000000 USD")
+		return cli.UsageError("--per-call must be between 0 and 1000000 USD")
 	case o.maxWait < 0 || o.maxWait.Milliseconds() > agent.MaxWaitMS:
-		return cli.UsageError("--max-wait is at most 720h")
+		return cli.UsageError("--max-wait must be at most 720h")
 	case o.timeout < 0 || o.timeout > tool.MaxTimeout:
-		return cli.UsageError("--timeout is at most %v", tool.MaxTimeout)
+		return cli.UsageError("--timeout must be at most %v", tool.MaxTimeout)
 	}
 	o.config.TimeoutMS = o.timeout.Milliseconds()
 	if o.config.Headers, err = cli.ReadHeaders(o.headerFile); err != nil {
@@ -115,17 +115,17 @@ func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o
 	case err != nil:
 		return err
 	case v.OnlyTool != toolID:
-		return fault.New(fault.Conflict, "There is another agent %s; delete it, or choose another id.", agentID)
+		return fault.New(fault.Conflict, "Agent %s already exists; delete it, or choose another id.", agentID)
 	default:
 		call.IfMatch = c.ETag()
 	}
 	former, err := c.GetTool(ctx, toolID)
 	if err == nil && former.Kind != agent.KindA2A {
-		return fault.New(fault.Conflict, "There is a tool %s of another kind; delete it, or choose another id.", toolID)
+		return fault.New(fault.Conflict, "Tool %s already exists with a different kind; delete it, or choose another id.", toolID)
 	}
 	stored, err := replaceTool(a, cmd, c, toolID, o.tool)
 	if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {
-		return cli.Fail(cli.ExitUnreachable, err, "start the agent, or correct --a2a; the nodes have to reach it")
+		return cli.Fail(cli.ExitUnreachable, err, "check that the agent is running and that the nodes can reach the --a2a URL")
 	} else if err != nil {
 		return err
 	}
@@ -162,6 +162,6 @@ func cardRows(t *cli.Table, card *client.AgentCard) {
 		return
 	}
 	t.Row("card", strings.TrimSpace(card.Name+" "+card.Version))
-	t.Row("takes files", cmp.Or(strings.Join(card.InputModes, ", "), "none"))
+	t.Row("file types", cmp.Or(strings.Join(card.InputModes, ", "), "none"))
 	t.Row("interface", card.URL+" ("+card.Binding+" "+card.ProtocolVersion+")")
 }

@@ -60,8 +60,9 @@ func memoryListCommand(a *cli.App) *cobra.Command {
 		Use: "list NAMESPACE", Short: "List the values of a namespace", Example: "  agentos memory list kv",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cli.ExactArgs(1, "one namespace")(cmd, args); err != nil {
-				return cli.WithHint(err, "agents use kv or, by their memory_owner, kv.agent.AGENT, kv.user.USER or kv.run.RUN; "+
-					"a search tool names its own namespace")
+				return cli.WithHint(err,
+					"agents use the namespace kv, kv.agent.AGENT, kv.user.USER or kv.run.RUN, depending on memory_owner; a search "+
+						"tool sets its own namespace")
 			}
 			return nil
 		},
@@ -88,18 +89,18 @@ func memoryPutCommand(a *cli.App) *cobra.Command {
 		Args: cli.ExactArgs(2, "a namespace and a key"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("value") {
-				return cli.UsageError("%s needs --value, which may be - for standard input", cmd.CommandPath())
+				return cli.UsageError("%s requires --value (use - for standard input)", cmd.CommandPath())
 			}
 			text, err := a.ReadText(value)
 			if err != nil {
 				return err
 			}
 			if !json.Valid([]byte(text)) {
-				return cli.UsageError("--value is not JSON; text needs quotes: --value '\"text\"'")
+				return cli.UsageError("--value must be valid JSON; put strings in quotes: --value '\"text\"'")
 			}
 			var about map[string]any
 			if metadata != "" && json.Unmarshal([]byte(metadata), &about) != nil {
-				return cli.UsageError("--metadata is not a JSON object")
+				return cli.UsageError("--metadata must be a JSON object")
 			}
 			return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
 				m, err := c.PutMemory(cmd.Context(), args[0], args[1], json.RawMessage(text), about)

@@ -81,6 +81,6 @@ func toolRows(t *cli.Table, v *client.Tool) {
 // leftOutRows names the tools of a server that can't be used.
 func leftOutRows(t *cli.Table, v *client.Tool) {
 	for _, o := range v.LeftOut {
-		t.Row("left out", o.Name+": "+o.Reason)
+		t.Row("omitted", o.Name+": "+o.Reason)
 	}
 }

@@ -52,7 +52,7 @@ the settings that were removed.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("timeout") {
 				if timeout < time.Millisecond || cmd.Flags().Changed("timeout-ms") {
-					return cli.UsageError("--timeout has to be at least 1ms, and doesn't go with --timeout-ms")
+					return cli.UsageError("--timeout must be at least 1ms and can't be used with --timeout-ms")
 				}
 				config.TimeoutMS = timeout.Milliseconds()
 			}
@@ -75,7 +75,8 @@ the settings that were removed.`,
 			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
 				stored, err := replaceTool(a, cmd, c, toolID, v)
 				if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {
-					return cli.Fail(cli.ExitUnreachable, err, "start the MCP server, or correct --mcp; the nodes have to reach it")
+					return cli.Fail(cli.ExitUnreachable, err,
+						"check that the MCP server is running and that the nodes can reach the --mcp URL")
 				}
 				if err != nil {
 					return suggestOAuth(err)
@@ -109,7 +110,7 @@ the settings that were removed.`,
 // encode returns the config with the headers in headerFile, which may be "".
 func (c serverConfig) encode(headerFile string) (_ json.RawMessage, err error) {
 	if (c.URL == "") == (c.Queue == "") {
-		return nil, cli.UsageError("give either --mcp or --queue, or --agent")
+		return nil, cli.UsageError("specify exactly one of --mcp, --queue or --agent")
 	}
 	if c.Headers, err = cli.ReadHeaders(headerFile); err != nil {
 		return nil, err
@@ -174,9 +175,9 @@ func (f *agentToolFlags) register(cmd *cobra.Command) {
 
 // check refuses flags that belong to the other kind of tool.
 func (f *agentToolFlags) check(cmd *cobra.Command) error {
-	names, problem := []string{"organization", "history", "no-files", "output-schema"}, "needs --agent"
+	names, problem := []string{"organization", "history", "no-files", "output-schema"}, "requires --agent"
 	if f.config.AgentID != "" {
-		names, problem = []string{"mcp", "queue", "header-file", "oauth", "timeout", "timeout-ms", "idempotent"}, "doesn't go with --agent"
+		names, problem = []string{"mcp", "queue", "header-file", "oauth", "timeout", "timeout-ms", "idempotent"}, "can't be used with --agent"
 	}
 	for _, name := range names {
 		if cmd.Flags().Changed(name) {
@@ -195,7 +196,7 @@ func agentToolConfig(a *cli.App, f *agentToolFlags) (_ json.RawMessage, err erro
 			return nil, err
 		}
 		if !json.Valid(config.OutputSchema) {
-			return nil, cli.UsageError("%s is not JSON", f.schema)
+			return nil, cli.UsageError("%s is not valid JSON", f.schema)
 		}
 	}
 	return json.Marshal(config)

@@ -40,7 +40,7 @@ func replaceTool(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v c
 		return nil, err
 	}
 	if removed := removedSettings(before, after); len(removed) > 0 {
-		a.Say("warning: %s no longer has these settings, since the command didn't give them: %s",
+		a.Say("warning: these settings were removed from %s because the command didn't specify them: %s",
 			toolID, cli.Escape(strings.Join(removed, ", ")))
 	}
 	return after, nil
@@ -63,7 +63,7 @@ func keepApprovals(v, before *client.Tool, separateNamed bool) error {
 	}
 	if someApproved && v.Kind != "mcp" {
 		if v.Approval == "" && before.Approval != "always" {
-			return cli.UsageError("some tools of %s need an approval; give --approval always or --approval never", before.ID)
+			return cli.UsageError("some tools of %s require approval; specify --approval always or --approval never", before.ID)
 		}
 		someApproved = false
 	}

@@ -42,7 +42,7 @@ func (o *oauthFlags) read() (_ *toolauth.Config, err error) {
 		if c.Grant+c.ClientID+c.Issuer+o.secretFile+o.keyFile == "" && len(c.Scopes) == 0 {
 			return nil, nil
 		}
-		return nil, cli.UsageError("give --oauth login or --oauth client-credentials")
+		return nil, cli.UsageError("specify --oauth login or --oauth client-credentials")
 	}
 	if c.ClientSecret, err = cli.ReadSecret(o.secretFile); err == nil {
 		c.PrivateKey, err = cli.ReadSecret(o.keyFile)
@@ -55,7 +55,7 @@ func suggestOAuth(err error) error {
 	if fmt.Sprint(fault.Of(err).Details["status"]) != fmt.Sprint(http.StatusUnauthorized) {
 		return err
 	}
-	return cli.WithHint(err, "give --oauth login if the server uses OAuth, or its key in --header-file")
+	return cli.WithHint(err, "use --oauth login if the server uses OAuth, or pass its API key with --header-file")
 }
 
 func toolsLoginCommand(a *cli.App, tools cli.Resource[client.Tool]) *cobra.Command {

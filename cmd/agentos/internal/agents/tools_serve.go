@@ -83,19 +83,19 @@ func (f *serveFlags) check() error {
 	}
 	switch {
 	case given != 1:
-		return cli.UsageError("tools serve needs one of --mcp, --mcp-url and --command")
+		return cli.UsageError("tools serve requires exactly one of --mcp, --mcp-url or --command")
 	case f.parallel < 1:
-		return cli.UsageError("--parallel has to be 1 or more")
+		return cli.UsageError("--parallel must be at least 1")
 	case f.sessions < 0 || f.sessions > 0 && f.command != "":
-		return cli.UsageError("--max-sessions is for an MCP server, and has to be 1 or more")
+		return cli.UsageError("--max-sessions must be at least 1 and requires --mcp or --mcp-url")
 	case len(f.only) > 0 && f.command != "":
-		return cli.UsageError("--mcp-tool is for an MCP server")
+		return cli.UsageError("--mcp-tool requires --mcp or --mcp-url")
 	case f.schema != "" && f.command == "":
-		return cli.UsageError("--input-schema is for --command; an MCP server describes its tools itself")
+		return cli.UsageError("--input-schema requires --command; an MCP server provides its own schemas")
 	case f.headerFile != "" && f.mcpURL == "":
-		return cli.UsageError("--header-file is for --mcp-url; a command gets its credentials from its environment")
+		return cli.UsageError("--header-file requires --mcp-url; pass credentials to a command in environment variables")
 	case f.timeout < 0:
-		return cli.UsageError("--timeout has to be 0 or more")
+		return cli.UsageError("--timeout must not be negative")
 	}
 	if f.tool == "" {
 		f.tool = "tool." + f.queue
@@ -171,7 +171,7 @@ func answering(ctx context.Context, a *cli.App, nodes []*client.Client, toolID s
 		if ctx.Err() != nil || time.Now().After(end) {
 			return nil, err
 		}
-		a.Say("%s; trying again", a.DescribeError(err))
+		a.Say("%s; retrying", a.DescribeError(err))
 		retry.Wait(ctx, nil, time.Second)
 	}
 }
@@ -180,10 +180,10 @@ func answering(ctx context.Context, a *cli.App, nodes []*client.Client, toolID s
 func startServer(ctx context.Context, a *cli.App, f *serveFlags) (*program.Server, error) {
 	o := program.Options{URL: f.mcpURL, Version: a.Version, Only: f.only, MaxSessions: f.sessions, Report: func(err error) {
 		if err != nil {
-			a.Say("%s; starting it again", cli.Escape(err.Error()))
+			a.Say("%s; restarting", cli.Escape(err.Error()))
 			return
 		}
-		a.Say("the MCP server is back")
+		a.Say("the MCP server is available again")
 	}}
 	var err error
 	if o.Headers, err = cli.ReadHeaders(f.headerFile); err != nil {
@@ -200,12 +200,13 @@ func startServer(ctx context.Context, a *cli.App, f *serveFlags) (*program.Serve
 		return nil, fmt.Errorf("MCP server: %w", err)
 	}
 	if left := s.LeftOut(); len(left) > 0 {
-		a.Say("warning: too many or too large to be served: %s; choose tools with --mcp-tool", cli.Escape(strings.Join(left, ", ")))
+		a.Say("warning: skipped tools that exceed the count or size limit: %s; select tools with --mcp-tool",
+			cli.Escape(strings.Join(left, ", ")))
 	}
 	offers, _ := s.Offers()
 	for _, name := range f.only {
 		if !slices.ContainsFunc(offers, func(o client.ToolOffer) bool { return o.Name == name }) {
-			a.Say("warning: --mcp-tool %s is not among the tools that are served", cli.Escape(name))
+			a.Say("warning: --mcp-tool %s matches no served tool", cli.Escape(name))
 		}
 	}
 	return s, nil
@@ -239,7 +240,8 @@ func defineServed(ctx context.Context, a *cli.App, c *client.Client, f *serveFla
 			Queue string `json:"queue"`
 		}
 		if _ = json.Unmarshal(there.Config, &config); there.Kind != t.Kind || config.Queue != f.queue {
-			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s is there already, and isn't served from the queue %s", f.tool, f.queue), "choose another id with --tool")
+			return cli.Fail(cli.ExitConflict, fmt.Errorf("tool %s already exists and doesn't use queue %s",
+				f.tool, f.queue), "choose another id with --tool")
 		}
 		sayIgnored(a, there, &t)
 	case fault.Is(err, fault.NotFound):
@@ -258,7 +260,7 @@ func defineServed(ctx context.Context, a *cli.App, c *client.Client, f *serveFla
 		a.Say("serving the queue %s", f.queue)
 		return nil
 	}
-	a.Say("serving %s; give it to an agent, and try it:", f.tool)
+	a.Say("serving %s; to try it, add it to an agent:", f.tool)
 	fmt.Fprintf(a.Err, `  echo '{"tool_ids": ["%s"]}' | agentos agents put agt_%s --file -
   agentos runs create --agent agt_%s --watch --text '…'
 `, f.tool, f.queue, f.queue)
@@ -289,7 +291,8 @@ func sayIgnored(a *cli.App, there, given *client.Tool) {
 		ignored = append(ignored, "--timeout")
 	}
 	if len(ignored) > 0 {
-		a.Say("warning: %s is defined already, so these flags have no effect: %s; to change it, edit the file between these:", there.ID, strings.Join(ignored, ", "))
+		a.Say("warning: %s already exists, so these flags are ignored: %s; to change the tool, export, edit and store its "+
+			"definition:", there.ID, strings.Join(ignored, ", "))
 		fmt.Fprintf(a.Err, "  agentos tools get %s --output json > tool.json\n  agentos tools put %s --file tool.json\n", there.ID, there.ID)
 	}
 }
@@ -305,7 +308,7 @@ func warnOfEntitlement(ctx context.Context, a *cli.App, c *client.Client, t *cli
 	if err != nil || tenant.Entitlements.ToolIDsAllowed == nil || slices.Contains(tenant.Entitlements.ToolIDsAllowed, t.ID) {
 		return
 	}
-	a.Say("warning: the tenant may not use %s yet; a platform administrator lets it use all tools:", t.ID)
+	a.Say("warning: the tenant isn't allowed to use %s; a platform administrator can allow all tools with:", t.ID)
 	fmt.Fprintf(a.Err, "  echo '{\"entitlements\": {\"tool_ids_allowed\": null}}' | agentos tenants update %s --file -\n", tenant.ID)
 }
 
@@ -313,14 +316,14 @@ func warnOfEntitlement(ctx context.Context, a *cli.App, c *client.Client, t *cli
 func reportWork(a *cli.App, e worker.Event) {
 	switch {
 	case e.What == worker.Retrying && e.Call == nil:
-		a.Say("%s; trying again", cli.Escape(e.Err.Error()))
+		a.Say("%s; retrying", cli.Escape(e.Err.Error()))
 	case e.What == worker.Retrying:
-		a.Say("%s: %s; trying again", e.Call.ID, cli.Escape(e.Err.Error()))
+		a.Say("%s: %s; retrying", e.Call.ID, cli.Escape(e.Err.Error()))
 	case e.What == worker.Acknowledged && e.Err != nil:
 		a.Say("%s failed after %v: %s", e.Call.ToolID, e.Took.Round(time.Millisecond), cli.Truncate(cli.Escape(e.Err.Error()), 200))
 	case e.What == worker.Acknowledged:
 		a.Say("%s done after %v", e.Call.ToolID, e.Took.Round(time.Millisecond))
 	case e.What == worker.Canceled:
-		a.Say("%s stopped; nobody waits for its result", e.Call.ToolID)
+		a.Say("%s stopped; its result is no longer needed", e.Call.ToolID)
 	}
 }

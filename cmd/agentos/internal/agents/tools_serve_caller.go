@@ -28,8 +28,8 @@ func checkCallerFlags(ctx context.Context, a *cli.App, c *client.Client, f *serv
 		tools = []client.QueueTool{{ID: defined.ID, SendCaller: defined.SendCaller, Bind: defined.Bind}}
 	}
 	if len(tools) == 0 {
-		a.Say("warning: the node reports no tool of the queue %s, so --bind and --send-caller can't be checked; "+
-			"they take effect only if the tool's definition has them", f.queue)
+		a.Say("warning: no tool found for queue %s, so --bind and --send-caller can't be checked; they take effect only if "+
+			"set in the tool's definition", f.queue)
 		return nil
 	}
 	var problems []string
@@ -45,7 +45,7 @@ func checkCallerFlags(ctx context.Context, a *cli.App, c *client.Client, f *serv
 			"a tenant administrator must set bind and send_caller in the tool's definition")
 	}
 	for _, problem := range problems {
-		a.Say("warning: %s, and this worker gets its calls too", problem)
+		a.Say("warning: %s, and this worker also receives that tool's calls", problem)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func (s *session) apply(ctx context.Context) error {
 	for _, one := range s.steps {
 		if one.Action != unchanged {
 			if err := s.applyStep(ctx, one); err != nil {
-				s.a.Say("%d of %d changes are applied; the same command goes on with the rest", done, total)
+				s.a.Say("applied %d of %d changes; run the command again to apply the rest", done, total)
 				return errors.Join(err, s.printJSON())
 			}
 			done++
@@ -65,7 +65,8 @@ func (s *session) applyStep(ctx context.Context, one *step) error {
 
 func (s *session) failure(one *step, err error) error {
 	if field := fieldOf(err); fault.Is(err, fault.Conflict) && (field == "If-Match" || field == "If-None-Match") {
-		return cli.Fail(cli.ExitConflict, fmt.Errorf("somebody has changed %s since it was planned", one.name()), "agentos diff shows what differs now")
+		return cli.Fail(cli.ExitConflict, fmt.Errorf("%s was modified after the plan was computed", one.name()),
+			"agentos diff shows the current differences")
 	}
 	if one.object == nil {
 		return s.a.Annotate(one.name().String(), err)
@@ -78,7 +79,7 @@ func (s *step) createsWebhook() bool { return s.Kind == nounWebhook && s.Action 
 func (s *session) secretFile(one *step) string { return filepath.Join(s.secretsOut, one.ID+".secret") }
 
 // lostSecret is what to do about a webhook whose secret nobody has.
-const lostSecret = "delete the webhook, and apply again for a new one"
+const lostSecret = "delete the webhook and apply again to get a new secret"
 
 // checkSecretFiles makes sure that the secret of each new webhook can be saved, since a node shows it once.
 func (s *session) checkSecretFiles() error {
@@ -88,17 +89,19 @@ func (s *session) checkSecretFiles() error {
 		}
 		if s.secretsOut == "" {
 			if one.Action == create {
-				return cli.UsageError("%s is new, and its signing secret is shown only once; name a directory for it with --secrets-out", one.name())
+				return cli.UsageError("creating %s requires --secrets-out DIR, because its signing secret is returned only once",
+					one.name())
 			}
 			continue
 		}
 		info, err := os.Stat(s.secretFile(one))
 		switch {
 		case err == nil && info.Size() == 0 && one.Action != create:
-			one.note("An earlier apply ended before it had saved the secret; " + lostSecret + ".")
+			one.note("An earlier apply stopped before saving the secret; " + lostSecret + ".")
 		case one.Action != create:
 		case err == nil && info.Size() > 0:
-			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s exists already and may hold a secret", s.secretFile(one)), "move it, or name another --secrets-out")
+			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s already exists and may contain a secret", s.secretFile(one)),
+				"move the file, or use a different --secrets-out directory")
 		default:
 			if err := os.MkdirAll(s.secretsOut, 0o700); err != nil {
 				return cli.UsageError("--secrets-out: %v", err)
@@ -118,7 +121,7 @@ func (s *session) saveSecret(one *step, answer *client.Answer) error {
 		}
 	}
 	if err != nil {
-		return cli.Fail(cli.ExitFailed, fmt.Errorf("%s was created, but its secret can't be saved: %v", one.name(), err), lostSecret)
+		return cli.Fail(cli.ExitFailed, fmt.Errorf("created %s, but failed to save its secret: %v", one.name(), err), lostSecret)
 	}
 	one.Effects = append(one.Effects, "Its signing secret is in "+s.secretFile(one)+".")
 	return nil

@@ -41,14 +41,15 @@ func ReadCandidate(a *cli.App, path, agentID string) (*Candidate, error) {
 	case len(agents) > 1 && agentID != "":
 		return nil, cli.UsageError("%s", agents[1].errorAt("agent_id", "%s is also defined at %s", agents[1].name, agents[0].at("agent_id")))
 	case len(agents) > 1 || agentID == "" && agents[0].id == "":
-		return nil, cli.UsageError("%s doesn't say which agent to run; name it with --agent", source)
+		return nil, cli.UsageError("can't determine which agent in %s to run; specify --agent", source)
 	}
 	o := agents[0]
 	if err := o.resolve(a); err != nil {
 		return nil, cli.UsageError("%s", err)
 	}
 	if agentID != "" && o.id != "" && o.id != agentID { // nothing is stored, so it isn't refused
-		a.Say("warning: %s defines %s, and is tried as %s", cli.Escape(cli.SourceName(path)), cli.Escape(o.id), cli.Escape(agentID))
+		a.Say("warning: %s defines %s, but the definition will run as %s",
+			cli.Escape(cli.SourceName(path)), cli.Escape(o.id), cli.Escape(agentID))
 	}
 	c := &Candidate{AgentID: cmp.Or(agentID, o.id), Agent: decoded[client.Agent](o.definition.encode()), a: a, object: o}
 	c.Agent.ID = ""
@@ -77,7 +78,7 @@ func (c *Candidate) WarnOfUntested(ctx context.Context, conn *cli.Conn) {
 			continue
 		}
 		if one, err := s.planObject(ctx, o, nil); err == nil && one.Action != unchanged {
-			c.a.Say("warning: the change of %s is not tested; runs use what is stored", o.name)
+			c.a.Say("warning: changes to %s are not tested; runs use the stored definition", o.name)
 		}
 	}
 }

@@ -37,18 +37,19 @@ func (o *options) addFlags(cmd *cobra.Command) {
 func (o *options) run(a *cli.App, cmd *cobra.Command, then func(*session, context.Context) error) error {
 	switch {
 	case len(o.paths) == 0:
-		return cli.UsageError("%s needs --file, which may be a directory, or - for standard input", cmd.CommandPath())
+		return cli.UsageError("%s requires --file (a file, a directory, or - for standard input)", cmd.CommandPath())
 	case cmd.Flags().Changed("set") && (!id.Valid(o.set) || o.set == tenancy.Unmanaged):
-		return cli.UsageError("--set is %q; a name has 1 to %d letters, digits, '.', '_' and '-', and isn't %s", o.set, id.MaxLen, tenancy.Unmanaged)
+		return cli.UsageError("invalid --set %q: must be 1 to %d letters, digits, '.', '_' or '-', and must not be %s",
+			o.set, id.MaxLen, tenancy.Unmanaged)
 	case o.prune && o.set == "":
-		return cli.UsageError("--prune needs --set, and deletes only that set's objects")
+		return cli.UsageError("--prune requires --set; only objects in that set are deleted")
 	}
 	objects, err := readObjects(a, o.paths)
 	if err != nil {
 		return err
 	}
 	if len(objects) == 0 {
-		return cli.UsageError("the input has no objects; a directory is searched for .yaml, .yml and .json files")
+		return cli.UsageError("no objects found in the input; in a directory, only .yaml, .yml and .json files are read")
 	}
 	return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
 		s := &session{a: a, c: c, options: *o}
@@ -74,7 +75,8 @@ earlier ones stay, and the same command goes on with the rest.`,
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.prune && o.set != "" && !confirmed {
-				return cli.Fail(cli.ExitUsage, errors.New("--prune deletes objects, and needs --yes-really"), "agentos diff with the same flags shows which")
+				return cli.Fail(cli.ExitUsage, errors.New("--prune deletes objects; add --yes-really to confirm"),
+					"agentos diff with the same flags lists the objects to be deleted")
 			}
 			return o.run(a, cmd, (*session).apply)
 		},
@@ -99,7 +101,7 @@ the objects; it stores nothing and contacts no server. Of a secret, diff shows o
 				if err := s.printDiff(); err != nil || !exitCode || s.count(unchanged) == len(s.steps) {
 					return err
 				}
-				return cli.Fail(cli.ExitDifferent, errors.New("the objects differ from the files"), "")
+				return cli.Fail(cli.ExitDifferent, errors.New("the stored objects differ from the files"), "")
 			})
 		},
 	}

@@ -37,7 +37,7 @@ contain one; "agentos tools get" and "agentos webhooks get" show its value. No f
 					return fmt.Errorf("%s: %w", o.name, err)
 				}
 				if o.noun != nounAgent && o.all.text("status") == "paused" {
-					a.Say("warning: %s is paused, which its file doesn't say; applied elsewhere, it is active", o.name)
+					a.Say("warning: %s is paused, but status is not exported; it will be active when applied elsewhere", o.name)
 				}
 			}
 			if err := e.write(); err != nil {
@@ -120,7 +120,8 @@ func variableName(text string) string {
 func (e *export) write() error {
 	for _, file := range e.Files {
 		if _, err := os.Lstat(file); err == nil {
-			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s exists already", file), "name a new directory; agentos diff compares an existing one")
+			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s already exists", file),
+				"specify a new directory, or use agentos diff to compare the existing directory")
 		}
 	}
 	if err := os.MkdirAll(e.dir, 0o755); err != nil {
@@ -146,7 +147,7 @@ func (e *export) print(a *cli.App, objects int) error {
 	}
 	a.Say("%d objects written to %s", objects, cli.Escape(e.dir))
 	if len(e.Variables) > 0 {
-		a.Say("diff and apply need their secrets in these environment variables: %s", strings.Join(e.Variables, ", "))
+		a.Say("before running diff or apply, set the secrets in these environment variables: %s", strings.Join(e.Variables, ", "))
 	}
 	return nil
 }

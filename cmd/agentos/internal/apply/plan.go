@@ -106,7 +106,7 @@ func (s *session) planObject(ctx context.Context, o *object, planned map[string]
 	answer, err := retried.Do(ctx, client.Request{Method: http.MethodPost, Path: o.path() + ":plan", Body: body.encode()})
 	switch {
 	case fault.Is(err, fault.MethodNotAllowed):
-		return nil, cli.Fail(cli.ExitConflict, errors.New("the node's release can't plan changes"), "upgrade the cluster first")
+		return nil, cli.Fail(cli.ExitConflict, errors.New("the node's release doesn't support planning changes"), "upgrade the cluster first")
 	case fault.Is(err, fault.NotFound) && fieldOf(err) != "": // a reference to something that is nowhere
 		return nil, cli.UsageError("%s", s.about(o, err))
 	case err != nil:
@@ -126,7 +126,7 @@ func (s *session) planObject(ctx context.Context, o *object, planned map[string]
 	}
 	p := &got.Plan
 	if json.Unmarshal(answer.Body, &got) != nil || !slices.Contains([]string{create, update, unchanged}, p.Action) {
-		return nil, fmt.Errorf("the node's plan for %s can't be read", o.name)
+		return nil, fmt.Errorf("failed to parse the node's plan for %s", o.name)
 	}
 	o.maskURL(p.Changes)
 	one := &step{
@@ -134,7 +134,7 @@ func (s *session) planObject(ctx context.Context, o *object, planned map[string]
 		object: o, etag: p.ETag, owner: p.ManagedBy,
 	}
 	if o.paused && p.Action == create {
-		one.note("The document says paused, but status is no part of a definition: it is created active.")
+		one.note("The status paused is ignored in a definition; the object is created as active.")
 	}
 	return one, nil
 }
@@ -150,11 +150,11 @@ func (s *session) checkOwner(one *step) error {
 		return nil
 	}
 	if s.set == "" && !s.writes {
-		one.note("It belongs to the set " + one.owner + ", so apply needs --set " + one.owner + ".")
+		one.note("It belongs to the set " + one.owner + ", so apply requires --set " + one.owner + ".")
 		return nil
 	}
 	return cli.Fail(cli.ExitConflict, one.object.errorAt("", "%s belongs to the set %s", one.name(), one.owner),
-		"give --set "+cli.Escape(one.owner)+", or take it from that set with --adopt")
+		"use --set "+cli.Escape(one.owner)+", or use --adopt to move the object out of that set")
 }
 
 // count returns how many steps have an action.

@@ -88,7 +88,8 @@ func (s *session) planDeletions(ctx context.Context, objects []*object) error {
 		}
 	}
 	if len(problems) > 0 {
-		return cli.Fail(cli.ExitConflict, errors.Join(problems[:min(len(problems), maxProblems)]...), "restore its file, or remove what uses it first")
+		return cli.Fail(cli.ExitConflict, errors.Join(problems[:min(len(problems), maxProblems)]...),
+			"restore the object's file, or remove the references to the object first")
 	}
 	return nil
 }
@@ -98,7 +99,7 @@ func deletion(o storedObject) *step {
 	if o.noun == nounAgent {
 		one.Effects = []string{"Its revisions are deleted, and its unfinished runs fail."}
 		if o.all.find("run_retention_ms") != nil {
-			one.Effects = append(one.Effects, "Its ended runs are kept only as long as the tenant's.")
+			one.Effects = append(one.Effects, "The tenant's run retention then applies to its finished runs.")
 		}
 	}
 	return one

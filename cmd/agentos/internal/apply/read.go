@@ -77,14 +77,16 @@ func readObjects(a *cli.App, paths []string) ([]*object, error) {
 		}
 		switch other := first[key]; {
 		case !id.Valid(o.id):
-			r.report(o.errorAt(o.kind.IDField, "the %s needs %s, with 1 to %d letters, digits, '.', '_' and '-'", o.noun, o.kind.IDField, id.MaxLen))
+			r.report(o.errorAt(o.kind.IDField, "the %s requires %s, which must be 1 to %d letters, digits, '.', '_' or '-'",
+				o.noun, o.kind.IDField, id.MaxLen))
 		case other == nil:
 			first[key] = o
 			r.report(o.resolve(a))
 		case other.id == o.id:
 			r.report(o.errorAt(o.kind.IDField, "%s is also defined at %s", o.name, other.at(o.kind.IDField)))
 		default:
-			r.report(o.errorAt(o.kind.IDField, "models couldn't tell %s from %s at %s", o.id, other.id, other.at(o.kind.IDField)))
+			r.report(o.errorAt(o.kind.IDField, "tool id %s conflicts with %s at %s: both map to the same tool name for models",
+				o.id, other.id, other.at(o.kind.IDField)))
 		}
 	}
 	slices.SortStableFunc(r.objects, func(x, y *object) int { return slices.Index(kinds, x.kind) - slices.Index(kinds, y.kind) })
@@ -143,7 +145,7 @@ func isDir(path string) bool {
 func (r *reader) readFile(file string) {
 	text, err := r.a.ReadRequestFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("there is no file or directory %s", cli.Escape(file))
+		err = fmt.Errorf("no such file or directory: %s", cli.Escape(file))
 	}
 	if err != nil {
 		r.report(err)
@@ -165,7 +167,7 @@ func (r *reader) readFile(file string) {
 
 // unwrap finds the object's kind, and reads its members.
 func (o *object) unwrap(unwrapped *kind) error {
-	const form = "a document is one ruleset, tool, agent, route, schedule or webhook, such as \"agent: {agent_id: …}\""
+	const form = "each document must define one ruleset, tool, agent, route, schedule or webhook, such as \"agent: {agent_id: …}\""
 	names := slices.DeleteFunc(o.document.Names(), func(name string) bool { // "get" prints these too
 		return name == "tenant_id" || name == "correlation_id" || name == "warnings"
 	})
@@ -174,15 +176,15 @@ func (o *object) unwrap(unwrapped *kind) error {
 	case unwrapped != nil && !slices.ContainsFunc(names, func(name string) bool { return kindOf(name) != nil }):
 		o.kind = unwrapped
 	case len(names) == 0:
-		return o.errorAt("", "it is empty; %s", form)
+		return o.errorAt("", "empty document; %s", form)
 	case unknown >= 0:
 		return o.errorAt(names[unknown], "unknown kind %q; %s", names[unknown], form)
 	case len(names) > 1:
-		return o.errorAt(names[1], "a second object begins; put a line with --- before it")
+		return o.errorAt(names[1], "multiple objects in one document; separate them with a --- line")
 	default:
 		inner, ok := o.document.Member(names[0])
 		if !ok {
-			return o.errorAt(names[0], "%s has no members; %s", names[0], form)
+			return o.errorAt(names[0], "%s has no fields; %s", names[0], form)
 		}
 		o.kind, o.document = kindOf(names[0]), inner
 	}

@@ -47,15 +47,15 @@ func (o *object) resolve(a *cli.App) (err error) {
 // value returns the value of the member at path, which may be a source.
 func (o *object) value(a *cli.App, path string, raw json.RawMessage, secret bool) (json.RawMessage, error) {
 	if name, isHeader := strings.CutPrefix(path, "config.headers."); isHeader && !httpguts.ValidHeaderFieldName(name) {
-		return nil, o.errorAt(path, "a header's name is invalid; is a space missing after its colon?") // it may contain the value
+		return nil, o.errorAt(path, "invalid header name; check for a missing space after the colon") // it may contain the value
 	}
 	if secret && raw[0] != '{' && decoded[string](raw) == "" {
-		return nil, o.errorAt(path, "%s is empty, or no text; put it in quotes, or write {from_env: NAME}", path)
+		return nil, o.errorAt(path, "%s must be a non-empty string; quote the value, or use {from_env: NAME}", path)
 	}
 	if raw[0] == '{' {
 		var s source
 		if strictjson.DecodeKnown(raw, &s) != nil || (s.FromFile == "") == (s.FromEnv == "") || s.FromEnv != "" && !secret {
-			return nil, o.errorAt(path, "%s has to be a text or {from_file: PATH}; a secret may also be {from_env: NAME}", path)
+			return nil, o.errorAt(path, "%s must be a string or {from_file: PATH}; a secret may also be {from_env: NAME}", path)
 		}
 		text, err := s.read(a, filepath.Dir(o.file))
 		if secret {
@@ -70,7 +70,8 @@ func (o *object) value(a *cli.App, path string, raw json.RawMessage, secret bool
 		raw = rawjson.Quote(text)
 	}
 	if secret && decoded[string](raw) == agent.ShownSecret {
-		return nil, o.errorAt(path, "%s is %s, which is how a secret is shown; write {from_env: NAME} or {from_file: PATH}", path, agent.ShownSecret)
+		return nil, o.errorAt(path, "%s is %s, the placeholder for a hidden secret; use {from_env: NAME} or {from_file: PATH}",
+			path, agent.ShownSecret)
 	}
 	return raw, nil
 }
@@ -94,7 +95,7 @@ func (s source) read(a *cli.App, dir string) (string, error) {
 	text, err := a.ReadAtMost(file, maxObject+1)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", fmt.Errorf("there is no file %s", file)
+		return "", fmt.Errorf("file %s not found", file)
 	case err != nil:
 		return "", err
 	case len(text) > maxObject:

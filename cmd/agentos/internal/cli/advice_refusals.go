@@ -14,11 +14,11 @@ import (
 const adminKey = " --key-file ADMIN_KEY_FILE"
 
 // otherRole begins the hint for a missing scope. The role follows.
-const otherRole = "another role is allowed to: --as "
+const otherRole = "retry with a role that has this permission: --as "
 
 // otherKey is the hint for a refused key, which may be the one that "keys list" would find.
-const otherKey = "the key may have expired or been revoked; with another administrator's key, agentos keys list" +
-	adminKey + " shows which; if none is left: agentos admin recover, on a node's machine"
+const otherKey = "the key may have expired or been revoked; check with another administrator's key: agentos keys list" +
+	adminKey + "; if you have no valid key, run agentos admin recover on a node's machine"
 
 // aboutKey matches the messages that refuse the caller's credential, and not a join secret or a certificate.
 var aboutKey = regexp.MustCompile(`credential|\bkey\b|sign in`)
@@ -47,8 +47,8 @@ func (a *App) forCredential(hint string) string {
 	case hint == otherKey:
 		return hint
 	case lacksRole && (a.keyFile != "" || a.calledContext != "" || a.byToken):
-		hint = "this takes a key with the role " + role + ": give one with --key-file, or make one: " +
-			"agentos keys issue --principal PRINCIPAL --role " + role + adminKey
+		hint = "this command requires a key with the role " + role + "; pass it with --key-file, or create a key: " +
+			"agentos keys create --principal PRINCIPAL --role " + role + adminKey
 	}
 	if a.keyFile == "" {
 		return strings.Replace(hint, adminKey, "", 1)
@@ -67,11 +67,11 @@ func listHint(e *fault.Error) string {
 	}
 	switch kind := m[1]; kind {
 	case "agent", "tool", "run", "file", "call", "model", "route", "schedule", "webhook", "tenant":
-		return "agentos " + kind + "s list shows what there is"
+		return "agentos " + kind + "s list shows the available ids"
 	case "policy", "ruleset":
-		return "agentos policy list shows what there is"
+		return "agentos rulesets list shows the available ids"
 	case "peering":
-		return "agentos peering list shows what there is"
+		return "agentos peerings list shows the available ids"
 	}
 	return ""
 }
@@ -84,9 +84,9 @@ func unavailableHint(e *fault.Error) string {
 	case service == "quorum":
 		return "agentos cluster status shows which members are down"
 	case service == "disk":
-		return "agentos cluster status names the full disks; the runbook AgentOSDiskFull says what frees them"
+		return "agentos cluster status shows which disks are full; to free space, see the runbook AgentOSDiskFull"
 	case peer != "":
-		return "agentos peers check " + ShellQuote(peer) + adminKey + " finds out why the other organisation is unavailable"
+		return "agentos peers check " + ShellQuote(peer) + adminKey + " diagnoses the connection to the peer"
 	case slices.Contains([]string{"", "node", "cluster", "session", "worker"}, service):
 		return hintUp
 	}

@@ -150,7 +150,7 @@ func refuseStrangers(cmd *cobra.Command) {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return UsageError("%s needs a command", cmd.CommandPath())
+			return UsageError("%s requires a subcommand", cmd.CommandPath())
 		}
 		err := &codedError{code: ExitUsage, err: fmt.Errorf("%s has no command %q", cmd.CommandPath(), args[0])}
 		near := synonyms(cmd, args[0])
@@ -189,14 +189,14 @@ func (a *App) globals(cmd *cobra.Command) error {
 	case a.Output == "yaml":
 		a.Output, a.yaml = "json", true
 	case cmd.Name() == "usage":
-		return UsageError("--output is %q, and has to be table, json, yaml or csv, in lower case", a.Output)
+		return UsageError("invalid --output %q: must be table, json, yaml or csv (lower case)", a.Output)
 	default:
-		return UsageError("--output is %q, and has to be table, json or yaml", a.Output)
+		return UsageError("invalid --output %q: must be table, json or yaml", a.Output)
 	}
 	switch a.as {
 	case "", RoleUser, RoleTenantAdmin, RolePlatformAdmin:
 	default:
-		return UsageError("--as is %q, and has to be tenant_user, tenant_admin or platform_admin", a.as)
+		return UsageError("invalid --as %q: must be tenant_user, tenant_admin or platform_admin", a.as)
 	}
 	return a.chooseContext(flags)
 }

@@ -23,7 +23,7 @@ func (a *App) configPath(file string) (string, error) {
 	if home := a.Getenv("HOME", ""); home != "" {
 		return filepath.Join(home, ".config", "agentos", file), nil
 	}
-	return "", fmt.Errorf("neither XDG_CONFIG_HOME nor HOME says where %s can be kept", file)
+	return "", fmt.Errorf("can't determine where to store %s: set XDG_CONFIG_HOME or HOME", file)
 }
 
 // readConfig decodes a file of the configuration directory into v. It leaves v unchanged if there
@@ -41,7 +41,7 @@ func (a *App) readConfig(file string, v any) error {
 		err = json.Unmarshal(raw, v)
 	}
 	if err != nil {
-		return fmt.Errorf("%s can't be read: %w", name, err)
+		return fmt.Errorf("failed to read %s: %w", name, err)
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ var more = []string{"AGENTOS_BASE_PORT", "AGENTOS_API_URL", "AGENTOS_KEY_FILE", 
 func (a *App) ReadEnvFile() (map[string]string, error) {
 	vars, err := node.ReadEnvFile(a.EnvFile())
 	if err != nil {
-		return nil, Fail(ExitUsage, err, "each line of it is NAME=VALUE, or a comment")
+		return nil, Fail(ExitUsage, err, "each line must be NAME=VALUE or a comment")
 	}
 	known := map[string]bool{}
 	for _, s := range node.Settings() {
@@ -98,7 +98,8 @@ func (a *App) ReadEnvFile() (map[string]string, error) {
 	}
 	for name := range vars {
 		if strings.HasPrefix(strings.ToUpper(name), "AGENTOS_") && !known[name] && !slices.Contains(more, name) {
-			return nil, Fail(ExitUsage, fmt.Errorf("%s names %s, which is not a setting", a.EnvFile(), name), "docs/configuration.md lists every setting")
+			return nil, Fail(ExitUsage, fmt.Errorf("%s: unknown setting %s",
+				a.EnvFile(), name), "docs/configuration.md lists every setting")
 		}
 	}
 	return vars, nil

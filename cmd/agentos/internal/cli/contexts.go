@@ -17,7 +17,7 @@ func (a *App) contextsCommand() *cobra.Command {
 			Long: `A context stores a cluster's URLs and the paths of your keys under a name. Select one with
 --context or AGENTOS_CONTEXT, or make it the current one. The current context applies unless
 --api-url, --state-dir, --org or their environment variables select something else.`,
-			Example: "  agentos contexts set acme --api-url https://agents.acme.example\n" +
+			Example: "  agentos contexts put acme --api-url https://agents.acme.example\n" +
 				"  agentos runs list --context acme\n  agentos contexts use acme",
 		},
 		a.contextsSetCommand(), a.contextsUseCommand(), a.contextsListCommand(), a.contextsGetCommand(),
@@ -37,13 +37,13 @@ the values that you give. An empty value removes one. Commands of a platform adm
 --api-url and --admin-url take several members' URLs, with commas between them. A command calls the first member that
 is ready, and moves to the next if that one fails. A request that may have arrived is repeated only if it is a read or
 has an idempotency key.`,
-		Example: "  agentos contexts set acme --api-url https://a.acme.example,https://b.acme.example\n" +
-			"  agentos contexts set acme --key-file sales.key --ca-file api.crt\n" +
-			"  agentos contexts set acme --admin-url https://127.0.0.1:8424 --admin-key-file admin.key",
+		Example: "  agentos contexts put acme --api-url https://a.acme.example,https://b.acme.example\n" +
+			"  agentos contexts put acme --key-file sales.key --ca-file api.crt\n" +
+			"  agentos contexts put acme --admin-url https://127.0.0.1:8424 --admin-key-file admin.key",
 		Args: ExactArgs(1, "one context name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !id.Valid(args[0]) {
-				return UsageError("%q can't be the name of a context; use letters, digits, '.', '_' and '-'", args[0])
+				return UsageError("invalid context name %q: must contain only letters, digits, '.', '_' and '-'", args[0])
 			}
 			var all contexts
 			err := a.changeConfig(contextsFile, &all, func() error {
@@ -98,7 +98,7 @@ func (c *NamedContext) update(cmd *cobra.Command) error {
 		*field.value = value
 	}
 	if c.APIURL == "" && c.AdminURL == "" {
-		return UsageError("a context needs --api-url or --admin-url")
+		return UsageError("a context requires --api-url or --admin-url")
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func (a *App) contextsUseCommand() *cobra.Command {
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 || unset == (len(args) == 1) {
-				return UsageError("agentos contexts use needs one context name, or --none")
+				return UsageError("agentos contexts use requires one context name, or --none")
 			}
 			var all contexts
 			err := a.changeConfig(contextsFile, &all, func() (err error) {
@@ -156,7 +156,7 @@ func (a *App) contextsUseCommand() *cobra.Command {
 			case unset:
 				return a.PrintDone("using", "no context")
 			case !a.context.current:
-				a.Say("warning: AGENTOS_CONTEXT, AGENTOS_API_URL and AGENTOS_STATE_DIR win over the current context")
+				a.Say("warning: AGENTOS_CONTEXT, AGENTOS_API_URL and AGENTOS_STATE_DIR override the current context")
 			}
 			return a.PrintDone("using", args[0])
 		},
@@ -241,7 +241,7 @@ func (a *App) contextsDeleteCommand() *cobra.Command {
 // WarnOfContext says that commands won't call the deployment that was just started.
 func (a *App) WarnOfContext() {
 	if c, err := a.selectedContext(); err == nil && c != nil {
-		a.Say("warning: commands call the context %s, not this deployment; "+
-			"agentos contexts use --none changes that, and --org chooses for one command", c.Name)
+		a.Say("warning: commands use context %s, not this deployment; to switch, run agentos contexts use --none, or pass "+
+			"--org to a single command", c.Name)
 	}
 }

@@ -46,11 +46,11 @@ func (c *contexts) get(name string) (NamedContext, error) {
 		found.Name = name
 		return found, nil
 	}
-	hint := "agentos contexts set creates one"
+	hint := "create a context with agentos contexts put"
 	if len(c.Contexts) > 0 {
-		hint = "the contexts are " + Escape(strings.Join(c.names(), ", "))
+		hint = "available contexts: " + Escape(strings.Join(c.names(), ", "))
 	}
-	return found, Fail(ExitNotFound, fmt.Errorf("there is no context %q", name), hint)
+	return found, Fail(ExitNotFound, fmt.Errorf("context %q not found", name), hint)
 }
 
 // contextChoice is how a command line selects its context.
@@ -67,7 +67,7 @@ func (a *App) chooseContext(flags *pflag.FlagSet) error {
 	deployment := flags.Changed("state-dir") || flags.Changed("org")
 	switch {
 	case a.context.name != "" && deployment:
-		return UsageError("--context names a cluster, and --state-dir and --org name a deployment; give one of them")
+		return UsageError("--context can't be used with --state-dir or --org")
 	case a.context.name != "":
 	case deployment || flags.Changed("api-url"):
 	default:
@@ -99,7 +99,7 @@ func (a *App) AddContext(c NamedContext) (current bool, err error) {
 	var all contexts
 	err = a.changeConfig(contextsFile, &all, func() error {
 		if old, taken := all.Contexts[c.Name]; taken && old != c {
-			return fmt.Errorf("a different context is called %s", c.Name)
+			return fmt.Errorf("context %s already exists with different settings", c.Name)
 		} else if !taken {
 			all.Current = cmp.Or(all.Current, c.Name)
 		}
@@ -145,8 +145,8 @@ func (a *App) hintAtContexts(err error) error {
 	if !errors.Is(err, fleet.ErrNoDeployment) || !a.context.current || a.readConfig(contextsFile, &all) != nil || len(all.Contexts) == 0 {
 		return err
 	}
-	return Fail(ExitNotFound, err, "no context is current: give --context NAME, or run agentos contexts use NAME; "+
-		"the contexts are "+Escape(strings.Join(all.names(), ", ")))
+	return Fail(ExitNotFound, err, "no current context: use --context NAME, or run agentos contexts use NAME; available "+
+		"contexts: "+Escape(strings.Join(all.names(), ", ")))
 }
 
 // fill completes what flags have left open, for a command that needs the given role. as is the
@@ -173,7 +173,7 @@ func (c *NamedContext) errNoKey(role string) error {
 		flag = "--admin-key-file"
 	}
 	return Fail(ExitNotFound, fmt.Errorf("the context %s has no key for this command", c.Name),
-		fmt.Sprintf("add one with agentos contexts set %s %s FILE, or sign in with agentos login", c.Name, flag))
+		fmt.Sprintf("add a key with agentos contexts put %s %s FILE, or sign in with agentos login", c.Name, flag))
 }
 
 // DefaultTenant returns the tenant of --tenant, of the context or of the deployment, or "".

@@ -29,8 +29,8 @@ func (a *App) ReadDefinition(cmd *cobra.Command, file, noun string, v any) error
 		return nil
 	}
 	inFile, named = Escape(inFile), Escape(named)
-	return Fail(ExitUsage, fmt.Errorf("%s defines %s, but the command names %s", SourceName(file), inFile, named),
-		fmt.Sprintf("name %s instead, or add --copy to store the definition as %s", inFile, named))
+	return Fail(ExitUsage, fmt.Errorf("%s defines %s, but the command specifies %s", SourceName(file), inFile, named),
+		fmt.Sprintf("specify %s instead, or add --copy to store the definition as %s", inFile, named))
 }
 
 // PutOrFlags is Put for a complete command that describes the object with flags: it gains --file as
@@ -47,11 +47,12 @@ func (r Resource[T]) PutOrFlags(
 		changed := cmd.Flags().Changed
 		switch i := slices.IndexFunc(describing, changed); {
 		case changed("file") && i >= 0:
-			return UsageError("%s takes the %s from --file, so --%s belongs there", cmd.CommandPath(), r.Noun, describing[i])
+			return UsageError("%s reads the %s from --file, so --%s is not allowed; set the value in the file",
+				cmd.CommandPath(), r.Noun, describing[i])
 		case changed("file"):
 			return fromFile(cmd, args)
 		case changed("if-unchanged") || changed("copy"):
-			return UsageError("--if-unchanged and --copy go with --file")
+			return UsageError("--if-unchanged and --copy require --file")
 		}
 		if err := checkFlags(cmd, args); err != nil {
 			return err

@@ -26,16 +26,16 @@ func (a *App) NameDependents(cmd *cobra.Command, kind string, roles ...string) *
 		case *ifUnused && unknown != nil:
 			return unknown
 		case *ifUnused && users != "":
-			return Fail(ExitConflict, fmt.Errorf("%s is used by %s", name, users), "change or delete those first")
+			return Fail(ExitConflict, fmt.Errorf("%s is used by %s", name, users), "update or delete the dependent objects first")
 		}
 		if err := remove(cmd, args); err != nil {
 			return err
 		}
 		if unknown != nil {
-			a.Say("warning: can't tell what uses %s: %s", name, a.DescribeError(unknown))
+			a.Say("warning: failed to check which objects use %s: %s", name, a.DescribeError(unknown))
 		}
 		if users != "" {
-			a.Say("warning: %s is still used by %s; runs that need it may fail until you change those", name, users)
+			a.Say("warning: %s is still used by %s; runs may fail until you update those objects", name, users)
 		}
 		return nil
 	}

@@ -29,7 +29,7 @@ const (
 func (a *App) Dial(role string, patience time.Duration) (*Conn, error) {
 	switch {
 	case patience < 0:
-		return nil, UsageError("--patience has to be 0 or more")
+		return nil, UsageError("--patience must not be negative")
 	case patience == 0:
 		patience = -1
 	}
@@ -119,7 +119,7 @@ func (a *App) target(role string) (target, error) {
 			tenant = ""
 		}
 		if at.keyFile, err = org.Key(tenant, role); err != nil {
-			return at, Fail(ExitNotFound, err, "give a key with --key-file, or make one with agentos keys issue")
+			return at, Fail(ExitNotFound, err, "pass a key with --key-file, or create a key with agentos keys create")
 		}
 	}
 	return at, nil
@@ -156,10 +156,10 @@ func (a *App) clientOptions(at target) (o *client.Options, err error) {
 			a.Say("no response from %s yet; waiting up to %v, and trying up to %d times", o.BaseURL, o.Timeout, o.Retries+1)
 			return
 		}
-		a.Say("%s; trying again", a.DescribeError(err))
+		a.Say("%s; retrying", a.DescribeError(err))
 	}
 	o.Behind = sync.OnceFunc(func() {
-		a.Say("warning: this node has no leader or is behind its cluster, so what it shows may be out of date")
+		a.Say("warning: this node has no leader or lags behind the cluster; results may be stale")
 	})
 	if a.pinged != "" {
 		o.Retries = -1
@@ -191,7 +191,7 @@ func trusted(caFile string) (*x509.CertPool, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
-		return nil, UsageError("CA certificates: %s holds none", caFile)
+		return nil, UsageError("no CA certificates found in %s", caFile)
 	}
 	return roots, nil
 }

@@ -107,10 +107,12 @@ func (a *App) fail(cmd *cobra.Command, err error) {
 
 // Hints that only fit some calls; fitting adapts them.
 const (
-	hintStatus  = "agentos status shows whether the node is running"
-	hintUp      = "agentos status shows whether the node is running; agentos up starts it"
-	hintNone    = "agentos up makes one; --state-dir points to another; --api-url and --key-file reach any node"
-	hintExplain = "agentos routes explain shows why each place refused the run; agentos peers show shows what a peer lacks"
+	hintStatus = "agentos status shows whether the node is running"
+	hintUp     = "agentos status shows whether the node is running; agentos up starts it"
+	hintNone   = "create a deployment with agentos up; select an existing deployment with --state-dir; or connect to a " +
+		"node with --api-url and --key-file"
+	hintExplain = "agentos routes explain shows why each node refused the run; agentos peers get shows a peer's missing " +
+		"capabilities"
 )
 
 // fitting adapts a hint to the command: status and up know nothing about a node that was named explicitly, and after a failed
@@ -119,17 +121,17 @@ func (a *App) fitting(cmd *cobra.Command, hint string) string {
 	switch hint {
 	case hintNone:
 		if cmd != nil && cmd.CommandPath() == "agentos logs" && a.NamesCluster() {
-			return "a node in production logs to standard error: read that where it runs, with journalctl, docker logs or kubectl logs"
+			return "production nodes log to standard error; use journalctl, docker logs or kubectl logs"
 		}
 		if cmd != nil && cmd.CommandPath() == "agentos status" {
-			return "agentos up makes one to try things out; agentos cluster status shows a cluster in production"
+			return "agentos up creates a local deployment; agentos cluster status shows a production cluster"
 		}
 	case hintStatus, hintUp:
 		if a.calledContext != "" {
-			return "the node is that of the context " + a.calledContext + ": check that it is running, and look at its log"
+			return "using context " + a.calledContext + ": check that the node is running, and see its log"
 		}
 		if a.apiURL != "" {
-			return "the node was given by --api-url or AGENTOS_API_URL: check that it is running there, and look at its log"
+			return "check that the node at --api-url or AGENTOS_API_URL is running, and see its log"
 		}
 	case hintExplain:
 		if cmd == nil {
@@ -137,7 +139,7 @@ func (a *App) fitting(cmd *cobra.Command, hint string) string {
 		}
 		hint = strings.Replace(hint, "agentos routes explain", explainLike(cmd), 1)
 		if a.keyFile != "" { // else the deployment has the key for it
-			hint += "; explaining takes a tenant administrator's key (--key-file)"
+			hint += "; routes explain requires a tenant administrator's key (--key-file)"
 		}
 	}
 	return hint
@@ -175,14 +177,14 @@ func next(cmd *cobra.Command, code int) string {
 		return cmd.CommandPath() + " --help"
 	case ExitNotFound:
 		if cmd.CommandPath() == "agentos runs create" {
-			return "agentos agents list shows which agents there are"
+			return "agentos agents list lists the agents"
 		}
 		if parent := cmd.Parent(); parent != nil {
 			if parent.CommandPath() == "agentos cluster" {
-				return "agentos cluster members shows who belongs to it"
+				return "agentos cluster members lists the members"
 			}
 			if list, _, err := parent.Find([]string{"list"}); err == nil && list != parent {
-				return list.CommandPath() + " shows what there is"
+				return list.CommandPath() + " shows the available ids"
 			}
 		}
 	}
@@ -200,7 +202,7 @@ func (a *App) DescribeError(err error) string {
 		text += ", field " + field
 	}
 	if e.RetryAfter > 0 {
-		text += fmt.Sprintf(", try again in %v", e.RetryAfter)
+		text += fmt.Sprintf(", retry in %v", e.RetryAfter)
 	}
 	if e.CorrelationID != "" && (e.Code == fault.Internal || e.Code == fault.Unavailable || e.Code == fault.Timeout) {
 		text += ", correlation id " + Escape(e.CorrelationID)
@@ -228,7 +230,7 @@ func WithCommands(message string) string {
 	return strings.NewReplacer(
 		"POST /v1/federation/routes:explain", "'agentos routes explain'", "GET /v1/federation/routes", "'agentos routes list'",
 		"GET /v1/agents", "'agentos agents list'", "GET /v1/models", "'agentos models list'",
-		"GET /v1/calls", "'agentos calls list'", "GET /v1/files", "'agentos files list'", "POST /v1/files", "'agentos files add'",
+		"GET /v1/calls", "'agentos calls list'", "GET /v1/files", "'agentos files list'", "POST /v1/files", "'agentos files create'",
 		"GET /v1/tools", "'agentos tools list'", "GET /v1/federation/offers", "'agentos offers list --own'",
 		"GET /v1/federation/catalog", "'agentos offers list'",
 		"GET /v1/schedules", "'agentos schedules list'", "GET /v1/webhooks", "'agentos webhooks list'",
@@ -265,10 +267,11 @@ func judge(err error) (code int, hint string) {
 		return ExitUnreachable, hintStatus
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		return ExitUnreachable, "call the node by a name or address that its certificate has, or give it one with this name, and send it SIGHUP"
+		return ExitUnreachable, "use a host name or address listed in the node's certificate, or install a certificate for " +
+			"this name and send the node SIGHUP"
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return ExitUnreachable, "--ca-file names the certificates to trust"
+		return ExitUnreachable, "specify the trusted CA certificates with --ca-file"
 	}
 	if _, ok := errors.AsType[*url.Error](err); ok { // any other reason why no response arrived
 		return ExitUnreachable, hintUp
@@ -285,7 +288,7 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 	case e.Details["listener"] == "api":
 		return ExitNotFound, "pass the address of the node's API listener (api_listen) as --api-url"
 	case e.Details["scheme"] == "https":
-		return ExitUsage, "give its URL with https://, and its certificate with --ca-file"
+		return ExitUsage, "use an https:// URL, and pass the node's certificate with --ca-file"
 	}
 	switch e.Code {
 	case fault.InvalidRequest, fault.MethodNotAllowed, fault.PayloadTooLarge, fault.UnsupportedMediaType:
@@ -299,12 +302,11 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 		return ExitForbidden, otherKey
 	case fault.Forbidden:
 		if e.Details["field"] == "X-Tenant-Id" {
-			return ExitForbidden, "--tenant has to be the tenant that the key belongs to; " +
-				"agentos keys issue --tenant TENANT --principal PRINCIPAL" + adminKey + " makes a key for another"
+			return ExitForbidden, "--tenant must match the key's tenant; agentos keys create --tenant TENANT --principal PRINCIPAL" + adminKey + " creates a key for another tenant"
 		}
 		return ExitForbidden, roleHint(e)
 	case fault.PolicyBlocked:
-		return ExitForbidden, "the tenant's policy forbids it; change the request, or the policy"
+		return ExitForbidden, "the tenant's policy blocked the request; change the request or the policy"
 	case fault.UnsupportedCapability:
 		kept := strings.Contains(fmt.Sprint(e.Details["missing"]), "input_files") // no route changes that
 		if e.Details["candidates"] != nil && !kept {
@@ -319,7 +321,7 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 		if e.Details["peer"] != nil {
 			return ExitLimit, ""
 		}
-		return ExitLimit, "agentos tenants quotas TENANT shows the limits, and changes them with --file"
+		return ExitLimit, "agentos tenants quotas TENANT shows the limits; add --file to change them"
 	case fault.Unavailable, fault.Timeout:
 		return ExitUnreachable, unavailableHint(e)
 	}

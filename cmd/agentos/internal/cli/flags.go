@@ -22,7 +22,7 @@ func ExactArgs(n int, what string) cobra.PositionalArgs {
 		case n == 0:
 			return UsageError("%s takes no arguments, but %q was given", cmd.CommandPath(), args[0])
 		case len(args) < n:
-			return UsageError("%s needs %s", cmd.CommandPath(), what)
+			return UsageError("%s requires %s", cmd.CommandPath(), what)
 		}
 		return UsageError("%s takes %s, but %d arguments were given", cmd.CommandPath(), what, len(args))
 	}
@@ -32,7 +32,7 @@ func ExactArgs(n int, what string) cobra.PositionalArgs {
 func MaxArgs(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > n {
-			return UsageError("%s takes %s at most, but %d arguments were given", cmd.CommandPath(), what, len(args))
+			return UsageError("%s takes at most %s, but %d arguments were given", cmd.CommandPath(), what, len(args))
 		}
 		return nil
 	}
@@ -46,7 +46,7 @@ func RequireFlags(flags ...string) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
 		for _, flag := range flags {
 			if cmd.Flags().Lookup(flag).Value.String() == "" {
-				return UsageError("%s needs --%s", cmd.CommandPath(), flag)
+				return UsageError("%s requires --%s", cmd.CommandPath(), flag)
 			}
 		}
 		return nil
@@ -58,7 +58,7 @@ func DollarsFlag(flags *pflag.FlagSet, amount **float64, name, usage string) {
 	flags.Func(name, usage, func(text string) error {
 		parsed, ok := ParseDollars(text)
 		if !ok {
-			return errors.New("it is not an amount in USD, such as 0.50" + DollarsHint)
+			return errors.New("must be an amount in USD, such as 0.50" + DollarsHint)
 		}
 		*amount = &parsed
 		return nil
@@ -87,7 +87,8 @@ func ParseTimeFlag(name, value string, into *time.Time) error {
 			return nil
 		}
 	}
-	return UsageError("%s is %q, which is not a time such as 2026-01-31T12:00:00Z, 2026-01-31 12:00 or 2026-01-31, nor a duration such as 7d", name, value)
+	return UsageError("invalid %s %q: must be a time (2026-01-31T12:00:00Z, 2026-01-31 12:00 or 2026-01-31) or a duration (7d)",
+		name, value)
 }
 
 // secondsFlag is a duration that is sent in whole seconds. It refuses what would be rounded to 0,
@@ -106,7 +107,7 @@ func (f *secondsFlag) Set(text string) error {
 		return err
 	}
 	if d != 0 && d.Abs() < time.Second {
-		return errors.New("it must be at least 1s")
+		return errors.New("must be at least 1s")
 	}
 	*f = secondsFlag(d)
 	return nil
@@ -132,17 +133,17 @@ func kindOfValue(name string) string {
 	case "Float":
 		return "a number"
 	}
-	return "a whole number that is not too large"
+	return "an integer within range"
 }
 
 // wrongFlag explains an error in the flags of a command.
 func (a *App) wrongFlag(cmd *cobra.Command, err error) error {
 	if m := wrongDuration.FindStringSubmatch(err.Error()); m != nil {
-		return Fail(ExitUsage, fmt.Errorf("%s is %q, which has no unit", m[2], m[1]),
-			fmt.Sprintf("write %s %ss, or m, h or d for minutes, hours or days", m[2], m[1]))
+		return Fail(ExitUsage, fmt.Errorf("invalid %s %q: the duration must have a unit", m[2], m[1]),
+			fmt.Sprintf("use %s %ss for seconds, or the unit m, h or d for minutes, hours or days", m[2], m[1]))
 	}
 	if m := wrongValue.FindStringSubmatch(err.Error()); m != nil {
-		return UsageError("%s takes %s, not %s", m[2], kindOfValue(m[3]+m[4]), m[1])
+		return UsageError("%s must be %s, not %s", m[2], kindOfValue(m[3]+m[4]), m[1])
 	}
 	if cmd.HasSubCommands() { // the flag may be that of a command whose name is misspelt
 		flags := cmd.Flags()

@@ -47,7 +47,7 @@ func FormatLimit[T any](v *T) string {
 // FormatRetention says how long ended runs are kept.
 func FormatRetention(ms *int64) string {
 	if ms == nil {
-		return "for ever"
+		return "forever"
 	}
 	d := time.Duration(*ms) * time.Millisecond
 	if day := 24 * time.Hour; d > day && d%day == 0 {
@@ -57,7 +57,7 @@ func FormatRetention(ms *int64) string {
 }
 
 // DollarsHint ends the message about an amount that can't be parsed.
-const DollarsHint = "; write it with a decimal point, and without a $ sign or commas"
+const DollarsHint = "; use a decimal point, and no $ sign or commas"
 
 // ParseDollars parses a decimal number without a sign or an exponent.
 func ParseDollars(text string) (amount float64, ok bool) {

@@ -35,7 +35,7 @@ const maxText = 64 << 20
 func (a *App) ReadRequestFile(name string) ([]byte, error) {
 	raw, err := a.ReadAtMost(name, maxText+1)
 	if len(raw) > maxText {
-		return nil, UsageError("%s is longer than %d MiB", SourceName(name), maxText>>20)
+		return nil, UsageError("%s exceeds the limit of %d MiB", SourceName(name), maxText>>20)
 	}
 	return textfile.Decode(raw), err
 }
@@ -67,7 +67,7 @@ func (a *App) ReadText(value string) (string, error) {
 	}
 	if err == nil {
 		if wrong := textfile.Check(raw); wrong != nil {
-			a.Say("warning: %s: %v; such bytes are sent as U+FFFD", what, wrong)
+			a.Say("warning: %s: %v; invalid bytes are replaced with U+FFFD", what, wrong)
 		}
 	}
 	return string(raw), err
@@ -76,7 +76,7 @@ func (a *App) ReadText(value string) (string, error) {
 // ReadTextFlag returns the text that --text gives, which a command can't do without.
 func (a *App) ReadTextFlag(cmd *cobra.Command, value string) (string, error) {
 	if !cmd.Flags().Changed("text") {
-		return "", UsageError("%s needs --text, which may be - for standard input", cmd.CommandPath())
+		return "", UsageError("%s requires --text (use - for standard input)", cmd.CommandPath())
 	}
 	return a.ReadText(value)
 }
@@ -86,7 +86,7 @@ func (a *App) ReadTextFlag(cmd *cobra.Command, value string) (string, error) {
 // have: in a file written by hand, that's a typo.
 func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any) error {
 	if file == "" {
-		return UsageError("%s needs --file, which may be - for standard input", cmd.CommandPath())
+		return UsageError("%s requires --file (use - for standard input)", cmd.CommandPath())
 	}
 	raw, err := a.ReadRequestFile(file)
 	if err != nil {
@@ -95,7 +95,7 @@ func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any) error {
 	if err := objectfile.Decode(raw, noun, v); err != nil {
 		if applyReference.Match(raw) {
 			return Fail(ExitUsage, fmt.Errorf("%s: %w", SourceName(file), err),
-				"only apply reads from_file and from_env: agentos apply --file "+ShellQuote(file))
+				"from_file and from_env are supported only by apply: agentos apply --file "+ShellQuote(file))
 		}
 		return UsageError("%s: %w", SourceName(file), err)
 	}
@@ -129,7 +129,7 @@ func ReadHeaders(name string) (map[string]string, error) {
 		}
 		header, value, ok := strings.Cut(line, ":")
 		if !ok || strings.TrimSpace(value) == "" {
-			return nil, UsageError("%s has a line that isn't NAME: VALUE", name) // the line may be a secret
+			return nil, UsageError("each line of %s must have the form NAME: VALUE", name) // the line may be a secret
 		}
 		headers[textproto.CanonicalMIMEHeaderKey(strings.TrimSpace(header))] = strings.TrimSpace(value)
 	}

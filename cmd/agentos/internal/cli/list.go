@@ -81,7 +81,7 @@ func (l Listing[T]) Get(a *App, cmd *cobra.Command, noun string, id func(*T) str
 		i := slices.IndexFunc(items, func(v T) bool { return id(&v) == args[0] })
 		switch {
 		case i < 0: // the argument isn't repeated: it may be a secret, given in place of its id
-			return Fail(ExitNotFound, fmt.Errorf("there is no %s with this id", strings.ReplaceAll(noun, "_", " ")), "")
+			return Fail(ExitNotFound, fmt.Errorf("%s not found", strings.ReplaceAll(noun, "_", " ")), "")
 		case a.Output == "json":
 			return a.PrintJSON(map[string]json.RawMessage{noun: raw[i]})
 		}
@@ -116,7 +116,7 @@ func (l Listing[T]) Show(ctx context.Context, a *App, p Paging) error {
 		l.Footer()
 	}
 	if next != "" {
-		a.Say("there is more; --all shows it")
+		a.Say("more results are available; use --all to list them")
 	}
 	return nil
 }
@@ -126,9 +126,9 @@ func (l Listing[T]) print(a *App, items []T) error {
 	v := View[T]{l.Heads, l.Row, l.Layout}
 	if TerminalWidth(a.Out) > 0 {
 		if len(items) == 0 {
-			text := "there are no " + strings.ReplaceAll(l.Plural, "_", " ") + " to show"
+			text := "no " + strings.ReplaceAll(l.Plural, "_", " ") + " found"
 			if l.Hide != nil {
-				text += "; --all adds " + l.Hidden
+				text += "; --all includes " + l.Hidden
 			}
 			a.Say("%s", text)
 			return nil
@@ -163,7 +163,7 @@ func (l Listing[T]) ShowLines(ctx context.Context, a *App, p Paging) error {
 // next is the cursor to continue from, "" at the end.
 func (l Listing[T]) request(ctx context.Context, a *App, p Paging) (items []T, raw []json.RawMessage, next string, err error) {
 	if p.limit < 1 || p.limit > client.MaxLimit {
-		return nil, nil, "", UsageError("--limit is %d, which is not between 1 and %d", p.limit, client.MaxLimit)
+		return nil, nil, "", UsageError("invalid --limit %d: must be between 1 and %d", p.limit, client.MaxLimit)
 	}
 	if p.all && p.cursor != "" {
 		return nil, nil, "", UsageError("--all and --cursor can't be used together")

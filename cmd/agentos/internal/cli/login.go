@@ -55,7 +55,10 @@ choose a key.`,
 			}
 			var session *signin.Session
 			if device {
-				session, err = p.Device(cmd.Context(), func(address, code string) { a.Say("open %s and type %s there", Escape(address), Escape(code)) })
+				session, err = p.Device(cmd.Context(), func(address, code string) {
+					a.Say("open %s and enter the code %s",
+						Escape(address), Escape(code))
+				})
 			} else {
 				session, err = a.signInByBrowser(cmd.Context(), p, !noBrowser)
 			}
@@ -100,12 +103,12 @@ func (a *App) chooseIssuer(ctx context.Context, at target, name string) (one cli
 	}
 	switch {
 	case len(all) == 0:
-		return one, Fail(ExitNotFound, fmt.Errorf("%s knows no issuer with which people can sign in", at.apiURL),
-			"an administrator adds one with agentos issuers put")
+		return one, Fail(ExitNotFound, fmt.Errorf("%s has no identity provider configured for sign-in", at.apiURL),
+			"an administrator can add an identity provider with agentos issuers put")
 	case name == "":
-		return one, UsageError("there are several issuers; name one of %s", strings.Join(names, ", "))
+		return one, UsageError("multiple issuers are configured; specify one of %s", strings.Join(names, ", "))
 	}
-	return one, UsageError("there is no issuer %q with which people can sign in; there are %s", name, strings.Join(names, ", "))
+	return one, UsageError("issuer %q is not available for sign-in; available issuers: %s", name, strings.Join(names, ", "))
 }
 
 // signInByBrowser waits until somebody has signed in in a browser on this machine.
@@ -158,7 +161,7 @@ func (a *App) AwaitRedirect(
 		<-served
 	}()
 	if open && openBrowser(ctx, address) == nil {
-		a.Say("your browser asks you to sign in; if it doesn't, open %s", Escape(address))
+		a.Say("sign in with your browser; if it didn't open, visit %s", Escape(address))
 	} else {
 		a.Say("to sign in, open %s", Escape(address))
 	}
@@ -168,14 +171,14 @@ func (a *App) AwaitRedirect(
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-time.After(10 * time.Minute):
-		return nil, errors.New("nobody has signed in within 10 minutes")
+		return nil, errors.New("sign-in timed out after 10 minutes")
 	}
 }
 
 // redirectPage returns the page for a browser that comes back with the parameters q. It shows none
 // of them, since they are another server's text.
 func redirectPage(q url.Values) string {
-	text := "You can close this page: the command line has what it needs."
+	text := "You can close this page and return to the command line."
 	if q.Get("error") != "" {
 		text = "The login was denied or has failed. The command line shows the reason."
 	}

@@ -73,7 +73,7 @@ func (a *App) token(s *signedIn) (string, error) {
 	err := a.changeLogins(func(all map[string]*signedIn) error {
 		now := all[s.url]
 		if now == nil {
-			return errors.New("somebody has signed out")
+			return errors.New("another command signed out of this session")
 		}
 		if time.Until(now.Session.Ends) <= early { // and no other command has renewed it meanwhile
 			p, err := now.provider(ctx)
@@ -90,7 +90,7 @@ func (a *App) token(s *signedIn) (string, error) {
 		return nil
 	})
 	if err != nil {
-		return "", Fail(ExitForbidden, fmt.Errorf("you are signed in no longer: %w", err), "agentos login")
+		return "", Fail(ExitForbidden, fmt.Errorf("you are no longer signed in: %w", err), "agentos login")
 	}
 	return token, nil
 }

@@ -7,4 +7,4 @@ const MaxClassUsage = "the highest `CLASS` of data that is sent: public, interna
 	"an existing limit stays when left out"
 
 // ErrNoMaxClass reports that a node has ignored that flag.
-var ErrNoMaxClass = errors.New("the route was stored without its --max-class: the node is of a release that has none")
+var ErrNoMaxClass = errors.New("the route was saved, but --max-class was ignored because the node's release doesn't support it")

@@ -24,7 +24,7 @@ func OpenOut(name string) (*OutFile, error) {
 	}
 	info, err := os.Stat(name)
 	if os.IsPathSeparator(name[len(name)-1]) || err == nil && info.IsDir() {
-		return nil, UsageError("--out names a file, and %s is a directory; add the name of the file", name)
+		return nil, UsageError("--out must be a file, but %s is a directory", name)
 	}
 	if err == nil && !info.Mode().IsRegular() {
 		f, err := os.OpenFile(name, os.O_WRONLY, 0)
@@ -52,7 +52,7 @@ func OpenOut(name string) (*OutFile, error) {
 // OpenNewOut is OpenOut for a new secret: it refuses to replace a file, which may contain another secret.
 func OpenNewOut(name string) (*OutFile, error) {
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
-		return nil, Fail(ExitConflict, fmt.Errorf("%s exists already and may hold a key", name), "choose a file that does not exist yet with --out")
+		return nil, Fail(ExitConflict, fmt.Errorf("%s already exists and may contain a key", name), "specify a new file with --out")
 	}
 	return OpenOut(name)
 }
@@ -67,7 +67,7 @@ func (o *OutFile) PutSecret(secret string) (shown string, err error) {
 		err = o.Commit()
 	}
 	if err != nil {
-		return secret, fmt.Errorf("the secret was made, but can't be written, and is printed instead: %w", err)
+		return secret, fmt.Errorf("failed to write the new secret to the file, so it is printed instead: %w", err)
 	}
 	return "in " + o.name, nil
 }

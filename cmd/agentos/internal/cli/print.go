@@ -166,7 +166,7 @@ func (a *App) SayWarnings(c *Conn) {
 		a.Say("warning: %s", Escape(w))
 	}
 	if names := c.answer.Ignored(); len(names) > 0 {
-		a.Say("warning: the node doesn't know %s", Escape(strings.Join(names, ", ")))
+		a.Say("warning: the node ignored unknown fields: %s", Escape(strings.Join(names, ", ")))
 	}
 }
 
@@ -179,16 +179,29 @@ func (a *App) PrintResponse(c *Conn, rows func(*Table), heads ...string) error {
 	t := a.NewTable(heads...)
 	rows(t)
 	if t.screen > 0 && t.Heads != nil && len(t.rows) == 0 {
-		a.Say("there is nothing to show")
+		a.Say("no results found")
 		return nil
 	}
 	return t.Flush()
+}
+
+// doneTexts holds the messages for actions whose names, which are fields of --output json, read badly.
+var doneTexts = map[string]string{
+	"leads already":    "already the leader:",
+	"leads now":        "leadership transferred to",
+	"takes runs again": "stopped draining",
+	"sent again":       "redelivering",
+
+	"no former CA is trusted any more by": "retired the previous CA of",
 }
 
 // PrintDone reports an action whose response contains no object.
 func (a *App) PrintDone(what, name string) error {
 	if a.Output == "json" {
 		return a.PrintJSON(map[string]any{what: name})
+	}
+	if text, ok := doneTexts[what]; ok {
+		what = text
 	}
 	a.Say("%s %s", what, name)
 	return nil

@@ -90,7 +90,8 @@ func (r Resource[T]) Put(a *App, cmd *cobra.Command, clear func(*T), put func(*c
 		var call client.Call
 		if unchanged {
 			if call.IfMatch = editionOf(&v); call.IfMatch == "" {
-				return UsageError(`%s has no updated_at, which --if-unchanged compares; "get --output json" prints it`, SourceName(file))
+				return UsageError("%s must contain updated_at when --if-unchanged is used; start from the output of \"get --output json\"",
+					SourceName(file))
 			}
 		}
 		clear(&v)
@@ -162,7 +163,7 @@ func (r Resource[T]) managedBy(v *T) string {
 // WarnOfApply warns after a change to an object that belongs to a set of apply. set may be "".
 func (a *App) WarnOfApply(id, set string) {
 	if set != "" {
-		a.Say("warning: %s belongs to the set %s; the next apply undoes this unless you change its files too",
+		a.Say("warning: %s is managed by set %s; the next apply reverts this change unless you also update the set's files",
 			Escape(id), Escape(set))
 	}
 }

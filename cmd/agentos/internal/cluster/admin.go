@@ -63,7 +63,8 @@ the platform's audit log records platform.recover. Other platform administrators
 					t.Row("revoked", r.Revoked)
 				})
 				for _, k := range r.Others {
-					a.Say("still valid: %s of %s in %s, created %s; to revoke it: agentos keys revoke %s --tenant %s", k.ID, k.PrincipalID, k.TenantID, k.CreatedAt.Format(time.DateOnly), k.ID, k.TenantID)
+					a.Say("still valid: %s of %s in %s, created %s; to revoke it: agentos keys delete %s --tenant %s",
+						k.ID, k.PrincipalID, k.TenantID, k.CreatedAt.Format(time.DateOnly), k.ID, k.TenantID)
 				}
 				return errors.Join(unwritten, err, replaceAdminKey(cmd.Context(), a, cmp.Or(dir, a.Getenv(node.EnvName("data-dir"), "")), secret, r.Revoked))
 			})
@@ -80,11 +81,11 @@ func replaceAdminKey(ctx context.Context, a *cli.App, dataDir, secret string, re
 	file, err := fleet.TakeAdminKey(ctx, dataDir, secret)
 	switch {
 	case err != nil:
-		return fmt.Errorf("the key of the deployment can't be replaced: %w", err)
+		return fmt.Errorf("failed to replace the deployment's key: %w", err)
 	case file != "":
 		a.Say("the deployment's commands, such as up and status, use the new key from now on: %s", a.ShortPath(file))
 	case len(revoked) > 0:
-		a.Say("next: put the new key wherever a revoked one was used, such as the file that AGENTOS_KEY_FILE names")
+		a.Say("next: replace the revoked keys with the new key wherever they are used, such as in AGENTOS_KEY_FILE")
 	}
 	return nil
 }
@@ -118,15 +119,16 @@ func withSocket(a *cli.App, cmd *cobra.Command, dir string, do func(*cli.Conn) e
 		dir = a.Getenv(node.EnvName("data-dir"), "")
 	}
 	if dir == "" {
-		return cli.UsageError("%s needs --data-dir", cmd.CommandPath())
+		return cli.UsageError("%s requires --data-dir", cmd.CommandPath())
 	}
 	name := filepath.Join(dir, node.SocketName)
 	probe, err := unixsocket.Dial(cmd.Context(), name)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return cli.Fail(cli.ExitForbidden, fmt.Errorf("%s: only the user that the node runs as may use it", name), "run this as that user, or as root")
+		return cli.Fail(cli.ExitForbidden, fmt.Errorf("%s: permission denied", name),
+			"run this command as the user that runs the node, or as root")
 	case err != nil:
-		return cli.Fail(cli.ExitUnreachable, fmt.Errorf("no node answers at %s: %w", name, err),
+		return cli.Fail(cli.ExitUnreachable, fmt.Errorf("failed to connect to the node at %s: %w", name, err),
 			"start the node on this directory first: "+startCommand(cmd.Flags(), dir))
 	}
 	probe.Close()

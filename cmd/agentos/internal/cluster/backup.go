@@ -115,7 +115,9 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 				return err
 			}
 			if deletions == "" && len(b.DeletedElsewhere) > 0 {
-				a.Say("warning: another cluster with this seal key has deleted %s; this one keeps them, unless its list beside the backups is given by --deletions", fault.Enumerate(b.DeletedElsewhere))
+				a.Say("warning: tenants deleted by another cluster with the same seal key will be restored: %s; to exclude them, "+
+					"pass that cluster's deletion list (stored next to the backups) with --deletions",
+					fault.Enumerate(b.DeletedElsewhere))
 			}
 			restored, err := files.restore(cmd.Context(), a, config.Options, b)
 			if err != nil {
@@ -133,7 +135,7 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 					for i := range gone {
 						ids[i] = gone[i].TenantID
 					}
-					t.Row("stay deleted", fault.Enumerate(ids))
+					t.Row("deleted tenants", fault.Enumerate(ids))
 				}
 				partnerRows(t, restored)
 				t.Row("next", startCommand(cmd.Flags(), config.Options.DataDir))
@@ -174,11 +176,11 @@ func badBackup(operation string, err error, from string) error {
 
 	switch refused, _ := errors.AsType[*fault.Error](err); {
 	case errors.Is(err, node.ErrBackup):
-		return cli.WithHint(err, "compare "+from+" with the copy that it came from, or take another backup: agentos backup --out FILE")
+		return cli.WithHint(err, "compare "+from+" with the original file, or create a new backup: agentos backup --out FILE")
 	case errors.Is(err, syscall.ENOSPC) && operation == "restore":
 		return cli.WithHint(err, "if the cluster had a file bucket, the --files-s3 flags keep its files off this disk")
 	case refused != nil && refused.Code == fault.Forbidden:
-		return cli.WithHint(err, "--seal-key-file names the seal key of the cluster that the backup was made of")
+		return cli.WithHint(err, "set --seal-key-file to the seal key of the cluster that was backed up")
 	case refused != nil && refused.Code == fault.UnsupportedCapability:
 		return cli.WithHint(err, "agentos version shows the highest store version that a binary supports")
 	}
@@ -199,7 +201,7 @@ start those nodes on their old data again; they can rejoin with empty data direc
 		PreRunE: cli.RequireFlags("data-dir"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !sure {
-				return cli.UsageError("recovering leaves every other member behind for good; add --yes-really if you mean it")
+				return cli.UsageError("recovery permanently removes all other members from the cluster; add --yes-really to confirm")
 			}
 			highest, err := a.StoreVersion()
 			if err != nil {
@@ -209,7 +211,7 @@ start those nodes on their old data again; they can rejoin with empty data direc
 			if err != nil {
 				return fmt.Errorf("recover: %w", err)
 			}
-			a.Say("start it with: %s", startCommand(cmd.Flags(), dir))
+			a.Say("start the node with: %s", startCommand(cmd.Flags(), dir))
 			return a.PrintDone("recovered", stackID)
 		},
 	}
@@ -222,8 +224,9 @@ start those nodes on their old data again; they can rejoin with empty data direc
 func deletionsFor(a *cli.App, b *backup.Backup, file string) ([]tenancy.Deletion, error) {
 	if file == "" {
 		if b.ListErr != nil {
-			return nil, cli.Fail(cli.ExitFailed, fmt.Errorf("the list of deleted tenants beside %s can't be read: %w", b.Name, b.ListErr),
-				"give the restore a good one: --deletions FILE")
+			return nil, cli.Fail(cli.ExitFailed, fmt.Errorf("failed to read the list of deleted tenants stored with %s: %w",
+				b.Name, b.ListErr),
+				"pass a valid list with --deletions FILE")
 		}
 		return b.Deleted, nil
 	}
@@ -246,7 +249,8 @@ func readDeletions(a *cli.App, file string) ([]tenancy.Deletion, error) {
 		All []tenancy.Deletion `json:"tenant_deletions"`
 	}
 	if err := json.Unmarshal(raw, &list); err != nil || list.All == nil {
-		return nil, cli.UsageError("%s is not a list of deleted tenants, as \"agentos tenants deletions --all --output json\" prints it", cli.SourceName(file))
+		return nil, cli.UsageError("%s must be a list of deleted tenants, as printed by \"agentos tenants deletions --all "+
+			"--output json\"", cli.SourceName(file))
 	}
 	return list.All, nil
 }
@@ -255,11 +259,12 @@ func readDeletions(a *cli.App, file string) ([]tenancy.Deletion, error) {
 func partnerRows(t *cli.Table, r *node.Restored) {
 	if len(r.Reattach) > 0 {
 		t.Row("partners", fault.Enumerate(r.Reattach))
-		t.Row("send them", registry.ReattachCommand(r.Organization, r.ClusterID))
+		t.Row("partners must run", registry.ReattachCommand(r.Organization, r.ClusterID))
 		t.Row("CA fingerprint", r.CAFingerprint)
-		t.Row("if they show another", "send trust/ca.crt too, for: agentos peering trust "+r.Organization+" --ca ca.crt")
+		t.Row("if it doesn't match",
+			"send them trust/ca.crt and have them run: agentos peerings trust "+r.Organization+" --ca ca.crt")
 	}
 	if len(r.PairAgain) > 0 {
-		t.Row("revoke and pair again", fault.Enumerate(r.PairAgain)+" (no reattachment in that release)")
+		t.Row("delete and pair again", fault.Enumerate(r.PairAgain)+" (their release doesn't support reattaching)")
 	}
 }

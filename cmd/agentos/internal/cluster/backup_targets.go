@@ -14,19 +14,19 @@ import (
 
 func backupTargetsCommand(a *cli.App) *cobra.Command {
 	targets := cli.Resource[client.BackupTarget]{
-		Noun: "backup_target", Argument: "one target's name",
+		Noun: "backup_target", Argument: "one target name",
 		ReadRole: cli.RolePlatformAdmin, WriteRole: cli.RolePlatformAdmin, Rows: backupTargetRows,
 	}
 	list := cli.Listing[client.BackupTarget]{
 		Role: cli.RolePlatformAdmin, Plural: "backup_targets", From: (*client.Client).BackupTargets,
-		Heads:  []string{"target", "place", "every", "last backup", "failure"},
-		Layout: cli.Layout{Optional: []string{"every"}, Below: []string{"place", "failure"}},
+		Heads:  []string{"target", "location", "interval", "last backup", "failure"},
+		Layout: cli.Layout{Optional: []string{"interval"}, Below: []string{"location", "failure"}},
 		Row: func(t *cli.Table, v client.BackupTarget) {
 			var last, failing any
 			if v.LastBackup != nil {
 				last = v.LastBackup.Time
 				if why := v.LastBackup.ExpiryFailure; why != "" {
-					failing = "old backups can't be deleted: " + why
+					failing = "failed to delete old backups: " + why
 				}
 			}
 			if v.LastFailure != nil {
@@ -139,21 +139,21 @@ func placeOf(v *client.BackupTarget) string {
 
 func backupTargetRows(t *cli.Table, v *client.BackupTarget) {
 	t.Row("target", v.Name)
-	t.Row("place", placeOf(v))
+	t.Row("location", placeOf(v))
 	if v.Paused {
 		t.Row("paused", pauseReason(v))
 	}
-	t.Row("every", time.Duration(v.EverySeconds)*time.Second)
+	t.Row("interval", time.Duration(v.EverySeconds)*time.Second)
 	t.Row("from", v.At+" UTC")
 	limited := v.KeepLast != nil && *v.KeepLast > 0
 	if limited {
-		t.Row("keeps", fmt.Sprintf("the last %d", *v.KeepLast))
+		t.Row("retention", fmt.Sprintf("the last %d", *v.KeepLast))
 	}
 	if v.KeepDays > 0 {
-		t.Row("keeps", fmt.Sprintf("%d days", v.KeepDays))
+		t.Row("retention", fmt.Sprintf("%d days", v.KeepDays))
 	}
 	if !limited && v.KeepDays == 0 {
-		t.Row("keeps", "all")
+		t.Row("retention", "all")
 	}
 	if v.Incremental {
 		t.Row("incremental", "yes")
@@ -163,10 +163,10 @@ func backupTargetRows(t *cli.Table, v *client.BackupTarget) {
 	}
 	if b := v.LastBackup; b != nil {
 		t.Row("last backup", b.Name)
-		t.Row("made", b.Time)
+		t.Row("created", b.Time)
 		t.Row("bytes", b.Bytes)
 		if b.ExpiryFailure != "" {
-			t.Row("failure", "old backups can't be deleted: "+b.ExpiryFailure)
+			t.Row("failure", "failed to delete old backups: "+b.ExpiryFailure)
 		}
 	}
 	if f := v.LastFailure; f != nil {

@@ -72,7 +72,8 @@ func (s *backupSource) source(name string) (backup.Source, error) {
 		return backup.Source{Path: name}, nil
 	}
 	if s.s3.Endpoint == "" || s.s3.Credentials == "" && (s.s3.AccessKeyID == "" || s.secrets.keyFile == "") {
-		return backup.Source{}, cli.UsageError("%s needs --s3-endpoint, --s3-access-key and --s3-secret-file, or --s3-credentials", name)
+		return backup.Source{}, cli.UsageError("%s requires --s3-endpoint and credentials (--s3-access-key with "+
+			"--s3-secret-file, or --s3-credentials)", name)
 	}
 	key, token, err := s.secrets.read()
 	if err != nil {
@@ -136,7 +137,7 @@ tenants that were deleted after the backup. A restore deletes them again.`,
 				return badBackup("verify", err, b.Name)
 			}
 			if b.ListErr != nil {
-				return fmt.Errorf("the backup is good, but not the list of deleted tenants beside it: %w", b.ListErr)
+				return fmt.Errorf("the backup is valid, but the list of deleted tenants stored with it is invalid: %w", b.ListErr)
 			}
 			return printBackup(a, b, report)
 		},
@@ -159,8 +160,8 @@ func printBackup(a *cli.App, b *backup.Backup, r *node.BackupReport) error {
 	return a.PrintResult(map[string]any{"backup": b.Name, "report": r, "deleted_since": since}, func(t *cli.Table) {
 		t.Row("backup", b.Name)
 		if r.Note != nil {
-			t.Row("made", r.Note.CreatedAt)
-			t.Row("by", r.Note.StackID+", version "+r.Note.Version)
+			t.Row("created", r.Note.CreatedAt)
+			t.Row("created by", r.Note.StackID+", version "+r.Note.Version)
 		}
 		t.Row("organisation", r.Organization)
 		t.Row("cluster", r.ClusterID)

@@ -129,10 +129,8 @@ func printCluster(a *cli.App, c *client.Cluster) {
 
 // printMembers prints one line per member.
 func printMembers(a *cli.App, c *client.Cluster) {
-	t := a.NewTable("stack", "role", "status", "state", "region", "applied", "lag", "last contact", "free disk", "version", "store", "cluster", "api")
-	if t.Layout.Optional = []string{"store", "version", "region", "cluster", "applied", "last contact", "lag", "free disk"}; t.OnTerminal() {
-		t.Heads[0] = "NODE"
-	}
+	t := a.NewTable("node", "role", "status", "state", "region", "applied", "lag", "last contact", "free disk", "version", "store", "cluster", "api")
+	t.Layout.Optional = []string{"store", "version", "region", "cluster", "applied", "last contact", "lag", "free disk"}
 	for _, m := range c.Members {
 		contact := "never"
 		if m.LastContactMS != nil {
@@ -158,7 +156,7 @@ func printMembers(a *cli.App, c *client.Cluster) {
 	_ = t.Flush()
 	for _, m := range c.Members {
 		if p := m.Transfer; p != nil && p.TotalBytes > 0 && m.Status == "alive" {
-			fmt.Fprintf(a.Out, "\ncopy of the store for %s: %s of %s sent (%d%%)\n",
+			fmt.Fprintf(a.Out, "\nsnapshot transfer to %s: %s of %s sent (%d%%)\n",
 				m.StackID, fleet.Rounded(p.SentBytes), fleet.Rounded(p.TotalBytes), 100*p.SentBytes/p.TotalBytes)
 		}
 	}
@@ -183,7 +181,8 @@ func reportCluster(a *cli.App, c *cli.Conn, cluster *client.Cluster, table func(
 		a.Say("warning: %s", w)
 	}
 	if err == nil && cluster.Leader == nil {
-		err = cli.Fail(cli.ExitUnreachable, errNoLeader, "reads go on; writes wait until more than half of the voters are back")
+		err = cli.Fail(cli.ExitUnreachable, errNoLeader,
+			"reads still work; writes are blocked until a majority of voters is available")
 	}
 	return err
 }
@@ -196,9 +195,9 @@ func upgradeState(c *client.Cluster) string {
 	case u.Final:
 		return "final"
 	case u.ReversibleUntil != nil:
-		return "can still go back until " + cli.Cell(u.ReversibleUntil)
+		return "rollback possible until " + cli.Cell(u.ReversibleUntil)
 	default:
-		return "can still go back; behind: " + strings.Join(u.Behind, ", ")
+		return "rollback possible; not upgraded yet: " + strings.Join(u.Behind, ", ")
 	}
 }
 
@@ -212,7 +211,7 @@ func sayUpgrade(a *cli.App, c *client.Cluster) {
 		a.Say("next: upgrade %s, whose release doesn't support store version %d", cli.Escape(strings.Join(u.Behind, ", ")), u.StoreVersion)
 		return
 	}
-	a.Say("next: once the new release has proved itself, end the way back and use store version %d: agentos cluster finalize", u.StoreVersion)
+	a.Say("next: once you no longer need to roll back, switch to store version %d: agentos cluster finalize", u.StoreVersion)
 }
 
 // errNoLeader means that nothing can be written at the moment.
@@ -226,9 +225,10 @@ func SayRunStorage(a *cli.App, runs string, s *client.RunStorage, flags string) 
 	if s.Bytes < worthSaying {
 		return
 	}
-	text := fmt.Sprintf("%s take %s on each node", runs, fleet.Rounded(s.Bytes))
+	text := fmt.Sprintf("%s use %s on each node", runs, fleet.Rounded(s.Bytes))
 	if ever := s.KeptForEver; len(ever) > 0 && ever[0].Bytes > 0 {
-		text += fmt.Sprintf(", and those of %s are kept for ever; to delete them 30 days after their end: agentos tenants update %s --run-retention 720h%s",
+		text += fmt.Sprintf(", and the runs of %s are kept forever; to delete them 30 days after they finish: agentos "+
+			"tenants update %s --run-retention 720h%s",
 			cli.Escape(ever[0].TenantID), cli.Escape(ever[0].TenantID), flags)
 	}
 	a.Say("%s", text)
@@ -258,10 +258,10 @@ reached. --force rotates anyway; that peer then refuses this cluster's nodes unt
 				return err
 			}
 			if before.CA != nil && now.CA != nil && before.CA.Fingerprint == now.CA.Fingerprint {
-				a.Say("nothing has changed, because the former CA was still trusted; once it isn't, run this again for another one")
+				a.Say("the CA was not rotated because the previous CA is still trusted; retry after it is retired")
 			}
 			if now.CA != nil && now.CA.WaitsFor != nil {
-				a.Say("the former CA is trusted until all have followed; see: agentos cluster status")
+				a.Say("the previous CA stays trusted until all members and peers have switched; see: agentos cluster status")
 			}
 			return a.PrintResponse(c, func(t *cli.Table) {
 				if now.CA != nil {
@@ -289,10 +289,10 @@ func caRows(t *cli.Table, ca *client.ClusterCA) {
 		for _, p := range w.Peerings {
 			missing = append(missing, "peering "+p)
 		}
-		waits := "all have followed"
+		waits := "all members and peers have switched"
 		if len(missing) > 0 {
-			waits = "waits for " + strings.Join(missing, ", ")
+			waits = "waiting for " + strings.Join(missing, ", ")
 		}
-		t.Row("former CA", fmt.Sprintf("trusted until %s at the latest; %s", cli.Cell(ca.RetiresAt), waits))
+		t.Row("previous CA", fmt.Sprintf("trusted until %s at the latest; %s", cli.Cell(ca.RetiresAt), waits))
 	}
 }

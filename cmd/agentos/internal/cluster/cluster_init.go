@@ -42,10 +42,10 @@ It can run anywhere in the nodes' network. If its response was lost, run it agai
 				secretFile = a.Getenv(node.EnvName("join-secret-file"), "")
 			}
 			if len(join) == 0 || secretFile == "" {
-				return cli.UsageError("%s needs --join and --join-secret-file, as the nodes have them", cmd.CommandPath())
+				return cli.UsageError("%s requires --join and --join-secret-file, with the same values as on the nodes", cmd.CommandPath())
 			}
 			if err := trust.ValidAddresses(append(without, join...)); err != nil {
-				return cli.UsageError("--join and --without are lists of HOST:PORT, separated by commas")
+				return cli.UsageError("--join and --without must be comma-separated lists of HOST:PORT")
 			}
 			text, err := secret.ReadKey(secretFile)
 			if err != nil {
@@ -108,7 +108,8 @@ func Init(ctx context.Context, secret trust.JoinSecret, join, without []string) 
 func printInit(a *cli.App, made *cluster.InitResponse, file *cli.OutFile) error {
 	key, unwritten := file.PutSecret(made.AdminKey)
 	if key == "" {
-		key = "no longer at " + made.StackID + ": it was moved away from " + node.PlatformKeyName + " in its data directory"
+		key = "not found on " + made.StackID + ": the file " + node.PlatformKeyName + " is no longer in the " +
+			"node's data directory"
 	}
 	result := map[string]any{
 		"cluster_id": made.ClusterID, "organization": made.Organization, "stack_id": made.StackID, "ca_fingerprint": made.CAFingerprint, "admin_key": key,
@@ -124,7 +125,8 @@ func printInit(a *cli.App, made *cluster.InitResponse, file *cli.OutFile) error 
 
 // ConfirmInit confirms to the node that the key has arrived, so that it gives it to nobody else. That succeeds when the cluster works.
 func ConfirmInit(ctx context.Context, a *cli.App, secret trust.JoinSecret, addr string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, readyPatience, fmt.Errorf("the cluster is created, but did not respond within %v: see the log of the node at %s", readyPatience, addr))
+	ctx, cancel := context.WithTimeoutCause(ctx, readyPatience, fmt.Errorf("the cluster was created but did not respond "+
+		"within %v; see the log of the node at %s", readyPatience, addr))
 	defer cancel()
 	confirmed := func() bool {
 		_, err := cluster.Dial(nil).RequestInit(ctx, addr, secret, cluster.InitRequest{Received: true})

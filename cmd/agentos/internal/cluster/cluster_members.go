@@ -20,7 +20,8 @@ const changePatience = 60 * time.Second
 
 // await polls the cluster until done returns true. It gives up after changePatience, or as soon as the node can't be reached.
 func await(ctx context.Context, c *cli.Conn, what string, done func(*client.Cluster) bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, changePatience, fmt.Errorf("%s was requested, and did not happen within %v", what, changePatience))
+	ctx, cancel := context.WithTimeoutCause(ctx, changePatience, fmt.Errorf("%s was requested but did not complete within %v",
+		what, changePatience))
 	defer cancel()
 
 	for {
@@ -77,7 +78,7 @@ leader.`,
 				return err
 			}
 			leader := ""
-			err = await(cmd.Context(), c, "another leader", func(now *client.Cluster) bool {
+			err = await(cmd.Context(), c, "a leadership transfer", func(now *client.Cluster) bool {
 				if now.Leader == nil || now.Term <= before.Term {
 					return false
 				}
@@ -116,7 +117,8 @@ gives up its vote and its leadership when other members can take them over. --un
 				return a.PrintDone("takes runs again", args[0])
 			}
 			if now, err := c.Cluster(cmd.Context()); err == nil && !slices.ContainsFunc(now.Members, takesRuns) {
-				a.Say("warning: no node of the cluster takes new runs now; %s --undo %s lets this one take runs again", cmd.CommandPath(), args[0])
+				a.Say("warning: no node in the cluster accepts new runs now; to resume runs on this node: %s --undo %s",
+					cmd.CommandPath(), args[0])
 			}
 			return a.PrintDone("draining", args[0])
 		}),
@@ -139,7 +141,7 @@ running. The machine can join again, with an empty data directory and a token.`,
 		Args:    cli.ExactArgs(1, "one node"),
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			if !sure {
-				return cli.UsageError("removing %s can't be undone; add --yes-really if you mean it", args[0])
+				return cli.UsageError("removing %s can't be undone; add --yes-really to confirm", args[0])
 			}
 			return nil
 		},
@@ -154,7 +156,7 @@ running. The machine can join again, with an empty data directory and a token.`,
 				if _, away := errors.AsType[*url.Error](err); !away {
 					return err
 				}
-				a.Say("the called node no longer responds; this is what another one reports")
+				a.Say("the node no longer responds; showing the status from another member")
 			}
 			return a.PrintDone("removed", args[0])
 		}),

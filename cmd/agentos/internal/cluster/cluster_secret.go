@@ -50,8 +50,8 @@ Start every node with it each time, so that a node that has lost its data direct
 		}),
 	}, a.ActionCommand(&cobra.Command{
 		Use: "delete SECRET_ID", Aliases: []string{"revoke"},
-		Short: "Revoke a join secret; nodes that joined with it stay members", Example: "  agentos cluster secret revoke jsc_01M88EWZRKHYCPY2TM4VX7W4N6",
-	}, cli.RolePlatformAdmin, "one join secret's id", "revoked", (*client.Client).RevokeJoinSecret))
+		Short: "Revoke a join secret; nodes that joined with it stay members", Example: "  agentos cluster secret delete jsc_01M88EWZRKHYCPY2TM4VX7W4N6",
+	}, cli.RolePlatformAdmin, "one join secret id", "revoked", (*client.Client).RevokeJoinSecret))
 }
 
 func clusterSecretCreateCommand(a *cli.App) *cobra.Command {
@@ -68,7 +68,7 @@ password.`,
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(nodes) == 0 {
-				return cli.UsageError("%s needs --nodes, with the stack ids of the nodes that may join", cmd.CommandPath())
+				return cli.UsageError("%s requires --nodes, with the stack ids of the nodes that may join", cmd.CommandPath())
 			}
 			file, err := cli.OpenNewOut(out)
 			if err != nil {
@@ -120,7 +120,7 @@ that the new node can authenticate the cluster. It is shown once: treat it like 
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if uses < 1 {
-				return cli.UsageError("--uses is %d, which is not 1 or more", uses)
+				return cli.UsageError("invalid --uses %d: must be at least 1", uses)
 			}
 			file, err := cli.OpenNewOut(out)
 			if err != nil {
@@ -144,7 +144,7 @@ that the new node can authenticate the cluster. It is shown once: treat it like 
 				t.Row("uses", tok.Uses)
 				t.Row("CA fingerprint", tok.CAFingerprint)
 				for _, addr := range tok.Addresses {
-					t.Row("join through", addr)
+					t.Row("join address", addr)
 				}
 			}))
 		},

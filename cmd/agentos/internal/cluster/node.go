@@ -75,7 +75,7 @@ func nodeConfigCommand(a *cli.App) *cobra.Command {
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if check == show {
-				return cli.UsageError("%s needs --check or --print", cmd.CommandPath())
+				return cli.UsageError("%s requires --check or --print", cmd.CommandPath())
 			}
 			config, err := loadSettings(a, cmd.Flags())
 			if err != nil {
@@ -134,7 +134,7 @@ func runNode(a *cli.App, cmd *cobra.Command, config *node.Config) error {
 	a.BecomeDaemon()
 	n, err := node.New(config.Options)
 	if err != nil {
-		return cli.Fail(cli.ExitUsage, err, "agentos node config --check, and docs/configuration.md")
+		return cli.Fail(cli.ExitUsage, err, "run agentos node config --check, and see docs/configuration.md")
 	}
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)

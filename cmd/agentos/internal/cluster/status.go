@@ -30,7 +30,7 @@ func Status(ctx context.Context, a *cli.App) error {
 			return err
 		}
 		defer c.Close()
-		a.Say("the members can't be listed, so only one node is checked: %s", a.DescribeError(err))
+		a.Say("failed to list members, so only one node is checked: %s", a.DescribeError(err))
 		return showReadiness(ctx, a, c, "")
 	}
 	for _, m := range view.Members {
@@ -49,7 +49,7 @@ func Status(ctx context.Context, a *cli.App) error {
 func showReadiness(ctx context.Context, a *cli.App, c *cli.Conn, hint string) error {
 	r, err := c.Ready(ctx)
 	if r == nil {
-		return cmp.Or(err, errors.New("the server is not a node of AgentOS"))
+		return cmp.Or(err, errors.New("the server is not an AgentOS node"))
 	}
 	err = a.PrintResult(r, func(t *cli.Table) {
 		t.Row("status", r.Status)
@@ -61,11 +61,11 @@ func showReadiness(ctx context.Context, a *cli.App, c *cli.Conn, hint string) er
 		if r.Drained() {
 			hint = undrainHint("NODE")
 		}
-		err = cli.Fail(cli.ExitUnreachable, fmt.Errorf("the node takes no work: %s", r.Status), hint)
+		err = cli.Fail(cli.ExitUnreachable, fmt.Errorf("the node is not ready: %s", r.Status), hint)
 	}
 	return err
 }
 
 func undrainHint(node string) string {
-	return "agentos cluster drain " + cli.Escape(node) + " --undo lets it take runs again"
+	return "agentos cluster drain " + cli.Escape(node) + " --undo makes the node accept runs again"
 }

@@ -35,7 +35,8 @@ func (d *deployment) flags(cmd *cobra.Command) {
 // openFleet opens the deployment.
 func openFleet(a *cli.App, d deployment, shape func(*fleet.Options) error) (*fleet.Fleet, error) {
 	if a.ContextGiven() {
-		return nil, cli.Fail(cli.ExitUsage, errors.New("this command acts on the deployment of agentos up, not on a context"),
+		return nil, cli.Fail(cli.ExitUsage, errors.New("this command works only on a local deployment and can't be used "+
+			"with a context"),
 			"agentos cluster status shows the cluster of a context")
 	}
 	env, err := a.ReadEnvFile()
@@ -45,7 +46,8 @@ func openFleet(a *cli.App, d deployment, shape func(*fleet.Options) error) (*fle
 	for _, s := range node.Settings() {
 		name := node.EnvName(s.Name)
 		if _, ok := env[name]; ok && fleet.PerNode(s.Name) && s.Name != "mode" {
-			return nil, cli.UsageError("%s names %s, which a deployment decides for each of its nodes; take it out", a.EnvFile(), name)
+			return nil, cli.UsageError("%s must not set %s, which the deployment sets for each node; remove the setting",
+				a.EnvFile(), name)
 		}
 	}
 	o := fleet.Options{StateDir: a.StateDir, ReportDir: d.reportDir, Env: env, Build: a.Build, Progress: newProgress(a, d.verbose).print}
@@ -109,7 +111,7 @@ func (p *progress) print(e fleet.Event) {
 	}
 	switch e.Kind {
 	case fleet.Begin:
-		fmt.Fprintf(p.w, "%s: begins\n", e.Phase)
+		fmt.Fprintf(p.w, "%s: started\n", e.Phase)
 	case fleet.Step, fleet.Notice:
 		fmt.Fprintf(p.w, "%s: %s %s\n", e.Phase, count(e), e.Text)
 	case fleet.Done:

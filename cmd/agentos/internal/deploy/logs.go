@@ -29,7 +29,7 @@ func logsCommand(a *cli.App) *cobra.Command {
 		Args:    cli.MaxArgs(1, "one node"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if last < 0 {
-				return cli.UsageError("--lines has to be 0 or more")
+				return cli.UsageError("--lines must not be negative")
 			}
 			f, err := openFleet(a, d, nil)
 			if err != nil {
@@ -52,7 +52,7 @@ func logsCommand(a *cli.App) *cobra.Command {
 
 // noNode adds the exit code and the hint for a node that the deployment doesn't have.
 func noNode(err error) error {
-	return cli.Fail(cli.ExitNotFound, err, "agentos status shows which nodes there are")
+	return cli.Fail(cli.ExitNotFound, err, "agentos status lists the nodes")
 }
 
 func printLogs(ctx context.Context, a *cli.App, files map[string]string, last int, follow bool) error {

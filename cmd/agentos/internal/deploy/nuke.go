@@ -26,7 +26,8 @@ stopped, and nothing is removed.`,
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !really {
-				return cli.Fail(cli.ExitUsage, fmt.Errorf("nuke ends the deployment in %s; add --yes-really if you mean it", a.StateDir), "agentos nuke --yes-really")
+				return cli.Fail(cli.ExitUsage, fmt.Errorf("nuke shuts down the deployment in %s; add --yes-really to confirm",
+					a.StateDir), "agentos nuke --yes-really")
 			}
 			return endDeployment(a, d, hard, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Nuke(cmd.Context(), hard) })
 		},
@@ -65,14 +66,14 @@ func endDeployment(a *cli.App, d deployment, hard bool, do action) error {
 	}
 	if hard {
 		if err := keepBasePort(a.EnvFile(), f.BasePort()); err != nil {
-			a.Say("warning: the base port %d was not kept for the next agentos up: %v", f.BasePort(), err)
+			a.Say("warning: failed to save base port %d for the next agentos up: %v", f.BasePort(), err)
 		}
 	}
 	if a.Output == "json" {
 		return a.PrintJSON(r)
 	}
 	if !f.Exists() {
-		fmt.Fprintf(a.Out, "nothing   there is no deployment in %s\n", f.StateDir())
+		fmt.Fprintf(a.Out, "no deployment found in %s\n", f.StateDir())
 	}
 	done := "removed"
 	if r.Action == "down" {
@@ -82,7 +83,7 @@ func endDeployment(a *cli.App, d deployment, hard bool, do action) error {
 		fmt.Fprintf(a.Out, "%s   %s\n", done, what)
 	}
 	if _, err := os.Stat(a.EnvFile()); err == nil && hard {
-		fmt.Fprintf(a.Out, "kept      %s, with your settings: the next agentos up takes them\n", a.EnvFile())
+		fmt.Fprintf(a.Out, "kept      %s; the next agentos up reuses these settings\n", a.EnvFile())
 	}
 	for _, adv := range r.Advice {
 		fmt.Fprintf(a.Out, "next      %s: %s\n", adv.What, adv.Command)

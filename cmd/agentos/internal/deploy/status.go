@@ -49,7 +49,7 @@ AGENTOS_API_URL if there is no deployment here. Without access to the admin list
 				return err
 			}
 			if err = printStatus(a, s); err == nil && !s.Ready {
-				err = cli.Fail(cli.ExitUnreachable, errNotReady, "agentos up starts what is down; agentos logs says why")
+				err = cli.Fail(cli.ExitUnreachable, errNotReady, "agentos up starts stopped nodes; agentos logs shows why they stopped")
 			}
 			return err
 		},
@@ -115,7 +115,7 @@ func sayWarnings(a *cli.App, s *fleet.Status) {
 		}
 	}
 	for _, text := range texts {
-		a.Say("warning of %s: %s", cli.Escape(strings.Join(from[text], ", ")), cli.Escape(text))
+		a.Say("warning from %s: %s", cli.Escape(strings.Join(from[text], ", ")), cli.Escape(text))
 	}
 }
 
@@ -142,7 +142,7 @@ func accessRows(a *cli.App, t *cli.Table, access *fleet.Access) {
 	if access.ConsoleURL != nil {
 		t.Row("web", *access.ConsoleURL)
 	}
-	t.Row("docs", access.Organizations[0].Nodes[0].APIURL+"/docs/  how to call the API, in a browser")
+	t.Row("docs", access.Organizations[0].Nodes[0].APIURL+"/docs/  API documentation")
 	if n := len(access.Reports); n > 0 {
 		t.Row("report", strings.TrimSuffix(a.ShortPath(access.Reports[n-1]), "json")+"md")
 	}
@@ -175,15 +175,17 @@ func factRows(t *cli.Table, f *fleet.Facts) {
 
 // inWords describes a tenant's quotas in one line.
 func inWords(q *client.Quotas) string {
-	text := fmt.Sprintf("%s concurrent runs, %s creates a second (burst %s), %s tool calls a minute", cli.FormatLimit(q.Runs.MaxConcurrentRuns),
+	text := fmt.Sprintf("%s concurrent runs, %s new runs per second (burst %s), %s tool calls per minute",
+		cli.FormatLimit(q.Runs.MaxConcurrentRuns),
 		cli.FormatLimit(q.Runs.RunCreateQPS), cli.FormatLimit(q.Runs.RunCreateBurst), cli.FormatLimit(q.Tools.ToolCallsPerMinute))
 	if b := q.Models.TokenBudget; b != nil {
-		text += fmt.Sprintf(", %s tokens and %s USD a %s", cli.FormatLimit(b.MaxTokens), cli.FormatLimit(b.MaxCostUSD), b.Window)
+		text += fmt.Sprintf(", %s tokens and %s USD per %s", cli.FormatLimit(b.MaxTokens), cli.FormatLimit(b.MaxCostUSD), b.Window)
 	}
-	return text + fmt.Sprintf(", %s tokens a request, %s bytes of memory", cli.FormatLimit(q.Models.MaxTokensPerRequest), cli.FormatLimit(q.Storage.MaxMemoryBytes))
+	return text + fmt.Sprintf(", %s tokens per request, %s bytes of memory",
+		cli.FormatLimit(q.Models.MaxTokensPerRequest), cli.FormatLimit(q.Storage.MaxMemoryBytes))
 }
 
-var errNotReady = errors.New("not every node is ready")
+var errNotReady = errors.New("some nodes are not ready")
 
 // sayRunStorage says how much disk the runs of each organisation take, and how to bound that for the largest tenant that keeps them for ever.
 func sayRunStorage(a *cli.App, s *fleet.Status) {

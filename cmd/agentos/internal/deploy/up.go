@@ -45,14 +45,14 @@ On the first node's machine, --tenant then also creates that tenant, its adminis
 				return upProduction(a, cmd, prod)
 			}
 			if m := node.Mode(mode); prod != (productionFlags{}) && m != "" && m != node.Demo && m != node.Dev {
-				return cli.UsageError("--mode is %q, and has to be demo, dev or prod", mode)
+				return cli.UsageError("invalid --mode %q: must be demo, dev or prod", mode)
 			}
 			if prod != (productionFlags{}) {
-				return cli.UsageError("--answers, --organization and --host are for --mode prod")
+				return cli.UsageError("--answers, --organization and --host require --mode prod")
 			}
 			for name, n := range map[string]int{"nodes": nodes, "orgs": orgs} {
 				if cmd.Flags().Changed(name) && n < 1 {
-					return cli.UsageError("--%s is %d, which is not 1 or more", name, n)
+					return cli.UsageError("invalid --%s %d: must be at least 1", name, n)
 				}
 			}
 			f, r, err := act(a, d, func(o *fleet.Options) error {
@@ -60,7 +60,8 @@ On the first node's machine, --tenant then also creates that tenant, its adminis
 				return readShape(a, o)
 			}, func(f *fleet.Fleet) (*fleet.Report, error) {
 				for _, what := range f.Kept() {
-					a.Say("warning: the deployment in %s keeps %s: AGENTOS_BASE_PORT and AGENTOS_MODE apply to a new deployment only (give another --state-dir, or remove this one first: agentos nuke --yes-really --hard)", f.StateDir(), what)
+					a.Say("warning: the deployment in %s keeps %s: AGENTOS_BASE_PORT and AGENTOS_MODE apply only to new deployments "+
+						"(use another --state-dir, or remove this deployment first: agentos nuke --yes-really --hard)", f.StateDir(), what)
 				}
 				return f.Up(cmd.Context())
 			})
@@ -99,7 +100,7 @@ func readShape(a *cli.App, o *fleet.Options) error {
 	if port := look("AGENTOS_BASE_PORT"); port != "" {
 		n, err := strconv.Atoi(port)
 		if err != nil {
-			return cli.UsageError("AGENTOS_BASE_PORT is %q, which is not a port", port)
+			return cli.UsageError("invalid AGENTOS_BASE_PORT %q: must be a port number", port)
 		}
 		o.FreshBasePort = n
 	}

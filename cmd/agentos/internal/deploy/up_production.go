@@ -41,11 +41,11 @@ type prepared struct {
 func upProduction(a *cli.App, cmd *cobra.Command, f productionFlags) error {
 	for _, flag := range []string{"nodes", "orgs", "base-port"} {
 		if cmd.Flags().Changed(flag) {
-			return cli.UsageError("--%s is not for --mode prod: the cluster file lists the nodes", flag)
+			return cli.UsageError("--%s can't be used with --mode prod; list the nodes in the cluster file", flag)
 		}
 	}
 	if a.Tenant != "" && (!id.Valid(a.Tenant) || a.Tenant+".key" == production.AdminKey) {
-		return cli.UsageError("--tenant is %q, which is not an id such as %s", a.Tenant, firstTenantID)
+		return cli.UsageError("invalid --tenant %q: must be an id such as %s", a.Tenant, firstTenantID)
 	}
 	name, err := f.clusterFile()
 	if err != nil {
@@ -53,7 +53,7 @@ func upProduction(a *cli.App, cmd *cobra.Command, f productionFlags) error {
 	}
 	dir := strings.TrimSuffix(name, filepath.Ext(name))
 	if name == "" || dir == name {
-		return cli.UsageError("%s --mode prod needs --answers with a file such as acme.yaml, or --organization and --host", cmd.CommandPath())
+		return cli.UsageError("%s --mode prod requires either --answers FILE, or --organization and --host", cmd.CommandPath())
 	}
 	answers, err := readAnswers(a, name)
 	if err != nil {
@@ -104,7 +104,7 @@ func (r *prepared) setUpAccess(ctx context.Context, a *cli.App, answers producti
 		return err
 	}
 	if r.current, err = a.AddContext(r.access); err != nil {
-		a.Say("warning: no context is saved: %v", err)
+		a.Say("warning: failed to save the context: %v", err)
 		return nil
 	}
 	r.Context = r.access.Name
@@ -124,12 +124,12 @@ func readAnswers(a *cli.App, name string) (production.Answers, error) {
 	}
 	_, statErr := os.Stat(name)
 	if !ok || !isatty.IsTerminal(terminal.Fd()) || statErr == nil {
-		lacks := fmt.Errorf("%s lacks %s", name, strings.Join(missing, " and "))
+		lacks := fmt.Errorf("%s must set %s", name, strings.Join(missing, " and "))
 		if errors.Is(statErr, fs.ErrNotExist) {
-			lacks = fmt.Errorf("there is no file %s", name)
+			lacks = fmt.Errorf("file %s not found", name)
 		}
 		return answers, cli.Fail(cli.ExitUsage, lacks,
-			`it looks like this: {organization: acme, nodes: {stk_a: a.acme.internal, stk_b: b.acme.internal, stk_c: c.acme.internal}}`)
+			"example: {organization: acme, nodes: {stk_a: a.acme.internal, stk_b: b.acme.internal, stk_c: c.acme.internal}}")
 	}
 	lines := bufio.NewScanner(a.In)
 	ask := func(question string) string {
@@ -139,11 +139,11 @@ func readAnswers(a *cli.App, name string) (production.Answers, error) {
 	}
 	answers.Organization = ask("Name of the organisation, such as acme")
 	answers.Nodes = map[string]string{}
-	for i, host := range strings.Fields(ask("Names of the machines, with spaces between them")) {
+	for i, host := range strings.Fields(ask("Host names of the machines, separated by spaces")) {
 		answers.Nodes[fmt.Sprintf("stk_%d", i+1)] = host
 	}
 	if missing := answers.Missing(); len(missing) > 0 {
-		return answers, cli.UsageError("there is no answer for %s", strings.Join(missing, " and "))
+		return answers, cli.UsageError("no value entered for %s", strings.Join(missing, " and "))
 	}
 	return answers, answers.Write(name)
 }
@@ -160,8 +160,9 @@ func createCluster(a *cli.App, cmd *cobra.Command, dir string, answers productio
 	}
 	keyFile := filepath.Join(dir, production.AdminKey)
 	if _, err := os.Stat(keyFile); err == nil {
-		return "", cli.Fail(cli.ExitConflict, fmt.Errorf("%s is the first key of a cluster that exists already, so none is created", keyFile),
-			"a restored cluster needs no more than running nodes; for a new one, move the key away")
+		return "", cli.Fail(cli.ExitConflict, fmt.Errorf("no cluster was created: %s already contains the admin key of an "+
+			"existing cluster", keyFile),
+			"for a restored cluster, just start the nodes; to create a new cluster, move the key file away")
 	}
 	key, err := cli.OpenNewOut(keyFile)
 	if err != nil {
@@ -178,7 +179,8 @@ func createCluster(a *cli.App, cmd *cobra.Command, dir string, answers productio
 
 		hint := "start all nodes with the settings in " + dir + " first"
 		if fault.Is(err, fault.Conflict) {
-			hint = "a cluster that was restored, or created by 'agentos cluster init', needs no more; if you lack its first key: agentos admin recover, on a node's machine"
+			hint = "a cluster that was restored or created by 'agentos cluster init' needs no further setup; if you lost its " +
+				"admin key, run agentos admin recover on a node's machine"
 		}
 		return "", cli.WithHint(err, hint)
 	}
@@ -208,17 +210,17 @@ func printPrepared(a *cli.App, r prepared, answers production.Answers) error {
 		} else {
 			t.Row("next", "copy "+filepath.Join(r.Directory, "keys")+" and each node's settings to its machine, and start the nodes")
 		}
-		t.Row("then", "run this command again: it creates the cluster")
+		t.Row("then", "run this command again to create the cluster")
 		return t.Flush()
 	}
-	t.Row("ready", "the cluster exists; keep these three elsewhere:")
-	t.Row("seal key", r.Keep[0]+", without which no backup can be restored")
+	t.Row("ready", "the cluster exists; store these three items in a safe place:")
+	t.Row("seal key", r.Keep[0]+" (required to restore backups)")
 	if _, err := os.Stat(r.Keep[1]); errors.Is(err, fs.ErrNotExist) {
-		t.Row("admin key", r.Keep[1]+" is not here any more; if you lost it: agentos admin recover, on a node's machine")
+		t.Row("admin key", r.Keep[1]+" not found; if you lost the key, run agentos admin recover on a node's machine")
 	} else {
-		t.Row("admin key", r.Keep[1]+", which may do everything")
+		t.Row("admin key", r.Keep[1]+" (grants full access)")
 	}
-	t.Row("CA fingerprint", r.CAFingerprint+", by which others recognise the organisation")
+	t.Row("CA fingerprint", r.CAFingerprint+" (identifies the organisation to peers)")
 	if r.Tenant != "" {
 		t.Row("tenant", r.Tenant+", with its administrator's key in "+a.ShortPath(r.access.KeyFile))
 	}
@@ -250,7 +252,7 @@ For admin calls, on the machine of %[1]s:
   export AGENTOS_KEY_FILE=%[3]s
   export AGENTOS_CA_FILE=%[4]s
 Or store them as a context:
-  agentos contexts set %[5]s --api-url %[6]s --ca-file %[4]s --admin-url %[2]s %[7]s
+  agentos contexts put %[5]s --api-url %[6]s --ca-file %[4]s --admin-url %[2]s %[7]s
 %[8]s`, stackID, at.AdminURL, cli.ShellQuote(at.AdminKeyFile), cli.ShellQuote(at.CAFile), at.Name, at.APIURL, keys, use)
 	return err
 }

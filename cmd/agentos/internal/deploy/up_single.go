@@ -36,7 +36,7 @@ func (f productionFlags) clusterFile() (string, error) {
 	case f.organization == "" && f.host == "":
 		return f.file, nil
 	case f.organization == "" || f.host == "" || f.file != "":
-		return "", cli.UsageError("give --organization and --host together, or else --answers")
+		return "", cli.UsageError("specify either both --organization and --host, or --answers")
 	}
 	dir, err := filepath.Abs(f.organization)
 	if err != nil {
@@ -53,8 +53,8 @@ func (f productionFlags) clusterFile() (string, error) {
 	case found.Organization == "":
 		err = wanted.Write(name)
 	case found.Organization != wanted.Organization || !maps.Equal(found.Nodes, wanted.Nodes):
-		return "", cli.Fail(cli.ExitConflict, fmt.Errorf("%s exists, and describes another cluster", name),
-			"edit that file, and give it with --answers")
+		return "", cli.Fail(cli.ExitConflict, fmt.Errorf("%s already exists and describes a different cluster", name),
+			"edit the file and pass it with --answers")
 	}
 	if err != nil {
 		return "", cli.UsageError("%w", err)
@@ -105,7 +105,7 @@ func createFirstTenant(ctx context.Context, a *cli.App, at cli.NamedContext, ten
 	tenant := client.TenantCreate{ID: tenantID}
 	tenant.Name, tenant.PlanTier = client.Some(at.Name), client.Some("standard")
 	if _, err := c.CreateTenant(ctx, tenant); err != nil && !fault.Is(err, fault.Conflict) {
-		return cli.WithHint(err, "the cluster exists; to create its first tenant, repeat this on the first node's machine")
+		return cli.WithHint(err, "the cluster exists; to create its first tenant, run this command again on the first node's machine")
 	}
 	key, err := c.IssueKey(ctx, tenantID, client.KeyCreate{
 		PrincipalID: "usr_admin", PrincipalType: "user", Roles: []string{cli.RoleTenantAdmin},

@@ -124,12 +124,13 @@ to the configured mail server to find the cause.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			sent, err := c.Test(ctx, "AgentOSTest", "This is a test by agentos test-alert. There is nothing to do.")
+			sent, err := c.Test(ctx, "AgentOSTest", "This is a test alert from agentos test-alert. No action is needed.")
 			if failed, ok := errors.AsType[*alertmanager.UndeliveredError](err); ok {
 				return cli.Fail(cli.ExitFailed, err, failed.Hint)
 			}
 			if err != nil {
-				return cli.Fail(cli.ExitUnreachable, fmt.Errorf("no answer from Alertmanager: %w", err), "name its address with --alertmanager")
+				return cli.Fail(cli.ExitUnreachable, fmt.Errorf("no response from Alertmanager: %w", err),
+					"set its address with --alertmanager")
 			}
 			if a.Output == "json" {
 				return a.PrintJSON(sent)

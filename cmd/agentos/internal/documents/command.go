@@ -52,7 +52,7 @@ func UnloadCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if !confirmed {
-				return cli.UsageError("this deletes the documents; confirm it with --yes-really")
+				return cli.UsageError("this command deletes the documents; add --yes-really to confirm")
 			}
 			return l.apply(cmd.Context(), a, nil)
 		},
@@ -65,13 +65,14 @@ func UnloadCommand(a *cli.App) *cobra.Command {
 // setScope sets which passages the command works on.
 func (l *load) setScope(namespace string, metadata []string) error {
 	if !memory.ValidName(namespace) {
-		return cli.UsageError("a namespace has 1 to %d letters, digits, '.', '_' and '-'", memory.MaxName)
+		return cli.UsageError("the namespace must be 1 to %d letters, digits, '.', '_' or '-'", memory.MaxName)
 	}
 	l.namespace, l.metadata, l.outdated = namespace, make(map[string]string), make(map[string]bool)
 	for _, pair := range metadata {
 		name, value, ok := strings.Cut(pair, "=")
 		if _, twice := l.metadata[name]; !ok || twice || name == "" || name == sourceMember || name == titleMember {
-			return cli.UsageError("--metadata %q is not NAME=VALUE with a new name; source and title are taken", pair)
+			return cli.UsageError("invalid --metadata %q: must be NAME=VALUE with a unique name; the names source and title "+
+				"are reserved", pair)
 		}
 		l.metadata[name] = value
 	}
@@ -80,7 +81,7 @@ func (l *load) setScope(namespace string, metadata []string) error {
 
 func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return cli.UsageError("there is no directory %s", cli.Escape(dir))
+		return cli.UsageError("directory %s not found", cli.Escape(dir))
 	}
 	documents, skipped, err := readDirectory(dir)
 	if err != nil {

@@ -120,7 +120,7 @@ func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []d
 		return err
 	}
 	for _, source := range slices.Sorted(maps.Keys(l.outdated)) {
-		a.Say("warning: searches still find what %s had when it was last loaded", cli.Escape(source))
+		a.Say("warning: searches still return the previously loaded content of %s", cli.Escape(source))
 	}
 	bar := a.NewProgress(len(write) + len(surplus))
 	defer bar.Clear()

@@ -63,12 +63,12 @@ func readDirectory(dir string) (documents []document, skipped []skippedFile, err
 		relative, _ := filepath.Rel(dir, file)                // it is below dir
 		source := norm.NFC.String(filepath.ToSlash(relative)) // macOS decomposes names
 		if backup.MatchString(entry.Name()) {
-			skipped = append(skipped, skippedFile{source, "it is an editor's backup"})
+			skipped = append(skipped, skippedFile{source, "editor backup file"})
 			return nil
 		}
 		text, err := readText(dir, file)
 		if err == nil && (seen[source] || !utf8.ValidString(source)) {
-			err = unloadable("its name isn't UTF-8, or reads like another file's")
+			err = unloadable("the file name is not valid UTF-8, or conflicts with another file name")
 		}
 		if why, ok := errors.AsType[unloadable](err); ok {
 			skipped = append(skipped, skippedFile{source, string(why)})
@@ -85,18 +85,18 @@ func readDirectory(dir string) (documents []document, skipped []skippedFile, err
 func readText(dir, file string) (string, error) {
 	target, err := filepath.EvalSymlinks(file)
 	if err != nil {
-		return "", unloadable("it is a broken link")
+		return "", unloadable("broken link")
 	}
 	if relative, err := filepath.Rel(dir, target); err != nil || !filepath.IsLocal(relative) {
-		return "", unloadable("it is a link that leaves the directory")
+		return "", unloadable("the link points outside the directory")
 	}
 	switch info, err := os.Stat(target); {
 	case err != nil:
 		return "", err
 	case !info.Mode().IsRegular():
-		return "", unloadable("it is no regular file")
+		return "", unloadable("not a regular file")
 	case info.Size() > maxFile:
-		return "", unloadable(fmt.Sprintf("it is larger than %d MiB", maxFile>>20))
+		return "", unloadable(fmt.Sprintf("the file is larger than %d MiB", maxFile>>20))
 	}
 	raw, err := os.ReadFile(target)
 	if err != nil {
@@ -104,9 +104,9 @@ func readText(dir, file string) (string, error) {
 	}
 	switch raw = textfile.Decode(raw); {
 	case bytes.HasPrefix(raw, []byte("%PDF-")):
-		return "", unloadable("it is a PDF; convert it to text, for example with pdftotext")
+		return "", unloadable("PDF files are not supported; convert the file to text, for example with pdftotext")
 	case bytes.IndexByte(raw, 0) >= 0, bytes.HasPrefix(raw, []byte(`{\rtf`)):
-		return "", unloadable("it isn't plain text")
+		return "", unloadable("not a plain text file")
 	}
 	if err := textfile.Check(raw); err != nil {
 		return "", unloadable(err.Error())

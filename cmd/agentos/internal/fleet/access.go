@@ -64,7 +64,7 @@ type Observability struct {
 }
 
 // ErrNoDeployment is returned for a state directory that holds no deployment.
-var ErrNoDeployment = errors.New("there is no deployment")
+var ErrNoDeployment = errors.New("no deployment found")
 
 // ReadAccess reads access.json in dir. It returns a wrapped ErrNoDeployment if the file doesn't exist.
 func ReadAccess(dir string) (*Access, error) {
@@ -86,7 +86,8 @@ func (a *Access) Organization(name string) (*Organization, error) {
 		}
 		known = append(known, a.Organizations[i].Name)
 	}
-	return nil, fmt.Errorf("the deployment has no organisation %q, only %s", name, strings.Join(known, ", "))
+	return nil, fmt.Errorf("organisation %q not found in the deployment; available organisations: %s",
+		name, strings.Join(known, ", "))
 }
 
 // Key returns the key file of the first principal with the given role in the given tenant, or in any tenant if tenantID is "".
@@ -105,11 +106,12 @@ func (o *Organization) Key(tenantID, role string) (string, error) {
 	}
 	switch {
 	case tenantID == "":
-		return "", fmt.Errorf("the deployment has no key of a %s at %s", role, o.Name)
+		return "", fmt.Errorf("the deployment has no %s key for organisation %s", role, o.Name)
 	case slices.Contains(known, tenantID):
-		return "", fmt.Errorf("the deployment has no key of a %s in the tenant %s at %s", role, tenantID, o.Name)
+		return "", fmt.Errorf("the deployment has no %s key for tenant %s of organisation %s", role, tenantID, o.Name)
 	}
-	return "", fmt.Errorf("the deployment has no key for a tenant %s at %s, only for %s", tenantID, o.Name, strings.Join(known, " and "))
+	return "", fmt.Errorf("the deployment has no key for tenant %s of organisation %s; tenants with keys: %s",
+		tenantID, o.Name, strings.Join(known, " and "))
 }
 
 // access describes the current state of the deployment.

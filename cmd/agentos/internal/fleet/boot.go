@@ -78,8 +78,10 @@ func (f *Fleet) lost(p *phase, org planOrg) error {
 	}
 	return p.failed(
 		"data of "+org.Organization,
-		fmt.Errorf("the data directories of all its nodes are gone from %s, and with them all its runs, tenants and keys; no new cluster was made in their place", f.path(nodesName)),
-		fmt.Sprintf("put the directories back, or restore a backup (agentos restore --stack-id %s --data-dir %s); to start %s anew without its data, remove %s and run %s",
+		fmt.Errorf("all of the organisation's data directories (runs, tenants and keys) are missing from %s; no new "+
+			"cluster was created", f.path(nodesName)),
+		fmt.Sprintf("put the directories back, or restore a backup (agentos restore --stack-id %s --data-dir %s); to "+
+			"recreate %s without its data, remove %s and run %s",
 			org.Nodes[0].StackID, f.dataDir(org.Nodes[0].StackID), org.Organization, key, f.command("up")),
 	)
 }
@@ -91,7 +93,8 @@ func (f *Fleet) withoutMajority(err error, org planOrg, members []planNode) erro
 	if !ok || 2*len(members) > len(org.Nodes) {
 		return err
 	}
-	failed.Next = fmt.Sprintf("if the data of the other nodes of %s is lost for good: %s, then agentos cluster recover --yes-really --data-dir %s, then %s",
+	failed.Next = fmt.Sprintf("if the data of the other nodes of %s is permanently lost: %s, then agentos cluster "+
+		"recover --yes-really --data-dir %s, then %s",
 		org.Organization, f.command("nuke --yes-really"), f.dataDir(members[0].StackID), f.command("up"))
 	return err
 }
@@ -201,7 +204,7 @@ func (f *Fleet) notReady(p *phase, s *started, err error) error {
 
 // awaitReady polls /readyz until the node is ready. It fails immediately if the process ends or the node is drained.
 func (f *Fleet) awaitReady(ctx context.Context, s *started) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, bootPatience, fmt.Errorf("it was not ready after %v", bootPatience))
+	ctx, cancel := context.WithTimeoutCause(ctx, bootPatience, fmt.Errorf("the node was not ready after %v", bootPatience))
 	defer cancel()
 	api, err := f.clientOnce(s.node.apiURL())
 	if err != nil {
@@ -214,7 +217,7 @@ func (f *Fleet) awaitReady(ctx context.Context, s *started) error {
 		}
 		select {
 		case <-s.exited:
-			return true, fmt.Errorf("the process ended: %s", s.state)
+			return true, fmt.Errorf("the process exited: %s", s.state)
 		default:
 			if s.exited == nil && !s.who.Alive() {
 				return true, errEnded
@@ -225,10 +228,10 @@ func (f *Fleet) awaitReady(ctx context.Context, s *started) error {
 }
 
 // errEnded is returned when a process that this command did not start has ended.
-var errEnded = errors.New("the process ended")
+var errEnded = errors.New("the process exited")
 
 // errDrained is returned for a drained node. Waiting doesn't help: an operator has to end the drain.
-var errDrained = errors.New("an operator has drained it, and it takes no runs")
+var errDrained = errors.New("the node is drained and accepts no runs")
 
 // readiness returns nil if the node can take work, and otherwise the reason why not.
 func readiness(ctx context.Context, c *client.Client) error {

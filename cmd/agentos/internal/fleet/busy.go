@@ -19,7 +19,7 @@ const busyPatience = 15 * time.Second
 const runSlots = "max_concurrent_runs"
 
 // errBusy is the reason why tests are skipped that need the run of an earlier one.
-var errBusy = &skippedError{"there is no run to check: the tenant is busy"}
+var errBusy = &skippedError{"no test run was created because the tenant is busy"}
 
 // patiently retries an action that needs a free run slot of an organisation's default tenant. If the tenant is busy with
 // other runs, it reports which ones, waits for one of them to end, and finally gives up with a skippedError.
@@ -50,7 +50,7 @@ func (s *smoke) patiently(ctx context.Context, org planOrg, try func() error) er
 
 // busyWith names the runs that keep a tenant from taking another.
 func (s *smoke) busyWith(ctx context.Context, org planOrg, refused error) string {
-	text := node.DefaultTenantID + " of " + org.Organization + " takes no run now: " + fault.Of(refused).Message
+	text := node.DefaultTenantID + " of " + org.Organization + " is not accepting runs: " + fault.Of(refused).Message
 	if fault.Of(refused).Details["limit"] != runSlots {
 		return text
 	}
@@ -79,7 +79,7 @@ func (s *smoke) awaitSlot(ctx context.Context, org planOrg) error {
 		}
 		for _, q := range d.Quotas {
 			if q.Name == runSlots && !q.OK {
-				return fault.New(fault.RateLimited, "It has as many runs as it may have at once.").With("limit", runSlots).After(time.Second)
+				return fault.New(fault.RateLimited, "The tenant has reached its limit of concurrent runs.").With("limit", runSlots).After(time.Second)
 			}
 		}
 		return nil

@@ -69,7 +69,8 @@ type Advice struct {
 func noFacts() Facts {
 	return Facts{
 		Tenants: []TenantFacts{}, Agents: []AgentFacts{}, Peerings: []PeeringFacts{}, Routes: []RouteFacts{}, Advice: []Advice{},
-		Alerts: Alerts{Detail: "not part of this deployment: the folder monitoring has rules for your Prometheus, and settings for Alertmanager", HowToTest: "run agentos test-alert when both run"},
+		Alerts: Alerts{Detail: "not included in this deployment; the monitoring directory has Prometheus rules and " +
+			"Alertmanager settings", HowToTest: "run agentos test-alert once both are running"},
 	}
 }
 
@@ -140,12 +141,12 @@ func (f *Fleet) advice(ctx context.Context) []Advice {
 	add := func(first bool, what, command string) { list = append(list, Advice{what, f.command(command), first}) }
 	for _, org := range f.plan.Organizations {
 		if c, err := f.cluster(ctx, org, org.Nodes[0]); err == nil && f.finalize(org, c) != "" {
-			list = append(list, Advice{"make the upgrade of " + org.Organization + " final, which ends the way back", f.finalize(org, c), false})
+			list = append(list, Advice{"finalise the upgrade of " + org.Organization + " (prevents rollback)", f.finalize(org, c), false})
 		}
 	}
 	far := f.wantedRoutes()
 	for i, route := range far {
-		add(i == 0, "have "+route.Targets[0].Organization+" do a run for "+f.plan.Organizations[0].Organization, "runs create --agent "+route.Match.AgentID+" --text hello --watch")
+		add(i == 0, "have "+route.Targets[0].Organization+" execute a run for "+f.plan.Organizations[0].Organization, "runs create --agent "+route.Match.AgentID+" --text hello --watch")
 	}
 	if f.hasEditor(f.plan.Organizations[0]) {
 		add(false, "see what partners offer", "offers list")
@@ -155,10 +156,11 @@ func (f *Fleet) advice(ctx context.Context) []Advice {
 		add(false, "see the runs of another organisation", "runs list --org "+f.plan.Organizations[1].Organization)
 	}
 	add(len(far) == 0, "create a run", "runs create --agent "+node.SampleAgentID+" --text hello --watch")
-	add(true, "have agents answered by a real model", "models connect openai --key-file openai.key")
-	add(false, "make a tenant", "tenants create tnt_mine --name Mine --plan standard")
+	add(true, "connect a real model", "models put openai --key-file openai.key")
+	add(false, "create a tenant", "tenants create tnt_mine --name Mine --plan standard")
 	add(false, "change quotas", "tenants quotas "+node.DefaultTenantID+" --file quotas.json")
-	list = append(list, Advice{"rotate a key", f.command("keys rotate KEY --out KEY_FILE") + " (KEY as agentos keys list shows it)", false})
-	add(true, "see all of this again", "status --verbose")
+	list = append(list, Advice{"rotate a key", f.command("keys rotate KEY --out KEY_FILE") + " (KEY is an id from " +
+		"agentos keys list)", false})
+	add(true, "show these details again", "status --verbose")
 	return list
 }

@@ -79,7 +79,7 @@ func Open(o Options) (*Fleet, error) {
 		return nil, err
 	}
 	if o.ReportDir == o.StateDir || strings.HasPrefix(o.ReportDir, o.StateDir+string(filepath.Separator)) {
-		return nil, &RefusedError{"the report directory lies within the state directory, which nuke --hard removes", "give a --report-dir outside of " + o.StateDir}
+		return nil, &RefusedError{"the report directory must be outside the state directory, which nuke --hard removes", "set --report-dir to a directory outside " + o.StateDir}
 	}
 	if o.Binary == "" {
 		if o.Binary, err = os.Executable(); err != nil {
@@ -136,7 +136,8 @@ func (f *Fleet) StateDir() string { return f.o.StateDir }
 // state directory if no deployment was created in it.
 func (f *Fleet) lock() (release func(), err error) {
 	unusable := func(err error) error {
-		return &FailedError{Phase: "preflight", Check: "state directory", Err: err, Next: "agentos up --state-dir DIR, with a directory that you may write to"}
+		return &FailedError{Phase: "preflight", Check: "state directory", Err: err, Next: "agentos up --state-dir DIR, " +
+			"with a writable directory"}
 	}
 	if err := os.MkdirAll(f.o.StateDir, 0o700); err != nil {
 		return nil, unusable(err)
@@ -148,7 +149,7 @@ func (f *Fleet) lock() (release func(), err error) {
 	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		file.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, &RefusedError{"another agentos command is changing the deployment in " + f.o.StateDir, "wait for it to end, then try again"}
+			return nil, &RefusedError{"another agentos command is changing the deployment in " + f.o.StateDir, "wait for it to finish, then retry"}
 		}
 		return nil, err
 	}

@@ -21,7 +21,7 @@ func (f *Fleet) LogFiles(stackID string) (map[string]string, error) {
 		}
 	}
 	if len(files) == 0 {
-		return nil, fmt.Errorf("the deployment has no node %q, only %s", stackID, strings.Join(known, ", "))
+		return nil, fmt.Errorf("node %q not found in the deployment; available nodes: %s", stackID, strings.Join(known, ", "))
 	}
 	return files, nil
 }

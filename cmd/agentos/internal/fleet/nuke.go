@@ -42,13 +42,14 @@ func (f *Fleet) end(ctx context.Context, r *Report, hard bool) (*Report, error) 
 	case err != nil:
 	case f.unreadable != nil:
 		err = &FailedError{
-			Phase: "verify", Check: "the plan of the deployment", Next: "look into " + f.o.StateDir + ", and remove it yourself if nothing there is needed",
-			Err: fmt.Errorf("%w; its processes were ended, and nothing was removed", f.unreadable),
+			Phase: "verify", Check: "the plan of the deployment", Next: "inspect " + f.o.StateDir + ", and remove it " +
+				"manually if it is no longer needed",
+			Err: fmt.Errorf("%w; the deployment's processes were stopped, but no files were removed", f.unreadable),
 		}
 	case hard:
 		err = f.run(ctx, r, step{"remove", f.remove})
 	default:
-		r.Advice = append(r.Advice, Advice{What: "start it again with all it kept", Command: f.command("up")}, Advice{What: "remove what it kept", Command: f.command("nuke --yes-really --hard")})
+		r.Advice = append(r.Advice, Advice{What: "restart with the existing data", Command: f.command("up")}, Advice{What: "delete the remaining data", Command: f.command("nuke --yes-really --hard")})
 	}
 	return r, f.finish(r, err)
 }
@@ -82,11 +83,11 @@ func (f *Fleet) stopAll(ctx context.Context, p *phase) error {
 			faults = append(faults, fmt.Errorf("stop %s: %w", id, err))
 			continue
 		}
-		p.step("%s, process %d, %s", id, who.PID, map[bool]string{true: "killed: it did not stop by itself", false: "stopped"}[forced])
+		p.step("%s, process %d, %s", id, who.PID, map[bool]string{true: "killed: graceful shutdown timed out", false: "stopped"}[forced])
 		p.r.Removed = append(p.r.Removed, fmt.Sprintf("process %d of %s", who.PID, id))
 	}
 	if err := errors.Join(faults...); err != nil {
-		return p.failed("processes end", err, f.command(again(p.r)))
+		return p.failed("stop processes", err, f.command(again(p.r)))
 	}
 	return nil
 }
@@ -123,14 +124,14 @@ func (f *Fleet) verifyStopped(_ context.Context, p *phase) error {
 			return err
 		}
 		if alive {
-			return p.failed(id+" is gone", fmt.Errorf("process %d still runs", who.PID), f.command(again(p.r)))
+			return p.failed(id+" is gone", fmt.Errorf("process %d is still running", who.PID), f.command(again(p.r)))
 		}
-		p.step("%s is gone", id)
+		p.step("%s has stopped", id)
 	}
 	for _, n := range nodes {
 		for _, l := range n.listeners() {
 			if err := l.free(); err != nil {
-				p.notice("%s port %s is held by a process that is not ours", l.network, l.addr)
+				p.notice("%s port %s is in use by another process", l.network, l.addr)
 			}
 		}
 		p.step("ports %d-%d were checked", n.Port, n.Port+4)
@@ -177,7 +178,7 @@ func (f *Fleet) clear(p *phase) error {
 			p.step("removed %s", f.path(name))
 			p.r.Removed = append(p.r.Removed, f.path(name))
 		default:
-			p.notice("kept %s, which is not ours", f.path(name))
+			p.notice("kept %s: not part of the deployment", f.path(name))
 		}
 	}
 	return os.Remove(f.path(removingName))
@@ -188,6 +189,6 @@ func (f *Fleet) endRemoval(p *phase) error {
 	if _, err := os.Stat(f.path(removingName)); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	p.notice("an earlier removal of this deployment was interrupted; what is left of it is removed first")
+	p.notice("finishing an interrupted removal of this deployment first")
 	return f.clear(p)
 }

@@ -38,7 +38,7 @@ func (w *pairing) offer(ctx context.Context) error {
 }
 
 func (w *pairing) createOffer(ctx context.Context) (outcome string, err error) {
-	const unchanged = "is left as it is"
+	const unchanged = "unchanged"
 	if !w.isNew {
 		return unchanged, nil
 	}
@@ -56,9 +56,9 @@ func (w *pairing) createOffer(ctx context.Context) (outcome string, err error) {
 	if p.State != peeringActive || !slices.ContainsFunc(p.Exports, func(g client.Grant) bool {
 		return g.TenantID == node.DefaultTenantID && g.LocalTenantID == node.DefaultTenantID && g.Agents == nil
 	}) {
-		return "is left out, because the peering was changed", nil
+		return "skipped because the peering was changed", nil
 	}
-	const outdated = "is left out until the cluster's upgrade is final"
+	const outdated = "skipped until the cluster's upgrade is finalised"
 	if _, err = c.PutAgent(ctx, translatorID, translator()); fault.Is(err, fault.UnsupportedCapability) {
 		return outdated, nil
 	} else if err != nil {
@@ -69,7 +69,7 @@ func (w *pairing) createOffer(ctx context.Context) (outcome string, err error) {
 		Terms: &client.Terms{PerRunUSD: 0.002, PerMillionInputUSD: 3, PerMillionOutputUSD: 15, CapUSD: 0.05},
 	})
 	if err == nil {
-		return "made", nil
+		return "created", nil
 	}
 	if fault.Is(err, fault.NotFound) { // the node is of a release without offers
 		err = nil

@@ -48,13 +48,13 @@ func (f *Fleet) connect(ctx context.Context, p *phase) error {
 		if err != nil {
 			return p.failed("cluster of "+org.Organization, err, f.command("cluster status --org "+org.Organization))
 		}
-		p.step("%s is one cluster: %d node(s), %d voter(s), led by %s", org.Organization, len(now.Members), voters(now), *now.Leader)
+		p.step("cluster of %s: %d node(s), %d voter(s), leader %s", org.Organization, len(now.Members), voters(now), *now.Leader)
 		return nil
 	})
 	if err := errors.Join(clustered, f.saveAccess(), paired); err != nil {
 		return err
 	}
-	p.step("access to %d node(s) is in %s", len(f.plan.nodes()), f.path(accessName))
+	p.step("connection details for %d node(s) are in %s", len(f.plan.nodes()), f.path(accessName))
 	return nil
 }
 
@@ -65,7 +65,8 @@ func (f *Fleet) awaitVoters(ctx context.Context, org planOrg) (now *client.Clust
 		return nil, err
 	}
 	want := cluster.WantedVoters(len(org.Nodes))
-	ctx, cancel := context.WithTimeoutCause(ctx, bootPatience, fmt.Errorf("not all of %d voters were there after %v", want, bootPatience))
+	ctx, cancel := context.WithTimeoutCause(ctx, bootPatience, fmt.Errorf("the cluster did not reach %d voters within %v",
+		want, bootPatience))
 	defer cancel()
 	err = poll(ctx, 50*time.Millisecond, func() (bool, error) {
 		now, err = c.Cluster(ctx)
@@ -92,7 +93,7 @@ func (f *Fleet) pairAll(ctx context.Context, p *phase) error {
 	for i, other := range f.plan.Organizations[1:] {
 		w := &pairing{f: f, p: p, first: first, other: other}
 		if err := w.do(ctx); err != nil {
-			return f.withLog(p.failed("pair "+first.Organization+" with "+other.Organization, err, f.command("peering list --org "+other.Organization)), first.Nodes[0], 8)
+			return f.withLog(p.failed("pair "+first.Organization+" with "+other.Organization, err, f.command("peerings list --org "+other.Organization)), first.Nodes[0], 8)
 		}
 		reaching.Go(func() { reached[i] = errors.Join(w.awaitReached(ctx, first, other), w.awaitReached(ctx, other, first)) })
 	}
@@ -160,11 +161,11 @@ func (w *pairing) do(ctx context.Context) (err error) {
 			return err
 		}
 		w.state = peeringActive
-		w.p.step("%s are paired: %s made", names, w.id)
+		w.p.step("%s are paired: %s created", names, w.id)
 	case peeringActive:
-		w.p.step("%s are paired: %s is there", names, w.id)
+		w.p.step("%s are paired: %s already exists", names, w.id)
 	default:
-		w.p.step("%s are not paired: %s is %s, and up leaves it that way", names, w.id, w.state)
+		w.p.step("%s are not paired: %s is %s (unchanged)", names, w.id, w.state)
 	}
 	w.isNew = !slices.Contains(w.f.plan.Wired, w.id)
 	if err := w.grant(ctx, w.ours, w.first, w.other); err != nil {
@@ -229,7 +230,7 @@ func revokeAll(ctx context.Context, c *client.Client, all map[string]client.Peer
 			continue
 		}
 		if err := c.RevokePeering(ctx, id); err != nil {
-			return fmt.Errorf("revoke the half of peering %s: %w", id, err)
+			return fmt.Errorf("delete incomplete peering %s: %w", id, err)
 		}
 	}
 	return nil
@@ -258,14 +259,14 @@ func (w *pairing) grant(ctx context.Context, c *client.Client, from, to planOrg)
 		w.p.step("%s lets %s act as %s, as before", from.Organization, to.Organization, actingAs(p.Exports))
 		return nil
 	case !w.isNew || p.State == peeringRevoked:
-		w.p.step("%s grants %s nothing, and up leaves it that way", from.Organization, to.Organization)
+		w.p.step("%s has no grants for %s (unchanged)", from.Organization, to.Organization)
 		return nil
 	}
 	grants := []client.Grant{{TenantID: node.DefaultTenantID, LocalTenantID: node.DefaultTenantID, Scopes: GrantScopes()}}
 	if _, err := c.PutExports(ctx, w.id, grants); err != nil {
-		return fmt.Errorf("exports of %s: %w", from.Organization, err)
+		return fmt.Errorf("grants of %s: %w", from.Organization, err)
 	}
-	w.p.step("%s grants %s to act as %s", from.Organization, to.Organization, node.DefaultTenantID)
+	w.p.step("%s allows %s to act as %s", from.Organization, to.Organization, node.DefaultTenantID)
 	return nil
 }
 
@@ -273,7 +274,7 @@ func (w *pairing) grant(ctx context.Context, c *client.Client, from, to planOrg)
 func (w *pairing) awaitReached(ctx context.Context, org, other planOrg) error {
 	for _, n := range org.Nodes {
 		if w.state != peeringActive {
-			w.p.step("%s does not reach %s: %s is %s", n.StackID, other.Organization, w.id, w.state)
+			w.p.step("%s can't reach %s: %s is %s", n.StackID, other.Organization, w.id, w.state)
 			continue
 		}
 		if err := w.awaitPeer(ctx, org, n); err != nil {
@@ -291,7 +292,7 @@ func (w *pairing) awaitPeer(ctx context.Context, org planOrg, n planNode) error 
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, bootPatience, fmt.Errorf("not reached after %v", bootPatience))
+	ctx, cancel := context.WithTimeoutCause(ctx, bootPatience, fmt.Errorf("the peer was still unreachable after %v", bootPatience))
 	defer cancel()
 	return poll(ctx, 25*time.Millisecond, func() (bool, error) {
 		err := w.peerUsable(ctx, c)
@@ -329,7 +330,7 @@ func (w *pairing) peerUsable(ctx context.Context, c *client.Client) error {
 		}
 	}
 	if len(why) == 0 {
-		return errors.New("no node of the other side is known yet")
+		return errors.New("no node of the peer has been discovered yet")
 	}
 	return errors.New(strings.Join(why, "; "))
 }

@@ -61,8 +61,8 @@ const planFormat = 1
 func (f *Fleet) preparePlan() error {
 	if f.o.Nodes < 0 || f.o.Nodes > maxNodes || f.o.Orgs < 0 || f.o.Orgs > len(organizations) {
 		return &RefusedError{
-			fmt.Sprintf("--nodes counts from 1 to %d, and --orgs from 1 to %d", maxNodes, len(organizations)),
-			fmt.Sprintf("leave them out for %d nodes and %d organisations", defaultNodes, defaultOrgs),
+			fmt.Sprintf("--nodes must be between 1 and %d, and --orgs between 1 and %d", maxNodes, len(organizations)),
+			fmt.Sprintf("the defaults are %d nodes and %d organisations", defaultNodes, defaultOrgs),
 		}
 	}
 	mode, port := f.o.Mode, f.o.BasePort
@@ -71,17 +71,19 @@ func (f *Fleet) preparePlan() error {
 	}
 	nodes, orgs := cmp.Or(f.o.Nodes, defaultNodes), cmp.Or(f.o.Orgs, defaultOrgs)
 	if last := 65535 - PortStep*(nodes+orgs-1); port != 0 && (port < 1024 || port > last) {
-		return &RefusedError{fmt.Sprintf("base port %d is not between 1024 and %d", port, last), fmt.Sprintf("leave it out for %d", DefaultBasePort)}
+		return &RefusedError{fmt.Sprintf("invalid base port %d: must be between 1024 and %d",
+			port, last), fmt.Sprintf("the default is %d",
+			DefaultBasePort)}
 	}
 	switch mode {
 	case "", node.Demo, node.Dev:
 	case node.Prod:
 		return &RefusedError{
-			"up does not make production deployments yet: it has no certificates and secrets to give to the node",
-			"run the node itself: agentos node run --mode prod --init … (docs/configuration.md)",
+			"a local deployment can't use mode prod, which requires certificates and secrets",
+			"run the node directly: agentos node run --mode prod --init … (docs/configuration.md)",
 		}
 	default:
-		return &RefusedError{fmt.Sprintf("mode %q is not one of demo, dev and prod", mode), "leave it out for demo"}
+		return &RefusedError{fmt.Sprintf("invalid mode %q: must be demo, dev or prod", mode), "the default is demo"}
 	}
 	if f.plan == nil {
 		f.plan = newPlan(mode, port, nodes, orgs)
@@ -99,8 +101,8 @@ func (f *Fleet) preparePlan() error {
 		given := option.wanted != 0 && option.wanted != node.Mode("")
 		if given && option.wanted != option.is {
 			return &RefusedError{
-				fmt.Sprintf("the deployment in %s was made with %s %v, not %v", f.o.StateDir, option.name, option.is, option.wanted),
-				"leave it out to keep the deployment, give another --state-dir, or remove this one: agentos nuke --yes-really --hard",
+				fmt.Sprintf("the deployment in %s was created with %s %v, not %v", f.o.StateDir, option.name, option.is, option.wanted),
+				"omit the flag, use another --state-dir, or remove the deployment: agentos nuke --yes-really --hard",
 			}
 		}
 	}
@@ -148,7 +150,7 @@ func readPlan(dir string) (*plan, error) {
 		return nil, err
 	}
 	if p.Format != planFormat || len(p.Organizations) == 0 {
-		return nil, fmt.Errorf("%s has format %d, and this agentos reads format %d", name, p.Format, planFormat)
+		return nil, fmt.Errorf("%s has unsupported format %d; this binary supports format %d", name, p.Format, planFormat)
 	}
 	return &p, nil
 }
@@ -181,7 +183,7 @@ func readJSON(name string, v any) error {
 		return err
 	}
 	if err := json.Unmarshal(raw, v); err != nil {
-		return fmt.Errorf("%s is damaged: %w", name, err)
+		return fmt.Errorf("%s is corrupt: %w", name, err)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func (f *Fleet) preflight(ctx context.Context, p *phase) error {
 	nodes := f.plan.nodes()
 	p.Total = 4 + len(nodes)
 	if err := f.writable(); err != nil {
-		return p.failed("state directory", err, "choose a directory you may write to: agentos up --state-dir DIR")
+		return p.failed("state directory", err, "choose a writable directory: agentos up --state-dir DIR")
 	}
 	p.step("state directory %s is writable", f.o.StateDir)
 	if err := f.endRemoval(p); err != nil {
@@ -30,10 +30,11 @@ func (f *Fleet) preflight(ctx context.Context, p *phase) error {
 	}
 	least, err := f.leastFree()
 	if err != nil {
-		return p.failed("settings", err, "correct it, then run agentos up again")
+		return p.failed("settings", err, "correct the setting, then run agentos up again")
 	}
 	if free < least {
-		return p.failed("disk", fmt.Errorf("%s has %v free, and at least %v are needed", f.o.StateDir, rounded(free), rounded(least)), "free some space, or choose another directory: agentos up --state-dir DIR")
+		return p.failed("disk", fmt.Errorf("not enough disk space: %s has %v free, but at least %v is required",
+			f.o.StateDir, rounded(free), rounded(least)), "free some space, or choose another directory: agentos up --state-dir DIR")
 	}
 	p.step("disk has %v free", rounded(free))
 
@@ -45,19 +46,20 @@ func (f *Fleet) preflight(ctx context.Context, p *phase) error {
 	var files syscall.Rlimit
 	err = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files)
 	if err == nil && files.Max < 256 {
-		err = fmt.Errorf("only %d files may be open", files.Max)
+		err = fmt.Errorf("the open file limit (%d) is too low", files.Max)
 	}
 	if err != nil {
 		return p.failed("open files", err, "ulimit -n 4096, then run agentos up again")
 	}
-	p.step("%d files may be open", files.Max)
+	p.step("open file limit is %d", files.Max)
 
 	for _, n := range nodes {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		if err := f.checkPorts(ctx, p, n); err != nil {
-			return p.failed("ports of "+n.StackID, err, fmt.Sprintf("stop what holds it (ss -lptn 'sport = :PORT'), or use other ports: agentos up --base-port %d", f.plan.BasePort+1000))
+			return p.failed("ports of "+n.StackID, err, fmt.Sprintf("stop the process that uses the port (ss -lptn 'sport = "+
+				":PORT'), or use other ports: agentos up --base-port %d", f.plan.BasePort+1000))
 		}
 	}
 	return nil
@@ -119,10 +121,12 @@ func Rounded(b int64) string {
 func (f *Fleet) checkClock() error {
 	now := time.Now()
 	if built, err := time.Parse(time.RFC3339, f.o.Build.Timestamp); err == nil && now.Before(built.Add(-24*time.Hour)) {
-		return fmt.Errorf("the clock reads %s, but this binary was built at %s", now.UTC().Format(time.RFC3339), built.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the system time (%s) is earlier than this binary's build time (%s)",
+			now.UTC().Format(time.RFC3339), built.UTC().Format(time.RFC3339))
 	}
 	if info, err := os.Stat(filepath.Join(f.o.StateDir, planName)); err == nil && info.ModTime().After(now.Add(24*time.Hour)) {
-		return fmt.Errorf("the clock reads %s, but this deployment was made at %s", now.UTC().Format(time.RFC3339), info.ModTime().UTC().Format(time.RFC3339))
+		return fmt.Errorf("the system time (%s) is earlier than this deployment's creation time (%s)",
+			now.UTC().Format(time.RFC3339), info.ModTime().UTC().Format(time.RFC3339))
 	}
 	return nil
 }

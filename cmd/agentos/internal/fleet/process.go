@@ -35,7 +35,7 @@ func (f *Fleet) readLaunched(stackID string) (l launched, err error) {
 		err = json.Unmarshal(raw, &l)
 	}
 	if err != nil {
-		return l, fmt.Errorf("%s of %s can't be read: %w", processName, stackID, err)
+		return l, fmt.Errorf("failed to read %s of %s: %w", processName, stackID, err)
 	}
 	return l, nil
 }
@@ -195,5 +195,5 @@ func stop(ctx context.Context, who process.Identity) (forced bool, err error) {
 			return forced, err
 		}
 	}
-	return true, fmt.Errorf("process %d did not end after SIGKILL: %w", who.PID, err)
+	return true, fmt.Errorf("process %d did not exit after SIGKILL: %w", who.PID, err)
 }

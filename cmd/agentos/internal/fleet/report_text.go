@@ -77,7 +77,7 @@ func (r *Report) markdownPlaces(p func(string, ...any)) {
 				}
 			}
 		}
-		p("\nHow to call the API, in a browser: %s/docs/\n", r.Access.Organizations[0].Nodes[0].APIURL)
+		p("\nAPI documentation: %s/docs/\n", r.Access.Organizations[0].Nodes[0].APIURL)
 		p("\nMetrics: %s\n", strings.Join(r.Access.Observability.MetricsURLs, ", "))
 	}
 	if r.Seeded != nil {

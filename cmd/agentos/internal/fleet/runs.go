@@ -23,7 +23,7 @@ func (u unfinishedRuns) record(ctx context.Context, p *phase) error {
 			return err
 		}
 		if !alive {
-			p.step("no node of %s runs: nothing to count", org.Organization)
+			p.step("no node of %s is running; runs were not counted", org.Organization)
 			continue
 		}
 		ids, err := p.f.unfinished(ctx, org, n)
@@ -31,7 +31,7 @@ func (u unfinishedRuns) record(ctx context.Context, p *phase) error {
 			return p.failed("runs of "+org.Organization, err, p.f.command("status"))
 		}
 		u[org.Organization] = ids
-		p.step("%s has %d run(s) that have not ended", org.Organization, len(ids))
+		p.step("%s has %d active run(s)", org.Organization, len(ids))
 	}
 	return nil
 }
@@ -42,7 +42,7 @@ func (u unfinishedRuns) check(ctx context.Context, p *phase) error {
 	for _, org := range p.f.plan.Organizations {
 		ids, counted := u[org.Organization]
 		if len(ids) == 0 {
-			p.step("%s %s", org.Organization, map[bool]string{true: "had no run under way", false: "was down, so its runs were not counted"}[counted])
+			p.step("%s %s", org.Organization, map[bool]string{true: "had no active runs", false: "was down, so its runs were not counted"}[counted])
 			continue
 		}
 		n, _, err := p.f.runningNode(org) // the first node may be down if only another one was restarted

@@ -112,9 +112,9 @@ func (f *Fleet) seedOrg(ctx context.Context, p *phase, org planOrg) error {
 
 func madeOrThere(made bool) string {
 	if made {
-		return "made"
+		return "created"
 	}
-	return "is there"
+	return "already exists"
 }
 
 func createTenant(ctx context.Context, c *client.Client, t tenancy.TenantCreate) (made bool, err error) {
@@ -163,7 +163,7 @@ func (f *Fleet) ensureKey(ctx context.Context, org planOrg, admin *client.Client
 	case err != nil:
 		return false, err
 	case k.Secret == "":
-		return false, errors.New("the node issued a key without its secret")
+		return false, errors.New("the node created a key but did not return its secret")
 	}
 	return true, node.WriteFile(name, []byte(k.Secret+"\n"), 0o600)
 }

@@ -31,7 +31,7 @@ type smoke struct {
 }
 
 func newSmoke(f *Fleet, c *checks, org planOrg) *smoke {
-	s := &smoke{f: f, checks: c, org: c.answering(org), noRun: errors.New("there is no run to check: none could be made")}
+	s := &smoke{f: f, checks: c, org: c.answering(org), noRun: errors.New("the test run could not be created")}
 	for _, n := range org.Nodes {
 		if c.passed[n.StackID] == 0 {
 			s.silent = append(s.silent, n.StackID)
@@ -67,7 +67,7 @@ func (s *smoke) runAll(ctx context.Context, r *Report) {
 		s.checks.run(ctx, &r.Smoke, s.org.Organization+": "+test.name, func(ctx context.Context) (string, error) {
 			switch {
 			case len(s.org.Nodes) == 0:
-				return "", fmt.Errorf("not tried: no node of %s answers", s.org.Organization)
+				return "", fmt.Errorf("not checked: no node of %s is reachable", s.org.Organization)
 			case test.needsRun && s.runID == "":
 				return "", s.noRun
 			}
@@ -212,9 +212,9 @@ func (s *smoke) governed() error {
 	case err != nil:
 		return err
 	case !tool:
-		return fmt.Errorf("run %s made no tool call that succeeded", s.runID)
+		return fmt.Errorf("run %s made no successful tool call", s.runID)
 	case !governed:
-		return fmt.Errorf("run %s made no model call that policy allowed", s.runID)
+		return fmt.Errorf("run %s made no model call that passed the policy check", s.runID)
 	}
 	return nil
 }
@@ -227,7 +227,7 @@ func journal(ctx context.Context, c *client.Client, runID string) ([]client.Even
 		case err != nil:
 			return nil, fmt.Errorf("events of %s: %w", runID, err)
 		case f.Gap != nil:
-			return nil, errors.New("the journal of a run that was just made has a gap")
+			return nil, errors.New("events are missing from the test run's journal")
 		case !f.Delta():
 			events = append(events, *f.Event)
 		}
@@ -252,18 +252,18 @@ func completed(events []client.Event) error {
 	}
 	how := strings.TrimPrefix(last.Type, "agentos.run.")
 	if json.Unmarshal(last.Payload, &payload) != nil || payload.Error.Message == "" {
-		return fmt.Errorf("run %s ended %s", last.RunID, how)
+		return fmt.Errorf("run %s %s", last.RunID, how)
 	}
-	return fmt.Errorf("run %s ended %s: %s (%s)", last.RunID, how, strings.TrimSuffix(payload.Error.Message, "."), payload.Error.Code)
+	return fmt.Errorf("run %s %s: %s (%s)", last.RunID, how, strings.TrimSuffix(payload.Error.Message, "."), payload.Error.Code)
 }
 
 func (s *smoke) stream(context.Context) (string, error) {
 	if len(s.events) == 0 {
-		return "", errors.New("there are no events: the run before has failed")
+		return "", errors.New("no events to check because the test run failed")
 	}
 	for i, e := range s.events {
 		if e.Sequence != uint64(i+1) || e.RunID != s.runID {
-			return "", fmt.Errorf("event %d of %s has sequence %d and run %s", i+1, s.runID, e.Sequence, e.RunID)
+			return "", fmt.Errorf("event %d of %s has an unexpected sequence (%d) or run id (%s)", i+1, s.runID, e.Sequence, e.RunID)
 		}
 	}
 	return fmt.Sprintf("%d events, 1 to %d without a gap", len(s.events), len(s.events)), nil
@@ -280,11 +280,13 @@ func (s *smoke) sameJournal(ctx context.Context, org planOrg, n planNode) error 
 		return fmt.Errorf("%s: %w", n.StackID, err)
 	}
 	if len(events) != len(s.events) {
-		return fmt.Errorf("%s has %d events of %s, %s has %d", n.StackID, len(events), s.runID, s.org.Nodes[0].StackID, len(s.events))
+		return fmt.Errorf("event counts differ: %s has %d events for %s, but %s has %d",
+			n.StackID, len(events), s.runID, s.org.Nodes[0].StackID, len(s.events))
 	}
 	for i, e := range events {
 		if e.ID != s.events[i].ID || e.Sequence != s.events[i].Sequence {
-			return fmt.Errorf("event %d of %s is %s at %s and %s at %s", i+1, s.runID, e.ID, n.StackID, s.events[i].ID, s.org.Nodes[0].StackID)
+			return fmt.Errorf("event %d of %s differs between nodes: id %s on %s, but %s on %s",
+				i+1, s.runID, e.ID, n.StackID, s.events[i].ID, s.org.Nodes[0].StackID)
 		}
 	}
 	return nil
@@ -299,7 +301,7 @@ func (s *smoke) everywhere(ctx context.Context) (string, error) {
 	}
 	detail := fmt.Sprintf("%d node(s) have the same journal", len(s.org.Nodes))
 	if len(s.silent) > 0 {
-		detail += "; not checked, as it does not answer: " + strings.Join(s.silent, ", ")
+		detail += "; unreachable and not checked: " + strings.Join(s.silent, ", ")
 	}
 	return detail, nil
 }
@@ -314,7 +316,8 @@ func (s *smoke) policy(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if result.Decision != "redacted" || len(result.Redactions) != 1 || result.Redactions[0].Type != "email" {
-		return "", fmt.Errorf("an e-mail address in a text was %q with %d redactions", result.Decision, len(result.Redactions))
+		return "", fmt.Errorf("expected the test e-mail address to be redacted, got decision %q with %d redactions",
+			result.Decision, len(result.Redactions))
 	}
 	return "an e-mail address was redacted", nil
 }
@@ -335,10 +338,11 @@ func (s *smoke) isolation(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if theirs != none {
-			return "", fmt.Errorf("GET …%s: the response for another tenant's run differs from that for none: %s, %s", suffix, theirs, none)
+			return "", fmt.Errorf("GET …%s: expected the same response for another tenant's run and a nonexistent run, got %s and %s",
+				suffix, theirs, none)
 		}
 	}
-	return "404, as for a run that never was", nil
+	return "404, the same as for a nonexistent run", nil
 }
 
 // notFound requests a run that the caller must not see, and returns the response without what identifies the request.
@@ -346,7 +350,7 @@ func notFound(ctx context.Context, c *client.Client, runID, suffix string) (stri
 	a, err := c.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/runs/" + runID + suffix})
 	switch {
 	case err == nil:
-		return "", fmt.Errorf("GET …%s of another tenant's run: %d", suffix, a.Status)
+		return "", fmt.Errorf("GET …%s of another tenant's run: expected status 404, got %d", suffix, a.Status)
 	case !fault.Is(err, fault.NotFound):
 		return "", err
 	}
@@ -366,5 +370,5 @@ func (s *smoke) audit(ctx context.Context) (string, error) {
 			return rec.Action + " of " + s.runID + " is recorded", nil
 		}
 	}
-	return "", fmt.Errorf("no audit record of the last ten minutes names %s", s.runID)
+	return "", fmt.Errorf("no audit record found for %s in the last 10 minutes", s.runID)
 }

@@ -31,7 +31,7 @@ func (s *smoke) runPair(ctx context.Context, r *Report, other planOrg) {
 	var missing error
 	for _, org := range []planOrg{other, s.org} {
 		if len(org.Nodes) == 0 {
-			missing = errors.New("not tried: no node of " + org.Organization + " answers")
+			missing = errors.New("not checked: no node of " + org.Organization + " is reachable")
 		}
 	}
 	for _, test := range pairTests {
@@ -43,7 +43,7 @@ func (s *smoke) runPair(ctx context.Context, r *Report, other planOrg) {
 			if _, skipped := errors.AsType[*skippedError](err); skipped {
 				missing = errBusy
 			} else if err != nil {
-				missing = errors.New("not tried: the test before has failed")
+				missing = errors.New("not checked: the previous test failed")
 			}
 			return detail, err
 		})
@@ -64,13 +64,13 @@ func (s *smoke) peering(ctx context.Context, other planOrg) (string, error) {
 		return "", err
 	}
 	if here.Fingerprints.Theirs != there.Fingerprints.Ours || here.Fingerprints.Ours != there.Fingerprints.Theirs {
-		return "", fmt.Errorf("%s: the two organisations do not hold the same fingerprints", here.ID)
+		return "", fmt.Errorf("%s: the fingerprints stored by the two organisations don't match", here.ID)
 	}
 	demo := func(g client.Grant) bool { return g.TenantID == node.DefaultTenantID }
 	if !slices.ContainsFunc(there.Exports, demo) { // this makes the next test fail
-		s.checks.remedy(s.f.command("peering exports " + there.ID + " --add --tenant " + node.DefaultTenantID + " --org " + other.Organization))
+		s.checks.remedy(s.f.command("peerings exports " + there.ID + " --add --tenant " + node.DefaultTenantID + " --org " + other.Organization))
 	}
-	return here.ID + " is active at both, by the same fingerprints", nil
+	return here.ID + " is active on both sides, and the fingerprints match", nil
 }
 
 // lastPeering returns the active peering of one organisation with another, or else the newest one.
@@ -93,7 +93,7 @@ func (s *smoke) lastPeering(ctx context.Context, at, with planOrg) (*client.Peer
 		}
 	}
 	if last == nil {
-		return nil, fmt.Errorf("at %s: there is no peering with %s", at.Organization, with.TrustDomain)
+		return nil, fmt.Errorf("%s has no peering with %s", at.Organization, with.TrustDomain)
 	}
 	return last, nil
 }
@@ -111,20 +111,20 @@ func (s *smoke) bothActive(here, there *client.Peering, other planOrg) error {
 			states = append(states, side.p.State+" at "+side.org)
 		}
 		if side.p.State == peeringSuspended {
-			resume = append(resume, s.f.command("peering resume "+side.p.ID+" --org "+side.org))
+			resume = append(resume, s.f.command("peerings resume "+side.p.ID+" --org "+side.org))
 		}
 		if side.p.State == peeringRevoked {
 			revoked = true
 		} else {
-			revoke = append(revoke, s.f.command("peering revoke "+side.p.ID+" --yes-really --org "+side.org))
+			revoke = append(revoke, s.f.command("peerings delete "+side.p.ID+" --yes-really --org "+side.org))
 		}
 	}
 	if len(states) == 0 {
 		return nil
 	}
 	if revoked {
-		resume = append(revoke, s.f.command("peering invite --out invitation --org "+s.org.Organization),
-			s.f.command("peering accept --token-file invitation --org "+other.Organization), s.f.command("up"))
+		resume = append(revoke, s.f.command("peerings create --out invitation --org "+s.org.Organization),
+			s.f.command("peerings accept --token-file invitation --org "+other.Organization), s.f.command("up"))
 	}
 	s.checks.remedy(resume...)
 	return fmt.Errorf("%s is %s", here.ID, strings.Join(states, " and "))
@@ -153,9 +153,10 @@ func (s *smoke) forward(ctx context.Context, other planOrg) (string, error) {
 		return "", err
 	}
 	if run.Placement.Organization != other.Organization {
-		return "", fmt.Errorf("run %s was executed by %s, of %s", s.runID, run.Placement.StackID, run.Placement.Organization)
+		return "", fmt.Errorf("run %s was executed on unexpected node %s of %s",
+			s.runID, run.Placement.StackID, run.Placement.Organization)
 	}
-	return fmt.Sprintf("%s completed at %s, %d events came back", s.runID, run.Placement.StackID, len(s.events)), nil
+	return fmt.Sprintf("%s completed at %s, %d events received", s.runID, run.Placement.StackID, len(s.events)), nil
 }
 
 // send creates a run for the other organisation: through the tenant's route if there is one, otherwise by naming the

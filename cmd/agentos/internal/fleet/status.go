@@ -98,7 +98,7 @@ func (f *Fleet) nodeStatus(ctx context.Context, org planOrg, n planNode) (NodeSt
 		return s, err
 	}
 	if !alive {
-		s.Detail = "no process; agentos up starts it"
+		s.Detail = "not running; agentos up starts it"
 		return s, nil
 	}
 	s.PID = PID(who.PID)
@@ -117,7 +117,7 @@ func (f *Fleet) nodeStatus(ctx context.Context, org planOrg, n planNode) (NodeSt
 	case ready.Ready():
 		s.State = "ready"
 	case ready.Drained():
-		s.State, s.Detail = "drained", f.command("cluster drain "+n.StackID+" --undo")+" ends that"
+		s.State, s.Detail = "drained", f.command("cluster drain "+n.StackID+" --undo")+" resumes runs"
 	default:
 		s.State, s.Detail = "not ready", unready(ready)
 	}
@@ -125,11 +125,11 @@ func (f *Fleet) nodeStatus(ctx context.Context, org planOrg, n planNode) (NodeSt
 		s.Version = health.Version
 	}
 	if s.State == "ready" && s.Version != "" && s.Version != f.o.Build.Version {
-		s.Detail = "runs another version than this agentos (" + f.o.Build.Version + "); agentos redeploy changes it"
+		s.Detail = "version differs from this binary (" + f.o.Build.Version + "); agentos redeploy updates the node"
 	}
 	c, err := f.cluster(ctx, org, n)
 	if errors.Is(err, errAdminKey) && s.Detail == "" {
-		s.Detail = err.Error() + "; " + f.newAdminKey(n) + " puts another there"
+		s.Detail = err.Error() + "; " + f.newAdminKey(n) + " creates a new key"
 	}
 	if err == nil {
 		s.Leader, s.RunStorage, s.Warnings = "none", c.RunStorage, c.Warnings
@@ -137,7 +137,7 @@ func (f *Fleet) nodeStatus(ctx context.Context, org planOrg, n planNode) (NodeSt
 			s.Leader = *c.Leader
 		}
 		if advice := f.finalize(org, c); s.Leader == n.StackID && s.Detail == "" && advice != "" {
-			s.Detail = "upgraded, and can still go back; makes it final: " + advice
+			s.Detail = "upgraded, rollback still possible; to finalise: " + advice
 		}
 	}
 	return s, nil

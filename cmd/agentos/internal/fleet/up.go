@@ -103,7 +103,7 @@ func (f *Fleet) restartNodes(ctx context.Context, p *phase, chosen func(planNode
 
 func (f *Fleet) restartNode(ctx context.Context, p *phase, org planOrg, n planNode) error {
 	if !node.HoldsNode(f.dataDir(n.StackID)) {
-		return p.failed("data of "+n.StackID, fmt.Errorf("%s holds no node: it is lost, or was never there", f.dataDir(n.StackID)), f.command("up"))
+		return p.failed("data of "+n.StackID, fmt.Errorf("no node data found in %s", f.dataDir(n.StackID)), f.command("up"))
 	}
 	who, alive, err := f.running(n.StackID)
 	if err != nil {

@@ -21,7 +21,7 @@ func modelsCommand(a *cli.App) *cobra.Command {
 	cmd := cli.Group(
 		&cobra.Command{
 			Use: "models", Short: "Connect model servers, list models and call them",
-			Example: "  agentos models connect openai --key-file openai.key\n  agentos models list\n  agentos models chat --text hello",
+			Example: "  agentos models put openai --key-file openai.key\n  agentos models list\n  agentos models chat --text hello",
 			RunE:    list.RunE, // a bare "models" lists them
 		},
 		list, modelsChatCommand(a), modelsPricesCommand(a), modelsTestCommand(a), modelsTierCommand(a),
@@ -40,8 +40,8 @@ func modelsListCommand(a *cli.App) *cobra.Command {
 	var unpriced []string
 	list := cli.Listing[client.Model]{
 		Role: cli.RoleUser, Plural: "models", From: (*client.Client).Models,
-		Heads:  []string{"model", "backend", "can", "context", "tiers"},
-		Layout: cli.Layout{Optional: []string{"backend", "can", "context"}},
+		Heads:  []string{"model", "backend", "capabilities", "context", "tiers"},
+		Layout: cli.Layout{Optional: []string{"backend", "capabilities", "context"}},
 		Row: func(t *cli.Table, m client.Model) {
 			window := "-" // unknown for the models of some servers
 			if m.ContextWindowTokens > 0 {

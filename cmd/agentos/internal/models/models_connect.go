@@ -22,14 +22,14 @@ import (
 
 // backendCommands returns the commands for model servers.
 func backendCommands(a *cli.App) []*cobra.Command {
-	const id = "one backend's name"
+	const id = "one backend name"
 	backends := cli.Resource[client.ConnectedBackend]{Argument: id, ReadRole: cli.RolePlatformAdmin, Rows: backendRows}
 	list := cli.Listing[client.Backend]{
 		Role: cli.RolePlatformAdmin, Plural: "backends", From: (*client.Client).Backends,
 		Heads:  []string{"backend", "kind", "state"},
 		Layout: cli.Layout{Below: []string{"state"}},
 		Row: func(t *cli.Table, b client.Backend) {
-			state := "answers"
+			state := "healthy"
 			if !b.Healthy {
 				state = b.Reason
 			}
@@ -40,11 +40,11 @@ func backendCommands(a *cli.App) []*cobra.Command {
 		modelsConnectCommand(a),
 		list.Command(a, &cobra.Command{Use: "backends", Short: "List the model backends and their health", Example: "  agentos models backends"}),
 		backends.Get(a, &cobra.Command{
-			Use: "get NAME", Short: "Show a connected model backend, with its models", Example: "  agentos models show local",
+			Use: "get NAME", Short: "Show a connected model backend, with its models", Example: "  agentos models get local",
 		}, (*client.Client).GetBackend),
 		a.NameDependents(a.ActionCommand(&cobra.Command{
 			Use: "delete NAME", Aliases: []string{"disconnect"},
-			Short: "Disconnect a model backend; calls in progress continue", Example: "  agentos models disconnect local",
+			Short: "Disconnect a model backend; calls in progress continue", Example: "  agentos models delete local",
 		}, cli.RolePlatformAdmin, id, "disconnected", (*client.Client).DeleteBackend), "model", cli.RolePlatformAdmin, cli.RoleTenantAdmin),
 	}
 }
@@ -68,9 +68,9 @@ NAME becomes the prefix of the models' names. If NAME is one of the kinds below,
 have a default URL. Here --key-file is the model server's API key; the key for the node comes from AGENTOS_KEY_FILE or
 from the deployment.
 Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
-		Example: `  agentos models connect openai --key-file openai.key
-  agentos models connect local --kind vllm --url http://127.0.0.1:8000/v1
-  agentos models connect work --kind azure --url https://NAME.openai.azure.com/openai/v1 --key-file azure.key`,
+		Example: `  agentos models put openai --key-file openai.key
+  agentos models put local --kind vllm --url http://127.0.0.1:8000/v1
+  agentos models put work --kind azure --url https://NAME.openai.azure.com/openai/v1 --key-file azure.key`,
 		Args: cli.ExactArgs(1, "a name for the backend"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if file != "" {
@@ -118,13 +118,13 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 func putBackend(a *cli.App, cmd *cobra.Command, c *cli.Conn, name string, b client.BackendPut, tenants []string) error {
 	got, err := c.PutBackend(cmd.Context(), name, b, tenants)
 	if fault.Is(err, fault.InvalidRequest) && b.Kind == "" && b.URL == "" && !slices.Contains(backend.Kinds(), name) {
-		return cli.Fail(cli.ExitUsage, fmt.Errorf("%s is not the name of a service, so --url has to say where the model server is", name),
+		return cli.Fail(cli.ExitUsage, fmt.Errorf("%s is not a known provider; specify the model server with --url", name),
 			cmd.CommandPath()+" "+name+" --url http://127.0.0.1:8000/v1")
 	}
 	if f := fault.Of(err); err != nil && f.Details["service"] == name {
 		hint := "start the model server, or correct --url"
 		if f.Details["reason"] == "not_ready" {
-			hint = "the server is running: wait, and repeat this command"
+			hint = "the server is running; retry later"
 		}
 		return cli.Fail(cli.ExitUnreachable, err, hint)
 	}
@@ -135,9 +135,9 @@ func putBackend(a *cli.App, cmd *cobra.Command, c *cli.Conn, name string, b clie
 	case err != nil:
 		return err
 	case b.Exclusive != nil && *b.Exclusive && !got.Exclusive:
-		return errors.New("the backend was stored, but is not exclusive: the node is of a release that can't restrict it")
+		return errors.New("the backend was saved, but is not exclusive: the node's release doesn't support --exclusive")
 	case len(got.OtherTenants) > 0:
-		a.Say("other tenants can use this backend too: %s; --tenant with --exclusive restricts it",
+		a.Say("other tenants can also use this backend: %s; to restrict it, use --tenant with --exclusive",
 			cli.Escape(fault.Enumerate(got.OtherTenants)))
 	}
 	sayEmbedding(a, got)
@@ -186,12 +186,12 @@ func sayTiers(ctx context.Context, a *cli.App, c *cli.Conn, b *client.ConnectedB
 		owned = true
 	}
 	if owned {
-		a.Say("tenants get their own backends first, unless a tier is set; agentos models tier shows the tiers")
+		a.Say("a tenant's own backends are preferred unless a tier is set; agentos models tier shows the tiers")
 	} else if same && m != "" {
-		a.Say("agents whose model is a tier are answered by %s; agentos models tier changes that for all tenants",
+		a.Say("agents that specify a tier use %s; agentos models tier changes the tiers for all tenants",
 			cli.Escape(m))
 	} else if !same {
-		a.Say("agentos models tier shows which models answer agents whose model is a tier")
+		a.Say("agentos models tier shows the models in each tier")
 	}
 	return nil
 }
@@ -210,7 +210,7 @@ func backendRows(t *cli.Table, b *client.ConnectedBackend) {
 		t.Row("belongs to", b.Tenants)
 	}
 	if b.Source == "settings" {
-		t.Row("source", "settings of the node")
+		t.Row("source", "node settings")
 	}
 	const most = 20
 	for i, m := range b.Models {
@@ -249,7 +249,7 @@ func modelsTestCommand(a *cli.App) *cobra.Command {
 valid for calls, that the account has credit, and that the model works. It costs a few tokens, which are charged to no
 tenant.`,
 		Example: "  agentos models test local\n  agentos models test openai --model gpt-4o",
-		Args:    cli.ExactArgs(1, "one backend's name"),
+		Args:    cli.ExactArgs(1, "one backend name"),
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
 			r, err := c.TestBackend(cmd.Context(), args[0], strings.TrimPrefix(model, args[0]+"/"))
 			if err != nil {
@@ -258,14 +258,14 @@ tenant.`,
 			if err := a.PrintResponse(c, func(t *cli.Table) {
 				t.Row("backend", r.Name)
 				t.Row("model", r.Model)
-				t.Row("took", fmt.Sprintf("%d ms", r.LatencyMS))
+				t.Row("latency", fmt.Sprintf("%d ms", r.LatencyMS))
 			}); err != nil {
 				return err
 			}
 			if !r.Healthy {
 				return fmt.Errorf("the test failed: %s", cli.Escape(r.Reason))
 			}
-			a.Say("the model answers")
+			a.Say("the model is healthy")
 			return nil
 		}),
 	}
@@ -273,7 +273,7 @@ tenant.`,
 	return cmd
 }
 
-// credentialFlags are the flags of "models connect" for key commands, extra headers and a private CA.
+// credentialFlags are the flags of "models put" for key commands, extra headers and a private CA.
 type credentialFlags struct{ keyCommand, headerFile, caFile string }
 
 func (c *credentialFlags) define(cmd *cobra.Command) {
@@ -299,7 +299,7 @@ func (c *credentialFlags) apply(b *client.BackendPut) (err error) {
 			return err
 		}
 		if block, _ := pem.Decode(text); block == nil || strings.Contains(string(text), "PRIVATE KEY") {
-			return cli.UsageError("%s must hold certificates in PEM form, and no private key", c.caFile)
+			return cli.UsageError("%s must contain PEM certificates and no private key", c.caFile)
 		}
 		b.CAPEM = new(string(text))
 	}

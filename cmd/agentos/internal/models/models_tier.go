@@ -32,23 +32,23 @@ tier without it removes it.`,
   agentos models tier fast --automatic`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 2 || len(args) == 0 && automatic || len(args) == 2 && automatic {
-				return cli.UsageError("%s takes a tier, and its models with commas between them or --automatic", cmd.CommandPath())
+				return cli.UsageError("%s requires a tier, followed by a comma-separated list of models or --automatic", cmd.CommandPath())
 			}
 			switch {
 			case canary == client.Canary{}:
 			case len(args) != 2:
-				return cli.UsageError("a canary needs the tier and its usual models as arguments, such as: fast local/qwen3")
+				return cli.UsageError("a canary requires the tier and its primary models as arguments, such as: fast local/qwen3")
 			case canary.Model == "":
-				return cli.UsageError("--canary is missing: the model to try")
+				return cli.UsageError("--canary is required: specify the model to test")
 			case !cmd.Flags().Changed("percent"):
-				return cli.UsageError("--percent is missing: the canary's share, 1 to 100")
+				return cli.UsageError("--percent is required: specify the canary's share, from 1 to 100")
 			}
 			return nil
 		},
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
 			if a.Tenant != "" && (automatic || len(args) == 2) {
-				a.Say("warning: tiers are cluster-wide, so this changes the tier for all tenants, not only for %s; "+
-					"to give one tenant a model, name it in the model_ref of its agents", cli.Escape(a.Tenant))
+				a.Say("warning: tiers are cluster-wide, so this change affects all tenants, not only %s; to choose a model for "+
+					"one tenant, set model_ref in its agents", cli.Escape(a.Tenant))
 			}
 			switch {
 			case automatic:
@@ -64,17 +64,17 @@ tier without it removes it.`,
 				return err
 			}
 			return a.PrintResponse(c, func(table *cli.Table) {
-				table.Layout = cli.Layout{Optional: []string{"chosen by"}, Below: []string{"models"}}
+				table.Layout = cli.Layout{Optional: []string{"selection"}, Below: []string{"models"}}
 				for _, t := range all.Items {
 					if len(args) == 0 || args[0] == t.Tier {
 						models := strings.Join(t.Models, ", ") + describeCanary(t.Canary)
 						if models == "" && table.OnTerminal() { // an empty column would be left out
-							models = "none is connected"
+							models = "none connected"
 						}
 						table.Row(t.Tier, models, chooser(t))
 					}
 				}
-			}, "tier", "models", "chosen by")
+			}, "tier", "models", "selection")
 		}),
 	}
 	cmd.Flags().BoolVar(&automatic, "automatic", false, "return to automatic model selection")
@@ -112,7 +112,7 @@ func setTier(ctx context.Context, a *cli.App, c *cli.Conn, tier, models string, 
 	if t.Canary != nil {
 		all.Models = append(slices.Clip(t.Models), t.Canary.Model)
 	} else if with != nil {
-		return errors.New("the tier was set without its canary: the node is of a release that has none")
+		return errors.New("the tier was saved without the canary: the node's release doesn't support canaries")
 	}
 	aside := c.Concurrent(new(client.Answer)) // leaves the response that is printed
 	warnOfTier(ctx, a, aside, &all)
@@ -129,9 +129,9 @@ func describeCanary(c *client.Canary) string {
 
 func chooser(t client.Tier) string {
 	if t.Set {
-		return "an operator"
+		return "manual"
 	}
-	return "the node"
+	return "automatic"
 }
 
 // warnOfTier warns of models that their backends don't list. They are only warnings, because a server may get a model later.
@@ -141,7 +141,7 @@ func warnOfTier(ctx context.Context, a *cli.App, c *client.Client, t *client.Tie
 		name, _, _ := strings.Cut(id, "/")
 		b, err := c.GetBackend(ctx, name)
 		if err == nil && len(b.Tenants) > 0 && !warned[name] {
-			format := "warning: the backend %s belongs to %s, and the tier may send other tenants' prompts there"
+			format := "warning: backend %s belongs to %s, but may receive other tenants' prompts through this tier"
 			if warned[name] = true; b.Exclusive {
 				format = "warning: the backend %s is exclusive, so it serves the tier only for %s"
 			}
@@ -150,7 +150,8 @@ func warnOfTier(ctx context.Context, a *cli.App, c *client.Client, t *client.Tie
 		if err != nil || len(b.Models) == 0 || slices.ContainsFunc(b.Models, func(m client.Model) bool { return m.ID == id || m.ID == id+":latest" }) {
 			continue // it is there, or nothing is known
 		}
-		a.Say("warning: the backend %s lists no model %s; until it does, this model doesn't serve the tier (agentos models show %s)", cli.Escape(name), cli.Escape(id), cli.Escape(name))
+		a.Say("warning: backend %s doesn't list model %s, so the tier won't use that model (agentos models get %s)",
+			cli.Escape(name), cli.Escape(id), cli.Escape(name))
 	}
 }
 
@@ -173,7 +174,7 @@ func warnOfLostOperations(ctx context.Context, a *cli.App, c *client.Client, bef
 			return slices.Contains(capabilities[strings.TrimSuffix(id, ":latest")], operation)
 		}
 		if i := slices.IndexFunc(before, can); i >= 0 && !slices.ContainsFunc(t.Models, can) {
-			a.Say("warning: the tier no longer has a model for %s calls; to keep one: agentos models tier %s %s",
+			a.Say("warning: the tier no longer has a model for %s calls; to add a model: agentos models tier %s %s",
 				operation, cli.ShellQuote(t.Tier), cli.ShellQuote(strings.Join(t.Models, ",")+","+before[i]))
 		}
 	}

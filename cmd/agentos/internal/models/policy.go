@@ -27,20 +27,20 @@ func policyCommand(a *cli.App) *cobra.Command {
 		&cobra.Command{
 			Use: "rulesets", Aliases: []string{"policy"},
 			Short:   "Check a text against policy; list, show, put and delete rulesets",
-			Example: "  agentos policy check --text \"write to ann@example.com\"\n  agentos policy put pol_mine --file policy.yaml",
+			Example: "  agentos rulesets check --text \"write to ann@example.com\"\n  agentos rulesets put pol_mine --file policy.yaml",
 		},
 		policyCheckCommand(a),
-		list.Command(a, &cobra.Command{Use: "list", Short: "List rulesets", Example: "  agentos policy list"}),
-		rulesets.Get(a, &cobra.Command{Use: "get RULESET", Short: "Show one ruleset", Example: "  agentos policy get pol_default"}, (*client.Client).GetRuleset),
+		list.Command(a, &cobra.Command{Use: "list", Short: "List rulesets", Example: "  agentos rulesets list"}),
+		rulesets.Get(a, &cobra.Command{Use: "get RULESET", Short: "Show one ruleset", Example: "  agentos rulesets get pol_default"}, (*client.Client).GetRuleset),
 		rulesets.Put(a, &cobra.Command{
 			Use: "put RULESET --file FILE", Short: "Create or replace a ruleset",
 			Long: `Create or replace a ruleset, from a JSON or YAML file with its fields (redact, custom, deny, allow,
-reversible, report_only, limits). They stand at the top level or under "ruleset", as "policy get --output json" prints
+reversible, report_only, limits). They stand at the top level or under "ruleset", as "rulesets get --output json" prints
 them. Unknown fields are rejected.`,
-			Example: `  agentos policy put pol_mine --file policy.yaml
-  echo '{"redact":["email","phone"],"deny":[{"name":"word","pattern":"(?i)secret project"}]}' | agentos policy put pol_mine --file -`,
+			Example: `  agentos rulesets put pol_mine --file policy.yaml
+  echo '{"redact":["email","phone"],"deny":[{"name":"word","pattern":"(?i)secret project"}]}' | agentos rulesets put pol_mine --file -`,
 		}, func(v *client.Ruleset) { v.ID, v.TenantID, v.ManagedBy = "", "", "" }, (*client.Client).PutRuleset),
-		rulesets.Delete(a, &cobra.Command{Use: "delete RULESET", Short: "Delete one of the tenant's own rulesets", Example: "  agentos policy delete pol_mine"}, (*client.Client).DeleteRuleset),
+		rulesets.Delete(a, &cobra.Command{Use: "delete RULESET", Short: "Delete one of the tenant's own rulesets", Example: "  agentos rulesets delete pol_mine"}, (*client.Client).DeleteRuleset),
 	)
 }
 
@@ -54,10 +54,10 @@ func rulesetRows(t *cli.Table, v *client.Ruleset) {
 		t.Row("denies "+e.Name, e.Pattern)
 	}
 	for _, e := range v.Allow {
-		t.Row("leaves alone", cmp.Or(e.Text, e.Pattern))
+		t.Row("exception", cmp.Or(e.Text, e.Pattern))
 	}
 	if v.ReportOnly {
-		t.Row("mode", "only reports")
+		t.Row("mode", "report only")
 	} else if v.Reversible {
 		t.Row("mode", "reversible")
 	}
@@ -68,12 +68,12 @@ func policyCheckCommand(a *cli.App) *cobra.Command {
 	var text, ruleset, failOn string
 	cmd := &cobra.Command{
 		Use: "check --text TEXT", Short: "Show what policy would do to a text, without calling a model",
-		Example: `  agentos policy check --text "write to ann@example.com"
-  cat letter.txt | agentos policy check --ruleset pol_mine --text -`,
+		Example: `  agentos rulesets check --text "write to ann@example.com"
+  cat letter.txt | agentos rulesets check --ruleset pol_mine --text -`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if failOn != "" && failOn != "blocked" && failOn != "redacted" {
-				return cli.UsageError("--fail-on is %q, and has to be blocked or redacted", failOn)
+				return cli.UsageError("invalid --fail-on %q: must be blocked or redacted", failOn)
 			}
 			text, err := a.ReadTextFlag(cmd, text)
 			if err != nil {
@@ -103,6 +103,6 @@ func policyRows(t *cli.Table, p *client.PolicyResult) {
 		t.Row("reason", reason)
 	}
 	for _, r := range p.Redactions {
-		t.Row(r.Type, fmt.Sprintf("bytes %d to %d become %s", r.Start, r.End, r.Replacement))
+		t.Row(r.Type, fmt.Sprintf("bytes %d to %d replaced with %s", r.Start, r.End, r.Replacement))
 	}
 }

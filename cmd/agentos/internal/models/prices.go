@@ -47,15 +47,15 @@ the node knows for it, or else the default price.`,
 				}
 				return a.PrintResponse(c, func(t *cli.Table) {
 					if t.OnTerminal() {
-						t.Heads = []string{"MODEL", "USD A MILLION IN", "OUT"}
+						t.Heads = []string{"MODEL", "INPUT USD/1M", "OUTPUT USD/1M"}
 					} else {
-						t.Row("model", "USD a million in", "out")
+						t.Row("model", "input USD/1M", "output USD/1M")
 					}
 					for _, name := range slices.Sorted(maps.Keys(p.Models)) {
 						t.Row(name, cli.FormatNumber(p.Models[name].Input), cli.FormatNumber(p.Models[name].Output))
 					}
 					if p.Default != nil {
-						t.Row("any other", cli.FormatNumber(p.Default.Input), cli.FormatNumber(p.Default.Output))
+						t.Row("default", cli.FormatNumber(p.Default.Input), cli.FormatNumber(p.Default.Output))
 					}
 				})
 			})

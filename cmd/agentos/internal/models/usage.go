@@ -96,7 +96,7 @@ func printSales(a *cli.App, sales []client.Sale) error {
 		return nil
 	}
 	fmt.Fprintln(a.Out)
-	t := a.NewTable("sold to", "agent", "runs", "charged usd")
+	t := a.NewTable("buyer", "agent", "runs", "charged usd")
 	for _, s := range sales {
 		buyer := strings.TrimSpace(s.Window + " " + s.Organization + "/" + s.PartnerTenantID)
 		t.Row(buyer, s.AgentID, s.Runs, fmt.Sprintf("%.6f", s.ChargedUSD))

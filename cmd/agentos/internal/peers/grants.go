@@ -29,8 +29,8 @@ func grantsCommand(a *cli.App) *cobra.Command {
 	return cli.Group(
 		&cobra.Command{
 			Use: "grants", Short: "Manage what the tenants of peers may do here",
-			Long: `A grant lets a peer's tenant, named ORGANISATION/TENANT, act as one of yours. "agentos offers add" creates
-the grant that an offer needs. "agentos peering exports" replaces all grants of a peer at once.`,
+			Long: `A grant lets a peer's tenant, named ORGANISATION/TENANT, act as one of yours. "agentos offers put" creates
+the grant that an offer needs. "agentos peerings exports" replaces all grants of a peer at once.`,
 			Example: "  agentos grants list\n  agentos grants put globex/tnt_sales --tenant tnt_partner --agents agt_quote",
 		},
 		grantsListCommand(a), grantsPutCommand(a),
@@ -64,7 +64,7 @@ func grantCommand(
 	cmd.RunE = a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
 		peer, theirs, _ := strings.Cut(args[0], "/")
 		if peer == "" || theirs == "" || strings.Contains(theirs, "=") {
-			return cli.UsageError("%s needs %s, not %q", cmd.CommandPath(), grantArgument, args[0])
+			return cli.UsageError("%s requires %s, not %q", cmd.CommandPath(), grantArgument, args[0])
 		}
 		p, err := c.GetPeering(cmd.Context(), peer)
 		if err != nil {
@@ -78,7 +78,7 @@ func grantCommand(
 func showGrant(ctx context.Context, a *cli.App, c *cli.Conn, p *client.Peering, theirs string) error {
 	i := grantOf(p.Exports, theirs)
 	if i < 0 || p.State == "revoked" {
-		return fault.New(fault.NotFound, "There is no grant for their tenant %q.", theirs)
+		return fault.New(fault.NotFound, "There is no grant for the peer's tenant %q.", theirs)
 	}
 	a.SayWarnings(c)
 	offers, err := peeringOffers(ctx, c, p)
@@ -89,8 +89,8 @@ func showGrant(ctx context.Context, a *cli.App, c *cli.Conn, p *client.Peering, 
 	return a.PrintResult(map[string]peerGrant{"grant": g}, func(t *cli.Table) {
 		t.Row("grant", g.name())
 		t.Row("acts as", g.LocalTenantID)
-		t.Row("may", grantTerms(&g.Grant))
-		t.Row("sees", exportExposure(&g.Grant, offers))
+		t.Row("access", grantTerms(&g.Grant))
+		t.Row("visibility", exportExposure(&g.Grant, offers))
 		budgetRows(t, slices.DeleteFunc(p.Budgets, func(b client.GrantBudgetStatus) bool { return b.TenantID != theirs }))
 	})
 }
@@ -111,11 +111,11 @@ func grantsListCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			return a.PrintResult(map[string][]peerGrant{"grants": grants}, func(t *cli.Table) {
-				t.Layout = cli.Layout{Below: []string{"may"}}
+				t.Layout = cli.Layout{Below: []string{"access"}}
 				for _, g := range grants {
 					t.Row(g.name(), g.LocalTenantID, grantTerms(&g.Grant))
 				}
-			}, "grant", "acts as", "may")
+			}, "grant", "acts as", "access")
 		}),
 	}
 }
@@ -134,7 +134,7 @@ func grantsPutCommand(a *cli.App) *cobra.Command {
 		if f.tenants = []string{theirs}; a.Tenant != "" {
 			f.tenants[0] += "=" + a.Tenant
 		} else if grantOf(p.Exports, theirs) < 0 {
-			return cli.UsageError("a new grant needs --tenant, the tenant of yours that theirs acts as")
+			return cli.UsageError("a new grant requires --tenant: specify the local tenant that the peer's tenant acts as")
 		}
 		grants, err := readGrants(a, cmd, &f)
 		if err != nil {

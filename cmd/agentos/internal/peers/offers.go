@@ -17,7 +17,7 @@ func offersCommand(a *cli.App) *cobra.Command {
 			Use: "offers", Short: "Share agents, tools and models with partners, and use theirs",
 			Long: `Share an agent, a tool or a model with a tenant of a paired organisation, free or at a price, and find and use what
 partners offer to you.`,
-			Example: "  agentos offers add agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02\n" +
+			Example: "  agentos offers put agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02\n" +
 				"  agentos offers list\n  agentos offers use globex/agt_summarizer",
 		},
 		offersAddCommand(a), offersListCommand(a), offersShowCommand(a), offersUseCommand(a), offersRemoveCommand(a),
@@ -32,7 +32,7 @@ func offersListCommand(a *cli.App) *cobra.Command {
 		Layout: cli.Layout{Optional: []string{"kind"}, Below: []string{"description", "price"}, MaxLines: 2},
 		Footer: func() {
 			if empty {
-				a.Say("only partners with an active peering are listed, not suspended or revoked ones; --own lists your own offers")
+				a.Say("only offers from active peerings are listed; use --own to list your own offers")
 			}
 		},
 		Row: func(t *cli.Table, e client.CatalogEntry) {
@@ -69,7 +69,7 @@ func offersListCommand(a *cli.App) *cobra.Command {
 func offersShowCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "get ORGANISATION/AGENT", Short: "Show a partner's offer with its terms and schemas, or one of yours by its id",
-		Example: "  agentos offers show globex/agt_summarizer", Args: cli.ExactArgs(1, "one offer, as ORGANISATION/AGENT"),
+		Example: "  agentos offers get globex/agt_summarizer", Args: cli.ExactArgs(1, "one offer, as ORGANISATION/AGENT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if isOfferID(args[0]) {
 				return cli.Fetch(a, cli.RolePlatformAdmin, offerRows, func(c *cli.Conn) (*client.Offer, error) {
@@ -108,7 +108,7 @@ refused until you use the offer again. Personal data is redacted before it is se
 				case u.MaxDataClassification != "":
 					err = cli.ErrNoMaxClass
 				default:
-					a.Say("warning: %s can get data of every class; --max-class internal keeps confidential runs at home",
+					a.Say("warning: %s can receive data of any class; use --max-class internal to keep confidential runs in your organisation",
 						cli.Escape(organization))
 				}
 				return used, err
@@ -130,7 +130,7 @@ refused until you use the offer again. Personal data is redacted before it is se
 
 func usedOfferRows(t *cli.Table, used *client.UsedOffer) {
 	entryRows(t, &used.Entry)
-	t.Row("redacts by", cmp.Or(used.Route.RedactionFor(used.Entry.Organization), "nothing: inputs are sent as they are"))
+	t.Row("redaction", cmp.Or(used.Route.RedactionFor(used.Entry.Organization), "none: inputs are sent unredacted"))
 	if class := used.Route.MaxClassFor(used.Entry.Organization); class != "" {
 		t.Row("max class", class)
 	}
@@ -146,7 +146,7 @@ func isOfferID(name string) bool {
 // offerName parses ORGANISATION/AGENT.
 func offerName(name string) (organization, agentID string, err error) {
 	if organization, agentID, _ = strings.Cut(name, "/"); organization == "" || agentID == "" {
-		err = cli.UsageError("%q is not ORGANISATION/AGENT, as agentos offers list prints it", name)
+		err = cli.UsageError("invalid offer %q: must be ORGANISATION/AGENT, as shown by agentos offers list", name)
 	}
 	return organization, agentID, err
 }
@@ -166,7 +166,7 @@ func prices(current client.Terms, announced *client.AnnouncedTerms) string {
 
 // staleNote says how old an entry is whose seller did not answer.
 func staleNote(e *client.CatalogEntry) string {
-	return "(" + e.Organization + " doesn't answer; last seen " + cli.Ago(e.SeenAt, time.Now()) + ")"
+	return "(" + e.Organization + " is unreachable; last seen " + cli.Ago(e.SeenAt, time.Now()) + ")"
 }
 
 func termsRows(t *cli.Table, terms client.Terms, announced *client.AnnouncedTerms, journal string) {
@@ -190,18 +190,18 @@ func offerRows(t *cli.Table, o *client.Offer) {
 	t.Row("to", partner(o))
 	termsRows(t, o.Terms, o.Announced, o.Journal)
 	if o.SharesAnyNamespace() {
-		t.Row("shared memory", "any namespace; once the cluster's upgrade is final, add the offer again")
+		t.Row("shared memory", "any namespace; put the offer again after the cluster's upgrade is finalised")
 	} else {
 		t.Row("shared memory", cmp.Or(strings.Join(o.SharedNamespaces, ", "), "none"))
 	}
 	if o.FixedSchema {
-		t.Row("fixed schema", "yes: answers must also fit the agent's output schema")
+		t.Row("fixed schema", "yes: answers must also match the agent's output schema")
 	}
 	if o.Listed {
 		t.Row("listed", "yes: its name is on your card")
 	}
 	if !o.Granted {
-		t.Row("granted", "no: the partner has no grant for the agent; add the offer again to restore it")
+		t.Row("granted", "no: the partner has no grant for the agent; put the offer again to restore the grant")
 	}
 }
 
@@ -217,8 +217,8 @@ func entryRows(t *cli.Table, e *client.CatalogEntry) {
 		t.Row("input schema", cli.ReadableJSON(string(d.InputSchema)))
 		t.Row("output schema", cli.ReadableJSON(string(d.OutputSchema)))
 		if d.Outside != nil {
-			t.Row("takes files", cmp.Or(strings.Join(d.Outside.FileTypes, ", "), "none"))
-			t.Row("limits", "an outside agent: it doesn't stream, call your tools or read your output schema")
+			t.Row("file types", cmp.Or(strings.Join(d.Outside.FileTypes, ", "), "none"))
+			t.Row("limits", "external agent: it doesn't stream, call your tools or read your output schema")
 		}
 	}
 	termsRows(t, e.Terms, e.Announced, e.Journal)

@@ -38,9 +38,9 @@ func offersAddCommand(a *cli.App) *cobra.Command {
 that tenant what it needs to run it. Other grants stay as they are. --tool and --model create an agent that wraps the
 tool or the model; AGENT is then its id. Without a price the offer is free. Adding an offer again changes it: a price is
 replaced as a whole, and everything that you leave out stays.`,
-		Example: `  agentos offers add agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02 --budget 500/month
-  agentos offers add --tool tool.crm.find --tenant tnt_partner --to acme/tnt_sales
-  agentos offers add --model tier:fast --tenant tnt_partner --to acme/tnt_sales --per-million-in 3 --per-million-out 15`,
+		Example: `  agentos offers put agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02 --budget 500/month
+  agentos offers put --tool tool.crm.find --tenant tnt_partner --to acme/tnt_sales
+  agentos offers put --model tier:fast --tenant tnt_partner --to acme/tnt_sales --per-million-in 3 --per-million-out 15`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.complete(a, cmd, args); err != nil {
@@ -101,9 +101,9 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 	o.Organization, o.PartnerTenantID, _ = strings.Cut(f.to, "/")
 	switch {
 	case len(args) > 1 || len(args) == 0 && o.ToolID == "" && o.ModelRef == "":
-		return cli.UsageError("%s needs one agent id, --tool or --model", cmd.CommandPath())
+		return cli.UsageError("%s requires one agent id, --tool or --model", cmd.CommandPath())
 	case o.Organization == "":
-		return cli.UsageError("%s needs --to, the partner as ORGANISATION/TENANT", cmd.CommandPath())
+		return cli.UsageError("%s requires --to ORGANISATION/TENANT", cmd.CommandPath())
 	case len(args) == 1:
 		o.AgentID = args[0]
 	}
@@ -119,14 +119,14 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 		return err
 	}
 	if o.TenantID == "" {
-		return cli.UsageError("%s needs --tenant, the tenant of yours that has what is offered", cmd.CommandPath())
+		return cli.UsageError("%s requires --tenant: specify the local tenant that makes the offer", cmd.CommandPath())
 	}
 	if f.from != "" {
 		if o.From, err = time.Parse(time.DateOnly, f.from); err != nil {
 			o.From, err = time.Parse(time.RFC3339, f.from)
 		}
 		if err != nil {
-			return cli.UsageError("--from is %q, which is neither a date such as 2027-01-31 nor an RFC 3339 time", f.from)
+			return cli.UsageError("invalid --from %q: must be a date such as 2027-01-31, or an RFC 3339 time", f.from)
 		}
 	}
 	var g client.Grant
@@ -139,7 +139,7 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 
 // errIgnored returns the error for a restriction that a node of an earlier release has ignored.
 func errIgnored(flag string) error {
-	return fault.New(fault.UnsupportedCapability, "The offer is stored, but the node has ignored %s; upgrade the node.", flag)
+	return fault.New(fault.UnsupportedCapability, "The offer was saved, but the node ignored %s; upgrade the node.", flag)
 }
 
 // hintAtMissing adds the list to look at to an error that says what a new offer names and doesn't exist.
@@ -148,7 +148,7 @@ func hintAtMissing(err error, tenantID string) error {
 	if !ok || e.Code != fault.NotFound || e.Details["listener"] != nil {
 		return err
 	}
-	list := "peering list"
+	list := "peerings list"
 	switch e.Details["field"] {
 	case "offer.tenant_id":
 		list = "tenants list"
@@ -157,7 +157,7 @@ func hintAtMissing(err error, tenantID string) error {
 	case "offer.tool_id":
 		list = "tools list --tenant " + cli.ShellQuote(tenantID)
 	}
-	return cli.Fail(cli.ExitNotFound, err, "agentos "+list+" shows what there is")
+	return cli.Fail(cli.ExitNotFound, err, "agentos "+list+" shows the available ids")
 }
 
 // offerLimits returns the quotas of an offer's grant, or nil, and warns if its budget is below the cap.
@@ -217,11 +217,11 @@ func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *cli.Con
 			continue
 		}
 		if strings.ContainsAny(flag.text, "$,") {
-			return nil, cli.UsageError("--%s is %q, which is not an amount in USD such as 0.50"+cli.DollarsHint, flag.name, flag.text)
+			return nil, cli.UsageError("invalid --%s %q: must be an amount in USD such as 0.50"+cli.DollarsHint, flag.name, flag.text)
 		}
 		amount, err := negotiation.ParseAmount(flag.text)
 		if err != nil {
-			return nil, cli.UsageError("--%s is %q, but %v, such as 0.50", flag.name, flag.text, err)
+			return nil, cli.UsageError("invalid --%s %q: %v (example: 0.50)", flag.name, flag.text, err)
 		}
 		*flag.amount = amount.USD()
 	}
@@ -251,10 +251,10 @@ func offersRemoveCommand(a *cli.App) *cobra.Command {
 		Short: "Withdraw an offer, and remove its agent from the partner's grant",
 		Long: `Withdraw an offer, named by its agent or by its id, and remove the agent from the partner's grant. Runs
 in progress keep their terms. If the agent is offered more than once, --to and --tenant say which offer is meant.`,
-		Example: "  agentos offers remove agt_summarizer --to acme/tnt_sales",
+		Example: "  agentos offers delete agt_summarizer --to acme/tnt_sales",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(slices.DeleteFunc(append([]string{toolID, modelRef}, args...), func(s string) bool { return s == "" })) != 1 {
-				return cli.UsageError("%s needs one agent id or offer id, --tool or --model", cmd.CommandPath())
+				return cli.UsageError("%s requires one agent id or offer id, --tool or --model", cmd.CommandPath())
 			}
 			return nil
 		},
@@ -269,9 +269,9 @@ in progress keep their terms. If the agent is offered more than once, --to and -
 				case err != nil:
 					return err
 				case len(found) == 0:
-					return fault.New(fault.NotFound, "There is no such offer of %s; 'agentos offers list --own' shows those there are.", args[0])
+					return fault.New(fault.NotFound, "There is no matching offer for %s; see 'agentos offers list --own'.", args[0])
 				case len(found) > 1:
-					return cli.UsageError("%s is offered %d times; say which offer is meant, such as --tenant %s --to %s",
+					return cli.UsageError("%s matches %d offers; select an offer, for example with --tenant %s --to %s",
 						args[0], len(found), found[0].TenantID, partner(&found[0]))
 				}
 				offerID = found[0].ID

@@ -34,7 +34,7 @@ func showPeering(ctx context.Context, a *cli.App, c *cli.Conn, p *client.Peering
 		if len(p.Exports) > 0 {
 			var err error
 			if offers, err = peeringOffers(ctx, c, p); err != nil {
-				a.Say("warning: offers may withhold more than is shown; they can't be read: %s", a.DescribeError(err))
+				a.Say("warning: failed to read offers, so the peer may see less than is shown here: %s", a.DescribeError(err))
 			}
 		}
 		peeringRows(t, p, offers)
@@ -48,8 +48,8 @@ func peeringCommand(a *cli.App) *cobra.Command {
 		OptionalMembers: map[string]any{"requests": &requests},
 
 		Role: cli.RolePlatformAdmin, Plural: "peerings", From: (*client.Client).Peerings,
-		Heads:  []string{"peering", "state", "organisation", "trust domain", "exports", "imports", "made", "invitation expires"},
-		Layout: cli.Layout{Optional: []string{"trust domain", "made", "invitation expires"}},
+		Heads:  []string{"peering", "state", "organisation", "trust domain", "grants to them", "grants to us", "created", "invitation expires"},
+		Layout: cli.Layout{Optional: []string{"trust domain", "created", "invitation expires"}},
 		Row: func(t *cli.Table, v client.Peering) {
 			t.Row(v.ID, peeringState(&v), peeringPartner(&v), v.TrustDomain, len(v.Exports), len(v.Imports),
 				v.CreatedAt, v.InvitationExpiresAt)
@@ -72,21 +72,21 @@ func peeringCommand(a *cli.App) *cobra.Command {
 CA. The other organisation may do nothing here until you grant it rights with "agentos offers" or "agentos grants".
 
 PEERING is the other organisation's name, or the peering's id.`,
-			Example: "  agentos peering invite\n  agentos peering accept --token-file invitation --expect-fingerprint 3f9a…\n  agentos peering list",
+			Example: "  agentos peerings create\n  agentos peerings accept --token-file invitation --expect-fingerprint 3f9a…\n  agentos peerings list",
 		},
 		peeringInviteCommand(a), peeringAcceptCommand(a), peeringExportsCommand(a), peeringAddressesCommand(a), peeringTrustCommand(a), peeringRevokeCommand(a),
 		peeringStatementCommand(a), peeringAdjustCommand(a),
 		peeringIntroduceCommand(a), peeringRequestCommand(a), peeringDeclineCommand(a),
-		list.Command(a, &cobra.Command{Use: "list", Short: "List peerings, open invitations and requests", Example: "  agentos peering list"}),
+		list.Command(a, &cobra.Command{Use: "list", Short: "List peerings, open invitations and requests", Example: "  agentos peerings list"}),
 		peeringReattachCommand(a),
 		peeringCall(a, &cobra.Command{
-			Use: "get PEERING", Short: "Show one peering: fingerprints, and each side's grants", Example: "  agentos peering show globex",
+			Use: "get PEERING", Short: "Show one peering: fingerprints, and each side's grants", Example: "  agentos peerings get globex",
 		}, (*client.Client).GetPeering),
 		peeringCall(a, &cobra.Command{
-			Use: "suspend PEERING", Short: "Suspend a peering: nothing is sent either way until it is resumed", Example: "  agentos peering suspend globex",
+			Use: "suspend PEERING", Short: "Suspend a peering: nothing is sent either way until it is resumed", Example: "  agentos peerings suspend globex",
 		}, (*client.Client).SuspendPeering),
 		peeringCall(a, &cobra.Command{
-			Use: "resume PEERING", Short: "Resume a suspended peering", Example: "  agentos peering resume globex",
+			Use: "resume PEERING", Short: "Resume a suspended peering", Example: "  agentos peerings resume globex",
 		}, (*client.Client).ResumePeering),
 	)
 }
@@ -100,8 +100,8 @@ func peeringInviteCommand(a *cli.App) *cobra.Command {
 		Short:   "Create an invitation for another organisation",
 		Long: `Create an invitation that lets one other cluster pair with this one. It contains the addresses of this cluster's federation
 listeners and the fingerprint of its CA. It is shown once: treat it like a password, and send the fingerprint over another channel.`,
-		Example: "  agentos peering invite\n  agentos peering invite --ttl 1h --out invitation\n" +
-			"  agentos peering invite --url https://agents.acme.example --out invitation",
+		Example: "  agentos peerings create\n  agentos peerings create --ttl 1h --out invitation\n" +
+			"  agentos peerings create --url https://agents.acme.example --out invitation",
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			file, err := cli.OpenNewOut(out)
@@ -126,8 +126,10 @@ listeners and the fingerprint of its CA. It is shown once: treat it like a passw
 					t.Row("expires", inv.ExpiresAt)
 					t.Row("our fingerprint", inv.Peering.Fingerprints.Ours)
 				}))
-				fmt.Fprintf(a.Err, "agentos: the other organisation runs:\n  agentos peering accept --token-file FILE --expect-fingerprint %s\n", inv.Peering.Fingerprints.Ours)
-				a.Say("then share an agent with it: agentos offers add AGENT --to ORGANISATION/TENANT")
+				fmt.Fprintf(a.Err,
+					"agentos: the other organisation runs:\n  agentos peerings accept --token-file FILE --expect-fingerprint %s\n",
+					inv.Peering.Fingerprints.Ours)
+				a.Say("then share an agent with it: agentos offers put AGENT --to ORGANISATION/TENANT")
 				return err
 			})
 		},
@@ -148,10 +150,10 @@ func peeringAcceptCommand(a *cli.App) *cobra.Command {
 called node connects to the inviter's federation listener and verifies the fingerprint in the invitation. Both
 fingerprints are shown: compare them with the other side over another channel, or let --expect-fingerprint do it first.
 
---request accepts a request that "peering list" shows, and needs --expect-fingerprint. If its sender can't be reached, this
+--request accepts a request that "peerings list" shows, and needs --expect-fingerprint. If its sender can't be reached, this
 cluster invites it in turn, through the introducer.`,
-		Example: "  agentos peering accept --token-file invitation\n  agentos peering accept - --expect-fingerprint 3f9a… < invitation\n" +
-			"  agentos peering accept --request globex --expect-fingerprint 3f9a…",
+		Example: "  agentos peerings accept --token-file invitation\n  agentos peerings accept - --expect-fingerprint 3f9a… < invitation\n" +
+			"  agentos peerings accept --request globex --expect-fingerprint 3f9a…",
 		Args: cli.MaxArgs(1, "one invitation"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -160,7 +162,7 @@ cluster invites it in turn, through the introducer.`,
 			case request != "":
 				return acceptRequest(a, cmd, request, client.RequestAcceptance{ExpectFingerprint: fingerprint, URL: url, OwnURL: ownURL})
 			case ownURL != "":
-				return cli.UsageError("--own-url goes with --request")
+				return cli.UsageError("--own-url requires --request")
 			}
 			token, err := readInvitation(a, cmd, file, args)
 			if err != nil {
@@ -172,19 +174,23 @@ cluster invites it in turn, through the introducer.`,
 					return cli.WithHint(err, remedy+". The invitation stays valid until it expires")
 				}
 				if f, ok := errors.AsType[*fault.Error](err); ok && f.Code == fault.Forbidden && f.Details["scope"] == nil {
-					return cli.Fail(cli.ExitForbidden, err, "request a new invitation from its sender, and compare the fingerprints by another way")
+					return cli.Fail(cli.ExitForbidden, err,
+						"ask the sender for a new invitation, and compare the fingerprints over a separate channel")
 				}
 				if f, ok := errors.AsType[*fault.Error](err); ok && f.Details["service"] == "federation" {
 					return cli.Fail(cli.ExitUnreachable, err,
-						"nothing is paired yet, and the invitation stays good until it expires: the other organisation has to make its federation listeners reachable from this node; then accept it again")
+						"ask the other organisation to make its federation listeners reachable from this node, then retry; the "+
+							"invitation stays valid until it expires")
 				}
 				if err != nil {
 					return err
 				}
 				if fingerprint == "" {
-					a.Say("the fingerprint is not verified yet: compare %s with the other organisation's own; if it differs: agentos peering revoke %s --yes-really", p.Fingerprints.Theirs, p.ID)
+					a.Say("the fingerprint is not verified yet: confirm %s with the other organisation; if it differs: agentos "+
+						"peerings delete %s --yes-really", p.Fingerprints.Theirs, p.ID)
 				}
-				a.Say("next, share an agent: agentos offers add AGENT --to %s/TENANT; agentos offers list shows what it shares", cli.Escape(p.Organization))
+				a.Say("next, share an agent: agentos offers put AGENT --to %s/TENANT; agentos offers list shows the peer's offers",
+					cli.Escape(p.Organization))
 				return showPeering(cmd.Context(), a, c, p)
 			})
 		},
@@ -200,13 +206,13 @@ cluster invites it in turn, through the introducer.`,
 // readInvitation reads the text of an invitation from the argument or the file.
 func readInvitation(a *cli.App, cmd *cobra.Command, file string, args []string) (string, error) {
 	if (len(args) == 1) == (file != "") {
-		return "", cli.UsageError("%s needs an invitation: as an argument, or by --token-file", cmd.CommandPath())
+		return "", cli.UsageError("%s requires an invitation, as an argument or with --token-file", cmd.CommandPath())
 	}
 	var text string
 	if len(args) == 1 {
 		info, err := os.Stat(args[0])
 		if err == nil && info.Mode().IsRegular() && args[0] != "-" {
-			return "", cli.UsageError("%s is a file, not an invitation; give it with --token-file", cli.ShellQuote(args[0]))
+			return "", cli.UsageError("%s is a file, not an invitation; pass it with --token-file", cli.ShellQuote(args[0]))
 		}
 		if text, err = a.ReadText(args[0]); err != nil {
 			return "", err
@@ -236,22 +242,22 @@ func peeringRows(t *cli.Table, p *client.Peering, offers []client.Offer) {
 	}
 	t.Row("their fingerprint", p.Fingerprints.Theirs)
 	t.Row("our fingerprint", p.Fingerprints.Ours)
-	t.Row("their listeners", p.Addresses)
-	t.Row("made", p.CreatedAt)
+	t.Row("their addresses", p.Addresses)
+	t.Row("created", p.CreatedAt)
 	introductionRows(t, p)
 	if p.InvitationExpiresAt != nil {
 		t.Row("invitation expires", p.InvitationExpiresAt)
 	}
 	if p.State == "revoked" {
-		t.Row("they may", "nothing: the peering is revoked")
-		t.Row("we may", "nothing")
+		t.Row("their access", "none: the peering is revoked")
+		t.Row("our access", "none")
 		return
 	}
-	grantRows(t, "they may", "their %[1]s acts as our %[2]s: ", p.Exports, func(g *client.Grant) string {
+	grantRows(t, "their access", "their %[1]s acts as our %[2]s: ", p.Exports, func(g *client.Grant) string {
 		return exportExposure(g, offers)
 	})
 	budgetRows(t, p.Budgets)
-	grantRows(t, "we may", "our %[2]s acts as their %[1]s: ", p.Imports, importExposure)
+	grantRows(t, "our access", "our %[2]s acts as their %[1]s: ", p.Imports, importExposure)
 }
 
 // peeringState returns the state of a peering: "expired" if its invitation can't be accepted any more, and
@@ -270,11 +276,11 @@ func peeringState(p *client.Peering) string {
 // one that acts.
 func grantRows(t *cli.Table, who, as string, grants []client.Grant, exposure func(*client.Grant) string) {
 	if len(grants) == 0 {
-		t.Row(who, "nothing")
+		t.Row(who, "none")
 	}
 	for i := range grants {
 		t.Row(who, fmt.Sprintf(as, grants[i].TenantID, grants[i].LocalTenantID)+grantTerms(&grants[i]))
-		t.Row(strings.Replace(who, "may", "see", 1), exposure(&grants[i]))
+		t.Row(strings.Replace(who, "access", "visibility", 1), exposure(&grants[i]))
 	}
 }
 
@@ -309,10 +315,11 @@ again.
 
 Both sides first sign a closing statement of their runs, which takes up to 10 s. That needs an active peering and a partner
 that responds; otherwise the sums stay provisional. Let open runs end first: their lines can't be signed afterwards.`,
-		Example: "  agentos peering revoke globex --yes-really",
+		Example: "  agentos peerings delete globex --yes-really",
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			if !sure {
-				return cli.UsageError("revoking %s can't be undone; add --yes-really if you mean it, or suspend it instead", args[0])
+				return cli.UsageError("deleting the peering %s can't be undone; add --yes-really to confirm, or suspend it instead",
+					args[0])
 			}
 			return nil
 		},
@@ -343,7 +350,7 @@ func printPath(a *cli.App, err error) (remedy string) {
 	if raw, err := json.Marshal(f.Details["steps"]); err != nil || json.Unmarshal(raw, &steps) != nil || len(steps) == 0 {
 		return ""
 	}
-	a.Say("the path from the node to the inviter:")
+	a.Say("connection check from this node to the inviter:")
 	for _, s := range steps {
 		fmt.Fprintf(a.Err, "  %-10s  %-6s  %s\n", cli.Escape(s.Step), cli.Escape(s.Status), cli.Escape(s.Address))
 		remedy = cmp.Or(cli.Escape(s.Remedy), remedy)

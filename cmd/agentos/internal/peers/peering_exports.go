@@ -50,10 +50,10 @@ different settings at once, use --file with {"exports": [grant, …]}.
 
 Without --add or --remove, the command replaces all existing grants and lists them. It refuses a replacement that would
 widen a grant with offers. With --add, an existing grant changes only in the settings that you name.`,
-		Example: "  agentos peering exports globex --add --tenant tnt_demo\n" +
-			"  agentos peering exports globex --add --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
-			"  agentos peering exports globex --add --tenant tnt_sales=tnt_partner --budget 500/month\n" +
-			"  agentos peering exports globex --none",
+		Example: "  agentos peerings exports globex --add --tenant tnt_demo\n" +
+			"  agentos peerings exports globex --add --tenant tnt_sales=tnt_partner --agents agt_quote_v1 --max-runs 5 --max-class internal\n" +
+			"  agentos peerings exports globex --add --tenant tnt_sales=tnt_partner --budget 500/month\n" +
+			"  agentos peerings exports globex --none",
 		Args: cli.ExactArgs(1, "one organisation or peering id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			grants, err := readGrants(a, cmd, &f)
@@ -92,19 +92,19 @@ func readGrants(a *cli.App, cmd *cobra.Command, f *grantFlags) ([]client.Grant, 
 		}
 	}
 	if ways != 1 {
-		return nil, cli.UsageError("%s needs one of --tenant, --file, --remove and --none", cmd.CommandPath())
+		return nil, cli.UsageError("%s requires exactly one of --tenant, --file, --remove or --none", cmd.CommandPath())
 	}
 	if f.add && f.none {
-		return nil, cli.UsageError("--add goes with --tenant or --file")
+		return nil, cli.UsageError("--add requires --tenant or --file")
 	}
 	flags := cmd.Flags()
 	if len(f.addScopes) > 0 && len(f.tenants) == 0 {
-		return nil, cli.UsageError("--add-scope goes with --tenant")
+		return nil, cli.UsageError("--add-scope requires --tenant")
 	}
 	if len(f.tenants) == 0 || len(f.addScopes) > 0 {
 		for _, name := range grantSettings {
 			if flags.Changed(name) {
-				return nil, cli.UsageError("--%s goes with --tenant, and not with --add-scope", name)
+				return nil, cli.UsageError("--%s requires --tenant and can't be used with --add-scope", name)
 			}
 		}
 	}
@@ -119,12 +119,12 @@ func readGrants(a *cli.App, cmd *cobra.Command, f *grantFlags) ([]client.Grant, 
 			return nil, err
 		}
 		if body.Exports == nil {
-			return nil, cli.UsageError("%s has no exports; --none grants nothing", f.file)
+			return nil, cli.UsageError("%s must contain exports; to remove all grants, use --none", f.file)
 		}
 		return body.Exports, nil
 	}
 	if f.maxRuns < 0 {
-		return nil, cli.UsageError("--max-runs has to be 0 or more")
+		return nil, cli.UsageError("--max-runs must not be negative")
 	}
 	grants := make([]client.Grant, len(f.tenants))
 	for i, pair := range f.tenants {
@@ -133,7 +133,7 @@ func readGrants(a *cli.App, cmd *cobra.Command, f *grantFlags) ([]client.Grant, 
 			ours = theirs
 		}
 		if theirs == "" || ours == "" {
-			return nil, cli.UsageError("--tenant is %q, which is not THEIRS=OURS", pair)
+			return nil, cli.UsageError("invalid --tenant %q: must be THEIRS=OURS", pair)
 		}
 		g := client.Grant{TenantID: theirs, LocalTenantID: ours, Scopes: f.scopes, MaxDataClassification: f.maxClass, Journal: f.journal}
 		if flags.Changed("agents") {
@@ -167,8 +167,8 @@ func warnOfSharedMemory(ctx context.Context, a *cli.App, c *cli.Conn, p *client.
 	}
 	for _, g := range p.Exports {
 		if sharing := users[g.LocalTenantID]; usesMemory(&g) && len(sharing) > 1 {
-			a.Say("warning: %s share the memory of %s: each can read what the others store. "+
-				"Give its agents \"memory_owner: partner\", or leave memory:read and memory:write out of --scopes",
+			a.Say("warning: %s share the memory of %s and can read each other's data. Set \"memory_owner: partner\" on the "+
+				"tenant's agents, or omit memory:read and memory:write from --scopes",
 				cli.Escape(strings.Join(sharing, ", ")), cli.Escape(g.LocalTenantID))
 			delete(users, g.LocalTenantID)
 		}
@@ -204,7 +204,7 @@ func (f *budgetFlags) apply(g *client.Grant) error {
 	if f.maxRunCost != "" {
 		amount, ok := cli.ParseDollars(f.maxRunCost)
 		if !ok {
-			return cli.UsageError("--max-run-cost is %q, which is not an amount in USD such as 0.50"+cli.DollarsHint, f.maxRunCost)
+			return cli.UsageError("invalid --max-run-cost %q: must be an amount in USD such as 0.50"+cli.DollarsHint, f.maxRunCost)
 		}
 		g.Quotas.MaxRunCostUSD = &amount
 	}
@@ -216,7 +216,7 @@ func parseBudget(text string) (*client.GrantBudget, error) {
 	number, window, _ := strings.Cut(text, "/")
 	amount, ok := cli.ParseDollars(number)
 	if !ok || window != "minute" && window != "hour" && window != "day" && window != "month" {
-		return nil, cli.UsageError("--budget is %q, which is not USD per minute, hour, day or month, such as 500/month"+cli.DollarsHint, text)
+		return nil, cli.UsageError("invalid --budget %q: must be an amount in USD per minute, hour, day or month, such as 500/month"+cli.DollarsHint, text)
 	}
 	return &client.GrantBudget{MaxCostUSD: amount, Window: window}, nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// grantChange is what one "peering exports" does to the grants of a peering.
+// grantChange is what one "peerings exports" does to the grants of a peering.
 type grantChange struct {
 	grants []client.Grant
 	// keep says that grants of other tenants stay, except those of the tenants in remove.
@@ -48,7 +48,7 @@ func (ch grantChange) apply(before []client.Grant) ([]client.Grant, error) {
 	}
 	for _, tenant := range ch.remove {
 		if grantOf(before, tenant) < 0 {
-			return nil, fault.New(fault.NotFound, "There is no grant for their tenant %q.", tenant)
+			return nil, fault.New(fault.NotFound, "There is no grant for the peer's tenant %q.", tenant)
 		}
 	}
 	kept := slices.DeleteFunc(slices.Clone(before), func(g client.Grant) bool {
@@ -126,9 +126,10 @@ func (ch grantChange) refuseWidening(ctx context.Context, c *cli.Conn, p *client
 		if !slices.ContainsFunc(offers, func(o client.Offer) bool { return offeredUnder(&o, &p.Exports[i]) }) {
 			continue
 		}
-		return cli.Fail(cli.ExitConflict, fmt.Errorf("the grant for %s has offers, and replacing it would add %s; nothing is changed",
+		return cli.Fail(cli.ExitConflict, fmt.Errorf("the grant for %s was not replaced: it is used by offers, and the new "+
+			"grant would add access to %s",
 			cli.Escape(g.TenantID), cli.Escape(gains)),
-			"change only the settings that you name: "+ch.addCommand(p, n))
+			"to change only the specified settings: "+ch.addCommand(p, n))
 	}
 	return nil
 }
@@ -136,7 +137,7 @@ func (ch grantChange) refuseWidening(ctx context.Context, c *cli.Conn, p *client
 // addCommand returns the command that merges the change's grants into the existing ones. For a file, it
 // returns the beginning of that for the nth grant.
 func (ch grantChange) addCommand(p *client.Peering, n int) string {
-	text := "agentos peering exports " + cli.ShellQuote(cmp.Or(p.Organization, p.ID)) + " --add"
+	text := "agentos peerings exports " + cli.ShellQuote(cmp.Or(p.Organization, p.ID)) + " --add"
 	if len(ch.tenants) == 0 {
 		return text + " --tenant " + cli.ShellQuote(ch.grants[n].TenantID) + " SETTINGS"
 	}
@@ -179,7 +180,7 @@ func (ch grantChange) addScopes(before []client.Grant) ([]client.Grant, error) {
 	for _, g := range ch.grants {
 		i := grantOf(after, g.TenantID)
 		if i < 0 {
-			return nil, fault.New(fault.NotFound, "There is no grant for their tenant %q.", g.TenantID)
+			return nil, fault.New(fault.NotFound, "There is no grant for the peer's tenant %q.", g.TenantID)
 		}
 		added := slices.DeleteFunc(slices.Clone(ch.scopes), func(s string) bool { return slices.Contains(after[i].Scopes, s) })
 		after[i].Scopes = slices.Concat(after[i].Scopes, added)
@@ -233,7 +234,7 @@ func sayLostGrants(a *cli.App, before, after []client.Grant, ch grantChange) {
 		a.Say("%s the grant %s=%s for %s", verb, cli.Escape(g.TenantID), cli.Escape(g.LocalTenantID), cli.Escape(grantedAgents(&g)+now))
 	}
 	if removed && !ch.keep && len(ch.grants) > 0 {
-		a.Say("hint: with --add, the grants of other tenants stay")
+		a.Say("hint: use --add to keep the grants of other tenants")
 	}
 }
 
@@ -247,7 +248,7 @@ func grantedAgents(g *client.Grant) string {
 // journalExposure says what the caller of a grant sees of the host's work.
 func journalExposure(g *client.Grant) string {
 	if cmp.Or(g.Journal, "full") == "full" {
-		return "everything that the runs do: tool calls and results, intermediate answers, models and costs (journal full)"
+		return "tool calls and results, intermediate answers, models and costs (journal full)"
 	}
 	return "only results, questions and token counts (journal withheld)"
 }
@@ -265,7 +266,7 @@ func exportExposure(g *client.Grant, offers []client.Offer) string {
 	}
 	text := "of " + strings.Join(withheld, ", ") + ": " + journalExposure(&client.Grant{Journal: "withheld"})
 	if g.Agents == nil || len(g.Agents) > len(withheld) {
-		text += "; of the other agents: " + journalExposure(g)
+		text += "; for other agents: " + journalExposure(g)
 	}
 	return text
 }

@@ -23,8 +23,8 @@ func peeringIntroduceCommand(a *cli.App) *cobra.Command {
 		Long: `With --me, the partner gets this organisation's card and may pass it on to its own partners, who can
 then request a peering. The card has your names, fingerprint and addresses, and the titles of offers that were added
 with --listed. With --others, the partner gets the cards of your other partners, if they have allowed it with --me.`,
-		Example: "  agentos peering introduce acme --me\n  agentos peering introduce globex --others\n" +
-			"  agentos peering introduce acme --me --withdraw",
+		Example: "  agentos peerings introduce acme --me\n  agentos peerings introduce globex --others\n" +
+			"  agentos peerings introduce acme --me --withdraw",
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("me") {
 				change.Me = new(me && !withdraw)
@@ -33,7 +33,7 @@ with --listed. With --others, the partner gets the cards of your other partners,
 				change.Others = new(others && !withdraw)
 			}
 			if change.Me == nil && change.Others == nil {
-				return cli.UsageError("%s needs --me, --others or both", cmd.CommandPath())
+				return cli.UsageError("%s requires --me, --others or both", cmd.CommandPath())
 			}
 			return nil
 		},
@@ -54,16 +54,17 @@ func peeringRequestCommand(a *cli.App) *cobra.Command {
 		Short: "Request a peering from an introduced organisation",
 		Long: `Request a peering from an organisation that "peers list" shows as seen. The partner that introduces it
 delivers an invitation that only the owner of the card can use. That partner could have invented the card, so get the
-fingerprint from the organisation itself, and tell it yours: it needs that to accept. "peering revoke" withdraws the
+fingerprint from the organisation itself, and tell it yours: it needs that to accept. "peerings delete" withdraws the
 request.`,
-		Example: "  agentos peering request initech --via acme --expect-fingerprint 3f9a…",
+		Example: "  agentos peerings request initech --via acme --expect-fingerprint 3f9a…",
 		Args:    cli.ExactArgs(1, "one organisation"),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if r.Via == "" {
-				return cli.UsageError("%s needs --via, the partner that introduces it; agentos peers list shows who does", cmd.CommandPath())
+				return cli.UsageError("%s requires --via with the introducing partner; agentos peers list shows the introducers",
+					cmd.CommandPath())
 			}
 			if ttl < time.Second || ttl > 7*24*time.Hour {
-				return cli.UsageError("--ttl is %v, which is not between 1s and 168h", ttl)
+				return cli.UsageError("invalid --ttl %v: must be between 1s and 168h", ttl)
 			}
 			return nil
 		},
@@ -74,11 +75,11 @@ request.`,
 				return hintAtIntroduction(err)
 			}
 			if i := p.Introduction; i != nil && !i.Verified {
-				a.Say("the fingerprint is not verified yet: compare %s with %s's own; "+
-					"if it differs: agentos peering revoke %s --yes-really",
+				a.Say("the fingerprint is not verified yet: confirm %s directly with %s; if it differs: agentos peerings delete "+
+					"%s --yes-really",
 					cli.Escape(i.Fingerprint), cli.Escape(i.Organization), cli.ShellQuote(p.ID))
 			}
-			a.Say("tell %s your fingerprint, %s, but not through %s; it then finds the request in its list of peerings",
+			a.Say("send %s your fingerprint %s directly, not through %s; the request appears in their list of peerings",
 				cli.Escape(r.Organization), cli.Escape(p.Fingerprints.Ours), cli.Escape(r.Via))
 			return showPeering(cmd.Context(), a, c, p)
 		}),
@@ -90,18 +91,18 @@ request.`,
 	return cmd
 }
 
-// acceptRequest is "peering accept --request".
+// acceptRequest is "peerings accept --request".
 func acceptRequest(a *cli.App, cmd *cobra.Command, organization string, r client.RequestAcceptance) error {
 	if r.ExpectFingerprint == "" {
-		return cli.UsageError("--request needs --expect-fingerprint: ask %s itself for it, "+
-			"because the introducer could have invented the request", cli.Escape(organization))
+		return cli.UsageError("--request requires --expect-fingerprint; get the fingerprint directly from %s, because the "+
+			"introducer could have forged the request", cli.Escape(organization))
 	}
 	return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
 		p, err := c.AcceptPeeringRequest(cmd.Context(), organization, r)
 		if err != nil {
 			return hintAtIntroduction(err)
 		}
-		a.Say("next, share an agent: agentos offers add AGENT --to %s/TENANT; agentos offers list shows what it shares",
+		a.Say("next, share an agent: agentos offers put AGENT --to %s/TENANT; agentos offers list shows the peer's offers",
 			cli.Escape(p.Organization))
 		return showPeering(cmd.Context(), a, c, p)
 	})
@@ -113,9 +114,9 @@ func hintAtIntroduction(err error) error {
 	switch {
 	case !ok:
 	case f.Code == fault.Forbidden && f.Details["scope"] == nil:
-		return cli.Fail(cli.ExitForbidden, err, "nothing is paired; talk to the other organisation directly")
+		return cli.Fail(cli.ExitForbidden, err, "no peering was created; contact the other organisation directly")
 	case f.Details["service"] == "federation":
-		return cli.Fail(cli.ExitUnreachable, err, "agentos peers check finds the cause, with the introducer's name")
+		return cli.Fail(cli.ExitUnreachable, err, "to find the cause, run agentos peers check INTRODUCER")
 	}
 	return err
 }
@@ -127,7 +128,7 @@ func peeringDeclineCommand(a *cli.App) *cobra.Command {
 		Short: "Decline an organisation's request for a peering",
 		Long: `Decline an organisation's request for a peering. It isn't notified, and can't repeat the request
 until that has expired.`,
-		Example: "  agentos peering decline globex",
+		Example: "  agentos peerings decline globex",
 	}, cli.RolePlatformAdmin, "one organisation", "declined", func(c *client.Client, ctx context.Context, name string) error {
 		return c.DeclinePeeringRequest(ctx, name, via)
 	})
@@ -148,8 +149,8 @@ func printRequests(a *cli.App, requests []client.PeeringRequest) {
 	}
 	_ = t.Flush() // the table above has reported a broken output
 	name := cli.ShellQuote(requests[0].Organization)
-	a.Say("ask %[1]s itself for its fingerprint, then: agentos peering accept --request %[1]s --expect-fingerprint FINGERPRINT; "+
-		"or: agentos peering decline %[1]s", name)
+	a.Say("get the fingerprint directly from %[1]s, then: agentos peerings accept --request %[1]s --expect-fingerprint "+
+		"FINGERPRINT; or: agentos peerings decline %[1]s", name)
 }
 
 // peeringPartner returns the other organisation of a peering, or the one that its invitation is bound to.
@@ -165,14 +166,14 @@ func introductionRows(t *cli.Table, p *client.Peering) {
 	if i := p.Introduction; i != nil {
 		t.Row("introduced by", i.Via)
 		if p.Fingerprints.Theirs == "" {
-			t.Row("only for fingerprint", i.Fingerprint)
+			t.Row("expected fingerprint", i.Fingerprint)
 		}
 	}
 	if p.Introduce.Me && p.State != "revoked" {
-		t.Row("introductions", "they may tell their partners of us")
+		t.Row("introductions", "they may introduce us to their partners")
 	}
 	if p.Introduce.Others && p.State != "revoked" {
-		t.Row("introductions", "we tell them of our other partners")
+		t.Row("introductions", "we introduce our other partners to them")
 	}
 }
 

@@ -45,7 +45,7 @@ func statementItems(
 	return all, nil
 }
 
-// itemizedStatements is the output of "peering statement --lines --output json".
+// itemizedStatements is the output of "peerings statement --lines --output json".
 type itemizedStatements struct {
 	*client.Statements
 	Lines []receipt.Item `json:"lines"`
@@ -76,13 +76,13 @@ func peeringAdjustCommand(a *cli.App) *cobra.Command {
 		Long: `Propose the amount that you and the partner have agreed on for a disputed run; it may be 0. Once the
 partner proposes the same amount, both sides sign an adjustment line, which replaces the disputed line and is final.
 Until then you can propose another amount. A proposal expires after 30 days.`,
-		Example: "  agentos peering adjust globex run_01M88EWXW9Q029AP8RK462PMSR --amount 0.10 --month 2026-12",
+		Example: "  agentos peerings adjust globex run_01M88EWXW9Q029AP8RK462PMSR --amount 0.10 --month 2026-12",
 		Args:    cli.ExactArgs(2, "one organisation or peering id, and one run id"),
 		PreRunE: cli.RequireFlags("amount"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			amount, err := negotiation.ParseAmount(dollars)
 			if err != nil {
-				return cli.UsageError("--amount is %q: %w", dollars, err)
+				return cli.UsageError("invalid --amount %q: %w", dollars, err)
 			}
 			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
 				return adjust(cmd.Context(), a, c, statementOptions{peering: args[0], month: month}, args[1], amount)
@@ -111,15 +111,15 @@ func adjust(ctx context.Context, a *cli.App, c *cli.Conn, o statementOptions, ru
 		if _, err := c.ProposeAdjustment(ctx, o.peering, i.Ledger, proposal); err != nil {
 			return err
 		}
-		a.Say("both sides sign it within minutes after the partner has named the same amount")
+		a.Say("both sides sign the adjustment a few minutes after the partner proposes the same amount")
 		return a.PrintResponse(c, func(t *cli.Table) {
 			t.Row("run", i.RunID)
 			t.Row("disputed", fmt.Sprintf("%v (%s)", i.Amount, i.Dispute))
 			t.Row("proposed", amount)
 		})
 	}
-	err = fmt.Errorf("the statements for %s have no disputed line of %s", cli.Escape(found.Month), cli.Escape(runID))
-	return cli.Fail(cli.ExitNotFound, err, "--month chooses another month")
+	err = fmt.Errorf("the statements for %s have no disputed entry for run %s", cli.Escape(found.Month), cli.Escape(runID))
+	return cli.Fail(cli.ExitNotFound, err, "select another month with --month")
 }
 
 // reportClosing says how far the last two months with a partner are signed, after a revocation.

@@ -18,10 +18,10 @@ func peeringAddressesCommand(a *cli.App) *cobra.Command {
 		Long: `Set the addresses of the other organisation's federation listeners: those of its nodes, one of a load
 balancer in front of them, or the URL of its ingress. Use it when the organisation has moved and can't report that
 itself. The nodes at these addresses must still present a certificate of that organisation.`,
-		Example: "  agentos peering addresses globex federation.globex.example:8421",
+		Example: "  agentos peerings addresses globex federation.globex.example:8421",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return cli.UsageError("%s needs an organisation or a peering id, and at least one HOST:PORT or URL", cmd.CommandPath())
+				return cli.UsageError("%s requires an organisation or a peering id, and at least one HOST:PORT or URL", cmd.CommandPath())
 			}
 			addresses = args[1:]
 			return nil
@@ -41,10 +41,10 @@ func peeringTrustCommand(a *cli.App) *cobra.Command {
 first). An organisation that rotates its CA notifies its peers automatically. Use this if its key has leaked and you
 can't wait, or if its cluster was restored from a backup with an earlier CA. Request the file trust/ca.crt from a data
 directory there, and compare the fingerprint over another channel. Grants and runs stay.`,
-		Example: "  agentos peering trust globex --ca globex-ca.crt --expect-fingerprint 3f9a…",
+		Example: "  agentos peerings trust globex --ca globex-ca.crt --expect-fingerprint 3f9a…",
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if file == "" {
-				return cli.UsageError("%s needs the certificates: --ca FILE", cmd.CommandPath())
+				return cli.UsageError("%s requires --ca FILE with the CA certificates", cmd.CommandPath())
 			}
 			if raw, err = a.ReadRequestFile(file); err != nil {
 				return err
@@ -54,7 +54,8 @@ directory there, and compare the fingerprint over another channel. Grants and ru
 				return err
 			}
 			if shown := trust.Fingerprint(authorities[0]); fingerprint != "" && trust.PlainFingerprint(fingerprint) != shown {
-				return cli.UsageError("the first certificate in %s has the fingerprint %s, which is not the expected one: nothing has changed", file, shown)
+				return cli.UsageError("the first certificate in %s has fingerprint %s, which doesn't match the expected "+
+					"fingerprint; nothing was changed", file, shown)
 			}
 			return nil
 		},
@@ -64,7 +65,8 @@ directory there, and compare the fingerprint over another channel. Grants and ru
 	return peeringCall(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.Peering, error) {
 		p, err := c.PutPeeringCA(ctx, name, string(raw))
 		if err == nil && fingerprint == "" {
-			a.Say("compare %s with the fingerprint that the other organisation tells you; until then, stop the traffic: agentos peering suspend %s", p.Fingerprints.Theirs, p.ID)
+			a.Say("confirm fingerprint %s with the other organisation; to stop traffic until then: agentos peerings suspend %s",
+				p.Fingerprints.Theirs, p.ID)
 		}
 		return p, err
 	})
@@ -84,7 +86,7 @@ can't connect yet, for example while the peering is suspended. A wrong id then l
 
 With the peering's current cluster id, the command only replaces a stopped ledger with a new one. Both sides must run
 it.`,
-		Example: "  agentos peering reattach globex --cluster clu_01M88ES9KKSZH2BFJ05704HH47",
+		Example: "  agentos peerings reattach globex --cluster clu_01M88ES9KKSZH2BFJ05704HH47",
 
 		PreRunE: cli.RequireFlags("cluster"),
 	}
@@ -93,7 +95,7 @@ it.`,
 	return peeringCall(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.Peering, error) {
 		p, err := c.ReattachPeering(ctx, name, r)
 		if err == nil {
-			a.Say("next, test it: agentos peers check %s", cli.Escape(p.Organization))
+			a.Say("next, test the connection: agentos peers check %s", cli.Escape(p.Organization))
 		}
 		return p, err
 	})

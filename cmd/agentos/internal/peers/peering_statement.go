@@ -33,8 +33,8 @@ same bytes. An organisation's name also covers earlier peerings with it.
 receipts list" also has the others.
 
 --export writes the statements with all their signed pages, which "agentos receipts verify DIR" checks without a node.`,
-		Example: "  agentos peering statement globex\n  agentos peering statement globex --month 2026-12 --csv globex.csv --export globex-2026-12" +
-			"\n  agentos peering statement --all --month 2026-12 --lines --csv runs.csv",
+		Example: "  agentos peerings statement globex\n  agentos peerings statement globex --month 2026-12 --csv globex.csv --export globex-2026-12" +
+			"\n  agentos peerings statement --all --month 2026-12 --lines --csv runs.csv",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if all {
 				return cli.NoArgs(cmd, args)
@@ -44,16 +44,16 @@ receipts list" also has the others.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			month, dir := o.month, o.dir
 			if all && dir != "" {
-				return cli.UsageError("an export is for one partner; name it instead of --all")
+				return cli.UsageError("an export can't be combined with --all; specify one partner")
 			}
 			if cmd.Flags().Changed("month") && !receipt.Month(month).Valid() {
-				return cli.UsageError("--month is %q, and has to be a year and a month, such as 2026-12", month)
+				return cli.UsageError("invalid --month %q: must be a year and a month, such as 2026-12", month)
 			}
 			if _, err := os.Lstat(dir); dir != "" && err == nil {
-				return cli.UsageError("%s exists already; choose a new directory", dir)
+				return cli.UsageError("%s already exists; choose a new directory", dir)
 			}
 			if info, err := os.Stat(csv); err == nil && info.IsDir() {
-				return cli.UsageError("--csv names a file, and %s is a directory; add the name of the file", csv)
+				return cli.UsageError("--csv must be a file, but %s is a directory", csv)
 			}
 			file, err := cli.OpenOut(csv)
 			if err != nil {
@@ -74,7 +74,7 @@ receipts list" also has the others.
 	return cmd
 }
 
-// statementOptions are the arguments of "peering statement". peering is "" for all partners.
+// statementOptions are the arguments of "peerings statement". peering is "" for all partners.
 type statementOptions struct {
 	peering, month, dir string
 	csv                 *cli.OutFile
@@ -115,15 +115,15 @@ func showStatement(ctx context.Context, a *cli.App, c *cli.Conn, o statementOpti
 			a.Say("warning: %s", cli.Escape(problem))
 		}
 		for _, p := range s.Proposals {
-			a.Say("the adjustment of %s to %v waits for the partner to name the same amount",
+			a.Say("the adjustment of %s to %v is pending until the partner proposes the same amount",
 				cli.Escape(p.RunID), receipt.Nanos(p.AmountNUSD))
 		}
 	}
 	if len(standings) == 0 {
 		nothing := fmt.Errorf("no runs with %s are recorded for %s", cli.Escape(cmp.Or(o.peering, "partners")), cli.Escape(found.Month))
 		if o.dir != "" {
-			nothing = fmt.Errorf("%w, so there is nothing signed to export, and no file is written", nothing)
-			return cli.Fail(cli.ExitNotFound, nothing, "--month chooses another month")
+			nothing = fmt.Errorf("%w; nothing was exported", nothing)
+			return cli.Fail(cli.ExitNotFound, nothing, "select another month with --month")
 		}
 		a.Say("%v", nothing)
 	}
@@ -219,7 +219,7 @@ func printLedgers(a *cli.App, standings []receipt.Standing, former map[string]bo
 		t := a.NewTable()
 		statementRows(t, s)
 		if former[s.Ledger] {
-			t.Row("ledger", "former: from before a restore, or of a revoked peering")
+			t.Row("ledger", "previous (from before a restore, or from a revoked peering)")
 		}
 		if err := t.Flush(); err != nil {
 			return err
@@ -258,7 +258,7 @@ func rowTokens(r receipt.Row) string {
 func rowPrice(r receipt.Row) string {
 	switch {
 	case r.AgentID == "":
-		return "all further groups"
+		return "all other groups"
 	case r.Basis == receipt.BasisWithoutFee:
 		return r.Terms.Price() + " (no fee was due)"
 	case r.Basis != "":
@@ -272,10 +272,10 @@ func statementRows(t *cli.Table, s receipt.Standing) {
 	origin, executor := s.Origin.Organization, s.Executor.Organization
 	t.Row("statement", fmt.Sprintf("%s, %s (%s)", s.Month, direction(s), s.Ledger))
 	t.Row("state", string(s.State)+": "+map[receipt.State]string{
-		receipt.Provisional: "the sums can still change; signatures cover only the runs so far",
-		receipt.Unsettled:   "only " + executor + " has signed the sums",
-		receipt.Agreed:      "both have signed the sums",
-		receipt.Disputed:    origin + " has signed that these are not its sums",
+		receipt.Provisional: "the totals can still change; signatures cover only the runs so far",
+		receipt.Unsettled:   "only " + executor + " has signed the totals",
+		receipt.Agreed:      "both sides have signed the totals",
+		receipt.Disputed:    origin + " has signed a dispute of the totals",
 	}[s.State])
 	t.Row("sha256", s.Hash())
 	totalRows(t, s)
@@ -358,7 +358,7 @@ func eachPage(
 			return err
 		}
 		if len(some.Pages) == 0 {
-			return fmt.Errorf("the node doesn't have page %d of the ledger %s; try again", number, s.Ledger)
+			return fmt.Errorf("page %d of ledger %s not found on the node; retry later", number, s.Ledger)
 		}
 		for _, raw := range some.Pages[:min(int64(len(some.Pages)), s.End()-number+1)] {
 			if err := visit(number, raw, some.Signers); err != nil {

@@ -28,7 +28,7 @@ func peersCommand(a *cli.App) *cobra.Command {
 node knows; ping and check contact the peer, and show asks it for the titles of its offers.
 
 A peer is named ORG/NODE, ORG for that organisation's most available node, or NODE if no other organisation has a node of that name.`,
-			Example: "  agentos peers list\n  agentos peers show globex\n  agentos peers compare globex/agentos-0 initech/agentos-0",
+			Example: "  agentos peers list\n  agentos peers get globex\n  agentos peers compare globex/agentos-0 initech/agentos-0",
 		},
 		peersListCommand(a), peersShowCommand(a), peersCompareCommand(a), peersPingCommand(a), peersCheckCommand(a),
 	)
@@ -38,7 +38,7 @@ func peersListCommand(a *cli.App) *cobra.Command {
 	away := []client.AwayPeer{}
 	list := cli.Listing[client.KnownPeer]{
 		Role: cli.RoleUser, Plural: "peers", From: (*client.Client).Peers, Members: map[string]any{"unreachable": &away},
-		Heads: []string{"stack", "organisation", "region", "source", "state", "reachable", "usable", "free", "last seen", "address", "capabilities"},
+		Heads: []string{"node", "organisation", "region", "source", "state", "reachable", "usable", "free", "last seen", "address", "capabilities"},
 		Row: func(t *cli.Table, k client.KnownPeer) {
 			t.Row(k.StackID, k.Organization, k.Region, k.Source, k.State, k.Reachable, usable(&k), k.FreeSlots, cli.PeerAge(&k), k.Address, abilities(&k))
 		},
@@ -59,7 +59,7 @@ func peersListCommand(a *cli.App) *cobra.Command {
 		Use: "list", Short: "List known nodes, and addresses that don't respond",
 		Long: `List the known nodes: those of this cluster and of paired organisations, with their states and
 capabilities. Runs can go to a node that is usable. Organisations that a partner introduces come last, in the state
-seen; "peering request" asks one of them for a peering. Addresses that don't respond are named below.`,
+seen; "peerings request" asks one of them for a peering. Addresses that don't respond are named below.`,
 		Example: "  agentos peers list\n  agentos peers list --output json",
 	})
 }
@@ -70,7 +70,7 @@ func peersShowCommand(a *cli.App) *cobra.Command {
 		Short: "Show a peer's capabilities and offers, the agreement with it, and what is missing",
 		Long: `Show the capabilities that a peer reports, what was negotiated with it, how old that is, and why each missing capability is
 missing. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
-		Example: "  agentos peers show globex\n  agentos peers show globex/stk_globex_node_01 --output json",
+		Example: "  agentos peers get globex\n  agentos peers get globex/stk_globex_node_01 --output json",
 		Args:    cli.ExactArgs(1, "one peer"),
 		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
 			p, err := getPeer(cmd.Context(), a, c, args[0])
@@ -101,7 +101,7 @@ func showMissing(a *cli.App, p *client.KnownPeer) error {
 		return nil
 	}
 	fmt.Fprintln(a.Out)
-	t := a.NewTable("missing", "why")
+	t := a.NewTable("missing", "reason")
 	for _, m := range p.Agreement.Missing {
 		t.Row(m.Name, m.Reason)
 	}
@@ -126,7 +126,7 @@ peer doesn't respond, the error contains its address and the reason.`,
 				if a.Output == "json" {
 					return a.PrintJSON(c.Body())
 				}
-				text := fmt.Sprintf("%s of %s answered at %s in %.2f ms (ready: %s, free slots: %d)",
+				text := fmt.Sprintf("%s of %s responded at %s in %.2f ms (ready: %s, free slots: %d)",
 					cli.Escape(pong.StackID), cli.Escape(pong.Organization), cli.Escape(carrier.Describe(pong.Address)), pong.TookMS, cli.YesNo(pong.Ready, ""), pong.FreeSlots)
 				if columns := cli.TerminalWidth(a.Out); columns > 0 {
 					text = strings.Join(cli.Wrap(text, columns), "\n")
@@ -150,9 +150,9 @@ func notInForce(ctx context.Context, c *cli.Conn, stackID string, err error) err
 	hint := ""
 	switch p.State {
 	case "suspended":
-		hint = "agentos peering resume " + p.PeeringID
+		hint = "agentos peerings resume " + p.PeeringID
 	case "revoked":
-		hint = "to pair again, both organisations revoke the old peering; then agentos peering invite"
+		hint = "to pair again, both organisations must delete the old peering; then run agentos peerings create"
 	default:
 		return err
 	}
@@ -163,13 +163,13 @@ func notInForce(ctx context.Context, c *cli.Conn, stackID string, err error) err
 func getPeer(ctx context.Context, a *cli.App, c *cli.Conn, name string) (*client.KnownPeer, error) {
 	p, err := c.GetPeer(ctx, name)
 	if err == nil && len(p.Namesakes) > 0 {
-		a.Say("warning: the name %s is ambiguous: this is %s, of this cluster; for another, use %s",
+		a.Say("warning: the name %s is ambiguous; using %s in this cluster; other matches: %s",
 			cli.Escape(name), cli.Escape(p.FullName()), cli.Escape(fault.Enumerate(p.Namesakes)))
 	}
 	return p, err
 }
 
-// titlesPatience limits how long "peers show" waits for the titles of offers.
+// titlesPatience limits how long "peers get" waits for the titles of offers.
 const titlesPatience = 3 * time.Second
 
 // showOffers prints the offers that a peer has reported. Reports have no titles, so it asks the

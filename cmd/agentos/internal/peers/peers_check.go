@@ -63,7 +63,7 @@ func checkPeer(ctx context.Context, c *cli.Conn, name string, o client.CheckOpti
 		return nil, cli.UsageError("%s is a member of this cluster; to check a peer of that name, use %s",
 			cli.Escape(name), cli.Escape(fault.Enumerate(p.Namesakes)))
 	case p.PeeringID == "":
-		return nil, cli.UsageError("%s is of this cluster; 'agentos cluster status' checks that", cli.Escape(name))
+		return nil, cli.UsageError("%s belongs to this cluster and is not a peer; use 'agentos cluster status'", cli.Escape(name))
 	}
 	o.StackID = p.StackID
 	return c.CheckPeering(ctx, p.PeeringID, o)

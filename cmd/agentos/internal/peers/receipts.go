@@ -27,7 +27,7 @@ func receiptsCommand(a *cli.App) *cobra.Command {
 		&cobra.Command{
 			Use: "receipts", Short: "Get and verify the signed receipts of runs between organisations",
 			Long: `Get and verify receipts. Both organisations sign what a run between them has cost, a few seconds after its end.
-"agentos peering statement" adds the receipts of a month up.`,
+"agentos peerings statement" adds the receipts of a month up.`,
 			Example: "  agentos receipts get run_01M88EWXW9Q029AP8RK462PMSR --out receipt.json\n  agentos receipts verify receipt.json",
 		},
 		receiptsGetCommand(a), receiptsVerifyCommand(a), receiptsListCommand(a),
@@ -45,7 +45,7 @@ holds no input or output, only their salted hashes, unless you add them with --c
 		Args:    cli.ExactArgs(1, "one run id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if q.Content && out == "" && a.Output != "json" {
-				return cli.UsageError("--content needs --out FILE or --output json")
+				return cli.UsageError("--content requires --out FILE or --output json")
 			}
 			file, err := cli.OpenOut(out)
 			if err != nil {
@@ -61,7 +61,7 @@ holds no input or output, only their salted hashes, unless you add them with --c
 					return err
 				}
 				if r.Summary.State == string(receipt.Unsettled) {
-					a.Say("the origin has not countersigned it yet; get it again later for both signatures")
+					a.Say("the origin has not countersigned the receipt yet; retry later to get both signatures")
 				}
 				return a.PrintResponse(c, func(t *cli.Table) { receiptRows(t, &r.Summary) })
 			})
@@ -114,10 +114,10 @@ func receiptsVerifyCommand(a *cli.App) *cobra.Command {
 	var expected []string
 	cmd := &cobra.Command{
 		Use: "verify FILE|DIR", Short: "Verify a receipt or an exported statement, without a node",
-		Long: `Verify a file of "receipts get --out" (- for standard input), or a directory of "peering statement --export". Nothing is sent
+		Long: `Verify a file of "receipts get --out" (- for standard input), or a directory of "peerings statement --export". Nothing is sent
 anywhere. The exit code is 1 if anything was changed, dropped, repeated or reordered.
 
-Anybody can sign with a CA of their own, so name both organisations' fingerprints with --expect; "agentos peering show"
+Anybody can sign with a CA of their own, so name both organisations' fingerprints with --expect; "agentos peerings get"
 has them. Each expected organisation must have signed, unless the sums are provisional. Exit code 0 means that the files
 are authentic. The printed state shows whether both sides agree.`,
 		Example: "  agentos receipts verify receipt.json --expect acme=5581… --expect globex=26e7…\n  agentos receipts verify globex-2026-12",
@@ -143,7 +143,7 @@ func parseExpect(flags []string) (receipt.Expect, error) {
 	for _, flag := range flags {
 		name, fingerprint, _ := strings.Cut(flag, "=")
 		if fingerprint = trust.PlainFingerprint(fingerprint); name == "" || !trust.ValidFingerprint(fingerprint) {
-			return nil, cli.UsageError("--expect is %q, and has to be ORG=FINGERPRINT, with all 64 hexadecimal digits", flag)
+			return nil, cli.UsageError("invalid --expect %q: must be ORG=FINGERPRINT, with all 64 hexadecimal digits", flag)
 		}
 		expect[name] = append(expect[name], fingerprint)
 	}
@@ -154,7 +154,7 @@ func notVerified(name string, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err
 	}
-	return cli.Fail(cli.ExitFailed, fmt.Errorf("%s is not verified: %s", cli.Escape(name), cli.Escape(err.Error())), "")
+	return cli.Fail(cli.ExitFailed, fmt.Errorf("failed to verify %s: %s", cli.Escape(name), cli.Escape(err.Error())), "")
 }
 
 func verifyReceipt(a *cli.App, name string, expect receipt.Expect) error {
@@ -165,9 +165,9 @@ func verifyReceipt(a *cli.App, name string, expect receipt.Expect) error {
 	r, err := receipt.DecodeReceipt(raw)
 	if err != nil {
 		if strings.EqualFold(filepath.Ext(name), ".csv") || bytes.Contains(textfile.Decode(raw), []byte("BilledCost")) {
-			err = errors.New("a CSV has no signatures; it is verified with the signed pages in its export's directory")
+			err = errors.New("a CSV file has no signatures; verify the whole export directory instead")
 		}
-		hint := "give a file of 'agentos receipts get --out', or the whole directory of 'agentos peering statement --export'"
+		hint := "specify a file from 'agentos receipts get --out', or a directory from 'agentos peerings statement --export'"
 		return cli.Fail(cli.ExitFailed, notVerified(name, err), hint)
 	}
 	authorities, err := r.Verify(expect)
@@ -236,7 +236,8 @@ func verifyExport(ctx context.Context, a *cli.App, dir string, expect receipt.Ex
 // printVerified prints what was verified, and warns of signers that nothing identifies.
 func printVerified(a *cli.App, result any, authorities []receipt.Authority, rows func(*cli.Table)) error {
 	if slices.ContainsFunc(authorities, func(ca receipt.Authority) bool { return !ca.Expected }) {
-		defer a.Say("warning: anybody can sign under a CA of their own; compare the fingerprints, or give --expect for both organisations")
+		defer a.Say("warning: the signers' identities are not verified; compare the CA fingerprints, or use --expect for " +
+			"both organisations")
 	}
 	return a.PrintResult(result, func(t *cli.Table) {
 		rows(t)

@@ -146,40 +146,44 @@ func (a Answers) APIURL() string {
 // validate returns what is wrong with the answers, all at once, so that nobody has to mend them one by one.
 func (a Answers) validate() error {
 	if missing := a.Missing(); len(missing) > 0 {
-		return fmt.Errorf("the cluster file lacks %s", strings.Join(missing, " and "))
+		return fmt.Errorf("the cluster file must set %s", strings.Join(missing, " and "))
 	}
 	var faults []error
 	if !id.Valid(a.Organization) {
-		faults = append(faults, a.refuse("organization", "%q can't be the name of an organisation; it has %s, such as acme", a.Organization, idCharacters))
+		faults = append(faults, a.refuse("organization", "invalid organisation name %q: must be %s (example: acme)",
+			a.Organization, idCharacters))
 	} else if err := (node.Options{Organization: a.Organization}).Validate(); err != nil {
 		faults = append(faults, a.refuse("organization", "%w", err))
 	}
 	for _, stackID := range a.ids() {
 		field := "nodes." + stackID
 		if !id.Valid(stackID) {
-			faults = append(faults, a.refuse(field, "%q can't be the stack id of a node; it has %s, such as stk_a", stackID, idCharacters))
+			faults = append(faults, a.refuse(field, "invalid stack id %q: must be %s (example: stk_a)", stackID, idCharacters))
 			continue
 		}
 		if _, port, err := net.SplitHostPort(a.Nodes[stackID]); err == nil {
 			if n, err := strconv.Atoi(port); err != nil || n < 1 || n > lastPort {
-				faults = append(faults, a.refuse(field, "%q is no port for a node: it takes %d in a row, and the first is between 1 and %d", port, portsOfNode, lastPort))
+				faults = append(faults, a.refuse(field,
+					"invalid port %q: a node uses %d consecutive ports, and the first must be between 1 and %d",
+					port, portsOfNode, lastPort))
 				continue
 			}
 		}
 		address := a.address(stackID, metricsPort)
 		host, _, _ := net.SplitHostPort(address)
 		if trust.ValidAddresses([]string{address}) != nil || strings.Contains(host, ":") && net.ParseIP(host) == nil {
-			faults = append(faults, a.refuse(field, "%q is neither a host's name nor HOST:PORT; %s", a.Nodes[stackID], hostCharacters))
+			faults = append(faults, a.refuse(field, "%q must be a host name or HOST:PORT; %s", a.Nodes[stackID], hostCharacters))
 		}
 	}
 	for i, name := range a.Names {
 		if net.ParseIP(name) == nil && (strings.Contains(name, ":") || trust.ValidAddresses([]string{strings.TrimPrefix(name, "*.") + ":1"}) != nil) {
-			faults = append(faults, a.refuse(fmt.Sprintf("names[%d]", i), "%q is neither a host's name nor an IP address; %s", name, hostCharacters))
+			faults = append(faults, a.refuse(fmt.Sprintf("names[%d]", i), "%q must be a host name or an IP address; %s",
+				name, hostCharacters))
 		}
 	}
 	for field, dir := range map[string]string{"config_dir": a.ConfigDir, "data_dir": a.DataDir} {
 		if dir != "" && !path.IsAbs(dir) {
-			faults = append(faults, a.refuse(field, "%q is no absolute path, such as /var/lib/agentos", dir))
+			faults = append(faults, a.refuse(field, "%q must be an absolute path, such as /var/lib/agentos", dir))
 		}
 	}
 	if faults = append(faults, a.validateSettings()...); len(faults) > 0 {
@@ -190,8 +194,8 @@ func (a Answers) validate() error {
 
 // What names may consist of.
 const (
-	idCharacters   = "up to 128 letters A-Z a-z, digits, dots, _ and -"
-	hostCharacters = "a name has letters A-Z a-z, digits, dots and -, and one with others is written as DNS has it, beginning with xn--"
+	idCharacters   = "1 to 128 ASCII letters, digits, '.', '_' or '-'"
+	hostCharacters = "use only ASCII letters, digits, '.' and '-', and Punycode (xn--) for international names"
 )
 
 // refuse returns the error for an answer, with its line if that is known.
@@ -210,7 +214,7 @@ func (a Answers) apart() error {
 		for listener := range portsOfNode {
 			address := a.address(id, listener)
 			if other := users[address]; other != "" {
-				return fmt.Errorf("nodes %s and %s would both use %s: on one machine, each needs %d ports of its own, from the one that HOST:PORT names",
+				return fmt.Errorf("nodes %s and %s would both use %s; each node needs %d consecutive ports, starting at its HOST:PORT",
 					other, id, address, portsOfNode)
 			}
 			users[address] = id

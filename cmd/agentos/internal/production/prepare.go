@@ -54,7 +54,7 @@ func Prepare(dir string, a Answers) (made []string, err error) {
 	if _, err := os.Stat(filepath.Join(dir, CAFingerprint)); err == nil {
 		for _, name := range []string{SealKey, gossipKey, JoinSecret} {
 			if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
-				return nil, fmt.Errorf("%s is missing, and the cluster uses it: copy it from one of its machines", filepath.Join(dir, name))
+				return nil, fmt.Errorf("required file %s is missing; copy it from one of the cluster's machines", filepath.Join(dir, name))
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func Differing(dir string, a Answers) (names []string, err error) {
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, fmt.Errorf("%s holds no certificate", filepath.Join(dir, APICertificate))
+		return nil, fmt.Errorf("%s contains no certificate", filepath.Join(dir, APICertificate))
 	}
 	certificate, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
@@ -132,9 +132,11 @@ func (a Answers) admitted(dir string) error {
 			name := filepath.Join(dir, JoinSecret)
 			again := "run this command again"
 			if _, err := os.Stat(filepath.Join(dir, CAFingerprint)); err == nil { // the cluster has to know the new one
-				again = fmt.Sprintf("make one for all: 'agentos cluster secret create --nodes %s --out %s'", strings.Join(a.ids(), ","), name)
+				again = fmt.Sprintf("create a join secret for all nodes: 'agentos cluster secret create --nodes %s --out %s'",
+					strings.Join(a.ids(), ","), name)
 			}
-			return fmt.Errorf("%s names the nodes %s, and not %s. Delete it, and then %s", name, strings.Join(secret.Nodes, ", "), id, again)
+			return fmt.Errorf("the join secret in %s covers nodes %s, but not %s; delete the file, then %s",
+				name, strings.Join(secret.Nodes, ", "), id, again)
 		}
 	}
 	return nil
@@ -213,7 +215,7 @@ func (a Answers) certificate(keyFile string, now time.Time) (string, error) {
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return "", fmt.Errorf("%s holds no key", keyFile)
+		return "", fmt.Errorf("%s contains no key", keyFile)
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
@@ -221,7 +223,7 @@ func (a Answers) certificate(keyFile string, now time.Time) (string, error) {
 	}
 	key, ok := parsed.(crypto.Signer)
 	if !ok {
-		return "", fmt.Errorf("%s can't sign", keyFile)
+		return "", fmt.Errorf("the key in %s can't be used for signing", keyFile)
 	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {

@@ -40,7 +40,7 @@ func (a Answers) validateSettings() (faults []error) {
 	for _, id := range slices.Sorted(maps.Keys(a.NodeSettings)) {
 		field := "node_settings." + id
 		if _, ok := a.Nodes[id]; !ok {
-			faults = append(faults, a.refuse(field, "there is no such node; the nodes are %s", strings.Join(a.ids(), ", ")))
+			faults = append(faults, a.refuse(field, "unknown node; must be one of %s", strings.Join(a.ids(), ", ")))
 		}
 		check(field, a.NodeSettings[id])
 	}
@@ -52,9 +52,9 @@ func checkSetting(key string, value json.RawMessage) error {
 	i := slices.IndexFunc(all, func(s node.Setting) bool { return node.Key(s.Name) == key })
 	switch {
 	case i < 0:
-		return errors.New(`there is no such setting; "agentos node config" lists them`)
+		return errors.New("unknown setting; \"agentos node config\" lists all settings")
 	case slices.Contains(derived[:], key):
-		return errors.New("it follows from the rest of the cluster file, and can't be set")
+		return errors.New("this setting is derived from the cluster file and can't be overridden")
 	}
 	text, err := flagNotation(value)
 	if err != nil {
@@ -75,7 +75,7 @@ func flagNotation(value json.RawMessage) (string, error) {
 	texts := make([]string, len(items))
 	for i, item := range items {
 		if len(item) == 0 || strings.ContainsRune("[{n", rune(item[0])) {
-			return "", errors.New("it is neither a plain value nor a list of them")
+			return "", errors.New("must be a scalar or a list of scalars")
 		}
 		if json.Unmarshal(item, &texts[i]) != nil {
 			texts[i] = string(item) // a number, true or false

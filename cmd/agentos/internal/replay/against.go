@@ -19,18 +19,19 @@ import (
 func (s *session) findOffer(ctx context.Context) (*client.CatalogEntry, error) {
 	organization, agentID, ok := strings.Cut(s.against, "/")
 	if !ok || organization == "" || agentID == "" {
-		return nil, cli.UsageError("--against is %q, which is not ORG/AGENT", s.against)
+		return nil, cli.UsageError("invalid --against %q: must be ORG/AGENT", s.against)
 	}
 	e, err := s.c.GetCatalogEntry(ctx, organization, agentID)
 	switch name := cli.ShellQuote(s.against); {
 	case err != nil:
 		return nil, err
 	case e.Accepted == nil || e.State == "price_changed":
-		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("the present terms of %s are not accepted", name),
-			"a tenant administrator accepts them: agentos offers use "+name)
+		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("the current terms of offer %s have not been accepted", name),
+			"a tenant administrator can accept the terms: agentos offers use "+name)
 	case !e.Terms.Repeatable || !e.Accepted.Repeatable:
-		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("%s isn't in use as a repeatable offer, so its tools might repeat the effects of past runs", name),
-			"if the seller has made it repeatable since, accept that: agentos offers use "+name)
+		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("offer %s was not accepted as repeatable, so a replay could "+
+			"repeat the side effects of its tools", name),
+			"if the offer is now repeatable, accept it again: agentos offers use "+name)
 	}
 	return e, nil
 }
@@ -45,9 +46,10 @@ func (s *session) confirm(ctx context.Context, agentID string, runs int) error {
 	if s.maxCostUSD != nil {
 		most = min(most, *s.maxCostUSD)
 	}
-	s.a.Say("up to %d runs go to %s, which may charge at most %s USD", runs, cli.Escape(s.offer.Organization), formatCost(most))
+	s.a.Say("up to %d runs will be sent to %s, which may charge at most %s USD",
+		runs, cli.Escape(s.offer.Organization), formatCost(most))
 	if !s.confirmed {
-		return cli.Fail(cli.ExitUsage, errors.New("nothing was sent"), "confirm it with --yes-really")
+		return cli.Fail(cli.ExitUsage, errors.New("confirmation required; no runs were sent"), "add --yes-really to confirm")
 	}
 	return nil
 }
@@ -60,7 +62,7 @@ func (s *session) forward(ctx context.Context, c *client.Client, source *client.
 			return "", err
 		}
 		if len(earlier.Items) > 0 {
-			return "", fault.New(fault.Conflict, "It continues a conversation, whose history the partner wouldn't get.")
+			return "", fault.New(fault.Conflict, "The run is part of a conversation, and the partner would not receive the history.")
 		}
 	}
 	req := source.Request()
@@ -71,20 +73,20 @@ func (s *session) forward(ctx context.Context, c *client.Client, source *client.
 	req.Options.MaxCostUSD = lower(req.Options.MaxCostUSD, limit)
 	for above := source; above.ParentRunID != ""; { // a child's request doesn't show the limit that it inherits
 		if above, err = c.GetRun(ctx, above.ParentRunID); client.Is(err, fault.NotFound) {
-			return "", fault.New(fault.Conflict, "Its parent run is gone, so its max_hops is unknown.")
+			return "", fault.New(fault.Conflict, "The run's max_hops is unknown because its parent run no longer exists.")
 		} else if err != nil {
 			return "", err
 		}
 		req.Options.MaxHops = lower(req.Options.MaxHops, above.Options.MaxHops)
 	}
 	if hops := req.Options.MaxHops; hops != nil && *hops == 0 {
-		return "", fault.New(fault.Conflict, "Its max_hops is 0, so its input must stay in this organisation.")
+		return "", fault.New(fault.Conflict, "The run has max_hops 0, so its input must stay in this organisation.")
 	}
 	if own := source.Options.MaxCostUSD; own != nil && *own < s.offer.Terms.PerRunUSD {
-		return "", fault.New(fault.Conflict, "Its max_cost_usd is below the offer's price.")
+		return "", fault.New(fault.Conflict, "The run's max_cost_usd is below the offer's price.")
 	}
 	if namesOwnTools(req.Tooling) {
-		return "", fault.New(fault.Conflict, "Its tooling restricts this agent's tools, and can't be applied to the partner's.")
+		return "", fault.New(fault.Conflict, "The run has tool restrictions (tooling) that can't be applied to the partner's agent.")
 	}
 	return c.ForwardRun(ctx, s.offer.Organization, s.offer.AgentID, req)
 }

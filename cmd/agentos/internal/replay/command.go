@@ -49,7 +49,7 @@ The exit code is 1 if a run diverged or failed, and 3 if none could be repeated.
 	flags := cmd.Flags()
 	cli.FileFlag(cmd, &o.file, "file or directory with the candidate definition")
 	flags.IntVar(&o.last, "last", 20, "how many of the newest runs to repeat, at most 1000")
-	cli.DollarsFlag(flags, &o.maxCostUSD, "max-cost", "maximum cost of all of them together, in `USD`")
+	cli.DollarsFlag(flags, &o.maxCostUSD, "max-cost", "maximum total cost of all replays, in `USD`")
 	flags.StringArrayVar(&o.looseTools, "loose-tool", nil, "tool whose calls get their recorded results whatever the arguments; may be repeated")
 	flags.BoolVar(&o.includePartners, "include-partners", false, "also replay the runs that partners have sent")
 	flags.StringVar(&o.against, "against", "", "offer to send the inputs to, as ORG/AGENT; it has to be in use and repeatable")
@@ -60,11 +60,11 @@ The exit code is 1 if a run diverged or failed, and 3 if none could be repeated.
 func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err error) {
 	switch {
 	case o.last < 1 || o.last > maxLast:
-		return cli.UsageError("--last is %d, which is not between 1 and %d", o.last, maxLast)
+		return cli.UsageError("invalid --last %d: must be between 1 and %d", o.last, maxLast)
 	case o.against != "" && (o.file != "" || o.looseTools != nil):
-		return cli.UsageError("--against runs the partner's agent, so it takes neither --file nor --loose-tool")
+		return cli.UsageError("--against can't be used with --file or --loose-tool")
 	case o.against != "" && o.includePartners:
-		return cli.UsageError("--against doesn't send one partner's runs to another, so it takes no --include-partners")
+		return cli.UsageError("--against can't be used with --include-partners")
 	}
 	role, s := cli.RoleUser, &session{a: a, options: *o}
 	if o.file != "" {
@@ -90,7 +90,7 @@ func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err erro
 			if _, err := c.GetAgent(ctx, agentID); fault.Is(err, fault.NotFound) && s.candidate == nil {
 				return err
 			}
-			return cli.Fail(cli.ExitNotFound, fmt.Errorf("%s has no runs to repeat", cli.Escape(agentID)), s.hintAtRuns())
+			return cli.Fail(cli.ExitNotFound, fmt.Errorf("%s has no runs to replay", cli.Escape(agentID)), s.hintAtRuns())
 		}
 		if s.offer != nil {
 			if err := s.confirm(ctx, agentID, len(sources)); err != nil {
@@ -109,7 +109,7 @@ func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err erro
 
 func (s *session) hintAtRuns() string {
 	if s.fromPartners > 0 && s.against == "" {
-		return "partners have sent some; --include-partners replays them"
+		return "use --include-partners to replay the runs sent by partners"
 	}
-	return "agentos runs list shows which runs there are"
+	return "agentos runs list lists the runs"
 }

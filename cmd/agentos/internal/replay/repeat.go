@@ -30,7 +30,7 @@ type session struct {
 }
 
 // usedUp is why the runs are skipped for which --max-cost has no room.
-const usedUp = "--max-cost is used up"
+const usedUp = "--max-cost was reached"
 
 func (s *session) repeatAll(ctx context.Context, sources []client.Run) error {
 	bar := s.a.NewProgress(len(sources))
@@ -54,7 +54,7 @@ func (s *session) repeat(ctx context.Context, source *client.Run, r *runcompare.
 		r.Reason = usedUp
 	case r.Reason != "":
 	case s.offer != nil && source.Status != "completed": // its agent's ruleset may have refused the input
-		r.Reason = "it has failed"
+		r.Reason = "the original run failed"
 	default:
 		r.Before, err = s.read(ctx, source.ID)
 	}

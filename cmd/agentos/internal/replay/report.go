@@ -66,7 +66,7 @@ func (s *session) print(agentID string) error {
 		timeHead, took = "time", func(_, durationMS int64) time.Duration { return time.Duration(durationMS) * time.Millisecond }
 	}
 	err := s.a.PrintResult(all, func(t *cli.Table) {
-		t.Layout = cli.Layout{Optional: []string{timeHead, "cost usd"}, Below: []string{"repeated as", "detail"}, MaxLines: 3}
+		t.Layout = cli.Layout{Optional: []string{timeHead, "cost usd"}, Below: []string{"replay", "detail"}, MaxLines: 3}
 		for _, r := range s.results {
 			cost, elapsed, detail := "", "", r.Reason
 			if b, a := r.Before, r.After; a != nil {
@@ -78,11 +78,11 @@ func (s *session) print(agentID string) error {
 			}
 			t.Row(r.SourceID, strings.ReplaceAll(r.Outcome, "_", " "), cost, elapsed, r.RunID, detail)
 		}
-	}, "run", "outcome", "cost usd", timeHead, "repeated as", "detail")
+	}, "run", "outcome", "cost usd", timeHead, "replay", "detail")
 	s.a.Say("%s; cost %s -> %s USD, %s %v -> %v", strings.Join(counts, ", "), formatCost(all.Before.CostUSD), formatCost(all.After.CostUSD),
 		timeHead, took(all.Before.ModelMS, all.Before.DurationMS), took(all.After.ModelMS, all.After.DurationMS))
 	if slices.ContainsFunc(s.results, func(r runcompare.Result) bool { return r.Reason == usedUp }) {
-		s.a.Say("warning: --max-cost was reached after %s USD, so not all runs were repeated", formatCost(all.SpentUSD))
+		s.a.Say("warning: --max-cost was reached after %s USD, so not all runs were replayed", formatCost(all.SpentUSD))
 	}
 	for _, toolID := range s.looseTools {
 		matches := func(called string) bool { return called == toolID || strings.HasPrefix(called, toolID+".") }
@@ -90,7 +90,7 @@ func (s *session) print(agentID string) error {
 			return r.Before != nil && slices.ContainsFunc(r.Before.ToolCalls, matches)
 		}
 		if !slices.ContainsFunc(s.results, calls) {
-			s.a.Say("warning: none of the runs has called %s, which --loose-tool names", cli.Escape(toolID))
+			s.a.Say("warning: --loose-tool %s was not called by any run", cli.Escape(toolID))
 		}
 	}
 	return err
@@ -104,7 +104,8 @@ func formatCost(usd float64) string {
 func (s *session) verdict() error {
 	switch bad := s.regressions(); {
 	case bad > 0:
-		return cli.Fail(cli.ExitFailed, fmt.Errorf("%d of %d runs diverged or failed", bad, len(s.results)), "agentos runs watch RUN shows the steps of one")
+		return cli.Fail(cli.ExitFailed, fmt.Errorf("%d of %d runs diverged or failed", bad, len(s.results)),
+			"agentos runs watch RUN shows a run's steps")
 	case s.count(runcompare.Skipped) == len(s.results):
 		return cli.Fail(cli.ExitNotFound, errors.New("all runs were skipped"), s.hintAtRuns())
 	}

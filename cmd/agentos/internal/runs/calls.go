@@ -19,9 +19,9 @@ func callsCommand(a *cli.App) *cobra.Command {
 	soon := false // a run ends soon that nobody has told to wait
 	calls := cli.Listing[client.OpenCall]{
 		Role: cli.RoleUser, Plural: "calls", From: func(c *client.Client) *client.List[client.OpenCall] { return c.Calls(f) },
-		Heads: []string{"run", "call", "tool", "needs", "asked", "until", "approver", "organisation", "user", "input"},
+		Heads: []string{"run", "call", "tool", "needs", "requested", "until", "approver", "organisation", "user", "input"},
 		Layout: cli.Layout{
-			Optional: []string{"asked"}, Below: []string{"tool", "until", "approver", "organisation", "user", "input"}, MaxLines: 3,
+			Optional: []string{"requested"}, Below: []string{"tool", "until", "approver", "organisation", "user", "input"}, MaxLines: 3,
 		},
 		Row: func(t *cli.Table, v client.OpenCall) {
 			until := v.Deadline
@@ -41,7 +41,7 @@ func callsCommand(a *cli.App) *cobra.Command {
 		},
 		Footer: func() {
 			if soon {
-				a.Say("a run times out while it waits, unless it may wait longer: agentos runs create --max-wait 24h")
+				a.Say("waiting runs can time out; to allow a longer wait: agentos runs create --max-wait 24h")
 			}
 		},
 	}
@@ -81,7 +81,7 @@ func decideCommand(a *cli.App, decision, short string) *cobra.Command {
 					return err
 				}
 				if outcome.Input = json.RawMessage(text); !json.Valid(outcome.Input) || strings.TrimSpace(text) == "null" {
-					return cli.UsageError("--input has to be JSON with all arguments of the call")
+					return cli.UsageError("--input must be valid JSON containing all arguments of the call")
 				}
 				hint += " --input 'JSON'"
 			}
@@ -91,7 +91,7 @@ func decideCommand(a *cli.App, decision, short string) *cobra.Command {
 			}
 			v, err := c.ResolveCall(cmd.Context(), runID, callID, outcome)
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.output" {
-				return cli.Fail(cli.ExitUsage, errors.New("the call needs an answer, and no decision"), "agentos calls answer "+runID+" "+callID+" 'ANSWER'")
+				return cli.Fail(cli.ExitUsage, errors.New("the call is waiting for an answer and can't be approved or denied"), "agentos calls answer "+runID+" "+callID+" 'ANSWER'")
 			}
 			if err != nil {
 				return err
@@ -120,7 +120,7 @@ question has a schema, the answer must match it.
 		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
 			ids, answer := args[:len(args)-1], args[len(args)-1]
 			if len(ids) == 1 && looksLikeCallID(answer) {
-				return cli.UsageError("%s needs the answer after the id of the call", cmd.CommandPath())
+				return cli.UsageError("%s requires the answer after the call id", cmd.CommandPath())
 			}
 			output := json.RawMessage(answer)
 			if !raw {
@@ -130,7 +130,7 @@ question has a schema, the answer must match it.
 				}
 				output = text
 			} else if !json.Valid(output) {
-				return cli.UsageError("with --json, the answer has to be JSON; a text needs its quotes")
+				return cli.UsageError("with --json, the answer must be valid JSON; put strings in quotes")
 			}
 			runID, callID, err := findCall(cmd.Context(), c, ids, "answer", "agentos calls answer %s %s 'ANSWER'")
 			if err != nil {
@@ -138,7 +138,7 @@ question has a schema, the answer must match it.
 			}
 			v, err := c.ResolveCall(cmd.Context(), runID, callID, client.Resolve{Output: output})
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.decision" {
-				return cli.Fail(cli.ExitUsage, errors.New("the call needs an approval, and no answer"), "agentos calls approve "+runID+" "+callID)
+				return cli.Fail(cli.ExitUsage, errors.New("the call is waiting for an approval, not an answer"), "agentos calls approve "+runID+" "+callID)
 			}
 			if err != nil {
 				return err
@@ -168,9 +168,9 @@ func need(c client.WaitingCall) string {
 	case "approval", "answer":
 		return "an " + c.Needs
 	case "timer":
-		return "its time, " + cli.Cell(c.Until)
+		return "a timer ending " + cli.Cell(c.Until)
 	case "result":
-		return "its tool worker"
+		return "a tool worker"
 	case "run": // a child run, or the task of an outside agent
 		return "another agent's result"
 	}
@@ -188,7 +188,7 @@ func callsNeeded(r *client.Run) string {
 		case c.Until != nil && (r.Waiting.Deadline == nil || c.Until.Before(*r.Waiting.Deadline)):
 			text += ", until " + cli.Cell(c.Until)
 		case r.Waiting.Deadline == nil && r.Placement.Phase != "" && r.Options.MaxWaitMS == 0:
-			text += ", for as long as " + cli.Escape(r.Placement.Organization) + " lets it wait"
+			text += ", for as long as " + cli.Escape(r.Placement.Organization) + " allows"
 		default:
 			text += ", until " + cli.Cell(latestEnd(r))
 			if r.Options.MaxWaitMS == 0 && !latestEnd(r).After(r.Deadline) && !warned {
@@ -205,7 +205,7 @@ func callsNeeded(r *client.Run) string {
 func howToResolve(runID string, c client.WaitingCall) string {
 	switch ids := cli.Escape(runID) + " " + cli.Escape(c.ID); {
 	case c.Peer != "":
-		return ", given at " + cli.Escape(c.Peer)
+		return ", to be provided by " + cli.Escape(c.Peer)
 	case c.Needs == "approval":
 		return "; agentos calls approve " + ids
 	case c.Needs == "answer":

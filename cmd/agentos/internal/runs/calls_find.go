@@ -41,12 +41,12 @@ func findCall(ctx context.Context, c *cli.Conn, args []string, needs, command st
 	var problem string
 	switch calls := page.Items; {
 	case len(calls) == 0:
-		return "", "", cli.Fail(cli.ExitNotFound, fmt.Errorf("no call of this run waits for an %s that is given here", needs),
+		return "", "", cli.Fail(cli.ExitNotFound, fmt.Errorf("this run has no call waiting for an %s from this organisation", needs),
 			"agentos runs get "+args[0])
 	case len(calls) > 1 || page.Next != "":
-		problem = "several calls wait for an " + needs + "; name one"
+		problem = "multiple calls are waiting for an " + needs + "; specify a call id"
 	case !calls[0].First:
-		problem = "the call that waits may have replaced the one that you saw; check it, and name it"
+		problem = "the pending call may have changed since you last saw it; review it and specify its call id"
 	default:
 		return calls[0].RunID, calls[0].ID, nil
 	}

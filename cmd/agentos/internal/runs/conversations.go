@@ -84,14 +84,14 @@ func conversationsListCommand(a *cli.App) *cobra.Command {
 		Args:    cli.NoArgs,
 		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, _ []string) error {
 			if limit < 1 {
-				return cli.UsageError("--limit is %d, which is not 1 or more", limit)
+				return cli.UsageError("invalid --limit %d: must be at least 1", limit)
 			}
 			list, err := listConversations(cmd.Context(), c.Client, f, limit, all)
 			if err != nil {
 				return err
 			}
 			if list.Truncated {
-				defer a.Say("there may be more; --all shows it")
+				defer a.Say("more results may be available; use --all to list them")
 			}
 			return a.PrintResult(list, func(t *cli.Table) {
 				t.Layout = cli.Layout{Optional: []string{"last run", "last used"}}

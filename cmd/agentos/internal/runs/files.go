@@ -29,7 +29,7 @@ func filesCommand(a *cli.App) *cobra.Command {
 	return cli.Group(
 		&cobra.Command{
 			Use: "files", Short: "Upload images, documents and texts for runs",
-			Example: "  agentos files add invoice.pdf\n  agentos files list",
+			Example: "  agentos files create invoice.pdf\n  agentos files list",
 		},
 		filesAddCommand(a),
 		list.Command(a, &cobra.Command{Use: "list", Short: "List files, the oldest first", Example: "  agentos files list"}),
@@ -57,8 +57,8 @@ func filesAddCommand(a *cli.App) *cobra.Command {
 		Short: "Upload a file",
 		Long: `Upload a file of up to 16 MiB, for messages to refer to. It is deleted 30 days after its last use.
 Uploading the same file again prints the existing one.`,
-		Example: "  agentos files add invoice.pdf\n  pdftotext invoice.pdf - | agentos files add - --name invoice.txt",
-		Args:    cli.ExactArgs(1, "the path of one file, which may be - for standard input"),
+		Example: "  agentos files create invoice.pdf\n  pdftotext invoice.pdf - | agentos files create - --name invoice.txt",
+		Args:    cli.ExactArgs(1, "one file path (or - for standard input)"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			one, err := readUpload(a, args[0], name)
 			if err != nil {
@@ -131,13 +131,13 @@ func (u upload) send(ctx context.Context, c *cli.Conn) (*client.File, error) {
 	mediaType := file.TextType(u.name, u.charset)
 	switch {
 	case u.charset != "" && mediaType == "":
-		return nil, cli.UsageError("--charset is %q, which is no known encoding such as windows-1251 or shift_jis", u.charset)
+		return nil, cli.UsageError("invalid --charset %q: must be a known encoding, such as windows-1251 or shift_jis", u.charset)
 	case utf8.Valid(u.content) && !bytes.ContainsAny(u.content, "\x00\x1b"): // UTF-16 and ISO-2022 have these
 		mediaType = ""
 	}
 	f, err := c.CreateFileAs(ctx, u.name, mediaType, u.content)
 	if err != nil && fault.Of(err).Details["reason"] == file.ReasonCharset {
-		err = cli.WithHint(err, "name its encoding with --charset, such as windows-1250, windows-1251, shift_jis or gbk")
+		err = cli.WithHint(err, "specify the file's encoding with --charset, such as windows-1250, windows-1251, shift_jis or gbk")
 	}
 	return f, err
 }
@@ -145,7 +145,7 @@ func (u upload) send(ctx context.Context, c *cli.Conn) (*client.File, error) {
 // readUpload reads a file as it is, or standard input for "-". name replaces that of the path, if it isn't "".
 func readUpload(a *cli.App, path, name string) (upload, error) {
 	if name == "" && path == "-" {
-		return upload{}, cli.UsageError("a file from standard input needs a --name")
+		return upload{}, cli.UsageError("--name is required when reading a file from standard input")
 	}
 	content, err := a.ReadAtMost(path, maxUpload+1)
 	switch what := cli.SourceName(path); {
@@ -154,7 +154,7 @@ func readUpload(a *cli.App, path, name string) (upload, error) {
 	case len(content) == 0:
 		return upload{}, cli.UsageError("%s is empty", what)
 	case len(content) > maxUpload:
-		return upload{}, cli.UsageError("%s is longer than %d MiB, the most that a file may have", what, maxUpload>>20)
+		return upload{}, cli.UsageError("%s exceeds the maximum file size of %d MiB", what, maxUpload>>20)
 	}
 	return upload{name: cmp.Or(name, filepath.Base(path)), content: content}, nil
 }

@@ -20,7 +20,7 @@ func routesCommand(a *cli.App) *cobra.Command {
 	}
 	list := cli.Listing[client.Route]{
 		Role: cli.RoleTenantAdmin, Plural: "routes", From: (*client.Client).Routes,
-		Heads:  []string{"route", "matches", "leads to", "lost after"},
+		Heads:  []string{"route", "matches", "targets", "lost after"},
 		Layout: cli.Layout{Optional: []string{"lost after"}, Below: []string{"matches"}},
 		Row: func(t *cli.Table, v client.Route) {
 			t.Row(v.ID, cli.FormatMatch(v.Match), targets(v.Targets), lostAfter(v.LostAfterMS))
@@ -35,7 +35,7 @@ cluster.`,
 			Example: "  agentos routes list\n  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex\n  agentos routes explain --agent agt_globex_summarizer_v1",
 		},
 		list.Command(a, &cobra.Command{Use: "list", Short: "List routes", Example: "  agentos routes list"}),
-		routes.Get(a, &cobra.Command{Use: "get ROUTE", Short: "Show one route", Example: "  agentos routes show rte_globex"}, (*client.Client).GetRoute),
+		routes.Get(a, &cobra.Command{Use: "get ROUTE", Short: "Show one route", Example: "  agentos routes get rte_globex"}, (*client.Client).GetRoute),
 		routesPutCommand(a),
 		routes.Delete(a, &cobra.Command{
 			Use: "delete ROUTE", Short: "Delete a route; runs that it has placed stay where they are", Example: "  agentos routes delete rte_globex",
@@ -49,12 +49,12 @@ func routeRows(t *cli.Table, v *client.Route) {
 	t.Row("matches", cli.FormatMatch(v.Match))
 	peers := "peers get"
 	for _, target := range v.Targets {
-		t.Row("leads to", targets([]client.RouteTarget{target}))
+		t.Row("targets", targets([]client.RouteTarget{target}))
 		if target.Terms != nil {
 			t.Row("accepted price", cli.FormatPrice(*target.Terms))
 		}
 		if a := target.Announced; a != nil {
-			t.Row("accepted later", cli.FormatPrice(a.Terms)+", from "+a.From.UTC().Format(time.RFC3339))
+			t.Row("accepted future price", cli.FormatPrice(a.Terms)+", from "+a.From.UTC().Format(time.RFC3339))
 		}
 		if target.MaxDataClassification != "" {
 			t.Row("max class", target.MaxDataClassification)

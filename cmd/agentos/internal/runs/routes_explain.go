@@ -80,7 +80,7 @@ func printExplanation(a *cli.App, c *cli.Conn, e *client.RouteExplanation) error
 	if a.Output == "json" {
 		return a.PrintJSON(c.Body())
 	}
-	target, route := "nowhere", "none matches"
+	target, route := "none", "no matching route"
 	if e.Decision.Target != nil {
 		target = chosenName(*e.Decision.Target, e.Candidates)
 	}
@@ -90,22 +90,22 @@ func printExplanation(a *cli.App, c *cli.Conn, e *client.RouteExplanation) error
 	head := a.NewTable()
 	if head.OnTerminal() {
 		if e.Decision.Target == nil {
-			head.Row("goes to", target)
+			head.Row("target", target)
 		}
 		groupRows(head, e.Candidates)
-		head.Row("by route", route)
+		head.Row("route", route)
 		redactionRow(head, e.Candidates, e.Redact)
 		onLostRow(head, e)
 		return head.Flush()
 	}
-	head.Row("goes to", target)
-	head.Row("by route", route)
+	head.Row("target", target)
+	head.Row("route", route)
 	redactionRow(head, e.Candidates, e.Redact)
 	onLostRow(head, e)
 	if err := head.Flush(); err != nil {
 		return err
 	}
-	t := a.NewTable("node", "organisation", "goes there", "check", "why")
+	t := a.NewTable("node", "organisation", "selected", "check", "reason")
 	for _, candidate := range e.Candidates {
 		verdict, reasons := judged(&candidate)
 		for _, r := range reasons {
@@ -181,7 +181,7 @@ func groupRows(t *cli.Table, candidates []client.Candidate) {
 		if len(g.nodes) > 0 {
 			who = strings.Join(g.nodes, ", ") + " of " + who
 		}
-		t.Row(map[string]string{"yes": "goes to", "next": "else to", "no": "not to"}[g.verdict], who)
+		t.Row(map[string]string{"yes": "target", "next": "fallback", "no": "not selected"}[g.verdict], who)
 		for _, r := range g.reasons {
 			t.Row(" ", r.Check+": "+r.Detail)
 		}

@@ -28,7 +28,7 @@ func routesPutCommand(a *cli.App) *cobra.Command {
 		Use:   "put ROUTE (--to TARGET | --file FILE | --on-lost ACTION)",
 		Short: "Create or replace a route",
 		Long: `Create or replace a route, from flags or from a JSON or YAML file with its fields (match, targets,
-lost_after_ms, …). They stand at the top level or under "route", as "routes show --output json" prints them.
+lost_after_ms, …). They stand at the top level or under "route", as "routes get --output json" prints them.
 
 --to names a target and may be repeated: an organisation, "ORG/NODE", "node:NODE" or "local". Append "=WEIGHT" to set
 its share of the runs (default 1). A target of weight 0 is only a fallback.
@@ -90,7 +90,8 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	if f.file != "" {
 		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset", "max-class"} {
 			if cmd.Flags().Changed(name) {
-				return v, cli.UsageError("%s takes the route from --file, so --%s belongs there", cmd.CommandPath(), name)
+				return v, cli.UsageError("%s reads the route from --file, so --%s is not allowed; set the value in the file",
+					cmd.CommandPath(), name)
 			}
 		}
 		err := a.ReadDefinition(cmd, f.file, "route", &v)
@@ -101,7 +102,7 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	changed := cmd.Flags().Changed
 	partial := []string{"lost-after", "on-lost", "max-class"}
 	if len(f.to) == 0 && (!slices.ContainsFunc(partial, changed) || slices.ContainsFunc(matching, changed)) {
-		return v, cli.UsageError("%s needs --to, which says where runs go, or --file", cmd.CommandPath())
+		return v, cli.UsageError("%s requires --to or --file", cmd.CommandPath())
 	}
 	labels, err := labelFlags(f.labels)
 	if err != nil {
@@ -138,7 +139,7 @@ func targetFlag(text string) (t client.RouteTarget, err error) {
 	if weighted {
 		weight := 0
 		if _, err := fmt.Sscanf(share, "%d", &weight); err != nil || fmt.Sprint(weight) != share {
-			return t, cli.UsageError("--to is %q, and %q is not a whole number", text, share)
+			return t, cli.UsageError("invalid --to %q: the weight %q must be an integer", text, share)
 		}
 		t.Weight = &weight
 	}
@@ -146,7 +147,7 @@ func targetFlag(text string) (t client.RouteTarget, err error) {
 	owner, owned, qualified := strings.Cut(stack, "/")
 	switch {
 	case owner == "" || qualified && owned == "":
-		return t, cli.UsageError("--to is %q, which is not ORG, ORG/NODE, node:NODE or local", text)
+		return t, cli.UsageError("invalid --to %q: must be ORG, ORG/NODE, node:NODE or local", text)
 	case qualified:
 		t.Organization, t.StackID = owner, owned
 	case node:
@@ -219,7 +220,7 @@ func keepTerms(v, stored *client.Route) (kept bool) {
 // before the peering and the agent that it is for.
 func warnOfRoute(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Route) {
 	if r.OnLost == onLostReplace && len(r.Targets) == 1 {
-		a.Say("warning: the route %s has only one target; until it has another, no run is replaced", cli.Escape(r.ID))
+		a.Say("warning: route %s has only one target, so lost runs can't be replaced; add a second target", cli.Escape(r.ID))
 	}
 	orgs, owners := map[string]bool{}, map[string][]string{} // owners are the organisations, by the names of their nodes
 	add := func(organization, stackID string) {
@@ -246,15 +247,16 @@ func warnOfRoute(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Route) 
 		switch known := owners[t.StackID]; {
 		case t.StackID != "" && t.Organization == "" && len(known) > 1:
 			forms := strings.Join(known, "/"+t.StackID+", ") + "/" + t.StackID
-			a.Say("warning: the name %s is ambiguous, so the route %s sends nothing to another organisation's node of that name; use one of %s",
+			a.Say("warning: node name %s is ambiguous, so route %s won't send runs to a peer's node with that name; use one of %s",
 				cli.Escape(t.StackID), cli.Escape(r.ID), cli.Escape(forms))
 		case t.StackID != "" && (len(known) == 0 || t.Organization != "" && !slices.Contains(known, t.Organization)):
 			strange = true
-			a.Say("warning: no node %s is known here; until there is one, the route %s sends nothing there (agentos peers list)",
+			a.Say("warning: node %s not found, so route %s can't send runs to it yet (agentos peers list)",
 				cli.Escape(strings.TrimPrefix(t.Organization+"/"+t.StackID, "/")), cli.Escape(r.ID))
 		case t.StackID == "" && !t.Local && !orgs[t.Organization]:
 			strange = true
-			a.Say("warning: this cluster is not paired with an organisation %s; until it is, the route %s sends nothing there (agentos peers list)", cli.Escape(t.Organization), cli.Escape(r.ID))
+			a.Say("warning: this cluster is not paired with %s, so route %s can't send runs there yet (agentos peers list)",
+				cli.Escape(t.Organization), cli.Escape(r.ID))
 		}
 	}
 	if strange || r.Match.AgentID == "" {
@@ -265,7 +267,8 @@ func warnOfRoute(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Route) 
 		PolicyContext: &client.PolicyContext{Region: r.Match.Region, DataClassification: r.Match.DataClassification},
 	})
 	if err == nil && e.Decision.Target == nil {
-		a.Say("warning: no place takes runs of %s now; agentos routes explain --agent %s shows why", cli.Escape(r.Match.AgentID), cli.Escape(r.Match.AgentID))
+		a.Say("warning: no eligible node for runs of %s; agentos routes explain --agent %s shows why",
+			cli.Escape(r.Match.AgentID), cli.Escape(r.Match.AgentID))
 	}
 }
 
@@ -276,6 +279,6 @@ func warnOfRedaction(ctx context.Context, a *cli.App, c *cli.Conn, policyID stri
 	}
 	r, err := c.BaseClient().GetRuleset(ctx, policyID)
 	if err == nil && (r.ReportOnly || len(r.Redact)+len(r.Custom) == 0) {
-		a.Say("warning: the ruleset %s redacts nothing, so everything is sent as it is", cli.Escape(policyID))
+		a.Say("warning: ruleset %s redacts nothing, so all data is sent unredacted", cli.Escape(policyID))
 	}
 }

@@ -51,7 +51,8 @@ func runsCommand(a *cli.App) *cobra.Command {
 				a.Say("%s was replaced, so its replacement %s is canceled", cli.Escape(runID), cli.Escape(r.ID))
 			}
 			if !r.Final() && r.Waiting != nil && r.Waiting.For == "peer" {
-				a.Say("%s does not respond; the cancellation is stored and delivered when it is back. Until then the run stays %s, at most until %s",
+				a.Say("%s is unreachable; the cancellation will be delivered when it reconnects. The run stays %s until then, or "+
+					"until %s at the latest",
 					cli.Escape(r.Placement.Organization), r.Status, cli.Cell(r.Deadline))
 			} else if r.Placement.Phase != "" && a.Output != "json" {
 				r = awaitEnd(ctx, c, r)
@@ -94,19 +95,19 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 		}
 		placementRows(t, &r.Placement)
 		if r.Placement.RouteID != "" {
-			t.Row("by route", r.Placement.RouteID)
+			t.Row("route", r.Placement.RouteID)
 		}
 		if r.Placement.ForwardedFrom != "" {
 			t.Row("forwarded from", r.Placement.ForwardedFrom)
 		}
 		if r.Waiting != nil {
-			t.Row("waits for", a.QualifyCommands(waitsFor(r)))
+			t.Row("waiting for", a.QualifyCommands(waitsFor(r)))
 			if no := r.Placement.LastRefusal; no != nil {
-				t.Row("refused last", fmt.Sprintf("by %s: %s", no.Organization, no.Message))
+				t.Row("last refusal", fmt.Sprintf("by %s: %s", no.Organization, no.Message))
 			}
 		}
 		for _, need := range childNeeds(r.Children) {
-			t.Row("waits for", a.QualifyCommands(need))
+			t.Row("waiting for", a.QualifyCommands(need))
 		}
 		if r.Replaces != "" {
 			t.Row("replaces", r.Replaces)
@@ -115,13 +116,13 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 			t.Row("replaced by", r.ReplacedBy)
 		}
 		if late := r.Placement.LateResult; late != nil {
-			t.Row("too late", fmt.Sprintf("%s had it %s at %s", r.Placement.Organization, late.Status, cli.Cell(late.CompletedAt)))
+			t.Row("late result", fmt.Sprintf("%s reported %s at %s", r.Placement.Organization, late.Status, cli.Cell(late.CompletedAt)))
 		}
 		if r.Placement.Superseded {
-			t.Row("superseded", r.Placement.ForwardedFrom+" has not accepted the result from here")
+			t.Row("superseded", r.Placement.ForwardedFrom+" did not accept this run's result")
 		}
 		t.Row("created", r.CreatedAt)
-		t.Row("took", took(r))
+		t.Row("duration", took(r))
 		t.Row("steps", fmt.Sprintf("%d, with %d model and %d tool calls", r.Summary.Steps, r.Summary.ModelCalls, r.Summary.ToolCalls))
 		usage := fmt.Sprintf("%d, %.6f USD", r.Usage.TotalTokens, r.Usage.CostUSD)
 		if !r.Final() && r.Placement.Phase != "" {
@@ -129,7 +130,7 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 		}
 		t.Row("tokens", usage)
 		if all := r.TotalUsage; all != nil {
-			t.Row("with its agents", fmt.Sprintf("%d, %.6f USD", all.TotalTokens, all.CostUSD))
+			t.Row("with child runs", fmt.Sprintf("%d, %.6f USD", all.TotalTokens, all.CostUSD))
 		}
 		chargeRows(ctx, t, c, r)
 		if limits := limitTerms(&r.Options); limits != "" {
@@ -140,7 +141,7 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 			t.Row("cancel", "requested at "+cli.Cell(r.CancelRequestedAt))
 		}
 		if r.Error != nil {
-			t.Row("error", string(r.Error.Code)+": "+explainError(r.Error.Message))
+			t.Row("error", string(r.Error.Code)+": "+cli.WithCommands(r.Error.Message))
 		}
 	})
 	if err == nil && a.Output != "json" && r.Output != nil {
@@ -153,7 +154,7 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 func definitionRows(t *cli.Table, r *client.Run) {
 	switch {
 	case r.Candidate:
-		t.Row("agent revision", "none, a candidate")
+		t.Row("agent revision", "none (candidate)")
 	case len(r.AgentRevisions) > 1:
 		t.Row("agent revisions", strings.ReplaceAll(strings.Trim(fmt.Sprint(r.AgentRevisions), "[]"), " ", ", "))
 	case r.AgentRevision > 0:
@@ -187,7 +188,8 @@ func placementRows(t *cli.Table, p *client.Placement) {
 func childRows(t *cli.Table, below []client.ChildRun, indent string) {
 	for i := range below {
 		c := &below[i]
-		t.Row("agent called", fmt.Sprintf("%s%s at %s: %s, %d tokens, %s", indent, c.AgentID, c.Organization, c.State(), c.Usage.TotalTokens, c.ID))
+		t.Row("child run",
+			fmt.Sprintf("%s%s at %s: %s, %d tokens, %s", indent, c.AgentID, c.Organization, c.State(), c.Usage.TotalTokens, c.ID))
 		childRows(t, c.Children, indent+"  ")
 	}
 }
@@ -199,11 +201,12 @@ func waitsFor(r *client.Run) string {
 	switch w.For {
 	case "peer":
 		if r.StartedAt != nil {
-			return p.Organization + ", which has started it and does not respond; agentos peers show " + p.Organization
+			return p.Organization + ", which started the run but is unreachable; agentos peers get " + p.Organization
 		}
 		return p.Organization + ", which " + map[string]string{
-			"held": "does not have it yet", "offered": "has not responded to the request", "accepted": "has it and has not started it",
-		}[p.Phase] + "; agentos peers show " + p.Organization
+			"held": "has not received the run yet", "offered": "has not responded to the request", "accepted": "has accepted the run " +
+				"but not started it",
+		}[p.Phase] + "; agentos peers get " + p.Organization
 	case "worker":
 		what = "a node with a free slot"
 		if w.Region != "" {
@@ -215,9 +218,9 @@ func waitsFor(r *client.Run) string {
 	case "quota":
 		what = "the tenant's quota " + w.Limit
 	case "model":
-		what = "the model, which failed and is called again"
+		what = "a retry of the failed model call"
 	case "conversation":
-		return "its turn, until " + w.RunID + " has ended"
+		return "the earlier run " + w.RunID + " to finish"
 	}
 	if w.Until != nil {
 		what += ", until " + cli.Cell(w.Until)
@@ -231,12 +234,12 @@ func runsListCommand(a *cli.App) *cobra.Command {
 	var since, until string
 	list := cli.Listing[client.Run]{
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
-		Heads:  []string{"run", "agent", "status", "created", "took", "tokens", "outcome", "buyer"},
-		Layout: cli.Layout{Optional: []string{"tokens", "took", "created"}, Below: []string{"outcome"}, MaxLines: 1},
+		Heads:  []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer"},
+		Layout: cli.Layout{Optional: []string{"tokens", "duration", "created"}, Below: []string{"outcome"}, MaxLines: 1},
 		Hide: func(r *client.Run) bool {
 			return r.ReplayOf != "" || r.Labels[fleet.ProbeLabel] != "" && f.Labels[fleet.ProbeLabel] == ""
 		},
-		Hidden: "those of up and validate, and replays",
+		Hidden: "replays and the test runs of up and validate",
 		Row: func(t *cli.Table, r client.Run) {
 			var result any = outcome(&r)
 			if r.Error != nil && t.OnTerminal() { // programs compare the code
@@ -278,9 +281,9 @@ func outcome(r *client.Run) string {
 	case r.Output != nil:
 		return cli.ReadableJSON(r.Output.Text)
 	case r.Waiting != nil && len(r.Waiting.Calls) > 0:
-		return "waits for " + need(r.Waiting.Calls[0])
+		return "waiting for " + need(r.Waiting.Calls[0])
 	case r.Waiting != nil:
-		return "waits for " + cmp.Or(r.Waiting.Limit, r.Waiting.Peer, r.Waiting.For)
+		return "waiting for " + cmp.Or(r.Waiting.Limit, r.Waiting.Peer, r.Waiting.For)
 	}
 	return ""
 }
@@ -296,10 +299,10 @@ messages that came after that call follow. The agent's instructions are not show
 
 func contextRows(t *cli.Table, h *client.RunMessages) {
 	for _, phrase := range h.Omissions() {
-		t.Row("left out", phrase)
+		t.Row("omitted", phrase)
 	}
 	if h.LeftOut.Summarized {
-		t.Row("summarised", "the first message is a summary of earlier runs and steps that are left out")
+		t.Row("summarised", "the first message summarises the omitted runs and steps")
 	}
 	for _, m := range h.Messages {
 		if m.Content != "" {
@@ -323,7 +326,7 @@ are kept.`,
 			if err := c.DeleteConversation(cmd.Context(), args[0]); err != nil {
 				return err
 			}
-			a.Say("forgot the conversation %s", args[0])
+			a.Say("deleted the history of conversation %s", args[0])
 			return nil
 		}),
 	}

@@ -57,13 +57,15 @@ generated, so that a repeated request creates no second run.`,
 				return err
 			}
 			if f.watch && f.dryRun {
-				return cli.UsageError("%s --dry-run creates no run, so there is nothing to --watch", cmd.CommandPath())
+				return cli.UsageError("%s --dry-run can't be used with --watch", cmd.CommandPath())
 			}
 			if f.dryRun && f.definition != "" {
-				return cli.UsageError("%s --dry-run takes no --definition; agentos diff checks one", cmd.CommandPath())
+				return cli.UsageError("%s --dry-run can't be used with --definition; use agentos diff to check a definition",
+					cmd.CommandPath())
 			}
 			if f.dryRun && len(f.files) > 0 {
-				return cli.UsageError("%s --dry-run changes nothing, and so uploads no --file; name one that is there in --messages", cmd.CommandPath())
+				return cli.UsageError("%s --dry-run can't be used with --file; refer to an uploaded file in --messages instead",
+					cmd.CommandPath())
 			}
 			return createRun(a, cmd, f)
 		},
@@ -114,10 +116,10 @@ func runRequest(a *cli.App, f runFlags) (client.RunCreate, error) {
 	req.Options = f.limits.apply(req.Options)
 	if f.schema != "" {
 		if req.OutputSchema, err = a.ReadRequestFile(f.schema); err != nil {
-			return req, cli.UsageError("--output-schema can't be read: %v", err)
+			return req, cli.UsageError("failed to read --output-schema: %v", err)
 		}
 		if !json.Valid(req.OutputSchema) {
-			return req, cli.UsageError("--output-schema %s isn't JSON", f.schema)
+			return req, cli.UsageError("--output-schema %s is not valid JSON", f.schema)
 		}
 	}
 	if f.allow != nil || f.deny != nil || f.ask != nil {
@@ -142,7 +144,7 @@ func runRequest(a *cli.App, f runFlags) (client.RunCreate, error) {
 	if f.conversation != "" {
 		req.Conversation = &client.Conversation{ID: f.conversation, IfBusy: f.ifBusy}
 	} else if f.ifBusy != "" {
-		return req, cli.UsageError("--if-busy needs --conversation")
+		return req, cli.UsageError("--if-busy requires --conversation")
 	}
 	if f.class != "" || f.region != "" {
 		req.PolicyContext = &client.PolicyContext{DataClassification: f.class, Region: f.region}
@@ -152,10 +154,10 @@ func runRequest(a *cli.App, f runFlags) (client.RunCreate, error) {
 
 func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 	if cmd.Flags().Changed("max-steps") && f.maxSteps < 1 {
-		return cli.UsageError("--max-steps is %d, which is not 1 or more", f.maxSteps)
+		return cli.UsageError("invalid --max-steps %d: must be at least 1", f.maxSteps)
 	}
 	if cmd.Flags().Changed("timeout") && f.timeout < time.Millisecond {
-		return cli.UsageError("--timeout is %v, which is shorter than a millisecond", f.timeout)
+		return cli.UsageError("invalid --timeout %v: must be at least 1ms", f.timeout)
 	}
 	req, err := runRequest(a, f)
 	if err != nil {
@@ -198,7 +200,7 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 	}
 	if err != nil {
 		if len(f.files) > 0 {
-			a.Say("the files stay uploaded, for another try; agentos files list shows them")
+			a.Say("the uploaded files were kept for a retry; agentos files list shows them")
 		}
 		return hintAtOffer(cmd.Context(), c, f.agent, err)
 	}
@@ -240,9 +242,9 @@ func hintAtOffer(ctx context.Context, c *cli.Conn, agentID string, err error) er
 	if !fault.Is(err, fault.NotFound) {
 		return err
 	}
-	const hint = "a tenant administrator accepts the offer once: agentos offers use %s; then run it with --agent %s"
+	const hint = "a tenant administrator must first accept the offer: agentos offers use %s; then use --agent %s"
 	if _, bare, named := strings.Cut(agentID, "/"); named {
-		return cli.Fail(cli.ExitNotFound, fmt.Errorf("--agent takes an agent's id without an organisation, not %q", agentID),
+		return cli.Fail(cli.ExitNotFound, fmt.Errorf("--agent must be an agent id without an organisation, not %q", agentID),
 			fmt.Sprintf(hint, cli.ShellQuote(agentID), cli.ShellQuote(bare)))
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

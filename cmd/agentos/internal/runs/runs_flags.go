@@ -22,7 +22,7 @@ func (f *limitFlags) add(flags *pflag.FlagSet) {
 	flags.Func("max-tokens", "maximum `number` of input and output tokens of the run and its child runs", func(text string) error {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || n < 0 {
-			return errors.New("it is not a whole number of 0 or more")
+			return errors.New("must be a non-negative integer")
 		}
 		f.maxTokens = &n
 		return nil
@@ -68,7 +68,7 @@ func (o *optionalInt) String() string {
 func (o *optionalInt) Set(text string) error {
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		return errors.New("it is not a whole number")
+		return errors.New("must be an integer")
 	}
 	o.value = &n
 	return nil
@@ -83,7 +83,7 @@ func labelFlags(pairs []string) (map[string]string, error) {
 	for _, l := range pairs {
 		key, value, ok := strings.Cut(l, "=")
 		if !ok || key == "" {
-			return nil, cli.UsageError("--label is %q, which is not KEY=VALUE", l)
+			return nil, cli.UsageError("invalid --label %q: must be KEY=VALUE", l)
 		}
 		labels[key] = value
 	}

@@ -32,11 +32,11 @@ func (f *inputFlags) flags(cmd *cobra.Command) {
 // check returns an error if the flags give no input, or more than standard input can hold.
 func (f *inputFlags) check(cmd *cobra.Command) error {
 	if !cmd.Flags().Changed("text") && f.messages == "" && len(f.files) == 0 {
-		return cli.UsageError("%s needs --text, which may be - for standard input, --file or --messages", cmd.CommandPath())
+		return cli.UsageError("%s requires --text (use - for standard input), --file or --messages", cmd.CommandPath())
 	}
 	sources := append([]string{f.text, f.messages}, f.files...)
 	if len(slices.DeleteFunc(sources, func(s string) bool { return s != "-" })) > 1 {
-		return cli.UsageError("%s can read only one thing from standard input", cmd.CommandPath())
+		return cli.UsageError("%s: only one flag can read from standard input", cmd.CommandPath())
 	}
 	return nil
 }
@@ -142,7 +142,8 @@ func readMessages(a *cli.App, file string) ([]client.InputMessage, error) {
 		return nil, cli.UsageError("%s: %w", cli.SourceName(file), err)
 	}
 	if len(written.Messages) == 0 {
-		return nil, cli.UsageError(`%s has no messages, such as [{"role": "user", "content": "Hello"}]`, cli.SourceName(file))
+		return nil, cli.UsageError("%s must contain a list of messages, such as [{\"role\": \"user\", \"content\": \"Hello\"}]",
+			cli.SourceName(file))
 	}
 	messages := make([]client.InputMessage, len(written.Messages))
 	for i, m := range written.Messages {

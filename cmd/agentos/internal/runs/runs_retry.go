@@ -37,8 +37,9 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 				return cli.Fail(cli.ExitConflict, fmt.Errorf("%s can't be retried: %s", old.ID, why), retryHint(old))
 			}
 			if old.OutcomeUnknown() && !confirmed {
-				return cli.Fail(cli.ExitConflict, fmt.Errorf("%s may have had its effect: %s", old.ID, cli.Escape(old.Error.Message)),
-					"if it has not, add --yes-really")
+				return cli.Fail(cli.ExitConflict, fmt.Errorf("run %s may already have had side effects: %s",
+					old.ID, cli.Escape(old.Error.Message)),
+					"to retry anyway, add --yes-really")
 			}
 			r, err := c.With(client.Call{IdempotencyKey: f.key}).CreateRun(cmd.Context(), old.AgentID, old.Request())
 			if err != nil {

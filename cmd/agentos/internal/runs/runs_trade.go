@@ -40,15 +40,6 @@ func withheldDetail(kind string, p *payload, summary string) string {
 	return summary
 }
 
-// explainError returns the message of a run's error. A seller can't add the advice to a withheld one
-// itself, because its text is part of what both sides sign.
-func explainError(message string) string {
-	if strings.HasSuffix(message, " withholds the details.") {
-		return message + " To learn the cause, send the run id to the seller."
-	}
-	return cli.WithCommands(message)
-}
-
 // chargeRows shows what the receipts of a sold or bought run charge. A broker has both.
 func chargeRows(ctx context.Context, t *cli.Table, c *cli.Conn, r *client.Run) {
 	row := func(role, partner string) {

@@ -58,9 +58,9 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 		received()
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return cli.Fail(cli.ExitInterrupted, errors.New("interrupted"), "the run goes on; agentos runs watch "+runID)
+			return cli.Fail(cli.ExitInterrupted, errors.New("interrupted"), "the run continues; agentos runs watch "+runID)
 		case errors.Is(err, client.ErrCut):
-			return cli.Fail(cli.ExitCut, err, "the run may go on; check it with: agentos runs watch "+runID)
+			return cli.Fail(cli.ExitCut, err, "the run may still be active; check it with: agentos runs watch "+runID)
 		case err != nil:
 			return err
 		case f.Gap != nil:
@@ -96,7 +96,8 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 		err = printOutcome(a, r)
 	}
 	if err == nil && final != client.RunCompleted {
-		err = cli.Fail(cli.ExitRunFailed, fmt.Errorf("run %s ended %s", runID, strings.TrimPrefix(final, "agentos.run.")), "agentos runs get "+runID)
+		err = cli.Fail(cli.ExitRunFailed, fmt.Errorf("run %s %s",
+			runID, strings.TrimPrefix(final, "agentos.run.")), "agentos runs get "+runID)
 	}
 	return err
 }
@@ -127,16 +128,16 @@ func reportWaits(ctx context.Context, a *cli.App, c *cli.Conn, runID string) (re
 			}
 			now := ""
 			if r.Waiting != nil {
-				now = "it waits for " + waitsFor(r)
+				now = "waiting for " + waitsFor(r)
 			}
 			if needs := childNeeds(r.Children); len(needs) > 0 {
-				now = "it waits for " + strings.Join(needs, ", and ")
+				now = "waiting for " + strings.Join(needs, ", and ")
 			}
 			if answer.Stale() {
-				now = "the node is behind its cluster, or has no leader; the run may have gone on"
+				now = "the node has no leader or lags behind the cluster; the run's status may be stale"
 			}
 			if now != reported {
-				a.Say("%s", cmp.Or(now, "it goes on"))
+				a.Say("%s", cmp.Or(now, "the run has resumed"))
 			}
 			reported = now
 		}
@@ -157,9 +158,9 @@ func printOutcome(a *cli.App, r *client.Run) error {
 	case r.Output != nil:
 		err = printOutput(a, r)
 	case r.Error != nil:
-		_, err = fmt.Fprintf(a.Out, "\n%s: %s\n", cli.Escape(string(r.Error.Code)), cli.Escape(explainError(r.Error.Message)))
+		_, err = fmt.Fprintf(a.Out, "\n%s: %s\n", cli.Escape(string(r.Error.Code)), cli.Escape(cli.WithCommands(r.Error.Message)))
 		if r.Placement.Phase != "" && r.Usage.CostUSD > 0 {
-			a.Say("the run has failed, but costs $%s", cli.FormatNumber(r.Usage.CostUSD))
+			a.Say("the failed run cost $%s", cli.FormatNumber(r.Usage.CostUSD))
 		}
 	}
 	return err
@@ -172,7 +173,7 @@ func printOutput(a *cli.App, r *client.Run) error {
 		a.Say("the output has the file %s: agentos files get %s --out FILE", cli.Escape(f.Name), f.ID)
 	}
 	if r.Output.Truncated {
-		a.Say("the output is truncated: it has reached a limit on tokens, cost or size")
+		a.Say("the output was truncated by a token, cost or size limit")
 	}
 	return err
 }
@@ -302,7 +303,7 @@ func detail(kind string, raw json.RawMessage) string {
 		text = withheldDetail(kind, &p, text)
 	}
 	if p.Error != nil {
-		text += fmt.Sprintf(" (%s: %s)", p.Error.Code, explainError(p.Error.Message))
+		text += fmt.Sprintf(" (%s: %s)", p.Error.Code, cli.WithCommands(p.Error.Message))
 	}
 	return cli.Escape(strings.TrimSpace(text))
 }

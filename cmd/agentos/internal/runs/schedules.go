@@ -127,7 +127,7 @@ func scheduleRows(t *cli.Table, v *client.Schedule) {
 	t.Row("cron", v.Cron+" in "+v.Timezone)
 	t.Row("overlap", v.Overlap)
 	t.Row("status", strings.TrimSuffix(v.Status+": "+v.PausedBecause, ": "))
-	t.Row("runs of", v.PrincipalID)
+	t.Row("runs as", v.PrincipalID)
 	for _, at := range v.NextAt {
 		t.Row("next", at)
 	}

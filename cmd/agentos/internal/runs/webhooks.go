@@ -84,7 +84,7 @@ func webhookRows(t *cli.Table, v *client.Webhook) {
 	}
 	t.Row("status", v.Status)
 	if v.PausedBecause != "" {
-		t.Row("because", v.PausedBecause)
+		t.Row("reason", v.PausedBecause)
 	}
 	if v.Secret != "" {
 		t.Row("secret", v.Secret)
@@ -95,8 +95,8 @@ func deliveriesCommand(a *cli.App) *cobra.Command {
 	var webhookID string
 	list := cli.Listing[client.Delivery]{
 		Role: cli.RoleTenantAdmin, Plural: "deliveries", From: func(c *client.Client) *client.List[client.Delivery] { return c.Deliveries(webhookID) },
-		Heads:  []string{"delivery", "event", "run", "status", "attempts", "last answer", "next"},
-		Layout: cli.Layout{Optional: []string{"attempts"}, Below: []string{"run", "last answer"}},
+		Heads:  []string{"delivery", "event", "run", "status", "attempts", "last response", "next"},
+		Layout: cli.Layout{Optional: []string{"attempts"}, Below: []string{"run", "last response"}},
 		Row: func(t *cli.Table, v client.Delivery) {
 			last := "-"
 			if n := len(v.Attempts); n > 0 {

@@ -151,7 +151,7 @@ func printVerdicts(a *cli.App, found []verdict) error {
 			}
 			t.Row(v.Chain, result, v.Records, deleted)
 		}
-	}, "chain", "result", "records", "deleted before")
+	}, "chain", "result", "records", "deleted records")
 	return errors.Join(err, broken)
 }
 
@@ -192,7 +192,7 @@ func verifyFile(a *cli.App, name, ca string) ([]verdict, error) {
 	}
 	v := verifyText(name, raw, nil, fingerprints(ca)...)
 	if v.OK && v.Records == 0 { // every chain starts with a record: the creation of its tenant, or of its node
-		v.OK, v.Error = false, fmt.Sprintf("%s holds no audit record", name)
+		v.OK, v.Error = false, fmt.Sprintf("%s contains no audit record", name)
 	}
 	return []verdict{v}, nil
 }
@@ -207,7 +207,7 @@ func verifyNode(ctx context.Context, a *cli.App, ca string) (found []verdict, er
 					return err
 				}
 				if t.ID == client.PlatformChain { // an earlier release has allowed it
-					fmt.Fprintln(a.Err, "The log of the tenant called platform isn't verified: only a key of that tenant reads it.")
+					fmt.Fprintln(a.Err, "Skipped the audit log of the tenant named platform: reading it requires a key of that tenant.")
 					continue
 				}
 				chains = append(chains, t.ID)
@@ -216,7 +216,7 @@ func verifyNode(ctx context.Context, a *cli.App, ca string) (found []verdict, er
 		for _, chain := range chains {
 			v, err := verifyChain(ctx, c, chain, ca)
 			if err != nil {
-				return fmt.Errorf("chain of %s: %w", chain, err)
+				return fmt.Errorf("audit chain of %s: %w", chain, err)
 			}
 			found = append(found, v)
 		}
@@ -278,10 +278,11 @@ verified.`,
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		change := cmd.Flags().Changed("keep")
 		if change && a.Tenant == "" {
-			return cli.UsageError("--keep needs --tenant: the id of a tenant, or platform for the platform's own records")
+			return cli.UsageError("--keep requires --tenant: specify a tenant id, or platform for the platform's audit log")
 		}
 		if keep > 0 && keep < aDay && !sure {
-			return cli.UsageError("--keep %v deletes all audit records of %s that are older than that, at once and for ever; add --yes-really if you mean it", keep, cli.Escape(a.Tenant))
+			return cli.UsageError("--keep %v immediately and permanently deletes all older audit records of %s; add "+
+				"--yes-really to confirm", keep, cli.Escape(a.Tenant))
 		}
 		rows := func(t *cli.Table, p *client.AuditRetention) {
 			t.Row("audit records of "+p.Chain+" kept", cli.FormatRetention(p.RetentionMS))

@@ -85,7 +85,7 @@ validates the token as it would for a request, and does nothing else with it.`,
 func explanationRows(t *cli.Table, e *client.TokenExplanation) {
 	t.Row("accepted", map[bool]string{true: "yes", false: "no"}[e.Accepted])
 	if e.Reason != "" {
-		t.Row("because", e.Reason)
+		t.Row("reason", e.Reason)
 	}
 	if e.IssuerID != "" {
 		t.Row("issuer", e.IssuerID)

@@ -32,7 +32,7 @@ func keysCommand(a *cli.App) *cobra.Command {
 		&cobra.Command{
 			Use: "keys", Short: "Issue, list, rotate and revoke API keys",
 			Long:    `Issue, list, rotate and revoke the API keys of a tenant (--tenant). A key's secret is shown once, when it is issued.`,
-			Example: "  agentos keys issue --principal svc_ci --out ci.key\n  agentos keys list --tenant tnt_demo",
+			Example: "  agentos keys create --principal svc_ci --out ci.key\n  agentos keys list --tenant tnt_demo",
 		},
 		keysIssueCommand(a),
 		list.Command(a, &cobra.Command{Use: "list", Short: "List the keys of a tenant", Example: "  agentos keys list --tenant tnt_demo"}),
@@ -42,7 +42,7 @@ func keysCommand(a *cli.App) *cobra.Command {
 		keysRotateCommand(a),
 		a.ActionCommand(&cobra.Command{
 			Use: "delete KEY", Aliases: []string{"revoke"},
-			Short: "Revoke a key at once", Example: "  agentos keys revoke key_01J...",
+			Short: "Revoke a key at once", Example: "  agentos keys delete key_01J...",
 		}, cli.RolePlatformAdmin, "one key id", "revoked", revoke),
 	)
 	for _, cmd := range group.Commands() {
@@ -96,8 +96,8 @@ func keysIssueCommand(a *cli.App) *cobra.Command {
 		Use:     "create --principal PRINCIPAL",
 		Aliases: []string{"issue"},
 		Short:   "Issue a key",
-		Example: `  agentos keys issue --principal svc_ci --role tenant_service --expires 30d --out ci.key
-  agentos keys issue --principal usr_ann --type user --role tenant_user --tenant tnt_mine`,
+		Example: `  agentos keys create --principal svc_ci --role tenant_service --expires 30d --out ci.key
+  agentos keys create --principal usr_ann --type user --role tenant_user --tenant tnt_mine`,
 		Args:    cli.NoArgs,
 		PreRunE: cli.RequireFlags("principal"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -130,7 +130,7 @@ func newSecret(a *cli.App, file *cli.OutFile, make func(*cli.Conn) (*client.Key,
 			return err
 		}
 		if k.Secret == "" { // a replayed response doesn't contain it
-			return fmt.Errorf("the key %s was made, but the response with its secret was lost; rotate it again", k.ID)
+			return fmt.Errorf("key %s was created, but the response with its secret was lost; rotate the key again", k.ID)
 		}
 		unwritten := c.SaveKey(file, k)
 		return errors.Join(unwritten, a.PrintResponse(c, func(t *cli.Table) {

@@ -28,7 +28,7 @@ func tenantRows(t *cli.Table, v *client.Tenant) {
 	t.Row("name", v.Name)
 	t.Row("status", v.Status)
 	t.Row("plan", v.PlanTier)
-	t.Row("ended runs kept", cli.FormatRetention(v.RunRetentionMS))
+	t.Row("run retention", cli.FormatRetention(v.RunRetentionMS))
 	quotaRows(t, &v.Quotas)
 }
 
@@ -64,8 +64,8 @@ func quotaRows(t *cli.Table, q *client.Quotas) {
 	t.Row("max_waiting_runs", cli.FormatLimit(q.MaxWaitingRuns))
 	t.Row("tool_calls_per_minute", cli.FormatLimit(q.Tools.ToolCallsPerMinute))
 	if b := q.Models.TokenBudget; b != nil {
-		t.Row("tokens a "+b.Window, cli.FormatLimit(b.MaxTokens))
-		t.Row("USD a "+b.Window, cli.FormatLimit(b.MaxCostUSD))
+		t.Row("tokens per "+b.Window, cli.FormatLimit(b.MaxTokens))
+		t.Row("USD per "+b.Window, cli.FormatLimit(b.MaxCostUSD))
 	} else {
 		t.Row("token_budget", "unlimited")
 	}
@@ -136,7 +136,8 @@ func tenantsUpdateCommand(a *cli.App) *cobra.Command {
 	return tenantResource().Change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
 		t, err := c.UpdateTenant(ctx, tenantID, u)
 		if err == nil && cmd.Flags().Changed(retentionName) && t.RunRetentionMS != nil && retention < aDay {
-			a.Say("warning: %s deletes runs %v after their end from now on, also those that have ended before; --%s 0 keeps them forever", cli.Escape(t.ID), retention, retentionName)
+			a.Say("warning: runs of %s, including existing runs, are now deleted %v after they finish; --%s 0 keeps them forever",
+				cli.Escape(t.ID), retention, retentionName)
 		}
 		return t, err
 	})
@@ -198,7 +199,7 @@ be undone, and the id can't be reused. Other organisations keep their copies of 
 		Example: "  agentos tenants disable tnt_mine\n  agentos tenants delete tnt_mine --yes-really",
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			if !sure {
-				return cli.UsageError("deleting %s can't be undone; add --yes-really if you mean it", cli.Escape(args[0]))
+				return cli.UsageError("deleting %s can't be undone; add --yes-really to confirm", cli.Escape(args[0]))
 			}
 			return nil
 		},
@@ -215,7 +216,7 @@ be undone, and the id can't be reused. Other organisations keep their copies of 
 func tenantsDeletionsCommand(a *cli.App) *cobra.Command {
 	list := cli.Listing[client.TenantDeletion]{
 		Role: cli.RolePlatformAdmin, Plural: "tenant_deletions", From: (*client.Client).TenantDeletions,
-		Heads: []string{"tenant", "status", "requested", "deleted", "waits for", "last audit record"},
+		Heads: []string{"tenant", "status", "requested", "deleted", "waiting for", "last audit record"},
 		Row: func(t *cli.Table, v client.TenantDeletion) {
 			deleted, last := "", ""
 			if v.DeletedAt != nil {
@@ -232,7 +233,7 @@ func tenantsDeletionsCommand(a *cli.App) *cobra.Command {
 				waits = append(waits, "the removal of index entries, and of objects in a file bucket")
 			}
 			if until := v.WaitsForAuditUntil; until != nil {
-				waits = append(waits, "the copy of its audit log in PostgreSQL, until "+until.Format(time.RFC3339))
+				waits = append(waits, "the audit log export to PostgreSQL, until "+until.Format(time.RFC3339))
 			}
 			t.Row(v.TenantID, v.Status, v.RequestedAt.Format(time.RFC3339), deleted, strings.Join(waits, "; "), last)
 		},

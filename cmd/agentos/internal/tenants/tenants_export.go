@@ -60,7 +60,7 @@ verify --file DIR/audit.jsonl" verifies the audit log without a node; its head i
 			}
 			dir = filepath.Clean(dir) // without a slash at the end, which would make it its own parent
 			if _, err := os.Lstat(dir); !errors.Is(err, os.ErrNotExist) {
-				return cli.UsageError("%s exists already; choose a new directory", dir)
+				return cli.UsageError("%s already exists; choose a new directory", dir)
 			}
 			part, err := os.MkdirTemp(filepath.Dir(dir), "."+filepath.Base(dir)+".*") // mode 0700
 			if err != nil {
@@ -79,7 +79,7 @@ verify --file DIR/audit.jsonl" verifies the audit log without a node; its head i
 				return err
 			}
 			if n := lines["unreadable"]; n > 0 {
-				a.Say("warning: the export lacks unreadable records (%d); unreadable.jsonl names them", n)
+				a.Say("warning: skipped unreadable records (%d); see unreadable.jsonl", n)
 			}
 			return a.PrintResult(map[string]any{"directory": dir, "lines": lines}, func(t *cli.Table) {
 				for _, f := range exportFiles {
@@ -119,7 +119,7 @@ func writeExport(dir string, send func(io.Writer) error) (lines map[string]int, 
 				Message string `json:"message"`
 			}
 			_ = json.Unmarshal(failed, &why)
-			return nil, fmt.Errorf("the export is not complete, and nothing is kept of it: %s", cli.Escape(why.Message))
+			return nil, fmt.Errorf("the export was incomplete and has been discarded: %s", cli.Escape(why.Message))
 		}
 		for member, value := range line {
 			if out := files[member]; out != nil { // a later release may send more
@@ -131,7 +131,7 @@ func writeExport(dir string, send func(io.Writer) error) (lines map[string]int, 
 		}
 	}
 	if lines["audit_head"] == 0 {
-		return nil, errors.New("the export broke off before its end; try again")
+		return nil, errors.New("the export was interrupted; try again")
 	}
 	for _, out := range files {
 		if err := out.Flush(); err != nil {
