@@ -116,7 +116,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The last good backup to {{ $labels.target }} is {{ $value | humanizeDuration }} old."
+          summary: "The last successful backup to {{ $labels.target }} is {{ $value | humanizeDuration }} old."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSBackupOld'
       - alert: AgentOSLeaderTaskStalled
         expr: max by (job, task) (agentos_leader_task_stalled{task!~"feed_traces|feed_postgres|postgres_records"}) == 1
