@@ -109,6 +109,9 @@ func New(o Options) (*Client, error) {
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
 			return nil, fmt.Errorf("client: the base URL %q must be http://HOST:PORT or https://HOST:PORT", base)
 		}
+		if !strings.HasPrefix(strings.ToLower(o.BaseURL), u.Scheme+":") { // a failover must not send the key in clear
+			return nil, fmt.Errorf("client: %q must have the same scheme as %q", base, o.BaseURL)
+		}
 		at.urls = append(at.urls, strings.TrimRight(base, "/"))
 	}
 	if strings.ContainsAny(o.Key, " \t\r\n") {

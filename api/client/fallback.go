@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -20,8 +21,13 @@ func (c *Client) send(ctx context.Context, r Request, body []byte, accept string
 	for left := len(c.nodes.urls) - 1; ; left-- {
 		i := c.nodes.current.Load()
 		resp, err := c.sendTo(ctx, c.nodes.urls[i], r, body, accept)
-		if c.nodeFailed(ctx, resp, err) {
-			c.nodes.current.CompareAndSwap(i, (i+1)%int32(len(c.nodes.urls)))
+		check := func(err error) {
+			if c.nodeFailed(ctx, resp, err) {
+				c.nodes.current.CompareAndSwap(i, (i+1)%int32(len(c.nodes.urls)))
+			}
+		}
+		if check(err); err == nil {
+			resp.Body = checkedBody{resp.Body, check}
 		}
 		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" || left == 0 || ctx.Err() != nil {
 			return resp, err
@@ -36,4 +42,19 @@ func (c *Client) nodeFailed(ctx context.Context, resp *http.Response, err error)
 	}
 	return resp.StatusCode == http.StatusBadGateway || resp.StatusCode == http.StatusServiceUnavailable ||
 		c.call.Consistency != Stale && (&Answer{Header: resp.Header}).Stale()
+}
+
+// A checkedBody reports a response that breaks off or stalls.
+type checkedBody struct {
+	io.ReadCloser
+	failed func(error)
+}
+
+// Read implements io.Reader.
+func (b checkedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err != nil && err != io.EOF {
+		b.failed(err)
+	}
+	return n, err
 }

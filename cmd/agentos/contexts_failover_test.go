@@ -33,6 +33,11 @@ func TestContexts_failover(t *testing.T) {
 		{"stops before a write", "files delete fil_a", func(s *httptest.Server, _ http.ResponseWriter, _ *http.Request) {
 			_ = s.Listener.Close()
 		}, cli.ExitOK, 1},
+		{"dies in a response", "runs list", func(_ *httptest.Server, w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/readyz" {
+				w.Header().Set("Content-Length", "100")
+			}
+		}, cli.ExitOK, 1},
 		{"dies in a read", "runs list", dies, cli.ExitOK, 1},
 		{"dies in a write with a key", "runs create --agent agt_a --text hi", dies, cli.ExitOK, 1},
 		{"dies in a write", "files delete fil_a", dies, cli.ExitUnreachable, 0},

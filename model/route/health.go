@@ -89,7 +89,7 @@ func (h *health) reason(t model.Target) model.Reason {
 				"consecutive failures", s.name(), c.until.Sub(now).Round(time.Second), c.failures)}
 		}
 	}
-	return model.Reason{Check: "health", OK: true, Detail: "the backend answers"}
+	return model.Reason{Check: "health", OK: true, Detail: "the backend is healthy"}
 }
 
 // begin returns an error if the backend or the model is spared at the moment.

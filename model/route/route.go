@@ -280,7 +280,7 @@ func (r *Router) tiersOf(m model.Info) []string {
 // entitlement checks whether the tenant may use a model. The tenant must be entitled to its backend and to a tier: the requested
 // one or, if the model is requested by name, any of those it serves. So a premium model isn't available by name either.
 func (r *Router) entitlement(q model.RouteQuery, m model.Info) model.Reason {
-	reason := model.Reason{Check: "entitlement", OK: true, Detail: "the tenant may use it"}
+	reason := model.Reason{Check: "entitlement", OK: true, Detail: "allowed for the tenant"}
 	if t := q.Tenant; !allowed(t.Entitlements.ModelBackendsAllowed, m.Backend) {
 		reason.OK, reason.Detail = false, fmt.Sprintf("the tenant may not use the backend %q", m.Backend)
 	} else if tier, ok := strings.CutPrefix(q.ModelRef, TierPrefix); ok {
@@ -305,9 +305,9 @@ func allowed(list []string, name string) bool { return list == nil || slices.Con
 
 func capability(op string, m model.Info) model.Reason {
 	if len(m.Capabilities) == 0 || slices.Contains(m.Capabilities, op) {
-		return model.Reason{Check: "capability", OK: true, Detail: "it can do " + op}
+		return model.Reason{Check: "capability", OK: true, Detail: "supports " + op}
 	}
-	return model.Reason{Check: "capability", Detail: "it can't do " + op}
+	return model.Reason{Check: "capability", Detail: "does not support " + op}
 }
 
 func (r *Router) requirements(q model.RouteQuery, m model.Info) []model.Reason {
@@ -329,7 +329,7 @@ func (r *Router) requirements(q model.RouteQuery, m model.Info) []model.Reason {
 	if most := q.Requirements.MaxCostUSD; most > 0 && q.Cost != nil {
 		cost := float64(q.Cost(m)) / 1e9
 		list = append(list, model.Reason{
-			Check: "max_cost_usd", OK: cost <= most, Detail: fmt.Sprintf("the call may cost %.9f USD, %.9f is the bound", cost, most),
+			Check: "max_cost_usd", OK: cost <= most, Detail: fmt.Sprintf("the call may cost %.9f USD; the limit is %.9f", cost, most),
 		})
 	}
 	if most := q.Requirements.MaxLatencyMS; most > 0 {

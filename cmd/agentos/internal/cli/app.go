@@ -47,6 +47,8 @@ type App struct {
 	args    []string
 	tree    *cobra.Command // all commands
 	address []string       // flags for suggested commands, see addressed
+	// probeTimeout, unless zero, replaces defaultProbeTimeout.
+	probeTimeout time.Duration
 }
 
 // Run executes one command line and returns its exit code.

@@ -202,7 +202,7 @@ func (a *App) suggest(cmd *cobra.Command, what completer, args []string) ([]stri
 	if what == nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	a.Err = io.Discard
+	a.Err, a.probeTimeout = io.Discard, completionPatience/2
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionPatience)
 	defer cancel()
 	found, err := what(ctx, a, args)

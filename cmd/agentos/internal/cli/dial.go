@@ -131,7 +131,7 @@ func (a *App) anonymousOptions(at target) (*client.Options, error) {
 	if err != nil {
 		return nil, err
 	}
-	urls := readyFirst(splitURLs(at.apiURL), roots)
+	urls := readyFirst(splitURLs(at.apiURL), roots, cmp.Or(a.probeTimeout, defaultProbeTimeout))
 	return &client.Options{
 		BaseURL: urls[0], Fallbacks: urls[1:], RootCAs: roots, UserAgent: "agentos/" + a.Version,
 		Retries: 2, Timeout: 20 * time.Second,
@@ -153,7 +153,7 @@ func (a *App) clientOptions(at target) (o *client.Options, err error) {
 	}
 	o.Delayed = func(err error) {
 		if err == nil {
-			a.Say("no response from %s yet; waiting up to %v, and trying up to %d times", o.BaseURL, o.Timeout, o.Retries+1)
+			a.Say("no response from %s yet; waiting up to %v, and trying up to %d times", at.apiURL, o.Timeout, o.Retries+1)
 			return
 		}
 		a.Say("%s; retrying", a.DescribeError(err))

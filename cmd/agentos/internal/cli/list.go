@@ -48,6 +48,8 @@ type Listing[T any] struct {
 	// Hide, if set, says which items a table only contains with --all, and Hidden what they are.
 	Hide   func(*T) bool
 	Hidden string
+	// Keep, if set, filters the items in every form of output.
+	Keep func(*T) bool
 	// Members receives the other members of the response by name; the values are pointers.
 	Members map[string]any
 	// OptionalMembers is like Members, for members that earlier releases lack.
@@ -183,7 +185,7 @@ func (l Listing[T]) request(ctx context.Context, a *App, p Paging) (items []T, r
 				return err
 			}
 			for i := range page.Items {
-				if l.Hide == nil || !l.Hide(&page.Items[i]) {
+				if v := &page.Items[i]; (l.Hide == nil || !l.Hide(v)) && (l.Keep == nil || l.Keep(v)) {
 					items, raw = append(items, page.Items[i]), append(raw, page.Raw[i])
 				}
 			}

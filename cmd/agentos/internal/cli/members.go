@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// probeTimeout is how long a command looks for a member that is ready.
-	probeTimeout = 3 * time.Second
+	// defaultProbeTimeout is how long a command looks for a member that is ready.
+	defaultProbeTimeout = 3 * time.Second
 	// probeDelay is the head start that each member has over the next.
 	probeDelay = 250 * time.Millisecond
 )
@@ -31,11 +31,11 @@ func splitURLs(list string) []string {
 
 // readyFirst moves the first member that is ready to the front, or else one that responds. A write
 // must not go to a member that hangs or has no quorum, because it couldn't be repeated at another.
-func readyFirst(urls []string, roots *x509.CertPool) []string {
+func readyFirst(urls []string, roots *x509.CertPool, timeout time.Duration) []string {
 	if len(urls) == 1 {
 		return urls
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	ready, responds := make([]bool, len(urls)), make([]bool, len(urls))
 	var wg sync.WaitGroup

@@ -30,7 +30,7 @@ func Status(ctx context.Context, a *cli.App) error {
 			return err
 		}
 		defer c.Close()
-		a.Say("failed to list members, so only one node is checked: %s", a.DescribeError(err))
+		a.Say("failed to list members, so only one node is checked (%s): %s", c.BaseURL(), a.DescribeError(err))
 		return showReadiness(ctx, a, c, "")
 	}
 	for _, m := range view.Members {

@@ -132,7 +132,7 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 		if all := r.TotalUsage; all != nil {
 			t.Row("with child runs", fmt.Sprintf("%d, %.6f USD", all.TotalTokens, all.CostUSD))
 		}
-		chargeRows(ctx, t, c, r)
+		chargeRows(ctx, a, t, c, r)
 		if limits := limitTerms(&r.Options); limits != "" {
 			t.Row("limits", limits)
 		}
@@ -234,18 +234,26 @@ func runsListCommand(a *cli.App) *cobra.Command {
 	var since, until string
 	list := cli.Listing[client.Run]{
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
-		Heads:  []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer"},
-		Layout: cli.Layout{Optional: []string{"tokens", "duration", "created"}, Below: []string{"outcome"}, MaxLines: 1},
+		Heads: []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer"},
 		Hide: func(r *client.Run) bool {
 			return r.ReplayOf != "" || r.Labels[fleet.ProbeLabel] != "" && f.Labels[fleet.ProbeLabel] == ""
 		},
 		Hidden: "replays and the test runs of up and validate",
-		Row: func(t *cli.Table, r client.Run) {
-			var result any = outcome(&r)
-			if r.Error != nil && t.OnTerminal() { // programs compare the code
-				result = cli.Untruncated(outcome(&r) + ": " + cli.WithCommands(r.Error.Message))
-			}
-			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result, r.Placement.ForwardedFrom)
+		// Nodes of earlier releases ignore the filter.
+		Keep: func(r *client.Run) bool { return f.ForwardedFrom == "" || r.Placement.ForwardedFrom == f.ForwardedFrom },
+		Row: func(t *cli.Table, r client.Run) { // programs rely on these positions, and compare an error's code
+			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, outcome(&r), r.Placement.ForwardedFrom)
+		},
+		Terminal: &cli.View[client.Run]{
+			Heads:  []string{"run", "agent", "buyer", "status", "created", "duration", "tokens", "outcome"},
+			Layout: cli.Layout{Optional: []string{"tokens", "duration", "created"}, Below: []string{"outcome"}, MaxLines: 1},
+			Row: func(t *cli.Table, r client.Run) {
+				var result any = outcome(&r)
+				if r.Error != nil {
+					result = cli.Untruncated(outcome(&r) + ": " + cli.WithCommands(r.Error.Message))
+				}
+				t.Row(r.ID, r.AgentID, r.Placement.ForwardedFrom, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
+			},
 		},
 	}
 	cmd := list.Command(a, &cobra.Command{

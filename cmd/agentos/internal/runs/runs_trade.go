@@ -7,7 +7,6 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
-	"github.com/nexixai/agentos/internal/fault"
 )
 
 // A seller that withholds its journal sends these placeholders for names.
@@ -41,11 +40,11 @@ func withheldDetail(kind string, p *payload, summary string) string {
 }
 
 // chargeRows shows what the receipts of a sold or bought run charge. A broker has both.
-func chargeRows(ctx context.Context, t *cli.Table, c *cli.Conn, r *client.Run) {
+func chargeRows(ctx context.Context, a *cli.App, t *cli.Table, c *cli.Conn, r *client.Run) {
 	row := func(role, partner string) {
 		receipt, err := c.Concurrent(nil).GetReceipt(ctx, r.ID, client.ReceiptQuery{Role: role})
 		if err != nil {
-			t.Row("charge", "unknown: "+fault.Of(err).Message)
+			t.Row("charge", "unknown: "+a.DescribeError(err))
 			return
 		}
 		t.Row("charge", fmt.Sprintf("%s USD %s (%s)", cli.FormatDollars(receipt.Summary.CostUSD), partner, receipt.Summary.State))
