@@ -107,7 +107,7 @@ func TestConsole_Unsaved(t *testing.T) {
 		t.Error("it doesn't ask, and the changes are lost")
 	}
 	c.click("button[value=save]")
-	c.shows("This is no JSON")
+	c.shows("Invalid JSON")
 	if !asks() {
 		t.Error("it doesn't ask after a save that was refused")
 	}
@@ -159,7 +159,7 @@ func TestConsole_Approval(t *testing.T) {
 		c.shows("tool.echo")
 		c.fill(".card input[name=reason]", "because "+decision)
 		c.click(".card button[value=" + decision + "]")
-		c.shows("Nothing waits")
+		c.shows("No calls are waiting")
 		c.goTo(c.base + "/console/runs/" + id)
 		c.await(`document.querySelector("#head .badge").dataset.status === "completed"`)
 		c.shows("because " + decision)
@@ -185,7 +185,7 @@ func TestConsole_Others(t *testing.T) {
 	c.open("runs")
 	c.Root.Want(t, 204, "DELETE", "/v1/admin/tenants/"+c.ID+"/keys/"+made.Str("key.key_id"), nil)
 	c.await(`document.querySelector("#key") !== null`) // the list looks for news, and is led to the form
-	c.shows("the key isn’t valid any more")
+	c.shows("your key has expired or been revoked")
 }
 
 // TestConsole_Restart restarts the node while a page follows a run: the page goes on, without being loaded again.

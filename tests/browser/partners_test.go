@@ -90,7 +90,7 @@ func (p *partners) useOffer(t *testing.T, c *console) {
 	c.refused("409")
 	c.fill("#use input[name=as_tool]", "tool.estimate")
 	c.click("#use button")
-	c.shows("That didn’t work")
+	c.shows("The request failed")
 	c.has("#terms", "$0.25 per run")
 	if routes := p.acme.Want(t, 200, "GET", "/v1/federation/routes", nil); routes.At("routes.0") != nil {
 		t.Fatalf("a price was accepted that nobody has seen: %s", routes.Body)

@@ -246,7 +246,7 @@ func TestRestore_DamageBeforeFiles(t *testing.T) {
 			out := harness.Command(t, bound, dir, nil, suite.Binary(t), "restore", "--from=backup", "--data-dir=data",
 				"--seal-key-file", filepath.Join(c.Nodes[0].DataDir, "trust", "seal.key"))
 			left, _ := os.ReadDir(filepath.Join(dir, "data"))
-			if out.Code != 1 || !strings.Contains(out.Stderr, "the backup is damaged") || len(left) > 0 {
+			if out.Code != 1 || !strings.Contains(out.Stderr, "the file is damaged") || len(left) > 0 {
 				t.Errorf("%s, part %d: got exit code %d, %v and %.500q, want 1, no files and a damaged backup",
 					h.Name, part, out.Code, left, out.Stderr)
 			}

@@ -166,14 +166,14 @@ func TestBackups_Directory(t *testing.T) {
 		file, key string
 		code      int
 		says      string
-	}{{file, wrong, 4, "fingerprint"}, {damaged, seal, 1, "damaged"}, {filepath.Dir(wrong), seal, 3, "no backup"}, {file, open, 0, "everybody on this machine can read"}} {
+	}{{file, wrong, 4, "fingerprint"}, {damaged, seal, 1, "damaged"}, {filepath.Dir(wrong), seal, 3, "no backup"}, {file, open, 0, "is world-readable"}} {
 		out := harness.Command(t, bound, t.TempDir(), nil, suite.Binary(t), "backup", "verify", try.file, "--seal-key-file", try.key)
 		if out.Code != try.code || !strings.Contains(out.Stderr, try.says) {
 			t.Errorf("verify %s with %s: exit code %d\n%s", try.file, try.key, out.Code, out.Stderr)
 		}
 	}
 	out := harness.Command(t, bound, t.TempDir(), nil, suite.Binary(t), "restore", "--from", file, "--data-dir", "data", "--seal-key-file", open)
-	if out.Code != 0 || !strings.Contains(out.Stderr, "everybody on this machine can read") {
+	if out.Code != 0 || !strings.Contains(out.Stderr, "is world-readable") {
 		t.Errorf("restore with a key that everybody can read: exit code %d\n%s", out.Code, out.Stderr)
 	}
 }
@@ -217,7 +217,7 @@ func TestBackups_WrongSealKey(t *testing.T) {
 	agentos(t, append([]string{"backup", "targets", "put", "nightly", "--dir", dir}, admin...)...)
 	for _, args := range [][]string{{"backup", "targets", "run", "nightly"}, {"backup", "--out", filepath.Join(dir, "acme.backup")}} {
 		out := harness.Command(t, bound, t.TempDir(), nil, append(append([]string{suite.Binary(t)}, args...), admin...)...)
-		if out.Code == 0 || !strings.Contains(out.Stderr, "seal key is not that of its cluster") {
+		if out.Code == 0 || !strings.Contains(out.Stderr, "seal key doesn't match the cluster's") {
 			t.Errorf("%q: exit code %d\n%s", args, out.Code, out.Stderr)
 		}
 	}
@@ -226,7 +226,7 @@ func TestBackups_WrongSealKey(t *testing.T) {
 	}
 	give("A")
 	at.Signal(t, syscall.SIGHUP)
-	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(at.Output(), "the seal key is that of the cluster now") }) {
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(at.Output(), "reloaded seal key matches the cluster's key") }) {
 		t.Errorf("the log doesn't say that the key is right now:\n%s", at.Output())
 	}
 }

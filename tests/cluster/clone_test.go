@@ -12,10 +12,10 @@ import (
 // awaitRefusal waits until a process ends because another one has its identity, and until that one reports it.
 func awaitRefusal(t *testing.T, second, holder *harness.Node) {
 	t.Helper()
-	if code := second.Wait(t); code != 5 || !strings.Contains(second.Output(), "Another process runs as the node "+holder.Name) {
+	if code := second.Wait(t); code != 5 || !strings.Contains(second.Output(), "Node "+holder.Name+" is already running") {
 		t.Fatalf("the second process exits with %d:\n%s", code, second.Output())
 	}
-	if !holder.Shows(t, "A second process with the identity of "+holder.Name, "agentos_duplicate_identities 1") {
+	if !holder.Shows(t, "A second process is using the identity of node "+holder.Name, "agentos_duplicate_identities 1") {
 		t.Errorf("%s doesn't report the second process:\n%s", holder.Name, holder.Output())
 	}
 }
@@ -61,7 +61,7 @@ func TestClone_WhileOriginalAnswers(t *testing.T) {
 	c.AwaitVoters(t, 3)
 	c.Equal(t)
 	for _, n := range c.Nodes {
-		if out := n.Output(); strings.Contains(out, `"address":"`+spare.Addr+`:8422"}`) || strings.Contains(out, "another process runs under") {
+		if out := n.Output(); strings.Contains(out, `"address":"`+spare.Addr+`:8422"}`) || strings.Contains(out, "another process is using the same stack id") {
 			t.Errorf("a copy has taken the address or the session of a member:\n%s", out)
 		}
 		if !harness.Poll(bound, 100*time.Millisecond, func() bool { return n.Shows(t, "", `agentos_gossip_members{state="alive"} 3`) }) {

@@ -46,12 +46,12 @@ func TestCutOff_Streams(t *testing.T) {
 	at.Want(t, 503, "POST", "/v1/chat/completions", chat)
 	argv := append([]string{suite.Binary(t), "runs", "watch", waits, "--patience=2s"}, adminFlagsOf(t, alone, tn.Key)...)
 	watch := alone.Machine.Run(t, bound, t.TempDir(), nil, argv...)
-	if watch.Code == 0 || !strings.Contains(watch.Stderr, "behind its cluster") {
+	if watch.Code == 0 || !strings.Contains(watch.Stderr, "behind the cluster") {
 		t.Errorf("runs watch ends with code %d, and says: %s", watch.Code, watch.Stderr)
 	}
 
 	argv = append([]string{suite.Binary(t), "runs", "list"}, adminFlagsOf(t, alone, tn.Key)...)
-	if list := alone.Machine.Run(t, bound, t.TempDir(), nil, argv...); !strings.Contains(list.Stderr, "may be out of date") {
+	if list := alone.Machine.Run(t, bound, t.TempDir(), nil, argv...); !strings.Contains(list.Stderr, "may be stale") {
 		t.Errorf("runs list ends with code %d, and says: %s", list.Code, list.Stderr)
 	}
 

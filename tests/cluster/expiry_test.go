@@ -125,7 +125,9 @@ func TestExpiry_CA(t *testing.T) {
 		c := harness.NewCluster(t, suite.Binary(t), &starter, 1, flags...)
 		tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 		tn.Journal(t, tn.Create(t, "/say served", nil))
-		warns := func() bool { return strings.Contains(string(c.Describe(t, 0).Body), "the CA is not valid now") }
+		warns := func() bool {
+			return strings.Contains(string(c.Describe(t, 0).Body), "is outside the CA's validity period")
+		}
 		if !warns() {
 			t.Errorf("no warning: %s", c.Describe(t, 0).Body)
 		}

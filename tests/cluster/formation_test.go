@@ -80,15 +80,15 @@ func TestFormation_InitOnce(t *testing.T) {
 		}
 	}
 	first, second, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	refused("nobody waits", 7, "can't be used")
+	refused("nobody waits", 7, "Failed to connect to the cluster listener")
 	first.Launch(t)
 	second.Launch(t)
 	first.AwaitWaiting(t)
 	second.AwaitWaiting(t)
-	refused("one can't be asked", 7, "The node at "+third.ClusterAddr()+" can't be asked")
-	refused("another was given up", 7, "The node at "+third.ClusterAddr()+" can't be asked", "--without", second.ClusterAddr())
+	refused("one can't be asked", 7, "Failed to check whether the node at "+third.ClusterAddr())
+	refused("another was given up", 7, "Failed to check whether the node at "+third.ClusterAddr(), "--without", second.ClusterAddr())
 	other := harness.NewSecretCluster(t, suite.Binary(t), &starter, trio...)
-	refused("another secret", 4, "is not known here", "--join-secret-file", other.SecretFile())
+	refused("another secret", 4, "Unknown join secret", "--join-secret-file", other.SecretFile())
 
 	// Its first output is lost: the node gives the same key to whoever asks again, until that has arrived.
 	lost := harness.Command(t, bound, t.TempDir(), nil, "sh", "-c", `"$0" cluster init --join "$1" --join-secret-file "$2" --without "$3" >/dev/full`,
@@ -153,7 +153,7 @@ func TestFormation_Secret(t *testing.T) {
 	double := c.Restored(t, "stk_n2")
 	double.DataDir += ".double"
 	double.Launch(t)
-	waitsFor(t, double, "stk_n2 is a member")
+	waitsFor(t, double, "stk_n2 is already a member")
 	c.Nodes[1].Stop(t)
 	waitsFor(t, double, "may be restarting")
 	c.Nodes[1].Launch(t)
@@ -205,7 +205,7 @@ func TestFormation_EarlierRelease(t *testing.T) {
 	late := other.Nodes[0]
 	late.Join = c.Addresses()
 	late.Launch(t)
-	waitsFor(t, late, "Node stk_n1 at "+c.Nodes[0].ClusterAddr()+" runs a release without join secrets")
+	waitsFor(t, late, "Node stk_n1 at "+c.Nodes[0].ClusterAddr()+" runs a release that does not support join secrets")
 
 	young := c.Restored(t, "stk_n2")
 	young.Binary = current
@@ -232,7 +232,7 @@ func TestFormation_EarlierRelease(t *testing.T) {
 	old.Launch(t)
 	old.AwaitReady(t)
 	c.AwaitVoters(t, 2)
-	waitsFor(t, late, "is not known here")
+	waitsFor(t, late, "Unknown join secret")
 	secret := c.Admin(t, 1).Want(t, 201, "POST", "/v1/admin/cluster/join-secrets", asked).Str("join_secret.secret")
 	if err := os.WriteFile(other.SecretFile(), []byte(secret), 0o600); err != nil {
 		t.Fatal(err)

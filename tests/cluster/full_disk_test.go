@@ -167,7 +167,7 @@ func TestFullDisk_NoByteLeft(t *testing.T) {
 		}
 	}
 	tn.Want(t, 204, "DELETE", file, nil)
-	if status := c.Describe(t, 0); !strings.Contains(string(status.Body), "The disk of stk_n2 is below its floor") {
+	if status := c.Describe(t, 0); !strings.Contains(string(status.Body), "Free disk space on stk_n2 is below the minimum") {
 		t.Errorf("no warning names the full disks: %s", status.Body)
 	}
 	for _, disk := range disks {

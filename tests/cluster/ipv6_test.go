@@ -109,7 +109,7 @@ func TestMachines_AddressWarnings(t *testing.T) {
 	}{
 		{a, "peering invite --out invitation", "10.99.0.1:8421 only within your own network"},
 		{a, "peering invite --url https://agentos.prod.svc", "https://agentos.prod.svc only within your own network"},
-		{globex, "peering accept --token-file invitation", "127.0.0.1:8421 only on the node's own machine"},
+		{globex, "peering accept --token-file invitation", "127.0.0.1:8421 only from the node's own machine"},
 	} {
 		if said := m.run(c.on, c.on, c.command); !strings.Contains(said, c.want) {
 			t.Errorf("%s does not warn with %q:\n%s", c.command, c.want, said)
@@ -122,7 +122,7 @@ func TestMachines_AddressWarnings(t *testing.T) {
 	m.run(a, a, "cluster token create --out token")
 	joiner := m.start(b, "--join=10.99.0.1:8422 --join-token-file=token --cluster-listen=127.0.0.1:8422")
 	m.await(a, a, "cluster status", "stk_h2 advertises a loopback address", 1)
-	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(joiner.Output(), "other machines can't dial") }) {
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(joiner.Output(), "not reachable from other machines") }) {
 		t.Errorf("the node's log has no warning:\n%s", joiner.Output())
 	}
 }

@@ -101,7 +101,7 @@ func awaitCopy(t *testing.T, n *harness.Node) {
 func wantOneCopy(t *testing.T, nodes ...*harness.Node) {
 	t.Helper()
 	for _, n := range nodes {
-		if copies := strings.Count(n.Output(), "state installed from the leader"); copies != 1 {
+		if copies := strings.Count(n.Output(), "installed snapshot from leader"); copies != 1 {
 			t.Errorf("%s has received %d copies of the store, want 1", n.Name, copies)
 		}
 	}
@@ -135,7 +135,7 @@ func TestJoin_SlowLink(t *testing.T) {
 	if sent, total := a.Int(path+"transfer.sent_bytes"), a.Int(path+"transfer.total_bytes"); sent <= 0 || sent >= total {
 		t.Errorf("no transfer is in progress: %s", a.Body)
 	}
-	g.awaitStatus(t, "copy of the store for stk_n2: ")
+	g.awaitStatus(t, "snapshot transfer to stk_n2: ")
 
 	joiner.Machine.Unthrottle()
 	joiner.AwaitReady(t)
@@ -190,7 +190,7 @@ func TestJoin_FullDisk(t *testing.T) {
 	awaitCopy(t, second)
 	disk.FillTo(t, 100<<20)
 	second.Machine.Unthrottle()
-	g.awaitStatus(t, "The copy of the store for stk_n2 doesn't proceed: the member's disk needs")
+	g.awaitStatus(t, "The snapshot transfer to stk_n2 is stalled: the member's disk needs")
 	g.tenant.Journal(t, g.tenant.Create(t, "/say alone", nil))
 	disk.Clear(t)
 	g.AwaitVoters(t, 2)

@@ -48,7 +48,7 @@ func TestAdmin_Recover(t *testing.T) {
 
 	c.Nodes[0].Kill(t)
 	out := harness.Command(t, bound, t.TempDir(), nil, suite.Binary(t), "admin", "recover", "--data-dir", at.DataDir)
-	if out.Code != 7 || !strings.Contains(out.Stderr, "No leader") || strings.Contains(out.Stdout, "aos_") {
+	if out.Code != 7 || !strings.Contains(out.Stderr, "waiting for the cluster leader") || strings.Contains(out.Stdout, "aos_") {
 		t.Errorf("without a quorum: exit code %d\n%s\n%s", out.Code, out.Stdout, out.Stderr)
 	}
 	out = harness.Command(t, bound, t.TempDir(), nil, suite.Binary(t), "admin", "recover", "--data-dir", c.Nodes[0].DataDir)
@@ -85,7 +85,7 @@ func refusedToOthers(t *testing.T, dataDir string) {
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		t.Fatal(err)
 	}
-	if cmd.ProcessState.ExitCode() != 4 || !strings.Contains(stderr.String(), "only the user that the node runs as") {
+	if cmd.ProcessState.ExitCode() != 4 || !strings.Contains(stderr.String(), "as the user that runs the node") {
 		t.Errorf("as another user: exit code %d\n%s", cmd.ProcessState.ExitCode(), stderr.String())
 	}
 }

@@ -109,7 +109,7 @@ func notStarted(t *testing.T, binary, dir string) {
 	t.Helper()
 	for _, extra := range [][]string{nil, {"--init"}} {
 		out := harness.Command(t, bound, t.TempDir(), nil, append([]string{binary, "node", "run", "--data-dir", dir}, extra...)...)
-		if out.Code != 2 || !strings.Contains(out.Stderr, "a restore that was cut short") {
+		if out.Code != 2 || !strings.Contains(out.Stderr, "an incomplete restore") {
 			t.Errorf("node run %v on a restore that was cut short: exit code %d\n%s", extra, out.Code, out.Stderr)
 		}
 	}
@@ -144,9 +144,9 @@ func TestRestore_Refused(t *testing.T) {
 
 	restored := c.Restored(t, "stk_new")
 	at := restored.DataDir
-	refusedRestore(t, old, at, 5, fmt.Sprintf("is at version %d", newest+1), "--from", file, "--seal-key-file", seal)
-	refusedRestore(t, later, at, 4, "does not open the CA's key", "--from", file, "--seal-key-file", wrong)
-	refusedRestore(t, later, at, 1, "the backup is damaged or cut short", "--from", cut, "--seal-key-file", seal)
+	refusedRestore(t, old, at, 5, fmt.Sprintf("is at store version %d", newest+1), "--from", file, "--seal-key-file", seal)
+	refusedRestore(t, later, at, 4, "can't decrypt the CA key", "--from", file, "--seal-key-file", wrong)
+	refusedRestore(t, later, at, 1, "the file is damaged, truncated", "--from", cut, "--seal-key-file", seal)
 
 	pipe := filepath.Join(dir, "pipe")
 	if err := unix.Mkfifo(pipe, 0o600); err != nil {

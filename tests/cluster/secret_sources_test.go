@@ -53,7 +53,7 @@ func TestSecrets_Sources(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Nodes[0].Signal(t, syscall.SIGHUP)
-	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(c.Nodes[0].Output(), `"msg":"the settings can't be reloaded`) }) {
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(c.Nodes[0].Output(), `"msg":"failed to reload settings`) }) {
 		t.Errorf("the log doesn't say that the settings are wrong:\n%s", c.Nodes[0].Output())
 	}
 }

@@ -176,7 +176,7 @@ func TestStrangers_ClusterListener(t *testing.T) {
 			t.Errorf("TLS 1.2 at %s: %q", n.Name, got)
 		}
 		joinRefused(t, n)
-		if lines := strings.Count(n.Output(), "cluster listener refused a caller"); lines == 0 || lines > 10 {
+		if lines := strings.Count(n.Output(), "cluster listener refused a connection"); lines == 0 || lines > 10 {
 			t.Errorf("%s has %d lines about the strangers; want some, and not one for each of %d", n.Name, lines, tries/3)
 		}
 		for _, name := range []string{"agentos_cluster_listener_refused", "agentos_cluster_door_refused"} { // the second is the earlier name
@@ -269,7 +269,7 @@ func TestStrangers_Gossip(t *testing.T) {
 		if _, ok := right.Answers(n.GossipAddr(), n.Name, 20*time.Second); !ok {
 			t.Errorf("%s does not answer a ping with the right label and key, so the checks above prove nothing", n.Name)
 		}
-		if lines := strings.Count(n.Output(), "gossip trouble"); lines == 0 || lines > 40 {
+		if lines := strings.Count(n.Output(), "gossip error"); lines == 0 || lines > 40 {
 			t.Errorf("%s has %d lines about the strangers", n.Name, lines)
 		}
 		if strings.Contains(n.Output(), string(right.Key)) {

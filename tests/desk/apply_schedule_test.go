@@ -54,7 +54,7 @@ func applyBoundSchedule(r, elsewhere *repository) {
 	}
 
 	lower := schedule(`,"policy_context":{"data_classification":"internal"}`)
-	const want = "Its runs are no longer bound to the class restricted."
+	const want = "The schedule's runs are no longer bound to the data class restricted."
 	if got := r.Want(t, 200, "POST", path+":plan", lower).Body; !strings.Contains(string(got), want) {
 		t.Errorf("got the plan %s, want %q in it", got, want)
 	}

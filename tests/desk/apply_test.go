@@ -163,7 +163,7 @@ func applyTwice(r *repository, crm *mcpserver.Server) {
 	}
 
 	r.write("draft/all.yaml", "agent: {agent_id: agt_desk, policy_id: pol_desk}\n---\nruleset: {policy_id: pol_desk, redact: []}")
-	r.run(3, "agents replay agt_desk --file draft", "the change of ruleset pol_desk is not tested")
+	r.run(3, "agents replay agt_desk --file draft", "changes to ruleset pol_desk are not tested")
 	r.run(3, "agents replay agt_dsk", "no such agent")
 
 	r.Want(r.t, 200, "POST", "/v1/schedules/sch_morning:pause", nil)
@@ -187,9 +187,9 @@ func applyTwice(r *repository, crm *mcpserver.Server) {
 	r.env = append(r.env, "SHOP_SECRET=another-secret-of-the-shop")
 	r.Want(r.t, 200, "PUT", "/v1/agents/agt_desk", `{"agent":{"instructions":"Edited by hand.","run_retention_ms":null}}`)
 	r.write("desk/schedules/sch_morning.yaml", "schedule: {schedule_id: sch_morning, cron: '@daily', run_request: {agent_id: agt_desk, input: {text: x}}}")
-	r.run(0, "diff -f desk --set other", "~ config.signing_secret: (secret)", "~ config.oauth.client_secret: (secret)", "need a second one",
-		"- Edited by hand.", "+ Help the customer.", "The paused schedule is resumed.", "4 to update")
-	r.run(0, "diff -f desk --output json", `"secret": true`, "apply needs --set other")
+	r.run(0, "diff -f desk --set other", "~ config.signing_secret: (secret)", "~ config.oauth.client_secret: (secret)", "need to be approved twice",
+		"- Edited by hand.", "+ Help the customer.", "The paused schedule will be resumed.", "4 to update")
+	r.run(0, "diff -f desk --output json", `"secret": true`, "apply requires --set other")
 	r.run(5, "apply -f desk", "belongs to the set other")
 }
 
@@ -202,33 +202,33 @@ func applyBadInput(r *repository) {
 		"offer: {agent_id: a}":                                                                                 `z.yaml:1: unknown kind "offer"`,
 		"agent:\n  agent_id: a\n  instruction: x":                                                              `z.yaml:3: unknown field "instruction"`,
 		"agent:\n  agent_id: a\n  run_defaults:\n    steps: 3":                                                 `z.yaml:4: unknown field "run_defaults.steps"`,
-		"agent:\n  name: a":                                                                                    "z.yaml:2: the agent needs agent_id",
+		"agent:\n  name: a":                                                                                    "z.yaml:2: the agent requires agent_id",
 		"# again\nagent: {agent_id: agt_desk}":                                                                 "z.yaml:2: agent agt_desk is also defined at desk/agents/agt_desk.yaml:2",
-		"agent:\n  agent_id: a\n  instructions: {from_file: b}":                                                "z.yaml:3: instructions: there is no file desk/b",
-		"agent:\n  agent_id: a\n  instructions: {from_env: SHOP_SECRET}":                                       "z.yaml:3: instructions has to be a text",
-		"agent:\n  agent_id: a\n\n  temperature: 7":                                                            "z.yaml:4: agent a: A temperature",
+		"agent:\n  agent_id: a\n  instructions: {from_file: b}":                                                "z.yaml:3: instructions: file desk/b not found",
+		"agent:\n  agent_id: a\n  instructions: {from_env: SHOP_SECRET}":                                       "z.yaml:3: instructions must be a string",
+		"agent:\n  agent_id: a\n\n  temperature: 7":                                                            "z.yaml:4: agent a: temperature must be",
 		"tool:\n  tool_id: tool.a\n  kind: http\n  config:\n    signing_secret: '********'":                    "z.yaml:5: config.signing_secret is ********",
 		"tool:\n  tool_id: tool.a\n  kind: http\n  config: {headers: {K: {from_env: NO_SUCH}}}":                "z.yaml:4: config.headers.K: the environment variable NO_SUCH",
 		"tool:\n  tool_id: tool.a\n  kind: worker\n  config:\n    queue: q\n    timeout: 1":                    `z.yaml:6: unknown field "tool.config.timeout"`,
-		"route:\n  route_id: r\n  targets: [{local: true}]\n  redact: pol_none":                                "z.yaml:4: route r: There is no ruleset",
+		"route:\n  route_id: r\n  targets: [{local: true}]\n  redact: pol_none":                                "z.yaml:4: route r: Ruleset \"pol_none\" not found",
 		"schedule:\n  schedule_id: s\n  cron: '@daily'\n  run_request: {agent_id: agt_none, input: {text: x}}": "z.yaml:4: schedule s: There is no",
-		"agent: {agent_id: a}\ntool: {tool_id: tool.a}":                                                        "z.yaml:2: a second object begins",
+		"agent: {agent_id: a}\ntool: {tool_id: tool.a}":                                                        "z.yaml:2: multiple objects in one document",
 		"agent:\n  agent_id: a\n  instructions: {from_file: empty.txt}":                                        "z.yaml:3: instructions: empty.txt is empty",
 		"agent:\n  agent_id: a\n  instructions: {from_file: latin.txt}":                                        "z.yaml:3: instructions: line 1",
 		"agent:\n  agent_id: a\n  instructions: !include b.md":                                                 "line 3 has a YAML tag",
 		tool + "signing_secret: !secret-of-the-crm":                                                            "line 5 has a YAML tag",
-		tool + "signing_secret: *secret-of-the-crm":                                                            "line 5 has a text that needs quotes",
-		tool + "signing_secret: #secret-of-the-crm":                                                            "z.yaml:5: config.signing_secret is empty, or no text",
-		tool + "headers: {K:secret-of-the-crm x}":                                                              "z.yaml:5: a header's name is invalid",
+		tool + "signing_secret: *secret-of-the-crm":                                                            "line 5 has a string that needs quotes",
+		tool + "signing_secret: #secret-of-the-crm":                                                            "z.yaml:5: config.signing_secret must be a non-empty string",
+		tool + "headers: {K:secret-of-the-crm x}":                                                              "z.yaml:5: invalid header name",
 		"agent:\n\tagent_id: a":                                                                                "line 2 is indented with a tab",
 	} {
 		r.write("desk/z.yaml", text)
 		r.run(2, applyDesk, want)
 	}
 	r.write("desk/z.yaml", tool+"{url: 'http://127.0.0.1:3001', signing_secret: '${SHOP_SECRET}'}")
-	r.run(0, "diff -f desk", "which is sent as it is")
+	r.run(0, "diff -f desk", "variables are not expanded")
 	r.remove("desk/z.yaml")
-	r.run(2, "apply -f desk -f nowhere", "there is no file or directory nowhere")
+	r.run(2, "apply -f desk -f nowhere", "no such file or directory: nowhere")
 	if r.state() != before {
 		r.t.Errorf("something was written:\n%s", r.state())
 	}
@@ -244,7 +244,7 @@ func applyWithToken(r *repository) {
 		"rules":[{"name":"all","claims":{"groups":["admins"]},"tenant_id":%q,"roles":["tenant_admin"]}]}}`, i.URL, r.ID))
 	before := r.state()
 	r.write("key", i.Token(map[string]any{"groups": []string{"admins"}}))
-	r.run(4, applyDesk, "sch_morning.yaml:2", "put it with an API key")
+	r.run(4, applyDesk, "sch_morning.yaml:2", "must be created or updated with an API key")
 	if r.state() != before {
 		r.t.Errorf("something was written:\n%s", r.state())
 	}
@@ -274,14 +274,14 @@ func applyInterrupted(r *repository, c *harness.Cluster) {
 	if !harness.Poll(bound, bound/1000, func() bool { return r.Do(r.t, "GET", "/v1/tools/tool.order", nil).Status == 200 }) {
 		r.t.Fatal("the last put of the killed apply never arrived")
 	}
-	r.run(5, applyDesk, "created tool tool.refund", "somebody has changed agent agt_desk", "1 of 4 changes are applied")
+	r.run(5, applyDesk, "created tool tool.refund", "agent agt_desk was modified", "applied 1 of 4 changes")
 	if got := r.Want(r.t, 200, "GET", "/v1/agents/agt_desk", nil).Str("agent.name"); got != "Faster" {
 		r.t.Errorf("the concurrent edit was overwritten by %q", got)
 	}
 	r.run(0, applyDesk, "2 created, 1 updated")
 	r.run(0, "diff -f desk --set desk --prune --exit-code")
 	r.write("secrets/whk_shop.secret", "") // as a kill right after the webhook's put leaves it
-	r.run(0, applyDesk, "ended before it had saved the secret")
+	r.run(0, applyDesk, "stopped before saving the secret")
 }
 
 func applyPrune(r *repository) {
@@ -294,7 +294,7 @@ func applyPrune(r *repository) {
 	r.run(0, applyDesk)
 	r.run(0, "apply -f other.yaml --set other")
 	before := r.state()
-	r.run(2, "apply -f desk --prune --yes-really", "--prune needs --set")
+	r.run(2, "apply -f desk --prune --yes-really", "--prune requires --set")
 	r.run(2, "apply -f desk --set desk --prune", "--yes-really")
 	r.run(2, "apply -f empty --set desk --prune --yes-really", "no objects")
 	r.remove("desk/agents")
@@ -354,7 +354,7 @@ func applyExport(from, to *repository, crm *mcpserver.Server) {
 		"targets":[{"organization":"globex","weight":0,"redact":"","terms":{"per_run_usd":0.25,"cap_usd":1}}]}}`)
 	dir := filepath.Join(to.dir, "exported")
 	from.run(0, "export "+dir, "12 objects", "TOOL_CRM_X_KEY, TOOL_REFUND_SIGNING_SECRET")
-	from.run(5, "export "+dir, "exists already")
+	from.run(5, "export "+dir, "already exists")
 	for _, r := range []*repository{from, to} {
 		r.env = append(r.env, "TOOL_CRM_X_KEY=secret-of-the-crm", "TOOL_REFUND_SIGNING_SECRET="+shopSecret)
 	}

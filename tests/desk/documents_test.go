@@ -41,7 +41,7 @@ func TestDocuments(t *testing.T) {
 	if err := os.Symlink("../private.txt", filepath.Join(r.dir, "docs", "link.txt")); err != nil {
 		t.Fatal(err)
 	}
-	r.run(0, load, append(counts(4, 0, 0), "skipped scan.pdf: it is a PDF", "skipped logo.png", "skipped latin.txt: line 1", "leaves the directory")...)
+	r.run(0, load, append(counts(4, 0, 0), "skipped scan.pdf: PDF files are not supported", "skipped logo.png", "skipped latin.txt: line 1", "points outside the directory")...)
 	if got := search("returns zebra secret"); strings.Count(got, `"source":`) != 3 || !strings.Contains(got, `"source":"b/faq.md","title":"Returns"`) {
 		t.Errorf("%s", got)
 	}
@@ -61,7 +61,7 @@ func TestDocuments(t *testing.T) {
 	}
 	r.run(0, "memory unload notes --metadata team=b --yes-really --output json", counts(0, 0, 4)...)
 	r.write("docs/wide.txt", "Gr\xfc\xdfe")
-	r.run(0, load+" --prune", append(counts(0, 1, 0), "still find what wide.txt had")...)
+	r.run(0, load+" --prune", append(counts(0, 1, 0), "still return the previously loaded content of wide.txt")...)
 	r.write("empty/.keep", "")
 	r.run(2, "memory load notes empty --prune", "no text to load")
 

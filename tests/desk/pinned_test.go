@@ -116,5 +116,5 @@ func TestDefinitions(t *testing.T) {
 	r.run(0, "runs create --definition draft.yaml --text Go. --watch", "From a file.[echo]")
 	r.Want(t, 404, "GET", "/v1/agents/agt_new", nil)
 	r.write("draft.yaml", "name: Draft\ntemperature: 7")
-	r.run(2, "runs create --agent agt_loose --definition draft.yaml --text Go.", "draft.yaml:2: A temperature")
+	r.run(2, "runs create --agent agt_loose --definition draft.yaml --text Go.", "draft.yaml:2: temperature must be")
 }

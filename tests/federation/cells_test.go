@@ -104,7 +104,7 @@ func dottedNames(t *testing.T, eu, us, globex *cell) {
 		{"offers show acme.us/agt_acme.us", "$0.01 per run"},
 		{"offers use acme.us/agt_acme.us --as-tool tool.us", "tool.us"},
 		{"routes put rte_acme_us_agt_acme_us --agent agt_acme.us --to acme.us/stk_acme.us=3", "acme.us/stk_acme.us (3)"},
-		{"routes explain --agent agt_acme.us --to-organization acme.us", "goes to stk_acme.us"},
+		{"routes explain --agent agt_acme.us --to-organization acme.us", "target stk_acme.us"},
 		{"runs create --agent agt_acme.us --text again --watch", "echo: again"},
 		{"usage --group-by model", "peer/acme.us"},
 	} {

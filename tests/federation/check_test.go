@@ -87,7 +87,7 @@ type seededFault struct {
 }
 
 // remedyCommand matches the arguments of a command in a remedy.
-var remedyCommand = regexp.MustCompile(`agentos ((?:peering|offers) [^;',]+)`)
+var remedyCommand = regexp.MustCompile(`agentos ((?:peerings|offers) [^;',]+)`)
 
 // applies returns a fix that runs the first command in the remedy at c, with placeholders replaced.
 func (c *tenantSite) applies(key string, placeholders ...string) func(*testing.T, string) {
@@ -149,7 +149,7 @@ func TestPeersCheck(t *testing.T) {
 		}
 	}
 	mentions(t, acme.do(t, acme.AdminKey(t), "peers", "check", "globex/agentos-0", "--agent", globex.tenant.Agent),
-		"path from agentos-1", "path from globex/agentos-0", globex.tenant.Agent+" has completed a run", "0 failed")
+		"path from agentos-1", "path from globex/agentos-0", globex.tenant.Agent+" completed a run", "0 failed")
 	if audited := repairer.tenant.Want(t, 200, "GET", "/v1/admin/audit", nil); strings.Contains(string(audited.Body), `"run.`) {
 		t.Errorf("the check's runs are in the audit log: %s", audited.Body)
 	}
@@ -182,29 +182,29 @@ func pathFaults(t *testing.T, acme, globex *tenantSite) []seededFault {
 	there, second := globex.Nodes[0], acme.Nodes[1]
 	address := func(wrong string) func(*testing.T) { return acme.runs("peering", "addresses", "globex", wrong) }
 	correct := acme.applies(acme.AdminKey(t), "ADDRESS", there.FederationAddr())
-	const setAddress = "agentos peering addresses globex ADDRESS"
+	const setAddress = "agentos peerings addresses globex ADDRESS"
 	return []seededFault{
 		// The machines have no route out of their own network, so no DNS query leaves it.
 		{"unknown name", acme, "globex", address("nowhere.invalid:8421"), "name", "nowhere.invalid does not resolve", setAddress, correct},
 		{"closed port", acme, "globex", address(there.Host + ":9"), "tcp", "connection refused", setAddress, correct},
-		{"another CA", acme, "globex", address(second.FederationAddr()), "mutual_tls", "acme", "agentos peering trust globex", correct},
+		{"another CA", acme, "globex", address(second.FederationAddr()), "mutual_tls", "acme", "agentos peerings trust globex", correct},
 		{
 			"one member without a path", acme, "globex",
 			func(*testing.T) { second.Machine.Block(there.Machine); there.Machine.Block(second.Machine) },
-			"tcp", "agentos-1: ", "agentos-0 reaches this address",
+			"tcp", "agentos-1: ", "agentos-0 can reach this address",
 			func(*testing.T, string) { second.Machine.Unblock(there.Machine); there.Machine.Unblock(second.Machine) },
 		},
 		{
 			"suspended here", acme, "globex", acme.runs("peering", "suspend", "globex"),
-			"peering", "suspended at this side", "agentos peering resume globex", acme.applies(acme.AdminKey(t)),
+			"peering", "suspended on this cluster", "agentos peerings resume globex", acme.applies(acme.AdminKey(t)),
 		},
 		{
 			"suspended there", acme, "globex", globex.runs("peering", "suspend", "acme"),
-			"mutual_tls", "suspended or revoked there", "at globex: agentos peering resume acme", globex.applies(globex.AdminKey(t)),
+			"mutual_tls", "the peer may have suspended or revoked", "at globex: agentos peerings resume acme", globex.applies(globex.AdminKey(t)),
 		},
 		{
 			"no way back", acme, "globex", globex.runs("peering", "addresses", "acme", second.Host+":9"),
-			"way_back", "globex/agentos-0: it can't reach this cluster at TCP " + second.Host + ":9", "at globex: 'agentos peers check acme'",
+			"way_back", "globex/agentos-0: the peer can't reach this cluster at TCP " + second.Host + ":9", "at globex: 'agentos peers check acme'",
 			globex.applies(globex.AdminKey(t), "ADDRESS", second.FederationAddr()),
 		},
 	}
@@ -233,7 +233,7 @@ func agreementFaults(t *testing.T, acme, globex *tenantSite) []seededFault {
 		{
 			"grant without tools:invoke", acme, "globex",
 			globex.runs("peering", "exports", "acme", "--tenant", ours+"="+theirs, "--scopes", "runs:create,runs:read", "--max-runs", "7"),
-			"grants", "lacks tools:invoke", "at globex: agentos peering exports acme",
+			"grants", "lacks the scope tools:invoke", "at globex: agentos peerings exports acme",
 			func(t *testing.T, remedy string) {
 				globex.applies(globex.AdminKey(t))(t, remedy)
 				mentions(t, globex.do(t, globex.AdminKey(t), "peering", "show", "acme"), "runs:create,runs:read,tools:invoke max-runs=7")
@@ -241,16 +241,16 @@ func agreementFaults(t *testing.T, acme, globex *tenantSite) []seededFault {
 		},
 		{
 			"route without a grant", acme, "globex", globex.runs("peering", "exports", "acme", "--none"),
-			"routes", "the route rte_globex of " + ours + ": globex grants nothing", "at globex: agentos offers add " + agent,
+			"routes", "the route rte_globex of " + ours + ": globex has no grant", "at globex: agentos offers put " + agent,
 			globex.applies(globex.AdminKey(t), "TENANT", theirs+" --share-memory"),
 		},
 		{
 			"price not accepted", acme, "globex", offer("0.02"),
-			"terms", "no price, and the agent costs $0.02", "agentos offers use globex/" + agent, acme.applies(acme.tenant.Key),
+			"terms", "has not accepted the agent's price of $0.02", "agentos offers use globex/" + agent, acme.applies(acme.tenant.Key),
 		},
 		{
 			"changed price", acme, "globex", offer("0.05"),
-			"terms", "accepted $0.02 per run, and the price is now $0.05", "agentos offers use globex/" + agent,
+			"terms", "accepted $0.02 per run, but the price is now $0.05", "agentos offers use globex/" + agent,
 			func(t *testing.T, remedy string) {
 				acme.applies(acme.tenant.Key)(t, remedy)
 				shown := regexp.MustCompile(agent + ` +echo +\$0.05 per run`)
@@ -283,11 +283,11 @@ func TestPeersCheck_stub(t *testing.T) {
 		}
 	})
 	step, _ := check().failure("clock")
-	mentions(t, step.Reason+step.Remedy, "its clock is 10m", "ahead of", "timedatectl set-ntp true")
+	mentions(t, step.Reason+step.Remedy, "the peer's clock is 10m", "ahead of", "timedatectl set-ntp true")
 
 	s.set(func() { s.info["cluster_id"] = "clu_restored" })
 	step, _ = check().failure("cluster")
-	mentions(t, step.Reason+step.Remedy, "clu_restored in place of clu_initech", "pair again")
+	mentions(t, step.Reason+step.Remedy, "clu_restored instead of clu_initech", "pair again")
 
 	s.set(func() {
 		s.instead["/v1/peer/info"] = func(w http.ResponseWriter, _ *http.Request) {

@@ -59,7 +59,7 @@ func cloneSeenByPartner(t *testing.T, args ...string) {
 		t.Helper()
 		for _, node := range nodes {
 			if !harness.Poll(bound, 100*time.Millisecond, func() bool {
-				return node.Shows(t, "A second process with the identity of stk_globex_1 of globex", "agentos_duplicate_identities 1")
+				return node.Shows(t, "A second process is using the identity of node stk_globex_1 of globex", "agentos_duplicate_identities 1")
 			}) {
 				t.Fatalf("%s at %s doesn't report the second process:\n%s", node.Name, node.Host, node.Output())
 			}
@@ -98,7 +98,7 @@ func cloneSeenByPartner(t *testing.T, args ...string) {
 	n.Hosts[2].Unblock(n.Hosts[1])
 	another := clone.CloneOn(t, n.Hosts[1])
 	another.Launch(t)
-	if code := another.Wait(t); code != 5 || !strings.Contains(another.Output(), "Another process runs as the node stk_globex_1") {
+	if code := another.Wait(t); code != 5 || !strings.Contains(another.Output(), "Node stk_globex_1 is already running") {
 		t.Errorf("a copy that reaches its original exits with %d:\n%s", code, another.Output())
 	}
 }

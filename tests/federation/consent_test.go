@@ -57,7 +57,7 @@ func (p *providers) use(t *testing.T, seller, agentID, members string) {
 // lead changes the route that the use of globex's offer has created.
 func (p *providers) lead(t *testing.T, agentID, flags string) {
 	t.Helper()
-	mentions(t, runCLI(t, p.buyer, strings.Fields("routes put rte_globex_"+agentID+" --agent "+agentID+" "+flags)...), "leads to")
+	mentions(t, runCLI(t, p.buyer, strings.Fields("routes put rte_globex_"+agentID+" --agent "+agentID+" "+flags)...), "targets")
 }
 
 func (p *providers) ended(t *testing.T, agentID, text string, more ...string) harness.Answer {

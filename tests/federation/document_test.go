@@ -48,7 +48,7 @@ func TestPairing_DocumentToTheEnd(t *testing.T) {
 	inv := acme.said("peering", "invite", "--out", "invitation")["peering"].(map[string]any)
 	id, fingerprint := inv["peering_id"].(string), inv["fingerprints"].(map[string]any)["ours"].(string)
 	bring(t, acme, globex, "invitation")
-	globex.prints([]string{"peering " + id + "\n", "state active\n", "organisation acme\n", "trust domain acme.agentos.internal\n", "their fingerprint " + fingerprint, "they may nothing\n", "we may nothing\n"},
+	globex.prints([]string{"peering " + id + "\n", "state active\n", "organisation acme\n", "trust domain acme.agentos.internal\n", "their fingerprint " + fingerprint, "their access none\n", "our access none\n"},
 		writeKey(globex), "peering", "accept", "--token-file", "invitation", "--expect-fingerprint", fingerprint)
 	acme.agentos(0, "peering", "show", id)
 
@@ -71,14 +71,14 @@ func TestPairing_DocumentToTheEnd(t *testing.T) {
 	acme.prints([]string{"stk_globex globex local peering admitted true yes"}, sales, "peers", "list")
 	acme.prints([]string{"usable yes\n", "agreed contract 1.2\n", agreedFeatures, "\nagents " + summarizer, "supports runs_forward yes\n"}, sales, "peers", "show", "stk_globex")
 	acme.prints([]string{"differs"}, sales, "peers", "compare", "stk_acme", "stk_globex")
-	acme.prints([]string{"stk_globex of globex answered at TCP " + globex.host.Addr + ":8421"}, key, "peers", "ping", "stk_globex")
+	acme.prints([]string{"stk_globex of globex responded at TCP " + globex.host.Addr + ":8421"}, key, "peers", "ping", "stk_globex")
 
 	// Create routes, and a run that is forwarded.
 	acme.as(sales, 0, "routes", "put", "rte_summaries", "--agent", summarizer, "--to", "globex")
 	acme.as(sales, 0, "routes", "put", "rte_canary", "--label", "team=red", "--to", "local=95", "--to", "globex=5")
 	acme.prints([]string{
-		"goes to stk_globex\n", "by route rte_summaries\n", "stk_globex globex yes route The route rte_summaries leads here.", "stk_globex globex yes live It answers, and has room for ",
-		"stk_acme acme no route The route rte_summaries is the one for this run, and it doesn't lead here.", "stk_acme acme no agent The agent " + summarizer + " is not hosted here.",
+		"target stk_globex\n", "\nroute rte_summaries\n", "stk_globex globex yes route The route rte_summaries targets this node.", "stk_globex globex yes live The node is healthy and has capacity for ",
+		"stk_acme acme no route The route rte_summaries matches this run but does not target this node.", "stk_acme acme no agent The agent " + summarizer + " is not hosted here.",
 	}, sales, "routes", "explain", "--agent", summarizer)
 	acme.prints([]string{summarizer}, sales, "agents", "list")
 	out := acme.as(sales, 0, "runs", "create", "--agent", summarizer, "--text", "Summarize: two organisations", "--watch")
@@ -90,7 +90,7 @@ func TestPairing_DocumentToTheEnd(t *testing.T) {
 	// Revoke the peering: nothing is forwarded any more, and each side has to revoke it on its own.
 	acme.agentos(0, "peering", "revoke", id, "--yes-really")
 	acme.as(sales, 5, "runs", "create", "--agent", summarizer, "--text", "too late")
-	acme.prints([]string{"goes to nowhere\n", "no peering "}, sales, "routes", "explain", "--agent", summarizer)
+	acme.prints([]string{"target none\n", "no peering "}, sales, "routes", "explain", "--agent", summarizer)
 	globex.prints([]string{"state active\n"}, key, "peering", "show", id)
 	globex.prints([]string{"reachable no: "}, key, "peers", "show", "stk_acme")
 	globex.agentos(0, "peering", "revoke", id, "--yes-really")
@@ -115,7 +115,7 @@ func suspends(acme, globex *org, id, sales, partner string) {
 	globex.prints([]string{"status completed\n", "tokens 11, "}, partner, "runs", "get", runID) // acme has not received the end
 	acme.prints([]string{"status running\n"}, sales, "runs", "get", runID)
 	acme.as(sales, 5, "runs", "create", "--agent", summarizer, "--text", "not now")
-	acme.prints([]string{"goes to nowhere\n", "stk_globex globex no peering The peering with globex is suspended."}, sales, "routes", "explain", "--agent", summarizer)
+	acme.prints([]string{"target none\n", "stk_globex globex no peering The peering with globex is suspended."}, sales, "routes", "explain", "--agent", summarizer)
 	acme.agentos(0, "peering", "resume", id)
 	out := acme.as(sales, 0, "runs", "watch", runID)
 	if strings.Count(out.Stdout, "run.completed") != 1 || !strings.HasSuffix(out.Stdout, "\nit went on\n") {

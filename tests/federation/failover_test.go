@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -227,7 +228,7 @@ func (p *providers) notReplaced(t *testing.T, runID, reason string) {
 	if a.Str("run.error.details.not_replaced") != reason || a.At("run.replaced_by") != nil {
 		t.Errorf("want %s: %s", reason, a.Body)
 	}
-	mentions(t, a.Str("run.error.message"), "It was not replaced, because")
+	mentions(t, a.Str("run.error.message"), "The run was not replaced, because")
 }
 
 func notAfterAnswer(t *testing.T, p *providers) {
@@ -246,7 +247,8 @@ func notWithoutMoney(t *testing.T, p *providers) {
 
 func watchFollows(t *testing.T, p *providers) {
 	out := runCLI(t, p.buyer, "runs", "create", "--agent", worker, "--text", work, "--watch")
-	if mentions(t, out, "the run was replaced; following run_", "of initech", byInitech); strings.Contains(out, "ended failed") {
+	failed := regexp.MustCompile(`run run_\w+ failed`)
+	if mentions(t, out, "the run was replaced; following run_", "of initech", byInitech); failed.MatchString(out) {
 		t.Errorf("the command has failed: %s", out)
 	}
 }

@@ -27,7 +27,7 @@ func TestFiles_Buckets(t *testing.T) {
 		buckets[i].Down.Store(true)
 		body := harness.JSON(`{"input":%s}`, withFiles("What is it?", text))
 		runID := c.here.Want(t, 201, "POST", "/v1/agents/"+c.there.Agent+"/runs", body).Str("run.run_id")
-		failed := func() bool { return strings.Contains(cluster.Nodes[0].Output(), "a request to the file bucket failed") }
+		failed := func() bool { return strings.Contains(cluster.Nodes[0].Output(), "file bucket request failed") }
 		if !harness.Poll(bound, 20*time.Millisecond, failed) {
 			t.Fatal("the bucket isn't used")
 		}

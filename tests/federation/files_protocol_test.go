@@ -64,16 +64,16 @@ func filesProtocol(t *testing.T, c *couple) {
 	image, text := photo(piece+10), []byte("From acme.")
 
 	s := c.fileSender(t, "file_a", "image/png", len(image), image)
-	s.put(0, image[:piece], 404, "No such file is expected")
+	s.put(0, image[:piece], 404, "No upload is pending for this file")
 	s.forward(409, `"received":[0]`)
-	s.put(piece, image[piece:], 400, "begins at byte 0")
-	s.put(0, image[:10], 400, "has 262144")
+	s.put(piece, image[piece:], 400, "offset must be 0")
+	s.put(0, image[:10], 400, "must be 262144 bytes")
 	s.put(0, image, 413, "262144")
 	s.put(0, image[:piece], 200, `"received":262144`)
 	s.put(0, image[:piece], 200, `"received":262144`)
 	s.forward(409, `"received":[262144]`)
 	s.put(piece, image[piece:], 200, `"received":262154`)
-	s.put(len(image), text, 400, "has 0")
+	s.put(len(image), text, 400, "must be 0 bytes")
 	s.forward(200, s.runID)
 	wantText(t, await(t, c.there.Client, s.runID, final), "262154")
 	s.forward(200, s.runID) // a retry after the run's end needs no files
@@ -85,15 +85,15 @@ func filesProtocol(t *testing.T, c *couple) {
 	s.forward(200, s.runID)
 	wantText(t, await(t, c.there.Client, s.runID, final), "From acme.")
 	s.runID, s.description = newRun(), ""
-	s.forward(400, "isn't described")
+	s.forward(400, "missing from forward.origin.files")
 	c.there.Want(t, 204, "DELETE", "/v1/files/"+own, nil)
 
-	c.fileSender(t, "file_a", "image/png", 16<<20+1, image).forward(413, "has 16777217 bytes; a file has at most 16777216")
+	c.fileSender(t, "file_a", "image/png", 16<<20+1, image).forward(413, "is 16777217 bytes, which exceeds the limit of 16777216")
 	c.fileSender(t, "file_a", "text/plain", 1<<20+1, text).forward(413, "1048577")
 	c.fileSender(t, "file_a", "application/zip", len(text), text).forward(400, "application/zip")
 	for why, s := range map[string]*fileSender{
-		"announced sha256":       c.fileSender(t, "file_a", "text/plain", len(text), image),
-		"announced as image/png": c.fileSender(t, "file_a", "image/png", len(text), text),
+		"declared sha256":       c.fileSender(t, "file_a", "text/plain", len(text), image),
+		"declared as image/png": c.fileSender(t, "file_a", "image/png", len(text), text),
 	} {
 		s.forward(409, "files_missing")
 		s.put(0, text, 200, "")

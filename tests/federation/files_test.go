@@ -119,7 +119,7 @@ func filesOfEarlierTurns(t *testing.T, c *couple) {
 
 	large := upload(t, c.here.Client, "large.png", photo(fileQuota))
 	refused := c.finish(t, c.there.Agent, withFiles("/say two", large), conversation)
-	wantFailure(t, refused, "quota_exceeded", "need 1052672 bytes", "1048576 bytes")
+	wantFailure(t, refused, "quota_exceeded", "files (1052672 bytes)", "1048576 bytes")
 	if refused.Str("run.error.details.reason") != "file_quota" { // without it, an organisation in between hides the figures
 		t.Errorf("the refusal has no reason: %s", refused.Body)
 	}

@@ -116,7 +116,7 @@ func (m *market) closed(t *testing.T, expect []string, month string, runs int64)
 				t.Errorf("with %v the script gives %q, and the statement %q", args, got, want)
 			}
 		}
-		mentions(t, finance(t, at, append([]string{"receipts", "verify", dir}, expect...)...), "both have signed")
+		mentions(t, finance(t, at, append([]string{"receipts", "verify", dir}, expect...)...), "both sides have signed")
 		text, err := os.ReadFile(filepath.Join(dir, last.Str("statements.0.statement.ledger"), "statement.json"))
 		if err != nil {
 			t.Fatal(err)
@@ -185,9 +185,9 @@ func TestTwoMonths(t *testing.T) {
 	expect, first, disputed := m.fingerprints(t), thisMonth(), m.unknownRun(t)
 	runs := m.buyMixed(t)
 	awaitReceipt(t, m.seller.Client, disputed, "disputed")
-	mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peering", "adjust", "globex", runs[0], "--amount", "0"), "no disputed line")
+	mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peering", "adjust", "globex", runs[0], "--amount", "0"), "no disputed entry")
 	finance(t, m.globex, "peering", "adjust", "acme", disputed, "--amount", "0.10")
-	mentions(t, finance(t, m.globex, "peering", "statement", "acme"), disputed+" to $0.10 waits")
+	mentions(t, finance(t, m.globex, "peering", "statement", "acme"), disputed+" to $0.10 is pending")
 	finance(t, m.acme, "peering", "adjust", "globex", disputed, "--amount", "0.10")
 	awaitReceipt(t, m.seller.Client, disputed, "agreed")
 	file := filepath.Join(t.TempDir(), "receipt.json")

@@ -76,12 +76,12 @@ func subcontractsWithConsent(t *testing.T, c *chain) {
 		refusal := toolError(tell(t, c.first.Client, id))
 		explained := runCLI(t, c.middle, strings.Fields("routes explain --called-for acme --agent "+c.last.Agent+" "+flag)...)
 		for _, text := range []string{refusal, explained} {
-			if !strings.Contains(text, "no subcontracting") || !strings.Contains(text, "--max-hops") {
+			if !strings.Contains(text, "does not allow subcontracting") || !strings.Contains(text, "--max-hops") {
 				t.Errorf("with %s, the cause is given as %s", options, text)
 			}
 		}
 	}
-	if text := runCLI(t, c.middle, "routes", "explain", "--agent", c.last.Agent); !strings.Contains(text, "only if that partner allows") {
+	if text := runCLI(t, c.middle, "routes", "explain", "--agent", c.last.Agent); !strings.Contains(text, "only if the partner allows") {
 		t.Errorf("the middle isn't told that its partners' runs differ: %s", text)
 	}
 	// The middle's own default gives no consent, and a pass-through obeys the limit too.
@@ -90,7 +90,7 @@ func subcontractsWithConsent(t *testing.T, c *chain) {
 			harness.JSON(`{"agent":{"tool_ids":["tool.supplier"],"run_defaults":{"max_hops":%d}}}`, hops))
 	}
 	setDefault(3)
-	completes(t, c.first, c.first.Ask(t, c.middle.Agent, supplier("SECRET")), "no subcontracting")
+	completes(t, c.first, c.first.Ask(t, c.middle.Agent, supplier("SECRET")), "does not allow subcontracting")
 	passed := c.first.Ask(t, c.last.Agent, "SECRET", `"run_options":{"max_hops":1}`)
 	if a := await(t, c.first.Client, passed, final); !strings.Contains(a.Str("run.error.message"), "max_hops") {
 		t.Errorf("a run for two borders, with one allowed: %s", a.Body)
@@ -98,7 +98,7 @@ func subcontractsWithConsent(t *testing.T, c *chain) {
 	c.first.Want(t, 409, "POST", "/v1/agents/"+c.middle.Agent+"/runs", harness.Question("x", `"run_options":{"max_hops":0}`))
 	c.first.Want(t, 400, "POST", "/v1/agents/"+c.middle.Agent+"/runs", harness.Question("x", `"run_options":{"max_hops":4}`))
 	setDefault(0)
-	completes(t, c.first, c.first.Ask(t, c.middle.Agent, supplier("SECRET"), consent), "no subcontracting")
+	completes(t, c.first, c.first.Ask(t, c.middle.Agent, supplier("SECRET"), consent), "does not allow subcontracting")
 	if runs := runsOf(t, c.last.Client); len(runs) != 0 {
 		t.Errorf("the third organisation has %v", runs)
 	}
@@ -114,7 +114,7 @@ func subcontractsWithConsent(t *testing.T, c *chain) {
 		t.Errorf("the class was lost on the way: %s", a.Body)
 	}
 	text = runCLI(t, c.middle, "routes", "explain", "--called-for", "acme", "--max-hops", "2", "--agent", c.last.Agent)
-	if !regexp.MustCompile(`goes to +\S*stk_initech`).MatchString(text) {
+	if !regexp.MustCompile(`target +\S*stk_initech`).MatchString(text) {
 		t.Errorf("with consent, the explanation is %s", text)
 	}
 	// The default of the origin's own agent is a consent for the whole tree.
@@ -131,7 +131,7 @@ func subcontractsInLoop(t *testing.T, c *chain) {
 	awaitTarget(t, c.middle, c.first.Agent)
 	c.middle.Want(t, 200, "PUT", "/v1/tools/tool.supplier", harness.JSON(`{"tool":{"kind":"agent","config":{"agent_id":%q}}}`, c.first.Agent))
 	id := c.first.Ask(t, c.middle.Agent, supplier("again"), `"run_options":{"max_hops":3}`)
-	if refusal := toolError(tell(t, c.first.Client, id)); !strings.Contains(refusal, "in a loop") {
+	if refusal := toolError(tell(t, c.first.Client, id)); !strings.Contains(refusal, "loop detected") {
 		t.Errorf("a way back ends with %q", refusal)
 	}
 	awaitAllEnded(t, c.first, 1)
@@ -156,7 +156,7 @@ func showsPath(t *testing.T, c *chain) {
 	}
 	text := runCLI(t, c.first, "runs", "get", id)
 	shown := regexp.MustCompile(`(?s)organisation +initech\npath +globex > initech\n.*until ` + deadline.Format(time.DateOnly))
-	if !shown.MatchString(text) || strings.Contains(text, "times out") {
+	if !shown.MatchString(text) || strings.Contains(text, "times out") || strings.Contains(text, "can time out") {
 		t.Errorf("runs get shows %s", text)
 	}
 	runCLI(t, c.first, "calls", "answer", id, "4711")
@@ -274,7 +274,7 @@ func keptWhileWithdrawn(t *testing.T, c *chain) {
 	}
 	for id, path := range paths {
 		c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"output":"4711"}}`))
-		refused := regexp.MustCompile("could not be sent to the peer yet.*" + id)
+		refused := regexp.MustCompile("failed to send tool call outcome to peer; will retry.*" + id)
 		if !harness.Poll(bound, 100*time.Millisecond, func() bool { return refused.MatchString(c.in.from.Nodes[0].Output()) }) {
 			t.Fatal("the answer isn't refused")
 		}
@@ -316,7 +316,7 @@ func consentsByTerms(t *testing.T, c *chain) {
 		t.Log(runCLI(t, c.first, "offers", "use", "globex/"+c.middle.Agent))
 	}
 	use("")
-	completes(t, c.first, c.first.Ask(t, c.middle.Agent, supplier("SECRET"), consent), "no subcontracting")
+	completes(t, c.first, c.first.Ask(t, c.middle.Agent, supplier("SECRET"), consent), "does not allow subcontracting")
 	use("--subcontracts")
 	id := c.first.Ask(t, c.middle.Agent, supplier(asking))
 	awaitListed(t, c.first, id, "answer")

@@ -236,7 +236,7 @@ func (h *hostileIntroducer) badCards(t *testing.T) {
 	if strings.ContainsAny(out, "\x1b\u202e") || strings.Contains(out, "red\nline") || strings.Count(out, "conflict") != 3 {
 		t.Errorf("want three conflicts, and no control characters: %q", out)
 	}
-	mentions(t, h.globex.runs(5, "peering request initech --via hub"), "different fingerprints", "--expect-fingerprint")
+	mentions(t, h.globex.runs(5, "peering request initech --via hub"), "Several introduced organisations use the name", "--expect-fingerprint")
 
 	// The answer to a request for an invented card can't send globex to a URL.
 	asked := h.globex.admin.Want(t, 201, "POST", "/v1/federation/peering-requests",
@@ -268,7 +268,7 @@ func (h *hostileIntroducer) stealsInvitation(t *testing.T) {
 	}
 	attempts("before initech")
 	h.globex.awaits("audits the reason", "/v1/admin/audit?tenant_id=platform&action=peering.join", func(a harness.Answer) bool {
-		return strings.Contains(string(a.Body), "it is bound to initech")
+		return strings.Contains(string(a.Body), "it is restricted to initech")
 	})
 
 	altered := request
@@ -283,7 +283,7 @@ func (h *hostileIntroducer) stealsInvitation(t *testing.T) {
 	deliver(400, h.forger.message("request", "globex", "acme", "", h.initech)) // an id that is somebody's name
 	deliver(204, h.forger.message("request", "globex", "prg_false", "", h.initech))
 	accept := "peering accept --request globex --expect-fingerprint " + h.globex.fingerprint()
-	mentions(t, h.initech.runs(4, "%s", accept), "is false or out of date")
+	mentions(t, h.initech.runs(4, "%s", accept), "is forged or out of date")
 	deliver(204, request)
 	deliver(204, request)
 	h.initech.runs(0, "%s", accept)
@@ -297,7 +297,7 @@ func (h *hostileIntroducer) stealsInvitation(t *testing.T) {
 		t.Errorf("globex relays a stranger's request: %d %s", a.Status, a.Body)
 	}
 	h.initech.reaches("globex")
-	mentions(t, h.initech.runs(3, "peering request invented --via globex"), "globex doesn't introduce invented")
+	mentions(t, h.initech.runs(3, "peering request invented --via globex"), "globex has not introduced invented")
 }
 
 func (h *hostileIntroducer) floods(t *testing.T) {
@@ -329,7 +329,7 @@ func (h *hostileIntroducer) floods(t *testing.T) {
 		t.Errorf("globex keeps %d of 1,100 cards", got)
 	}
 	mentions(t, h.globex.runs(0, "peers list"), "stk_hub hub", "stk_initech_1 initech")
-	mentions(t, h.initech.runs(3, "peering request false --via globex"), "globex doesn't introduce false")
+	mentions(t, h.initech.runs(3, "peering request false --via globex"), "globex has not introduced false")
 	h.globex.runs(0, "peering revoke hub --yes-really")
 	h.globex.sees("many0000", "")
 }

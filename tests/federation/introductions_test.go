@@ -99,7 +99,7 @@ func TestDiscovery_Failover(t *testing.T) {
 	mentions(t, initech.runs(0, "offers add agt_translator --tenant %s --to acme --listed", second.ID), "listed yes")
 	initech.runs(0, "offers add agt_secret --tenant %s --to acme", second.ID)
 
-	mentions(t, initech.runs(0, "peering introduce acme --me"), "they may tell their partners of us")
+	mentions(t, initech.runs(0, "peering introduce acme --me"), "they may introduce us to their partners")
 	acme.runs(0, "peering introduce globex --others")
 	globex.sees("initech", initech.fingerprint())
 	listed := globex.runsAs(buyer.Key, 0, "peers", "list")
@@ -114,10 +114,10 @@ func TestDiscovery_Failover(t *testing.T) {
 
 	mentions(t, globex.runs(0, "peering request initech --via acme"), "state invited", "not verified yet", globex.fingerprint())
 	mentions(t, initech.runs(0, "peering list"), "globex acme globex.", "--request globex --expect-fingerprint FINGERPRINT")
-	mentions(t, initech.runs(2, "peering accept --request globex"), "needs --expect-fingerprint")
-	mentions(t, initech.runs(4, "peering accept --request globex --expect-fingerprint %s", acme.fingerprint()), "another fingerprint")
+	mentions(t, initech.runs(2, "peering accept --request globex"), "requires --expect-fingerprint")
+	mentions(t, initech.runs(4, "peering accept --request globex --expect-fingerprint %s", acme.fingerprint()), "does not have the expected fingerprint")
 	mentions(t, initech.runs(0, "peering accept --request globex --expect-fingerprint %s", globex.fingerprint()), "state active")
-	mentions(t, globex.runs(0, "peering show initech"), "state active", "introduced by acme", "we may nothing")
+	mentions(t, globex.runs(0, "peering show initech"), "state active", "introduced by acme", "our access none")
 	if open := initech.requests(); len(open) != 0 {
 		t.Errorf("the request is still open: %v", open)
 	}
@@ -166,11 +166,11 @@ func TestDiscovery_Consent(t *testing.T) {
 	// One consent is not enough.
 	initech.runs(0, "peering introduce acme --me")
 	announced(acme, "initech", "own")
-	mentions(t, globex.runs(3, request), "acme doesn't introduce initech")
+	mentions(t, globex.runs(3, request), "acme has not introduced initech")
 	acme.runs(0, "peering introduce globex --others")
 	acme.runs(0, "peering introduce initech --others")
 	globex.sees("initech", initech.fingerprint())
-	mentions(t, initech.runs(3, "peering request globex --via acme"), "acme doesn't introduce globex")
+	mentions(t, initech.runs(3, "peering request globex --via acme"), "acme has not introduced globex")
 
 	globex.runs(0, request)
 	initech.runs(0, "peering decline globex")
@@ -192,7 +192,7 @@ func TestDiscovery_Consent(t *testing.T) {
 	acme.runs(0, "peering resume initech")
 	globex.sees("initech", renewed)
 	announced(acme, "initech", "own")
-	mentions(t, globex.runs(4, request+" --expect-fingerprint %s", former), "another fingerprint")
+	mentions(t, globex.runs(4, request+" --expect-fingerprint %s", former), "does not have the expected fingerprint")
 	if !harness.Poll(bound, time.Second, func() bool { // another member of acme may not have the new card yet
 		return tryOperate(t, globex.Nodes[0], globex.admin.Key, strings.Fields(request+" --expect-fingerprint "+renewed)...).Code == 0
 	}) {
@@ -240,22 +240,22 @@ func TestDiscovery_Ingress(t *testing.T) {
 	accept := fmt.Sprintf("peering accept --request globex --expect-fingerprint %s --own-url http://%s", globex.fingerprint(), web)
 
 	globex.runs(0, "%s", request)
-	mentions(t, initech.runs(5, "%s", accept), closed, "can't be reached", "only if the request was made with --expect-fingerprint")
+	mentions(t, initech.runs(5, "%s", accept), closed, "can't be reached", "only if the peering request was made with --expect-fingerprint")
 	globex.runs(0, "%s --ttl 5s", request)
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool { return len(initech.requests()) == 0 }) {
 		t.Errorf("the request doesn't expire: %v", initech.requests())
 	}
 	globex.runs(0, "%s --expect-fingerprint %s", request, initech.fingerprint())
 	mentions(t, initech.runs(0, "%s", accept), "state active")
-	mentions(t, globex.runs(0, "peering show initech"), "their listeners http://"+web)
+	mentions(t, globex.runs(0, "peering show initech"), "their addresses http://"+web)
 	globex.reaches("initech")
 }
 
 // introducesToReleased checks that consent changes nothing for a peer without introductions.
 func introducesToReleased(t *testing.T, c *couple) {
 	n, key := c.acme.Nodes[0], c.acme.Admin(t, 0).Key
-	mentions(t, operate(t, n, key, 0, "peering", "introduce", "globex", "--me", "--others"), "a release without introductions")
+	mentions(t, operate(t, n, key, 0, "peering", "introduce", "globex", "--me", "--others"), "a version that does not support introductions")
 	out := tryOperate(t, n, key, "peering", "request", "initech", "--via", "globex")
-	mentions(t, out.Stderr, "globex runs a release without introductions")
+	mentions(t, out.Stderr, "globex runs a release that does not support introductions")
 	operate(t, c.globex.Nodes[0], c.globex.Admin(t, 0).Key, 0, "peering", "list")
 }

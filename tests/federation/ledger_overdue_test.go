@@ -39,10 +39,10 @@ func TestLedger_overdue(t *testing.T) {
 	late := harness.UntilStatement() + 8*24*time.Hour
 	seller.ShiftLedgerClock(t, late) // the buyer doesn't ask for its statement
 	until(`agentos_ledger_problems{problem="overdue"} 1`, metrics)
-	const problem = "ledger of runs from acme has a page or a statement that is not signed by both"
+	const problem = "ledger of runs from acme has a page or statement that still lacks a signature"
 	mentions(t, operate(t, seller, key, 0, "cluster", "status"), problem)
 	mentions(t, operate(t, seller, key, 1, "peers", "check", "acme"), problem)
-	mentions(t, string(m.ask(t, "agt_x", "two").Body), `"failed"`, "without a countersignature")
+	mentions(t, string(m.ask(t, "agt_x", "two").Body), `"failed"`, "have not been countersigned")
 
 	buyer.ShiftLedgerClock(t, late)
 	until(`agentos_ledger_problems{problem="overdue"} 0`, metrics)

@@ -272,5 +272,5 @@ func lostSlice(t *testing.T, c *couple) {
 	await(t, c.here.Client, id, func(a harness.Answer) bool { return final(a) || a.Str("run.children.0.status") == "running" })
 	c.proxy.Cut()
 	defer c.proxy.Heal()
-	wantRunLimit(t, decoded[billedRun](t, await(t, c.here.Client, id, final), "run"), "5000 tokens, of which 5000 tokens are spent")
+	wantRunLimit(t, decoded[billedRun](t, await(t, c.here.Client, id, final), "run"), "5000 tokens (5000 tokens already spent)")
 }

@@ -73,10 +73,10 @@ func TestNamesakes(t *testing.T) {
 		}
 		return text
 	}
-	mentions(t, explains("does not answer at"), "initech no live It is unreachable at "+gate.Addr())
-	mentions(t, operate(t, node, here.Key, 3, "peers", "show", "initech"), "No node of initech has answered yet", gate.Addr())
+	mentions(t, explains("The peer initech is unreachable at"), "initech no live The peer is unreachable at "+gate.Addr())
+	mentions(t, operate(t, node, here.Key, 3, "peers", "show", "initech"), "No node of initech has responded yet", gate.Addr())
 	gate.To(orgs["initech"].Nodes[0].FederationAddr())
-	explains("goes to initech/agentos-0")
+	explains("target initech/agentos-0")
 	ran := await(t, here.Client, here.Ask(t, "agt_shared", "hello"), status("completed"))
 	if got := ran.Str("run.placement.organization"); got != "initech" {
 		t.Errorf("the run went to %s", got)
@@ -94,11 +94,11 @@ func TestNamesakes(t *testing.T) {
 	forms := "globex/agentos-0, initech/agentos-0"
 	mentions(t, operate(t, node, here.Key, 0, "peers", "show", "agentos-0"), "organisation acme", "ambiguous", forms)
 	mentions(t, operate(t, node, here.Key, 2, "peers", "ping", "agentos-0"), forms)
-	mentions(t, operate(t, node, here.Key, 0, "peers", "ping", "globex/agentos-0"), "agentos-0 of globex answered")
+	mentions(t, operate(t, node, here.Key, 0, "peers", "ping", "globex/agentos-0"), "agentos-0 of globex responded")
 	mentions(t, operate(t, node, here.Key, 0, "peers", "compare", "globex", "initech/agentos-0"), "organisation differs globex initech")
 	mentions(t, operate(t, node, here.Key, 0, "routes", "put", "rte_a", "--agent", "agt_shared", "--to", "node:agentos-0"), "ambiguous", forms)
 	operate(t, node, here.Key, 0, "routes", "delete", "rte_a")
-	mentions(t, operate(t, node, here.Key, 0, "routes", "explain", "--agent", "agt_shared", "--to-stack", "initech/agentos-0"), "goes to initech/agentos-0")
+	mentions(t, operate(t, node, here.Key, 0, "routes", "explain", "--agent", "agt_shared", "--to-stack", "initech/agentos-0"), "target initech/agentos-0")
 
 	mentions(t, operate(t, node, admin.Key, 0, "peering", "suspend", "globex"), "state suspended organisation globex")
 	operate(t, node, admin.Key, 0, "peering", "revoke", "globex", "--yes-really")

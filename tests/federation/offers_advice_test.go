@@ -19,7 +19,7 @@ func (m *market) sell(t *testing.T, succeeds bool, args ...string) string {
 // followAdvice runs the "peering exports" command that a refusal recommends.
 func (m *market) followAdvice(t *testing.T, refusal string) string {
 	t.Helper()
-	command := regexp.MustCompile(`peering exports acme --add [^'\n]*`).FindString(refusal)
+	command := regexp.MustCompile(`peerings exports acme --add [^'\n]*`).FindString(refusal)
 	if command == "" {
 		t.Fatalf("no remedy in %q", refusal)
 	}
@@ -32,10 +32,10 @@ func offerGrantChanges(t *testing.T, m *market) {
 		putAgent(t, m.seller, agentID, offeredAgent{Instructions: "Answer."})
 		m.add(t, true, agentID, "--per-run", "0.02", "--journal", journal)
 	}
-	mentions(t, m.sell(t, true, "peering", "show", "acme"), "of agt_x: only results", "of the other agents: everything")
+	mentions(t, m.sell(t, true, "peering", "show", "acme"), "of agt_x: only results", "for other agents: tool calls and results")
 	_, narrow := m.grants(t)
 	exports := []string{"peering", "exports", "acme", "--tenant", m.buyer.ID + "=" + m.seller.ID}
-	mentions(t, m.sell(t, false, append(exports, "--agents", "agt_x,agt_y")...), "has offers", "memory:write")
+	mentions(t, m.sell(t, false, append(exports, "--agents", "agt_x,agt_y")...), "is used by offers", "memory:write")
 	for _, setting := range [][]string{{"--budget", "500/month"}, {"--max-run-cost", "2"}, {"--journal", "withheld"}} {
 		refusal := m.sell(t, false, append(exports, setting...)...)
 		mentions(t, refusal, "all agents")
@@ -61,13 +61,13 @@ func offerGrantChanges(t *testing.T, m *market) {
 func offerAdvice(t *testing.T, m *market) {
 	mentions(t, m.add(t, false, "agt_none"), "agentos agents list --tenant "+m.seller.ID)
 	mentions(t, m.add(t, false, "--tool", "tool.none"), "agentos tools list")
-	mentions(t, m.add(t, false, "agt_x", "--to", "acne"), "agentos peering list")
+	mentions(t, m.add(t, false, "agt_x", "--to", "acne"), "agentos peerings list")
 	mentions(t, m.add(t, false, "agt_x", "--tenant", "tnt_none"), "no tenant tnt_none", "agentos tenants list")
 	echo := func(succeeds bool, args ...string) string {
 		t.Helper()
 		return m.add(t, succeeds, append([]string{"--tool", "tool.echo"}, args...)...)
 	}
-	mentions(t, echo(false, "--per-run", "$0.02"), "without a $ sign")
+	mentions(t, echo(false, "--per-run", "$0.02"), "no $ sign")
 	mentions(t, echo(true, "--per-run", "0.3", "--budget", "0.2/day"), "budget=0.2/day", "more than the grant's whole budget")
 	run := func(agentID string) string {
 		t.Helper()
@@ -81,17 +81,17 @@ func offerAdvice(t *testing.T, m *market) {
 	echo(true, "--per-run", "0.10", "--from", day)
 	mentions(t, m.offers(t, true, "list"), "from "+day+": $0.10")
 	mentions(t, m.sell(t, true, "offers", "list", "--own"), "from "+day+": $0.10")
-	mentions(t, echo(true, "--per-run", "0.01"), "replaces the announcement of $0.10")
+	mentions(t, echo(true, "--per-run", "0.01"), "replaces the announced price of $0.10")
 
 	m.offers(t, true, "use", "globex/agt_tool_echo")
 	m.sell(t, true, "offers", "remove", "--tool", "tool.echo", "--tenant", m.seller.ID)
 	mentions(t, m.offers(t, true, "list"), "suspended")
 	echo(true, "--to", "acme/tnt_typo")
 	mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peers", "check", "globex"),
-		"agt_tool_echo has been withdrawn", "agentos routes delete rte_globex_agt_tool_echo", "--per-run 0.01", "offered to tnt_typo")
+		"agt_tool_echo was withdrawn", "agentos routes delete rte_globex_agt_tool_echo", "--per-run 0.01", "offered to tnt_typo")
 	m.sell(t, true, "offers", "remove", "agt_tool_echo", "--to", "acme/tnt_typo")
 	m.sell(t, true, "peering", "exports", "acme", "--remove", "tnt_typo")
-	if !harness.Poll(bound, 200*time.Millisecond, func() bool { return strings.Contains(run("agt_tool_echo"), "has been withdrawn") }) {
-		t.Error("runs don't say that the offer has been withdrawn")
+	if !harness.Poll(bound, 200*time.Millisecond, func() bool { return strings.Contains(run("agt_tool_echo"), "was withdrawn") }) {
+		t.Error("runs don't say that the offer was withdrawn")
 	}
 }

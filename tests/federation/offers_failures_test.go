@@ -22,9 +22,9 @@ func offerFailures(t *testing.T, m *market) {
 	m.add(t, true, "agt_f", "--per-run", "0.02")
 	m.offers(t, true, "use", "globex/agt_f")
 	commandAs(t, m.acme, m.acme.AdminKey(t), true, "peers", "check", "globex")
-	mentions(t, run("--text", "/call tool.echo {}", "--max-steps", "1"), "all of its steps at globex")
+	mentions(t, run("--text", "/call tool.echo {}", "--max-steps", "1"), "its step limit at globex")
 	// On a slow machine, the buyer's own cluster may be the first to end the run.
-	if said := run("--text", "/wait 30s", "--timeout", "2s"); !strings.Contains(said, "within its") {
+	if said := run("--text", "/wait 30s", "--timeout", "2s"); !strings.Contains(said, "within its") && !strings.Contains(said, "within the timeout") {
 		t.Errorf("a run that was out of time: %s", said)
 	}
 

@@ -27,9 +27,9 @@ func offerReports(t *testing.T, m *market) {
 	}
 
 	create := []string{"runs", "create", "--agent", "agt_x", "--text", "/tokens 1000"}
-	mentions(t, buyer(true, append(create, "--watch", "--max-tokens", "500")...), "the output is truncated")
-	mentions(t, buyer(false, append(create, "--watch", "--max-tokens", "50")...), "limit of 50 tokens has no room") // no model is asked, so no fee is due
-	mentions(t, buyer(true, append(create, "--dry-run", "--max-cost", "0.01")...), "nowhere", "no room for the price of $0.02")
+	mentions(t, buyer(true, append(create, "--watch", "--max-tokens", "500")...), "the output was truncated")
+	mentions(t, buyer(false, append(create, "--watch", "--max-tokens", "50")...), "limit of 50 tokens would be exceeded") // no model is asked, so no fee is due
+	mentions(t, buyer(true, append(create, "--dry-run", "--max-cost", "0.01")...), "nowhere", "too low for the price of $0.02")
 
 	m.ask(t, "agt_tool_echo", `{"text":"hi"}`)
 	sold := squeezed(commandAs(t, m.globex, m.seller.Key, true, "usage"))
@@ -47,10 +47,10 @@ func offerReports(t *testing.T, m *market) {
 	m.add(t, true, "agt_x", "--budget", "0.02/month")
 	m.ask(t, "agt_x", "hi")
 	m.add(t, true, "agt_x", "--per-run", "0.03")
-	mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peers", "check", "globex"), "the budget of the grant for "+m.buyer.ID)
+	mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peers", "check", "globex"), "the grant's budget for "+m.buyer.ID)
 	fullJournalOfAnother(t, m)
 	explained := m.buyer.Want(t, 200, "POST", "/v1/federation/routes:explain", harness.JSON(`{"run_request":{"agent_id":"agt_x"}}`))
-	mentions(t, string(explained.Body), "price_changed", "budget has no room")
+	mentions(t, string(explained.Body), "price_changed", "would exceed the grant's budget")
 }
 
 // fullJournalOfAnother checks that another tenant's full journal shows m's buyer nothing, and shows

@@ -133,7 +133,7 @@ func TestOffers(t *testing.T) {
 func offerClass(t *testing.T, m *market) {
 	putAgent(t, m.seller, "agt_x", offeredAgent{Instructions: "Answer."})
 	m.add(t, true, "agt_x")
-	const warning = "warning: globex can get data of every class"
+	const warning = "warning: globex can receive data of any class"
 	mentions(t, m.offers(t, true, "use", "globex/agt_x"), warning, "--max-class internal")
 	for _, flag := range []string{"--max-class=internal", "--no-redact"} {
 		got := strings.Join(strings.Fields(m.offers(t, true, "use", "globex/agt_x", flag)), " ")
@@ -186,7 +186,7 @@ func offerPrices(t *testing.T, m *market) {
 	m.buyer.Want(t, 409, "POST", "/v1/federation/catalog/globex/agt_x:use", harness.JSON(`{"use":{"expect_terms":{"per_run_usd":0.02}}}`))
 
 	m.add(t, true, "agt_x", "--per-run", "0.05", "--from", time.Now().Add(time.Hour).Format(time.RFC3339))
-	mentions(t, m.offers(t, true, "use", "globex/agt_x", "--announced", "--no-redact"), "announced", "sent as they are")
+	mentions(t, m.offers(t, true, "use", "globex/agt_x", "--announced", "--no-redact"), "announced", "sent unredacted")
 	completes("0.03")
 	mentions(t, m.add(t, true, "agt_x", "--per-run", "0.05"), "$0.05")
 	refused("price_changed", "$0.05", "$0.03") // the announced price was accepted only from its date on
@@ -212,7 +212,7 @@ func offerGrants(t *testing.T, m *market) {
 		t.Errorf("the grants are %+v", all)
 	}
 	elsewhere := &market{m.couple, m.there, m.buyer}
-	mentions(t, elsewhere.add(t, false, m.there.Agent, "--share-memory"), "has a grant into the tenant "+m.seller.ID)
+	mentions(t, elsewhere.add(t, false, m.there.Agent, "--share-memory"), "has a grant for local tenant "+m.seller.ID)
 	m.offers(t, true, "use", "globex/agt_x")
 
 	// A script that replaces the exports changes neither price nor privacy.
@@ -223,7 +223,7 @@ func offerGrants(t *testing.T, m *market) {
 	wide := exportedGrant{TenantID: m.buyer.ID, LocalTenantID: m.seller.ID, Scopes: allScopes, Journal: "full"}
 	other := wide
 	other.TenantID = "tnt_other"
-	mentions(t, string(m.export(t, 409, append(before, wide, other)).Body), "would give away agt_x")
+	mentions(t, string(m.export(t, 409, append(before, wide, other)).Body), "would give free access to agt_x")
 	m.export(t, 200, append(before, wide))
 	mentions(t, m.offers(t, true, "use", "globex/agt_x"), "$0.02", "withheld")
 	for _, e := range tell(t, m.buyer.Client, m.buyer.Ask(t, "agt_x", `/call tool.echo {"margin":74}`+"\n/say done")) {
@@ -232,7 +232,7 @@ func offerGrants(t *testing.T, m *market) {
 		}
 	}
 	remove := []string{"offers", "remove", "agt_x", "--tenant", m.seller.ID}
-	mentions(t, commandAs(t, m.globex, m.globex.AdminKey(t), false, remove...), "Narrow the grant")
+	mentions(t, commandAs(t, m.globex, m.globex.AdminKey(t), false, remove...), "Restrict the grant")
 	mentions(t, m.add(t, false, "--model", "tier:fast"), "--keep-grant")
 	m.seller.Want(t, 404, "GET", "/v1/agents/agt_tier_fast", nil)
 	wide.Agents = []string{"agt_x"}
@@ -390,8 +390,8 @@ func offerEnds(t *testing.T, m *market) {
 
 	m.offers(t, true, "use", "globex/agt_x")
 	m.proxy.Cut()
-	mentions(t, m.offers(t, true, "list"), "$0.02", "globex doesn't answer; last seen")
-	mentions(t, m.offers(t, false, "use", "globex/agt_x"), "globex doesn't answer")
+	mentions(t, m.offers(t, true, "list"), "$0.02", "globex is unreachable; last seen")
+	mentions(t, m.offers(t, false, "use", "globex/agt_x"), "globex did not respond")
 	m.buyer.Root.Want(t, 200, "POST", "/v1/federation/peerings/"+m.peering+":suspend", nil)
 	if !harness.Poll(bound, 20*time.Millisecond, func() bool {
 		return strings.Contains(string(m.buyer.Do(t, "POST", "/v1/agents/agt_x/runs", harness.Body("hi", nil)).Body), "The peering is suspended")

@@ -129,7 +129,7 @@ func TestPairing_ByCommandLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	harness.Poll(10*time.Second, 20*time.Millisecond, func() bool { return time.Now().After(expires) })
-	refusal := "TCP " + acme.host.Addr + ":8421 (TLS 1.3) refused: The invitation is not accepted here"
+	refusal := "TCP " + acme.host.Addr + ":8421 (TLS 1.3) refused the request: The invitation is unknown, already used, expired, withdrawn or altered"
 	var refusedHere, refusedThere int
 	refused := func(o *org, code int, says string, args ...string) {
 		t.Helper()
@@ -144,10 +144,10 @@ func TestPairing_ByCommandLine(t *testing.T) {
 			t.Errorf("accept %v: %q, want %q", args, out.Stderr, says)
 		}
 	}
-	refused(globex, 4, "not the one that was expected", "invitation", "--expect-fingerprint", strings.Repeat("0", 64))
-	refused(globex, 4, "has expired", "short")
+	refused(globex, 4, "does not match the expected fingerprint", "invitation", "--expect-fingerprint", strings.Repeat("0", 64))
+	refused(globex, 4, "The invitation expired", "short")
 	refused(globex, 4, refusal, "withdrawn")
-	refused(globex, 2, "not an invitation", "cut")
+	refused(globex, 2, "The invitation is invalid", "cut")
 
 	// The valid invitation works once.
 	p := globex.said("peering", "accept", "--token-file", "invitation", "--expect-fingerprint", strings.ToUpper(fingerprint))["peering"].(map[string]any)
@@ -155,7 +155,7 @@ func TestPairing_ByCommandLine(t *testing.T) {
 	if p["peering_id"] != peeringID || p["state"] != "active" || p["organization"] != "acme" || theirs["theirs"] != fingerprint {
 		t.Fatalf("accepted: %v", p)
 	}
-	refused(globex, 5, "used already", "invitation")
+	refused(globex, 5, "was already used", "invitation")
 	refused(initech, 4, refusal, "invitation")
 	shown := acme.said("peering", "show", peeringID)["peering"].(map[string]any)
 	if prints := shown["fingerprints"].(map[string]any); prints["theirs"] != theirs["ours"] || prints["ours"] != fingerprint || shown["organization"] != "globex" {

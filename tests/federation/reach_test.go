@@ -130,7 +130,7 @@ func TestReach(t *testing.T) {
 		repairer.fails(t, accept, "tcp ok 10.0.0.1:3128", "proxy failed", "403 Forbidden", "only port 443")
 		repairer.fails(t, append(accept, "--url", insurer.URL()+"/other"), "proxy ok", "outer_tls ok", "websocket failed", "404")
 		supplier.fails(t, append(accept, "--url", insurer.URL()), "tcp failed", "--federation-proxy")
-		repairer.fails(t, []string{"peering", "invite"}, "only dials out", "--url")
+		repairer.fails(t, []string{"peering", "invite"}, "accepts no inbound connections", "--url")
 	})
 
 	// The supplier first terminates TLS by mistake, then corrects that. The invitation stays valid.
@@ -231,7 +231,7 @@ func onceUnderFaults(t *testing.T, origin, executor *tenantSite, ingress, proxy 
 // tunnelHolder returns the node that holds the most tunnels, according to its log.
 func tunnelHolder(c *tenantSite) *harness.Node {
 	held := func(n *harness.Node) int {
-		return strings.Count(n.Output(), "a peer has opened a tunnel") - strings.Count(n.Output(), "a peer's tunnel has ended")
+		return strings.Count(n.Output(), "accepted tunnel from peer") - strings.Count(n.Output(), "tunnel from peer closed")
 	}
 	return slices.MaxFunc(c.Nodes, func(a, b *harness.Node) int { return held(a) - held(b) })
 }
@@ -241,7 +241,7 @@ func awaitSilentTunnel(t *testing.T, c *tenantSite) {
 	t.Helper()
 	noticed := func() int {
 		log := c.Nodes[0].Output()
-		return strings.Count(log, "a tunnel to a peer has ended") + strings.Count(log, "no tunnel can be opened")
+		return strings.Count(log, "tunnel to peer closed") + strings.Count(log, "failed to open tunnel")
 	}
 	before := noticed()
 	if !harness.Poll(2*bound, 100*time.Millisecond, func() bool { return noticed() > before }) {

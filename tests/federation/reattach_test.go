@@ -102,7 +102,7 @@ func failsRestored(t *testing.T, c *harness.Client, runIDs ...string) {
 		if a.Str("run.error.details.reason") != "peer_restored" {
 			t.Errorf("at %s: %s", c.Base, a.Body)
 		}
-		mentions(t, a.Str("run.error.message"), "be owed", "agentos receipts get "+runID)
+		mentions(t, a.Str("run.error.message"), "been charged", "agentos receipts get "+runID)
 		tell(t, c, runID)
 	}
 }
@@ -181,17 +181,17 @@ func restoredSeller(t *testing.T, m *market) {
 
 	old := m.globex.Nodes[0]
 	printed := saved.replace(t, m.globex, []*harness.Tenant{m.seller})
-	command := "peering reattach globex --cluster " + clusterOf(t, m.globex)
-	mentions(t, printed, "partners acme", "send them agentos "+command)
+	command := "peerings reattach globex --cluster " + clusterOf(t, m.globex)
+	mentions(t, printed, "partners acme", "partners must run agentos "+command)
 	failsRestored(t, m.seller.Client, open)
 	m.nothingReserved(t)
 	for _, asked := range []string{"peers list", "peering list", "peers check acme"} {
 		says(t, m.globex, asked, "still paired with the cluster "+former, "at acme: agentos "+command)
 	}
 	for _, asked := range []string{"peers list", "peering list", "peers check globex"} {
-		says(t, m.acme, asked, "in place of "+former, "no drill", "globex --cluster "+clusterOf(t, m.globex))
+		says(t, m.acme, asked, "instead of "+former, "not a test restore", "globex --cluster "+clusterOf(t, m.globex))
 	}
-	mentions(t, m.explain(t), "no drill: agentos "+command)
+	mentions(t, m.explain(t), "not a test restore: agentos "+command)
 	says(t, m.acme, "peers check globex", " is detached")
 	for _, wrong := range []string{"clu_typo", former} {
 		refusesCluster(t, m.acme, wrong, clusterOf(t, m.globex)+", not "+wrong)
@@ -212,7 +212,7 @@ func restoredSeller(t *testing.T, m *market) {
 	awaitPeer(t, m.acme, m.globex)
 	awaitPeer(t, m.globex, m.acme)
 	refusesCluster(t, m.acme, former, "no new cluster")
-	says(t, m.acme, "peers check globex", "all lines so far are in closed ledgers")
+	says(t, m.acme, "peers check globex", "all recorded runs are in closed ledgers")
 	m.billedOnce(t, expect, first, lost, m.buy(t))
 	if a := m.buyer.Want(t, 404, "GET", "/v1/runs/"+open+"/receipt", nil); a.Str("error.details.reason") != "unsettled" {
 		t.Errorf("the receipt of an open run: %s", a.Body)
@@ -225,7 +225,7 @@ func restoredSeller(t *testing.T, m *market) {
 
 	old.Launch(t)
 	old.AwaitReady(t)
-	mentions(t, operate(t, old, m.globex.AdminKey(t), 1, "peers", "check", "acme"), "which replaces this one")
+	mentions(t, operate(t, old, m.globex.AdminKey(t), 1, "peers", "check", "acme"), "which replaces this cluster")
 	says(t, m.acme, "peering list", " active globex")
 
 	operate(t, m.acme.Nodes[0], m.acme.AdminKey(t), 0, "peering", "suspend", "globex")
@@ -248,7 +248,7 @@ func restoredBuyer(t *testing.T, m *market) {
 
 	drill, _ := saved.restoreTo(t, m.acme, onlyDialsOut)
 	failsRestored(t, drill.Client(m.buyer.Key), open, unsent)
-	mentions(t, operate(t, drill, m.acme.AdminKey(t), 1, "peers", "check", "globex"), "unless this cluster is a drill")
+	mentions(t, operate(t, drill, m.acme.AdminKey(t), 1, "peers", "check", "globex"), "unless this cluster is a test restore")
 	says(t, m.globex, "peering list", " active acme")
 	later := m.begin(t)
 	drill.Kill(t)
@@ -258,7 +258,7 @@ func restoredBuyer(t *testing.T, m *market) {
 	command := "acme --cluster " + clusterOf(t, m.acme)
 	says(t, m.globex, "peers check acme", command)
 	says(t, m.acme, "peers list", command)
-	mentions(t, m.explain(t), "at globex: agentos peering reattach "+command)
+	mentions(t, m.explain(t), "at globex: agentos peerings reattach "+command)
 	waiting := m.buyer.Ask(t, "agt_x", "/say new", `"run_options":{"timeout_ms":600000}`)
 	reattach(t, m.globex, m.acme)
 	failsRestored(t, m.seller.Client, open, later)
@@ -293,8 +293,8 @@ func restoredBoth(t *testing.T, m *market) {
 	failsRestored(t, m.buyer.Client, open)
 	failsRestored(t, m.seller.Client, open)
 	fingerprint := m.globex.Describe(t, 0).Str("cluster.ca.fingerprint")
-	mentions(t, printed, fingerprint, "agentos peering trust globex")
-	says(t, m.acme, "peers check globex", "restored with an earlier one", "peering trust globex")
+	mentions(t, printed, fingerprint, "agentos peerings trust globex")
+	says(t, m.acme, "peers check globex", "restored with an earlier one", "peerings trust globex")
 	ca := filepath.Join(m.globex.Nodes[0].DataDir, "trust", "ca.crt")
 	operate(t, m.acme.Nodes[0], m.acme.AdminKey(t), 0, "peering", "trust", "globex", "--ca", ca, "--expect-fingerprint", fingerprint)
 
@@ -312,14 +312,14 @@ func restoredBoth(t *testing.T, m *market) {
 // peer. All messages say to pair again.
 func restoredBesideReleased(t *testing.T, c *couple) {
 	own, released := backUp(t, c.acme), backUp(t, c.globex)
-	mentions(t, own.replace(t, c.acme, []*harness.Tenant{c.here}), "revoke and pair again globex")
+	mentions(t, own.replace(t, c.acme, []*harness.Tenant{c.here}), "delete and pair again globex")
 	for _, asked := range []string{"peers list", "peers check globex"} {
 		says(t, c.acme, asked, "this cluster was restored", "pair again")
 	}
 	released.replace(t, c.globex, nil, "--federation-advertise="+c.proxy.Addr())
 	c.proxy.To(c.globex.Nodes[0].FederationAddr())
-	says(t, c.acme, "peers check globex", "can't be reattached", "pair again")
-	says(t, c.acme, "peering reattach globex --cluster "+clusterOf(t, c.globex), "lacked the feature reattach", "pair again")
+	says(t, c.acme, "peers check globex", "does not support reattaching", "pair again")
+	says(t, c.acme, "peering reattach globex --cluster "+clusterOf(t, c.globex), "did not support the feature reattach", "pair again")
 }
 
 // noReceiptWithReleased checks that today's side says why a run with a released peer has no receipt.

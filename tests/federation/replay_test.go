@@ -239,7 +239,7 @@ func (d *replayDesk) replayAgainst(t *testing.T, receipts int) {
 	mentions(t, commandAs(t, d.acme, d.buyer.Key, false, strings.Fields("agents replay agt_desk "+against)...), "at most 1.25 USD")
 	await(t, d.buyer.Client, d.buyer.Ask(t, "agt_desk", "Not for others.", `"run_options":{"max_steps":1}`), status("failed"))
 	r := d.replay(t, 0, "", against+"--yes-really --max-cost 0.8", map[string]int{"answer_changed": 3, "skipped": 2})
-	if r.Runs[0].Reason != "it has failed" {
+	if r.Runs[0].Reason != "the original run failed" {
 		t.Errorf("the input of a failed run was sent: %+v", r.Runs[0])
 	}
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool { return d.receipts(t) == receipts+3 }) || r.After.CostUSD != 0.75 {

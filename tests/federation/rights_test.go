@@ -138,7 +138,7 @@ func answerWithoutGrant(t *testing.T, shared *couple) {
 	for id, call := range calls {
 		c.here.Want(t, 200, "POST", resolvePath(id, call), harness.JSON(`{"resolve":{"output":"4711"}}`))
 		if !harness.Poll(bound, 20*time.Millisecond, func() bool {
-			return strings.Contains(c.acme.Nodes[0].Output(), `"tool_call_id":"`+call+`","error":"the peer answered 403`)
+			return strings.Contains(c.acme.Nodes[0].Output(), `"tool_call_id":"`+call+`","error":"the peer returned 403`)
 		}) {
 			t.Fatal("globex doesn't refuse the answer")
 		}

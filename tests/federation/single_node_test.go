@@ -70,7 +70,7 @@ func TestHowTo_SingleNode(t *testing.T) {
 	run(tutorialStep{"acme agentos status", "stk_1 (leader) voter alive …"})
 	run(tutorialStep{"globex agentos grants list", "acme/tnt_main tnt_main …agents=agt_proofreader…"})
 	run(tutorialStep{
-		"globex ! agentos runs retry $(agentos runs list | grep -o '^run_[^ ]*') 2>&1", "…another organisation has sent it…",
+		"globex ! agentos runs retry $(agentos runs list | grep -o '^run_[^ ]*') 2>&1", "…only the organisation that forwarded it can retry it…",
 	})
 	run(tutorialStep{"globex ! agentos models delete openai --if-unused 2>&1", "…used by agent agt_proofreader…"})
 	run(tutorialStep{"globex agentos agents delete agt_proofreader 2>&1", "…still used by offer ofr_…"})
@@ -81,5 +81,5 @@ func TestHowTo_SingleNode(t *testing.T) {
 	if run(steps[0]); run(keys) != before {
 		t.Error("another up has changed the tenant's keys")
 	}
-	run(tutorialStep{"acme ! agentos up --mode prod --organization acme --host 127.0.0.1:1 2>&1", "…another cluster"})
+	run(tutorialStep{"acme ! agentos up --mode prod --organization acme --host 127.0.0.1:1 2>&1", "…a different cluster"})
 }

@@ -168,7 +168,7 @@ func TestSkew_Versions(t *testing.T) {
 
 	s := stubs["newer"]
 	h.shows(s, "\nreachable yes", "\nusable yes", "\nagreed contract 1.2\n", "\nspeaks contract 1.2 to 1.3\n", "\nsupports time_travel yes\n", "\nlimit max_dreams 3\n")
-	h.explains(s, "goes to stk_newer\n", "stk_newer newer yes live It answers")
+	h.explains(s, "target stk_newer\n", "stk_newer newer yes live The node is healthy")
 	for i, e := range h.goesThrough(s) {
 		if mood := e.Str("mood"); i >= 2 && mood != "good" {
 			t.Errorf("event %d came without a member of its payload that is not known here: %s", i+1, e.Raw)
@@ -178,19 +178,19 @@ func TestSkew_Versions(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"lean", "dotted"} {
-		h.shows(stubs[name], "\nusable yes", "\nagreed contract 1.2\n", "\nagreed features events_stream, origin_run_ids, runs_forward, tenant_isolation\n", "\nevents_ingest they do not support it\n")
-		h.explains(stubs[name], "goes to stk_"+name+"\n")
+		h.shows(stubs[name], "\nusable yes", "\nagreed contract 1.2\n", "\nagreed features events_stream, origin_run_ids, runs_forward, tenant_isolation\n", "\nevents_ingest not supported by the peer\n")
+		h.explains(stubs[name], "target stk_"+name+"\n")
 		h.goesThrough(stubs[name])
 	}
 	for _, c := range []struct{ name, usable, lacks, missing, why, check, detail string }{
-		{"bare", "yes", "origin_run_ids", "origin_run_ids", "they do not support it", "capabilities", "It lacks origin_run_ids (they do not support it)."},
-		{"next", "no", "contract", "agreement:stk_next", "they need at least 2.0, we speak up to 1.2: upgrade this side", "agreement", "No agreement: contract (they need at least 2.0, we speak up to 1.2: upgrade this side)."},
-		{"past", "no", "contract", "agreement:stk_past", "they speak up to 1.1, we need at least 1.2: they have to upgrade", "agreement", "No agreement: contract (they speak up to 1.1, we need at least 1.2: they have to upgrade)."},
-		{"apart", "no", "tenant_isolation", "agreement:stk_apart", "they do not support it", "agreement", "No agreement: tenant_isolation (they do not support it)."},
+		{"bare", "yes", "origin_run_ids", "origin_run_ids", "not supported by the peer", "capabilities", "The node lacks origin_run_ids (not supported by the peer)."},
+		{"next", "no", "contract", "agreement:stk_next", "the peer requires at least 2.0, but this cluster supports up to 1.2: upgrade this cluster", "agreement", "Negotiation with the peer failed: contract (the peer requires at least 2.0, but this cluster supports up to 1.2: upgrade this cluster)."},
+		{"past", "no", "contract", "agreement:stk_past", "the peer supports up to 1.1, but this cluster requires at least 1.2: the peer must upgrade", "agreement", "Negotiation with the peer failed: contract (the peer supports up to 1.1, but this cluster requires at least 1.2: the peer must upgrade)."},
+		{"apart", "no", "tenant_isolation", "agreement:stk_apart", "not supported by the peer", "agreement", "Negotiation with the peer failed: tenant_isolation (not supported by the peer)."},
 	} {
 		s := stubs[c.name]
 		h.shows(s, "\nreachable yes", "\nusable "+c.usable, "\n"+c.lacks+" "+c.why+"\n")
-		h.explains(s, "goes to nowhere\n", "stk_"+c.name+" "+c.name+" no "+c.check+" "+c.detail)
+		h.explains(s, "target none\n", "stk_"+c.name+" "+c.name+" no "+c.check+" "+c.detail)
 		h.refused(s, c.missing, c.detail)
 	}
 
@@ -269,7 +269,7 @@ func TestSkew_Lies(t *testing.T) {
 		lie        func(*stub) http.HandlerFunc
 		reason     string
 	}{
-		{"huge", caps, text(`{"capabilities":{"supports":{},"weather":"` + strings.Repeat("x", 300<<10) + `"}}`), "longer than"},
+		{"huge", caps, text(`{"capabilities":{"supports":{},"weather":"` + strings.Repeat("x", 300<<10) + `"}}`), "exceeds the size limit"},
 		{"endless", caps, func(*stub) http.HandlerFunc {
 			return func(w http.ResponseWriter, r *http.Request) {
 				chunk := []byte(strings.Repeat(" ", 16<<10))
@@ -279,23 +279,23 @@ func TestSkew_Lies(t *testing.T) {
 					}
 				}
 			}
-		}, "longer than"},
-		{"types", caps, text(`{"capabilities":{"supports":["runs_forward"]}}`), "can't be read"},
-		{"numbers", caps, text(`{"capabilities":{"supports":{"runs_forward":1}}}`), "can't be read"},
-		{"twice", caps, text(`{"capabilities":{"supports":{"runs_forward":false},"supports":{"runs_forward":true}}}`), "can't be read"},
-		{"deep", caps, text(`{"capabilities":{"weather":` + strings.Repeat("[", 20000) + strings.Repeat("]", 20000) + `}}`), "can't be read"},
-		{"page", caps, text("<html>It works!</html>"), "can't be read"},
-		{"contracts", caps, text(`{"capabilities":{"supports":{},"contract":{"min":"one","max":"99999999999999999999.0"}}}`), "can't be read"},
+		}, "exceeds the size limit"},
+		{"types", caps, text(`{"capabilities":{"supports":["runs_forward"]}}`), "is invalid"},
+		{"numbers", caps, text(`{"capabilities":{"supports":{"runs_forward":1}}}`), "is invalid"},
+		{"twice", caps, text(`{"capabilities":{"supports":{"runs_forward":false},"supports":{"runs_forward":true}}}`), "is invalid"},
+		{"deep", caps, text(`{"capabilities":{"weather":` + strings.Repeat("[", 20000) + strings.Repeat("]", 20000) + `}}`), "is invalid"},
+		{"page", caps, text("<html>It works!</html>"), "is invalid"},
+		{"contracts", caps, text(`{"capabilities":{"supports":{},"contract":{"min":"one","max":"99999999999999999999.0"}}}`), "is invalid"},
 		{"elsewhere", caps, func(*stub) http.HandlerFunc {
 			return func(w http.ResponseWriter, r *http.Request) {
 				http.Redirect(w, r, "https://127.0.0.1:1/", http.StatusFound)
 			}
-		}, "answers 302"},
+		}, "returned 302"},
 		{"fresh", info, func(*stub) http.HandlerFunc {
 			return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }
-		}, "answers 418"},
-		{"renamed", info, of(func(i map[string]any) { i["stack_id"] = "stk_acme" }), "says that it is"},
-		{"moved", info, of(func(i map[string]any) { i["cluster_id"], i["organization"] = "clu_acme", "acme" }), "answers a node of the cluster"},
+		}, "returned 418"},
+		{"renamed", info, of(func(i map[string]any) { i["stack_id"] = "stk_acme" }), "reports the name"},
+		{"moved", info, of(func(i map[string]any) { i["cluster_id"], i["organization"] = "clu_acme", "acme" }), "belongs to cluster"},
 	}
 	h := newHost(t)
 	var stubs []*stub
@@ -321,7 +321,7 @@ func TestSkew_Lies(t *testing.T) {
 		if len(text) > 8000 || strings.Contains(text, "xxxxxxxx") {
 			t.Errorf("what %s says is shown in %d bytes", s.name, len(text))
 		}
-		h.explains(s, "stk_"+s.name+" "+s.name+" yes live It doesn't answer at the moment (")
+		h.explains(s, "stk_"+s.name+" "+s.name+" yes live The node is not responding (")
 	}
 	s := stubs[0] // a peer that tells the truth except about its cluster's addresses
 	crowd := []any{}

@@ -117,7 +117,7 @@ func (s *settlement) receiptFile(t *testing.T) {
 	for _, c := range [][3]string{
 		{`"cost_usd": 0.02,`, `"cost_usd": 0.01,`, "receipt.cost_usd"},
 		{`Grüße`, `Gruesse`, "content.input"},
-		{`\"amount\":\"2`, `\"amount\":\"1`, "not on the signed page"},
+		{`\"amount\":\"2`, `\"amount\":\"1`, "does not match the signed ledger page"},
 	} {
 		s.write(t, "changed.json", bytes.Replace(s.read(t, "bought.json"), []byte(c[0]), []byte(c[1]), 1))
 		mentions(t, s.verify(t, 1, "changed.json"), c[2])
@@ -209,7 +209,7 @@ func (s *settlement) final(t *testing.T) {
 	s.export(t, s.acme, "globex", "acme")
 	s.export(t, s.globex, "acme", "globex")
 	for _, name := range []string{"acme", "globex"} {
-		mentions(t, s.verify(t, 0, name), "both have signed", "$0.06 for 3 runs", last.Str("statements.0.sha256"))
+		mentions(t, s.verify(t, 0, name), "both sides have signed", "$0.06 for 3 runs", last.Str("statements.0.sha256"))
 	}
 	if !bytes.Equal(s.read(t, s.files(t, "acme/*/statement.json")[0]), s.read(t, s.files(t, "globex/*/statement.json")[0])) {
 		t.Error("the two sides' statements differ")

@@ -106,7 +106,7 @@ func TestUp_TwoOrganisations(t *testing.T) {
 	before := d.Access
 	d.Shape = append(d.Shape, "--verbose")
 	again2 := d.Up(t)
-	if strings.Contains(again2.Stderr, " made") || strings.Contains(again2.Stderr, "is starting") {
+	if strings.Contains(again2.Stderr, " created") || strings.Contains(again2.Stderr, "is starting") {
 		t.Errorf("a second up made something:\n%s", again2.Stderr)
 	}
 	for i, o := range d.Access.Organizations {
@@ -266,7 +266,7 @@ func TestRedeploy_KeepsForwardedRun(t *testing.T) {
 		t.Fatalf("peering suspend: %d %s", out.Code, out.Stderr)
 	}
 	out = d.CLI(t, "up")
-	if out.Code == 0 || !strings.Contains(out.Stderr, "agentos peering resume "+id) {
+	if out.Code == 0 || !strings.Contains(out.Stderr, "agentos peerings resume "+id) {
 		t.Errorf("up with a suspended peering: exit code %d\n%s", out.Code, out.Stderr)
 	}
 	if out := d.CLI(t, "peering", "resume", id, "--org", "globex"); out.Code != 0 {

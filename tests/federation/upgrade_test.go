@@ -50,7 +50,7 @@ func TestUpgrade_Trade(t *testing.T) {
 		l.works(t, c.Organization+"-upgraded")
 	}
 	closedVerifies("closed-upgraded")
-	l.wantShared(t, "any namespace; once the cluster's upgrade is final, add the offer again", "none")
+	l.wantShared(t, "any namespace; put the offer again after the cluster's upgrade is finalised", "none")
 	for _, c := range []*harness.Cluster{l.globex, l.acme} {
 		var last harness.Answer
 		if !harness.Poll(bound, 50*time.Millisecond, func() bool { // until the node has reported its release
@@ -149,7 +149,7 @@ func (l *library) closeLedger(t *testing.T, released string) (verifies func(name
 	verifies = func(name string) {
 		commandOf(t, l.globex.Nodes[0].Binary, l.globex, l.globex.AdminKey(t), true,
 			"peering", "statement", peeringID, "--month", l.month, "--export", l.path(name))
-		mentions(t, closed.verify(t, 0, name), "both have signed", "$0.25 for 1 run")
+		mentions(t, closed.verify(t, 0, name), "both sides have signed", "$0.25 for 1 run")
 	}
 	verifies("closed-released")
 	return verifies

@@ -44,7 +44,7 @@ func TestWorkers_WithdrawnAtSeller(t *testing.T) {
 		if got := fetch(); got.At("calls.0") != nil {
 			t.Fatalf("a withdrawn call is handed out: %s", got.Body)
 		}
-		if a := await(t, m.buyer.Client, runID, final); !strings.Contains(a.Str("run.output.text"), "not handed out") {
+		if a := await(t, m.buyer.Client, runID, final); !strings.Contains(a.Str("run.output.text"), "not sent to a worker") {
 			t.Errorf("the model isn't told of the withdrawal: %s", a.Body)
 		}
 	}

@@ -42,7 +42,7 @@ func (w *world) testLoading(t *testing.T) {
 		t.Fatal(err)
 	}
 	out := w.deployment.CLI(t, "models", "connect", "slow", "--kind", "llamacpp", "--url", serve(t, pipe, 503))
-	if out.Code == 0 || !strings.Contains(out.Stderr, "Wait until") || strings.Contains(strings.ToLower(out.Stderr), "start ") {
+	if out.Code == 0 || !strings.Contains(out.Stderr, "Retry later") || strings.Contains(strings.ToLower(out.Stderr), "start ") {
 		t.Errorf("%+v", out)
 	}
 }

@@ -84,7 +84,7 @@ func TestFiles_BlindModel(t *testing.T) {
 	image := upload(t, b.Tenant, "scan.png", png)
 	b.Want(t, 200, "PUT", "/v1/agents/"+b.Agent, map[string]any{"agent": map[string]any{"name": "blind", "model_ref": b.name + "/blind-1"}})
 	run, _ := b.Complete(t, "", asking("What is it?", part("image", image)))
-	if run.Str("run.error.code") != "unsupported_capability" || !strings.Contains(run.Str("run.error.message"), "takes the images") {
+	if run.Str("run.error.code") != "unsupported_capability" || !strings.Contains(run.Str("run.error.message"), "supports the images") {
 		t.Errorf("%s", run.Body)
 	}
 }

@@ -58,7 +58,7 @@ func TestTestAlert(t *testing.T) {
 	mails := newMailServer(t)
 	alertmanager, config := newAlertmanager(t, mails, true)
 	argv := []string{suite.Build.Binary(t), "test-alert", "--alertmanager", alertmanager.Base}
-	if out := harness.Command(t, bound, t.TempDir(), nil, argv...); out.Code != 1 || !strings.Contains(out.Stderr, "offers no STARTTLS") || !strings.Contains(out.Stderr, "smtp_require_tls: false") {
+	if out := harness.Command(t, bound, t.TempDir(), nil, argv...); out.Code != 1 || !strings.Contains(out.Stderr, "does not support STARTTLS") || !strings.Contains(out.Stderr, "smtp_require_tls: false") {
 		t.Errorf("with a server that Alertmanager refuses: %+v", out)
 	}
 	text, err := os.ReadFile(config)

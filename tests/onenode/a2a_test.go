@@ -122,7 +122,7 @@ func TestOutsideAgent_Outcomes(t *testing.T) {
 		"state AUTH_REQUIRED": {`"state":"auth-required"`},
 		"state REJECTED":      {`"state":"rejected"`},
 		"state FAILED":        {`"state":"failed"`, "The agent says: FAILED"},
-		"forget":              {`"state":"unknown"`, "doesn't know the task"},
+		"forget":              {`"state":"unknown"`, "Task not found"},
 		"refuse":              {"No trips for Bearer ********"},
 		"drop once":           {`"failed"`, `"outcome":"unknown"`},
 	}
@@ -238,16 +238,16 @@ func TestOutsideAgent_Cards(t *testing.T) {
 	certificate, key := harness.SelfSigned(t)
 	v.write("public.pem", string(certificate))
 	v.write("private.pem", string(key))
-	v.contains(v.connect(1, "--card-key", "public.pem"), "has no signature")
-	v.contains(v.connect(1, "--card-key", "private.pem"), "without a private key")
-	v.contains(v.cli(1, "agents", "connect", v.Agent, "--a2a", v.remote.URL, "--max-class", "public"), "There is another agent")
+	v.contains(v.connect(1, "--card-key", "public.pem"), "must be signed")
+	v.contains(v.connect(1, "--card-key", "private.pem"), "no private key")
+	v.contains(v.cli(1, "agents", "connect", v.Agent, "--a2a", v.remote.URL, "--max-class", "public"), "Agent "+v.Agent+" already exists")
 }
 
 func TestOutsideAgent_PolicyAndPrice(t *testing.T) {
 	v := newTravel(t, "--per-call", "0.02")
 	region := suite.Shared(t).Admin(t).Want(t, 200, "GET", "/v1/federation/peer", nil).Str("peer.region")
 	bound := fmt.Sprintf(`"policy_context":{"region":%q}`, region)
-	v.run("say a", `"policy_context":{"data_classification":"confidential"}`, `"policy_blocked"`, "at most internal")
+	v.run("say a", `"policy_context":{"data_classification":"confidential"}`, `"policy_blocked"`, "the highest class allowed for", "is internal")
 	v.run("say a", bound, `"policy_blocked"`, `"reason":"region"`)
 	_, journal := v.end(v.Ask(t, v.Agent, "hello", bound))
 	v.contains(journal, `{"tool_id":"tool.travel","reason":"policy"}`)

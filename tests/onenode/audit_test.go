@@ -103,7 +103,7 @@ func TestAudit_Retention(t *testing.T) {
 	if !harness.Poll(soon, 200*time.Millisecond, func() bool { rest, first = export(); return first > 1 }) {
 		t.Fatal("old records aren't deleted")
 	}
-	if out := d.CLI(t, "audit", "retention", "--tenant", tn.ID, "--keep", "0"); out.Code != 0 || !strings.Contains(out.Stdout, "for ever") {
+	if out := d.CLI(t, "audit", "retention", "--tenant", tn.ID, "--keep", "0"); out.Code != 0 || !strings.Contains(out.Stdout, "forever") {
 		t.Errorf("exit code %d\n%s%s", out.Code, out.Stdout, out.Stderr)
 	}
 	for name, args := range map[string][]string{

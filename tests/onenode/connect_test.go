@@ -40,11 +40,11 @@ func TestConnect_TwoCommands(t *testing.T) {
 	cli(0, "ok by openai/", "runs", "create", "--agent", "agt_sample_echo_v1", "--text", "/tools", "--watch")
 
 	cli(0, "", "validate") // which the connected model must not answer
-	cli(0, "the model answers", "models", "test", "openai", "--model", server.Model)
-	cli(0, "lists no model openai/gpt-40", "models", "tier", "fast", "openai/gpt-40, openai/"+server.Model)
+	cli(0, "the model is healthy", "models", "test", "openai", "--model", server.Model)
+	cli(0, "doesn't list model openai/gpt-40", "models", "tier", "fast", "openai/gpt-40, openai/"+server.Model)
 	cli(0, server.Model, "models", "tier", "fast", "openai/"+server.Model)
 	cli(0, "openai/"+server.Model, "models", "chat", "--text", "hello")
-	cli(2, "doesn't take the key", "models", "connect", "other", "--url", server.URL, "--key-file", wrong)
+	cli(2, "rejected the API key", "models", "connect", "other", "--url", server.URL, "--key-file", wrong)
 	cli(3, "", "models", "show", "other")
 	d.Kill(t)
 	d.Up(t)

@@ -93,7 +93,7 @@ func TestDescriptors_Streams(t *testing.T) {
 	}
 	if !harness.Poll(soon, 10*time.Millisecond, func() bool {
 		a := tn.Do(t, "POST", "/v1/tools:fetch", `{"fetch":{"worker_id":"wrk_last","queue":"idle"}}`)
-		return a.Status == 429 && strings.Contains(a.Str("error.message"), "of this tenant")
+		return a.Status == 429 && strings.Contains(a.Str("error.message"), "The tenant has too many open streams")
 	}) {
 		t.Error("the tenant's fetches have no limit below that of its connections")
 	}

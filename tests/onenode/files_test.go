@@ -92,7 +92,7 @@ func TestFiles_Policy(t *testing.T) {
 		tn.Do(t, "PUT", "/v1/policy/rulesets/pol_strict", map[string]any{"ruleset": rules})
 		tn.Want(t, 200, "PUT", "/v1/agents/"+tn.Agent, map[string]any{"agent": map[string]any{"name": "strict", "model_ref": "tier:fast", "policy_id": "pol_strict"}})
 		run, _ := tn.Complete(t, "", input)
-		if run.Str("run.status") != status || status == "failed" && (run.Str("run.error.code") != "policy_blocked" || !strings.Contains(run.Str("run.error.message"), "files to allow")) {
+		if run.Str("run.status") != status || status == "failed" && (run.Str("run.error.code") != "policy_blocked" || !strings.Contains(run.Str("run.error.message"), "files: allow")) {
 			t.Errorf("with files: %q, the run is %s", files, run.Body)
 		}
 	}

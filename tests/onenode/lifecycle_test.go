@@ -179,7 +179,7 @@ func TestStop_RudeClients(t *testing.T) {
 	if took := time.Since(begun); took > 30*time.Second {
 		t.Errorf("the stop took %v", took)
 	}
-	if !strings.Contains(d.Log(), "requests were cut off") {
+	if !strings.Contains(d.Log(), "in-flight requests aborted") {
 		t.Errorf("no client held on: this test tests nothing; the node stopped after %v", time.Since(begun))
 	}
 }

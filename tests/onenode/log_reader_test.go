@@ -87,7 +87,7 @@ func TestLog_ReaderResumes(t *testing.T) {
 	overflowLog(t, c)
 	_ = reader.SetReadDeadline(time.Now().Add(2 * soon))
 	lines := bufio.NewReader(reader)
-	for line := ""; !strings.Contains(line, "log lines were dropped"); {
+	for line := ""; !strings.Contains(line, "dropped log lines"); {
 		var err error
 		if line, err = lines.ReadString('\n'); err != nil {
 			t.Fatal(err)

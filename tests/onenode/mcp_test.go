@@ -43,7 +43,7 @@ func TestMCP(t *testing.T) {
 		return out.Stdout + out.Stderr
 	}
 	added := cli("tool.crm.find", "tools", "add", "crm", "--mcp", server.URL, "--header-file", headers)
-	for _, want := range []string{"left out", "find by phone"} {
+	for _, want := range []string{"omitted", "find by phone"} {
 		if !strings.Contains(added, want) {
 			t.Errorf("adding doesn't say %q:\n%s", want, added)
 		}

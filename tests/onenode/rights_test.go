@@ -242,7 +242,7 @@ func TestCalls_LargeChild(t *testing.T) {
 	if e := outcomeOf(t, tn.Journal(t, id)); len(e.Str("output.text")) < 220_000 {
 		t.Errorf("the call ended with %.300s", e.Raw)
 	}
-	if log := d.Log(); strings.Contains(log, "the store refused") {
+	if log := d.Log(); strings.Contains(log, "failed to store run's final event") {
 		t.Errorf("the node logged:\n%s", log)
 	}
 }

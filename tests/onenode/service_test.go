@@ -64,7 +64,7 @@ func TestService_Hardened(t *testing.T) {
 
 	volumeOf(0o777)
 	out := harness.Command(t, soon, "/mnt", nil, append(argv, "--init")...)
-	if out.Code != 2 || !strings.Contains(out.Stderr, "everybody can write") {
+	if out.Code != 2 || !strings.Contains(out.Stderr, "world-writable") {
 		t.Errorf("a volume that everybody can write to: exit code %d\n%s", out.Code, out.Stderr)
 	}
 

@@ -47,7 +47,7 @@ func TestTLS_Reload(t *testing.T) {
 	if err := os.Rename(newCert, certFile); err != nil {
 		t.Fatal(err)
 	}
-	await("half a pair has replaced the first", oldRoots, "the former one stays in use")
+	await("half a pair has replaced the first", oldRoots, "keeping the current certificate")
 	if err := os.Rename(newKey, keyFile); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestOutbound_PrivateCA(t *testing.T) {
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	server.StartTLS()
 	defer server.Close()
-	for caFile, want := range map[string]string{"": "its certificate comes from an authority", certFile: "in stock"} {
+	for caFile, want := range map[string]string{"": "the certificate is signed by an unknown authority", certFile: "in stock"} {
 		d := harness.Up(t, suite.Binary(t), "AGENTOS_OUTBOUND_CA_FILE="+caFile, "AGENTOS_TOOL_NETWORKS=127.0.0.1")
 		for noun, text := range map[string]string{
 			"tools":  `{"kind": "http", "config": {"url": "` + server.URL + `"}}`,

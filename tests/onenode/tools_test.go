@@ -39,7 +39,7 @@ func TestTools_PrivateNetworks(t *testing.T) {
 
 	d := harness.Up(t, suite.Binary(t), "AGENTOS_TOOL_NETWORKS=none")
 	refusing := harness.NewTenant(t, d.Admin(t), nil)
-	advice := "--tool-networks (AGENTOS_TOOL_NETWORKS) has to contain " + strings.TrimPrefix(server.URL, "http://") + "."
+	advice := "--tool-networks (AGENTOS_TOOL_NETWORKS) to include " + strings.TrimPrefix(server.URL, "http://") + "."
 	if a := putOrders(t, refusing, server.URL); !strings.Contains(a.Str("warnings.0"), advice) {
 		t.Errorf("who puts the tool isn't told %q: %s", advice, a.Body)
 	}
@@ -55,7 +55,7 @@ func TestTools_UnknownAgent(t *testing.T) {
 	tn := suite.Tenant(t, nil)
 	for agentID, warned := range map[string]bool{"agt_none": true, tn.Agent: false} {
 		a := tn.Do(t, "PUT", "/v1/tools/tool.colleague", map[string]any{"tool": map[string]any{"kind": "agent", "config": map[string]any{"agent_id": agentID}}})
-		if strings.Contains(a.Str("warnings.0"), "There is no agent "+agentID) != warned {
+		if strings.Contains(a.Str("warnings.0"), "Agent "+agentID+" not found") != warned {
 			t.Errorf("%s: %s", agentID, a.Body)
 		}
 	}
