@@ -190,7 +190,7 @@ func TestFederation_untold(t *testing.T) {
 		if last.Peer != "globex.test" || !strings.Contains(told, reason) || strings.Contains(told, token) {
 			t.Errorf("%s: in the audit is %+v", reason, last)
 		}
-		if n := a.logs.FilterMessage("refused a peer").FilterField(zap.String("reason", told)).Len(); n != 1 {
+		if n := a.logs.FilterMessage("peer request rejected").FilterField(zap.String("reason", told)).Len(); n != 1 {
 			t.Errorf("%s: %d lines are in the log", reason, n)
 		}
 	}

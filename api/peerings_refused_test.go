@@ -49,7 +49,7 @@ func TestPeerings_Refusals(t *testing.T) {
 			before: func(t *testing.T, _, globex *world, _, globexKey, token, _ string) {
 				globex.want(201, request{method: "POST", path: peerings, key: globexKey, body: accepting(token)})
 			},
-			status: 409, says: "used already",
+			status: 409, says: "was already used",
 		},
 		"used by another": {
 			before: func(t *testing.T, acme, _ *world, _, _, token, _ string) {
@@ -57,7 +57,7 @@ func TestPeerings_Refusals(t *testing.T) {
 				key, _ := initech.key("tnt_a", tenancy.RolePlatformAdmin)
 				initech.want(201, request{method: "POST", path: peerings, key: key, body: accepting(token)})
 			},
-			status: 403, there: "it was used",
+			status: 403, there: "it was already used",
 		},
 		"withdrawn": {
 			before: func(t *testing.T, acme, _ *world, acmeKey, _, _, peeringID string) {
@@ -66,18 +66,18 @@ func TestPeerings_Refusals(t *testing.T) {
 			status: 403, there: "it was withdrawn",
 		},
 		"unknown":              {change: altered("p", "prg_other"), status: 403, there: "it is unknown"},
-		"altered secret":       {change: altered("s", strings.Repeat("A", 43)), status: 403, there: "the proof is wrong"},
-		"altered expiry":       {change: altered("e", 4102444800), status: 403, there: "the proof is wrong"},
-		"altered organisation": {change: altered("o", "acmf"), status: 403, there: "the proof is wrong"},
-		"altered trust domain": {change: altered("d", "acmf.test"), status: 403, there: "the proof is wrong"},
-		"altered cluster":      {change: altered("c", "clu_x"), status: 403, there: "the proof is wrong"},
-		"altered fingerprint":  {change: altered("f", other), status: 403, says: "does not show the CA"},
-		"expired":              {change: altered("e", 1), status: 403, says: "has expired"},
-		"no invitation":        {change: func(*testing.T, string) string { return "ajt_x" }, status: 400, says: "not an invitation"},
+		"altered secret":       {change: altered("s", strings.Repeat("A", 43)), status: 403, there: "the proof is invalid"},
+		"altered expiry":       {change: altered("e", 4102444800), status: 403, there: "the proof is invalid"},
+		"altered organisation": {change: altered("o", "acmf"), status: 403, there: "the proof is invalid"},
+		"altered trust domain": {change: altered("d", "acmf.test"), status: 403, there: "the proof is invalid"},
+		"altered cluster":      {change: altered("c", "clu_x"), status: 403, there: "the proof is invalid"},
+		"altered fingerprint":  {change: altered("f", other), status: 403, says: "did not present the CA"},
+		"expired":              {change: altered("e", 1), status: 403, says: "invitation expired at"},
+		"no invitation":        {change: func(*testing.T, string) string { return "ajt_x" }, status: 400, says: "invitation is invalid"},
 		"cut":                  {change: func(_ *testing.T, s string) string { return s[:len(s)-9] }, status: 400, says: "damaged"},
 		"expected another": {
 			body:   func(token string) string { return `{"token":"` + token + `","expect_fingerprint":"` + other + `"}` },
-			status: 403, says: "not the one that was expected",
+			status: 403, says: "does not match the expected fingerprint",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestPeerings_Refusals(t *testing.T) {
 			a := globex.want(c.status, request{method: "POST", path: peerings, key: globexKey, body: body})
 			message, _ := a.body["error"].(map[string]any)["message"].(string)
 			if c.there != "" {
-				c.says = "TCP " + acme.federation + " (TLS 1.3) refused: The invitation is not accepted here"
+				c.says = "TCP " + acme.federation + " (TLS 1.3) refused: The invitation is unknown, already used, expired, withdrawn or altered"
 			}
 			if !strings.Contains(message, c.says) {
 				t.Errorf("said %q, want %q", message, c.says)

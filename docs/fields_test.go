@@ -30,7 +30,7 @@ func TestFields_documented(t *testing.T) {
 	for _, r := range []struct{ title, file, request, command, path, guide string }{
 		{"Agent", "api/stack-a/openapi.yaml", "AgentPut", "agents put", "/v1/agents/{agent_id}", "tutorials/first-agent.md"},
 		{"Tool", "api/stack-a/openapi.yaml", "ToolPut", "tools put", "/v1/tools/{tool_id}", "how-to/tools.md"},
-		{"Ruleset", "api/stack-b/openapi.yaml", "RulesetRequest", "policy put", "/v1/policy/rulesets/{policy_id}", "how-to/policies.md"},
+		{"Ruleset", "api/stack-b/openapi.yaml", "RulesetRequest", "rulesets put", "/v1/policy/rulesets/{policy_id}", "how-to/policies.md"},
 	} {
 		noun := strings.ToLower(r.title)
 		fmt.Fprintf(&page.text, "\n## %s\n\nSet with `agentos %s`, or with `PUT %s` and the body `{%q: {…}}`.\n",

@@ -59,7 +59,7 @@ func TestGateway_TooLongForContext(t *testing.T) {
 				model.Message{Role: "tool", ToolCallID: "1", Content: strings.Repeat("log line ", size/9)})
 		}
 		_, err := g.Chat(t.Context(), caller, req, nil)
-		if long := len(c.results) != 2; (err != nil) != long || c.known > 0 && long && !strings.Contains(err.Error(), "too long") {
+		if long := len(c.results) != 2; (err != nil) != long || c.known > 0 && long && !strings.Contains(err.Error(), "remove at least") {
 			t.Errorf("%s: a direct call: %v", name, err)
 		}
 		caller.RunID, seen = "run_a", nil

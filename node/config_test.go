@@ -56,12 +56,12 @@ func TestLoad_precedence(t *testing.T) {
 func TestLoad_refuses(t *testing.T) {
 	for name, c := range map[string]struct{ yaml, want string }{
 		"unknown key":     {"regoin: x\n", `line 1: unknown key "regoin"`},
-		"flag's spelling": {"data-dir: x\n", `"data_dir" was probably meant`},
-		"twice":           {"region: a\nregion: b\n", "stands twice"},
-		"two documents":   {"region: a\n---\nregion: b\n", "more than one"},
-		"nested":          {"region: {a: b}\n", "neither a plain value"},
-		"not a mapping":   {"- a\n", "no mapping"},
-		"no value":        {"region:\n", "no value"},
+		"flag's spelling": {"data-dir: x\n", `did you mean "data_dir"?`},
+		"twice":           {"region: a\nregion: b\n", "duplicate key"},
+		"two documents":   {"region: a\n---\nregion: b\n", "only one YAML document"},
+		"nested":          {"region: {a: b}\n", "must be a scalar"},
+		"not a mapping":   {"- a\n", "must be a YAML mapping"},
+		"no value":        {"region:\n", "a value is required"},
 		"wrong type":      {"workers: many\n", "workers"},
 		"broken":          {"region: [\n", "yaml"},
 		"a tab":           {"join:\n\t- a:1\n", "line 2 is indented with a tab"},
@@ -158,13 +158,13 @@ func TestOptions_Validate_namesTheFix(t *testing.T) {
 		o    node.Options
 		want string
 	}{
-		"IPv6 without brackets":        {node.Options{Join: []string{"10.0.0.1:8422", "2001:db8::1:8422"}}, `is an IPv6 address without brackets; write [2001:db8::1]:8422`},
+		"IPv6 without brackets":        {node.Options{Join: []string{"10.0.0.1:8422", "2001:db8::1:8422"}}, `must be in brackets; write [2001:db8::1]:8422`},
 		"IPv6 with a zone":             {node.Options{ClusterListen: "fe80::1%eth0:8422"}, `write [fe80::1%eth0]:8422`},
 		"all groups":                   {node.Options{GossipAdvertise: "1:2:3:4:5:6:7:8:8423"}, `write [1:2:3:4:5:6:7:8]:8423`},
-		"IPv6 without a port":          {node.Options{APIListen: "[::1]"}, `"[::1]" has no port; write [::1]:PORT`},
-		"a name without a port":        {node.Options{Join: []string{"node-1"}}, `"node-1" is no HOST:PORT`},
-		"a dot too many":               {node.Options{TrustDomain: "acme..example"}, `"acme..example" can't stand in a certificate`},
-		"an organisation with a dot":   {node.Options{Organization: "Acme."}, `(--organization, AGENTOS_ORGANIZATION): "Acme." makes the trust domain`},
+		"IPv6 without a port":          {node.Options{APIListen: "[::1]"}, `"[::1]" must include a port; write [::1]:PORT`},
+		"a name without a port":        {node.Options{Join: []string{"node-1"}}, `"node-1" must have the form HOST:PORT`},
+		"a dot too many":               {node.Options{TrustDomain: "acme..example"}, `"acme..example" is not a valid trust domain`},
+		"an organisation with a dot":   {node.Options{Organization: "Acme."}, `(--organization, AGENTOS_ORGANIZATION): "Acme." results in the invalid trust domain`},
 		"a trust domain in upper case": {node.Options{TrustDomain: "Acme"}, "must be in lower case"},
 	} {
 		t.Run(name, func(t *testing.T) {

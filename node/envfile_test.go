@@ -37,7 +37,7 @@ C=	"it's"	# a tab
 			t.Errorf("%s: %q, %v", how, got, err)
 		}
 	}
-	for saved, want := range map[string]string{"one\n": ":1: it is no NAME=VALUE line", "#\nA=f\xfcr\n": ":2: the value of A is not UTF-8"} {
+	for saved, want := range map[string]string{"one\n": ":1: the line must have the form NAME=VALUE", "#\nA=f\xfcr\n": ":2: the value of A is not UTF-8"} {
 		if _, err := node.ReadEnvFile(mustWrite(t, ".env", saved)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", saved, err)
 		}

@@ -85,7 +85,7 @@ func checkDeadlines(w *world) {
 }
 
 // peerFailure is logged when a peer was revoked or lost, which steps bring about.
-const peerFailure = "a forwarded run has failed because of its peer"
+const peerFailure = "forwarded run failed because of a peer error"
 
 // checkLogs fails for an error in the log of a node that runs: no valid request may cause one.
 func checkLogs(w *world) {

@@ -165,7 +165,7 @@ func TestNode_Reload(t *testing.T) {
 			t.Fatal(err)
 		}
 		var named []any
-		for _, e := range seen.FilterMessage("a setting changed that needs a restart").All() {
+		for _, e := range seen.FilterMessage("changed setting requires a restart").All() {
 			named = append(named, e.ContextMap()["setting"])
 		}
 		if got := fmt.Sprint(named); got != c.want {
@@ -203,7 +203,7 @@ func TestNode_Start_undoes(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = n.Start(t.Context())
-	if settingOf(err) != "api-listen" || !strings.Contains(err.Error(), "tcp "+taken.Addr().String()+" is taken") {
+	if settingOf(err) != "api-listen" || !strings.Contains(err.Error(), "tcp "+taken.Addr().String()+" is already in use") {
 		t.Fatalf("Start = %v", err)
 	}
 	stop(t, mustNode(t, Options{DataDir: dir}))

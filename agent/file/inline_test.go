@@ -34,8 +34,8 @@ func TestInline(t *testing.T) {
 		"data:image/png;base64,!":           "base64",
 		"data:image/png;base64,":            "empty",
 		"data:,%zz":                         "escape",
-		dataURL("image/png", "no picture"):  "an image is a PNG",
-		dataURL("image/bmp", "BM\x00\x00x"): "an image is a PNG",
+		dataURL("image/png", "no picture"):  "an image must be PNG",
+		dataURL("image/bmp", "BM\x00\x00x"): "an image must be PNG",
 	} {
 		_, err := file.Inline{Field: "f", Image: true}.FromURL(data)
 		if !fault.Is(err, fault.InvalidRequest) || !strings.Contains(err.Error(), want) {

@@ -62,7 +62,7 @@ func TestSink_conformance(t *testing.T) {
 	t.Run("certificates", func(t *testing.T) {
 		p.ServeTLS(t)
 		for query, want := range map[string]string{
-			"?sslmode=verify-full":                         "its certificate comes from an authority that isn't trusted",
+			"?sslmode=verify-full":                         "the certificate is signed by an unknown authority",
 			"?sslmode=verify-full&sslrootcert=/absent.crt": "/absent.crt",
 		} {
 			if _, _, err := newSink(t, url+query).Deliver(t.Context(), first); err == nil || !strings.Contains(err.Error(), want) {

@@ -57,9 +57,9 @@ func TestLine_Next(t *testing.T) {
 // Whoever mistypes a line reads which field is wrong, and what it may have.
 func TestLine_refused(t *testing.T) {
 	for line, want := range map[string]string{
-		"0 8 * *": "has 4", "@reboot": "@hourly, @daily", "@every 5m": "@hourly, @daily", "x 8 * * *": `minute is 0 to 59`, "0 24 * * *": `hour is 0 to 23`, "0 0 0 * *": `day of the month is 1 to 31`,
-		"0 0 1 13 *": `"13" can't`, "0 0 * * 8": `"8" can't`, "0 0 * * 5-9": "0 to 7", "0 0 * * 1-7/0": `"1-7/0" can't`, "*/99999999999999999999 * * * *": "minute",
-		", * * * *": "minute is 0 to 59", "0 0 30 2 *": "no such day",
+		"0 8 * *": "got 4", "@reboot": "@hourly, @daily", "@every 5m": "@hourly, @daily", "x 8 * * *": `minute must be 0 to 59`, "0 24 * * *": `hour must be 0 to 23`, "0 0 0 * *": `day of the month must be 1 to 31`,
+		"0 0 1 13 *": `got "13"`, "0 0 * * 8": `got "8"`, "0 0 * * 5-9": "0 to 7", "0 0 * * 1-7/0": `got "1-7/0"`, "*/99999999999999999999 * * * *": "minute",
+		", * * * *": "minute must be 0 to 59", "0 0 30 2 *": "matches no date",
 	} {
 		_, err := schedule.Next(line, "UTC", time.Now())
 		if !fault.Is(err, fault.InvalidRequest) || !strings.Contains(fault.Of(err).Message, want) || strings.Contains(fault.Of(err).Message, "strconv") {

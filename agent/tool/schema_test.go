@@ -39,11 +39,11 @@ func TestSet_Invoke_ordinarySchemas(t *testing.T) {
 			name:   "a lookahead",
 			schema: `{"type":"object","properties":{"mail":{"type":"string","pattern":"^(?!\\.)[a-z.]+@x$"}},"required":["mail"],"$schema":"http://json-schema.org/draft-07/schema#"}`,
 			fits:   []string{`{"mail":"a@x"}`, `{"mail":"1"}`}, misses: []string{`{}`, `{"mail":1}`},
-			unchecked: []string{"input_schema.properties.mail.pattern is not checked: expressions here can't have (?!"},
+			unchecked: []string{"input_schema.properties.mail.pattern is not checked: the regular expression syntax (?!"},
 		},
 		{
 			name: "a large repetition", schema: `{"properties":{"a/b":{"pattern":"^.{1,5000}$"}}}`,
-			fits: []string{`{"a/b":""}`}, unchecked: []string{"input_schema.properties.a/b.pattern is not checked: expressions here can't have {1,5000}"},
+			fits: []string{`{"a/b":""}`}, unchecked: []string{"input_schema.properties.a/b.pattern is not checked: the regular expression syntax {1,5000}"},
 		},
 		{
 			name: "a lookahead for names", schema: `{"patternProperties":{"^(?!x)":{"type":"string"}},"additionalProperties":false}`,
@@ -89,7 +89,7 @@ func TestSet_Invoke_ordinarySchemas(t *testing.T) {
 				}
 			}
 			for _, input := range c.misses {
-				if err := check(c.schema, input); !fault.Is(err, fault.InvalidRequest) || !strings.Contains(err.Error(), "does not fit") {
+				if err := check(c.schema, input); !fault.Is(err, fault.InvalidRequest) || !strings.Contains(err.Error(), "does not match") {
 					t.Errorf("%s: %v", input, err)
 				}
 			}
@@ -115,7 +115,7 @@ func TestSet_Check_reason(t *testing.T) {
 		`{"patternProperties":{"[a":{}}}`:                        {"'[a'", "missing closing ]"},
 		`{"properties":{"a":{"type":"string","required":true}}}`: {"/properties/a/required", "array"},
 		`{"properties":{"a":{"$ref":"#/components/schemas/A"}}}`: {"/properties/a/$ref refers to #/components/schemas/A,", "doesn't contain"},
-		`{"properties":{"a":{"$ref":"https://x.example/a"}}}`:    {"/properties/a/$ref refers to https://x.example/a,", "can refer only to itself"},
+		`{"properties":{"a":{"$ref":"https://x.example/a"}}}`:    {"/properties/a/$ref refers to https://x.example/a,", "external schema references are not supported"},
 	} {
 		bad := webhook("https://example.org/hook")
 		bad.InputSchema = json.RawMessage(schema)

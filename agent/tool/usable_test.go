@@ -24,12 +24,12 @@ func TestSet_CheckSchema(t *testing.T) {
 	set := tool.New(tool.Options{})
 	for schema, want := range map[string]string{
 		`{"type":"nope"}`: "/type",
-		`{"$ref":"#"}`:    "itself",
+		`{"$ref":"#"}`:    "circular reference",
 		`{"properties":{"a":{"anyOf":[{"type":"null"},{"$ref":"#/properties/a"}]}}}`:      "/properties/a",
-		`{"type":"string","allOf":[{"type":"integer"}]}`:                                  "contradicts",
-		`{"type":"string","enum":[1,2]}`:                                                  "contradicts",
+		`{"type":"string","allOf":[{"type":"integer"}]}`:                                  "contradict each other",
+		`{"type":"string","enum":[1,2]}`:                                                  "contradict each other",
 		`{"type":"object","properties":{"a":{"type":"null","const":1}},"required":["a"]}`: "/properties/a",
-		`{"anyOf":[{"type":"string"},{"type":"null"}],"type":"integer"}`:                  "contradicts",
+		`{"anyOf":[{"type":"string"},{"type":"null"}],"type":"integer"}`:                  "contradict each other",
 		`{"not":{},"$ref":"#/$defs/x"}`:                                                   "/$defs/x",
 		doubled(40):                                                                       "/$defs/d",
 		doubled(5):                                                                        "",
@@ -61,7 +61,7 @@ func TestSet_CheckSchema(t *testing.T) {
 // Whoever answers a question reads about the answer and the question, not about a tool's input.
 func TestSet_CheckAnswer(t *testing.T) {
 	err := tool.New(tool.Options{}).CheckAnswer(json.RawMessage(`{"question":"How many?","schema":{"type":"integer"}}`), json.RawMessage(`"x"`))
-	if f := fault.Of(err); !fault.Is(err, fault.InvalidRequest) || f.Details["field"] != "resolve.output" || !strings.HasPrefix(f.Message, "The answer does not fit the question's schema: /") {
+	if f := fault.Of(err); !fault.Is(err, fault.InvalidRequest) || f.Details["field"] != "resolve.output" || !strings.HasPrefix(f.Message, "The answer does not match the question's schema: /") {
 		t.Errorf("%v", err)
 	}
 }

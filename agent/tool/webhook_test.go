@@ -27,7 +27,7 @@ func TestWebhook_refusalReason(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := fault.Of(err).Message
-	if !strings.Contains(got, "404. It answered: no customer x for") || strings.Contains(got, "key-12345") || len(got) > 700 {
+	if !strings.Contains(got, "404. Response: no customer x for") || strings.Contains(got, "key-12345") || len(got) > 700 {
 		t.Errorf("the message is %q", got)
 	}
 }

@@ -26,11 +26,11 @@ func TestCompleteLogin(t *testing.T) {
 		change func(*toolauth.Callback)
 		want   string
 	}{
-		{func(c *toolauth.Callback) { c.Attempt = "" }, "begin again"},
-		{func(c *toolauth.Callback) { c.Attempt = c.Attempt[4:] }, "begin again"},
-		{func(c *toolauth.Callback) { c.State = "another" }, "another login"},
-		{func(c *toolauth.Callback) { c.Issuer = w.URL }, "is from"},
-		{func(c *toolauth.Callback) { c.Issuer = "" }, "is from"},
+		{func(c *toolauth.Callback) { c.Attempt = "" }, "Start a new login"},
+		{func(c *toolauth.Callback) { c.Attempt = c.Attempt[4:] }, "Start a new login"},
+		{func(c *toolauth.Callback) { c.State = "another" }, "does not match this login"},
+		{func(c *toolauth.Callback) { c.Issuer = w.URL }, "issuer mismatch"},
+		{func(c *toolauth.Callback) { c.Issuer = "" }, "issuer mismatch"},
 		{func(c *toolauth.Callback) { c.Code = "" }, "code is missing"},
 	} {
 		changed := back
@@ -40,7 +40,7 @@ func TestCompleteLogin(t *testing.T) {
 	colleague := w.admin.ForTenant()
 	colleague.Principal = "usr_colleague"
 	_, err := w.nodes[0].auth.CompleteLogin(t.Context(), colleague, toolID, back)
-	w.refused(err, "somebody else")
+	w.refused(err, "another user")
 	w.must(w.complete(back))
 	w.must(w.complete(back))
 	w.wantGrants("authorization_code", 1)
@@ -58,12 +58,12 @@ func TestBeginLogin_Metadata(t *testing.T) {
 	for _, c := range []struct{ path, body, want string }{
 		{resourceMetadata, resource(w.URL + "/"), ""},
 		{resourceMetadata, resource(strings.TrimSuffix(w.URL, "/mcp")), ""},
-		{resourceMetadata, resource(strings.TrimSuffix(w.URL, "cp")), "another resource"},
-		{resourceMetadata, resource(w.Issuer + "/mcp"), "another resource"},
+		{resourceMetadata, resource(strings.TrimSuffix(w.URL, "cp")), "a different resource"},
+		{resourceMetadata, resource(w.Issuer + "/mcp"), "a different resource"},
 		{issuerMetadata, fmt.Sprintf(`{"issuer":%q}`, w.URL), "does not match"},
 		{issuerMetadata, strings.Repeat(" ", 2<<20) + issuer(""), "1048576 bytes"},
 		{issuerMetadata, issuer(`,"code_challenge_methods_supported":["plain"]`), "PKCE"},
-		{issuerMetadata, strings.Replace(issuer(""), w.Issuer+"/a", "file://localhost/a", 1), "not an https URL"},
+		{issuerMetadata, strings.Replace(issuer(""), w.Issuer+"/a", "file://localhost/a", 1), "must be an https URL"},
 		{issuerMetadata, issuer(""), "Register a client"},
 		{"/register", `{"client_secret":"` + mcpserver.ClientSecret, "Register a client"},
 	} {

@@ -93,8 +93,8 @@ func TestRefresh_Outage(t *testing.T) {
 		{503, ``, "status 503"},
 		{403, `<html>`, "status 403"},
 		{400, `{"error":"temporarily_unavailable"}`, "temporarily_unavailable"},
-		{200, `{"access_token":"` + mcpserver.SecretPrefix, "invalid token"},
-		{200, `{"access_token":"a\nb"}`, "invalid token"},
+		{200, `{"access_token":"` + mcpserver.SecretPrefix, "token that is invalid"},
+		{200, `{"access_token":"a\nb"}`, "token that is invalid"},
 		{200, `{"access_token":"` + strings.Repeat("a", 2<<20) + `"}`, "16384 bytes"},
 	} {
 		w.answer("/token", c.status, c.body)
@@ -133,7 +133,7 @@ func TestClientCredentials(t *testing.T) {
 	w.callAtOnce()
 	w.wantGrants("client_credentials", before+3)
 	_, err := w.begin()
-	w.refused(err, "has no login")
+	w.refused(err, "does not support login")
 
 	w.must(w.put(strings.Replace(byMachine, "{", `{"scopes":["write"],`, 1)))
 	w.must(w.call())
@@ -172,26 +172,26 @@ func TestConfig_NeedsStoreVersion(t *testing.T) {
 	w := newWorld(t)
 	_, _, err := w.addMember.Do(t.Context(), w.store, "", `{"stack_id":"stk_a","store_version":6}`)
 	w.must(err)
-	w.refused(w.put(byMachine), "needs version 7")
+	w.refused(w.put(byMachine), "requires store version 7")
 }
 
 func TestConfig(t *testing.T) {
 	w := newWorld(t)
 	for oauth, want := range map[string]string{
-		`{"grant":"password"}`:                             "The grant must be",
+		`{"grant":"password"}`:                             "oauth.grant must be",
 		`{"grant":"client_credentials"}`:                   "client_id is missing",
-		`{"grant":"client_credentials","client_id":"a"}`:   "needs a client_secret",
-		`{"client_id":"a","client_secret":"********"}`:     "is shown",
+		`{"grant":"client_credentials","client_id":"a"}`:   "requires client_secret",
+		`{"client_id":"a","client_secret":"********"}`:     "masked placeholder",
 		`{"client_id":"a","private_key":"a"}`:              "PKCS #8",
-		`{"client_secret":"a","private_key":"a"}`:          "either",
+		`{"client_secret":"a","private_key":"a"}`:          "must not both be set",
 		`{"scopes":["a b"]}`:                               "without spaces",
 		`{"issuer":"ftp://127.0.0.1"}`:                     "https",
 		`{"client_id":"` + strings.Repeat("a", 9e3) + `"}`: "8192 bytes",
 	} {
 		w.refused(w.put(oauth), want)
 	}
-	w.refused(w.putConfig(`{"queue":"office","oauth":{}}`), "needs a url")
-	w.refused(w.putConfig(fmt.Sprintf(`{"url":%q,"headers":{"authorization":"a"},"oauth":{}}`, w.URL)), "Authorization header")
+	w.refused(w.putConfig(`{"queue":"office","oauth":{}}`), "requires config.url")
+	w.refused(w.putConfig(fmt.Sprintf(`{"url":%q,"headers":{"authorization":"a"},"oauth":{}}`, w.URL)), "must not include Authorization")
 
 	for _, names := range [][2]string{{"oauth", "client_secret"}, {"OAuth", "Client_Secret"}} {
 		err := w.putConfig(fmt.Sprintf(`{"url":%q,%q:{"client_id":"a",%q:%q}}`, w.URL, names[0], names[1], mcpserver.ClientSecret))

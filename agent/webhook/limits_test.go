@@ -312,7 +312,7 @@ func TestWebhook_TooManyWait(t *testing.T) {
 			open, err = webhook.Open(r, "tnt_a")
 			return err
 		}))
-		if w.Status != webhook.Paused || w.PausedBecause != "10000 deliveries wait." || open != webhook.MaxOpen {
+		if w.Status != webhook.Paused || w.PausedBecause != "10000 deliveries are pending." || open != webhook.MaxOpen {
 			t.Errorf("%d deliveries wait for %+v", open, w)
 		}
 	})

@@ -40,7 +40,7 @@ func TestWebhook_UnknownCertificate(t *testing.T) {
 		})
 		w.tell("completed")
 		synctest.Wait()
-		if d, _ := w.last(); len(d.Attempts) != 1 || !strings.Contains(d.Attempts[0].Error, "its certificate comes from an authority") {
+		if d, _ := w.last(); len(d.Attempts) != 1 || !strings.Contains(d.Attempts[0].Error, "the certificate is signed by an unknown authority") {
 			t.Errorf("%+v", d.Attempts)
 		}
 	})

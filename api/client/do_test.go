@@ -198,12 +198,12 @@ func TestClient_answers(t *testing.T) {
 	for name, c := range map[string]struct {
 		body, says string
 	}{
-		"too long":       {`{"run":{"run_id":"` + strings.Repeat("x", 2000) + `"}}`, "longer than this client takes"},
-		"no JSON":        {"<html>", "can't be read"},
-		"another noun":   {`{"agent":{}}`, `holds no "run"`},
-		"another type":   {`{"run":[]}`, `"run" of the answer can't be read`},
-		"a broken body":  {"", "the answer broke off"},
-		"nothing at all": {" ", "can't be read"},
+		"too long":       {`{"run":{"run_id":"` + strings.Repeat("x", 2000) + `"}}`, "exceeds the client's size limit"},
+		"no JSON":        {"<html>", "failed to decode"},
+		"another noun":   {`{"agent":{}}`, `has no field "run"`},
+		"another type":   {`{"run":[]}`, `failed to decode response field "run"`},
+		"a broken body":  {"", "response interrupted"},
+		"nothing at all": {" ", "failed to decode"},
 	} {
 		client := mustClient(t, client.Options{Retries: -1, MaxAnswer: 1000}, func(*http.Request) (*http.Response, error) {
 			if name == "a broken body" {
@@ -334,7 +334,7 @@ func TestClient_timeout(t *testing.T) {
 		})
 		began := time.Now()
 		_, err := c.GetRun(t.Context(), "run_1")
-		if err == nil || !strings.Contains(err.Error(), "no answer within 30s") || time.Since(began) != 30*time.Second {
+		if err == nil || !strings.Contains(err.Error(), "no response within 30s") || time.Since(began) != 30*time.Second {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)

@@ -28,7 +28,7 @@ func TestClusterStatus_disk(t *testing.T) {
 	if !strings.Contains(out.String(), "3.0 GiB") {
 		t.Errorf("the members:\n%s", out.String())
 	}
-	for _, want := range []string{"runs take 200.0 MiB on each node", "agentos tenants update tnt_mine ", " --run-retention 720h"} {
+	for _, want := range []string{"runs use 200.0 MiB on each node", "agentos tenants update tnt_mine ", " --run-retention 720h"} {
 		if !strings.Contains(said.String(), want) {
 			t.Errorf("it doesn't say %q: %s", want, said.String())
 		}

@@ -60,7 +60,7 @@ func TestDial_otherName(t *testing.T) {
 	var said strings.Builder
 	a.Err = &said
 	code := a.Run(t.Context(), []string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t), "--ca-file", ca})
-	if code != cli.ExitUnreachable || !strings.Contains(said.String(), "that its certificate has") || strings.Contains(said.String(), "names the certificates to trust") {
+	if code != cli.ExitUnreachable || !strings.Contains(said.String(), "listed in the node's certificate") || strings.Contains(said.String(), "specify the trusted CA certificates") {
 		t.Errorf("exit code %d\n%s", code, said.String())
 	}
 }

@@ -48,7 +48,7 @@ func (d trial) write(t *testing.T, name, content string) string {
 // key returns the file of the demo tenant's key with a role.
 func (d trial) key(role string) string { return "@/state/keys/tnt_demo." + role + ".key" }
 
-var suggestion = regexp.MustCompile(`[ ']agentos (.*?)(?: shows| makes| finds|[';\n])`)
+var suggestion = regexp.MustCompile(`[ ']agentos (.*?)(?: shows| lists| creates| diagnoses|[';\n])`)
 
 // follow runs the first command that a text suggests, with its placeholders filled in.
 func (d trial) follow(t *testing.T, text string, want ...string) {
@@ -111,7 +111,7 @@ func (d trial) listHints(t *testing.T) {
 // The suggested role is allowed to, and no suggested command uses the key that was refused.
 func (d trial) keyHints(t *testing.T, url string) {
 	for line, role := range map[string]string{"tenants list": "platform_admin", "policy list": "tenant_admin"} {
-		d.run(t, 4, line+" --as tenant_user", "allowed to: --as "+role+"\n")
+		d.run(t, 4, line+" --as tenant_user", "has this permission: --as "+role+"\n")
 		d.run(t, 0, line+" --as "+role)
 		d.follow(t, d.run(t, 4, line+" --api-url "+url+" --key-file "+d.key("tenant_user"), "--role "+role))
 	}

@@ -61,11 +61,11 @@ func TestRuns_away(t *testing.T) {
 		"placement":{"stack_id":"stk_g","organization":"globex","phase":"accepted"}}}`
 	node := map[string]string{"GET /v1/runs/run_1": run, "POST /v1/runs/run_1:cancel": run}
 	out, _, _ := told(t, node, "runs", "get", "run_1")
-	if !strings.Contains(out, "waits for     globex, which has started it and does not respond; agentos peers show --api-url ") || !strings.Contains(out, "/key globex\n") {
+	if !strings.Contains(out, "waiting for   globex, which started the run but is unreachable; agentos peers get --api-url ") || !strings.Contains(out, "/key globex\n") {
 		t.Errorf("runs get:\n%s", out)
 	}
 	_, voice, _ := told(t, node, "runs", "cancel", "run_1")
-	if !strings.Contains(voice, "globex does not respond; the cancellation is stored") {
+	if !strings.Contains(voice, "globex is unreachable; the cancellation will be delivered") {
 		t.Errorf("runs cancel: %s", voice)
 	}
 }
@@ -80,7 +80,7 @@ func TestPeers_usable(t *testing.T) {
 	for _, c := range []struct{ state, reachable, usable, ping string }{
 		{"admitted", "true", "yes", "No way"},
 		{"admitted", "false", "no", "No way"},
-		{"suspended", "false", "no", "hint: agentos peering resume prg_1"},
+		{"suspended", "false", "no", "hint: agentos peerings resume prg_1"},
 		{"revoked", "false", "no", "is revoked"},
 	} {
 		one := fmt.Sprintf(peer, c.state, c.reachable)

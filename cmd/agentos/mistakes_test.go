@@ -26,20 +26,20 @@ func TestMistakes(t *testing.T) {
 		"run create --agent agt_a --watch":                  "did you mean agentos runs create?",
 		"runs list --bogus":                                 "unknown flag: --bogus",
 		"--bogus":                                           "unknown flag: --bogus",
-		"runs create --agent agt_a --text x --timeout 30":   "write --timeout 30s",
-		"runs create --agent agt_a --text x --max-wait 7w":  "--max-wait takes a duration",
-		"runs list --limit many":                            `--limit takes a whole number that is not too large, not "many"`,
-		"runs list --all=maybe":                             `--all takes true or false, not "maybe"`,
-		"runs create --agent agt_a --text x --timeout soon": `--timeout takes a duration such as 30s, 10m, 24h or 7d, not "soon"`,
+		"runs create --agent agt_a --text x --timeout 30":   "use --timeout 30s",
+		"runs create --agent agt_a --text x --max-wait 7w":  "--max-wait must be a duration",
+		"runs list --limit many":                            `--limit must be an integer within range, not "many"`,
+		"runs list --all=maybe":                             `--all must be true or false, not "maybe"`,
+		"runs create --agent agt_a --text x --timeout soon": `--timeout must be a duration such as 30s, 10m, 24h or 7d, not "soon"`,
 		"agents revert agt_a --to 9":                        "see 'agentos agents revisions agt_a'",
 		"schedules pause sch_a":                             "see 'agentos schedules list'",
 		"webhooks redeliver whk_a evt_a":                    "see 'agentos webhooks deliveries WEBHOOK'",
 		"files delete file_a":                               "see 'agentos files list'",
 		"calls approve run_a tcall_a":                       "agentos calls answer run_a tcall_a",
 		"audit retention --tenant tnt_a --keep 720s":        "add --yes-really",
-		"tenants list":                                      "agentos admin recover, on a node's machine",
-		"status --state-dir nowhere":                        "the members can't be listed",
-		"tools add crm --mcp http://127.0.0.1:1":            "start the MCP server",
+		"tenants list":                                      "agentos admin recover on a node's machine",
+		"status --state-dir nowhere":                        "failed to list members",
+		"tools add crm --mcp http://127.0.0.1:1":            "check that the MCP server is running",
 		"runs create --agent agt_a --text M\xfcller":        "not UTF-8",
 	} {
 		if _, voice, code := told(t, node, strings.Fields(line)...); code == cli.ExitOK || !strings.Contains(voice, want) {
@@ -54,7 +54,7 @@ func TestRetention_short(t *testing.T) {
 		ms := map[string]string{"720s": "720000", "720h": "2592000000"}[period]
 		node := map[string]string{"PATCH /v1/admin/tenants/tnt_a": `{"tenant":{"tenant_id":"tnt_a","run_retention_ms":` + ms + `}}`}
 		_, voice, code := told(t, node, "tenants", "update", "tnt_a", "--run-retention", period)
-		if code != cli.ExitOK || strings.Contains(voice, "deletes runs") != want {
+		if code != cli.ExitOK || strings.Contains(voice, "are now deleted") != want {
 			t.Errorf("%s: code %d, %s", period, code, voice)
 		}
 	}

@@ -28,8 +28,8 @@ func TestPeeringStatement_restored(t *testing.T) {
 		"GET /v1/federation/peerings/prg_1":             `{"peering":{"state":"active","former_cluster_ids":["clu_g0"]}}`,
 		"GET /v1/admin/cluster":                         `{"cluster":{"cluster_id":"clu_a1"}}`,
 	}, "peering", "statement", "globex")
-	got := strings.Join(regexp.MustCompile(`ldg_\d|former|total|\d runs?`).FindAllString(out, -1), " ")
-	if got != "ldg_4 4 runs former ldg_2 2 runs total 6 runs ldg_3 3 runs former ldg_1 1 run total 4 runs" {
+	got := strings.Join(regexp.MustCompile(`ldg_\d|previous|total|\d runs?`).FindAllString(out, -1), " ")
+	if got != "ldg_4 4 runs previous ldg_2 2 runs total 6 runs ldg_3 3 runs previous ldg_1 1 run total 4 runs" {
 		t.Errorf("%s\n%s%s", got, out, voice)
 	}
 }
@@ -38,7 +38,7 @@ func TestPeeringStatement_noRuns(t *testing.T) {
 	node := map[string]string{"GET /v1/federation/peerings/globex/statements": `{"month":"2026-12","statements":[]}`}
 	path := filepath.Join(t.TempDir(), "out")
 	_, voice, code := told(t, node, "peering", "statement", "globex", "--export", path)
-	if code != cli.ExitNotFound || !strings.Contains(voice, "nothing signed to export") {
+	if code != cli.ExitNotFound || !strings.Contains(voice, "nothing was exported") {
 		t.Errorf("--export: code %d\n%s", code, voice)
 	}
 	_, voice, code = told(t, node, "peering", "statement", "globex", "--csv", path)

@@ -15,14 +15,14 @@ import (
 
 func (d trial) charsets(t *testing.T) {
 	add := "files add " + d.write(t, "ru.csv", "\xf2\xee\xe2\xe0\xf0;\xf6\xe5\xed\xe0\r\n")
-	d.run(t, 2, add, "is not UTF-8", "--charset")
+	d.run(t, 2, add, "is neither UTF-8 nor", "--charset")
 	d.run(t, 0, "files list", "!ru.csv")
-	d.run(t, 2, add+" --charset martian", "no known encoding")
+	d.run(t, 2, add+" --charset martian", "must be a known encoding")
 	d.run(t, 0, add+" --charset koi8-r", "koi8-r")
 	d.run(t, 0, add+" --charset cp1251", "windows-1251", "text/csv")
 	d.run(t, 0, "files add --charset cp1251 "+d.write(t, "utf8.csv", "товар"), "!windows-1251")
 	d.run(t, 0, "runs create --agent agt_sample_echo_v1 --watch --file @/ru.csv --charset cp1251", "товар;цена")
-	d.run(t, 1, "receipts verify @/ru.csv", "a CSV has no signatures", "--export")
+	d.run(t, 1, "receipts verify @/ru.csv", "a CSV file has no signatures", "--export")
 }
 
 // put stores an object of a group of commands.
@@ -60,7 +60,7 @@ func (d trial) failedCalls(t *testing.T) {
 
 	d.put(t, "policy", "pol_db", "deny: [{name: db, pattern: locked}]")
 	d.put(t, "agents", "agt_shop", "name: s\ntool_ids: [tool.shop]\npolicy_id: pol_db")
-	call("tool.shop", "Policy withholds its answer", "!is locked")
+	call("tool.shop", "response is withheld by policy", "!is locked")
 	d.put(t, "agents", "agt_gone", "name: g\nonly_tool: tool.gone")
 	d.run(t, 8, "runs create --agent agt_gone --watch --text {}", "There is no tool tool.gone", "!may not call")
 }
@@ -124,8 +124,8 @@ func (d trial) warnings(t *testing.T) {
 func (d trial) tiersAreClusterWide(t *testing.T) {
 	const warning = "warning: tiers are cluster-wide"
 	d.run(t, 0, "models tier premium --automatic --tenant tnt_demo", warning)
-	said := d.run(t, 0, "models tier premium builtin/echo-1 --tenant tnt_demo", warning, "to keep one: agentos models tier")
-	if _, hint, _ := strings.Cut(said, "to keep one:"); strings.Contains(hint, "--tenant") {
+	said := d.run(t, 0, "models tier premium builtin/echo-1 --tenant tnt_demo", warning, "to add a model: agentos models tier")
+	if _, hint, _ := strings.Cut(said, "to add a model:"); strings.Contains(hint, "--tenant") {
 		t.Errorf("got the hint %q, want it without --tenant", hint)
 	}
 	d.run(t, 0, "models tier premium --tenant tnt_demo", "!"+warning)

@@ -31,7 +31,7 @@ func TestToolsAdd_again(t *testing.T) {
 		{approved, "--agent agt_a", "always", true, "agt_a", ""},
 		{perTool, "--queue q", "", true, `"tools":{"refund":{"approval":"always"}}`, ""},
 		{perTool, "--queue q --approval never", "never", true, "refund", ""},
-		{perTool, "--agent agt_a", "", false, "", "give --approval always or"},
+		{perTool, "--agent agt_a", "", false, "", "specify --approval always or"},
 		{agent, "--agent agt_b", "always", false, "agt_b", "organization, --no-files"},
 	} {
 		var put struct{ Tool client.Tool }

@@ -60,11 +60,11 @@ func TestToolsPut_readOnly(t *testing.T) {
 func TestToolsServe_defined(t *testing.T) {
 	node := map[string]string{"GET /v1/tools/tool.stock": `{"tool":` + stock + `}`, "POST /v1/tools:fetch": `{"error":{"code":"forbidden","message":"No."}}`}
 	serve := []string{"tools", "serve", "--queue", "stock", "--command", "cat", "--timeout", "30s"}
-	if _, voice, _ := told(t, node, serve...); strings.Contains(voice, "no effect") {
+	if _, voice, _ := told(t, node, serve...); strings.Contains(voice, "flags are ignored") {
 		t.Errorf("what is as it was is warned of:\n%s", voice)
 	}
 	_, voice, _ := told(t, node, append(serve, "--description", "New.", "--idempotent")...)
-	if !strings.Contains(voice, "no effect: --description, --idempotent") || !strings.Contains(voice, "agentos tools put tool.stock") {
+	if !strings.Contains(voice, "flags are ignored: --description, --idempotent") || !strings.Contains(voice, "agentos tools put tool.stock") {
 		t.Errorf("ignored flags:\n%s", voice)
 	}
 	_, voice, code := told(t, node, "tools", "serve", "--queue", "stock", "--command", "no_such_program x")

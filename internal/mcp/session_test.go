@@ -198,7 +198,7 @@ func TestConnect_unknownCertificate(t *testing.T) {
 	web := httptest.NewTLSServer(http.NotFoundHandler())
 	defer web.Close()
 	_, err := connect(t, mcp.Options{URL: web.URL})
-	if !fault.Is(err, fault.Unavailable) || !strings.Contains(fault.Of(err).Message, "its certificate") {
+	if !fault.Is(err, fault.Unavailable) || !strings.Contains(fault.Of(err).Message, "the certificate") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -62,11 +62,11 @@ func TestDecode(t *testing.T) {
 
 func TestDecode_refuses(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                              "it is empty",
-		"# only a comment":              "it is empty",
-		"- a":                           "neither a JSON nor a YAML object",
-		"[1]":                           "neither a JSON nor a YAML object",
-		"null":                          "neither a JSON nor a YAML object",
+		"":                              "the document is empty",
+		"# only a comment":              "the document is empty",
+		"- a":                           "not a valid JSON or YAML object",
+		"[1]":                           "not a valid JSON or YAML object",
+		"null":                          "not a valid JSON or YAML object",
 		"name: [":                       "yaml: line 1",
 		"{\"name\": \"a\"\n\"size\":1":  "yaml: line",
 		"name: a\n---\nname: b":         "line 3 begins a second YAML document",
@@ -74,21 +74,21 @@ func TestDecode_refuses(t *testing.T) {
 		"// exported\n{\"name\":\"a\"}": "line 1 begins with //",
 		"name:\u00a0a\nsize: 1":         "line 1 has a no-break space after a colon",
 		"parts:\n\t- name: a":           "line 2 is indented with a tab",
-		"name: a\nschema: Be: brief":    "line 2 has a text that needs quotes",
-		"name: Be brief: always":        "line 1 has a text that needs quotes",
-		"name: a\nschema: @ann asks":    "line 2 has a text that needs quotes",
-		"size: 1\nname: **Be brief**":   "line 2 has a text that needs quotes",
-		"schema: {enum: [01067]}":       "line 1: 01067 begins with 0",
-		"schema: {const: 09599}":        "line 1: 09599 begins with 0",
+		"name: a\nschema: Be: brief":    "line 2 has a string that needs quotes",
+		"name: Be brief: always":        "line 1 has a string that needs quotes",
+		"name: a\nschema: @ann asks":    "line 2 has a string that needs quotes",
+		"size: 1\nname: **Be brief**":   "line 2 has a string that needs quotes",
+		"schema: {enum: [01067]}":       "line 1: 01067 has a leading zero",
+		"schema: {const: 09599}":        "line 1: 09599 has a leading zero",
 		"nmae: a":                       `unknown field "nmae"; did you mean name?`,
-		"colour: a":                     `unknown field "colour"; the fields there are at, labels, name, on, `,
+		"colour: a":                     `unknown field "colour"; valid fields are at, labels, name, on, `,
 		"parts: [{nmae: a}]":            `unknown field "parts[0].nmae"; did you mean name?`,
 		"parts: [{size: a}]":            "parts[0].size can't be a string; expected a 64-bit integer",
 		`{"name":1}`:                    "name can't be a number; expected a string",
 		"name: a\nname: b":              "twice",
 		"schema: {1: a, '1': b}":        "twice",
-		"price: .inf":                   "line 1 contains .inf, which JSON can't express",
-		"schema: &a {b: *a}":            "nested more than 64 deep",
+		"price: .inf":                   "line 1 contains .inf, which can't be represented in JSON",
+		"schema: &a {b: *a}":            "maximum nesting depth of 64",
 		"name: f\xfcr":                  "line 1 contains bytes that are not UTF-8",
 	} {
 		err := objectfile.Decode([]byte(text), "thing", new(definition))
@@ -106,7 +106,7 @@ func TestDecode_aliases(t *testing.T) {
 		text += "  a" + string(rune('1'+i)) + ": &a" + string(rune('1'+i)) + " [" + strings.Repeat("*a"+before+", ", 10) + "]\n"
 	}
 	err := objectfile.Decode([]byte(text), "thing", new(definition))
-	if err == nil || !strings.Contains(err.Error(), "with its aliases written out") {
+	if err == nil || !strings.Contains(err.Error(), "after expanding YAML aliases") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -43,13 +43,13 @@ func TestClient_Reach(t *testing.T) {
 	defer c.Close()
 	for target, want := range map[string]string{
 		"http://10.1.2.3:8080/": "", "https://[::1]/": "", "http://[fd12::1]": "", "https://8.8.8.8": "", "http://[::ffff:10.1.2.3]:8080": "",
-		"http://10.1.2.3":              "the setting has to contain 10.1.2.3:80.",
-		"https://192.168.1.1":          "the setting has to contain 192.168.1.1:443.",
-		"http://[::ffff:192.168.1.1]":  "the setting has to contain 192.168.1.1:80.",
-		"http://100.100.100.200":       "not one of the public internet",
-		"http://[fd00:ec2::254]":       "not one of the public internet",
-		"http://169.254.169.254":       "not one of the public internet",
-		"http://[64:ff9b::a9fe:a9fe]/": "not one of the public internet",
+		"http://10.1.2.3":              "set the setting to include 10.1.2.3:80.",
+		"https://192.168.1.1":          "set the setting to include 192.168.1.1:443.",
+		"http://[::ffff:192.168.1.1]":  "set the setting to include 192.168.1.1:80.",
+		"http://100.100.100.200":       "not a public internet address",
+		"http://[fd00:ec2::254]":       "not a public internet address",
+		"http://169.254.169.254":       "not a public internet address",
+		"http://[64:ff9b::a9fe:a9fe]/": "not a public internet address",
 	} {
 		u, err := url.Parse(target)
 		if err != nil {

@@ -46,12 +46,12 @@ func TestTrouble(t *testing.T) {
 		options       safehttp.Options
 	}{
 		{"http://nowhere.invalid/", "name can't be resolved", safehttp.Options{Resolver: nameless}},
-		{fmt.Sprint("http://127.0.0.1:", vacant), "nothing listens", safehttp.Options{}},
+		{fmt.Sprint("http://127.0.0.1:", vacant), "connection was refused", safehttp.Options{}},
 		{plain.URL, "closed", safehttp.Options{}},
-		{strings.Replace(plain.URL, "http:", "https:", 1), "speak TLS", safehttp.Options{}},
-		{plain.URL + "/silent", "in time", safehttp.Options{Timeout: 50 * time.Millisecond}},
+		{strings.Replace(plain.URL, "http:", "https:", 1), "does not use TLS", safehttp.Options{}},
+		{plain.URL + "/silent", "timed out", safehttp.Options{Timeout: 50 * time.Millisecond}},
 		{secure.URL, "authority", safehttp.Options{}},
-		{strings.Replace(secure.URL, "127.0.0.1", "localhost", 1), "another name", safehttp.Options{Policy: safehttp.Policy{RootCAs: trusted}}},
+		{strings.Replace(secure.URL, "127.0.0.1", "localhost", 1), "does not match the host name", safehttp.Options{Policy: safehttp.Policy{RootCAs: trusted}}},
 	} {
 		c.options.Private = true
 		client := safehttp.New(c.options)

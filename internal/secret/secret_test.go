@@ -49,7 +49,7 @@ func TestReadKey_Slow(t *testing.T) {
 		}
 		release := time.AfterFunc(form.Pick(30*time.Second, 8*time.Second), func() { _ = os.Remove(script) })
 		got, err := secret.ReadKey("command:" + strings.Replace(command, "CHILD", "sh '"+script+"'", 1))
-		if err == nil || !strings.Contains(err.Error(), "longer than 200ms") {
+		if err == nil || !strings.Contains(err.Error(), "timed out after 200ms") {
 			t.Errorf("%s: %q, %v", command, got, err)
 		}
 		if !release.Stop() {

@@ -67,7 +67,7 @@ func TestReadKey(t *testing.T) {
 		}
 	}
 	for raw, want := range map[string]string{
-		"": "is empty", "\ufeff\n": "is empty", `""`: "is empty", "one\ntwo": "more than a key", strings.Repeat("k", 20<<10): "more than a key",
+		"": "is empty", "\ufeff\n": "is empty", `""`: "is empty", "one\ntwo": "only the key", strings.Repeat("k", 20<<10): "only the key",
 	} {
 		if key, err := textfile.ReadKey(mustWrite(t, raw)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: %q, %v", raw, key, err)

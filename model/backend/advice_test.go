@@ -22,13 +22,13 @@ func TestConnect_Advice(t *testing.T) {
 		field any
 		words string
 	}{
-		"no key":            {backend.Request{URL: plain.URL}, "backend.key", "takes no call without a key"},
+		"no key":            {backend.Request{URL: plain.URL}, "backend.key", "requires an API key"},
 		"a line of .env":    {backend.Request{URL: plain.URL, Key: text("VLLM_API_KEY=" + plain.Key)}, "backend.key", "equals sign"},
-		"https for http":    {backend.Request{URL: strings.Replace(plain.URL, "http", "https", 1), Key: &plain.Key}, "backend.url", "begin the URL with http://"},
-		"http for https":    {backend.Request{URL: strings.Replace(secure.URL, "https", "http", 1) + "/v1", Key: &plain.Key}, "backend.url", "begin the URL with https://"},
+		"https for http":    {backend.Request{URL: strings.Replace(plain.URL, "http", "https", 1), Key: &plain.Key}, "backend.url", "the URL must begin with http://"},
+		"http for https":    {backend.Request{URL: strings.Replace(secure.URL, "https", "http", 1) + "/v1", Key: &plain.Key}, "backend.url", "the URL must begin with https://"},
 		"a new authority":   {backend.Request{URL: secure.URL + "/v1", Key: &plain.Key}, nil, "certificate"},
-		"a wrong path":      {backend.Request{URL: plain.URL + "/v2", Kind: "groq", Key: &plain.Key}, "backend.url", "below /openai/v1"},
-		"a wrong kind":      {backend.Request{URL: plain.URL, Kind: "ollama", Key: &plain.Key}, "backend.url", "Is the kind right?"},
+		"a wrong path":      {backend.Request{URL: plain.URL + "/v2", Kind: "groq", Key: &plain.Key}, "backend.url", "end in /openai/v1"},
+		"a wrong kind":      {backend.Request{URL: plain.URL, Kind: "ollama", Key: &plain.Key}, "backend.url", "Check the backend kind"},
 		"ollama as another": {backend.Request{URL: own.URL, Kind: "vllm"}, "backend.url", "kind"},
 		"a key in the URL":  {backend.Request{URL: plain.URL + "?api_key=" + plain.Key}, "backend.url", "api_key"},
 	} {

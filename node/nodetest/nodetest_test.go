@@ -318,11 +318,11 @@ func TestNode_Stop(t *testing.T) {
 	})
 	leader.Stop()
 	<-ended
-	if seen.FilterMessage("requests were cut off").Len() == 0 {
+	if seen.FilterMessage("in-flight requests aborted during shutdown").Len() == 0 {
 		t.Error("the request did not take all the time there was")
 	}
 	for _, e := range seen.All() {
-		if strings.HasPrefix(e.Message, "leadership was not transferred") || strings.HasPrefix(e.Message, "this node could not announce") {
+		if strings.HasPrefix(e.Message, "failed to transfer leadership") || strings.HasPrefix(e.Message, "failed to announce shutdown") {
 			t.Errorf("%s: %v", e.Message, e.ContextMap()["error"])
 		}
 	}

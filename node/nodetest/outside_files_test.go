@@ -113,8 +113,8 @@ func TestOutsideAgent_FileTypes(t *testing.T) {
 			t.Errorf("the agent got a last part of the type %q, want %q", got, xlsx)
 		}
 	}
-	wantError(awaitRun(t, m.buyer, m.order(t, "agt_sheets", withFile(m.buyer, "all.zip")), ended), "takes only")
-	wantError(awaitRun(t, m.buyer, m.order(t, "agt_model", withFile(m.buyer, "plan.xlsx")), ended), "models take")
+	wantError(awaitRun(t, m.buyer, m.order(t, "agt_sheets", withFile(m.buyer, "all.zip")), ended), "accepts only")
+	wantError(awaitRun(t, m.buyer, m.order(t, "agt_model", withFile(m.buyer, "plan.xlsx")), ended), "unsupported type")
 	if _, err := m.seller.CreateRun(ctx, "agt_model", withFile(m.seller, "plan.xlsx")); !client.Is(err, fault.InvalidRequest) {
 		t.Errorf("a run of a model with a sheet: got %v, want invalid_request", err)
 	}

@@ -40,7 +40,7 @@ func TestRoute_MaxClass(t *testing.T) {
 	refused := func(when string) {
 		t.Helper()
 		_, err := m.buyer.CreateRun(ctx, "agt_sold", classed("confidential", "secret"))
-		if want := "is confidential, and the route's target may get at most internal"; err == nil || !strings.Contains(err.Error(), want) {
+		if want := "is confidential, but the route's target allows at most internal"; err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want a refusal with %q", when, err, want)
 		}
 	}
@@ -109,7 +109,7 @@ func (c classes) await(t *testing.T, r *client.Run, err error) {
 	t.Helper()
 	if err == nil {
 		awaitRun(t, c.buyer.Client, r.ID, ended)
-	} else if want := "may get at most internal"; !strings.Contains(err.Error(), want) {
+	} else if want := "allows at most internal"; !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want a run or a refusal with %q", err, want)
 	}
 }

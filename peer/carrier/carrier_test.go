@@ -194,8 +194,8 @@ func TestDial_Failures(t *testing.T) {
 		{noUpgrade.URL, carrier.Options{}, "tcp websocket", "426", "Upgrade"},
 		{redirecting.URL, carrier.Options{}, "tcp websocket", "302", "redirects"},
 		{ingress.Listener.Addr().String(), carrier.Options{}, "tcp mutual_tls", "terminates TLS", "--federation-web-listen"},
-		{noUpgrade.Listener.Addr().String(), carrier.Options{}, "tcp mutual_tls", "does not speak TLS", "--url"},
-		{trust.TunnelAddress, carrier.Options{}, "tunnel", "only dials out", "peers check"},
+		{noUpgrade.Listener.Addr().String(), carrier.Options{}, "tcp mutual_tls", "does not use TLS", "--url"},
+		{trust.TunnelAddress, carrier.Options{}, "tunnel", "accepts no inbound connections", "peers check"},
 	} {
 		t.Run(c.reason, func(t *testing.T) {
 			_, _, err := i.connect(t.Context(), c.options, c.address)

@@ -15,14 +15,14 @@ func TestDescription_TwoVoters(t *testing.T) {
 		third []cluster.MemberDescription
 		want  string
 	}{
-		{"two nodes", nil, "let a third node join"},
+		{"two nodes", nil, "add a third node"},
 		{"one drained", []cluster.MemberDescription{{StackID: "stk_c", Role: "nonvoter", Status: "alive", State: "draining"}}, "agentos cluster drain stk_c --undo"},
-		{"one joining", []cluster.MemberDescription{{StackID: "stk_c", Role: "joining", Status: "alive", State: "active"}}, "stk_c becomes the third by itself, once it has caught up"},
-		{"one without a vote yet", []cluster.MemberDescription{{StackID: "stk_c", Role: "nonvoter", Status: "alive", State: "active"}}, "stk_c becomes the third by itself, once it has caught up"},
-		{"one joining and away", []cluster.MemberDescription{{StackID: "stk_c", Role: "joining", Status: "dead", State: "active"}}, "once it answers"},
+		{"one joining", []cluster.MemberDescription{{StackID: "stk_c", Role: "joining", Status: "alive", State: "active"}}, "stk_c will become the third voter once it has caught up"},
+		{"one without a vote yet", []cluster.MemberDescription{{StackID: "stk_c", Role: "nonvoter", Status: "alive", State: "active"}}, "stk_c will become the third voter once it has caught up"},
+		{"one joining and away", []cluster.MemberDescription{{StackID: "stk_c", Role: "joining", Status: "dead", State: "active"}}, "once it is reachable"},
 		{"one drained, one joining", []cluster.MemberDescription{
 			{StackID: "stk_c", Role: "nonvoter", Status: "alive", State: "draining"}, {StackID: "stk_d", Role: "joining", Status: "alive", State: "active"},
-		}, "stk_d becomes the third"},
+		}, "stk_d will become the third"},
 	} {
 		leader := "stk_a"
 		d := &cluster.Description{Leader: &leader, CanSign: true}
@@ -31,7 +31,7 @@ func TestDescription_TwoVoters(t *testing.T) {
 		}
 		d.Members = append(d.Members, c.third...)
 		d.Warn(2)
-		if len(d.Warnings) != 1 || !strings.Contains(d.Warnings[0], "Two voters survive no failure") || !strings.Contains(d.Warnings[0], c.want) {
+		if len(d.Warnings) != 1 || !strings.Contains(d.Warnings[0], "two voters can't tolerate a failure") || !strings.Contains(d.Warnings[0], c.want) {
 			t.Errorf("%s: %q, want %q", c.name, d.Warnings, c.want)
 		}
 	}
@@ -58,7 +58,7 @@ func TestDescription_MostDiverged(t *testing.T) {
 		{StackID: "stk_c", Role: "voter", Status: "alive", Diverged: true},
 	}}
 	d.Warn(3)
-	if len(d.Warnings) != 1 || !strings.Contains(d.Warnings[0], "keep the directories of the others") {
+	if len(d.Warnings) != 1 || !strings.Contains(d.Warnings[0], "keep the other members' data directories") {
 		t.Errorf("the warnings are %q", d.Warnings)
 	}
 }

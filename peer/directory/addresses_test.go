@@ -145,7 +145,7 @@ func TestDirectory_renamed(t *testing.T) {
 		w.links = impostor{}
 		w.open()
 		pass(10 * time.Second)
-		if away := w.peers.Unreachable(); len(w.peers.Peers()) != 0 || len(away) != 1 || !strings.Contains(away[0].Reason, `says that it is "stk_g"`) {
+		if away := w.peers.Unreachable(); len(w.peers.Peers()) != 0 || len(away) != 1 || !strings.Contains(away[0].Reason, `reports the name "stk_g"`) {
 			t.Errorf("peers %+v, unreachable %+v", w.peers.Peers(), away)
 		}
 	})

@@ -35,7 +35,7 @@ func TestExecutor_QuotaOfItsOwn(t *testing.T) {
 			got.Error.Details["resets_at"] != "2026-11-26T00:00:00Z" || !strings.HasPrefix(got.Error.Message, "globex ") {
 			t.Errorf("ended as %s: %+v", got.Status, got.Error)
 		}
-		if told := strings.Join(p.acme.journal(t, r.ID), ""); strings.Contains(told, "partner") || strings.Contains(told, "4711") || strings.Contains(told, "4712") || strings.Count(told, "globex has used up") != 2 {
+		if told := strings.Join(p.acme.journal(t, r.ID), ""); strings.Contains(told, "partner") || strings.Contains(told, "4711") || strings.Contains(told, "4712") || strings.Count(told, "globex has exhausted") != 2 {
 			t.Errorf("the journal tells of it: %s", told)
 		}
 		raw, err := json.Marshal(p.globex.whole(t, r.ID))

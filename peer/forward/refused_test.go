@@ -70,7 +70,7 @@ func TestForwarder_TenantDeleted(t *testing.T) {
 				}
 				got := p.ended(t, r.ID)
 				if got.Status != run.Failed || got.Error.Code != string(fault.Unavailable) || got.Error.Details["reason"] != forward.TenantDeleted || got.Error.Details["peer"] != "globex" ||
-					!strings.Contains(got.Error.Message, "has deleted the tenant") {
+					!strings.Contains(got.Error.Message, "deleted the run's tenant") {
 					t.Errorf("ended as %s: %+v", got.Status, got.Error)
 				}
 				until(t, func() bool { return p.relays(t) == 0 })

@@ -312,7 +312,7 @@ func TestLinks_Unsent(t *testing.T) {
 	}
 	other := p.target
 	other.StackID = "stk_other"
-	if _, err := p.links.Do(t.Context(), other, post); !link.Unsent(err) || !strings.Contains(err.Error(), "not stk_other") { //nolint:bodyclose // there is none
+	if _, err := p.links.Do(t.Context(), other, post); !link.Unsent(err) || !strings.Contains(err.Error(), "expected stk_other") { //nolint:bodyclose // there is none
 		t.Errorf("another node answers: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -331,7 +331,7 @@ func TestLinks_refusedThere(t *testing.T) {
 	}
 	p.suspend(p.theirs)
 	var err error
-	const why = "does not accept this node's certificate"
+	const why = "rejected this node's certificate"
 	for range 5 { // the first attempt may use a connection that is just being closed
 		if _, err = p.do(link.Request{Method: "POST", Path: "/x", Body: []byte(`{}`)}); err == nil || strings.Contains(err.Error(), why) {
 			break

@@ -152,7 +152,7 @@ func TestListener_refuses(t *testing.T) {
 	if n := p.Refused(); n != callers {
 		t.Errorf("%d of %d counted", n, callers)
 	}
-	if n := p.log.FilterMessage("test listener refused a caller").Len(); n != 1 {
+	if n := p.log.FilterMessage("test listener refused a connection").Len(); n != 1 {
 		t.Errorf("%d lines in the log", n)
 	}
 }
@@ -165,8 +165,8 @@ func TestListener_refusedByCaller(t *testing.T) {
 		t.Fatal("the certificate of a stranger was accepted")
 	}
 	<-p.refused
-	all := p.log.FilterMessage("test listener refused a caller").All()
-	if len(all) != 1 || !strings.Contains(fmt.Sprint(all[0].ContextMap()["error"]), "it refuses the certificate of this node") {
+	all := p.log.FilterMessage("test listener refused a connection").All()
+	if len(all) != 1 || !strings.Contains(fmt.Sprint(all[0].ContextMap()["error"]), "the remote node rejected this node's certificate") {
 		t.Errorf("the log: %v", all)
 	}
 }

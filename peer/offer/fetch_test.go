@@ -25,9 +25,9 @@ func TestDecodePage_Invalid(t *testing.T) {
 		{`"X"`, `"` + strings.Repeat("x", 257) + `"`, "256"},
 		{`"object"`, `"` + strings.Repeat("x", 64<<10) + `"`, "65536"},
 		{`{"type":"object"}`, `[]`, "JSON Schema object"},
-		{"tnt_a", "tnt_b", "another tenant"},
+		{"tnt_a", "tnt_b", "requesting tenant"},
 		{"agt_x", `agt_\u001b[2J`, "agent id"},
-		{`"cap_usd":0.02`, `"cap_usd":0`, "needs a cap"},
+		{`"cap_usd":0.02`, `"cap_usd":0`, "must have a cap"},
 		{"withheld", "secret", "journal"},
 		{`"agent",`, `"virus",`, "kind"},
 	} {
@@ -46,7 +46,7 @@ func TestDetails_References(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = got.Offers[0].Details.Normalize("details", tool.New(tool.Options{}).CheckSchema)
-		if err == nil || !strings.Contains(err.Error(), "only to itself") {
+		if err == nil || !strings.Contains(err.Error(), "external schema references are not supported") {
 			t.Errorf("%s: %v", ref, err)
 		}
 	}

@@ -126,7 +126,7 @@ func TestService_InvitationExpires(t *testing.T) {
 	}
 	acme.later(time.Hour)
 	for name, body := range map[string][]byte{"used before": globex.request(used), "never used": initech.request(open)} {
-		if _, err := acme.Join(t.Context(), "10.0.0.9", "corr_1", body); !fault.Is(err, fault.Forbidden) || strings.Contains(err.Error(), "has expired:") {
+		if _, err := acme.Join(t.Context(), "10.0.0.9", "corr_1", body); !fault.Is(err, fault.Forbidden) || strings.Contains(err.Error(), "has expired") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -121,7 +121,7 @@ func TestPlacer_loop(t *testing.T) {
 		hops int
 		via  string
 		code fault.Code
-	}{"where it has been": {2, "clu_globex", fault.LoopDetected}, "too far": {0, "clu_x", fault.LoopDetected}} {
+	}{"already been visited": {2, "clu_globex", fault.LoopDetected}, "too far": {0, "clu_x", fault.LoopDetected}} {
 		for _, agentID := range []string{agentID, "agt_nowhere"} {
 			a := asked()
 			a.AgentID, a.Hops, a.Via = agentID, c.hops, []string{c.via}

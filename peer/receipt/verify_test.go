@@ -68,17 +68,17 @@ func TestReceipt_Verify(t *testing.T) {
 		r.Proof.Countersignature, r.Signatures, r.Summary.State, r.Summary.Dispute = nil, r.Signatures[:1], receipt.Unsettled, ""
 	}
 	for want, change := range map[string]func(*receipt.Receipt){
-		"receipt.cost_usd is not":  func(r *receipt.Receipt) { r.Summary.Cost++ },
-		"receipt.state is not":     func(r *receipt.Receipt) { r.Summary.State = receipt.Agreed },
-		"receipt.dispute is not":   func(r *receipt.Receipt) { r.Summary.Dispute = "" },
-		"list of signatures":       func(r *receipt.Receipt) { r.Signatures[0].Node = "stk_other" },
-		"content.input":            func(r *receipt.Receipt) { r.Content.Input = new("another") },
-		"content.output":           func(r *receipt.Receipt) { r.Content.Output = "" },
-		"content.salt doesn't":     func(r *receipt.Receipt) { r.Content.Salt = r.Content.Salt[1:] },
-		"not on the signed page":   func(r *receipt.Receipt) { r.Proof.Line = line(7, "2025-12").Encode() },
-		"signature of acme is not": func(r *receipt.Receipt) { r.Proof.Countersignature.Disputes = nil },
-		"(spiffe://acme.test":      func(r *receipt.Receipt) { r.Proof.Countersignature = w.pages[0].Countersignature },
-		"has not countersigned":    strip,
+		"receipt.cost_usd does not match":       func(r *receipt.Receipt) { r.Summary.Cost++ },
+		"receipt.state does not match":          func(r *receipt.Receipt) { r.Summary.State = receipt.Agreed },
+		"receipt.dispute does not match":        func(r *receipt.Receipt) { r.Summary.Dispute = "" },
+		"list of signatures":                    func(r *receipt.Receipt) { r.Signatures[0].Node = "stk_other" },
+		"content.input":                         func(r *receipt.Receipt) { r.Content.Input = new("another") },
+		"content.output":                        func(r *receipt.Receipt) { r.Content.Output = "" },
+		"content.salt must be":                  func(r *receipt.Receipt) { r.Content.Salt = r.Content.Salt[1:] },
+		"does not match the signed ledger page": func(r *receipt.Receipt) { r.Proof.Line = line(7, "2025-12").Encode() },
+		"signature of acme is not":              func(r *receipt.Receipt) { r.Proof.Countersignature.Disputes = nil },
+		"(spiffe://acme.test":                   func(r *receipt.Receipt) { r.Proof.Countersignature = w.pages[0].Countersignature },
+		"has not countersigned":                 strip,
 	} {
 		r := clone(good)
 		change(r)
@@ -245,15 +245,15 @@ func TestVerifyExport_signedFalsehoods(t *testing.T) {
 		change func(*world, *receipt.Statement)
 		want   string
 	}{
-		"a higher sum":     {func(_ *world, s *receipt.Statement) { s.Rows[1].Amount++ }, "not the sums"},
-		"no correction":    {func(_ *world, s *receipt.Statement) { s.Rows = s.Rows[1:] }, "not the sums"},
-		"a dispute hidden": {func(_ *world, s *receipt.Statement) { s.Rows[2].State = receipt.Agreed }, "not the sums"},
+		"a higher sum":     {func(_ *world, s *receipt.Statement) { s.Rows[1].Amount++ }, "don't match the totals"},
+		"no correction":    {func(_ *world, s *receipt.Statement) { s.Rows = s.Rows[1:] }, "don't match the totals"},
+		"a dispute hidden": {func(_ *world, s *receipt.Statement) { s.Rows[2].State = receipt.Agreed }, "don't match the totals"},
 		"a fork": {func(w *world, _ *receipt.Statement) {
 			rest := slices.Clone(w.pages[1:])
 			w.pages = nil
 			w.add(receipt.KindLines, encoded(line(10, "2025-11"), line(12, "2025-12")))
 			w.pages = append(w.pages, rest...)
-		}, "doesn't follow"},
+		}, "does not link to the previous page"},
 	} {
 		w := newWorld(t)
 		s := w.december(t)
@@ -301,19 +301,19 @@ func TestVerifyExport_csv(t *testing.T) {
 		strings.ReplaceAll(text, "\n", "\r\n"):                   "",
 		strings.TrimSpace(text):                                  "",
 		strings.ReplaceAll(text, ",USD,", `,"USD",`):             "",
-		strings.ReplaceAll(text, ",USD,", ",EUR,"):               `row 2 has "EUR" as BillingCurrency`,
+		strings.ReplaceAll(text, ",USD,", ",EUR,"):               `row 2 has "EUR" in column BillingCurrency`,
 		strings.ReplaceAll(text, ",", ";"):                       "",
 		strings.ReplaceAll(text, ",", "\t"):                      "",
-		strings.ReplaceAll(text, ",", "|"):                       "semicolons or tabs between them",
+		strings.ReplaceAll(text, ",", "|"):                       "separated by commas, semicolons or tabs",
 		short:                                                    "",
 		"sep=;\r\n" + german + ";;;\r\n":                         "",
 		strings.ReplaceAll(text, "T00:00:00Z", " 00:00:00"):      "",
-		strings.ReplaceAll(text, "T00:00:00Z", " 01:00:00"):      "as BillingPeriodEnd",
+		strings.ReplaceAll(text, "T00:00:00Z", " 01:00:00"):      "in column BillingPeriodEnd",
 		strings.ReplaceAll(text, ",Requests", "E+00,Requests"):   "",
-		strings.ReplaceAll(german, ";Requests", ".000;Requests"): "as PricingQuantity",
-		strings.ReplaceAll(german, "\n0,", "\n0,0"):              "as BilledCost",
+		strings.ReplaceAll(german, ";Requests", ".000;Requests"): "in column PricingQuantity",
+		strings.ReplaceAll(german, "\n0,", "\n0,0"):              "in column BilledCost",
 		header:        "row 2 is missing",
-		text + header: "it has more than",
+		text + header: "has more rows than",
 	} {
 		dir[receipt.CSVFile].Data = []byte(saved)
 		_, err := receipt.VerifyExport(t.Context(), dir, w.expect)

@@ -290,7 +290,7 @@ func TestVerifyForward_refuses(t *testing.T) {
 				t.Fatalf("taken: %+v", c)
 			}
 			e := fault.Of(err)
-			if e.Code != fault.Unauthorized || e.Message != "The forward token is not acceptable." || e.Details != nil || e.Err == nil {
+			if e.Code != fault.Unauthorized || e.Message != "The forward token is invalid." || e.Details != nil || e.Err == nil {
 				t.Errorf("the refusal is %+v: it must say why inside, and nothing outside", e)
 			}
 		})

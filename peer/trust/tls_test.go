@@ -76,14 +76,14 @@ func TestFederation_attacks(t *testing.T) {
 	}{
 		"a node of a paired organisation": {issue(globex, globex.ID(trust.Node, "stk_g"), time.Now()), ""},
 		"another paired organisation":     {issue(initech, initech.ID(trust.Node, "stk_i"), time.Now()), ""},
-		"self-signed":                     {selfSigned(t, "spiffe://globex.test/node/stk_g"), "not acceptable"},
-		"another CA of the same name":     {issue(twin, twin.ID(trust.Node, "stk_g"), time.Now()), "not acceptable"},
+		"self-signed":                     {selfSigned(t, "spiffe://globex.test/node/stk_g"), "Failed to verify"},
+		"another CA of the same name":     {issue(twin, twin.ID(trust.Node, "stk_g"), time.Now()), "Failed to verify"},
 		"not paired, or revoked":          {issue(trusttest.New(t, "hooli.test"), trust.ID{TrustDomain: "hooli.test", Role: trust.Node, Name: "stk_h"}, time.Now()), "no peering with hooli.test"},
 		"the listener's own organisation": {issue(acme, acme.ID(trust.Node, "stk_acme_2"), time.Now()), "no peering with acme.test"},
-		"a person, client use only":       {issue(globex, globex.ID(trust.Person, "usr_g"), time.Now()), "no node"},
+		"a person, client use only":       {issue(globex, globex.ID(trust.Person, "usr_g"), time.Now()), "not a node identity"},
 		"an expired certificate":          {issue(globex, globex.ID(trust.Node, "stk_g"), time.Now().Add(-400*24*time.Hour)), "expired"},
-		"a CA for a node":                 {selfSigned(t, "spiffe://globex.test"), "not acceptable"},
-		"an escaped path":                 {selfSigned(t, "spiffe://globex.test/node/a%2fb"), "not acceptable"},
+		"a CA for a node":                 {selfSigned(t, "spiffe://globex.test"), "Failed to verify"},
+		"an escaped path":                 {selfSigned(t, "spiffe://globex.test/node/a%2fb"), "Failed to verify"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := globex.Node("stk_any").FederationClient(book{"acme.test": acme.CA.CertificatePEM()}.bundle, "acme.test", "")
@@ -138,9 +138,9 @@ func TestFederation_dialler(t *testing.T) {
 	}{
 		"the domain, any node":     {"globex.test", "", ""},
 		"the domain and the node":  {"globex.test", "stk_g", ""},
-		"another node":             {"globex.test", "stk_other", "not stk_other"},
-		"another paired domain":    {"initech.test", "", "not of initech.test"},
-		"a domain that isn't ours": {"hooli.test", "", "not of hooli.test"},
+		"another node":             {"globex.test", "stk_other", "expected stk_other"},
+		"another paired domain":    {"initech.test", "", "not belong to the trust domain initech.test"},
+		"a domain that isn't ours": {"hooli.test", "", "not belong to the trust domain hooli.test"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := handshake(t, server, me.FederationClient(paired.bundle, c.domain, c.stack))

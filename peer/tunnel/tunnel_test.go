@@ -37,7 +37,7 @@ func TestOpen(t *testing.T) {
 	t.Parallel()
 	hub, repairer, garage := newOrg(t, "hub"), newOrg(t, "repairer"), newOrg(t, "garage")
 	members := hub.members(t, 3)
-	if _, err := members[0].Open(t.Context(), "repairer"); err == nil || !strings.Contains(err.Error(), "no tunnel") {
+	if _, err := members[0].Open(t.Context(), "repairer"); err == nil || !strings.Contains(err.Error(), "no open tunnel") {
 		t.Errorf("without a tunnel: %v", err)
 	}
 	for _, partner := range []*org{repairer, garage} {
@@ -203,7 +203,7 @@ func TestReleasedPeer(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	repairer.dialOut(t, repairer.Node("agentos-0"), 0, zap.New(core))
 	await(t, "a warning", func() bool { return logs.Len() > 0 })
-	if reason, _ := logs.All()[0].ContextMap()["reason"].(string); !strings.Contains(reason, "has no tunnels") {
+	if reason, _ := logs.All()[0].ContextMap()["reason"].(string); !strings.Contains(reason, "does not support tunnels") {
 		t.Errorf("reason %q", reason)
 	}
 }

@@ -73,7 +73,7 @@ func (d *fullDisks) mustRefuse(t *testing.T) {
 			return err
 		}
 		for _, line := range d.lines.All() {
-			if text, _ := line.ContextMap()["detail"].(string); strings.Contains(text, "the disk is full") {
+			if text, _ := line.ContextMap()["detail"].(string); strings.Contains(text, "not enough free disk space") {
 				return nil
 			}
 		}

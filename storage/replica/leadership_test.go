@@ -136,7 +136,7 @@ func TestCluster_Wedged(t *testing.T) {
 	t.Parallel()
 	here, out, err := inItsOwn(t)
 	if !here {
-		if err != nil || !strings.Contains(out, "ended: storage: a transfer of leadership hangs") {
+		if err != nil || !strings.Contains(out, "ended: storage: Raft leadership transfer is stuck") {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		return

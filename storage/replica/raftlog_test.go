@@ -48,7 +48,7 @@ func TestRaftLog_TellsOnceAMinute(t *testing.T) {
 			t.Fatal("another member's absence is not told")
 		}
 		answers("stk_b-1", "127.0.0.1:7001")
-		if all := seen.TakeAll(); len(all) != 2 || all[1].Message != "a member of the log responds again" || all[1].ContextMap()["left_out"].(int64) == 0 {
+		if all := seen.TakeAll(); len(all) != 2 || all[1].Message != "Raft member reachable again" || all[1].ContextMap()["left_out"].(int64) == 0 {
 			t.Errorf("its return: %v", all)
 		}
 		if answers("stk_b-1", "127.0.0.1:7001"); seen.Len() != 0 {

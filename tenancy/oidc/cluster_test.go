@@ -58,7 +58,7 @@ func TestServiceAccounts(t *testing.T) {
 	twin.ID = "again"
 	_, _, _, err = w.issuers.Put(t.Context(), w.admin, twin)
 	w.ok(err)
-	if warnings := w.issuers.Warnings(t.Context(), &twin); len(warnings) != 1 || !strings.Contains(warnings[0], "only the rules of again count") {
+	if warnings := w.issuers.Warnings(t.Context(), &twin); len(warnings) != 1 || !strings.Contains(warnings[0], "only the rules of again apply") {
 		t.Errorf("two issuers judge the same tokens: %q", warnings)
 	}
 	_, err = w.issuers.Delete(t.Context(), w.admin, "again")

@@ -55,12 +55,12 @@ func TestExplain_keysUnread(t *testing.T) {
 	defer strange.Close()
 	missing := filepath.Join(t.TempDir(), "token")
 	for name, c := range map[string]struct{ url, tokenFile, want string }{
-		"refused":      {fmt.Sprint("http://127.0.0.1:", closed), "", "nothing listens"},
+		"refused":      {fmt.Sprint("http://127.0.0.1:", closed), "", "connection was refused"},
 		"certificate":  {strange.URL, "", "ca_certificate"},
-		"no-tls":       {strings.Replace(w.issuer.URL, "http:", "https:", 1), "", "speak TLS"},
-		"content":      {serve(answers(200, "<html>s3cret")), "", "no JSON object"},
+		"no-tls":       {strings.Replace(w.issuer.URL, "http:", "https:", 1), "", "does not use TLS"},
+		"content":      {serve(answers(200, "<html>s3cret")), "", "must be a JSON object"},
 		"status":       {serve(answers(403, "s3cret")), "", "403"},
-		"another":      {w.issuer.URL + "/", "", "letter by letter"},
+		"another":      {w.issuer.URL + "/", "", "must match exactly"},
 		"missing-file": {w.issuer.URL, missing, missing},
 	} {
 		i := oidc.Issuer{ID: name, URL: c.url, Audiences: []string{name}, TokenFile: c.tokenFile, Rules: oidc.MustIssuer(`{"rules":[` + admins + `]}`).Rules}

@@ -59,7 +59,7 @@ func TestIssuers_startWhileDown(t *testing.T) {
 	warnings := w.issuers.Warnings(t.Context(), stored) // waits until the issuer was asked
 	e := w.issuers.Explain(t.Context(), token)
 	for _, texts := range [][]string{warnings, e.Warnings, w.issuers.Troubles()} {
-		if text := strings.Join(texts, " "); !strings.Contains(text, "the connection was closed") || !strings.Contains(text, " count until ") {
+		if text := strings.Join(texts, " "); !strings.Contains(text, "the connection was closed") || !strings.Contains(text, " remain valid until ") {
 			t.Errorf("operators learn %q", text)
 		}
 	}
@@ -67,7 +67,7 @@ func TestIssuers_startWhileDown(t *testing.T) {
 		t.Errorf("%+v", e)
 	}
 	w.issuer.Rotate(false)
-	if e = w.issuers.Explain(t.Context(), w.issuer.Token(object{"groups": "admins"})); e.Accepted || !strings.Contains(e.Reason, "no such key") || len(e.Warnings) != 1 {
+	if e = w.issuers.Explain(t.Context(), w.issuer.Token(object{"groups": "admins"})); e.Accepted || !strings.Contains(e.Reason, "not among the issuer's keys") || len(e.Warnings) != 1 {
 		t.Errorf("a key that nobody has read: %+v", e)
 	}
 }

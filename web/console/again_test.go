@@ -114,7 +114,7 @@ func TestTalk_Bound(t *testing.T) {
 	}
 	api.asked = nil
 	delete(api.fixed, "GET /v1/runs/run_1")
-	if status, page := b.do("POST", base+"/runs/new", form); status != 400 || !strings.Contains(page, "any more") || len(api.asked) != 0 {
+	if status, page := b.do("POST", base+"/runs/new", form); status != 400 || !strings.Contains(page, "no longer exists") || len(api.asked) != 0 {
 		t.Errorf("like a run that was deleted: %d, asked for %q\n%s", status, api.asked, page)
 	}
 }

@@ -38,7 +38,7 @@ func TestConversations(t *testing.T) {
 	if status, _ := b.do("GET", base+"/conversations/blue", nil); status != 404 {
 		t.Errorf("another tenant's: %d, want 404", status)
 	}
-	if page := b.page(base + "/conversations"); !strings.Contains(page, "There are none yet") {
+	if page := b.page(base + "/conversations"); !strings.Contains(page, "No conversations yet") {
 		t.Errorf("without any:\n%s", page)
 	}
 }
@@ -73,7 +73,7 @@ func TestFiles(t *testing.T) {
 		t.Errorf("without a quota that one may know:\n%s", page)
 	}
 	api.fixed["GET /v1/files"] = `{"files":[],"next_cursor":null}`
-	if page := b.page(base + "/files"); !strings.Contains(page, "There are none") {
+	if page := b.page(base + "/files"); !strings.Contains(page, "No files yet") {
 		t.Errorf("without files:\n%s", page)
 	}
 }

@@ -19,7 +19,7 @@ func TestPeers_Introduced(t *testing.T) {
 	for _, want := range []string{
 		"source gossip, by globex", "Conflict: It has a namesake.", "&lt;script&gt;alert(1)",
 		"peering request initech --via globex --expect-fingerprint FINGERPRINT",
-		"peering accept --request hooli --expect-fingerprint FINGERPRINT",
+		"peerings accept --request hooli --expect-fingerprint FINGERPRINT",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the pages lack %q:\n%s", want, page)

@@ -106,7 +106,7 @@ func TestConsole_Calls(t *testing.T) {
 	if strings.Count(list, `until <time datetime="2026-11-25T05:19:53.353Z">`) != 2 {
 		t.Errorf("nobody sees until when the calls wait:\n%s", list)
 	}
-	if !strings.Contains(list, "Which &lt;i&gt;order&lt;/i&gt;?") || !strings.Contains(list, "by this schema") || strings.Count(list, `value="approve"`) != 1 {
+	if !strings.Contains(list, "Which &lt;i&gt;order&lt;/i&gt;?") || !strings.Contains(list, "matches this schema") || strings.Count(list, `value="approve"`) != 1 {
 		t.Errorf("the list is\n%s", list)
 	}
 	secret := token(t, list)

@@ -72,7 +72,7 @@ func TestNewRun_Files(t *testing.T) {
 	if status, page := b.do("POST", base+"/files", again); status != 400 || !strings.Contains(page, "Choose a file first.") {
 		t.Errorf("no file: %d\n%s", status, page)
 	}
-	if status, page := b.send(base+"/files", fields, "big.bin", strings.Repeat("x", 18<<20)); status != 413 || !strings.Contains(page, "The form is too long") {
+	if status, page := b.send(base+"/files", fields, "big.bin", strings.Repeat("x", 18<<20)); status != 413 || !strings.Contains(page, "The form exceeds the size limit") {
 		t.Errorf("a file that is too large: %d\n%s", status, page)
 	}
 }
@@ -82,7 +82,7 @@ func TestNewRun_Blank(t *testing.T) {
 	api := of(map[string]string{"GET /v1/agents": `{"agents":[],"next_cursor":null}`, "POST /v1/agents/agt_a/runs": `{"run":{"run_id":"run_new"}}`})
 	b, base := signedIn(t, api)
 	form := url.Values{"token": {token(t, b.page(base+"/runs/new"))}, "agent": {"agt_a"}, "text": {" \r\n\t "}}
-	if status, page := b.do("POST", base+"/runs/new", form); status != 400 || !strings.Contains(page, "Write what the run is to work on.") || len(api.asked) != 0 {
+	if status, page := b.do("POST", base+"/runs/new", form); status != 400 || !strings.Contains(page, "Enter an input for the run.") || len(api.asked) != 0 {
 		t.Errorf("%d, asked for %q\n%s", status, api.asked, page)
 	}
 }

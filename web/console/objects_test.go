@@ -108,7 +108,7 @@ func TestObjects_Taken(t *testing.T) {
 	b, base := signedIn(t, api)
 	form := url.Values{"token": {token(t, b.page(base+"/policies/new"))}, "do": {"save"}, "id": {"pol_a"}, "text": {`{"redact":["typed"]}`}}
 	status, page := b.do("POST", base+"/policies/new", form)
-	if status != 409 || len(api.asked) != 0 || !strings.Contains(page, "There is already a policy pol_a.") || !strings.Contains(page, "typed") || !strings.Contains(page, `value="pol_a"`) {
+	if status != 409 || len(api.asked) != 0 || !strings.Contains(page, "There is already a policy with the id pol_a.") || !strings.Contains(page, "typed") || !strings.Contains(page, `value="pol_a"`) {
 		t.Errorf("an id that is taken: %d, asked %v\n%s", status, api.asked, page)
 	}
 	form.Set("id", "pol_b")

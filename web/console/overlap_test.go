@@ -40,7 +40,7 @@ func TestForms_Overlap(t *testing.T) {
 	page := b.page(base + "/agents/agt_a")
 	form := url.Values{"token": {token(t, page)}, "do": {"save"}, "text": {theirs}, "seen": {seenField.FindStringSubmatch(page)[1]}}
 	delete(api.fixed, "GET /v1/agents/agt_a")
-	if status, page := b.do("POST", base+"/agents/agt_a", form); status != 409 || !strings.Contains(page, "has deleted this") || !strings.Contains(page, "Theirs") {
+	if status, page := b.do("POST", base+"/agents/agt_a", form); status != 409 || !strings.Contains(page, "Another user deleted this") || !strings.Contains(page, "Theirs") {
 		t.Errorf("deleted meanwhile: %d\n%s", status, page)
 	}
 }
@@ -67,7 +67,7 @@ func TestForms_Overtaken(t *testing.T) {
 	page := b.page(base + "/agents/agt_a")
 	form := url.Values{"token": {token(t, page)}, "do": {"save"}, "text": {`{"name":"Mine"}`}, "seen": {seenField.FindStringSubmatch(page)[1]}}
 	status, page := b.do("POST", base+"/agents/agt_a", form)
-	if status != 409 || !strings.Contains(page, "Somebody else has changed this") || !strings.Contains(page, "Theirs") || !strings.Contains(page, "Mine") {
+	if status != 409 || !strings.Contains(page, "Another user changed this") || !strings.Contains(page, "Theirs") || !strings.Contains(page, "Mine") {
 		t.Errorf("%d, asked %v\n%s", status, api.asked, page)
 	}
 }

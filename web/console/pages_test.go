@@ -75,7 +75,7 @@ func TestConsole_Session(t *testing.T) {
 	if status, _ := b.do("GET", first.URL+"/console/runs/run_red/live", nil, "Accept", "text/event-stream"); status != 401 {
 		t.Errorf("a stream with a revoked key: %d", status)
 	}
-	if page := b.page(first.URL + "/console/runs"); !strings.Contains(page, "Sign in to AgentOS") || !strings.Contains(page, "the key isn’t valid any more") || !strings.Contains(page, `value="/console/runs"`) {
+	if page := b.page(first.URL + "/console/runs"); !strings.Contains(page, "Sign in to AgentOS") || !strings.Contains(page, "your key has expired or been revoked") || !strings.Contains(page, `value="/console/runs"`) {
 		t.Errorf("with a revoked key:\n%s", page)
 	}
 	if left := b.Jar.Cookies(must(url.Parse(first.URL + "/console/"))); len(left) != 0 {
@@ -246,7 +246,7 @@ func TestConsole_Checks(t *testing.T) {
 	s := serve(t, api, "k")
 	b := newBrowser(t)
 	b.signIn(s.URL, "aos_ann")
-	if page := b.page(s.URL + "/console/runs"); strings.Contains(page, "run_probe") || !strings.Contains(page, "Left out") {
+	if page := b.page(s.URL + "/console/runs"); strings.Contains(page, "run_probe") || !strings.Contains(page, "Hidden:") {
 		t.Errorf("the list is\n%s", page)
 	}
 	if page := b.page(s.URL + "/console/runs?checks=shown"); !strings.Contains(page, "run_probe") {
@@ -275,7 +275,7 @@ func TestConsole_ManyChecks(t *testing.T) {
 
 func TestConsole_LongForm(t *testing.T) {
 	b, base := signedIn(t, of(nil))
-	if status, page := b.do("POST", base+"/agents/new", url.Values{"text": {strings.Repeat("x", 3<<20)}}); status != 413 || !strings.Contains(page, "The form is too long") {
+	if status, page := b.do("POST", base+"/agents/new", url.Values{"text": {strings.Repeat("x", 3<<20)}}); status != 413 || !strings.Contains(page, "The form exceeds the size limit") {
 		t.Errorf("a form of 3 MiB: %d\n%s", status, page)
 	}
 }
@@ -288,10 +288,10 @@ func TestConsole_RunFacts(t *testing.T) {
 	s := serve(t, api, "k")
 	b := newBrowser(t)
 	b.signIn(s.URL, "aos_ann")
-	if page := b.page(s.URL + "/console/runs/run_above"); !strings.Contains(page, `<a href="/console/runs?user=ann">ann</a>`) || !strings.Contains(page, `$0.75 <span class="quiet">with its agents</span>`) {
+	if page := b.page(s.URL + "/console/runs/run_above"); !strings.Contains(page, `<a href="/console/runs?user=ann">ann</a>`) || !strings.Contains(page, `$0.75 <span class="quiet">with child runs</span>`) {
 		t.Errorf("the page is\n%s", page)
 	}
-	if page := b.page(s.URL + "/console/runs/run_alone"); strings.Contains(page, "<dt>User") || strings.Contains(page, "with its agents") {
+	if page := b.page(s.URL + "/console/runs/run_alone"); strings.Contains(page, "<dt>User") || strings.Contains(page, "with child runs") {
 		t.Errorf("without a user and runs below, the page is\n%s", page)
 	}
 }

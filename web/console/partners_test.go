@@ -112,7 +112,7 @@ func TestCatalog_SilentSeller(t *testing.T) {
 	}))
 	for _, path := range []string{"/catalog", "/catalog/globex/agt_x"} {
 		page := b.page(base + path)
-		contains(t, page, "globex doesn’t answer", "2 d 2 h ago", "$0.125 per run")
+		contains(t, page, "globex is unreachable", "2 d 2 h ago", "$0.125 per run")
 		if strings.Contains(page, "Accept these terms") {
 			t.Errorf("%s offers to accept it", path)
 		}
@@ -135,10 +135,10 @@ func TestCatalog_NestedSchema(t *testing.T) {
 
 func TestPartners_Empty(t *testing.T) {
 	for path, c := range map[string]struct{ plural, want string }{
-		"catalog":  {"entries", "agentos offers add AGENT --to acme/tnt_red"},
+		"catalog":  {"entries", "agentos offers put AGENT --to acme/tnt_red"},
 		"offers":   {"offers", "Nothing is offered yet."},
 		"routes":   {"routes", "There are none yet."},
-		"peerings": {"peerings", "agentos peering invite"},
+		"peerings": {"peerings", "agentos peerings create"},
 	} {
 		b, base := signedIn(t, of(map[string]string{"GET /v1/federation/" + path: `{"` + c.plural + `":[],"next_cursor":null}`}))
 		contains(t, b.page(base+"/"+path), c.want)
@@ -155,7 +155,7 @@ func TestPeering(t *testing.T) {
 			"imports":[{"tenant_id":"tnt_h","local_tenant_id":"tnt_b","agents":[],"journal":"withheld","quotas":{"max_concurrent_runs":0}}]}}`,
 	}))
 	exports, imports, _ := strings.Cut(b.page(base+"/peerings/globex"), `id="imports"`)
-	contains(t, exports, "globex/tnt_g</strong> <span class=\"quiet\">acts as</span> <strong>acme/tnt_a", "all of that tenant", "all the work")
+	contains(t, exports, "globex/tnt_g</strong> <span class=\"quiet\">acts as</span> <strong>acme/tnt_a", "all of that tenant", "full journal")
 	contains(t, "<main"+imports, "acme/tnt_b</strong> <span class=\"quiet\">acts as</span> <strong>globex/tnt_h", "<dd>none</dd>",
 		"results only", "<dd>0</dd>", "through a tunnel", "by WebSocket at https://agents.globex.example", `revoke 'it'\''s $(id)'`)
 }
@@ -187,6 +187,6 @@ func TestPeering_Check(t *testing.T) {
 	form := url.Values{"token": {token(t, b.page(base+"/peerings/prg_1"))}, "do": {"check"}}
 	_, page := b.do("POST", base+"/peerings/prg_1", form)
 	failed, _, _ := strings.Cut(page, "All steps")
-	contains(t, failed, "has found faults", "1 passed, 1 failed, 0 skipped", "from stk_a", "Open the port.")
+	contains(t, failed, "The check failed", "1 passed, 1 failed, 0 skipped", "from stk_a", "Open the port.")
 	checkText(t, "a check", page)
 }

@@ -37,7 +37,7 @@ func TestPeers_Map(t *testing.T) {
 	}
 
 	api.fixed["GET /v1/federation/peers"] = peers(peer("stk_a", "acme", ""))
-	if page := b.page(base + "/peers"); !strings.Contains(page, "agentos peering invite") {
+	if page := b.page(base + "/peers"); !strings.Contains(page, "agentos peerings create") {
 		t.Errorf("an organisation without peers isn't told how to pair:\n%s", page)
 	}
 	many := []string{peer("stk_a", "acme", "")}
@@ -58,7 +58,7 @@ func TestPeers_Peer(t *testing.T) {
 		"GET /v1/federation/peers/stk_m": `{"peer":` + peer("stk_m", "globex", `,"free_slots":8,"agreement":{"usable":false,"missing":[{"name":"runs_forward","reason":"It is too old."}]}`) + `}`,
 		"GET /v1/federation/peers":       peers(),
 	}))
-	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peering resume prg_1") || !strings.Contains(page, "runs_forward") || !strings.Contains(page, "agt_x") {
+	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peerings resume prg_1") || !strings.Contains(page, "runs_forward") || !strings.Contains(page, "agt_x") {
 		t.Errorf("the peer is\n%s", page)
 	}
 	if page := b.page(base + "/peers/stk_d"); strings.Contains(page, "Runs can be sent there") || !strings.Contains(page, "No runs can be sent there at the moment.") {
@@ -103,7 +103,7 @@ const explained = `{"decision":{"target":"stk_g","route_id":"rte_1"},"candidates
 func TestPeers_Explain(t *testing.T) {
 	api := of(map[string]string{"GET /v1/agents": `{"agents":[{"agent_id":"agt_x"}],"next_cursor":null}`, "POST /v1/federation/routes:explain": explained})
 	b, base := signedIn(t, api)
-	if page := b.page(base + "/peers/explain"); len(api.asked) != 0 || !strings.Contains(page, "Name an agent") {
+	if page := b.page(base + "/peers/explain"); len(api.asked) != 0 || !strings.Contains(page, "Enter an agent") {
 		t.Errorf("without an agent: %v\n%s", api.asked, page)
 	}
 	page := b.page(base + "/peers/explain?agent=agt_x&label=team:red&class=internal&organization=globex")
@@ -113,7 +113,7 @@ func TestPeers_Explain(t *testing.T) {
 	if want := `{"run_request":{"agent_id":"agt_x","context":{"labels":{"team":"red"}},"policy_context":{"data_classification":"internal"}},"target_selector":{"organization":"globex"}}`; !strings.HasSuffix(api.asked[0], want) {
 		t.Errorf("asked %s, want %s", api.asked[0], want)
 	}
-	if status, page := b.do("GET", base+"/peers/explain?agent=agt_x&label=team", nil); status != 400 || !strings.Contains(page, "A label is given as name:value") || !strings.Contains(page, `value="agt_x"`) {
+	if status, page := b.do("GET", base+"/peers/explain?agent=agt_x&label=team", nil); status != 400 || !strings.Contains(page, "A label must be name:value") || !strings.Contains(page, `value="agt_x"`) {
 		t.Errorf("with a wrong label: %d\n%s", status, page)
 	}
 	api.fixed["POST /v1/federation/routes:explain"] = "!403 forbidden"

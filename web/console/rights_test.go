@@ -29,7 +29,7 @@ func TestRights(t *testing.T) {
 	s := httptest.NewServer(c)
 	t.Cleanup(s.Close)
 	b, base := newBrowser(t), s.URL+"/console"
-	if page := b.signIn(s.URL, "aos_ann"); !strings.Contains(page, "there are no pages for it") || strings.Contains(page, "Sign out") {
+	if page := b.signIn(s.URL, "aos_ann"); !strings.Contains(page, "has no access to console pages") || strings.Contains(page, "Sign out") {
 		t.Errorf("a key that is for programs signs in:\n%s", page)
 	}
 	scopes = []string{"runs:read"}

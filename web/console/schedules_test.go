@@ -70,7 +70,7 @@ func TestWebhooks(t *testing.T) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
 		}
 	}
-	if n := strings.Count(page, "Deliver again"); n != 1 {
+	if n := strings.Count(page, "Redeliver"); n != 1 {
 		t.Errorf("%d deliveries can be repeated, want only the one that isn't under way", n)
 	}
 	form := url.Values{"token": {token(t, page)}, "do": {"redeliver"}, "delivery": {"evt_1"}}
@@ -93,7 +93,7 @@ func TestTools_Try(t *testing.T) {
 	if page := b.page(base + "/tools/tool.x"); !strings.Contains(page, "<option>agt_a</option>") || strings.Contains(page, "agt_b") {
 		t.Errorf("a tool that an agent has:\n%s", page)
 	}
-	if page := b.page(base + "/tools/tool.y"); strings.Contains(page, "<option>") || !strings.Contains(page, "none has this one") {
+	if page := b.page(base + "/tools/tool.y"); strings.Contains(page, "<option>") || !strings.Contains(page, "No agent uses this tool") {
 		t.Errorf("a tool that no agent has:\n%s", page)
 	}
 	if page := b.page(base + "/runs/new?agent=agt_a&text=Call+it"); !strings.Contains(page, "\nCall it</textarea>") || !strings.Contains(page, `value="agt_a"`) {

@@ -19,7 +19,7 @@ func TestTenants(t *testing.T) {
 	})
 	b, base := signedIn(t, api)
 	list := b.page(base + "/tenants")
-	for _, want := range []string{"Runs take 3.0 MiB", "30 days", "tnt_former", "ending runs", "waits for 2 runs at globex, until 2026-12-24T01:00:00Z", "in PostgreSQL, until 2026-12-31", "4 runs at a time · $5.00 a day", "2.0 MiB", "30 d", "for ever", `data-status="disabled"`} {
+	for _, want := range []string{"Runs use 3.0 MiB", "30 days", "tnt_former", "ending runs", "waiting for 2 runs at globex, until 2026-12-24T01:00:00Z", "to PostgreSQL, until 2026-12-31", "4 concurrent runs · $5.00 a day", "2.0 MiB", "30 d", "forever", `data-status="disabled"`} {
 		if !strings.Contains(list, want) {
 			t.Errorf("the list lacks %q:\n%s", want, list)
 		}
@@ -95,7 +95,7 @@ func TestTenants_Saved(t *testing.T) {
 		{"keep", "days", "30", "Saved.</div>"},
 		{"quotas", "quotas", `{"runs":{}}`, "Saved.</div>"},
 		{"entitlements", "entitlements", `{"tool_ids_allowed":["tool.echo"]}`, "Saved.</div>"},
-		{"entitlements", "entitlements", `{"tool_ids_allowed":["tool.ecko"]}`, "Saved. tool.ecko is not built in"},
+		{"entitlements", "entitlements", `{"tool_ids_allowed":["tool.ecko"]}`, "Saved. tool.ecko is not a built-in tool"},
 	} {
 		if status, page := b.do("POST", base+"/tenants/tnt_red", url.Values{"token": {secret}, "do": {c.do}, c.field: {c.value}}); status != 200 || !strings.Contains(page, c.want) || !strings.Contains(page, "&#34;max_concurrent_runs&#34;: 4") {
 			t.Errorf("%s %s: %d, want %q, and the tenant as it is now\n%s", c.do, c.value, status, c.want, page)

@@ -209,8 +209,8 @@ func TestChat_Errors(t *testing.T) {
 		"wrong URL":     {func(w http.ResponseWriter) { http.Error(w, "<html>", 404) }, fault.Unavailable, model.ScopeModel, "URL"},
 		"late overload": {stream(`{"type":"error","error":{"type":"overloaded_error","message":"Overloaded"}}`), fault.Unavailable, model.ScopeModel, "Overloaded"},
 		"interrupted":   {stream(`{"type":"message_delta","delta":{"stop_reason":"pause_turn"}}`), fault.Unavailable, model.ScopeModel, "interrupted"},
-		"broken off":    {stream(`{"type":"message_start"}`), fault.Unavailable, model.ScopeRequest, "broke off"},
-		"nonsense":      {stream(`{"type":"content_block_delta","delta":{"text":"x"}}`), fault.Unavailable, model.ScopeRequest, "beginning"},
+		"broken off":    {stream(`{"type":"message_start"}`), fault.Unavailable, model.ScopeRequest, "truncated response"},
+		"nonsense":      {stream(`{"type":"content_block_delta","delta":{"text":"x"}}`), fault.Unavailable, model.ScopeRequest, "without a start event"},
 		"no JSON":       {stream(`<html>`), fault.Unavailable, model.ScopeRequest, "JSON"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -91,10 +91,10 @@ func TestResponse_Line(t *testing.T) {
 // Whatever a server sends, it is decoded within bounds, and the error names the server and what was wrong.
 func TestClient_Nonsense(t *testing.T) {
 	for body, want := range map[string]string{
-		`<html>`:                             "not the JSON",
-		`{"a":"` + `\"[[[[[[` + `"`:          "not the JSON",
+		`<html>`:                             "invalid or unexpected JSON",
+		`{"a":"` + `\"[[[[[[` + `"`:          "invalid or unexpected JSON",
 		strings.Repeat("[", 10_000):          "nested too deeply",
-		`"` + strings.Repeat("x", 33<<20):    "larger than the node takes",
+		`"` + strings.Repeat("x", 33<<20):    "exceeds the size limit",
 		strings.Repeat(" ", 100) + `{"a":1}`: "",
 	} {
 		var got any

@@ -145,7 +145,7 @@ func TestRead_asSaved(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "bad")
 	_, err = production.Prepare(dir, a)
-	for _, want := range []string{`line 2, organization: "Müller"`, `line 4, nodes.knoten_ä`, `line 5, nodes.stk_b: "b.münchen.internal"`, `line 7, names[0]: "café.internal"`, "line 8, data_dir", "xn--", "such as acme"} {
+	for _, want := range []string{`line 2, organization: "Müller"`, `line 4, nodes.knoten_ä`, `line 5, nodes.stk_b: "b.münchen.internal"`, `line 7, names[0]: "café.internal"`, "line 8, data_dir", "xn--", "example: acme"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in %v", want, err)
 		}

@@ -55,12 +55,12 @@ node_settings:
 // TestSettings_refused checks that a setting which would stop a node is refused with its line.
 func TestSettings_refused(t *testing.T) {
 	for more, want := range map[string]string{
-		"settings: {tool_network: x}":          "line 3, settings.tool_network: there is no such setting",
-		"settings: {stack_id: stk_c}":          "line 3, settings.stack_id: it follows from the rest of the cluster file",
+		"settings: {tool_network: x}":          "line 3, settings.tool_network: unknown setting",
+		"settings: {stack_id: stk_c}":          "line 3, settings.stack_id: this setting is derived from the cluster file",
 		"settings: {workers: many}":            "line 3, settings.workers",
-		"settings: {region: {a: b}}":           "line 3, settings.region: it is neither a plain value",
-		"settings: {region: }":                 "line 3, settings.region: it is neither a plain value",
-		"node_settings: {stk_c: {workers: 1}}": "line 3, node_settings.stk_c: there is no such node",
+		"settings: {region: {a: b}}":           "line 3, settings.region: must be a scalar",
+		"settings: {region: }":                 "line 3, settings.region: must be a scalar",
+		"node_settings: {stk_c: {workers: 1}}": "line 3, node_settings.stk_c: unknown node",
 	} {
 		if _, err := prepareFrom(t, more); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", more, err, want)
