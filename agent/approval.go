@@ -32,13 +32,13 @@ func (t *Tool) usesSeparateApprover() bool {
 
 // checkSeparateApprover refuses separate_approver where no call needs an approval.
 func (t *Tool) checkSeparateApprover() error {
-	const hint = "separate_approver requires approval: always"
+	const hint = `approval must be "always" when separate_approver is set`
 	approved, tools := t.Approval == Always, t.serverSettings().Tools
 	for _, name := range t.NamedTools() {
 		own := tools[name]
 		needed := own.Approval == Always || own.Approval == "" && t.Approval == Always
 		if own.SeparateApprover != nil && *own.SeparateApprover && !needed {
-			return fault.Invalid("tool.config.tools", "%s for %.100q.", hint, name)
+			return fault.Invalid("tool.config.tools", "%s (tool %.100q).", hint, name)
 		}
 		approved = approved || needed
 	}
@@ -73,8 +73,9 @@ func (t *Tool) checkApprovalNames() error {
 			for i, o := range t.Offers {
 				offered[i] = o.Name
 			}
-			return fault.Invalid("tool.config.tools", "config.tools sets an approval for %.100q, which the server "+
-				"doesn't offer; correct the name or remove it. The server offers %s.", name, fault.Enumerate(offered))
+			return fault.Invalid("tool.config.tools",
+				"The MCP server has no tool %.100q; correct or remove its entry in config.tools. Available tools: %s.",
+				name, fault.Enumerate(offered))
 		}
 	}
 	return nil

@@ -79,7 +79,7 @@ func differ(a, b *Agent) (bool, error) {
 		v.CreatedAt, v.UpdatedAt, v.Revision, v.ManagedBy = time.Time{}, time.Time{}, 0, ""
 		raw, err := json.Marshal(v)
 		if err != nil {
-			return false, fmt.Errorf("agent: encode: %w", err)
+			return false, fmt.Errorf("agent: failed to encode agent definition: %w", err)
 		}
 		texts[i] = string(raw)
 	}
@@ -167,7 +167,7 @@ func (c *Catalog) ListRevisions(ctx context.Context, r storage.Read, tenantID, a
 		var damaged error
 		list, next, err = tenancy.Page(s, revisionKey(tenantID, agentID, 0), after, limit, func(_ string, raw []byte) (a Agent, ok bool) {
 			if err := json.Unmarshal(raw, &a); err != nil {
-				damaged = fmt.Errorf("agent: decode revision: %w", err)
+				damaged = fmt.Errorf("agent: failed to decode revision: %w", err)
 			}
 			return a, damaged == nil
 		})

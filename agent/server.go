@@ -152,7 +152,7 @@ func (c *Commands) evalRefreshTool(tx storage.Tx, r refreshTool) (Refreshed, err
 		return Refreshed{}, err
 	}
 	if !bytes.Equal(former.Config, r.Config) || (r.Card != nil || len(former.Bind) > 0) && !former.UpdatedAt.Equal(r.UpdatedAt) {
-		return Refreshed{}, fault.New(fault.Conflict, "The tool was modified while its server was being queried; try again.")
+		return Refreshed{}, fault.New(fault.Conflict, "The tool was modified concurrently; try again.")
 	}
 	done := Refreshed{Tool: *former, Added: []string{}, Removed: []string{}, Changed: []string{}}
 	done.Tool.Offers, done.Tool.LeftOut = r.Offers, r.LeftOut

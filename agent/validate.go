@@ -210,11 +210,11 @@ func (t *Tool) normalize(kinds []string) error {
 			"A tool id must start with \"tool.\", contain only letters, digits, '.', '_' and '-', and be at most %d bytes, such "+
 				"as tool.orders.", id.MaxLen)
 	case len(t.Name) > maxToolName:
-		return fault.Invalid("tool_id", "A tool's name must be at most %d characters, the maximum that models accept.", maxToolName)
+		return fault.Invalid("tool_id", "The tool's name must be at most %d characters; choose a shorter tool id.", maxToolName)
 	case !slices.Contains([]string{"http", "agent", "mcp", "worker", KindA2A, KindSearch}, t.Kind) && !slices.Contains(kinds, t.Kind):
 		return fault.Invalid("tool.kind", "A tool's kind must be http, worker, mcp, a2a, agent or search.")
 	case t.Approval != "" && t.Approval != "never" && t.Approval != Always:
-		return fault.Invalid("tool.approval", "A tool's approval must be never or always.")
+		return fault.Invalid("tool.approval", "approval must be \"never\" or \"always\".")
 	case t.WaitMS < 0 || t.WaitMS > MaxWaitMS:
 		return fault.Invalid("tool.wait_ms", "wait_ms must be between 1 and %d.", MaxWaitMS)
 	case len(t.Description) > maxDescription || !utf8.ValidString(t.Description):

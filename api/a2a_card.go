@@ -51,7 +51,7 @@ func (c *call) agentCard() error {
 func (c *call) anonymousCard() error {
 	agentID := c.params.ByName("agent_id")
 	refusal := fault.New(fault.Unauthorized,
-		"An API key is required. For a public agent, include its tenant in the path instead: /a2a/TENANT/AGENT%s.", cardPath)
+		"An API key is required. To get a public agent's card without a key, use /a2a/TENANT/AGENT%s.", cardPath)
 	tenants, next, _, err := c.s.o.Tenants.ListTenants(c.ctx(), storage.Read{}, "", maxCardTenants)
 	if err != nil {
 		return err

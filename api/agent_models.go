@@ -38,7 +38,7 @@ func (c *call) agentProducer(
 	caller model.Caller, agentID string, req *model.ChatRequest, chain agentmodel.Chain,
 ) (producer, func(error), error) {
 	if !c.auth.Has(tenancy.RunsCreate) {
-		return nil, nil, fault.New(fault.Forbidden, "Calling an agent creates a run, which requires the scope %s.",
+		return nil, nil, fault.New(fault.Forbidden, "The credential lacks the scope %s, which is required to call an agent.",
 			tenancy.RunsCreate).
 			With("scope", string(tenancy.RunsCreate))
 	}

@@ -45,8 +45,8 @@ func (c *call) checkMisplacedApproval() error {
 
 func errMisplacedApproval(path string) error {
 	return fault.Invalid(path,
-		"%q is not supported here and would not enforce approval. Set approval on a tool or in config.tools.NAME of an MCP "+
-			"server, or list the tool in a run's tooling.require_approval.", path)
+		"The field %q is not supported. To require approval, set \"approval\" on the tool (for an MCP server, also possible "+
+			"in config.tools.NAME). For a single run, use tooling.require_approval.", path)
 }
 
 // checkIndentedApproval refuses a tool's approval that is indented too far, under a member that

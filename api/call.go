@@ -147,7 +147,7 @@ func (c *call) await(index uint64) error {
 	err := c.s.o.Store.View(ctx, storage.Read{MinIndex: index}, func(storage.Snapshot) error { return nil })
 	if err != nil && ctx.Err() != nil {
 		return fault.New(fault.Timeout,
-			"Timed out waiting for this node to reach index %d; retry later, or omit X-AgentOS-Index.",
+			"Timed out waiting for this node to reach Raft index %d; retry later, or omit the X-AgentOS-Index header.",
 			index).With("field", "X-AgentOS-Index").Because(err)
 	}
 	return err

@@ -39,7 +39,7 @@ func (c *call) tryAgent() error {
 	}
 	if req.Options.DryRun {
 		return fault.Invalid("run_request.run_options.dry_run",
-			"dry_run is not supported for a candidate definition; use the :plan action to validate it.")
+			"dry_run is not supported for a candidate; validate the definition with POST /v1/agents/{agent_id}:plan.")
 	}
 	meta := c.meta()
 	if meta.Candidate, err = c.candidate(agentID, body.Agent); err != nil {

@@ -72,7 +72,7 @@ func (c *call) createJoinToken() error {
 		return err
 	}
 	if in.Uses < 0 {
-		return fault.Invalid("uses", "uses must be between 1 and 1000.")
+		return fault.Invalid("uses", "The field \"uses\" must be between 1 and 1000.")
 	}
 	tok, replayed, index, err := c.s.o.Cluster.CreateToken(c.ctx(), c.actor(), ttl, in.Uses)
 	return c.result(index, err, c.posted(replayed), member{"join_token", tok})

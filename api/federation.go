@@ -129,12 +129,12 @@ func (c *call) admitPeer() error {
 		return nil
 	}
 	if c.r.TLS == nil || len(c.r.TLS.PeerCertificates) == 0 || c.s.o.Federation == nil {
-		return fault.New(fault.Unauthorized, "This endpoint requires the client certificate of a paired organisation's node.")
+		return fault.New(fault.Unauthorized, "This endpoint requires a TLS client certificate from a paired organisation.")
 	}
 	leaf := c.r.TLS.PeerCertificates[0]
 	who, err := trust.IDOf(leaf)
 	if err != nil || time.Now().After(leaf.NotAfter) { // it has expired since the connection was opened
-		return fault.New(fault.Unauthorized, "The connection's certificate is no longer accepted.").Because(err)
+		return fault.New(fault.Unauthorized, "The TLS client certificate is invalid or has expired.").Because(err)
 	}
 	p := &peer{id: who}
 	if p.peering, err = c.s.o.Federation.Active(c.ctx(), who.TrustDomain); err != nil {
@@ -177,7 +177,8 @@ func (c *call) admitInstance(p *peer) error {
 // actForTenant verifies the forward token. The caller gets only those rights that its own side claims and this side grants.
 func (c *call) actForTenant(p *peer) error {
 	if len(c.r.Header.Values("X-API-Key")) > 0 {
-		return fault.Invalid("X-API-Key", "API keys are accepted only on the API listener; this endpoint requires a forward token.")
+		return fault.Invalid("X-API-Key",
+			"API keys are not accepted on this peer endpoint; remove X-API-Key, or send the request to the API listener.")
 	}
 	token, err := credential(c.r.Header)
 	if err != nil {
@@ -196,7 +197,7 @@ func (c *call) actForTenant(p *peer) error {
 		return fault.New(fault.LoopDetected, "Forwarding loop detected: the request has already passed through this cluster.")
 	}
 	if via := p.claims.Via(); via[len(via)-1] != p.peering.ClusterID {
-		return fault.New(fault.Forbidden, "The calling cluster does not match the cluster recorded in the peering.").With("reason", registry.OtherCluster)
+		return fault.New(fault.Forbidden, "The caller's cluster id does not match the cluster id recorded in the peering.").With("reason", registry.OtherCluster)
 	}
 	if want := c.r.Header.Values("X-Tenant-Id"); len(want) > 1 || len(want) == 1 && want[0] != p.claims.TenantID {
 		return fault.New(fault.Forbidden, "X-Tenant-Id must match the token's tenant, or be omitted.").With("field", "X-Tenant-Id")
@@ -250,7 +251,7 @@ func bringsData(r *Route) bool {
 func (s *Server) authOf(ctx context.Context, p *peer, route *Route) (*tenancy.Auth, error) {
 	// A caller without a grant for the tenant must not learn whether the tenant exists.
 	refused := fault.New(fault.Forbidden,
-		"There is no grant for the calling organisation in the target tenant; ask that tenant's operator to create a grant.")
+		"There is no grant for your organisation in the target tenant; ask the executor's administrator to create a grant.")
 	grant, ok := p.peering.ExportInto(p.claims.TenantID, p.tenantID, route.Scope)
 	if !ok {
 		return nil, refused
@@ -272,7 +273,7 @@ func (s *Server) authOf(ctx context.Context, p *peer, route *Route) (*tenancy.Au
 	class, ok := tenancy.ClassRank(p.claims.PolicyContext.DataClassification)
 	most, _ := tenancy.ClassRank(grant.MaxDataClassification)
 	if !ok || grant.MaxDataClassification != "" && class > most && bringsData(route) {
-		return nil, fault.New(fault.Forbidden, "The grant only allows data classifications up to %s.",
+		return nil, fault.New(fault.Forbidden, "The grant does not allow the run's data class; the highest class allowed is %s.",
 			grant.MaxDataClassification).With("field", "policy_context.data_classification")
 	}
 	return &tenancy.Auth{

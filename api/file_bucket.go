@@ -28,7 +28,7 @@ func (c *call) putFileBucket() error {
 		return err
 	}
 	if v.S3 == nil {
-		return fault.Invalid("file_bucket.s3", "s3 is required.")
+		return fault.Invalid("file_bucket.s3", "file_bucket.s3 is required.")
 	}
 	var grace time.Duration
 	if n := v.GraceSeconds; n != nil {

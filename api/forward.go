@@ -41,7 +41,7 @@ func (c *call) readForward() (req *forward.Request, agentID string, create run.R
 		return nil, "", create, within("forward", err)
 	}
 	if raw := bytes.TrimSpace(f.Run); len(raw) == 0 || raw[0] != '{' {
-		return nil, "", create, fault.Invalid("forward.run_request", "run_request is missing.")
+		return nil, "", create, fault.Invalid("forward.run_request", "forward.run_request is required.")
 	}
 	var r forward.RunRequest // for errors that name the field
 	for _, into := range []any{&r, &create} {
@@ -50,7 +50,7 @@ func (c *call) readForward() (req *forward.Request, agentID string, create run.R
 		}
 	}
 	if r.AgentID == "" {
-		return nil, "", create, fault.Invalid("forward.run_request.agent_id", "agent_id is missing.")
+		return nil, "", create, fault.Invalid("forward.run_request.agent_id", "forward.run_request.agent_id is required.")
 	}
 	if err := validID("forward.run_request.agent_id", r.AgentID); err != nil {
 		return nil, "", create, err

@@ -132,6 +132,6 @@ func (c *call) findPeer(name string) (registry.Peer, []string, error) {
 	for _, p := range seen[:min(len(seen), 100)] {
 		names = append(names, p.Organization+"/"+p.StackID)
 	}
-	return p, nil, fault.New(fault.Conflict, "The name %s is ambiguous; use one of %s.", name, fault.Enumerate(names)).
+	return p, nil, fault.New(fault.Conflict, "The name %s matches several nodes; use one of %s.", name, fault.Enumerate(names)).
 		With("candidates", names)
 }

@@ -58,7 +58,7 @@ func (c *call) putMemory() error {
 		return err
 	}
 	if body.Value == nil {
-		return fault.Invalid("value", "value is missing.")
+		return fault.Invalid("value", "value is required.")
 	}
 	item, isNew, index, err := c.s.o.Memory.Put(c.ctx(), c.actor(), memory.Write{
 		Namespace: c.param("ns"), Key: c.param("key"), Value: body.Value, Metadata: body.Metadata,

@@ -85,7 +85,7 @@ func newPage(name string, read func() ([]byte, error)) *page {
 	return &page{kind: pageKind(name), load: sync.OnceValues(func() (*loaded, error) {
 		text, err := read()
 		if err != nil {
-			return nil, fmt.Errorf("api: page %s: %w", name, err)
+			return nil, fmt.Errorf("api: failed to load page %s: %w", name, err)
 		}
 		sum := sha256.Sum256(text)
 		return &loaded{text: text, etag: hex.EncodeToString(sum[:16])}, nil

@@ -102,7 +102,7 @@ func (c *call) offer(read storage.Read) (*registry.Capabilities, error) {
 func digest(v any) (string, error) {
 	raw, err := json.Marshal(v)
 	if err != nil {
-		return "", fmt.Errorf("api: encode capabilities: %w", err)
+		return "", fmt.Errorf("api: failed to encode capabilities: %w", err)
 	}
 	sum := sha256.Sum256(raw)
 	return "sha256:" + hex.EncodeToString(sum[:]), nil

@@ -39,7 +39,8 @@ func (c *call) checkClusters(p *registry.Peering) error {
 		f.RecordMismatch(p.ID, registry.PeerView{ClusterID: from, PairedWith: to}, addresses)
 	}
 	c.w.Header().Set("Connection", "close") // behind a load balancer, the next call then tells another node
-	return fault.New(fault.Unauthorized, "Cluster mismatch: the peering is only valid between the clusters %s and %s.",
+	return fault.New(fault.Unauthorized,
+		"The request's cluster ids do not match the peering: expected source cluster %s and destination cluster %s.",
 		p.ClusterID, own).
 		With("reason", registry.OtherCluster).With("cluster_id", own).With("paired_with", p.ClusterID).
 		With("replaced", p.Replaced(from))

@@ -64,7 +64,7 @@ func (c *call) pair(in *peeringCreate) error {
 	switch {
 	case in.Token != "" && (in.PeeringID != "" || in.TTLSeconds != 0):
 		return fault.Invalid("token",
-			"peering_id and ttl_seconds must be omitted when token is set; the inviting organisation sets them.")
+			"peering_id and ttl_seconds must be omitted when accepting an invitation token.")
 	case in.Token == "" && in.ExpectFingerprint != "":
 		return fault.Invalid("expect_fingerprint", "expect_fingerprint requires an invitation token.")
 	case in.Token != "":

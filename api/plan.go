@@ -114,7 +114,7 @@ func (r *resource[T, V]) planPut(v T) (*putPlan, *V, error) {
 	old, errOld := r.plan.encode(before)
 	now, errNow := r.plan.encode(after)
 	if err := cmp.Or(errOld, errNow); err != nil {
-		return nil, nil, fmt.Errorf("api: encode %s: %w", r.noun, err)
+		return nil, nil, fmt.Errorf("api: failed to encode %s: %w", r.noun, err)
 	}
 	kind := resourcekind.Of(r.noun)
 	p.Changes = jsondiff.Compare(old, now, append(kind.ReadOnly, kind.IDField))

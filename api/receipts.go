@@ -101,7 +101,8 @@ func (c *call) receiptContent(read storage.Read, runID string, role run.Side) (*
 		return err
 	})
 	if fault.Is(err, fault.NotFound) {
-		return nil, fault.New(fault.NotFound, "The run and its content have been deleted; request the receipt without content.").
+		return nil, fault.New(fault.NotFound,
+			"The run has been deleted, so its content is unavailable; request the receipt without content.").
 			With("reason", "content_deleted")
 	}
 	if err != nil {

@@ -30,7 +30,7 @@ func (c *call) reply(status int, members ...member) error {
 	for _, m := range members {
 		raw, err := json.Marshal(m.value)
 		if err != nil {
-			return fmt.Errorf("api: encode %s: %w", m.name, err)
+			return fmt.Errorf("api: failed to encode %s: %w", m.name, err)
 		}
 		if m.name == "" {
 			raw = raw[1 : len(raw)-1] // without the braces

@@ -116,7 +116,7 @@ func (c *call) find(rt *router) error {
 	// An escaped slash is part of a name, and only the names of models and peers may contain one. Any other name would be
 	// split at the slash.
 	if params.ByName("model_id") == "" && params.ByName(qualifiedNode) == "" && strings.Contains(strings.ToLower(c.r.URL.RawPath), "%2f") {
-		return fault.Invalid("path", "A name in the path contains a slash; only [A-Za-z0-9._-] are allowed.")
+		return fault.Invalid("path", "A name in the URL path must not contain a slash; use only [A-Za-z0-9._-].")
 	}
 	return nil
 }

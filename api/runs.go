@@ -98,7 +98,7 @@ func (c *call) listRuns() error {
 			f.Labels = make(map[string]string)
 		}
 		if former, twice := f.Labels[key]; twice && former != value {
-			return fault.Invalid("label", "The label filter %q must not have two different values.", key)
+			return fault.Invalid("label", "The filter has conflicting values for the label %q; specify only one value.", key)
 		}
 		f.Labels[key] = value
 	}

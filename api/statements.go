@@ -203,7 +203,8 @@ func (c *call) proposeAdjustment() error {
 	case body.Position == nil || *body.Position < 0 || *body.Position >= receipt.MaxLines:
 		return fault.Invalid("position", "position must be the zero-based index of the disputed line on its ledger page.")
 	case amount.UnmarshalText([]byte(body.Amount)) != nil || amount > receipt.MaxAmount:
-		return fault.Invalid("amount", "amount must be a string of digits in nano-dollars, and at most %v.", receipt.MaxAmount)
+		return fault.Invalid("amount", "amount must be a whole number of nano-dollars, sent as a string, and at most %v.",
+			receipt.MaxAmount)
 	}
 	l, err := c.ledger(body.LedgerID)
 	if err != nil {

@@ -34,7 +34,7 @@ func (c *call) replyUsageCSV(groupBy []string, rows []quota.UsageRow, sales []qu
 	w := csv.NewWriter(&body)
 	w.UseCRLF = true
 	if err := w.WriteAll(records); err != nil {
-		return fmt.Errorf("api: encode usage: %w", err)
+		return fmt.Errorf("api: failed to encode usage: %w", err)
 	}
 	c.w.Header().Set("Content-Disposition", `attachment; filename="usage.csv"`)
 	return c.replyRaw(http.StatusOK, "text/csv; charset=utf-8", body.Bytes())

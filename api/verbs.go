@@ -66,7 +66,7 @@ func newRouter(routes []Route) (*router, error) {
 func (rt *router) add(r *Route) (err error) {
 	defer func() { // httprouter panics on routes that it can't represent, which is an error in the table
 		if p := recover(); p != nil {
-			err = fmt.Errorf("api: route %s %s: %v", r.Method, r.Template, p)
+			err = fmt.Errorf("api: failed to register route %s %s: %v", r.Method, r.Template, p)
 		}
 	}()
 	path, verb := cutVerb(r.Template, nil)

@@ -79,7 +79,7 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error)
 	if s := t.S3; s != nil && s.Sealed == nil && s.Credentials == "" {
 		if old == nil || old.S3 == nil || old.S3.Endpoint != s.Endpoint || old.S3.AccessKeyID != s.AccessKeyID {
 			return done, fault.Invalid("backup_target.s3.secret_access_key",
-				"secret_access_key is required for a new endpoint or access key.")
+				"secret_access_key is required when setting or changing the endpoint or access key id.")
 		}
 		t.S3 = new(*s)
 		t.S3.Sealed, t.S3.SealedToken = old.S3.Sealed, old.S3.SealedToken

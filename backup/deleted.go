@@ -97,7 +97,7 @@ func readDeleted(ctx context.Context, at place, name, clusterID string) (*delete
 	defer f.Close()
 	raw, err := io.ReadAll(io.LimitReader(f, maxDeleted+1))
 	if err == nil && len(raw) > maxDeleted {
-		err = fmt.Errorf("the file exceeds %d MiB", maxDeleted>>20)
+		err = fmt.Errorf("the list of deleted tenants exceeds %d MiB", maxDeleted>>20)
 	}
 	list := &deletedTenants{byID: make(map[string]tenancy.Deletion)}
 	if err == nil {
@@ -107,12 +107,12 @@ func readDeleted(ctx context.Context, at place, name, clusterID string) (*delete
 		return nil, err
 	}
 	if list.ClusterID != clusterID || list.Tenants == nil {
-		return nil, errors.New("the file is not a list of deleted tenants for the cluster id in the file name")
+		return nil, errors.New("the list of deleted tenants is malformed or belongs to a different cluster")
 	}
 	for _, raw := range list.Tenants {
 		var d tenancy.Deletion
 		if err := json.Unmarshal(raw, &d); err != nil || d.TenantID == "" {
-			return nil, errors.Join(errors.New("an entry has no valid tenant id"), err)
+			return nil, errors.Join(errors.New("the list of deleted tenants contains an invalid tenant id"), err)
 		}
 		list.byID[d.TenantID] = d
 	}

@@ -65,7 +65,8 @@ func (f *FileStore) Put(ctx context.Context, blobID string, content []byte) erro
 	}
 	err := putBytes(ctx, f.at, namePrefix+blobID, content)
 	if errors.Is(err, errUnchecked) { // the next backup would rely on it
-		return errors.Join(fmt.Errorf("the copy %s can't be read back", filepath.Join(f.Folder, namePrefix+blobID)),
+		return errors.Join(fmt.Errorf("failed to verify backup file %s: it could not be read after writing",
+			filepath.Join(f.Folder, namePrefix+blobID)),
 			f.at.delete(ctx, namePrefix+blobID))
 	}
 	return err

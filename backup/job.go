@@ -39,7 +39,7 @@ func (t *Targets) begin(ctx context.Context, v *Target) (j *job, err error) {
 	}
 	if err := j.at.check(ctx); err != nil {
 		j.close()
-		return nil, fmt.Errorf("%s can't write to %s: %w", t.o.StackID, v.place(), err)
+		return nil, fmt.Errorf("node %s failed to write to backup location %s: %w", t.o.StackID, v.place(), err)
 	}
 	j.names, j.listErr = j.at.list(ctx)
 	slices.Sort(j.names)
@@ -81,11 +81,11 @@ func (j *job) backUp(ctx context.Context, p *tracker) (*Written, error) {
 		log.Warn("failed to delete old backups", zap.String("reason", written.ExpiryFailure))
 	}
 	if err := j.archive(ctx); err != nil {
-		log.Warn("failed to copy ledger pages; will retry with the next backup",
+		log.Warn("failed to copy the ledger to the backup target; will retry with the next backup",
 			zap.String("reason", j.reason(j.target, err)))
 	}
 	if err := j.correctDeleted(ctx); err != nil {
-		log.Warn("the list of deleted tenants can't be replaced", zap.String("reason", j.reason(j.target, err)))
+		log.Warn("failed to update the list of deleted tenants at the backup target", zap.String("reason", j.reason(j.target, err)))
 	}
 	written.DurationMS = time.Since(j.began).Milliseconds()
 	return written, nil

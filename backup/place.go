@@ -28,7 +28,7 @@ type place interface {
 }
 
 // errUnchecked means that reading a file back failed, which says nothing about the file.
-var errUnchecked = errors.New("was written and kept, but could not be verified")
+var errUnchecked = errors.New("was saved, but could not be read back for verification")
 
 // readBack calls check with a stored file. If the reading failed, the error is errUnchecked.
 func readBack(ctx context.Context, at place, name string, check func(io.Reader) error) error {

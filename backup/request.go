@@ -69,7 +69,7 @@ type Summary struct {
 // Decode reads the value of SummaryKey.
 func (s *Summary) Decode(value []byte) error {
 	if err := json.Unmarshal(value, s); err != nil {
-		return fmt.Errorf("%w: its summary: %w", replica.ErrBackup, err)
+		return fmt.Errorf("%w: failed to decode the backup summary: %w", replica.ErrBackup, err)
 	}
 	return nil
 }

@@ -125,7 +125,7 @@ func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, error) {
 		case d.offset == 0:
 			etag = info.ETag
 		case info.ETag != etag:
-			err = fmt.Errorf("%s was replaced during its download", name)
+			err = fmt.Errorf("download failed: %s was overwritten during the download", name)
 		case header.Get("Content-Range") == "": // a proxy has ignored the range
 			_, err = io.CopyN(io.Discard, body, d.offset)
 		}
@@ -204,7 +204,7 @@ func (b *bucket) list(ctx context.Context) (names []string, err error) {
 			return names, nil
 		}
 		if page.NextContinuationToken == token {
-			return nil, errors.New("the server repeats a page of its listing")
+			return nil, errors.New("failed to list objects: the S3 server returned the same continuation token twice")
 		}
 		token = page.NextContinuationToken
 	}

@@ -67,7 +67,8 @@ type localKeys struct{ source *credentials.Credentials }
 func (l localKeys) get(context.Context) (credentials.Value, error) {
 	keys, err := l.source.GetWithContext(nil)
 	if _, unreadable := errors.AsType[*os.PathError](err); err != nil && !unreadable { // the parser quotes the file
-		err = errors.New("AWS_SHARED_CREDENTIALS_FILE must name a valid credentials file with keys for the profile")
+		err = errors.New("failed to load AWS credentials: AWS_SHARED_CREDENTIALS_FILE must point to a valid file that " +
+			"contains the selected profile")
 	}
 	return keys, err
 }
@@ -137,10 +138,11 @@ func exchangeToken(client *http.Client) (credentials.Value, error) {
 		},
 	}).RetrieveWithCredContext(nil)
 	if err != nil {
-		return keys, fmt.Errorf("the token service failed: %s", strings.ReplaceAll(inWords(err).Error(), token, "…"))
+		return keys, fmt.Errorf("failed to get credentials from the token service (STS): %s",
+			strings.ReplaceAll(inWords(err).Error(), token, "…"))
 	}
 	if keys.AccessKeyID == "" {
-		return keys, errors.New("the token service returned no keys")
+		return keys, errors.New("the token service (STS) returned no credentials")
 	}
 	return keys, nil
 }

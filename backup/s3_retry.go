@@ -171,7 +171,7 @@ func inWords(err error) error {
 		return fmt.Errorf("%s (%s)", strings.TrimSuffix(r.Message, "."), r.Code)
 	}
 	if why := safehttp.CertificateTrouble(err); why != "" {
-		return fmt.Errorf("the server can't be reached%s", why)
+		return fmt.Errorf("failed to connect to the S3 server%s", why)
 	}
 	return err
 }

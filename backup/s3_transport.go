@@ -119,7 +119,8 @@ func fromS3(req *http.Request, resp *http.Response) (*http.Response, error) {
 		})
 	}
 	if !valid {
-		return nil, outage(fmt.Errorf("the response (HTTP %d) is not from an S3 server", resp.StatusCode))
+		return nil, outage(fmt.Errorf("unexpected response (HTTP %d): the endpoint does not appear to be an S3 server",
+			resp.StatusCode))
 	}
 	return resp, nil
 }

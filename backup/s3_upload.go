@@ -102,7 +102,7 @@ func (p *part) fill(r io.Reader, size int64) (err error) {
 		_, err = io.ReadFull(r, p.memory[:size])
 	}
 	if err == io.EOF {
-		err = fmt.Errorf("read the content: %w", io.ErrUnexpectedEOF)
+		err = fmt.Errorf("failed to read the data to upload: %w", io.ErrUnexpectedEOF)
 	}
 	p.size, p.md5 = size, base64.StdEncoding.EncodeToString(sum.Sum(nil))
 	return err

@@ -147,7 +147,7 @@ func (t *Target) complete() error {
 	case t.S3 != nil:
 		return t.S3.validate(targetS3)
 	case !filepath.IsAbs(t.Directory) || len(t.Directory) > maxText || strings.ContainsRune(t.Directory, 0):
-		return fault.Invalid("backup_target.directory", "directory must be an absolute path; all nodes use the same path.")
+		return fault.Invalid("backup_target.directory", "directory must be an absolute path.")
 	}
 	return nil
 }

@@ -108,7 +108,7 @@ func (t *Targets) write(ctx context.Context, v *Target) {
 		t.mu.Lock()
 		t.failures[v.Name]++
 		t.mu.Unlock()
-		log.Error("a backup failed", zap.String("reason", args.Reason))
+		log.Error("backup failed", zap.String("reason", args.Reason))
 	} else {
 		args.Written = written
 		log.Info("backup completed", zap.String("name", written.Name), zap.Int64("bytes", written.Bytes),
@@ -181,7 +181,7 @@ func putBytes(ctx context.Context, at place, name string, content []byte) error 
 	return at.put(ctx, name, bytes.NewReader(content), int64(len(content)), func(stored io.Reader) error {
 		got := sha256.New()
 		if _, err := io.Copy(got, stored); err != nil || [sha256.Size]byte(got.Sum(nil)) != sha256.Sum256(content) {
-			return errors.Join(errors.New("the data read back does not match the data written"), err)
+			return errors.Join(errors.New("failed to verify the stored backup file: its content differs from what was written"), err)
 		}
 		return nil
 	})

@@ -132,7 +132,7 @@ func readVersion(r storage.Reader) (version int, stored bool, err error) {
 		return 1, false, err
 	}
 	if err := json.Unmarshal(raw, &version); err != nil {
-		return 1, true, fmt.Errorf("feature: %s: %w", VersionKey, err)
+		return 1, true, fmt.Errorf("feature: failed to decode the store version (key %s): %w", VersionKey, err)
 	}
 	return version, true, nil
 }
@@ -160,8 +160,8 @@ func (f Feature) Require(r storage.Reader) error {
 		).With("store_version", now).With("required_store_version", int(f)).With("behind", behind)
 	}
 	return fault.New(fault.UnsupportedCapability,
-		"This feature requires store version %d, but the cluster is at version %d. All members are ready: finalise the "+
-			"upgrade with 'agentos cluster finalize'. Members can't be rolled back afterwards.",
+		"This feature requires store version %d, but the cluster is at version %d. Run 'agentos cluster finalize' to "+
+			"complete the upgrade. The upgrade can't be rolled back afterwards.",
 		int(f), now,
 	).With("store_version", now).With("required_store_version", int(f))
 }
@@ -189,7 +189,7 @@ func (f Feature) membersBehind(r storage.Reader) (members int, behind []string, 
 			StoreVersion int    `json:"store_version"`
 		}
 		if err := json.Unmarshal(raw, &m); err != nil {
-			bad = fmt.Errorf("feature: %s: %w", key, err)
+			bad = fmt.Errorf("feature: failed to decode the store version (key %s): %w", key, err)
 		} else if members++; m.State != "removed" && !f.In(m.StoreVersion) {
 			behind = append(behind, m.StackID)
 		}

@@ -224,7 +224,7 @@ func (c *catalog) record(e *entry, models []Info, err error) {
 	case err != nil && e.list.failure == nil:
 		c.log.Warn("failed to list backend models; using the last known models", backend, zap.Error(err))
 	case err == nil && e.list.failure != nil:
-		c.log.Info("backend model listing recovered", backend)
+		c.log.Info("listing backend models succeeded again", backend)
 	}
 	e.list.asked, e.list.failure = c.now(), err
 	if err == nil {

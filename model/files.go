@@ -168,7 +168,8 @@ func (g *Gateway) describe(
 		case left.take(&known):
 		case needed:
 			return fault.New(fault.PayloadTooLarge,
-				"A message must have at most %d files, with at most %d bytes of images and PDFs and %d bytes of text.",
+				"The message's files exceed a limit. The limits per message are %d files, %d bytes of images and PDFs, and %d "+
+					"bytes of text.",
 				MaxFiles, MaxFileBytes, MaxFileText).With("field", "messages")
 		default:
 			texts = append(texts, fmt.Sprintf("[The file %q was here.]", known.Name))
@@ -248,7 +249,8 @@ func (g *Gateway) loadFiles(ctx context.Context, tenantID string, req *ChatReque
 		}
 	}()
 	if g.loaded.Add(size) > loadedBytes {
-		return nil, nil, fault.New(fault.RateLimited, "This node is busy with other calls that have images or files; try again in a moment.").After(time.Second)
+		return nil, nil, fault.New(fault.RateLimited,
+			"This node is processing too many model calls with images or files; retry shortly.").After(time.Second)
 	}
 	copied := *req
 	copied.Messages = slices.Clone(req.Messages)

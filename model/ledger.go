@@ -122,7 +122,7 @@ func sweepBilled(tx storage.Tx, tenantID string) error {
 		return len(old) < most
 	})
 	if err != nil {
-		return fmt.Errorf("model: scan billing records: %w", err)
+		return fmt.Errorf("model: failed to read billing records: %w", err)
 	}
 	for _, key := range old {
 		tx.Delete(key)

@@ -151,8 +151,8 @@ func overRequest(tenantID string, limit, input int64, asked *int64) error {
 		return nil
 	}
 	err := fault.New(fault.QuotaExceeded,
-		"The request exceeds max_tokens_per_request (%d): it needs %d input and output tokens; shorten it, or ask the "+
-			"operator to raise the quota.", limit, max(used, input+1)).
+		"The request exceeds max_tokens_per_request (%d): input plus output needs %d tokens; shorten the request, or ask "+
+			"the operator to raise the quota.", limit, max(used, input+1)).
 		With("tenant_id", tenantID).With("limit", limit).With("used", used).With("reserved", int64(0)).
 		With("window", nil).With("resets_at", nil).With("quota", "max_tokens_per_request")
 	if input >= limit {

@@ -234,7 +234,7 @@ func (c *chatCall) logMarkedCall(o PolicyOutcome) {
 	if !slices.Contains(o.Reasons, ReasonMarkedCall) {
 		return
 	}
-	c.g.log.Warn("tool call contains a redaction marker instead of the original value",
+	c.g.log.Warn("tool call contains a redaction placeholder instead of the original value",
 		zap.String("tenant_id", c.caller.Tenant.ID), zap.String("principal_id", c.caller.Auth.Principal.ID),
 		zap.String("policy_id", c.caller.policyID()), zap.String("run_id", c.caller.RunID),
 		zap.String("request_id", c.req.RequestID))

@@ -23,7 +23,7 @@ func ParseVersion(s string) (Version, error) {
 	a, errA := strconv.ParseUint(major, 10, 16)
 	b, errB := strconv.ParseUint(minor, 10, 16)
 	if !ok || errA != nil || errB != nil {
-		return Version{}, fmt.Errorf("negotiation: %.32q is not a version of the form 1.2", s)
+		return Version{}, fmt.Errorf("negotiation: invalid version %.32q: must be MAJOR.MINOR, such as 1.2", s)
 	}
 	return Version{Major: int(a), Minor: int(b)}, nil
 }

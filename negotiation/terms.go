@@ -19,7 +19,7 @@ const (
 	MaxAmount = 1_000_000 * Dollar
 )
 
-var errAmount = errors.New("an amount must be 0 to 1000000 dollars, with at most nine decimals")
+var errAmount = errors.New("an amount must be between 0 and 1000000 USD, with at most nine decimal places")
 
 // ParseAmount parses a number of dollars, such as "0.02".
 func ParseAmount(s string) (Amount, error) {
@@ -80,11 +80,11 @@ func (t *Terms) Validate() error {
 	case min(t.Fee, t.Input, t.Output, t.Cap) < 0 || max(t.Fee, t.Input, t.Output, t.Cap) > MaxAmount:
 		return errAmount
 	case !t.Priced() && t.Cap > 0:
-		return errors.New("a cap requires a price per run or per million tokens")
+		return errors.New("a cap (the maximum charge per run) requires a price; set a price per run or per million tokens")
 	case t.Priced() && t.Cap == 0:
-		return errors.New("a price must have a cap (the maximum charge per run)")
+		return errors.New("a cap (the maximum charge per run) is required when a price is set")
 	case t.Cap < t.Fee:
-		return fmt.Errorf("the cap (%v) must be at least the price per run (%v)", t.Cap, t.Fee)
+		return fmt.Errorf("the cap on a run's charge (%v) must be at least the price per run (%v)", t.Cap, t.Fee)
 	}
 	return nil
 }

@@ -23,18 +23,18 @@ func (n *Node) admit(who trust.ID, leaf *x509.Certificate) error {
 	case !ok:
 		return nil
 	case m.State == registry.Removed:
-		return fault.New(fault.Forbidden, "%s was removed from the cluster.", who.Name)
+		return fault.New(fault.Forbidden, "Node %s was removed from the cluster.", who.Name)
 	case m.PublicKey == "":
 		return nil
 	}
 	pub, ok := leaf.PublicKey.(*ecdsa.PublicKey)
 	if !ok {
-		return fault.New(fault.Forbidden, "The certificate of %s has an unsupported key type.", who.Name)
+		return fault.New(fault.Forbidden, "The certificate of node %s has an unsupported key type; it must be ECDSA.", who.Name)
 	}
 	hash, err := cluster.KeyHash(pub)
 	if err == nil && hash != m.PublicKey {
 		err = fault.New(fault.Forbidden,
-			"Node %s was replaced: the certificate's key doesn't match the member's registered key.", who.Name)
+			"Node %s was replaced by another machine, so its old certificate is no longer accepted.", who.Name)
 	}
 	return err
 }

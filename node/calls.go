@@ -17,11 +17,12 @@ import (
 // checkEditedInput checks the input of an approval against the current schema of its tool.
 func (n *Node) checkEditedInput(ctx context.Context, tenantID, toolID string, input, original json.RawMessage) error {
 	if _, shallow := tool.Line(input); !shallow {
-		return fault.Invalid("resolve.input", "The input is nested too deeply.")
+		return fault.Invalid("resolve.input", "resolve.input is nested too deeply.")
 	}
 	t, _, err := n.w.catalog.GetTool(ctx, storage.Read{}, tenantID, toolID)
 	if fault.Is(err, fault.NotFound) {
-		return fault.Invalid("resolve.input", "The input can't be checked, because the call's tool no longer exists.")
+		return fault.Invalid("resolve.input",
+			"Failed to validate the edited arguments (resolve.input) because the tool no longer exists.")
 	}
 	if err != nil {
 		return err

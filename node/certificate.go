@@ -42,7 +42,8 @@ func (n *Node) syncCertificate(ctx context.Context) error {
 		return err
 	}
 	if now.Authority() != signs {
-		return errors.New("certificate: the signing member has not received the organisation's new CA yet")
+		return errors.New("failed to get a node certificate from the new CA: the member that signed the certificate still " +
+			"uses the old CA")
 	}
 	return nil
 }

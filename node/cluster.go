@@ -158,7 +158,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 		last, cancel := leaveContext(ctx)
 		defer cancel()
 		if err := c.gossip.Leave(last); err != nil { // perhaps the whole cluster is stopping
-			n.log.Info("failed to announce shutdown; other members will detect it", zap.Error(err))
+			n.log.Info("failed to announce shutdown; other members will detect that this node is down", zap.Error(err))
 		}
 		return c.gossip.Close()
 	})
@@ -172,7 +172,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 func (n *Node) handleCommands(ctx context.Context, batch []byte) []byte {
 	answer, err := n.w.replica.HandleForward(ctx, batch)
 	if err != nil {
-		n.log.Warn("failed to read command batch", zap.Error(err))
+		n.log.Warn("failed to read batch of Raft commands", zap.Error(err))
 		return nil // the caller can't decode that either, and asks again
 	}
 	return answer

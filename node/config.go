@@ -82,14 +82,14 @@ func readFile(name string) (map[string]string, error) {
 	}
 	raw, err := textfile.Read(name)
 	if err != nil {
-		return nil, fmt.Errorf("configuration: %w", err)
+		return nil, fmt.Errorf("failed to read the configuration file: %w", err)
 	}
 	if err := textfile.Check(raw); err != nil {
-		return nil, fmt.Errorf("configuration %s: %w", name, err)
+		return nil, fmt.Errorf("invalid configuration file %s: %w", name, err)
 	}
 	values, err := parseYAML(raw)
 	if err != nil {
-		return nil, fmt.Errorf("configuration %s: %w", name, err)
+		return nil, fmt.Errorf("invalid configuration file %s: %w", name, err)
 	}
 	return values, nil
 }

@@ -99,7 +99,7 @@ func (n *Node) readCredentials(c *credentials) (err error) {
 		err = c.tls.Replace(files[nodeCertName], files[nodeKeyName], files[caName])
 	}
 	if err != nil {
-		return fmt.Errorf("trust: %s: %w", n.dir.Trust(nodeCertName), err)
+		return fmt.Errorf("failed to load node credentials from %s: %w", n.dir.Trust(nodeCertName), err)
 	}
 	if c.key, err = parseKey(files[nodeKeyName]); err != nil {
 		return err
@@ -107,7 +107,7 @@ func (n *Node) readCredentials(c *credentials) (err error) {
 	for line := range bytes.Lines(files[gossipName]) {
 		key, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(line)))
 		if err != nil {
-			return fmt.Errorf("trust: %s: %w", n.dir.Trust(gossipName), err)
+			return fmt.Errorf("failed to load node credentials from %s: %w", n.dir.Trust(gossipName), err)
 		}
 		c.gossip = append(c.gossip, key)
 	}
@@ -124,7 +124,7 @@ func (d *dataDir) readTrust(name string, v any) error {
 		err = json.Unmarshal(raw, v)
 	}
 	if err != nil {
-		return fmt.Errorf("trust: %s: %w", d.Trust(name), err)
+		return fmt.Errorf("failed to load node credentials from %s: %w", d.Trust(name), err)
 	}
 	return nil
 }
@@ -149,15 +149,15 @@ func (n *Node) nodeKey() (*ecdsa.PrivateKey, error) {
 func parseKey(keyPEM []byte) (*ecdsa.PrivateKey, error) {
 	block, _ := pem.Decode(keyPEM)
 	if block == nil {
-		return nil, errors.New("trust: the node's key is not in PEM format")
+		return nil, errors.New("trust: the node's private key is not in PEM format")
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return nil, fmt.Errorf("trust: the node's key: %w", err)
+		return nil, fmt.Errorf("trust: failed to parse the node's private key: %w", err)
 	}
 	key, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, errors.New("trust: the node's key must be an ECDSA key")
+		return nil, errors.New("trust: the node's private key must be an ECDSA key")
 	}
 	return key, nil
 }

@@ -58,7 +58,8 @@ func (w *uninitialized) Init(ctx context.Context, source, _ string, body []byte)
 	s := w.secret.Load()
 	if s == nil {
 		return nil, fault.New(fault.Unauthorized,
-			"Node %s was started with a join token; to initialise a cluster, start the nodes with --join-secret-file.",
+			"Node %s can't create a cluster because it was started with a join token; restart the nodes with "+
+				"--join-secret-file instead.",
 			w.req.Member.StackID)
 	}
 	if err := req.Authorize(ctx, s.ID, s.Key()); err != nil {
@@ -192,8 +193,8 @@ func (w *uninitialized) checkAllNodes(ctx context.Context, addrs []string, respo
 		}
 		if !retry.Wait(ctx, nil, again) {
 			return fault.New(fault.Unavailable,
-				"Failed to check for an existing cluster: --join has no direct address for node %s, and %s did not respond. List "+
-					"each node's own address in --join.", w.req.Member.StackID, strings.Join(missing, ", ")).
+				"Failed to check for an existing cluster. List every node's direct address in --join, including the address of "+
+					"node %s. These nodes did not respond: %s.", w.req.Member.StackID, strings.Join(missing, ", ")).
 				With("service", "cluster")
 		}
 	}
@@ -205,7 +206,7 @@ func (w *uninitialized) checkUninitialized(ctx context.Context, addr string) (wh
 	for {
 		a, err := w.request(ctx, addr)
 		if err == nil {
-			return "", true, fault.New(fault.Conflict, "This node has just been admitted to cluster %s.", a.ClusterID)
+			return "", true, fault.New(fault.Conflict, "This node has just joined cluster %s.", a.ClusterID)
 		}
 		other, waits := errors.AsType[*cluster.UninitializedError](err)
 		switch {

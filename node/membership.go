@@ -58,7 +58,7 @@ func (n *Node) setDrained(drained bool) {
 		return
 	}
 	if drained {
-		n.log.Info("draining at an operator's request")
+		n.log.Info("draining node at an operator's request")
 		n.w.sessions.Drain()
 		return
 	}
@@ -112,11 +112,11 @@ func (n *Node) recordCluster(ctx context.Context) error {
 		return err
 	}
 	if _, _, err := commands.Init.Do(ctx, n.w.store, "", p.founding.Cluster); err != nil {
-		return fmt.Errorf("cluster record: %w", err)
+		return fmt.Errorf("failed to store the cluster's metadata: %w", err)
 	}
 	if s := p.founding.JoinSecret; s != nil {
 		if _, _, err := commands.PutSecret.Do(ctx, n.w.store, "", registry.NewSecret{JoinSecret: *s}); err != nil {
-			return fmt.Errorf("join secret: %w", err)
+			return fmt.Errorf("failed to store the join secret: %w", err)
 		}
 	}
 	row := n.self()
@@ -125,7 +125,7 @@ func (n *Node) recordCluster(ctx context.Context) error {
 		return err
 	}
 	if _, _, err := commands.AddFirstMember.Do(ctx, n.w.store, "", row); err != nil {
-		return fmt.Errorf("first member: %w", err)
+		return fmt.Errorf("failed to register this node as the cluster's first member: %w", err)
 	}
 	p.founding = nil
 	return os.Remove(n.dir.Trust(foundingName))
@@ -232,6 +232,7 @@ func (n *Node) behind() error {
 	if n.cluster.missedChecks.Load() < behindAfter {
 		return nil
 	}
-	return fault.New(fault.Unavailable, "This node has no leader or lags behind the cluster; retry on another node.").
+	return fault.New(fault.Unavailable,
+		"This node can't reach a Raft leader or is lagging behind the cluster; retry on another node.").
 		With("service", "quorum").After(time.Second)
 }

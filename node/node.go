@@ -257,7 +257,7 @@ func (t *teardowns) run(ctx context.Context) error {
 		began := time.Now()
 		err := guarded(ctx, t.stack[i].run)
 		if err != nil {
-			faults = append(faults, fmt.Errorf("stop %s: %w", t.stack[i].name, err))
+			faults = append(faults, fmt.Errorf("failed to stop %s: %w", t.stack[i].name, err))
 		}
 		t.log.Debug("node component stopped",
 			zap.String("part", t.stack[i].name), zap.Duration("took", time.Since(began)), zap.Error(err))

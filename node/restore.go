@@ -48,11 +48,11 @@ func (n *Node) renewed(ctx context.Context) error {
 	by := tenancy.By{Principal: "operator/" + n.dir.id.StackID, CorrelationID: id.New(id.Correlation)}
 	args := registry.Reset{ClusterID: r.ClusterID, StoreEpoch: r.StoreEpoch, Self: self, By: by, Why: r.Why}
 	if _, _, err := n.w.commands.members.Reset.Do(ctx, n.w.store, "", args); err != nil {
-		return fmt.Errorf("cluster record: %w", err)
+		return fmt.Errorf("failed to store the cluster's metadata: %w", err)
 	}
 	again, err := n.w.directory.DeleteAgain(ctx, r.Deletions) // whatever the store's version: an earlier release would bring them back for good
 	if err != nil {
-		return fmt.Errorf("deleted tenants: %w", err)
+		return fmt.Errorf("failed to reapply tenant deletions made after the backup: %w", err)
 	}
 	if again > 0 {
 		n.log.Info("reapplying tenant deletions made after the backup", zap.Int("tenants", again))
@@ -64,7 +64,7 @@ func (n *Node) renewed(ctx context.Context) error {
 	}
 	if r.JoinSecret != nil {
 		if _, _, err := n.w.commands.members.PutSecret.Do(ctx, n.w.store, "", registry.NewSecret{JoinSecret: *r.JoinSecret}); err != nil {
-			return fmt.Errorf("join secret: %w", err)
+			return fmt.Errorf("failed to store the join secret: %w", err)
 		}
 	}
 	n.log.Info("cluster recreated with this node as its only member",

@@ -57,7 +57,7 @@ func (n *Node) secretOf(setting, text string) (secret.Source, error) {
 		if n.o.Mode == Prod && source.Explicit {
 			return source, &FieldError{setting, why.Error(), ""}
 		}
-		n.log.Warn("secret is not protected", zap.String("setting", setting), zap.String("reason", why.Error()))
+		n.log.Warn("secret file has insecure permissions", zap.String("setting", setting), zap.String("reason", why.Error()))
 	}
 	if n.secrets != nil {
 		n.secrets.add(registry.AuditedAction{Action: "secret.read", Resource: "setting/" + setting, Details: map[string]any{"source": source.String()}})
@@ -115,10 +115,10 @@ func (n *Node) checkSealKey() {
 		return
 	}
 	if ours, err := n.sealsCluster(context.Background(), seal); err == nil && ours {
-		n.log.Warn("reloaded seal key matches the cluster's key; restart the node to use it")
+		n.log.Warn("node is running with the wrong seal key; the correct key is now configured, so restart the node to apply it")
 		return
 	}
-	n.log.Warn("reloaded seal key doesn't match the cluster's key; keeping the current key")
+	n.log.Warn("ignoring reloaded seal key because it doesn't match the cluster's seal key")
 }
 
 // keyCommands reads the commands that print short-lived keys for model backends.

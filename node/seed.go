@@ -24,7 +24,7 @@ func (n *Node) seed(ctx context.Context) error {
 	}
 	hash, err := n.platformKey()
 	if err != nil {
-		return fmt.Errorf("first key: %w", err)
+		return fmt.Errorf("failed to set up the initial admin key: %w", err)
 	}
 	home := platformTenant()
 	samples := n.o.Mode != Prod
@@ -34,16 +34,16 @@ func (n *Node) seed(ctx context.Context) error {
 	}
 	admin := tenancy.KeyCreate{PrincipalID: PlatformAdminID, PrincipalType: tenancy.User}
 	if _, _, err := n.w.directory.Bootstrap(ctx, home, admin, hash); err != nil {
-		return fmt.Errorf("first administrator: %w", err)
+		return fmt.Errorf("failed to create the first platform administrator: %w", err)
 	}
 	if samples {
 		for _, t := range tenants {
 			if _, _, err := n.w.directory.EnsureTenant(ctx, t); err != nil {
-				return fmt.Errorf("tenant %s: %w", t.ID, err)
+				return fmt.Errorf("failed to create sample tenant %s: %w", t.ID, err)
 			}
 		}
 		if _, _, err := n.w.catalog.EnsureAgent(ctx, seeder(), SampleAgent(DefaultTenantID)); err != nil {
-			return fmt.Errorf("agent %s: %w", SampleAgentID, err)
+			return fmt.Errorf("failed to create sample agent %s: %w", SampleAgentID, err)
 		}
 	}
 	n.dir.id.Seeded = true

@@ -200,7 +200,7 @@ func (n *Node) prepare(context.Context) error {
 	n.instance.duplicates = instance.NewDuplicates(n.log)
 	if n.o.OwnsProcess {
 		if err := metric.NewSink(w.metrics.Registry, 0); err != nil { // before raft is created, which looks up its sink only once
-			return fmt.Errorf("failed to set up library metrics: %w", err)
+			return fmt.Errorf("failed to set up metrics for third-party libraries: %w", err)
 		}
 	}
 	if err := n.loadCarrier(); err != nil {

@@ -31,7 +31,7 @@ const (
 )
 
 // ErrWaiting is the cause of the error with which Start returns if its context ends while the node still waits for a cluster.
-var ErrWaiting = errors.New("the node was still waiting to join a cluster")
+var ErrWaiting = errors.New("the node was stopped while waiting to join a cluster")
 
 // uninitialized is a node that belongs to no cluster yet. It asks others to admit it, and may be asked to create the cluster.
 type uninitialized struct {
@@ -103,7 +103,7 @@ func (w *uninitialized) run(ctx context.Context) error {
 			}
 			select {
 			case <-ctx.Done():
-				return fmt.Errorf("join: %w: %s", ErrWaiting, w.why.Load().Message)
+				return fmt.Errorf("%w: %s", ErrWaiting, w.why.Load().Message)
 			case call = <-w.inits:
 			case <-time.After(pause + rand.N(pause)):
 				w.reloadSecret()
@@ -144,7 +144,7 @@ func (w *uninitialized) requestAll(ctx context.Context) (*cluster.JoinResponse, 
 				return a, nil
 			}
 			if w.hopeless(err) {
-				return nil, []error{fmt.Errorf("join through %s: %w", addr, err)}
+				return nil, []error{fmt.Errorf("failed to join the cluster through %s: %w", addr, err)}
 			}
 			faults = append(faults, err)
 		}
@@ -205,7 +205,7 @@ func isUninitialized(err error) bool {
 }
 
 func waitsBecause(text string) *fault.Error {
-	return fault.New(fault.Unavailable, "This node waits for a cluster to join: %s", text).With("service", "cluster")
+	return fault.New(fault.Unavailable, "This node is waiting to join a cluster: %s", text).With("service", "cluster")
 }
 
 // starting is the answer to other nodes from the moment at which this one belongs to a cluster until it can serve them.

@@ -131,7 +131,7 @@ func (r *BackupReport) read(s storage.Snapshot, seal *trust.SealKey) error {
 		}
 		found, err := audit.Verify(audit.Chain(s, tenantID), &head, trust.CheckSignature(record.CAFingerprints()...))
 		if err != nil {
-			return fmt.Errorf("audit log: %w", err)
+			return fmt.Errorf("failed to verify the audit log: %w", err)
 		}
 		r.AuditRecords += found.Records
 	}
@@ -168,8 +168,8 @@ func readNote(backup io.Reader, seal *trust.SealKey) (*BackupNote, io.Reader, er
 	}
 	if given := seal.Fingerprint(); note.SealKey != "" && note.SealKey != given {
 		return nil, nil, fault.New(fault.Forbidden,
-			"The seal key (fingerprint %s) can't decrypt the CA key in the backup. The backup of %s from %s uses a different "+
-				"seal key (fingerprint %.64s).",
+			"The seal key (fingerprint %s) does not match the backup (organisation %s, created %s). Use the seal key with "+
+				"fingerprint %.64s.",
 			given, note.Organization, note.CreatedAt.Format("2006-01-02 15:04:05Z07:00"), note.SealKey)
 	}
 	return note, backup, nil

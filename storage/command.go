@@ -167,7 +167,7 @@ func (reg *Registry) Evaluate(g *Group, cmd Command) (result any, err error) {
 		} else if kept != nil {
 			var a answer
 			if err := json.Unmarshal(kept, &a); err != nil {
-				return nil, fmt.Errorf("storage: stored result of command %s: %w", cmd.ID, err)
+				return nil, fmt.Errorf("storage: failed to decode the stored result of command %s: %w", cmd.ID, err)
 			}
 			return def.decodeResult(a.Result)
 		}
@@ -189,7 +189,7 @@ func (reg *Registry) Evaluate(g *Group, cmd Command) (result any, err error) {
 func keepAnswer(g *Group, id string, result any) error {
 	raw, err := Encode(result)
 	if err != nil {
-		return fmt.Errorf("storage: result of command %s: %w", id, err)
+		return fmt.Errorf("storage: failed to encode the result of command %s: %w", id, err)
 	}
 	expires := g.Now().Add(AnswerTTL).Unix()
 	kept, err := Encode(answer{Result: raw, Expires: expires})

@@ -40,7 +40,7 @@ func (by Actor) act(request ...any) (actor, error) {
 	if i.RequestHash == "" {
 		raw, err := json.Marshal(request)
 		if err != nil {
-			return a, fmt.Errorf("tenancy: hash request: %w", err)
+			return a, fmt.Errorf("tenancy: failed to hash the request: %w", err)
 		}
 		sum := sha256.Sum256(raw)
 		i.RequestHash = hex.EncodeToString(sum[:])

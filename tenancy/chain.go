@@ -82,11 +82,12 @@ func ReadAuditHead(r storage.Reader, tenantID string) (AuditHead, error) {
 	raw, err := r.Get(headKey(tenantID))
 	switch {
 	case err != nil:
-		return AuditHead{}, fmt.Errorf("tenancy: read audit head: %w", err)
+		return AuditHead{}, fmt.Errorf("tenancy: failed to read the audit log's latest hash: %w", err)
 	case raw == nil:
 		return AuditHead{Hash: NoHash}, nil
 	case len(raw) != 8+sha256.Size:
-		return AuditHead{}, fmt.Errorf("tenancy: audit head of %q has an invalid length (%d bytes)", tenantID, len(raw))
+		return AuditHead{}, fmt.Errorf("tenancy: the audit log of tenant %q has a damaged head record (invalid length: %d bytes)",
+			tenantID, len(raw))
 	}
 	return AuditHead{Sequence: binary.BigEndian.Uint64(raw), Hash: hex.EncodeToString(raw[8:])}, nil
 }
@@ -142,7 +143,7 @@ func (r *AuditRecord) tidy() error {
 func (r *AuditRecord) settleDetails() error {
 	raw, err := json.Marshal(r.Details)
 	if err != nil {
-		return fmt.Errorf("tenancy: audit details: %w", err)
+		return fmt.Errorf("tenancy: failed to encode the audit record's details: %w", err)
 	}
 	r.Details, err = decodeDetails(raw)
 	return err
@@ -153,7 +154,7 @@ func decodeDetails(raw []byte) (map[string]any, error) {
 	dec.UseNumber()
 	var m map[string]any
 	if err := dec.Decode(&m); err != nil {
-		return nil, fmt.Errorf("tenancy: audit details: %w", err)
+		return nil, fmt.Errorf("tenancy: failed to encode the audit record's details: %w", err)
 	}
 	return m, nil
 }
@@ -164,7 +165,7 @@ func detailBytes(m map[string]any) ([]byte, error) {
 	}
 	b, err := json.Marshal(m) // sorts the keys
 	if err != nil {
-		return nil, fmt.Errorf("tenancy: audit details: %w", err)
+		return nil, fmt.Errorf("tenancy: failed to encode the audit record's details: %w", err)
 	}
 	return b, nil
 }

@@ -19,7 +19,8 @@ func evalRotateKey(tx storage.Tx, c rotateKey) (done[Key], error) {
 			return Key{}, err
 		}
 		if bounded, err := c.PolicyContext.Tighten(k.PolicyContext, "policy_context"); err != nil || !reflect.DeepEqual(bounded, k.PolicyContext) {
-			return Key{}, fault.New(fault.Forbidden, "The key's policy_context must not be less restrictive than the caller's.").With("field", "policy_context")
+			return Key{}, fault.New(fault.Forbidden,
+				"The key's policy_context must be at least as restrictive as your credential's.").With("field", "policy_context")
 		}
 		if k.ExpiresAt != nil && !k.ExpiresAt.After(now) {
 			return Key{}, fault.New(fault.Conflict, "The key has expired; create a new key.")
@@ -42,7 +43,8 @@ func evalRotateKey(tx storage.Tx, c rotateKey) (done[Key], error) {
 		k.Secrets = append(k.Secrets, secretRecord{Hash: c.Hash})
 		if len(k.Secrets) > maxSecrets {
 			return Key{}, fault.New(fault.Conflict,
-				"The key has reached the limit of %d active secrets; wait for an old secret to expire, or rotate without an overlap.",
+				"The key can't be rotated: it has reached the limit of %d active secrets. Wait for an old secret to expire, or "+
+					"set overlap_seconds to 0.",
 				len(k.Secrets)-1)
 		}
 		if err := k.write(tx); err != nil {
@@ -60,7 +62,8 @@ func (k *keyRecord) guard(scopes []Scope) error {
 	asker := Auth{Scopes: scopes}
 	for _, s := range k.Scopes {
 		if !asker.Has(s) {
-			return fault.New(fault.Forbidden, "The key has the scope %s, which your credential lacks.", s).With("scope", string(s))
+			return fault.New(fault.Forbidden, "You can't change this key: it has the scope %s, which your credential lacks.",
+				s).With("scope", string(s))
 		}
 	}
 	return nil

@@ -125,7 +125,7 @@ func (c *KeyCreate) key(tenantID, keyID string) (Key, error) {
 	k.Scopes = given
 	if c.Scopes != nil {
 		if i := slices.IndexFunc(c.Scopes, func(s Scope) bool { return !slices.Contains(given, s) }); i >= 0 {
-			return k, fault.Invalid(fmt.Sprintf("scopes[%d]", i), "scopes must be a subset of the scopes of the key's roles.")
+			return k, fault.Invalid(fmt.Sprintf("scopes[%d]", i), "scopes must contain only scopes that the key's roles allow.")
 		}
 		k.Narrowed = true
 		k.Scopes = slices.DeleteFunc(given, func(s Scope) bool { return !slices.Contains(c.Scopes, s) })
@@ -203,7 +203,7 @@ func (k *keyRecord) write(tx storage.Tx) error {
 	for _, s := range k.Secrets {
 		raw, err := json.Marshal(credential{Key: k.Key, Until: s.Until})
 		if err != nil {
-			return fmt.Errorf("tenancy: encode key: %w", err)
+			return fmt.Errorf("tenancy: failed to encode the API key: %w", err)
 		}
 		tx.Set(hashKeys+s.Hash, raw)
 	}

@@ -81,7 +81,7 @@ func NotDeleting(r storage.Reader, tenantID string) error {
 	}
 	if d != nil {
 		return fault.New(fault.Conflict,
-			"The tenant %s has been deleted or is being deleted, so its complete data is no longer available.",
+			"The data of tenant %s is no longer available: the tenant has been deleted or is being deleted.",
 			tenantID).With("tenant_id", tenantID)
 	}
 	_, err = GetTenant(r, tenantID)

@@ -140,7 +140,7 @@ func (d *Directory) Authenticate(ctx context.Context, secret string, src Source)
 func (d *Directory) admit(ctx context.Context, auth *Auth, src Source) (*Auth, error) {
 	t, err := d.Tenant(ctx, auth.TenantID)
 	if fault.Is(err, fault.NotFound) && auth.Login != nil {
-		return nil, fault.New(fault.Forbidden, "The token belongs to a tenant that does not exist here.")
+		return nil, fault.New(fault.Forbidden, "The token belongs to a tenant that does not exist in this cluster.")
 	}
 	if fault.Is(err, fault.NotFound) { // it was deleted, and its keys are about to be
 		return nil, d.refuse(src, "")
@@ -150,7 +150,7 @@ func (d *Directory) admit(ctx context.Context, auth *Auth, src Source) (*Auth, e
 	}
 	// A platform admin keeps its rights while its home tenant is disabled; otherwise nobody could enable it again.
 	if t.Status == Disabled && !auth.Has(PlatformAdmin) {
-		return nil, fault.New(fault.Forbidden, "The tenant is disabled; ask the platform's operator.")
+		return nil, fault.New(fault.Forbidden, "The tenant is disabled; ask a platform administrator to enable it.")
 	}
 	return auth, nil
 }
@@ -173,7 +173,7 @@ type entry struct {
 func newEntry(raw []byte) (*entry, error) {
 	var c credential
 	if err := json.Unmarshal(raw, &c); err != nil {
-		return nil, fmt.Errorf("tenancy: decode credential: %w", err)
+		return nil, fmt.Errorf("tenancy: failed to decode the credential: %w", err)
 	}
 	c.complete()
 	e := &entry{auth: &Auth{
@@ -246,7 +246,7 @@ func (d *Directory) Renew(ctx context.Context, auth Auth) (Auth, error) {
 			return auth, err
 		}
 		if t.Status == Disabled && !auth.Has(PlatformAdmin) {
-			return auth, fault.New(fault.Forbidden, "The tenant %s is disabled; ask the platform's operator.", tenantID)
+			return auth, fault.New(fault.Forbidden, "The tenant %s is disabled; ask a platform administrator to enable it.", tenantID)
 		}
 	}
 	return auth, nil

@@ -28,7 +28,7 @@ func ExpireDue(tx storage.Tx, kind string, limit int, end func(DueItem) error) (
 		return len(due) < limit
 	})
 	if err != nil {
-		return 0, fmt.Errorf("tenancy: scan expiry index: %w", err)
+		return 0, fmt.Errorf("tenancy: failed to scan the expiry index: %w", err)
 	}
 	var failed []error
 	for _, key := range due {
@@ -41,7 +41,7 @@ func ExpireDue(tx storage.Tx, kind string, limit int, end func(DueItem) error) (
 		}
 		if err := storage.Attempt(tx, func() error { return end(DueItem{tenantID, what}) }); err != nil {
 			tx.Set(DueKey(kind, tx.Now().Add(dueAgain), tenantID, what), nil)
-			failed = append(failed, fmt.Errorf("tenancy: %s %s of %s: %w", kind, what, tenantID, err))
+			failed = append(failed, fmt.Errorf("tenancy: failed to expire %s record %s of tenant %s: %w", kind, what, tenantID, err))
 		}
 	}
 	return len(due), errors.Join(failed...)
@@ -81,7 +81,7 @@ func NextDue(r storage.Reader) (first time.Time, ok bool, err error) {
 			return !is
 		})
 		if err != nil {
-			return first, ok, fmt.Errorf("tenancy: scan expiry index: %w", err)
+			return first, ok, fmt.Errorf("tenancy: failed to scan the expiry index: %w", err)
 		}
 	}
 	return first, ok, nil

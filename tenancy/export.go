@@ -75,7 +75,7 @@ type Exporter func(ctx context.Context, read storage.Read, tenantID string, emit
 func (d *Directory) runExporter(ctx context.Context, read storage.Read, tenantID, member string, w io.Writer) error {
 	export := d.exporters[member]
 	if export == nil {
-		return fmt.Errorf("tenancy: Options.Exporters lacks %s", member)
+		return fmt.Errorf("tenancy: no exporter is registered for %s in Options.Exporters", member)
 	}
 	return export(ctx, read, tenantID, func(v any) error {
 		raw, err := storage.Encode(v)

@@ -49,18 +49,19 @@ func Once[R any](tx storage.Tx, tenantID string, i *Idempotency, do func() (R, e
 	key := TenantKey(tenantID, "idempotency", what)
 	raw, err := tx.Get(key)
 	if err != nil {
-		return result, false, fmt.Errorf("tenancy: read idempotency record: %w", err)
+		return result, false, fmt.Errorf("tenancy: failed to read the idempotency record: %w", err)
 	}
 	if raw != nil {
 		var k kept
 		if err := json.Unmarshal(raw, &k); err != nil {
-			return result, false, fmt.Errorf("tenancy: decode idempotency record: %w", err)
+			return result, false, fmt.Errorf("tenancy: failed to decode the idempotency record: %w", err)
 		}
 		if k.RequestHash != i.RequestHash {
-			return result, false, fault.New(fault.Conflict, "The idempotency key was used for a different request; send the same request again, or choose a new key.").With("field", "idempotency_key")
+			return result, false, fault.New(fault.Conflict,
+				"The idempotency key was used for a different request; use a new key, or resend the original request unchanged.").With("field", "idempotency_key")
 		}
 		if err := json.Unmarshal(k.Result, &result); err != nil {
-			return result, false, fmt.Errorf("tenancy: decode stored result: %w", err)
+			return result, false, fmt.Errorf("tenancy: failed to decode the stored result of an idempotent request: %w", err)
 		}
 		return result, true, nil
 	}
@@ -69,10 +70,10 @@ func Once[R any](tx storage.Tx, tenantID string, i *Idempotency, do func() (R, e
 	}
 	k := kept{RequestHash: i.RequestHash, Made: tx.Now()}
 	if k.Result, err = json.Marshal(result); err != nil {
-		return result, false, fmt.Errorf("tenancy: encode result: %w", err)
+		return result, false, fmt.Errorf("tenancy: failed to encode the result of an idempotent request: %w", err)
 	}
 	if raw, err = json.Marshal(k); err != nil {
-		return result, false, fmt.Errorf("tenancy: encode idempotency record: %w", err)
+		return result, false, fmt.Errorf("tenancy: failed to encode the idempotency record: %w", err)
 	}
 	tx.Set(key, raw)
 	tx.Set(DueKey(dueIdempotency, k.Made.Add(IdempotencyTTL), tenantID, what), nil)

@@ -74,7 +74,7 @@ func CheckManagedBy(ctx context.Context, store storage.Store, field, set string)
 	case set == "":
 		return nil
 	case !id.Valid(set):
-		return fault.Invalid(field, "The set name must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+		return fault.Invalid(field, "managed_by must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	return feature.ManagedObjects.Check(ctx, store, storage.Read{})
 }

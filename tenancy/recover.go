@@ -95,7 +95,7 @@ func (d *Directory) platformKeys(ctx context.Context, index uint64) ([]Key, erro
 		return s.Scan(storage.Prefix(hashKeys), func(_ string, raw []byte) bool {
 			var c credential
 			if err := json.Unmarshal(raw, &c); err != nil {
-				broken = fmt.Errorf("tenancy: decode credential: %w", err)
+				broken = fmt.Errorf("tenancy: failed to decode the credential: %w", err)
 			} else if slices.Contains(c.Scopes, PlatformAdmin) && (c.ExpiresAt == nil || d.now().Before(*c.ExpiresAt)) {
 				found[c.ID] = c.Key
 			}

@@ -138,7 +138,7 @@ func (p PolicyContext) Tighten(want PolicyContext, field string) (PolicyContext,
 }
 
 func widened(field string) error {
-	return fault.New(fault.Forbidden, "policy_context must not be less restrictive than the credential's policy context.").With("field", field)
+	return fault.New(fault.Forbidden, "policy_context must be at least as restrictive as the credential's policy context.").With("field", field)
 }
 
 // Covers reports whether p restricts where data may go at least as much as o does.
@@ -154,7 +154,8 @@ func (p PolicyContext) Covers(o PolicyContext) bool {
 func (p PolicyContext) Join(inherited PolicyContext) (PolicyContext, error) {
 	if p.Region != "" && inherited.Region != "" && p.Region != inherited.Region {
 		return p, fault.New(fault.Conflict,
-			"The run is restricted to the region %s, and can't receive data that is restricted to %s.", p.Region, inherited.Region).
+			"The run is restricted to the region %s, and can't receive data that is restricted to the region %s.",
+			p.Region, inherited.Region).
 			With("field", "policy_context.region")
 	}
 	p.Region, p.Purpose = cmp.Or(p.Region, inherited.Region), cmp.Or(p.Purpose, inherited.Purpose)

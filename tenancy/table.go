@@ -84,7 +84,7 @@ func (t *Table[T]) Get(r storage.Reader, tenantID, recordID string, builtins ...
 	key := t.Key(tenantID, recordID)
 	raw, err := r.Get(key)
 	if err != nil {
-		return nil, fmt.Errorf("tenancy: read %s: %w", t.Noun, err)
+		return nil, fmt.Errorf("tenancy: failed to read %s: %w", t.Noun, err)
 	}
 	if raw == nil {
 		return nil, t.NotFound()
@@ -97,7 +97,7 @@ func (t *Table[T]) Decode(key string, raw []byte) (*T, error) {
 	return t.decoded.Get(key, raw, func(raw []byte) (*T, error) {
 		v := new(T)
 		if err := json.Unmarshal(raw, v); err != nil {
-			return nil, fmt.Errorf("tenancy: decode %s: %w", t.Noun, err)
+			return nil, fmt.Errorf("tenancy: failed to decode %s: %w", t.Noun, err)
 		}
 		return v, nil
 	})

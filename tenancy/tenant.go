@@ -179,7 +179,7 @@ func planOf(tier string) (plan, bool) {
 func GetTenant(r storage.Reader, tenantID string) (*Tenant, error) {
 	raw, err := r.Get(tenantKeys + tenantID)
 	if err != nil {
-		return nil, fmt.Errorf("tenancy: read tenant: %w", err)
+		return nil, fmt.Errorf("tenancy: failed to read the tenant: %w", err)
 	}
 	if raw == nil {
 		return nil, noTenant()
@@ -199,7 +199,7 @@ func TenantIDs(r storage.Reader) (ids []string, err error) {
 func decodeTenant(raw []byte) (*Tenant, error) {
 	t := new(Tenant)
 	if err := json.Unmarshal(raw, t); err != nil {
-		return nil, fmt.Errorf("tenancy: decode tenant: %w", err)
+		return nil, fmt.Errorf("tenancy: failed to decode the tenant: %w", err)
 	}
 	return t, nil
 }

@@ -27,7 +27,7 @@ import (
 var ErrInterrupted = errors.New("agentmodel: interrupted")
 
 // errReplaced says that the run was replaced, and that the call is now attached to the replacement.
-var errReplaced = errors.New("agentmodel: the run was replaced")
+var errReplaced = errors.New("agentmodel: the run failed and was replaced by a new run")
 
 const (
 	// reauthorizeEvery is how often the credential of an open call is checked.

@@ -49,9 +49,8 @@ func (c *Call) decidedRun(ctx context.Context) (runID string, err error) {
 		return "", nil
 	}
 	return "", fault.New(fault.NotFound,
-		"No pending approval in this conversation matches this code. Nothing was decided, and the agent did not receive "+
-			"the message. If an approval is still pending, send the decision as the next message after the approval request, "+
-			"or use the console.")
+		"The approval code matches no pending approval in this conversation, so the message was ignored. Reply directly "+
+			"after the approval request, or approve or deny the call in the console.")
 }
 
 // namedRun returns the run of the named conversation that waits for one of the decisions. Failing that,

@@ -199,14 +199,15 @@ func (w *backupWriter) refusal() error {
 	if w.summary.Missing == nil || w.request.Incomplete != nil {
 		return nil
 	}
-	return fault.New(fault.Unavailable, "The file bucket doesn't serve %s. Set allow_incomplete to back up the rest.",
+	return fault.New(fault.Unavailable,
+		"Failed to read files from the file bucket: %s. Set allow_incomplete to create the backup without these files.",
 		w.summary.Missing).With("service", serviceName)
 }
 
 func (w *backupWriter) writeSummary(emit func(string, []byte) error) error {
 	summary := w.summary
 	if m := summary.Missing; m != nil {
-		w.s.o.Logger.Error("a backup can't read files from the file bucket", zap.Int("count", m.Count),
+		w.s.o.Logger.Error("failed to read files from the file bucket during backup", zap.Int("count", m.Count),
 			zap.Strings("files", m.Files[:min(m.Count, maxNamed)]), zap.String("reason", m.Reason))
 		if err := w.refusal(); err != nil {
 			return err

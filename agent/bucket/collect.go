@@ -111,7 +111,7 @@ func (s *Service) Prune(ctx context.Context, by tenancy.Actor, olderThan time.Du
 }
 
 func errPrune(err error) error {
-	return fault.New(fault.Unavailable, "The file bucket can't be pruned: %v", err).With("service", serviceName)
+	return fault.New(fault.Unavailable, "Failed to prune the file bucket: %v", err).With("service", serviceName)
 }
 
 type pruneArgs struct {

@@ -14,7 +14,7 @@ import (
 // patientFailures is how often a fetcher waits minutes for objects that fail while others are served.
 const patientFailures = 2
 
-var errDeadline = errors.New("the time limit for reading files has passed")
+var errDeadline = errors.New("timed out reading files from the file bucket")
 
 // A fetcher reads many blobs, and tells a bad object from an outage. After the first, it goes on with
 // the next blob. After the second, it stops asking, so that its work ends in bounded time.
@@ -49,7 +49,7 @@ func (f *fetcher) piece(ctx context.Context, b *Blob, n int) ([]byte, error) {
 	}
 	sealed, err := c.Get(ctx, b.object(n), 2*PieceBytes)
 	if err != nil {
-		return nil, fmt.Errorf("object %s: %w", b.object(n), err)
+		return nil, fmt.Errorf("failed to read object %s: %w", b.object(n), err)
 	}
 	return b.open(f.seal, n, sealed)
 }

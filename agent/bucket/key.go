@@ -74,7 +74,7 @@ func (b *Blob) open(seal backup.Sealer, n int, sealed []byte) (piece []byte, err
 		piece, err = aead.Open(nil, nil, sealed, []byte(b.object(n)))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("object %s: %w", b.object(n), errDamaged)
+		return nil, fmt.Errorf("failed to read object %s: %w", b.object(n), errDamaged)
 	}
 	return piece, nil
 }

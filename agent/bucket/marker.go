@@ -33,9 +33,10 @@ func readOwnership(r storage.Reader) (ownership, error) {
 }
 
 func errSuspended() error {
-	return fault.New(fault.Conflict, "The removal of objects is suspended, because the cluster was recovered or a "+
-		"copy of it has used the bucket. Stop all other copies for good, and repeat "+
-		"'agentos cluster file-bucket put' with its flags at the cluster that stays in service.")
+	return fault.New(fault.Conflict,
+		"Cleanup of the file bucket is suspended, because another copy of this cluster may be using the bucket, for "+
+			"example after a recovery. Permanently stop all other copies. Then run 'agentos cluster file-bucket put' again "+
+			"with the same flags.")
 }
 
 type ownershipArgs struct {
@@ -85,7 +86,7 @@ func (s *Service) newestMarker(ctx context.Context) (m marker, err error) {
 			if err == nil {
 				m = marker{m.n + step, strings.ToValidUTF8(string(token), "?")}
 			} else if !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("object %s: %w", markerName(m.n+step), err)
+				return fmt.Errorf("failed to read object %s: %w", markerName(m.n+step), err)
 			}
 			return nil
 		})
@@ -150,7 +151,7 @@ func (s *Service) writeMarker(ctx context.Context, v *state, newest marker) erro
 		if newest.token != o.Next {
 			n++
 			if err := c.Put(ctx, markerName(n), []byte(o.Next)); err != nil {
-				return fmt.Errorf("object %s: %w", markerName(n), err)
+				return fmt.Errorf("failed to read object %s: %w", markerName(n), err)
 			}
 		}
 		o.Last, o.Next = o.Next, ""

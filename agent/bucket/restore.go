@@ -78,7 +78,8 @@ func (r *Restorer) Close(ctx context.Context, failed bool) error {
 	for i := 0; failed && i < len(r.written); i++ {
 		c := content{Blob: r.written[i]}
 		if err := c.eachPiece(func(n int) error { return r.into.Delete(ctx, c.object(n)) }); err != nil {
-			return fmt.Errorf("delete the folder %s from the file bucket by hand: %w", r.settings.Folder, err)
+			return fmt.Errorf("failed to clean up after the restore (delete the folder %s from the file bucket manually): %w",
+				r.settings.Folder, err)
 		}
 	}
 	return nil
@@ -126,7 +127,7 @@ func (r *Restorer) replaceSettings(tx storage.Tx) error {
 		return nil
 	}
 	if !feature.FileBucket.Enabled(tx) {
-		return fault.Invalid(field, "The backup predates file buckets, so it must be restored without one.")
+		return fault.Invalid(field, "The backup is from a version without file bucket support; restore it without a file bucket.")
 	}
 	r.settings.CreatedAt, r.settings.UpdatedAt = tx.Now(), tx.Now()
 	return jsonkv.Set(tx, settingsKeys+settingsID, r.settings)
@@ -157,13 +158,13 @@ func (r *Restorer) fromPatches(
 				key, value, more = next()
 			}
 			if len(c.data) < c.pieces() {
-				c.err = errors.New("not in the backup")
+				c.err = errors.New("the file's content is missing from the backup")
 			}
 		}
 		return readErr
 	})
 	if err = cmp.Or(err, readErr); err == nil && more {
-		err = fmt.Errorf("%w: a piece belongs to no file", replica.ErrBackup)
+		err = fmt.Errorf("%w: found data for an unknown file", replica.ErrBackup)
 	}
 	return left, summary, err
 }
@@ -183,9 +184,9 @@ func (r *Restorer) readCopies(ctx context.Context, batch []content) error {
 		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			c.err = fmt.Errorf("the copy agentos-%s must be in the .files folder beside the backup", c.ID)
+			c.err = fmt.Errorf("file agentos-%s not found in the .files folder next to the backup", c.ID)
 		case isLost(err):
-			c.err = fmt.Errorf("the copy agentos-%s is damaged", c.ID)
+			c.err = fmt.Errorf("file agentos-%s in the backup's .files folder is damaged", c.ID)
 		default:
 			return err
 		}
@@ -255,7 +256,7 @@ func (r *Restorer) store(ctx context.Context, batch []content) (err error) {
 				err = r.into.Put(backup.Background(ctx), c.object(n), sealed)
 			}
 			if err != nil {
-				return fault.New(fault.Unavailable, "Writing to the file bucket failed: %v", err)
+				return fault.New(fault.Unavailable, "Failed to write to the file bucket: %v", err)
 			}
 			return nil
 		})

@@ -249,7 +249,7 @@ type client struct {
 	edition time.Time
 }
 
-var errDamaged = errors.New("the object is damaged")
+var errDamaged = errors.New("the stored file data is damaged")
 
 func errSealKey() error {
 	return fault.New(fault.Unavailable, "The file bucket requires the cluster's seal key; start this node with --seal-key-file.")
@@ -281,7 +281,7 @@ func (s *Service) connect(ctx context.Context, v *Settings) (*client, error) {
 func (c *client) readPiece(ctx context.Context, b *Blob, n int) ([]byte, error) {
 	sealed, err := c.Get(ctx, b.object(n), 2*PieceBytes)
 	if err != nil {
-		return nil, fmt.Errorf("object %s: %w", b.object(n), err)
+		return nil, fmt.Errorf("failed to read object %s: %w", b.object(n), err)
 	}
 	return b.open(c.seal, n, sealed)
 }
@@ -297,11 +297,11 @@ func (c *client) write(ctx context.Context, name string, piece []byte) error {
 func (c *client) read(ctx context.Context, name string) ([]byte, error) {
 	sealed, err := c.Get(ctx, name, 2*PieceBytes)
 	if err != nil {
-		return nil, fmt.Errorf("object %s: %w", name, err)
+		return nil, fmt.Errorf("failed to read object %s: %w", name, err)
 	}
 	piece, err := c.seal.Open(objectPurpose(name), sealed)
 	if err != nil {
-		return nil, fmt.Errorf("object %s: %w", name, errDamaged)
+		return nil, fmt.Errorf("failed to read object %s: %w", name, errDamaged)
 	}
 	return piece, nil
 }

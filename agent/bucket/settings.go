@@ -81,7 +81,7 @@ func RequireWritable(r storage.Reader) error {
 	if active, err := drill.Active(r); !active {
 		return err
 	}
-	return fault.New(fault.Conflict, "This cluster is a drill, so its file bucket is read-only.")
+	return fault.New(fault.Conflict, "The file bucket is read-only, because this cluster was restored as a recovery drill.")
 }
 
 // Enabled reports whether the cluster has a bucket.
@@ -123,7 +123,7 @@ func (s *Service) prepare(ctx context.Context, s3 backup.S3) (v *Settings, err e
 		return nil, err
 	}
 	if s3.Credentials == "" && s3.SecretKey == nil {
-		return nil, fault.Invalid(field+".secret_access_key", "secret_access_key is required with an access key.")
+		return nil, fault.Invalid(field+".secret_access_key", "secret_access_key is required when an access key id is set.")
 	}
 	if s.o.Seal == nil || s.o.CheckSeal != nil && s.o.CheckSeal(ctx) != nil {
 		return nil, errSealKey()
@@ -223,7 +223,7 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (isNew bool, err error) {
 	switch {
 	case old == nil:
 	case !old.sameFolder(&a.Settings):
-		err = requireUnused(tx, "its name and prefix can't change")
+		err = requireUnused(tx, "its name and prefix can't be changed")
 	case old.S3.Endpoint != s3.Endpoint:
 		err = changeEndpoint(tx, &a)
 	}
@@ -240,9 +240,10 @@ func requireUnused(r storage.Reader, consequence string) error {
 	case u.Files > 0:
 		return fault.New(fault.Conflict, "The bucket still contains files, so %s.", consequence)
 	case u.UnfinishedUploads+u.PendingDeletions > 0:
-		return fault.New(fault.Conflict, "The bucket holds unfinished uploads or deleted files, so %s. Let uploads end "+
-			"and run 'agentos cluster file-bucket prune --older-than 0s', or leave the objects there with "+
-			"'agentos cluster file-bucket delete --abandon'.", consequence)
+		return fault.New(fault.Conflict,
+			"The bucket still contains data from unfinished uploads or deleted files, so %s. Wait for uploads to finish, then "+
+				"run 'agentos cluster file-bucket prune --older-than 0s'. To disconnect the bucket without cleaning it up, run "+
+				"'agentos cluster file-bucket delete --abandon'.", consequence)
 	}
 	return nil
 }
@@ -277,7 +278,8 @@ func (c *Commands) evalAbandon(tx storage.Tx, by tenancy.By) (none struct{}, err
 		return none, err
 	} else if b != nil {
 		return none, fault.New(fault.Conflict,
-			"The bucket holds files, such as %s of %s; they must be deleted before it is abandoned.", b.FileID, b.TenantID)
+			"The bucket can't be abandoned while it contains files (such as file %s of tenant %s); delete the files first.",
+			b.FileID, b.TenantID)
 	}
 	tx.DeleteRange(storage.Prefix(blobKeys))
 	tx.DeleteRange(storage.Prefix(garbageKeys))

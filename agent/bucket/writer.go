@@ -89,7 +89,7 @@ func (w *Writer) write(ctx context.Context, n int, piece []byte) error {
 		return s.forTenant(ctx, b, put(ctx))
 	}
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < tryTime+fallbackTime {
-		return fault.New(fault.Unavailable, "The request's deadline is too close to write to the file bucket.").With("service", serviceName)
+		return fault.New(fault.Unavailable, "Failed to write to the file bucket: the request is about to time out.").With("service", serviceName)
 	}
 	return s.forTenant(ctx, b, s.slow.do(ctx, b.ID, tryTime, put))
 }

@@ -39,7 +39,7 @@ func (e *Envelope) Decoded() (any, error) {
 	}
 	into := reflect.New(t).Interface()
 	if err := json.Unmarshal(e.Payload, into); err != nil {
-		return nil, fmt.Errorf("event: payload of %s: %w", e.ID, err)
+		return nil, fmt.Errorf("event: failed to decode the payload of event %s: %w", e.ID, err)
 	}
 	return into, nil
 }

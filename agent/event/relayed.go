@@ -100,7 +100,8 @@ func CheckPrefix(raw []byte, head *Head, sequence uint64, localTenant string) ([
 	case v.Sequence != sequence:
 		return nil, reject(Gap, "the event has sequence number %d, expected %d", v.Sequence, sequence)
 	case sequence == 1 && Type(v.Type) != RunCreated || sequence > 1 && Type(v.Type) != RunForwarded:
-		return nil, reject(TypeNotAllowed, "event type %.64q is not allowed at position %d of a forwarded journal", v.Type, sequence)
+		return nil, reject(TypeNotAllowed, "event type %.64q is not allowed at position %d in the journal of a forwarded run",
+			v.Type, sequence)
 	}
 	if err := v.checkForm(); err != nil {
 		return nil, err

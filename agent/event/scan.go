@@ -104,7 +104,7 @@ func (v *View) complete() error {
 		value []byte
 	}{{"type", v.Type}, {"tenant_id", v.TenantID}, {"agent_id", v.AgentID}, {"run_id", v.RunID}, {"time", v.Time}, {"payload", v.Payload}} {
 		if len(f.value) == 0 {
-			return fmt.Errorf("event: envelope has no %s", f.name)
+			return fmt.Errorf("event: required field %s is missing", f.name)
 		}
 	}
 	if len(v.ID) == 0 || !v.hasSequence || v.Sequence == 0 {
@@ -178,7 +178,7 @@ func (v *View) set(member int, value []byte) (err error) {
 		v.hasSequence = true
 		v.Sequence, err = Uint(value)
 		if err == nil && v.Sequence > maxSequence {
-			err = fmt.Errorf("event: sequence %d is too large", v.Sequence)
+			err = fmt.Errorf("event: sequence number %d is too large", v.Sequence)
 		}
 	case 2:
 		v.Time, err = plainString(value)
@@ -221,13 +221,13 @@ func (v *View) trace(value []byte) error {
 }
 
 func errTwice(name string) error {
-	return fmt.Errorf("event: field %q is duplicated or has a non-canonical spelling", name)
+	return fmt.Errorf("event: field %q is duplicated or misspelled", name)
 }
 
 // plainString returns the contents of a JSON string without escapes; identifiers, times and types never need any.
 func plainString(value []byte) ([]byte, error) {
 	if len(value) < 2 || value[0] != '"' || value[len(value)-1] != '"' {
-		return nil, errors.New("event: field must be a string")
+		return nil, errors.New("event: ids, timestamps and types must be JSON strings")
 	}
 	inside := value[1 : len(value)-1]
 	if bytes.IndexByte(inside, '\\') >= 0 {

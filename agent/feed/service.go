@@ -133,7 +133,7 @@ func (s *Service) forget(ctx context.Context) (time.Duration, error) {
 	for i := 0; i < len(list) && err == nil; i++ {
 		if _, has := s.o.Targets[list[i].Name]; !has {
 			_, _, err = s.o.Commands.close.Do(ctx, s.o.Store, "", closeArgs{list[i].Name})
-			s.o.Logger.Info("export receiver removed: not configured on the leader",
+			s.o.Logger.Info("removing export destination because it is not configured on the Raft leader",
 				zap.String("receiver", list[i].Name), zap.Error(err))
 		}
 	}
@@ -168,7 +168,7 @@ func (d *delivery) pass(ctx context.Context) (time.Duration, error) {
 		err = errors.Join(err, d.trim(ctx))
 	}
 	if busy, ok := errors.AsType[*Busy](err); ok {
-		d.log.Warn("export receiver is busy", zap.Error(err))
+		d.log.Warn("export destination is busy", zap.Error(err))
 		retry.Wait(ctx, nil, busy.Wait)
 	}
 	return wait, err
@@ -189,7 +189,7 @@ func (d *delivery) deliver(ctx context.Context) (wait time.Duration, err error) 
 		d.dropped.Add(int64(refused))
 	}
 	if err == nil && done == 0 {
-		err = errors.New("the export receiver accepted no entries")
+		err = errors.New("export failed: the destination accepted no entries")
 	}
 	return 0, err
 }

@@ -51,8 +51,8 @@ func (i *inspector) legacyText(declared, name string) (mediaType, charset string
 		return "", "", nil
 	case parameters["charset"] == "" && !i.spelling.western():
 		return "", "", fault.New(fault.InvalidRequest,
-			"The text of %.200q is neither UTF-8 nor Windows-1252. Save the file as UTF-8, or declare the charset in the "+
-				"media type, such as text/csv; charset=windows-1251.",
+			"Failed to decode %.200q as UTF-8 or Windows-1252. Save the file as UTF-8, or set its charset in the media type, "+
+				"such as \"text/csv; charset=windows-1251\".",
 			cmp.Or(name, "the file")).With("reason", ReasonCharset)
 	}
 	return mediaType, charset, nil

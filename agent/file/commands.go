@@ -160,7 +160,7 @@ func (c *Commands) uploaded(r storage.Reader, f *stored) (*stored, error) {
 		return nil, nil
 	}
 	if err == nil && (former.SHA256 != f.SHA256 || former.Name != f.Name || former.MediaType != f.MediaType) {
-		return nil, fault.New(fault.Conflict, "The idempotency key was used for a different file; send the same file again, or choose a new key.").With("field", "idempotency_key")
+		return nil, fault.New(fault.Conflict, "The idempotency key was already used for a different file; use a new key.").With("field", "idempotency_key")
 	}
 	return former, err
 }

@@ -74,7 +74,8 @@ func cleanName(name string) (string, error) {
 	name = name[strings.LastIndexAny(name, `/\`)+1:]
 	switch {
 	case name == "" || len(name) > MaxName:
-		return "", fault.Invalid("name", "The file name must be 1 to %d bytes, for example POST /v1/files?name=invoice.pdf.", MaxName)
+		return "", fault.Invalid("name",
+			"The query parameter \"name\" must be a file name of 1 to %d bytes, such as ?name=invoice.pdf.", MaxName)
 	case name == "." || name == "..":
 		return "", fault.Invalid("name", "name must be a file name, but %q is a directory name.", name)
 	case !utf8.ValidString(name):

@@ -28,7 +28,7 @@ func (in Inline) FromURL(dataURL string) (model.File, error) {
 	header, content, ok := strings.Cut(dataURL, ",")
 	if !ok || !IsDataURL(header) {
 		return model.File{}, fault.Invalid(in.Field,
-			"%s must be a data URL such as data:image/png;base64,…; the node doesn't fetch URLs.", in.Field)
+			"%s must be a data URL (data:image/png;base64,…). Remote URLs are not supported.", in.Field)
 	}
 	mediaType, encoded := strings.CutSuffix(header[len("data:"):], ";base64")
 	in.MediaType = cmp.Or(mediaType, in.MediaType)

@@ -153,12 +153,13 @@ func (a *appendArgs) reserved(r storage.Reader) (*upload, *bucket.Blob, error) {
 	case err != nil:
 		return nil, nil, err
 	case u == nil || u.Token == "" || !u.intact(blob):
-		return nil, nil, fault.New(fault.NotFound, "No upload is pending for this file; forward the run again.")
+		return nil, nil, fault.New(fault.NotFound,
+			"No upload is in progress for this file; resend the forwarded run to restart the upload.")
 	case a.Offset > u.Bytes:
 		return nil, nil, fault.Invalid("offset", "offset must be %d, the start of the next chunk.", u.Bytes)
 	}
 	if want := u.nextPiece(); a.Offset == u.Bytes && a.Blob == "" && (int64(len(a.Data)) != want || want == 0) {
-		return nil, nil, fault.Invalid("body", "The chunk is %d bytes, but the chunk at offset %d must be %d bytes.",
+		return nil, nil, fault.Invalid("body", "Invalid chunk size of %d bytes at offset %d; the chunk must be %d bytes.",
 			len(a.Data), a.Offset, want)
 	}
 	return u, blob, nil
@@ -225,7 +226,7 @@ func (s *Service) Verify(ctx context.Context, tenantID string, f *Incoming) (tex
 	case hex.EncodeToString(hash.Sum(nil)) != f.SHA256:
 		return nil, fault.Invalid("forward.origin.files", "The content of %q does not match the declared sha256.", f.Name)
 	case found != f.MediaType && (!IsText(found) || !IsText(f.MediaType)):
-		return nil, fault.Invalid("forward.origin.files", "The file %q was declared as %s, but its content is %s.",
+		return nil, fault.Invalid("forward.origin.files", "The file %q was declared as %s, but its detected media type is %s.",
 			f.Name, f.MediaType, found)
 	}
 	f.MediaType, f.Verified = found, u.Token

@@ -69,7 +69,7 @@ func drafts(entries []Entry) ([]event.Draft, error) {
 		e := &entries[i]
 		body, err := payload.Encode(e.Body)
 		if err != nil {
-			return nil, fmt.Errorf("loop: encode %s: %w", e.Type, err)
+			return nil, fmt.Errorf("loop: failed to encode %s event: %w", e.Type, err)
 		}
 		out[i] = event.Draft{ID: e.ID, Type: e.Type, StepID: e.StepID, SpanID: e.SpanID, Payload: body}
 	}

@@ -61,7 +61,7 @@ func (s *State) forModel(c *toolCall, body *payload.ToolCallCompleted) string {
 	if !fault.Code(code).Known() {
 		code = string(fault.Unavailable)
 	}
-	reduced := fault.New(body.Error.Code, "The agent failed with the error %s.", code)
+	reduced := fault.New(body.Error.Code, "The called agent failed with error code %s.", code)
 	if body.Error.Uncertain() {
 		reduced.Unknown().Message += " " + tool.CheckFirst
 	}

@@ -40,7 +40,7 @@ func Decode(e *event.Envelope) (Entry, error) {
 	}
 	var err error
 	if out.At, err = time.Parse(time.RFC3339Nano, e.Time); err != nil {
-		return out, fmt.Errorf("loop: time of event %s: %w", e.ID, err)
+		return out, fmt.Errorf("loop: invalid timestamp in event %s: %w", e.ID, err)
 	}
 	out.Body, err = e.Decoded()
 	return out, err

@@ -67,7 +67,8 @@ func rejection(err error) *payload.Error {
 func (p *Plan) forPartner(e *payload.Error) *payload.Error {
 	if e.LacksSetup() || e.Details["reason"] == unknownTool {
 		cause, _, _ := strings.Cut(strings.TrimSuffix(string(e.Message), "."), ";") // the advice isn't for the partner
-		return errorOf(fault.New(fault.Unavailable, "The agent is unavailable until its organisation has set it up. %s.", cause).
+		return errorOf(fault.New(fault.Unavailable,
+			"The agent is unavailable because of a configuration problem at the organisation that hosts it. %s.", cause).
 			With("reason", payload.ReasonNotSetUp))
 	}
 	misleading := []fault.Code{fault.InvalidRequest, fault.NotFound, fault.PayloadTooLarge, fault.Unauthorized}

@@ -39,7 +39,8 @@ func (w *worker) report() {
 		return err
 	})
 	if err != nil {
-		w.log().Warn("failed to report usage after losing run lease; the full reserved amount stays charged", zap.Error(err))
+		w.log().Warn("failed to report actual usage after losing the run's lease; the budget reservation is charged in full",
+			zap.Error(err))
 	}
 }
 

@@ -181,9 +181,9 @@ type runKey struct{ tenantID, runID string }
 // Causes for which a side effect is interrupted.
 var (
 	errClosed   = errors.New("loop: closed")
-	errLeaving  = errors.New("loop: the node is shutting down")
-	errSignaled = errors.New("loop: a cancel was requested, or the lease was lost")
-	errEnding   = errors.New("loop: the run is ending")
+	errLeaving  = errors.New("loop: step interrupted because the node is shutting down")
+	errSignaled = errors.New("loop: step interrupted because the run was canceled or the worker lost its lease")
+	errEnding   = errors.New("loop: step interrupted because the worker is stopping the run")
 )
 
 // New returns a Runtime; Start starts its workers.

@@ -33,7 +33,8 @@ func (p *Plan) omitBlocked(policy tenancy.PolicyContext, oversharing func(*agent
 	p.Tools = slices.DeleteFunc(p.Tools, func(t agent.Tool) bool {
 		err := tool.CheckPolicy(&t, policy)
 		if oversharing(&t) {
-			err = fault.New(fault.Forbidden, "The agent shares its memory between runs, which the offer to this partner does not allow.")
+			err = fault.New(fault.Forbidden,
+				"The tool is blocked: it shares memory between runs, and the offer does not allow shared memory.")
 		}
 		if err == nil {
 			return false

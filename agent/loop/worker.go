@@ -52,7 +52,7 @@ type worker struct {
 
 var (
 	// errGone says that this worker no longer holds the run's lease.
-	errGone  = errors.New("loop: the lease is held by another worker")
+	errGone  = errors.New("loop: another worker has taken over the run")
 	errPanic = errors.New("panic")
 )
 
@@ -122,12 +122,12 @@ func (w *worker) guard(do func() (Action, error)) (action Action, err error) {
 func (w *worker) fail() (action Action, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			w.log().Error("worker panicked again", zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
-			action, err = Action{Kind: Stop}, errors.New("loop: panicked twice")
+			w.log().Error("worker panicked while handling an earlier panic", zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
+			action, err = Action{Kind: Stop}, errors.New("loop: the worker panicked while handling an earlier panic")
 		}
 	}()
 	if w.state == nil {
-		return Action{}, errors.New("loop: panicked before the run was loaded")
+		return Action{}, errors.New("loop: the worker panicked before loading the run")
 	}
 	return w.loop(w.state.Step(w.input(Outcome{Kind: WorkerFailed, Err: errPanic})))
 }

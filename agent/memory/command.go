@@ -150,8 +150,8 @@ func account(tx storage.Tx, tenantID string, delta int64) error {
 	}
 	if delta > 0 && used+delta > limit {
 		return fault.New(fault.QuotaExceeded,
-			"The tenant's memory is full: %d of %d bytes are used, and this write needs %d more. Delete entries, or request a "+
-				"higher quota.", used, limit, delta).
+			"The tenant's memory store is full (%d of %d bytes used, %d more needed). Delete entries, or request a higher quota.",
+			used, limit, delta).
 			With("quota", "max_memory_bytes").With("tenant_id", tenantID).With("limit", limit).With("used", used).
 			With("reserved", 0).With("window", nil).With("resets_at", nil)
 	}

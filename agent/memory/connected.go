@@ -151,7 +151,7 @@ func (x *indexing) follow(ctx context.Context) {
 
 func (x *indexing) report(ctx context.Context, tenantID string, err error) {
 	if err != nil && ctx.Err() == nil {
-		x.s.log.Info("failed to embed memory entries with the embedding model; will retry",
+		x.s.log.Info("failed to compute embeddings for memory entries; will retry",
 			zap.String("tenant_id", tenantID), zap.Error(err))
 	}
 }

@@ -59,7 +59,7 @@ type Result struct {
 func (q *Query) validate() error {
 	switch {
 	case strings.TrimSpace(q.Query) == "":
-		return fault.Invalid("query", "query is missing.")
+		return fault.Invalid("query", "query is required.")
 	case len(q.Query) > maxQuery:
 		return fault.Invalid("query", "query must be at most %d bytes.", maxQuery)
 	case q.Limit < 0 || q.Limit > MaxLimit:

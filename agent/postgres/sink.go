@@ -222,7 +222,7 @@ func (s *Sink) copyAudit(ctx context.Context, tenantID string, position uint64) 
 			a := &records[i]
 			raw, err := json.Marshal(a)
 			if err != nil {
-				return false, fmt.Errorf("postgres: encode audit record: %w", err)
+				return false, fmt.Errorf("postgres: failed to encode audit record: %w", err)
 			}
 			rows = append(rows, row{table: auditTable, values: []*string{
 				&s.o.ClusterID, &tenantID, number(int64(a.Sequence)), at(&a.Time), &a.Principal, &a.Action, &a.Resource, &a.Outcome, text(string(raw)),

@@ -159,7 +159,7 @@ func endSession(tx storage.Tx, id string) error {
 func errEnded(superseded bool) error {
 	e := fault.New(fault.Conflict, "The node's cluster session has ended; open a new session.").With("reason", "ended")
 	if superseded {
-		e = fault.New(fault.Conflict, "Another process has opened a cluster session with the same stack id.").With("reason", "superseded")
+		e = fault.New(fault.Conflict, "Another process has registered with the cluster under this node's id (stack id).").With("reason", "superseded")
 	}
 	return e
 }

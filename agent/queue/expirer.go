@@ -167,7 +167,7 @@ func (w *SessionExpirer) snapshot() map[string]lastSeen {
 func (w *SessionExpirer) end(ctx context.Context, id string, h lastSeen) error {
 	ended, _, err := w.commands.end.Do(ctx, w.store, "", endArgs{ID: id, Renewals: h.renewals, Silent: true})
 	if ended {
-		w.log.Warn("session expired: not renewed by its node", zap.String("session_id", id))
+		w.log.Warn("node session expired: not renewed in time", zap.String("session_id", id))
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		delete(w.sessions, id)

@@ -253,7 +253,7 @@ func parsePlace(place string) (it Item, tag uint64, err error) {
 func readSize(r storage.Reader, line string) (size [ranks]uint64, err error) {
 	raw, err := r.Get(sizeKeys + line)
 	if err != nil {
-		return size, fmt.Errorf("queue: read size: %w", err)
+		return size, fmt.Errorf("queue: failed to read queue size: %w", err)
 	}
 	return parseSize(raw)
 }
@@ -272,7 +272,7 @@ func resize(tx storage.Tx, line string, rank Priority, by int) error {
 		return err
 	}
 	if by < 0 && size[rank] == 0 {
-		return fmt.Errorf("queue: the recorded size of queue %s/%d is less than its number of entries", line, rank)
+		return fmt.Errorf("queue: corrupt size counter for queue %s (priority %d): the size would be negative", line, rank)
 	}
 	size[rank] += uint64(by)
 	b := make([]byte, 0, 16)
@@ -286,7 +286,7 @@ func resize(tx storage.Tx, line string, rank Priority, by int) error {
 func readUint(r storage.Reader, key string) (uint64, error) {
 	raw, err := r.Get(key)
 	if err != nil {
-		return 0, fmt.Errorf("queue: read %s: %w", key, err)
+		return 0, fmt.Errorf("queue: failed to read %s: %w", key, err)
 	}
 	in := field.Read(raw)
 	return in.Uint(), in.Err()

@@ -26,12 +26,13 @@ func (s *Sessions) run(ctx context.Context) {
 		s.releaseAll()
 		var f *fault.Error
 		if errors.As(err, &f) && f.Details["reason"] == "superseded" {
-			s.log.Error("another process is using the same stack id; this node executes no runs until that process stops")
+			s.log.Error("another process is using this node's id (stack id); run execution on this node is paused until that " +
+				"process stops")
 			if !s.awaitDuplicate(ctx) {
 				return
 			}
 		}
-		s.log.Warn("session lost; opening a new one", zap.Error(err))
+		s.log.Warn("cluster session lost; opening a new session", zap.Error(err))
 	}
 }
 
@@ -132,7 +133,7 @@ func (s *Sessions) capacity() int {
 
 // errExpired ends a session that this node could not renew in time. The session is abandoned even if the store still considers it
 // open: its workers must stop, and they start again under a new epoch.
-var errExpired = errors.New("queue: the session was not renewed within two thirds of its TTL")
+var errExpired = errors.New("queue: timed out renewing the node's cluster session")
 
 // renewing renews the session every third of its TTL. It blocks until the session is lost or ctx ends, and returns the reason.
 func (s *Sessions) renewing(ctx context.Context) error {

@@ -75,7 +75,7 @@ func decodeSession(id string, raw []byte) (*Session, error) {
 	s.Workers, s.Leased, s.TTL = int(in.Int()), int(in.Int()), time.Duration(in.Int())
 	s.Renewals, s.Ended, s.Relays = in.Uint(), in.Bool(), int(in.Int())
 	if err := in.Err(); err != nil {
-		return nil, fmt.Errorf("queue: session %s: %w", id, err)
+		return nil, fmt.Errorf("queue: failed to decode session %s: %w", id, err)
 	}
 	return s, nil
 }

@@ -239,13 +239,13 @@ const CancelConfirmed = "cancel_confirmed"
 // TaskCanceled returns the error of a call whose task was given up, because the run ends or, with
 // fault.Timeout, because the call's time is over.
 func TaskCanceled(code fault.Code, confirmed bool) *payload.Error {
-	why := "The run ended before the agent's task finished."
+	why := "The run ended before the remote A2A agent finished its task."
 	if code == fault.Timeout {
-		why = "The agent's task timed out."
+		why = "The remote A2A agent's task timed out."
 	}
-	f := fault.New(code, "%s The agent has canceled the task.", why)
+	f := fault.New(code, "%s The task was canceled.", why)
 	if !confirmed {
-		f = fault.New(code, "%s The agent has not confirmed the cancellation.%s", why, checkFirst).Unknown()
+		f = fault.New(code, "%s Cancellation of the task was not confirmed.%s", why, checkFirst).Unknown()
 	}
 	return new(payload.ErrorOf(f.With(CancelConfirmed, confirmed)))
 }

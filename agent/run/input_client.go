@@ -122,7 +122,7 @@ func (p *Parameters) validate() error {
 		return fault.Invalid("input.parameters.stop",
 			"input.parameters.stop must contain at most %d sequences of up to %d bytes each.", maxStops, maxStopBytes)
 	case len(p.ReasoningEffort) > maxToolName || !Printable(p.ReasoningEffort):
-		return fault.Invalid("input.parameters.reasoning_effort", "reasoning_effort must be a word such as low or high.")
+		return fault.Invalid("input.parameters.reasoning_effort", "reasoning_effort must be an effort level, such as low or high.")
 	}
 	return nil
 }

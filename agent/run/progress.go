@@ -123,7 +123,7 @@ func UsageIn(body []byte, member string) (Spend, error) {
 		return Spend{}, fmt.Errorf("run: invalid usage: %w", err)
 	}
 	if least, most := min(u.InputTokens, u.OutputTokens, u.TotalTokens), max(u.InputTokens, u.OutputTokens, u.TotalTokens); least < 0 || most > maxCount {
-		return Spend{}, errors.New("run: usage counts are out of range")
+		return Spend{}, errors.New("run: the reported usage contains a count that is out of range")
 	}
 	cost := math.Round(float64(u.CostUSD) * 1e9)
 	_, decimals, _ := strings.Cut(strconv.FormatFloat(float64(u.CostUSD), 'f', -1, 64), ".")

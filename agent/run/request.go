@@ -305,7 +305,8 @@ func TightenPolicy(own tenancy.PolicyContext, asked *tenancy.PolicyContext) (ten
 	case own.Region == "" && asked.Region != "" && !id.Valid(asked.Region):
 		return own, fault.Invalid("policy_context.region", "A region must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case own.Purpose == "" && asked.Purpose != "" && unfit(asked.Purpose):
-		return own, fault.Invalid("policy_context.purpose", "The text has at most %d bytes and no control characters.", MaxContextText)
+		return own, fault.Invalid("policy_context.purpose",
+			"policy_context.purpose must be at most %d bytes, without control characters.", MaxContextText)
 	case len(asked.ConsentTags) > maxTags:
 		return own, fault.Invalid("policy_context.consent_tags", "consent_tags must contain at most %d tags.", maxTags)
 	case slices.ContainsFunc(asked.ConsentTags, unfit):
@@ -354,7 +355,7 @@ func (r *Request) Hash() (string, error) {
 	body.Options = r.GivenOptions().Complete(r.Options, agent.RunDefaults{})
 	raw, err := json.Marshal(&body)
 	if err != nil {
-		return "", fmt.Errorf("run: hash request: %w", err)
+		return "", fmt.Errorf("run: failed to hash request: %w", err)
 	}
 	sum := sha256.Sum256(raw)
 	return hex.EncodeToString(sum[:]), nil

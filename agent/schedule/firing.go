@@ -46,7 +46,7 @@ func (s *Service) pass(ctx context.Context) (time.Duration, error) {
 // fire does what is due of one schedule, and records it. If another leader does the same, the second create finds the run of the first.
 func (s *Service) fire(ctx context.Context, e leader.Entry) error {
 	if e.Key != dueKey(e.MS, e.TenantID, e.ID) {
-		return errors.New("schedule: malformed entry in the index")
+		return errors.New("schedule: corrupt entry in the index of due schedules")
 	}
 	found := recordArgs{TenantID: e.TenantID, ID: e.ID, DueMS: e.MS}
 	args := found

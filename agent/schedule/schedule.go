@@ -105,7 +105,7 @@ func (s *Schedule) normalize() (*line, error) {
 		return nil, fault.Invalid("schedule.schedule_id", "schedule_id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case len(raw) == 0 || raw[0] != '{':
 		return nil, fault.Invalid("schedule.run_request",
-			"run_request is required; it must be the request body for creating a run, including agent_id.")
+			"run_request is required and must include agent_id.")
 	case len(raw) > maxRequest:
 		return nil, fault.New(fault.PayloadTooLarge, "run_request must be at most %d bytes.",
 			maxRequest).With("field", "schedule.run_request")
@@ -119,7 +119,7 @@ func (s *Schedule) normalize() (*line, error) {
 	case err != nil:
 		return nil, err
 	case !id.Valid(agentID):
-		return nil, fault.Invalid("schedule.run_request.agent_id", "agent_id is missing.")
+		return nil, fault.Invalid("schedule.run_request.agent_id", "run_request.agent_id is required.")
 	case r.IdempotencyKey != "":
 		return nil, fault.Invalid("schedule.run_request.idempotency_key",
 			"idempotency_key must be omitted; the schedule generates a key for each run.")
@@ -136,7 +136,7 @@ func (s *Schedule) checkScopes(auth *tenancy.Auth) error {
 	if s.Overlap != cancel || auth.Has(tenancy.RunsCancel) {
 		return nil
 	}
-	err := fault.New(fault.Forbidden, "The credential lacks the scope runs:cancel, which is required to set overlap to cancel.")
+	err := fault.New(fault.Forbidden, "The credential lacks the scope runs:cancel, which is required when overlap is \"cancel\".")
 	return err.With("scope", string(tenancy.RunsCancel))
 }
 

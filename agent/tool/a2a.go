@@ -194,7 +194,8 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 		return nil, m, err
 	}
 	if changes := card.Changes((*a2a.Card)(in.Tool.Card)); len(changes) > 0 {
-		return nil, m, fault.New(fault.Conflict, "The agent card has changed (%s); accept it with 'agentos tools refresh %s'.",
+		return nil, m, fault.New(fault.Conflict,
+			"The remote A2A agent's card has changed (%s); accept the changes with 'agentos tools refresh %s'.",
 			fault.Enumerate(changes), in.Tool.ID).With("reason", "card_changed")
 	}
 	c = &a2aCall{Client: a2a.New(o, card), quote: o.Quote, files: k.Files, tenantID: in.Tool.TenantID}
@@ -265,7 +266,8 @@ func (c *a2aCall) outcome(ctx context.Context, task *a2a.Task) (json.RawMessage,
 		}
 		return encodeResult(task.Result)
 	}
-	err := fault.New(fault.InvalidRequest, "The agent's task is in the state %s.", task.State).With("state", string(task.State))
+	err := fault.New(fault.InvalidRequest, "The remote A2A agent did not complete the task (state: %s).",
+		task.State).With("state", string(task.State))
 	said := c.quote([]byte(task.Status.Text))
 	if said != "" {
 		err.Message += " The agent says: " + said

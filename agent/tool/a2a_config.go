@@ -64,12 +64,11 @@ func (k *A2A) Check(t *agent.Tool) error {
 	switch rank, _ := tenancy.ClassRank(c.MaxDataClassification); {
 	case rank < 0:
 		return fault.Invalid("tool.config.max_data_classification",
-			"max_data_classification must be public, internal, confidential or restricted. It is the highest data class that "+
-				"the agent may receive.")
+			"max_data_classification must be public, internal, confidential or restricted.")
 	case c.Region != "" && !id.Valid(c.Region):
 		return fault.Invalid("tool.config.region", "region must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case c.TimeoutMS < 0 || c.TimeoutMS > MaxTimeout.Milliseconds():
-		return fault.Invalid("tool.config.timeout_ms", "The timeout must be between 0 and %d ms.", MaxTimeout.Milliseconds())
+		return fault.Invalid("tool.config.timeout_ms", "config.timeout_ms must be between 0 and %d.", MaxTimeout.Milliseconds())
 	}
 	if err := quota.ValidateUSD("tool.config.per_call_usd", c.PerCallUSD); err != nil {
 		return err

@@ -49,12 +49,12 @@ func (s *Set) CheckFiles(ctx context.Context, t *agent.Tool, files []model.File)
 		case err != nil:
 			return err
 		case len(t.Card.InputModes) == 0:
-			return refuse("The agent does not accept files; remove %q.", f.Name)
+			return refuse("The remote A2A agent does not accept files; remove %q.", f.Name)
 		case !t.Card.Takes(f.MediaType):
-			return refuse("The file %q has type %s, but the agent accepts only %s.",
+			return refuse("The file %q has type %s, but the remote A2A agent accepts only %s.",
 				f.Name, f.MediaType, fault.Enumerate(t.Card.InputModes))
 		case size > maxSentBytes:
-			return refuse("The files exceed the agent's limit of %d MiB per message.", maxSentBytes>>20)
+			return refuse("The files exceed the limit of %d MiB per message to a remote A2A agent.", maxSentBytes>>20)
 		}
 	}
 	return nil
@@ -120,14 +120,14 @@ func (c *a2aCall) saveFiles(ctx context.Context, result *a2a.Content) error {
 			continue
 		}
 		if saved++; saved > file.MaxResults {
-			return fault.New(fault.Unavailable, "The call to the agent returned more than the limit of %d files. %s",
+			return fault.New(fault.Unavailable, "The call to the remote A2A agent returned too many files (limit: %d). %s",
 				file.MaxResults, CheckFirst).Unknown()
 		}
 		d, err := c.files.SaveResult(ctx, file.Result{
 			TenantID: c.tenantID, RunID: c.state.RunID, Name: f.Name, MediaType: f.MediaType, Content: f.Content, ForPartner: c.state.ForPartner,
 		})
 		if fault.Is(err, fault.QuotaExceeded) {
-			return fault.New(fault.Unavailable, "Failed to store a file returned by the agent. %s %s",
+			return fault.New(fault.Unavailable, "Failed to store a file returned by the remote A2A agent. %s %s",
 				fault.Of(err).Message, CheckFirst).Unknown()
 		} else if err != nil {
 			return fmt.Errorf("%w: %w", errNotSaved, err)

@@ -97,7 +97,8 @@ func (b *Builtin) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 	case HTTPFetch:
 		return fetch(ctx, b.fetcher, in.Input)
 	case Ask, Wait:
-		return nil, fault.New(fault.UnsupportedCapability, "%s is unavailable, because this run does not support waiting.",
+		return nil, fault.New(fault.UnsupportedCapability,
+			"%s is unavailable: the tool needs to pause the run, and this run can't be paused.",
 			in.Tool.ID).With("missing", []string{"run_waiting"})
 	}
 	return nil, fault.New(fault.NotFound, "There is no builtin tool %s.", in.Tool.ID)
@@ -119,10 +120,10 @@ func (b *Builtin) put(ctx context.Context, in *Invocation) (json.RawMessage, err
 		Value json.RawMessage `json:"value"`
 	}
 	if err := strictjson.Decode(in.Input, &args); err != nil {
-		return nil, fault.Invalid("input", "The input must be an object with the fields key and value.")
+		return nil, fault.Invalid("input", "The input must be an object with the fields \"key\" and \"value\".")
 	}
 	if err := b.kv.PutKV(ctx, in, args.Key, args.Value); err != nil {
-		return nil, fmt.Errorf("tool: %s: %w", KVPut, err)
+		return nil, fmt.Errorf("tool: %s failed: %w", KVPut, err)
 	}
 	return json.RawMessage(`{"ok":true}`), nil
 }
@@ -132,11 +133,11 @@ func (b *Builtin) get(ctx context.Context, in *Invocation) (json.RawMessage, err
 		Key string `json:"key"`
 	}
 	if err := strictjson.Decode(in.Input, &args); err != nil {
-		return nil, fault.Invalid("input", "The input must be an object with the field key.")
+		return nil, fault.Invalid("input", "The input must be an object with the field \"key\".")
 	}
 	value, err := b.kv.GetKV(ctx, in, args.Key)
 	if err != nil {
-		return nil, fmt.Errorf("tool: %s: %w", KVGet, err)
+		return nil, fmt.Errorf("tool: %s failed: %w", KVGet, err)
 	}
 	return payload.Encode(struct {
 		Value json.RawMessage `json:"value"`

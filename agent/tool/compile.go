@@ -31,7 +31,7 @@ func (nothingElse) Load(string) (any, error) {
 func compile(raw json.RawMessage) (compiled *schema, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			compiled, err = nil, fault.Invalid("tool.input_schema", "The schema can't be compiled.").Because(fmt.Errorf("panic: %v", p))
+			compiled, err = nil, fault.Invalid("tool.input_schema", "Failed to compile the JSON Schema.").Because(fmt.Errorf("panic: %v", p))
 		}
 	}()
 	doc, err := decode(raw)

@@ -91,7 +91,7 @@ func fetch(ctx context.Context, client Doer, input json.RawMessage) (json.RawMes
 func fetchRequest(ctx context.Context, input json.RawMessage) (*http.Request, error) {
 	var in fetchInput
 	if err := strictjson.Decode(input, &in); err != nil {
-		return nil, fault.Invalid("input", "The input must be an object with the field url.")
+		return nil, fault.Invalid("input", "The input must be an object with the field \"url\".")
 	}
 	target, err := url.Parse(in.URL)
 	switch {
@@ -102,7 +102,7 @@ func fetchRequest(ctx context.Context, input json.RawMessage) (*http.Request, er
 	case target.Scheme != "http" && target.Scheme != "https":
 		return nil, fault.Invalid("input.url", "url must use the scheme http or https.")
 	case target.User != nil:
-		return nil, fault.Invalid("input.url", "url must not contain a user name or password; use a header.")
+		return nil, fault.Invalid("input.url", "url must not contain a user name or password; send credentials in a header.")
 	}
 	in.Method = cmp.Or(in.Method, http.MethodGet)
 	var body io.Reader

@@ -169,7 +169,7 @@ func decode(raw []byte) (any, error) {
 	for t := range rawjson.Tokens(raw) { // they end at an error, which UnmarshalJSON reports
 		switch {
 		case (t.Kind == '{' || t.Kind == '[') && t.Depth >= maxDepth:
-			return nil, fmt.Errorf("it is nested deeper than %d", maxDepth)
+			return nil, fmt.Errorf("JSON nesting exceeds the limit of %d levels", maxDepth)
 		case t.Kind == '0' && !modest(string(raw[t.From:t.To])):
 			return nil, fmt.Errorf("the number %.40s is out of range", raw[t.From:t.To])
 		}

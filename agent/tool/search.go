@@ -57,17 +57,17 @@ func (Search) Check(t *agent.Tool) error {
 			memory.MaxName)
 	case IsRunMemory(c.Namespace):
 		return fault.Invalid("tool.config.namespace",
-			"The namespace kv is reserved; omit config.namespace to search the run's own memory.")
+			"config.namespace must not be \"kv\", which is reserved; omit the field to search the run's own memory.")
 	case c.Mode != "" && c.Mode != memory.Keyword && c.Mode != memory.Vector && c.Mode != memory.Hybrid:
 		return fault.Invalid("tool.config.mode", "The mode must be keyword, vector or hybrid.")
 	case c.Limit < 0 || c.Limit > maxResults:
 		return fault.Invalid("tool.config.limit", "config.limit must be between 1 and %d.", maxResults)
 	case caller.Properties(t.InputSchema)[queryArgument] == nil:
 		return fault.Invalid("tool.input_schema",
-			"The input_schema of a search tool must have the property \"query\". Other properties are used as filters.")
+			"The input_schema of a search tool must have the property \"query\".")
 	case t.Bind[queryArgument] != "":
 		return fault.Invalid("tool.bind.query",
-			"bind must not include \"query\", which does not restrict access; bind a metadata filter property instead.")
+			"bind must not include \"query\"; to restrict search results, bind a metadata filter instead.")
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func (k Search) Invoke(ctx context.Context, in *Invocation) (_ json.RawMessage, 
 	}
 	q := memory.Query{Mode: cmp.Or(c.Mode, memory.Hybrid), Limit: cmp.Or(c.Limit, defaultResults), Screen: in.Screen}
 	if json.Unmarshal(in.Input, &q.Filters) != nil {
-		return nil, fault.Invalid("input", "The input must be an object with the field query.")
+		return nil, fault.Invalid("input", "The input must be an object with the field \"query\".")
 	}
 	q.Query, _ = q.Filters[queryArgument].(string)
 	declared := caller.Properties(in.Tool.InputSchema)

@@ -113,7 +113,7 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 	}
 	if config.Queue != "" {
 		return nil, fault.New(fault.UnsupportedCapability,
-			"Tools served by a worker are not supported in this run, which was forwarded by another organisation.")
+			"This forwarded run can't call tools that are served by a worker.")
 	}
 	o, err := k.options(in.Tool, &config.ServerConfig)
 	if err != nil {
@@ -169,11 +169,11 @@ func (k *Server) Check(t *agent.Tool) error {
 		most = maxWorkerTimeout
 	}
 	if config.TimeoutMS < 0 || config.TimeoutMS > most.Milliseconds() {
-		return fault.Invalid("tool.config.timeout_ms", "The timeout must be between 0 and %d ms.", most.Milliseconds())
+		return fault.Invalid("tool.config.timeout_ms", "config.timeout_ms must be between 0 and %d.", most.Milliseconds())
 	}
 	for name, one := range config.Tools {
 		if one.Approval != "" && one.Approval != "never" && one.Approval != agent.Always {
-			return fault.Invalid("tool.config.tools", "The approval of %.100q must be never or always.", name)
+			return fault.Invalid("tool.config.tools", "approval must be \"never\" or \"always\" for the tool %.100q.", name)
 		}
 	}
 	if config.URL != "" {
@@ -188,7 +188,7 @@ func (k *Server) Check(t *agent.Tool) error {
 func checkRequest(address string, headers map[string]string) error {
 	target, err := url.Parse(address)
 	if err != nil || target.Host == "" || target.User != nil || target.Scheme != "http" && target.Scheme != "https" {
-		return fault.Invalid("tool.config.url", "The url must be an absolute http or https address without user and password.")
+		return fault.Invalid("tool.config.url", "config.url must be an absolute http or https URL without a user name or password.")
 	}
 	if !safehttp.ValidPort(target) {
 		return fault.Invalid("tool.config.url", "The port in url must be at most 65535.")

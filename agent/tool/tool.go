@@ -197,7 +197,7 @@ func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage
 		return nil, false, unsent(caller.ErrUnknown())
 	}
 	if ctx.Err() != nil { // a kind may not notice that before it has sent its request
-		return nil, false, unsent(fmt.Errorf("tool: %s: %w", in.Tool.ID, context.Cause(ctx)))
+		return nil, false, unsent(fmt.Errorf("tool: %s failed: %w", in.Tool.ID, context.Cause(ctx)))
 	}
 	timeout := in.Timeout
 	if timeout <= 0 {
@@ -219,9 +219,9 @@ func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage
 	case err == nil:
 		err = fault.New(fault.Internal, "tool %s returned invalid JSON", in.Tool.ID)
 	case ctx.Err() != nil && Unsent(err):
-		return nil, false, unsent(fmt.Errorf("tool: %s: %w", in.Tool.ID, context.Cause(ctx)))
+		return nil, false, unsent(fmt.Errorf("tool: %s failed: %w", in.Tool.ID, context.Cause(ctx)))
 	case ctx.Err() != nil:
-		return nil, false, fmt.Errorf("tool: %s: %w", in.Tool.ID, context.Cause(ctx))
+		return nil, false, fmt.Errorf("tool: %s failed: %w", in.Tool.ID, context.Cause(ctx))
 	case bounded.Err() != nil && !fault.Is(err, fault.Timeout) || errors.Is(err, context.DeadlineExceeded):
 		err = fault.New(fault.Timeout, "The tool did not respond within %d ms.",
 			timeout.Milliseconds()).With("timeout_ms", timeout.Milliseconds()).Because(err)
@@ -247,7 +247,7 @@ func (s *Set) guarded(ctx context.Context, kind Kind, in *Invocation) (output js
 const CheckFirst = "It may have had its effect: check first whether it did, before you make it again."
 
 // errUnsent is in the chain of a failure that happened before anything was sent, so that the call can't have had an effect.
-var errUnsent = errors.New("tool: nothing was sent")
+var errUnsent = errors.New("tool: the call failed before the request was sent")
 
 // Unsent reports whether a call that has failed with err has not reached its tool.
 func Unsent(err error) bool { return errors.Is(err, errUnsent) }

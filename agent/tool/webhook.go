@@ -177,7 +177,7 @@ func (w *Webhook) Check(t *agent.Tool) error {
 			"signing_secret is a masked placeholder; send the real secret, or omit the field.")
 	}
 	if config.TimeoutMS < 0 || config.TimeoutMS > MaxTimeout.Milliseconds() {
-		return fault.Invalid("tool.config.timeout_ms", "The timeout must be between 0 and %d ms.", MaxTimeout.Milliseconds())
+		return fault.Invalid("tool.config.timeout_ms", "config.timeout_ms must be between 0 and %d.", MaxTimeout.Milliseconds())
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ var _ Kind = (*Worker)(nil)
 // Invoke implements Kind.
 func (*Worker) Invoke(context.Context, *Invocation) (json.RawMessage, error) {
 	return nil, fault.New(fault.UnsupportedCapability,
-		"Tools served by a worker are not supported in this run, which was forwarded by another organisation.")
+		"This forwarded run can't call tools that are served by a worker.")
 }
 
 // Check implements Kind.

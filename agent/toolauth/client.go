@@ -16,7 +16,7 @@ import (
 )
 
 // ErrUnauthorized is in the chain of an error if a request had no effect, for lack of a valid token.
-var ErrUnauthorized = errors.New("toolauth: no valid token")
+var ErrUnauthorized = errors.New("toolauth: failed to get a valid OAuth token")
 
 // Client returns the client for the MCP server that t is, or that offers t. It adds an access token
 // to each request, and repeats a request once if the server wants another token.
@@ -60,7 +60,7 @@ func (s *server) keepInMemory() {
 func (s *server) Do(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	if !oauth.SameOrigin(req.URL, s.url) {
-		return nil, fault.New(fault.Forbidden, "The OAuth token for %.200s can't be sent to a different server, %.200s.",
+		return nil, fault.New(fault.Forbidden, "Refusing to send the OAuth token for %.200s to a different host (%.200s).",
 			s.url.Host, req.URL.Host)
 	}
 	t, err := s.current(ctx)

@@ -78,7 +78,8 @@ func (c *serverConfig) validate() error {
 	}
 	switch {
 	case c.URL == "":
-		return fault.Invalid(field, "OAuth requires config.url; with config.queue, configure credentials on the worker instead.")
+		return fault.Invalid(field,
+			"OAuth requires config.url. If the tool uses config.queue, configure credentials on its worker instead.")
 	case o.Grant != "" && o.Grant != AuthorizationCode && o.Grant != ClientCredentials:
 		return fault.Invalid(field+".grant", "oauth.grant must be %s or %s.", AuthorizationCode, ClientCredentials)
 	case max(len(o.ClientID), len(secret)) > maxMember:
@@ -88,11 +89,12 @@ func (c *serverConfig) validate() error {
 	case secret == agent.ShownSecret:
 		return fault.Invalid(field, "client_secret or private_key is a masked placeholder; send the real value.")
 	case o.ClientID == "" && (secret != "" || !c.interactive()):
-		return fault.Invalid(field+".client_id", "The client_id is missing.")
+		return fault.Invalid(field+".client_id", "client_id is required.")
 	case secret == "" && !c.interactive():
-		return fault.Invalid(field+".client_secret", "This OAuth grant type requires client_secret or private_key.")
+		return fault.Invalid(field+".client_secret", "The OAuth grant type client_credentials requires client_secret or private_key.")
 	case o.PrivateKey != "" && !oauth.ValidPrivateKey(o.PrivateKey):
-		return fault.Invalid(field+".private_key", "The key must be P-256, or RSA with at least 2048 bits, in PKCS #8 PEM.")
+		return fault.Invalid(field+".private_key",
+			"private_key must be a PEM-encoded PKCS #8 key: either P-256, or RSA with at least 2048 bits.")
 	case o.Issuer != "" && !oauth.Secure(o.Issuer):
 		return fault.Invalid(field+".issuer", "The issuer must be an https URL.")
 	case len(o.Scopes) > oauth.MaxScopes || slices.ContainsFunc(o.Scopes, func(s string) bool { return !oauth.ValidScope(s) }):

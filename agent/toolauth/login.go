@@ -53,7 +53,8 @@ func (s *Service) loginServer(ctx context.Context, tenantID, toolID string) (*se
 	}
 	c := configOf(t)
 	if c == nil || !c.interactive() {
-		return nil, tokens{}, fault.New(fault.Conflict, "%s does not support login: it is not an MCP server with the OAuth grant %s.",
+		return nil, tokens{}, fault.New(fault.Conflict,
+			"%s does not support login. Login requires an MCP tool with the OAuth grant type %s.",
 			toolID, AuthorizationCode).With("field", "tool_id")
 	}
 	server, err := s.server(t, c)
@@ -107,7 +108,7 @@ func (s *Service) CompleteLogin(ctx context.Context, by tenancy.By, toolID strin
 	plain, err := server.open("login", back.Attempt)
 	if err != nil || json.Unmarshal(plain, &a) != nil || a.Principal != by.Principal || reached(a.Expiry) {
 		return 0, fault.Invalid("login.attempt",
-			"The login attempt is invalid: it expired after %v, another user started it, or the tool has changed. Start a new login.",
+			"The login attempt is invalid or has expired; start a new login and complete it as the same user within %v.",
 			loginTTL)
 	}
 	if current.Login == a.State {

@@ -80,7 +80,8 @@ type server struct {
 // server returns the server that t is, or that offers t.
 func (s *Service) server(t *agent.Tool, c *serverConfig) (*server, error) {
 	if s.o.Seal == nil {
-		return nil, fault.New(fault.Unavailable, "OAuth requires a seal key; start this node with --seal-key-file.").
+		return nil, fault.New(fault.Unavailable,
+			"OAuth requires a seal key to encrypt tokens; start this node with --seal-key-file.").
 			With("service", "seal")
 	}
 	address, err := url.Parse(c.URL)
@@ -112,8 +113,9 @@ func (s *server) guarded() mcp.Doer {
 		}
 		resp, err := s.o.Public.Do(req)
 		if fault.Is(err, fault.Forbidden) {
-			err = fault.New(fault.Forbidden, "The server refers to %.200s for OAuth, which is not a public address. "+
-				"If that is your authorization server, give it as the tool's OAuth issuer.", req.URL.Host)
+			err = fault.New(fault.Forbidden,
+				"The OAuth request to %.200s was blocked, because it is not a public address. If this host is your authorization "+
+					"server, set it as the tool's OAuth issuer.", req.URL.Host)
 		}
 		return resp, err
 	})

@@ -123,10 +123,11 @@ func (s *server) update(ctx context.Context, stale func(tokens) bool, change fun
 	case err := <-done:
 		return t, err
 	case <-time.After(maxWait):
-		return tokens{}, fault.New(fault.Unavailable, "The token of %s was not renewed within %v; try again.", s.toolID, maxWait).
+		return tokens{}, fault.New(fault.Unavailable, "Timed out renewing the OAuth token of %s after %v; try again.",
+			s.toolID, maxWait).
 			With("service", s.url.Host)
 	case <-ctx.Done():
-		return tokens{}, fmt.Errorf("toolauth: wait for a token: %w", ctx.Err())
+		return tokens{}, fmt.Errorf("toolauth: interrupted while waiting for an OAuth token: %w", ctx.Err())
 	}
 }
 

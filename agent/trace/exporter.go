@@ -77,7 +77,7 @@ var _ feed.Receiver = (*Exporter)(nil)
 func New(o Options) (*Exporter, error) {
 	target, err := url.Parse(o.Endpoint)
 	if err != nil || target.Host == "" {
-		return nil, errors.New("trace: the endpoint is not a valid URL")
+		return nil, errors.New("trace: otlp-endpoint must be a valid URL")
 	}
 	if !strings.HasSuffix(target.Path, "/v1/traces") {
 		target.Path = cmp.Or(target.Path, "/")

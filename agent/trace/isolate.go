@@ -13,7 +13,7 @@ import (
 
 // errFailed marks a response that may be caused by one run or by the collector: an internal error,
 // or a firewall's refusal.
-var errFailed = errors.New("trace: the request failed")
+var errFailed = errors.New("trace: failed to export traces to the collector")
 
 // maxSuspects is how many runs may fail in a row before later ones are tried, and how many of those may.
 const maxSuspects = 4

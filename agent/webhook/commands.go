@@ -213,7 +213,7 @@ func (d *storedDelivery) save(tx storage.Tx, tenantID string, at time.Time) erro
 	}
 	raw, err := storage.Encode(d)
 	if err != nil {
-		return fmt.Errorf("webhook: encode delivery: %w", err)
+		return fmt.Errorf("webhook: failed to encode delivery: %w", err)
 	}
 	tx.Set(deliveryKey(tenantID, d.WebhookID, d.ID), raw)
 	tx.Set(d.due(tenantID), nil)
@@ -238,7 +238,7 @@ func readDelivery(r storage.Reader, tenantID, webhookID, eventID string) (*store
 	}
 	d := new(storedDelivery)
 	if err := json.Unmarshal(raw, d); err != nil {
-		return nil, fmt.Errorf("webhook: decode delivery: %w", err)
+		return nil, fmt.Errorf("webhook: failed to decode delivery: %w", err)
 	}
 	return d, nil
 }

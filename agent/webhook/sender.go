@@ -114,7 +114,8 @@ func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (*http
 	}
 	key, err := s.o.Seal.Open(purpose(w.TenantID, w.ID), w.Sealed)
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "The webhook's secret can't be read; delete the webhook and create it again.").Because(err)
+		return nil, fault.New(fault.Unavailable,
+			"Failed to decrypt the webhook's secret; delete the webhook and create it again.").Because(err)
 	}
 	body, err := json.Marshal(struct {
 		Type      string    `json:"type"`

@@ -66,7 +66,8 @@ func (w *Webhook) normalize() error {
 	case !id.Valid(w.ID):
 		return fault.Invalid("webhook.webhook_id", "webhook_id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case err != nil || target.Host == "" || target.User != nil || target.Scheme != "http" && target.Scheme != "https" || len(w.URL) > maxURL:
-		return fault.Invalid("webhook.url", "The url must be an absolute http or https address of at most %d bytes, without user and password.", maxURL)
+		return fault.Invalid("webhook.url",
+			"url must be an absolute http or https URL of at most %d bytes, without a user name or password.", maxURL)
 	case !safehttp.ValidPort(target):
 		return fault.Invalid("webhook.url", "The port in url must be at most 65535.")
 	case len(w.AgentIDs) > maxAgents || slices.ContainsFunc(w.AgentIDs, func(s string) bool { return !id.Valid(s) }):

@@ -71,7 +71,7 @@ func (q *request) get(ctx context.Context, taskID string) (*task, error) {
 // decodeParams reads the request's parameters into p. A tenant in them may only repeat that of the credential.
 func (q *request) decodeParams(p any, tenant *string) error {
 	if len(q.Params) == 0 {
-		return fault.Invalid("params", "The method %s requires params.", q.method)
+		return fault.Invalid("params", "params is required for the method %s.", q.method)
 	}
 	if err := strictjson.Decode(q.Params, p); err != nil {
 		return strictjson.Within("params", err)

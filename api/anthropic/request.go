@@ -81,7 +81,7 @@ func decode(o *strictjson.Object, needsMaxTokens bool) (api.Exchange, error) {
 		o.Fail("max_tokens", "max_tokens must be at least 1.")
 	}
 	if needsMaxTokens && x.req.MaxOutputTokens == nil {
-		o.Fail("max_tokens", "max_tokens is missing.")
+		o.Fail("max_tokens", "max_tokens is required.")
 	}
 	o.Into("stream", &x.stream)
 	x.decodeConversation(o)

@@ -119,8 +119,8 @@ func (c *Client) checkEditable(ctx context.Context, runID, callID string) error 
 		}
 		if call.ID == callID && !call.Editable {
 			return fault.New(fault.UnsupportedCapability,
-				"Editing this call's input requires an upgrade of this cluster or of the organisation that executes the run; "+
-					"approve the call unchanged, or deny it.").
+				"This cluster or the run's executor is too old to support editing a tool call's input; approve the call "+
+					"unchanged, or deny it.").
 				With("missing", []string{"edited_approvals"})
 		}
 	}

@@ -264,7 +264,8 @@ func (s *follower) handleGap(f sse.Frame) error {
 	case g.To <= s.last:
 		return nil
 	case g.From > s.last+1:
-		return fmt.Errorf("events out of sequence: received a gap starting at %d after event %d", g.From, s.last)
+		return fmt.Errorf("events out of sequence: the server reported skipped events starting at %d, but the last event "+
+			"received was %d", g.From, s.last)
 	}
 	s.last = body.Gap.To
 	s.pass(f, nil, body.Gap)

@@ -108,7 +108,7 @@ func (l *List[T]) Pages(ctx context.Context) iter.Seq2[*Page[T], error] {
 				return
 			}
 			if p.Next == cursor {
-				yield(nil, fmt.Errorf("GET %s: pagination loop: the server repeated a cursor", l.path))
+				yield(nil, fmt.Errorf("GET %s: pagination failed: the server returned the same cursor twice", l.path))
 				return
 			}
 			cursor = p.Next

@@ -52,7 +52,7 @@ func (h *history) read(responseID string, withInput bool) (items []json.RawMessa
 		Output []json.RawMessage `json:"output"`
 	}
 	if err := json.Unmarshal(c.Output, &response); err != nil {
-		return nil, nil, fmt.Errorf("responses: decode %s: %w", responseID, err)
+		return nil, nil, fmt.Errorf("responses: failed to decode %s: %w", responseID, err)
 	}
 	return response.Output, c.Input, nil
 }
@@ -66,7 +66,7 @@ func (h *history) previous(responseID string) (messages []model.Message, items [
 	for line := range bytes.Lines(input) {
 		var m storedMessage
 		if err := json.Unmarshal(line, &m); err != nil {
-			return nil, nil, fmt.Errorf("responses: decode the conversation of %s: %w", responseID, err)
+			return nil, nil, fmt.Errorf("responses: failed to decode the conversation of %s: %w", responseID, err)
 		}
 		messages = append(messages, m.message())
 	}
@@ -97,7 +97,7 @@ func (h *history) item(id string) (json.RawMessage, error) {
 	}
 	n, err := strconv.Atoi(position)
 	if err != nil || n < 0 || n >= len(items) {
-		return nil, fault.New(fault.NotFound, "Item not found.")
+		return nil, fault.New(fault.NotFound, "Item not found in the stored response.")
 	}
 	if !known {
 		return items[n], nil

@@ -50,7 +50,7 @@ func (c *call) make() (r client.Resolve) {
 	defer func() {
 		if p := recover(); p != nil {
 			r = client.Resolve{Error: &client.CallError{Code: unknown, Message: "The tool worker failed unexpectedly."}}
-			c.w.o.Report(Event{Call: &c.FetchedCall, What: Retrying, Err: fmt.Errorf("the function panicked: %v", p)})
+			c.w.o.Report(Event{Call: &c.FetchedCall, What: Retrying, Err: fmt.Errorf("the tool function panicked: %v", p)})
 		}
 	}()
 	if c.w.o.Sessions == nil {

@@ -70,7 +70,7 @@ const (
 )
 
 // ErrCanceled is the cause with which the context of a call ends when nobody waits for its result any more.
-var ErrCanceled = errors.New("the result of this call is no longer needed")
+var ErrCanceled = errors.New("the tool call was canceled: the run no longer needs its result")
 
 var errStopping = errors.New("the worker is stopping")
 
@@ -164,7 +164,7 @@ func (w *worker) fetch(ctx, working context.Context) error {
 			w.take(working, got)
 		case errors.Is(err, errAgain) || w.sending.Err() != nil:
 		case !passing(err):
-			return fmt.Errorf("worker: fetch calls: %w", err)
+			return fmt.Errorf("worker: failed to fetch calls: %w", err)
 		default:
 			w.o.Report(Event{What: Retrying, Err: err})
 			w.nodes.next()
@@ -175,7 +175,7 @@ func (w *worker) fetch(ctx, working context.Context) error {
 }
 
 // errAgain ends a fetch that waits although the worker could say or take more than when it began.
-var errAgain = errors.New("worker: the fetch must be retried")
+var errAgain = errors.New("worker: polling for tool calls was interrupted by a change in the worker's state")
 
 // ask makes one fetch. It is given up when the worker begins to stop, when its offers change and, if it asks for no new calls, when a call has
 // ended.

@@ -119,7 +119,7 @@ func FetchCard(ctx context.Context, o Options) (*Card, error) {
 		response, body, err := o.do(request, MaxCard)
 		switch {
 		case errors.Is(err, errTooLarge):
-			return nil, refuseCard("card_too_large", "The agent card of %.200s is larger than 256 KiB.", base.Host)
+			return nil, refuseCard("card_too_large", "The A2A agent card at %.200s is larger than 256 KiB.", base.Host)
 		case err != nil:
 			return nil, err
 		case response.StatusCode == http.StatusNotFound:
@@ -138,7 +138,7 @@ func FetchCard(ctx context.Context, o Options) (*Card, error) {
 // DecodeCard decodes a card, verifies it if o has keys, and chooses an interface on an allowed host.
 func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 	if len(raw) > MaxCard {
-		return nil, refuseCard("card_too_large", "The agent card is larger than 256 KiB.")
+		return nil, refuseCard("card_too_large", "The A2A agent card is larger than 256 KiB.")
 	}
 	raw = bytes.TrimPrefix(raw, []byte("\uFEFF"))
 	if len(o.Keys) > 0 {
@@ -148,11 +148,11 @@ func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 	}
 	var w wireCard
 	if err := json.Unmarshal(raw, &w); err != nil || w.Name == "" {
-		return nil, refuseCard("card_invalid", "The response is not an agent card: a JSON object with a name is expected.")
+		return nil, refuseCard("card_invalid", "Invalid A2A agent card: the response must be a JSON object with a name field.")
 	}
 	for _, extension := range w.Capabilities.Extensions {
 		if extension.Required {
-			return nil, refuseCard("card_unsupported", "The agent requires the extension %.200q.", extension.URI)
+			return nil, refuseCard("card_unsupported", "The remote A2A agent requires the unsupported extension %.200q.", extension.URI)
 		}
 	}
 	chosen, err := o.choose(w.endpoints())
@@ -225,13 +225,14 @@ func (o *Options) choose(endpoints []endpoint) (*endpoint, error) {
 		}
 	}
 	return nil, cmp.Or(refusal, refuseCard("card_unsupported",
-		"The agent card has no supported interface; it must list JSONRPC (version 1.0 or 0.3) or HTTP+JSON (1.0) with an "+
-			"absolute URL."))
+		"The A2A agent card has no supported interface; it must list JSONRPC (version 1.0 or 0.3) or HTTP+JSON (1.0) with "+
+			"an absolute URL."))
 }
 
 func errOtherHost(verb string, target *url.URL) error {
-	return refuseCard("card_other_host", "The agent card %s another host, %.200q. Credentials go only to the tool's url "+
-		"and to config.allowed_hosts (--allow-host), and never from https to http.", verb, target.Scheme+"://"+target.Host)
+	return refuseCard("card_other_host",
+		"The A2A agent card %s a host that is not allowed: %.200q. If you trust the host, add it to config.allowed_hosts "+
+			"(--allow-host). A downgrade from https to http is never allowed.", verb, target.Scheme+"://"+target.Host)
 }
 
 // allows reports whether requests, and so the credentials, may go to target.

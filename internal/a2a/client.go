@@ -133,7 +133,8 @@ func (c *Client) call(do func(transport, a2aclient.ServiceParams) (sdk.SendMessa
 	}()
 	target, err := url.Parse(c.card.URL)
 	if err != nil || !c.o.allows(target) {
-		return nil, refuseCard("card_other_host", "The pinned agent card names a host that isn't allowed.")
+		return nil, refuseCard("card_other_host",
+			"The URL in the tool's saved A2A agent card is not allowed; check config.allowed_hosts.")
 	}
 	client := &http.Client{Transport: roundTripper{&c.o}}
 	in := func(version string) (sdk.SendMessageResult, error) {
@@ -165,7 +166,7 @@ func (c *Client) call(do func(transport, a2aclient.ServiceParams) (sdk.SendMessa
 	task := taskOf(result)
 	if len(task.ID) > maxID || len(task.ContextID) > maxID || task.ID == "" && !task.State.Final() ||
 		c.card.Binding == rest && !pathSegment(task.ID) {
-		return nil, c.translate(target.Host, errors.New("invalid task id or context id"))
+		return nil, c.translate(target.Host, errors.New("the remote A2A agent returned an invalid task id or context id"))
 	}
 	return task, nil
 }
@@ -179,14 +180,14 @@ func (c *Client) translate(host string, err error) error {
 	_, ofProtocol := errors.AsType[*sdk.Error](err)
 	switch {
 	case !ofProtocol:
-		return fault.New(fault.Unavailable, "The response of %.200s violates the A2A protocol: %s", host, said).
+		return fault.New(fault.Unavailable, "The response from %.200s violates the A2A protocol: %s", host, said).
 			With("service", host).Because(ErrBadResponse)
 	case errors.Is(err, sdk.ErrTaskNotFound):
-		return fault.New(fault.NotFound, "Task not found at %.200s.", host).With("state", "unknown")
+		return fault.New(fault.NotFound, "The remote A2A agent at %.200s could not find the task.", host).With("state", "unknown")
 	case errors.Is(err, sdk.ErrInternalError), errors.Is(err, sdk.ErrServerError), errors.Is(err, sdk.ErrInvalidAgentResponse):
-		return fault.New(fault.Unavailable, "%.200s failed: %s", host, said).With("service", host)
+		return fault.New(fault.Unavailable, "The remote A2A agent at %.200s failed: %s", host, said).With("service", host)
 	}
-	refusal := fault.New(fault.InvalidRequest, "%.200s refused the request: %s", host, said)
+	refusal := fault.New(fault.InvalidRequest, "The remote A2A agent at %.200s refused the request: %s", host, said)
 	if errors.Is(err, sdk.ErrInvalidParams) || errors.Is(err, sdk.ErrUnsupportedContentType) {
 		return refusal.With(ForCaller, said)
 	}

@@ -24,7 +24,7 @@ var (
 	// ErrUnsent is in the chain of an error if the request never had a connection.
 	ErrUnsent = errors.New("a2a: the request was not sent")
 	// ErrBadResponse is in the chain of an error if the response was too large or violated the protocol.
-	ErrBadResponse = errors.New("a2a: bad response")
+	ErrBadResponse = errors.New("a2a: invalid response from the remote agent")
 
 	errTooLarge = fmt.Errorf("%w: too large", ErrBadResponse)
 )
@@ -89,11 +89,11 @@ func (o *Options) statusError(host string, response *http.Response, body []byte)
 	case status == http.StatusTooManyRequests:
 		err = fault.New(fault.RateLimited, "%.200s is rate limiting requests.", host).After(safehttp.RetryAfter(response.Header))
 	case status == http.StatusRequestTimeout || status >= 500:
-		err = fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).With("service", host).
+		err = fault.New(fault.Unavailable, "The request to %.200s failed with status %d.", host, status).With("service", host).
 			Because(excerpt.New(response.Request, body))
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		err = fault.New(fault.InvalidRequest, "%.200s refused the credentials with status %d; "+
-			"see config.headers (--header-file).", host, status)
+		err = fault.New(fault.InvalidRequest,
+			"%.200s refused the credentials with status %d; check the tool's config.headers (--header-file).", host, status)
 	default:
 		err = fault.New(fault.InvalidRequest, "%.200s refused the request with status %d. %s", host, status, o.Quote(body))
 	}

@@ -163,7 +163,7 @@ func (t legacyTransport) call(ctx context.Context, method string, params legacyP
 // task converts the result of a call that has returned err.
 func (r *legacyResult) task(err error) (*sdk.Task, error) {
 	if err != nil || r.Status == nil {
-		return nil, cmp.Or(err, errors.New("the result is not a task"))
+		return nil, cmp.Or(err, errors.New("the remote A2A agent's response contains no task status"))
 	}
 	state := sdk.TaskStateFromString("TASK_STATE_" + strings.ToUpper(strings.ReplaceAll(r.Status.State, "-", "_")))
 	t := &sdk.Task{

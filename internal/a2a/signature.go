@@ -53,7 +53,7 @@ func ParseKeys(text string) (keys []Key, err error) {
 	return keys, nil
 }
 
-var errKeys = errors.New("expected 1 to 8 public keys as UTF-8 PEM, JWK or JWK set, and no private key")
+var errKeys = errors.New("expected 1 to 8 public keys in PEM, JWK or JWK set format (UTF-8); private keys are not allowed")
 
 // verify returns the form of a card that one of the keys has signed. Only that form may be used: it
 // can lack members of raw. Keys that the signature itself names (jku, jwk, x5u) are never considered.
@@ -63,10 +63,10 @@ func verify(raw []byte, keys []Key) ([]byte, error) {
 	}
 	var members map[string]jsontext.Value
 	if !jsontext.Value(raw).IsValid() || json.Unmarshal(raw, &members) != nil || json.Unmarshal(raw, &envelope) != nil {
-		return nil, refuseCard("card_invalid", "The agent card must be a JSON object without duplicate fields.")
+		return nil, refuseCard("card_invalid", "The A2A agent card must be a JSON object without duplicate fields.")
 	}
 	if len(envelope.Signatures) == 0 {
-		return nil, refuseCard("card_signature", "The agent card must be signed, because the tool sets card_key.")
+		return nil, refuseCard("card_signature", "The A2A agent card must be signed, because the tool sets card_key.")
 	}
 	delete(members, "signatures")
 	algorithms := []jose.SignatureAlgorithm{
@@ -80,7 +80,7 @@ func verify(raw []byte, keys []Key) ([]byte, error) {
 			}
 		}
 	}
-	return nil, refuseCard("card_signature", "The agent card has no signature that matches the tool's card_key.")
+	return nil, refuseCard("card_signature", "The A2A agent card has no signature that matches the tool's card_key.")
 }
 
 // signedForms returns the RFC 8785 bytes that a signer may have made of a card. The Go SDK signs it as

@@ -202,7 +202,7 @@ func (c *Client) do(ctx context.Context, method, path string, body []byte) ([]by
 		err = errors.New(strings.TrimSpace(string(text[:min(len(text), 300)])))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s %s%s: %d: %w", method, c.URL, path, resp.StatusCode, err)
+		return nil, fmt.Errorf("request %s %s%s failed (status %d): %w", method, c.URL, path, resp.StatusCode, err)
 	}
 	return text, nil
 }

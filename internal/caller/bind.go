@@ -36,7 +36,7 @@ func (b Bindings) Validate() error {
 		}
 		if !slices.Contains([]string{UserID, PrincipalID, Partner, Origin}, b[name]) {
 			return fault.Invalid("tool.bind."+name,
-				"Invalid source %.64q; the argument %s must be bound to user_id, principal_id, partner or origin.", b[name], name)
+				"Invalid value %.64q for tool.bind.%s; it must be user_id, principal_id, partner or origin.", b[name], name)
 		}
 	}
 	return nil

@@ -56,7 +56,7 @@ func (c *Caller) value(source string) (string, error) {
 	case source == UserID && c.UserID == "":
 		return "", fault.New(fault.Forbidden, "The tool requires context.user_id, which is not set on this run.")
 	case source == UserID && own && qualified.MatchString(c.UserID):
-		return "", fault.New(fault.Forbidden, "The run's context.user_id must not use the format reserved for partners' users.")
+		return "", fault.New(fault.Forbidden, "Invalid context.user_id: its format is reserved for users of peer organisations.")
 	case source == UserID && own:
 		return c.UserID, nil
 	case source == UserID:

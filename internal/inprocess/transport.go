@@ -21,7 +21,7 @@ type Transport struct {
 }
 
 // errAborted is how a response ends that the handler aborted.
-var errAborted = errors.New("inprocess: the response was cut off")
+var errAborted = errors.New("inprocess: the HTTP response ended unexpectedly")
 
 // RoundTrip implements http.RoundTripper.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -14,7 +14,7 @@ import (
 
 var (
 	// ErrUnsent is in the chain of an error if the server can't have begun the call.
-	ErrUnsent = errors.New("mcp: the call was not made")
+	ErrUnsent = errors.New("mcp: the tool call was not started")
 	// ErrEnded is in the chain of an error if the server didn't accept a request because it has
 	// ended the session. It wraps ErrUnsent.
 	ErrEnded = fmt.Errorf("mcp: the server has ended the session: %w", ErrUnsent)
@@ -26,7 +26,7 @@ const rejected = -32005
 func unsent(err error) error { return fmt.Errorf("%w: %w", ErrUnsent, err) }
 
 func (s *Session) errEnded() error {
-	return fault.New(fault.Unavailable, "%.200s has ended the session.", s.host).With("service", s.host).Because(ErrEnded)
+	return fault.New(fault.Unavailable, "%.200s has ended the MCP session.", s.host).With("service", s.host).Because(ErrEnded)
 }
 
 // explain returns the error for a failed request, with a code. what completes "could not".

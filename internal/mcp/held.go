@@ -189,7 +189,7 @@ func (s *Session) answer(ctx context.Context, name string, answer *sdk.ElicitRes
 	o.mu.Unlock()
 	if q == nil {
 		return Result{}, fault.New(fault.Unavailable,
-			"The connection to %.200s was lost while the server was waiting for an answer to its question.", s.host).
+			"The connection to %.200s was lost while the MCP server was waiting for user input.", s.host).
 			With("service", s.host)
 	}
 	q.answer <- answer

@@ -42,7 +42,8 @@ func (s *Session) roundTrip(req *http.Request) (*http.Response, error) {
 	case x.exceeded.Load() && !post:
 		return nil, errTooMuch
 	case s.sse && !sameOrigin(req.URL, s.o.URL): // the server chooses this address, and would get the credentials sent there
-		return nil, fault.New(fault.Forbidden, "%.200s returned a message endpoint on a different origin, which is not allowed.",
+		return nil, fault.New(fault.Forbidden,
+			"%.200s returned an invalid MCP message endpoint; it must have the same scheme, host and port as the server URL.",
 			s.host)
 	case s.sse && post && s.sseBudget.Load() < maxSSEBudget:
 		s.sseBudget.Add(MaxMessage)
@@ -151,7 +152,7 @@ func refusal(req *http.Request, resp *http.Response) error {
 	case status >= 500:
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 2*excerpt.MaxBytes)) // as far as it goes
 		sent := cmp.Or(resp.Request, req)                                    // with its OAuth token
-		return fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).
+		return fault.New(fault.Unavailable, "The request to %.200s failed with status %d.", host, status).
 			With("service", host).With("status", status).Because(excerpt.New(sent, body))
 	}
 	return nil

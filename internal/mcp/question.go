@@ -48,7 +48,7 @@ type questionState struct {
 
 func (s *Session) errNoForm() error {
 	return fault.New(fault.UnsupportedCapability,
-		"%.200s requested an unsupported kind of input; only forms for a person to fill in are supported.", s.host).
+		"%.200s requested an unsupported kind of input; only MCP form elicitation is supported.", s.host).
 		With("missing", []string{"mcp.input"})
 }
 
@@ -83,7 +83,8 @@ func (s *Session) newQuestion(requests sdk.InputRequestMap, state questionState)
 		q.State, err = json.Marshal(state)
 	}
 	if err != nil || len(q.Text)+len(q.Schema) > maxQuestion || len(q.State) > maxState {
-		return fault.New(fault.PayloadTooLarge, "The question from %.200s exceeds the size limit.", s.host).Because(err)
+		return fault.New(fault.PayloadTooLarge, "%.200s sent a request for user input that exceeds the size limit.",
+			s.host).Because(err)
 	}
 	return q
 }
@@ -110,7 +111,7 @@ func defaultsOf(schema json.RawMessage) map[string]json.RawMessage {
 func (s *Session) Continue(ctx context.Context, name string, input, state, answer json.RawMessage) (Result, error) {
 	var asked questionState
 	if err := json.Unmarshal(state, &asked); err != nil || len(asked.Requests) == 0 {
-		return Result{}, fmt.Errorf("mcp: invalid saved state for a pending question: %w", err)
+		return Result{}, fmt.Errorf("mcp: failed to decode the saved state of a tool call that was waiting for user input: %w", err)
 	}
 	answers := map[string]json.RawMessage{asked.Requests[0]: answer}
 	if len(asked.Requests) > 1 {

@@ -61,7 +61,7 @@ func Explain(err error) error {
 		return fmt.Errorf("unknown field %q; valid fields are %s", field, strings.Join(known, ", "))
 	}
 	if want, got, ok := strings.Cut(strings.TrimPrefix(invalid.Message, "Expected "), ", got "); ok {
-		return fmt.Errorf("%v can't be %s; expected %s", invalid.Details["field"], strings.TrimSuffix(got, "."), want)
+		return fmt.Errorf("invalid value for %v: got %s, expected %s", invalid.Details["field"], strings.TrimSuffix(got, "."), want)
 	}
 	return fmt.Errorf("%v: %s", invalid.Details["field"], invalid.Message)
 }
@@ -83,11 +83,11 @@ func Unreadable(text []byte, cause error) error {
 		unindented := bytes.TrimLeft(line, " \t")
 		switch {
 		case bytes.HasPrefix(unindented, []byte("```")):
-			return fmt.Errorf("%w; line %d is a Markdown fence", err, number)
+			return fmt.Errorf("%w; remove the Markdown code fence on line %d", err, number)
 		case bytes.HasPrefix(unindented, []byte("//")):
 			return fmt.Errorf("%w; line %d begins with //, which is not a valid comment (use # in YAML)", err, number)
 		case bytes.Contains(line, []byte(":\u00a0")):
-			return fmt.Errorf("%w; line %d has a no-break space after a colon", err, number)
+			return fmt.Errorf("%w; line %d has a no-break space after a colon (use a normal space)", err, number)
 		case bytes.Contains(line[:len(line)-len(unindented)], []byte("\t")) && text[0] != '{':
 			return fmt.Errorf("%w; line %d is indented with a tab, but YAML needs spaces", err, number)
 		}

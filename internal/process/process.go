@@ -12,7 +12,7 @@ import (
 )
 
 // ErrGone means that the process has ended, or that its PID now belongs to another process.
-var ErrGone = errors.New("process: already exited")
+var ErrGone = errors.New("process: the process has already exited")
 
 // Identity identifies a process on this machine, even if its PID is reused later.
 type Identity struct {

@@ -51,7 +51,7 @@ func (i Identity) signal(sig syscall.Signal) error {
 		return ErrGone
 	}
 	if err != nil {
-		return fmt.Errorf("process: pidfd_open %d: %w", i.PID, err)
+		return fmt.Errorf("process: pidfd_open failed for pid %d: %w", i.PID, err)
 	}
 	defer unix.Close(fd)
 	if !i.Alive() {
@@ -60,7 +60,7 @@ func (i Identity) signal(sig syscall.Signal) error {
 	if err := unix.PidfdSendSignal(fd, sig, nil, 0); errors.Is(err, unix.ESRCH) {
 		return ErrGone
 	} else if err != nil {
-		return fmt.Errorf("process: send signal %d to %d: %w", sig, i.PID, err)
+		return fmt.Errorf("process: failed to send signal %d to pid %d: %w", sig, i.PID, err)
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (i Identity) wait(ctx context.Context) error {
 		// A pidfd becomes readable when the process ends. The timeout is only there to check ctx.
 		_, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 50)
 		if err != nil && !errors.Is(err, unix.EINTR) {
-			return fmt.Errorf("process: poll pidfd of %d: %w", i.PID, err)
+			return fmt.Errorf("process: failed to wait for pid %d to exit: %w", i.PID, err)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()

@@ -55,7 +55,8 @@ func Parse(text string) (Source, error) {
 	}
 	dir := os.Getenv(directory)
 	if dir == "" {
-		return Source{}, fmt.Errorf("%s needs the environment variable %s, which a service manager sets", text, directory)
+		return Source{}, fmt.Errorf("failed to read %s: the environment variable %s is not set (systemd sets it for "+
+			"services with credentials)", text, directory)
 	}
 	return Source{Explicit: true, Path: filepath.Join(dir, rest)}, nil
 }

@@ -72,12 +72,12 @@ func Discover(ctx context.Context, o Options) (*Provider, error) {
 	}
 	resp, err := o.HTTP.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("failed to reach the issuer: %w", err)
+		return nil, fmt.Errorf("failed to reach the OIDC issuer: %w", err)
 	}
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxDocument))
 	if err != nil || resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("failed to read the issuer's discovery document (status %d)", resp.StatusCode)
+		return nil, fmt.Errorf("failed to read the OIDC issuer's discovery document (status %d)", resp.StatusCode)
 	}
 	endpoints, err := ParseEndpoints(raw, o.Issuer)
 	if err != nil {
@@ -109,15 +109,15 @@ func ParseEndpoints(raw []byte, issuer string) (e oauth2.Endpoint, err error) {
 		Device string `json:"device_authorization_endpoint"`
 	}
 	if err := json.Unmarshal(raw, &doc); err != nil || doc.Issuer != issuer {
-		return e, fmt.Errorf("the discovery document is not valid for the issuer %s", issuer)
+		return e, fmt.Errorf("the OIDC discovery document of %s is malformed or names a different issuer", issuer)
 	}
 	for _, address := range []string{doc.Auth, doc.Token, doc.Device} {
 		if u, err := url.Parse(address); err != nil || address != "" && (u.Scheme != "https" && u.Scheme != "http" || u.Host == "") {
-			return e, errors.New("the issuer's discovery document has an invalid endpoint URL")
+			return e, errors.New("the OIDC issuer's discovery document has an invalid endpoint URL")
 		}
 	}
 	if doc.Auth == "" || doc.Token == "" {
-		return e, errors.New("the issuer does not support browser sign-in")
+		return e, errors.New("the OIDC issuer does not support browser sign-in")
 	}
 	return oauth2.Endpoint{AuthURL: doc.Auth, TokenURL: doc.Token, DeviceAuthURL: doc.Device}, nil
 }
@@ -157,7 +157,7 @@ func (p *Provider) Finish(ctx context.Context, a Attempt, back url.Values) (*Ses
 // or when the code or ctx ends.
 func (p *Provider) Device(ctx context.Context, show func(address, code string)) (*Session, error) {
 	if p.config.Endpoint.DeviceAuthURL == "" {
-		return nil, errors.New("the issuer does not support device code sign-in")
+		return nil, errors.New("the OIDC issuer does not support device code sign-in")
 	}
 	ctx = p.with(ctx)
 	asked, err := p.config.DeviceAuth(ctx)
@@ -229,7 +229,7 @@ func explain(err error) error {
 func session(token *oauth2.Token) (s *Session, nonce string, err error) {
 	text, _ := token.Extra("id_token").(string)
 	if text == "" {
-		return nil, "", errors.New("the issuer returned no ID token")
+		return nil, "", errors.New("the OIDC issuer returned no ID token")
 	}
 	ends, nonce, err := ParseIDToken(text)
 	return &Session{Token: text, Refresh: token.RefreshToken, Ends: ends}, nonce, err

@@ -130,7 +130,8 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none removal, err er
 		elsewhere := func(m string) bool { return !strings.HasPrefix(m, a.Name+"/") }
 		if models := set[tier]; len(models) > 0 && !slices.ContainsFunc(models, elsewhere) {
 			return none, fault.New(fault.Conflict,
-				"The backend %q provides all models of the tier %s; assign other models first with 'agentos models tier %s'.",
+				"The backend %q can't be deleted because the tier %s would have no models left; assign other models first with "+
+					"'agentos models tier %s'.",
 				a.Name, tier, tier).With("tier", tier)
 		}
 	}

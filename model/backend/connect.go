@@ -154,7 +154,7 @@ func (b *Backends) giveKey(rec *Record, r *Request, old *Record) error {
 	case r.Key == nil && old != nil && sameServer(old.URL, rec.URL):
 		rec.Key, rec.KeyFile, rec.KeyCommand = old.Key, old.KeyFile, old.KeyCommand
 	case rec.Headers == nil && strings.HasPrefix(DefaultURL(rec.Kind), "https://") && sameServer(DefaultURL(rec.Kind), rec.URL):
-		return fault.Invalid("backend.key", "%s requires an API key; set key or key_file.", rec.Kind)
+		return fault.Invalid("backend.key", "The backend kind %s requires an API key; set key or key_file.", rec.Kind)
 	}
 	return nil
 }
@@ -348,7 +348,7 @@ func (b *Backends) Test(ctx context.Context, backend, name string) (*Trial, erro
 		all := o.Complete(listed)
 		i := slices.IndexFunc(all, func(m model.Info) bool { return slices.Contains(m.Capabilities, model.OpChat) })
 		if i < 0 {
-			return failed(fault.New(fault.Unavailable, "The server has no chat model."))
+			return failed(fault.New(fault.Unavailable, "The model server has no chat model."))
 		}
 		name = all[i].Model
 	}

@@ -151,7 +151,7 @@ func (b *Backends) SetTier(ctx context.Context, actor tenancy.Actor, tier string
 	}
 	for i, m := range models {
 		if backend, _, _ := strings.Cut(m, "/"); !b.has(backend) {
-			return 0, fault.Invalid(fmt.Sprintf("tier.models[%d]", i), "The backend of the model %.128q isn't connected.", m)
+			return 0, fault.Invalid(fmt.Sprintf("tier.models[%d]", i), "The model %.128q belongs to a backend that isn't connected.", m)
 		}
 	}
 	needs := feature.ConnectedBackends
@@ -196,11 +196,11 @@ func (b *Backends) checkCanary(c *model.Canary, models []string) error {
 	case c.Percent < 1 || c.Percent > 100:
 		return fault.Invalid("tier.canary.percent", "canary.percent must be an integer from 1 to 100.")
 	case c.By != model.CanaryByTenant && c.By != model.CanaryByAgent:
-		return fault.Invalid("tier.canary.by", "canary.by must be tenant or agent.")
+		return fault.Invalid("tier.canary.by", "canary.by must be \"tenant\" or \"agent\".")
 	case name == "":
 		return fault.Invalid("tier.canary.model", "canary.model must have the form BACKEND/MODEL, such as openai/gpt-4o.")
 	case !b.has(backend):
-		return fault.Invalid("tier.canary.model", "The backend of the model %.128q isn't connected.", c.Model)
+		return fault.Invalid("tier.canary.model", "The model %.128q belongs to a backend that isn't connected.", c.Model)
 	case len(models) == 0:
 		return fault.Invalid("tier.models", "tier.models must not be empty when a canary is set.")
 	}

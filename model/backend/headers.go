@@ -82,7 +82,7 @@ func (b *Backends) giveHeaders(rec *Record, r *Request, old *Record) error {
 	}
 	plain, err := json.Marshal(headers)
 	if err != nil {
-		return fmt.Errorf("encode headers: %w", err)
+		return fmt.Errorf("failed to encode the backend's headers: %w", err)
 	}
 	rec.HeaderNames = slices.Sorted(maps.Keys(headers))
 	rec.Headers, err = b.o.Seal.Seal(sealedHeaders(rec.Name), plain)
@@ -100,7 +100,7 @@ func (r *Record) checkKeyHeader() error {
 	}
 	if r.hasKey() && slices.Contains(r.HeaderNames, name) {
 		return fault.Invalid("backend.headers",
-			"The header %s is used to send the backend's key; set either the key or this header, not both.", name)
+			"The header %s conflicts with the backend's API key, which is sent in the same header; set only one of them.", name)
 	}
 	return nil
 }

@@ -49,10 +49,10 @@ func ParseKeyCommands(text []byte) (map[string]KeyCommand, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(commands)) {
 		if !id.Valid(name) {
-			return nil, errors.New("a key command's name must contain only the characters [A-Za-z0-9._-]")
+			return nil, errors.New("a key command name must contain only the characters [A-Za-z0-9._-]")
 		}
 		if err := commands[name].validate(); err != nil {
-			return nil, fmt.Errorf("key command %s: %w", name, err)
+			return nil, fmt.Errorf("invalid key command %s: %w", name, err)
 		}
 	}
 	return commands, nil
@@ -61,9 +61,9 @@ func ParseKeyCommands(text []byte) (map[string]KeyCommand, error) {
 func (c KeyCommand) validate() error {
 	switch {
 	case strings.TrimSpace(c.Command) == "":
-		return errors.New("command is missing")
+		return errors.New("the field \"command\" is required")
 	case len(c.URLs) == 0:
-		return errors.New("urls is required and must list the servers that may receive the key")
+		return errors.New("the field \"urls\" is required: list the model servers that may receive the API key")
 	case c.Lifetime != 0 && c.Lifetime < time.Second:
 		return errors.New("lifetime must be at least 1s")
 	}
@@ -112,9 +112,10 @@ func (b *Backends) commandKey(r *Record) (transport.Key, error) {
 	switch {
 	case !ok:
 		return nil, fault.Invalid("backend.key_command",
-			"Key command not found on this node; the operator must define it in --model-key-commands-file on every node.")
+			"The command named in key_command is not defined on this node; the operator must add it to "+
+				"--model-key-commands-file on every node.")
 	case !command.allows(r.URL):
-		return nil, fault.Invalid("backend.url", "The key from the key command %q may only be sent to %s.",
+		return nil, fault.Invalid("backend.url", "backend.url is not allowed for key_command %q; the allowed URLs are %s.",
 			r.KeyCommand, strings.Join(command.URLs, ", "))
 	}
 	return b.commandKeys[r.KeyCommand].Key, nil

@@ -43,13 +43,13 @@ func parseKeyOutput(output []byte, now time.Time) (key string, expires time.Time
 	if strings.HasPrefix(key, "{") {
 		var o keyOutput
 		if json.Unmarshal([]byte(key), &o) != nil {
-			return "", time.Time{}, errors.New("failed to read a key from the command's JSON output")
+			return "", time.Time{}, errors.New("failed to read an API key from the command's JSON output")
 		}
 		key, expires = o.key(), o.expiry(now)
 	}
 	switch {
 	case key == "":
-		return "", time.Time{}, errors.New("the command printed no key")
+		return "", time.Time{}, errors.New("the command printed no API key")
 	case len(key) > maxCommandKey || strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return "", time.Time{}, errors.New("the command must print a single key of at most 16 KiB, without spaces")
 	}

@@ -43,7 +43,8 @@ func (o ownership) apply(r storage.Reader, rec, old *Record) (warnings []string,
 	rec.Tenants = slices.Compact(slices.Sorted(slices.Values(slices.Concat(before, o.Tenants))))
 	switch {
 	case rec.Exclusive && len(rec.Tenants) == 0:
-		return nil, fault.Invalid("tenants", "tenants (--tenant) is required for an exclusive backend.")
+		return nil, fault.Invalid("tenants",
+			"An exclusive backend must list at least one tenant; set the field \"tenants\" (--tenant).")
 	case rec.Exclusive && o.Exclusive == nil && len(rec.Tenants) > len(before):
 		warnings = []string{fmt.Sprintf("The backend was exclusive to %s; the tenants in this request now have access too.",
 			fault.Enumerate(before))}

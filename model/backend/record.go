@@ -192,7 +192,7 @@ func validSettings(models map[string]Settings) error {
 		case s.ContextWindowTokens < 0 || s.MaxOutputTokens < 0:
 			return fault.Invalid(field, "context_window_tokens and max_output_tokens must be positive; omit them if they are unknown.")
 		case slices.ContainsFunc(s.Capabilities, func(c string) bool { return c != model.OpChat && c != model.OpEmbed }):
-			return fault.Invalid(field+".capabilities", "capabilities must contain only chat or embed.")
+			return fault.Invalid(field+".capabilities", "capabilities must contain only \"chat\" or \"embed\".")
 		}
 	}
 	return nil

@@ -77,7 +77,7 @@ func (t Table) Validate() error {
 		}
 	}
 	if t.Default.InputNUSD <= 0 || t.Default.OutputNUSD <= 0 || t.Default.negative() {
-		return fmt.Errorf("meter: the default price must be above zero, or unknown models would be free")
+		return fmt.Errorf("meter: the default price for unlisted models must be above zero")
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (l *PriceList) Table(now time.Time) (Table, error) {
 		zero bool
 	}{{"input", t.Default.InputNUSD == 0}, {"output", t.Default.OutputNUSD == 0}} {
 		if part.zero {
-			return t, fault.Invalid("default."+part.name+"_usd_per_million", "The default price must be above zero, or unknown models would be free.")
+			return t, fault.Invalid("default."+part.name+"_usd_per_million", "The default price for unlisted models must be above zero.")
 		}
 	}
 	for name, p := range l.Models {
@@ -111,7 +111,7 @@ func (p *ModelPrice) price(field string) (Price, error) {
 		field := fmt.Sprintf("%s.long_context[%d]", field, i)
 		if l.AboveTokens < 1 || l.AboveTokens > maxContext || i > 0 && l.AboveTokens <= p.Long[i-1].AboveTokens {
 			return price, fault.Invalid(field+".above_input_tokens",
-				"above_input_tokens must be a valid token count, and greater than in the previous entry.")
+				"above_input_tokens must be between 1 and 2^40, and must increase with each long_context entry.")
 		}
 		same := ModelPrice{Input: l.Input, CachedInput: l.CachedInput, CacheWrite: l.CacheWrite, Output: l.Output}
 		long, err := same.price(field)

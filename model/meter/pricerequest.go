@@ -60,7 +60,7 @@ func (r Rates) price() ModelPrice {
 }
 
 // errNoPrice means that an entry has no price for tokens.
-var errNoPrice = errors.New("meter: the entry has no token price")
+var errNoPrice = errors.New("meter: the price list entry has no token price")
 
 // Skipped are entries of the public list that were left out because they have no price for tokens.
 type Skipped struct {

@@ -93,7 +93,7 @@ func (p *Prices) Put(ctx context.Context, by tenancy.Actor, l *PriceList) (*Pric
 	}
 	raw, err := json.Marshal(t)
 	if err != nil {
-		return nil, 0, fmt.Errorf("meter: encode prices: %w", err)
+		return nil, 0, fmt.Errorf("meter: failed to encode prices: %w", err)
 	}
 	_, index, err := p.o.Commands.put.Do(ctx, p.o.Store, id.New(id.Command), putArgs{By: by.ForTenant(), Table: raw})
 	if err != nil {
@@ -123,7 +123,7 @@ func decodeTable(raw []byte) (t Table, err error) {
 		return DefaultTable(), nil
 	}
 	if err = json.Unmarshal(raw, &t); err != nil {
-		err = fmt.Errorf("meter: decode prices: %w", err)
+		err = fmt.Errorf("meter: failed to decode prices: %w", err)
 	}
 	return t, err
 }

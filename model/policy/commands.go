@@ -73,7 +73,7 @@ type removeArgs struct {
 func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
 	if err := c.table.Delete(tx, a.By, a.ID); err != nil {
 		if a.ID == ReversibleID && fault.Is(err, fault.NotFound) {
-			err = fault.New(fault.Conflict, "%s is built in and can't be deleted.", a.ID).With("field", "policy_id")
+			err = fault.New(fault.Conflict, "The ruleset %s is built in and can't be deleted.", a.ID).With("field", "policy_id")
 		}
 		return none, err
 	}

@@ -26,15 +26,15 @@ type exceptions struct {
 
 func compileExceptions(list []Exception) (e exceptions, err error) {
 	if len(list) > MaxExceptions {
-		return e, fault.Invalid("allow", "The allow list must contain at most %d exceptions.", MaxExceptions)
+		return e, fault.Invalid("allow", "The allow list must contain at most %d entries.", MaxExceptions)
 	}
 	for i, one := range list {
 		field := fmt.Sprintf("allow[%d]", i)
 		switch {
 		case (one.Text == "") == (one.Pattern == ""):
-			return e, fault.Invalid(field, "An exception must set exactly one of text and pattern.")
+			return e, fault.Invalid(field, "Each allow list entry must set exactly one of \"text\" and \"pattern\".")
 		case len(one.Text) > MaxMatch:
-			return e, fault.Invalid(field+".text", "An exception's text must be at most %d bytes.", MaxMatch)
+			return e, fault.Invalid(field+".text", "The text of an allow list entry must be at most %d bytes.", MaxMatch)
 		case len(one.Pattern) > MaxExpression:
 			return e, fault.Invalid(field+".pattern", "pattern must be at most %d bytes.", MaxExpression)
 		case one.Text != "":

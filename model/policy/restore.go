@@ -89,7 +89,8 @@ func (r *restorer) err() error {
 		return nil
 	}
 	return fault.New(fault.PayloadTooLarge,
-		"The redacted values to restore in the model's response exceed %d bytes; request a shorter response.", maxRestored)
+		"Failed to restore redacted values in the model's response: the values exceed %d bytes in total; request a shorter "+
+			"response.", maxRestored)
 }
 
 // arguments restores the strings of a tool call's arguments, and leaves all else as it is. A

@@ -222,7 +222,8 @@ func (e Expression) compile(prefix, field string) (*expression, int, error) {
 	}
 	if longest > MaxMatch {
 		return nil, 0, fault.Invalid(field+".pattern",
-			"pattern must match at most %d bytes; use {1,%d} instead of + and {0,%d} instead of *.", MaxMatch, 64, 64)
+			"pattern must not be able to match more than %d bytes; use bounded repetition, such as {1,%d} instead of + and "+
+				"{0,%d} instead of *.", MaxMatch, 64, 64)
 	}
 	program, err := syntax.Compile(tree.Simplify())
 	if err != nil || len(program.Inst) > MaxInstructions {

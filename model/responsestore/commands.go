@@ -153,7 +153,7 @@ func (c *Commands) evalWrite(tx storage.Tx, a writeArgs) (none struct{}, err err
 	case r == nil && a.Batch == 0:
 		r, added = &a.Record, overheadBytes
 	case r == nil || r.State == deleting:
-		return none, fault.New(fault.Timeout, "Timed out storing the response.")
+		return none, fault.New(fault.Timeout, "Timed out while storing the model's response.")
 	case a.Batch < r.Batches: // a retry, because the first answer was lost
 		return none, nil
 	}
@@ -181,7 +181,8 @@ func (r *record) advance(tx storage.Tx, text int, s suffix) (int64, error) {
 		if known, err := tx.Get(linkKey(r.TenantID, s.Parent)); err != nil {
 			return 0, err
 		} else if known == nil {
-			return 0, fault.New(fault.Conflict, "Part of the conversation was deleted while the response was being stored.")
+			return 0, fault.New(fault.Conflict,
+				"Failed to store the model's response because an earlier part of the conversation was deleted.")
 		}
 	}
 	head, added, err := extend(tx, r.TenantID, s)

@@ -177,7 +177,7 @@ func (s *Store) view(
 func notFound(from storage.Reader, tenantID string) error {
 	const remedy = "Send the whole conversation with store: false."
 	if err := feature.StoredResponses.Require(from); fault.Is(err, fault.UnsupportedCapability) {
-		return fault.New(fault.NotFound, "This cluster doesn't store responses yet. %s %s", remedy, fault.Of(err).Message)
+		return fault.New(fault.NotFound, "Stored responses are not enabled on this cluster yet. %s %s", remedy, fault.Of(err).Message)
 	}
 	t, err := tenancy.GetTenant(from, tenantID)
 	if err != nil {
@@ -206,7 +206,7 @@ func (r *record) body(from storage.Reader, reserve func(bytes int64) error) ([]b
 		return nil, err
 	}
 	if len(output) == 0 || len(settings) == 0 {
-		return nil, errors.New("responsestore: a response lacks its output or settings")
+		return nil, errors.New("responsestore: a stored response is corrupt: its output or settings are missing")
 	}
 	return slices.Concat(output[:len(output)-1], []byte{','}, settings[1:]), nil
 }

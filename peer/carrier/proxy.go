@@ -122,7 +122,7 @@ func requestConnect(conn net.Conn, user *url.Userinfo, target string) (status in
 	}
 	resp, err := http.ReadResponse(in, &http.Request{Method: http.MethodConnect})
 	if err != nil {
-		return 0, errors.New("the response is not valid HTTP")
+		return 0, errors.New("the proxy's response is not valid HTTP")
 	}
 	return resp.StatusCode, nil // closing the body would read from the tunnel
 }

@@ -179,7 +179,7 @@ func (k *check) unknownRun(ctx context.Context, grant *registry.Grant) (string, 
 		return "the peer returned 404", nil
 	}
 	if err == nil {
-		err = errors.New("the peer returned a run that was never sent to it")
+		err = errors.New("the peer returned success for a nonexistent run id; expected status 404")
 	}
 	return "", err
 }

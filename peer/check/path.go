@@ -48,7 +48,7 @@ func (c *Checker) probeRequest(p *registry.Peering, stackID string) (ProbeReques
 	}
 	if stackID != "" {
 		return ProbeRequest{}, fault.New(fault.NotFound,
-			"Node %q of %s was not found; omit the node name to check the whole organisation.", stackID, p.Organization)
+			"Node %q was not found in organisation %s; omit the node name to check the whole organisation.", stackID, p.Organization)
 	}
 	return ProbeRequest{p.ID, addresses[:min(len(addresses), maxAddresses)]}, nil
 }

@@ -121,7 +121,7 @@ func (r *testRun) follow(ctx context.Context, count int) error {
 	for frames := sse.NewReader(resp.Body, maxEventBytes); count > 0 && r.final == ""; {
 		frame, err := frames.Next()
 		if err != nil {
-			return fmt.Errorf("the stream was interrupted after event %d: %s", r.last, carrier.Reason(err))
+			return fmt.Errorf("the test run's event stream was interrupted after event %d: %s", r.last, carrier.Reason(err))
 		}
 		if !frame.HasID { // a delta
 			continue
@@ -151,9 +151,9 @@ func (r *testRun) complete(ctx context.Context) error {
 	case err != nil:
 		return err
 	case r.final == "":
-		return errors.New("the run has too many events")
+		return errors.New("the test run exceeded the event limit before it finished")
 	case r.final != event.RunCompleted:
-		return fmt.Errorf("run %s ended with %s: %.300s", r.head.RunID, r.final, r.failure)
+		return fmt.Errorf("test run %s did not complete (final event %s): %.300s", r.head.RunID, r.final, r.failure)
 	}
 	return nil
 }

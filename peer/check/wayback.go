@@ -83,7 +83,8 @@ func (c *Checker) allow(key string, perMinute int) error {
 	if c.limits[key].Allow() {
 		return nil
 	}
-	return fault.New(fault.RateLimited, "A peering can be checked at most %d times per minute; retry later.", checksPerMinute).
+	return fault.New(fault.RateLimited, "This peering has reached the limit of %d checks per minute; retry later.",
+		checksPerMinute).
 		With("limit", checkLimit).With("max", checksPerMinute).After(every)
 }
 

@@ -91,8 +91,8 @@ func canRotate(r storage.Reader, force bool) error {
 	}
 	shown := lost[:min(len(lost), maxBehind)]
 	return fault.New(fault.UnsupportedCapability,
-		"The partners in these peerings have not confirmed support for the CA change, and would reject this organisation's "+
-			"nodes: %s. They may be offline or need an upgrade.",
+		"Changing the CA would break these peerings: %s. The peers have not confirmed that they support a CA change; check "+
+			"that they are online and upgraded.",
 		fault.Enumerate(lost)).With("peerings", shown)
 }
 
@@ -235,7 +235,8 @@ func (m *Membership) readmit(c *registry.Cluster, row registry.Member, leaf *x50
 		return nil, err
 	}
 	if row.State == registry.Removed || row.PublicKey == "" || row.PublicKey != key {
-		return nil, fault.New(fault.Forbidden, "Node %s is not in the member list with this key.", row.StackID)
+		return nil, fault.New(fault.Forbidden,
+			"Node %s was removed from the cluster, or its public key does not match the member list.", row.StackID)
 	}
 	authority, err := m.authority()
 	if err != nil {

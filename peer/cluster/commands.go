@@ -39,7 +39,7 @@ func (c *LeaderClient) Forward(ctx context.Context, stackID, address string, bat
 	answer, err := roundTrip(ctx, conn, batch)
 	if err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("cluster: commands to %s at TCP %s: %w", stackID, address, err)
+		return nil, fmt.Errorf("cluster: failed to send store commands to node %s at TCP %s: %w", stackID, address, err)
 	}
 	c.release(address, conn)
 	return answer, nil

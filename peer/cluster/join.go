@@ -161,7 +161,7 @@ func KeyHash(pub *ecdsa.PublicKey) (string, error) {
 func encodePublic(pub *ecdsa.PublicKey) (text, hash string, err error) {
 	der, err := x509.MarshalPKIXPublicKey(pub)
 	if err != nil {
-		return "", "", fmt.Errorf("cluster: public key: %w", err)
+		return "", "", fmt.Errorf("cluster: failed to encode the public key: %w", err)
 	}
 	sum := sha256.Sum256(der)
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})), hex.EncodeToString(sum[:]), nil
@@ -214,11 +214,11 @@ const refusedBy = "refused_by"
 func post[A any](ctx context.Context, conn *tls.Conn, addr, path string, req any) (*A, error) {
 	body, err := json.Marshal(req)
 	if err != nil {
-		return nil, fmt.Errorf("cluster: join: %w", err)
+		return nil, fmt.Errorf("cluster: failed to build the join request: %w", err)
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+addr+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("cluster: join: %w", err)
+		return nil, fmt.Errorf("cluster: failed to build the join request: %w", err)
 	}
 	r.Header.Set("Content-Type", "application/json")
 	calls := &http.Transport{DisableKeepAlives: true, DialTLSContext: func(context.Context, string, string) (net.Conn, error) { return joinConn{conn}, nil }}

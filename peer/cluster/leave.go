@@ -157,7 +157,8 @@ func (m *Membership) demote(ctx context.Context, by tenancy.Actor, member regist
 		return !slices.ContainsFunc(m.o.Log.Configuration(), func(s replica.Server) bool { return s.Voter && s.ID == member.ServerID })
 	})
 	if err != nil {
-		return fault.New(fault.Unavailable, "Node %s is drained but is still a voter; retry shortly.", member.StackID).
+		return fault.New(fault.Unavailable,
+			"Node %s is drained but has not been removed from the Raft voters yet; retry shortly.", member.StackID).
 			With("service", "cluster").After(time.Second)
 	}
 	return nil

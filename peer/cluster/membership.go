@@ -161,7 +161,7 @@ func (m *Membership) replaceable(ctx context.Context, joiner registry.Member, ke
 	}
 	if st, err := m.Probe(ctx, old); err == nil && st.ServerID == old.ServerID {
 		return "", fault.New(fault.Conflict,
-			"Node %s is already a member and is running at %s: join with a different stack id, or stop that node first.",
+			"Node %s is already a member and is running at %s: join with a different --stack-id, or stop that node first.",
 			old.StackID, old.ClusterAddr)
 	}
 	return old.ServerID, nil
@@ -180,7 +180,8 @@ func (m *Membership) record() (registry.Cluster, error) {
 func (m *Membership) authority() (*trust.Authority, error) {
 	if m.o.Seal == nil {
 		return nil, fault.New(fault.Unavailable,
-			"This node has no seal key, so it can't sign certificates: use another node, or restart this node with --seal-key-file.").With("service", "ca")
+			"This node can't sign certificates because it has no seal key to decrypt the CA key: use another node, or restart "+
+				"this node with --seal-key-file.").With("service", "ca")
 	}
 	c, err := m.record()
 	if err != nil {

@@ -55,8 +55,8 @@ func (m *Membership) ReportAddress(ctx context.Context) error {
 		why = "According to this machine's clock, the certificate expired at " + end.Format(time.RFC3339) + "."
 	}
 	return fault.New(fault.Unavailable,
-		"This node's certificate was rejected by %s, but the cluster has not reported the node as removed. %s Do not "+
-			"delete the data directory.", strings.Join(refused, ", "), why).With(refusedCertificateOf, m.o.Self().StackID)
+		"This node's certificate was rejected by %s. %s Do not delete the data directory: this node may still be a member.",
+		strings.Join(refused, ", "), why).With(refusedCertificateOf, m.o.Self().StackID)
 }
 
 // refusedCertificateOf is the detail that marks an error as the others' refusal of this node's certificate.
@@ -72,7 +72,7 @@ func Refused(err error) bool {
 // keys of members that have joined anew since; as long as the node refuses their certificates, it can't catch up with a leader among
 // them.
 func (m *Membership) CurrentMembers(ctx context.Context) ([]registry.Member, error) {
-	err := error(fault.New(fault.Unavailable, "There are no other members."))
+	err := error(fault.New(fault.Unavailable, "Failed to refresh the member list: this node knows no other members."))
 	for _, other := range m.others() {
 		var r *Response
 		if r, err = m.o.Transport.Call(ctx, other.ClusterAddr, other.StackID, Request{Members: &struct{}{}}); err == nil && len(r.Members) > 0 {
@@ -122,12 +122,12 @@ func (m *Membership) confirmRemoval(ctx context.Context) error {
 		case l == nil || l.ClusterID != clusterID:
 		case l.State == registry.Removed:
 			gone = fault.New(fault.Forbidden,
-				"This node was removed from its cluster (confirmed by %s with a quorum read). Empty the data directory and join again.",
+				"This node was removed from its cluster (confirmed by member %s). Empty the data directory and join again.",
 				others[i].StackID)
 		case l.ServerID != self.ServerID:
 			gone = fault.New(fault.Forbidden,
-				"Another machine has replaced node %s (confirmed by %s with a quorum read). Empty the data directory and join "+
-					"with a different stack id.", self.StackID, others[i].StackID)
+				"Another machine has replaced node %s (confirmed by member %s). Empty the data directory and join with a "+
+					"different --stack-id.", self.StackID, others[i].StackID)
 		default:
 			return nil
 		}
@@ -138,7 +138,8 @@ func (m *Membership) confirmRemoval(ctx context.Context) error {
 // HandleInquiry answers the requests of the protocol Inquiry.
 func (m *Membership) HandleInquiry(ctx context.Context, caller trust.ID, leaf *x509.Certificate, q Request) (*Response, error) {
 	if q.Listed == nil && q.Renew == nil {
-		return nil, fault.New(fault.Forbidden, "A rejected node may request only the reason for its rejection or a new certificate.")
+		return nil, fault.New(fault.Forbidden,
+			"Unsupported request: this connection accepts only membership checks and certificate renewals.")
 	}
 	var c registry.Cluster
 	var row registry.Member

@@ -144,10 +144,10 @@ func (t *Transport) callOn(ctx context.Context, p Protocol, address, want string
 	r, err := exchange(ctx, conn, q)
 	switch {
 	case r == nil:
-		return nil, fmt.Errorf("cluster: request to %s at TCP %s: %w", want, address, err)
+		return nil, fmt.Errorf("cluster: request to node %s at TCP %s failed: %w", want, address, err)
 	case r.Holder != nil && q.From != nil:
 		t.o.Claims.Refused(want, *r.Holder)
-		return nil, fmt.Errorf("cluster: request to %s at TCP %s: %w", want, address, errNotHolder)
+		return nil, fmt.Errorf("cluster: request to node %s at TCP %s failed: %w", want, address, errNotHolder)
 	}
 	return r, err
 }

@@ -121,15 +121,15 @@ func (m *Membership) checkNameFree(joiner registry.Member, key string) error {
 		}
 		if g.State == gossip.Alive {
 			return fault.New(fault.Conflict,
-				"Node %s is already a member and is still alive in gossip: stop that node, or join with a different stack id.",
+				"Node %s is already a member and is still running: stop that node, or join with a different --stack-id.",
 				old.StackID)
 		}
 		since = g.Since
 	}
 	if left := m.o.ReleaseNameAfter - time.Since(since); left > 0 && joiner.ClusterAddr != old.ClusterAddr {
 		return fault.New(fault.Conflict,
-			"Node %s is already a member at %s and may be restarting. Another machine can use the name after the node has "+
-				"been unreachable for %v.", old.StackID, old.ClusterAddr, m.o.ReleaseNameAfter).After(left)
+			"Node %s is already a member at %s and may be restarting. To replace it, retry after it has been unreachable for %v.",
+			old.StackID, old.ClusterAddr, m.o.ReleaseNameAfter).After(left)
 	}
 	return nil
 }
@@ -191,7 +191,8 @@ func (m *Membership) CreateSecret(ctx context.Context, by tenancy.Actor, nodes [
 func SealSecret(seal *trust.SealKey, s trust.JoinSecret, by tenancy.By) (registry.JoinSecret, error) {
 	if seal == nil {
 		return registry.JoinSecret{}, fault.New(fault.Unavailable,
-			"This node has no seal key, so it can't store a join secret: use another node, or restart this node with --seal-key-file.").With("service", "ca")
+			"This node has no seal key, so it can't encrypt the join secret: use another node, or restart this node with "+
+				"--seal-key-file.").With("service", "ca")
 	}
 	key, err := seal.Seal(SealedJoin, s.Key())
 	return registry.JoinSecret{ID: s.ID, Nodes: s.Nodes, Key: key, By: by}, err

@@ -204,13 +204,13 @@ func (d Dial) dial(ctx context.Context, addr string, conf *tls.Config) (*tls.Con
 	}
 	conn, err := connlimit.Dialer(d)(ctx, "tcp", addr) // counts streams of borrowed tunnels
 	if err != nil {
-		return nil, fmt.Errorf("cluster: TCP %s: %w", addr, err)
+		return nil, fmt.Errorf("cluster: failed to connect to TCP %s: %w", addr, err)
 	}
 	conf.ServerName, _, _ = net.SplitHostPort(addr) // for load balancers that route by SNI
 	t := tls.Client(conn, conf)
 	if err := t.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("cluster: TCP %s: %w", addr, err)
+		return nil, fmt.Errorf("cluster: failed to connect to TCP %s: %w", addr, err)
 	}
 	return t, nil
 }

@@ -72,7 +72,7 @@ func uninitializedAt(err error, key trust.JoinKey, binding []byte) error {
 	w.Initializing, _ = detail["founding"].(bool)
 	w.Proof, _ = detail["proof"].(string)
 	if !key.Proven(w.Proof, trust.Uninitialized, binding, w.facts()...) {
-		return fault.New(fault.Unavailable, "%s Its join secret differs from this node's.",
+		return fault.New(fault.Unavailable, "%s That node and this node have different join secrets.",
 			f.Message).With("service", "cluster").With(refusedBy, f.Details[refusedBy])
 	}
 	return &UninitializedError{Uninitialized: w, Err: err}
@@ -151,7 +151,8 @@ func (d Dial) RequestJoinWithSecret(ctx context.Context, addr string, key *ecdsa
 	}
 	ca, err := trust.BundleFingerprint([]byte(a.CABundle))
 	if err != nil || !known.Proven(a.Proof, trust.Admitter, binding, ca, a.ClusterID) {
-		return nil, fault.New(fault.Unavailable, "%s does not recognise the join secret: check the address.",
+		return nil, fault.New(fault.Unavailable,
+			"%s does not recognise the join secret and may belong to another cluster: check the address and the secret.",
 			nodeAt(conn, addr)).With("service", "cluster").With(refusedBy, addr)
 	}
 	return a, nil
@@ -241,7 +242,8 @@ func (d Dial) RequestInit(ctx context.Context, addr string, secret trust.JoinSec
 	case err != nil:
 		return nil, err
 	case !key.Proven(a.Proof, trust.Founder, binding, a.CAFingerprint, a.ClusterID):
-		return nil, fault.New(fault.Forbidden, "%s does not recognise the join secret: check the address.",
+		return nil, fault.New(fault.Forbidden,
+			"%s does not recognise the join secret and may belong to another cluster: check the address and the secret.",
 			nodeAt(conn, addr)).With(refusedBy, addr)
 	}
 	return a, nil

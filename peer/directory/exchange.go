@@ -87,7 +87,8 @@ func (p *poller) identify(ctx context.Context) (*answer, error) {
 	peering := p.peering.Load()
 	switch i := &who.Peer; {
 	case i.TrustDomain != peering.TrustDomain || i.ClusterID != peering.ClusterID || i.Organization != peering.Organization:
-		other := fault.New(fault.Unavailable, "The node at %s belongs to cluster %.64q of %.64q; expected cluster %s of %s.",
+		other := fault.New(fault.Unavailable,
+			"The node at %s belongs to the wrong cluster: got %.64q (organisation %.64q), expected %s (organisation %s).",
 			carrier.Describe(p.address), i.ClusterID, i.Organization, peering.ClusterID, peering.Organization)
 		if i.TrustDomain != peering.TrustDomain || i.Organization != peering.Organization {
 			return nil, other // a restore changes neither
@@ -178,7 +179,7 @@ func (p *poller) store(ctx context.Context, writes *rate.Limiter) error {
 			p.d.log.Debug("failed to store peer report; will retry", zap.Error(err))
 			return nil
 		}
-		return fmt.Errorf("directory: store the report of %s: %w", h.StackID, err)
+		return fmt.Errorf("directory: failed to store the capability report of peer node %s: %w", h.StackID, err)
 	}
 	p.awaitReport(ctx, func() bool {
 		kept, _ := p.d.report(p.r, h.StackID)

@@ -101,7 +101,7 @@ func (t *token) use(tx storage.Tx) error {
 func admit(tx storage.Tx, peeringID string, t *token) (registry.Peering, error) {
 	p, err := registry.GetPeering(tx, peeringID)
 	if fault.Is(err, fault.NotFound) || err == nil && p.State != registry.PeeringActive {
-		return p, fault.New(fault.Unauthorized, "There is no active peering.")
+		return p, fault.New(fault.Unauthorized, "There is no active peering with the calling organisation.")
 	}
 	if err == nil && t != nil {
 		err = t.use(tx)
@@ -122,7 +122,8 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (inbound.Result, erro
 		return inbound.Result{}, err
 	}
 	if p.Replaced(in.Origin.ClusterID) {
-		return inbound.Result{}, fault.New(fault.Unauthorized, "The caller's cluster is not the cluster that was paired.")
+		return inbound.Result{}, fault.New(fault.Unauthorized,
+			"The calling cluster is no longer part of this peering: another cluster has replaced it.")
 	}
 	grant, ok := p.Export(in.Origin.TenantID)
 	if ok && grant.LocalTenantID != in.Create.TenantID {

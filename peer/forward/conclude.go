@@ -77,7 +77,7 @@ func (r *relay) deaf(no *refusal) bool {
 // acknowledged records that the peer knows how the run ended.
 func (r *relay) acknowledged(late *run.LateResult) error {
 	if late != nil {
-		r.log().Info("peer reported a result for an abandoned run",
+		r.log().Info("peer reported a result for a run that has already ended locally",
 			zap.String("organization", r.it.Target().Organization), zap.String("status", string(late.Status)))
 	}
 	if err := r.store(func() error { return r.f.o.Runs.RecordAck(r.ctx, r.lease, late) }); err != nil {

@@ -263,7 +263,7 @@ func (e *Executor) Owns(ctx context.Context, r storage.Read, by *Caller, runID s
 }
 
 func errParted(at *Position) error {
-	return fault.New(fault.Conflict, "Event %d of the run does not match the event stored in this cluster.",
+	return fault.New(fault.Conflict, "The run's journal differs between the origin and the executor at event %d.",
 		at.Sequence).With("reason", "diverged")
 }
 

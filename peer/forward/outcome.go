@@ -147,7 +147,7 @@ func (r *relay) watchDecision(it *outbound.Forward, callID string) {
 			return
 		}
 		if r.needsApproval(it, callID, tries) && r.f.o.Runs.ReopenCall(r.ctx, r.lease, callID, nil) == nil {
-			r.log().Warn("downstream organisation rejected a tool call decision; the call is pending again",
+			r.log().Warn("tool call approval or denial rejected after the peer forwarded it; the call is pending again",
 				zap.String("organization", it.Target().Organization), zap.String("tool_call_id", callID))
 			return
 		}

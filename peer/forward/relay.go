@@ -61,7 +61,7 @@ type relay struct {
 }
 
 // errDone ends a relay: there is nothing left to do for its run, or the run belongs to another node.
-var errDone = errors.New("forward: nothing left to do")
+var errDone = errors.New("forward: this node has finished handling the forwarded run")
 
 // errLeft ends a relay whose run waits at its executor.
 var errLeft = errors.New("forward: the run is waiting at the peer")

@@ -247,7 +247,7 @@ func (p *Pool) publish(flag byte, meta []byte, wait time.Duration) error {
 		err = list.UpdateNode(wait)
 	}
 	if err != nil {
-		return fmt.Errorf("gossip: update: %w", err)
+		return fmt.Errorf("gossip: failed to update this node's metadata: %w", err)
 	}
 	return nil
 }
@@ -284,12 +284,12 @@ func (p *Pool) Rotate(keys [][]byte) error {
 		}
 	}
 	if err := p.ring.UseKey(keys[0]); err != nil {
-		return fmt.Errorf("gossip: use key: %w", err)
+		return fmt.Errorf("gossip: failed to activate the encryption key: %w", err)
 	}
 	for _, old := range p.ring.GetKeys() {
 		if !slices.ContainsFunc(keys, func(k []byte) bool { return string(k) == string(old) }) {
 			if err := p.ring.RemoveKey(old); err != nil {
-				return fmt.Errorf("gossip: remove key: %w", err)
+				return fmt.Errorf("gossip: failed to remove the encryption key: %w", err)
 			}
 		}
 	}
@@ -315,7 +315,7 @@ func (p *Pool) Leave(ctx context.Context) error {
 		return err
 	}
 	if err := list.Leave(wait / 2); err != nil {
-		return fmt.Errorf("gossip: leave: %w", err)
+		return fmt.Errorf("gossip: failed to leave the pool: %w", err)
 	}
 	return nil
 }

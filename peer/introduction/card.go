@@ -85,14 +85,14 @@ func (e *envelope) verify(label string, author trust.Party, issued, expires, now
 	case len(author.Addresses) > maxAddresses:
 		return fault.Invalid("addresses", "addresses must contain at most %d entries.", maxAddresses)
 	case !now.Before(expires):
-		return fault.Invalid("expires_at", "The introduction card or message has expired.")
+		return fault.Invalid("expires_at", "The introduction has expired.")
 	case issued.After(now.Add(maxSkew)) || expires.Sub(issued) > Validity:
 		return fault.Invalid("expires_at",
-			"The introduction card or message must not be dated in the future or be valid for more than 7 days.")
+			"The introduction has invalid dates: it must have an issue time in the past and a lifetime of at most 7 days.")
 	}
 	node, ca, err := e.Signature.Verify(append([]byte(label), e.Payload...), issued)
 	if err != nil || ca != author.CA || node.TrustDomain != author.TrustDomain {
-		return fault.Invalid("signature", "The introduction card or message must be signed by the organisation that it names.").Because(err)
+		return fault.Invalid("signature", "The introduction must be signed by the organisation named as its author.").Because(err)
 	}
 	return nil
 }
@@ -130,7 +130,8 @@ func signCard(signer Signer, c registry.Card, now time.Time) (json.RawMessage, e
 			return raw, err
 		}
 		if len(c.Offers) == 0 {
-			return nil, fault.New(fault.Conflict, "This organisation's certificates exceed the size limit of an introduction card.")
+			return nil, fault.New(fault.Conflict,
+				"This organisation can't be introduced to others: its certificates exceed the size limit.")
 		}
 		c.Offers = c.Offers[:len(c.Offers)-1] // an operator's own CA may have a large certificate
 	}

@@ -74,7 +74,7 @@ func decodeCards(body []byte, from *registry.Peering, now time.Time) (*fetched, 
 	if raw := sent.Cards.Card; len(raw) > 0 {
 		c, err := DecodeCard(raw, now)
 		if err == nil && !isPartner(from, partyOf(&c)) {
-			err = fault.Invalid("card", "The introduction card must belong to the partner that sent it.")
+			err = fault.Invalid("card", "The peer sent another organisation's introduction card as its own.")
 		}
 		if err == nil {
 			f.own = &partnerCard{c, slices.Clone(raw), contentDigest(c)}

@@ -58,7 +58,7 @@ func decodeMessage(raw []byte, now time.Time) (m message, inv trust.Invitation, 
 	}
 	if m.Type != typeRequest && m.Type != typeAnswer || !id.Valid(m.To) || !trust.ValidFingerprint(m.ToFingerprint) {
 		return m, inv, fault.Invalid("type",
-			"The message type must be request or answer, and the recipient's name and fingerprint must be valid.")
+			"The introduction message must have the type \"request\" or \"answer\", and a valid recipient name and CA fingerprint.")
 	}
 	if inv, err = trust.ParseInvitation(m.Invitation); err != nil {
 		return m, inv, err
@@ -90,7 +90,8 @@ func (s *Service) Handle(ctx context.Context, from *registry.Peering, correlatio
 	case m.To != self.Organization:
 		return s.relay(ctx, from, &m, &inv, raw)
 	case m.ToFingerprint != self.CA:
-		return fault.New(fault.Conflict, "The message is not addressed to the current CA of %s; send a new peering request.", m.To)
+		return fault.New(fault.Conflict,
+			"The introduction has an outdated or incorrect CA fingerprint for organisation %s; send a new peering request.", m.To)
 	case m.Type == typeAnswer:
 		return s.takeAnswer(ctx, from, correlationID, &inv)
 	}
@@ -119,7 +120,8 @@ func (s *Service) allow(key string, perMinute int) bool {
 // and for a partner that hasn't consented, so it doesn't tell who the partners are.
 func (s *Service) relay(ctx context.Context, from *registry.Peering, m *message, inv *trust.Invitation, raw []byte) error {
 	if !isPartner(from, inv.Party) {
-		return fault.New(fault.Forbidden, "A relayed message must come from the sending partner and be signed under its current CA.")
+		return fault.New(fault.Forbidden,
+			"The introduction can't be relayed: it must be signed by the calling peer, using that peer's current CA.")
 	}
 	refused := fault.New(fault.NotFound, "This organisation has not enabled introductions between %s and %s.",
 		from.Organization, m.To)
@@ -154,15 +156,16 @@ func (s *Service) takeAnswer(ctx context.Context, from *registry.Peering, correl
 		return fault.New(fault.NotFound, "There is no pending peering request to %s.", inv.Organization)
 	case inv.URL != "" && !p.Introduction.Verified:
 		return fault.New(fault.Conflict,
-			"An ingress URL can be used only if the peering request was made with --expect-fingerprint; ask the requester to "+
-				"resend it with that flag.")
+			"Pairing through an ingress URL requires a verified CA fingerprint; ask the other organisation to resend its "+
+				"peering request with --expect-fingerprint.")
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	by := tenancy.Actor{Auth: &tenancy.Auth{Principal: tenancy.Principal{ID: "invitation/" + p.ID}}, CorrelationID: correlationID}
 	if _, _, _, err = s.o.Pairing.Accept(ctx, by, pairing.AcceptRequest{Token: inv.Encode(), Signer: s.o.Signer}); err != nil {
 		s.o.Logger.Warn("failed to accept response to peering request", zap.String("peering_id", p.ID), zap.Error(err))
-		return fault.New(fault.Conflict, "Failed to accept the return invitation from %s; see the node's log for the cause.",
+		return fault.New(fault.Conflict,
+			"The requesting organisation failed to accept the invitation from %s; ask its operator to check the node's log.",
 			inv.Organization)
 	}
 	return nil

@@ -81,7 +81,7 @@ func (s *Service) Request(ctx context.Context, by tenancy.Actor, r Request) (*re
 func (s *Service) findCard(ctx context.Context, via *registry.Peering, r *Request) (*registry.Card, error) {
 	switch {
 	case via.State != registry.PeeringActive:
-		return nil, fault.New(fault.Conflict, "The peering with %s is %s.", r.Via, via.State)
+		return nil, fault.New(fault.Conflict, "The peering with %s is %s; introductions require an active peering.", r.Via, via.State)
 	case s.Unsupported(via):
 		return nil, fault.New(fault.UnsupportedCapability, "%s runs a release that does not support introductions.", via.Organization)
 	}
@@ -91,7 +91,8 @@ func (s *Service) findCard(ctx context.Context, via *registry.Peering, r *Reques
 	}
 	named := slices.DeleteFunc(cards.others, func(c registry.Card) bool { return c.Organization != r.Organization })
 	if len(named) == 0 {
-		return nil, fault.New(fault.NotFound, "%s has not introduced %s; 'agentos peers list' lists the introduced organisations.",
+		return nil, fault.New(fault.NotFound,
+			"Peer %s has not introduced organisation %s; run 'agentos peers list' to see the introduced organisations.",
 			via.Organization, r.Organization)
 	}
 	if r.Fingerprint != "" {
@@ -99,7 +100,7 @@ func (s *Service) findCard(ctx context.Context, via *registry.Peering, r *Reques
 		if i := slices.IndexFunc(named, func(c registry.Card) bool { return c.Fingerprint == want }); i >= 0 {
 			return &named[i], nil
 		}
-		return nil, errFingerprint("card", r.Organization, via.Organization)
+		return nil, errFingerprint("introduction", r.Organization, via.Organization)
 	}
 	for _, seen := range s.Seen() {
 		if strings.EqualFold(seen.Organization, r.Organization) {
@@ -116,8 +117,8 @@ func (s *Service) findCard(ctx context.Context, via *registry.Peering, r *Reques
 
 func errFingerprint(what, organization, via string) error {
 	return fault.New(fault.Forbidden,
-		"The %s of %s does not have the expected fingerprint. Check the fingerprint that you entered; if it is correct, "+
-			"the %[1]s from %[3]s is forged or out of date.", what, organization, via).With("field", "expect_fingerprint")
+		"The %s of organisation %s does not have the expected fingerprint. Check --expect-fingerprint; if it is correct, "+
+			"the %[1]s relayed by %[3]s is forged or out of date.", what, organization, via).With("field", "expect_fingerprint")
 }
 
 func (s *Service) newInvitation(peeringID, url string, expires time.Time) (trust.Invitation, error) {
@@ -203,7 +204,7 @@ func (s *Service) Accept(
 	}
 	p, index, err := s.answer(ctx, by, q, inv.Party, a.OwnURL)
 	if f := fault.Of(err); f != nil && f.Code != fault.Internal {
-		err = fault.New(fault.Conflict, "%s Sending a return invitation also failed. %s", unreached, f.Message).Because(err)
+		err = fault.New(fault.Conflict, "%s Pairing in the opposite direction also failed. %s", unreached, f.Message).Because(err)
 	}
 	return p, index, err
 }
@@ -225,7 +226,7 @@ func (s *Service) findRequest(ctx context.Context, organization, fingerprint str
 	slices.SortFunc(open, func(a, b registry.StoredRequest) int { return b.IssuedAt.Compare(a.IssuedAt) })
 	i := slices.IndexFunc(open, func(q registry.StoredRequest) bool { return q.Fingerprint == fingerprint })
 	if i < 0 {
-		return nil, errFingerprint("request", organization, open[0].Via)
+		return nil, errFingerprint("peering request", organization, open[0].Via)
 	}
 	return &open[i], nil
 }
@@ -258,7 +259,8 @@ func (s *Service) answer(
 	}
 	p, index, err := s.o.Pairing.Get(ctx, latest(), q.PeeringID)
 	if err == nil && p.State != registry.PeeringActive {
-		err = fault.New(fault.Conflict, "%s reports that the invitation was delivered, but it has not been accepted.", q.Via)
+		err = fault.New(fault.Conflict,
+			"Pairing did not complete: the other organisation has not accepted the invitation relayed by %s.", q.Via)
 	}
 	return p, index, err
 }

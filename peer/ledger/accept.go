@@ -64,7 +64,7 @@ func (s *Service) acceptPage(
 ) error {
 	contents, signer, err := s.verify(l, p, certs)
 	if err != nil {
-		return rejection{fmt.Errorf("page %d: %w", l.Head+1, err)}
+		return rejection{fmt.Errorf("failed to verify ledger page %d: %w", l.Head+1, err)}
 	}
 	if err := s.carryOver(ctx, l, contents.Lines); err != nil {
 		return err
@@ -109,9 +109,9 @@ func (s *Service) verify(l *Ledger, p *receipt.Page, certs *receipt.Certificates
 	switch {
 	case err != nil:
 	case c.Parties != l.Parties():
-		err = errors.New("the page belongs to a different ledger")
+		err = errors.New("the peer sent a page from a different ledger")
 	case c.Time.After(s.now().Add(maxAhead)):
-		err = errors.New("the page is dated more than a day in the future")
+		err = errors.New("the peer's ledger page is dated more than a day in the future")
 	case c.Statement == nil && slices.ContainsFunc(p.Lines, func(line string) bool { return len(line) > receipt.MaxLineBytes }):
 		err = fmt.Errorf("a ledger line exceeds %d bytes", receipt.MaxLineBytes)
 	}

@@ -46,7 +46,8 @@ func (s *Service) Propose(ctx context.Context, by tenancy.By, l *Ledger, a recei
 	}
 	if l.State == Open && !s.o.Settlement(l.PeeringID) {
 		return 0, fault.New(fault.UnsupportedCapability,
-			"%s has not reported support for adjustments; 'agentos peers get %[1]s' must list the feature \"settlement\".",
+			"Peer %s has not reported support for ledger adjustments; check that 'agentos peers get %[1]s' lists the feature "+
+				"\"settlement\".",
 			l.Organization)
 	}
 	_, index, err := s.o.Commands.propose.Do(ctx, s.o.Store, "", proposeArgs{s.target(l), a, by})
@@ -62,7 +63,7 @@ func evalPropose(tx storage.Tx, l *Ledger, a proposeArgs) error {
 	case l.State != Open:
 		return fault.New(fault.Conflict, "The %s is %s and can't be adjusted.", l.Title(), l.State)
 	case len(l.Proposals) >= maxProposals:
-		return fault.New(fault.Conflict, "The limit of %d pending adjustments with %s has been reached.",
+		return fault.New(fault.Conflict, "The limit of %d pending ledger adjustments with peer %s has been reached.",
 			maxProposals, l.Organization)
 	}
 	l.Revision++
@@ -101,11 +102,11 @@ func (l *Ledger) adjustment(r storage.Reader, a receipt.Adjustment) (*receipt.Li
 	}
 	line := c.Lines[a.Position]
 	if state, _ := page.Countersignature.State(a.Position); state != receipt.Disputed {
-		return nil, fault.New(fault.Conflict, "Only disputed runs can be adjusted; the ledger line for %s is %s.", line.RunID, state)
+		return nil, fault.New(fault.Conflict, "Run %s can't be adjusted: its receipt is %s, not disputed.", line.RunID, state)
 	}
 	done, err := r.Get(adjustedKey(l.ID, a))
 	if done != nil {
-		err = fault.New(fault.Conflict, "The ledger line for %s has already been adjusted.", line.RunID)
+		err = fault.New(fault.Conflict, "The receipt for run %s has already been adjusted.", line.RunID)
 	}
 	return line.Adjust(a), err
 }

@@ -100,8 +100,8 @@ func (l *Ledger) precedes(other Ledger) bool {
 func (l *Ledger) succeed(tx storage.Tx) error {
 	if !l.StopShared { // it would go on writing this one
 		return fault.New(fault.Conflict,
-			"%s has not been notified that the ledger has stopped. Retry when 'agentos peers check %[1]s' shows that the peer "+
-				"is reachable.", l.Organization)
+			"A new ledger can't be started until peer %s is notified that the old ledger has stopped. Retry when 'agentos "+
+				"peers check %[1]s' shows that the peer is reachable.", l.Organization)
 	}
 	name := l.Name
 	name.Generation++

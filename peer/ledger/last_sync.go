@@ -66,7 +66,7 @@ func (s *Service) serveClose(ctx context.Context, p *registry.Peering, name Name
 		return nil, err
 	}
 	if l.Role != Origin {
-		return nil, fault.Invalid("close", "The field close must be set only by the cluster that executes the ledger's runs.")
+		return nil, fault.Invalid("close", "Only the executor cluster may set the field \"close\" in a ledger request.")
 	}
 	ctx, cancel := context.WithTimeout(ctx, closingTime)
 	defer cancel()

@@ -140,7 +140,7 @@ func (b *batch) add(r storage.Reader, f *facts.Facts, line *receipt.Line) error 
 // lineOf returns the line of a run's facts.
 func lineOf(f *facts.Facts) (*receipt.Line, error) {
 	if f.Damaged {
-		return nil, errors.New("the record can't be decoded")
+		return nil, errors.New("failed to decode the run's stored receipt data")
 	}
 	line := &receipt.Line{
 		RunID: f.RunID, Attempt: f.Attempt, OriginTenant: f.OriginTenantID, ExecutorTenant: f.ExecutorTenantID,
@@ -194,7 +194,7 @@ func (c *Commands) evalHold(tx storage.Tx, l *Ledger, a holdArgs) error {
 	sums := changes{}
 	for _, own := range a.Lines {
 		if cleared, err := c.runs.ClearMarker(tx, *own.Marker); err != nil {
-			return fmt.Errorf("clear the marker of %s: %w", own.Marker.RunID, err)
+			return fmt.Errorf("failed to mark run %s as recorded in the ledger: %w", own.Marker.RunID, err)
 		} else if !cleared || own.Line == nil {
 			continue
 		}

@@ -107,7 +107,7 @@ func loadPage(r storage.Reader, ledgerID string, number int64) (*receipt.Page, e
 	}
 	leaves, err := unpack(body)
 	if err != nil {
-		return nil, fmt.Errorf("decode %s: %w", bodyKey(ledgerID, number), err)
+		return nil, fmt.Errorf("failed to decode ledger record %s: %w", bodyKey(ledgerID, number), err)
 	}
 	last := len(leaves) - 1
 	return &receipt.Page{

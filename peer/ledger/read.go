@@ -157,7 +157,7 @@ func (v *resolver) resolve(key string) (record Record, err error) {
 		v.pages[key], v.lines = record.Page, v.lines+len(record.Page.Lines)
 	}
 	if e.Position >= len(record.Page.Lines) {
-		return record, fmt.Errorf("%s has no position %d", key, e.Position)
+		return record, fmt.Errorf("ledger page %s has no line at position %d", key, e.Position)
 	}
 	record.Number, record.Position = e.Page, e.Position
 	record.State, record.Reason = record.Page.Countersignature.State(e.Position)
@@ -240,7 +240,7 @@ func (s *Service) Probe(ctx context.Context, l *Ledger) (head int64, err error) 
 	if len(a.Pages) > 0 {
 		next, err := receipt.DecodeHead(a.Pages[0].Head)
 		if err != nil || next.Prev != l.HeadHash {
-			return 0, fmt.Errorf("the peer's next ledger page does not link to local page %d", l.Head)
+			return 0, fmt.Errorf("the peer's next ledger page does not contain the hash of local page %d", l.Head)
 		}
 	}
 	return a.Head, nil

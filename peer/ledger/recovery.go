@@ -23,7 +23,7 @@ import (
 // makes the call in either case.
 
 // errPending says that the two sides of a closed ledger don't have the same pages and statements yet.
-var errPending = errors.New("the closed ledger has not settled yet")
+var errPending = errors.New("the closed ledger is still being synchronised with the peer")
 
 // recoveryWait limits how long Recovering holds up runs, so that a recovery that fails stops no trade.
 const recoveryWait = time.Minute
@@ -147,7 +147,7 @@ func (s *Service) takeReturned(ctx context.Context, p *registry.Peering, q *Sync
 		err = s.recoverPage(ctx, l, q.Returned[i], certs)
 	}
 	if _, ok := errors.AsType[rejection](err); ok {
-		return fault.Invalid("returned", "A returned ledger page is invalid: %.300v.", err)
+		return fault.Invalid("returned", "A ledger page sent for recovery is invalid: %.300v.", err)
 	} else if stale(err) {
 		return nil
 	}
@@ -179,7 +179,7 @@ func (s *Service) recoverPage(ctx context.Context, l *Ledger, p *receipt.Page, c
 	case err != nil:
 		return err
 	case c.Parties != l.Parties() || diverged || c.Number == l.Head+1 && c.Prev != l.HeadHash:
-		return rejection{fmt.Errorf("page %d belongs to a different ledger", c.Number)}
+		return rejection{fmt.Errorf("recovered page %d belongs to a different ledger", c.Number)}
 	case c.Number != next:
 		return nil
 	}
@@ -190,7 +190,7 @@ func (s *Service) recoverPage(ctx context.Context, l *Ledger, p *receipt.Page, c
 	}
 	signers, err := p.VerifyBoth(&all, fingerprints(origin), fingerprints(executor))
 	if err != nil {
-		return rejection{fmt.Errorf("page %d: %w", c.Number, err)}
+		return rejection{fmt.Errorf("failed to verify ledger page %d: %w", c.Number, err)}
 	}
 	if err := s.pages.Wait(ctx); err != nil {
 		return err

@@ -90,8 +90,8 @@ func (s *Service) requested(r storage.Reader, p *registry.Peering, name Name) (*
 	}
 	if fault.Is(err, fault.NotFound) || err == nil && l.Role != Executor {
 		return nil, fault.New(fault.NotFound,
-			"The ledger was not found in this cluster. If a cluster was restored or the ledger has stopped, both sides must "+
-				"run 'agentos peerings reattach'.")
+			"The ledger was not found in this cluster. To start a new ledger after a restore or a ledger conflict, both "+
+				"organisations must run 'agentos peerings reattach'.")
 	}
 	return l, err
 }
@@ -176,7 +176,7 @@ func (s *Service) checkAnswer(
 		err = errUnknownCA
 	}
 	if err != nil {
-		return nil, fault.Invalid("countersignatures", "Invalid countersignature for page %d: %.300v.", c.Number, err)
+		return nil, fault.Invalid("countersignatures", "Invalid countersignature for ledger page %d: %.300v.", c.Number, err)
 	}
 	contents, err := page.Open()
 	if err != nil {
@@ -252,7 +252,7 @@ func (s *Service) writeStatement(ctx context.Context, p *registry.Peering, q *Sy
 			return err
 		}
 		if month != first && (first != "" && first < month || month < receipt.MonthOf(p.CreatedAt.AddDate(0, 0, -1))) {
-			return fault.Invalid("statement.month", "statement.month must be the month of the next statement due, not %s.", month)
+			return fault.Invalid("statement.month", "statement.month must be the next month that needs a statement, got %s.", month)
 		}
 		st, err = l.statement(r, month, q.Statement.Missing)
 		return err

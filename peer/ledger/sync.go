@@ -29,7 +29,7 @@ type peerError struct{ error }
 type rejection struct{ error }
 
 // errEarly postpones a page until the origin has made its own line for each run on it.
-var errEarly = errors.New("a run on the peer's ledger page has not been recorded locally yet")
+var errEarly = errors.New("can't verify the peer's ledger page yet: it lists a run that this cluster has not recorded")
 
 // syncOnce makes one call to the executor, stores what it brings, and updates l. more says that the
 // next call should follow at once. A nil error without more means that l has all pages.
@@ -189,7 +189,7 @@ func (s *Service) takeResponse(ctx context.Context, l *Ledger, a *SyncResponse) 
 		err = s.acceptPage(ctx, l, a.Pages[i], certs, acknowledged)
 	}
 	if fault.Is(err, fault.PayloadTooLarge) {
-		err = rejection{fmt.Errorf("page %d is too large", l.Head+1)}
+		err = rejection{fmt.Errorf("ledger page %d exceeds the size limit", l.Head+1)}
 	}
 	if err == nil && a.Head < head && l.State != Stopped {
 		return s.stop(ctx, l, stopArgs{Reason: stopGap})

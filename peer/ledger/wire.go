@@ -99,7 +99,8 @@ func (q *SyncRequest) Validate() error {
 		return fault.Invalid("countersignatures",
 			"countersignatures must contain at most %d entries, each with a signature and a countersignature.", maxPages)
 	case len(q.Returned) > maxPages || slices.Contains(q.Returned, nil) || len(q.Authorities) > receipt.MaxAuthorities:
-		return fault.Invalid("returned", "The request must contain at most %d returned pages (none null) and %d authorities.",
+		return fault.Invalid("returned",
+			"The field \"returned\" must contain at most %d non-null ledger pages, and \"authorities\" at most %d CA certificates.",
 			maxPages, receipt.MaxAuthorities)
 	case len(q.Adjustments) > maxProposals:
 		return fault.Invalid("adjustments", "adjustments must contain at most %d entries.", maxProposals)
@@ -109,7 +110,8 @@ func (q *SyncRequest) Validate() error {
 		return fault.Invalid("stopped", "The field \"stopped\" must be a single word other than \"restored\" or \"revoked\".")
 	case q.Statement != nil && !q.Statement.valid():
 		return fault.Invalid("statement",
-			"statement must have a valid month and at most %d rows of missing lines, none later than that month.", receipt.MaxRows+1)
+			"statement.month must be a valid month, and statement.missing must contain at most %d valid rows for that month "+
+				"or earlier.", receipt.MaxRows+1)
 	}
 	return nil
 }
@@ -122,16 +124,16 @@ func (q *StatementRequest) valid() bool {
 // DecodeResponse decodes a SyncResponse and checks its bounds, but not its pages.
 func DecodeResponse(body []byte) (*SyncResponse, error) {
 	if len(body) > maxResponse || bytes.Count(body, []byte{','}) > maxValues {
-		return nil, errors.New("the response is too large")
+		return nil, errors.New("the peer's ledger response is too large")
 	}
 	var a SyncResponse
 	switch {
 	case strictjson.Decode(body, &a) != nil || a.Pages == nil || slices.Contains(a.Pages, nil):
-		return nil, errors.New("the response is malformed")
+		return nil, errors.New("the peer's ledger response is malformed")
 	case len(a.Pages) > maxPages || len(a.Signers) > 2*maxPages:
-		return nil, fmt.Errorf("the response has more than %d pages, or too many signers", maxPages)
+		return nil, fmt.Errorf("the peer's ledger response has more than %d pages, or too many signers", maxPages)
 	case a.Countersigned < 0 || a.Countersigned > a.Head:
-		return nil, errors.New("the response's page numbers are out of range")
+		return nil, errors.New("the peer's ledger response has page numbers that are out of range")
 	}
 	return &a, nil
 }

@@ -64,7 +64,8 @@ func newPool(o *Options, to Target, peering *registry.Peering) (*pool, error) {
 	bundle := func(domain string) ([]byte, error) {
 		now, ok := o.Peerings.ByID(to.PeeringID)
 		if !ok || now.State != registry.PeeringActive || now.TrustDomain != domain {
-			return nil, fault.New(fault.Forbidden, "The peering %s is not active for %s.", to.PeeringID, domain)
+			return nil, fault.New(fault.Forbidden, "The peering %s is not active, or does not match the trust domain %s.",
+				to.PeeringID, domain)
 		}
 		return now.Bundle, nil
 	}
@@ -217,7 +218,8 @@ const reuseMargin = 15 * time.Second
 func (p *pool) token(r *Request) (string, error) {
 	claims := *r.For
 	if claims.Audience != "" && claims.Audience != p.peering.ClusterID {
-		return "", fault.New(fault.Unavailable, "The cluster %s of %s has been replaced.", claims.Audience, p.peering.Organization)
+		return "", fault.New(fault.Unavailable, "The request can't be sent to cluster %s: peer %s has replaced that cluster.",
+			claims.Audience, p.peering.Organization)
 	}
 	claims.Audience = p.peering.ClusterID
 	now := time.Now()

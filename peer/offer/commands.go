@@ -146,7 +146,7 @@ func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, 
 		o.Terms, o.Announced = *r.Terms, nil
 	case !exists:
 		return nil, fault.Invalid("offer.from",
-			"offer.from must be omitted for a new offer; it schedules a price change for an existing offer.")
+			"offer.from must be omitted for a new offer; use it only to schedule a price change.")
 	case !r.From.After(now):
 		return nil, fault.Invalid("offer.from", "offer.from must be in the future.")
 	default:
@@ -179,8 +179,8 @@ func evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
 			return none, err
 		}
 		return none, fault.New(fault.Conflict,
-			"%s/%s has a grant for all agents, so %s would remain available without the offer's price and privacy settings. "+
-				"Restrict the grant to the other agents before you delete the offer: %s.",
+			"The offer can't be deleted: %s/%s has a grant for all agents, and could then run %s without the offer's price "+
+				"and privacy settings. Restrict the grant first: %s.",
 			p.Organization, g.TenantID, o.AgentID, command)
 	}
 	return none, registry.RemoveOffer(tx, a.By, o)

@@ -62,7 +62,7 @@ func validSummary(o *registry.OfferSummary, tenantID string) error {
 	case err != nil:
 		return fault.Invalid("terms", "The terms are invalid: %v.", err)
 	case o.TenantID != tenantID || !id.Valid(o.AgentID) || !id.Valid(o.Digest):
-		return fault.Invalid("agent_id", "The offer must be for the requesting tenant and have a valid agent id and digest.")
+		return fault.Invalid("agent_id", "The peer sent an invalid offer: the tenant id, agent id or digest is incorrect.")
 	case o.Journal != registry.JournalFull && o.Journal != registry.JournalWithheld:
 		return fault.Invalid("journal", "journal must be withheld or full.")
 	}

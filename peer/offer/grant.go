@@ -23,8 +23,8 @@ func grantFor(p *registry.Peering, r *Request) (registry.Grant, error) {
 		g = registry.Grant{TenantID: r.PartnerTenantID, LocalTenantID: r.TenantID, Agents: []string{}}
 	case g.LocalTenantID != r.TenantID:
 		return g, fault.New(fault.Conflict,
-			"%s/%s already has a grant for local tenant %s and can't have a second grant; offer an agent of that tenant, or "+
-				"delete the grant.", p.Organization, g.TenantID, g.LocalTenantID).With("field", "offer.tenant_id")
+			"%s/%s already has a grant for a different local tenant, %s; offer an agent of that local tenant, or delete the "+
+				"grant first.", p.Organization, g.TenantID, g.LocalTenantID).With("field", "offer.tenant_id")
 	}
 	g.Scopes, g.Agents = slices.Clone(g.Scopes), slices.Clone(g.Agents)
 	if r.Budget != nil || r.MaxRunCostUSD != nil {

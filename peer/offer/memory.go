@@ -129,9 +129,9 @@ func (c *Commands) newScopes(
 	}
 	if err == nil && (shares || opensOthers) {
 		err = fault.New(fault.Conflict,
-			"The partner's runs could read and overwrite the memory of other runs. To allow this, use --share-memory. "+
-				"Otherwise set memory_owner to partner, user or run on the grant's agents and the agents they call, and bind "+
-				"their memory searches.").
+			"The buyer's runs could read and overwrite the memory of other runs. To allow this, use --share-memory. To "+
+				"prevent it, set memory_owner to partner, user or run on every agent that the buyer's runs can reach, and set "+
+				"\"bind\" on their memory search tools.").
 			With("field", "offer.share_memory")
 	}
 	return added, nil, err

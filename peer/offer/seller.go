@@ -85,7 +85,7 @@ func (r *Request) normalize() error {
 	case !slices.Contains([]string{"", registry.JournalWithheld, registry.JournalFull}, r.Journal):
 		return fault.Invalid("offer.journal", "journal must be withheld or full.")
 	case r.ShareMemory && r.EndSharing:
-		return fault.Invalid("offer.end_sharing", "end_sharing must be false if share_memory is true.")
+		return fault.Invalid("offer.end_sharing", "end_sharing and share_memory must not both be true.")
 	case r.Terms == nil && !r.From.IsZero():
 		return fault.Invalid("offer.from", "offer.terms is required when offer.from is set.")
 	}

@@ -99,9 +99,10 @@ func (u *Use) unchanged(e *Entry) error {
 	}
 	switch {
 	case worse(&e.Terms, u.ExpectTerms):
-		return fault.New(fault.Conflict, "The terms have changed; the price is now %s.", e.Terms.Price()).With("reason", PriceChanged)
+		return fault.New(fault.Conflict, "The offer's terms have changed; the price is now %s.",
+			e.Terms.Price()).With("reason", PriceChanged)
 	case e.Announced != nil && worse(&e.Announced.Terms, u.ExpectAnnounced):
-		return fault.New(fault.Conflict, "The announced terms have changed; the upcoming price is now %s.",
+		return fault.New(fault.Conflict, "The seller has changed the offer's upcoming terms; the upcoming price is now %s.",
 			e.Announced.Terms.Price()).
 			With("reason", PriceChanged)
 	case u.ExpectDigest != "" && u.ExpectDigest != e.Digest:
@@ -134,7 +135,7 @@ func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID s
 		})
 	})
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "%s did not report a grant for the offer within %v; retry later.",
+		return nil, fault.New(fault.Unavailable, "The seller %s did not confirm access to the offered agent within %v; retry later.",
 			p.Organization, refreshTimeout).
 			With("service", "peer").With("peer", p.Organization)
 	}

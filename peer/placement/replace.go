@@ -40,15 +40,14 @@ func ReportedOffers(nodes []registry.Peer, peeringID string) (offers []registry.
 func (r *Route) validateReplace() error {
 	if r.LostAfterMS == 0 {
 		return fault.Invalid("route.on_lost",
-			"lost_after_ms (--lost-after) must be set when on_lost is \"replace\", so that a replacement run can start before "+
-				"the deadline.")
+			"lost_after_ms (--lost-after) must be set when on_lost is \"replace\".")
 	}
 	for i := range r.Targets {
 		if t := &r.Targets[i]; t.Terms != nil && !t.Terms.Repeatable || t.Announced != nil && !t.Announced.Terms.Repeatable {
 			return fault.Invalid("route.on_lost",
-				"With on_lost \"replace\", route %s may execute a run twice, but the offer from %s is not marked as repeatable. "+
-					"Set on_lost to \"fail\", or ask the seller to run 'agentos offers put … --repeatable' and then run 'agentos "+
-					"offers use' again.", r.ID, t.Organization)
+				"Route %s can't use on_lost \"replace\", which may execute a run twice: the offer from %s is not marked as "+
+					"repeatable. Set on_lost to \"fail\", or ask the seller to add --repeatable to the offer and then rerun 'agentos "+
+					"offers use'.", r.ID, t.Organization)
 		}
 	}
 	return nil

@@ -108,7 +108,7 @@ func SplitName(field string, organization, stackID *string) error {
 		return fault.Invalid(field,
 			"A node name must be NODE or ORG/NODE, where each part is 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case *organization != "" && *organization != owner:
-		return fault.Invalid(field, "The field organization must match the organisation in stack_id (%s).", owner)
+		return fault.Invalid(field, "The field \"organization\" must match the ORG part of stack_id (%s).", owner)
 	}
 	*organization, *stackID = owner, node
 	return nil
@@ -201,7 +201,8 @@ func (r *Route) normalize() error {
 func (t *Target) validate(at string) error {
 	switch {
 	case t.Local == (t.StackID != "" || t.Organization != ""):
-		return fault.Invalid(at, "A target must be either local (\"local\": true) or specify stack_id and/or organization.")
+		return fault.Invalid(at,
+			"A route target must either set \"local\": true or name a destination (stack_id, organization or both).")
 	case t.StackID != "" && !id.Valid(t.StackID):
 		return fault.Invalid(at+".stack_id", "A stack id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case t.Organization != "" && !id.Valid(t.Organization):

@@ -70,18 +70,18 @@ type Head struct {
 // DecodeHead decodes and validates a head.
 func DecodeHead(text string) (Head, error) {
 	var h Head
-	if err := decodeExact("head", text, maxHeadBytes, &h); err != nil {
+	if err := decodeExact("ledger page header", text, maxHeadBytes, &h); err != nil {
 		return Head{}, err
 	}
 	switch {
 	case !h.Parties.valid() || !validTime(h.Time):
-		return Head{}, errors.New("the page header has an invalid organisation or time")
+		return Head{}, errors.New("the ledger page header has an invalid organisation or timestamp")
 	case h.Number < 1 || h.Number > maxPageNumber || (h.Number == 1) != (h.Prev == Hash{}):
-		return Head{}, errors.New("the page number is out of range or inconsistent with the previous-page hash (prev)")
+		return Head{}, errors.New("the ledger page header has an invalid page number or previous-page hash")
 	case h.Kind != KindLines && h.Kind != KindStatement:
-		return Head{}, errors.New("the page header has an unknown kind")
+		return Head{}, errors.New("the ledger page header has an unknown value for \"kind\"")
 	case h.Count < 1 || h.Count > MaxLines || h.Kind == KindStatement && h.Count != 1:
-		return Head{}, fmt.Errorf("a page must contain 1 to %d lines, or one statement", MaxLines)
+		return Head{}, fmt.Errorf("a ledger page must contain either 1 to %d lines or one statement", MaxLines)
 	}
 	return h, nil
 }

@@ -88,7 +88,7 @@ func (l Line) Encode() string {
 // DecodeLine decodes and validates a line.
 func DecodeLine(text string) (Line, error) {
 	var l Line
-	if err := decodeExact("line", text, MaxLineBytes, &l); err != nil {
+	if err := decodeExact("ledger line", text, MaxLineBytes, &l); err != nil {
 		return Line{}, err
 	}
 	switch {

@@ -70,10 +70,10 @@ func (p *Page) Open() (*Contents, error) {
 		return nil, err
 	}
 	if len(p.Lines) != h.Count {
-		return nil, fmt.Errorf("the page has %d lines, but its header declares %d", len(p.Lines), h.Count)
+		return nil, fmt.Errorf("the ledger page has %d lines, but its header declares %d", len(p.Lines), h.Count)
 	}
 	if p.tree().root() != h.Root {
-		return nil, errors.New("the page's lines or totals were changed or reordered: they don't match the root hash in its header")
+		return nil, errors.New("the ledger page was changed: its contents don't match the hash in its header")
 	}
 	c := &Contents{Head: h, Lines: decodeLines(h.Kind, p.Lines)}
 	var s sums
@@ -81,14 +81,14 @@ func (p *Page) Open() (*Contents, error) {
 		return nil, err
 	}
 	if len(s.Salt) != SaltSize || s.Total != totalOf(c.Lines) {
-		return nil, errors.New("the page's totals don't match its lines")
+		return nil, errors.New("the ledger page's totals don't match the sum of its lines")
 	}
 	if h.Kind == KindStatement {
 		if c.Statement, err = DecodeStatement(p.Lines[0]); err != nil {
 			return nil, err
 		}
 		if c.Statement.Parties != h.Parties || c.Statement.LastPage != h.Number-1 {
-			return nil, errors.New("the page's statement belongs to a different ledger or doesn't end at the previous page")
+			return nil, errors.New("the statement on this ledger page covers the wrong ledger or page range")
 		}
 	}
 	return c, nil
@@ -175,7 +175,7 @@ func (h Head) includes(line string, position int, proof []Hash) bool {
 // fingerprints or under a successor that such a CA has endorsed. It returns the two signers.
 func (p *Page) VerifyBoth(certs *Certificates, origin, executor []string) ([]Signer, error) {
 	if p.Signature == nil || p.Countersignature == nil {
-		return nil, errors.New("the page is missing a signature")
+		return nil, errors.New("the ledger page is missing a signature")
 	}
 	v, err := newVerifier(certs, nil)
 	if err != nil {
@@ -185,7 +185,7 @@ func (p *Page) VerifyBoth(certs *Certificates, origin, executor []string) ([]Sig
 	err = errors.Join(signers[0].VerifyHead(p.Head, p.Signature), signers[1].VerifyCountersignature(p.Head, p.Countersignature))
 	for i, fingerprints := range [][]string{executor, origin} {
 		if ca := signers[i].CA; err == nil && !v.endorsed(ca, fingerprints) {
-			err = fmt.Errorf("the page is signed under the unknown CA %s", hashOf(string(ca)))
+			err = fmt.Errorf("the ledger page was signed with a certificate from the unknown CA %s", hashOf(string(ca)))
 		}
 	}
 	return signers, err

@@ -80,7 +80,7 @@ type Content struct {
 // Receipts returns the receipts for lines of a signed page. certs must have the page's signers.
 func (p *Page) Receipts(certs *Certificates, positions ...int) ([]Receipt, error) {
 	if p.Signature == nil {
-		return nil, errors.New("the page is not signed yet")
+		return nil, errors.New("the receipt is not available: its ledger page is not signed yet")
 	}
 	shared := Proof{Head: p.Head, Signature: *p.Signature, Countersignature: p.Countersignature}
 	shared.AddSigner(certs.Signer(p.Signature.Signer))
@@ -95,7 +95,7 @@ func (p *Page) Receipts(certs *Certificates, positions ...int) ([]Receipt, error
 	t, receipts := p.tree(), make([]Receipt, len(positions))
 	for i, at := range positions {
 		if at < 0 || at >= len(p.Lines) {
-			return nil, fmt.Errorf("the page has no line at position %d", at)
+			return nil, fmt.Errorf("the ledger page has no line at position %d", at)
 		}
 		r := &receipts[i]
 		r.Proof = shared

@@ -64,7 +64,7 @@ func sign(key Key, payloadType, payload string) (Signature, Signer, error) {
 // given time. It may be younger, because a page can be signed, or signed anew, long after it was made.
 func (s Signer) verify(sig Signature, payloadType, payload string, by Party, at time.Time) error {
 	if max(len(s.Certificate), len(s.CA)) > MaxCertificateBytes || s.ID() != sig.Signer {
-		return fmt.Errorf("the certificates of %s's signature are missing or were changed", by.Organization)
+		return fmt.Errorf("the signing certificates of organisation %s are missing or were changed", by.Organization)
 	}
 	for _, der := range [][]byte{s.Certificate, s.CA} {
 		if cert, err := x509.ParseCertificate(der); err == nil && cert.NotBefore.After(at) {
@@ -78,7 +78,7 @@ func (s Signer) verify(sig Signature, payloadType, payload string, by Party, at 
 		return fmt.Errorf("the signature of %s is not valid (%s)", by.Organization, why)
 	}
 	if node.TrustDomain != by.TrustDomain {
-		return fmt.Errorf("the signer %s is not a node of %s", node, by.TrustDomain)
+		return fmt.Errorf("the signing node %s does not belong to the expected trust domain %s", node, by.TrustDomain)
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (s Signer) VerifyCountersignature(head string, c *Countersignature) error {
 	for _, d := range c.Disputes {
 		word := d.Reason != "" && len(d.Reason) <= 32 && strings.Trim(d.Reason, "abcdefghijklmnopqrstuvwxyz0123456789_") == ""
 		if d.Position <= last || d.Position >= h.Count || !word {
-			return errors.New("the disputes are malformed, out of order, or refer to lines outside the page")
+			return errors.New("the ledger page has an invalid list of disputed lines")
 		}
 		last = d.Position
 	}

@@ -187,7 +187,7 @@ func DecodeStatement(text string) (*Statement, error) {
 		return nil, errors.New("the statement has an invalid organisation or month, or too many rows")
 	case s.FirstPage < 1 || s.LastPage > maxPageNumber || s.FirstPage > s.LastPage+1 ||
 		min(s.Previous, s.Countersigned) < 0 || max(s.Previous, s.Countersigned) > s.LastPage:
-		return nil, errors.New("the statement's page numbers are out of range")
+		return nil, errors.New("the statement refers to an invalid range of ledger pages")
 	}
 	for i, r := range s.Rows {
 		if !r.Valid() || r.Month > s.Month || i > 0 && s.Rows[i-1].compare(r.Group) >= 0 {

@@ -53,7 +53,7 @@ func (v *verifier) concerns(p Parties) error {
 	names := []string{p.Origin.Organization, p.Origin.TrustDomain, p.Executor.Organization, p.Executor.TrustDomain}
 	for name := range v.expect {
 		if !slices.Contains(names, name) {
-			return fmt.Errorf("the parties are %s and %s; the expected organisation %q is not a party",
+			return fmt.Errorf("the ledger is between %s and %s, and does not involve the expected organisation %q",
 				p.Origin.Organization, p.Executor.Organization, name)
 		}
 	}
@@ -88,7 +88,8 @@ func (v *verifier) accept(s Signer, by Party) error {
 		return nil
 	}
 	if a.Expected && !v.endorsed(s.CA, expected) {
-		return fmt.Errorf("%s signed under the CA %s, which is neither the expected CA nor endorsed by it",
+		return fmt.Errorf("the signature of %s uses the untrusted CA %s; it must use the expected CA or a successor signed "+
+			"by that CA",
 			by.Organization, a.Fingerprint)
 	}
 	v.authorities = append(v.authorities, a)

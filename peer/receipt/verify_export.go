@@ -66,7 +66,7 @@ func (x *exportCheck) read(path string) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular() || info.Size() > MaxPageBytes:
-		return nil, fmt.Errorf("must be a regular file of at most %d MiB", MaxPageBytes>>20)
+		return nil, fmt.Errorf("the path must be a regular file of at most %d MiB", MaxPageBytes>>20)
 	}
 	f, err := x.dir.Open(path)
 	if err != nil {
@@ -115,7 +115,7 @@ func (x *exportCheck) statement(entry listed, by Party) (Standing, error) {
 	}
 	var text bytes.Buffer
 	if json.Compact(&text, textfile.Decode(raw)) != nil || hashOf(text.String()) != entry.Hash {
-		return Standing{}, errors.New("the file was changed: its hash does not match the manifest")
+		return Standing{}, errors.New("the file was changed: its hash does not match manifest.json")
 	}
 	s, err := DecodeStatement(text.String())
 	if err != nil {
@@ -123,14 +123,15 @@ func (x *exportCheck) statement(entry listed, by Party) (Standing, error) {
 	}
 	is := func(p Party) bool { return p.Organization == by.Organization && p.TrustDomain == by.TrustDomain }
 	if s.Ledger != entry.Ledger || !is(s.Origin) && !is(s.Executor) {
-		return Standing{}, errors.New("the statement does not match the ledger or the exporting organisation in the manifest")
+		return Standing{}, errors.New("the statement's ledger id or organisations don't match manifest.json")
 	}
 	if entry.State == Unsettled && len(x.expect.of(s.Origin)) > 0 {
 		return Standing{}, fmt.Errorf("%s had not countersigned the statement at the time of export", s.Origin.Organization)
 	}
 	if e := entry.Evidence; e != nil {
 		if err := cmp.Or(e.Signer.VerifyHead(e.Head, &e.Signature), x.accept(e.Signer, s.Executor)); err != nil {
-			return Standing{}, fmt.Errorf("invalid evidence of a ledger conflict in the manifest: %w", err)
+			return Standing{}, fmt.Errorf("manifest.json reports a ledger conflict, but the signature on the conflicting page "+
+				"is invalid: %w", err)
 		}
 	}
 	return Standing{s, entry.State, entry.Evidence}, x.concerns(s.Parties)
@@ -161,7 +162,7 @@ func (x *exportCheck) pages(ctx context.Context, s Standing) error {
 	// These rows sort first, so the others have no effect on which of them Rows adds up.
 	signed := slices.DeleteFunc(slices.Clone(s.Rows), func(r Row) bool { return r.State == Missing || r.State == Unsettled })
 	if !slices.Equal(signed, tally.Rows(s.Month)) {
-		return fmt.Errorf("%s: the agreed and disputed rows don't match the totals of the ledger pages", StatementFile(s.Ledger))
+		return fmt.Errorf("%s: the statement's totals don't match the exported ledger pages", StatementFile(s.Ledger))
 	}
 	return nil
 }
@@ -180,17 +181,17 @@ func (x *exportCheck) page(s Standing, number int64, prev Hash) (*Page, *Content
 	state, _ := p.Countersignature.State(0)
 	switch {
 	case c.Parties != s.Parties:
-		err = errors.New("the page belongs to a different ledger")
+		err = errors.New("the exported page belongs to a different ledger than the statement")
 	case c.Number != number:
-		err = fmt.Errorf("the file contains the wrong page (%d)", c.Number)
+		err = fmt.Errorf("the file contains ledger page %d, which does not match the file name", c.Number)
 	case number > s.FirstPage && c.Prev != prev:
-		err = errors.New("the page does not link to the previous page")
+		err = errors.New("the ledger's hash chain is broken between this page and the previous page")
 	case p.Countersignature == nil && (number <= s.Countersigned || final && s.State != Unsettled):
 		err = fmt.Errorf("the countersignature of %s is missing", s.Origin.Organization)
 	case final && (c.Statement == nil || p.Lines[0] != s.Encode()):
-		err = errors.New("the page does not contain the exported statement")
+		err = errors.New("the export's statement file does not match the signed copy on this ledger page")
 	case final && s.State != Unsettled && state != s.State:
-		err = fmt.Errorf("the page's statement is %s, but the manifest says %s", state, s.State)
+		err = fmt.Errorf("the statement's state is %s in the signed ledger, but %s in manifest.json", state, s.State)
 	default:
 		err = x.signatures(c.Head, p.Head, p.Signature, p.Countersignature)
 	}
@@ -212,6 +213,6 @@ func (x *exportCheck) nothingElse(statements []Standing) error {
 		}) {
 			return nil
 		}
-		return fmt.Errorf("%s: the file is not part of the export", path)
+		return fmt.Errorf("%s: the file is not part of the signed export; move it out of the directory", path)
 	})
 }

@@ -26,7 +26,7 @@ func DecodeReceipt(raw []byte) (*Receipt, error) {
 		return nil, err
 	}
 	if file.Proof.Head == "" {
-		return nil, errors.New("not a receipt: the proof is missing")
+		return nil, errors.New("the file is not a receipt: the field \"proof\" is missing or incomplete")
 	}
 	return &file.Receipt, nil
 }
@@ -51,7 +51,7 @@ func (r *Receipt) Verify(expect Expect) ([]Authority, error) {
 		return nil, err
 	}
 	if h.Kind != KindLines || !h.includes(p.Line, p.Position, p.Path) {
-		return nil, errors.New("the receipt does not match the signed ledger page: its line, position or proof path was changed")
+		return nil, errors.New("the receipt was changed: it does not match the signed ledger page")
 	}
 	if p.Countersignature == nil && len(expect.of(h.Origin)) > 0 {
 		return nil, fmt.Errorf("%s has not countersigned the receipt, or the countersignature was removed", h.Origin.Organization)
@@ -64,7 +64,7 @@ func (r *Receipt) Verify(expect Expect) ([]Authority, error) {
 		return nil, fmt.Errorf("receipt.%s does not match the signed value", name)
 	}
 	if encode(signatures) != encode(r.Signatures) {
-		return nil, errors.New("the receipt's list of signatures does not match its proof")
+		return nil, errors.New("the receipt's \"signatures\" field does not match the signatures in its \"proof\" field")
 	}
 	if r.Content != nil {
 		if err := r.Content.verify(summary); err != nil {
@@ -94,9 +94,9 @@ func (c *Content) verify(s Summary) error {
 	case len(c.Salt) != SaltSize:
 		return fmt.Errorf("content.salt must be %d bytes", SaltSize)
 	case c.Input != nil && hash("input", *c.Input) != s.Input:
-		return errors.New("content.input and content.salt don't match the signed hash")
+		return errors.New("content.input or content.salt was changed: the input hash does not match the signed receipt")
 	case hash("output", c.Output) != s.Output:
-		return errors.New("content.output and content.salt don't match the signed hash")
+		return errors.New("content.output or content.salt was changed: the output hash does not match the signed receipt")
 	}
 	return nil
 }

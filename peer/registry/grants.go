@@ -155,8 +155,8 @@ func ValidateExports(grants []Grant) error {
 	}
 	if raw, err := json.Marshal(grants); err != nil || len(raw) > maxExports {
 		return fault.Invalid("exports",
-			"The grants of a peering must total at most %d KiB; a grant that omits its list of agents is smaller, but allows "+
-				"all of the tenant's agents.", maxExports>>10).Because(err)
+			"The grants of a peering must total at most %d KiB; delete unused grants, or list fewer agents in them.",
+			maxExports>>10).Because(err)
 	}
 	for i := range grants {
 		for _, s := range grants[i].Scopes {

@@ -181,7 +181,7 @@ func putRequest(tx storage.Tx, q StoredRequest) (none struct{}, err error) {
 	case err != nil:
 		return none, err
 	case via.State != PeeringActive || !via.Introduce.Me:
-		return none, fault.New(fault.NotFound, "This organisation does not accept peering requests through %s.", via.Organization)
+		return none, fault.New(fault.NotFound, "This organisation does not accept peering requests relayed by %s.", via.Organization)
 	case q.answered(tx):
 		return none, fault.New(fault.Conflict, "The request for the peering %s has already been answered.", q.PeeringID)
 	}

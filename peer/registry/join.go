@@ -84,7 +84,8 @@ func (j *Join) enter(tx storage.Tx, again bool, details map[string]any) (Cluster
 		m.JoinedAt = old.JoinedAt
 	case old.State != Removed && old.ServerID != j.Replaces:
 		return Cluster{}, fault.New(fault.Conflict,
-			"Node %s is already a member: join with a different stack id, or remove the member first with 'agentos cluster remove %s'.",
+			"Node %s is already a member: join with a different --stack-id, or remove the member first with 'agentos cluster "+
+				"remove %s'.",
 			m.StackID, m.StackID)
 	}
 	if m.UpgradedAt = old.UpgradedAt; m == old {

@@ -110,7 +110,8 @@ func joinBySecret(tx storage.Tx, j SecretJoin) (Cluster, error) {
 	// Two machines may be started under one name at the same time. Nobody hears from the first one yet, but it isn't gone.
 	left := settling - tx.Now().Sub(old.JoinedAt)
 	if err == nil && old.State != Removed && old.PublicKey != j.Join.PublicKey && old.ClusterAddr != j.Join.Member.ClusterAddr && left > 0 {
-		return Cluster{}, fault.New(fault.Conflict, "Node %s has just joined from %s: join with a different stack id.",
+		return Cluster{}, fault.New(fault.Conflict,
+			"Another node named %s has just joined from %s: join with a different --stack-id.",
 			old.StackID, old.ClusterAddr).After(left)
 	}
 	return j.Join.enter(tx, old.PublicKey == j.Join.PublicKey, map[string]any{"secret_id": s.ID})

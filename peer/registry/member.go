@@ -77,7 +77,7 @@ func updateMember(tx storage.Tx, m Member) (Member, error) {
 	}
 	if old.ServerID != m.ServerID || old.State == Removed {
 		return Member{}, fault.New(fault.Forbidden,
-			"The identity of node %s is no longer in the member list; join again with a join token.", m.StackID)
+			"Node %s was removed from the cluster or replaced; join again with a join token.", m.StackID)
 	}
 	if err := m.check(tx); err != nil {
 		return Member{}, err

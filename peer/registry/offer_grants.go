@@ -140,8 +140,8 @@ func protectOffers(r storage.Reader, c *PeeringChange) ([]Grant, error) {
 
 func errGivesAway(p *Peering, g *Grant, o *Offer) *fault.Error {
 	return fault.New(fault.Conflict,
-		"The grant for %s would give free access to %s, which is offered to %s (%s, journal %s). Exclude this agent from "+
-			"the grant, and share it with 'agentos offers put %s --tenant %s --to %s/%s'.",
+		"The grant for tenant %s would give free access to agent %s, bypassing the offer to %s (%s, journal %s). Remove "+
+			"the agent from the grant, and offer it instead: 'agentos offers put %s --tenant %s --to %s/%s'.",
 		g.TenantID, o.AgentID, o.Organization, o.Terms.Price(), o.Journal, o.AgentID, o.TenantID, p.ID, g.TenantID)
 }
 

@@ -139,7 +139,7 @@ func joinPeering(tx storage.Tx, j PeeringJoin) (done PeeringResult, err error) {
 	ours := p.Fingerprints.Ours // that of the invitation, which may be older than the present CA
 	terms := trust.Terms{PeeringID: j.PeeringID, InviterCA: ours, InviterCluster: c.ID, Accepter: j.Accepter, Nonce: j.Nonce}
 	if !trust.Proven(kept.Key, terms, j.Proof) {
-		return refused("the proof is invalid (the invitation was altered, or the caller doesn't have it)")
+		return refused("the invitation was altered, or the caller failed to prove possession of it")
 	}
 	if i := p.Introduction; i != nil && !i.admits(&j, tx.Now()) {
 		return refused("it is restricted to " + i.Organization + ", but the request is not signed by a node of that organisation")
@@ -226,7 +226,7 @@ func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours strin
 	}
 	for i := range some {
 		if q := &some[i]; q.ID != peeringID && q.Live() && (q.TrustDomain == other.TrustDomain || q.Organization == other.Organization) {
-			refusal := fault.New(fault.Conflict, "A peering with %s (%s) already exists: delete %s first.",
+			refusal := fault.New(fault.Conflict, "A peering with %s (%s) already exists: delete peering %s first.",
 				q.Organization, q.TrustDomain, q.ID)
 			if q.ClusterID != other.ClusterID {
 				refusal.Message += " " + cellAdvice(q.Organization)

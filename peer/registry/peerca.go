@@ -70,10 +70,11 @@ func setPeeringCA(tx storage.Tx, c PeeringCA) (Peering, error) {
 	case err != nil:
 		return Peering{}, fault.Invalid("bundle", "%s", fault.Of(err).Message)
 	case domain != p.TrustDomain:
-		return Peering{}, fault.Invalid("bundle", "The CA bundle is for the trust domain %s, but the peering %s is with %s.",
+		return Peering{}, fault.Invalid("bundle",
+			"The CA bundle is for the trust domain %s, but peering %s requires the trust domain %s.",
 			domain, p.ID, p.TrustDomain)
 	case tx.Now().After(authorities[0].NotAfter):
-		return Peering{}, fault.Invalid("bundle", "The first CA certificate has expired.")
+		return Peering{}, fault.Invalid("bundle", "The first certificate in the CA bundle has expired.")
 	}
 	if bundle := trust.EncodeBundle(authorities...); !bytes.Equal(bundle, p.Bundle) {
 		err = p.setBundle(tx, bundle, c.By)

@@ -147,7 +147,8 @@ func FindPeering(r storage.Reader, name string) (Peering, error) {
 		return *byName, nil
 	case byName.Live() && byID.Organization != "" && byID.Organization != name:
 		return Peering{}, fault.New(fault.Conflict,
-			"The name %s is ambiguous: use %s for the peering with %s, or %s for the peering that has this id.",
+			"The name %s is ambiguous: it is both an organisation and a peering id. Use %s for the peering with organisation "+
+				"%s, or %s for the other peering.",
 			name, byName.ID, name, byID.Organization,
 		).With("candidates", []string{byName.ID, byID.Organization})
 	}

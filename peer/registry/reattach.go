@@ -88,7 +88,9 @@ func (a *Reattachment) check(r storage.Reader) (Peering, error) {
 	case !p.Live():
 		return p, fault.New(fault.Conflict, "The peering %s is %s, so it can't be reattached.", p.ID, p.State)
 	case a.ClusterID == own.ID:
-		return p, fault.Invalid("cluster_id", "%s is this cluster's own id. If this cluster was restored, %s must run: %s",
+		return p, fault.Invalid("cluster_id",
+			"cluster_id must be the peer's cluster id, but %s is this cluster's own id. If this cluster was restored, ask %s "+
+				"to run: %s",
 			own.ID, p.Organization, ReattachCommand(own.Organization, own.ID))
 	}
 	return p, a.By.Unchanged("peering", true, p.UpdatedAt)
@@ -104,8 +106,8 @@ func (a *Reattachment) checkSeen(organization string) error {
 		seen = fault.Enumerate(a.Seen) + ", not " + a.ClusterID
 	}
 	return fault.New(fault.Conflict,
-		"Nothing was changed: %s has recently reported %s. Confirm the cluster id with the peer's operator, and run "+
-			"'agentos peers check %[1]s'. If the id is correct but that cluster can't connect yet, add --unseen.",
+		"Failed to verify the cluster id: peer %s has recently reported %s. Confirm the id with the peer's operator, and "+
+			"run 'agentos peers check %[1]s'. To skip this verification, add --unseen.",
 		organization, seen).
 		With("reason", "cluster_not_seen").With("seen", append([]string{}, a.Seen...))
 }
@@ -117,7 +119,8 @@ func (p *Peering) replaceCluster(tx storage.Tx, clusterID string) error {
 		return err
 	}
 	if !reattachable(reports) {
-		return fault.New(fault.UnsupportedCapability, "The cluster of %s did not support the feature %s, so %s.",
+		return fault.New(fault.UnsupportedCapability,
+			"The peering can't be reattached: the previous cluster of %s did not support the feature %s, so %s.",
 			p.Organization, ReattachFeature, pairAgain).With("missing", []string{ReattachFeature})
 	}
 	for i := range reports {

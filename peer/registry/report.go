@@ -133,7 +133,7 @@ func (r *Report) adopt(tx storage.Tx, p *Peering, by tenancy.By) (changed bool, 
 func (r *Report) check(p *Peering) error {
 	switch {
 	case p.State != PeeringActive:
-		return fault.New(fault.Conflict, "The peering %s is %s.", p.ID, p.State)
+		return fault.New(fault.Conflict, "The peer's capability report was not stored because peering %s is %s.", p.ID, p.State)
 	case r.Info.TrustDomain != p.TrustDomain || r.Info.ClusterID != p.ClusterID:
 		return fault.Invalid("cluster_id", "Node %s does not belong to the remote cluster of peering %s.", r.StackID, p.ID)
 	case !id.Valid(r.StackID) || r.Info.StackID != r.StackID:

@@ -42,7 +42,7 @@ func NewAuthority(organization, trustDomain string, now time.Time) (*Authority, 
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("trust: authority key: %w", err)
+		return nil, fmt.Errorf("trust: failed to generate or encode the CA key: %w", err)
 	}
 	tmpl := &x509.Certificate{
 		SerialNumber:          serial(),
@@ -57,7 +57,7 @@ func NewAuthority(organization, trustDomain string, now time.Time) (*Authority, 
 	}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, tmpl, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("trust: authority certificate: %w", err)
+		return nil, fmt.Errorf("trust: failed to create the CA certificate: %w", err)
 	}
 	return newAuthority(der, key)
 }
@@ -87,7 +87,7 @@ func OpenAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 func newAuthority(der []byte, key *ecdsa.PrivateKey) (*Authority, error) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("trust: authority certificate: %w", err)
+		return nil, fmt.Errorf("trust: failed to create the CA certificate: %w", err)
 	}
 	domain, err := authorityDomain(cert)
 	if err != nil {
@@ -100,7 +100,7 @@ func newAuthority(der []byte, key *ecdsa.PrivateKey) (*Authority, error) {
 // specification, section 3.2).
 func authorityDomain(cert *x509.Certificate) (string, error) {
 	if !cert.IsCA || len(cert.URIs) != 1 || cert.URIs[0].Scheme != "spiffe" || strings.Trim(cert.URIs[0].Path, "/") != "" || !ValidTrustDomain(cert.URIs[0].Host) {
-		return "", fault.Invalid("ca", "The CA certificate must be a CA and hold exactly one URI name spiffe://<trust domain>.")
+		return "", fault.Invalid("ca", "The CA certificate must have CA:TRUE and exactly one URI SAN, spiffe://<trust domain>.")
 	}
 	return cert.URIs[0].Host, nil
 }
@@ -117,7 +117,7 @@ func (a *Authority) CertificatePEM() []byte {
 func (a *Authority) KeyPEM() ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(a.key)
 	if err != nil {
-		return nil, fmt.Errorf("trust: authority key: %w", err)
+		return nil, fmt.Errorf("trust: failed to generate or encode the CA key: %w", err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
@@ -171,7 +171,7 @@ func (a *Authority) Sign(r Request, now time.Time) ([]byte, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, a.cert, r.Public, a.key)
 	if err != nil {
-		return nil, fmt.Errorf("trust: sign %s: %w", r.ID, err)
+		return nil, fmt.Errorf("trust: failed to sign the certificate for %s: %w", r.ID, err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
 }

@@ -78,7 +78,8 @@ func Follow(known []byte, a Announcement, now time.Time) ([]byte, error) {
 		}
 		endorsements, _, _ := ParseBundle(a.Endorsements)
 		if of != domain || !slices.ContainsFunc(endorsed(trusted, endorsements, domain, now), vouched) {
-			return known, fault.New(fault.Forbidden, "The new CA of %s is not endorsed by any of its currently trusted CAs.", domain)
+			return known, fault.New(fault.Forbidden,
+				"The new CA of %s must be cross-signed by a CA that is already trusted for that organisation.", domain)
 		}
 	}
 	next := EncodeBundle(signs)
@@ -121,7 +122,7 @@ func (a *Authority) Endorse(next *Authority, now time.Time) ([]byte, error) {
 	tmpl.AuthorityKeyId, tmpl.SignatureAlgorithm = a.cert.SubjectKeyId, x509.UnknownSignatureAlgorithm // that of this CA's key
 	der, err := x509.CreateCertificate(rand.Reader, &tmpl, a.cert, next.cert.PublicKey, a.key)
 	if err != nil {
-		return nil, fmt.Errorf("trust: endorse a new CA: %w", err)
+		return nil, fmt.Errorf("trust: failed to cross-sign the new CA: %w", err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
 }

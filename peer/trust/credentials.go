@@ -18,11 +18,11 @@ import (
 func NewKey() (*ecdsa.PrivateKey, []byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, nil, fmt.Errorf("trust: node key: %w", err)
+		return nil, nil, fmt.Errorf("trust: failed to generate the node key: %w", err)
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return nil, nil, fmt.Errorf("trust: node key: %w", err)
+		return nil, nil, fmt.Errorf("trust: failed to generate the node key: %w", err)
 	}
 	return key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }

@@ -147,7 +147,7 @@ func (c *Credentials) ForwardSigner() (*ForwardSigner, error) {
 	options := (&jose.SignerOptions{}).WithType("JWT").WithHeader("kid", thumb)
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: alg, Key: m.cert.PrivateKey}, options)
 	if err != nil {
-		return nil, fmt.Errorf("trust: forward token: %w", err)
+		return nil, fmt.Errorf("trust: failed to create the token for a forwarded request: %w", err)
 	}
 	return &ForwardSigner{leaf: m.cert.Leaf, id: m.id, thumb: thumb, signer: signer}, nil
 }
@@ -177,14 +177,14 @@ func (s *ForwardSigner) Sign(c ForwardClaims, clusterID string, now time.Time) (
 	w.Actor = &forwardActor{Subject: s.id.String(), ClusterID: clusterID, Before: w.Actor}
 	payload, err := json.Marshal(&w)
 	if err != nil {
-		return "", time.Time{}, fmt.Errorf("trust: forward token: %w", err)
+		return "", time.Time{}, fmt.Errorf("trust: failed to create the token for a forwarded request: %w", err)
 	}
 	signed, err := s.signer.Sign(payload)
 	if err == nil {
 		token, err = signed.CompactSerialize()
 	}
 	if err != nil {
-		return "", time.Time{}, fmt.Errorf("trust: forward token: %w", err)
+		return "", time.Time{}, fmt.Errorf("trust: failed to create the token for a forwarded request: %w", err)
 	}
 	if len(token) > MaxForwardToken {
 		return "", time.Time{}, fault.New(fault.PayloadTooLarge,

@@ -159,7 +159,7 @@ func (k JoinKey) Proven(proof string, what JoinProof, binding []byte, facts ...s
 func JoinBinding(cs tls.ConnectionState) ([]byte, error) {
 	b, err := cs.ExportKeyingMaterial("EXPORTER-agentos-join", nil, 32)
 	if err != nil {
-		return nil, fmt.Errorf("trust: join binding: %w", err)
+		return nil, fmt.Errorf("trust: failed to export TLS keying material for the join request: %w", err)
 	}
 	return b, nil
 }

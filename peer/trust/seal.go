@@ -69,7 +69,8 @@ func (k SealKey) Open(purpose string, sealed []byte) ([]byte, error) {
 	nonce, body := sealed[1:1+aead.NonceSize()], sealed[1+aead.NonceSize():]
 	plain, err := aead.Open(nil, nonce, body, sealed[:1])
 	if err != nil {
-		return nil, fault.New(fault.Forbidden, "This node's seal key can't decrypt %s: give the node its cluster's seal key.",
+		return nil, fault.New(fault.Forbidden,
+			"This node's seal key can't decrypt %s: give the node the same seal key as the rest of its cluster.",
 			purpose)
 	}
 	return plain, nil
@@ -78,11 +79,11 @@ func (k SealKey) Open(purpose string, sealed []byte) ([]byte, error) {
 func (k SealKey) aead(purpose string) (cipher.AEAD, error) {
 	key, err := hkdf.Key(sha256.New, k[:], nil, "agentos/seal/"+purpose, SealKeySize)
 	if err != nil {
-		return nil, fmt.Errorf("trust: seal: %w", err)
+		return nil, fmt.Errorf("trust: failed to initialise encryption with the seal key: %w", err)
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
-		return nil, fmt.Errorf("trust: seal: %w", err)
+		return nil, fmt.Errorf("trust: failed to initialise encryption with the seal key: %w", err)
 	}
 	return cipher.NewGCM(block)
 }

@@ -34,12 +34,13 @@ func (c *Credentials) Sign(statement []byte) (Signature, error) {
 		return Signature{}, errors.New("trust: this node has no certificate to sign with")
 	}
 	if !ValidAt(now.cert.Leaf, c.now()) { // the signature would be stored, and never verify
-		return Signature{}, fault.New(fault.Unavailable, "This node can't sign until it has renewed its certificate.").With("service", "ca")
+		return Signature{}, fault.New(fault.Unavailable,
+			"This node can't create signatures until it has renewed its certificate.").With("service", "ca")
 	}
 	sum := sha256.Sum256(statement)
 	value, err := key.Sign(rand.Reader, sum[:], crypto.SHA256)
 	if err != nil {
-		return Signature{}, fmt.Errorf("trust: sign: %w", err)
+		return Signature{}, fmt.Errorf("trust: failed to sign with the node key: %w", err)
 	}
 	return Signature{Value: value, Certificate: now.cert.Leaf.Raw, CA: ca.Raw}, nil
 }
@@ -95,7 +96,8 @@ func CheckSignature(cas ...string) func(statement []byte, signature json.RawMess
 		}
 		_, by, err := s.Verify(statement, at)
 		if err == nil && len(cas) > 0 && !slices.Contains(cas, by) {
-			err = fault.New(fault.Unauthorized, "The signer's CA has the fingerprint %s, not %s.", by, strings.Join(cas, " or "))
+			err = fault.New(fault.Unauthorized, "The signer's CA is not trusted: got fingerprint %s, expected %s.",
+				by, strings.Join(cas, " or "))
 		}
 		return by, err
 	}

@@ -88,8 +88,8 @@ func PinnedClient(caFingerprint string, now func() time.Time) *tls.Config {
 			}
 		}
 		return fault.New(fault.Unauthorized,
-			"The server did not present the CA that the token pins (fingerprint %.16s…): check the address. If the CA has "+
-				"been rotated, request a new token.", caFingerprint)
+			"The server's CA does not match the fingerprint in the token (%.16s…). Check that the address belongs to the "+
+				"right cluster. If the CA has been rotated, request a new token.", caFingerprint)
 	}
 	return conf
 }

@@ -23,7 +23,7 @@ func Get(r storage.Reader, key string, v any) (found bool, err error) {
 // Decode decodes a record that was read from key into v.
 func Decode(key string, raw []byte, v any) error {
 	if err := json.Unmarshal(raw, v); err != nil {
-		return fmt.Errorf("decode %s: %w", key, err)
+		return fmt.Errorf("failed to decode record %s: %w", key, err)
 	}
 	return nil
 }
@@ -46,7 +46,7 @@ func SetVerbatim(tx storage.Tx, key string, v any) error { return set(tx, key, v
 func set(tx storage.Tx, key string, v any, encode func(any) ([]byte, error)) error {
 	raw, err := encode(v)
 	if err != nil {
-		return fmt.Errorf("encode %s: %w", key, err)
+		return fmt.Errorf("failed to encode record %s: %w", key, err)
 	}
 	tx.Set(key, raw)
 	return nil

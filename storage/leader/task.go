@@ -198,7 +198,7 @@ func (t *Task) finish(err error) (backoff time.Duration) {
 		return t.fail(&t.failed, err, "leader task failed; will retry")
 	}
 	if t.failed.count > 0 {
-		t.o.Logger.Info("leader task recovered")
+		t.o.Logger.Info("background task on leader succeeded after earlier failures")
 	}
 	t.succeeded, t.failed = time.Now(), failure{}
 	for key, f := range t.items {

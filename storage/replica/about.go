@@ -62,5 +62,5 @@ func Inspect(backup io.Reader, visit func(key string, value []byte) error) error
 	if _, err = a.tar.Next(); errors.Is(err, io.EOF) {
 		return nil
 	}
-	return unusable(cmp.Or(err, fmt.Errorf("%w: unexpected files after the checksums", ErrDamaged)))
+	return unusable(cmp.Or(err, fmt.Errorf("%w: the backup has unexpected files after its checksums", ErrDamaged)))
 }

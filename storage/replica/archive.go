@@ -103,7 +103,7 @@ func writeArchive(w io.Writer, entries []archiveEntry) error {
 			return err
 		}
 		if err := t.Flush(); err != nil { // also if it was shorter than announced
-			return fmt.Errorf("storage: sending %s: %w", e.name, err)
+			return fmt.Errorf("storage: failed to send file %s: %w", e.name, err)
 		}
 		sums.WriteString(sumsLine(sum.Sum32(), e.name))
 	}
@@ -150,7 +150,7 @@ func (a *archiveReader) next() error {
 	case a.name == "" || a.name == "." || a.name == ".." || strings.ContainsAny(a.name, "/\\\n"):
 		return fmt.Errorf("%w: invalid file %q in the received snapshot", ErrDamaged, a.name)
 	case a.sums.Len() > maxSums:
-		return fmt.Errorf("%w: the received state has too many files", ErrDamaged)
+		return fmt.Errorf("%w: the received snapshot has too many files", ErrDamaged)
 	case a.name != sumsName:
 		return nil
 	}

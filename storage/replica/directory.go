@@ -163,16 +163,16 @@ func (d directory) writeCurrent(c current) error {
 func (d directory) readCurrent() (current, error) {
 	b, err := d.read(d.path("st", "CURRENT"))
 	if err != nil {
-		return current{}, fmt.Errorf("%w: st/CURRENT: %w", ErrDamaged, err)
+		return current{}, fmt.Errorf("%w: failed to read the file st/CURRENT: %w", ErrDamaged, err)
 	}
 	words := strings.Fields(string(b))
 	if len(words) != 3 {
-		return current{}, fmt.Errorf("%w: st/CURRENT has invalid content %q", ErrDamaged, b)
+		return current{}, fmt.Errorf("%w: the file st/CURRENT has invalid content %q", ErrDamaged, b)
 	}
 	installed, err := strconv.ParseUint(words[1], 10, 64)
 	sum := fmt.Sprintf("%08x", crc32.Checksum([]byte(words[0]+" "+words[1]), castagnoli))
 	if err != nil || sum != words[2] || d.fs.PathBase(words[0]) != words[0] {
-		return current{}, fmt.Errorf("%w: st/CURRENT has invalid content %q", ErrDamaged, b)
+		return current{}, fmt.Errorf("%w: the file st/CURRENT has invalid content %q", ErrDamaged, b)
 	}
 	return current{name: words[0], installed: installed}, nil
 }

@@ -90,7 +90,7 @@ func (f *fsm) apply(logs []*raft.Log, size int) {
 			}
 		}
 		if err != nil {
-			s.fail(fmt.Errorf("storage: applying entry %d: %w", l.Index, err))
+			s.fail(fmt.Errorf("storage: failed to apply Raft entry %d: %w", l.Index, err))
 			return
 		}
 	}
@@ -107,7 +107,7 @@ func (f *fsm) apply(logs []*raft.Log, size int) {
 		s.applying.Store(0)
 	}
 	if err != nil {
-		s.fail(fmt.Errorf("storage: applying entries: %w", err))
+		s.fail(fmt.Errorf("storage: failed to apply Raft entries: %w", err))
 		return
 	}
 	_ = b.Close()
@@ -144,7 +144,7 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 		}
 		w, ok := rc.(raft.ReadCloserWrapper)
 		if !ok {
-			return errors.New("storage: can't restore a snapshot that has not been installed")
+			return errors.New("storage: failed to restore the Raft snapshot: its files have not been installed on this node")
 		}
 		rc = w.WrappedReadCloser()
 	}

@@ -146,7 +146,7 @@ func (l *logStore) GetLog(index uint64, entry *raft.Log) error {
 		err = errors.Join(decodeRecord(index, v, entry), closer.Close())
 	}
 	if err != nil {
-		err = fmt.Errorf("storage: Raft log entry %d: %w", index, err)
+		err = fmt.Errorf("storage: failed to read Raft log entry %d: %w", index, err)
 		l.fail(err)
 	}
 	return err

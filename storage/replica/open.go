@@ -91,11 +91,11 @@ func (s *Store) address() string {
 
 func (s *Store) openLog() error {
 	if err := s.dir.checkEngineFiles(s.dir.log()); err != nil {
-		return fmt.Errorf("the Raft log: %w", err)
+		return fmt.Errorf("failed to open the Raft log: %w", err)
 	}
 	newest, err := s.dir.newestWAL(s.dir.log()) // before the engine creates a new one
 	if err != nil {
-		return fmt.Errorf("the Raft log: %w", err)
+		return fmt.Errorf("failed to open the Raft log: %w", err)
 	}
 	db, err := pebble.Open(s.dir.log(), s.engine("log"))
 	if err != nil {
@@ -104,7 +104,7 @@ func (s *Store) openLog() error {
 	s.logDB = db
 	tail, seen, err := openTail(s.disk, s.dir.path("log", tailName))
 	if err != nil {
-		return fmt.Errorf("the Raft log: %w", err)
+		return fmt.Errorf("failed to open the Raft log: %w", err)
 	}
 	s.tail = tail
 	if s.logs, err = openLog(db, tail, s.fail); err != nil {
@@ -152,7 +152,7 @@ func (s *Store) reopen() error {
 		return errors.Join(err, fmt.Errorf("%w: CURRENT points to the state directory st/%s, which is missing", ErrDamaged, cur.name))
 	}
 	if err := s.dir.checkEngineFiles(path); err != nil {
-		return fmt.Errorf("the state database: %w", err)
+		return fmt.Errorf("failed to open the state database: %w", err)
 	}
 	readBy := fmt.Sprintf("log/%s and st/%s/%s", s.dir.manifest(s.dir.log()), cur.name, s.dir.manifest(path)) // before they create new ones
 	po := s.engine("state")
@@ -183,7 +183,7 @@ func (s *Store) reopen() error {
 	}
 	if string(owner) != s.owner() {
 		if len(owner) == 0 {
-			return misfit(fmt.Errorf("%w: the Raft log has no owner record", ErrLogLost), readBy)
+			return misfit(fmt.Errorf("%w: the server id is missing from the Raft log", ErrLogLost), readBy)
 		}
 		return fmt.Errorf("storage: the Raft log belongs to %q, expected %q", owner, s.owner())
 	}
@@ -232,7 +232,7 @@ func misfit(err error, readBy string) error {
 	if !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrLogLost) {
 		return err
 	}
-	return fmt.Errorf("%w (one of the manifests %s may be truncated)", err, readBy)
+	return fmt.Errorf("%w (a database manifest file may be truncated: check %s)", err, readBy)
 }
 
 // reconcile compares the log with the state's own record of the last entry it has applied.
@@ -243,12 +243,13 @@ func (s *Store) reconcile(m meta, installed uint64) error {
 		return errShortened(l)
 	case l.last < m.index:
 		if m.index > installed {
-			return fmt.Errorf("%w: the log ends at entry %d, but the state is at entry %d", ErrLogLost, l.last, m.index)
+			return fmt.Errorf("%w: the log ends at entry %d, but the last applied entry is %d", ErrLogLost, l.last, m.index)
 		}
 		// A snapshot install was interrupted before raft emptied the log.
 		return l.DeleteRange(l.first, l.last)
 	case l.first > m.index+1:
-		return fmt.Errorf("%w: the Raft log begins at entry %d, but the state ends at entry %d", ErrDamaged, l.first, m.index)
+		return fmt.Errorf("%w: entries are missing: the Raft log begins at entry %d, but the last applied entry is %d",
+			ErrDamaged, l.first, m.index)
 	case m.index > 0 && l.first <= m.index:
 		var entry raft.Log
 		if err := l.GetLog(m.index, &entry); err != nil {
@@ -258,7 +259,7 @@ func (s *Store) reconcile(m meta, installed uint64) error {
 			break
 		}
 		if m.index != installed {
-			return fmt.Errorf("%w: entry %d has term %d in the Raft log but term %d in the state",
+			return fmt.Errorf("%w: entry %d has term %d in the Raft log but term %d in the state database",
 				ErrDamaged, m.index, entry.Term, m.term)
 		}
 		return l.DeleteRange(l.first, l.last)

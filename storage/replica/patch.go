@@ -35,7 +35,10 @@ type Values func(visit func(key string, value []byte) error) error
 type Applier func(state storage.Tx, patches Values) error
 
 func refusePatches(_ storage.Tx, patches Values) error {
-	return patches(func(key string, _ []byte) error { return fmt.Errorf("%w: unexpected patch %q", ErrDamaged, key) })
+	return patches(func(key string, _ []byte) error {
+		return fmt.Errorf("%w: the backup contains the unexpected record %q",
+			ErrDamaged, key)
+	})
 }
 
 // A Patcher returns the patches for the state in a backup. They must not use the reader.
@@ -79,7 +82,7 @@ func readPatchField(r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	if length > maxField {
-		return nil, fmt.Errorf("%w: a patch has a field of %d bytes", ErrDamaged, length)
+		return nil, fmt.Errorf("%w: a backup record of %d bytes exceeds the size limit", ErrDamaged, length)
 	}
 	field := make([]byte, length)
 	_, err := io.ReadFull(r, field)

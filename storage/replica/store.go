@@ -98,7 +98,7 @@ func Open(o Options) (*Store, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("storage: opening %s: %w", s.o.Dir, err)
+		return nil, fmt.Errorf("storage: failed to open %s: %w", s.o.Dir, err)
 	}
 	s.disk.check()
 	return s, nil
@@ -158,7 +158,7 @@ func (s *Store) Start(ctx context.Context) error {
 		return *cause
 	}
 	if err := s.startRaft(); err != nil {
-		return fmt.Errorf("storage: starting raft: %w", err)
+		return fmt.Errorf("storage: failed to start Raft: %w", err)
 	}
 	s.started.Store(true)
 	s.background.Go(s.monitorLeadership)
@@ -309,7 +309,7 @@ func checkIdentity(db *pebble.DB, clusterID string) error {
 		return err
 	}
 	if want := identity(clusterID); string(got) != want {
-		return fmt.Errorf("storage: the state belongs to another cluster or version: got %q, expected %q", got, want)
+		return fmt.Errorf("storage: the state database belongs to another cluster or version: got %q, expected %q", got, want)
 	}
 	return nil
 }

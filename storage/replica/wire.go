@@ -20,7 +20,7 @@ const (
 	outcomeRetry  = 2
 )
 
-var errBatch = errors.New("storage: failed to decode a forwarded batch")
+var errBatch = errors.New("storage: failed to decode a command batch sent between members")
 
 func appendBytes[T string | []byte](b []byte, v T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(v))), v...)

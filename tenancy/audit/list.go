@@ -46,7 +46,7 @@ func List(r storage.Reader, tenantID string, f Filter, limit int) (records []Rec
 		var rec Record
 		var match bool
 		if rec, match, failed = f.match(raw); failed != nil {
-			failed = fmt.Errorf("audit: read %s: %w", key, failed)
+			failed = fmt.Errorf("audit: failed to read record %s: %w", key, failed)
 			return false
 		}
 		last = sequenceOf(key)

@@ -144,8 +144,8 @@ func (r *Retention) unambiguous(ctx context.Context) error {
 		}
 		if err == nil {
 			err = fault.New(fault.Conflict,
-				"A tenant named \"platform\" conflicts with the platform's audit log. Audit records of both are kept indefinitely "+
-					"while this tenant exists.")
+				"Old audit records of the platform and of the tenant \"platform\" can't be deleted, because the two audit logs "+
+					"have the same name.")
 		}
 		return err
 	})

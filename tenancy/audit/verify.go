@@ -153,7 +153,7 @@ func Lines(r io.Reader) iter.Seq2[Record, error] {
 			}
 		}
 		if err := sc.Err(); err != nil {
-			yield(Record{}, fmt.Errorf("read records: %w", err))
+			yield(Record{}, fmt.Errorf("failed to read audit records: %w", err))
 		}
 	}
 }
@@ -166,7 +166,7 @@ func parseLine(raw []byte) (rec Record, err error) {
 		return rec, err
 	}
 	if written := rec.Time.UTC().Format(time.RFC3339Nano); !bytes.Contains(raw, []byte(`"`+written+`"`)) {
-		return rec, fmt.Errorf("the record's time must be written as %s", written)
+		return rec, fmt.Errorf("the audit record's timestamp must be in canonical form: %s", written)
 	}
 	return rec, nil
 }
@@ -177,7 +177,7 @@ const members = " audit_id sequence time tenant_id principal action resource out
 // onlyOnce reads one value and checks that no object in it has duplicate members, and that the outermost one has only a record's.
 func onlyOnce(dec *json.Decoder, depth int) error {
 	if depth > 64 {
-		return errors.New("the record is nested too deeply")
+		return errors.New("the audit record is nested too deeply")
 	}
 	token, err := dec.Token()
 	if err != nil {
@@ -186,7 +186,7 @@ func onlyOnce(dec *json.Decoder, depth int) error {
 	open, ok := token.(json.Delim)
 	if !ok {
 		if depth == 0 {
-			return errors.New("the record must be a JSON object")
+			return errors.New("the audit record must be a JSON object")
 		}
 		return nil
 	}
@@ -226,7 +226,7 @@ func Chain(r storage.Reader, tenantID string) iter.Seq2[Record, error] {
 			return yield(rec, err) && err == nil
 		})
 		if err != nil {
-			yield(Record{}, fmt.Errorf("read records: %w", err))
+			yield(Record{}, fmt.Errorf("failed to read audit records: %w", err))
 		}
 	}
 }

@@ -90,14 +90,14 @@ func encodeKeys(keys map[string]jose.JSONWebKey) ([]byte, error) {
 func (o *opened) learn(stored []byte) error {
 	var k kept
 	if err := json.Unmarshal(stored, &k); err != nil {
-		return fmt.Errorf("oidc: decode: %w", err)
+		return fmt.Errorf("oidc: failed to decode the issuer's stored key record: %w", err)
 	}
 	if k.Source != o.source() {
 		return nil
 	}
 	keys, err := parseKeys(k.Keys)
 	if err != nil {
-		return fmt.Errorf("oidc: stored keys: %w", err)
+		return fmt.Errorf("oidc: failed to parse the issuer's stored keys: %w", err)
 	}
 	o.keys.learn(keys, k.ReadAt)
 	return nil

@@ -158,7 +158,8 @@ func (k *keySet) look(keyID string, wait bool) (_ *jose.JSONWebKey, coming chan 
 	case wait && k.coming != nil:
 		return nil, k.coming, nil
 	case !k.valid():
-		return nil, nil, fault.New(fault.Unavailable, "This node can't read the keys of the token's issuer; try again in a minute, or use an API key.").With("service", "issuer").After(askAgain).Because(k.err)
+		return nil, nil, fault.New(fault.Unavailable,
+			"Failed to fetch signing keys from the token's OIDC issuer; retry in a minute, or use an API key.").With("service", "issuer").After(askAgain).Because(k.err)
 	}
 	return nil, nil, errors.New("the token's signing key is not among the issuer's keys")
 }

@@ -174,10 +174,10 @@ func (s *source) isNamed(u *url.URL) bool {
 // parseDocument decodes the discovery document of the issuer with this URL.
 func parseDocument(raw []byte, issuer string) (d document, err error) {
 	if err := json.Unmarshal(raw, &d); err != nil {
-		return d, errors.New("the document must be a JSON object with issuer and jwks_uri")
+		return d, errors.New("the OIDC discovery document must be a JSON object with issuer and jwks_uri")
 	}
 	if d.Issuer != issuer {
-		return d, fmt.Errorf("the document is for the issuer %.256q; the configured URL must match exactly", d.Issuer)
+		return d, fmt.Errorf("the configured URL must exactly match the issuer in the OIDC discovery document, %.256q", d.Issuer)
 	}
 	if err := checkKeysURL("jwks_uri", d.KeysURL); err != nil {
 		return d, fmt.Errorf("jwks_uri: %w", err)

@@ -88,7 +88,7 @@ func (s *Issuers) verify(ctx context.Context, token string) (*verified, error) {
 			return nil, err
 		}
 	}
-	err = errors.New("no issuer is configured for the token's issuer URL and audience")
+	err = errors.New("the token's iss and aud claims match no configured OIDC issuer")
 	for _, o := range s.judges(c) {
 		var key *jose.JSONWebKey
 		if key, err = o.keys.find(ctx, signed.Signatures[0].Header.KeyID); err != nil {

@@ -42,8 +42,7 @@ func Reserve(tx storage.Tx, t *tenancy.Tenant, r Reservation) error {
 	now := tx.Now()
 	if !r.Expires.After(now) {
 		return fault.New(fault.Timeout,
-			"The call's deadline passed before its budget was reserved; retry. If the error persists, check that the nodes' "+
-				"clocks are in sync.")
+			"Timed out reserving budget for the call; retry. If the error persists, check that the nodes' clocks are in sync.")
 	}
 	h := held{Reservation: r, made: now}
 	if b := t.Quotas.Models.TokenBudget; b != nil {

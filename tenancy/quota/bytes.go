@@ -54,8 +54,8 @@ func TakeResponseBytes(tx storage.Tx, t *tenancy.Tenant, n int64) error {
 	}
 	if most := t.Quotas.Storage.MaxFileBytes; most != nil && used+n > *most {
 		return fault.New(fault.QuotaExceeded,
-			"The response would exceed the tenant's storage quota: %d of %d bytes are used (%s), and at least %d more are "+
-				"needed. Delete stored responses, or ask the operator to raise the quota.", used, *most, maxFileBytes, n).
+			"Storing the model response would exceed the tenant's storage quota: %d of %d bytes are used (%s), and at least "+
+				"%d more are needed. Delete stored responses, or ask the operator to raise the quota.", used, *most, maxFileBytes, n).
 			With("quota", maxFileBytes).With("tenant_id", t.ID).With("limit", *most).With("used", used).
 			With("reserved", 0).With("window", nil).With("resets_at", nil)
 	}

@@ -33,7 +33,7 @@ func ReadGrantUsage(r storage.Reader, tenantID, peeringID, peerTenantID string) 
 	}
 	u.stored = true
 	if n, err := fmt.Sscan(string(raw), &u.Runs, new(int64), &u.Limit); n == 0 { // releases store no limit
-		return u, fmt.Errorf("quota: read %s: %w", u.key, err)
+		return u, fmt.Errorf("quota: failed to read record %s: %w", u.key, err)
 	}
 	return u, nil
 }
@@ -149,7 +149,8 @@ func (s *GrantSpend) Check(b GrantBudget, nusd int64) error {
 			FormatUSD(NUSD(b.MaxCostUSD)), w.name, FormatUSD(nusd), resets).After(max(w.end.Sub(s.at), time.Second))
 	case nusd > left-s.reserved[i]:
 		refusal = fault.New(fault.RateLimited,
-			"The rest of the grant's budget of %s USD per %s is reserved for active runs.",
+			"The grant's budget (%s USD per %s) has too little left because active runs have reserved part of it; retry when "+
+				"they finish.",
 			FormatUSD(NUSD(b.MaxCostUSD)), w.name).After(time.Second)
 	default:
 		return nil

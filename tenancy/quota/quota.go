@@ -192,7 +192,7 @@ func readNumbers(r storage.Reader, key string, into ...*int64) (ok bool, err err
 		return false, err
 	}
 	if err := parseNumbers(raw, into...); err != nil {
-		return false, fmt.Errorf("quota: %s: %w", key, err)
+		return false, fmt.Errorf("quota: failed to decode record %s: %w", key, err)
 	}
 	return true, nil
 }

@@ -148,7 +148,7 @@ func (q *request) resolve(runID, callID string) (*client.OpenCall, error) {
 		r = client.Resolve{Decision: q.form("do"), Reason: q.form("reason")}
 		if r.Decision == "approve" && q.r.PostForm.Has("input") && editorDigest(q.form("input")) != q.form("unedited") {
 			if r.Input = answerOf(q.form("input"), true); r.Input == nil || strings.TrimSpace(string(r.Input)) == "null" {
-				return nil, fault.Invalid("input", "The input must be valid JSON containing all arguments of the call.")
+				return nil, fault.Invalid("input", "The input must be valid JSON containing all arguments of the tool call.")
 			}
 		}
 	case "answer":

@@ -94,7 +94,8 @@ func (q *request) wanted() (client.RunCreate, error) {
 	if runID := q.form("like"); runID != "" {
 		r, err := q.api.GetRun(q.r.Context(), runID)
 		if fault.Is(err, fault.NotFound) {
-			err = fault.Invalid("like", "The original run %s no longer exists. Check the user and data class before you continue.",
+			err = fault.Invalid("like",
+				"Run %s no longer exists, so its settings can't be copied. Check the new run's user and data class before you continue.",
 				runID)
 		}
 		if err != nil {

@@ -137,7 +137,7 @@ func TestPartners_Empty(t *testing.T) {
 	for path, c := range map[string]struct{ plural, want string }{
 		"catalog":  {"entries", "agentos offers put AGENT --to acme/tnt_red"},
 		"offers":   {"offers", "Nothing is offered yet."},
-		"routes":   {"routes", "There are none yet."},
+		"routes":   {"routes", "Nothing has been created yet."},
 		"peerings": {"peerings", "agentos peerings create"},
 	} {
 		b, base := signedIn(t, of(map[string]string{"GET /v1/federation/" + path: `{"` + c.plural + `":[],"next_cursor":null}`}))

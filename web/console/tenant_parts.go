@@ -79,7 +79,7 @@ func (q *request) partForms(t *client.Tenant, refused *partForm) ([]*partForm, e
 func (p *tenantPart) text(t *client.Tenant) (string, error) {
 	raw, err := json.Marshal(p.of(t))
 	if err != nil {
-		return "", fmt.Errorf("failed to encode the %s of %s: %w", p.Name, t.ID, err)
+		return "", fmt.Errorf("failed to encode the %s of tenant %s: %w", p.Name, t.ID, err)
 	}
 	return definition(raw, nil), nil
 }

@@ -181,7 +181,9 @@ func (q *request) changeTenant() error {
 		}
 		saved = strings.Join(append([]string{"Saved."}, q.unknownTools()...), " ")
 	default:
-		err = fault.Invalid("do", "The action must be enable, disable, keep, issue, revoke, quotas or entitlements.")
+		err = fault.Invalid("do",
+			"The form's action must be one of \"enable\", \"disable\", \"keep\", \"issue\", \"revoke\", \"quotas\" or "+
+				"\"entitlements\".")
 	}
 	if err != nil {
 		return q.again(err, here, (*request).showTenant)

@@ -76,7 +76,8 @@ func (q *request) sendMessage(v *workbenchView) error {
 	if f := fault.Of(err); f == nil {
 		q.r.PostForm.Del("message")
 	} else if f.Code == fault.Conflict && f.Details["calls"] != nil {
-		return fault.New(fault.Conflict, "The agent is waiting on the call above. Answer, approve or deny the call, or stop the run.")
+		return fault.New(fault.Conflict,
+			"The agent is waiting for your response to a tool call. Answer, approve or deny the call, or stop the run.")
 	} else if f.Code == fault.Conflict && f.Details["run_id"] != nil {
 		return fault.New(fault.Conflict, "The agent is still working on the last message. Wait for it, or stop it.")
 	}

@@ -61,7 +61,7 @@ func (q *request) startReplays(v *workbenchView) error {
 		return err
 	}
 	if len(sources) == 0 {
-		return fault.New(fault.Conflict, "This agent has no recent runs to replay. Runs sent by partners are excluded.")
+		return fault.New(fault.Conflict, "This agent has no recent runs to replay, not counting runs forwarded by peers.")
 	}
 	req := client.Replay{Agent: candidate, MaxCostUSD: new(math.Floor(limit*1e9/float64(len(sources))) / 1e9)}
 	for i := range sources {

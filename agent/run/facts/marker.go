@@ -108,12 +108,12 @@ func markedTenants(r storage.Reader, after string, limit int) (tenants []string,
 func Pending(r storage.Reader, afterTenant string, limit int) (facts []Facts, next string, err error) {
 	tenants, err := markedTenants(r, afterTenant, limit)
 	if err != nil {
-		return nil, "", fmt.Errorf("run: list markers: %w", err)
+		return nil, "", fmt.Errorf("run: failed to list runs with pending receipts: %w", err)
 	}
 	for i, tenantID := range tenants {
 		found, err := ListMarkers(r, tenantID, (limit-len(facts))/(len(tenants)-i))
 		if err != nil {
-			return nil, "", fmt.Errorf("run: list markers: %w", err)
+			return nil, "", fmt.Errorf("run: failed to list runs with pending receipts: %w", err)
 		}
 		facts, next = append(facts, found...), tenantID
 	}
@@ -143,7 +143,8 @@ func NoReceipt(r storage.Reader, tenantID, runID string) error {
 			return err
 		}
 		if !crossed && f.Ending == run.NeverArrived {
-			return fault.New(fault.NotFound, "The run has no receipt, because it never reached %s.", f.Target().Organization).
+			return fault.New(fault.NotFound, "The run has no receipt, because it was never delivered to the peer %s.",
+				f.Target().Organization).
 				With("reason", "not_forwarded")
 		}
 		crossed = crossed || f.Phase != run.Held
@@ -154,7 +155,8 @@ func NoReceipt(r storage.Reader, tenantID, runID string) error {
 	case len(st.ReceiptSides()) > 0:
 		return nil
 	case crossed && !st.IsCheck():
-		return fault.New(fault.NotFound, "The run has no receipt, because one of the two organisations ran a version without receipts.").
+		return fault.New(fault.NotFound,
+			"The run has no receipt, because the origin or the executor was running an AgentOS version without receipt support.").
 			With("reason", "peer_without_receipts")
 	}
 	return fault.New(fault.NotFound, "The run has no receipt: receipts exist only for runs forwarded between organisations.").

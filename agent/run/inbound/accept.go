@@ -176,14 +176,15 @@ func (in *Inbound) prefix(st *state.State) error {
 		}
 		at, err := time.Parse(time.RFC3339, string(v.Time))
 		if err != nil || v.Sequence != uint64(i)+1 || event.Type(v.Type).Final() {
-			return fault.Invalid("journal", "Event %d of the journal is not valid at the start of a forwarded run.", i+1)
+			return fault.Invalid("journal",
+				"Event %d in the forwarded run's journal has an invalid timestamp, sequence number or type.", i+1)
 		}
 		if err := st.Next(event.Type(v.Type), v.Payload, at); err != nil {
 			return fault.Invalid("journal", "%s", err.Error())
 		}
 	}
 	if st.Status != run.Queued {
-		return fault.Invalid("journal", "The run's status in the journal is %s; a forwarded run must be queued.", st.Status)
+		return fault.Invalid("journal", "The forwarded run has the status %s in its journal; the status must be queued.", st.Status)
 	}
 	return nil
 }

@@ -75,7 +75,8 @@ func (in *Inbound) takeUploadSlot(tx storage.Tx, d time.Duration) (key string, e
 	}
 	if free <= 0 {
 		return "", fault.New(fault.RateLimited,
-			"The grant's limit on concurrent runs has been reached, including runs that are still uploading files; retry later.").
+			"The grant's limit on concurrent runs has been reached; retry later. Runs that are still uploading files count "+
+				"towards the limit.").
 			With("limit", "grant.max_concurrent_runs").After(time.Second)
 	}
 	for _, other := range expired {
@@ -187,7 +188,7 @@ func (s *Service) inspectEach(ctx context.Context, a *Arrival) error {
 		}
 		if binary, ok := rules.(model.FileRules); ok && !file.IsText(f.MediaType) {
 			if _, err := binary.Files(); err != nil {
-				return fault.New(fault.PolicyBlocked, "The policy of %s does not allow images or PDFs, such as %q.",
+				return fault.New(fault.PolicyBlocked, "The policy of %s does not allow images or PDFs; remove the file %q.",
 					s.org, f.Name).Because(err)
 			}
 		}
@@ -234,7 +235,7 @@ func (s *Service) inboundRules(ctx context.Context, a *Arrival) (model.Rules, er
 	return rules, err
 }
 
-var errFilesMissing = errors.New("run: files are missing")
+var errFilesMissing = errors.New("run: the forwarded run's input files have not been uploaded yet")
 
 // admitWithFiles is admitInbound for a run that may have files. If their bytes are missing, it
 // only reserves quota for them, and returns how many bytes of each are there.

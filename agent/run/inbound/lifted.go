@@ -41,7 +41,7 @@ func LiftCalls(tx storage.Tx, st *state.State, eventID string) error {
 	}
 	body, err := payload.Encode(&w)
 	if err != nil {
-		return fmt.Errorf("run: encode wait: %w", err)
+		return fmt.Errorf("run: failed to encode run.waiting event: %w", err)
 	}
 	return st.Append(tx, &event.Draft{ID: id.Derive(id.Event, eventID, -1), Type: event.RunWaiting, Payload: body})
 }

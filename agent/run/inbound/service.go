@@ -200,7 +200,7 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	}
 	if err := s.runs.Place(ctx, args, a.By.Auth, &a.Request, &a.Meta, false); err != nil {
 		if fault.Is(err, fault.UnsupportedCapability) { // others must not learn where else our runs could go, and why not
-			err = fault.New(fault.UnsupportedCapability, "None of the permitted targets can execute this run.").Because(err)
+			err = fault.New(fault.UnsupportedCapability, "No eligible node can execute this run.").Because(err)
 		}
 		return nil, err
 	}
@@ -291,7 +291,8 @@ func (a *Arrival) restrictCheck() error {
 		return nil
 	}
 	if len(a.Journal) > 2 || slices.ContainsFunc(a.Journal, func(e json.RawMessage) bool { return len(e) > maxCheckEvent }) {
-		return fault.Invalid("journal", "The journal of a %s run must contain at most two events of up to %d bytes each.",
+		return fault.Invalid("journal",
+			"The journal must contain at most two events for a run of the agent %s. Each event must be at most %d bytes.",
 			run.CheckAgent, maxCheckEvent)
 	}
 	text := "now"

@@ -72,7 +72,7 @@ func HashedInput(in run.Input, files []string) ([]byte, error) {
 	in.SetDefaults()
 	raw, err := payload.Encode(&in)
 	if err != nil {
-		return nil, fmt.Errorf("run: encode input: %w", err)
+		return nil, fmt.Errorf("run: failed to encode input: %w", err)
 	}
 	return raw, nil
 }

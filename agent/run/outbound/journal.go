@@ -40,7 +40,7 @@ func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
 		case f.Phase == run.Held || f.Attempt != a.Attempt:
 			return errPhase(f)
 		case a.After != st.Sequence:
-			return fault.New(fault.Conflict, "The run's journal has newer events; read them and retry from the latest event.").With("last_sequence", st.Sequence)
+			return fault.New(fault.Conflict, "The run's journal was modified concurrently; reload it and retry.").With("last_sequence", st.Sequence)
 		}
 		packed := feature.PackedJournals.Enabled(tx)
 		if packed { // an error below discards them
@@ -88,7 +88,8 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, st
 	}
 	at, err := time.Parse(time.RFC3339, string(v.Time))
 	if err != nil || v.Sequence != st.Sequence+1 || v.Sequence > maxJournal {
-		return fault.Invalid("events", "Event %d is not valid after event %d.", v.Sequence, st.Sequence).Because(err)
+		return fault.Invalid("events", "Unexpected event %d: it can't follow event %d in the run's journal.",
+			v.Sequence, st.Sequence).Because(err)
 	}
 	if err := readable(event.Type(v.Type), v.Payload); err != nil {
 		return fault.Invalid("events", "The payload of a %s event is invalid: %v", v.Type, err)
@@ -144,11 +145,11 @@ func readable(t event.Type, payload []byte) error {
 	case err != nil:
 		return err
 	case t == event.RunCompleted && o.Output == nil:
-		return errors.New("output is missing")
+		return errors.New("the field \"output\" is required")
 	case t == event.RunFailed && (o.Error == nil || !fault.Code(o.Error.Code).Known()):
-		return errors.New("error is missing or has an unknown code")
+		return errors.New("the field \"error\" is required and must have a known error code")
 	case t == event.RunFailed && o.Error.Details["replaced_by"] != nil: // clients would follow it
-		return errors.New("only the cluster that created a run can replace it")
+		return errors.New("an executor must not set error.details.replaced_by")
 	}
 	return nil
 }

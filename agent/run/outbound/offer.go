@@ -56,7 +56,7 @@ func recordOffer(tx storage.Tx, f *run.Forwarding, st *state.State, offerID stri
 		f.LastOffered = to
 		body, err := payload.Encode(forwardedEvent(f, st.RunID))
 		if err != nil {
-			return fmt.Errorf("run: encode forward: %w", err)
+			return fmt.Errorf("run: failed to encode run.forwarded event: %w", err)
 		}
 		if err := st.Append(tx, &event.Draft{ID: offerID, Type: event.RunForwarded, Payload: body}); err != nil {
 			return err
@@ -360,8 +360,8 @@ func withRefusals(f *run.Forwarding, e *fault.Error) *fault.Error {
 func errLost(f *run.Forwarding, st *state.State) *fault.Error {
 	t := f.Target()
 	e := fault.New(fault.Unavailable,
-		"%s accepted the run but did not respond in time; any later result will be ignored. The run may have had effects: "+
-			"check first, before you create it again.", t.Organization)
+		"%s accepted the run but did not respond in time; any later result will be ignored. Check whether the run had side "+
+			"effects before you retry.", t.Organization)
 	return e.With("service", "peer").With("peer", t.Organization).With("peer_lost", true).With("last_sequence", st.Sequence).Unknown()
 }
 

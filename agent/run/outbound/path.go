@@ -75,7 +75,7 @@ func recordReturn(tx storage.Tx, st *state.State, f *run.Forwarding, eventID str
 		StackID: rec.StackID, Organization: rec.Organization, RouteID: f.RouteID, RemoteRunID: st.RunID, Hop: hopNumber(f) - 1,
 	})
 	if err != nil {
-		return fmt.Errorf("run: encode forward: %w", err)
+		return fmt.Errorf("run: failed to encode run.forwarded event: %w", err)
 	}
 	return st.Append(tx, &event.Draft{ID: eventID, Type: event.RunForwarded, Payload: body})
 }

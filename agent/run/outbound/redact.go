@@ -40,8 +40,8 @@ func checkSchema(rules *policy.Rules, schema json.RawMessage) error {
 		return nil
 	}
 	return fault.New(fault.PolicyBlocked,
-		"Nothing was sent to the other organisation: the route would redact names or values in output_schema. Remove them "+
-			"from the schema, or change the route's redaction rules.").
+		"The run was not forwarded, because output_schema contains text that the route redacts. Remove that text from the "+
+			"schema, or change the route's redaction rules.").
 		With("field", "output_schema")
 }
 
@@ -113,7 +113,7 @@ func (f *Forward) Outbound() (*Outbound, error) {
 	}
 	rules, err := policy.Compile(f.Redaction.Ruleset)
 	if err != nil {
-		return nil, fmt.Errorf("run: compile the route's ruleset: %w", err)
+		return nil, fmt.Errorf("run: failed to compile the route's ruleset: %w", err)
 	}
 	out.Input.Redact(rules, f.earlierMessages())
 	out.OutputSchema = rules.RedactJSON(out.OutputSchema)
@@ -133,7 +133,7 @@ func (f *Forward) RedactFile(sent model.File) (model.File, error) {
 	}
 	rules, err := policy.Compile(f.Redaction.Ruleset)
 	if err != nil {
-		return model.File{}, fmt.Errorf("run: compile the route's ruleset: %w", err)
+		return model.File{}, fmt.Errorf("run: failed to compile the route's ruleset: %w", err)
 	}
 	if sent.Name = rules.Redact(sent.Name); file.IsText(sent.MediaType) {
 		sent.Data = []byte(rules.Redact(string(sent.Data)))
@@ -163,7 +163,7 @@ func redactContext(c *run.Context, rules *policy.Rules, key string) error {
 	c.Labels = labels
 	metadata, err := json.Marshal(c.Metadata)
 	if err != nil {
-		return fmt.Errorf("run: encode metadata: %w", err)
+		return fmt.Errorf("run: failed to encode metadata: %w", err)
 	}
 	c.Metadata = nil
 	decoder := json.NewDecoder(bytes.NewReader(rules.RedactJSON(metadata)))

@@ -106,7 +106,7 @@ func (s *Screener) outboundRules(ctx context.Context, tenantID, agentID, redact 
 		rules, err := s.rulesets.Compiled(ctx, tenantID, policyID)
 		if fault.Is(err, fault.NotFound) {
 			err = fault.New(fault.NotFound,
-				"There is no ruleset %q; it must exist before data can be sent to another organisation.", policyID).
+				"There is no ruleset %q; create it before sending data to another organisation.", policyID).
 				With("policy_id", policyID)
 		}
 		if err != nil {
@@ -266,7 +266,7 @@ func (s *Screener) ScreenOutcome(ctx context.Context, k state.Keys, needs run.Ne
 	}
 	if r.Input != nil && !approval.SameInput(o.redacting.RedactJSON(r.Input), r.Input) { // the tool would get the marks
 		return fault.New(fault.PolicyBlocked,
-			"The run's route would redact part of the edited input; remove the sensitive text, or deny the call.").
+			"The edited tool input contains sensitive text that the route redacts; remove that text, or deny the call.").
 			With("field", "resolve.input")
 	}
 	redactResolve(r, o.redacting)

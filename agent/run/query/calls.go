@@ -27,7 +27,7 @@ type CallFilter struct {
 func (f *CallFilter) validate() error {
 	switch {
 	case f.Needs != "" && !slices.Contains([]run.Needs{run.NeedsApproval, run.NeedsAnswer, run.NeedsTimer, run.NeedsResult, run.NeedsRun}, f.Needs):
-		return fault.Invalid("needs", "The needs filter must be approval, answer, result, run or timer.")
+		return fault.Invalid("needs", "The filter \"needs\" must be approval, answer, result, run or timer.")
 	case f.RunID != "" && !id.Valid(f.RunID):
 		return fault.Invalid("run_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case f.AgentID != "" && !id.Valid(f.AgentID):

@@ -253,7 +253,7 @@ func (w *withholding) explain(e, out *payload.Error) {
 		out.Details["reason"], message = reason, "The answer from %s was withheld because it doesn't match the run's output_schema."
 	case reason == payload.ReasonNotSetUp || e.LacksSetup():
 		out.Code, out.Retryable, out.Details["reason"] = fault.Unavailable, !e.Uncertain(), payload.ReasonNotSetUp
-		message = "The agent is unavailable until %s has set it up; your request did not cause this error."
+		message = "The agent is unavailable because of a configuration problem at %s; your request did not cause this error."
 	case e.Code == fault.PolicyBlocked && (reason == "data_classification" || reason == "region"):
 		out.Details["reason"], message = reason, "The agent at %s does not accept data with the run's "+fmt.Sprint(reason)+"."
 	case e.Code == fault.StepLimit:

@@ -38,7 +38,7 @@ func (rv *Reviewer) EndRestored(ctx context.Context) error {
 			args.Restored = &restoration{Origin: true, Executor: true}
 			wg.Go(func() { // concurrent commands share a synced write
 				if _, _, err := rv.commands.review.Do(ctx, rv.store, "", args); err != nil && !state.Unreadable(err) {
-					failures[i] = fmt.Errorf("run: end run %s of tenant %s: %w", k.RunID, k.TenantID, err)
+					failures[i] = fmt.Errorf("run: failed to terminate run %s of tenant %s: %w", k.RunID, k.TenantID, err)
 				}
 			})
 		}
@@ -125,7 +125,7 @@ func endRestored(tx storage.Tx, st *state.State, eventID string, a *restoration)
 		return st.EndCanceled(tx, eventID)
 	}
 	why := fault.New(fault.Unavailable,
-		"The run was in progress with %s when one of the two clusters was restored from a backup. It may have had effects, "+
-			"or may have completed and been charged. Before you create it again, see: agentos receipts get %s", peer, st.RunID)
+		"The run's outcome is unknown, because this cluster or its peer %s was restored from a backup. The run may have "+
+			"had side effects and been charged. Before you retry, check its receipt: agentos receipts get %s", peer, st.RunID)
 	return st.EndFailed(tx, eventID, why.With("service", "peer").With("peer", peer).With("reason", outbound.PeerRestored).Unknown())
 }

@@ -187,7 +187,7 @@ func askForTask(tx storage.Tx, st *state.State, c *state.CallRecord, a *state.Po
 	}
 	body, err := payload.Encode(&w)
 	if err != nil {
-		return fmt.Errorf("run: encode wait: %w", err)
+		return fmt.Errorf("run: failed to encode run.waiting event: %w", err)
 	}
 	return st.Append(tx, &event.Draft{ID: a.EventID, Type: event.RunWaiting, Payload: body})
 }

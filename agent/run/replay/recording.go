@@ -49,7 +49,7 @@ func NewRecording(journal []event.Envelope) (*Recording, error) {
 		e := &journal[i]
 		body, err := e.Decoded()
 		if err != nil {
-			return nil, fmt.Errorf("replay: event %d of the original run: %w", e.Sequence, err)
+			return nil, fmt.Errorf("replay: failed to decode event %d of the original run: %w", e.Sequence, err)
 		}
 		at, _ := time.Parse(time.RFC3339Nano, e.Time) // this cluster has written it
 		if i == 0 {
@@ -147,6 +147,6 @@ func (r *Recording) Divergence(c *payload.ToolCall) *fault.Error {
 		}
 		recorded = quote(next.ID, next.ToolID, next.Arguments)
 	}
-	return fault.New(fault.Conflict, "The replay diverged at a call of %s: %s.", c.ToolID, why).
+	return fault.New(fault.Conflict, "The replay diverged when it called %s: %s.", c.ToolID, why).
 		With("reason", Diverged).With("call", quote(c.CallID, c.ToolID, c.Arguments)).With("recorded", recorded)
 }

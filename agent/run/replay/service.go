@@ -95,7 +95,7 @@ func (r *Request) validate() error {
 func requestOf(source *state.Record) (run.Request, error) {
 	var asked run.Request
 	if err := json.Unmarshal(source.Request, &asked); err != nil {
-		return asked, fmt.Errorf("replay: decode request: %w", err)
+		return asked, fmt.Errorf("replay: failed to decode request: %w", err)
 	}
 	req := run.Request{Input: asked.Input, Tooling: asked.Tooling, OutputSchema: asked.OutputSchema, Options: asked.Options}
 	if source.Origin != "" { // a partner doesn't set the limits of what the host pays for

@@ -369,7 +369,7 @@ func (s *expirySearch) conversationKeeps(r storage.Reader, st *state.State, one 
 func (s *expirySearch) keyKeeps(r storage.Reader, st *state.State, one *service.ExpiredRun) (keep bool, err error) {
 	raw, err := r.Get(st.RecordKey())
 	if err != nil {
-		return false, fmt.Errorf("run: read record: %w", err)
+		return false, fmt.Errorf("run: failed to read record: %w", err)
 	}
 	var rec struct {
 		Key     string `json:"key"`

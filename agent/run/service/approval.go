@@ -112,7 +112,8 @@ func checkApprover(r storage.Reader, st *state.State, principal string) error {
 			return err
 		}
 		if principal == rec.Auth.Principal.ID || principal == rec.Author {
-			return fault.New(fault.Forbidden, "This call must be approved by someone other than its requester, %s.", principal).
+			return fault.New(fault.Forbidden,
+				"This tool call requires a separate approver: %s requested the run and can't also approve the call.", principal).
 				With("reason", SeparateApprover)
 		}
 		if st.ParentID == "" {

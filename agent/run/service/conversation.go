@@ -118,7 +118,7 @@ func (a *CreateArgs) findTurn(tx storage.Tx) (*turn, error) {
 // errBusy says that the conversation of st takes no other run, because st has not ended.
 func errBusy(r storage.Reader, st *state.State) error {
 	err := fault.New(fault.Conflict,
-		"The conversation has an unfinished run; wait for it to finish, or set conversation.if_busy to enqueue or cancel.").With("run_id", st.RunID)
+		"The conversation has an unfinished run; wait for it to finish, or set conversation.if_busy to \"enqueue\" or \"cancel\".").With("run_id", st.RunID)
 	if st.Phase() != state.AwaitingCalls {
 		return err
 	}

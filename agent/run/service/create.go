@@ -114,7 +114,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 	}
 	if c := req.Conversation; c != nil && c.IfBusy == run.CancelBusy && !auth.Has(tenancy.RunsCancel) {
 		return nil, fault.New(fault.Forbidden,
-			"The credential lacks the scope runs:cancel, which is required to set conversation.if_busy to cancel.").With("scope", string(tenancy.RunsCancel))
+			"The credential lacks the scope runs:cancel, which is required when conversation.if_busy is \"cancel\".").With("scope", string(tenancy.RunsCancel))
 	}
 	var err error
 	if req.OutputSchema, err = agent.OutputSchema("output_schema", req.OutputSchema, s.checks.CheckOutputSchema); err != nil {
@@ -157,7 +157,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 		args.Record, err = storage.Encode(&rec)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("run: encode record: %w", err)
+		return nil, fmt.Errorf("run: failed to encode record: %w", err)
 	}
 	return args, nil
 }

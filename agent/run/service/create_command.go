@@ -216,7 +216,7 @@ func findByKey(tx storage.Reader, a *CreateArgs) (runID string, err error) {
 		return "", err
 	}
 	if len(raw) <= len(a.Hash) || string(raw[:len(a.Hash)]) != a.Hash {
-		return "", fault.New(fault.Conflict, "The idempotency key was used for a different request; send the same request again, or choose a new key.").With("field", "idempotency_key")
+		return "", fault.New(fault.Conflict, "The idempotency key was already used for a different request; use a new key.").With("field", "idempotency_key")
 	}
 	return string(raw[len(a.Hash):]), nil
 }
@@ -267,7 +267,8 @@ func regional(r storage.Reader, region, asked string) error {
 		return !found
 	})
 	if err == nil && !found {
-		err = fault.New(fault.UnsupportedCapability, "The run is restricted to region %s, where this cluster has no node.", region).
+		err = fault.New(fault.UnsupportedCapability,
+			"The run is restricted to region %s, but this cluster has no node in that region.", region).
 			With("missing", []string{"region:" + region}).With("candidates", []string{})
 	}
 	return err

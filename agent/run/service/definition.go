@@ -29,7 +29,7 @@ func (s *Service) prepareDefinition(ctx context.Context, by *tenancy.Auth, a *Cr
 	case a.Key != "": // the same key with another candidate is another request
 		extra, err := json.Marshal([]any{meta.Candidate, meta.Replay})
 		if err != nil {
-			return fmt.Errorf("run: hash request: %w", err)
+			return fmt.Errorf("run: failed to hash request: %w", err)
 		}
 		a.Hash = run.Hash(a.Hash, string(extra))
 	}

@@ -137,5 +137,5 @@ func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *CreateArgs, 
 
 // ErrTenantDisabled returns the error for a tenant that is not active.
 func ErrTenantDisabled() error {
-	return fault.New(fault.Forbidden, "The tenant is disabled; ask its operator to enable it.")
+	return fault.New(fault.Forbidden, "The tenant is disabled; ask a platform administrator to enable it.")
 }

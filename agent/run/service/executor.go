@@ -88,7 +88,7 @@ func (workers) Cancel(tx storage.Tx, st *state.State, eventID string) error {
 }
 
 // inCall is what whoever created a run is told if it ended in a tool call of unknown outcome.
-const inCall = " A tool call was in progress and may have taken effect: check first, before you create the run again."
+const inCall = " A tool call was in progress and may have taken effect: check its outcome before you retry the run."
 
 // maxStalled is how many leases in a row may end without progress before the run is given up: each of them may have crashed its
 // node.
@@ -106,8 +106,7 @@ func (workers) Released(tx storage.Tx, st *state.State, _, eventID string) error
 		return st.Wake(tx)
 	case st.Stalled >= maxStalled:
 		return st.EndFailed(tx, eventID, fault.New(fault.Internal,
-			"The run was started %d times, and each time its worker stopped without making progress. The run may be crashing "+
-				"the worker.", st.Stalled))
+			"The run failed after %d attempts that made no progress. It may be crashing the worker that executes it.", st.Stalled))
 	}
 	st.Place, err = queue.Requeue(tx, st.QueueItem())
 	return err

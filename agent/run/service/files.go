@@ -78,8 +78,8 @@ func CheckFiles(in *run.Input, anyType func() bool, get func(fileID string) (*fi
 	}
 	if !total.fits() {
 		return fault.New(fault.PayloadTooLarge,
-			"The attached files are too large: %d bytes of images and PDFs, and %d bytes of text. The limits are %d and %d "+
-				"bytes; remove some files.",
+			"The attached files are too large (images and PDFs: %d bytes, text: %d bytes). Attach at most %d bytes of images "+
+				"and PDFs, and %d bytes of text.",
 			total.binary, total.text, model.MaxFileBytes, model.MaxFileText).With("field", "input.messages")
 	}
 	return nil

@@ -37,7 +37,8 @@ func ValidateResolve(r *run.Resolve, needs run.Needs) error {
 	case needs == run.NeedsApproval && r.Decision == "":
 		return fault.Invalid("resolve.decision", "The call needs an approval: decision must be approve or deny.")
 	case needs != run.NeedsApproval && r.Decision != "":
-		return fault.Invalid("resolve.output", "The call needs an answer: set output or error instead of decision.")
+		return fault.Invalid("resolve.output",
+			"The call is waiting for an answer, not an approval; set \"output\" or \"error\" instead of \"decision\".")
 	case r.Decision != "" && r.Decision != run.Approve && r.Decision != run.Deny:
 		return fault.Invalid("resolve.decision", "A decision must be approve or deny.")
 	case r.Reason != "" && r.Decision == "":
@@ -51,7 +52,7 @@ func ValidateResolve(r *run.Resolve, needs run.Needs) error {
 	case r.Error != nil && r.Error.Code != "" && !id.Valid(r.Error.Code):
 		return fault.Invalid("resolve.error.code", "error.code must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case n != 1:
-		return fault.Invalid("resolve", "Exactly one of decision, output and error must be set.")
+		return fault.Invalid("resolve", "Exactly one of \"decision\", \"output\" and \"error\" must be set.")
 	}
 	return nil
 }
@@ -106,7 +107,7 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 		return nil, err
 	}
 	if stored.Elsewhere != "" && !fromOrigin {
-		return nil, fault.New(fault.Conflict, "This call must be resolved by the organisation %s.",
+		return nil, fault.New(fault.Conflict, "Only the organisation %s can approve or answer this tool call.",
 			stored.Elsewhere).With("peer", stored.Elsewhere)
 	}
 	if stored.Elsewhere != "" && stored.Needs == run.NeedsApproval {
@@ -115,7 +116,8 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 	}
 	needs, _ := stored.Expects(&r)
 	if scope := needs.RequiredScope(); !by.Auth.Has(scope) {
-		return nil, fault.New(fault.Forbidden, "This call needs an %s, and the credential lacks the scope %s.", needs, scope).With("scope", string(scope))
+		return nil, fault.New(fault.Forbidden, "Failed to submit the %s for this tool call: the credential lacks the scope %s.",
+			needs, scope).With("scope", string(scope))
 	}
 	if err := ValidateResolve(&r, needs); err != nil {
 		return nil, err
@@ -241,7 +243,7 @@ func errLate(r storage.Reader, st *state.State, callID string) error {
 		return false
 	})
 	if err != nil {
-		return fmt.Errorf("run: read journal: %w", err)
+		return fmt.Errorf("run: failed to read journal: %w", err)
 	}
 	if late == nil {
 		return state.ErrFinal(st)

@@ -50,7 +50,8 @@ func (s *Service) Reauthorize(ctx context.Context, a *run.Assignment) (tenancy.A
 	}
 	for _, scope := range needed {
 		if a.Auth.Has(scope) && !auth.Has(scope) {
-			lost := fault.New(fault.Forbidden, "%s lost the scope %s while the run was waiting.", auth.Principal.ID, scope)
+			lost := fault.New(fault.Forbidden, "The run can't resume: its principal %s no longer has the scope %s.",
+				auth.Principal.ID, scope)
 			return a.Auth, lost.With("scope", string(scope))
 		}
 	}

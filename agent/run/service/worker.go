@@ -370,7 +370,7 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 	case !st.LeasedTo(a.Lease):
 		return 0, state.ErrFenced()
 	case st.Sequence != a.After:
-		return 0, fault.New(fault.Conflict, "The run's journal has newer events; read them and retry.").With("last_sequence", st.Sequence)
+		return 0, fault.New(fault.Conflict, "The run's journal was modified concurrently; reload it and retry.").With("last_sequence", st.Sequence)
 	case st.ReplayOf != "" && (a.ToolCall || len(a.Open) > 0):
 		return 0, fault.New(fault.Forbidden, "Tool calls are not allowed in a replay.")
 	}

@@ -93,7 +93,7 @@ func (s *Service) Offers(ctx context.Context, read storage.Read, tenantID, queue
 		found, err := jsonkv.Get(r, offersKey(tenantID, queue), &offers)
 		if err == nil && !found {
 			return fault.New(fault.NotFound,
-				"No worker has registered tools for queue %q yet; start a worker with agentos tools serve.", queue)
+				"No worker has registered tools for queue %q yet; start a worker with 'agentos tools serve'.", queue)
 		}
 		return err
 	})

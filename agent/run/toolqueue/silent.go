@@ -108,7 +108,8 @@ func (l *workerCheck) calls() (left bool, err error) {
 	changed := false
 	out := leader.Batch(l.tx, len(over), func(i int) error {
 		if len(l.a.EventIDs) == 0 {
-			return fault.New(fault.PayloadTooLarge, "The batch has run out of event ids.")
+			return fault.New(fault.PayloadTooLarge,
+				"The batch of expired tool calls is too large: all of its preallocated event ids are used.")
 		}
 		g, ids := over[i], len(l.a.EventIDs)
 		err := storage.Attempt(l.tx, func() error { return l.end(g, l.heard && g.stopsMS <= now) })

@@ -52,7 +52,7 @@ func Pages(document []byte) (map[string][]byte, error) {
 		var body bytes.Buffer
 		text = manualLink.ReplaceAllString(text, "$1 (`docs/$2`)")
 		if err := goldmark.Convert([]byte("# "+text), &body); err != nil {
-			return nil, fmt.Errorf("runbooks: %s: %w", name, err)
+			return nil, fmt.Errorf("runbooks: failed to convert runbook %s to HTML: %w", name, err)
 		}
 		list.List = append(list.List, entry{name, firstSentence(rest)})
 		if err := add(pages, name, content{Title: name, Body: template.HTML(body.String())}); err != nil {
@@ -75,7 +75,7 @@ func firstSentence(text string) string {
 func add(pages map[string][]byte, name string, c content) error {
 	var out bytes.Buffer
 	if err := page.Execute(&out, c); err != nil {
-		return fmt.Errorf("runbooks: %q: %w", name, err)
+		return fmt.Errorf("runbooks: failed to render page %q: %w", name, err)
 	}
 	pages[name] = out.Bytes()
 	return nil

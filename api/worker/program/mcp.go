@@ -233,7 +233,7 @@ func (s *Server) connect(ctx context.Context, list bool) (*mcp.Session, error) {
 			err := session.Wait()
 			_ = syscall.Kill(-o.Command.Process.Pid, syscall.SIGTERM) // what it has started, such as a browser
 			if !session.Closed() {
-				s.report(errors.New(said.say(fmt.Sprintf("The server has stopped: %v.", cmp.Or(err, errors.New("the process exited"))))))
+				s.report(errors.New(said.say(fmt.Sprintf("The server has stopped: %v.", cmp.Or(err, errors.New("the MCP server process exited"))))))
 			}
 		})
 	}
@@ -345,7 +345,7 @@ func (s *Server) Call(ctx context.Context, c client.FetchedCall) (worker.Result,
 }
 
 // errStateful says that a server which had no sessions has one now.
-var errStateful = errors.New("program: the previously stateless MCP server now uses sessions")
+var errStateful = errors.New("program: the MCP server unexpectedly switched from stateless mode to sessions")
 
 // call makes a call in the session of its run. Runs share a connection only if it has no session.
 func (s *Server) call(ctx context.Context, c *client.FetchedCall) (result mcp.Result, lost bool, err error) {

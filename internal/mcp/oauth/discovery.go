@@ -45,7 +45,8 @@ func Discover(
 		}
 		pinned := func(s string) bool { return strings.TrimSuffix(s, "/") == strings.TrimSuffix(issuer, "/") }
 		if issuer != "" && !slices.ContainsFunc(resource.AuthorizationServers, pinned) {
-			return nil, fault.Invalid("tool.config.oauth.issuer", "%.200s uses the authorization server %.200q, not %s.",
+			return nil, fault.Invalid("tool.config.oauth.issuer",
+				"%.200s uses the authorization server %.200q, but config.oauth.issuer is %s.",
 				server.Host, resource.AuthorizationServers[0], issuer)
 		}
 		issuer = cmp.Or(issuer, resource.AuthorizationServers[0])
@@ -132,7 +133,7 @@ func (t *transport) serverMetadata(ctx context.Context, issuer string) (*oauthex
 			"The metadata of the authorization server %.200q is invalid, or larger than %d bytes: %.300q.",
 			issuer, maxDocument, err.Error())
 	case meta == nil:
-		return nil, fault.New(fault.InvalidRequest, "The authorization server %.200q publishes no metadata.", issuer)
+		return nil, fault.New(fault.InvalidRequest, "No OAuth metadata was found for the authorization server %.200q.", issuer)
 	}
 	return meta, nil
 }

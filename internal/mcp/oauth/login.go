@@ -37,7 +37,8 @@ func (p *Provider) Begin(
 	}
 	// Some servers support PKCE without saying so, so only a list without S256 is refused.
 	if methods := p.meta.CodeChallengeMethodsSupported; len(methods) > 0 && !slices.Contains(methods, "S256") {
-		return nil, "", fault.New(fault.InvalidRequest, "%.200q does not support PKCE with S256.", p.meta.Issuer)
+		return nil, "", fault.New(fault.InvalidRequest,
+			"The authorization server %.200q does not support PKCE with S256, which is required for login.", p.meta.Issuer)
 	}
 	a := &Attempt{
 		Client: p.Client(credentials), Scopes: scopes, Redirect: redirect, State: rand.Text(),
@@ -63,7 +64,7 @@ func (p *Provider) Begin(
 func (p *Provider) register(ctx context.Context, client mcp.Doer, redirect string, scopes []string) (Client, error) {
 	refused := func(why string) (Client, error) {
 		return Client{}, fault.Invalid("tool.config.oauth.client_id",
-			"%.200q %s. Register a client there, and add the tool with its client id.", p.meta.Issuer, why)
+			"The authorization server %.200q %s. Register an OAuth client manually, and set config.oauth.client_id.", p.meta.Issuer, why)
 	}
 	if !Secure(p.meta.RegistrationEndpoint) {
 		return refused("does not support client registration")
@@ -98,7 +99,8 @@ func (p *Provider) register(ctx context.Context, client mcp.Doer, redirect strin
 func (a *Attempt) Finish(ctx context.Context, client mcp.Doer, code, state, issuer string) (Token, error) {
 	switch {
 	case state != a.State:
-		return Token{}, fault.Invalid("login.state", "The OAuth state does not match this login.")
+		return Token{}, fault.Invalid("login.state",
+			"The OAuth state parameter does not match this login attempt; start the login again.")
 	case code == "":
 		return Token{}, fault.Invalid("login.code", "The authorization code is missing.")
 	case issuer != a.Client.Issuer && (issuer != "" || a.NamesIssuer):

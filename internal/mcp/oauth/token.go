@@ -66,7 +66,7 @@ type Token struct {
 var ErrRefused = errors.New("oauth: the token request was refused")
 
 // ErrDeadGrant is an ErrRefused for a grant that has expired or was revoked.
-var ErrDeadGrant = fmt.Errorf("%w: the grant is invalid", ErrRefused)
+var ErrDeadGrant = fmt.Errorf("%w: the authorization has expired or was revoked", ErrRefused)
 
 // deadGrant matches how servers say so in an error's code and description.
 var deadGrant = regexp.MustCompile(`^invalid_grant|(bad|invalid|expired|revoked|unknown).refresh.token|` +
@@ -153,7 +153,8 @@ func (c *Client) requestOnce(ctx context.Context, client mcp.Doer, form url.Valu
 		return Token{}, t.failure
 	case err != nil || !httpguts.ValidHeaderFieldValue(got.AccessToken) ||
 		max(len(got.AccessToken), len(got.RefreshToken)) > maxCredential:
-		return Token{}, fault.New(fault.Unavailable, "%.200q returned a token that is invalid or exceeds %d bytes.",
+		return Token{}, fault.New(fault.Unavailable,
+			"The authorization server %.200q returned a token that is invalid or exceeds %d bytes.",
 			c.Issuer, maxCredential).With("service", c.Issuer)
 	}
 	token := Token{Access: got.AccessToken, Refresh: got.RefreshToken}

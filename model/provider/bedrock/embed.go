@@ -28,7 +28,9 @@ func embedderOf(name string) embedder {
 func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedRequest) (*model.EmbedResponse, error) {
 	embed := embedderOf(name)
 	if embed == nil {
-		return nil, model.WithScope(fault.New(fault.NotFound, "The model backend %q has no embedding model of this name.", p.o.Name).With("param", "model"), model.ScopeRequest)
+		return nil, model.WithScope(fault.New(fault.NotFound,
+			"The model backend %q does not have the requested embedding model.",
+			p.o.Name).With("param", "model"), model.ScopeRequest)
 	}
 	resp, err := embed(p, ctx, "/model/"+escape(name)+"/invoke", req)
 	if err != nil {

@@ -240,7 +240,8 @@ func wordsUpTo(n int64) string {
 
 func (t *turn) callTool(ctx context.Context, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
 	if req.ToolChoice == "none" {
-		return nil, fault.Invalid("tool_choice", "The directive %q requests a tool call, but tool_choice is \"none\".", t.line)
+		return nil, fault.Invalid("tool_choice",
+			"The test model directive %q requests a tool call, but tool_choice is \"none\".", t.line)
 	}
 	resp := &model.ChatResponse{Message: model.Message{Role: "assistant"}, FinishReason: "tool_calls"}
 	for i, one := range append([]turn{*t}, t.more...) {

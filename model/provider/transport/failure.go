@@ -47,7 +47,7 @@ const (
 )
 
 // ErrFiltered is in the chain of the error for a Filtered failure.
-var ErrFiltered = errors.New("refused by a content filter")
+var ErrFiltered = errors.New("the model call was refused by a content filter")
 
 // Failure is why a call failed.
 type Failure struct {
@@ -130,7 +130,7 @@ func (c *Client) Error(f Failure) error {
 
 func orUnknown(err error) error {
 	if err == nil {
-		return errors.New("the server reported an error")
+		return errors.New("the model server reported an error")
 	}
 	return err
 }

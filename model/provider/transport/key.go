@@ -51,14 +51,14 @@ func (f *keyFile) read(_ context.Context, refused *RefusedKey) (string, error) {
 	defer f.mu.Unlock()
 	info, err := os.Stat(f.path)
 	if err != nil {
-		return "", fmt.Errorf("key file: %w", err)
+		return "", fmt.Errorf("failed to read the API key file: %w", err)
 	}
 	if refused == nil && f.key != "" && info.Size() == f.size && info.ModTime().Equal(f.mod) {
 		return f.key, nil
 	}
 	key, err := textfile.ReadKey(f.path)
 	if err != nil {
-		return "", fmt.Errorf("key file: %w", err)
+		return "", fmt.Errorf("failed to read the API key file: %w", err)
 	}
 	f.key, f.size, f.mod = key, info.Size(), info.ModTime()
 	return key, nil

@@ -157,7 +157,7 @@ func (c *Client) JSON(ctx context.Context, r Request, answer any) error {
 func (c *Client) Do(ctx context.Context, r Request) (*Response, error) {
 	body, err := encode(r.Memo, r.Body)
 	if err != nil {
-		return nil, fmt.Errorf("encode a request to the model backend %q: %w", c.o.Name, err)
+		return nil, fmt.Errorf("failed to encode a request to the model backend %q: %w", c.o.Name, err)
 	}
 	if r.Patience <= 0 {
 		r.Patience = c.o.IdleTimeout

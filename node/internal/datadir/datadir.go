@@ -34,7 +34,7 @@ type Dir struct {
 // Lock creates the directory if necessary, restricts its permissions to the owner, and locks it.
 func Lock(path string) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, fmt.Errorf("data directory: %w", err)
+		return nil, fmt.Errorf("failed to access the data directory: %w", err)
 	}
 	if err := restrict(path); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (d *Dir) takeLock() error {
 	name := filepath.Join(d.Path, lockName)
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return fmt.Errorf("data directory: lock: %w", err)
+		return fmt.Errorf("failed to lock the data directory: %w", err)
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()
@@ -62,17 +62,17 @@ func (d *Dir) takeLock() error {
 	d.lock = f
 	self, err := process.Self()
 	if err != nil {
-		return fmt.Errorf("data directory: lock: %w", err)
+		return fmt.Errorf("failed to lock the data directory: %w", err)
 	}
 	raw, err := json.Marshal(self)
 	if err != nil {
 		return err
 	}
 	if err := f.Truncate(0); err != nil {
-		return fmt.Errorf("data directory: lock: %w", err)
+		return fmt.Errorf("failed to lock the data directory: %w", err)
 	}
 	if _, err := f.WriteAt(append(raw, '\n'), 0); err != nil {
-		return fmt.Errorf("data directory: lock: %w", err)
+		return fmt.Errorf("failed to lock the data directory: %w", err)
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func syncDir(name string) error {
 func restrict(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
-		return fmt.Errorf("data directory: %w", err)
+		return fmt.Errorf("failed to access the data directory: %w", err)
 	}
 	mode := info.Mode()
 	if mode.Perm()&0o077 == 0 {
@@ -163,7 +163,7 @@ func restrict(path string) error {
 	case err == nil:
 		return nil
 	case !errors.Is(err, os.ErrPermission):
-		return fmt.Errorf("data directory: failed to set mode 0700: %w", err)
+		return fmt.Errorf("failed to set the data directory's permissions to 0700: %w", err)
 	case mode.Perm()&0o002 != 0 && mode&os.ModeSticky == 0:
 		return &Error{fmt.Sprintf("%s is owned by another user and is world-writable (%v)",
 			path, mode), "remove write permission for others, or specify a new subdirectory for the node to create"}

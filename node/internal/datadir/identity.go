@@ -47,7 +47,7 @@ func (d *Dir) ReadIdentity() (who Identity, found bool, err error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return who, false, d.unused()
 	} else if err != nil {
-		return who, false, fmt.Errorf("data directory: %w", err)
+		return who, false, fmt.Errorf("failed to access the data directory: %w", err)
 	}
 	if err := json.Unmarshal(raw, &who); err != nil {
 		return who, false, fmt.Errorf("data directory: %s is corrupt: %w", name, err)
@@ -59,7 +59,7 @@ func (d *Dir) ReadIdentity() (who Identity, found bool, err error) {
 func (d *Dir) unused() error {
 	entries, err := os.ReadDir(d.Path)
 	if err != nil {
-		return fmt.Errorf("data directory: %w", err)
+		return fmt.Errorf("failed to access the data directory: %w", err)
 	}
 	for _, e := range entries {
 		switch n := e.Name(); n {
@@ -82,7 +82,7 @@ func (d *Dir) WriteIdentity(who Identity) error {
 		return err
 	}
 	if err := WriteFile(filepath.Join(d.Path, IdentityName), append(raw, '\n'), 0o600); err != nil {
-		return fmt.Errorf("data directory: %w", err)
+		return fmt.Errorf("failed to access the data directory: %w", err)
 	}
 	return nil
 }

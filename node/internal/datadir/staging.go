@@ -40,7 +40,7 @@ func (d *Dir) stage() (*Dir, error) {
 		return nil, &Error{d.Path + " already contains node data", "specify an empty directory"}
 	}
 	if err := d.clear(); err != nil {
-		return nil, fmt.Errorf("data directory: %w", err)
+		return nil, fmt.Errorf("failed to access the data directory: %w", err)
 	}
 	if err := d.unused(); err != nil {
 		return nil, err

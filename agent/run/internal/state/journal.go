@@ -69,7 +69,7 @@ func (k Keys) ReadEvents(r storage.Reader, from, to uint64, visit func(*event.Vi
 	})
 	switch {
 	case err != nil:
-		return fmt.Errorf("run: read event: %w", err)
+		return fmt.Errorf("run: failed to read event: %w", err)
 	case failure == nil && next <= to:
 		return ErrDamaged(fmt.Sprint("event ", next), k, nil)
 	}

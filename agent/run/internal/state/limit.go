@@ -231,7 +231,8 @@ func CheckFree(counters []*Counter, need Amount) error {
 	for _, c := range counters {
 		for u := range Cost + 1 {
 			if c.Closed || c.Limit[u] != Unlimited && need[u] > c.Free(u) {
-				return fault.New(fault.RateLimited, "The rest of the run's spending limit is reserved by other runs.").
+				return fault.New(fault.RateLimited,
+					"The run's remaining budget is temporarily reserved by other runs that share it; retry later.").
 					With("limit", u.option()).After(run.LimitRetry)
 			}
 		}

@@ -103,7 +103,7 @@ func (k *InboundNote) count(tx storage.Tx, key string, before *InboundNote) erro
 		k.Brief = n >= maxNotes/2
 	} else if k.absent() && n >= maxNotes {
 		return fault.New(fault.RateLimited,
-			"This peer has too many cancellations pending for runs that have not arrived; try again later.").
+			"Too many requests from this peer to cancel unknown runs; retry later.").
 			With("limit", "federation.notes").With("max", maxNotes).After(time.Minute)
 	}
 	if k.counted() {

@@ -45,7 +45,7 @@ func EncodeRecord(st *State, o *run.RunOptions, rest json.RawMessage) ([]byte, e
 		Options    *run.RunOptions `json:"options"`
 	}{st.CreatedMS, st.DeadlineMS, o})
 	if err != nil {
-		return nil, fmt.Errorf("run: encode record: %w", err)
+		return nil, fmt.Errorf("run: failed to encode record: %w", err)
 	}
 	head[len(head)-1] = ','
 	return append(head, rest[1:]...), nil
@@ -69,7 +69,7 @@ func ReadRecord(r storage.Reader, k Keys) (*Record, error) {
 func (rec *Record) DecodeRequest() (run.Request, error) {
 	var req run.Request
 	if err := json.Unmarshal(rec.Request, &req); err != nil {
-		return req, fmt.Errorf("run: decode request: %w", err)
+		return req, fmt.Errorf("run: failed to decode request: %w", err)
 	}
 	req.Options, req.Given = *rec.Options, 0
 	return req, nil

@@ -172,7 +172,7 @@ var errBroken = errors.New("run: damaged record")
 
 // ErrDamaged returns the error for a record that can't be decoded. err may be nil if the record lacks something.
 func ErrDamaged(what string, k Keys, err error) error {
-	return fmt.Errorf("%w: %s of run %s in tenant %s: %v",
+	return fmt.Errorf("%w: failed to read the %s entry of run %s in tenant %s: %v",
 		errBroken, what, k.RunID, k.TenantID, cmp.Or(err, errors.New("incomplete data")))
 }
 
@@ -200,7 +200,7 @@ func ErrNoRun() error { return fault.New(fault.NotFound, "There is no such run."
 func ReadState(r storage.Reader, k Keys) (*State, error) {
 	raw, err := r.Get(k.StateKey())
 	if err != nil {
-		return nil, fmt.Errorf("run: read state: %w", err)
+		return nil, fmt.Errorf("run: failed to read state: %w", err)
 	}
 	if raw == nil {
 		return nil, ErrNoRun()

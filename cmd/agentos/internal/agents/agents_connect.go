@@ -121,7 +121,8 @@ func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o
 	}
 	former, err := c.GetTool(ctx, toolID)
 	if err == nil && former.Kind != agent.KindA2A {
-		return fault.New(fault.Conflict, "Tool %s already exists with a different kind; delete it, or choose another id.", toolID)
+		return fault.New(fault.Conflict,
+			"Tool %s already exists and is not an A2A tool; delete the tool, or choose another agent id.", toolID)
 	}
 	stored, err := replaceTool(a, cmd, c, toolID, o.tool)
 	if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {

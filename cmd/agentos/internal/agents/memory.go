@@ -61,8 +61,8 @@ func memoryListCommand(a *cli.App) *cobra.Command {
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := cli.ExactArgs(1, "one namespace")(cmd, args); err != nil {
 				return cli.WithHint(err,
-					"agents use the namespace kv, kv.agent.AGENT, kv.user.USER or kv.run.RUN, depending on memory_owner; a search "+
-						"tool sets its own namespace")
+					"check the namespace: agent memory is in kv, kv.agent.AGENT, kv.user.USER or kv.run.RUN, depending on "+
+						"memory_owner; a search tool sets its own namespace")
 			}
 			return nil
 		},

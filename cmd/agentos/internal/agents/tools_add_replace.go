@@ -63,7 +63,8 @@ func keepApprovals(v, before *client.Tool, separateNamed bool) error {
 	}
 	if someApproved && v.Kind != "mcp" {
 		if v.Approval == "" && before.Approval != "always" {
-			return cli.UsageError("some tools of %s require approval; specify --approval always or --approval never", before.ID)
+			return cli.UsageError("%s currently requires approval for some of its tools; to replace it, specify --approval "+
+				"always or --approval never", before.ID)
 		}
 		someApproved = false
 	}

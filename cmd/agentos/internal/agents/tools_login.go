@@ -87,7 +87,7 @@ func loginToTool(ctx context.Context, a *cli.App, c *client.Client, toolID strin
 		return nil, err
 	}
 	if code := back.Get("error"); code != "" {
-		return nil, fmt.Errorf("the login was refused: %.300q", strings.TrimSpace(code+" "+back.Get("error_description")))
+		return nil, fmt.Errorf("the OAuth login was refused: %.300q", strings.TrimSpace(code+" "+back.Get("error_description")))
 	}
 	return c.CompleteToolLogin(ctx, toolID, client.ToolLoginCallback{
 		Attempt: login.Attempt, Code: back.Get("code"), State: back.Get("state"), Issuer: back.Get("iss"),

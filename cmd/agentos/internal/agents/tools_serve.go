@@ -93,7 +93,7 @@ func (f *serveFlags) check() error {
 	case f.schema != "" && f.command == "":
 		return cli.UsageError("--input-schema requires --command; an MCP server provides its own schemas")
 	case f.headerFile != "" && f.mcpURL == "":
-		return cli.UsageError("--header-file requires --mcp-url; pass credentials to a command in environment variables")
+		return cli.UsageError("--header-file requires --mcp-url; for a local command, pass credentials in environment variables")
 	case f.timeout < 0:
 		return cli.UsageError("--timeout must not be negative")
 	}
@@ -197,7 +197,7 @@ func startServer(ctx context.Context, a *cli.App, f *serveFlags) (*program.Serve
 	}
 	s, err := program.Start(ctx, o)
 	if err != nil {
-		return nil, fmt.Errorf("MCP server: %w", err)
+		return nil, fmt.Errorf("failed to start the MCP server: %w", err)
 	}
 	if left := s.LeftOut(); len(left) > 0 {
 		a.Say("warning: skipped tools that exceed the count or size limit: %s; select tools with --mcp-tool",

@@ -66,7 +66,7 @@ func (s *session) applyStep(ctx context.Context, one *step) error {
 func (s *session) failure(one *step, err error) error {
 	if field := fieldOf(err); fault.Is(err, fault.Conflict) && (field == "If-Match" || field == "If-None-Match") {
 		return cli.Fail(cli.ExitConflict, fmt.Errorf("%s was modified after the plan was computed", one.name()),
-			"agentos diff shows the current differences")
+			"run agentos diff to see the current differences")
 	}
 	if one.object == nil {
 		return s.a.Annotate(one.name().String(), err)

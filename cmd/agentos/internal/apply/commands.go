@@ -42,7 +42,7 @@ func (o *options) run(a *cli.App, cmd *cobra.Command, then func(*session, contex
 		return cli.UsageError("invalid --set %q: must be 1 to %d letters, digits, '.', '_' or '-', and must not be %s",
 			o.set, id.MaxLen, tenancy.Unmanaged)
 	case o.prune && o.set == "":
-		return cli.UsageError("--prune requires --set; only objects in that set are deleted")
+		return cli.UsageError("--prune requires --set: specify the set of objects to prune")
 	}
 	objects, err := readObjects(a, o.paths)
 	if err != nil {
@@ -76,7 +76,7 @@ earlier ones stay, and the same command goes on with the rest.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.prune && o.set != "" && !confirmed {
 				return cli.Fail(cli.ExitUsage, errors.New("--prune deletes objects; add --yes-really to confirm"),
-					"agentos diff with the same flags lists the objects to be deleted")
+					"run agentos diff with the same flags to list the objects that would be deleted")
 			}
 			return o.run(a, cmd, (*session).apply)
 		},

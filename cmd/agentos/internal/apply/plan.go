@@ -106,7 +106,7 @@ func (s *session) planObject(ctx context.Context, o *object, planned map[string]
 	answer, err := retried.Do(ctx, client.Request{Method: http.MethodPost, Path: o.path() + ":plan", Body: body.encode()})
 	switch {
 	case fault.Is(err, fault.MethodNotAllowed):
-		return nil, cli.Fail(cli.ExitConflict, errors.New("the node's release doesn't support planning changes"), "upgrade the cluster first")
+		return nil, cli.Fail(cli.ExitConflict, errors.New("the node's AgentOS version is too old to support apply and diff"), "upgrade the cluster first")
 	case fault.Is(err, fault.NotFound) && fieldOf(err) != "": // a reference to something that is nowhere
 		return nil, cli.UsageError("%s", s.about(o, err))
 	case err != nil:
@@ -126,7 +126,7 @@ func (s *session) planObject(ctx context.Context, o *object, planned map[string]
 	}
 	p := &got.Plan
 	if json.Unmarshal(answer.Body, &got) != nil || !slices.Contains([]string{create, update, unchanged}, p.Action) {
-		return nil, fmt.Errorf("failed to parse the node's plan for %s", o.name)
+		return nil, fmt.Errorf("failed to parse the planned changes that the node returned for %s", o.name)
 	}
 	o.maskURL(p.Changes)
 	one := &step{

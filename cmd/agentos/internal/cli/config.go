@@ -62,7 +62,7 @@ func (a *App) changeConfig(file string, v any, change func() error) error {
 	}
 	defer lock.Close()
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return fmt.Errorf("lock %s: %w", lock.Name(), err)
+		return fmt.Errorf("failed to lock %s: %w", lock.Name(), err)
 	}
 	if err := a.readConfig(file, v); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (a *App) ReadEnvFile() (map[string]string, error) {
 	for name := range vars {
 		if strings.HasPrefix(strings.ToUpper(name), "AGENTOS_") && !known[name] && !slices.Contains(more, name) {
 			return nil, Fail(ExitUsage, fmt.Errorf("%s: unknown setting %s",
-				a.EnvFile(), name), "docs/configuration.md lists every setting")
+				a.EnvFile(), name), "see docs/configuration.md for the valid settings")
 		}
 	}
 	return vars, nil

@@ -172,7 +172,7 @@ func (c *NamedContext) errNoKey(role string) error {
 	if role == RolePlatformAdmin {
 		flag = "--admin-key-file"
 	}
-	return Fail(ExitNotFound, fmt.Errorf("the context %s has no key for this command", c.Name),
+	return Fail(ExitNotFound, fmt.Errorf("context %s has no API key for the role that this command requires", c.Name),
 		fmt.Sprintf("add a key with agentos contexts put %s %s FILE, or sign in with agentos login", c.Name, flag))
 }
 

@@ -29,7 +29,8 @@ func (a *App) ReadDefinition(cmd *cobra.Command, file, noun string, v any) error
 		return nil
 	}
 	inFile, named = Escape(inFile), Escape(named)
-	return Fail(ExitUsage, fmt.Errorf("%s defines %s, but the command specifies %s", SourceName(file), inFile, named),
+	return Fail(ExitUsage, fmt.Errorf("id mismatch: %s has the id %s, but the command line specifies %s",
+		SourceName(file), inFile, named),
 		fmt.Sprintf("specify %s instead, or add --copy to store the definition as %s", inFile, named))
 }
 

@@ -172,10 +172,10 @@ func (a *App) clientOptions(at target) (o *client.Options, err error) {
 func readKey(name string) (string, error) {
 	key, err := secret.ReadKey(name)
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
-		return "", fmt.Errorf("API key: %w", err)
+		return "", fmt.Errorf("failed to read the API key: %w", err)
 	}
 	if err != nil {
-		return "", UsageError("API key: %w", err)
+		return "", UsageError("failed to read the API key: %w", err)
 	}
 	return key, nil
 }
@@ -187,7 +187,7 @@ func trusted(caFile string) (*x509.CertPool, error) {
 	}
 	pem, err := textfile.Read(caFile)
 	if err != nil {
-		return nil, fmt.Errorf("CA certificates: %w", err)
+		return nil, fmt.Errorf("failed to read the CA certificates: %w", err)
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {

@@ -20,7 +20,7 @@ func (a *App) ReadFile(name string) ([]byte, error) {
 	if name == "-" {
 		raw, err := io.ReadAll(a.In)
 		if err != nil {
-			return nil, fmt.Errorf("read standard input: %w", err)
+			return nil, fmt.Errorf("failed to read standard input: %w", err)
 		}
 		return textfile.Decode(raw), nil
 	}
@@ -53,7 +53,7 @@ func (a *App) ReadAtMost(name string, n int64) ([]byte, error) {
 	}
 	raw, err := io.ReadAll(io.LimitReader(in, n))
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", SourceName(name), err)
+		return nil, fmt.Errorf("failed to read %s: %w", SourceName(name), err)
 	}
 	return raw, nil
 }

@@ -63,7 +63,7 @@ choose a key.`,
 				session, err = a.signInByBrowser(cmd.Context(), p, !noBrowser)
 			}
 			if err != nil {
-				return fmt.Errorf("sign in: %w", err)
+				return fmt.Errorf("failed to sign in: %w", err)
 			}
 			s.Session = *session
 			if err := a.changeLogins(func(all map[string]*signedIn) error { all[s.url] = s; return nil }); err != nil {

@@ -7,4 +7,5 @@ const MaxClassUsage = "the highest `CLASS` of data that is sent: public, interna
 	"an existing limit stays when left out"
 
 // ErrNoMaxClass reports that a node has ignored that flag.
-var ErrNoMaxClass = errors.New("the route was saved, but --max-class was ignored because the node's release doesn't support it")
+var ErrNoMaxClass = errors.New("the route was saved, but --max-class was ignored because the node's AgentOS version " +
+	"doesn't support it")

@@ -67,7 +67,7 @@ func (o *OutFile) PutSecret(secret string) (shown string, err error) {
 		err = o.Commit()
 	}
 	if err != nil {
-		return secret, fmt.Errorf("failed to write the new secret to the file, so it is printed instead: %w", err)
+		return secret, fmt.Errorf("failed to write the new secret to the file; printing it instead: %w", err)
 	}
 	return "in " + o.name, nil
 }

@@ -81,7 +81,7 @@ func replaceAdminKey(ctx context.Context, a *cli.App, dataDir, secret string, re
 	file, err := fleet.TakeAdminKey(ctx, dataDir, secret)
 	switch {
 	case err != nil:
-		return fmt.Errorf("failed to replace the deployment's key: %w", err)
+		return fmt.Errorf("failed to save the recovered admin key in the local deployment: %w", err)
 	case file != "":
 		a.Say("the deployment's commands, such as up and status, use the new key from now on: %s", a.ShortPath(file))
 	case len(revoked) > 0:
@@ -129,7 +129,7 @@ func withSocket(a *cli.App, cmd *cobra.Command, dir string, do func(*cli.Conn) e
 			"run this command as the user that runs the node, or as root")
 	case err != nil:
 		return cli.Fail(cli.ExitUnreachable, fmt.Errorf("failed to connect to the node at %s: %w", name, err),
-			"start the node on this directory first: "+startCommand(cmd.Flags(), dir))
+			"start the node with this data directory first: "+startCommand(cmd.Flags(), dir))
 	}
 	probe.Close()
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return unixsocket.Dial(ctx, name) }}

@@ -60,7 +60,7 @@ replaces no existing FILE: it goes to FILE.incomplete.`,
 				}
 				if missing != nil {
 					return cli.Fail(cli.ExitUnreachable, &backup.IncompleteError{Missing: missing},
-						"everything else is in "+out+"; restoring it needs --allow-incomplete")
+						"the incomplete backup was saved to "+out+"; to restore it, use --allow-incomplete")
 				}
 				result := map[string]any{"file": out, "index": index, "bytes": size, "duration_ms": time.Since(began).Milliseconds()}
 				return a.PrintResult(result, func(t *cli.Table) {
@@ -178,11 +178,13 @@ func badBackup(operation string, err error, from string) error {
 	case errors.Is(err, node.ErrBackup):
 		return cli.WithHint(err, "compare "+from+" with the original file, or create a new backup: agentos backup --out FILE")
 	case errors.Is(err, syscall.ENOSPC) && operation == "restore":
-		return cli.WithHint(err, "if the cluster had a file bucket, the --files-s3 flags keep its files off this disk")
+		return cli.WithHint(err,
+			"if the cluster stored its files in an S3 bucket, pass the --files-s3 flags to restore the files to a bucket "+
+				"instead of this disk")
 	case refused != nil && refused.Code == fault.Forbidden:
 		return cli.WithHint(err, "set --seal-key-file to the seal key of the cluster that was backed up")
 	case refused != nil && refused.Code == fault.UnsupportedCapability:
-		return cli.WithHint(err, "agentos version shows the highest store version that a binary supports")
+		return cli.WithHint(err, "run agentos version to see the highest store version that this binary supports")
 	}
 	return err
 }
@@ -224,7 +226,7 @@ start those nodes on their old data again; they can rejoin with empty data direc
 func deletionsFor(a *cli.App, b *backup.Backup, file string) ([]tenancy.Deletion, error) {
 	if file == "" {
 		if b.ListErr != nil {
-			return nil, cli.Fail(cli.ExitFailed, fmt.Errorf("failed to read the list of deleted tenants stored with %s: %w",
+			return nil, cli.Fail(cli.ExitFailed, fmt.Errorf("failed to read the list of deleted tenants for backup %s: %w",
 				b.Name, b.ListErr),
 				"pass a valid list with --deletions FILE")
 		}

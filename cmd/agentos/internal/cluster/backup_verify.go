@@ -137,7 +137,7 @@ tenants that were deleted after the backup. A restore deletes them again.`,
 				return badBackup("verify", err, b.Name)
 			}
 			if b.ListErr != nil {
-				return fmt.Errorf("the backup is valid, but the list of deleted tenants stored with it is invalid: %w", b.ListErr)
+				return fmt.Errorf("the backup is valid, but the accompanying list of deleted tenants is invalid: %w", b.ListErr)
 			}
 			return printBackup(a, b, report)
 		},

@@ -42,7 +42,8 @@ It can run anywhere in the nodes' network. If its response was lost, run it agai
 				secretFile = a.Getenv(node.EnvName("join-secret-file"), "")
 			}
 			if len(join) == 0 || secretFile == "" {
-				return cli.UsageError("%s requires --join and --join-secret-file, with the same values as on the nodes", cmd.CommandPath())
+				return cli.UsageError("%s requires --join and --join-secret-file; use the values that the nodes were started with",
+					cmd.CommandPath())
 			}
 			if err := trust.ValidAddresses(append(without, join...)); err != nil {
 				return cli.UsageError("--join and --without must be comma-separated lists of HOST:PORT")
@@ -133,7 +134,7 @@ func ConfirmInit(ctx context.Context, a *cli.App, secret trust.JoinSecret, addr 
 		return err == nil || fault.Is(err, fault.Conflict) // an earlier confirmation, whose answer was lost
 	}
 	if retry.Poll(ctx, 500*time.Millisecond, confirmed) != nil {
-		return cli.Fail(cli.ExitUnreachable, context.Cause(ctx), "the printed key is valid as soon as the node is ready")
+		return cli.Fail(cli.ExitUnreachable, context.Cause(ctx), "keep the admin key: it will work as soon as the node is ready")
 	}
 	return nil
 }

@@ -20,7 +20,8 @@ const changePatience = 60 * time.Second
 
 // await polls the cluster until done returns true. It gives up after changePatience, or as soon as the node can't be reached.
 func await(ctx context.Context, c *cli.Conn, what string, done func(*client.Cluster) bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, changePatience, fmt.Errorf("%s was requested but did not complete within %v",
+	ctx, cancel := context.WithTimeoutCause(ctx, changePatience, fmt.Errorf("timed out waiting for %s after %v; the "+
+		"change may still complete",
 		what, changePatience))
 	defer cancel()
 
@@ -40,7 +41,7 @@ func await(ctx context.Context, c *cli.Conn, what string, done func(*client.Clus
 
 // awaitState waits until the called node reports a member's new state.
 func awaitState(ctx context.Context, c *cli.Conn, stackID, state string) error {
-	return await(ctx, c, stackID+" being "+state, func(now *client.Cluster) bool {
+	return await(ctx, c, "node "+stackID+" to be "+state, func(now *client.Cluster) bool {
 		m := find(now, stackID)
 		return m != nil && m.State == state
 	})

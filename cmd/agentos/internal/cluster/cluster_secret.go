@@ -68,7 +68,7 @@ password.`,
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(nodes) == 0 {
-				return cli.UsageError("%s requires --nodes, with the stack ids of the nodes that may join", cmd.CommandPath())
+				return cli.UsageError("%s requires --nodes: list the ids (--stack-id) of the nodes that may join", cmd.CommandPath())
 			}
 			file, err := cli.OpenNewOut(out)
 			if err != nil {

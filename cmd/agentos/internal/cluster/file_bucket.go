@@ -50,7 +50,7 @@ that still list those files lose them. Never run it on a copy of a cluster whose
 	olderThan := cmd.Flags().Duration("older-than", 0, "only files that were deleted at least this long ago (required)")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if !cmd.Flags().Changed("older-than") || *olderThan < 0 {
-			return cli.UsageError("--older-than must be given, and be 0s or more")
+			return cli.UsageError("--older-than is required and must not be negative")
 		}
 		return nil
 	}

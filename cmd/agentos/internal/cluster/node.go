@@ -58,7 +58,7 @@ func loadSettings(a *cli.App, flags *pflag.FlagSet) (*node.Config, error) {
 	}
 	config, err := node.Load(node.Sources{Flags: given, Env: a.LookupEnv, EnvFile: vars, File: file})
 	if err != nil {
-		return nil, cli.Fail(cli.ExitUsage, err, "docs/configuration.md lists every setting")
+		return nil, cli.Fail(cli.ExitUsage, err, "see docs/configuration.md for the valid settings")
 	}
 	config.Options.Build, config.Options.OwnsProcess = a.Build, true
 	config.Options.StoreVersion, err = a.StoreVersion()
@@ -88,7 +88,7 @@ func nodeConfigCommand(a *cli.App) *cobra.Command {
 				return config.YAML(a.Out)
 			}
 			if err := config.Options.Validate(); err != nil {
-				return cli.Fail(cli.ExitUsage, err, "docs/configuration.md lists every setting")
+				return cli.Fail(cli.ExitUsage, err, "see docs/configuration.md for the valid settings")
 			}
 			if a.Output == "json" {
 				return a.PrintJSON(map[string]any{"valid": true})

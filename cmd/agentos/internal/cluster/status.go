@@ -39,7 +39,7 @@ func Status(ctx context.Context, a *cli.App) error {
 			if m.State == "draining" {
 				hint = undrainHint(m.StackID)
 			}
-			err = cli.Fail(cli.ExitUnreachable, fmt.Errorf("%s is not ready", cli.Escape(m.StackID)), hint)
+			err = cli.Fail(cli.ExitUnreachable, fmt.Errorf("node %s is not ready", cli.Escape(m.StackID)), hint)
 		}
 	}
 	return err

@@ -37,7 +37,7 @@ func openFleet(a *cli.App, d deployment, shape func(*fleet.Options) error) (*fle
 	if a.ContextGiven() {
 		return nil, cli.Fail(cli.ExitUsage, errors.New("this command works only on a local deployment and can't be used "+
 			"with a context"),
-			"agentos cluster status shows the cluster of a context")
+			"run agentos cluster status to see the status of the context's cluster")
 	}
 	env, err := a.ReadEnvFile()
 	if err != nil {
@@ -46,7 +46,7 @@ func openFleet(a *cli.App, d deployment, shape func(*fleet.Options) error) (*fle
 	for _, s := range node.Settings() {
 		name := node.EnvName(s.Name)
 		if _, ok := env[name]; ok && fleet.PerNode(s.Name) && s.Name != "mode" {
-			return nil, cli.UsageError("%s must not set %s, which the deployment sets for each node; remove the setting",
+			return nil, cli.UsageError("%s must not set %s, which is set automatically for each node; remove the setting",
 				a.EnvFile(), name)
 		}
 	}

@@ -52,7 +52,7 @@ func logsCommand(a *cli.App) *cobra.Command {
 
 // noNode adds the exit code and the hint for a node that the deployment doesn't have.
 func noNode(err error) error {
-	return cli.Fail(cli.ExitNotFound, err, "agentos status lists the nodes")
+	return cli.Fail(cli.ExitNotFound, err, "run agentos status to list the nodes")
 }
 
 func printLogs(ctx context.Context, a *cli.App, files map[string]string, last int, follow bool) error {

@@ -26,7 +26,7 @@ stopped, and nothing is removed.`,
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !really {
-				return cli.Fail(cli.ExitUsage, fmt.Errorf("nuke shuts down the deployment in %s; add --yes-really to confirm",
+				return cli.Fail(cli.ExitUsage, fmt.Errorf("this command shuts down the deployment in %s; add --yes-really to confirm",
 					a.StateDir), "agentos nuke --yes-really")
 			}
 			return endDeployment(a, d, hard, func(f *fleet.Fleet) (*fleet.Report, error) { return f.Nuke(cmd.Context(), hard) })

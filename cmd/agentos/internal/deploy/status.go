@@ -49,7 +49,8 @@ AGENTOS_API_URL if there is no deployment here. Without access to the admin list
 				return err
 			}
 			if err = printStatus(a, s); err == nil && !s.Ready {
-				err = cli.Fail(cli.ExitUnreachable, errNotReady, "agentos up starts stopped nodes; agentos logs shows why they stopped")
+				err = cli.Fail(cli.ExitUnreachable, errNotReady,
+					"run agentos up to start stopped nodes; run agentos logs to see why they stopped")
 			}
 			return err
 		},

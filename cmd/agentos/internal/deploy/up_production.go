@@ -162,7 +162,7 @@ func createCluster(a *cli.App, cmd *cobra.Command, dir string, answers productio
 	if _, err := os.Stat(keyFile); err == nil {
 		return "", cli.Fail(cli.ExitConflict, fmt.Errorf("no cluster was created: %s already contains the admin key of an "+
 			"existing cluster", keyFile),
-			"for a restored cluster, just start the nodes; to create a new cluster, move the key file away")
+			"if you restored this cluster, start its nodes; to create a new cluster, move the key file elsewhere first")
 	}
 	key, err := cli.OpenNewOut(keyFile)
 	if err != nil {

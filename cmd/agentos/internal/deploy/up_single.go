@@ -36,7 +36,7 @@ func (f productionFlags) clusterFile() (string, error) {
 	case f.organization == "" && f.host == "":
 		return f.file, nil
 	case f.organization == "" || f.host == "" || f.file != "":
-		return "", cli.UsageError("specify either both --organization and --host, or --answers")
+		return "", cli.UsageError("specify either --answers, or --organization together with --host")
 	}
 	dir, err := filepath.Abs(f.organization)
 	if err != nil {
@@ -114,7 +114,7 @@ func createFirstTenant(ctx context.Context, a *cli.App, at cli.NamedContext, ten
 		return err
 	}
 	if key.Secret == "" { // a replayed response doesn't contain it
-		return errors.New("the response with the tenant's key was lost; repeat this command")
+		return errors.New("the response containing the tenant's new API key was lost; run this command again")
 	}
 	_, err = file.PutSecret(key.Secret)
 	return err

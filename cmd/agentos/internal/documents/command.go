@@ -92,7 +92,7 @@ func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
 		a.Say("warning: skipped %s: %s", cli.Escape(f.Source), f.Reason)
 	}
 	if !hasText(documents) && (l.prune || len(documents) == 0) {
-		return cli.UsageError("%s has no text to load, so nothing was changed", cli.Escape(dir))
+		return cli.UsageError("no text documents found in %s; nothing was changed", cli.Escape(dir))
 	}
 	return l.apply(ctx, a, documents)
 }

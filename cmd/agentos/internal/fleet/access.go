@@ -106,11 +106,11 @@ func (o *Organization) Key(tenantID, role string) (string, error) {
 	}
 	switch {
 	case tenantID == "":
-		return "", fmt.Errorf("the deployment has no %s key for organisation %s", role, o.Name)
+		return "", fmt.Errorf("the local deployment has no %s key for organisation %s", role, o.Name)
 	case slices.Contains(known, tenantID):
-		return "", fmt.Errorf("the deployment has no %s key for tenant %s of organisation %s", role, tenantID, o.Name)
+		return "", fmt.Errorf("the local deployment has no %s key for tenant %s of organisation %s", role, tenantID, o.Name)
 	}
-	return "", fmt.Errorf("the deployment has no key for tenant %s of organisation %s; tenants with keys: %s",
+	return "", fmt.Errorf("the local deployment has no key for tenant %s of organisation %s; tenants with keys: %s",
 		tenantID, o.Name, strings.Join(known, " and "))
 }
 

@@ -78,8 +78,7 @@ func (f *Fleet) lost(p *phase, org planOrg) error {
 	}
 	return p.failed(
 		"data of "+org.Organization,
-		fmt.Errorf("all of the organisation's data directories (runs, tenants and keys) are missing from %s; no new "+
-			"cluster was created", f.path(nodesName)),
+		fmt.Errorf("failed to start the organisation's cluster: all of its data directories are missing from %s", f.path(nodesName)),
 		fmt.Sprintf("put the directories back, or restore a backup (agentos restore --stack-id %s --data-dir %s); to "+
 			"recreate %s without its data, remove %s and run %s",
 			org.Nodes[0].StackID, f.dataDir(org.Nodes[0].StackID), org.Organization, key, f.command("up")),
@@ -217,7 +216,7 @@ func (f *Fleet) awaitReady(ctx context.Context, s *started) error {
 		}
 		select {
 		case <-s.exited:
-			return true, fmt.Errorf("the process exited: %s", s.state)
+			return true, fmt.Errorf("the node process exited: %s", s.state)
 		default:
 			if s.exited == nil && !s.who.Alive() {
 				return true, errEnded
@@ -228,7 +227,7 @@ func (f *Fleet) awaitReady(ctx context.Context, s *started) error {
 }
 
 // errEnded is returned when a process that this command did not start has ended.
-var errEnded = errors.New("the process exited")
+var errEnded = errors.New("the node process exited")
 
 // errDrained is returned for a drained node. Waiting doesn't help: an operator has to end the drain.
 var errDrained = errors.New("the node is drained and accepts no runs")

@@ -43,7 +43,7 @@ func (f *Fleet) client(org planOrg, n planNode, who identity) (*client.Client, e
 func (f *Fleet) clientWith(n planNode, keyFile string) (*client.Client, error) {
 	key, err := textfile.ReadKey(keyFile)
 	if err != nil {
-		return nil, fmt.Errorf("API key: %w", err)
+		return nil, fmt.Errorf("failed to read the API key: %w", err)
 	}
 	return client.New(client.Options{BaseURL: n.apiURL(), Key: key, HTTP: &f.http, UserAgent: "agentos", Retries: 1, Timeout: 10 * time.Second})
 }

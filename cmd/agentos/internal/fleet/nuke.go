@@ -80,7 +80,7 @@ func (f *Fleet) stopAll(ctx context.Context, p *phase) error {
 			forced, err = stop(ctx, who)
 		}
 		if err != nil {
-			faults = append(faults, fmt.Errorf("stop %s: %w", id, err))
+			faults = append(faults, fmt.Errorf("failed to stop node %s: %w", id, err))
 			continue
 		}
 		p.step("%s, process %d, %s", id, who.PID, map[bool]string{true: "killed: graceful shutdown timed out", false: "stopped"}[forced])

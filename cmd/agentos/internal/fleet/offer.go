@@ -31,7 +31,7 @@ func (w *pairing) offer(ctx context.Context) error {
 	}
 	outcome, err := w.createOffer(ctx)
 	if err != nil {
-		return fmt.Errorf("offer of %s: %w", translatorID, err)
+		return fmt.Errorf("failed to create the offer for agent %s: %w", translatorID, err)
 	}
 	w.p.step("%s: offer of %s to %s %s", w.other.Organization, translatorID, w.first.Organization, outcome)
 	return nil

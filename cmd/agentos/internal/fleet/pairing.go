@@ -230,7 +230,7 @@ func revokeAll(ctx context.Context, c *client.Client, all map[string]client.Peer
 			continue
 		}
 		if err := c.RevokePeering(ctx, id); err != nil {
-			return fmt.Errorf("delete incomplete peering %s: %w", id, err)
+			return fmt.Errorf("failed to delete incomplete peering %s: %w", id, err)
 		}
 	}
 	return nil
@@ -264,7 +264,7 @@ func (w *pairing) grant(ctx context.Context, c *client.Client, from, to planOrg)
 	}
 	grants := []client.Grant{{TenantID: node.DefaultTenantID, LocalTenantID: node.DefaultTenantID, Scopes: GrantScopes()}}
 	if _, err := c.PutExports(ctx, w.id, grants); err != nil {
-		return fmt.Errorf("grants of %s: %w", from.Organization, err)
+		return fmt.Errorf("failed to create grants in organisation %s: %w", from.Organization, err)
 	}
 	w.p.step("%s allows %s to act as %s", from.Organization, to.Organization, node.DefaultTenantID)
 	return nil
@@ -330,7 +330,7 @@ func (w *pairing) peerUsable(ctx context.Context, c *client.Client) error {
 		}
 	}
 	if len(why) == 0 {
-		return errors.New("no node of the peer has been discovered yet")
+		return errors.New("the peer's nodes have not been discovered yet")
 	}
 	return errors.New(strings.Join(why, "; "))
 }

@@ -78,7 +78,7 @@ func awaitPorts(ctx context.Context, n planNode) error {
 	defer cancel()
 	for _, l := range n.listeners() {
 		if err := l.awaitFree(ctx); err != nil {
-			return fmt.Errorf("%s port %s of %s (%s) is already in use: %w", l.network, l.addr, n.StackID, l.name, err)
+			return fmt.Errorf("%s address %s is already in use (node %s, listener %s): %w", l.network, l.addr, n.StackID, l.name, err)
 		}
 	}
 	return nil

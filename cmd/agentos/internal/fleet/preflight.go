@@ -95,7 +95,7 @@ func (f *Fleet) leastFree() (node.Bytes, error) {
 func freeSpace(dir string) (node.Bytes, error) {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(dir, &fs); err != nil {
-		return 0, fmt.Errorf("statfs %s: %w", dir, err)
+		return 0, fmt.Errorf("failed to check free disk space in %s: %w", dir, err)
 	}
 	return node.Bytes(uint64(fs.Bavail) * uint64(fs.Bsize)), nil //nolint:unconvert // the types differ between systems
 }

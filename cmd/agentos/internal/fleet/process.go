@@ -35,7 +35,7 @@ func (f *Fleet) readLaunched(stackID string) (l launched, err error) {
 		err = json.Unmarshal(raw, &l)
 	}
 	if err != nil {
-		return l, fmt.Errorf("failed to read %s of %s: %w", processName, stackID, err)
+		return l, fmt.Errorf("failed to read file %s of node %s: %w", processName, stackID, err)
 	}
 	return l, nil
 }
@@ -81,7 +81,7 @@ func (f *Fleet) exec(s *started) error {
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.Env = dir, out, out, f.environment()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start %s: %w", f.o.Binary, err)
+		return fmt.Errorf("failed to start %s: %w", f.o.Binary, err)
 	}
 	s.who, err = process.Of(cmd.Process.Pid)
 	if err == nil {
@@ -96,7 +96,7 @@ func (f *Fleet) exec(s *started) error {
 	if err != nil && !errors.Is(err, process.ErrGone) {
 		_ = cmd.Process.Kill()
 		<-s.exited
-		return fmt.Errorf("record the process of %s: %w", s.node.StackID, err)
+		return fmt.Errorf("failed to save the process id of node %s: %w", s.node.StackID, err)
 	}
 	return nil
 }

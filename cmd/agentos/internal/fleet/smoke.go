@@ -31,7 +31,7 @@ type smoke struct {
 }
 
 func newSmoke(f *Fleet, c *checks, org planOrg) *smoke {
-	s := &smoke{f: f, checks: c, org: c.answering(org), noRun: errors.New("the test run could not be created")}
+	s := &smoke{f: f, checks: c, org: c.answering(org), noRun: errors.New("failed to create the test run")}
 	for _, n := range org.Nodes {
 		if c.passed[n.StackID] == 0 {
 			s.silent = append(s.silent, n.StackID)
@@ -67,7 +67,7 @@ func (s *smoke) runAll(ctx context.Context, r *Report) {
 		s.checks.run(ctx, &r.Smoke, s.org.Organization+": "+test.name, func(ctx context.Context) (string, error) {
 			switch {
 			case len(s.org.Nodes) == 0:
-				return "", fmt.Errorf("not checked: no node of %s is reachable", s.org.Organization)
+				return "", fmt.Errorf("not checked: no node of organisation %s is reachable", s.org.Organization)
 			case test.needsRun && s.runID == "":
 				return "", s.noRun
 			}
@@ -86,7 +86,7 @@ func (s *smoke) tenant(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if t.Status != "active" {
-		return "", fmt.Errorf("%s is %s", t.ID, t.Status)
+		return "", fmt.Errorf("tenant %s is %s, expected active", t.ID, t.Status)
 	}
 	return t.ID + " is active", nil
 }
@@ -115,7 +115,7 @@ func (s *smoke) countRuns(ctx context.Context) (sum float64, err error) {
 		}
 		samples := runSamples.FindAllSubmatch(a.Body, -1)
 		if samples == nil {
-			return 0, fmt.Errorf("%s has no metric %s", n.StackID, runCounter)
+			return 0, fmt.Errorf("node %s does not report the metric %s", n.StackID, runCounter)
 		}
 		for _, sample := range samples {
 			v, _ := strconv.ParseFloat(string(sample[1]), 64) // 0 for the type
@@ -127,7 +127,8 @@ func (s *smoke) countRuns(ctx context.Context) (sum float64, err error) {
 
 // counted waits until the run counter has increased; metrics may lag behind a little.
 func (s *smoke) counted(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, checkPatience, fmt.Errorf("%s stayed at %g for %v", runCounter, s.before, checkPatience))
+	ctx, cancel := context.WithTimeoutCause(ctx, checkPatience, fmt.Errorf("metric %s did not increase after the test "+
+		"run (still %g after %v)", runCounter, s.before, checkPatience))
 	defer cancel()
 	now := s.before
 	err := poll(ctx, 100*time.Millisecond, func() (bool, error) {
@@ -203,7 +204,7 @@ func (s *smoke) governed() error {
 			} `json:"policy_outcome"`
 		}
 		if err := json.Unmarshal(e.Payload, &payload); err != nil {
-			return fmt.Errorf("event %d: %w", e.Sequence, err)
+			return fmt.Errorf("failed to decode event %d of the test run: %w", e.Sequence, err)
 		}
 		tool = tool || e.Type == "agentos.tool.call.completed" && payload.Status == "ok"
 		governed = governed || e.Type == "agentos.model.completed" && payload.Outcome != nil && payload.Outcome.Decision == "allowed"
@@ -212,9 +213,9 @@ func (s *smoke) governed() error {
 	case err != nil:
 		return err
 	case !tool:
-		return fmt.Errorf("run %s made no successful tool call", s.runID)
+		return fmt.Errorf("test run %s made no successful tool call", s.runID)
 	case !governed:
-		return fmt.Errorf("run %s made no model call that passed the policy check", s.runID)
+		return fmt.Errorf("test run %s made no model call that passed the policy check", s.runID)
 	}
 	return nil
 }
@@ -225,7 +226,7 @@ func journal(ctx context.Context, c *client.Client, runID string) ([]client.Even
 	for f, err := range c.Follow(ctx, runID, 0) {
 		switch {
 		case err != nil:
-			return nil, fmt.Errorf("events of %s: %w", runID, err)
+			return nil, fmt.Errorf("failed to read the events of run %s: %w", runID, err)
 		case f.Gap != nil:
 			return nil, errors.New("events are missing from the test run's journal")
 		case !f.Delta():
@@ -263,7 +264,8 @@ func (s *smoke) stream(context.Context) (string, error) {
 	}
 	for i, e := range s.events {
 		if e.Sequence != uint64(i+1) || e.RunID != s.runID {
-			return "", fmt.Errorf("event %d of %s has an unexpected sequence (%d) or run id (%s)", i+1, s.runID, e.Sequence, e.RunID)
+			return "", fmt.Errorf("event %d of run %s has an unexpected sequence number (%d) or run id (%s)",
+				i+1, s.runID, e.Sequence, e.RunID)
 		}
 	}
 	return fmt.Sprintf("%d events, 1 to %d without a gap", len(s.events), len(s.events)), nil
@@ -280,12 +282,12 @@ func (s *smoke) sameJournal(ctx context.Context, org planOrg, n planNode) error 
 		return fmt.Errorf("%s: %w", n.StackID, err)
 	}
 	if len(events) != len(s.events) {
-		return fmt.Errorf("event counts differ: %s has %d events for %s, but %s has %d",
+		return fmt.Errorf("event counts differ: node %s has %d events for run %s, but node %s has %d",
 			n.StackID, len(events), s.runID, s.org.Nodes[0].StackID, len(s.events))
 	}
 	for i, e := range events {
 		if e.ID != s.events[i].ID || e.Sequence != s.events[i].Sequence {
-			return fmt.Errorf("event %d of %s differs between nodes: id %s on %s, but %s on %s",
+			return fmt.Errorf("nodes disagree on the id of event %d of run %s (%s on node %s, %s on node %s)",
 				i+1, s.runID, e.ID, n.StackID, s.events[i].ID, s.org.Nodes[0].StackID)
 		}
 	}
@@ -338,7 +340,8 @@ func (s *smoke) isolation(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if theirs != none {
-			return "", fmt.Errorf("GET …%s: expected the same response for another tenant's run and a nonexistent run, got %s and %s",
+			return "", fmt.Errorf("tenant isolation check failed: GET …%s returned %s for another tenant's run, but %s for a "+
+				"nonexistent run; the responses must be identical",
 				suffix, theirs, none)
 		}
 	}
@@ -350,7 +353,8 @@ func notFound(ctx context.Context, c *client.Client, runID, suffix string) (stri
 	a, err := c.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/runs/" + runID + suffix})
 	switch {
 	case err == nil:
-		return "", fmt.Errorf("GET …%s of another tenant's run: expected status 404, got %d", suffix, a.Status)
+		return "", fmt.Errorf("tenant isolation check failed: GET …%s for another tenant's run returned status %d, expected 404",
+			suffix, a.Status)
 	case !fault.Is(err, fault.NotFound):
 		return "", err
 	}
@@ -370,5 +374,5 @@ func (s *smoke) audit(ctx context.Context) (string, error) {
 			return rec.Action + " of " + s.runID + " is recorded", nil
 		}
 	}
-	return "", fmt.Errorf("no audit record found for %s in the last 10 minutes", s.runID)
+	return "", fmt.Errorf("no audit record found for run %s in the last 10 minutes", s.runID)
 }

@@ -31,7 +31,7 @@ func (s *smoke) runPair(ctx context.Context, r *Report, other planOrg) {
 	var missing error
 	for _, org := range []planOrg{other, s.org} {
 		if len(org.Nodes) == 0 {
-			missing = errors.New("not checked: no node of " + org.Organization + " is reachable")
+			missing = errors.New("not checked: no node of organisation " + org.Organization + " is reachable")
 		}
 	}
 	for _, test := range pairTests {
@@ -64,7 +64,7 @@ func (s *smoke) peering(ctx context.Context, other planOrg) (string, error) {
 		return "", err
 	}
 	if here.Fingerprints.Theirs != there.Fingerprints.Ours || here.Fingerprints.Ours != there.Fingerprints.Theirs {
-		return "", fmt.Errorf("%s: the fingerprints stored by the two organisations don't match", here.ID)
+		return "", fmt.Errorf("the two organisations have stored different CA fingerprints for peering %s", here.ID)
 	}
 	demo := func(g client.Grant) bool { return g.TenantID == node.DefaultTenantID }
 	if !slices.ContainsFunc(there.Exports, demo) { // this makes the next test fail
@@ -81,7 +81,7 @@ func (s *smoke) lastPeering(ctx context.Context, at, with planOrg) (*client.Peer
 	}
 	all, err := peeringsWith(ctx, c, with.TrustDomain)
 	if err != nil {
-		return nil, fmt.Errorf("at %s: %w", at.Organization, err)
+		return nil, fmt.Errorf("failed to list the peerings of organisation %s: %w", at.Organization, err)
 	}
 	var last *client.Peering
 	for _, p := range all {
@@ -93,7 +93,7 @@ func (s *smoke) lastPeering(ctx context.Context, at, with planOrg) (*client.Peer
 		}
 	}
 	if last == nil {
-		return nil, fmt.Errorf("%s has no peering with %s", at.Organization, with.TrustDomain)
+		return nil, fmt.Errorf("organisation %s has no peering with %s", at.Organization, with.TrustDomain)
 	}
 	return last, nil
 }
@@ -127,7 +127,7 @@ func (s *smoke) bothActive(here, there *client.Peering, other planOrg) error {
 			s.f.command("peerings accept --token-file invitation --org "+other.Organization), s.f.command("up"))
 	}
 	s.checks.remedy(resume...)
-	return fmt.Errorf("%s is %s", here.ID, strings.Join(states, " and "))
+	return fmt.Errorf("peering %s is %s", here.ID, strings.Join(states, " and "))
 }
 
 // forward sends a run from the first organisation to the other, and follows it at the first until it ends.
@@ -153,7 +153,7 @@ func (s *smoke) forward(ctx context.Context, other planOrg) (string, error) {
 		return "", err
 	}
 	if run.Placement.Organization != other.Organization {
-		return "", fmt.Errorf("run %s was executed on unexpected node %s of %s",
+		return "", fmt.Errorf("run %s was executed on an unexpected node (node %s, organisation %s)",
 			s.runID, run.Placement.StackID, run.Placement.Organization)
 	}
 	return fmt.Sprintf("%s completed at %s, %d events received", s.runID, run.Placement.StackID, len(s.events)), nil

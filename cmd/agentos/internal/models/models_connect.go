@@ -135,7 +135,7 @@ func putBackend(a *cli.App, cmd *cobra.Command, c *cli.Conn, name string, b clie
 	case err != nil:
 		return err
 	case b.Exclusive != nil && *b.Exclusive && !got.Exclusive:
-		return errors.New("the backend was saved, but is not exclusive: the node's release doesn't support --exclusive")
+		return errors.New("the backend was saved, but --exclusive was ignored because the node's AgentOS version doesn't support it")
 	case len(got.OtherTenants) > 0:
 		a.Say("other tenants can also use this backend: %s; to restrict it, use --tenant with --exclusive",
 			cli.Escape(fault.Enumerate(got.OtherTenants)))
@@ -153,9 +153,9 @@ func modelKey(a *cli.App, name string) (string, error) {
 	key, err := secret.ReadKey(name)
 	if err != nil {
 		if os.IsNotExist(err) {
-			return "", fmt.Errorf("key of the model server: %w", err)
+			return "", fmt.Errorf("failed to read the model server's API key: %w", err)
 		}
-		return "", cli.UsageError("key of the model server: %w", err)
+		return "", cli.UsageError("failed to read the model server's API key: %w", err)
 	}
 	return key, nil
 }
@@ -263,7 +263,7 @@ tenant.`,
 				return err
 			}
 			if !r.Healthy {
-				return fmt.Errorf("the test failed: %s", cli.Escape(r.Reason))
+				return fmt.Errorf("the test call to the model failed: %s", cli.Escape(r.Reason))
 			}
 			a.Say("the model is healthy")
 			return nil

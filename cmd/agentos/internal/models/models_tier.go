@@ -37,11 +37,11 @@ tier without it removes it.`,
 			switch {
 			case canary == client.Canary{}:
 			case len(args) != 2:
-				return cli.UsageError("a canary requires the tier and its primary models as arguments, such as: fast local/qwen3")
+				return cli.UsageError("to set a canary, also pass the tier and its primary models as arguments (example: fast local/qwen3)")
 			case canary.Model == "":
 				return cli.UsageError("--canary is required: specify the model to test")
 			case !cmd.Flags().Changed("percent"):
-				return cli.UsageError("--percent is required: specify the canary's share, from 1 to 100")
+				return cli.UsageError("--percent is required: specify the canary model's share of traffic, from 1 to 100")
 			}
 			return nil
 		},
@@ -112,7 +112,7 @@ func setTier(ctx context.Context, a *cli.App, c *cli.Conn, tier, models string, 
 	if t.Canary != nil {
 		all.Models = append(slices.Clip(t.Models), t.Canary.Model)
 	} else if with != nil {
-		return errors.New("the tier was saved without the canary: the node's release doesn't support canaries")
+		return errors.New("the tier was saved, but --canary was ignored because the node's AgentOS version doesn't support it")
 	}
 	aside := c.Concurrent(new(client.Answer)) // leaves the response that is printed
 	warnOfTier(ctx, a, aside, &all)

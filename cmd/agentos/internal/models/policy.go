@@ -85,7 +85,7 @@ func policyCheckCommand(a *cli.App) *cobra.Command {
 				return result, err
 			})
 			if err == nil && failOn != "" && (result.Decision == "blocked" || result.Decision == failOn) {
-				err = cli.Fail(cli.ExitForbidden, fmt.Errorf("the text would be %s", result.Decision), "")
+				err = cli.Fail(cli.ExitForbidden, fmt.Errorf("policy check failed: the text would be %s", result.Decision), "")
 			}
 			return err
 		},

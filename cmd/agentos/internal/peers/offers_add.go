@@ -101,7 +101,7 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 	o.Organization, o.PartnerTenantID, _ = strings.Cut(f.to, "/")
 	switch {
 	case len(args) > 1 || len(args) == 0 && o.ToolID == "" && o.ModelRef == "":
-		return cli.UsageError("%s requires one agent id, --tool or --model", cmd.CommandPath())
+		return cli.UsageError("%s requires exactly one of an agent id, --tool or --model", cmd.CommandPath())
 	case o.Organization == "":
 		return cli.UsageError("%s requires --to ORGANISATION/TENANT", cmd.CommandPath())
 	case len(args) == 1:
@@ -254,7 +254,7 @@ in progress keep their terms. If the agent is offered more than once, --to and -
 		Example: "  agentos offers delete agt_summarizer --to acme/tnt_sales",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(slices.DeleteFunc(append([]string{toolID, modelRef}, args...), func(s string) bool { return s == "" })) != 1 {
-				return cli.UsageError("%s requires one agent id or offer id, --tool or --model", cmd.CommandPath())
+				return cli.UsageError("%s requires exactly one of an agent id, an offer id, --tool or --model", cmd.CommandPath())
 			}
 			return nil
 		},

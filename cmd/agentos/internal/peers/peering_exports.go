@@ -119,7 +119,7 @@ func readGrants(a *cli.App, cmd *cobra.Command, f *grantFlags) ([]client.Grant, 
 			return nil, err
 		}
 		if body.Exports == nil {
-			return nil, cli.UsageError("%s must contain exports; to remove all grants, use --none", f.file)
+			return nil, cli.UsageError("%s must list the grants in the field \"exports\"; to remove all grants, use --none", f.file)
 		}
 		return body.Exports, nil
 	}
@@ -133,7 +133,7 @@ func readGrants(a *cli.App, cmd *cobra.Command, f *grantFlags) ([]client.Grant, 
 			ours = theirs
 		}
 		if theirs == "" || ours == "" {
-			return nil, cli.UsageError("invalid --tenant %q: must be THEIRS=OURS", pair)
+			return nil, cli.UsageError("invalid --tenant %q: must be THEIRS=OURS (the peer's tenant id and the local tenant id)", pair)
 		}
 		g := client.Grant{TenantID: theirs, LocalTenantID: ours, Scopes: f.scopes, MaxDataClassification: f.maxClass, Journal: f.journal}
 		if flags.Changed("agents") {

@@ -126,8 +126,8 @@ func (ch grantChange) refuseWidening(ctx context.Context, c *cli.Conn, p *client
 		if !slices.ContainsFunc(offers, func(o client.Offer) bool { return offeredUnder(&o, &p.Exports[i]) }) {
 			continue
 		}
-		return cli.Fail(cli.ExitConflict, fmt.Errorf("the grant for %s was not replaced: it is used by offers, and the new "+
-			"grant would add access to %s",
+		return cli.Fail(cli.ExitConflict, fmt.Errorf("refusing to replace the grant for tenant %s, which is used by "+
+			"offers: the tenant would gain access to %s",
 			cli.Escape(g.TenantID), cli.Escape(gains)),
 			"to change only the specified settings: "+ch.addCommand(p, n))
 	}

@@ -60,7 +60,8 @@ request.`,
 		Args:    cli.ExactArgs(1, "one organisation"),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if r.Via == "" {
-				return cli.UsageError("%s requires --via with the introducing partner; agentos peers list shows the introducers",
+				return cli.UsageError("%s requires --via: specify the peer that introduces you to the organisation (see agentos "+
+					"peers list)",
 					cmd.CommandPath())
 			}
 			if ttl < time.Second || ttl > 7*24*time.Hour {
@@ -94,8 +95,8 @@ request.`,
 // acceptRequest is "peerings accept --request".
 func acceptRequest(a *cli.App, cmd *cobra.Command, organization string, r client.RequestAcceptance) error {
 	if r.ExpectFingerprint == "" {
-		return cli.UsageError("--request requires --expect-fingerprint; get the fingerprint directly from %s, because the "+
-			"introducer could have forged the request", cli.Escape(organization))
+		return cli.UsageError("--request requires --expect-fingerprint; get the CA fingerprint directly from %s, because "+
+			"the peer that relayed the request could have forged it", cli.Escape(organization))
 	}
 	return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
 		p, err := c.AcceptPeeringRequest(cmd.Context(), organization, r)

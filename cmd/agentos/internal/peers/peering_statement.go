@@ -44,7 +44,7 @@ receipts list" also has the others.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			month, dir := o.month, o.dir
 			if all && dir != "" {
-				return cli.UsageError("an export can't be combined with --all; specify one partner")
+				return cli.UsageError("--export can't be used with --all; specify one organisation or peering id")
 			}
 			if cmd.Flags().Changed("month") && !receipt.Month(month).Valid() {
 				return cli.UsageError("invalid --month %q: must be a year and a month, such as 2026-12", month)
@@ -120,7 +120,8 @@ func showStatement(ctx context.Context, a *cli.App, c *cli.Conn, o statementOpti
 		}
 	}
 	if len(standings) == 0 {
-		nothing := fmt.Errorf("no runs with %s are recorded for %s", cli.Escape(cmp.Or(o.peering, "partners")), cli.Escape(found.Month))
+		nothing := fmt.Errorf("no runs exchanged with %s are recorded for the month %s",
+			cli.Escape(cmp.Or(o.peering, "partners")), cli.Escape(found.Month))
 		if o.dir != "" {
 			nothing = fmt.Errorf("%w; nothing was exported", nothing)
 			return cli.Fail(cli.ExitNotFound, nothing, "select another month with --month")

@@ -156,7 +156,8 @@ func notInForce(ctx context.Context, c *cli.Conn, stackID string, err error) err
 	default:
 		return err
 	}
-	return cli.Fail(cli.ExitUnreachable, fmt.Errorf("%s was not contacted: the peering with %s is %s", cli.Escape(stackID), cli.Escape(p.Organization), p.State), hint)
+	return cli.Fail(cli.ExitUnreachable, fmt.Errorf("node %s was not contacted because the peering with %s is %s",
+		cli.Escape(stackID), cli.Escape(p.Organization), p.State), hint)
 }
 
 // getPeer returns the peer that an argument names, and warns if the name also applies to others.

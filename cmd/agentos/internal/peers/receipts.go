@@ -165,7 +165,7 @@ func verifyReceipt(a *cli.App, name string, expect receipt.Expect) error {
 	r, err := receipt.DecodeReceipt(raw)
 	if err != nil {
 		if strings.EqualFold(filepath.Ext(name), ".csv") || bytes.Contains(textfile.Decode(raw), []byte("BilledCost")) {
-			err = errors.New("a CSV file has no signatures; verify the whole export directory instead")
+			err = errors.New("can't verify a CSV file because it is not signed; specify the statement's export directory instead")
 		}
 		hint := "specify a file from 'agentos receipts get --out', or a directory from 'agentos peerings statement --export'"
 		return cli.Fail(cli.ExitFailed, notVerified(name, err), hint)

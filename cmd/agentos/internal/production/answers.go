@@ -158,13 +158,13 @@ func (a Answers) validate() error {
 	for _, stackID := range a.ids() {
 		field := "nodes." + stackID
 		if !id.Valid(stackID) {
-			faults = append(faults, a.refuse(field, "invalid stack id %q: must be %s (example: stk_a)", stackID, idCharacters))
+			faults = append(faults, a.refuse(field, "invalid node id %q: must be %s (example: stk_a)", stackID, idCharacters))
 			continue
 		}
 		if _, port, err := net.SplitHostPort(a.Nodes[stackID]); err == nil {
 			if n, err := strconv.Atoi(port); err != nil || n < 1 || n > lastPort {
 				faults = append(faults, a.refuse(field,
-					"invalid port %q: a node uses %d consecutive ports, and the first must be between 1 and %d",
+					"invalid port %q: the first of the node's %d consecutive ports must be between 1 and %d",
 					port, portsOfNode, lastPort))
 				continue
 			}

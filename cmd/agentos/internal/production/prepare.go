@@ -135,7 +135,7 @@ func (a Answers) admitted(dir string) error {
 				again = fmt.Sprintf("create a join secret for all nodes: 'agentos cluster secret create --nodes %s --out %s'",
 					strings.Join(a.ids(), ","), name)
 			}
-			return fmt.Errorf("the join secret in %s covers nodes %s, but not %s; delete the file, then %s",
+			return fmt.Errorf("the join secret in %s is valid only for nodes %s, not for node %s; delete the file, then %s",
 				name, strings.Join(secret.Nodes, ", "), id, again)
 		}
 	}
@@ -215,7 +215,7 @@ func (a Answers) certificate(keyFile string, now time.Time) (string, error) {
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return "", fmt.Errorf("%s contains no key", keyFile)
+		return "", fmt.Errorf("%s contains no key in PEM format", keyFile)
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
@@ -223,7 +223,7 @@ func (a Answers) certificate(keyFile string, now time.Time) (string, error) {
 	}
 	key, ok := parsed.(crypto.Signer)
 	if !ok {
-		return "", fmt.Errorf("the key in %s can't be used for signing", keyFile)
+		return "", fmt.Errorf("failed to create a certificate: the private key in %s must be an RSA, ECDSA or Ed25519 key", keyFile)
 	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {

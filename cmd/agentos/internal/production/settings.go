@@ -52,7 +52,7 @@ func checkSetting(key string, value json.RawMessage) error {
 	i := slices.IndexFunc(all, func(s node.Setting) bool { return node.Key(s.Name) == key })
 	switch {
 	case i < 0:
-		return errors.New("unknown setting; \"agentos node config\" lists all settings")
+		return errors.New("unknown setting; see docs/configuration.md for the valid settings")
 	case slices.Contains(derived[:], key):
 		return errors.New("this setting is derived from the cluster file and can't be overridden")
 	}

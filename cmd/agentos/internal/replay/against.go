@@ -29,8 +29,8 @@ func (s *session) findOffer(ctx context.Context) (*client.CatalogEntry, error) {
 		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("the current terms of offer %s have not been accepted", name),
 			"a tenant administrator can accept the terms: agentos offers use "+name)
 	case !e.Terms.Repeatable || !e.Accepted.Repeatable:
-		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("offer %s was not accepted as repeatable, so a replay could "+
-			"repeat the side effects of its tools", name),
+		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("can't replay against offer %s: its current and accepted terms "+
+			"must both mark the agent as repeatable (safe to run twice)", name),
 			"if the offer is now repeatable, accept it again: agentos offers use "+name)
 	}
 	return e, nil
@@ -62,7 +62,8 @@ func (s *session) forward(ctx context.Context, c *client.Client, source *client.
 			return "", err
 		}
 		if len(earlier.Items) > 0 {
-			return "", fault.New(fault.Conflict, "The run is part of a conversation, and the partner would not receive the history.")
+			return "", fault.New(fault.Conflict,
+				"The run can't be replayed at a peer because it depends on conversation history, which is not sent.")
 		}
 	}
 	req := source.Request()
@@ -73,20 +74,23 @@ func (s *session) forward(ctx context.Context, c *client.Client, source *client.
 	req.Options.MaxCostUSD = lower(req.Options.MaxCostUSD, limit)
 	for above := source; above.ParentRunID != ""; { // a child's request doesn't show the limit that it inherits
 		if above, err = c.GetRun(ctx, above.ParentRunID); client.Is(err, fault.NotFound) {
-			return "", fault.New(fault.Conflict, "The run's max_hops is unknown because its parent run no longer exists.")
+			return "", fault.New(fault.Conflict,
+				"The run can't be replayed at a peer: its parent run no longer exists, so the inherited forwarding limit "+
+					"(max_hops) is unknown.")
 		} else if err != nil {
 			return "", err
 		}
 		req.Options.MaxHops = lower(req.Options.MaxHops, above.Options.MaxHops)
 	}
 	if hops := req.Options.MaxHops; hops != nil && *hops == 0 {
-		return "", fault.New(fault.Conflict, "The run has max_hops 0, so its input must stay in this organisation.")
+		return "", fault.New(fault.Conflict, "The run can't be replayed at a peer because it forbids forwarding (max_hops is 0).")
 	}
 	if own := source.Options.MaxCostUSD; own != nil && *own < s.offer.Terms.PerRunUSD {
-		return "", fault.New(fault.Conflict, "The run's max_cost_usd is below the offer's price.")
+		return "", fault.New(fault.Conflict, "The offer's price exceeds the run's max_cost_usd.")
 	}
 	if namesOwnTools(req.Tooling) {
-		return "", fault.New(fault.Conflict, "The run has tool restrictions (tooling) that can't be applied to the partner's agent.")
+		return "", fault.New(fault.Conflict,
+			"The run can't be replayed at a peer because its tool restrictions (the tooling field) can't be applied there.")
 	}
 	return c.ForwardRun(ctx, s.offer.Organization, s.offer.AgentID, req)
 }

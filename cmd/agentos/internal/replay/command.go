@@ -90,7 +90,7 @@ func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err erro
 			if _, err := c.GetAgent(ctx, agentID); fault.Is(err, fault.NotFound) && s.candidate == nil {
 				return err
 			}
-			return cli.Fail(cli.ExitNotFound, fmt.Errorf("%s has no runs to replay", cli.Escape(agentID)), s.hintAtRuns())
+			return cli.Fail(cli.ExitNotFound, fmt.Errorf("agent %s has no runs to replay", cli.Escape(agentID)), s.hintAtRuns())
 		}
 		if s.offer != nil {
 			if err := s.confirm(ctx, agentID, len(sources)); err != nil {

@@ -104,10 +104,11 @@ func formatCost(usd float64) string {
 func (s *session) verdict() error {
 	switch bad := s.regressions(); {
 	case bad > 0:
-		return cli.Fail(cli.ExitFailed, fmt.Errorf("%d of %d runs diverged or failed", bad, len(s.results)),
-			"agentos runs watch RUN shows a run's steps")
+		return cli.Fail(cli.ExitFailed, fmt.Errorf("%d of %d replayed runs failed or diverged from the original",
+			bad, len(s.results)),
+			"to see a run's steps, use agentos runs watch RUN")
 	case s.count(runcompare.Skipped) == len(s.results):
-		return cli.Fail(cli.ExitNotFound, errors.New("all runs were skipped"), s.hintAtRuns())
+		return cli.Fail(cli.ExitNotFound, errors.New("nothing was replayed: all runs were skipped"), s.hintAtRuns())
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func decideCommand(a *cli.App, decision, short string) *cobra.Command {
 					return err
 				}
 				if outcome.Input = json.RawMessage(text); !json.Valid(outcome.Input) || strings.TrimSpace(text) == "null" {
-					return cli.UsageError("--input must be valid JSON containing all arguments of the call")
+					return cli.UsageError("--input must be valid JSON containing all arguments of the tool call")
 				}
 				hint += " --input 'JSON'"
 			}
@@ -91,7 +91,8 @@ func decideCommand(a *cli.App, decision, short string) *cobra.Command {
 			}
 			v, err := c.ResolveCall(cmd.Context(), runID, callID, outcome)
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.output" {
-				return cli.Fail(cli.ExitUsage, errors.New("the call is waiting for an answer and can't be approved or denied"), "agentos calls answer "+runID+" "+callID+" 'ANSWER'")
+				return cli.Fail(cli.ExitUsage, errors.New("the tool call is waiting for an answer to a question, so it can't be "+
+					"approved or denied"), "agentos calls answer "+runID+" "+callID+" 'ANSWER'")
 			}
 			if err != nil {
 				return err
@@ -138,7 +139,7 @@ question has a schema, the answer must match it.
 			}
 			v, err := c.ResolveCall(cmd.Context(), runID, callID, client.Resolve{Output: output})
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.decision" {
-				return cli.Fail(cli.ExitUsage, errors.New("the call is waiting for an approval, not an answer"), "agentos calls approve "+runID+" "+callID)
+				return cli.Fail(cli.ExitUsage, errors.New("the tool call is waiting for an approval, so it can't be answered"), "agentos calls approve "+runID+" "+callID)
 			}
 			if err != nil {
 				return err

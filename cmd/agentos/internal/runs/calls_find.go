@@ -41,7 +41,8 @@ func findCall(ctx context.Context, c *cli.Conn, args []string, needs, command st
 	var problem string
 	switch calls := page.Items; {
 	case len(calls) == 0:
-		return "", "", cli.Fail(cli.ExitNotFound, fmt.Errorf("this run has no call waiting for an %s from this organisation", needs),
+		return "", "", cli.Fail(cli.ExitNotFound, fmt.Errorf("no tool call in this run is waiting for an %s from your organisation",
+			needs),
 			"agentos runs get "+args[0])
 	case len(calls) > 1 || page.Next != "":
 		problem = "multiple calls are waiting for an " + needs + "; specify a call id"

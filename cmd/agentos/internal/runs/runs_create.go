@@ -244,7 +244,8 @@ func hintAtOffer(ctx context.Context, c *cli.Conn, agentID string, err error) er
 	}
 	const hint = "a tenant administrator must first accept the offer: agentos offers use %s; then use --agent %s"
 	if _, bare, named := strings.Cut(agentID, "/"); named {
-		return cli.Fail(cli.ExitNotFound, fmt.Errorf("--agent must be an agent id without an organisation, not %q", agentID),
+		return cli.Fail(cli.ExitNotFound, fmt.Errorf("invalid --agent %q: must be an agent id without an organisation prefix",
+			agentID),
 			fmt.Sprintf(hint, cli.ShellQuote(agentID), cli.ShellQuote(bare)))
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

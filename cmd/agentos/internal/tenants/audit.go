@@ -216,7 +216,7 @@ func verifyNode(ctx context.Context, a *cli.App, ca string) (found []verdict, er
 		for _, chain := range chains {
 			v, err := verifyChain(ctx, c, chain, ca)
 			if err != nil {
-				return fmt.Errorf("audit chain of %s: %w", chain, err)
+				return fmt.Errorf("failed to verify the audit log of %s: %w", chain, err)
 			}
 			found = append(found, v)
 		}
@@ -278,7 +278,7 @@ verified.`,
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		change := cmd.Flags().Changed("keep")
 		if change && a.Tenant == "" {
-			return cli.UsageError("--keep requires --tenant: specify a tenant id, or platform for the platform's audit log")
+			return cli.UsageError("--keep requires --tenant: specify a tenant id, or \"platform\" for the platform's audit log")
 		}
 		if keep > 0 && keep < aDay && !sure {
 			return cli.UsageError("--keep %v immediately and permanently deletes all older audit records of %s; add "+
