@@ -22,7 +22,7 @@ func (t *Tool) checkCaller() error {
 		return fault.Invalid("tool.send_caller", "send_caller is not supported for tools of kind %s.", t.Kind)
 	case len(t.Bind) > 0 && t.Kind == KindAgent:
 		return fault.Invalid("tool.bind",
-			"bind is not supported for tools of kind \"agent\"; set bind on the tools of the called agent instead.")
+			"Tools of kind \"agent\" do not support the field \"bind\". Set \"bind\" on the called agent's own tools instead.")
 	}
 	if err := t.Bind.Validate(); err != nil || t.Kind == mcp {
 		return err
@@ -30,7 +30,7 @@ func (t *Tool) checkCaller() error {
 	declared, err := t.Bind.Declared(t.InputSchema)
 	for _, name := range t.Bind.Names() {
 		if declared[name] == "" {
-			return fault.Invalid("tool.bind."+name, "The argument %s in bind must be a property of input_schema.", name)
+			return fault.Invalid("tool.bind."+name, "Cannot bind the argument %s: it is not defined in the tool's input_schema.", name)
 		}
 	}
 	return err

@@ -189,6 +189,6 @@ func (c *Commands) releaseNames(tx storage.Tx, tenantID, toolID string) error {
 // sameName returns the error for a tool that models could not distinguish from another one.
 func sameName(name, holder string) error {
 	return fault.New(fault.Conflict,
-		"The tool id maps to the function name %s, which %s already uses; choose a different tool id.",
+		"The tool's function name %s is already used by %s. Function names are derived from tool ids, so choose a different tool id.",
 		name, holder).With("field", "tool_id")
 }

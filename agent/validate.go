@@ -60,16 +60,18 @@ func (a *Agent) normalize() error {
 	case !id.Valid(a.ID):
 		return badID("agent_id")
 	case !slices.Contains([]string{"", Tenant, Public}, a.A2A):
-		return fault.Invalid("agent.a2a", "a2a must be none, tenant or public.")
+		return fault.Invalid("agent.a2a", "The field a2a must be \"none\", \"tenant\" or \"public\".")
 	case !slices.Contains([]string{"", RunMemory, UserMemory, AgentMemory, PartnerMemory}, a.MemoryOwner):
-		return fault.Invalid("agent.memory_owner", "memory_owner must be run, user, agent, partner or tenant.")
+		return fault.Invalid("agent.memory_owner", "memory_owner must be \"run\", \"user\", \"agent\", \"partner\" or \"tenant\".")
 	case a.Status != Active && a.Status != Inactive && a.Status != Deprecated:
 		return fault.Invalid("agent.status", "An agent's status must be active, inactive or deprecated.")
 	case !ValidModelRef(a.ModelRef):
 		return fault.Invalid("agent.model_ref",
 			"model_ref must be tier:fast, tier:balanced, tier:premium, a model id, or BACKEND/MODEL.")
-	case a.OnlyTool != "" && (!id.ValidTool(a.OnlyTool) || !slices.Equal(a.ToolIDs, []string{a.OnlyTool})):
-		return fault.Invalid("agent.only_tool", "only_tool must be a valid tool id, and tool_ids must not list any other tool.")
+	case a.OnlyTool != "" && !id.ValidTool(a.OnlyTool):
+		return fault.Invalid("agent.only_tool", "only_tool must be a valid tool id, such as tool.orders.")
+	case a.OnlyTool != "" && !slices.Equal(a.ToolIDs, []string{a.OnlyTool}):
+		return fault.Invalid("agent.only_tool", "When only_tool is set, tool_ids must not list any other tool.")
 	case len(a.ToolIDs) > maxTools:
 		return fault.Invalid("agent.tool_ids", "tool_ids must contain at most %d tools.", maxTools)
 	case a.PolicyID != "" && !id.Valid(a.PolicyID):
@@ -207,10 +209,10 @@ func (t *Tool) normalize(kinds []string) error {
 	switch {
 	case !id.ValidTool(t.ID):
 		return fault.Invalid("tool_id",
-			"A tool id must start with \"tool.\", contain only letters, digits, '.', '_' and '-', and be at most %d bytes, such "+
-				"as tool.orders.", id.MaxLen)
+			"A tool id must have the form tool.NAME, such as tool.orders. Use at most %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case len(t.Name) > maxToolName:
-		return fault.Invalid("tool_id", "The tool's name must be at most %d characters; choose a shorter tool id.", maxToolName)
+		return fault.Invalid("tool_id",
+			"The tool id is too long: the function name derived from it must be at most %d characters.", maxToolName)
 	case !slices.Contains([]string{"http", "agent", "mcp", "worker", KindA2A, KindSearch}, t.Kind) && !slices.Contains(kinds, t.Kind):
 		return fault.Invalid("tool.kind", "A tool's kind must be http, worker, mcp, a2a, agent or search.")
 	case t.Approval != "" && t.Approval != "never" && t.Approval != Always:

@@ -51,7 +51,7 @@ func (c *call) agentCard() error {
 func (c *call) anonymousCard() error {
 	agentID := c.params.ByName("agent_id")
 	refusal := fault.New(fault.Unauthorized,
-		"An API key is required. To get a public agent's card without a key, use /a2a/TENANT/AGENT%s.", cardPath)
+		"An API key is required. If the agent is public, get its A2A Agent Card from /a2a/TENANT/AGENT%s instead.", cardPath)
 	tenants, next, _, err := c.s.o.Tenants.ListTenants(c.ctx(), storage.Read{}, "", maxCardTenants)
 	if err != nil {
 		return err

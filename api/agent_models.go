@@ -78,7 +78,8 @@ func (c *call) agentProducer(
 	complete := func(sink func(model.Delta) error) (*model.ChatResult, error) {
 		r, err := started.Answer(c.ctx(), sink)
 		if answered = err == nil; errors.Is(err, agentmodel.ErrInterrupted) {
-			c.s.log.Info("agent call interrupted", zap.String("run_id", started.RunID()), zap.Error(err))
+			c.s.log.Info("failed to wait for the agent's reply; closing the connection so that the client can retry",
+				zap.String("run_id", started.RunID()), zap.Error(err))
 			panic(http.ErrAbortHandler)
 		}
 		return r, err

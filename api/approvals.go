@@ -45,8 +45,8 @@ func (c *call) checkMisplacedApproval() error {
 
 func errMisplacedApproval(path string) error {
 	return fault.Invalid(path,
-		"The field %q is not supported. To require approval, set \"approval\" on the tool (for an MCP server, also possible "+
-			"in config.tools.NAME). For a single run, use tooling.require_approval.", path)
+		"The field %q is not supported. To require approval, set \"approval\" on the tool, or tooling.require_approval on "+
+			"the run. For one tool of an MCP server, set config.tools.NAME.approval.", path)
 }
 
 // checkIndentedApproval refuses a tool's approval that is indented too far, under a member that

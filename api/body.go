@@ -342,7 +342,8 @@ func (c *call) ownTenant(field, tenantID string) error {
 		own = c.params.ByName("id")
 	}
 	if tenantID != "" && tenantID != own {
-		return fault.New(fault.Forbidden, "%s must match the tenant that owns the object, or be omitted.", field).With("field", field)
+		return fault.New(fault.Forbidden,
+			"%s names the wrong tenant; omit the field, or set it to the tenant that owns the object.", field).With("field", field)
 	}
 	return nil
 }

@@ -94,7 +94,7 @@ func validID(field, v string) error {
 // seconds returns a duration that a body gives in seconds. What receives it decides which are too long; this bound avoids an overflow.
 func seconds(field string, n int64) (time.Duration, error) {
 	if n < 0 || n > int64(365*24*time.Hour/time.Second) {
-		return 0, fault.Invalid(field, "%s must be from 0 to 30 days.", field)
+		return 0, fault.Invalid(field, "%s must be between 0 and 2592000 (30 days).", field)
 	}
 	return time.Duration(n) * time.Second, nil
 }

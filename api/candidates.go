@@ -28,7 +28,7 @@ func (c *call) tryAgent() error {
 		return err
 	}
 	if !isSet(body.Agent) {
-		return fault.Invalid("agent", "agent (the definition to test) is required.")
+		return fault.Invalid("agent", "The field \"agent\" is required and must contain the agent definition to test.")
 	}
 	if !isSet(body.Run) {
 		return fault.Invalid("run_request", "run_request is required.")
@@ -39,7 +39,8 @@ func (c *call) tryAgent() error {
 	}
 	if req.Options.DryRun {
 		return fault.Invalid("run_request.run_options.dry_run",
-			"dry_run is not supported for a candidate; validate the definition with POST /v1/agents/{agent_id}:plan.")
+			"dry_run is not supported when running a candidate definition; to validate the definition, use POST "+
+				"/v1/agents/{agent_id}:plan.")
 	}
 	meta := c.meta()
 	if meta.Candidate, err = c.candidate(agentID, body.Agent); err != nil {

@@ -21,8 +21,10 @@ func (c *call) preconditions() error {
 	switch {
 	case !changes || len(match)+len(none) == 0:
 		return nil
-	case len(none) > 0 && (len(match) > 0 || len(none) > 1 || strings.TrimSpace(none[0]) != "*"):
-		return fault.Invalid("If-None-Match", "On a write request, If-None-Match must be * and must not be combined with If-Match.")
+	case len(none) > 0 && len(match) > 0:
+		return fault.Invalid("If-None-Match", "If-None-Match must not be combined with If-Match.")
+	case len(none) > 1 || len(none) == 1 && strings.TrimSpace(none[0]) != "*":
+		return fault.Invalid("If-None-Match", "If-None-Match must be * on a write request.")
 	case len(none) > 0:
 		c.etags = tenancy.NoEdition
 	default:

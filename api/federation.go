@@ -178,7 +178,7 @@ func (c *call) admitInstance(p *peer) error {
 func (c *call) actForTenant(p *peer) error {
 	if len(c.r.Header.Values("X-API-Key")) > 0 {
 		return fault.Invalid("X-API-Key",
-			"API keys are not accepted on this peer endpoint; remove X-API-Key, or send the request to the API listener.")
+			"This endpoint is for peers and does not accept API keys; remove the X-API-Key header, or use the node's API address.")
 	}
 	token, err := credential(c.r.Header)
 	if err != nil {
@@ -197,10 +197,11 @@ func (c *call) actForTenant(p *peer) error {
 		return fault.New(fault.LoopDetected, "Forwarding loop detected: the request has already passed through this cluster.")
 	}
 	if via := p.claims.Via(); via[len(via)-1] != p.peering.ClusterID {
-		return fault.New(fault.Forbidden, "The caller's cluster id does not match the cluster id recorded in the peering.").With("reason", registry.OtherCluster)
+		return fault.New(fault.Forbidden,
+			"Request refused: the calling cluster's id differs from the id recorded in the peering.").With("reason", registry.OtherCluster)
 	}
 	if want := c.r.Header.Values("X-Tenant-Id"); len(want) > 1 || len(want) == 1 && want[0] != p.claims.TenantID {
-		return fault.New(fault.Forbidden, "X-Tenant-Id must match the token's tenant, or be omitted.").With("field", "X-Tenant-Id")
+		return fault.New(fault.Forbidden, "The X-Tenant-Id header must match the tenant in the bearer token.").With("field", "X-Tenant-Id")
 	}
 	p.scopes = p.claims.Scopes
 	tenantID, err := c.callerTenant(p)

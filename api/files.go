@@ -97,6 +97,6 @@ func (c *call) checkFileScope(req *model.ChatRequest) error {
 	if c.auth.Has(tenancy.RunsRead) || !req.UsesUploads() {
 		return nil
 	}
-	return fault.New(fault.Forbidden, "Messages with uploaded files need the scope %s, which the credential does not have.",
+	return fault.New(fault.Forbidden, "The credential lacks the scope %s, which is required to use uploaded files in messages.",
 		tenancy.RunsRead).With("scope", string(tenancy.RunsRead))
 }

@@ -122,7 +122,8 @@ func withinRun(err error) error {
 }
 
 func errDryRun() error {
-	return fault.Invalid("forward.run_request.run_options.dry_run", "dry_run is not allowed here; use POST /v1/federation/routes:explain.")
+	return fault.Invalid("forward.run_request.run_options.dry_run",
+		"dry_run is not supported when forwarding a run; to preview routing, use POST /v1/federation/routes:explain.")
 }
 
 // sender returns the calling peer as package forward's type.
@@ -254,7 +255,8 @@ func (c *call) concludeForwarded() error {
 	case body.Final == nil:
 		return fault.Invalid("final", "The body must have the form {\"final\":{\"sequence\":…,\"event_id\":…}}.")
 	case len(body.Also) >= forward.MaxFinals:
-		return fault.Invalid("also", "The fields \"final\" and \"also\" must list at most %d runs in total.", forward.MaxFinals)
+		return fault.Invalid("also",
+			"Too many runs in one request: the fields \"final\" and \"also\" must list at most %d runs in total.", forward.MaxFinals)
 	}
 	body.Final.RunID = runID
 	done, index, err := c.s.o.Executor.Conclude(c.ctx(), c.sender(), append([]forward.Final{*body.Final}, body.Also...), c.correlationID)

@@ -21,7 +21,7 @@ func (c *call) receivePiece() error {
 	}
 	offset, err := strconv.ParseInt(c.query.Get("offset"), 10, 64)
 	if err != nil || offset < 0 {
-		return fault.Invalid("offset", "offset must be the byte position of this chunk in the file.")
+		return fault.Invalid("offset", "offset must be a non-negative integer: the byte position of the uploaded chunk in the file.")
 	}
 	body, err := c.openBody()
 	if err != nil {

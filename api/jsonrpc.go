@@ -56,7 +56,7 @@ func (c *call) readRPC() (RPCRequest, error) {
 		err = r.validate()
 	}
 	if len(r.ID) > maxRPCID || len(r.ID) > 0 && strings.IndexByte("{[tf", r.ID[0]) >= 0 {
-		err = fault.Invalid("id", "id must be a string or a number of at most %d bytes.", maxRPCID)
+		err = fault.Invalid("id", "The JSON-RPC id must be a string or a number, at most %d bytes long.", maxRPCID)
 		return RPCRequest{}, &RPCError{rpcInvalidRequest, err}
 	}
 	if err != nil {

@@ -108,7 +108,8 @@ func (c *call) chatRequest(v *invocation) (*model.ChatRequest, error) {
 	}
 	for i := range in.Messages {
 		if len(in.Messages[i].Files) > 0 && !c.auth.Has(tenancy.RunsRead) {
-			return nil, fault.New(fault.Forbidden, "Messages with files need the scope %s, which the credential does not have.", tenancy.RunsRead).With("scope", string(tenancy.RunsRead))
+			return nil, fault.New(fault.Forbidden, "The credential lacks the scope %s, which is required to use files in messages.",
+				tenancy.RunsRead).With("scope", string(tenancy.RunsRead))
 		}
 	}
 	return &model.ChatRequest{

@@ -40,7 +40,7 @@ func (c *call) checkClusters(p *registry.Peering) error {
 	}
 	c.w.Header().Set("Connection", "close") // behind a load balancer, the next call then tells another node
 	return fault.New(fault.Unauthorized,
-		"The request's cluster ids do not match the peering: expected source cluster %s and destination cluster %s.",
+		"Cluster id mismatch: this peering only accepts requests from cluster %s to cluster %s.",
 		p.ClusterID, own).
 		With("reason", registry.OtherCluster).With("cluster_id", own).With("paired_with", p.ClusterID).
 		With("replaced", p.Replaced(from))

@@ -52,7 +52,7 @@ func (c *call) createPeering() error {
 	}
 	if body.Peering != nil {
 		if body.peeringCreate != (peeringCreate{}) {
-			return fault.Invalid("peering", "The fields must be either under \"peering\" or at the top level, not both.")
+			return fault.Invalid("peering", "The body has fields both inside and outside the \"peering\" object; move them all inside.")
 		}
 		return within("peering", c.pair(body.Peering))
 	}

@@ -47,7 +47,7 @@ func (c *call) agentEffects(before, after *agent.Agent, _ []jsondiff.Change) (ef
 	}
 	offers, _, _ := c.s.o.Seller.List(c.ctx(), storage.Read{}, c.auth.TenantID)
 	if slices.ContainsFunc(offers, func(o offer.Listed) bool { return o.AgentID == after.ID }) {
-		effects = append(effects, "The agent is offered to partners; the change affects their runs immediately.")
+		effects = append(effects, "The agent is offered to peers; the change affects their runs immediately.")
 	}
 	return effects
 }

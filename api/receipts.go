@@ -102,7 +102,7 @@ func (c *call) receiptContent(read storage.Read, runID string, role run.Side) (*
 	})
 	if fault.Is(err, fault.NotFound) {
 		return nil, fault.New(fault.NotFound,
-			"The run has been deleted, so its content is unavailable; request the receipt without content.").
+			"Cannot include the run's content in the receipt: the run has been deleted; request the receipt without content.").
 			With("reason", "content_deleted")
 	}
 	if err != nil {

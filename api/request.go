@@ -151,7 +151,7 @@ func (c *call) identify() error {
 	}
 	c.continueTrace(h.Get("traceparent"))
 	if keys := h.Values("Idempotency-Key"); len(keys) > 1 || len(keys) == 1 && (keys[0] == "" || len(keys[0]) > tenancy.MaxIdempotencyKey) {
-		return fault.Invalid("Idempotency-Key", "Idempotency-Key must be a single header of 1 to %d bytes.",
+		return fault.Invalid("Idempotency-Key", "The Idempotency-Key header must be sent only once, with a value of 1 to %d bytes.",
 			tenancy.MaxIdempotencyKey)
 	}
 	c.key = h.Get("Idempotency-Key")

@@ -112,7 +112,8 @@ func (c *call) saveResponse(x ResponseExchange, caller model.Caller, r *model.Ch
 	}
 	c.ignored = append([]string{"store"}, c.ignored...)
 	if fault.Is(err, fault.Internal) && c.ctx().Err() == nil {
-		c.s.log.Error("failed to store response", zap.String("tenant_id", c.auth.TenantID),
+		c.s.log.Error("failed to store model response for later retrieval through the Responses API",
+			zap.String("tenant_id", c.auth.TenantID),
 			zap.String("correlation_id", c.correlationID), zap.Error(err))
 	}
 }
@@ -123,7 +124,8 @@ func (c *call) getResponse() error {
 		return err
 	}
 	if c.query.Get("stream") == "true" {
-		return fault.Invalid("stream", "A stored response can't be streamed; omit the stream parameter.")
+		return fault.Invalid("stream",
+			"Streaming is not supported when retrieving a stored model response; omit the stream parameter.")
 	}
 	body, index, err := c.s.o.Responses.Get(c.ctx(), read, c.auth.TenantID, responseID, c.holdStored())
 	return c.result(index, err, http.StatusOK, member{"", json.RawMessage(body)})

@@ -157,7 +157,7 @@ func (c *call) listLedgerPages() error {
 	}
 	after, err := strconv.ParseUint(cmp.Or(c.query.Get("after"), "0"), 10, 53)
 	if err != nil {
-		return fault.Invalid("after", "The parameter \"after\" must be a page number or 0.")
+		return fault.Invalid("after", "The parameter \"after\" must be a ledger page number, or 0 to start from the first page.")
 	}
 	l, err := c.ledger(c.query.Get("ledger_id"))
 	if err != nil {
@@ -199,11 +199,11 @@ func (c *call) proposeAdjustment() error {
 	case err != nil:
 		return err
 	case body.Page < 1:
-		return fault.Invalid("page", "page must be the number of the ledger page that contains the disputed line.")
+		return fault.Invalid("page", "The field \"page\" must be the disputed line's ledger page number (1 or higher).")
 	case body.Position == nil || *body.Position < 0 || *body.Position >= receipt.MaxLines:
 		return fault.Invalid("position", "position must be the zero-based index of the disputed line on its ledger page.")
 	case amount.UnmarshalText([]byte(body.Amount)) != nil || amount > receipt.MaxAmount:
-		return fault.Invalid("amount", "amount must be a whole number of nano-dollars, sent as a string, and at most %v.",
+		return fault.Invalid("amount", "amount must be an integer string in nano-dollars (\"1000000000\" is $1); the maximum is %v.",
 			receipt.MaxAmount)
 	}
 	l, err := c.ledger(body.LedgerID)

@@ -168,7 +168,7 @@ func (st *eventStream) run(ctx context.Context, out sink) (quiet bool) {
 	}
 }
 
-var errRevoked = errors.New("api: the stream's credential is no longer valid")
+var errRevoked = errors.New("api: stream closed because the client's credential is no longer valid")
 
 // handlerSink writes through the HTTP server: with HTTP/2, TLS and HTTP/1.0, and at the beginning of every stream.
 type handlerSink struct {

@@ -47,7 +47,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			c.bodyWarnings = append(c.bodyWarnings, toolVariableWarnings(t.Config)...)
 			switch {
 			case !id.ValidTool(t.ID):
-				return fault.Invalid("tool_id", "tool_id must be 'tool.' followed by a dot-separated name.")
+				return fault.Invalid("tool_id", "tool_id must have the form tool.NAME, such as tool.crm.search.")
 			case t.Kind == tool.KindHTTP && len(t.Config) > 0:
 				return c.part("tool.config", t.Config, new(tool.WebhookConfig))
 			case t.Kind == tool.KindMCP && len(t.Config) > 0:

@@ -98,7 +98,7 @@ func resume(tx storage.Tx, t *Target) {
 }
 
 // errNotClaimed means that the target is paused or has changed. Its record says why.
-var errNotClaimed = errors.New("backup skipped: the backup target is paused or its settings changed")
+var errNotClaimed = errors.New("backup skipped: the backup target has been paused or reconfigured")
 
 // readClaim returns the store's epoch, and whether a target has a claim for it. enabled is false until
 // the upgrade is final, because leaders of earlier releases record no names.
@@ -137,7 +137,7 @@ func (j *job) claim(ctx context.Context, backupID string) error {
 	}
 	mayWrite, _, err := j.o.Commands.claim.Do(ctx, j.o.Store, "", a)
 	if err == nil && !mayWrite {
-		j.o.Logger.Error("backup skipped: the target's settings changed, or another copy of this cluster is writing to the target",
+		j.o.Logger.Error("backup skipped: the backup target is paused or was just reconfigured; check the target's status",
 			zap.String("target", j.target.Name))
 		err = errNotClaimed
 	}

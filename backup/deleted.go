@@ -106,8 +106,11 @@ func readDeleted(ctx context.Context, at place, name, clusterID string) (*delete
 	if err != nil {
 		return nil, err
 	}
-	if list.ClusterID != clusterID || list.Tenants == nil {
-		return nil, errors.New("the list of deleted tenants is malformed or belongs to a different cluster")
+	if list.ClusterID != clusterID {
+		return nil, errors.New("the list of deleted tenants has the wrong cluster id")
+	}
+	if list.Tenants == nil {
+		return nil, errors.New("the list of deleted tenants is malformed")
 	}
 	for _, raw := range list.Tenants {
 		var d tenancy.Deletion

@@ -85,7 +85,7 @@ func (j *job) backUp(ctx context.Context, p *tracker) (*Written, error) {
 			zap.String("reason", j.reason(j.target, err)))
 	}
 	if err := j.correctDeleted(ctx); err != nil {
-		log.Warn("failed to update the list of deleted tenants at the backup target", zap.String("reason", j.reason(j.target, err)))
+		log.Warn("failed to update the list of deleted tenants in backup storage", zap.String("reason", j.reason(j.target, err)))
 	}
 	written.DurationMS = time.Since(j.began).Milliseconds()
 	return written, nil

@@ -28,7 +28,7 @@ type place interface {
 }
 
 // errUnchecked means that reading a file back failed, which says nothing about the file.
-var errUnchecked = errors.New("was saved, but could not be read back for verification")
+var errUnchecked = errors.New("the saved file could not be read back")
 
 // readBack calls check with a stored file. If the reading failed, the error is errUnchecked.
 func readBack(ctx context.Context, at place, name string, check func(io.Reader) error) error {
@@ -41,7 +41,7 @@ func readBack(ctx context.Context, at place, name string, check func(io.Reader) 
 			return wrong
 		}
 	}
-	return fmt.Errorf("%s %w: %w", strings.TrimSuffix(name, unfinished), errUnchecked, inWords(err))
+	return fmt.Errorf("failed to verify %s: %w: %w", strings.TrimSuffix(name, unfinished), errUnchecked, inWords(err))
 }
 
 // errorReader remembers the error of a read. A check can't tell a broken connection from a short file.

@@ -48,7 +48,7 @@ func (s *S3) keySource(policy safehttp.Policy) (keySource, error) {
 		return w, requireEnv("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN", "AWS_ENDPOINT_URL_STS")
 	}
 	if s.SecretKey == nil {
-		return nil, errors.New("the secret access key is missing")
+		return nil, errors.New("the S3 secret access key is missing")
 	}
 	return localKeys{credentials.NewStaticV4(s.AccessKeyID, *s.SecretKey, *cmp.Or(s.SessionToken, new(string)))}, nil
 }
@@ -67,8 +67,7 @@ type localKeys struct{ source *credentials.Credentials }
 func (l localKeys) get(context.Context) (credentials.Value, error) {
 	keys, err := l.source.GetWithContext(nil)
 	if _, unreadable := errors.AsType[*os.PathError](err); err != nil && !unreadable { // the parser quotes the file
-		err = errors.New("failed to load AWS credentials: AWS_SHARED_CREDENTIALS_FILE must point to a valid file that " +
-			"contains the selected profile")
+		err = errors.New("failed to load the AWS profile; check the file that AWS_SHARED_CREDENTIALS_FILE points to")
 	}
 	return keys, err
 }

@@ -181,17 +181,20 @@ func (s *S3) validateOptions(at string) error {
 	switch {
 	case s.Credentials != "" && s.Credentials != FromEnvironment && s.Credentials != FromWebIdentity:
 		return fault.Invalid(at+"credentials", "credentials must be \"environment\" or \"web_identity\".")
-	case s.SessionToken != nil && (s.SecretKey == nil || *s.SessionToken == "" || len(*s.SessionToken) > maxSecret):
-		return fault.Invalid(at+"session_token", "session_token must be 1 to %d bytes, and requires secret_access_key.", maxSecret)
+	case s.SessionToken != nil && s.SecretKey == nil:
+		return fault.Invalid(at+"session_token", "session_token requires secret_access_key.")
+	case s.SessionToken != nil && (*s.SessionToken == "" || len(*s.SessionToken) > maxSecret):
+		return fault.Invalid(at+"session_token", "session_token must be 1 to %d bytes.", maxSecret)
 	case s.Encryption != "" && s.Encryption != EncryptS3 && s.Encryption != EncryptKMS:
 		return fault.Invalid(at+"encryption", "encryption must be AES256 or aws:kms.")
-	case s.KMSKeyID != "" && s.Encryption != EncryptKMS, len(s.KMSKeyID) > maxText, !httpguts.ValidHeaderFieldValue(s.KMSKeyID):
-		return fault.Invalid(at+"kms_key_id",
-			"kms_key_id must be a single line of at most %d bytes, and requires encryption to be aws:kms.", maxText)
+	case s.KMSKeyID != "" && s.Encryption != EncryptKMS:
+		return fault.Invalid(at+"kms_key_id", "encryption must be aws:kms when kms_key_id is set.")
+	case len(s.KMSKeyID) > maxText, !httpguts.ValidHeaderFieldValue(s.KMSKeyID):
+		return fault.Invalid(at+"kms_key_id", "kms_key_id must be a single line of at most %d bytes.", maxText)
 	case s.Credentials != "" && (s.AccessKeyID != "" || s.SecretKey != nil):
 		return fault.Invalid(at+"credentials", "The field \"credentials\" must not be combined with an access key.")
 	case s.Credentials == "" && s.AccessKeyID == "":
-		return fault.Invalid(at+"access_key_id", "Either access_key_id or credentials must be set.")
+		return fault.Invalid(at+"access_key_id", "Either the field \"access_key_id\" or the field \"credentials\" must be set.")
 	}
 	return nil
 }

@@ -189,7 +189,7 @@ func (t *Targets) Tried(ctx context.Context, v *Target, index uint64) *Target {
 
 func noSeal() error {
 	return fault.New(fault.Unavailable,
-		"This node has no seal key to encrypt or decrypt backup target credentials; start it with --seal-key-file.")
+		"Cannot use backup target credentials without a seal key; start this node with --seal-key-file.")
 }
 
 // Delete deletes a target. Its backups stay where they are.

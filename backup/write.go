@@ -115,14 +115,14 @@ func (t *Targets) write(ctx context.Context, v *Target) {
 			zap.Duration("took", time.Since(args.Began)))
 	}
 	if _, _, err := t.o.Commands.report.Do(ctx, t.o.Store, "", args); err != nil {
-		log.Warn("failed to store backup result", zap.Error(err))
+		log.Warn("failed to record backup status", zap.Error(err))
 		retry.Wait(ctx, nil, time.Minute) // as the target is still due
 	}
 }
 
 // attempt writes one backup, and also returns the files that it lacks, or nil.
 func (t *Targets) attempt(ctx context.Context, v *Target) (*Written, *Missing, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, backupTimeout, fmt.Errorf("timed out after %v", backupTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, backupTimeout, fmt.Errorf("the backup timed out after %v", backupTimeout))
 	defer cancel()
 	p, stop := t.track(ctx, v)
 	defer stop()

@@ -154,8 +154,8 @@ func (f Feature) Require(r storage.Reader) error {
 	}
 	if len(behind) > 0 {
 		return fault.New(fault.UnsupportedCapability,
-			"This feature requires store version %d, which these members don't support: %s. Upgrade or remove them, then run "+
-				"'agentos cluster finalize'.",
+			"This feature requires store version %d. Upgrade or remove the cluster members that run an older release (%s), "+
+				"then run 'agentos cluster finalize'.",
 			int(f), fault.Enumerate(behind),
 		).With("store_version", now).With("required_store_version", int(f)).With("behind", behind)
 	}

@@ -299,7 +299,7 @@ func (b *blocks) send(args blockArgs) *quota.Block {
 			case <-b.stop:
 			}
 		}
-		b.log.Warn("failed to record usage for a batch of model calls; the reserved budget will count as spent",
+		b.log.Warn("failed to record usage of a batch of model calls; charging the estimated cost to the budget",
 			zap.String("tenant_id", args.TenantID), zap.String("reservation_id", args.BlockID), zap.Error(err))
 		return nil
 	}

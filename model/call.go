@@ -18,7 +18,7 @@ import (
 )
 
 // errOutOfTime is the cause of a call's context if the gateway's own timeout ended it.
-var errOutOfTime = errors.New("model: the call exceeded the maximum duration")
+var errOutOfTime = errors.New("model: the model call exceeded the maximum duration")
 
 // Do implements Call.
 func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult, error) {

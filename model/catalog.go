@@ -222,9 +222,9 @@ func (c *catalog) record(e *entry, models []Info, err error) {
 	backend := zap.String("backend", e.Provider.Name())
 	switch {
 	case err != nil && e.list.failure == nil:
-		c.log.Warn("failed to list backend models; using the last known models", backend, zap.Error(err))
+		c.log.Warn("failed to fetch model list from backend; using the cached list", backend, zap.Error(err))
 	case err == nil && e.list.failure != nil:
-		c.log.Info("listing backend models succeeded again", backend)
+		c.log.Info("fetched model list from backend after earlier failures", backend)
 	}
 	e.list.asked, e.list.failure = c.now(), err
 	if err == nil {

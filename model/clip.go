@@ -7,7 +7,7 @@ import (
 )
 
 // errClipped ends a stream whose answer has reached its bound.
-var errClipped = errors.New("model: the response reached its length limit")
+var errClipped = errors.New("model: the model's output reached the token limit")
 
 // clip enforces a bound on the output tokens of an answer that the backend wasn't told (candidate.clipped).
 type clip struct {

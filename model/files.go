@@ -168,8 +168,7 @@ func (g *Gateway) describe(
 		case left.take(&known):
 		case needed:
 			return fault.New(fault.PayloadTooLarge,
-				"The message's files exceed a limit. The limits per message are %d files, %d bytes of images and PDFs, and %d "+
-					"bytes of text.",
+				"The message's attachments exceed the limits (at most %d files, %d bytes of images and PDFs, and %d bytes of text).",
 				MaxFiles, MaxFileBytes, MaxFileText).With("field", "messages")
 		default:
 			texts = append(texts, fmt.Sprintf("[The file %q was here.]", known.Name))

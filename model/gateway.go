@@ -222,7 +222,7 @@ func (g *Gateway) settle(ctx context.Context, caller Caller, billing string, r q
 		return
 	}
 	if err := g.o.Budget.Settle(ctx, caller.Tenant.ID, billing, s); err != nil {
-		g.log.Warn("failed to record usage for a model call; the reserved budget will count as spent",
+		g.log.Warn("failed to record usage of a model call; charging the estimated cost to the budget",
 			zap.String("tenant_id", caller.Tenant.ID), zap.String("reservation_id", s.ReservationID), zap.Error(err))
 	}
 }

@@ -137,7 +137,7 @@ func overInput(rules Rules, input int64) error {
 		return nil
 	}
 	return fault.New(fault.PolicyBlocked,
-		"The ruleset allows at most %d input tokens per call, but this call has %d; shorten the input.", limit, input).
+		"The ruleset allows at most %d input tokens per model call, but the input has %d; shorten the input.", limit, input).
 		With("reasons", []string{reasonInput})
 }
 
@@ -151,8 +151,8 @@ func overRequest(tenantID string, limit, input int64, asked *int64) error {
 		return nil
 	}
 	err := fault.New(fault.QuotaExceeded,
-		"The request exceeds max_tokens_per_request (%d): input plus output needs %d tokens; shorten the request, or ask "+
-			"the operator to raise the quota.", limit, max(used, input+1)).
+		"The model call exceeds the quota max_tokens_per_request (limit %d, requested %d including output); shorten the "+
+			"request, or ask the operator to raise the quota.", limit, max(used, input+1)).
 		With("tenant_id", tenantID).With("limit", limit).With("used", used).With("reserved", int64(0)).
 		With("window", nil).With("resets_at", nil).With("quota", "max_tokens_per_request")
 	if input >= limit {
@@ -200,8 +200,11 @@ func validateTools(req *ChatRequest) error {
 	names := make(map[string]bool, len(req.Tools))
 	for i := range req.Tools {
 		name := req.Tools[i].Name
-		if name == "" || names[name] {
-			return fault.Invalid("tools", "Tool %d must have a unique, non-empty name.", i)
+		if name == "" {
+			return fault.Invalid("tools", "tools[%d] must have a name.", i)
+		}
+		if names[name] {
+			return fault.Invalid("tools", "tools[%d] must have a unique name.", i)
 		}
 		names[name] = true
 	}

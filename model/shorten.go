@@ -192,8 +192,8 @@ func (b *candidate) exceeds() error {
 		return nil
 	}
 	return WithScope(fault.New(fault.InvalidRequest,
-		"The input has at least %d tokens, but the model %q accepts at most %d; remove at least %d tokens, or use a model "+
-			"with a larger context.",
+		"The input (at least %d tokens) exceeds the context window of the model %q (%d tokens); remove at least %d tokens, "+
+			"or use another model.",
 		least, b.ID, b.ContextWindowTokens, least-b.ContextWindowTokens).With("field", "messages").Because(errOverflow), ScopeRequest)
 }
 

@@ -80,11 +80,11 @@ func (t *Terms) Validate() error {
 	case min(t.Fee, t.Input, t.Output, t.Cap) < 0 || max(t.Fee, t.Input, t.Output, t.Cap) > MaxAmount:
 		return errAmount
 	case !t.Priced() && t.Cap > 0:
-		return errors.New("a cap (the maximum charge per run) requires a price; set a price per run or per million tokens")
+		return errors.New("cannot set a price cap on a free offer; set a price, or remove the cap")
 	case t.Priced() && t.Cap == 0:
-		return errors.New("a cap (the maximum charge per run) is required when a price is set")
+		return errors.New("a priced offer must have a cap (the maximum charge per run)")
 	case t.Cap < t.Fee:
-		return fmt.Errorf("the cap on a run's charge (%v) must be at least the price per run (%v)", t.Cap, t.Fee)
+		return fmt.Errorf("the price cap (%v) must be at least the price per run (%v)", t.Cap, t.Fee)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func (n *Node) admit(who trust.ID, leaf *x509.Certificate) error {
 	hash, err := cluster.KeyHash(pub)
 	if err == nil && hash != m.PublicKey {
 		err = fault.New(fault.Forbidden,
-			"Node %s was replaced by another machine, so its old certificate is no longer accepted.", who.Name)
+			"The certificate of node %s was rejected: another machine has replaced that node.", who.Name)
 	}
 	return err
 }

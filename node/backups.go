@@ -87,8 +87,8 @@ func (n *Node) checkSealed(ctx context.Context) error {
 		return err
 	}
 	return fault.New(fault.Unavailable,
-		"This node can't create a restorable backup because it has the wrong seal key; set --seal-key-file to the "+
-			"cluster's key and restart the node.")
+		"Cannot create a backup: this node has the wrong seal key; set --seal-key-file to the cluster's seal key and "+
+			"restart the node.")
 }
 
 // sealsCluster reports whether a seal key is that of the cluster.

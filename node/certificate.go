@@ -42,8 +42,7 @@ func (n *Node) syncCertificate(ctx context.Context) error {
 		return err
 	}
 	if now.Authority() != signs {
-		return errors.New("failed to get a node certificate from the new CA: the member that signed the certificate still " +
-			"uses the old CA")
+		return errors.New("failed to get a node certificate from the new CA: the signing node still uses the old CA")
 	}
 	return nil
 }
@@ -59,7 +58,8 @@ func (n *Node) installCertificate(cert, bundle []byte) error {
 	if err := credentials.Replace(cert, keyPEM, bundle); err != nil {
 		return fmt.Errorf("certificate: %w", err)
 	}
-	n.log.Info("certificate installed", zap.Time("expires", credentials.Leaf().NotAfter), zap.String("ca_fingerprint", credentials.Authority()))
+	n.log.Info("node TLS certificate installed",
+		zap.Time("expires", credentials.Leaf().NotAfter), zap.String("ca_fingerprint", credentials.Authority()))
 	if err := WriteFile(n.dir.Trust(nodeCertName), cert, 0o644); err != nil {
 		return err
 	}

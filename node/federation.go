@@ -62,7 +62,7 @@ func (n *Node) activePeering(ctx context.Context, domain string) (registry.Peeri
 	case !ok:
 		return p, fault.New(fault.Forbidden, "There is no peering with %s.", domain)
 	case p.State != registry.PeeringActive:
-		return p, fault.New(fault.Forbidden, "The peering %s with %s is %s.", p.ID, domain, p.State)
+		return p, fault.New(fault.Forbidden, "The peering %s with organisation %s is not active (state: %s).", p.ID, domain, p.State)
 	}
 	return p, nil
 }

@@ -58,8 +58,8 @@ func (w *uninitialized) Init(ctx context.Context, source, _ string, body []byte)
 	s := w.secret.Load()
 	if s == nil {
 		return nil, fault.New(fault.Unauthorized,
-			"Node %s can't create a cluster because it was started with a join token; restart the nodes with "+
-				"--join-secret-file instead.",
+			"Cannot create a cluster: node %s was started without a join secret; restart the nodes with --join-secret-file "+
+				"instead of a join token.",
 			w.req.Member.StackID)
 	}
 	if err := req.Authorize(ctx, s.ID, s.Key()); err != nil {
@@ -70,7 +70,7 @@ func (w *uninitialized) Init(ctx context.Context, source, _ string, body []byte)
 		return nil, fault.New(fault.Unavailable, "The cluster is not ready yet.").With("service", "cluster").After(time.Second)
 	}
 	if !w.initializing.CompareAndSwap(false, true) {
-		return nil, fault.New(fault.Conflict, "Node %s is already creating the cluster for another request.", w.req.Member.StackID)
+		return nil, fault.New(fault.Conflict, "Cluster creation is already in progress on node %s.", w.req.Member.StackID)
 	}
 	call := &initCall{req: req, done: make(chan initResult, 1)}
 	select {
@@ -131,8 +131,8 @@ func (w *uninitialized) checkNoCluster(ctx context.Context, req *cluster.InitReq
 				return mayBelong(addr, err)
 			default:
 				return fault.New(fault.Unavailable,
-					"Failed to check whether the node at %s belongs to a cluster: %s Start the node, or exclude it with --without "+
-						"%s if it is permanently lost.", addr, fault.Of(err).Message, addr).
+					"Cannot create a cluster: the node at %s did not respond. %s Start that node, or pass --without %s if it is "+
+						"permanently lost.", addr, fault.Of(err).Message, addr).
 					With("service", "cluster").With("address", addr)
 			}
 		}
@@ -144,7 +144,7 @@ func (w *uninitialized) checkNoCluster(ctx context.Context, req *cluster.InitReq
 }
 
 func mayBelong(addr string, err error) error {
-	return fault.New(fault.Conflict, "No cluster was created, because the node at %s may already belong to a cluster: %s",
+	return fault.New(fault.Conflict, "Cannot create a cluster: the node at %s may already belong to a cluster. %s",
 		addr, fault.Of(err).Message).With("address", addr)
 }
 
@@ -193,8 +193,8 @@ func (w *uninitialized) checkAllNodes(ctx context.Context, addrs []string, respo
 		}
 		if !retry.Wait(ctx, nil, again) {
 			return fault.New(fault.Unavailable,
-				"Failed to check for an existing cluster. List every node's direct address in --join, including the address of "+
-					"node %s. These nodes did not respond: %s.", w.req.Member.StackID, strings.Join(missing, ", ")).
+				"Cannot create a cluster: node %s could not reach these nodes: %s. Set --join to the direct addresses of all "+
+					"nodes, including this node.", w.req.Member.StackID, strings.Join(missing, ", ")).
 				With("service", "cluster")
 		}
 	}
@@ -206,7 +206,7 @@ func (w *uninitialized) checkUninitialized(ctx context.Context, addr string) (wh
 	for {
 		a, err := w.request(ctx, addr)
 		if err == nil {
-			return "", true, fault.New(fault.Conflict, "This node has just joined cluster %s.", a.ClusterID)
+			return "", true, fault.New(fault.Conflict, "This node has already joined cluster %s.", a.ClusterID)
 		}
 		other, waits := errors.AsType[*cluster.UninitializedError](err)
 		switch {

@@ -66,8 +66,8 @@ func (n *Node) recordCopy(other instance.Process) {
 // yieldTo ends this node, because another process holds its identity.
 func (n *Node) yieldTo(holder instance.Process) {
 	err := fault.New(fault.Conflict,
-		"Node %s is already running at %s with a copy of this data directory. To add a node, join with an empty directory. "+
-			"To move a node, stop it before copying its directory.",
+		"Cannot run node %s: it is already running at %s from a copy of this data directory. To add a node, use an empty "+
+			"data directory. To move a node, stop it before copying its data.",
 		n.dir.id.StackID, holder.Address)
 	if n.instance.refused.CompareAndSwap(nil, err) {
 		n.fail("identity", err)
@@ -89,7 +89,7 @@ func (n *Node) checkLastAddress(ctx context.Context) error {
 	if who.ClusterAddr != own.Address && ctx.Err() == nil {
 		who.FormerAddr, who.ClusterAddr, who.MovedAt = who.ClusterAddr, own.Address, time.Now().UTC()
 		if err := n.dir.save(); err != nil { // a full disk must not prevent the start
-			n.log.Warn("failed to save node address", zap.Error(err))
+			n.log.Warn("failed to save this node's address in the data directory", zap.Error(err))
 		}
 	}
 	return ctx.Err()

@@ -43,8 +43,8 @@ func (n *Node) membersChanged() {
 	}
 	switch {
 	case own.ServerID != n.dir.id.ServerID:
-		n.fail("membership", fmt.Errorf("node %s was replaced by another machine; empty the data directory and rejoin with "+
-			"a different --stack-id", own.StackID))
+		n.fail("membership", fmt.Errorf("node %s was replaced by another machine; to rejoin from this machine, empty the "+
+			"data directory and use a different --stack-id", own.StackID))
 	case own.State == registry.Removed:
 		n.fail("membership", errors.New("this node was removed from its cluster; empty the data directory and rejoin"))
 	default:
@@ -62,7 +62,7 @@ func (n *Node) setDrained(drained bool) {
 		n.w.sessions.Drain()
 		return
 	}
-	n.log.Info("drain ended; accepting runs")
+	n.log.Info("node is no longer draining; accepting new runs")
 	n.w.sessions.Resume()
 }
 
@@ -233,6 +233,6 @@ func (n *Node) behind() error {
 		return nil
 	}
 	return fault.New(fault.Unavailable,
-		"This node can't reach a Raft leader or is lagging behind the cluster; retry on another node.").
+		"This node is not in sync with a Raft leader; retry on another node.").
 		With("service", "quorum").After(time.Second)
 }

@@ -61,7 +61,7 @@ func (n *Node) queued() float64 {
 		return err
 	})
 	if err != nil {
-		n.log.Warn("failed to read queue depth", zap.Error(err))
+		n.log.Warn("failed to count queued runs for metrics", zap.Error(err))
 	}
 	return depth
 }

@@ -26,7 +26,7 @@ func (n *Node) ownProcess() {
 		n.log.Warn("failed to raise open file limit", zap.Error(err))
 		return
 	}
-	n.log.Info("open file limit", zap.Uint64("open_files", files))
+	n.log.Info("open file limit set", zap.Uint64("open_files", files))
 }
 
 // raiseOpenFiles raises the limit of open files to the system's maximum, because each open event stream takes one. It
@@ -59,7 +59,7 @@ func tuneMemory(o Options, log *zap.Logger) {
 	}
 	if limit > 0 {
 		debug.SetMemoryLimit(limit)
-		log.Info("memory limit", zap.Stringer("bytes", Bytes(limit)))
+		log.Info("Go runtime memory limit set", zap.Stringer("bytes", Bytes(limit)))
 	}
 }
 
@@ -135,7 +135,7 @@ func (n *Node) notify(lines string) {
 		return
 	}
 	if err := sendDatagram(socket, lines); err != nil {
-		n.log.Warn("failed to notify service manager", zap.Error(err))
+		n.log.Warn("failed to send status notification to systemd", zap.Error(err))
 	}
 }
 
@@ -200,7 +200,7 @@ func (n *Node) planDescriptors() {
 		limit = int(min(uint64(files.Cur), maxOpenFiles))
 	}
 	if limit < minOpenFiles {
-		n.log.Warn("open file limit is too low for a large store; raise it (ulimit -n, LimitNOFILE)",
+		n.log.Warn("open file limit is below the recommended minimum; raise it with ulimit -n or systemd's LimitNOFILE",
 			zap.Int("open_files", limit), zap.Int("minimum", minOpenFiles))
 	}
 	rest := limit - min(256+limit/8, limit/2, 2560)

@@ -42,7 +42,7 @@ func (n *Node) loadCarrier() (err error) {
 		return err
 	}
 	if o.Proxy == nil && n.o.FederationProxy == "env" {
-		n.log.Warn("federation-proxy is set to env, but HTTPS_PROXY is not set; connecting to peers directly")
+		n.log.Warn("connecting to peers without a proxy: --federation-proxy=env requires HTTPS_PROXY to be set")
 	}
 	if name := n.o.FederationWebCAFile; name != "" {
 		certs, err := textfile.Read(name)

@@ -52,10 +52,10 @@ func (n *Node) renewed(ctx context.Context) error {
 	}
 	again, err := n.w.directory.DeleteAgain(ctx, r.Deletions) // whatever the store's version: an earlier release would bring them back for good
 	if err != nil {
-		return fmt.Errorf("failed to reapply tenant deletions made after the backup: %w", err)
+		return fmt.Errorf("failed to remove previously deleted tenants from the restored data: %w", err)
 	}
 	if again > 0 {
-		n.log.Info("reapplying tenant deletions made after the backup", zap.Int("tenants", again))
+		n.log.Info("removing restored tenants that were deleted after the backup was taken", zap.Int("tenants", again))
 	}
 	if r.Why == "restore" {
 		if err := n.w.runs.Reviewer.EndRestored(ctx); err != nil {

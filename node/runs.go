@@ -52,7 +52,7 @@ func (n *Node) measureRuns(ctx context.Context) (s *cluster.RunStorage, paged bo
 			}
 		}
 		if err != nil {
-			n.log.Warn("failed to measure run storage size", zap.Error(err))
+			n.log.Warn("failed to measure disk space used by runs", zap.Error(err))
 			return nil, false
 		}
 		if next == "" {

@@ -115,10 +115,10 @@ func (n *Node) checkSealKey() {
 		return
 	}
 	if ours, err := n.sealsCluster(context.Background(), seal); err == nil && ours {
-		n.log.Warn("node is running with the wrong seal key; the correct key is now configured, so restart the node to apply it")
+		n.log.Warn("seal key configuration corrected; restart the node to apply the change")
 		return
 	}
-	n.log.Warn("ignoring reloaded seal key because it doesn't match the cluster's seal key")
+	n.log.Warn("failed to reload seal key: the configured key does not belong to this cluster")
 }
 
 // keyCommands reads the commands that print short-lived keys for model backends.

@@ -288,7 +288,7 @@ func (n *Node) serve(ctx context.Context) error {
 		err := w.runtime.Drain(bounded)
 		w.runtime.Close()
 		if errors.Is(err, context.DeadlineExceeded) {
-			n.log.Info("run steps interrupted by shutdown; the runs resume after restart")
+			n.log.Info("shutdown interrupted active runs; they will resume on another node or after restart")
 			err = nil
 		}
 		return err

@@ -81,8 +81,8 @@ func readable(r storage.Reader, stackID string, highest int) error {
 // announceUpgrade says in the log what is left to do if this binary supports a higher store version than the one in use.
 func (n *Node) announceUpgrade() {
 	if inUse := n.cluster.members.Load().StoreVersion(); inUse < n.o.StoreVersion {
-		n.log.Info("upgrade not finalised (rollback is still possible); run agentos cluster finalize once all members are "+
-			"upgraded and healthy",
+		n.log.Info("upgrade is not finalised yet; run 'agentos cluster finalize' once all members are upgraded and healthy "+
+			"(this disables rollback)",
 			zap.Int("store_version", inUse), zap.Int("binary_store_version", n.o.StoreVersion), zap.Duration("final_by_itself_after", n.o.FinalizeAfter))
 	}
 }
@@ -125,8 +125,8 @@ func (n *Node) checkBackupRoom(directory string, size int64) error {
 	if !sameDevice(directory, n.dir.Store()) || int64(n.w.replica.DiskFree())-size >= n.w.replica.DiskFloor() {
 		return nil
 	}
-	return fmt.Errorf("not enough space in %s: the backup (%d bytes) would reduce free space on the node's data disk "+
-		"below --disk-floor; write backups to another disk", directory, size)
+	return fmt.Errorf("not enough space in %s for the backup (%d bytes): free space would fall below --disk-floor; "+
+		"write backups to another disk", directory, size)
 }
 
 func sameDevice(a, b string) bool {

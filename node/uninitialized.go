@@ -91,7 +91,8 @@ func (w *uninitialized) run(ctx context.Context) error {
 		admission, call, faults := w.round(ctx)
 		if admission != nil {
 			close(w.ended)
-			call.refuse(fault.New(fault.Conflict, "Node %s has just joined the cluster %s.", w.req.Member.StackID, admission.ClusterID))
+			call.refuse(fault.New(fault.Conflict, "Cannot create a cluster: node %s has already joined cluster %s.",
+				w.req.Member.StackID, admission.ClusterID))
 			return w.n.saveAdmission(admission)
 		}
 		if call == nil {
@@ -176,7 +177,7 @@ func (w *uninitialized) reloadSecret() {
 		return
 	}
 	if s, err := readJoinSecret(w.n.o.JoinSecretFile, w.req.Member.StackID); err == nil && s.ID != old.ID {
-		w.n.log.Info("join secret replaced", zap.String("secret_id", s.ID))
+		w.n.log.Info("loaded new join secret from file", zap.String("secret_id", s.ID))
 		w.secret.Store(s)
 	}
 }

@@ -145,7 +145,7 @@ func (o Options) validateURLs() error {
 		if u, err := url.Parse(raw); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 			faults = append(faults, refuse(name, "%q must be an http or https URL", raw))
 		} else if u.User != nil {
-			faults = append(faults, refuse(name, "must not contain a password; store secrets in files"))
+			faults = append(faults, refuse(name, "the URL must not contain a user name or password; store secrets in files"))
 		}
 	}
 	for _, origin := range o.APIAllowOrigins {
@@ -234,16 +234,22 @@ func (o Options) validateExtensions() error {
 		taken = append(taken, "openai")
 	}
 	for i, p := range o.Providers {
-		if p == nil || !id.Valid(p.Name()) || slices.Contains(taken, p.Name()) {
-			faults = append(faults, fmt.Errorf("Options.Providers[%d] must be non-nil and have a valid, unique name", i))
+		if p == nil {
+			faults = append(faults, fmt.Errorf("Options.Providers[%d] must not be nil", i))
+			continue
+		}
+		if !id.Valid(p.Name()) || slices.Contains(taken, p.Name()) {
+			faults = append(faults, fmt.Errorf("Options.Providers[%d] must have a valid, unique name", i))
 			continue
 		}
 		taken = append(taken, p.Name())
 	}
 	taken = []string{tool.KindBuiltin, tool.KindHTTP, tool.KindWorker, tool.KindAgent, tool.KindMCP}
 	for name, kind := range o.ToolKinds {
-		if kind == nil || !id.Valid(name) || slices.Contains(taken, name) {
-			faults = append(faults, fmt.Errorf("Options.ToolKinds[%q] must be non-nil and have a valid, unique name", name))
+		if kind == nil {
+			faults = append(faults, fmt.Errorf("Options.ToolKinds[%q] must not be nil", name))
+		} else if !id.Valid(name) || slices.Contains(taken, name) {
+			faults = append(faults, fmt.Errorf("Options.ToolKinds[%q] must have a valid, unique name", name))
 		}
 	}
 	return errors.Join(faults...)

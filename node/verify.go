@@ -168,7 +168,7 @@ func readNote(backup io.Reader, seal *trust.SealKey) (*BackupNote, io.Reader, er
 	}
 	if given := seal.Fingerprint(); note.SealKey != "" && note.SealKey != given {
 		return nil, nil, fault.New(fault.Forbidden,
-			"The seal key (fingerprint %s) does not match the backup (organisation %s, created %s). Use the seal key with "+
+			"The seal key with fingerprint %s does not match the backup of organisation %s from %s. Use the seal key with "+
 				"fingerprint %.64s.",
 			given, note.Organization, note.CreatedAt.Format("2006-01-02 15:04:05Z07:00"), note.SealKey)
 	}

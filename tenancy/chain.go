@@ -86,7 +86,8 @@ func ReadAuditHead(r storage.Reader, tenantID string) (AuditHead, error) {
 	case raw == nil:
 		return AuditHead{Hash: NoHash}, nil
 	case len(raw) != 8+sha256.Size:
-		return AuditHead{}, fmt.Errorf("tenancy: the audit log of tenant %q has a damaged head record (invalid length: %d bytes)",
+		return AuditHead{}, fmt.Errorf("tenancy: the audit log of tenant %q is damaged: the record of its latest hash has "+
+			"an invalid length (%d bytes)",
 			tenantID, len(raw))
 	}
 	return AuditHead{Sequence: binary.BigEndian.Uint64(raw), Hash: hex.EncodeToString(raw[8:])}, nil

@@ -43,8 +43,8 @@ func evalRotateKey(tx storage.Tx, c rotateKey) (done[Key], error) {
 		k.Secrets = append(k.Secrets, secretRecord{Hash: c.Hash})
 		if len(k.Secrets) > maxSecrets {
 			return Key{}, fault.New(fault.Conflict,
-				"The key can't be rotated: it has reached the limit of %d active secrets. Wait for an old secret to expire, or "+
-					"set overlap_seconds to 0.",
+				"Cannot rotate the API key: it already has the maximum of %d active secrets. Wait for an old secret to expire, "+
+					"or set overlap_seconds to 0 to expire the old secrets now.",
 				len(k.Secrets)-1)
 		}
 		if err := k.write(tx); err != nil {

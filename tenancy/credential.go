@@ -125,7 +125,7 @@ func (c *KeyCreate) key(tenantID, keyID string) (Key, error) {
 	k.Scopes = given
 	if c.Scopes != nil {
 		if i := slices.IndexFunc(c.Scopes, func(s Scope) bool { return !slices.Contains(given, s) }); i >= 0 {
-			return k, fault.Invalid(fmt.Sprintf("scopes[%d]", i), "scopes must contain only scopes that the key's roles allow.")
+			return k, fault.Invalid(fmt.Sprintf("scopes[%d]", i), "Each scope must be allowed by at least one of the key's roles.")
 		}
 		k.Narrowed = true
 		k.Scopes = slices.DeleteFunc(given, func(s Scope) bool { return !slices.Contains(c.Scopes, s) })

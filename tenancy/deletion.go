@@ -68,7 +68,9 @@ func Deleting(r storage.Reader, tenantID string) (bool, error) {
 func notDeleted(r storage.Reader, tenantID string) error {
 	d, err := readDeletion(r, tenantID)
 	if err == nil && d != nil {
-		err = fault.New(fault.Conflict, "The tenant %s was deleted on %s. That can't be undone, and its id can't be used again.", tenantID, d.RequestedAt.Format(time.DateOnly)).With("tenant_id", tenantID)
+		err = fault.New(fault.Conflict,
+			"The tenant %s was deleted on %s. A deleted tenant can't be restored, and its id can't be reused.",
+			tenantID, d.RequestedAt.Format(time.DateOnly)).With("tenant_id", tenantID)
 	}
 	return err
 }
@@ -199,7 +201,7 @@ func (d *Directory) DeleteTenant(ctx context.Context, by Actor, tenantID string)
 	}
 	if by.Auth.HomeTenantID == tenantID {
 		return nil, 0, fault.New(fault.Conflict,
-			"You can't delete the tenant that your own key belongs to; use a platform administrator's key from another tenant.")
+			"You can't delete your own tenant; authenticate as a platform administrator who belongs to another tenant.")
 	}
 	if err := feature.TenantDeletion.Check(ctx, d.store, storage.Read{}); err != nil {
 		return nil, 0, err

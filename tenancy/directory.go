@@ -236,7 +236,7 @@ func (d *Directory) Renew(ctx context.Context, auth Auth) (Auth, error) {
 		granted = append(granted, d.tokens.Granted(&auth)...)
 	}
 	if len(granted) == 0 {
-		return auth, fault.New(fault.Forbidden, "Can't act on behalf of %s: the principal no longer has a valid key.",
+		return auth, fault.New(fault.Forbidden, "Cannot run on behalf of %s: this user or service no longer has a valid key.",
 			auth.Principal.ID).With("principal_id", auth.Principal.ID)
 	}
 	auth.Scopes = slices.DeleteFunc(slices.Clone(auth.Scopes), func(s Scope) bool { return !slices.Contains(granted, s) })

@@ -110,7 +110,7 @@ func (d *Directory) appendLine(page []byte, kinds []kind, key string, e Entry) [
 		raw, err = storage.Encode(v)
 	}
 	if err != nil {
-		d.tenants.Log.Error("skipped unreadable record in export", zap.String("key", key), zap.Error(err))
+		d.tenants.Log.Error("skipped unreadable record while exporting tenant data", zap.String("key", key), zap.Error(err))
 		raw, _ = storage.Encode(map[string]string{"kind": member, "key": key}) // strings always encode
 		member = "unreadable"
 	}

@@ -95,7 +95,7 @@ func (t *identities) apply(c storage.Change) {
 	}
 	e, err := newEntry(c.Value)
 	if err != nil {
-		t.log.Error("failed to read credential", zap.Error(err))
+		t.log.Error("failed to decode stored credential", zap.Error(err))
 		return
 	}
 	t.entries[sum] = e

@@ -68,7 +68,7 @@ func (d *Directory) Recover(ctx context.Context, by By, home TenantCreate, princ
 	r := &Recovered{Key: IssuedKey{Key: key, Secret: secret}, Others: []Key{}, Revoked: []string{}}
 	others, err := d.platformKeys(ctx, index)
 	if err != nil { // the new key must arrive whatever happens to the others
-		d.keys.Log.Error("failed to read keys of other platform administrators", zap.Error(err))
+		d.keys.Log.Error("failed to list existing platform administrator keys during admin key recovery", zap.Error(err))
 	}
 	for _, k := range others {
 		if k.ID == key.ID {

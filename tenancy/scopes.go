@@ -138,7 +138,7 @@ func (p PolicyContext) Tighten(want PolicyContext, field string) (PolicyContext,
 }
 
 func widened(field string) error {
-	return fault.New(fault.Forbidden, "policy_context must be at least as restrictive as the credential's policy context.").With("field", field)
+	return fault.New(fault.Forbidden, "The request's policy_context must be at least as restrictive as your credential's.").With("field", field)
 }
 
 // Covers reports whether p restricts where data may go at least as much as o does.
@@ -154,7 +154,7 @@ func (p PolicyContext) Covers(o PolicyContext) bool {
 func (p PolicyContext) Join(inherited PolicyContext) (PolicyContext, error) {
 	if p.Region != "" && inherited.Region != "" && p.Region != inherited.Region {
 		return p, fault.New(fault.Conflict,
-			"The run is restricted to the region %s, and can't receive data that is restricted to the region %s.",
+			"Region mismatch: the run is restricted to %s, but the data that it would receive is restricted to %s.",
 			p.Region, inherited.Region).
 			With("field", "policy_context.region")
 	}

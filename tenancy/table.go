@@ -277,7 +277,7 @@ func (r *Records[T]) All(ctx context.Context, read storage.Read) (all []T, index
 func (r *Records[T]) Readable(key string, raw []byte) (v T, ok bool) {
 	shared, err := r.Table.Decode(key, raw)
 	if err != nil {
-		r.Log.Error("skipped unreadable record in list", zap.String("key", key), zap.Error(err))
+		r.Log.Error("skipped unreadable record while listing resources", zap.String("key", key), zap.Error(err))
 		return v, false
 	}
 	return *shared, true

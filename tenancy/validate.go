@@ -162,7 +162,7 @@ func CheckRunRetention(field string, ms int64) error {
 func CheckRetention(field, what string, ms int64) error {
 	if ms < minRetention || ms > maxRetention {
 		return fault.Invalid(field,
-			"The retention period for %s must be between %d and %d milliseconds, or null to keep them indefinitely.",
+			"The retention period for %s must be between %d and %d milliseconds, or null for no limit.",
 			what, minRetention, maxRetention)
 	}
 	return nil

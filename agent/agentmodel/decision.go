@@ -49,8 +49,8 @@ func (c *Call) decidedRun(ctx context.Context) (runID string, err error) {
 		return "", nil
 	}
 	return "", fault.New(fault.NotFound,
-		"The approval code matches no pending approval in this conversation, so the message was ignored. Reply directly "+
-			"after the approval request, or approve or deny the call in the console.")
+		"The approval code matches no pending approval in this conversation. Send the code directly after the approval "+
+			"request, or approve or deny the tool call in the console.")
 }
 
 // namedRun returns the run of the named conversation that waits for one of the decisions. Failing that,

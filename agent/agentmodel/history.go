@@ -31,7 +31,7 @@ func historyOf(messages []model.Message, dropPartial bool) (h clientHistory, err
 	switch n := len(h.dialogue); {
 	case n == 0 || h.dialogue[n-1].Role == "assistant":
 		return h, fault.Invalid("messages",
-			"The last message must be a user message or a tool result; agents can't continue an assistant message.")
+			"The last message must be a user message or a tool result.")
 	case isEmptyQuestion(h.dialogue[n-1]):
 		return h, fault.Invalid("messages", "The last user message must not be empty.")
 	}

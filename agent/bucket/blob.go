@@ -114,7 +114,7 @@ func Release(tx storage.Tx, tenantID, fileID string) error {
 }
 
 func errReleased() error {
-	return fault.New(fault.Timeout, "The upload timed out, or the file was deleted during the upload; try again.")
+	return fault.New(fault.Timeout, "The upload was aborted (timeout or file deleted); upload the file again.")
 }
 
 // scan decodes the records below a prefix until visit returns false.

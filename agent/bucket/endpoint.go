@@ -64,15 +64,16 @@ func (s *Service) checkEndpoint(ctx context.Context, old, next *Settings) (check
 	if err != nil {
 		return nil, fault.New(fault.Conflict, "Failed to read the bucket's existing files from the new endpoint: %v", err)
 	} else if len(lost) > 0 {
-		return nil, fault.New(fault.Conflict, "Files are missing at the bucket's new endpoint. %s", describeLost(lost))
+		return nil, fault.New(fault.Conflict,
+			"Cannot change the file bucket's endpoint: files are missing at the new endpoint. %s", describeLost(lost))
 	}
 	return checked, nil
 }
 
 func errWriting() error {
 	return fault.New(fault.Conflict,
-		"Files are still being written to the bucket's old endpoint. Wait for the writes to finish, copy the files to the "+
-			"new endpoint, and retry.")
+		"Cannot change the file bucket's endpoint while files are still being written. Wait for the writes to finish, copy "+
+			"the files to the new endpoint, and retry.")
 }
 
 // changeEndpoint fails if files have arrived since checkEndpoint. It replaces unfinished blobs, so that

@@ -44,7 +44,7 @@ func findLost(all []pieceOf, read func(pieceOf) ([]byte, error)) (lost lostPiece
 func describeLost(lost []pieceOf) string {
 	var names []string
 	for _, p := range lost[:min(len(lost), maxNamed)] {
-		names = append(names, p.FileID+" of "+p.TenantID)
+		names = append(names, p.FileID+" of tenant "+p.TenantID)
 	}
 	return fmt.Sprintf("Restore the missing or damaged objects to the bucket, or run 'agentos files delete FILE' with "+
 		"the tenant's key. Affected files: %s.", strings.Join(names, ", "))

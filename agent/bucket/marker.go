@@ -34,9 +34,8 @@ func readOwnership(r storage.Reader) (ownership, error) {
 
 func errSuspended() error {
 	return fault.New(fault.Conflict,
-		"Cleanup of the file bucket is suspended, because another copy of this cluster may be using the bucket, for "+
-			"example after a recovery. Permanently stop all other copies. Then run 'agentos cluster file-bucket put' again "+
-			"with the same flags.")
+		"Cleanup of the file bucket is suspended: another copy of this cluster may be using the same bucket. To resume "+
+			"cleanup, permanently stop all other copies, then rerun 'agentos cluster file-bucket put' with the same flags.")
 }
 
 type ownershipArgs struct {

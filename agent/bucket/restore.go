@@ -127,7 +127,9 @@ func (r *Restorer) replaceSettings(tx storage.Tx) error {
 		return nil
 	}
 	if !feature.FileBucket.Enabled(tx) {
-		return fault.Invalid(field, "The backup is from a version without file bucket support; restore it without a file bucket.")
+		return fault.Invalid(field,
+			"Cannot restore into a file bucket: the backup was created by an older AgentOS version. Retry without the file "+
+				"bucket settings.")
 	}
 	r.settings.CreatedAt, r.settings.UpdatedAt = tx.Now(), tx.Now()
 	return jsonkv.Set(tx, settingsKeys+settingsID, r.settings)
@@ -164,7 +166,7 @@ func (r *Restorer) fromPatches(
 		return readErr
 	})
 	if err = cmp.Or(err, readErr); err == nil && more {
-		err = fmt.Errorf("%w: found data for an unknown file", replica.ErrBackup)
+		err = fmt.Errorf("%w: the backup contains data for an unknown file", replica.ErrBackup)
 	}
 	return left, summary, err
 }

@@ -223,7 +223,7 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (isNew bool, err error) {
 	switch {
 	case old == nil:
 	case !old.sameFolder(&a.Settings):
-		err = requireUnused(tx, "its name and prefix can't be changed")
+		err = requireUnused(tx, "change the file bucket's name or prefix")
 	case old.S3.Endpoint != s3.Endpoint:
 		err = changeEndpoint(tx, &a)
 	}
@@ -233,17 +233,17 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (isNew bool, err error) {
 	return c.table.Put(tx, a.By, &a.Settings, map[string]any{"place": s3.Endpoint + "/" + s3.Bucket + "/" + s3.Prefix})
 }
 
-func requireUnused(r storage.Reader, consequence string) error {
+func requireUnused(r storage.Reader, action string) error {
 	switch u, err := ReadUsage(r); {
 	case err != nil:
 		return err
 	case u.Files > 0:
-		return fault.New(fault.Conflict, "The bucket still contains files, so %s.", consequence)
+		return fault.New(fault.Conflict, "Cannot %s: the bucket still contains files.", action)
 	case u.UnfinishedUploads+u.PendingDeletions > 0:
 		return fault.New(fault.Conflict,
-			"The bucket still contains data from unfinished uploads or deleted files, so %s. Wait for uploads to finish, then "+
-				"run 'agentos cluster file-bucket prune --older-than 0s'. To disconnect the bucket without cleaning it up, run "+
-				"'agentos cluster file-bucket delete --abandon'.", consequence)
+			"Cannot %s: the bucket still contains data from unfinished uploads or deleted files. Wait for uploads to finish, "+
+				"then run 'agentos cluster file-bucket prune --older-than 0s'. To disconnect the bucket and leave the data in "+
+				"it, run 'agentos cluster file-bucket delete --abandon'.", action)
 	}
 	return nil
 }
@@ -265,7 +265,7 @@ func (s *Service) Delete(ctx context.Context, by tenancy.Actor, abandon bool) (i
 }
 
 func (c *Commands) evalRemove(tx storage.Tx, by tenancy.By) (none struct{}, err error) {
-	if err := requireUnused(tx, "it can't be removed"); err != nil {
+	if err := requireUnused(tx, "remove the file bucket"); err != nil {
 		return none, err
 	}
 	tx.DeleteRange(storage.Prefix(garbageKeys))
@@ -278,7 +278,7 @@ func (c *Commands) evalAbandon(tx storage.Tx, by tenancy.By) (none struct{}, err
 		return none, err
 	} else if b != nil {
 		return none, fault.New(fault.Conflict,
-			"The bucket can't be abandoned while it contains files (such as file %s of tenant %s); delete the files first.",
+			"Cannot disconnect the file bucket: it still contains files, such as file %s of tenant %s. Delete the files first.",
 			b.FileID, b.TenantID)
 	}
 	tx.DeleteRange(storage.Prefix(blobKeys))

@@ -89,7 +89,8 @@ func (w *Writer) write(ctx context.Context, n int, piece []byte) error {
 		return s.forTenant(ctx, b, put(ctx))
 	}
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < tryTime+fallbackTime {
-		return fault.New(fault.Unavailable, "Failed to write to the file bucket: the request is about to time out.").With("service", serviceName)
+		return fault.New(fault.Unavailable,
+			"Cannot write to the file bucket: too little time is left before the request times out.").With("service", serviceName)
 	}
 	return s.forTenant(ctx, b, s.slow.do(ctx, b.ID, tryTime, put))
 }

@@ -24,13 +24,13 @@ func ErrorForPeer(err *fault.Error, organization string) *fault.Error {
 		return err
 	case err.Code == fault.QuotaExceeded:
 		if until, ok := err.Details["resets_at"].(string); ok {
-			out = fault.New(err.Code, "%s has exhausted its own quota, which resets at %s.",
+			out = fault.New(err.Code, "The organisation %s has exhausted its own quota, which resets at %s.",
 				organization, until).With("resets_at", until)
 		} else {
-			out = fault.New(err.Code, "%s has exhausted its own quota.", organization)
+			out = fault.New(err.Code, "The organisation %s has exhausted its own quota.", organization)
 		}
 	case err.Code == fault.RateLimited && err.Details["limit"] != nil:
-		out = fault.New(err.Code, "%s has reached its own rate or concurrency limit; retry later.", organization)
+		out = fault.New(err.Code, "The organisation %s has reached its own rate or concurrency limit; retry later.", organization)
 	default:
 		return err
 	}

@@ -49,9 +49,9 @@ func CheckRelayed(raw []byte, head *Head, after uint64, tenantID string) (View, 
 	case err != nil:
 		return v, nil, err
 	case v.Sequence <= after:
-		return v, nil, reject(Duplicate, "event %d is out of sequence: the previous event is %d", v.Sequence, after)
+		return v, nil, reject(Duplicate, "duplicate event %d: events up to %d were already received", v.Sequence, after)
 	case v.Sequence != after+1:
-		return v, nil, reject(Gap, "event %d is out of sequence: the previous event is %d", v.Sequence, after)
+		return v, nil, reject(Gap, "duplicate event %d: events up to %d were already received", v.Sequence, after)
 	case payloads[Type(v.Type)] == nil:
 		return v, nil, reject(TypeNotAllowed, "an executor must not send events of type %.64q", v.Type)
 	}
@@ -72,9 +72,9 @@ func scanOf(raw []byte, head *Head) (View, error) {
 	case err != nil:
 		return v, reject(Malformed, "%v", err)
 	case string(v.TenantID) != head.TenantID:
-		return v, reject(WrongTenant, "the event belongs to a different tenant")
+		return v, reject(WrongTenant, "the event's tenant id does not match the run's tenant")
 	case string(v.RunID) != head.RunID || string(v.AgentID) != head.AgentID:
-		return v, reject(NotOwner, "the event belongs to a different run or agent")
+		return v, reject(NotOwner, "the event's run id or agent id does not match the forwarded run")
 	}
 	return v, nil
 }
@@ -100,7 +100,7 @@ func CheckPrefix(raw []byte, head *Head, sequence uint64, localTenant string) ([
 	case v.Sequence != sequence:
 		return nil, reject(Gap, "the event has sequence number %d, expected %d", v.Sequence, sequence)
 	case sequence == 1 && Type(v.Type) != RunCreated || sequence > 1 && Type(v.Type) != RunForwarded:
-		return nil, reject(TypeNotAllowed, "event type %.64q is not allowed at position %d in the journal of a forwarded run",
+		return nil, reject(TypeNotAllowed, "unexpected event type %.64q at position %d in the forwarded run's journal",
 			v.Type, sequence)
 	}
 	if err := v.checkForm(); err != nil {

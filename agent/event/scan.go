@@ -32,19 +32,19 @@ func Scan(b []byte) (View, error) {
 	var v View
 	switch {
 	case len(b) > MaxEnvelope:
-		return v, fmt.Errorf("event: envelope of %d bytes exceeds the limit of %d", len(b), MaxEnvelope)
+		return v, fmt.Errorf("event: the event is %d bytes, which exceeds the limit of %d", len(b), MaxEnvelope)
 	case bytes.IndexByte(b, '\n') >= 0 || bytes.IndexByte(b, '\r') >= 0:
-		return v, errors.New("event: envelope must be a single line")
+		return v, errors.New("event: the event's JSON must be on a single line")
 	case !utf8.Valid(b):
-		return v, errors.New("event: envelope must be valid UTF-8")
+		return v, errors.New("event: the event must be valid UTF-8")
 	case rawjson.Deeper(b, 1+maxDepth):
-		return v, errors.New("event: envelope is nested too deeply")
+		return v, errors.New("event: the event's JSON is nested too deeply")
 	}
 	if v, ok := scanCanonical(b); ok {
 		return v, v.complete()
 	}
 	if !rawjson.Valid(b) {
-		return v, errors.New("event: envelope must be valid JSON")
+		return v, errors.New("event: the event must be valid JSON")
 	}
 	inner, err := unwrap(b)
 	if err != nil {
@@ -108,7 +108,7 @@ func (v *View) complete() error {
 		}
 	}
 	if len(v.ID) == 0 || !v.hasSequence || v.Sequence == 0 {
-		return errors.New("event: envelope must have an event_id and a sequence")
+		return errors.New("event: the fields event_id and sequence are required")
 	}
 	if v.Payload[0] != '{' {
 		return errors.New("event: payload must be a JSON object")
@@ -239,12 +239,12 @@ func plainString(value []byte) ([]byte, error) {
 // Uint parses a JSON number that is a non-negative integer without a fraction or an exponent.
 func Uint(value []byte) (uint64, error) {
 	if len(value) == 0 || len(value) > 19 {
-		return 0, errors.New("event: value is not an integer, or is out of range")
+		return 0, errors.New("event: a numeric field must be a non-negative integer of at most 19 digits")
 	}
 	var n uint64
 	for _, c := range value {
 		if c < '0' || c > '9' {
-			return 0, errors.New("event: value is not an integer, or is out of range")
+			return 0, errors.New("event: a numeric field must be a non-negative integer of at most 19 digits")
 		}
 		n = n*10 + uint64(c-'0')
 	}

@@ -115,7 +115,7 @@ func (s *Service) Stats(receiver string) metric.Delivery {
 		return err
 	})
 	if err != nil {
-		d.log.Warn("failed to read export backlog", zap.Error(err))
+		d.log.Warn("failed to count run events waiting to be exported", zap.Error(err))
 	}
 	return n
 }
@@ -133,7 +133,7 @@ func (s *Service) forget(ctx context.Context) (time.Duration, error) {
 	for i := 0; i < len(list) && err == nil; i++ {
 		if _, has := s.o.Targets[list[i].Name]; !has {
 			_, _, err = s.o.Commands.close.Do(ctx, s.o.Store, "", closeArgs{list[i].Name})
-			s.o.Logger.Info("removing export destination because it is not configured on the Raft leader",
+			s.o.Logger.Info("stopping run export: the destination is missing from the Raft leader's configuration",
 				zap.String("receiver", list[i].Name), zap.Error(err))
 		}
 	}
@@ -168,7 +168,7 @@ func (d *delivery) pass(ctx context.Context) (time.Duration, error) {
 		err = errors.Join(err, d.trim(ctx))
 	}
 	if busy, ok := errors.AsType[*Busy](err); ok {
-		d.log.Warn("export destination is busy", zap.Error(err))
+		d.log.Warn("run export destination is busy; will retry", zap.Error(err))
 		retry.Wait(ctx, nil, busy.Wait)
 	}
 	return wait, err

@@ -288,7 +288,7 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err e
 	}
 	if runID != "" {
 		return none, fault.New(fault.Conflict,
-			"The file is in use by an unfinished run; wait for the run to finish, or cancel it.").With("run_id", runID)
+			"Cannot delete the file: it is in use by an unfinished run. Wait for the run to finish, or cancel the run.").With("run_id", runID)
 	}
 	if err := forget(tx, f); err != nil {
 		return none, err

@@ -77,7 +77,7 @@ func cleanName(name string) (string, error) {
 		return "", fault.Invalid("name",
 			"The query parameter \"name\" must be a file name of 1 to %d bytes, such as ?name=invoice.pdf.", MaxName)
 	case name == "." || name == "..":
-		return "", fault.Invalid("name", "name must be a file name, but %q is a directory name.", name)
+		return "", fault.Invalid("name", "The file name must not be %q.", name)
 	case !utf8.ValidString(name):
 		return "", fault.Invalid("name", "The file name must be valid UTF-8.")
 	case strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):

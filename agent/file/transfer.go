@@ -154,7 +154,7 @@ func (a *appendArgs) reserved(r storage.Reader) (*upload, *bucket.Blob, error) {
 		return nil, nil, err
 	case u == nil || u.Token == "" || !u.intact(blob):
 		return nil, nil, fault.New(fault.NotFound,
-			"No upload is in progress for this file; resend the forwarded run to restart the upload.")
+			"Cannot accept the file chunk: no upload is in progress for the file. Forward the run again to restart the upload.")
 	case a.Offset > u.Bytes:
 		return nil, nil, fault.Invalid("offset", "offset must be %d, the start of the next chunk.", u.Bytes)
 	}

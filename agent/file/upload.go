@@ -45,7 +45,7 @@ type writeArgs struct {
 
 func errGivenUp() error {
 	return fault.New(fault.Timeout,
-		"The upload expired or the file was deleted; upload the file again.")
+		"The upload was aborted (timeout or file deleted); upload the file again.")
 }
 
 // openUpload returns an upload, which it begins if first is set. It returns nil if the file is

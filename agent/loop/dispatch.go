@@ -101,7 +101,7 @@ func (r *Runtime) decline(lease run.Lease) {
 	w := &worker{r: r, lease: lease}
 	w.report() // first, so that this lease doesn't count as an attempt without progress
 	if err := w.persist(func() error { return w.end(Action{Release: true}) }); err != nil {
-		w.log().Warn("failed to release run", zap.Error(err))
+		w.log().Warn("failed to return run to the queue", zap.Error(err))
 	}
 }
 

@@ -32,7 +32,7 @@ func lostWorker() *payload.Error {
 
 func unknownOutcome(why string) *payload.Error {
 	return errorOf(fault.New(fault.Unavailable,
-		"The call was started, but its outcome is unknown. %s %s", tool.CheckFirst, why).Unknown())
+		"The tool call was started, but its outcome is unknown. %s %s", tool.CheckFirst, why).Unknown())
 }
 
 // errNoTool says why a tool isn't among those of the run.

@@ -39,7 +39,7 @@ func (w *worker) report() {
 		return err
 	})
 	if err != nil {
-		w.log().Warn("failed to report actual usage after losing the run's lease; the budget reservation is charged in full",
+		w.log().Warn("failed to record model usage of an interrupted run; charging the estimated cost to the budget",
 			zap.Error(err))
 	}
 }

@@ -182,8 +182,8 @@ type runKey struct{ tenantID, runID string }
 var (
 	errClosed   = errors.New("loop: closed")
 	errLeaving  = errors.New("loop: step interrupted because the node is shutting down")
-	errSignaled = errors.New("loop: step interrupted because the run was canceled or the worker lost its lease")
-	errEnding   = errors.New("loop: step interrupted because the worker is stopping the run")
+	errSignaled = errors.New("loop: step interrupted because the run was canceled or is no longer assigned to this node")
+	errEnding   = errors.New("loop: step interrupted because the run is being stopped")
 )
 
 // New returns a Runtime; Start starts its workers.

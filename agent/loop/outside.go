@@ -126,13 +126,13 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*service.Ope
 // denial returns what the model is told of a call that wasn't approved.
 func denial(d *payload.ToolCallDecided) error {
 	if d.By == tenancy.NodePrincipal {
-		return fault.New(fault.Timeout, "The tool call was not approved before the approval request expired.")
+		return fault.New(fault.Timeout, "The approval request for the tool call expired.")
 	}
 	reason := "no reason was given"
 	if d.Reason != nil {
 		reason = string(*d.Reason)
 	}
-	return fault.New(fault.Forbidden, "A person denied the call: %s", reason)
+	return fault.New(fault.Forbidden, "A person denied the tool call: %s", reason)
 }
 
 // register journals that a call is left to others. If nothing is left to do, the same append parks the run.

@@ -32,7 +32,7 @@ func (s *State) ask(c *toolCall, err error) error {
 		return err
 	case !s.plan.CanPark || s.plan.NoQuestions:
 		return fault.New(fault.UnsupportedCapability,
-			"The tool requested more input, but this run does not support waiting for input.").With("missing", []string{"run_waiting"})
+			"The tool call failed: the tool asked for user input, and this run does not support waiting for input.").With("missing", []string{"run_waiting"})
 	}
 	c.question = question{asks: asks}
 	return nil

@@ -34,7 +34,7 @@ func (p *Plan) omitBlocked(policy tenancy.PolicyContext, oversharing func(*agent
 		err := tool.CheckPolicy(&t, policy)
 		if oversharing(&t) {
 			err = fault.New(fault.Forbidden,
-				"The tool is blocked: it shares memory between runs, and the offer does not allow shared memory.")
+				"Cannot call the tool: it uses memory shared with other runs, which the agent's offer does not allow.")
 		}
 		if err == nil {
 			return false

@@ -161,7 +161,7 @@ func (s *State) refusal(c *toolCall) error {
 	case client:
 		return errClientCall()
 	case !s.plan.MayInvoke:
-		return fault.New(fault.Forbidden, "The run can't call tools: its principal lacks the scope tools:invoke.")
+		return fault.New(fault.Forbidden, "Cannot call tools: the run's credential lacks the scope tools:invoke.")
 	case s.plan.Blocked[c.ToolID] != nil:
 		return s.plan.Blocked[c.ToolID]
 	case s.allowed(c.ToolID) == nil:
@@ -206,12 +206,12 @@ func (s *State) toolReturned(in Outcome) {
 		status, body.Error = StatusTimeout, timedOut(s.plan.TimeoutMS)
 	case in.Interrupted && s.expired:
 		status = StatusTimeout
-		body.Error = errorOf(fault.New(fault.Timeout, "The call was stopped because the run timed out after %d ms. %s",
+		body.Error = errorOf(fault.New(fault.Timeout, "The tool call was stopped because the run timed out after %d ms. %s",
 			s.plan.TimeoutMS, tool.CheckFirst).
 			With("timeout_ms", s.plan.TimeoutMS).Unknown())
 	case in.Interrupted && (s.signaled || s.cancel != nil):
 		status = StatusError
-		body.Error = errorOf(fault.New(fault.Conflict, "The call was stopped because the run is being canceled. %s",
+		body.Error = errorOf(fault.New(fault.Conflict, "The tool call was stopped because the run is being canceled. %s",
 			tool.CheckFirst).Unknown())
 	case in.Interrupted && s.leaving:
 		return // the worker that continues the run decides what to do about the open call

@@ -223,7 +223,7 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 	case in.Interrupted && s.expired:
 		body.Error = timedOut(s.plan.TimeoutMS)
 	case in.Interrupted && s.overtaken:
-		body.Error = errorOf(fault.New(fault.Conflict, "The call was stopped because the run is being canceled."))
+		body.Error = errorOf(fault.New(fault.Conflict, "The model call was stopped because the run is being canceled."))
 		body.RetryInMS = new(int64)
 	case in.Interrupted:
 		body.Error, body.Lost, body.RetryInMS = lostWorker(), true, new(int64)

@@ -80,9 +80,9 @@ func (r *Runtime) work(lease run.Lease, memory *capacity.Account) {
 	case errors.Is(err, errGone):
 		w.report()
 	default:
-		w.log().Warn("run interrupted by an error; releasing it for retry", zap.Error(err))
+		w.log().Warn("run interrupted by an error; returning the run to the queue", zap.Error(err))
 		if err := w.end(Action{Release: true}); err != nil {
-			w.log().Warn("failed to release run", zap.Error(err))
+			w.log().Warn("failed to return run to the queue", zap.Error(err))
 		}
 		w.report()
 	}

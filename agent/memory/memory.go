@@ -186,7 +186,7 @@ func (s *Store) embed(ctx context.Context, by *tenancy.Auth, value json.RawMessa
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err != nil:
-		s.log.Warn("failed to embed memory value; storing it without an embedding",
+		s.log.Warn("failed to compute embedding for memory entry; storing the entry without an embedding",
 			zap.String("tenant_id", by.TenantID), zap.Error(err))
 		return nil, nil
 	}

@@ -51,7 +51,8 @@ func (s *Store) meanings(ctx context.Context, by *tenancy.Auth, query string, sc
 	case ctx.Err() != nil:
 		return builtin, connected, ctx.Err()
 	case err != nil: // the built-in model still finds something
-		s.log.Info("embedding model unavailable; searching memory without it", zap.String("tenant_id", by.TenantID), zap.Error(err))
+		s.log.Info("embedding model unavailable; using the built-in model for memory search",
+			zap.String("tenant_id", by.TenantID), zap.Error(err))
 		return builtin, connected, nil
 	}
 	unit(vectors[0])

@@ -114,7 +114,7 @@ func (s *Sink) Deliver(ctx context.Context, entries []feed.Entry) (done, refused
 			return done, refused, err
 		}
 		if n > 0 {
-			s.o.Logger.Warn("PostgreSQL rejected rows; see table agentos.refused", zap.Int("rows", n))
+			s.o.Logger.Warn("PostgreSQL rejected exported rows; see the table agentos.refused for details", zap.Int("rows", n))
 		}
 		done, refused = i+1, min(refused+lost+n, i+1)
 		runs, events, size, lost = nil, nil, 0, 0

@@ -157,9 +157,11 @@ func endSession(tx storage.Tx, id string) error {
 // errEnded returns the error for a session that has ended. superseded means that another process has opened a newer one under its
 // stack id.
 func errEnded(superseded bool) error {
-	e := fault.New(fault.Conflict, "The node's cluster session has ended; open a new session.").With("reason", "ended")
+	e := fault.New(fault.Conflict,
+		"The node is no longer registered with the cluster; it must register again to execute runs.").With("reason", "ended")
 	if superseded {
-		e = fault.New(fault.Conflict, "Another process has registered with the cluster under this node's id (stack id).").With("reason", "superseded")
+		e = fault.New(fault.Conflict,
+			"This node cannot execute runs: another process in the cluster is using the same --stack-id.").With("reason", "superseded")
 	}
 	return e
 }

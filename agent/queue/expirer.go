@@ -83,7 +83,7 @@ func (w *SessionExpirer) Applied(_ uint64, changes []storage.Change) {
 		}
 		s, err := decodeSession(id, c.Value)
 		if err != nil {
-			w.log.Error("failed to read session", zap.String("key", c.Key), zap.Error(err))
+			w.log.Error("failed to decode a node's heartbeat record", zap.String("key", c.Key), zap.Error(err))
 			continue
 		}
 		if s.Ended || s.Workers > w.sessions[id].workers {
@@ -150,7 +150,8 @@ func (w *SessionExpirer) load(ctx context.Context) error {
 	}
 	return w.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
 		return eachSession(r, note, func(id string, err error) {
-			w.log.Error("failed to read session; ending it", zap.String("session_id", id), zap.Error(err))
+			w.log.Error("failed to read a node's heartbeat record; the node's runs will be reassigned",
+				zap.String("session_id", id), zap.Error(err))
 			note(&Session{ID: id, TTL: minTTL})
 		})
 	})
@@ -167,7 +168,7 @@ func (w *SessionExpirer) snapshot() map[string]lastSeen {
 func (w *SessionExpirer) end(ctx context.Context, id string, h lastSeen) error {
 	ended, _, err := w.commands.end.Do(ctx, w.store, "", endArgs{ID: id, Renewals: h.renewals, Silent: true})
 	if ended {
-		w.log.Warn("node session expired: not renewed in time", zap.String("session_id", id))
+		w.log.Warn("node heartbeat timed out; the node's runs will be reassigned", zap.String("session_id", id))
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		delete(w.sessions, id)

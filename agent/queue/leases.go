@@ -43,7 +43,7 @@ func (w *leaseWatch) Applied(index uint64, changes []storage.Change) {
 		l, canceled, err := parseLease(c.Key, c.Value)
 		switch {
 		case err != nil:
-			s.log.Error("failed to read lease", zap.String("key", c.Key), zap.Error(err))
+			s.log.Error("failed to decode the record that assigns a run to this node", zap.String("key", c.Key), zap.Error(err))
 		case c.Value == nil:
 			changed = s.ended(changed, index, l)
 		default:
@@ -209,7 +209,7 @@ func (s *Sessions) reload(ctx context.Context) {
 		return v.Scan(storage.Prefix(leaseKeys+session+"/"), func(key string, value []byte) bool {
 			l, canceled, err := parseLease(key, value)
 			if err != nil {
-				s.log.Error("failed to read lease", zap.String("key", key), zap.Error(err))
+				s.log.Error("failed to decode the record that assigns a run to this node", zap.String("key", key), zap.Error(err))
 				return true
 			}
 			rows[l.run()] = heldLease{Lease: l, cancel: canceled}
@@ -235,7 +235,7 @@ func (s *Sessions) reload(ctx context.Context) {
 	s.mu.Unlock()
 	s.notify(changed)
 	if err != nil && ctx.Err() == nil {
-		s.log.Error("failed to read leases", zap.Error(err))
+		s.log.Error("failed to list the runs assigned to this node; will retry", zap.Error(err))
 		if retry.Wait(ctx, nil, s.ttl/20) {
 			retry.Signal(s.resync)
 		}

@@ -235,7 +235,7 @@ func (it *Item) tagKey() string { return tagKeys + it.line() + "/" + it.TenantID
 func parsePlace(place string) (it Item, tag uint64, err error) {
 	part := strings.SplitN(strings.TrimPrefix(place, lineKeys), "/", 6)
 	if len(part) != 6 || len(part[1]) != 1 || part[1][0] < '0' || part[1][0] >= '0'+byte(ranks) {
-		return it, 0, fmt.Errorf("queue: invalid position %q", place)
+		return it, 0, fmt.Errorf("queue: corrupt key %q in the run queue", place)
 	}
 	it = Item{Priority: Priority(part[1][0] - '0'), TenantID: part[4], RunID: part[5]}
 	if part[0] != anywhere {
@@ -245,7 +245,7 @@ func parsePlace(place string) (it Item, tag uint64, err error) {
 		it.CreatedMS, err = strconv.ParseInt(part[3], 10, 64)
 	}
 	if err != nil {
-		return it, 0, fmt.Errorf("queue: invalid position %q: %w", place, err)
+		return it, 0, fmt.Errorf("queue: corrupt key %q in the run queue: %w", place, err)
 	}
 	return it, tag, nil
 }
@@ -272,7 +272,8 @@ func resize(tx storage.Tx, line string, rank Priority, by int) error {
 		return err
 	}
 	if by < 0 && size[rank] == 0 {
-		return fmt.Errorf("queue: corrupt size counter for queue %s (priority %d): the size would be negative", line, rank)
+		return fmt.Errorf("queue: failed to remove a run from queue %s (priority %d): the stored queue length is already 0",
+			line, rank)
 	}
 	size[rank] += uint64(by)
 	b := make([]byte, 0, 16)
@@ -286,7 +287,7 @@ func resize(tx storage.Tx, line string, rank Priority, by int) error {
 func readUint(r storage.Reader, key string) (uint64, error) {
 	raw, err := r.Get(key)
 	if err != nil {
-		return 0, fmt.Errorf("queue: failed to read %s: %w", key, err)
+		return 0, fmt.Errorf("queue: failed to read key %s: %w", key, err)
 	}
 	in := field.Read(raw)
 	return in.Uint(), in.Err()

@@ -26,13 +26,12 @@ func (s *Sessions) run(ctx context.Context) {
 		s.releaseAll()
 		var f *fault.Error
 		if errors.As(err, &f) && f.Details["reason"] == "superseded" {
-			s.log.Error("another process is using this node's id (stack id); run execution on this node is paused until that " +
-				"process stops")
+			s.log.Error("run execution paused: another process is using this node's id; stop the duplicate process")
 			if !s.awaitDuplicate(ctx) {
 				return
 			}
 		}
-		s.log.Warn("cluster session lost; opening a new session", zap.Error(err))
+		s.log.Warn("node lost its worker registration; registering with the cluster again", zap.Error(err))
 	}
 }
 
@@ -88,14 +87,14 @@ func (s *Sessions) begin(ctx context.Context) bool {
 			s.mu.Unlock()
 			retry.Signal(s.out.wake)
 			retry.Signal(s.relays.wake)
-			s.log.Info("session opened", zap.String("session_id", session), zap.Duration("ttl", s.ttl))
+			s.log.Info("node registered with the cluster as a worker", zap.String("session_id", session), zap.Duration("ttl", s.ttl))
 			return true
 		case err == nil, fault.Is(err, fault.Conflict): // the session may have ended before the response arrived
 			session = s.replace()
 			continue
 		}
 		if _, ok := failures.Allow(""); ok && ctx.Err() == nil {
-			s.log.Warn("failed to open session; retrying", zap.Error(err))
+			s.log.Warn("failed to register this node as a worker; retrying", zap.Error(err))
 		}
 		if !retry.Wait(ctx, nil, s.ttl/10) {
 			break
@@ -133,7 +132,7 @@ func (s *Sessions) capacity() int {
 
 // errExpired ends a session that this node could not renew in time. The session is abandoned even if the store still considers it
 // open: its workers must stop, and they start again under a new epoch.
-var errExpired = errors.New("queue: timed out renewing the node's cluster session")
+var errExpired = errors.New("queue: timed out renewing this node's registration with the cluster")
 
 // renewing renews the session every third of its TTL. It blocks until the session is lost or ctx ends, and returns the reason.
 func (s *Sessions) renewing(ctx context.Context) error {
@@ -159,7 +158,7 @@ func (s *Sessions) renewing(ctx context.Context) error {
 		case ctx.Err() != nil, errors.Is(err, errExpired), fault.Is(err, fault.Conflict):
 			return err
 		default:
-			s.log.Warn("failed to renew session; retrying", zap.Error(err))
+			s.log.Warn("failed to send node heartbeat to the cluster; retrying", zap.Error(err))
 			next.Reset(s.ttl / 20)
 		}
 	}

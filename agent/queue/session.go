@@ -75,7 +75,7 @@ func decodeSession(id string, raw []byte) (*Session, error) {
 	s.Workers, s.Leased, s.TTL = int(in.Int()), int(in.Int()), time.Duration(in.Int())
 	s.Renewals, s.Ended, s.Relays = in.Uint(), in.Bool(), int(in.Int())
 	if err := in.Err(); err != nil {
-		return nil, fmt.Errorf("queue: failed to decode session %s: %w", id, err)
+		return nil, fmt.Errorf("queue: failed to decode node registration %s: %w", id, err)
 	}
 	return s, nil
 }
@@ -209,7 +209,7 @@ func (l *Lease) key() string { return leaseKeys + l.SessionID + "/" + l.TenantID
 func parseLease(key string, value []byte) (l Lease, canceled bool, err error) {
 	part := strings.SplitN(strings.TrimPrefix(key, leaseKeys), "/", 3)
 	if len(part) != 3 {
-		return l, false, fmt.Errorf("queue: corrupt lease %q", key)
+		return l, false, fmt.Errorf("queue: failed to read a run's node assignment: corrupt key %q", key)
 	}
 	in := field.Read(value)
 	l = Lease{SessionID: part[0], TenantID: part[1], RunID: part[2], Epoch: in.Uint()}

@@ -131,7 +131,7 @@ func (s *Sessions) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), s.ttl/3)
 	defer cancel()
 	if err := s.commands.End(ctx, s.store, session); err != nil {
-		s.log.Warn("failed to close cluster session; other nodes will take over this node's runs when the session expires",
+		s.log.Warn("failed to deregister this node at shutdown; its runs will be reassigned after the heartbeat timeout",
 			zap.String("session_id", session), zap.Error(err))
 	}
 }
@@ -189,10 +189,11 @@ func (s *Sessions) Err() error {
 	defer s.mu.Unlock()
 	switch {
 	case s.duplicated:
-		return fault.New(fault.Unavailable, "Another process is using this node's id, %s; give each node a unique stack id.",
+		return fault.New(fault.Unavailable, "Another process is using the node id %s; give each node a unique --stack-id.",
 			s.stackID).With("service", "session")
 	case !s.open, s.expired:
-		return fault.New(fault.Unavailable, "This node is not currently registered with its cluster; retry later.").With("service", "session")
+		return fault.New(fault.Unavailable,
+			"This node cannot execute runs until it has registered with its cluster; retry later.").With("service", "session")
 	}
 	return nil
 }

@@ -186,9 +186,9 @@ const notMade = "The call was not made: "
 
 // EndedFirst returns the error of a call that has no outcome when its run ends. repeatable is set if the tool recognises a repetition.
 func EndedFirst(needs Needs, repeatable bool) *payload.Error {
-	f := fault.New(fault.Conflict, "The run ended before the call completed.")
+	f := fault.New(fault.Conflict, "The run ended before the tool call completed.")
 	if needs == NeedsResult && !repeatable {
-		f = fault.New(fault.Unavailable, "The run ended before the outcome of the call was known."+checkFirst).Unknown()
+		f = fault.New(fault.Unavailable, "The run ended before the outcome of the tool call was known."+checkFirst).Unknown()
 	}
 	shown := payload.ErrorOf(f)
 	return &shown
@@ -245,7 +245,7 @@ func TaskCanceled(code fault.Code, confirmed bool) *payload.Error {
 	}
 	f := fault.New(code, "%s The task was canceled.", why)
 	if !confirmed {
-		f = fault.New(code, "%s Cancellation of the task was not confirmed.%s", why, checkFirst).Unknown()
+		f = fault.New(code, "%s The remote agent did not confirm that it canceled the task.%s", why, checkFirst).Unknown()
 	}
 	return new(payload.ErrorOf(f.With(CancelConfirmed, confirmed)))
 }

@@ -170,9 +170,9 @@ func (in *Input) Validate() error {
 	}
 	switch {
 	case in.Type != TextInput && in.Type != MessagesInput:
-		return fault.Invalid("input.type", "input.type must be text or messages.")
+		return fault.Invalid("input.type", "input.type must be \"text\" or \"messages\".")
 	case in.Type == TextInput && in.Messages != nil:
-		return fault.Invalid("input.messages", "input.type must be messages when input.messages is set.")
+		return fault.Invalid("input.messages", "input.type must be \"messages\" when input.messages is set.")
 	case len(in.Text) > MaxInput:
 		return fault.New(fault.PayloadTooLarge,
 			"The input must be at most %d bytes; shorten it, or provide the data through a tool.",
@@ -180,7 +180,7 @@ func (in *Input) Validate() error {
 	case !utf8.ValidString(in.Text):
 		return fault.Invalid("input.text", "input.text must be valid UTF-8.")
 	case in.Type == TextInput && in.NeedsChatInput():
-		return fault.Invalid("input.type", "input.type must be messages when the input has tools or parameters.")
+		return fault.Invalid("input.type", "input.type must be \"messages\" when input.tools or input.parameters is set.")
 	case in.Type == TextInput:
 		return nil
 	case len(in.Messages) == 0 || len(in.Messages) > MaxMessages:
@@ -227,7 +227,7 @@ func (m *InputMessage) validate(field string) error {
 				return fault.Invalid(at+".type", "A message with images or files must have the role user or tool.")
 			}
 		case p.Type != TextPart:
-			return fault.Invalid(at+".type", "A part must be of type text, image or file.")
+			return fault.Invalid(at+".type", "The type of a message content part must be \"text\", \"image\" or \"file\".")
 		case p.Text == "" && !m.mayBeEmpty():
 			return fault.Invalid(at+".text", "A text part must not be empty.")
 		case !utf8.ValidString(p.Text):

@@ -84,8 +84,10 @@ func (in *Input) validateTools() error {
 	for i, t := range in.Tools {
 		field := fmt.Sprintf("input.tools[%d]", i)
 		switch {
-		case !validToolName(t.Name) || names[t.Name]:
-			return fault.Invalid(field+".name", "A tool name must be unique, and 1 to %d bytes of printable text.", maxToolName)
+		case !validToolName(t.Name):
+			return fault.Invalid(field+".name", "A tool name must be 1 to %d bytes of printable text.", maxToolName)
+		case names[t.Name]:
+			return fault.Invalid(field+".name", "Tool names in input.tools must be unique.")
 		case !utf8.ValidString(t.Description):
 			return fault.Invalid(field+".description", "description must be valid UTF-8.")
 		case len(t.InputSchema) > 0 && !isObject(t.InputSchema):
@@ -97,7 +99,8 @@ func (in *Input) validateTools() error {
 	case choice == "", choice == "auto", choice == "none", names[choice], choice == "required" && len(names) > 0:
 		return nil
 	}
-	return fault.Invalid("input.tool_choice", "tool_choice must be auto, none, required, or a name in input.tools.")
+	return fault.Invalid("input.tool_choice",
+		"tool_choice must be \"auto\", \"none\", \"required\", or the name of a tool in input.tools.")
 }
 
 func validToolName(name string) bool {
@@ -118,9 +121,10 @@ func (p *Parameters) validate() error {
 	}
 	unfit := func(stop string) bool { return len(stop) > maxStopBytes || !utf8.ValidString(stop) }
 	switch {
-	case len(p.Stop) > maxStops || slices.ContainsFunc(p.Stop, unfit):
-		return fault.Invalid("input.parameters.stop",
-			"input.parameters.stop must contain at most %d sequences of up to %d bytes each.", maxStops, maxStopBytes)
+	case len(p.Stop) > maxStops:
+		return fault.Invalid("input.parameters.stop", "input.parameters.stop must contain at most %d sequences.", maxStops)
+	case slices.ContainsFunc(p.Stop, unfit):
+		return fault.Invalid("input.parameters.stop", "A stop sequence must be at most %d bytes of valid UTF-8.", maxStopBytes)
 	case len(p.ReasoningEffort) > maxToolName || !Printable(p.ReasoningEffort):
 		return fault.Invalid("input.parameters.reasoning_effort", "reasoning_effort must be an effort level, such as low or high.")
 	}
@@ -133,9 +137,10 @@ func (m *InputMessage) validateCalls(field string) error {
 	switch {
 	case len(m.ToolCalls) > 0 && m.Role != "assistant":
 		return fault.Invalid(field+".tool_calls", "A message with tool_calls must have the role assistant.")
-	case m.Role == "tool" && !validID(m.ToolCallID), m.Role != "tool" && m.ToolCallID != "":
-		return fault.Invalid(field+".tool_call_id",
-			"tool_call_id must be a valid call id in tool messages, and must be omitted in other messages.")
+	case m.Role == "tool" && !validID(m.ToolCallID):
+		return fault.Invalid(field+".tool_call_id", "A message with the role tool must have a valid tool_call_id.")
+	case m.Role != "tool" && m.ToolCallID != "":
+		return fault.Invalid(field+".tool_call_id", "A message with tool_call_id must have the role tool.")
 	}
 	for i, c := range m.ToolCalls {
 		at := fmt.Sprintf("%s.tool_calls[%d]", field, i)

@@ -120,10 +120,10 @@ func UsageIn(body []byte, member string) (Spend, error) {
 		return json.Unmarshal(value, &u)
 	})
 	if err != nil {
-		return Spend{}, fmt.Errorf("run: invalid usage: %w", err)
+		return Spend{}, fmt.Errorf("run: invalid token usage in event: %w", err)
 	}
 	if least, most := min(u.InputTokens, u.OutputTokens, u.TotalTokens), max(u.InputTokens, u.OutputTokens, u.TotalTokens); least < 0 || most > maxCount {
-		return Spend{}, errors.New("run: the reported usage contains a count that is out of range")
+		return Spend{}, errors.New("run: a reported token count is negative or too large")
 	}
 	cost := math.Round(float64(u.CostUSD) * 1e9)
 	_, decimals, _ := strings.Cut(strconv.FormatFloat(float64(u.CostUSD), 'f', -1, 64), ".")

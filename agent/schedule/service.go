@@ -108,7 +108,7 @@ func (s *Service) Check(ctx context.Context, by tenancy.Actor, v *Schedule, plan
 func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, agentPlanned bool) (*line, error) {
 	if by.Auth.Login != nil {
 		return nil, fault.New(fault.Forbidden,
-			"A schedule must be created or updated with an API key, because sign-in tokens expire.")
+			"Cannot save a schedule with a sign-in token; use an API key instead.")
 	}
 	v.TenantID, v.PrincipalID = by.Auth.TenantID, by.Auth.Principal.ID
 	l, err := v.normalize()

@@ -185,7 +185,8 @@ type a2aCall struct {
 func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Message, err error) {
 	o, err := k.options(in.Tool)
 	if err != nil || in.Tool.Card == nil {
-		return nil, m, cmp.Or[error](err, fault.New(fault.Internal, "%s has no A2A agent card", in.Tool.ID))
+		return nil, m, cmp.Or[error](err, fault.New(fault.Internal,
+			"cannot call %s: the remote agent's metadata (A2A Agent Card) is missing", in.Tool.ID))
 	}
 	bounded, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
@@ -195,7 +196,7 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	}
 	if changes := card.Changes((*a2a.Card)(in.Tool.Card)); len(changes) > 0 {
 		return nil, m, fault.New(fault.Conflict,
-			"The remote A2A agent's card has changed (%s); accept the changes with 'agentos tools refresh %s'.",
+			"Cannot call the remote A2A agent: its Agent Card has changed (%s). To accept the changes, run 'agentos tools refresh %s'.",
 			fault.Enumerate(changes), in.Tool.ID).With("reason", "card_changed")
 	}
 	c = &a2aCall{Client: a2a.New(o, card), quote: o.Quote, files: k.Files, tenantID: in.Tool.TenantID}
@@ -232,7 +233,7 @@ func (k *A2A) answer(_ context.Context, in *Invocation) (c *a2aCall, m a2a.Messa
 func (k *A2A) resume(t *agent.Tool, state json.RawMessage) (*a2aCall, error) {
 	c := new(a2aCall)
 	if t == nil || t.Card == nil || json.Unmarshal(state, &c.state) != nil || c.state.Target != interfaceOf(t.Card) {
-		return nil, fault.New(fault.Conflict, "The tool was deleted or its URL was changed while the call was in progress. %s",
+		return nil, fault.New(fault.Conflict, "Cannot resume the tool call: the tool was deleted or its URL changed. %s",
 			CheckFirst).Unknown()
 	}
 	o, err := k.options(t)

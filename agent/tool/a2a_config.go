@@ -108,7 +108,8 @@ func CheckPolicy(t *agent.Tool, p tenancy.PolicyContext) error {
 	most, _ := tenancy.ClassRank(c.MaxDataClassification)
 	switch class, known := tenancy.ClassRank(p.DataClassification); {
 	case !known || class > most:
-		return fault.New(fault.PolicyBlocked, "The run's data class is %s, but the highest class allowed for %s is %s.",
+		return fault.New(fault.PolicyBlocked,
+			"The run's data class (%s) is too sensitive for %s, which accepts data classes up to %s.",
 			p.DataClassification, t.ID, c.MaxDataClassification).With("reason", "data_classification")
 	case p.Region != "" && p.Region != c.Region:
 		return fault.New(fault.PolicyBlocked, "The run is restricted to region %s, and %s is not in that region.", p.Region, t.ID).

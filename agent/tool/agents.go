@@ -36,7 +36,7 @@ var _ Kind = Agents{}
 
 // Invoke implements Kind.
 func (Agents) Invoke(context.Context, *Invocation) (json.RawMessage, error) {
-	return nil, fault.New(fault.Internal, "a tool of kind \"agent\" must be called through a child run")
+	return nil, fault.New(fault.Internal, "cannot invoke a tool of kind \"agent\" directly; it requires a child run")
 }
 
 // Check implements Kind. The agent need not exist yet, and may be another organisation's.

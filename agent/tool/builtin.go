@@ -98,7 +98,7 @@ func (b *Builtin) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 		return fetch(ctx, b.fetcher, in.Input)
 	case Ask, Wait:
 		return nil, fault.New(fault.UnsupportedCapability,
-			"%s is unavailable: the tool needs to pause the run, and this run can't be paused.",
+			"Cannot call %s: this run does not support waiting for input or timers.",
 			in.Tool.ID).With("missing", []string{"run_waiting"})
 	}
 	return nil, fault.New(fault.NotFound, "There is no builtin tool %s.", in.Tool.ID)

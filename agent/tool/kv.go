@@ -51,7 +51,8 @@ func SharedScope(t *agent.Tool) tenancy.Scope {
 // checkGrant returns fault.Forbidden for a run from another organisation that lacks scope.
 func (in *Invocation) checkGrant(scope tenancy.Scope) error {
 	if in.User.Origin != "" && !in.Auth.Has(scope) {
-		return fault.New(fault.Forbidden, "The grant lacks the scope %s.", scope).With("scope", string(scope))
+		return fault.New(fault.Forbidden, "Cannot access memory: the grant for this forwarded run lacks the scope %s.",
+			scope).With("scope", string(scope))
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ func (s *Set) CheckInput(t *agent.Tool, input json.RawMessage) error {
 		return err
 	}
 	if err := s.CheckSchema(answerSchema(input)); err != nil {
-		return fault.Invalid("input.schema", "The answer schema is invalid. %s", fault.Of(err).Message)
+		return fault.Invalid("input.schema", "input.schema is invalid. %s", fault.Of(err).Message)
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func (Search) Check(t *agent.Tool) error {
 			memory.MaxName)
 	case IsRunMemory(c.Namespace):
 		return fault.Invalid("tool.config.namespace",
-			"config.namespace must not be \"kv\", which is reserved; omit the field to search the run's own memory.")
+			"config.namespace must not be the reserved name \"kv\". To search the run's own memory, omit config.namespace.")
 	case c.Mode != "" && c.Mode != memory.Keyword && c.Mode != memory.Vector && c.Mode != memory.Hybrid:
 		return fault.Invalid("tool.config.mode", "The mode must be keyword, vector or hybrid.")
 	case c.Limit < 0 || c.Limit > maxResults:
@@ -67,7 +67,7 @@ func (Search) Check(t *agent.Tool) error {
 			"The input_schema of a search tool must have the property \"query\".")
 	case t.Bind[queryArgument] != "":
 		return fault.Invalid("tool.bind.query",
-			"bind must not include \"query\"; to restrict search results, bind a metadata filter instead.")
+			"Cannot bind the \"query\" argument of a search tool. To restrict the results, bind a metadata filter instead.")
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 	}
 	if config.Queue != "" {
 		return nil, fault.New(fault.UnsupportedCapability,
-			"This forwarded run can't call tools that are served by a worker.")
+			"Cannot call the tool: MCP tools that use a worker queue (config.queue) are not supported in this forwarded run.")
 	}
 	o, err := k.options(in.Tool, &config.ServerConfig)
 	if err != nil {
@@ -200,7 +200,7 @@ func checkRequest(address string, headers map[string]string) error {
 		}
 		if value == shownSecret {
 			return fault.Invalid("tool.config.headers",
-				"The value of header %.64q is a masked placeholder; send the real value, or omit the header.", name)
+				"The header %.64q is set to the placeholder \"********\"; send the real value, or omit the header.", name)
 		}
 	}
 	return nil

@@ -34,7 +34,7 @@ func usable(root *jsonschema.Schema) error {
 		}
 	}
 	if u.fitting(root) == 0 {
-		return fault.Invalid("schema", "No value can match the schema: the constraints at %s contradict each other.",
+		return fault.Invalid("schema", "The schema is invalid: the constraints at %s contradict each other.",
 			pointerOf(u.contradiction))
 	}
 	return nil

@@ -138,7 +138,7 @@ func webhookOutput(
 		return nil, fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).
 			With("service", host).With("status", status).Because(said())
 	case status < 200 || status >= 300:
-		refusal := fault.New(fault.InvalidRequest, "%.200s refused the call with status %d.", host, status)
+		refusal := fault.New(fault.InvalidRequest, "%.200s refused the tool call with status %d.", host, status)
 		if status >= 400 { // unredacted like an output, so that a model can correct its call
 			refusal.Message += excerpt.Quote(said().Text)
 		}
@@ -174,7 +174,7 @@ func (w *Webhook) Check(t *agent.Tool) error {
 	}
 	if config.SigningSecret == shownSecret {
 		return fault.Invalid("tool.config.signing_secret",
-			"signing_secret is a masked placeholder; send the real secret, or omit the field.")
+			"signing_secret is set to the placeholder \"********\"; send the real secret, or omit the field.")
 	}
 	if config.TimeoutMS < 0 || config.TimeoutMS > MaxTimeout.Milliseconds() {
 		return fault.Invalid("tool.config.timeout_ms", "config.timeout_ms must be between 0 and %d.", MaxTimeout.Milliseconds())

@@ -36,7 +36,7 @@ var _ Kind = (*Worker)(nil)
 // Invoke implements Kind.
 func (*Worker) Invoke(context.Context, *Invocation) (json.RawMessage, error) {
 	return nil, fault.New(fault.UnsupportedCapability,
-		"This forwarded run can't call tools that are served by a worker.")
+		"Cannot call the tool: MCP tools that use a worker queue (config.queue) are not supported in this forwarded run.")
 }
 
 // Check implements Kind.
@@ -46,7 +46,7 @@ func (w *Worker) Check(t *agent.Tool) error {
 	switch {
 	case err != nil:
 		return fault.Invalid("tool.config",
-			"The config of a worker tool must be an object with queue and, optionally, timeout_ms.").Because(err)
+			"config must be a JSON object with the fields \"queue\" (required) and \"timeout_ms\" (optional).").Because(err)
 	case !id.Valid(c.Queue):
 		return fault.Invalid("tool.config.queue", "A queue's name must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case c.TimeoutMS < 0 || c.TimeoutMS > maxWorkerTimeout.Milliseconds():

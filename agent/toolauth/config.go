@@ -87,7 +87,7 @@ func (c *serverConfig) validate() error {
 	case o.ClientSecret != "" && o.PrivateKey != "":
 		return fault.Invalid(field, "client_secret and private_key must not both be set.")
 	case secret == agent.ShownSecret:
-		return fault.Invalid(field, "client_secret or private_key is a masked placeholder; send the real value.")
+		return fault.Invalid(field, "client_secret or private_key is set to the placeholder \"********\"; send the real value.")
 	case o.ClientID == "" && (secret != "" || !c.interactive()):
 		return fault.Invalid(field+".client_id", "client_id is required.")
 	case secret == "" && !c.interactive():
@@ -97,10 +97,11 @@ func (c *serverConfig) validate() error {
 			"private_key must be a PEM-encoded PKCS #8 key: either P-256, or RSA with at least 2048 bits.")
 	case o.Issuer != "" && !oauth.Secure(o.Issuer):
 		return fault.Invalid(field+".issuer", "The issuer must be an https URL.")
-	case len(o.Scopes) > oauth.MaxScopes || slices.ContainsFunc(o.Scopes, func(s string) bool { return !oauth.ValidScope(s) }):
-		return fault.Invalid(field+".scopes",
-			"scopes must contain at most %d entries, each 1 to %d ASCII characters without spaces or quotes.",
-			oauth.MaxScopes, oauth.MaxScopeBytes)
+	case len(o.Scopes) > oauth.MaxScopes:
+		return fault.Invalid(field+".scopes", "oauth.scopes must contain at most %d entries.", oauth.MaxScopes)
+	case slices.ContainsFunc(o.Scopes, func(s string) bool { return !oauth.ValidScope(s) }):
+		return fault.Invalid(field+".scopes", "An OAuth scope must be 1 to %d ASCII characters without spaces or quotes.",
+			oauth.MaxScopeBytes)
 	}
 	return nil
 }

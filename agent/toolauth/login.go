@@ -54,7 +54,7 @@ func (s *Service) loginServer(ctx context.Context, tenantID, toolID string) (*se
 	c := configOf(t)
 	if c == nil || !c.interactive() {
 		return nil, tokens{}, fault.New(fault.Conflict,
-			"%s does not support login. Login requires an MCP tool with the OAuth grant type %s.",
+			"Cannot log in to %s: it must be an MCP tool with the OAuth grant type %s.",
 			toolID, AuthorizationCode).With("field", "tool_id")
 	}
 	server, err := s.server(t, c)
@@ -108,7 +108,7 @@ func (s *Service) CompleteLogin(ctx context.Context, by tenancy.By, toolID strin
 	plain, err := server.open("login", back.Attempt)
 	if err != nil || json.Unmarshal(plain, &a) != nil || a.Principal != by.Principal || reached(a.Expiry) {
 		return 0, fault.Invalid("login.attempt",
-			"The login attempt is invalid or has expired; start a new login and complete it as the same user within %v.",
+			"The tool's OAuth login is invalid or has expired. Start a new login, and complete it as the same user within %v.",
 			loginTTL)
 	}
 	if current.Login == a.State {

@@ -86,7 +86,7 @@ func (s *Service) server(t *agent.Tool, c *serverConfig) (*server, error) {
 	}
 	address, err := url.Parse(c.URL)
 	if err != nil {
-		return nil, fault.Invalid("tool.config.url", "The url is invalid.")
+		return nil, fault.Invalid("tool.config.url", "config.url must be a valid URL.")
 	}
 	one := &server{
 		Service: s, serverConfig: c, tenantID: t.TenantID, toolID: cmp.Or(t.Server, t.ID), binding: c.binding(), url: address,
@@ -114,8 +114,8 @@ func (s *server) guarded() mcp.Doer {
 		resp, err := s.o.Public.Do(req)
 		if fault.Is(err, fault.Forbidden) {
 			err = fault.New(fault.Forbidden,
-				"The OAuth request to %.200s was blocked, because it is not a public address. If this host is your authorization "+
-					"server, set it as the tool's OAuth issuer.", req.URL.Host)
+				"Refusing to send an OAuth request to the non-public address %.200s. If this is your authorization server, set "+
+					"it as the tool's OAuth issuer.", req.URL.Host)
 		}
 		return resp, err
 	})

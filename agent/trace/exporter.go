@@ -259,7 +259,7 @@ func (e *Exporter) checkAnswer(resp *http.Response) error {
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	switch code := resp.StatusCode; {
 	case code/100 == 2 && kind == "text/html":
-		return fmt.Errorf("%s with a web page; otlp-endpoint must point to an OTLP collector", said)
+		return fmt.Errorf("%s with an HTML page instead of an OTLP response; set otlp-endpoint to an OTLP collector", said)
 	case code/100 == 2:
 		return nil
 	case code/100 == 3:
@@ -269,9 +269,9 @@ func (e *Exporter) checkAnswer(resp *http.Response) error {
 	case safehttp.RetryAfter(resp.Header) > 0:
 		return &feed.Busy{Cause: errors.New(said), Wait: safehttp.RetryAfter(resp.Header)}
 	case code == http.StatusUnauthorized:
-		return fmt.Errorf("%s: the key in otlp-headers-file is missing or wrong", said)
+		return fmt.Errorf("%s: check the collector credentials in otlp-headers-file", said)
 	case code == http.StatusForbidden:
-		return fmt.Errorf("%w: %s: the key in otlp-headers-file may be missing or wrong", errFailed, said)
+		return fmt.Errorf("%w: %s: check the collector credentials in otlp-headers-file", errFailed, said)
 	case code == http.StatusInternalServerError:
 		return fmt.Errorf("%w: %s", errFailed, said)
 	case code == http.StatusNotFound, code == http.StatusMethodNotAllowed, code == http.StatusUnsupportedMediaType:

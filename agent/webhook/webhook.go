@@ -65,20 +65,25 @@ func (w *Webhook) normalize() error {
 	switch {
 	case !id.Valid(w.ID):
 		return fault.Invalid("webhook.webhook_id", "webhook_id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
-	case err != nil || target.Host == "" || target.User != nil || target.Scheme != "http" && target.Scheme != "https" || len(w.URL) > maxURL:
-		return fault.Invalid("webhook.url",
-			"url must be an absolute http or https URL of at most %d bytes, without a user name or password.", maxURL)
+	case err != nil || target.Host == "" || target.User != nil || target.Scheme != "http" && target.Scheme != "https":
+		return fault.Invalid("webhook.url", "url must be an absolute http or https URL without a user name or password.")
+	case len(w.URL) > maxURL:
+		return fault.Invalid("webhook.url", "url must be at most %d bytes.", maxURL)
 	case !safehttp.ValidPort(target):
 		return fault.Invalid("webhook.url", "The port in url must be at most 65535.")
-	case len(w.AgentIDs) > maxAgents || slices.ContainsFunc(w.AgentIDs, func(s string) bool { return !id.Valid(s) }):
-		return fault.Invalid("webhook.agent_ids", "agent_ids must contain at most %d valid agent ids.", maxAgents)
+	case len(w.AgentIDs) > maxAgents:
+		return fault.Invalid("webhook.agent_ids", "agent_ids must contain at most %d entries.", maxAgents)
+	case slices.ContainsFunc(w.AgentIDs, func(s string) bool { return !id.Valid(s) }):
+		return fault.Invalid("webhook.agent_ids", "Each entry in agent_ids must be a valid agent id.")
 	case len(w.Labels) > maxLabels:
 		return fault.Invalid("webhook.labels", "labels must contain at most %d entries.", maxLabels)
 	}
 	for key, value := range w.Labels {
-		if key == "" || len(key) > maxText || len(value) > maxText {
-			return fault.Invalid("webhook.labels",
-				"A label's key must not be empty, and its key and value must each be at most %d bytes.", maxText)
+		if key == "" || len(key) > maxText {
+			return fault.Invalid("webhook.labels", "A label's key must be 1 to %d bytes.", maxText)
+		}
+		if len(value) > maxText {
+			return fault.Invalid("webhook.labels", "A label's value must be at most %d bytes.", maxText)
 		}
 	}
 	if len(w.Events) == 0 {

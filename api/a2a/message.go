@@ -207,7 +207,7 @@ func (q *request) resume(ctx context.Context, m *message) (taskID string, err er
 		return "", err
 	}
 	if m.ContextID != "" && m.ContextID != cmp.Or(run.ConversationID, m.TaskID) {
-		return "", fault.Invalid("params.message.contextId", "contextId must match the contextId of the task.")
+		return "", fault.Invalid("params.message.contextId", "The message's contextId must match the task's contextId.")
 	}
 	open, err := runwatch.OpenCalls(ctx, q.api, run)
 	if err != nil {
@@ -269,8 +269,8 @@ func (m *message) meant(open []client.OpenCall) (callID string, outcome client.R
 	}
 	if len(questions) != 1 {
 		return "", outcome, fault.Invalid("params.message.parts",
-			"The message does not identify a pending approval or question. Reply as described in the task's status message, "+
-				"or send a data part with tool_call_id.")
+			"Cannot tell which approval request or question the message answers. Follow the instructions in the task's status "+
+				"message, or include tool_call_id in a data part.")
 	}
 	if len(m.Parts) == 1 && len(m.Parts[0].Data) > 0 {
 		return questions[0], client.Resolve{Output: m.Parts[0].Data}, nil

@@ -67,9 +67,9 @@ func textPart(s string) part { return part{Text: &s} }
 func (m *message) check() error {
 	switch {
 	case m.MessageID == "" || len(m.MessageID) > 1024:
-		return fault.Invalid("message.messageId", "messageId must be 1 to 1024 bytes, and unique among the caller's messages.")
+		return fault.Invalid("message.messageId", "messageId must be 1 to 1024 bytes.")
 	case m.Role != roleUser && m.Role != "user":
-		return fault.Invalid("message.role", "message.role must be the user role.")
+		return fault.Invalid("message.role", "message.role must be \"ROLE_USER\" or \"user\".")
 	case len(m.Parts) == 0 || len(m.Parts) > maxParts:
 		return fault.Invalid("message.parts", "message.parts must contain 1 to %d parts.", maxParts)
 	}
@@ -85,7 +85,7 @@ func (m *message) check() error {
 		case len(p.Raw) > 0:
 			files++
 		case p.Text == nil && len(p.Data) == 0:
-			return fault.Invalid("message.parts", "Part %d must contain text, data or file bytes.", i)
+			return fault.Invalid("message.parts", "message.parts[%d] must contain text, data or file bytes.", i)
 		}
 	}
 	if files > maxFiles {

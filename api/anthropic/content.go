@@ -57,7 +57,7 @@ func (x *exchange) endBlock(block *strictjson.Object, m *model.Message) {
 }
 
 func refuseBlock(block *strictjson.Object, kind, allowed string) {
-	block.Fail("type", "Content block type %.64q is not supported here; use %s.", kind, allowed)
+	block.Fail("type", "Unexpected content block type %.64q; use %s.", kind, allowed)
 }
 
 // decodeSystem adds one system message for each text of member.
@@ -193,7 +193,7 @@ func (x *exchange) decodeSource(o *strictjson.Object, name string, image bool) (
 		in.Field, in.MediaType = o.Name("content"), "text/plain"
 		f, err = in.FromBytes([]byte(x.sourceText(o)))
 	default:
-		o.Fail("type", "Source type %.64q is not supported here; use base64 or file.", kind)
+		o.Fail("type", "Unsupported source.type %.64q; use \"base64\" or \"file\".", kind)
 	}
 	if err != nil {
 		o.Record(err)

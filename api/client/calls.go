@@ -119,8 +119,8 @@ func (c *Client) checkEditable(ctx context.Context, runID, callID string) error 
 		}
 		if call.ID == callID && !call.Editable {
 			return fault.New(fault.UnsupportedCapability,
-				"This cluster or the run's executor is too old to support editing a tool call's input; approve the call "+
-					"unchanged, or deny it.").
+				"Cannot edit the tool call's input: a cluster that handles this run needs a newer AgentOS version; approve the "+
+					"tool call unchanged, or deny it.").
 				With("missing", []string{"edited_approvals"})
 		}
 	}

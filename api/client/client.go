@@ -110,7 +110,7 @@ func New(o Options) (*Client, error) {
 			return nil, fmt.Errorf("client: the base URL %q must be http://HOST:PORT or https://HOST:PORT", base)
 		}
 		if !strings.HasPrefix(strings.ToLower(o.BaseURL), u.Scheme+":") { // a failover must not send the key in clear
-			return nil, fmt.Errorf("client: %q must have the same scheme as %q", base, o.BaseURL)
+			return nil, fmt.Errorf("client: the fallback URL %q must have the same scheme as the base URL %q", base, o.BaseURL)
 		}
 		at.urls = append(at.urls, strings.TrimRight(base, "/"))
 	}

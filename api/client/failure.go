@@ -50,7 +50,7 @@ func failure(a *Answer) *fault.Error {
 			f.Message += ": " + text
 		}
 		if a.Status == http.StatusBadRequest && bytes.Contains(a.Body, []byte("HTTP request")) && bytes.Contains(a.Body, []byte("HTTPS")) { // as Go and nginx say it
-			f = fault.New(code, "The server requires HTTPS, but the URL begins with http://.").With("scheme", "https")
+			f = fault.New(code, "The server requires HTTPS; change http:// to https:// in the URL.").With("scheme", "https")
 		}
 	}
 	if f.CorrelationID == "" {

@@ -153,7 +153,7 @@ func (s *follower) listen(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s.up, s.r.after = 0, s.last
-	watch := time.AfterFunc(quiet, func() { cancel(fmt.Errorf("no event or heartbeat received for %v", quiet)) })
+	watch := time.AfterFunc(quiet, func() { cancel(fmt.Errorf("the event stream timed out: no data received for %v", quiet)) })
 	defer watch.Stop()
 	resp, err := s.c.stream(ctx, s.r, nil)
 	if err != nil {
@@ -170,13 +170,13 @@ func (s *follower) listen(ctx context.Context) error {
 	for stale := (&Answer{Header: resp.Header}).Stale(); ; {
 		f, err := frames.Next()
 		if stale && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
-			return errors.New("the node is lagging behind the cluster, or has no leader")
+			return errors.New("the event stream was closed because the node is out of sync with the cluster")
 		}
 		if frames.Retry() > 0 {
 			s.retry = min(frames.Retry(), maxPause)
 		}
 		if errors.Is(err, io.EOF) {
-			return errors.New("the connection was closed")
+			return errors.New("the event stream's connection was closed")
 		}
 		if errors.Is(err, sse.ErrTooLong) {
 			return s.wrong("a frame exceeds %d bytes", maxFrame)
@@ -264,8 +264,7 @@ func (s *follower) handleGap(f sse.Frame) error {
 	case g.To <= s.last:
 		return nil
 	case g.From > s.last+1:
-		return fmt.Errorf("events out of sequence: the server reported skipped events starting at %d, but the last event "+
-			"received was %d", g.From, s.last)
+		return fmt.Errorf("events are missing from the stream: the server jumped to event %d after event %d", g.From, s.last)
 	}
 	s.last = body.Gap.To
 	s.pass(f, nil, body.Gap)

@@ -87,7 +87,7 @@ func (p *Page[T]) decode(plural string) error {
 		Next *string `json:"next_cursor"`
 	}
 	if err := json.Unmarshal(p.answer.Body, &beside); err != nil {
-		return fmt.Errorf("failed to decode the cursor: %w", err)
+		return fmt.Errorf("failed to decode the pagination cursor: %w", err)
 	}
 	if beside.Next != nil {
 		p.Next = *beside.Next

@@ -214,7 +214,7 @@ func (t *tools) answerQuestion(ctx context.Context, call *server.Call) (*server.
 	case i < 0:
 		return nil, fault.New(fault.NotFound, "Pending question not found; call %s to get the run's status.", waitTool)
 	case w.open[i].Needs != "answer":
-		return nil, fault.New(fault.Forbidden, "This call requires a person's approval, which can't be given over MCP.")
+		return nil, fault.New(fault.Forbidden, "Cannot approve a tool call over MCP; a person must approve it.")
 	}
 	question := w.open[i]
 	_, err = t.api.ResolveCall(ctx, question.RunID, question.ID, client.Resolve{Output: args.Answer})

@@ -58,7 +58,7 @@ func (t *tools) List(ctx context.Context, cursor string) (list []server.Tool, ne
 	if cursor == "" {
 		list = runTools()
 	} else if !ok {
-		return nil, "", fmt.Errorf("%w: the cursor is invalid for this list", server.ErrInvalidParams)
+		return nil, "", fmt.Errorf("%w: invalid pagination cursor", server.ErrInvalidParams)
 	}
 	agents, err := t.agentsByName(ctx)
 	if err != nil {

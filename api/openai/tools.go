@@ -49,7 +49,7 @@ func decodeTool(o *object) (t model.Tool) {
 	}
 	if o.Kind("function") == 0 && o.Kind("name") != 0 {
 		o.Fail("function",
-			"%s uses the Responses API format; for chat completions, name and parameters must be nested under \"function\".",
+			"%s must nest \"name\" and \"parameters\" under \"function\"; the flat format is only for the Responses API.",
 			o.Path())
 	}
 	f := o.Object("function")
@@ -80,7 +80,7 @@ func (c *Chat) decodeChoice(o *object, names map[string]bool) {
 		case "auto", "none":
 		case "required":
 			if len(names) == 0 {
-				o.Fail("tool_choice", "tools must not be empty when tool_choice is \"required\".")
+				o.Fail("tool_choice", "tools must contain at least one tool when tool_choice is \"required\".")
 			}
 		default:
 			o.Fail("tool_choice", "tool_choice must be auto, none or required, or name a function.")

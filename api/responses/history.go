@@ -45,14 +45,14 @@ func (h *history) read(responseID string, withInput bool) (items []json.RawMessa
 	region := h.bound.Region
 	if h.bound, err = h.bound.Join(c.Bound); err != nil {
 		return nil, nil, fault.New(fault.Conflict,
-			"Region mismatch: the request is restricted to %s, but the stored response is restricted to %s.",
+			"This request is restricted to region %s, so it can't use a stored model response restricted to region %s.",
 			region, c.Bound.Region)
 	}
 	var response struct {
 		Output []json.RawMessage `json:"output"`
 	}
 	if err := json.Unmarshal(c.Output, &response); err != nil {
-		return nil, nil, fmt.Errorf("responses: failed to decode %s: %w", responseID, err)
+		return nil, nil, fmt.Errorf("responses: failed to decode stored model response %s: %w", responseID, err)
 	}
 	return response.Output, c.Input, nil
 }
@@ -66,7 +66,7 @@ func (h *history) previous(responseID string) (messages []model.Message, items [
 	for line := range bytes.Lines(input) {
 		var m storedMessage
 		if err := json.Unmarshal(line, &m); err != nil {
-			return nil, nil, fmt.Errorf("responses: failed to decode the conversation of %s: %w", responseID, err)
+			return nil, nil, fmt.Errorf("responses: failed to decode the conversation of stored model response %s: %w", responseID, err)
 		}
 		messages = append(messages, m.message())
 	}
@@ -97,7 +97,7 @@ func (h *history) item(id string) (json.RawMessage, error) {
 	}
 	n, err := strconv.Atoi(position)
 	if err != nil || n < 0 || n >= len(items) {
-		return nil, fault.New(fault.NotFound, "Item not found in the stored response.")
+		return nil, fault.New(fault.NotFound, "The referenced output item was not found in the stored model response.")
 	}
 	if !known {
 		return items[n], nil

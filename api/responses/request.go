@@ -160,7 +160,7 @@ func (x *exchange) decodeMetadata(o *object) {
 		fits = fits && utf8.RuneCountInString(key) <= maxMetadataKey && utf8.RuneCountInString(value) <= maxMetadataValue
 	}
 	if !fits {
-		o.Fail("metadata", "metadata must have at most %d keys, with at most %d characters per key and %d per value.",
+		o.Fail("metadata", "metadata is too large; the limits are %d keys, %d characters per key and %d characters per value.",
 			maxMetadata, maxMetadataKey, maxMetadataValue)
 	}
 }

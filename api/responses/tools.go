@@ -87,8 +87,7 @@ func toolName(o *object) string {
 	name := o.Text("name")
 	if name == "" && (o.Kind("function") == '{' || o.Kind("custom") == '{') {
 		o.Fail("name",
-			"%s uses the nested chat completions format; in the Responses API, name and the other fields must be at the same "+
-				"level as type.", o.Path())
+			"%s must have \"name\" at the same level as \"type\"; the nested format is only for chat completions.", o.Path())
 	}
 	if name == "" || len(name) > maxName {
 		o.Fail("name", "%s must be 1 to %d bytes.", o.Name("name"), maxName)

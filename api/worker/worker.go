@@ -78,7 +78,7 @@ var errStopping = errors.New("the worker is stopping")
 // error if the nodes refuse it for a reason that doesn't pass, such as a key without the right scope.
 func Serve(ctx context.Context, o Options) error {
 	if len(o.Nodes) == 0 || o.Queue == "" || o.Call == nil && o.Sessions == nil {
-		return errors.New("worker: Nodes, Queue and Call are required")
+		return errors.New("worker: Options.Nodes, Options.Queue and Options.Call are required")
 	}
 	if o.Parallel <= 0 {
 		o.Parallel = defaultParallel
@@ -164,7 +164,7 @@ func (w *worker) fetch(ctx, working context.Context) error {
 			w.take(working, got)
 		case errors.Is(err, errAgain) || w.sending.Err() != nil:
 		case !passing(err):
-			return fmt.Errorf("worker: failed to fetch calls: %w", err)
+			return fmt.Errorf("worker: failed to fetch tool calls: %w", err)
 		default:
 			w.o.Report(Event{What: Retrying, Err: err})
 			w.nodes.next()
@@ -175,7 +175,7 @@ func (w *worker) fetch(ctx, working context.Context) error {
 }
 
 // errAgain ends a fetch that waits although the worker could say or take more than when it began.
-var errAgain = errors.New("worker: polling for tool calls was interrupted by a change in the worker's state")
+var errAgain = errors.New("worker: the poll for tool calls was interrupted and will be retried")
 
 // ask makes one fetch. It is given up when the worker begins to stop, when its offers change and, if it asks for no new calls, when a call has
 // ended.

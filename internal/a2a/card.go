@@ -132,7 +132,7 @@ func FetchCard(ctx context.Context, o Options) (*Card, error) {
 		return DecodeCard(body, o)
 	}
 	path := strings.TrimPrefix(places[0].EscapedPath(), "/") // it has none if the URL has no path
-	return nil, refuseCard("card_missing", "There is no agent card at %.200s/%.200s.", base.Host, path)
+	return nil, refuseCard("card_missing", "There is no A2A agent card at %.200s/%.200s.", base.Host, path)
 }
 
 // DecodeCard decodes a card, verifies it if o has keys, and chooses an interface on an allowed host.
@@ -221,18 +221,19 @@ func (o *Options) choose(endpoints []endpoint) (*endpoint, error) {
 		case o.allows(target):
 			return &endpoints[i], nil
 		case refusal == nil:
-			refusal = errOtherHost("names", target)
+			refusal = errOtherHost("points to", target)
 		}
 	}
 	return nil, cmp.Or(refusal, refuseCard("card_unsupported",
-		"The A2A agent card has no supported interface; it must list JSONRPC (version 1.0 or 0.3) or HTTP+JSON (1.0) with "+
-			"an absolute URL."))
+		"The A2A agent card lists no URL with a supported protocol. The supported protocols are JSONRPC 1.0, JSONRPC 0.3 "+
+			"and HTTP+JSON 1.0."))
 }
 
 func errOtherHost(verb string, target *url.URL) error {
 	return refuseCard("card_other_host",
-		"The A2A agent card %s a host that is not allowed: %.200q. If you trust the host, add it to config.allowed_hosts "+
-			"(--allow-host). A downgrade from https to http is never allowed.", verb, target.Scheme+"://"+target.Host)
+		"The A2A agent card %s %.200q, which this tool is not allowed to call. If you trust the host, add it to "+
+			"config.allowed_hosts (--allow-host). The host must use https if config.url does.",
+		verb, target.Scheme+"://"+target.Host)
 }
 
 // allows reports whether requests, and so the credentials, may go to target.

@@ -134,7 +134,7 @@ func (c *Client) call(do func(transport, a2aclient.ServiceParams) (sdk.SendMessa
 	target, err := url.Parse(c.card.URL)
 	if err != nil || !c.o.allows(target) {
 		return nil, refuseCard("card_other_host",
-			"The URL in the tool's saved A2A agent card is not allowed; check config.allowed_hosts.")
+			"Cannot call the remote A2A agent: its URL is not allowed for this tool; check config.allowed_hosts.")
 	}
 	client := &http.Client{Transport: roundTripper{&c.o}}
 	in := func(version string) (sdk.SendMessageResult, error) {

@@ -22,7 +22,7 @@ const (
 
 var (
 	// ErrUnsent is in the chain of an error if the request never had a connection.
-	ErrUnsent = errors.New("a2a: the request was not sent")
+	ErrUnsent = errors.New("a2a: failed to send the request to the remote agent")
 	// ErrBadResponse is in the chain of an error if the response was too large or violated the protocol.
 	ErrBadResponse = errors.New("a2a: invalid response from the remote agent")
 

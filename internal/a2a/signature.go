@@ -53,7 +53,7 @@ func ParseKeys(text string) (keys []Key, err error) {
 	return keys, nil
 }
 
-var errKeys = errors.New("expected 1 to 8 public keys in PEM, JWK or JWK set format (UTF-8); private keys are not allowed")
+var errKeys = errors.New("expected 1 to 8 public keys (no private keys) as PEM, JWK or JWKS text in UTF-8")
 
 // verify returns the form of a card that one of the keys has signed. Only that form may be used: it
 // can lack members of raw. Keys that the signature itself names (jku, jwk, x5u) are never considered.
@@ -66,7 +66,8 @@ func verify(raw []byte, keys []Key) ([]byte, error) {
 		return nil, refuseCard("card_invalid", "The A2A agent card must be a JSON object without duplicate fields.")
 	}
 	if len(envelope.Signatures) == 0 {
-		return nil, refuseCard("card_signature", "The A2A agent card must be signed, because the tool sets card_key.")
+		return nil, refuseCard("card_signature",
+			"The A2A agent card is unsigned, but the tool's card_key setting requires a signature.")
 	}
 	delete(members, "signatures")
 	algorithms := []jose.SignatureAlgorithm{
@@ -80,7 +81,7 @@ func verify(raw []byte, keys []Key) ([]byte, error) {
 			}
 		}
 	}
-	return nil, refuseCard("card_signature", "The A2A agent card has no signature that matches the tool's card_key.")
+	return nil, refuseCard("card_signature", "Failed to verify the A2A agent card: no signature matches the tool's card_key.")
 }
 
 // signedForms returns the RFC 8785 bytes that a signer may have made of a card. The Go SDK signs it as

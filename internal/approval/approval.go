@@ -56,8 +56,8 @@ func CheckArguments(unknown []Member, input json.RawMessage) error {
 	for _, m := range unknown {
 		if m.carriesArguments(names) {
 			return fault.Invalid(m.Path,
-				"The field %.200q is not supported, so the tool call was not approved. To edit the arguments, send the complete "+
-					"arguments in resolve.input.", m.Path)
+				"Cannot approve the tool call: unsupported field %.200q. To edit the tool's arguments, send all of them in resolve.input.",
+				m.Path)
 		}
 	}
 	return nil

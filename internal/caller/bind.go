@@ -36,7 +36,7 @@ func (b Bindings) Validate() error {
 		}
 		if !slices.Contains([]string{UserID, PrincipalID, Partner, Origin}, b[name]) {
 			return fault.Invalid("tool.bind."+name,
-				"Invalid value %.64q for tool.bind.%s; it must be user_id, principal_id, partner or origin.", b[name], name)
+				"Invalid value %.64q for tool.bind.%s; it must be \"user_id\", \"principal_id\", \"partner\" or \"origin\".", b[name], name)
 		}
 	}
 	return nil
@@ -54,7 +54,7 @@ func (b Bindings) Declared(schema json.RawMessage) (declared Bindings, err error
 			continue
 		}
 		if declared[name] = b[name]; !takesString(property) {
-			err = fault.Invalid("tool.bind."+name, "The argument %s must have the type string to be used in tool.bind.", name)
+			err = fault.Invalid("tool.bind."+name, "Cannot use the argument %s in tool.bind: its type must be string.", name)
 		}
 	}
 	return declared, err
@@ -119,7 +119,7 @@ func (b Bindings) Hide(schema json.RawMessage) json.RawMessage {
 func (b Bindings) free(object json.RawMessage) ([]rawjson.Member, error) {
 	members, err := rawjson.Members(object)
 	if err != nil {
-		return nil, fault.Invalid("arguments", "The arguments must be a JSON object.")
+		return nil, fault.Invalid("arguments", "The tool call's arguments must be a JSON object.")
 	}
 	return slices.DeleteFunc(members, func(m rawjson.Member) bool { return b.covers(m.Name) }), nil
 }
@@ -156,7 +156,7 @@ func (b Bindings) Keep(edit, input json.RawMessage) (json.RawMessage, error) {
 	_, _ = json.Unmarshal(edit, &edited), json.Unmarshal(input, &bound)
 	for name, value := range edited {
 		if b.covers(name) && (bound[name] == nil || rawjson.TextOrRaw(value) != rawjson.TextOrRaw(bound[name])) {
-			return nil, fault.Invalid("resolve.input", "The argument %.64s is set from the caller's identity, and can't be edited.",
+			return nil, fault.Invalid("resolve.input", "Cannot edit the tool argument %.64s: it is set automatically by tool.bind.",
 				name)
 		}
 	}

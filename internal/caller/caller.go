@@ -43,7 +43,7 @@ var qualified = regexp.MustCompile(`@[^@/]+/[^@/]+$`)
 
 // ErrUnknown returns the error for a call that needs a caller and has none.
 func ErrUnknown() error {
-	return fault.New(fault.Forbidden, "The tool requires the caller's identity, which could not be determined.")
+	return fault.New(fault.Forbidden, "Cannot call the tool: failed to determine who started the run.")
 }
 
 // value returns the value of a source, or fault.Forbidden if the run has none. c may be nil.
@@ -54,9 +54,10 @@ func (c *Caller) value(source string) (string, error) {
 	partner := c.TrustDomain + "/" + c.TenantID
 	switch own := c.TrustDomain == ""; {
 	case source == UserID && c.UserID == "":
-		return "", fault.New(fault.Forbidden, "The tool requires context.user_id, which is not set on this run.")
+		return "", fault.New(fault.Forbidden, "Cannot call the tool: the run must set context.user_id.")
 	case source == UserID && own && qualified.MatchString(c.UserID):
-		return "", fault.New(fault.Forbidden, "Invalid context.user_id: its format is reserved for users of peer organisations.")
+		return "", fault.New(fault.Forbidden,
+			"context.user_id must not have the form USER@DOMAIN/TENANT, which is reserved for users of peer organisations.")
 	case source == UserID && own:
 		return c.UserID, nil
 	case source == UserID:
@@ -70,5 +71,5 @@ func (c *Caller) value(source string) (string, error) {
 	case (source == Partner || source == Origin) && !own:
 		return partner, nil
 	}
-	return "", fault.New(fault.Forbidden, "The tool can only be called in runs sent by a partner organisation.")
+	return "", fault.New(fault.Forbidden, "Cannot call the tool: it is available only to runs forwarded by a peer.")
 }

@@ -98,7 +98,7 @@ func (s *Session) call(ctx context.Context, client *sdk.ClientSession, params *s
 		case asks && len(decoded.InputRequests) > 0:
 			return Result{}, s.question(decoded)
 		case asks && decoded.RequestState == "":
-			return Result{}, fault.New(fault.RateLimited, "%.200s is rate limiting requests.", s.host)
+			return Result{}, fault.New(fault.RateLimited, "The MCP server %.200s is rate limiting requests.", s.host)
 		case asks:
 			params = &sdk.CallToolParams{Name: params.Name, Arguments: params.Arguments, RequestState: decoded.RequestState}
 		case result.ResultType == "input_required":
@@ -110,6 +110,6 @@ func (s *Session) call(ctx context.Context, client *sdk.ClientSession, params *s
 		}
 	}
 	return Result{}, fault.New(fault.Unavailable,
-		"%.200s did not complete the call to %.100s within the allowed number of round trips.", s.host, params.Name).
+		"The MCP server %.200s failed to complete the tool call %.100s: too many round trips.", s.host, params.Name).
 		With("service", s.host)
 }

@@ -14,10 +14,10 @@ import (
 
 var (
 	// ErrUnsent is in the chain of an error if the server can't have begun the call.
-	ErrUnsent = errors.New("mcp: the tool call was not started")
+	ErrUnsent = errors.New("mcp: failed to start the tool call")
 	// ErrEnded is in the chain of an error if the server didn't accept a request because it has
 	// ended the session. It wraps ErrUnsent.
-	ErrEnded = fmt.Errorf("mcp: the server has ended the session: %w", ErrUnsent)
+	ErrEnded = fmt.Errorf("mcp: the server closed the MCP session: %w", ErrUnsent)
 )
 
 // rejected is the code by which the SDK marks requests that failed before there was a response.
@@ -51,7 +51,7 @@ func (s *Session) explain(ctx context.Context, x *exchange, err error, what stri
 		if present(wire.Data) {
 			data = fmt.Sprintf(" %.1000s", wire.Data)
 		}
-		return fault.New(code, "%.200s could not %s: %.1000s (%d)%s", s.host, what, wire.Message, wire.Code, data)
+		return fault.New(code, "The MCP server %.200s could not %s: %.1000s (code %d)%s", s.host, what, wire.Message, wire.Code, data)
 	}
 	if timeout, ok := errors.AsType[interface {
 		error

@@ -43,7 +43,8 @@ func (s *Session) roundTrip(req *http.Request) (*http.Response, error) {
 		return nil, errTooMuch
 	case s.sse && !sameOrigin(req.URL, s.o.URL): // the server chooses this address, and would get the credentials sent there
 		return nil, fault.New(fault.Forbidden,
-			"%.200s returned an invalid MCP message endpoint; it must have the same scheme, host and port as the server URL.",
+			"The MCP server %.200s returned a cross-origin message endpoint; the endpoint must have the same scheme, host and "+
+				"port as the server URL.",
 			s.host)
 	case s.sse && post && s.sseBudget.Load() < maxSSEBudget:
 		s.sseBudget.Add(MaxMessage)
@@ -148,7 +149,8 @@ func refusal(req *http.Request, resp *http.Response) error {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return fault.New(fault.InvalidRequest, "%.200s rejected the credentials with status %d.", host, status).With("status", status)
 	case status == http.StatusTooManyRequests:
-		return fault.New(fault.RateLimited, "%.200s is rate limiting requests.", host).After(safehttp.RetryAfter(resp.Header))
+		return fault.New(fault.RateLimited, "The MCP server %.200s is rate limiting requests.",
+			host).After(safehttp.RetryAfter(resp.Header))
 	case status >= 500:
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 2*excerpt.MaxBytes)) // as far as it goes
 		sent := cmp.Or(resp.Request, req)                                    // with its OAuth token

@@ -48,7 +48,7 @@ type questionState struct {
 
 func (s *Session) errNoForm() error {
 	return fault.New(fault.UnsupportedCapability,
-		"%.200s requested an unsupported kind of input; only MCP form elicitation is supported.", s.host).
+		"The MCP server %.200s requested an unsupported kind of user input; only forms are supported.", s.host).
 		With("missing", []string{"mcp.input"})
 }
 
@@ -83,7 +83,7 @@ func (s *Session) newQuestion(requests sdk.InputRequestMap, state questionState)
 		q.State, err = json.Marshal(state)
 	}
 	if err != nil || len(q.Text)+len(q.Schema) > maxQuestion || len(q.State) > maxState {
-		return fault.New(fault.PayloadTooLarge, "%.200s sent a request for user input that exceeds the size limit.",
+		return fault.New(fault.PayloadTooLarge, "The MCP server %.200s sent a question for the user that is too large.",
 			s.host).Because(err)
 	}
 	return q
@@ -111,13 +111,14 @@ func defaultsOf(schema json.RawMessage) map[string]json.RawMessage {
 func (s *Session) Continue(ctx context.Context, name string, input, state, answer json.RawMessage) (Result, error) {
 	var asked questionState
 	if err := json.Unmarshal(state, &asked); err != nil || len(asked.Requests) == 0 {
-		return Result{}, fmt.Errorf("mcp: failed to decode the saved state of a tool call that was waiting for user input: %w", err)
+		return Result{}, fmt.Errorf("mcp: failed to resume the tool call: invalid saved state: %w", err)
 	}
 	answers := map[string]json.RawMessage{asked.Requests[0]: answer}
 	if len(asked.Requests) > 1 {
 		clear(answers)
 		if err := json.Unmarshal(answer, &answers); err != nil {
-			return Result{}, fault.New(fault.InvalidRequest, "The answer must be a JSON object with a field for each question.")
+			return Result{}, fault.New(fault.InvalidRequest,
+				"The answer to the MCP server's questions must be a JSON object with one field per question.")
 		}
 	}
 	responses := make(sdk.InputResponseMap, len(asked.Requests))

@@ -53,7 +53,7 @@ func (s *Session) listTools(ctx context.Context, client *sdk.ClientSession) ([]T
 		params.Cursor = page.NextCursor
 	}
 	return nil, fault.New(fault.PayloadTooLarge,
-		"The tool list of %s exceeds the limit of %d tools, %d bytes or %d pages.",
+		"The tool list of the MCP server %s is too large (limits: %d tools, %d bytes, %d pages).",
 		s.host, MaxTools, MaxMessage, maxPages)
 }
 

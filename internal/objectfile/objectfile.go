@@ -73,7 +73,7 @@ var errNoObject = errors.New("not a valid JSON or YAML object")
 func Unreadable(text []byte, cause error) error {
 	err := errNoObject
 	if cause != nil && strings.Contains(cause.Error(), "unknown anchor") { // its name may be a secret
-		err = fmt.Errorf("%w: a value that begins with * refers to an unknown YAML anchor", err)
+		err = fmt.Errorf("%w: unknown YAML anchor; quote strings that begin with *", err)
 	} else if cause != nil {
 		err = fmt.Errorf("%w: %w", err, cause)
 	}
@@ -280,7 +280,8 @@ func (w *writer) scalar(n *yaml.Node, t reflect.Type) error {
 	case (tag == "!!int" || tag == "!!float") && n.Style&yaml.TaggedStyle == 0 && zeroPadded.MatchString(n.Value):
 		decimal, err := strconv.ParseInt(n.Value, 10, 64)
 		if err != nil || t == nil || t.Kind() < reflect.Int || t.Kind() > reflect.Float64 {
-			return fmt.Errorf("line %d: %s has a leading zero; quote it if it is a string, or remove the leading zeros", n.Line, n.Value)
+			return fmt.Errorf("line %d: the number %s must not have a leading zero; remove the zero, or quote the value",
+				n.Line, n.Value)
 		}
 		w.WriteString(strconv.FormatInt(decimal, 10))
 	default:

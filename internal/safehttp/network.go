@@ -35,7 +35,7 @@ func ParseNetwork(s string) (Network, error) {
 		return Network{}, fmt.Errorf("invalid network %q; use a form such as 10.1.0.0/16, 10.1.2.3:8080 or [fd12::]/48:8080", s)
 	}
 	if prefix != prefix.Masked() {
-		return Network{}, fmt.Errorf("%q has host bits set; use %s", s, prefix.Masked())
+		return Network{}, fmt.Errorf("invalid CIDR range %q: host bits are set; use %s", s, prefix.Masked())
 	}
 	if !slices.ContainsFunc(private, func(p netip.Prefix) bool { return p.Bits() <= prefix.Bits() && p.Contains(prefix.Addr()) }) {
 		return Network{}, fmt.Errorf("%q must be within a private network (%s)", s, join(private))

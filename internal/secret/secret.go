@@ -55,8 +55,8 @@ func Parse(text string) (Source, error) {
 	}
 	dir := os.Getenv(directory)
 	if dir == "" {
-		return Source{}, fmt.Errorf("failed to read %s: the environment variable %s is not set (systemd sets it for "+
-			"services with credentials)", text, directory)
+		return Source{}, fmt.Errorf("failed to read the systemd credential %s: the environment variable %s is not set",
+			text, directory)
 	}
 	return Source{Explicit: true, Path: filepath.Join(dir, rest)}, nil
 }

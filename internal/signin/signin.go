@@ -108,8 +108,11 @@ func ParseEndpoints(raw []byte, issuer string) (e oauth2.Endpoint, err error) {
 		Token  string `json:"token_endpoint"`
 		Device string `json:"device_authorization_endpoint"`
 	}
-	if err := json.Unmarshal(raw, &doc); err != nil || doc.Issuer != issuer {
-		return e, fmt.Errorf("the OIDC discovery document of %s is malformed or names a different issuer", issuer)
+	if err := json.Unmarshal(raw, &doc); err != nil {
+		return e, fmt.Errorf("the OIDC discovery document of %s is malformed", issuer)
+	}
+	if doc.Issuer != issuer {
+		return e, fmt.Errorf("the OIDC discovery document of %s names a different issuer; check the issuer URL", issuer)
 	}
 	for _, address := range []string{doc.Auth, doc.Token, doc.Device} {
 		if u, err := url.Parse(address); err != nil || address != "" && (u.Scheme != "https" && u.Scheme != "http" || u.Host == "") {
@@ -134,7 +137,7 @@ func (p *Provider) Begin(redirect string) Attempt {
 // Finish ends a sign-in with the parameters that the browser brought back.
 func (p *Provider) Finish(ctx context.Context, a Attempt, back url.Values) (*Session, error) {
 	if a.State == "" || subtle.ConstantTimeCompare([]byte(back.Get("state")), []byte(a.State)) == 0 {
-		return nil, errors.New("the response belongs to a different sign-in attempt; sign in again")
+		return nil, errors.New("the OIDC state parameter does not match this sign-in attempt; sign in again")
 	}
 	if reason := back.Get("error"); reason != "" {
 		return nil, &Refusal{reason, back.Get("error_description")}
@@ -148,7 +151,7 @@ func (p *Provider) Finish(ctx context.Context, a Attempt, back url.Values) (*Ses
 	}
 	s, nonce, err := session(token)
 	if err == nil && nonce != a.Nonce {
-		err = errors.New("the issuer's token belongs to a different sign-in attempt; sign in again")
+		err = errors.New("the OIDC ID token does not match this sign-in attempt; sign in again")
 	}
 	return s, err
 }
@@ -176,7 +179,7 @@ func (p *Provider) Device(ctx context.Context, show func(address, code string)) 
 // Renew returns the next session of somebody.
 func (p *Provider) Renew(ctx context.Context, s *Session) (*Session, error) {
 	if s.Refresh == "" {
-		return nil, errors.New("the session has expired")
+		return nil, errors.New("the login session has expired")
 	}
 	token, err := p.request(func(config oauth2.Config) (*oauth2.Token, error) {
 		return config.TokenSource(p.with(ctx), &oauth2.Token{RefreshToken: s.Refresh}).Token()

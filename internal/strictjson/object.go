@@ -280,7 +280,7 @@ func (o *Object) Refuse(members ...string) {
 // Instead rejects a member whose meaning another one has here.
 func (o *Object) Instead(member, other string) {
 	if o.find(member) > 0 {
-		o.Fail(member, "The field %s is not supported here; use %s.", o.Name(member), other)
+		o.Fail(member, "The field %s is not supported by this endpoint; use %s.", o.Name(member), other)
 	}
 }
 

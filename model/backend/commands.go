@@ -130,8 +130,8 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none removal, err er
 		elsewhere := func(m string) bool { return !strings.HasPrefix(m, a.Name+"/") }
 		if models := set[tier]; len(models) > 0 && !slices.ContainsFunc(models, elsewhere) {
 			return none, fault.New(fault.Conflict,
-				"The backend %q can't be deleted because the tier %s would have no models left; assign other models first with "+
-					"'agentos models tier %s'.",
+				"Cannot delete the backend %q: the tier %s would have no models left; assign other models first with 'agentos "+
+					"models tier %s'.",
 				a.Name, tier, tier).With("tier", tier)
 		}
 	}
@@ -186,10 +186,12 @@ func ValidTier(tier string, models []string) error {
 		return fault.Invalid("tier.models", "tier.models must contain at most %d models.", maxTier)
 	}
 	for i, m := range models {
-		if backend, name, ok := strings.Cut(m, "/"); !ok || backend == "" || name == "" || slices.Contains(models[:i], m) {
+		if slices.Contains(models[:i], m) {
+			return fault.Invalid(fmt.Sprintf("tier.models[%d]", i), "tier.models must not list %.128q twice.", m)
+		}
+		if backend, name, ok := strings.Cut(m, "/"); !ok || backend == "" || name == "" {
 			return fault.Invalid(fmt.Sprintf("tier.models[%d]", i),
-				"Each entry in tier.models must be unique and have the form BACKEND/MODEL, such as openai/gpt-4o; see 'agentos "+
-					"models list'.")
+				"Each entry in tier.models must have the form BACKEND/MODEL, such as openai/gpt-4o; see 'agentos models list'.")
 		}
 	}
 	return nil

@@ -100,7 +100,8 @@ func (b *Backends) free(name string) error {
 	}
 	if slices.ContainsFunc(b.o.Own, func(r Record) bool { return r.Name == name }) {
 		return fault.New(fault.Conflict,
-			"The backend %q is defined by this node's settings (--openai-base-url); choose another name, or remove the settings first.",
+			"Cannot change the backend %q: it is configured by the node setting --openai-base-url; use another backend name, "+
+				"or remove that setting.",
 			name).With("field", "name")
 	}
 	return nil
@@ -220,33 +221,35 @@ func explain(rec *Record, err error) error {
 		return err
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return fault.Invalid("backend.url",
-			"The server at %s does not use HTTPS; the URL must begin with http://. Nothing was stored.", rec.URL).Because(err)
+			"Cannot save the backend: the server at %s uses plain HTTP; change https:// to http:// in the URL.", rec.URL).Because(err)
 	case refused && r.Status == http.StatusBadRequest && strings.HasPrefix(rec.URL, "http://") && strings.Contains(reason, "HTTPS"):
 		return fault.Invalid("backend.url",
-			"The server at %s requires HTTPS; the URL must begin with https://. Nothing was stored.", rec.URL).Because(err)
+			"Cannot save the backend: the server at %s requires HTTPS; change http:// to https:// in the URL.", rec.URL).Because(err)
 	case refused && r.Status == http.StatusUnauthorized && !rec.hasKey():
-		return fault.Invalid("backend.key", "%s requires an API key%s; set key or key_file. Nothing was stored.",
+		return fault.Invalid("backend.key", "Cannot save the backend: %s requires an API key%s; set key or key_file.",
 			rec.URL, reason).Because(err)
 	case refused && (r.Status == http.StatusUnauthorized || r.Status == http.StatusForbidden || r.Status == http.StatusBadRequest):
-		return fault.Invalid("backend.key", "%s rejected the API key%s. Nothing was stored.", rec.URL, reason).Because(err)
+		return fault.Invalid("backend.key", "Cannot save the backend: %s rejected the API key%s.", rec.URL, reason).Because(err)
 	case refused && (r.Status == http.StatusServiceUnavailable || r.Status == http.StatusTooManyRequests):
 		return fault.New(fault.Unavailable,
-			"%s is reachable but not ready%s. Retry later; loading a model can take minutes. Nothing was stored.",
+			"Cannot save the backend: %s is not ready%s. Retry later; loading a model can take minutes.",
 			rec.URL, reason).With("service", rec.Name).With("reason", "not_ready").Because(err)
 	case noSuchPath(err):
-		return fault.Invalid("backend.url", "%s is reachable but returned no model list%s. %s Nothing was stored.",
+		return fault.Invalid("backend.url", "Cannot save the backend: %s returned no model list%s. %s",
 			rec.URL, reason, pathOf(rec.Kind)).Because(err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fault.New(fault.Timeout, "%s didn't list its models within %v. Nothing was stored.", rec.URL, askTimeout).With("service", rec.Name).Because(err)
+		return fault.New(fault.Timeout, "Cannot save the backend: %s didn't list its models within %v.",
+			rec.URL, askTimeout).With("service", rec.Name).Because(err)
 	}
 	if _, invalid := errors.AsType[*tls.CertificateVerificationError](err); invalid {
 		return fault.New(fault.Unavailable,
-			"Failed to verify the certificate of %s%s. Provide its CA certificate in ca_pem (--server-ca-file). Nothing was stored.",
+			"Cannot save the backend: failed to verify the certificate of %s%s. Provide the server's CA certificate in ca_pem "+
+				"(--server-ca-file).",
 			rec.URL, reason).
 			With("service", rec.Name).Because(err)
 	}
 	return fault.New(fault.Unavailable,
-		"Failed to list the models at %s%s. Check that the server is running and reachable from this node. Nothing was stored.",
+		"Cannot save the backend: failed to list the models at %s%s. Check that the server is running and reachable from this node.",
 		rec.URL, reason).
 		With("service", rec.Name).Because(err)
 }

@@ -77,7 +77,7 @@ func sealed(name string) string { return "the key of the model backend " + name 
 
 func (b *Backends) unseal(purpose string, value []byte) ([]byte, error) {
 	if b.o.Seal == nil {
-		return nil, fault.New(fault.Unavailable, "This node has no seal key to decrypt %s; start the node with --seal-key-file.",
+		return nil, fault.New(fault.Unavailable, "Cannot decrypt %s: this node has no seal key; start the node with --seal-key-file.",
 			purpose)
 	}
 	return b.o.Seal.Open(purpose, value)
@@ -85,7 +85,7 @@ func (b *Backends) unseal(purpose string, value []byte) ([]byte, error) {
 
 func errNoSealKey(what string) error {
 	return fault.New(fault.Unavailable,
-		"This node has no seal key to encrypt %s; use another node, or start this node with --seal-key-file.", what).
+		"Cannot encrypt %s: this node has no seal key; use another node, or start this node with --seal-key-file.", what).
 		With("service", "seal")
 }
 

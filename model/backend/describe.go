@@ -151,7 +151,8 @@ func (b *Backends) SetTier(ctx context.Context, actor tenancy.Actor, tier string
 	}
 	for i, m := range models {
 		if backend, _, _ := strings.Cut(m, "/"); !b.has(backend) {
-			return 0, fault.Invalid(fmt.Sprintf("tier.models[%d]", i), "The model %.128q belongs to a backend that isn't connected.", m)
+			return 0, fault.Invalid(fmt.Sprintf("tier.models[%d]", i),
+				"Cannot add the model %.128q to the tier: its backend was not found; see 'agentos models backends'.", m)
 		}
 	}
 	needs := feature.ConnectedBackends
@@ -200,9 +201,10 @@ func (b *Backends) checkCanary(c *model.Canary, models []string) error {
 	case name == "":
 		return fault.Invalid("tier.canary.model", "canary.model must have the form BACKEND/MODEL, such as openai/gpt-4o.")
 	case !b.has(backend):
-		return fault.Invalid("tier.canary.model", "The model %.128q belongs to a backend that isn't connected.", c.Model)
+		return fault.Invalid("tier.canary.model",
+			"Cannot add the model %.128q to the tier: its backend was not found; see 'agentos models backends'.", c.Model)
 	case len(models) == 0:
-		return fault.Invalid("tier.models", "tier.models must not be empty when a canary is set.")
+		return fault.Invalid("tier.models", "tier.canary requires at least one model in tier.models.")
 	}
 	return nil
 }

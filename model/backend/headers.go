@@ -46,7 +46,7 @@ func validHeaders(given map[string]string) (http.Header, error) {
 		size += len(name) + len(value)
 		switch {
 		case !headerName.MatchString(name):
-			return nil, fault.Invalid(field, "A header name must be 1 to 128 letters, digits or hyphens, without a colon.")
+			return nil, fault.Invalid(field, "A header name must be 1 to 128 letters, digits or hyphens.")
 		case reservedHeader(name):
 			return nil, fault.Invalid(field, "The header %s is reserved and can't be set.", name)
 		case headers[name] != nil:
@@ -100,7 +100,7 @@ func (r *Record) checkKeyHeader() error {
 	}
 	if r.hasKey() && slices.Contains(r.HeaderNames, name) {
 		return fault.Invalid("backend.headers",
-			"The header %s conflicts with the backend's API key, which is sent in the same header; set only one of them.", name)
+			"Cannot set the header %s: it is already used to send the backend's API key; remove either the header or the key.", name)
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ func (c KeyCommand) validate() error {
 	}
 	for i, text := range c.URLs {
 		if validURL(text) != nil || strings.ContainsAny(text, "?*") {
-			return fmt.Errorf("urls[%d] must be an http or https URL without user, query or wildcard", i)
+			return fmt.Errorf("urls[%d] must have the form http[s]://HOST[:PORT][/PATH], without wildcards", i)
 		}
 	}
 	return nil
@@ -115,7 +115,7 @@ func (b *Backends) commandKey(r *Record) (transport.Key, error) {
 			"The command named in key_command is not defined on this node; the operator must add it to "+
 				"--model-key-commands-file on every node.")
 	case !command.allows(r.URL):
-		return nil, fault.Invalid("backend.url", "backend.url is not allowed for key_command %q; the allowed URLs are %s.",
+		return nil, fault.Invalid("backend.url", "backend.url must match one of the URLs that key_command %q allows: %s.",
 			r.KeyCommand, strings.Join(command.URLs, ", "))
 	}
 	return b.commandKeys[r.KeyCommand].Key, nil
@@ -131,7 +131,7 @@ func (b *Backends) tryKeyCommand(ctx context.Context, r *Record) error {
 		return err
 	}
 	if _, err := key(ctx, nil); err != nil {
-		return fault.Invalid("backend.key_command", "The key command %q failed on this node (%s). Nothing was stored.",
+		return fault.Invalid("backend.key_command", "Cannot save the backend: key_command %q failed on this node (%s).",
 			r.KeyCommand, err)
 	}
 	return nil

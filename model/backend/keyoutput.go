@@ -50,8 +50,10 @@ func parseKeyOutput(output []byte, now time.Time) (key string, expires time.Time
 	switch {
 	case key == "":
 		return "", time.Time{}, errors.New("the command printed no API key")
-	case len(key) > maxCommandKey || strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }):
-		return "", time.Time{}, errors.New("the command must print a single key of at most 16 KiB, without spaces")
+	case len(key) > maxCommandKey:
+		return "", time.Time{}, errors.New("the command printed an API key that exceeds 16 KiB")
+	case strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }):
+		return "", time.Time{}, errors.New("the command must print only the API key (printable ASCII without spaces)")
 	}
 	return key, expires, nil
 }

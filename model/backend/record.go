@@ -175,7 +175,7 @@ func validKey(key string) error {
 			"backend.key must contain only the key, not NAME=KEY; remove the name and the equals sign.")
 	case len(key) > maxKey || strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return fault.Invalid("backend.key",
-			"backend.key must be a single line of at most %d printable characters, without spaces.", maxKey)
+			"backend.key must be at most %d printable ASCII characters, without spaces.", maxKey)
 	}
 	return nil
 }
@@ -221,9 +221,10 @@ func (r *Record) validAPIs() error {
 		field := fmt.Sprintf("backend.model_settings.%.128s.api", name)
 		switch {
 		case slices.Contains([]string{"anthropic", "bedrock", "ollama"}, r.Kind):
-			return fault.Invalid(field, "The field \"api\" must be omitted for the backend kind %s, which has only one API.", r.Kind)
+			return fault.Invalid(field,
+				"The backend kind %s does not support the field \"api\" in model_settings; remove the field.", r.Kind)
 		case api != openai.ChatAPI && api != openai.ResponsesAPI:
-			return fault.Invalid(field, "The field \"api\" must be chat or responses; omit it to choose automatically.")
+			return fault.Invalid(field, "The field \"api\" must be \"chat\" or \"responses\"; omit it to choose automatically.")
 		}
 	}
 	return nil

@@ -79,7 +79,7 @@ func (l *PriceList) Table(now time.Time) (Table, error) {
 	for name, p := range l.Models {
 		if name == "" || len(name) > maxName {
 			return t, fault.Invalid("models",
-				"A model name must have the form BACKEND/MODEL and be 1 to %d bytes; a trailing '*' matches a prefix.", maxName)
+				"A model name in the price list must be 1 to %d bytes, such as openai/gpt-4o or openai/*.", maxName)
 		}
 		if t.Prices[name], err = p.price(fmt.Sprintf("models.%s", name)); err != nil {
 			return t, err
@@ -109,9 +109,12 @@ func (p *ModelPrice) price(field string) (Price, error) {
 	}
 	for i, l := range p.Long {
 		field := fmt.Sprintf("%s.long_context[%d]", field, i)
-		if l.AboveTokens < 1 || l.AboveTokens > maxContext || i > 0 && l.AboveTokens <= p.Long[i-1].AboveTokens {
+		if l.AboveTokens < 1 || l.AboveTokens > maxContext {
+			return price, fault.Invalid(field+".above_input_tokens", "above_input_tokens must be between 1 and 2^40.")
+		}
+		if i > 0 && l.AboveTokens <= p.Long[i-1].AboveTokens {
 			return price, fault.Invalid(field+".above_input_tokens",
-				"above_input_tokens must be between 1 and 2^40, and must increase with each long_context entry.")
+				"long_context entries must be in strictly ascending order of above_input_tokens.")
 		}
 		same := ModelPrice{Input: l.Input, CachedInput: l.CachedInput, CacheWrite: l.CacheWrite, Output: l.Output}
 		long, err := same.price(field)

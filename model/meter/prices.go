@@ -70,7 +70,7 @@ func (p *Prices) use(stored cache.Records) {
 		err = p.o.Meter.Replace(t)
 	}
 	if err != nil {
-		p.o.Logger.Error("the stored prices are invalid; keeping the previous prices", zap.Error(err))
+		p.o.Logger.Error("failed to load updated model prices; keeping the previous prices", zap.Error(err))
 	}
 }
 

@@ -65,7 +65,8 @@ func (e *Engine) Compiled(ctx context.Context, tenantID, policyID string) (*Rule
 		}
 	}
 	return nil, fault.New(fault.NotFound,
-		"There is no ruleset %q, so the model call is blocked; use %q, or create the ruleset.", policyID, DefaultID).
+		"There is no ruleset %q, so the model call is blocked; create the ruleset, or use the built-in ruleset %q.",
+		policyID, DefaultID).
 		With("policy_id", policyID)
 }
 

@@ -129,7 +129,7 @@ func Compile(r Ruleset) (*Rules, error) {
 		return nil, fault.Invalid("limits", "A token limit must not be negative; use 0 for no limit.")
 	}
 	if len(r.Redact) > len(detectors) {
-		return nil, fault.Invalid("redact", "The redact list must contain at most %d types, without duplicates.", len(detectors))
+		return nil, fault.Invalid("redact", "The ruleset's \"redact\" list must contain at most %d entries.", len(detectors))
 	}
 	for i, name := range r.Redact {
 		k, ok := kindOf(name)
@@ -151,7 +151,8 @@ func Compile(r Ruleset) (*Rules, error) {
 		return nil, fault.Invalid("files", "The field \"files\" must be \"allow\" or \"refuse\".")
 	}
 	if len(r.Custom)+len(r.Deny) > MaxExpressions {
-		return nil, fault.Invalid("custom", "The custom and deny lists must contain at most %d patterns in total.", MaxExpressions)
+		return nil, fault.Invalid("custom",
+			"The ruleset's \"custom\" and \"deny\" lists must contain at most %d patterns in total.", MaxExpressions)
 	}
 	for i, e := range r.Custom {
 		if err := rules.add(e, customPrefix, fmt.Sprintf("custom[%d]", i)); err != nil {
@@ -222,8 +223,8 @@ func (e Expression) compile(prefix, field string) (*expression, int, error) {
 	}
 	if longest > MaxMatch {
 		return nil, 0, fault.Invalid(field+".pattern",
-			"pattern must not be able to match more than %d bytes; use bounded repetition, such as {1,%d} instead of + and "+
-				"{0,%d} instead of *.", MaxMatch, 64, 64)
+			"pattern must match at most %d bytes of text; use bounded repetition, such as {1,%d} for + and {0,%d} for *.",
+			MaxMatch, 64, 64)
 	}
 	program, err := syntax.Compile(tree.Simplify())
 	if err != nil || len(program.Inst) > MaxInstructions {

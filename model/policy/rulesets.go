@@ -194,7 +194,7 @@ func (r *Rulesets) Key(ctx context.Context, tenantID string) (key []byte, err er
 	err = storage.Find(ctx, r.records.Store, storage.Read{}, func(s storage.Snapshot) error {
 		stored, err := s.Get(placeholderKey(tenantID))
 		if key = bytes.Clone(stored); err == nil && key == nil {
-			return fault.New(fault.NotFound, "The tenant has no key for generating redaction placeholders.")
+			return fault.New(fault.NotFound, "The tenant's redaction key was not found.")
 		}
 		return err
 	})

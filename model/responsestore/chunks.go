@@ -120,7 +120,7 @@ func (s suffix) missing(r storage.Reader, tenantID string) (suffix, error) {
 func readLink(r storage.Reader, tenantID, chunkID string) (*link, error) {
 	l, err := jsonkv.Find[link](r, linkKey(tenantID, chunkID))
 	if err == nil && l == nil {
-		err = fmt.Errorf("responsestore: chunk %s of a stored response is missing", chunkID)
+		err = fmt.Errorf("responsestore: failed to read a stored model response: chunk %s is missing", chunkID)
 	}
 	return l, err
 }
@@ -142,7 +142,7 @@ func readChain(r storage.Reader, tenantID, head string, reserve func(n int64) er
 			return nil, err
 		}
 		if int64(len(text)) != l.Bytes {
-			return nil, fmt.Errorf("responsestore: a stored response is corrupt at chunk %s: got %d bytes, expected %d",
+			return nil, fmt.Errorf("responsestore: a stored model response is corrupt at chunk %s: got %d bytes, expected %d",
 				head, len(text), l.Bytes)
 		}
 		texts, head = append(texts, bytes.Clone(text)), l.Parent

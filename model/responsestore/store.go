@@ -175,9 +175,9 @@ func (s *Store) view(
 
 // notFound says why a response may be missing. Most clients show their users nothing but this message.
 func notFound(from storage.Reader, tenantID string) error {
-	const remedy = "Send the whole conversation with store: false."
+	const remedy = "To continue, send the whole conversation in each request, with store: false."
 	if err := feature.StoredResponses.Require(from); fault.Is(err, fault.UnsupportedCapability) {
-		return fault.New(fault.NotFound, "Stored responses are not enabled on this cluster yet. %s %s", remedy, fault.Of(err).Message)
+		return fault.New(fault.NotFound, "This cluster does not store model responses yet. %s %s", remedy, fault.Of(err).Message)
 	}
 	t, err := tenancy.GetTenant(from, tenantID)
 	if err != nil {
@@ -189,10 +189,11 @@ func notFound(from storage.Reader, tenantID string) error {
 	}
 	full := ""
 	if limit := t.Quotas.Storage.MaxFileBytes; limit != nil {
-		full = fmt.Sprintf(", or exceeded the quota max_file_bytes (responses use %d of %d bytes)", used, *limit)
+		full = fmt.Sprintf(". It may also have exceeded the quota max_file_bytes (responses use %d of %d bytes)", used, *limit)
 	}
 	return fault.New(fault.NotFound,
-		"Response not found: it has expired, was deleted, or was created with store: false%s. %s", full, remedy)
+		"Stored model response not found. It may have expired, been deleted, or been created with \"store\": false%s. %s",
+		full, remedy)
 }
 
 // body returns the members of the response's output and settings as one object.
@@ -206,7 +207,7 @@ func (r *record) body(from storage.Reader, reserve func(bytes int64) error) ([]b
 		return nil, err
 	}
 	if len(output) == 0 || len(settings) == 0 {
-		return nil, errors.New("responsestore: a stored response is corrupt: its output or settings are missing")
+		return nil, errors.New("responsestore: a stored model response is corrupt: its output or settings are missing")
 	}
 	return slices.Concat(output[:len(output)-1], []byte{','}, settings[1:]), nil
 }

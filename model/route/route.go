@@ -96,11 +96,11 @@ func (r *Router) Decide(q model.RouteQuery) (model.Decision, error) {
 		return d, unmet(q, d, entitled)
 	case len(unfit) > 0 && !strings.HasPrefix(q.ModelRef, TierPrefix):
 		return d, fault.Invalid("model",
-			"The model %q does not support %q; see GET /v1/models for each model's capabilities. The operator can override "+
-				"them in the backend's model_settings.", q.ModelRef, q.Operation)
+			"The model %q does not support the operation %q; see GET /v1/models for each model's capabilities. If they are "+
+				"wrong, ask the operator to correct the backend's model_settings.", q.ModelRef, q.Operation)
 	case len(unfit) > 0:
 		return d, fault.New(fault.NotFound,
-			"No model in %q supports %q; use another model, or ask the operator to add a suitable model to the tier.",
+			"No model in %q supports the operation %q; use another model, or ask the operator to add a suitable model to the tier.",
 			q.ModelRef, q.Operation).With("param", "model")
 	}
 	return d, notFound(q.ModelRef)

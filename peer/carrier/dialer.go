@@ -45,7 +45,10 @@ func New(o Options) *Dialer {
 // attempt. A failure of the path is an *Error.
 func (d *Dialer) Dial(ctx context.Context, address string) (*Conn, error) {
 	if address == trust.TunnelAddress {
-		return Through(func() (net.Conn, error) { return nil, errors.New("the peer accepts no inbound connections") })
+		return Through(func() (net.Conn, error) {
+			return nil, errors.New("cannot connect to the peer: it accepts no " +
+				"inbound connections")
+		})
 	}
 	c := &Conn{path: path{since: time.Now()}, address: address}
 	var web *url.URL

@@ -99,7 +99,7 @@ func (r *testRun) forward(ctx context.Context) error {
 		return err
 	}
 	if answer.Forwarded.RunID != r.head.RunID {
-		return fmt.Errorf("the peer returned run %.64q, expected %s", answer.Forwarded.RunID, r.head.RunID)
+		return fmt.Errorf("the peer returned the wrong run id: got %.64q, expected %s", answer.Forwarded.RunID, r.head.RunID)
 	}
 	return nil
 }

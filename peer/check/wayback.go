@@ -83,7 +83,7 @@ func (c *Checker) allow(key string, perMinute int) error {
 	if c.limits[key].Allow() {
 		return nil
 	}
-	return fault.New(fault.RateLimited, "This peering has reached the limit of %d checks per minute; retry later.",
+	return fault.New(fault.RateLimited, "Too many connectivity checks for this peering (limit: %d per minute); retry later.",
 		checksPerMinute).
 		With("limit", checkLimit).With("max", checksPerMinute).After(every)
 }

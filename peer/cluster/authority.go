@@ -91,8 +91,8 @@ func canRotate(r storage.Reader, force bool) error {
 	}
 	shown := lost[:min(len(lost), maxBehind)]
 	return fault.New(fault.UnsupportedCapability,
-		"Changing the CA would break these peerings: %s. The peers have not confirmed that they support a CA change; check "+
-			"that they are online and upgraded.",
+		"Cannot change the CA: it would break the peerings %s. Those peers have not reported support for CA rotation; "+
+			"check that they are online and upgraded.",
 		fault.Enumerate(lost)).With("peerings", shown)
 }
 
@@ -133,7 +133,7 @@ func (m *Membership) finishRotation(ctx context.Context) error {
 	args := registry.CARetirement{ID: id.New(id.Command), CA: c.CA, By: by}
 	_, _, err = m.o.Commands.RetireCA.Do(ctx, m.o.Store, id.New(id.Command), args)
 	if err == nil {
-		m.log.Info("old CA retired", zap.String("ca_fingerprint", fingerprint))
+		m.log.Info("CA rotation completed; old CA retired", zap.String("ca_fingerprint", fingerprint))
 	}
 	return err
 }
@@ -234,9 +234,13 @@ func (m *Membership) readmit(c *registry.Cluster, row registry.Member, leaf *x50
 	if err != nil {
 		return nil, err
 	}
-	if row.State == registry.Removed || row.PublicKey == "" || row.PublicKey != key {
+	if row.State == registry.Removed {
 		return nil, fault.New(fault.Forbidden,
-			"Node %s was removed from the cluster, or its public key does not match the member list.", row.StackID)
+			"Cannot renew the certificate of node %s: the node was removed from the cluster.", row.StackID)
+	}
+	if row.PublicKey == "" || row.PublicKey != key {
+		return nil, fault.New(fault.Forbidden,
+			"Cannot renew the certificate of node %s: its public key is not registered with the cluster.", row.StackID)
 	}
 	authority, err := m.authority()
 	if err != nil {

@@ -26,7 +26,7 @@ type Claims struct {
 }
 
 // errNotHolder is the error of a request that is refused because another process holds the identity.
-var errNotHolder = errors.New("another process is using this node's identity")
+var errNotHolder = errors.New("another process is already running with this node's id")
 
 // process returns this process, or nil if the transport makes no claims.
 func (t *Transport) process() *instance.Process {
@@ -78,7 +78,7 @@ func (t *Transport) arbitrate(ctx context.Context, caller string, q *Request) (*
 	case claims == nil:
 		return nil, nil
 	case invalid(q.From) || invalid(q.Identify):
-		return nil, fault.Invalid("id", "The caller's instance id or address is not valid.")
+		return nil, fault.Invalid("id", "The requesting node sent an invalid instance id or address.")
 	case q.Identify != nil:
 		if q.Identify.ID != claims.InstanceID {
 			claims.Duplicated(*q.Identify)

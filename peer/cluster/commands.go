@@ -39,7 +39,7 @@ func (c *LeaderClient) Forward(ctx context.Context, stackID, address string, bat
 	answer, err := roundTrip(ctx, conn, batch)
 	if err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("cluster: failed to send store commands to node %s at TCP %s: %w", stackID, address, err)
+		return nil, fmt.Errorf("cluster: failed to forward writes to node %s at TCP %s: %w", stackID, address, err)
 	}
 	c.release(address, conn)
 	return answer, nil
@@ -91,7 +91,8 @@ func (t *Transport) ServeCommands(handle func(ctx context.Context, batch []byte)
 			}
 			if err != nil {
 				if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-					t.log.Info("command connection from member closed", zap.Stringer("remote", conn.RemoteAddr()), zap.Error(err))
+					t.log.Info("connection from cluster member closed with an error",
+						zap.Stringer("remote", conn.RemoteAddr()), zap.Error(err))
 				}
 				return
 			}

@@ -115,7 +115,7 @@ func (m *Membership) Join(ctx context.Context, source, correlationID string, bod
 	}
 	code := fault.CodeOf(err)
 	if left, tell := m.refusals.Allow("join " + string(code)); tell {
-		m.log.Warn("join request rejected",
+		m.log.Warn("rejected a node's request to join the cluster",
 			zap.String("source", source), zap.String("code", string(code)), zap.Int("left_out", left), zap.Error(err))
 	}
 	return nil, err

@@ -29,13 +29,13 @@ func (m *Membership) eligible(to string) error {
 	servers := m.o.Log.Configuration()
 	if to == "" {
 		if !slices.ContainsFunc(servers, func(s replica.Server) bool { return s.Voter && StackOf(s.ID) != StackOf(m.o.Status().Leader) }) {
-			return fault.New(fault.Conflict, "There is no other voter to transfer leadership to.")
+			return fault.New(fault.Conflict, "Cannot transfer Raft leadership: the cluster has no other voter.")
 		}
 		return nil
 	}
 	member, known := m.o.Members.Member(to)
 	if known && !slices.ContainsFunc(servers, func(s replica.Server) bool { return s.Voter && s.ID == member.ServerID }) {
-		return fault.New(fault.Conflict, "Member %s is not a voter, so it can't become the leader.", to)
+		return fault.New(fault.Conflict, "Cannot transfer Raft leadership to node %s: it is not a voter.", to)
 	}
 	return nil // an unknown member is refused by the command
 }
@@ -78,7 +78,8 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 	})
 	if !others {
 		return fault.New(fault.Conflict,
-			"Node %s is the last active member; to delete the cluster, stop the node and remove its data directory.", member.StackID)
+			"Cannot remove node %s: it is the last active member. To delete the cluster, stop the node and delete its data directory.",
+			member.StackID)
 	}
 	servers, healthy, err := m.awaitHealthy(ctx, member.ServerID)
 	if err != nil {
@@ -86,12 +87,12 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 	}
 	if !HasQuorumWithout(servers, "", healthy) {
 		return fault.New(fault.Conflict,
-			"Members can't be removed while the cluster has no quorum: restart the voters that are down. If they are "+
-				"permanently lost, run 'agentos cluster recover' on a surviving node.")
+			"Cannot remove the node: the cluster has no quorum. Restart the voters that are down. If they are permanently "+
+				"lost, run 'agentos cluster recover' on a surviving node.")
 	}
 	if !HasQuorumWithout(servers, member.ServerID, healthy) {
 		return fault.New(fault.Conflict,
-			"The cluster would lose quorum without %s. First restart the voters that are down and let them catch up, or remove them.",
+			"Cannot remove node %s: the cluster would lose quorum. First restart or remove the voters that are down.",
 			member.StackID)
 	}
 	if !HasQuorumWithout(servers, "", func(id string) bool { return id != member.ServerID && healthy(id) }) {
@@ -110,7 +111,7 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 		return now != "" && now != member.ServerID
 	})
 	if err != nil {
-		return fault.New(fault.Unavailable, "Node %s is still the leader; retry after leadership has been transferred.",
+		return fault.New(fault.Unavailable, "Cannot remove node %s yet: it is still the Raft leader; retry shortly.",
 			member.StackID).
 			With("service", "cluster").After(time.Second)
 	}
@@ -158,7 +159,7 @@ func (m *Membership) demote(ctx context.Context, by tenancy.Actor, member regist
 	})
 	if err != nil {
 		return fault.New(fault.Unavailable,
-			"Node %s is drained but has not been removed from the Raft voters yet; retry shortly.", member.StackID).
+			"Cannot remove node %s yet: it is draining and is still a Raft voter; retry shortly.", member.StackID).
 			With("service", "cluster").After(time.Second)
 	}
 	return nil

@@ -161,7 +161,7 @@ func (m *Membership) replaceable(ctx context.Context, joiner registry.Member, ke
 	}
 	if st, err := m.Probe(ctx, old); err == nil && st.ServerID == old.ServerID {
 		return "", fault.New(fault.Conflict,
-			"Node %s is already a member and is running at %s: join with a different --stack-id, or stop that node first.",
+			"Cannot join the cluster: a member named %s is already running at %s. Stop that member, or use a different --stack-id.",
 			old.StackID, old.ClusterAddr)
 	}
 	return old.ServerID, nil
@@ -180,8 +180,7 @@ func (m *Membership) record() (registry.Cluster, error) {
 func (m *Membership) authority() (*trust.Authority, error) {
 	if m.o.Seal == nil {
 		return nil, fault.New(fault.Unavailable,
-			"This node can't sign certificates because it has no seal key to decrypt the CA key: use another node, or restart "+
-				"this node with --seal-key-file.").With("service", "ca")
+			"Cannot sign the certificate: this node has no seal key. Use another node, or restart this node with --seal-key-file.").With("service", "ca")
 	}
 	c, err := m.record()
 	if err != nil {
@@ -224,7 +223,7 @@ func (m *Membership) Handle(ctx context.Context, caller trust.ID, leaf *x509.Cer
 		return &Response{Status: &st}, nil
 	case q.Announce != nil:
 		if q.Announce.StackID != caller.Name {
-			return nil, fault.New(fault.Forbidden, "Node %s may update only its own member record, not the record of %.128s.",
+			return nil, fault.New(fault.Forbidden, "Node %s is not allowed to update the membership record of another node (%.128s).",
 				caller.Name, q.Announce.StackID)
 		}
 		_, _, err := m.o.Commands.Update.Do(ctx, m.o.Store, "", *q.Announce)
@@ -248,7 +247,7 @@ func (m *Membership) Handle(ctx context.Context, caller trust.ID, leaf *x509.Cer
 		cert, err := m.sign(authority, caller.Name, pub, q.Renew.Hosts)
 		return &Response{Certificate: string(cert)}, err
 	}
-	return nil, fault.New(fault.UnsupportedCapability, "This node's release does not support the request.")
+	return nil, fault.New(fault.UnsupportedCapability, "The AgentOS version on this node does not support the request.")
 }
 
 // Probe asks a member for its current state.
@@ -313,7 +312,7 @@ func (m *Membership) raiseVersion(ctx context.Context) error {
 	by := tenancy.By{Principal: "leader/" + m.o.Self().StackID, CorrelationID: id.New(id.Correlation)}
 	version, _, err := m.o.Commands.RaiseVersion.Do(ctx, m.o.Store, "", by)
 	if err == nil {
-		m.log.Info("store version upgraded", zap.Int("store_version", version))
+		m.log.Info("store format version upgraded", zap.Int("store_version", version))
 	}
 	return err
 }
@@ -378,7 +377,7 @@ const (
 func (m *Membership) CreateToken(ctx context.Context, by tenancy.Actor, ttl time.Duration, uses int) (t *Token, replayed bool, index uint64, err error) {
 	ttl = cmp.Or(ttl, DefaultTokenTTL)
 	if ttl < time.Second || ttl > maxTokenTTL {
-		return nil, false, 0, fault.Invalid("ttl_seconds", "ttl_seconds must be between 1 second and 30 days.")
+		return nil, false, 0, fault.Invalid("ttl_seconds", "ttl_seconds must be between 1 and 2592000 (30 days).")
 	}
 	uses = max(uses, 1)
 	c, err := m.record()

@@ -91,11 +91,11 @@ func (r *Reconciler) step(ctx context.Context) (more bool, err error) {
 	}
 	if u := r.m.o.Members.Upgrade(); u.Supported > u.InUse && time.Since(u.Since) >= r.m.o.FinalizeAfter {
 		if err := r.m.raiseVersion(ctx); err != nil && ctx.Err() == nil {
-			r.log.Warn("failed to upgrade store version; will retry", zap.Error(err))
+			r.log.Warn("failed to upgrade store format version; will retry", zap.Error(err))
 		}
 	}
 	if err := r.m.finishRotation(ctx); err != nil && ctx.Err() == nil {
-		r.log.Warn("failed to retire old CA; will retry", zap.Error(err))
+		r.log.Warn("failed to retire the old CA after CA rotation; will retry", zap.Error(err))
 	}
 	v := r.view(ctx)
 	c := v.plan()
@@ -121,7 +121,7 @@ func (r *Reconciler) keepQuorum(ctx context.Context) (time.Duration, error) {
 		return followers[id].Lag < blockedAfter && (!r.m.diskFull(id) || r.m.o.Status().DiskFull)
 	}
 	if id := blockingVoter(servers, keepsUp); id != "" {
-		r.log.Warn("lagging voter is blocking writes; demoting it until it catches up", zap.String("server_id", id))
+		r.log.Warn("demoting Raft voter until it catches up: its lag is blocking writes", zap.String("server_id", id))
 		return checkInterval, r.apply(ctx, change{kind: changeDemote, server: id})
 	}
 	return checkInterval, nil
@@ -142,7 +142,7 @@ func (r *Reconciler) transfer(ctx context.Context, to string) error {
 			return err
 		}
 	}
-	r.log.Info("transferring leadership", zap.String("to", to))
+	r.log.Info("transferring Raft leadership", zap.String("to", to))
 	return r.m.o.Log.Transfer(ctx, target.ServerID)
 }
 

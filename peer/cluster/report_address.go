@@ -55,7 +55,8 @@ func (m *Membership) ReportAddress(ctx context.Context) error {
 		why = "According to this machine's clock, the certificate expired at " + end.Format(time.RFC3339) + "."
 	}
 	return fault.New(fault.Unavailable,
-		"This node's certificate was rejected by %s. %s Do not delete the data directory: this node may still be a member.",
+		"Cannot connect to the cluster: %s rejected this node's certificate. %s Keep the data directory, because this node "+
+			"may still be a member.",
 		strings.Join(refused, ", "), why).With(refusedCertificateOf, m.o.Self().StackID)
 }
 

@@ -180,7 +180,7 @@ func (t *Transport) ServeRequests(p Protocol, handle Handler) {
 	t.serve(p, func(ctx context.Context, conn *tls.Conn) {
 		_ = conn.SetDeadline(time.Now().Add(2 * requestTimeout))
 		if err := t.serveRequest(ctx, conn, p, handle); err != nil {
-			t.log.Info("failed to respond to member request", zap.Stringer("remote", conn.RemoteAddr()), zap.Error(err))
+			t.log.Info("failed to respond to request from cluster member", zap.Stringer("remote", conn.RemoteAddr()), zap.Error(err))
 		}
 	})
 }

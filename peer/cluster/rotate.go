@@ -48,7 +48,7 @@ func OpenGossipKeys(seal *trust.SealKey, c registry.Cluster) ([][]byte, error) {
 func (m *Membership) RotateGossip(ctx context.Context, by tenancy.Actor) (replayed bool, err error) {
 	if m.o.Seal == nil {
 		return false, fault.New(fault.Unavailable,
-			"This node has no seal key, so it can't encrypt a new gossip key: use another node.").With("service", "ca")
+			"Cannot rotate the gossip key: this node has no seal key. Retry on another node.").With("service", "ca")
 	}
 	record, err := m.record()
 	if err != nil {
@@ -123,7 +123,7 @@ func (m *Membership) awaitKeys(ctx context.Context, name string) error {
 	})
 	if err != nil {
 		return fault.New(fault.Unavailable,
-			"Some members have not installed the new gossip keys yet; retry to resume the rotation.").With("service", "gossip").Because(err)
+			"Gossip key rotation is incomplete: some members have not installed the new keys yet; retry to resume.").With("service", "gossip").Because(err)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func joinerFacts(key string, who registry.Member) []string {
 // notProven is the only error that a caller gets who can't prove a secret, whatever the reason.
 func notProven() error {
 	return fault.New(fault.Unauthorized,
-		"Unknown join secret: give the node a join secret from this cluster ('agentos cluster secret create').")
+		"Unknown join secret. Create a secret for this cluster with 'agentos cluster secret create', and use it on the joining node.")
 }
 
 // secretKey returns the record and the key of a join secret, whether it is revoked or not.
@@ -121,14 +121,15 @@ func (m *Membership) checkNameFree(joiner registry.Member, key string) error {
 		}
 		if g.State == gossip.Alive {
 			return fault.New(fault.Conflict,
-				"Node %s is already a member and is still running: stop that node, or join with a different --stack-id.",
+				"Cannot join the cluster: a member named %s is already running. Stop that member, or use a different --stack-id.",
 				old.StackID)
 		}
 		since = g.Since
 	}
 	if left := m.o.ReleaseNameAfter - time.Since(since); left > 0 && joiner.ClusterAddr != old.ClusterAddr {
 		return fault.New(fault.Conflict,
-			"Node %s is already a member at %s and may be restarting. To replace it, retry after it has been unreachable for %v.",
+			"Cannot join the cluster: a member named %s already exists at %s and may be restarting. To replace that member, "+
+				"retry after it has been down for %v.",
 			old.StackID, old.ClusterAddr, m.o.ReleaseNameAfter).After(left)
 	}
 	return nil
@@ -191,8 +192,7 @@ func (m *Membership) CreateSecret(ctx context.Context, by tenancy.Actor, nodes [
 func SealSecret(seal *trust.SealKey, s trust.JoinSecret, by tenancy.By) (registry.JoinSecret, error) {
 	if seal == nil {
 		return registry.JoinSecret{}, fault.New(fault.Unavailable,
-			"This node has no seal key, so it can't encrypt the join secret: use another node, or restart this node with "+
-				"--seal-key-file.").With("service", "ca")
+			"Cannot encrypt the join secret: this node has no seal key. Use another node, or restart this node with --seal-key-file.").With("service", "ca")
 	}
 	key, err := seal.Seal(SealedJoin, s.Key())
 	return registry.JoinSecret{ID: s.ID, Nodes: s.Nodes, Key: key, By: by}, err
@@ -239,7 +239,7 @@ func (m *Membership) Init(ctx context.Context, source, correlationID string, bod
 		return nil, err
 	}
 	a.Sign(ctx, key)
-	m.log.Info("responded to repeated cluster init request",
+	m.log.Info("received follow-up request from 'agentos cluster init'; the cluster is already initialised",
 		zap.String("source", source), zap.String("correlation_id", correlationID), zap.Bool("received", r.Received))
 	return a, nil
 }

@@ -147,7 +147,7 @@ func (t *Transport) check(c *listener.Caller) (err error) {
 		}
 	}
 	if _, ok := t.evicting.Load(who.Name); ok && (c.Protocol == string(Raft) || c.Protocol == string(Commands)) {
-		return fault.New(fault.Conflict, "Another process is now running as node %s.", who.Name)
+		return fault.New(fault.Conflict, "Connection rejected: another process is now running as node %s.", who.Name)
 	}
 	return t.o.Admit(who, c.Certificate)
 }
@@ -277,7 +277,8 @@ func (s *Stream) DialServer(id, address string, timeout time.Duration) (net.Conn
 	stackID := StackOf(id)
 	if known := s.transport.o.Server; known != nil {
 		if now := known(stackID); now != "" && now != id {
-			return nil, fault.New(fault.Conflict, "Raft server %s has been replaced by %s.", id, now)
+			return nil, fault.New(fault.Conflict,
+				"Cannot connect to Raft server %s: the node has rejoined with the new Raft id %s.", id, now)
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)

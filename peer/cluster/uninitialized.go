@@ -72,7 +72,7 @@ func uninitializedAt(err error, key trust.JoinKey, binding []byte) error {
 	w.Initializing, _ = detail["founding"].(bool)
 	w.Proof, _ = detail["proof"].(string)
 	if !key.Proven(w.Proof, trust.Uninitialized, binding, w.facts()...) {
-		return fault.New(fault.Unavailable, "%s That node and this node have different join secrets.",
+		return fault.New(fault.Unavailable, "%s Its join secret does not match this node's join secret.",
 			f.Message).With("service", "cluster").With(refusedBy, f.Details[refusedBy])
 	}
 	return &UninitializedError{Uninitialized: w, Err: err}
@@ -203,7 +203,7 @@ func ReadInit(body []byte) (*InitRequest, error) {
 	for name, list := range map[string][]string{"addresses": r.Addresses, "without": r.Without} {
 		if len(list) > 0 {
 			if err := trust.ValidAddresses(list); err != nil || len(list) > maxInitAddresses {
-				return nil, fault.Invalid(name, "The list must contain at most %d addresses, each in the form HOST:PORT.", maxInitAddresses)
+				return nil, fault.Invalid(name, "The field %q must be a list of at most %d HOST:PORT addresses.", name, maxInitAddresses)
 			}
 		}
 	}

@@ -156,8 +156,8 @@ func (p *poller) diagnose(err error) error {
 		p.r.detachment = detachment{}
 	case unconnected && restored && !p.answered && path.Failed().Remedy == carrier.RefusedRemedy:
 		return fault.New(fault.Unavailable,
-			"%s The peer may not trust the CA restored from this cluster's backup. If the CA was rotated after the backup, "+
-				"ask the peer's operator to run this command, at %s: agentos peerings trust %s --ca FILE",
+			"%s This cluster was restored from a backup, so the peer may no longer trust its CA. If the CA was rotated after "+
+				"the backup, ask the peer's operator to run this command, at %s: agentos peerings trust %s --ca FILE",
 			fault.Of(err).Message, peering.Organization, p.d.o.Self.Organization)
 	}
 	if found.Reason == "" {

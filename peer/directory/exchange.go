@@ -179,7 +179,7 @@ func (p *poller) store(ctx context.Context, writes *rate.Limiter) error {
 			p.d.log.Debug("failed to store peer report; will retry", zap.Error(err))
 			return nil
 		}
-		return fmt.Errorf("directory: failed to store the capability report of peer node %s: %w", h.StackID, err)
+		return fmt.Errorf("directory: failed to store the capabilities of peer node %s: %w", h.StackID, err)
 	}
 	p.awaitReport(ctx, func() bool {
 		kept, _ := p.d.report(p.r, h.StackID)
@@ -253,7 +253,7 @@ func refusal(address, path string, status int, body []byte) error {
 		} `json:"error"`
 	}
 	_ = strictjson.Decode(body, &said)
-	err := fault.New(fault.Unavailable, "The listener at %s returned %d for GET %s: %.64s %.200s",
+	err := fault.New(fault.Unavailable, "The peer at %s returned %d for GET %s: %.64s %.200s",
 		carrier.Describe(address), status, path, said.Error.Code, said.Error.Message)
 	switch details := &said.Error.Details; details.Reason {
 	case registry.OtherCluster:
@@ -285,11 +285,12 @@ func (d *Directory) Ping(ctx context.Context, name string) (*PingResult, error) 
 	case err != nil:
 		return nil, err
 	case len(namesakes) > 0:
-		return nil, fault.Invalid("stack_id", "%s is a member of this cluster; to ping a peer with the same name, use %s.",
+		return nil, fault.Invalid("stack_id",
+			"Cannot ping %s: the name matches both a member of this cluster and a peer. To ping the peer, use %s.",
 			name, fault.Enumerate(namesakes)).With("candidates", namesakes)
 	case p.PeeringID == "":
 		return nil, fault.Invalid("stack_id",
-			"%s is a member of this cluster, not a peer; use 'agentos cluster status' to check its health.", p.StackID)
+			"Cannot ping %s: it is a member of this cluster, not a peer; use 'agentos cluster status' to check its health.", p.StackID)
 	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)

@@ -21,7 +21,7 @@ const identifyTries = 8
 const duplicateIdentity = "duplicate_identity"
 
 // errDuplicate is the cause of a poll's error if the peer refuses this process for that reason.
-var errDuplicate = errors.New("directory: another process is using this node's identity")
+var errDuplicate = errors.New("directory: another process is already running with this node's id")
 
 // AdmitInstance returns an error if another process than the one with this instance id holds the
 // identity of a peer's node. The caller must have authenticated the node. Earlier releases have no
@@ -58,7 +58,7 @@ func (d *Directory) admit(ctx context.Context, peeringID, stackID string, claima
 	duplicate := instance.Duplicate{Organization: node.Organization, ClusterID: node.ClusterID, StackID: stackID}
 	d.o.Duplicates.Record(duplicate, claimant.Address)
 	return fault.New(fault.Unavailable,
-		"Another process is running as node %s. If the node has moved, stop the old process, then restart this node.",
+		"Two processes are running as node %s. If you moved the node, stop the old process and restart the new process.",
 		stackID).With("service", "federation").With("reason", duplicateIdentity)
 }
 

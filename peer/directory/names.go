@@ -83,7 +83,7 @@ func unavailability(p *registry.Peer) int {
 func (d *Directory) notFound(name string) error {
 	organization, _, _ := strings.Cut(name, "/")
 	if p, ok := d.Unmet(organization); ok {
-		return fault.New(fault.NotFound, "No node of %s has responded yet. %s Run 'agentos peers check %s' to find the cause.",
+		return fault.New(fault.NotFound, "Peer %s has not responded yet. %s Run 'agentos peers check %s' to find the cause.",
 			organization, p.Reason, organization)
 	}
 	return fault.New(fault.NotFound, "Peer %q was not found; 'agentos peers list' lists the known peers.", name)

@@ -178,7 +178,7 @@ func (p *poller) publish(a *answer, err error) (next time.Time) {
 	}
 	peeringID := p.peering.Load().ID
 	if omitted, log := p.d.warnings.Allow(peeringID + " " + p.address); log {
-		p.d.log.Warn("peer federation listener unavailable",
+		p.d.log.Warn("health check of peer failed",
 			zap.String("peering_id", peeringID), zap.String("address", carrier.Describe(p.address)), zap.Int("left_out", omitted), zap.String("reason", l.reason))
 	}
 	return next

@@ -53,7 +53,7 @@ func (d *Directory) Fetch(ctx context.Context, p *registry.Peering, path string,
 			<-responses
 		}
 	}()
-	var err error = fault.New(fault.Unavailable, "No address is known for %s.", p.Organization)
+	var err error = fault.New(fault.Unavailable, "Cannot connect to peer %s: no address is known.", p.Organization)
 	for len(addresses) > 0 || open > 0 {
 		var slow <-chan time.Time
 		if len(addresses) > 0 {

@@ -123,7 +123,7 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (inbound.Result, erro
 	}
 	if p.Replaced(in.Origin.ClusterID) {
 		return inbound.Result{}, fault.New(fault.Unauthorized,
-			"The calling cluster is no longer part of this peering: another cluster has replaced it.")
+			"Cannot accept the forwarded run: the origin cluster has been replaced by another cluster in this peering.")
 	}
 	grant, ok := p.Export(in.Origin.TenantID)
 	if ok && grant.LocalTenantID != in.Create.TenantID {

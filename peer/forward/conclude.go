@@ -51,7 +51,8 @@ func (r *relay) conclude() error {
 			if no, ok := errors.AsType[*refusal](err); ok && r.deaf(no) {
 				break
 			}
-			r.log().Info("failed to report end of run to peer; will retry", zap.String("peer_stack_id", peer.StackID), zap.Error(err))
+			r.log().Info("failed to notify peer that a forwarded run has ended; will retry",
+				zap.String("peer_stack_id", peer.StackID), zap.Error(err))
 			changed = nil            // it answers, but with an error: no change of the peers to wait for
 			report = r.f.reportAlone // in case the error was caused by another run in the same call
 		}
@@ -77,7 +78,7 @@ func (r *relay) deaf(no *refusal) bool {
 // acknowledged records that the peer knows how the run ended.
 func (r *relay) acknowledged(late *run.LateResult) error {
 	if late != nil {
-		r.log().Info("peer reported a result for a run that has already ended locally",
+		r.log().Info("received late result from peer; the forwarded run has already ended on this cluster",
 			zap.String("organization", r.it.Target().Organization), zap.String("status", string(late.Status)))
 	}
 	if err := r.store(func() error { return r.f.o.Runs.RecordAck(r.ctx, r.lease, late) }); err != nil {
@@ -112,7 +113,7 @@ type endReport struct {
 }
 
 // errUnanswered is the error for a report that was sent with others and has no answer of its own.
-var errUnanswered = errors.New("forward: run is missing from the peer's response")
+var errUnanswered = errors.New("forward: the peer's response does not include the status of the forwarded run")
 
 // report tells a node how a run has ended here, and returns the run's state there. For all runs whose calls carry the same rights,
 // there is one call at a time, and then a pause of reportPause. Reports that come up in the meantime are sent together in the

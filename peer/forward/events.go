@@ -21,7 +21,7 @@ const (
 )
 
 // errLate says that a peer has completed the run after its deadline.
-var errLate = errors.New("forward: run completed after its deadline")
+var errLate = errors.New("forward: the peer completed the run after the run's deadline had passed")
 
 // group collects checked events for one append.
 type group struct {

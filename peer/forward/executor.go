@@ -179,7 +179,9 @@ func (e *Executor) Cancel(ctx context.Context, by *Caller, runID, correlationID 
 		return 0, fault.Invalid("run_id", "A run id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
 	if !by.Auth.Has(tenancy.RunsCancel) {
-		return 0, fault.New(fault.Forbidden, "The grant or the token lacks the scope %s.", tenancy.RunsCancel).With("scope", string(tenancy.RunsCancel))
+		return 0, fault.New(fault.Forbidden,
+			"Cannot cancel the forwarded run: both the grant and the origin's token must have the scope %s.",
+			tenancy.RunsCancel).With("scope", string(tenancy.RunsCancel))
 	}
 	_, index, err = e.o.Commands.cancel.Do(ctx, e.o.Store, id.New(id.Command), cancelArgs{
 		Token: tokenOf(by), Origin: by.origin(),
@@ -201,8 +203,10 @@ func (e *Executor) Conclude(ctx context.Context, by *Caller, ends []Final, corre
 		switch {
 		case !id.Valid(end.RunID):
 			return nil, 0, fault.Invalid("run_id", "A run id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
-		case end.Sequence == 0 || !id.Valid(end.EventID):
-			return nil, 0, fault.Invalid(field, "The run's final event must have a sequence greater than 0 and a valid event_id.")
+		case end.Sequence == 0:
+			return nil, 0, fault.Invalid(field, "The run's final event must have a sequence number greater than 0.")
+		case !id.Valid(end.EventID):
+			return nil, 0, fault.Invalid(field, "The run's final event must have a valid event_id.")
 		}
 		all[i] = inbound.Conclusion{
 			Origin: by.origin(), TenantID: by.Auth.TenantID, RunID: end.RunID, Sequence: end.Sequence, FinalID: end.EventID,
@@ -263,7 +267,8 @@ func (e *Executor) Owns(ctx context.Context, r storage.Read, by *Caller, runID s
 }
 
 func errParted(at *Position) error {
-	return fault.New(fault.Conflict, "The run's journal differs between the origin and the executor at event %d.",
+	return fault.New(fault.Conflict,
+		"Journal mismatch: the origin and the executor have different versions of the run's event %d.",
 		at.Sequence).With("reason", "diverged")
 }
 

@@ -37,7 +37,7 @@ const maxFailedPieces = 3
 
 // errFilesMissing says that a run would be accepted with its files, and how many bytes of each are there.
 func errFilesMissing(received []int64) error {
-	return fault.New(fault.Conflict, "The run's files are missing; upload them, then forward the run again.").
+	return fault.New(fault.Conflict, "Cannot accept the forwarded run: the origin must upload the run's files first.").
 		With("reason", filesMissing).With("received", received)
 }
 
@@ -70,7 +70,7 @@ func (r *relay) describeFiles() (list []file.Description) {
 }
 
 // errInterrupted says that the run needs the relay's attention before more of its files are sent.
-var errInterrupted = errors.New("forward: the upload was interrupted")
+var errInterrupted = errors.New("forward: the file upload to the peer was interrupted")
 
 // sendFiles sends what a peer lacks of the run's files. Unless that keeps failing, the run is
 // forwarded again afterwards, and the answer says how to go on.
@@ -88,7 +88,8 @@ func (r *relay) sendFiles(peer *registry.Peer, received []int64) error {
 	case err != nil && r.failedPieces >= maxFailedPieces && r.outstanding == 0:
 		return r.withdraw(peer.StackID, fault.Unavailable, "The peer failed to store the run's files.", false)
 	case err != nil:
-		r.log().Info("failed to send run files to peer; will retry", zap.String("peer_stack_id", peer.StackID), zap.Error(err))
+		r.log().Info("failed to send a forwarded run's files to peer; will retry",
+			zap.String("peer_stack_id", peer.StackID), zap.Error(err))
 	case r.uploadedFor != r.it.Attempt:
 		r.uploadedFor = r.it.Attempt
 		return nil

@@ -71,7 +71,7 @@ func (r *relay) follow() error {
 			if refused && no.status == http.StatusForbidden {
 				pause = refusedPause // a grant may be given back at any time
 			}
-			r.log().Info("peer event stream interrupted",
+			r.log().Info("event stream of forwarded run interrupted; reconnecting to peer",
 				zap.String("peer_stack_id", peer.StackID), zap.Uint64("last_sequence", r.it.Last), zap.Error(err))
 		}
 	}
@@ -130,7 +130,7 @@ func (r *relay) back() {
 func (r *relay) recordWait(what run.WaitsFor) bool {
 	err := r.f.o.Holder.RecordWait(r.ctx, service.Wait{Lease: r.lease, After: r.it.Last, For: what})
 	if err != nil && r.ctx.Err() == nil {
-		r.log().Info("failed to record why the run is waiting", zap.Error(err))
+		r.log().Info("failed to update the waiting status of a forwarded run", zap.Error(err))
 	}
 	return err == nil
 }
@@ -204,7 +204,7 @@ func (r *relay) stream(peer *registry.Peer) error {
 // watch checks a stream on which nothing has come for this long.
 func (r *relay) watch(quiet time.Duration) error {
 	if r.lost() || quiet > silence {
-		return fmt.Errorf("forward: no data received for %v", quiet.Round(time.Millisecond))
+		return fmt.Errorf("forward: no data received from the peer for %v", quiet.Round(time.Millisecond))
 	}
 	if quiet > absence { // the connection may outlive the peer
 		if _, ok := r.f.node(r.it.Target(), 0); ok {

@@ -182,7 +182,7 @@ func (f *Forwarder) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTime)
 	defer cancel()
 	if err := f.o.Holder.Release(ctx, leases...); err != nil {
-		f.log.Warn("failed to release leases of forwarded runs; other nodes will take over when the session expires",
+		f.log.Warn("failed to hand over forwarded runs at shutdown; other nodes will take them over automatically",
 			zap.Int("relays", len(leases)), zap.Error(err))
 	}
 }

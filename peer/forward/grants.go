@@ -75,7 +75,8 @@ func (Grants) Renew(r storage.Reader, from *run.Origin, agentID string, auth ten
 		return auth, err
 	}
 	if allowed(true, &grant, agentID, auth.PolicyContext.DataClassification) != nil {
-		return auth, fault.New(fault.Forbidden, "The grant changed while the run was waiting, and no longer allows the run.")
+		return auth, fault.New(fault.Forbidden,
+			"Cannot resume the forwarded run: the grant has changed and no longer allows the run.")
 	}
 	auth.Scopes = grant.Rights(auth.Scopes)
 	return auth, nil

@@ -100,7 +100,7 @@ func (e *Executor) Ingest(ctx context.Context, by *Caller, tenantID string, in I
 	case len(events) == 0 || len(events) > MaxIngest:
 		return nil, 0, fault.Invalid("events", "events must contain 1 to %d events.", MaxIngest)
 	case in.Dedupe.Mode != "" && in.Dedupe.Mode != "event_id":
-		return nil, 0, fault.Invalid("ingest.dedupe.mode", "ingest.dedupe.mode must be event_id.")
+		return nil, 0, fault.Invalid("ingest.dedupe.mode", "ingest.dedupe.mode must be \"event_id\".")
 	case by != nil && in.SourceStackID != by.StackID:
 		return nil, 0, fault.New(fault.Forbidden, "ingest.source_stack_id must match the sending node.").With("field", "ingest.source_stack_id")
 	}

@@ -31,7 +31,8 @@ func (c *Commands) checkLedger(tx storage.Tx, in *inbound.Inbound) error {
 	}
 	reason, err := c.ledger(tx, in.Origin.PeeringID, tx.Now())
 	if err == nil && reason == "" && in.Receipt == nil && feature.Receipts.Enabled(tx) {
-		return fault.New(fault.Conflict, "origin.receipt_salt is required to forward a priced run.").
+		return fault.New(fault.Conflict,
+			"Cannot accept the priced run: the origin must request a receipt by setting origin.receipt_salt.").
 			With("reason", ReceiptRequired)
 	}
 	if err != nil || reason == "" {
@@ -41,5 +42,5 @@ func (c *Commands) checkLedger(tx storage.Tx, in *inbound.Inbound) error {
 	if reason == NotCountersigned {
 		why = "receipts have not been countersigned for 7 days; an operator can find the cause with 'agentos peerings statement'"
 	}
-	return fault.New(fault.Conflict, "Priced runs are refused because %s.", why).With("reason", reason)
+	return fault.New(fault.Conflict, "Cannot accept the priced run because %s.", why).With("reason", reason)
 }

@@ -86,7 +86,7 @@ func (r *relay) sendOutcome(it *outbound.Forward, c *run.Call) {
 	o, target, tries := c.Resolved, it.Target(), 0
 	body, err := storage.Encode(map[string]run.Resolve{"resolve": {Decision: o.Decision, Reason: o.Reason, Output: o.Output, Error: o.Error, Input: o.Input}})
 	if err != nil {
-		r.log().Error("failed to encode tool call outcome", zap.Error(err))
+		r.log().Error("failed to encode tool call result or approval decision", zap.Error(err))
 		return
 	}
 	_ = retry.Do(r.ctx, func() error {
@@ -111,15 +111,16 @@ func (r *relay) sendOutcome(it *outbound.Forward, c *run.Call) {
 		no, refused := errors.AsType[*refusal](err)
 		switch {
 		case err == nil:
-			r.log().Info("sent tool call outcome to peer",
+			r.log().Info("sent tool call result or approval decision to peer",
 				zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID))
 		case refused && (no.code == fault.Conflict || no.code == fault.NotFound): // its events say how the call has ended
 		case refused && no.permanent():
-			r.log().Warn("peer rejected tool call outcome; the call is pending again",
+			r.log().Warn("failed to resolve pending tool call: the peer rejected the request",
 				zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID), zap.Error(err))
 			return r.f.o.Runs.ReopenCall(r.ctx, r.lease, c.ID, &run.CallError{Code: string(no.code), Message: no.message})
 		default:
-			r.log().Info("failed to send tool call outcome to peer; will retry", zap.String("tool_call_id", c.ID), zap.Error(err))
+			r.log().Info("failed to send tool call result or approval decision to peer; will retry",
+				zap.String("tool_call_id", c.ID), zap.Error(err))
 			return err
 		}
 		if o.Decision != "" && target.MultiHop { // a decision that came before ours may be refused too
@@ -147,7 +148,7 @@ func (r *relay) watchDecision(it *outbound.Forward, callID string) {
 			return
 		}
 		if r.needsApproval(it, callID, tries) && r.f.o.Runs.ReopenCall(r.ctx, r.lease, callID, nil) == nil {
-			r.log().Warn("tool call approval or denial rejected after the peer forwarded it; the call is pending again",
+			r.log().Warn("tool call needs approval again: the organisation executing the run did not accept the previous decision",
 				zap.String("organization", it.Target().Organization), zap.String("tool_call_id", callID))
 			return
 		}

@@ -61,10 +61,10 @@ type relay struct {
 }
 
 // errDone ends a relay: there is nothing left to do for its run, or the run belongs to another node.
-var errDone = errors.New("forward: this node has finished handling the forwarded run")
+var errDone = errors.New("forward: this node is no longer responsible for the forwarded run")
 
 // errLeft ends a relay whose run waits at its executor.
-var errLeft = errors.New("forward: the run is waiting at the peer")
+var errLeft = errors.New("forward: stopped streaming events while the run waits at the peer")
 
 func newRelay(f *Forwarder, l run.Lease) *relay {
 	r := &relay{f: f, lease: l, wake: make(chan struct{}, 1)}
@@ -86,7 +86,7 @@ func (r *relay) work() {
 		if errors.Is(err, errDone) || errors.Is(err, errLeft) || r.ctx.Err() != nil {
 			return errDone
 		}
-		r.log().Error("relay of forwarded run failed unexpectedly; restarting", zap.Error(err))
+		r.log().Error("unexpected error while handling forwarded run; retrying", zap.Error(err))
 		return r.valid()
 	})
 }

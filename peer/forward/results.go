@@ -49,7 +49,7 @@ func (r *relay) fetchResults(peer *registry.Peer, files []file.Description) erro
 		room -= d.Bytes
 		content, err := r.download(peer, &d)
 		if no, ok := errors.AsType[*refusal](err); ok && no.status == http.StatusMethodNotAllowed {
-			r.log().Warn("skipped download of run output files: the peer's release is too old to relay them")
+			r.log().Warn("cannot download the run's output files: the peer's AgentOS version is too old")
 			return nil
 		} else if err != nil {
 			return err

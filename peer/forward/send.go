@@ -88,7 +88,7 @@ func (r *relay) send() error {
 	case refused && !no.sure(), !refused && !r.f.o.Wire.Unsent(err):
 		r.outstanding++
 	}
-	r.log().Info("peer did not confirm forwarded run; retrying",
+	r.log().Info("peer did not acknowledge forwarded run; sending the run again",
 		zap.String("peer_stack_id", peer.StackID), zap.String("address", peer.Address), zap.Error(err))
 	r.tries++
 	return r.idle(nil, r.again(longPause))
@@ -102,7 +102,8 @@ func (r *relay) withdraw(stackID string, code fault.Code, message string, perman
 // recordRefusal is withdraw for a refusal by the current target.
 func (r *relay) recordRefusal(why run.Refusal) error {
 	why.Organization = r.it.Target().Organization
-	r.log().Info("peer did not accept run", zap.String("organization", why.Organization), zap.String("peer_stack_id", why.StackID),
+	r.log().Info("failed to forward run to peer",
+		zap.String("organization", why.Organization), zap.String("peer_stack_id", why.StackID),
 		zap.String("code", string(why.Code)), zap.String("reason", why.Message))
 	if err := r.store(func() error { return r.f.o.Runs.Withdraw(r.ctx, r.lease, r.it.Attempt, why) }); err != nil {
 		return err
@@ -126,11 +127,13 @@ func (r *relay) accepted(peer *registry.Peer, answer []byte) error {
 	}
 	// In a stream, every event names the run, and is checked.
 	if r.opened == nil && (json.Unmarshal(answer, &body) != nil || body.Forwarded.RunID != r.lease.RunID) {
-		return r.giveUp(fault.New(fault.Unavailable, "%s returned a different run than requested.", target.Organization).
+		return r.giveUp(fault.New(fault.Unavailable,
+			"Failed to forward the run: the response from peer %s does not contain the expected run id.", target.Organization).
 			With("service", "peer").With("peer", target.Organization))
 	}
 	r.f.observe(target.Organization, "accepted", r.it.CreatedAt)
-	r.log().Info("peer accepted run", zap.String("organization", target.Organization), zap.String("peer_stack_id", peer.StackID))
+	r.log().Info("peer accepted forwarded run",
+		zap.String("organization", target.Organization), zap.String("peer_stack_id", peer.StackID))
 	r.it.Phase = run.Accepted // the store is updated with the first event that comes back
 	return nil
 }
@@ -191,7 +194,7 @@ func (r *relay) sendCancel(it *outbound.Forward) {
 		}
 		_, err := r.f.call(r.ctx, it, &peer, http.MethodPost, runPath+it.RunID+":cancel", nil)
 		if no, ok := errors.AsType[*refusal](err); ok && no.status == http.StatusForbidden {
-			r.log().Info("peer rejected cancellation; ending the run locally",
+			r.log().Info("peer refused to cancel forwarded run; ending the run on this cluster only",
 				zap.String("organization", target.Organization), zap.Error(err))
 			if err = r.store(func() error { return r.f.o.Runs.GiveUp(r.ctx, r.lease, it.Attempt, nil) }); err == nil || errors.Is(err, errDone) {
 				retry.Signal(r.wake)
@@ -199,10 +202,11 @@ func (r *relay) sendCancel(it *outbound.Forward) {
 			}
 		}
 		if err != nil {
-			r.log().Info("failed to send cancellation to peer; will retry", zap.String("peer_stack_id", peer.StackID), zap.Error(err))
+			r.log().Info("failed to send run cancellation to peer; will retry",
+				zap.String("peer_stack_id", peer.StackID), zap.Error(err))
 			return err
 		}
-		r.log().Info("sent cancellation to peer",
+		r.log().Info("sent run cancellation to peer",
 			zap.String("organization", target.Organization), zap.String("peer_stack_id", peer.StackID))
 		return nil
 	}, func(error) error { return r.ctx.Err() })

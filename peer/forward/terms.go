@@ -51,11 +51,11 @@ func applyOffer(tx storage.Tx, grant *registry.Grant, in *inbound.Inbound) error
 	// Released origins pass on only the message, so it has the reason too.
 	const remedy = " Nothing was charged; accept the price with 'agentos offers use %s/%s'."
 	if accepted == nil {
-		return fault.New(fault.Conflict, "The agent costs %s, but this price has not been accepted for the route "+
+		return fault.New(fault.Conflict, "Cannot start the run: the agent costs %s, and you have not accepted this price "+
 			"(terms_not_accepted)."+remedy,
 			terms.Price(), cluster.Organization, agentID).With("reason", termsNotAccepted)
 	}
-	return fault.New(fault.Conflict, "The agent now costs %s; the price accepted for the route is %s (price_changed)."+remedy,
+	return fault.New(fault.Conflict, "Cannot start the run: the agent now costs %s, but you accepted %s (price_changed)."+remedy,
 		terms.Price(), accepted.Price(), cluster.Organization, agentID).With("reason", priceChanged)
 }
 

@@ -160,7 +160,7 @@ func (p *Pool) move(ctx context.Context, ip string) error {
 	if err := p.open(ctx, ip); err != nil {
 		return err
 	}
-	p.log.Info("node host name resolves to a new address; gossip address updated",
+	p.log.Info("gossip address updated because this node's host name resolves to a new IP address",
 		zap.String("address", p.Addr()), zap.String("before", before))
 	p.Seek()
 	return nil

@@ -45,7 +45,7 @@ func (d *Duplicates) Record(one Duplicate, address string) {
 		if len(d.seen) >= maxDuplicates {
 			return
 		}
-		d.log.Warn("duplicate node identity; a second process is probably using a copy of the data directory",
+		d.log.Warn("two processes are using the same node id; check whether the node's data directory was copied",
 			zap.String("organization", one.Organization), zap.String("member", one.StackID),
 			zap.String("address", address), zap.String("reported_by", one.ReportedBy))
 	}

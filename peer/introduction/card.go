@@ -57,7 +57,8 @@ func seal(signer Signer, fingerprint, label string, v any) (json.RawMessage, err
 		return nil, err
 	}
 	if sum := sha256.Sum256(signature.CA); hex.EncodeToString(sum[:]) != fingerprint {
-		return nil, fault.New(fault.Unavailable, "This node has no certificate from the new CA yet; retry shortly.").
+		return nil, fault.New(fault.Unavailable,
+			"Cannot sign the introduction: this node is waiting for a new certificate after a CA rotation; retry shortly.").
 			With("service", "node").After(time.Second)
 	}
 	return json.Marshal(envelope{payload, signature})
@@ -86,13 +87,15 @@ func (e *envelope) verify(label string, author trust.Party, issued, expires, now
 		return fault.Invalid("addresses", "addresses must contain at most %d entries.", maxAddresses)
 	case !now.Before(expires):
 		return fault.Invalid("expires_at", "The introduction has expired.")
-	case issued.After(now.Add(maxSkew)) || expires.Sub(issued) > Validity:
+	case issued.After(now.Add(maxSkew)):
+		return fault.Invalid("expires_at", "The introduction is dated in the future; check the clocks of both clusters.")
+	case expires.Sub(issued) > Validity:
 		return fault.Invalid("expires_at",
-			"The introduction has invalid dates: it must have an issue time in the past and a lifetime of at most 7 days.")
+			"The introduction must expire at most 7 days after it was issued.")
 	}
 	node, ca, err := e.Signature.Verify(append([]byte(label), e.Payload...), issued)
 	if err != nil || ca != author.CA || node.TrustDomain != author.TrustDomain {
-		return fault.Invalid("signature", "The introduction must be signed by the organisation named as its author.").Because(err)
+		return fault.Invalid("signature", "The introduction has an invalid signature.").Because(err)
 	}
 	return nil
 }
@@ -131,7 +134,7 @@ func signCard(signer Signer, c registry.Card, now time.Time) (json.RawMessage, e
 		}
 		if len(c.Offers) == 0 {
 			return nil, fault.New(fault.Conflict,
-				"This organisation can't be introduced to others: its certificates exceed the size limit.")
+				"Cannot create an introduction for this organisation: its certificates are too large.")
 		}
 		c.Offers = c.Offers[:len(c.Offers)-1] // an operator's own CA may have a large certificate
 	}

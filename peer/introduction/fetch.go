@@ -74,7 +74,8 @@ func decodeCards(body []byte, from *registry.Peering, now time.Time) (*fetched, 
 	if raw := sent.Cards.Card; len(raw) > 0 {
 		c, err := DecodeCard(raw, now)
 		if err == nil && !isPartner(from, partyOf(&c)) {
-			err = fault.Invalid("card", "The peer sent another organisation's introduction card as its own.")
+			err = fault.Invalid("card",
+				"Invalid introduction data: the organisation details that the peer sent do not match the peering.")
 		}
 		if err == nil {
 			f.own = &partnerCard{c, slices.Clone(raw), contentDigest(c)}
@@ -90,7 +91,7 @@ func decodeCards(body []byte, from *registry.Peering, now time.Time) (*fetched, 
 		}
 	}
 	if surplus := len(others) - MaxCards; surplus > 0 {
-		f.refused, f.why = f.refused+surplus, fault.Invalid("others", "The response must contain at most %d introduction cards.",
+		f.refused, f.why = f.refused+surplus, fault.Invalid("others", "A peer must introduce at most %d organisations.",
 			MaxCards)
 	}
 	return f, nil
@@ -193,9 +194,10 @@ func (s *Service) renew(ctx context.Context, peeringID string, src *source) {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
-		log.Warn("failed to fetch introduction cards from partner", zap.Error(err))
+		log.Warn("failed to fetch the list of organisations that the peer can introduce", zap.Error(err))
 	case cards.refused > 0:
-		log.Warn("ignored invalid or excess introduction cards from partner", zap.Int("cards", cards.refused), zap.Error(cards.why))
+		log.Warn("skipped invalid entries in the list of organisations that the peer can introduce",
+			zap.Int("cards", cards.refused), zap.Error(cards.why))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

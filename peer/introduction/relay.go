@@ -56,9 +56,12 @@ func decodeMessage(raw []byte, now time.Time) (m message, inv trust.Invitation, 
 	if err != nil {
 		return m, inv, err
 	}
-	if m.Type != typeRequest && m.Type != typeAnswer || !id.Valid(m.To) || !trust.ValidFingerprint(m.ToFingerprint) {
+	if m.Type != typeRequest && m.Type != typeAnswer {
+		return m, inv, fault.Invalid("type", `The introduction message's type must be "request" or "answer".`)
+	}
+	if !id.Valid(m.To) || !trust.ValidFingerprint(m.ToFingerprint) {
 		return m, inv, fault.Invalid("type",
-			"The introduction message must have the type \"request\" or \"answer\", and a valid recipient name and CA fingerprint.")
+			"The introduction message has an invalid recipient name or CA fingerprint.")
 	}
 	if inv, err = trust.ParseInvitation(m.Invitation); err != nil {
 		return m, inv, err
@@ -91,7 +94,7 @@ func (s *Service) Handle(ctx context.Context, from *registry.Peering, correlatio
 		return s.relay(ctx, from, &m, &inv, raw)
 	case m.ToFingerprint != self.CA:
 		return fault.New(fault.Conflict,
-			"The introduction has an outdated or incorrect CA fingerprint for organisation %s; send a new peering request.", m.To)
+			"The introduction has the wrong CA fingerprint for organisation %s; send a new peering request.", m.To)
 	case m.Type == typeAnswer:
 		return s.takeAnswer(ctx, from, correlationID, &inv)
 	}
@@ -121,9 +124,9 @@ func (s *Service) allow(key string, perMinute int) bool {
 func (s *Service) relay(ctx context.Context, from *registry.Peering, m *message, inv *trust.Invitation, raw []byte) error {
 	if !isPartner(from, inv.Party) {
 		return fault.New(fault.Forbidden,
-			"The introduction can't be relayed: it must be signed by the calling peer, using that peer's current CA.")
+			"Cannot relay the introduction: it is not signed with a certificate from the sending peer's current CA.")
 	}
-	refused := fault.New(fault.NotFound, "This organisation has not enabled introductions between %s and %s.",
+	refused := fault.New(fault.NotFound, "Cannot relay the introduction: introductions between %s and %s are not enabled.",
 		from.Organization, m.To)
 	all := s.o.Peerings.All()
 	i := slices.IndexFunc(all, func(p registry.Peering) bool {
@@ -156,16 +159,18 @@ func (s *Service) takeAnswer(ctx context.Context, from *registry.Peering, correl
 		return fault.New(fault.NotFound, "There is no pending peering request to %s.", inv.Organization)
 	case inv.URL != "" && !p.Introduction.Verified:
 		return fault.New(fault.Conflict,
-			"Pairing through an ingress URL requires a verified CA fingerprint; ask the other organisation to resend its "+
-				"peering request with --expect-fingerprint.")
+			"Cannot pair through an ingress URL: the other organisation has not verified your CA fingerprint. Ask it to "+
+				"resend the peering request with --expect-fingerprint.")
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	by := tenancy.Actor{Auth: &tenancy.Auth{Principal: tenancy.Principal{ID: "invitation/" + p.ID}}, CorrelationID: correlationID}
 	if _, _, _, err = s.o.Pairing.Accept(ctx, by, pairing.AcceptRequest{Token: inv.Encode(), Signer: s.o.Signer}); err != nil {
-		s.o.Logger.Warn("failed to accept response to peering request", zap.String("peering_id", p.ID), zap.Error(err))
+		s.o.Logger.Warn("failed to complete pairing after the other organisation approved the peering request",
+			zap.String("peering_id", p.ID), zap.Error(err))
 		return fault.New(fault.Conflict,
-			"The requesting organisation failed to accept the invitation from %s; ask its operator to check the node's log.",
+			"Pairing failed: the other organisation could not accept the invitation from %s; ask the other organisation's "+
+				"operator to check the node logs.",
 			inv.Organization)
 	}
 	return nil
@@ -198,7 +203,7 @@ func (s *Service) post(ctx context.Context, to *registry.Peering, raw json.RawMe
 			defer resp.Body.Close()
 			return refusal(to, resp)
 		}
-		s.o.Logger.Warn("failed to send introduction", zap.String("peering_id", to.ID), zap.Error(err))
+		s.o.Logger.Warn("failed to send introduction message to peer", zap.String("peering_id", to.ID), zap.Error(err))
 		if !link.Unsent(err) {
 			break
 		}

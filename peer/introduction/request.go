@@ -37,7 +37,7 @@ type Request struct {
 // Repeating it replaces the invitation.
 func (s *Service) Request(ctx context.Context, by tenancy.Actor, r Request) (*registry.Peering, uint64, error) {
 	if r.TTL = cmp.Or(r.TTL, Validity); r.TTL < time.Second || r.TTL > Validity {
-		return nil, 0, fault.Invalid("ttl_seconds", "ttl_seconds must be between 1 second and 7 days.")
+		return nil, 0, fault.Invalid("ttl_seconds", "ttl_seconds must be between 1 and 604800 (7 days).")
 	}
 	if err := feature.Introductions.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, 0, err
@@ -81,7 +81,8 @@ func (s *Service) Request(ctx context.Context, by tenancy.Actor, r Request) (*re
 func (s *Service) findCard(ctx context.Context, via *registry.Peering, r *Request) (*registry.Card, error) {
 	switch {
 	case via.State != registry.PeeringActive:
-		return nil, fault.New(fault.Conflict, "The peering with %s is %s; introductions require an active peering.", r.Via, via.State)
+		return nil, fault.New(fault.Conflict,
+			"Cannot request an introduction through peer %s: the peering is not active (state: %s).", r.Via, via.State)
 	case s.Unsupported(via):
 		return nil, fault.New(fault.UnsupportedCapability, "%s runs a release that does not support introductions.", via.Organization)
 	}
@@ -117,8 +118,8 @@ func (s *Service) findCard(ctx context.Context, via *registry.Peering, r *Reques
 
 func errFingerprint(what, organization, via string) error {
 	return fault.New(fault.Forbidden,
-		"The %s of organisation %s does not have the expected fingerprint. Check --expect-fingerprint; if it is correct, "+
-			"the %[1]s relayed by %[3]s is forged or out of date.", what, organization, via).With("field", "expect_fingerprint")
+		"CA fingerprint mismatch in the %s of organisation %s. Check --expect-fingerprint. If your value is correct, the "+
+			"%[1]s relayed by peer %[3]s is forged or out of date.", what, organization, via).With("field", "expect_fingerprint")
 }
 
 func (s *Service) newInvitation(peeringID, url string, expires time.Time) (trust.Invitation, error) {
@@ -175,8 +176,8 @@ func (s *Service) Accept(
 	want := trust.PlainFingerprint(a.Fingerprint)
 	if !trust.ValidFingerprint(want) {
 		return nil, 0, fault.Invalid("expect_fingerprint",
-			"expect_fingerprint must be the requester's CA fingerprint (64 hex digits). Get it directly from the requester, "+
-				"because the introducing organisation could forge a request.")
+			"expect_fingerprint must be the CA fingerprint (64 hex digits) of the organisation that requested the peering. "+
+				"Ask that organisation directly, because a relayed fingerprint could be forged.")
 	}
 	if a.OwnURL != "" {
 		if _, err := trust.ParseURL("own_url", a.OwnURL); err != nil {
@@ -204,7 +205,8 @@ func (s *Service) Accept(
 	}
 	p, index, err := s.answer(ctx, by, q, inv.Party, a.OwnURL)
 	if f := fault.Of(err); f != nil && f.Code != fault.Internal {
-		err = fault.New(fault.Conflict, "%s Pairing in the opposite direction also failed. %s", unreached, f.Message).Because(err)
+		err = fault.New(fault.Conflict, "Pairing failed in both directions. Outbound: %s Inbound: %s",
+			unreached, f.Message).Because(err)
 	}
 	return p, index, err
 }
@@ -242,7 +244,8 @@ func (s *Service) answer(
 	}
 	if !reachable(&inv) {
 		return nil, 0, fault.Invalid("own_url",
-			"This cluster accepts no inbound connections. One of the two clusters must have a reachable address or an ingress URL.")
+			"The other organisation cannot connect to this cluster, which accepts no inbound connections; set own_url to an "+
+				"ingress URL for this cluster.")
 	}
 	err = s.o.Store.View(ctx, latest(), func(snap storage.Snapshot) error { return registry.CanPair(snap, asker) })
 	if err != nil {

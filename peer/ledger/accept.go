@@ -109,7 +109,7 @@ func (s *Service) verify(l *Ledger, p *receipt.Page, certs *receipt.Certificates
 	switch {
 	case err != nil:
 	case c.Parties != l.Parties():
-		err = errors.New("the peer sent a page from a different ledger")
+		err = errors.New("the peer sent a ledger page that belongs to a different ledger")
 	case c.Time.After(s.now().Add(maxAhead)):
 		err = errors.New("the peer's ledger page is dated more than a day in the future")
 	case c.Statement == nil && slices.ContainsFunc(p.Lines, func(line string) bool { return len(line) > receipt.MaxLineBytes }):

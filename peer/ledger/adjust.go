@@ -46,8 +46,8 @@ func (s *Service) Propose(ctx context.Context, by tenancy.By, l *Ledger, a recei
 	}
 	if l.State == Open && !s.o.Settlement(l.PeeringID) {
 		return 0, fault.New(fault.UnsupportedCapability,
-			"Peer %s has not reported support for ledger adjustments; check that 'agentos peers get %[1]s' lists the feature "+
-				"\"settlement\".",
+			"Cannot adjust the receipt: peer %s has not reported support for adjustments; check that 'agentos peers get "+
+				"%[1]s' lists the feature \"settlement\".",
 			l.Organization)
 	}
 	_, index, err := s.o.Commands.propose.Do(ctx, s.o.Store, "", proposeArgs{s.target(l), a, by})
@@ -61,9 +61,10 @@ func evalPropose(tx storage.Tx, l *Ledger, a proposeArgs) error {
 	}
 	switch l.withdraw(a.Adjustment); {
 	case l.State != Open:
-		return fault.New(fault.Conflict, "The %s is %s and can't be adjusted.", l.Title(), l.State)
+		return fault.New(fault.Conflict, "Cannot adjust the receipt: the %s is %s.", l.Title(), l.State)
 	case len(l.Proposals) >= maxProposals:
-		return fault.New(fault.Conflict, "The limit of %d pending ledger adjustments with peer %s has been reached.",
+		return fault.New(fault.Conflict,
+			"Cannot adjust the receipt: the limit of %d pending adjustments with peer %s has been reached.",
 			maxProposals, l.Organization)
 	}
 	l.Revision++
@@ -102,7 +103,8 @@ func (l *Ledger) adjustment(r storage.Reader, a receipt.Adjustment) (*receipt.Li
 	}
 	line := c.Lines[a.Position]
 	if state, _ := page.Countersignature.State(a.Position); state != receipt.Disputed {
-		return nil, fault.New(fault.Conflict, "Run %s can't be adjusted: its receipt is %s, not disputed.", line.RunID, state)
+		return nil, fault.New(fault.Conflict,
+			"Cannot adjust the receipt for run %s: it is %s, and only disputed receipts can be adjusted.", line.RunID, state)
 	}
 	done, err := r.Get(adjustedKey(l.ID, a))
 	if done != nil {

@@ -100,8 +100,8 @@ func (l *Ledger) precedes(other Ledger) bool {
 func (l *Ledger) succeed(tx storage.Tx) error {
 	if !l.StopShared { // it would go on writing this one
 		return fault.New(fault.Conflict,
-			"A new ledger can't be started until peer %s is notified that the old ledger has stopped. Retry when 'agentos "+
-				"peers check %[1]s' shows that the peer is reachable.", l.Organization)
+			"Cannot start a new ledger: peer %s must first be notified that the old ledger has stopped. Check the connection "+
+				"with 'agentos peers check %[1]s', then retry.", l.Organization)
 	}
 	name := l.Name
 	name.Generation++

@@ -129,6 +129,8 @@ func define[A interface {
 }
 
 // errStale says that the ledger has changed since the snapshot from which a command was prepared.
-func errStale() error { return fault.New(fault.Conflict, "The ledger was modified concurrently.") }
+func errStale() error {
+	return fault.New(fault.Conflict, "Failed to update the ledger: it was modified concurrently.")
+}
 
 func stale(err error) bool { return fault.Is(err, fault.Conflict) }

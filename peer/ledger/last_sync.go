@@ -66,7 +66,7 @@ func (s *Service) serveClose(ctx context.Context, p *registry.Peering, name Name
 		return nil, err
 	}
 	if l.Role != Origin {
-		return nil, fault.Invalid("close", "Only the executor cluster may set the field \"close\" in a ledger request.")
+		return nil, fault.Invalid("close", "Cannot close the ledger: the request must come from the executor cluster.")
 	}
 	ctx, cancel := context.WithTimeout(ctx, closingTime)
 	defer cancel()

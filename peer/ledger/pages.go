@@ -49,12 +49,12 @@ func unpack(body []byte) (leaves []string, err error) {
 	for err == nil && len(raw) > 0 {
 		size, n := binary.Uvarint(raw)
 		if n <= 0 || size > uint64(len(raw)-n) {
-			return nil, errors.New("an entry in the ledger page is truncated")
+			return nil, errors.New("corrupt ledger page: an entry is truncated")
 		}
 		leaves, raw = append(leaves, string(raw[n:n+int(size)])), raw[n+int(size):]
 	}
 	if err == nil && len(leaves) == 0 {
-		err = errors.New("the ledger page has no entries")
+		err = errors.New("corrupt ledger page: no entries found")
 	}
 	return leaves, err
 }

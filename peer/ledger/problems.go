@@ -105,7 +105,8 @@ type stopArgs struct {
 
 func (s *Service) stop(ctx context.Context, l *Ledger, a stopArgs) error {
 	if l.State != Open {
-		return peerError{fmt.Errorf("the peer's response conflicts with this cluster's copy of the closed ledger (%s)", a.Reason)}
+		return peerError{fmt.Errorf("failed to synchronise the closed ledger: the peer's copy conflicts with the local copy (%s)",
+			a.Reason)}
 	}
 	a.target = s.target(l)
 	return update(ctx, s, l, s.o.Commands.stop, a)

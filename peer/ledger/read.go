@@ -235,12 +235,12 @@ func (s *Service) Probe(ctx context.Context, l *Ledger) (head int64, err error) 
 		return 0, err
 	}
 	if a.Head < l.Head {
-		return 0, fmt.Errorf("the peer's copy of the ledger ends early, at page %d", a.Head)
+		return 0, fmt.Errorf("the peer's copy of the ledger is missing the pages after page %d", a.Head)
 	}
 	if len(a.Pages) > 0 {
 		next, err := receipt.DecodeHead(a.Pages[0].Head)
 		if err != nil || next.Prev != l.HeadHash {
-			return 0, fmt.Errorf("the peer's next ledger page does not contain the hash of local page %d", l.Head)
+			return 0, fmt.Errorf("ledger hash mismatch: the peer's copy does not continue from page %d of the local copy", l.Head)
 		}
 	}
 	return a.Head, nil

@@ -147,7 +147,7 @@ func (s *Service) takeReturned(ctx context.Context, p *registry.Peering, q *Sync
 		err = s.recoverPage(ctx, l, q.Returned[i], certs)
 	}
 	if _, ok := errors.AsType[rejection](err); ok {
-		return fault.Invalid("returned", "A ledger page sent for recovery is invalid: %.300v.", err)
+		return fault.Invalid("returned", "Failed to recover the ledger: the origin cluster sent an invalid ledger page: %.300v.", err)
 	} else if stale(err) {
 		return nil
 	}
@@ -179,7 +179,7 @@ func (s *Service) recoverPage(ctx context.Context, l *Ledger, p *receipt.Page, c
 	case err != nil:
 		return err
 	case c.Parties != l.Parties() || diverged || c.Number == l.Head+1 && c.Prev != l.HeadHash:
-		return rejection{fmt.Errorf("recovered page %d belongs to a different ledger", c.Number)}
+		return rejection{fmt.Errorf("failed to recover ledger page %d: it belongs to a different ledger", c.Number)}
 	case c.Number != next:
 		return nil
 	}

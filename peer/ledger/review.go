@@ -97,7 +97,7 @@ func (l *Ledger) oldLines(r storage.Reader, before time.Time, limit int) (old []
 			return nil, err
 		}
 		if e == nil || e.Line == nil || e.OpenMS >= before.UnixMilli() {
-			return nil, errors.New("the pending ledger line for " + ref.RunID + " was not found")
+			return nil, errors.New("the pending ledger line for run " + ref.RunID + " was not found")
 		}
 		old = append(old, ownLine{entry: *e})
 	}

@@ -90,8 +90,8 @@ func (s *Service) requested(r storage.Reader, p *registry.Peering, name Name) (*
 	}
 	if fault.Is(err, fault.NotFound) || err == nil && l.Role != Executor {
 		return nil, fault.New(fault.NotFound,
-			"The ledger was not found in this cluster. To start a new ledger after a restore or a ledger conflict, both "+
-				"organisations must run 'agentos peerings reattach'.")
+			"The ledger was not found in the executor cluster. If a cluster was restored or the ledger had a conflict, run "+
+				"'agentos peerings reattach' in both organisations to start a new ledger.")
 	}
 	return l, err
 }
@@ -197,7 +197,7 @@ func (s *Service) checkAnswer(
 	}, nil
 }
 
-var errUnknownCA = errors.New("the signer's CA is not trusted by this cluster")
+var errUnknownCA = errors.New("failed to verify a ledger signature: this cluster does not trust the signer's CA")
 
 // authorityOf returns the fingerprint of a signer's CA.
 func authorityOf(s receipt.Signer) string {
@@ -252,7 +252,8 @@ func (s *Service) writeStatement(ctx context.Context, p *registry.Peering, q *Sy
 			return err
 		}
 		if month != first && (first != "" && first < month || month < receipt.MonthOf(p.CreatedAt.AddDate(0, 0, -1))) {
-			return fault.Invalid("statement.month", "statement.month must be the next month that needs a statement, got %s.", month)
+			return fault.Invalid("statement.month",
+				"Cannot create the statement for %s out of order: statement.month must be the next month that is due.", month)
 		}
 		st, err = l.statement(r, month, q.Statement.Missing)
 		return err

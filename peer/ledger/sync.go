@@ -29,7 +29,8 @@ type peerError struct{ error }
 type rejection struct{ error }
 
 // errEarly postpones a page until the origin has made its own line for each run on it.
-var errEarly = errors.New("can't verify the peer's ledger page yet: it lists a run that this cluster has not recorded")
+var errEarly = errors.New("can't verify the peer's ledger page yet: waiting for this cluster to record all runs that " +
+	"the page lists")
 
 // syncOnce makes one call to the executor, stores what it brings, and updates l. more says that the
 // next call should follow at once. A nil error without more means that l has all pages.
@@ -56,7 +57,7 @@ func (s *Service) syncOnce(ctx context.Context, l *Ledger) (more bool, err error
 	backlog := a.Head > l.Head || l.Head-l.Countersigned > maxPages || q.Statement != nil ||
 		len(q.Adjustments) > 0 || slices.ContainsFunc(a.Pages, full)
 	if l.State != Stopped && a.Head > l.Head && !progress {
-		return false, peerError{errors.New("the peer reports newer ledger pages but did not send them")}
+		return false, peerError{errors.New("failed to sync the ledger: the peer reported new pages but sent none")}
 	}
 	return l.State != before.State || progress && backlog, nil
 }

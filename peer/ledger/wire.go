@@ -92,26 +92,29 @@ func (q *SyncRequest) Validate() error {
 	incomplete := func(c Countersigned) bool { return c.Signature == nil || c.Countersignature == nil }
 	switch n := q.Ledger; {
 	case !id.Valid(n.PeeringID) || !id.Valid(n.OriginClusterID) || !id.Valid(n.ExecutorClusterID):
-		return fault.Invalid("ledger", "ledger must contain valid ids for the peering, the origin cluster and the executor cluster.")
+		return fault.Invalid("ledger",
+			"The field \"ledger\" must contain a valid peering id, origin cluster id and executor cluster id.")
 	case q.After < 0:
-		return fault.Invalid("after", "The field \"after\" must not be negative.")
-	case len(q.Countersignatures) > maxPages || slices.ContainsFunc(q.Countersignatures, incomplete):
-		return fault.Invalid("countersignatures",
-			"countersignatures must contain at most %d entries, each with a signature and a countersignature.", maxPages)
-	case len(q.Returned) > maxPages || slices.Contains(q.Returned, nil) || len(q.Authorities) > receipt.MaxAuthorities:
-		return fault.Invalid("returned",
-			"The field \"returned\" must contain at most %d non-null ledger pages, and \"authorities\" at most %d CA certificates.",
-			maxPages, receipt.MaxAuthorities)
+		return fault.Invalid("after", "The ledger page number in the field \"after\" must not be negative.")
+	case len(q.Countersignatures) > maxPages:
+		return fault.Invalid("countersignatures", "A ledger sync request must contain at most %d countersignatures.", maxPages)
+	case slices.ContainsFunc(q.Countersignatures, incomplete):
+		return fault.Invalid("countersignatures", "Each countersigned ledger page must have the signatures of both organisations.")
+	case len(q.Returned) > maxPages || slices.Contains(q.Returned, nil):
+		return fault.Invalid("returned", "The field \"returned\" must be a list of at most %d ledger pages.", maxPages)
+	case len(q.Authorities) > receipt.MaxAuthorities:
+		return fault.Invalid("returned", "A ledger sync request must contain at most %d CA certificates.", receipt.MaxAuthorities)
 	case len(q.Adjustments) > maxProposals:
-		return fault.Invalid("adjustments", "adjustments must contain at most %d entries.", maxProposals)
+		return fault.Invalid("adjustments", "A ledger sync request must contain at most %d adjustments.", maxProposals)
 	case len(q.Signers) > 2*maxPages:
-		return fault.Invalid("signers", "signers must contain at most %d entries.", 2*maxPages)
+		return fault.Invalid("signers", "A ledger sync request must contain at most %d signers.", 2*maxPages)
 	case q.Stopped != "" && !id.Valid(q.Stopped), q.Stopped == closedRestored, q.Stopped == closedRevoked:
-		return fault.Invalid("stopped", "The field \"stopped\" must be a single word other than \"restored\" or \"revoked\".")
+		return fault.Invalid("stopped",
+			"Invalid ledger sync request: the field \"stopped\" must be a valid reason code, such as \"gap\" or \"fork\".")
+	case q.Statement != nil && !q.Statement.Month.Valid():
+		return fault.Invalid("statement", "statement.month must be a valid month.")
 	case q.Statement != nil && !q.Statement.valid():
-		return fault.Invalid("statement",
-			"statement.month must be a valid month, and statement.missing must contain at most %d valid rows for that month "+
-				"or earlier.", receipt.MaxRows+1)
+		return fault.Invalid("statement", "The field \"statement.missing\" must contain at most %d valid rows.", receipt.MaxRows+1)
 	}
 	return nil
 }
@@ -130,8 +133,10 @@ func DecodeResponse(body []byte) (*SyncResponse, error) {
 	switch {
 	case strictjson.Decode(body, &a) != nil || a.Pages == nil || slices.Contains(a.Pages, nil):
 		return nil, errors.New("the peer's ledger response is malformed")
-	case len(a.Pages) > maxPages || len(a.Signers) > 2*maxPages:
-		return nil, fmt.Errorf("the peer's ledger response has more than %d pages, or too many signers", maxPages)
+	case len(a.Pages) > maxPages:
+		return nil, fmt.Errorf("the peer's ledger response exceeds the limit of %d pages", maxPages)
+	case len(a.Signers) > 2*maxPages:
+		return nil, fmt.Errorf("the peer's ledger response exceeds the limit of %d signers", 2*maxPages)
 	case a.Countersigned < 0 || a.Countersigned > a.Head:
 		return nil, errors.New("the peer's ledger response has page numbers that are out of range")
 	}

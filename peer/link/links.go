@@ -37,7 +37,7 @@ type Target struct {
 }
 
 // ErrOtherNode is the cause of an error of Do if the connection led to another node than the one that was asked for.
-var ErrOtherNode = errors.New("link: connected to the wrong node")
+var ErrOtherNode = errors.New("link: the peer's address reached a different node than expected")
 
 // Request is one call to a peer. It is sent at most once, and never retried automatically.
 type Request struct {
@@ -261,7 +261,7 @@ func (b *limitedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-var errTooLong = errors.New("link: response exceeds the size limit")
+var errTooLong = errors.New("link: the peer's response exceeds the size limit")
 
 // newJTI returns the id for a new token.
 func newJTI() string { return id.New("jti_") }

@@ -63,9 +63,11 @@ type token struct {
 func newPool(o *Options, to Target, peering *registry.Peering) (*pool, error) {
 	bundle := func(domain string) ([]byte, error) {
 		now, ok := o.Peerings.ByID(to.PeeringID)
-		if !ok || now.State != registry.PeeringActive || now.TrustDomain != domain {
-			return nil, fault.New(fault.Forbidden, "The peering %s is not active, or does not match the trust domain %s.",
-				to.PeeringID, domain)
+		if !ok || now.State != registry.PeeringActive {
+			return nil, fault.New(fault.Forbidden, "The peering %s is not active.", to.PeeringID)
+		}
+		if now.TrustDomain != domain {
+			return nil, fault.New(fault.Forbidden, "The remote node's trust domain %s does not match peering %s.", domain, to.PeeringID)
 		}
 		return now.Bundle, nil
 	}
@@ -218,7 +220,7 @@ const reuseMargin = 15 * time.Second
 func (p *pool) token(r *Request) (string, error) {
 	claims := *r.For
 	if claims.Audience != "" && claims.Audience != p.peering.ClusterID {
-		return "", fault.New(fault.Unavailable, "The request can't be sent to cluster %s: peer %s has replaced that cluster.",
+		return "", fault.New(fault.Unavailable, "Cannot send the request to cluster %s: peer %s now uses a different cluster.",
 			claims.Audience, p.peering.Organization)
 	}
 	claims.Audience = p.peering.ClusterID
@@ -303,7 +305,8 @@ func (s *writeTracker) gotConn(info httptrace.GotConnInfo) {
 	s.taken = append(s.taken, position{c, c.written.Load()})
 	s.other = nil
 	if s.want != "" && c.node != s.want {
-		s.other = fault.New(fault.Unauthorized, "Connected to node %s, expected %s.", c.node, s.want).Because(ErrOtherNode)
+		s.other = fault.New(fault.Unauthorized, "Connected to the wrong node: got %s, expected %s.",
+			c.node, s.want).Because(ErrOtherNode)
 		c.seal()
 	}
 }
@@ -424,7 +427,7 @@ func checkAccepted(raw net.Conn, addr string) error {
 		return err
 	}
 	if resp.Close || in.Buffered() > 0 {
-		return errors.New("the listener does not support keep-alive connections")
+		return errors.New("can't reuse the connection: the peer's server does not support HTTP keep-alive")
 	}
 	return nil
 }

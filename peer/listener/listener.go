@@ -167,7 +167,7 @@ func (l *Listener) CloseConnections() {
 func (l *Listener) Recheck() {
 	for _, c := range l.connections() {
 		if err := l.check(c); err != nil {
-			l.o.Logger.Info(l.o.Name+" closed a connection", zap.Stringer("remote", c.RemoteAddr()), zap.Error(err))
+			l.o.Logger.Info(l.o.Name+" closed a connection because the client is no longer authorised", zap.Stringer("remote", c.RemoteAddr()), zap.Error(err))
 			_ = c.Close()
 		}
 	}
@@ -209,7 +209,7 @@ func (l *Listener) accept() {
 			return
 		}
 		if left, tell := l.refusals.Allow("accept"); tell {
-			l.o.Logger.Warn(l.o.Name+" accept failed", zap.Int("left_out", left), zap.Error(err))
+			l.o.Logger.Warn(l.o.Name+" failed to accept a connection", zap.Int("left_out", left), zap.Error(err))
 		}
 		if !retry.Wait(l.ctx, nil, acceptRetry) {
 			return
@@ -241,7 +241,8 @@ func (l *Listener) handshake(raw net.Conn, done func()) {
 	defer cancel()
 	if err := t.HandshakeContext(ctx); err != nil {
 		if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
-			err = fmt.Errorf("the remote node rejected this node's certificate (this node may have just joined or been replaced): %w",
+			err = fmt.Errorf("the remote node rejected this node's TLS certificate, which can happen just after a node joins "+
+				"or is replaced: %w",
 				err)
 		}
 		if l.ctx.Err() == nil {

@@ -238,7 +238,7 @@ func (c *Catalog) seller(ctx context.Context, organization string) (p *registry.
 		return err
 	})
 	if err == nil && p.State != registry.PeeringActive {
-		err = fault.New(fault.Conflict, "The peering with %s is %s; it must be active to use the peer's offers.",
+		err = fault.New(fault.Conflict, "Cannot use offers from %s: the peering is %s.",
 			organization, p.State)
 	}
 	return p, err

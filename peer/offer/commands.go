@@ -55,7 +55,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 		return done, err
 	}
 	if !p.Live() {
-		return done, fault.New(fault.Conflict, "The peering %s is %s; offers require an active or suspended peering.", p.ID, p.State)
+		return done, fault.New(fault.Conflict, "Cannot create or update the offer: peering %s is %s.", p.ID, p.State)
 	}
 	offered, err := c.offeredAgent(tx, &a)
 	if err != nil {
@@ -146,9 +146,9 @@ func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, 
 		o.Terms, o.Announced = *r.Terms, nil
 	case !exists:
 		return nil, fault.Invalid("offer.from",
-			"offer.from must be omitted for a new offer; use it only to schedule a price change.")
+			"Cannot schedule a price change for an offer that does not exist yet; omit offer.from.")
 	case !r.From.After(now):
-		return nil, fault.Invalid("offer.from", "offer.from must be in the future.")
+		return nil, fault.Invalid("offer.from", "The start time of the price change (offer.from) must be in the future.")
 	default:
 		o.Announced = &registry.AnnouncedTerms{Terms: *r.Terms, From: r.From.UTC()}
 	}
@@ -179,8 +179,8 @@ func evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err error) {
 			return none, err
 		}
 		return none, fault.New(fault.Conflict,
-			"The offer can't be deleted: %s/%s has a grant for all agents, and could then run %s without the offer's price "+
-				"and privacy settings. Restrict the grant first: %s.",
+			"Cannot delete the offer: buyer %s/%s has a grant for all agents, and could run agent %s without the offer's "+
+				"price and privacy settings. Restrict the grant first: %s.",
 			p.Organization, g.TenantID, o.AgentID, command)
 	}
 	return none, registry.RemoveOffer(tx, a.By, o)

@@ -35,7 +35,7 @@ func DecodePage(body []byte, tenantID string) (page Page, invalid, err error) {
 		return page, nil, err
 	}
 	if len(sent.Offers) > pageSize {
-		return page, nil, fault.Invalid("offers", "A page must contain at most %d offers.", pageSize)
+		return page, nil, fault.Invalid("offers", "The peer's list of offers exceeds the limit of %d offers per response.", pageSize)
 	}
 	page.NextCursor = sent.NextCursor
 	for _, o := range sent.Offers {
@@ -60,11 +60,13 @@ func validSummary(o *registry.OfferSummary, tenantID string) error {
 	}
 	switch {
 	case err != nil:
-		return fault.Invalid("terms", "The terms are invalid: %v.", err)
-	case o.TenantID != tenantID || !id.Valid(o.AgentID) || !id.Valid(o.Digest):
-		return fault.Invalid("agent_id", "The peer sent an invalid offer: the tenant id, agent id or digest is incorrect.")
+		return fault.Invalid("terms", "The offer's terms are invalid: %v.", err)
+	case o.TenantID != tenantID:
+		return fault.Invalid("agent_id", "The peer sent an offer for the wrong tenant.")
+	case !id.Valid(o.AgentID) || !id.Valid(o.Digest):
+		return fault.Invalid("agent_id", "The peer sent an offer with a malformed agent id or digest.")
 	case o.Journal != registry.JournalFull && o.Journal != registry.JournalWithheld:
-		return fault.Invalid("journal", "journal must be withheld or full.")
+		return fault.Invalid("journal", "The offer's \"journal\" field must be \"full\" or \"withheld\".")
 	}
 	return nil
 }

@@ -23,8 +23,9 @@ func grantFor(p *registry.Peering, r *Request) (registry.Grant, error) {
 		g = registry.Grant{TenantID: r.PartnerTenantID, LocalTenantID: r.TenantID, Agents: []string{}}
 	case g.LocalTenantID != r.TenantID:
 		return g, fault.New(fault.Conflict,
-			"%s/%s already has a grant for a different local tenant, %s; offer an agent of that local tenant, or delete the "+
-				"grant first.", p.Organization, g.TenantID, g.LocalTenantID).With("field", "offer.tenant_id")
+			"Cannot offer this tenant's agent: buyer %s/%s already has a grant for local tenant %s. A buyer can have only one "+
+				"grant, so delete the existing grant first.",
+			p.Organization, g.TenantID, g.LocalTenantID).With("field", "offer.tenant_id")
 	}
 	g.Scopes, g.Agents = slices.Clone(g.Scopes), slices.Clone(g.Agents)
 	if r.Budget != nil || r.MaxRunCostUSD != nil {
@@ -48,8 +49,9 @@ func (c *Commands) extend(
 			return nil, err
 		}
 		return nil, fault.New(fault.Conflict,
-			"%s/%s has a grant for all agents, so it can run your other agents for free. Restrict the grant first: %s. To "+
-				"keep the grant unchanged, use --keep-grant.", o.Organization, g.TenantID, command).With("field", "offer.keep_grant")
+			"Cannot offer the agent: buyer %s/%s has a grant for all agents, and could run your other agents for free. "+
+				"Restrict the grant first: %s. To offer the agent anyway, use --keep-grant.",
+			o.Organization, g.TenantID, command).With("field", "offer.keep_grant")
 	}
 	// The grant may include agents without an offer. What changes for them needs a warning.
 	plain := g.Agents == nil

@@ -129,9 +129,9 @@ func (c *Commands) newScopes(
 	}
 	if err == nil && (shares || opensOthers) {
 		err = fault.New(fault.Conflict,
-			"The buyer's runs could read and overwrite the memory of other runs. To allow this, use --share-memory. To "+
-				"prevent it, set memory_owner to partner, user or run on every agent that the buyer's runs can reach, and set "+
-				"\"bind\" on their memory search tools.").
+			"Cannot offer the agent: the buyer could read and overwrite the memory of other runs. Isolate the memory of each "+
+				"agent that the buyer can reach: set memory_owner to \"partner\", \"user\" or \"run\", and set \"bind\" on memory "+
+				"search tools. To share memory instead, use --share-memory.").
 			With("field", "offer.share_memory")
 	}
 	return added, nil, err

@@ -63,7 +63,7 @@ func (r *Request) validateCosts() error {
 	case b == nil:
 		return nil
 	case b.MaxCostUSD == nil:
-		return fault.Invalid("offer.budget.max_cost_usd", "offer.budget.max_cost_usd is required for a budget.")
+		return fault.Invalid("offer.budget.max_cost_usd", "offer.budget must include max_cost_usd.")
 	case !quota.ValidWindow(b.Window):
 		return fault.Invalid("offer.budget.window", "offer.budget.window must be minute, hour, day or month.")
 	}
@@ -83,11 +83,11 @@ func (r *Request) normalize() error {
 		return fault.Invalid("offer.model_ref",
 			"offer.model_ref must be tier:fast, tier:balanced, tier:premium, a model id or BACKEND/MODEL.")
 	case !slices.Contains([]string{"", registry.JournalWithheld, registry.JournalFull}, r.Journal):
-		return fault.Invalid("offer.journal", "journal must be withheld or full.")
+		return fault.Invalid("offer.journal", "The offer's \"journal\" field must be \"full\" or \"withheld\".")
 	case r.ShareMemory && r.EndSharing:
 		return fault.Invalid("offer.end_sharing", "end_sharing and share_memory must not both be true.")
 	case r.Terms == nil && !r.From.IsZero():
-		return fault.Invalid("offer.from", "offer.terms is required when offer.from is set.")
+		return fault.Invalid("offer.from", "A scheduled price change (offer.from) requires the new terms in offer.terms.")
 	}
 	for _, f := range [...][2]string{
 		{"tenant_id", r.TenantID}, {"agent_id", r.AgentID}, {"organization", r.Organization}, {"partner_tenant_id", r.PartnerTenantID},
@@ -105,7 +105,7 @@ func (r *Request) normalize() error {
 	}
 	t.Cap, r.Terms = cmp.Or(t.Cap, t.Fee), &t
 	if err := t.Validate(); err != nil {
-		return fault.Invalid("offer.terms", "The terms are invalid: %v.", err)
+		return fault.Invalid("offer.terms", "The offer's terms are invalid: %v.", err)
 	}
 	return nil
 }
@@ -227,7 +227,8 @@ func (s *Seller) agentFor(ctx context.Context, req *Request) (*agent.Agent, erro
 		return nil, err
 	}
 	if t.Kind == "mcp" && t.Server == "" {
-		return nil, fault.Invalid("offer.tool_id", "%s is a tool server; offer.tool_id must name one of its tools.", t.ID)
+		return nil, fault.Invalid("offer.tool_id",
+			"Cannot offer the whole tool server %s; offer.tool_id must name a single tool on the server.", t.ID)
 	}
 	a.Name, a.Description, a.InputSchema, a.OnlyTool = t.Name, t.Description, t.ModelSchema(), t.ID
 	return a, nil
@@ -368,6 +369,6 @@ func (r *Request) checkRoom(o *registry.Offer, g *registry.Grant, a *agent.Agent
 		return nil
 	}
 	return fault.Invalid("offer.terms",
-		"Every run would exceed the cost limit: the agent costs %s, but the limit per run is %v. Raise --cap or --max-run-cost.",
+		"Cannot offer the agent at %s: every run would exceed the per-run cost limit of %v. Raise --cap or --max-run-cost.",
 		terms.Price(), price.Limit)
 }

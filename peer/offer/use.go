@@ -59,7 +59,7 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	case u.NoRedact && u.PolicyID != "":
 		return nil, 0, fault.Invalid("use.no_redact", "no_redact and policy_id must not both be set.")
 	case u.AsTool == "" && (u.NoFiles || u.History):
-		return nil, 0, fault.Invalid("use.as_tool", "as_tool is required when no_files or history is set.")
+		return nil, 0, fault.Invalid("use.as_tool", "The options \"no_files\" and \"history\" require \"as_tool\".")
 	}
 	if err := feature.Offers.Check(ctx, c.o.Store, storage.Read{}); err != nil {
 		return nil, 0, err
@@ -99,14 +99,17 @@ func (u *Use) unchanged(e *Entry) error {
 	}
 	switch {
 	case worse(&e.Terms, u.ExpectTerms):
-		return fault.New(fault.Conflict, "The offer's terms have changed; the price is now %s.",
+		return fault.New(fault.Conflict,
+			"Cannot accept the offer: the terms have changed, and the price is now %s. Review the offer and retry.",
 			e.Terms.Price()).With("reason", PriceChanged)
 	case e.Announced != nil && worse(&e.Announced.Terms, u.ExpectAnnounced):
-		return fault.New(fault.Conflict, "The seller has changed the offer's upcoming terms; the upcoming price is now %s.",
+		return fault.New(fault.Conflict,
+			"Cannot accept the offer: the seller has scheduled new terms, with a price of %s. Review the offer and retry.",
 			e.Announced.Terms.Price()).
 			With("reason", PriceChanged)
 	case u.ExpectDigest != "" && u.ExpectDigest != e.Digest:
-		return fault.New(fault.Conflict, "The offer's description or schemas have changed.").With("reason", DetailsChanged)
+		return fault.New(fault.Conflict,
+			"Cannot accept the offer: its description or schemas have changed. Review the offer and retry.").With("reason", DetailsChanged)
 	}
 	return nil
 }
@@ -122,7 +125,7 @@ func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID s
 		return nil, err
 	}
 	if err := o.Details.Normalize("details", c.o.CheckSchema); err != nil {
-		return nil, fault.New(fault.Conflict, "The offer has an invalid schema. %s", fault.Of(err).Message)
+		return nil, fault.New(fault.Conflict, "Cannot accept the offer: it has an invalid schema. %s", fault.Of(err).Message)
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
@@ -164,7 +167,8 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	if i < 0 {
 		if i = len(route.Targets); i > 0 && !u.Also {
 			return nil, "", fault.New(fault.Conflict,
-				"The tenant already has an agent or a route for %s; use --also to send a share of the runs to %s.",
+				"Cannot accept the offer: the tenant already runs agent %s locally or through a route; use --also to add seller "+
+					"%s as another destination.",
 				e.AgentID, e.Organization).With("field", "use.also")
 		}
 		route.Targets = append(route.Targets, placement.Target{Organization: e.Organization})

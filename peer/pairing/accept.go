@@ -71,7 +71,7 @@ func (s *Service) recordRefusal(by tenancy.Actor, inv *trust.Invitation, err err
 	if f == nil || f.Code.Retryable() {
 		return
 	}
-	s.log.Warn("failed to accept invitation",
+	s.log.Warn("failed to accept peering invitation",
 		zap.String("peering_id", inv.PeeringID), zap.String("correlation_id", by.CorrelationID), zap.String("reason", f.Message))
 	details := map[string]any{"reason": f.Message}
 	if inv.CA != "" {
@@ -98,7 +98,8 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 	}
 	if len(addresses) == 0 {
 		return nil, false, 0, fault.Invalid("token",
-			"The inviting cluster accepts no inbound connections: send it an invitation from this cluster instead.")
+			"Cannot accept the invitation: the other cluster allows no inbound connections. Create an invitation on this "+
+				"cluster instead, and ask the other organisation to accept it.")
 	}
 	if want := trust.PlainFingerprint(r.Fingerprint); want != "" && want != inv.CA {
 		return nil, false, 0, fault.New(fault.Forbidden,
@@ -185,8 +186,8 @@ func (a *JoinResponse) check(inv trust.Invitation, self trust.Party, addr string
 	if err != nil || fingerprint != inv.CA || domain != inv.TrustDomain || a.PeeringID != inv.PeeringID || a.ClusterID != inv.ClusterID ||
 		a.Organization != inv.Organization || a.TrustDomain != inv.TrustDomain || a.Fingerprints != (Pair{inv.CA, self.CA}) {
 		return fault.New(fault.Forbidden,
-			"The federation listener at %s belongs to a different cluster than the invitation names: the invitation was "+
-				"altered, or the address is wrong.", place(addr))
+			"Cannot pair: the cluster at %s does not match the invitation. Check that the address is correct and that the "+
+				"invitation was not altered.", place(addr))
 	}
 	return trust.ValidAddresses(a.Addresses)
 }
@@ -200,7 +201,7 @@ func (s *Service) requestAt(ctx context.Context, addr, fingerprint string, body 
 	conn, err := s.dial(ctx, addr, fingerprint)
 	if err != nil {
 		if fault.Is(err, fault.Unauthorized) { // the pinned fingerprint doesn't match
-			no := fault.New(fault.Forbidden, "The federation listener at %s does not belong to the inviting organisation: %s.",
+			no := fault.New(fault.Forbidden, "Cannot pair: the server at %s does not belong to the inviting organisation: %s.",
 				place(addr), carrier.Reason(err))
 			if netscope.Of(addr) == netscope.Machine {
 				no.Message += " This is a loopback address: if the inviting cluster is on another machine, it must set " +

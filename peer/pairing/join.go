@@ -59,7 +59,7 @@ type Pair struct {
 // notAccepted is the only error that a caller gets who can't prove an invitation, whatever the reason.
 func notAccepted() error {
 	return fault.New(fault.Forbidden,
-		"The invitation is unknown, already used, expired, withdrawn or altered. Ask the sender for a new invitation.")
+		"The invitation is not valid; it may have expired or already been used. Ask the sender for a new invitation.")
 }
 
 // Join answers another cluster's request to pair. body has at most MaxJoinBody bytes and comes from an unauthenticated caller,
@@ -84,7 +84,8 @@ func (s *Service) Join(ctx context.Context, source, correlationID string, body [
 		return nil, s.refuse(source, correlationID, &r, err)
 	}
 	c, ca := s.o.Cluster(), done.Peering.Fingerprints.Ours // that of the invitation
-	s.log.Info("invitation accepted by peer", zap.String("peering_id", r.PeeringID), zap.String("organization", r.Organization),
+	s.log.Info("peering invitation accepted by the other organisation",
+		zap.String("peering_id", r.PeeringID), zap.String("organization", r.Organization),
 		zap.String("trust_domain", r.TrustDomain), zap.String("cluster_id", r.ClusterID), zap.String("fingerprint", r.Fingerprint), zap.String("source", source))
 	return &JoinResponse{
 		PeeringID: done.Peering.ID, State: done.Peering.State, Organization: self.Organization, TrustDomain: self.TrustDomain, ClusterID: self.ClusterID,

@@ -101,8 +101,8 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 	}
 	if w.URL == "" && !slices.ContainsFunc(self.Addresses, dialable) {
 		return nil, false, 0, fault.Invalid("url",
-			"An invitation requires a reachable address, but this cluster accepts no inbound connections "+
-				"(--federation-advertise none). Pass an ingress URL with --url, or ask the other organisation to create the invitation.")
+			"Cannot create an invitation: this cluster accepts no inbound connections (--federation-advertise none). Pass an "+
+				"ingress URL with --url, or ask the other organisation to invite you.")
 	}
 	request := []any{"invite", w.PeeringID, ttl}
 	if w.URL != "" {
@@ -132,7 +132,7 @@ func (s *Service) Invite(ctx context.Context, by tenancy.Actor, w InvitationRequ
 		return out, true, index, nil
 	}
 	out.Token = inv.Encode()
-	s.log.Info("invitation created", zap.String("peering_id", peeringID), zap.Time("expires_at", inv.ExpiresAt))
+	s.log.Info("peering invitation created", zap.String("peering_id", peeringID), zap.Time("expires_at", inv.ExpiresAt))
 	return out, false, index, nil
 }
 

@@ -45,9 +45,9 @@ func (r *Route) validateReplace() error {
 	for i := range r.Targets {
 		if t := &r.Targets[i]; t.Terms != nil && !t.Terms.Repeatable || t.Announced != nil && !t.Announced.Terms.Repeatable {
 			return fault.Invalid("route.on_lost",
-				"Route %s can't use on_lost \"replace\", which may execute a run twice: the offer from %s is not marked as "+
-					"repeatable. Set on_lost to \"fail\", or ask the seller to add --repeatable to the offer and then rerun 'agentos "+
-					"offers use'.", r.ID, t.Organization)
+				"Route %s can't set on_lost to \"replace\": a run could execute twice, which the offer from %s does not allow. Set "+
+					"on_lost to \"fail\". Alternatively, ask the seller to mark the offer --repeatable, then rerun 'agentos offers use'.",
+				r.ID, t.Organization)
 		}
 	}
 	return nil

@@ -108,7 +108,7 @@ func SplitName(field string, organization, stackID *string) error {
 		return fault.Invalid(field,
 			"A node name must be NODE or ORG/NODE, where each part is 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case *organization != "" && *organization != owner:
-		return fault.Invalid(field, "The field \"organization\" must match the ORG part of stack_id (%s).", owner)
+		return fault.Invalid(field, "The field \"organization\" must match the organisation named in stack_id (%s).", owner)
 	}
 	*organization, *stackID = owner, node
 	return nil
@@ -169,7 +169,8 @@ func (r *Route) normalize() error {
 	case r.OnLost != OnLostFail && r.OnLost != OnLostReplace:
 		return fault.Invalid("route.on_lost", "on_lost must be \"fail\" or \"replace\".")
 	case r.LostAfterMS != 0 && (r.LostAfterMS < minLostAfterMS || r.LostAfterMS > agent.MaxTimeoutMS):
-		return fault.Invalid("route.lost_after_ms", "lost_after_ms must be %d to %d, or 0 to wait for the run's own deadline.", minLostAfterMS, agent.MaxTimeoutMS)
+		return fault.Invalid("route.lost_after_ms",
+			"lost_after_ms must be between %d and %d, or 0 to wait until the run times out.", minLostAfterMS, agent.MaxTimeoutMS)
 	case len(r.Targets) == 0 || len(r.Targets) > MaxTargets:
 		return fault.Invalid("route.targets", "route.targets must contain 1 to %d targets.", MaxTargets)
 	}
@@ -204,16 +205,17 @@ func (t *Target) validate(at string) error {
 		return fault.Invalid(at,
 			"A route target must either set \"local\": true or name a destination (stack_id, organization or both).")
 	case t.StackID != "" && !id.Valid(t.StackID):
-		return fault.Invalid(at+".stack_id", "A stack id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+		return fault.Invalid(at+".stack_id", "The node name (stack_id) must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case t.Organization != "" && !id.Valid(t.Organization):
 		return fault.Invalid(at+".organization", "An organisation's name must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case *t.Weight < 0 || *t.Weight > MaxWeight:
-		return fault.Invalid(at+".weight", "A weight must be 0 to %d.", MaxWeight)
-	case t.Redact != nil && (t.Local || *t.Redact != "" && !id.Valid(*t.Redact)):
-		return fault.Invalid(at+".redact",
-			"redact must be a ruleset id or \"\" (no redaction), and must be omitted for a local target.")
+		return fault.Invalid(at+".weight", "A route target's weight must be between 0 and %d.", MaxWeight)
+	case t.Redact != nil && t.Local:
+		return fault.Invalid(at+".redact", "The field \"redact\" must be omitted for a local route target.")
+	case t.Redact != nil && *t.Redact != "" && !id.Valid(*t.Redact):
+		return fault.Invalid(at+".redact", "The field \"redact\" must be a ruleset id, or empty for no redaction.")
 	case t.Local && t.MaxDataClassification != "":
-		return fault.Invalid(at+".max_data_classification", "max_data_classification must be omitted for a local target.")
+		return fault.Invalid(at+".max_data_classification", "max_data_classification must be omitted for a local route target.")
 	}
 	return cmp.Or(ValidMaxClass(at+".max_data_classification", t.MaxDataClassification), t.validateOffer(at))
 }
@@ -236,10 +238,11 @@ func (m *Match) validate() error {
 		return fault.Invalid("route.match.data_classification", "A data classification must be public, internal, confidential or restricted.")
 	}
 	for name, value := range m.Labels {
-		if name == "" || strings.Contains(name, ":") || !plain(name) || !plain(value) {
-			return fault.Invalid("route.match.labels",
-				"Label names must not be empty or contain ':'. Names and values must be at most %d bytes, without control characters.",
-				maxText)
+		if name == "" || strings.Contains(name, ":") {
+			return fault.Invalid("route.match.labels", "Label names must not be empty or contain ':'.")
+		}
+		if !plain(name) || !plain(value) {
+			return fault.Invalid("route.match.labels", "Label names and values must be at most %d bytes of printable text.", maxText)
 		}
 	}
 	return validCapabilities("route.match.required_capabilities", m.RequiredCapabilities)

@@ -24,15 +24,16 @@ func (t *Target) validateOffer(at string) error {
 	case !t.usesOffer():
 		return nil
 	case t.Terms == nil || t.Organization == "":
-		return fault.Invalid(at+".terms", "A target that uses an offer must set organization and terms.")
+		return fault.Invalid(at+".terms", "A route target for an offer must set the fields \"organization\" and \"terms\".")
 	case t.ToolID != "" && !id.ValidTool(t.ToolID):
 		return fault.Invalid(at+".tool_id", "tool_id must be a dot-separated name that starts with \"tool.\".")
 	}
 	if err := t.Terms.Validate(); err != nil {
-		return fault.Invalid(at+".terms", "The terms are invalid: %v.", err)
+		return fault.Invalid(at+".terms", "The offer's terms are invalid: %v.", err)
 	}
 	if a := t.Announced; a != nil && (a.From.IsZero() || a.Terms.Validate() != nil) {
-		return fault.Invalid(at+".announced", "The field \"announced\" must contain valid terms and a start time (\"from\").")
+		return fault.Invalid(at+".announced",
+			"A scheduled price change (field \"announced\") must have valid terms and a start time.")
 	}
 	if t.Pinned == nil {
 		return nil

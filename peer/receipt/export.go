@@ -101,7 +101,7 @@ func (m *Manifest) open() (*inventory, error) {
 		return !id.Valid(s.Ledger) || !slices.Contains([]State{Provisional, Unsettled, Agreed, Disputed}, s.State)
 	}
 	if !inv.By.valid() || len(inv.Statements) == 0 || slices.ContainsFunc(inv.Statements, malformed) {
-		return nil, errors.New("the export's manifest is malformed")
+		return nil, errors.New("the ledger export's manifest.json is malformed")
 	}
 	return &inv, m.Signer.verify(m.Signature, manifestType, m.Text, inv.By, inv.Time)
 }

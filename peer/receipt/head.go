@@ -74,10 +74,14 @@ func DecodeHead(text string) (Head, error) {
 		return Head{}, err
 	}
 	switch {
-	case !h.Parties.valid() || !validTime(h.Time):
-		return Head{}, errors.New("the ledger page header has an invalid organisation or timestamp")
-	case h.Number < 1 || h.Number > maxPageNumber || (h.Number == 1) != (h.Prev == Hash{}):
-		return Head{}, errors.New("the ledger page header has an invalid page number or previous-page hash")
+	case !h.Parties.valid():
+		return Head{}, errors.New("the ledger page header has an invalid organisation")
+	case !validTime(h.Time):
+		return Head{}, errors.New("the ledger page header has an invalid timestamp")
+	case h.Number < 1 || h.Number > maxPageNumber:
+		return Head{}, errors.New("the ledger page header has an invalid page number")
+	case (h.Number == 1) != (h.Prev == Hash{}):
+		return Head{}, errors.New("the ledger page header has an invalid hash of the previous page")
 	case h.Kind != KindLines && h.Kind != KindStatement:
 		return Head{}, errors.New("the ledger page header has an unknown value for \"kind\"")
 	case h.Count < 1 || h.Count > MaxLines || h.Kind == KindStatement && h.Count != 1:

@@ -100,8 +100,10 @@ func DecodeLine(text string) (Line, error) {
 		return Line{}, errors.New("the ledger line's timestamps are out of range or not in UTC")
 	case min(l.InputTokens, l.OutputTokens) < 0 || max(l.InputTokens, l.OutputTokens) > MaxTokens:
 		return Line{}, errors.New("the ledger line's token counts are out of range")
-	case !l.Terms.valid() || l.Amount > MaxAmount:
-		return Line{}, errors.New("the ledger line's terms or amount are out of range")
+	case !l.Terms.valid():
+		return Line{}, errors.New("the ledger line has invalid pricing terms")
+	case l.Amount > MaxAmount:
+		return Line{}, errors.New("the ledger line's amount is out of range")
 	case l.Fee != FeeDue && l.Fee != FeeNotDue && (l.Fee != "" || l.Capped):
 		return Line{}, errors.New("the ledger line's fee must be \"due\" or \"not_due\"")
 	}

@@ -38,7 +38,7 @@ type sums struct {
 // head's Count and Root. The salt is SaltSize random bytes. The result depends only on the arguments.
 func NewPage(h Head, lines []string, salt []byte) (*Page, error) {
 	if len(salt) != SaltSize {
-		return nil, fmt.Errorf("the salt must be %d bytes", SaltSize)
+		return nil, fmt.Errorf("failed to create the ledger page: the hash salt must be %d bytes", SaltSize)
 	}
 	p := &Page{Lines: lines, Sums: encode(sums{salt, totalOf(decodeLines(h.Kind, lines))})}
 	h.Time, h.Count, h.Root = h.Time.UTC(), len(lines), p.tree().root()
@@ -87,8 +87,11 @@ func (p *Page) Open() (*Contents, error) {
 		if c.Statement, err = DecodeStatement(p.Lines[0]); err != nil {
 			return nil, err
 		}
-		if c.Statement.Parties != h.Parties || c.Statement.LastPage != h.Number-1 {
-			return nil, errors.New("the statement on this ledger page covers the wrong ledger or page range")
+		if c.Statement.Parties != h.Parties {
+			return nil, errors.New("the ledger page contains a statement from a different ledger")
+		}
+		if c.Statement.LastPage != h.Number-1 {
+			return nil, errors.New("the statement covers the wrong range of ledger pages")
 		}
 	}
 	return c, nil
@@ -185,7 +188,7 @@ func (p *Page) VerifyBoth(certs *Certificates, origin, executor []string) ([]Sig
 	err = errors.Join(signers[0].VerifyHead(p.Head, p.Signature), signers[1].VerifyCountersignature(p.Head, p.Countersignature))
 	for i, fingerprints := range [][]string{executor, origin} {
 		if ca := signers[i].CA; err == nil && !v.endorsed(ca, fingerprints) {
-			err = fmt.Errorf("the ledger page was signed with a certificate from the unknown CA %s", hashOf(string(ca)))
+			err = fmt.Errorf("failed to verify the ledger page: the signer's CA %s is not trusted", hashOf(string(ca)))
 		}
 	}
 	return signers, err

@@ -64,7 +64,8 @@ func sign(key Key, payloadType, payload string) (Signature, Signer, error) {
 // given time. It may be younger, because a page can be signed, or signed anew, long after it was made.
 func (s Signer) verify(sig Signature, payloadType, payload string, by Party, at time.Time) error {
 	if max(len(s.Certificate), len(s.CA)) > MaxCertificateBytes || s.ID() != sig.Signer {
-		return fmt.Errorf("the signing certificates of organisation %s are missing or were changed", by.Organization)
+		return fmt.Errorf("failed to verify the signature of organisation %s: the signing certificate is missing or was altered",
+			by.Organization)
 	}
 	for _, der := range [][]byte{s.Certificate, s.CA} {
 		if cert, err := x509.ParseCertificate(der); err == nil && cert.NotBefore.After(at) {
@@ -75,7 +76,7 @@ func (s Signer) verify(sig Signature, payloadType, payload string, by Party, at 
 	node, _, err := signature.Verify(pae(payloadType, payload), at)
 	if err != nil {
 		why := strings.TrimSuffix(fault.Of(err).Message, ".")
-		return fmt.Errorf("the signature of %s is not valid (%s)", by.Organization, why)
+		return fmt.Errorf("the signature of organisation %s is not valid (%s)", by.Organization, why)
 	}
 	if node.TrustDomain != by.TrustDomain {
 		return fmt.Errorf("the signing node %s does not belong to the expected trust domain %s", node, by.TrustDomain)
@@ -100,7 +101,7 @@ func (s Signer) VerifyHead(head string, sig *Signature) error {
 		return err
 	}
 	if sig == nil {
-		return fmt.Errorf("the signature of %s is missing", h.Executor.Organization)
+		return fmt.Errorf("the ledger page is missing the signature of organisation %s", h.Executor.Organization)
 	}
 	return s.verify(*sig, headType, head, h.Executor, h.Time)
 }
@@ -156,7 +157,7 @@ func (s Signer) VerifyCountersignature(head string, c *Countersignature) error {
 		return err
 	}
 	if c == nil {
-		return fmt.Errorf("the countersignature of %s is missing", h.Origin.Organization)
+		return fmt.Errorf("the ledger page is missing the countersignature of organisation %s", h.Origin.Organization)
 	}
 	last := -1
 	for _, d := range c.Disputes {

@@ -183,15 +183,22 @@ func DecodeStatement(text string) (*Statement, error) {
 		return nil, err
 	}
 	switch {
-	case !s.Parties.valid() || !s.Month.Valid() || s.Rows == nil || len(s.Rows) > MaxRows+len(States()):
-		return nil, errors.New("the statement has an invalid organisation or month, or too many rows")
+	case !s.Parties.valid():
+		return nil, errors.New("the statement has an invalid organisation")
+	case !s.Month.Valid():
+		return nil, errors.New("the statement has an invalid month")
+	case s.Rows == nil || len(s.Rows) > MaxRows+len(States()):
+		return nil, errors.New("the statement has an invalid number of rows")
 	case s.FirstPage < 1 || s.LastPage > maxPageNumber || s.FirstPage > s.LastPage+1 ||
 		min(s.Previous, s.Countersigned) < 0 || max(s.Previous, s.Countersigned) > s.LastPage:
 		return nil, errors.New("the statement refers to an invalid range of ledger pages")
 	}
 	for i, r := range s.Rows {
-		if !r.Valid() || r.Month > s.Month || i > 0 && s.Rows[i-1].compare(r.Group) >= 0 {
-			return nil, errors.New("the statement's rows are malformed, repeated or out of order")
+		if !r.Valid() || r.Month > s.Month {
+			return nil, errors.New("the statement has a malformed row")
+		}
+		if i > 0 && s.Rows[i-1].compare(r.Group) >= 0 {
+			return nil, errors.New("the statement's rows must be sorted and unique")
 		}
 	}
 	return &s, nil

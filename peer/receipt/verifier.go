@@ -53,7 +53,7 @@ func (v *verifier) concerns(p Parties) error {
 	names := []string{p.Origin.Organization, p.Origin.TrustDomain, p.Executor.Organization, p.Executor.TrustDomain}
 	for name := range v.expect {
 		if !slices.Contains(names, name) {
-			return fmt.Errorf("the ledger is between %s and %s, and does not involve the expected organisation %q",
+			return fmt.Errorf("wrong ledger: it belongs to organisations %s and %s, not to the expected organisation %q",
 				p.Origin.Organization, p.Executor.Organization, name)
 		}
 	}
@@ -88,8 +88,7 @@ func (v *verifier) accept(s Signer, by Party) error {
 		return nil
 	}
 	if a.Expected && !v.endorsed(s.CA, expected) {
-		return fmt.Errorf("the signature of %s uses the untrusted CA %s; it must use the expected CA or a successor signed "+
-			"by that CA",
+		return fmt.Errorf("failed to verify the signature of organisation %s: the signer's CA %s does not chain to the expected CA",
 			by.Organization, a.Fingerprint)
 	}
 	v.authorities = append(v.authorities, a)

@@ -28,19 +28,19 @@ func (x *exportCheck) csv(statements []Standing) error {
 		got, err := nextRecord(r)
 		switch {
 		case errors.Is(err, io.EOF):
-			return fmt.Errorf("CSV row %d is missing", i+1)
+			return fmt.Errorf("the CSV file does not match the signed statements: row %d is missing", i+1)
 		case err != nil || len(got) != len(record):
-			return fmt.Errorf("row %d must have %d cells, separated by commas, semicolons or tabs", i+1, len(record))
+			return fmt.Errorf("CSV row %d must have %d cells, separated by commas, semicolons or tabs", i+1, len(record))
 		}
 		for j, column := range want[0] {
 			if !sameCell(column, got[j], record[j], r.Comma) {
-				return fmt.Errorf("row %d does not match the signed statements: got %.80q in column %s, expected %q",
+				return fmt.Errorf("CSV row %d does not match the signed statements: got %.80q in column %s, expected %q",
 					i+1, got[j], column, record[j])
 			}
 		}
 	}
 	if _, err := nextRecord(r); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("the CSV file does not match the signed statements: expected only %d rows", len(want))
+		return fmt.Errorf("the CSV file has extra rows: the signed statements account for only %d rows", len(want))
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func (x *exportCheck) read(path string) ([]byte, error) {
 	info, err := fs.Stat(x.dir, path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, errors.New("the file is missing")
+		return nil, errors.New("the file is missing from the ledger export")
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular() || info.Size() > MaxPageBytes:
@@ -126,12 +126,12 @@ func (x *exportCheck) statement(entry listed, by Party) (Standing, error) {
 		return Standing{}, errors.New("the statement's ledger id or organisations don't match manifest.json")
 	}
 	if entry.State == Unsettled && len(x.expect.of(s.Origin)) > 0 {
-		return Standing{}, fmt.Errorf("%s had not countersigned the statement at the time of export", s.Origin.Organization)
+		return Standing{}, fmt.Errorf("failed to verify the statement: it was exported before organisation %s countersigned it",
+			s.Origin.Organization)
 	}
 	if e := entry.Evidence; e != nil {
 		if err := cmp.Or(e.Signer.VerifyHead(e.Head, &e.Signature), x.accept(e.Signer, s.Executor)); err != nil {
-			return Standing{}, fmt.Errorf("manifest.json reports a ledger conflict, but the signature on the conflicting page "+
-				"is invalid: %w", err)
+			return Standing{}, fmt.Errorf("invalid signature on the conflicting ledger page recorded in manifest.json: %w", err)
 		}
 	}
 	return Standing{s, entry.State, entry.Evidence}, x.concerns(s.Parties)
@@ -181,15 +181,15 @@ func (x *exportCheck) page(s Standing, number int64, prev Hash) (*Page, *Content
 	state, _ := p.Countersignature.State(0)
 	switch {
 	case c.Parties != s.Parties:
-		err = errors.New("the exported page belongs to a different ledger than the statement")
+		err = errors.New("the exported ledger page and the statement belong to different ledgers")
 	case c.Number != number:
-		err = fmt.Errorf("the file contains ledger page %d, which does not match the file name", c.Number)
+		err = fmt.Errorf("wrong page number in the file name: the file contains ledger page %d", c.Number)
 	case number > s.FirstPage && c.Prev != prev:
-		err = errors.New("the ledger's hash chain is broken between this page and the previous page")
+		err = errors.New("the ledger's hash chain is broken: a page does not contain the hash of the previous page")
 	case p.Countersignature == nil && (number <= s.Countersigned || final && s.State != Unsettled):
-		err = fmt.Errorf("the countersignature of %s is missing", s.Origin.Organization)
+		err = fmt.Errorf("the ledger page is missing the countersignature of organisation %s", s.Origin.Organization)
 	case final && (c.Statement == nil || p.Lines[0] != s.Encode()):
-		err = errors.New("the export's statement file does not match the signed copy on this ledger page")
+		err = errors.New("the exported statement file does not match the signed statement in the ledger")
 	case final && s.State != Unsettled && state != s.State:
 		err = fmt.Errorf("the statement's state is %s in the signed ledger, but %s in manifest.json", state, s.State)
 	default:

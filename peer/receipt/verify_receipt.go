@@ -54,17 +54,17 @@ func (r *Receipt) Verify(expect Expect) ([]Authority, error) {
 		return nil, errors.New("the receipt was changed: it does not match the signed ledger page")
 	}
 	if p.Countersignature == nil && len(expect.of(h.Origin)) > 0 {
-		return nil, fmt.Errorf("%s has not countersigned the receipt, or the countersignature was removed", h.Origin.Organization)
+		return nil, fmt.Errorf("the receipt is missing the countersignature of organisation %s", h.Origin.Organization)
 	}
 	summary, signatures, err := p.summarize()
 	if err != nil {
 		return nil, err
 	}
 	if name := differingMember(summary, r.Summary); name != "" {
-		return nil, fmt.Errorf("receipt.%s does not match the signed value", name)
+		return nil, fmt.Errorf("the receipt was changed: receipt.%s does not match the signed value", name)
 	}
 	if encode(signatures) != encode(r.Signatures) {
-		return nil, errors.New("the receipt's \"signatures\" field does not match the signatures in its \"proof\" field")
+		return nil, errors.New("the receipt was changed: the fields \"signatures\" and \"proof\" don't match")
 	}
 	if r.Content != nil {
 		if err := r.Content.verify(summary); err != nil {
@@ -92,11 +92,11 @@ func (c *Content) verify(s Summary) error {
 	hash := func(label, text string) Hash { return hashOf(string(c.Salt) + label + "\x00" + text) }
 	switch {
 	case len(c.Salt) != SaltSize:
-		return fmt.Errorf("content.salt must be %d bytes", SaltSize)
+		return fmt.Errorf("the receipt's content.salt must be %d bytes", SaltSize)
 	case c.Input != nil && hash("input", *c.Input) != s.Input:
-		return errors.New("content.input or content.salt was changed: the input hash does not match the signed receipt")
+		return errors.New("the run input does not match the signed receipt: content.input or content.salt was changed")
 	case hash("output", c.Output) != s.Output:
-		return errors.New("content.output or content.salt was changed: the output hash does not match the signed receipt")
+		return errors.New("the run output does not match the signed receipt: content.output or content.salt was changed")
 	}
 	return nil
 }

@@ -121,7 +121,7 @@ func (n *NewCA) apply(tx storage.Tx) error {
 		return nil
 	}
 	if !bytes.Equal(c.CA, n.Instead) {
-		return fault.New(fault.Conflict, "The CA was just replaced by another request.")
+		return fault.New(fault.Conflict, "Cannot replace the CA: a concurrent request has already replaced it.")
 	}
 	next, err := trust.ParseCertificate(n.CA)
 	if err != nil {

@@ -155,7 +155,7 @@ func ValidateExports(grants []Grant) error {
 	}
 	if raw, err := json.Marshal(grants); err != nil || len(raw) > maxExports {
 		return fault.Invalid("exports",
-			"The grants of a peering must total at most %d KiB; delete unused grants, or list fewer agents in them.",
+			"The peering's grants exceed the total size limit of %d KiB; delete unused grants, or list fewer agents in each grant.",
 			maxExports>>10).Because(err)
 	}
 	for i := range grants {
@@ -218,7 +218,7 @@ func (g *Grant) validate(field string, i int) error {
 	case !id.Valid(g.LocalTenantID):
 		return fault.Invalid(at("local_tenant_id"), "A tenant id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case g.Scopes == nil:
-		return fault.Invalid(at("scopes"), "A grant must specify scopes; use an empty list for no scopes.")
+		return fault.Invalid(at("scopes"), "A grant must include the field \"scopes\", which may be an empty list.")
 	case len(g.Scopes) > 64:
 		return fault.Invalid(at("scopes"), "A grant must have at most 64 scopes.")
 	case len(g.Agents) > maxGrantAgents:
@@ -282,7 +282,7 @@ func CheckJournals(r storage.Reader, exports []Grant) error {
 				return err
 			}
 		default:
-			return fault.Invalid(grantField("exports", i, "journal"), "journal must be full or withheld.")
+			return fault.Invalid(grantField("exports", i, "journal"), "The grant's \"journal\" field must be \"full\" or \"withheld\".")
 		}
 	}
 	return nil

@@ -101,7 +101,7 @@ func setConsent(tx storage.Tx, c ConsentChange) (Peering, error) {
 		return Peering{}, err
 	}
 	if !p.Live() {
-		return Peering{}, fault.New(fault.Conflict, "The peering %s is %s; introductions require an active or suspended peering.",
+		return Peering{}, fault.New(fault.Conflict, "Cannot change the introduction settings: peering %s is %s.",
 			p.ID, p.State)
 	}
 	consent := p.Introduce
@@ -181,9 +181,11 @@ func putRequest(tx storage.Tx, q StoredRequest) (none struct{}, err error) {
 	case err != nil:
 		return none, err
 	case via.State != PeeringActive || !via.Introduce.Me:
-		return none, fault.New(fault.NotFound, "This organisation does not accept peering requests relayed by %s.", via.Organization)
+		return none, fault.New(fault.NotFound,
+			"The peering request was refused: the recipient does not accept introductions from %s.", via.Organization)
 	case q.answered(tx):
-		return none, fault.New(fault.Conflict, "The request for the peering %s has already been answered.", q.PeeringID)
+		return none, fault.New(fault.Conflict, "Cannot request peering %s again: the earlier request has already been handled.",
+			q.PeeringID)
 	}
 	all, err := list[StoredRequest](tx, requestKeys, skip)
 	if err != nil {
@@ -196,7 +198,7 @@ func putRequest(tx storage.Tx, q StoredRequest) (none struct{}, err error) {
 			tx.Delete(old.key())
 		case old.key() == q.key() && old.Fingerprint == q.Fingerprint:
 			if old.Invitation == "" {
-				return none, fault.New(fault.Conflict, "The peering request was declined; retry after %s.",
+				return none, fault.New(fault.Conflict, "An earlier peering request was declined; you can send a new request after %s.",
 					old.ExpiresAt.Format(time.RFC3339))
 			}
 			if !q.IssuedAt.After(old.IssuedAt) { // delivered again

@@ -111,7 +111,7 @@ func putToken(tx storage.Tx, n NewToken) (done JoinToken, err error) {
 
 func (t JoinToken) put(tx storage.Tx) error {
 	if t.UsesLeft < 1 || t.UsesLeft > 1000 {
-		return fault.Invalid("uses", "A join token's number of uses must be 1 to 1000.")
+		return fault.Invalid("uses", "A join token must allow between 1 and 1000 uses.")
 	}
 	if !t.ExpiresAt.After(tx.Now()) {
 		return fault.Invalid("expires_at", "The join token's expires_at must be in the future.")

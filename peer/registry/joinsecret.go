@@ -111,7 +111,7 @@ func joinBySecret(tx storage.Tx, j SecretJoin) (Cluster, error) {
 	left := settling - tx.Now().Sub(old.JoinedAt)
 	if err == nil && old.State != Removed && old.PublicKey != j.Join.PublicKey && old.ClusterAddr != j.Join.Member.ClusterAddr && left > 0 {
 		return Cluster{}, fault.New(fault.Conflict,
-			"Another node named %s has just joined from %s: join with a different --stack-id.",
+			"Cannot join as %s: a node with the same name has just joined from %s. Use a different --stack-id.",
 			old.StackID, old.ClusterAddr).After(left)
 	}
 	return j.Join.enter(tx, old.PublicKey == j.Join.PublicKey, map[string]any{"secret_id": s.ID})

@@ -122,7 +122,9 @@ func (c *StateChange) apply(tx storage.Tx) error {
 	switch c.State {
 	case Active, Draining:
 		if m.State == Removed {
-			return fault.New(fault.Conflict, "Node %s was removed; it must join again with a join token.", c.StackID)
+			return fault.New(fault.Conflict,
+				"Cannot change the state of node %s: it was removed from the cluster. Rejoin the node with a join token first.",
+				c.StackID)
 		}
 	case Removed:
 	default:
@@ -139,12 +141,12 @@ func (c *StateChange) apply(tx storage.Tx) error {
 func (m *Member) check(r storage.Reader) error {
 	switch {
 	case !id.Valid(m.StackID):
-		return fault.Invalid("stack_id", "A stack id must be 1 to 128 characters of [A-Za-z0-9._-].")
+		return fault.Invalid("stack_id", "The node name (stack_id) must be 1 to 128 characters of [A-Za-z0-9._-].")
 	case !id.Valid(m.ServerID):
 		return fault.Invalid("server_id", "A server id must be 1 to 128 characters of [A-Za-z0-9._-].")
 	case m.ClusterAddr == "" || len(m.ClusterAddr) > 512:
 		return fault.Invalid("cluster_addr",
-			"cluster_addr must be the HOST:PORT of the member's cluster listener, at most 512 bytes.")
+			"cluster_addr must be a HOST:PORT address of at most 512 bytes.")
 	}
 	inUse, err := feature.StoreVersion(r)
 	if err != nil {

@@ -140,9 +140,9 @@ func protectOffers(r storage.Reader, c *PeeringChange) ([]Grant, error) {
 
 func errGivesAway(p *Peering, g *Grant, o *Offer) *fault.Error {
 	return fault.New(fault.Conflict,
-		"The grant for tenant %s would give free access to agent %s, bypassing the offer to %s (%s, journal %s). Remove "+
+		"Cannot save the grant: tenant %s could run agent %s for free, bypassing the terms of your offer to %s. Remove "+
 			"the agent from the grant, and offer it instead: 'agentos offers put %s --tenant %s --to %s/%s'.",
-		g.TenantID, o.AgentID, o.Organization, o.Terms.Price(), o.Journal, o.AgentID, o.TenantID, p.ID, g.TenantID)
+		g.TenantID, o.AgentID, o.Organization, o.AgentID, o.TenantID, p.ID, g.TenantID)
 }
 
 // GrantsWithoutOffer returns the partners, as ORGANISATION/TENANT, whose grants let them run an agent

@@ -111,7 +111,7 @@ func joinPeering(tx storage.Tx, j PeeringJoin) (done PeeringResult, err error) {
 		return PeeringResult{}, fault.New(fault.Forbidden, "The invitation for peering %s was rejected: %s.", j.PeeringID, why)
 	}
 	if !id.Valid(j.PeeringID) || len(j.Nonce) == 0 || len(j.Nonce) > maxNonce {
-		return PeeringResult{}, fault.Invalid("peering_id", "The request must contain a valid peering_id and nonce.")
+		return PeeringResult{}, fault.Invalid("peering_id", "The pairing request must contain a valid peering_id and nonce.")
 	}
 	if err := j.Accepter.Validate(); err != nil {
 		return PeeringResult{}, err
@@ -139,13 +139,13 @@ func joinPeering(tx storage.Tx, j PeeringJoin) (done PeeringResult, err error) {
 	ours := p.Fingerprints.Ours // that of the invitation, which may be older than the present CA
 	terms := trust.Terms{PeeringID: j.PeeringID, InviterCA: ours, InviterCluster: c.ID, Accepter: j.Accepter, Nonce: j.Nonce}
 	if !trust.Proven(kept.Key, terms, j.Proof) {
-		return refused("the invitation was altered, or the caller failed to prove possession of it")
+		return refused("the caller failed to prove that it holds the original invitation")
 	}
 	if i := p.Introduction; i != nil && !i.admits(&j, tx.Now()) {
-		return refused("it is restricted to " + i.Organization + ", but the request is not signed by a node of that organisation")
+		return refused("the invitation is restricted to " + i.Organization + ", which did not sign the pairing request")
 	}
 	if c.TrustedCA(ours) == nil {
-		return refused("it was created before this organisation replaced its CA")
+		return refused("the inviting organisation has replaced its CA since creating the invitation")
 	}
 	if p.State != PeeringInvited {
 		// The answer may have been lost: the same cluster may repeat the request until the invitation's original expiry.
@@ -190,7 +190,8 @@ func pair(tx storage.Tx, p *Peering, other trust.Party, bundle []byte) error {
 		return err
 	}
 	if domain != other.TrustDomain || fingerprint != other.CA {
-		return fault.Invalid("bundle", "The CA certificate must match the trust domain and fingerprint that the peer declared.")
+		return fault.Invalid("bundle",
+			"Cannot pair: the peer's CA certificate does not match its declared trust domain and fingerprint.")
 	}
 	ours, err := canPair(tx, p.ID, &other)
 	if err != nil {
@@ -213,11 +214,11 @@ func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours strin
 		return "", fault.New(fault.Conflict, "A cluster can't pair with itself (%s).", c.ID)
 	case other.TrustDomain == c.TrustDomain && other.CA != ours:
 		return "", fault.New(fault.Conflict,
-			"Both clusters use the trust domain %s, but with different CAs. %s",
+			"Cannot pair: the other cluster also uses the trust domain %s, but has a different CA. %s",
 			c.TrustDomain, cellAdvice(c.Organization))
 	case other.TrustDomain != c.TrustDomain && other.Organization == c.Organization:
 		return "", fault.New(fault.Conflict,
-			"Both clusters use the organisation name %s, but the other cluster has a different trust domain (%s). %s",
+			"Cannot pair: the organisation name %s is also used by the other cluster (trust domain %s). %s",
 			c.Organization, other.TrustDomain, cellAdvice(c.Organization))
 	}
 	some, err := searchPeerings(r, other.TrustDomain, other.Organization)

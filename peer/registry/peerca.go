@@ -61,7 +61,7 @@ func setPeeringCA(tx storage.Tx, c PeeringCA) (Peering, error) {
 	case err != nil:
 		return Peering{}, err
 	case !p.Live():
-		return Peering{}, fault.New(fault.Conflict, "The peering %s is %s, so there is no CA to replace.", p.ID, p.State)
+		return Peering{}, fault.New(fault.Conflict, "Cannot replace the peer's CA: peering %s is %s.", p.ID, p.State)
 	case len(c.Bundle) > maxBundle:
 		return Peering{}, fault.Invalid("bundle", "A CA bundle must be at most %d bytes.", maxBundle)
 	}

@@ -147,8 +147,7 @@ func FindPeering(r storage.Reader, name string) (Peering, error) {
 		return *byName, nil
 	case byName.Live() && byID.Organization != "" && byID.Organization != name:
 		return Peering{}, fault.New(fault.Conflict,
-			"The name %s is ambiguous: it is both an organisation and a peering id. Use %s for the peering with organisation "+
-				"%s, or %s for the other peering.",
+			"The name %s is ambiguous: it matches two peerings. Specify %s (the peering with %s) or %s instead.",
 			name, byName.ID, name, byID.Organization,
 		).With("candidates", []string{byName.ID, byID.Organization})
 	}

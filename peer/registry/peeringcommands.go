@@ -159,7 +159,7 @@ func (c *PeeringStateChange) apply(tx storage.Tx, revoked func(storage.Tx, *Peer
 		return fault.New(fault.Conflict, "The peering %s was permanently revoked; pair again with a new invitation.", p.ID)
 	case p.State == PeeringInvited && c.State != PeeringRevoked:
 		return fault.New(fault.Conflict,
-			"The peering %s can't be suspended or resumed until its invitation is accepted; it can only be deleted.", p.ID)
+			"Cannot suspend or resume peering %s: its invitation has not been accepted yet.", p.ID)
 	}
 	p.State, p.InvitationExpiresAt = c.State, nil
 	if c.State == PeeringRevoked {

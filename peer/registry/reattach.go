@@ -86,11 +86,10 @@ func (a *Reattachment) check(r storage.Reader) (Peering, error) {
 	case !id.Valid(a.ClusterID):
 		return p, fault.Invalid("cluster_id", "A cluster id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case !p.Live():
-		return p, fault.New(fault.Conflict, "The peering %s is %s, so it can't be reattached.", p.ID, p.State)
+		return p, fault.New(fault.Conflict, "Cannot reattach peering %s to a restored cluster: the peering is %s.", p.ID, p.State)
 	case a.ClusterID == own.ID:
 		return p, fault.Invalid("cluster_id",
-			"cluster_id must be the peer's cluster id, but %s is this cluster's own id. If this cluster was restored, ask %s "+
-				"to run: %s",
+			"cluster_id must identify the peer's cluster, not your own (%s). If you restored your own cluster, ask peer %s to run: %s",
 			own.ID, p.Organization, ReattachCommand(own.Organization, own.ID))
 	}
 	return p, a.By.Unchanged("peering", true, p.UpdatedAt)
@@ -120,7 +119,7 @@ func (p *Peering) replaceCluster(tx storage.Tx, clusterID string) error {
 	}
 	if !reattachable(reports) {
 		return fault.New(fault.UnsupportedCapability,
-			"The peering can't be reattached: the previous cluster of %s did not support the feature %s, so %s.",
+			"Cannot reattach the peering to the restored cluster: peer %s was running a release without the feature %s. Instead, %s.",
 			p.Organization, ReattachFeature, pairAgain).With("missing", []string{ReattachFeature})
 	}
 	for i := range reports {

@@ -135,9 +135,10 @@ func (r *Report) check(p *Peering) error {
 	case p.State != PeeringActive:
 		return fault.New(fault.Conflict, "The peer's capability report was not stored because peering %s is %s.", p.ID, p.State)
 	case r.Info.TrustDomain != p.TrustDomain || r.Info.ClusterID != p.ClusterID:
-		return fault.Invalid("cluster_id", "Node %s does not belong to the remote cluster of peering %s.", r.StackID, p.ID)
+		return fault.Invalid("cluster_id",
+			"Rejected the capability report from node %s: the node is not in the peer's cluster (peering %s).", r.StackID, p.ID)
 	case !id.Valid(r.StackID) || r.Info.StackID != r.StackID:
-		return fault.Invalid("stack_id", "A stack id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+		return fault.Invalid("stack_id", "The node name (stack_id) must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
 	if raw, err := json.Marshal(r); err != nil || len(raw) > MaxReport {
 		return fault.Invalid("capabilities", "A peer's capability report must be at most %d bytes.", MaxReport)

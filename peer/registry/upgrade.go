@@ -197,7 +197,7 @@ func CheckStoreVersion(stackID string, cluster, own int) error {
 		return nil
 	}
 	return fault.New(fault.UnsupportedCapability,
-		"The cluster is at store version %d, but node %s supports only up to version %d: upgrade the node to at least the "+
-			"release that the other members run.",
+		"The cluster requires store version %d, but node %s supports only up to version %d: upgrade the node to the "+
+			"cluster's release.",
 		cluster, stackID, own).With("store_version", cluster).With("binary_store_version", own)
 }

@@ -79,7 +79,7 @@ func OpenAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 	}
 	key, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok || !key.PublicKey.Equal(cert.PublicKey) {
-		return nil, fault.Invalid("ca_key", "The CA key must be the ECDSA key of the CA certificate.")
+		return nil, fault.Invalid("ca_key", "The CA key must be an ECDSA private key that matches the CA certificate.")
 	}
 	return newAuthority(cert.Raw, key)
 }
@@ -137,7 +137,7 @@ type Request struct {
 // never be used to run a cluster listener.
 func (a *Authority) Sign(r Request, now time.Time) ([]byte, error) {
 	if r.ID.TrustDomain != a.trustDomain {
-		return nil, fault.New(fault.Forbidden, "This CA issues certificates for the trust domain %q, not %q.",
+		return nil, fault.New(fault.Forbidden, "Cannot issue the certificate: the trust domain must be %q, got %q.",
 			a.trustDomain, r.ID.TrustDomain)
 	}
 	if _, err := ParseID(r.ID.uri()); err != nil {

@@ -79,7 +79,7 @@ func Follow(known []byte, a Announcement, now time.Time) ([]byte, error) {
 		endorsements, _, _ := ParseBundle(a.Endorsements)
 		if of != domain || !slices.ContainsFunc(endorsed(trusted, endorsements, domain, now), vouched) {
 			return known, fault.New(fault.Forbidden,
-				"The new CA of %s must be cross-signed by a CA that is already trusted for that organisation.", domain)
+				"Cannot trust the new CA of %s: it must be cross-signed by the organisation's currently trusted CA.", domain)
 		}
 	}
 	next := EncodeBundle(signs)

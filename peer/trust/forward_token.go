@@ -188,7 +188,7 @@ func (s *ForwardSigner) Sign(c ForwardClaims, clusterID string, now time.Time) (
 	}
 	if len(token) > MaxForwardToken {
 		return "", time.Time{}, fault.New(fault.PayloadTooLarge,
-			"The request's authorisation data is too large to forward: %d bytes exceeds the limit of %d.",
+			"Cannot forward the request: the token with the caller's identity and scopes is too large (%d bytes, limit %d).",
 			len(token), MaxForwardToken)
 	}
 	return token, expires, nil
@@ -220,7 +220,7 @@ func unacceptable(cause error) error {
 // verifySignature verifies that a token is signed with the key of leaf, and returns its claims.
 func verifySignature(token string, leaf *x509.Certificate) (*forwardWire, error) {
 	if token == "" || len(token) > MaxForwardToken {
-		return nil, fmt.Errorf("token is %d bytes, but must be 1 to %d", len(token), MaxForwardToken)
+		return nil, fmt.Errorf("invalid token length: got %d bytes, expected 1 to %d", len(token), MaxForwardToken)
 	}
 	alg, err := forwardAlgorithm(leaf)
 	if err != nil {
@@ -288,7 +288,7 @@ func checkForwardHeader(token string, alg jose.SignatureAlgorithm, thumb string)
 	case said.Type != nil && !strings.EqualFold(*said.Type, "JWT"):
 		return fmt.Errorf("token type must be JWT, got %.32q", *said.Type)
 	case said.KeyID != nil && *said.KeyID != thumb:
-		return errors.New("token kid does not match the certificate's thumbprint")
+		return errors.New("token key id (kid) does not match the certificate's thumbprint")
 	}
 	return nil
 }
@@ -300,17 +300,17 @@ func (w *forwardWire) check(leaf *x509.Certificate, audience string, now time.Ti
 	case err != nil:
 		return nil, err
 	case who.Role != Node:
-		return nil, fmt.Errorf("%s is not a node identity", who)
+		return nil, fmt.Errorf("the token must be signed by a node, but the signing certificate belongs to %s", who)
 	case w.Issuer != who.TrustDomain:
 		return nil, fmt.Errorf("iss claim %.64q does not match the certificate's trust domain %s", w.Issuer, who.TrustDomain)
 	case audience == "" || string(w.Audience) != audience:
 		return nil, fmt.Errorf("aud claim %.64q does not match this cluster (%s)", string(w.Audience), audience)
 	case subtle.ConstantTimeCompare([]byte(w.Confirm.Thumbprint), []byte(Thumbprint(leaf))) != 1:
-		return nil, errors.New("cnf claim does not match the connection's certificate")
+		return nil, errors.New("token is not bound to the caller's TLS certificate (cnf claim mismatch)")
 	case w.Hops == nil || *w.Hops < 0 || *w.Hops > MaxHops:
-		return nil, fmt.Errorf("hops claim is required and must be 0 to %d", MaxHops)
+		return nil, fmt.Errorf("token must have a hop count (hops claim) between 0 and %d", MaxHops)
 	case !id.Valid(w.TenantID):
-		return nil, errors.New("tenant_id is missing or malformed")
+		return nil, errors.New("token's tenant_id claim is missing or malformed")
 	case w.CallerTenant != "" && !id.Valid(w.CallerTenant):
 		return nil, errors.New("caller_tenant_id is malformed")
 	case !id.Valid(w.ID):
@@ -335,8 +335,11 @@ func (w *forwardWire) check(leaf *x509.Certificate, audience string, now time.Ti
 		return nil, errors.New("policy_context has a malformed region")
 	}
 	for scope := range strings.FieldsSeq(w.Scope) {
-		if len(c.Scopes) == maxForwardScopes || len(scope) > maxForwardName {
-			return nil, errors.New("scope claim has too many scopes, or a scope is too long")
+		if len(c.Scopes) == maxForwardScopes {
+			return nil, fmt.Errorf("token must have at most %d scopes", maxForwardScopes)
+		}
+		if len(scope) > maxForwardName {
+			return nil, fmt.Errorf("each token scope must be at most %d bytes", maxForwardName)
 		}
 		c.Scopes = append(c.Scopes, tenancy.Scope(scope))
 	}
@@ -356,8 +359,10 @@ func (w *forwardWire) timely(now time.Time) error {
 		return errors.New("token has expired")
 	case *w.Expires > at+life+leeway:
 		return errors.New("exp claim is too far in the future")
-	case w.IssuedAt != nil && (*w.IssuedAt > at+leeway || *w.IssuedAt > *w.Expires):
-		return errors.New("iat claim is in the future or later than exp")
+	case w.IssuedAt != nil && *w.IssuedAt > at+leeway:
+		return errors.New("token issue time (iat claim) is in the future")
+	case w.IssuedAt != nil && *w.IssuedAt > *w.Expires:
+		return errors.New("token issue time (iat claim) is later than its expiry (exp claim)")
 	case w.IssuedAt != nil && *w.IssuedAt < *w.Expires-life:
 		return errors.New("token lifetime exceeds one minute")
 	case w.NotBefore != nil && *w.NotBefore > at+leeway:
@@ -370,16 +375,16 @@ func (w *forwardWire) timely(now time.Time) error {
 // token.
 func (a *forwardActor) chain(who ID) ([]ForwardActor, error) {
 	if a == nil {
-		return nil, errors.New("act claim is missing")
+		return nil, errors.New("token has no actor (act claim)")
 	}
 	if a.Subject != who.String() {
-		return nil, fmt.Errorf("act claim %.64q does not match the certificate's identity %s", a.Subject, who)
+		return nil, fmt.Errorf("token actor %.64q (act claim) does not match the certificate's SPIFFE ID %s", a.Subject, who)
 	}
 	var list []ForwardActor
 	for ; a != nil; a = a.Before {
 		switch {
 		case len(list) == MaxHops:
-			return nil, fmt.Errorf("act claim has more than %d nested actors", MaxHops)
+			return nil, fmt.Errorf("token's delegation chain (act claim) exceeds the limit of %d actors", MaxHops)
 		case !id.Valid(a.ClusterID):
 			return nil, errors.New("act.cluster_id claim is missing or malformed")
 		case !plainName(a.Subject):

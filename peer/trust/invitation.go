@@ -75,7 +75,7 @@ func NewInvitation(i Invitation) (Invitation, error) {
 	}
 	if len(i.Encode()) > MaxInvitation {
 		return Invitation{}, fault.Invalid("organization",
-			"This cluster's names and addresses exceed the size limit of an invitation.")
+			"Cannot create the invitation: it would exceed the size limit. Shorten the cluster's address or organisation name.")
 	}
 	return i, nil
 }
@@ -103,7 +103,8 @@ func (i Invitation) text() invitationText {
 func ParseInvitation(s string) (Invitation, error) {
 	bad := func(why string) (Invitation, error) {
 		return Invitation{}, fault.Invalid("token",
-			"The invitation is invalid (%s): ask the other organisation for the text that 'agentos peerings create' printed.", why)
+			"The invitation is invalid (%s): ask the other organisation to resend it exactly as printed by 'agentos peerings create'.",
+			why)
 	}
 	s = strings.TrimSpace(s)
 	body, ok := strings.CutPrefix(s, invitationPrefix)

@@ -59,11 +59,11 @@ func NewJoinSecret(nodes []string) (JoinSecret, error) {
 // ValidJoinNodes checks the list of nodes of a join secret.
 func ValidJoinNodes(nodes []string) error {
 	if len(nodes) == 0 || len(nodes) > MaxJoinNodes {
-		return fault.Invalid("nodes", "nodes must contain 1 to %d stack ids, got %d.", MaxJoinNodes, len(nodes))
+		return fault.Invalid("nodes", "A join secret must list 1 to %d nodes, got %d.", MaxJoinNodes, len(nodes))
 	}
 	for i, n := range nodes {
 		if !id.Valid(n) {
-			return fault.Invalid(fmt.Sprintf("nodes[%d]", i), "A stack id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+			return fault.Invalid(fmt.Sprintf("nodes[%d]", i), "A node name must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 		}
 	}
 	return nil

@@ -81,7 +81,7 @@ func (s Signature) Verify(statement []byte, at time.Time) (node ID, ca string, e
 	}
 	sum := sha256.Sum256(statement)
 	if key, ok := leaf.PublicKey.(*ecdsa.PublicKey); !ok || !ecdsa.VerifyASN1(key, sum[:], s.Value) {
-		return ID{}, "", fault.New(fault.Unauthorized, "The signature does not match the content or the certificate of %s.", node)
+		return ID{}, "", fault.New(fault.Unauthorized, "The signature of node %s does not match the signed content.", node)
 	}
 	return node, Fingerprint(root), nil
 }

@@ -138,7 +138,7 @@ func (c *Credentials) FederationClient(bundles Bundles, wantDomain, wantStack st
 			return fault.New(fault.Unauthorized, "The server %s does not belong to the trust domain %s.", who, wantDomain)
 		}
 		if wantStack != "" && who.Name != wantStack {
-			return fault.New(fault.Unauthorized, "Connected to node %s, expected %s.", who.Name, wantStack)
+			return fault.New(fault.Unauthorized, "Connected to the wrong node: got %s, expected %s.", who.Name, wantStack)
 		}
 		return nil
 	})
@@ -189,7 +189,8 @@ func verifyChain(
 		return ID{}, err
 	}
 	if claimed.Role != Node || leaf.IsCA {
-		return ID{}, fault.New(fault.Unauthorized, "%s is not a node identity; a node certificate is required.", claimed)
+		return ID{}, fault.New(fault.Unauthorized,
+			"A node certificate is required, but the presented certificate belongs to %s.", claimed)
 	}
 	bundle, err := bundles(claimed.TrustDomain)
 	if err != nil {

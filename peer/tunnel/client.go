@@ -318,7 +318,7 @@ func (c *Client) serve(session *muxSession) error {
 			return err
 		}
 		if session.NumStreams() > 2*maxStreams { // the ends count closing streams differently
-			return fmt.Errorf("the peer exceeded the limit of %d streams", maxStreams)
+			return fmt.Errorf("closing the tunnel: the peer exceeded the limit of %d concurrent streams", maxStreams)
 		}
 		c.o.Admit(session.adopt(accepted))
 	}

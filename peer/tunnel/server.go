@@ -26,7 +26,7 @@ import (
 const maxTunnels = 64
 
 // errNoTunnel is the error of Open if no member holds a tunnel of the peering.
-var errNoTunnel = errors.New("the peer accepts no inbound connections and has no open tunnel to this cluster")
+var errNoTunnel = errors.New("can't reach the peer: it connects only through a tunnel, and no tunnel is open")
 
 // Peerings provides the peerings. *registry.PeeringCache implements it.
 type Peerings interface {

@@ -53,7 +53,7 @@ func readMessage(r io.Reader, v any) error {
 		return err
 	}
 	if size > maxMessage {
-		return fmt.Errorf("a message of %d bytes exceeds the limit of %d", size, maxMessage)
+		return fmt.Errorf("tunnel message of %d bytes exceeds the limit of %d bytes", size, maxMessage)
 	}
 	body := make([]byte, size)
 	if _, err := io.ReadFull(r, body); err != nil {

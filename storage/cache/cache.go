@@ -259,7 +259,7 @@ func (c *Cache[T]) invalidate() {
 // logDamage logs, at most once a minute, that the store can be read but the data can't.
 func (c *Cache[T]) logDamage(err error) {
 	if omitted, log := c.damaged.Allow(""); log {
-		c.o.Logger.Error("failed to read stored data; changes to it will not take effect",
+		c.o.Logger.Error("failed to refresh cache: stored data is unreadable",
 			zap.String("what", c.o.What), zap.Int("left_out", omitted), zap.Error(err))
 	}
 }

@@ -33,7 +33,7 @@ func Batch(tx storage.Tx, n int, do func(i int) error) (out Outcome) {
 			if err := do(out.Tried); err != nil || alone || written()-before <= storage.MaxCommandBytes-headroom {
 				return err
 			}
-			return fault.New(fault.PayloadTooLarge, "The batch exceeds the size limit for a single write.")
+			return fault.New(fault.PayloadTooLarge, "The batch of store commands exceeds the size limit for a single write.")
 		})
 		if fault.Is(err, fault.PayloadTooLarge) && !alone {
 			break

@@ -40,12 +40,12 @@ func (d directory) marker() string { return d.path("making") }
 // Errors for directories that can't be used as they are.
 var (
 	// ErrExists means that a directory to be bootstrapped or restored into already holds a replica.
-	ErrExists = errors.New("storage: the directory already contains a replica")
+	ErrExists = errors.New("storage: refusing to overwrite the existing store in the data directory")
 	// ErrDamaged means that a directory is inconsistent. It must be emptied, and the server must rejoin under a new server ID.
-	ErrDamaged = errors.New("storage: the directory is damaged")
+	ErrDamaged = errors.New("storage: stored data is damaged")
 	// ErrLogLost means that the log ends before entries that the state contains or the log had acknowledged: acknowledged
 	// entries, or votes, are lost. The directory must be emptied, and the server must rejoin under a new server ID.
-	ErrLogLost = errors.New("storage: the Raft log is behind the applied state")
+	ErrLogLost = errors.New("storage: the Raft log has lost data")
 )
 
 // Exists reports whether dir holds a replica. A directory whose creation was interrupted does not.

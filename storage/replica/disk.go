@@ -76,7 +76,7 @@ func (d *disk) check() (known bool) {
 			d.log.Error("free disk space below minimum; refusing new work",
 				zap.Uint64("free_bytes", use.AvailBytes), zap.Uint64("floor_bytes", d.floor))
 		} else {
-			d.log.Info("free disk space above minimum again", zap.Uint64("free_bytes", use.AvailBytes))
+			d.log.Info("free disk space is back above the minimum", zap.Uint64("free_bytes", use.AvailBytes))
 		}
 	}
 	return true
@@ -100,7 +100,8 @@ func errFull(subject string) error {
 // errNoRoom rejects even essential commands and backups, below the lower floor and without a reserve.
 func errNoRoom() error {
 	return fault.New(fault.Unavailable,
-		"The node's disk is too full to delete data or write a backup; remove other files from the disk, or enlarge it.").
+		"The node's disk is full, so even deletions and backups are refused; enlarge the disk, or remove files that don't "+
+			"belong to AgentOS.").
 		With("service", "disk").After(5 * time.Second)
 }
 

@@ -35,8 +35,8 @@ func (s *Store) diverge(format string, args ...any) {
 	s.divergeOnce.Do(func() {
 		reason := fmt.Sprintf(format, args...)
 		close(s.diverged)
-		s.log.Error("member stopped serving because its data differs from the cluster's; keep a copy of the data "+
-			"directory, empty the directory and rejoin", zap.String("reason", reason))
+		s.log.Error("node stopped serving: its data has diverged from the cluster; back up and empty its data directory, "+
+			"then rejoin the cluster", zap.String("reason", reason))
 		if err := s.dir.write(s.dir.path("log", divergedName), reason+"\n"); err != nil {
 			s.fail(err)
 		}

@@ -29,7 +29,7 @@ func (s *Store) engine(what string) *pebble.Options {
 			},
 			BackgroundError: func(err error) {
 				if !errors.Is(err, pebble.ErrCancelledCompaction) {
-					s.fail(fmt.Errorf("storage: the %s engine failed in the background: %w", what, err))
+					s.fail(fmt.Errorf("storage: a background operation failed in the %s database: %w", what, err))
 				}
 			},
 		},
@@ -79,5 +79,5 @@ func (l engineLog) Errorf(format string, args ...any) {
 
 // Fatalf implements pebble.Logger. The engine relies on it not returning.
 func (l engineLog) Fatalf(format string, args ...any) {
-	l.s.halt(fmt.Errorf("storage: fatal error in the %s engine: %s", l.what, fmt.Sprintf(format, args...)))
+	l.s.halt(fmt.Errorf("storage: fatal error in the %s database: %s", l.what, fmt.Sprintf(format, args...)))
 }

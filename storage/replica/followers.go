@@ -122,7 +122,7 @@ type trackedTransport struct {
 }
 
 // errCopying fails an append that would only wait at a member until it has received the state.
-var errCopying = errors.New("storage: the member is receiving a snapshot")
+var errCopying = errors.New("storage: the Raft follower is busy receiving a snapshot")
 
 // update calls change with the record of a follower, unless term is over.
 func (t trackedTransport) update(id raft.ServerID, term uint64, change func(f *follower, lastIndex uint64)) {
@@ -174,7 +174,7 @@ func (s *Store) eachFollower(visit func(raft.ServerID, *follower)) {
 	defer s.followers.mu.Unlock()
 	for id, f := range s.followers.all {
 		if !slices.ContainsFunc(servers, func(server raft.Server) bool { return server.ID == id }) {
-			f.copy.abort(errors.New("the member was removed"))
+			f.copy.abort(errors.New("the member was removed from the cluster"))
 			delete(s.followers.all, id)
 		} else if f.term == term {
 			visit(id, f)
@@ -201,7 +201,7 @@ func (s *Store) neededByFollowers(limit uint64) uint64 {
 	needed := uint64(math.MaxUint64)
 	s.eachFollower(func(_ raft.ServerID, f *follower) {
 		if f.copy.active() && f.copy.index < limit {
-			f.copy.abort(errors.New("the leader does not have enough disk space for writes made during the snapshot transfer"))
+			f.copy.abort(errors.New("snapshot transfer aborted: the leader lacks the disk space to retain new Raft log entries"))
 		} else if f.needsLog() {
 			needed = min(needed, max(f.match, limit))
 		}

@@ -265,7 +265,8 @@ func (l *logStore) DeleteRange(from, to uint64) error {
 		return nil
 	}
 	if from > l.first && to < l.last {
-		return fmt.Errorf("%w: can't delete entries %d–%d from the middle of %d–%d", errGap, from, to, l.first, l.last)
+		return fmt.Errorf("%w: can't delete entries %d–%d from the middle of the log (entries %d–%d)",
+			errGap, from, to, l.first, l.last)
 	}
 	if from > l.first && from <= l.applied() {
 		l.diverge("this member has applied Raft entry %d, but the leader has a different entry at that index", from)

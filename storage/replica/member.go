@@ -110,7 +110,7 @@ func (s *Store) updateAddress() {
 	for _, server := range s.servers() {
 		if server.ID == raft.ServerID(s.o.ServerID) && server.Address != want {
 			if err := s.raft.AddVoter(server.ID, want, 0, time.Second).Error(); err != nil {
-				s.log.Warn("failed to record this server's new Raft address", zap.Error(err))
+				s.log.Warn("failed to update this node's address in the Raft configuration", zap.Error(err))
 			}
 		}
 	}

@@ -32,7 +32,7 @@ const metaSize = 5*8 + 4
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-var errMeta = errors.New("storage: the state metadata is damaged")
+var errMeta = errors.New("storage: the metadata of the state database is damaged")
 
 func (m meta) append(b []byte) []byte {
 	from := len(b)

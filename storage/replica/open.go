@@ -149,7 +149,8 @@ func (s *Store) reopen() error {
 	}
 	path := s.dir.path("st", cur.name)
 	if ok, err := s.dir.has(path); err != nil || !ok {
-		return errors.Join(err, fmt.Errorf("%w: CURRENT points to the state directory st/%s, which is missing", ErrDamaged, cur.name))
+		return errors.Join(err, fmt.Errorf("%w: the state database directory st/%s is missing (named in the file st/CURRENT)",
+			ErrDamaged, cur.name))
 	}
 	if err := s.dir.checkEngineFiles(path); err != nil {
 		return fmt.Errorf("failed to open the state database: %w", err)
@@ -185,7 +186,8 @@ func (s *Store) reopen() error {
 		if len(owner) == 0 {
 			return misfit(fmt.Errorf("%w: the server id is missing from the Raft log", ErrLogLost), readBy)
 		}
-		return fmt.Errorf("storage: the Raft log belongs to %q, expected %q", owner, s.owner())
+		return fmt.Errorf("storage: the Raft log belongs to another node: its cluster and server ids are %q, expected %q",
+			owner, s.owner())
 	}
 	if err := s.reconcile(m, cur.installed); err != nil {
 		return misfit(err, readBy)

@@ -27,7 +27,7 @@ func (s *Store) purgeLoop() {
 			continue // below the log's floor, nothing has been deleted yet: that would have freed the reserve
 		}
 		if err := errors.Join(s.purge(s.logDB), s.purgeState()); err != nil {
-			s.log.Warn("failed to compact deleted data", zap.Error(err))
+			s.log.Warn("failed to reclaim disk space from deleted data", zap.Error(err))
 		}
 	}
 }

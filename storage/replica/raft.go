@@ -202,7 +202,7 @@ func (s *Store) watchDisk() {
 		transferred = time.Now()
 		ctx, cancel := context.WithTimeout(context.Background(), 2*s.o.timeouts().election)
 		if err := s.Transfer(ctx, to); err != nil {
-			s.log.Warn("disk nearly full; failed to transfer leadership", zap.Error(err))
+			s.log.Warn("failed to transfer Raft leadership to a member with more free disk space", zap.Error(err))
 		}
 		cancel()
 	}

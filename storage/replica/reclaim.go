@@ -67,7 +67,7 @@ func (s *Store) reclaimLoop() {
 				return
 			}
 			if err := s.reclaim(r); err != nil {
-				s.log.Warn("failed to compact deleted range", zap.Error(err))
+				s.log.Warn("failed to reclaim disk space from deleted records", zap.Error(err))
 			}
 		}
 	}

@@ -30,7 +30,7 @@ func (d *disk) takeReserve() {
 	var err error
 	if r.file, err = allocate(filepath.Join(d.dir, "reserve"), int64(r.bytes)); err != nil {
 		r.off = true
-		d.log.Warn("failed to reserve emergency disk space for deletions and backups", zap.Error(err))
+		d.log.Warn("failed to reserve disk space for emergencies", zap.Error(err))
 	}
 }
 
@@ -68,7 +68,7 @@ func (d *disk) hasRoom(n uint64) bool {
 		return true // a full disk will show in failing writes
 	}
 	if d.free.Load() < n && d.reserve.release(false) {
-		d.log.Warn("using emergency disk reserve for a deletion or backup")
+		d.log.Warn("disk is nearly full; using the space reserved for emergencies")
 		d.check()
 	}
 	return d.free.Load() >= n

@@ -77,7 +77,7 @@ type localSnapshot struct {
 }
 
 // errReplaced aborts a local snapshot of a state that is no longer the current one.
-var errReplaced = errors.New("storage: the state database was replaced concurrently")
+var errReplaced = errors.New("storage: local snapshot aborted: a snapshot from the leader has replaced the state database")
 
 // Persist implements raft.FSMSnapshot. It only flushes the state. When Persist returns, raft records this snapshot as its
 // latest, even if it has installed a newer one in the meantime. It would then assume an index far behind its state, with an
@@ -140,7 +140,7 @@ func (s *Store) openCheckpoint(about []byte, patcher Patcher) (*raft.SnapshotMet
 	}
 	out.end = append(out.end, func() {
 		if err := s.disk.RemoveAll(dir); err != nil {
-			s.log.Warn("failed to remove checkpoint after sending it", zap.Error(err))
+			s.log.Warn("failed to remove temporary snapshot directory", zap.Error(err))
 		}
 	})
 	return at.describe(flushedID, out.size), out, nil
@@ -173,7 +173,7 @@ func (s *Store) checkpoint(dir string) (at flushed, _ string, err error) {
 }
 
 // errOlder rejects a received state that does not replace this member's whole log.
-var errOlder = errors.New("storage: this member's Raft log is ahead of the received snapshot")
+var errOlder = errors.New("storage: rejected the received snapshot: it is older than this node's Raft log")
 
 // outdated reports whether a received state, which ends with the entry index of term, must not replace this member's. Raft only
 // compares the leader's term, so it would accept one that the network delivers late, and lose what was acknowledged since. It
@@ -294,7 +294,7 @@ func (s *Store) install(f *fsm, in *installed) error {
 		err = checkIdentity(db, s.o.ClusterID)
 	}
 	if err == nil && (m.index != in.index || m.term != in.term) {
-		err = fmt.Errorf("storage: the snapshot is at entry %d, term %d; expected entry %d, term %d",
+		err = fmt.Errorf("storage: the received snapshot ends at Raft entry %d (term %d), expected entry %d (term %d)",
 			m.index, m.term, in.index, in.term)
 	}
 	if err == nil {
@@ -319,7 +319,7 @@ func (s *Store) install(f *fsm, in *installed) error {
 	s.background.Go(func() {
 		<-old.done
 		if err := errors.Join(old.err, s.disk.RemoveAll(old.dir)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			s.log.Warn("failed to remove old state directory", zap.Error(err))
+			s.log.Warn("failed to remove old store files after installing a Raft snapshot", zap.Error(err))
 		}
 	})
 	return nil

@@ -106,7 +106,7 @@ func (t trackedTransport) InstallSnapshot(
 	t.update(id, req.Term, func(f *follower, _ uint64) {
 		f.copy, f.catchingUp, f.failing = nil, true, time.Time{}
 	})
-	c.abort(errors.New("the Raft term has changed")) // the record of a later term may still refer to c
+	c.abort(errors.New("snapshot transfer aborted: the Raft term has changed")) // the record of a later term may still refer to c
 	t.s.log.Info("sent snapshot to member", zap.String("server_id", string(id)), zap.Int64("bytes", req.Size))
 	return nil
 }
@@ -118,7 +118,7 @@ func (s *Store) checkMemberRoom(id string, size int64) error {
 		return nil
 	}
 	if room, known := s.o.Room(id); known && room < size {
-		return fmt.Errorf("the member's disk needs %d MiB more free space", (size-room)>>20+1)
+		return fmt.Errorf("can't send the snapshot: the receiving node needs %d MiB more free disk space", (size-room)>>20+1)
 	}
 	return nil
 }

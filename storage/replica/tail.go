@@ -59,7 +59,7 @@ func (t *tail) close() error { return t.f.Close() }
 
 // errShortened returns the error for a log that ends before its last acknowledged entry.
 func errShortened(l *logStore) error {
-	return fmt.Errorf("%w: failed to read the last record of %s, so the log ends at entry %d instead of %d; to accept "+
-		"the loss of these entries, remove log/%s",
+	return fmt.Errorf("%w: the last record in file %s is unreadable (the log ends at entry %d, expected %d); to start "+
+		"without the lost entries, remove the file log/%s",
 		ErrLogLost, l.newest, l.last, l.seen, tailName)
 }

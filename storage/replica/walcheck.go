@@ -101,7 +101,7 @@ func (d directory) manifest(dir string) string {
 // still refers to no longer exist.
 func (d directory) unopened(what, dir string, err error) error {
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w: %s: %s refers to missing tables; the tables were lost or the manifest is truncated: %w",
+		return fmt.Errorf("%w: %s: database files listed in %s are missing (the manifest may be truncated): %w",
 			ErrDamaged, what, d.manifest(dir), err)
 	}
 	return damaged(what, err)

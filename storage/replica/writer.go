@@ -28,7 +28,7 @@ var (
 	// errLeadershipChanged ends a leadership after a change, even if this node has become the leader again.
 	errLeadershipChanged = errors.New("storage: Raft leadership lost")
 	// errSkipped means that every replica skipped the entry, because it had been evaluated on an outdated state.
-	errSkipped = errors.New("storage: the Raft entry was skipped because it was based on stale data")
+	errSkipped = errors.New("storage: the write was not applied: the store changed after the Raft entry was prepared")
 )
 
 // run evaluates and proposes groups until this node loses leadership, the store stops, or an entry fails.

@@ -70,7 +70,7 @@ func (p *cutProof) look(r Record, check Check) {
 	}
 	if check == nil {
 		check = func([]byte, json.RawMessage, time.Time) (string, error) {
-			return "", fmt.Errorf("no signature verifier is configured")
+			return "", fmt.Errorf("can't check the audit log's signature: no signature verifier is configured")
 		}
 	}
 	if p.cut.SignedBy, p.wrong = check(statement(r.TenantID, p.cut.Head), d.Signature, r.Time); p.wrong == nil {

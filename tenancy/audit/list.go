@@ -33,7 +33,7 @@ func List(r storage.Reader, tenantID string, f Filter, limit int) (records []Rec
 		limit = 50
 	}
 	if !f.From.IsZero() && !f.To.IsZero() && f.To.Before(f.From) {
-		return nil, 0, fault.Invalid("from", "\"from\" must not be later than \"to\".")
+		return nil, 0, fault.Invalid("from", "The start time (\"from\") must not be later than the end time (\"to\").")
 	}
 	looked, last := 0, uint64(0)
 	var failed error

@@ -142,6 +142,6 @@ func (p *Passes) Close() {
 	p.cancel()
 	<-p.done
 	if err := p.flush(context.Background(), time.Second); err != nil {
-		p.log.Warn("failed to write remaining policy decisions to the audit log", zap.Error(err))
+		p.log.Warn("failed to write buffered policy decisions to the audit log at shutdown", zap.Error(err))
 	}
 }

@@ -144,8 +144,7 @@ func (r *Retention) unambiguous(ctx context.Context) error {
 		}
 		if err == nil {
 			err = fault.New(fault.Conflict,
-				"Old audit records of the platform and of the tenant \"platform\" can't be deleted, because the two audit logs "+
-					"have the same name.")
+				"Cannot delete old audit records: the tenant id \"platform\" conflicts with the name of the cluster-wide audit log.")
 		}
 		return err
 	})

@@ -166,7 +166,7 @@ func parseLine(raw []byte) (rec Record, err error) {
 		return rec, err
 	}
 	if written := rec.Time.UTC().Format(time.RFC3339Nano); !bytes.Contains(raw, []byte(`"`+written+`"`)) {
-		return rec, fmt.Errorf("the audit record's timestamp must be in canonical form: %s", written)
+		return rec, fmt.Errorf("the audit record's timestamp must be written exactly as %s (RFC 3339, UTC)", written)
 	}
 	return rec, nil
 }

@@ -63,7 +63,7 @@ type Login struct {
 
 func (l *Login) validate(audiences []string) error {
 	if !slices.Contains(audiences, l.ClientID) {
-		return fault.Invalid("issuer.login.client_id", "login.client_id must be listed in audiences.")
+		return fault.Invalid("issuer.login.client_id", "The issuer's \"audiences\" list must include the value of login.client_id.")
 	}
 	if len(l.Scopes) > maxScopes || slices.ContainsFunc(l.Scopes, func(s string) bool { return s == "" || len(s) > maxText || strings.ContainsAny(s, " \t\r\n") }) {
 		return fault.Invalid("issuer.login.scopes", "login.scopes must contain at most %d scopes, each a single word.", maxScopes)
@@ -112,7 +112,7 @@ func (i *Issuer) validate(by *tenancy.Auth) error {
 		return err
 	}
 	if len(i.Rules) == 0 || len(i.Rules) > maxRules {
-		return fault.Invalid("issuer.rules", "An issuer must have 1 to %d rules.", maxRules)
+		return fault.Invalid("issuer.rules", "An OIDC issuer must have 1 to %d rules.", maxRules)
 	}
 	for n := range i.Rules {
 		r := &i.Rules[n]
@@ -139,7 +139,7 @@ func checkURL(field, text string) error {
 	case !safehttp.ValidPort(u):
 		return fault.Invalid(field, "The URL's port must be at most 65535.")
 	case u.Scheme == "http" && !netscope.IsLoopback(u.Hostname()):
-		return fault.Invalid(field, "The URL must begin with https://, unless its host is a loopback address.")
+		return fault.Invalid(field, "The URL must begin with https://; http:// is allowed only for loopback addresses.")
 	case u.User != nil || u.Fragment != "" || u.RawQuery != "":
 		return fault.Invalid(field, "The URL must not contain a user name, a query or a fragment (#).")
 	}

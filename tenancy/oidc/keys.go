@@ -59,7 +59,7 @@ func (k *keySet) follow(ctx context.Context) {
 		if keys, err := k.refresh(ctx); err != nil {
 			pause = pauseAfter(err)
 		} else if err := k.keep(ctx, keys); err != nil && ctx.Err() == nil {
-			k.log.Warn("failed to store OIDC issuer keys; nodes that start during an issuer outage won't have them", zap.Error(err))
+			k.log.Warn("failed to save the OIDC issuer's public keys in the store; will retry", zap.Error(err))
 			pause = askAgain
 		}
 		retry.Wait(ctx, k.wanted, pause)
@@ -103,7 +103,7 @@ func (k *keySet) refresh(ctx context.Context) (map[string]jose.JSONWebKey, error
 		k.count.answered.Add(1)
 	} else if ctx.Err() == nil {
 		k.count.failed.Add(1)
-		k.log.Warn("failed to fetch OIDC issuer keys; cached keys stay valid for a week",
+		k.log.Warn("failed to fetch the OIDC issuer's public keys; using any cached keys for up to a week",
 			zap.Int("keys", len(k.keys)), zap.Time("read_at", k.readAt), zap.Error(err))
 	}
 	k.err = err
@@ -131,7 +131,7 @@ func (k *keySet) find(ctx context.Context, keyID string) (*jose.JSONWebKey, erro
 		select {
 		case <-coming:
 		case <-ctx.Done():
-			return nil, fault.New(fault.Timeout, "Timed out waiting for the token's issuer; retry the request.").Because(ctx.Err())
+			return nil, fault.New(fault.Timeout, "Timed out fetching signing keys from the OIDC issuer; retry the request.").Because(ctx.Err())
 		}
 		key, _, err = k.look(keyID, false)
 	}
@@ -161,7 +161,7 @@ func (k *keySet) look(keyID string, wait bool) (_ *jose.JSONWebKey, coming chan 
 		return nil, nil, fault.New(fault.Unavailable,
 			"Failed to fetch signing keys from the token's OIDC issuer; retry in a minute, or use an API key.").With("service", "issuer").After(askAgain).Because(k.err)
 	}
-	return nil, nil, errors.New("the token's signing key is not among the issuer's keys")
+	return nil, nil, errors.New("the token was signed with a key that the OIDC issuer does not publish")
 }
 
 // first waits until the issuer has been asked once, or ctx ends.
@@ -184,5 +184,5 @@ func (k *keySet) state() (until time.Time, err error) {
 	if k.valid() {
 		return k.readAt.Add(keptFor), k.err
 	}
-	return time.Time{}, cmp.Or(k.err, errors.New("the issuer has not responded yet"))
+	return time.Time{}, cmp.Or(k.err, errors.New("signing keys have not been fetched from the OIDC issuer yet"))
 }

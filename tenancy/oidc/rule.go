@@ -48,7 +48,7 @@ func (r *Rule) validate(by *tenancy.Auth) error {
 	for name, values := range r.Claims {
 		if name == "" || len(name) > maxText || len(values) == 0 || len(values) > maxValues || slices.ContainsFunc(values, func(v string) bool { return v == "" || len(v) > maxText }) {
 			return fault.Invalid(fmt.Sprintf("claims.%.128s", name),
-				"A claim must list 1 to %d accepted values; use \"*\" to accept any value.", maxValues)
+				"Each claim in an OIDC rule must list 1 to %d accepted values; use \"*\" to accept any value.", maxValues)
 		}
 	}
 	switch {
@@ -57,7 +57,8 @@ func (r *Rule) validate(by *tenancy.Auth) error {
 	case r.TenantID != "" && !id.Valid(r.TenantID):
 		return fault.Invalid("tenant_id", "tenant_id must be a valid tenant id.")
 	case r.TenantClaim != "" && slices.Contains(r.Roles, tenancy.RolePlatformAdmin):
-		return fault.Invalid("tenant_claim", "A rule with the role platform_admin must use tenant_id, not tenant_claim.")
+		return fault.Invalid("tenant_claim",
+			"An OIDC rule that assigns the role platform_admin must set tenant_id instead of tenant_claim.")
 	case len(r.TenantClaim) > maxText || len(r.PrincipalClaim) > maxText:
 		return fault.Invalid("principal_claim", "A claim name must be at most %d bytes.", maxText)
 	}

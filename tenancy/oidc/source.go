@@ -145,10 +145,10 @@ func (s *source) get(ctx context.Context, address string) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	if wait := safehttp.RetryAfter(resp.Header); wait > 0 && resp.StatusCode != http.StatusOK {
-		return nil, fault.New(fault.Unavailable, "the issuer returned status %d", resp.StatusCode).After(wait)
+		return nil, fault.New(fault.Unavailable, "the OIDC issuer returned status %d", resp.StatusCode).After(wait)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the issuer returned status %d", resp.StatusCode)
+		return nil, fmt.Errorf("the OIDC issuer returned status %d", resp.StatusCode)
 	}
 	return io.ReadAll(resp.Body)
 }
@@ -177,7 +177,8 @@ func parseDocument(raw []byte, issuer string) (d document, err error) {
 		return d, errors.New("the OIDC discovery document must be a JSON object with issuer and jwks_uri")
 	}
 	if d.Issuer != issuer {
-		return d, fmt.Errorf("the configured URL must exactly match the issuer in the OIDC discovery document, %.256q", d.Issuer)
+		return d, fmt.Errorf("issuer URL mismatch: the configured URL must be exactly %.256q, as in the OIDC discovery document",
+			d.Issuer)
 	}
 	if err := checkKeysURL("jwks_uri", d.KeysURL); err != nil {
 		return d, fmt.Errorf("jwks_uri: %w", err)
@@ -204,7 +205,7 @@ func parseKeys(raw []byte) (map[string]jose.JSONWebKey, error) {
 		return nil, errors.New("not a valid JSON Web Key Set")
 	}
 	if len(set.Keys) > maxKeys {
-		return nil, fmt.Errorf("the key set has %d keys; the limit is %d", len(set.Keys), maxKeys)
+		return nil, fmt.Errorf("the OIDC issuer's key set has %d keys; the limit is %d", len(set.Keys), maxKeys)
 	}
 	keys, size := make(map[string]jose.JSONWebKey), 0
 	for _, one := range set.Keys {
@@ -225,10 +226,10 @@ func parseKeys(raw []byte) (map[string]jose.JSONWebKey, error) {
 		}
 	}
 	if size > maxKeySet {
-		return nil, fmt.Errorf("the key set is %d bytes; the limit is %d", size, maxKeySet)
+		return nil, fmt.Errorf("the OIDC issuer's key set is %d bytes; the limit is %d", size, maxKeySet)
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("the key set has no signature verification key")
+		return nil, errors.New("the OIDC issuer's key set has no signature verification key")
 	}
 	return keys, nil
 }

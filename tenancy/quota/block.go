@@ -187,7 +187,7 @@ func AwaitBlocks(ctx context.Context, store storage.Store, read storage.Read, te
 	for deadline, round := time.Now().Add(blockWait), 0; round < 2 && time.Now().Before(deadline); {
 		select {
 		case <-ctx.Done():
-			return fault.New(fault.Timeout, "Timed out waiting for complete usage data; retry the request.").Because(ctx.Err())
+			return fault.New(fault.Timeout, "Timed out waiting for the nodes to report their latest usage; retry the request.").Because(ctx.Err())
 		case <-poll.C:
 		}
 		now, err := openBlocks(ctx, store, storage.Read{}, tenantID)

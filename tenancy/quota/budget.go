@@ -42,7 +42,7 @@ func Reserve(tx storage.Tx, t *tenancy.Tenant, r Reservation) error {
 	now := tx.Now()
 	if !r.Expires.After(now) {
 		return fault.New(fault.Timeout,
-			"Timed out reserving budget for the call; retry. If the error persists, check that the nodes' clocks are in sync.")
+			"Timed out checking the tenant's budget; retry. If the error persists, check that the nodes' clocks are in sync.")
 	}
 	h := held{Reservation: r, made: now}
 	if b := t.Quotas.Models.TokenBudget; b != nil {
@@ -65,11 +65,11 @@ func Reserve(tx storage.Tx, t *tenancy.Tenant, r Reservation) error {
 func (r *Reservation) validate() error {
 	switch {
 	case !id.Valid(r.ID):
-		return fault.Invalid("reservation.id", "The reservation's id is invalid.")
+		return fault.Invalid("reservation.id", "Cannot reserve budget for the request: reservation.id must be a valid id.")
 	case r.Tokens < 0:
-		return fault.Invalid("reservation.tokens", "A budget reservation must not be negative.")
+		return fault.Invalid("reservation.tokens", "The amount to reserve from the tenant's budget must not be negative.")
 	case r.CostNUSD < 0:
-		return fault.Invalid("reservation.cost_nusd", "A budget reservation must not be negative.")
+		return fault.Invalid("reservation.cost_nusd", "The amount to reserve from the tenant's budget must not be negative.")
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (u *Usage) Validate() error {
 		{"requests", u.Requests}, {"input_tokens", u.InputTokens}, {"output_tokens", u.OutputTokens}, {"cost_nusd", u.CostNUSD},
 	} {
 		if n.value < 0 {
-			return fault.Invalid("usage."+n.field, "Usage must not be negative.")
+			return fault.Invalid("usage."+n.field, "Reported usage values must not be negative.")
 		}
 	}
 	return nil
@@ -216,7 +216,7 @@ func (s *spend) add(u *Usage) {
 
 func exceeded(tenantID string, w window, now time.Time, what string, limit, used, reserved any) error {
 	return fault.New(fault.QuotaExceeded,
-		"This call would exceed the tenant's per-%s budget for %s; wait for the budget to reset, or ask the operator to raise it.",
+		"The request would exceed the tenant's per-%s budget for %s; wait for the budget to reset, or ask the operator to raise it.",
 		w.name, what).
 		With("tenant_id", tenantID).
 		With("limit", limit).

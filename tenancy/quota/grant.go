@@ -145,12 +145,11 @@ func (s *GrantSpend) Check(b GrantBudget, nusd int64) error {
 	switch {
 	case left <= 0 || nusd > left:
 		refusal = fault.New(fault.QuotaExceeded,
-			"The run would exceed the grant's budget of %s USD per %s, because it may cost %s USD; the budget resets at %s.",
+			"Too little of the grant's budget of %s USD per %s is left for this run, which may cost %s USD; the budget resets at %s.",
 			FormatUSD(NUSD(b.MaxCostUSD)), w.name, FormatUSD(nusd), resets).After(max(w.end.Sub(s.at), time.Second))
 	case nusd > left-s.reserved[i]:
 		refusal = fault.New(fault.RateLimited,
-			"The grant's budget (%s USD per %s) has too little left because active runs have reserved part of it; retry when "+
-				"they finish.",
+			"Cannot start the run: active runs have reserved too much of the grant's budget (%s USD per %s); retry when they finish.",
 			FormatUSD(NUSD(b.MaxCostUSD)), w.name).After(time.Second)
 	default:
 		return nil

@@ -61,7 +61,7 @@ func UsageRows(r storage.Reader, tenantID string, from, to time.Time, window str
 	}
 	first, end := windowAt(window, from).start, windowAt(window, to).end
 	if end.Before(first) {
-		return nil, fault.Invalid("from", "\"from\" must not be later than \"to\".")
+		return nil, fault.Invalid("from", "The start time (\"from\") must not be later than the end time (\"to\").")
 	}
 	if end.Sub(first) > maxReport*24*time.Hour {
 		return nil, fault.Invalid("from", "A usage report must span at most %d days; request a shorter period.", maxReport)

@@ -45,7 +45,7 @@ func (h *held) write(tx storage.Tx, tenantID string) {
 	tx.Set(tenancy.DueKey(dueReservation, h.Expires, tenantID, h.ID), nil)
 }
 
-var errShort = errors.New("the record is truncated")
+var errShort = errors.New("the stored budget record is truncated")
 
 func readHeld(r storage.Reader, tenantID, reservationID string) (h held, ok bool, err error) {
 	raw, err := r.Get(reservationKey(tenantID, reservationID))
@@ -54,7 +54,7 @@ func readHeld(r storage.Reader, tenantID, reservationID string) (h held, ok bool
 	}
 	h.ID = reservationID
 	if err := h.parse(raw); err != nil {
-		return h, false, fmt.Errorf("quota: failed to decode budget reservation %s of tenant %s: %w", reservationID, tenantID, err)
+		return h, false, fmt.Errorf("quota: failed to decode budget record %s of tenant %s: %w", reservationID, tenantID, err)
 	}
 	return h, true, nil
 }
@@ -147,7 +147,7 @@ func revise(tx storage.Tx, tenantID string, s Settlement) error {
 	}
 	h := held{Reservation: Reservation{ID: s.ReservationID}}
 	if err := h.parse(raw); err != nil {
-		return fmt.Errorf("quota: failed to decode abandoned budget reservation %s of tenant %s: %w", s.ReservationID, tenantID, err)
+		return fmt.Errorf("quota: failed to decode abandoned budget record %s of tenant %s: %w", s.ReservationID, tenantID, err)
 	}
 	tx.Delete(key)
 	charged := h.whole(lostOperation)

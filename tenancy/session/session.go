@@ -32,7 +32,9 @@ type record struct {
 
 func key(tenantID, id string) string { return tenancy.TenantKey(tenantID, "console-sessions", id) }
 
-func errEnded() error { return fault.New(fault.NotFound, "The session has ended.") }
+func errEnded() error {
+	return fault.New(fault.NotFound, "Your console session has ended; sign in again.")
+}
 
 // Commands are the commands that change sessions.
 type Commands struct {

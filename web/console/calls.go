@@ -154,10 +154,11 @@ func (q *request) resolve(runID, callID string) (*client.OpenCall, error) {
 	case "answer":
 		r.Output = answerOf(q.form("answer"), q.form("json") != "")
 		if r.Output == nil {
-			return nil, fault.Invalid("answer", "The answer must be JSON that matches the schema; put strings in quotes.")
+			return nil, fault.Invalid("answer",
+				"Your answer must be valid JSON that matches the question's schema; put strings in double quotes.")
 		}
 	default:
-		return nil, fault.Invalid("do", "The action must be approve, deny or answer.")
+		return nil, fault.Invalid("do", "The action must be \"approve\", \"deny\" or \"answer\".")
 	}
 	return q.api.ResolveCall(q.r.Context(), runID, callID, r)
 }

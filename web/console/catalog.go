@@ -143,7 +143,8 @@ func (q *request) useOffer() error {
 func (q *request) accept(organization, agentID string) (*client.UsedOffer, error) {
 	var shown shownOffer
 	if json.Unmarshal([]byte(q.form("shown")), &shown) != nil || shown.Digest == "" {
-		return nil, fault.Invalid("shown", "The form is missing the offer's terms. Review the terms below and try again.")
+		return nil, fault.Invalid("shown",
+			"Cannot accept the offer: the submitted form is incomplete. Review the offer's terms and try again.")
 	}
 	u := q.offerUse()
 	u.ExpectTerms, u.ExpectDigest = &shown.Terms, shown.Digest

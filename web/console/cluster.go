@@ -81,7 +81,7 @@ func (q *request) changeMember() error {
 	case "lead":
 		_, err = q.api.TransferLeader(ctx, stackID)
 	default:
-		err = fault.Invalid("do", "The action must be drain, undrain or lead.")
+		err = fault.Invalid("do", "The node action must be \"drain\", \"undrain\" or \"lead\".")
 	}
 	if err != nil {
 		return q.again(err, Root+"cluster", (*request).showCluster)

@@ -126,13 +126,13 @@ func (q *request) issuerFailed(next string, err error) error {
 		return q.notSignedIn(next, strings.TrimSpace(fmt.Sprintf("The identity provider rejected the sign-in: %.100s. %.300s",
 			refusal.Code, refusal.Description)))
 	}
-	q.c.log.Warn("failed to sign in with issuer", zap.Error(err))
+	q.c.log.Warn("console sign-in through OIDC provider failed", zap.Error(err))
 	return q.notSignedIn(next, "The identity provider did not sign you in. Try again, or ask the platform’s operator.")
 }
 
 // issuerAway says that an issuer can't be asked. Why is in the log.
 func (q *request) issuerAway(next, name string, err error) error {
-	q.c.log.Warn("failed to start sign-in with issuer", zap.String("issuer", name), zap.Error(err))
+	q.c.log.Warn("failed to start console sign-in through OIDC provider", zap.String("issuer", name), zap.Error(err))
 	return q.notSignedIn(next, "The identity provider "+name+" can’t be reached. Try again in a minute, or ask the platform’s operator.")
 }
 
@@ -213,7 +213,7 @@ func (q *request) renew() error {
 		return nil
 	}
 	if r.err != nil {
-		q.c.log.Info("failed to renew session", zap.String("issuer_id", l.Issuer), zap.Error(r.err))
+		q.c.log.Info("failed to refresh a console user's OIDC token", zap.String("issuer_id", l.Issuer), zap.Error(r.err))
 		return nil
 	}
 	q.session.Key, q.session.Login = r.next.Token, &login{l.Issuer, r.next.Refresh, r.next.Ends}
@@ -235,7 +235,8 @@ func (q *request) keepSession() error {
 	}
 	if len(sealed) > maxCookie*maxCookies {
 		return fault.New(fault.PayloadTooLarge,
-			"The identity provider's tokens are too large to store in the browser. Ask its administrator to include fewer claims.")
+			"Cannot sign in: the identity provider's tokens are too large to store in the browser. Ask the provider's "+
+				"administrator to include fewer claims.")
 	}
 	q.setCookie(sealed)
 	return nil

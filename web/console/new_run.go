@@ -95,7 +95,8 @@ func (q *request) wanted() (client.RunCreate, error) {
 		r, err := q.api.GetRun(q.r.Context(), runID)
 		if fault.Is(err, fault.NotFound) {
 			err = fault.Invalid("like",
-				"Run %s no longer exists, so its settings can't be copied. Check the new run's user and data class before you continue.",
+				"Cannot copy the settings of run %s: the run no longer exists. Check the user and data class in the form, then "+
+					"submit it again.",
 				runID)
 		}
 		if err != nil {

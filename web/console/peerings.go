@@ -101,7 +101,7 @@ func (q *request) changePeering() (err error) {
 	case "resume":
 		_, err = q.api.ResumePeering(ctx, peeringID)
 	default:
-		err = fault.Invalid("do", "The action must be check, suspend or resume.")
+		err = fault.Invalid("do", "The peering action must be \"check\", \"suspend\" or \"resume\".")
 	}
 	if err != nil {
 		return q.again(err, joinPath("peerings", peeringID), (*request).showPeering)

@@ -76,7 +76,7 @@ func (q *request) checkForm() error {
 			size(most)).Because(err)
 	}
 	if q.session != nil && !q.page.open && subtle.ConstantTimeCompare([]byte(q.form("token")), []byte(q.session.Token)) == 0 {
-		return fault.New(fault.Forbidden, "This form is from an earlier session; reload the page.")
+		return fault.New(fault.Forbidden, "This form has expired because you signed in again; reload the page.")
 	}
 	return nil
 }

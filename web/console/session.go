@@ -146,12 +146,12 @@ func (q *request) reopen() error {
 // signOut ends the session, and leads to the form to sign in, from which a reader comes back here. ended says that the key isn't valid any more.
 func (q *request) signOut(ended bool) {
 	if q.r.Header.Get("Accept") == "text/event-stream" { // the page loads itself again then, and is led to the form
-		http.Error(q.w, "The session has ended.", http.StatusUnauthorized)
+		http.Error(q.w, "Your console session has ended; sign in again.", http.StatusUnauthorized)
 		return
 	}
 	if s := q.session; s != nil && s.StoredAs != "" {
 		if err := q.c.o.Sessions.Delete(q.r.Context(), s.TenantID, s.StoredAs); err != nil {
-			q.c.log.Warn("failed to delete session; it remains until it expires", zap.Error(err))
+			q.c.log.Warn("failed to delete console login session at sign-out; the session will expire automatically", zap.Error(err))
 		}
 	}
 	q.setCookie("")

@@ -77,9 +77,9 @@ func (q *request) sendMessage(v *workbenchView) error {
 		q.r.PostForm.Del("message")
 	} else if f.Code == fault.Conflict && f.Details["calls"] != nil {
 		return fault.New(fault.Conflict,
-			"The agent is waiting for your response to a tool call. Answer, approve or deny the call, or stop the run.")
+			"Cannot send the message: a tool call is waiting for your approval or answer. Respond to the tool call, or stop the run.")
 	} else if f.Code == fault.Conflict && f.Details["run_id"] != nil {
-		return fault.New(fault.Conflict, "The agent is still working on the last message. Wait for it, or stop it.")
+		return fault.New(fault.Conflict, "The agent is still working on the last message. Wait for the reply, or stop the run.")
 	}
 	return err
 }

@@ -53,7 +53,7 @@ func (q *request) startReplays(v *workbenchView) error {
 		return err
 	}
 	if v.New {
-		return fault.New(fault.Conflict, "A new agent has no runs to replay. Save it first.")
+		return fault.New(fault.Conflict, "There are no runs to replay yet. Save the agent and run it first.")
 	}
 	selection := runcompare.Selection{AgentID: v.ID, Last: last, Within: replaySearch, Candidates: true}
 	sources, _, err := selection.Runs(ctx, q.api)
@@ -61,7 +61,8 @@ func (q *request) startReplays(v *workbenchView) error {
 		return err
 	}
 	if len(sources) == 0 {
-		return fault.New(fault.Conflict, "This agent has no recent runs to replay, not counting runs forwarded by peers.")
+		return fault.New(fault.Conflict,
+			"This agent has no recent runs to replay. Runs forwarded by peers are excluded from replays.")
 	}
 	req := client.Replay{Agent: candidate, MaxCostUSD: new(math.Floor(limit*1e9/float64(len(sources))) / 1e9)}
 	for i := range sources {

@@ -39,7 +39,7 @@ type Reader struct {
 // Read returns a Reader of b.
 func Read(b []byte) Reader { return Reader{rest: b} }
 
-var errBroken = errors.New("field: failed to decode a stored record: the data is corrupt")
+var errBroken = errors.New("failed to decode a stored record: the data is corrupt")
 
 // Uint reads an unsigned field.
 func (r *Reader) Uint() uint64 { return varint(r, binary.Uvarint) }

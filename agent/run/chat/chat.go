@@ -341,7 +341,8 @@ func (s *Service) ResumeChat(ctx context.Context, by tenancy.Actor, agentID, run
 		return nil, err
 	}
 	if !own && !by.Auth.Has(tenancy.RunsRead) {
-		return nil, fault.New(fault.Forbidden, "The run belongs to another principal, and the credential lacks the scope runs:read.").
+		return nil, fault.New(fault.Forbidden,
+			"The credential lacks the scope runs:read, which is required to read another user's run.").
 			With("scope", string(tenancy.RunsRead))
 	}
 	a := &Attachment{s: s, by: by, RunID: runID, mayCancel: own || by.Auth.Has(tenancy.RunsCancel)}

@@ -105,7 +105,7 @@ func ReadContent(r storage.Reader, tenantID, runID string, side run.Side) (*Cont
 		return nil, err
 	}
 	if !st.Status.Final() || !slices.Contains(st.ReceiptSides(), side) {
-		return nil, fault.New(fault.NotFound, "The run has no receipt for the requested role (origin or executor).")
+		return nil, fault.New(fault.NotFound, "The run has no receipt for the requested side of the peering.")
 	}
 	final, err := st.LastEvent(r)
 	if err != nil {

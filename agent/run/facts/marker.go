@@ -156,7 +156,7 @@ func NoReceipt(r storage.Reader, tenantID, runID string) error {
 		return nil
 	case crossed && !st.IsCheck():
 		return fault.New(fault.NotFound,
-			"The run has no receipt, because the origin or the executor was running an AgentOS version without receipt support.").
+			"The run has no receipt: one of the two clusters was running an AgentOS version that predates receipts.").
 			With("reason", "peer_without_receipts")
 	}
 	return fault.New(fault.NotFound, "The run has no receipt: receipts exist only for runs forwarded between organisations.").

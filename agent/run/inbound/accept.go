@@ -28,7 +28,8 @@ func (c *Commands) Accept(tx storage.Tx, in Inbound) (Result, error) {
 	case k != nil && k.TenantID != "":
 		return in.again(tx, k)
 	case k != nil && k.Canceled:
-		return Result{}, fault.New(fault.Conflict, "The run was canceled before it reached this cluster.").With("reason", "canceled").With("refused_attempt", in.Attempt)
+		return Result{}, fault.New(fault.Conflict,
+			"The forwarded run was not started, because its origin has already canceled it.").With("reason", "canceled").With("refused_attempt", in.Attempt)
 	case k != nil && k.Refused != nil && in.Attempt <= k.Refused.Attempt:
 		return Result{Refused: k.Refused}, k.Save(tx, key) // remembered from now on: its origin may have sent more copies
 	}
@@ -108,7 +109,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		return err
 	}
 	if options.TimeoutMS = min(options.TimeoutMS, in.RemainingMS); options.TimeoutMS <= 0 {
-		return fault.New(fault.Timeout, "The run's deadline has passed.")
+		return fault.New(fault.Timeout, "The forwarded run was not started, because its deadline has passed.")
 	}
 	if err := c.applyRules(tx, in, &options); err != nil {
 		return err
@@ -177,14 +178,14 @@ func (in *Inbound) prefix(st *state.State) error {
 		at, err := time.Parse(time.RFC3339, string(v.Time))
 		if err != nil || v.Sequence != uint64(i)+1 || event.Type(v.Type).Final() {
 			return fault.Invalid("journal",
-				"Event %d in the forwarded run's journal has an invalid timestamp, sequence number or type.", i+1)
+				"Event %d in the forwarded run's journal is invalid; check its timestamp, sequence number and type.", i+1)
 		}
 		if err := st.Next(event.Type(v.Type), v.Payload, at); err != nil {
 			return fault.Invalid("journal", "%s", err.Error())
 		}
 	}
 	if st.Status != run.Queued {
-		return fault.Invalid("journal", "The forwarded run has the status %s in its journal; the status must be queued.", st.Status)
+		return fault.Invalid("journal", "Cannot accept a forwarded run with the status %s; the status must be queued.", st.Status)
 	}
 	return nil
 }

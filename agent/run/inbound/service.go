@@ -160,9 +160,11 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 		return nil, fault.Invalid("journal", "The journal of a forwarded run must contain 1 to %d events.", outbound.MaxPrefix)
 	}
 	invalid := func(runID string) bool { return !id.Valid(runID) }
-	if t := a.Turn; t != nil && (len(t.Earlier) > run.MaxEarlierTurns || slices.ContainsFunc(t.Earlier, invalid)) {
-		return nil, fault.Invalid("forward.origin.conversation", "earlier_run_ids must contain at most %d valid run ids.",
-			run.MaxEarlierTurns)
+	if a.Turn != nil && len(a.Turn.Earlier) > run.MaxEarlierTurns {
+		return nil, fault.Invalid("forward.origin.conversation", "earlier_run_ids must contain at most %d ids.", run.MaxEarlierTurns)
+	}
+	if a.Turn != nil && slices.ContainsFunc(a.Turn.Earlier, invalid) {
+		return nil, fault.Invalid("forward.origin.conversation", "earlier_run_ids must contain only valid run ids.")
 	}
 	if err := a.restrictCheck(); err != nil {
 		return nil, err
@@ -290,10 +292,11 @@ func (a *Arrival) restrictCheck() error {
 	if a.AgentID != run.CheckAgent {
 		return nil
 	}
-	if len(a.Journal) > 2 || slices.ContainsFunc(a.Journal, func(e json.RawMessage) bool { return len(e) > maxCheckEvent }) {
-		return fault.Invalid("journal",
-			"The journal must contain at most two events for a run of the agent %s. Each event must be at most %d bytes.",
-			run.CheckAgent, maxCheckEvent)
+	if len(a.Journal) > 2 {
+		return fault.Invalid("journal", "The journal of a peering test run must contain at most 2 events.")
+	}
+	if slices.ContainsFunc(a.Journal, func(e json.RawMessage) bool { return len(e) > maxCheckEvent }) {
+		return fault.Invalid("journal", "Each event of a peering test run must be at most %d bytes.", maxCheckEvent)
 	}
 	text := "now"
 	if a.Request.Input.Text == run.CheckWait {

@@ -88,7 +88,8 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, st
 	}
 	at, err := time.Parse(time.RFC3339, string(v.Time))
 	if err != nil || v.Sequence != st.Sequence+1 || v.Sequence > maxJournal {
-		return fault.Invalid("events", "Unexpected event %d: it can't follow event %d in the run's journal.",
+		return fault.Invalid("events",
+			"Cannot append event %d to the run's journal after event %d: invalid sequence number or timestamp.",
 			v.Sequence, st.Sequence).Because(err)
 	}
 	if err := readable(event.Type(v.Type), v.Payload); err != nil {
@@ -149,7 +150,7 @@ func readable(t event.Type, payload []byte) error {
 	case t == event.RunFailed && (o.Error == nil || !fault.Code(o.Error.Code).Known()):
 		return errors.New("the field \"error\" is required and must have a known error code")
 	case t == event.RunFailed && o.Error.Details["replaced_by"] != nil: // clients would follow it
-		return errors.New("an executor must not set error.details.replaced_by")
+		return errors.New("an event from a peer must not contain the field error.details.replaced_by")
 	}
 	return nil
 }

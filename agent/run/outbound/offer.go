@@ -103,7 +103,7 @@ func updateRelayed(tx storage.Tx, l run.Lease, change func(st *state.State, f *r
 }
 
 func errPhase(f *run.Forwarding) error {
-	return fault.New(fault.Conflict, "The operation is not allowed in the run's current forwarding phase (%s, attempt %d).",
+	return fault.New(fault.Conflict, "Cannot update the forwarded run: its forwarding state has changed (now %s, attempt %d).",
 		f.Phase, f.Attempt).With("reason", "phase")
 }
 
@@ -360,8 +360,8 @@ func withRefusals(f *run.Forwarding, e *fault.Error) *fault.Error {
 func errLost(f *run.Forwarding, st *state.State) *fault.Error {
 	t := f.Target()
 	e := fault.New(fault.Unavailable,
-		"%s accepted the run but did not respond in time; any later result will be ignored. Check whether the run had side "+
-			"effects before you retry.", t.Organization)
+		"The peer %s accepted the run but did not respond in time. Any later result will be ignored. Check whether the run "+
+			"had side effects before you retry.", t.Organization)
 	return e.With("service", "peer").With("peer", t.Organization).With("peer_lost", true).With("last_sequence", st.Sequence).Unknown()
 }
 

@@ -40,8 +40,8 @@ func checkSchema(rules *policy.Rules, schema json.RawMessage) error {
 		return nil
 	}
 	return fault.New(fault.PolicyBlocked,
-		"The run was not forwarded, because output_schema contains text that the route redacts. Remove that text from the "+
-			"schema, or change the route's redaction rules.").
+		"Cannot forward the run: output_schema contains text that matches the route's redaction rules. Remove the text "+
+			"from the schema, or change the rules.").
 		With("field", "output_schema")
 }
 

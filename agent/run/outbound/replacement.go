@@ -190,7 +190,7 @@ func couldAfford(tx storage.Tx, st *state.State, counters []*state.Counter, shar
 	if !t.Terms.Priced() {
 		return true, nil
 	}
-	undo := errors.New("run: budget check finished; rolling back its temporary reservation")
+	undo := errors.New("run: rolling back a dry-run budget check")
 	s, err := newSlice(shares, counters, t.Terms)
 	if err == nil {
 		err = storage.Attempt(tx, func() error {

@@ -266,7 +266,8 @@ func (s *Screener) ScreenOutcome(ctx context.Context, k state.Keys, needs run.Ne
 	}
 	if r.Input != nil && !approval.SameInput(o.redacting.RedactJSON(r.Input), r.Input) { // the tool would get the marks
 		return fault.New(fault.PolicyBlocked,
-			"The edited tool input contains sensitive text that the route redacts; remove that text, or deny the call.").
+			"Cannot send the edited tool input to the peer: it contains text that matches the route's redaction rules. Remove "+
+				"the text, or deny the tool call.").
 			With("field", "resolve.input")
 	}
 	redactResolve(r, o.redacting)

@@ -216,7 +216,8 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 		} else if errors.Is(err, service.ErrGrantClosed) && f.Phase == run.Accepted {
 			f.GrantClosed, err = true, nil
 		} else if errors.Is(err, service.ErrGrantClosed) { // a run that is being offered has no wait to be held in
-			f.Forbidden, err = fault.New(fault.Forbidden, "The grant was withdrawn while the run was waiting."), nil
+			f.Forbidden, err = fault.New(fault.Forbidden,
+				"The run can't resume: its grant was withdrawn while the run was waiting."), nil
 		}
 	}
 	return f, err

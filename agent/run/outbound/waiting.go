@@ -44,11 +44,11 @@ func remoteWait(body []byte) (*payload.RunWaiting, error) {
 		return nil, err
 	}
 	if len(w.Calls) == 0 || len(w.Calls) > state.MaxWaitingCalls {
-		return nil, fmt.Errorf("a waiting run must have 1 to %d pending calls", state.MaxWaitingCalls)
+		return nil, fmt.Errorf("a waiting run must have 1 to %d pending tool calls", state.MaxWaitingCalls)
 	}
 	for i := range w.Calls {
 		if c := &w.Calls[i]; !id.Valid(c.CallID) || !id.ValidTool(c.ToolID) || !id.Valid(c.Needs) {
-			return nil, fmt.Errorf("call %d has an invalid id", i)
+			return nil, fmt.Errorf("tool call %d has an invalid id", i)
 		}
 	}
 	return &w, nil

@@ -89,7 +89,7 @@ func (h *Host) Accept(asked *run.Request) (req run.Request, err error) {
 	if h.sendsSchema() {
 		if len(req.OutputSchema) > 0 && !sameJSON(req.OutputSchema, h.OutputSchema) {
 			return req, fault.Invalid("output_schema",
-				"The offer does not allow a custom output_schema; omit it, or use the agent's schema.")
+				"The offer for this agent does not allow a custom output_schema; omit the field.")
 		}
 		// The arguments of the partner's tools would be an answer that no schema binds.
 		req.OutputSchema, req.Input.Tools, req.Input.ToolChoice = h.OutputSchema, nil, ""
@@ -120,8 +120,8 @@ func builtinTooling(asked run.Tooling, explicit bool) (tooling run.Tooling, err 
 	}
 	if explicit && (asked.Allowlist != nil || asked.ApproveAll || len(others) > 0) {
 		err = fault.Invalid("tooling",
-			"The agent's tools are private to the organisation that hosts it. Omit tool_allowlist and approve_all, and list "+
-				"only built-in tools in tool_denymap and require_approval.")
+			"Cannot override the tool settings of another organisation's agent. Omit tool_allowlist and approve_all. In "+
+				"tool_denymap and require_approval, list only built-in tools.")
 	}
 	return tooling, err
 }

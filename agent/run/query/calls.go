@@ -89,7 +89,7 @@ func (s *Service) readCalls(v storage.Snapshot, tenantID string, f CallFilter, s
 		}
 		c, err := state.KeysOf(tenantID, part[1]).ReadCall(v, part[2])
 		if state.Unreadable(err) {
-			s.log.Error("failed to read call; omitting it from the list", zap.Error(err))
+			s.log.Error("skipped unreadable record while listing tool calls", zap.Error(err))
 			continue
 		}
 		if err != nil {

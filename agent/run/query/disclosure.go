@@ -127,14 +127,15 @@ func (s *Service) withholdRun(ctx context.Context, index uint64, out *run.Run) e
 func (s *Service) ResolvedForPeer(ctx context.Context, tenantID, runID string, c *run.Call, refused error) (*run.Call, error) {
 	// A missing ruleset is included, because not_found would tell the origin that the call has ended.
 	if refused != nil && fault.Of(refused).Details["policy_id"] != nil {
-		return nil, fault.New(fault.PolicyBlocked, "Failed to resolve the tool call: the policy of %s blocks the submitted content.",
+		return nil, fault.New(fault.PolicyBlocked,
+			"Cannot submit the response to the tool call: the policy of %s blocks its content.",
 			s.org).Because(refused)
 	}
 	view := originView{s: s, Keys: state.KeysOf(tenantID, runID)}
 	err := view.withhold(ctx, storage.Read{Consistency: storage.Stale}, func(w *withholding) error {
 		if fault.Is(refused, fault.Conflict) {
 			refused = fault.New(fault.Conflict,
-				"The tool call can't be resolved in its current state; see the run's events for the call's result.")
+				"The tool call can't be approved or answered in its current state; check the run's events for its status.")
 		}
 		if refused != nil {
 			return nil

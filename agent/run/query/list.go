@@ -174,7 +174,7 @@ func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f F
 			_, runID, _ := strings.Cut(entry, "/")
 			one, err := ReadRun(v, state.KeysOf(tenantID, runID), false)
 			if state.Unreadable(err) {
-				s.log.Error("failed to read run; omitting it from the list", zap.Error(err))
+				s.log.Error("skipped unreadable record while listing runs", zap.Error(err))
 				continue
 			}
 			if err != nil {

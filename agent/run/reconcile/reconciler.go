@@ -132,7 +132,7 @@ func (r *Reconciler) reclaim(ctx context.Context, session string) error {
 		args := reclaimArgs{SessionID: session, Leases: part, EventIDs: service.NewEventIDs(len(part))}
 		more, _, err := r.commands.reclaim.Do(ctx, r.store, "", args)
 		if err == nil && !more {
-			r.log.Info("reclaimed runs from a node whose cluster session ended", zap.String("session_id", session))
+			r.log.Info("recovered runs from a stopped or unresponsive node", zap.String("session_id", session))
 		}
 		return err
 	}

@@ -125,7 +125,7 @@ func endRestored(tx storage.Tx, st *state.State, eventID string, a *restoration)
 		return st.EndCanceled(tx, eventID)
 	}
 	why := fault.New(fault.Unavailable,
-		"The run's outcome is unknown, because this cluster or its peer %s was restored from a backup. The run may have "+
-			"had side effects and been charged. Before you retry, check its receipt: agentos receipts get %s", peer, st.RunID)
+		"The run's outcome is unknown, because this cluster or its peer %s was restored from a backup. The run may already "+
+			"have been executed and charged. Before you retry, check its receipt: agentos receipts get %s", peer, st.RunID)
 	return st.EndFailed(tx, eventID, why.With("service", "peer").With("peer", peer).With("reason", outbound.PeerRestored).Unknown())
 }

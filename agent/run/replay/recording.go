@@ -147,6 +147,6 @@ func (r *Recording) Divergence(c *payload.ToolCall) *fault.Error {
 		}
 		recorded = quote(next.ID, next.ToolID, next.Arguments)
 	}
-	return fault.New(fault.Conflict, "The replay diverged when it called %s: %s.", c.ToolID, why).
+	return fault.New(fault.Conflict, "The replay diverged from the original run at a call to %s: %s.", c.ToolID, why).
 		With("reason", Diverged).With("call", quote(c.CallID, c.ToolID, c.Arguments)).With("recorded", recorded)
 }

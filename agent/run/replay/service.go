@@ -83,9 +83,11 @@ func (s *Service) Create(
 }
 
 func (r *Request) validate() error {
-	if len(r.LooseTools) > maxLooseTools || slices.ContainsFunc(r.LooseTools, func(t string) bool { return !id.ValidTool(t) }) {
-		return fault.Invalid("replay.loose_tools", "loose_tools must contain at most %d valid tool ids, such as tool.orders.",
-			maxLooseTools)
+	if len(r.LooseTools) > maxLooseTools {
+		return fault.Invalid("replay.loose_tools", "loose_tools must contain at most %d tool ids.", maxLooseTools)
+	}
+	if slices.ContainsFunc(r.LooseTools, func(t string) bool { return !id.ValidTool(t) }) {
+		return fault.Invalid("replay.loose_tools", "Each entry in loose_tools must be a tool id, such as tool.orders.")
 	}
 	return agent.ValidateLimits("replay", nil, r.MaxCostUSD)
 }

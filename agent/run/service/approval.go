@@ -42,7 +42,7 @@ func (s *Service) prepareApproval(ctx context.Context, k state.Keys, c *state.Ca
 	}
 	var line bytes.Buffer
 	if json.Compact(&line, r.Input) != nil || bytes.HasPrefix(c.Input, []byte("{")) && line.Bytes()[0] != '{' {
-		return fault.Invalid("resolve.input", "The edited input must be a JSON object with all of the call's arguments.")
+		return fault.Invalid("resolve.input", "The edited input must be a JSON object with all of the tool call's arguments.")
 	}
 	if r.Input = line.Bytes(); len(r.Input) > maxEditedInput {
 		return fault.New(fault.PayloadTooLarge, "The edited input must be at most %d bytes.",
@@ -93,7 +93,7 @@ func (s *Service) screenEdit(ctx context.Context, k state.Keys, input json.RawMe
 	}
 	if fault.Is(err, fault.NotFound) { // an origin would take this code for the end of the call
 		return fault.Invalid("resolve.input",
-			"The edited input can't be validated, because the run's agent or ruleset no longer exists.")
+			"Cannot validate the edited tool input: the run's agent or ruleset has been deleted.")
 	} else if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func checkApprover(r storage.Reader, st *state.State, principal string) error {
 		}
 		if principal == rec.Auth.Principal.ID || principal == rec.Author {
 			return fault.New(fault.Forbidden,
-				"This tool call requires a separate approver: %s requested the run and can't also approve the call.", principal).
+				"%s requested this run and can't also approve its tool call; ask another person to approve it.", principal).
 				With("reason", SeparateApprover)
 		}
 		if st.ParentID == "" {

@@ -194,7 +194,7 @@ func evalForget(tx storage.Tx, a forgetArgs) (none struct{}, err error) {
 		return none, err
 	}
 	if st != nil {
-		return none, fault.New(fault.Conflict, "The conversation has an unfinished run; cancel it first.").With("run_id", st.RunID)
+		return none, fault.New(fault.Conflict, "Cannot delete the conversation: it has an unfinished run. Cancel the run first.").With("run_id", st.RunID)
 	}
 	tx.Delete(state.ConversationKey(a.By.TenantID, a.ConversationID))
 	return none, a.By.Audit(tx, "conversation.delete", "conversation/"+a.ConversationID, nil)

@@ -50,7 +50,8 @@ func (c *Commands) admitDefinition(r storage.Reader, a *CreateArgs) (*agent.Agen
 	case err != nil:
 		return nil, err
 	case stored.Status == agent.Inactive:
-		return nil, fault.New(fault.Conflict, "The agent is inactive; set its status to active first.").With("field", "agent_id")
+		return nil, fault.New(fault.Conflict,
+			"Cannot create the run: the agent is inactive. Set the agent's status to \"active\" first.").With("field", "agent_id")
 	case stored.PinRuns || a.ReplayOf != "":
 		a.carried = stored
 	}

@@ -106,7 +106,7 @@ func (workers) Released(tx storage.Tx, st *state.State, _, eventID string) error
 		return st.Wake(tx)
 	case st.Stalled >= maxStalled:
 		return st.EndFailed(tx, eventID, fault.New(fault.Internal,
-			"The run failed after %d attempts that made no progress. It may be crashing the worker that executes it.", st.Stalled))
+			"The run failed after %d attempts that made no progress. The run may be causing a crash; check the node logs.", st.Stalled))
 	}
 	st.Place, err = queue.Requeue(tx, st.QueueItem())
 	return err
@@ -123,7 +123,7 @@ func (workers) Overdue(tx storage.Tx, st *state.State, eventID string, a Grace) 
 	case st.Phase() == state.AwaitingCalls && now >= st.EndMS():
 		took := time.Duration(st.EndMS()-st.CreatedMS) * time.Millisecond
 		failure := fault.New(fault.Timeout,
-			"The run did not end within its %v timeout while waiting for a call; increase run_options.timeout_ms or max_wait_ms.",
+			"The run did not end within its %v timeout while waiting for a tool call; increase run_options.timeout_ms or max_wait_ms.",
 			took).With("timeout_ms", took.Milliseconds())
 		uncertain, err := st.HasUncertainCall(tx)
 		if err != nil {

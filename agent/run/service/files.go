@@ -77,10 +77,12 @@ func CheckFiles(in *run.Input, anyType func() bool, get func(fileID string) (*fi
 		}
 	}
 	if !total.fits() {
-		return fault.New(fault.PayloadTooLarge,
-			"The attached files are too large (images and PDFs: %d bytes, text: %d bytes). Attach at most %d bytes of images "+
-				"and PDFs, and %d bytes of text.",
-			total.binary, total.text, model.MaxFileBytes, model.MaxFileText).With("field", "input.messages")
+		kind, size, limit := "text files", total.text, model.MaxFileText
+		if total.binary > model.MaxFileBytes {
+			kind, size, limit = "images and PDFs", total.binary, model.MaxFileBytes
+		}
+		return fault.New(fault.PayloadTooLarge, "The attached %s total %d bytes, which exceeds the limit of %d.",
+			kind, size, limit).With("field", "input.messages")
 	}
 	return nil
 }

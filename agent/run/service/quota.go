@@ -93,7 +93,8 @@ func (s *Service) Limits(ctx context.Context, l run.Lease, after uint64) (*model
 			return err
 		}
 		if st.Sequence < after {
-			return fault.New(fault.Unavailable, "This node's replica of the run is out of date.")
+			return fault.New(fault.Unavailable,
+				"Cannot check the run's budget: this node has not yet replicated the run's latest events.")
 		}
 		a, err := st.ReadAccount(r)
 		if err != nil {

@@ -31,18 +31,19 @@ func ValidateResolve(r *run.Resolve, needs run.Needs) error {
 	}
 	switch {
 	case needs == run.NeedsRun:
-		return fault.New(fault.Conflict, "The call is waiting for a child run and can't be resolved manually.")
+		return fault.New(fault.Conflict, "Cannot approve or answer this tool call: it is waiting for a child run to finish.")
 	case needs == run.NeedsTimer:
-		return fault.New(fault.Conflict, "The call is waiting for a timer and can't be resolved manually.")
+		return fault.New(fault.Conflict, "Cannot approve or answer this tool call: it is waiting for a timer to expire.")
 	case needs == run.NeedsApproval && r.Decision == "":
-		return fault.Invalid("resolve.decision", "The call needs an approval: decision must be approve or deny.")
+		return fault.Invalid("resolve.decision",
+			"The tool call is waiting for approval; set \"decision\" to \"approve\" or \"deny\".")
 	case needs != run.NeedsApproval && r.Decision != "":
 		return fault.Invalid("resolve.output",
-			"The call is waiting for an answer, not an approval; set \"output\" or \"error\" instead of \"decision\".")
+			"The tool call is waiting for an answer, not an approval; set \"output\" or \"error\" instead of \"decision\".")
 	case r.Decision != "" && r.Decision != run.Approve && r.Decision != run.Deny:
 		return fault.Invalid("resolve.decision", "A decision must be approve or deny.")
 	case r.Reason != "" && r.Decision == "":
-		return fault.Invalid("resolve.reason", "reason must be omitted unless decision is set.")
+		return fault.Invalid("resolve.reason", "The field \"decision\" is required when \"reason\" is set.")
 	case len(r.Reason) > maxReason || !utf8.ValidString(r.Reason):
 		return fault.Invalid("resolve.reason", "reason must be valid UTF-8 and at most %d bytes.", maxReason)
 	case len(r.Output) > run.MaxInput:
@@ -111,7 +112,8 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 			stored.Elsewhere).With("peer", stored.Elsewhere)
 	}
 	if stored.Elsewhere != "" && stored.Needs == run.NeedsApproval {
-		return nil, fault.New(fault.Forbidden, "The run was forwarded under a grant that lacks the scope %s.", tenancy.CallsApprove).
+		return nil, fault.New(fault.Forbidden,
+			"Cannot approve or deny the tool call: the grant for this forwarded run lacks the scope %s.", tenancy.CallsApprove).
 			With("scope", string(tenancy.CallsApprove))
 	}
 	needs, _ := stored.Expects(&r)
@@ -209,7 +211,7 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 }
 
 func errResolved(how, by string) *fault.Error {
-	return fault.New(fault.Conflict, "The call was already %s by %s.", how, cmp.Or(by, "somebody else")).With("by", by)
+	return fault.New(fault.Conflict, "The tool call was already %s by %s.", how, cmp.Or(by, "somebody else")).With("by", by)
 }
 
 // errLate says why an outcome comes too late for a call whose run has ended. Only the journal still knows the call, and who has decided it.

@@ -50,7 +50,7 @@ func (s *Service) Reauthorize(ctx context.Context, a *run.Assignment) (tenancy.A
 	}
 	for _, scope := range needed {
 		if a.Auth.Has(scope) && !auth.Has(scope) {
-			lost := fault.New(fault.Forbidden, "The run can't resume: its principal %s no longer has the scope %s.",
+			lost := fault.New(fault.Forbidden, "The run can't resume: its creator, %s, no longer has the scope %s.",
 				auth.Principal.ID, scope)
 			return a.Auth, lost.With("scope", string(scope))
 		}
@@ -92,5 +92,5 @@ func (s *Service) reauthorizePeer(ctx context.Context, a *run.Assignment) (auth 
 
 // ErrPeeringRevoked returns the error that ends a run whose peering was revoked.
 func ErrPeeringRevoked() *fault.Error {
-	return fault.New(fault.Forbidden, "The peering with the organisation that sent this run was revoked.").With("reason", "peering_revoked")
+	return fault.New(fault.Forbidden, "The run was stopped, because the peering with its origin was revoked.").With("reason", "peering_revoked")
 }

@@ -311,7 +311,7 @@ const maxEvents = event.MaxPacked
 // validate checks an append before it is sent to the writer, and compacts payloads to one line.
 func (a *Append) validate() error {
 	if len(a.Events) == 0 && len(a.Open) == 0 || len(a.Events) > maxEvents {
-		return fault.Invalid("events", "events must contain 1 to %d events.", maxEvents)
+		return fault.Invalid("events", "A journal write must contain 1 to %d events.", maxEvents)
 	}
 	for i := range a.Events {
 		d := &a.Events[i]
@@ -321,7 +321,7 @@ func (a *Append) validate() error {
 		case d.Type == event.RunCreated || d.Type == event.CancelRequested || d.Type == event.ModelDelta:
 			return fault.Invalid("events", "A worker must not write %s events.", d.Type)
 		case d.Type.Final() && i < len(a.Events)-1:
-			return fault.Invalid("events", "An event that ends the run must be the last event.")
+			return fault.Invalid("events", "An event that ends the run must be the last event in its batch.")
 		}
 		if len(d.Payload) > state.MaxPayload {
 			return fault.New(fault.PayloadTooLarge, "An event's payload must be at most %d bytes.",
@@ -339,8 +339,11 @@ func (a *Append) validate() error {
 		}
 	}
 	for i := range a.Open {
-		if c := &a.Open[i]; !id.Valid(c.ID) || len(c.Input) > state.MaxPayload {
-			return fault.Invalid("open", "Call %d has an invalid id, or its input is too large.", i)
+		if !id.Valid(a.Open[i].ID) {
+			return fault.Invalid("open", "Tool call %d has an invalid id.", i)
+		}
+		if len(a.Open[i].Input) > state.MaxPayload {
+			return fault.Invalid("open", "The input of tool call %d must be at most %d bytes.", i, state.MaxPayload)
 		}
 	}
 	for i := range a.Turns {
@@ -372,7 +375,7 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 	case st.Sequence != a.After:
 		return 0, fault.New(fault.Conflict, "The run's journal was modified concurrently; reload it and retry.").With("last_sequence", st.Sequence)
 	case st.ReplayOf != "" && (a.ToolCall || len(a.Open) > 0):
-		return 0, fault.New(fault.Forbidden, "Tool calls are not allowed in a replay.")
+		return 0, fault.New(fault.Forbidden, "Cannot execute a tool during a replay; replays use only recorded tool results.")
 	}
 	if err := st.SettleCall(tx, a.Settle...); err != nil { // first, so that new children find the rest free
 		return 0, err

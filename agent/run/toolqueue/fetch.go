@@ -88,13 +88,15 @@ func (f *Fetch) validate() error {
 	case f.WaitMS < 0 || f.WaitMS > maxFetchWait.Milliseconds():
 		return fault.Invalid("fetch.wait_ms", "fetch.wait_ms must be between 0 and %d.", maxFetchWait.Milliseconds())
 	case len(f.Holding) > maxFetchHolding:
-		return fault.Invalid("fetch.holding", "fetch.holding must contain at most %d calls.", maxFetchHolding)
-	case len(f.Sessions) > maxFetchHolding || slices.ContainsFunc(f.Sessions, func(runID string) bool { return !id.Valid(runID) }):
-		return fault.Invalid("fetch.sessions", "fetch.sessions must contain at most %d valid run ids.", maxFetchHolding)
+		return fault.Invalid("fetch.holding", "fetch.holding must contain at most %d tool call ids.", maxFetchHolding)
+	case len(f.Sessions) > maxFetchHolding:
+		return fault.Invalid("fetch.sessions", "fetch.sessions must contain at most %d entries.", maxFetchHolding)
+	case slices.ContainsFunc(f.Sessions, func(runID string) bool { return !id.Valid(runID) }):
+		return fault.Invalid("fetch.sessions", "Each entry in fetch.sessions must be a valid run id.")
 	}
 	for i, call := range f.Holding {
 		if !id.Valid(call) {
-			return fault.Invalid("fetch.holding", "fetch.holding[%d] must be a valid call id.", i)
+			return fault.Invalid("fetch.holding", "fetch.holding[%d] must be a valid tool call id.", i)
 		}
 	}
 	return nil

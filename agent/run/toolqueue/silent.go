@@ -109,7 +109,7 @@ func (l *workerCheck) calls() (left bool, err error) {
 	out := leader.Batch(l.tx, len(over), func(i int) error {
 		if len(l.a.EventIDs) == 0 {
 			return fault.New(fault.PayloadTooLarge,
-				"The batch of expired tool calls is too large: all of its preallocated event ids are used.")
+				"Too many expired tool calls to process in one batch.")
 		}
 		g, ids := over[i], len(l.a.EventIDs)
 		err := storage.Attempt(l.tx, func() error { return l.end(g, l.heard && g.stopsMS <= now) })

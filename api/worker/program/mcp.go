@@ -345,7 +345,7 @@ func (s *Server) Call(ctx context.Context, c client.FetchedCall) (worker.Result,
 }
 
 // errStateful says that a server which had no sessions has one now.
-var errStateful = errors.New("program: the MCP server unexpectedly switched from stateless mode to sessions")
+var errStateful = errors.New("program: can't share the MCP connection between runs: the MCP server is no longer stateless")
 
 // call makes a call in the session of its run. Runs share a connection only if it has no session.
 func (s *Server) call(ctx context.Context, c *client.FetchedCall) (result mcp.Result, lost bool, err error) {

@@ -46,7 +46,7 @@ func Discover(
 		pinned := func(s string) bool { return strings.TrimSuffix(s, "/") == strings.TrimSuffix(issuer, "/") }
 		if issuer != "" && !slices.ContainsFunc(resource.AuthorizationServers, pinned) {
 			return nil, fault.Invalid("tool.config.oauth.issuer",
-				"%.200s uses the authorization server %.200q, but config.oauth.issuer is %s.",
+				"OAuth issuer mismatch: the MCP server %.200s uses %.200q, but config.oauth.issuer is %s.",
 				server.Host, resource.AuthorizationServers[0], issuer)
 		}
 		issuer = cmp.Or(issuer, resource.AuthorizationServers[0])
@@ -88,7 +88,8 @@ func (t *transport) resourceMetadata(
 			return nil, t.failure
 		case !found || len(doc.AuthorizationServers) == 0:
 		case !covers(doc.Resource, server):
-			return nil, fault.New(fault.InvalidRequest, "The OAuth metadata of %.200s is for a different resource, %.200q.",
+			return nil, fault.New(fault.InvalidRequest,
+				"Invalid OAuth metadata from the MCP server %.200s: the resource %.200q does not match the server's URL.",
 				server.Host, doc.Resource)
 		default:
 			return &doc, nil
@@ -130,7 +131,7 @@ func (t *transport) serverMetadata(ctx context.Context, issuer string) (*oauthex
 		return nil, t.failure
 	case err != nil:
 		return nil, fault.New(fault.InvalidRequest,
-			"The metadata of the authorization server %.200q is invalid, or larger than %d bytes: %.300q.",
+			"Failed to read the OAuth metadata of the authorization server %.200q (size limit: %d bytes): %.300q.",
 			issuer, maxDocument, err.Error())
 	case meta == nil:
 		return nil, fault.New(fault.InvalidRequest, "No OAuth metadata was found for the authorization server %.200q.", issuer)

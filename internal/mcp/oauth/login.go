@@ -86,7 +86,7 @@ func (p *Provider) register(ctx context.Context, client mcp.Doer, redirect strin
 	case t.failure != nil:
 		return Client{}, t.failure
 	case err != nil || len(got.ClientID) > maxURL || len(got.ClientSecret) > maxCredential:
-		return refused("rejected the client registration, or returned an invalid response")
+		return refused("did not return a valid client registration")
 	}
 	c := p.Client(Credentials{ID: got.ClientID, Secret: got.ClientSecret})
 	if slices.Contains([]string{methodNone, methodBasic, methodPost}, got.TokenEndpointAuthMethod) {
@@ -102,7 +102,7 @@ func (a *Attempt) Finish(ctx context.Context, client mcp.Doer, code, state, issu
 		return Token{}, fault.Invalid("login.state",
 			"The OAuth state parameter does not match this login attempt; start the login again.")
 	case code == "":
-		return Token{}, fault.Invalid("login.code", "The authorization code is missing.")
+		return Token{}, fault.Invalid("login.code", "Cannot complete the OAuth login: the authorization code is missing.")
 	case issuer != a.Client.Issuer && (issuer != "" || a.NamesIssuer):
 		return Token{}, fault.Invalid("login.iss", "OAuth issuer mismatch: got %.200q, expected %.200q.", issuer, a.Client.Issuer)
 	}

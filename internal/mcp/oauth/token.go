@@ -151,10 +151,12 @@ func (c *Client) requestOnce(ctx context.Context, client mcp.Doer, form url.Valu
 	switch {
 	case t.failure != nil:
 		return Token{}, t.failure
-	case err != nil || !httpguts.ValidHeaderFieldValue(got.AccessToken) ||
-		max(len(got.AccessToken), len(got.RefreshToken)) > maxCredential:
+	case err != nil || !httpguts.ValidHeaderFieldValue(got.AccessToken):
 		return Token{}, fault.New(fault.Unavailable,
-			"The authorization server %.200q returned a token that is invalid or exceeds %d bytes.",
+			"The authorization server %.200q returned an invalid token.", c.Issuer).With("service", c.Issuer)
+	case max(len(got.AccessToken), len(got.RefreshToken)) > maxCredential:
+		return Token{}, fault.New(fault.Unavailable,
+			"The authorization server %.200q returned a token that exceeds %d bytes.",
 			c.Issuer, maxCredential).With("service", c.Issuer)
 	}
 	token := Token{Access: got.AccessToken, Refresh: got.RefreshToken}

@@ -184,7 +184,7 @@ func parse(line string) (t turn, known bool, err error) {
 
 func misread(line, wants string, args ...any) error {
 	line = truncate.WithEllipsis(line, 80)
-	return fault.Invalid("messages", "Invalid directive %q for the builtin model: the argument must be %s.",
+	return fault.Invalid("messages", "Invalid directive %q in the prompt for the built-in test model: the argument must be %s.",
 		line, fmt.Sprintf(wants, args...))
 }
 
@@ -241,7 +241,7 @@ func wordsUpTo(n int64) string {
 func (t *turn) callTool(ctx context.Context, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
 	if req.ToolChoice == "none" {
 		return nil, fault.Invalid("tool_choice",
-			"The test model directive %q requests a tool call, but tool_choice is \"none\".", t.line)
+			"The built-in test model cannot make the tool call %q because tool_choice is \"none\".", t.line)
 	}
 	resp := &model.ChatResponse{Message: model.Message{Role: "assistant"}, FinishReason: "tool_calls"}
 	for i, one := range append([]turn{*t}, t.more...) {

@@ -94,7 +94,8 @@ func (c *Client) Error(f Failure) error {
 			e.With("field", f.Field)
 		}
 	case NoModel:
-		e = fault.New(fault.NotFound, "The model backend %q does not have this model%s.", name, after(f.Reason)).With("param", "model")
+		e = fault.New(fault.NotFound, "The model backend %q does not have the requested model%s.",
+			name, after(f.Reason)).With("param", "model")
 	case Limited:
 		e = fault.New(fault.RateLimited, "The model backend %q is rate limiting requests%s; retry later or use another model.",
 			name, after(f.Reason)).
@@ -175,7 +176,7 @@ func (c *Client) broken(ctx context.Context, err error, before bool) error {
 		scope = model.ScopeBackend
 	}
 	return model.WithScope(fault.New(fault.Unavailable,
-		"The model backend %q can't be reached or closed the connection%s; retry or use another model.",
+		"The connection to the model backend %q failed%s; retry or use another model.",
 		c.o.Name, after(safehttp.Trouble(err))).
 		With("service", c.o.Name).Because(err), scope)
 }

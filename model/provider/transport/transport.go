@@ -62,8 +62,11 @@ func (o Options) Validate() error {
 				name) // its value may be a key
 		}
 	}
-	if o.Name == "" || strings.ContainsAny(o.Name, "/:") {
-		return fmt.Errorf("the backend name %q must not be empty or contain '/' or ':'", o.Name)
+	if o.Name == "" {
+		return fmt.Errorf("the backend name must not be empty")
+	}
+	if strings.ContainsAny(o.Name, "/:") {
+		return fmt.Errorf("the backend name %q must not contain '/' or ':'", o.Name)
 	}
 	return nil
 }

@@ -104,7 +104,7 @@ func (k Keys) EndedCallKey(callID string) string { return k.join("/runs/", "/end
 
 // ErrNoCall returns the error for a call that doesn't exist or doesn't wait.
 func ErrNoCall() error {
-	return fault.New(fault.NotFound, "There is no such call pending; see GET /v1/calls for the pending calls.")
+	return fault.New(fault.NotFound, "There is no such call pending; see GET /v1/calls for the pending tool calls.")
 }
 
 // ReadCall reads one call of a run, or returns fault.NotFound.
@@ -266,7 +266,7 @@ func (k Keys) CheckEditable(r storage.Reader) (forwarded bool, err error) {
 		return true, err
 	}
 	return true, fault.New(fault.UnsupportedCapability,
-		"The organisation executing this run doesn't support approvals with edited input; approve the call unchanged, or deny it.",
+		"The peer that executes this run doesn't support editing a tool call's input; approve the tool call unchanged, or deny it.",
 	).With("missing", []string{"edited_approvals"})
 }
 
@@ -278,7 +278,7 @@ func (st *State) Suspend(tx storage.Tx, pause time.Duration) error {
 	} else if open, err := st.OpenCalls(tx); err != nil {
 		return err
 	} else if len(open) == 0 {
-		return fault.Invalid("park", "The run can't be suspended: it has no pending calls.")
+		return fault.Invalid("park", "Cannot suspend the run: it has no pending tool calls to wait for.")
 	} else {
 		st.Park(AwaitingCalls, tx.Now())
 	}

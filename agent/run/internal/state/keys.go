@@ -106,7 +106,7 @@ func readCount(r storage.Reader, key string) (n int64, err error) {
 		_, err = fmt.Sscan(string(raw), &n)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("run: failed to read %s: %w", key, err)
+		return 0, fmt.Errorf("run: failed to read counter %s: %w", key, err)
 	}
 	return n, nil
 }

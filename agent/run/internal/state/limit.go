@@ -232,7 +232,7 @@ func CheckFree(counters []*Counter, need Amount) error {
 		for u := range Cost + 1 {
 			if c.Closed || c.Limit[u] != Unlimited && need[u] > c.Free(u) {
 				return fault.New(fault.RateLimited,
-					"The run's remaining budget is temporarily reserved by other runs that share it; retry later.").
+					"The run shares a budget with other runs, which have temporarily reserved the remaining amount; retry later.").
 					With("limit", u.option()).After(run.LimitRetry)
 			}
 		}

@@ -103,7 +103,7 @@ func (k *InboundNote) count(tx storage.Tx, key string, before *InboundNote) erro
 		k.Brief = n >= maxNotes/2
 	} else if k.absent() && n >= maxNotes {
 		return fault.New(fault.RateLimited,
-			"Too many requests from this peer to cancel unknown runs; retry later.").
+			"Rate limit exceeded: too many cancellation requests for unknown runs; retry later.").
 			With("limit", "federation.notes").With("max", maxNotes).After(time.Minute)
 	}
 	if k.counted() {

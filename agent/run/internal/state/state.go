@@ -215,7 +215,7 @@ func (st *State) LeasedTo(l run.Lease) bool {
 
 // ErrFenced returns the error for a writer that no longer holds the run's lease.
 func ErrFenced() error {
-	return fault.New(fault.Conflict, "The run has ended or was reassigned to another node.").With("reason", "fenced")
+	return fault.New(fault.Conflict, "Cannot update the run: it is no longer assigned to this node.").With("reason", "fenced")
 }
 
 // ErrFinal returns the error for a change to a run that has ended.

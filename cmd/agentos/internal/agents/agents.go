@@ -157,7 +157,7 @@ func agentRevertCommand(a *cli.App, agents cli.Resource[client.Agent]) *cobra.Co
 				return nil, err
 			}
 			if len(newest.Items) < 2 {
-				return nil, errors.New("the agent has no previous revision")
+				return nil, errors.New("can't roll back: the agent has no previous revision")
 			}
 			to = newest.Items[1].Revision
 		}

@@ -122,7 +122,7 @@ func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o
 	former, err := c.GetTool(ctx, toolID)
 	if err == nil && former.Kind != agent.KindA2A {
 		return fault.New(fault.Conflict,
-			"Tool %s already exists and is not an A2A tool; delete the tool, or choose another agent id.", toolID)
+			"Cannot create the A2A agent: the tool id %s is already in use; delete that tool, or choose another agent id.", toolID)
 	}
 	stored, err := replaceTool(a, cmd, c, toolID, o.tool)
 	if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {

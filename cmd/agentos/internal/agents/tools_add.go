@@ -51,8 +51,11 @@ the settings that were removed.`,
 		Args: cli.ExactArgs(1, "a name for the server or tool"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("timeout") {
-				if timeout < time.Millisecond || cmd.Flags().Changed("timeout-ms") {
-					return cli.UsageError("--timeout must be at least 1ms and can't be used with --timeout-ms")
+				if timeout < time.Millisecond {
+					return cli.UsageError("--timeout must be at least 1ms")
+				}
+				if cmd.Flags().Changed("timeout-ms") {
+					return cli.UsageError("--timeout can't be used with --timeout-ms")
 				}
 				config.TimeoutMS = timeout.Milliseconds()
 			}

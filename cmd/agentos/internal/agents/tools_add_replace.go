@@ -63,8 +63,8 @@ func keepApprovals(v, before *client.Tool, separateNamed bool) error {
 	}
 	if someApproved && v.Kind != "mcp" {
 		if v.Approval == "" && before.Approval != "always" {
-			return cli.UsageError("%s currently requires approval for some of its tools; to replace it, specify --approval "+
-				"always or --approval never", before.ID)
+			return cli.UsageError("replacing %s would remove its approval settings; specify --approval always or --approval never",
+				before.ID)
 		}
 		someApproved = false
 	}

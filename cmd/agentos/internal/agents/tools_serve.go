@@ -86,8 +86,10 @@ func (f *serveFlags) check() error {
 		return cli.UsageError("tools serve requires exactly one of --mcp, --mcp-url or --command")
 	case f.parallel < 1:
 		return cli.UsageError("--parallel must be at least 1")
-	case f.sessions < 0 || f.sessions > 0 && f.command != "":
-		return cli.UsageError("--max-sessions must be at least 1 and requires --mcp or --mcp-url")
+	case f.sessions < 0:
+		return cli.UsageError("--max-sessions must be at least 1")
+	case f.sessions > 0 && f.command != "":
+		return cli.UsageError("--max-sessions requires --mcp or --mcp-url")
 	case len(f.only) > 0 && f.command != "":
 		return cli.UsageError("--mcp-tool requires --mcp or --mcp-url")
 	case f.schema != "" && f.command == "":
@@ -240,7 +242,8 @@ func defineServed(ctx context.Context, a *cli.App, c *client.Client, f *serveFla
 			Queue string `json:"queue"`
 		}
 		if _ = json.Unmarshal(there.Config, &config); there.Kind != t.Kind || config.Queue != f.queue {
-			return cli.Fail(cli.ExitConflict, fmt.Errorf("tool %s already exists and doesn't use queue %s",
+			return cli.Fail(cli.ExitConflict, fmt.Errorf("can't create tool %s for queue %s: a different tool with that id "+
+				"already exists",
 				f.tool, f.queue), "choose another id with --tool")
 		}
 		sayIgnored(a, there, &t)

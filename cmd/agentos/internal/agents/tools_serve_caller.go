@@ -42,7 +42,7 @@ func checkCallerFlags(ctx context.Context, a *cli.App, c *client.Client, f *serv
 	}
 	if named || len(problems) == len(tools) {
 		return cli.Fail(cli.ExitConflict, errors.New(strings.Join(problems, "; ")),
-			"a tenant administrator must set bind and send_caller in the tool's definition")
+			"ask a tenant administrator to set the fields \"bind\" and \"send_caller\" in the tool's definition")
 	}
 	for _, problem := range problems {
 		a.Say("warning: %s, and this worker also receives that tool's calls", problem)

@@ -65,7 +65,8 @@ func (s *session) applyStep(ctx context.Context, one *step) error {
 
 func (s *session) failure(one *step, err error) error {
 	if field := fieldOf(err); fault.Is(err, fault.Conflict) && (field == "If-Match" || field == "If-None-Match") {
-		return cli.Fail(cli.ExitConflict, fmt.Errorf("%s was modified after the plan was computed", one.name()),
+		return cli.Fail(cli.ExitConflict, fmt.Errorf("failed to apply %s: it was modified on the server while this command "+
+			"was running", one.name()),
 			"run agentos diff to see the current differences")
 	}
 	if one.object == nil {
@@ -100,7 +101,7 @@ func (s *session) checkSecretFiles() error {
 			one.note("An earlier apply stopped before saving the secret; " + lostSecret + ".")
 		case one.Action != create:
 		case err == nil && info.Size() > 0:
-			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s already exists and may contain a secret", s.secretFile(one)),
+			return cli.Fail(cli.ExitConflict, fmt.Errorf("refusing to overwrite %s: the file may contain a secret", s.secretFile(one)),
 				"move the file, or use a different --secrets-out directory")
 		default:
 			if err := os.MkdirAll(s.secretsOut, 0o700); err != nil {

@@ -38,9 +38,10 @@ func (o *options) run(a *cli.App, cmd *cobra.Command, then func(*session, contex
 	switch {
 	case len(o.paths) == 0:
 		return cli.UsageError("%s requires --file (a file, a directory, or - for standard input)", cmd.CommandPath())
-	case cmd.Flags().Changed("set") && (!id.Valid(o.set) || o.set == tenancy.Unmanaged):
-		return cli.UsageError("invalid --set %q: must be 1 to %d letters, digits, '.', '_' or '-', and must not be %s",
-			o.set, id.MaxLen, tenancy.Unmanaged)
+	case cmd.Flags().Changed("set") && !id.Valid(o.set):
+		return cli.UsageError("invalid --set %q: must be 1 to %d letters, digits, '.', '_' or '-'", o.set, id.MaxLen)
+	case cmd.Flags().Changed("set") && o.set == tenancy.Unmanaged:
+		return cli.UsageError("invalid --set %q: the name is reserved", o.set)
 	case o.prune && o.set == "":
 		return cli.UsageError("--prune requires --set: specify the set of objects to prune")
 	}
@@ -101,7 +102,7 @@ the objects; it stores nothing and contacts no server. Of a secret, diff shows o
 				if err := s.printDiff(); err != nil || !exitCode || s.count(unchanged) == len(s.steps) {
 					return err
 				}
-				return cli.Fail(cli.ExitDifferent, errors.New("the stored objects differ from the files"), "")
+				return cli.Fail(cli.ExitDifferent, errors.New("the objects on the server differ from the local files"), "")
 			})
 		},
 	}

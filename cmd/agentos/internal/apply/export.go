@@ -121,7 +121,7 @@ func (e *export) write() error {
 	for _, file := range e.Files {
 		if _, err := os.Lstat(file); err == nil {
 			return cli.Fail(cli.ExitConflict, fmt.Errorf("%s already exists", file),
-				"specify a new directory, or use agentos diff to compare the existing directory")
+				"export to a new directory, or run agentos diff to compare the existing files with the server")
 		}
 	}
 	if err := os.MkdirAll(e.dir, 0o755); err != nil {

@@ -89,7 +89,7 @@ func (s *session) planDeletions(ctx context.Context, objects []*object) error {
 	}
 	if len(problems) > 0 {
 		return cli.Fail(cli.ExitConflict, errors.Join(problems[:min(len(problems), maxProblems)]...),
-			"restore the object's file, or remove the references to the object first")
+			"to keep the object, restore its definition file; to prune it, first remove the references to it")
 	}
 	return nil
 }

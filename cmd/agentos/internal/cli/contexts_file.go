@@ -99,7 +99,7 @@ func (a *App) AddContext(c NamedContext) (current bool, err error) {
 	var all contexts
 	err = a.changeConfig(contextsFile, &all, func() error {
 		if old, taken := all.Contexts[c.Name]; taken && old != c {
-			return fmt.Errorf("context %s already exists with different settings", c.Name)
+			return fmt.Errorf("refusing to overwrite context %s, which already exists with different settings", c.Name)
 		} else if !taken {
 			all.Current = cmp.Or(all.Current, c.Name)
 		}
@@ -172,7 +172,7 @@ func (c *NamedContext) errNoKey(role string) error {
 	if role == RolePlatformAdmin {
 		flag = "--admin-key-file"
 	}
-	return Fail(ExitNotFound, fmt.Errorf("context %s has no API key for the role that this command requires", c.Name),
+	return Fail(ExitNotFound, fmt.Errorf("context %s has no API key with the required role", c.Name),
 		fmt.Sprintf("add a key with agentos contexts put %s %s FILE, or sign in with agentos login", c.Name, flag))
 }
 

@@ -48,7 +48,7 @@ func (r Resource[T]) PutOrFlags(
 		changed := cmd.Flags().Changed
 		switch i := slices.IndexFunc(describing, changed); {
 		case changed("file") && i >= 0:
-			return UsageError("%s reads the %s from --file, so --%s is not allowed; set the value in the file",
+			return UsageError("%s: the %s is defined by --file, so --%s is not allowed; set the value in the file",
 				cmd.CommandPath(), r.Noun, describing[i])
 		case changed("file"):
 			return fromFile(cmd, args)

@@ -26,7 +26,8 @@ func (a *App) NameDependents(cmd *cobra.Command, kind string, roles ...string) *
 		case *ifUnused && unknown != nil:
 			return unknown
 		case *ifUnused && users != "":
-			return Fail(ExitConflict, fmt.Errorf("%s is used by %s", name, users), "update or delete the dependent objects first")
+			return Fail(ExitConflict, fmt.Errorf("can't delete %s: it is used by %s",
+				name, users), "update or delete the dependent objects first")
 		}
 		if err := remove(cmd, args); err != nil {
 			return err

@@ -73,7 +73,7 @@ func (a *App) token(s *signedIn) (string, error) {
 	err := a.changeLogins(func(all map[string]*signedIn) error {
 		now := all[s.url]
 		if now == nil {
-			return errors.New("the session was ended by a sign-out in another process")
+			return errors.New("another agentos command signed you out")
 		}
 		if time.Until(now.Session.Ends) <= early { // and no other command has renewed it meanwhile
 			p, err := now.provider(ctx)

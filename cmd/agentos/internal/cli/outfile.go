@@ -52,7 +52,8 @@ func OpenOut(name string) (*OutFile, error) {
 // OpenNewOut is OpenOut for a new secret: it refuses to replace a file, which may contain another secret.
 func OpenNewOut(name string) (*OutFile, error) {
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
-		return nil, Fail(ExitConflict, fmt.Errorf("%s already exists and may contain a key", name), "specify a new file with --out")
+		return nil, Fail(ExitConflict, fmt.Errorf("refusing to overwrite %s: the file may contain a key",
+			name), "specify a new file with --out")
 	}
 	return OpenOut(name)
 }
@@ -67,7 +68,7 @@ func (o *OutFile) PutSecret(secret string) (shown string, err error) {
 		err = o.Commit()
 	}
 	if err != nil {
-		return secret, fmt.Errorf("failed to write the new secret to the file; printing it instead: %w", err)
+		return secret, fmt.Errorf("failed to save the new secret to the --out file, so the secret is printed instead: %w", err)
 	}
 	return "in " + o.name, nil
 }

@@ -90,7 +90,7 @@ func (r Resource[T]) Put(a *App, cmd *cobra.Command, clear func(*T), put func(*c
 		var call client.Call
 		if unchanged {
 			if call.IfMatch = editionOf(&v); call.IfMatch == "" {
-				return UsageError("%s must contain updated_at when --if-unchanged is used; start from the output of \"get --output json\"",
+				return UsageError("--if-unchanged requires the field updated_at in %s; create the file with \"get --output json\"",
 					SourceName(file))
 			}
 		}

@@ -261,7 +261,7 @@ func readDeletions(a *cli.App, file string) ([]tenancy.Deletion, error) {
 func partnerRows(t *cli.Table, r *node.Restored) {
 	if len(r.Reattach) > 0 {
 		t.Row("partners", fault.Enumerate(r.Reattach))
-		t.Row("partners must run", registry.ReattachCommand(r.Organization, r.ClusterID))
+		t.Row("peers must run", registry.ReattachCommand(r.Organization, r.ClusterID))
 		t.Row("CA fingerprint", r.CAFingerprint)
 		t.Row("if it doesn't match",
 			"send them trust/ca.crt and have them run: agentos peerings trust "+r.Organization+" --ca ca.crt")

@@ -72,8 +72,8 @@ func (s *backupSource) source(name string) (backup.Source, error) {
 		return backup.Source{Path: name}, nil
 	}
 	if s.s3.Endpoint == "" || s.s3.Credentials == "" && (s.s3.AccessKeyID == "" || s.secrets.keyFile == "") {
-		return backup.Source{}, cli.UsageError("%s requires --s3-endpoint and credentials (--s3-access-key with "+
-			"--s3-secret-file, or --s3-credentials)", name)
+		return backup.Source{}, cli.UsageError("reading %s requires --s3-endpoint and S3 credentials; for credentials, use "+
+			"--s3-credentials, or --s3-access-key and --s3-secret-file", name)
 	}
 	key, token, err := s.secrets.read()
 	if err != nil {
@@ -137,7 +137,8 @@ tenants that were deleted after the backup. A restore deletes them again.`,
 				return badBackup("verify", err, b.Name)
 			}
 			if b.ListErr != nil {
-				return fmt.Errorf("the backup is valid, but the accompanying list of deleted tenants is invalid: %w", b.ListErr)
+				return fmt.Errorf("failed to verify the list of deleted tenants stored next to the backup (the backup itself is "+
+					"valid): %w", b.ListErr)
 			}
 			return printBackup(a, b, report)
 		},

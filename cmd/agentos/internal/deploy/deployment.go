@@ -46,7 +46,7 @@ func openFleet(a *cli.App, d deployment, shape func(*fleet.Options) error) (*fle
 	for _, s := range node.Settings() {
 		name := node.EnvName(s.Name)
 		if _, ok := env[name]; ok && fleet.PerNode(s.Name) && s.Name != "mode" {
-			return nil, cli.UsageError("%s must not set %s, which is set automatically for each node; remove the setting",
+			return nil, cli.UsageError("%s: remove %s; this setting is generated for each node and can't be overridden",
 				a.EnvFile(), name)
 		}
 	}

@@ -160,8 +160,8 @@ func createCluster(a *cli.App, cmd *cobra.Command, dir string, answers productio
 	}
 	keyFile := filepath.Join(dir, production.AdminKey)
 	if _, err := os.Stat(keyFile); err == nil {
-		return "", cli.Fail(cli.ExitConflict, fmt.Errorf("no cluster was created: %s already contains the admin key of an "+
-			"existing cluster", keyFile),
+		return "", cli.Fail(cli.ExitConflict, fmt.Errorf("refusing to create a new cluster: %s already contains the admin "+
+			"key of an existing cluster", keyFile),
 			"if you restored this cluster, start its nodes; to create a new cluster, move the key file elsewhere first")
 	}
 	key, err := cli.OpenNewOut(keyFile)

@@ -53,7 +53,7 @@ func (f productionFlags) clusterFile() (string, error) {
 	case found.Organization == "":
 		err = wanted.Write(name)
 	case found.Organization != wanted.Organization || !maps.Equal(found.Nodes, wanted.Nodes):
-		return "", cli.Fail(cli.ExitConflict, fmt.Errorf("%s already exists and describes a different cluster", name),
+		return "", cli.Fail(cli.ExitConflict, fmt.Errorf("refusing to overwrite %s: the file describes a different cluster", name),
 			"edit the file and pass it with --answers")
 	}
 	if err != nil {
@@ -114,7 +114,7 @@ func createFirstTenant(ctx context.Context, a *cli.App, at cli.NamedContext, ten
 		return err
 	}
 	if key.Secret == "" { // a replayed response doesn't contain it
-		return errors.New("the response containing the tenant's new API key was lost; run this command again")
+		return errors.New("failed to receive the tenant's new API key; run this command again")
 	}
 	_, err = file.PutSecret(key.Secret)
 	return err

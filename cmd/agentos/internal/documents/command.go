@@ -52,7 +52,7 @@ func UnloadCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if !confirmed {
-				return cli.UsageError("this command deletes the documents; add --yes-really to confirm")
+				return cli.UsageError("this command deletes loaded documents from the memory namespace; add --yes-really to confirm")
 			}
 			return l.apply(cmd.Context(), a, nil)
 		},
@@ -70,9 +70,13 @@ func (l *load) setScope(namespace string, metadata []string) error {
 	l.namespace, l.metadata, l.outdated = namespace, make(map[string]string), make(map[string]bool)
 	for _, pair := range metadata {
 		name, value, ok := strings.Cut(pair, "=")
-		if _, twice := l.metadata[name]; !ok || twice || name == "" || name == sourceMember || name == titleMember {
-			return cli.UsageError("invalid --metadata %q: must be NAME=VALUE with a unique name; the names source and title "+
-				"are reserved", pair)
+		switch _, twice := l.metadata[name]; {
+		case !ok || name == "":
+			return cli.UsageError("invalid --metadata %q: must be NAME=VALUE", pair)
+		case twice:
+			return cli.UsageError("invalid --metadata %q: duplicate name %q", pair, name)
+		case name == sourceMember || name == titleMember:
+			return cli.UsageError("invalid --metadata %q: the name %q is reserved", pair, name)
 		}
 		l.metadata[name] = value
 	}

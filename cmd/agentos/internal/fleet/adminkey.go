@@ -13,10 +13,10 @@ import (
 )
 
 // errAdminKey is returned if a deployment has no key of a platform administrator that its nodes accept.
-var errAdminKey = errors.New("is missing or no longer accepted")
+var errAdminKey = errors.New("the key is missing or no longer accepted")
 
 func (f *Fleet) noAdminKey(org planOrg) error {
-	return fmt.Errorf("the platform administrator's key in %s %w", f.keyFile(org, platformAdmin), errAdminKey)
+	return fmt.Errorf("failed to use the platform administrator's key in %s: %w", f.keyFile(org, platformAdmin), errAdminKey)
 }
 
 // newAdminKey returns the command by which a running node gives the deployment another key of a platform administrator.

@@ -149,7 +149,7 @@ func (f *Fleet) advice(ctx context.Context) []Advice {
 		add(i == 0, "have "+route.Targets[0].Organization+" execute a run for "+f.plan.Organizations[0].Organization, "runs create --agent "+route.Match.AgentID+" --text hello --watch")
 	}
 	if f.hasEditor(f.plan.Organizations[0]) {
-		add(false, "see what partners offer", "offers list")
+		add(false, "see what peers offer", "offers list")
 		add(false, "accept an offer of "+summarizerOrg, "offers use "+summarizerOrg+"/"+translatorID)
 	}
 	if len(f.plan.Organizations) > 1 {

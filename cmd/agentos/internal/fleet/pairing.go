@@ -65,7 +65,8 @@ func (f *Fleet) awaitVoters(ctx context.Context, org planOrg) (now *client.Clust
 		return nil, err
 	}
 	want := cluster.WantedVoters(len(org.Nodes))
-	ctx, cancel := context.WithTimeoutCause(ctx, bootPatience, fmt.Errorf("the cluster did not reach %d voters within %v",
+	ctx, cancel := context.WithTimeoutCause(ctx, bootPatience, fmt.Errorf("timed out waiting for the cluster to have %d "+
+		"voting members (waited %v)",
 		want, bootPatience))
 	defer cancel()
 	err = poll(ctx, 50*time.Millisecond, func() (bool, error) {

@@ -46,7 +46,7 @@ func (f *Fleet) preflight(ctx context.Context, p *phase) error {
 	var files syscall.Rlimit
 	err = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files)
 	if err == nil && files.Max < 256 {
-		err = fmt.Errorf("the open file limit (%d) is too low", files.Max)
+		err = fmt.Errorf("the open file limit (%d) is too low; it must be at least 256", files.Max)
 	}
 	if err != nil {
 		return p.failed("open files", err, "ulimit -n 4096, then run agentos up again")

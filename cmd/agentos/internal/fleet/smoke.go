@@ -215,7 +215,7 @@ func (s *smoke) governed() error {
 	case !tool:
 		return fmt.Errorf("test run %s made no successful tool call", s.runID)
 	case !governed:
-		return fmt.Errorf("test run %s made no model call that passed the policy check", s.runID)
+		return fmt.Errorf("expected test run %s to make a model call that passes the policy check, but found none", s.runID)
 	}
 	return nil
 }
@@ -260,11 +260,11 @@ func completed(events []client.Event) error {
 
 func (s *smoke) stream(context.Context) (string, error) {
 	if len(s.events) == 0 {
-		return "", errors.New("no events to check because the test run failed")
+		return "", errors.New("event stream not checked: the test run failed")
 	}
 	for i, e := range s.events {
 		if e.Sequence != uint64(i+1) || e.RunID != s.runID {
-			return "", fmt.Errorf("event %d of run %s has an unexpected sequence number (%d) or run id (%s)",
+			return "", fmt.Errorf("unexpected event at position %d in the stream of run %s: got sequence number %d, run id %s",
 				i+1, s.runID, e.Sequence, e.RunID)
 		}
 	}
@@ -282,12 +282,12 @@ func (s *smoke) sameJournal(ctx context.Context, org planOrg, n planNode) error 
 		return fmt.Errorf("%s: %w", n.StackID, err)
 	}
 	if len(events) != len(s.events) {
-		return fmt.Errorf("event counts differ: node %s has %d events for run %s, but node %s has %d",
+		return fmt.Errorf("replication check failed: node %s has %d events for run %s, but node %s has %d",
 			n.StackID, len(events), s.runID, s.org.Nodes[0].StackID, len(s.events))
 	}
 	for i, e := range events {
 		if e.ID != s.events[i].ID || e.Sequence != s.events[i].Sequence {
-			return fmt.Errorf("nodes disagree on the id of event %d of run %s (%s on node %s, %s on node %s)",
+			return fmt.Errorf("replication check failed: event %d of run %s differs between nodes (id %s on node %s, id %s on node %s)",
 				i+1, s.runID, e.ID, n.StackID, s.events[i].ID, s.org.Nodes[0].StackID)
 		}
 	}
@@ -340,8 +340,8 @@ func (s *smoke) isolation(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if theirs != none {
-			return "", fmt.Errorf("tenant isolation check failed: GET …%s returned %s for another tenant's run, but %s for a "+
-				"nonexistent run; the responses must be identical",
+			return "", fmt.Errorf("tenant isolation check failed: GET /v1/runs/{run_id}%s reveals that another tenant's run "+
+				"exists: got %s, expected %s",
 				suffix, theirs, none)
 		}
 	}
@@ -353,7 +353,8 @@ func notFound(ctx context.Context, c *client.Client, runID, suffix string) (stri
 	a, err := c.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/runs/" + runID + suffix})
 	switch {
 	case err == nil:
-		return "", fmt.Errorf("tenant isolation check failed: GET …%s for another tenant's run returned status %d, expected 404",
+		return "", fmt.Errorf("tenant isolation check failed: GET /v1/runs/{run_id}%s for another tenant's run returned "+
+			"status %d, expected 404",
 			suffix, a.Status)
 	case !fault.Is(err, fault.NotFound):
 		return "", err

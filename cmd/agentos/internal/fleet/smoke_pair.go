@@ -64,7 +64,7 @@ func (s *smoke) peering(ctx context.Context, other planOrg) (string, error) {
 		return "", err
 	}
 	if here.Fingerprints.Theirs != there.Fingerprints.Ours || here.Fingerprints.Ours != there.Fingerprints.Theirs {
-		return "", fmt.Errorf("the two organisations have stored different CA fingerprints for peering %s", here.ID)
+		return "", fmt.Errorf("CA fingerprint mismatch: the two organisations' records of peering %s differ", here.ID)
 	}
 	demo := func(g client.Grant) bool { return g.TenantID == node.DefaultTenantID }
 	if !slices.ContainsFunc(there.Exports, demo) { // this makes the next test fail

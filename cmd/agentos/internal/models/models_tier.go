@@ -32,12 +32,13 @@ tier without it removes it.`,
   agentos models tier fast --automatic`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 2 || len(args) == 0 && automatic || len(args) == 2 && automatic {
-				return cli.UsageError("%s requires a tier, followed by a comma-separated list of models or --automatic", cmd.CommandPath())
+				return cli.UsageError("%s: the arguments must be TIER MODEL[,MODEL...] or TIER --automatic", cmd.CommandPath())
 			}
 			switch {
 			case canary == client.Canary{}:
 			case len(args) != 2:
-				return cli.UsageError("to set a canary, also pass the tier and its primary models as arguments (example: fast local/qwen3)")
+				return cli.UsageError("--canary requires a tier and its models as arguments (example: agentos models tier fast " +
+					"local/qwen3 --canary MODEL --percent 10)")
 			case canary.Model == "":
 				return cli.UsageError("--canary is required: specify the model to test")
 			case !cmd.Flags().Changed("percent"):

@@ -134,7 +134,7 @@ func grantsPutCommand(a *cli.App) *cobra.Command {
 		if f.tenants = []string{theirs}; a.Tenant != "" {
 			f.tenants[0] += "=" + a.Tenant
 		} else if grantOf(p.Exports, theirs) < 0 {
-			return cli.UsageError("a new grant requires --tenant: specify the local tenant that the peer's tenant acts as")
+			return cli.UsageError("a new grant requires --tenant: specify the local tenant in which the peer's runs execute")
 		}
 		grants, err := readGrants(a, cmd, &f)
 		if err != nil {

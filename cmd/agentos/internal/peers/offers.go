@@ -201,7 +201,7 @@ func offerRows(t *cli.Table, o *client.Offer) {
 		t.Row("listed", "yes: its name is on your card")
 	}
 	if !o.Granted {
-		t.Row("granted", "no: the partner has no grant for the agent; put the offer again to restore the grant")
+		t.Row("granted", "no: the peer has no grant for the agent; put the offer again to restore the grant")
 	}
 }
 

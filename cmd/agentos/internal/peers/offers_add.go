@@ -139,7 +139,8 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 
 // errIgnored returns the error for a restriction that a node of an earlier release has ignored.
 func errIgnored(flag string) error {
-	return fault.New(fault.UnsupportedCapability, "The offer was saved, but the node ignored %s; upgrade the node.", flag)
+	return fault.New(fault.UnsupportedCapability,
+		"The offer was saved, but %s was ignored because the node's AgentOS version doesn't support it; upgrade the node.", flag)
 }
 
 // hintAtMissing adds the list to look at to an error that says what a new offer names and doesn't exist.

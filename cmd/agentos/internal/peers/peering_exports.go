@@ -101,11 +101,12 @@ func readGrants(a *cli.App, cmd *cobra.Command, f *grantFlags) ([]client.Grant, 
 	if len(f.addScopes) > 0 && len(f.tenants) == 0 {
 		return nil, cli.UsageError("--add-scope requires --tenant")
 	}
-	if len(f.tenants) == 0 || len(f.addScopes) > 0 {
-		for _, name := range grantSettings {
-			if flags.Changed(name) {
-				return nil, cli.UsageError("--%s requires --tenant and can't be used with --add-scope", name)
-			}
+	for _, name := range grantSettings {
+		switch {
+		case flags.Changed(name) && len(f.tenants) == 0:
+			return nil, cli.UsageError("--%s requires --tenant", name)
+		case flags.Changed(name) && len(f.addScopes) > 0:
+			return nil, cli.UsageError("--%s can't be used with --add-scope", name)
 		}
 	}
 	if f.none {

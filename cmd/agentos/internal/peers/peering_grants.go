@@ -126,10 +126,10 @@ func (ch grantChange) refuseWidening(ctx context.Context, c *cli.Conn, p *client
 		if !slices.ContainsFunc(offers, func(o client.Offer) bool { return offeredUnder(&o, &p.Exports[i]) }) {
 			continue
 		}
-		return cli.Fail(cli.ExitConflict, fmt.Errorf("refusing to replace the grant for tenant %s, which is used by "+
-			"offers: the tenant would gain access to %s",
+		return cli.Fail(cli.ExitConflict, fmt.Errorf("refusing to replace a grant used by an offer: tenant %s would gain "+
+			"access to %s",
 			cli.Escape(g.TenantID), cli.Escape(gains)),
-			"to change only the specified settings: "+ch.addCommand(p, n))
+			"to keep the grant's other settings, run: "+ch.addCommand(p, n))
 	}
 	return nil
 }

@@ -95,8 +95,8 @@ request.`,
 // acceptRequest is "peerings accept --request".
 func acceptRequest(a *cli.App, cmd *cobra.Command, organization string, r client.RequestAcceptance) error {
 	if r.ExpectFingerprint == "" {
-		return cli.UsageError("--request requires --expect-fingerprint; get the CA fingerprint directly from %s, because "+
-			"the peer that relayed the request could have forged it", cli.Escape(organization))
+		return cli.UsageError("--request requires --expect-fingerprint to rule out a forged peering request; ask %s "+
+			"directly for its CA fingerprint", cli.Escape(organization))
 	}
 	return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
 		p, err := c.AcceptPeeringRequest(cmd.Context(), organization, r)
@@ -171,10 +171,10 @@ func introductionRows(t *cli.Table, p *client.Peering) {
 		}
 	}
 	if p.Introduce.Me && p.State != "revoked" {
-		t.Row("introductions", "they may introduce us to their partners")
+		t.Row("introductions", "they may introduce us to their peers")
 	}
 	if p.Introduce.Others && p.State != "revoked" {
-		t.Row("introductions", "we introduce our other partners to them")
+		t.Row("introductions", "we introduce our other peers to them")
 	}
 }
 

@@ -111,14 +111,15 @@ func adjust(ctx context.Context, a *cli.App, c *cli.Conn, o statementOptions, ru
 		if _, err := c.ProposeAdjustment(ctx, o.peering, i.Ledger, proposal); err != nil {
 			return err
 		}
-		a.Say("both sides sign the adjustment a few minutes after the partner proposes the same amount")
+		a.Say("both sides sign the adjustment a few minutes after the peer proposes the same amount")
 		return a.PrintResponse(c, func(t *cli.Table) {
 			t.Row("run", i.RunID)
 			t.Row("disputed", fmt.Sprintf("%v (%s)", i.Amount, i.Dispute))
 			t.Row("proposed", amount)
 		})
 	}
-	err = fmt.Errorf("the statements for %s have no disputed entry for run %s", cli.Escape(found.Month), cli.Escape(runID))
+	err = fmt.Errorf("can't propose an adjustment: the statements for %s do not list run %s as disputed",
+		cli.Escape(found.Month), cli.Escape(runID))
 	return cli.Fail(cli.ExitNotFound, err, "select another month with --month")
 }
 
@@ -137,7 +138,7 @@ func reportClosing(ctx context.Context, a *cli.App, c *cli.Conn, peering string)
 	}
 	for _, s := range standings {
 		if s.State != receipt.Agreed {
-			a.Say("warning: the statement for %s of %s stays %s; export it, and compare it with the partner's",
+			a.Say("warning: the statement for %s of %s stays %s; export it, and compare it with the peer's",
 				s.Month, cli.Escape(direction(s)), cli.Escape(string(s.State)))
 		} else if s.Month == month {
 			a.Say("both sides have signed the closing statement for %s of %s: %v", s.Month, cli.Escape(direction(s)),

@@ -21,7 +21,8 @@ itself. The nodes at these addresses must still present a certificate of that or
 		Example: "  agentos peerings addresses globex federation.globex.example:8421",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return cli.UsageError("%s requires an organisation or a peering id, and at least one HOST:PORT or URL", cmd.CommandPath())
+				return cli.UsageError("%s requires a peer (organisation or peering id) followed by at least one address "+
+					"(HOST:PORT or URL)", cmd.CommandPath())
 			}
 			addresses = args[1:]
 			return nil
@@ -54,8 +55,8 @@ directory there, and compare the fingerprint over another channel. Grants and ru
 				return err
 			}
 			if shown := trust.Fingerprint(authorities[0]); fingerprint != "" && trust.PlainFingerprint(fingerprint) != shown {
-				return cli.UsageError("the first certificate in %s has fingerprint %s, which doesn't match the expected "+
-					"fingerprint; nothing was changed", file, shown)
+				return cli.UsageError("CA fingerprint mismatch: the first certificate in %s has the unexpected fingerprint %s; "+
+					"nothing was changed", file, shown)
 			}
 			return nil
 		},

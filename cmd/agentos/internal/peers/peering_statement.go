@@ -115,13 +115,13 @@ func showStatement(ctx context.Context, a *cli.App, c *cli.Conn, o statementOpti
 			a.Say("warning: %s", cli.Escape(problem))
 		}
 		for _, p := range s.Proposals {
-			a.Say("the adjustment of %s to %v is pending until the partner proposes the same amount",
+			a.Say("the adjustment of run %s to %v is pending until the peer proposes the same amount",
 				cli.Escape(p.RunID), receipt.Nanos(p.AmountNUSD))
 		}
 	}
 	if len(standings) == 0 {
-		nothing := fmt.Errorf("no runs exchanged with %s are recorded for the month %s",
-			cli.Escape(cmp.Or(o.peering, "partners")), cli.Escape(found.Month))
+		nothing := fmt.Errorf("no runs forwarded to or from %s were found for the month %s",
+			cli.Escape(cmp.Or(o.peering, "peers")), cli.Escape(found.Month))
 		if o.dir != "" {
 			nothing = fmt.Errorf("%w; nothing was exported", nothing)
 			return cli.Fail(cli.ExitNotFound, nothing, "select another month with --month")
@@ -359,7 +359,7 @@ func eachPage(
 			return err
 		}
 		if len(some.Pages) == 0 {
-			return fmt.Errorf("page %d of ledger %s not found on the node; retry later", number, s.Ledger)
+			return fmt.Errorf("failed to fetch page %d of ledger %s: not found on the node; retry later", number, s.Ledger)
 		}
 		for _, raw := range some.Pages[:min(int64(len(some.Pages)), s.End()-number+1)] {
 			if err := visit(number, raw, some.Signers); err != nil {

@@ -60,8 +60,7 @@ func checkPeer(ctx context.Context, c *cli.Conn, name string, o client.CheckOpti
 	case err != nil:
 		return nil, err
 	case len(p.Namesakes) > 0:
-		return nil, cli.UsageError("%s is a member of this cluster, not a peer; to check a peer's node with the same name, "+
-			"specify %s",
+		return nil, cli.UsageError("%s is a member of this cluster, not a peer; did you mean %s?",
 			cli.Escape(name), cli.Escape(fault.Enumerate(p.Namesakes)))
 	case p.PeeringID == "":
 		return nil, cli.UsageError("%s belongs to this cluster and is not a peer; use 'agentos cluster status'", cli.Escape(name))

@@ -164,8 +164,8 @@ func (a Answers) validate() error {
 		if _, port, err := net.SplitHostPort(a.Nodes[stackID]); err == nil {
 			if n, err := strconv.Atoi(port); err != nil || n < 1 || n > lastPort {
 				faults = append(faults, a.refuse(field,
-					"invalid port %q: the first of the node's %d consecutive ports must be between 1 and %d",
-					port, portsOfNode, lastPort))
+					"invalid port %q: must be between 1 and %d (a node uses %d consecutive ports)",
+					port, lastPort, portsOfNode))
 				continue
 			}
 		}
@@ -214,7 +214,7 @@ func (a Answers) apart() error {
 		for listener := range portsOfNode {
 			address := a.address(id, listener)
 			if other := users[address]; other != "" {
-				return fmt.Errorf("nodes %s and %s would both use %s; each node needs %d consecutive ports, starting at its HOST:PORT",
+				return fmt.Errorf("port conflict: nodes %s and %s would both use %s; set their ports at least %d apart",
 					other, id, address, portsOfNode)
 			}
 			users[address] = id

@@ -135,8 +135,8 @@ func (a Answers) admitted(dir string) error {
 				again = fmt.Sprintf("create a join secret for all nodes: 'agentos cluster secret create --nodes %s --out %s'",
 					strings.Join(a.ids(), ","), name)
 			}
-			return fmt.Errorf("the join secret in %s is valid only for nodes %s, not for node %s; delete the file, then %s",
-				name, strings.Join(secret.Nodes, ", "), id, again)
+			return fmt.Errorf("node %s can't join: the join secret in %s is valid only for nodes %s; delete the file, then %s",
+				id, name, strings.Join(secret.Nodes, ", "), again)
 		}
 	}
 	return nil

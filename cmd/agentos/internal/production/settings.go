@@ -54,7 +54,7 @@ func checkSetting(key string, value json.RawMessage) error {
 	case i < 0:
 		return errors.New("unknown setting; see docs/configuration.md for the valid settings")
 	case slices.Contains(derived[:], key):
-		return errors.New("this setting is derived from the cluster file and can't be overridden")
+		return errors.New("this setting is generated automatically and can't be overridden; remove it")
 	}
 	text, err := flagNotation(value)
 	if err != nil {

@@ -26,12 +26,13 @@ func (s *session) findOffer(ctx context.Context) (*client.CatalogEntry, error) {
 	case err != nil:
 		return nil, err
 	case e.Accepted == nil || e.State == "price_changed":
-		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("the current terms of offer %s have not been accepted", name),
+		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("can't replay against offer %s: your tenant has not accepted its "+
+			"current terms", name),
 			"a tenant administrator can accept the terms: agentos offers use "+name)
 	case !e.Terms.Repeatable || !e.Accepted.Repeatable:
-		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("can't replay against offer %s: its current and accepted terms "+
-			"must both mark the agent as repeatable (safe to run twice)", name),
-			"if the offer is now repeatable, accept it again: agentos offers use "+name)
+		return nil, cli.Fail(cli.ExitConflict, fmt.Errorf("can't replay against offer %s: the offer must be marked as "+
+			"repeatable (safe to run twice)", name),
+			"once the seller has marked the offer as repeatable, accept it again: agentos offers use "+name)
 	}
 	return e, nil
 }
@@ -63,7 +64,7 @@ func (s *session) forward(ctx context.Context, c *client.Client, source *client.
 		}
 		if len(earlier.Items) > 0 {
 			return "", fault.New(fault.Conflict,
-				"The run can't be replayed at a peer because it depends on conversation history, which is not sent.")
+				"The run can't be replayed at a peer because it depends on earlier messages in its conversation.")
 		}
 	}
 	req := source.Request()
@@ -75,22 +76,22 @@ func (s *session) forward(ctx context.Context, c *client.Client, source *client.
 	for above := source; above.ParentRunID != ""; { // a child's request doesn't show the limit that it inherits
 		if above, err = c.GetRun(ctx, above.ParentRunID); client.Is(err, fault.NotFound) {
 			return "", fault.New(fault.Conflict,
-				"The run can't be replayed at a peer: its parent run no longer exists, so the inherited forwarding limit "+
-					"(max_hops) is unknown.")
+				"The run can't be replayed at a peer: its parent run, which may have forbidden forwarding, no longer exists.")
 		} else if err != nil {
 			return "", err
 		}
 		req.Options.MaxHops = lower(req.Options.MaxHops, above.Options.MaxHops)
 	}
 	if hops := req.Options.MaxHops; hops != nil && *hops == 0 {
-		return "", fault.New(fault.Conflict, "The run can't be replayed at a peer because it forbids forwarding (max_hops is 0).")
+		return "", fault.New(fault.Conflict,
+			"The run can't be replayed at a peer: forwarding is disabled for the run (max_hops is 0).")
 	}
 	if own := source.Options.MaxCostUSD; own != nil && *own < s.offer.Terms.PerRunUSD {
-		return "", fault.New(fault.Conflict, "The offer's price exceeds the run's max_cost_usd.")
+		return "", fault.New(fault.Conflict, "The run can't be replayed at a peer: the offer's price exceeds the run's max_cost_usd.")
 	}
 	if namesOwnTools(req.Tooling) {
 		return "", fault.New(fault.Conflict,
-			"The run can't be replayed at a peer because its tool restrictions (the tooling field) can't be applied there.")
+			"The run can't be replayed at a peer: the peer can't enforce the run's tool restrictions.")
 	}
 	return c.ForwardRun(ctx, s.offer.Organization, s.offer.AgentID, req)
 }

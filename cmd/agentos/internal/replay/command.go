@@ -109,7 +109,7 @@ func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err erro
 
 func (s *session) hintAtRuns() string {
 	if s.fromPartners > 0 && s.against == "" {
-		return "use --include-partners to replay the runs sent by partners"
+		return "use --include-partners to replay the runs sent by peers"
 	}
 	return "agentos runs list lists the runs"
 }

@@ -91,8 +91,7 @@ func decideCommand(a *cli.App, decision, short string) *cobra.Command {
 			}
 			v, err := c.ResolveCall(cmd.Context(), runID, callID, outcome)
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.output" {
-				return cli.Fail(cli.ExitUsage, errors.New("the tool call is waiting for an answer to a question, so it can't be "+
-					"approved or denied"), "agentos calls answer "+runID+" "+callID+" 'ANSWER'")
+				return cli.Fail(cli.ExitUsage, errors.New("can't approve or deny this tool call: it is a question that needs an answer"), "agentos calls answer "+runID+" "+callID+" 'ANSWER'")
 			}
 			if err != nil {
 				return err
@@ -121,7 +120,7 @@ question has a schema, the answer must match it.
 		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
 			ids, answer := args[:len(args)-1], args[len(args)-1]
 			if len(ids) == 1 && looksLikeCallID(answer) {
-				return cli.UsageError("%s requires the answer after the call id", cmd.CommandPath())
+				return cli.UsageError("%s requires the answer as an argument after the tool call id", cmd.CommandPath())
 			}
 			output := json.RawMessage(answer)
 			if !raw {
@@ -139,7 +138,7 @@ question has a schema, the answer must match it.
 			}
 			v, err := c.ResolveCall(cmd.Context(), runID, callID, client.Resolve{Output: output})
 			if f := fault.Of(err); err != nil && f.Details["field"] == "resolve.decision" {
-				return cli.Fail(cli.ExitUsage, errors.New("the tool call is waiting for an approval, so it can't be answered"), "agentos calls approve "+runID+" "+callID)
+				return cli.Fail(cli.ExitUsage, errors.New("can't answer this tool call: it must be approved or denied"), "agentos calls approve "+runID+" "+callID)
 			}
 			if err != nil {
 				return err

@@ -90,7 +90,7 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	if f.file != "" {
 		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset", "max-class"} {
 			if cmd.Flags().Changed(name) {
-				return v, cli.UsageError("%s reads the route from --file, so --%s is not allowed; set the value in the file",
+				return v, cli.UsageError("%s: --file can't be used with --%s; set the value in the file",
 					cmd.CommandPath(), name)
 			}
 		}

@@ -37,8 +37,8 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 				return cli.Fail(cli.ExitConflict, fmt.Errorf("run %s can't be retried: %s", old.ID, why), retryHint(old))
 			}
 			if old.OutcomeUnknown() && !confirmed {
-				return cli.Fail(cli.ExitConflict, fmt.Errorf("run %s was not retried because it may already have had side "+
-					"effects; its error was: %s",
+				return cli.Fail(cli.ExitConflict, fmt.Errorf("refusing to retry run %s because it may already have had side "+
+					"effects; the run's error was: %s",
 					old.ID, cli.Escape(old.Error.Message)),
 					"to retry anyway, add --yes-really")
 			}

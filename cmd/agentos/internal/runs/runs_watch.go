@@ -58,7 +58,8 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 		received()
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return cli.Fail(cli.ExitInterrupted, errors.New("interrupted"), "the run continues; agentos runs watch "+runID)
+			return cli.Fail(cli.ExitInterrupted, errors.New("interrupted"), "the run is still active; follow it with: agentos "+
+				"runs watch "+runID)
 		case errors.Is(err, client.ErrCut):
 			return cli.Fail(cli.ExitCut, err, "the run may still be active; check it with: agentos runs watch "+runID)
 		case err != nil:

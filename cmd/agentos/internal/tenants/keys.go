@@ -130,7 +130,7 @@ func newSecret(a *cli.App, file *cli.OutFile, make func(*cli.Conn) (*client.Key,
 			return err
 		}
 		if k.Secret == "" { // a replayed response doesn't contain it
-			return fmt.Errorf("key %s was created, but the response with its secret was lost; rotate the key again", k.ID)
+			return fmt.Errorf("failed to receive the secret of the new API key %s; rotate the key to get a new secret", k.ID)
 		}
 		unwritten := c.SaveKey(file, k)
 		return errors.Join(unwritten, a.PrintResponse(c, func(t *cli.Table) {

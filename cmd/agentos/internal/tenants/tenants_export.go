@@ -60,7 +60,7 @@ verify --file DIR/audit.jsonl" verifies the audit log without a node; its head i
 			}
 			dir = filepath.Clean(dir) // without a slash at the end, which would make it its own parent
 			if _, err := os.Lstat(dir); !errors.Is(err, os.ErrNotExist) {
-				return cli.UsageError("%s already exists; choose a new directory", dir)
+				return cli.UsageError("cannot export to %s: the path already exists; pass a new directory to --out", dir)
 			}
 			part, err := os.MkdirTemp(filepath.Dir(dir), "."+filepath.Base(dir)+".*") // mode 0700
 			if err != nil {
