@@ -13,11 +13,8 @@ const maxNamed = 100
 // isLost reports whether a read has failed because its object is missing or damaged.
 func isLost(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamaged) }
 
-// lostPieces has one missing or damaged piece for each blob that has any.
-type lostPieces []pieceOf
-
-// collect is like readAhead, but adds lost pieces to l, and visits zeros in their place.
-func (l *lostPieces) collect(all []pieceOf, read func(pieceOf) ([]byte, error), visit func(pieceOf, []byte) error) error {
+// findLost returns one missing or damaged piece for each blob that has any.
+func findLost(all []pieceOf, read func(pieceOf) ([]byte, error)) (lost []pieceOf, err error) {
 	tolerant := func(p pieceOf) ([]byte, error) {
 		piece, err := read(p)
 		if isLost(err) {
@@ -25,18 +22,12 @@ func (l *lostPieces) collect(all []pieceOf, read func(pieceOf) ([]byte, error), 
 		}
 		return piece, err
 	}
-	return readAhead(all, tolerant, func(p pieceOf, piece []byte) error {
-		if piece == nil {
-			if piece = make([]byte, p.size()); len(*l) == 0 || (*l)[len(*l)-1].ID != p.ID {
-				*l = append(*l, p)
-			}
+	err = readAhead(all, tolerant, func(p pieceOf, piece []byte) error {
+		if piece == nil && (len(lost) == 0 || lost[len(lost)-1].ID != p.ID) {
+			lost = append(lost, p)
 		}
-		return visit(p, piece)
+		return nil
 	})
-}
-
-func findLost(all []pieceOf, read func(pieceOf) ([]byte, error)) (lost lostPieces, err error) {
-	err = lost.collect(all, read, func(pieceOf, []byte) error { return nil })
 	return lost, err
 }
 

@@ -93,7 +93,6 @@ type Service struct {
 	// hanging guards reads and writes. Writers with a fallback also pass slow, so that a server that is only
 	// slow still serves the others. Backups and deletions can wait, and pass neither.
 	hanging, slow breaker
-	lost          atomic.Pointer[lostPieces] // as found by this node's last backup
 
 	leadership leadership
 	purging    sync.Map    // the ids of the tenants for which Purge waits

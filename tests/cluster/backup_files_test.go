@@ -210,7 +210,7 @@ func backUpAcrossUpgrade(s *backupSite) {
 	s.admin(0, "backup targets run offsite")
 	s.restore(back, 0, s.newest()...)
 
-	s.admin(0, "cluster finalize --yes-really")
+	s.admin(0, "cluster finalize")
 	s.upload(1)
 	s.putTarget("--keep-last=2", "--incremental")
 	s.admin(0, "backup targets run offsite")
