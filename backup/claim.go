@@ -77,8 +77,8 @@ func (c *Commands) evalClaim(tx storage.Tx, a claimArgs) (bool, error) {
 	if i := slices.IndexFunc(a.Found, func(b claimed) bool { return !own.has(b) }); i >= 0 {
 		t.ForeignBackup, t.Progress = a.Found[i].Name, nil
 		t.LastFailure = &Failure{Time: tx.Now(), Attempts: 1, Reason: fmt.Sprintf(
-			"another copy of this cluster has written %s; stop the copy, delete its backups, and resume the target",
-			a.Found[i].Name)}
+			"another copy of this cluster has written %s; stop the copy, delete its backups, and then run "+
+			"'agentos backup targets run %s'", a.Found[i].Name, t.Name)}
 		return false, c.write(tx, t, tenancy.By{Principal: "node/" + a.StackID}, "paused", nil)
 	}
 	if a.Next.ID != "" {
@@ -88,13 +88,6 @@ func (c *Commands) evalClaim(tx storage.Tx, a claimArgs) (bool, error) {
 		own.Adopted, own.Backups = max(own.Adopted, own.Backups[0].Name+"\x00"), own.Backups[1:]
 	}
 	return true, jsonkv.Set(tx, claimKeys+a.Target, own)
-}
-
-// resume lets a target that a copy has paused adopt the backups that it finds next.
-func resume(tx storage.Tx, t *Target) {
-	if t.ForeignBackup != "" {
-		tx.Delete(claimKeys + t.Name)
-	}
 }
 
 // errNotClaimed means that the target is paused or has changed. Its record says why.

@@ -64,10 +64,12 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error)
 	old, err := c.table.Get(tx, "", t.Name)
 	switch {
 	case err == nil:
-		resume(tx, old)
 		t.RequestedAt, t.LastBackup = old.RequestedAt, nil
 		if old.samePlace(&t) { // what was written elsewhere says nothing about a new place
 			t.LastBackup = old.LastBackup
+			if old.ForeignBackup != "" { // a job that renews credentials must not adopt a copy's backups
+				t.ForeignBackup, t.LastFailure = old.ForeignBackup, old.LastFailure
+			}
 		}
 	case !fault.Is(err, fault.NotFound):
 		return done, err
@@ -112,7 +114,9 @@ func (c *Commands) evalAsk(tx storage.Tx, a nameArgs) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	resume(tx, t)
+	if t.ForeignBackup != "" { // the next claim adopts what it finds
+		tx.Delete(claimKeys + t.Name)
+	}
 	t.RequestedAt, t.LastFailure, t.ClusterID, t.ForeignBackup = new(tx.Now()), nil, a.ClusterID, ""
 	return t, c.write(tx, t, a.By, "run", nil)
 }

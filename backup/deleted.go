@@ -50,6 +50,9 @@ func (t *Targets) deletedName() string { return namePrefix + t.o.ClusterID + del
 // correctDeleted empties the file if this cluster has deleted no tenant. A booted image has then
 // written it, and a restore would delete tenants that are in use.
 func (j *job) correctDeleted(ctx context.Context) error {
+	if _, _, claimed, err := j.readClaim(ctx, j.target); !claimed {
+		return err
+	}
 	j.listMu.Lock()
 	defer j.listMu.Unlock()
 	if list, err := j.deleted(); list != nil || err != nil || !slices.Contains(j.names, j.deletedName()) {

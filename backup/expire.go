@@ -77,10 +77,14 @@ func (j *job) supersedes(ctx context.Context, name string, newer int) bool {
 		return false
 	}
 	slices.Sort(old.Files)
-	return !slices.ContainsFunc(j.missing.Files, func(file string) bool {
-		_, lacked := slices.BinarySearch(old.Files, file)
-		return !lacked
-	})
+	for i, file := range j.missing.Files {
+		// A backup's copy of the store is a little younger than its name.
+		existed := j.missing.Stored[i].Before(written.Add(10 * time.Minute))
+		if _, lacked := slices.BinarySearch(old.Files, file); existed && !lacked {
+			return false
+		}
+	}
+	return true
 }
 
 // deleteUnused deletes the sidecars of backups that are gone, after the files to which only those referred.

@@ -62,7 +62,11 @@ func (s *site) backUp(ctx context.Context, r backup.Request) (_ *replica.Backup,
 		}
 	}
 	if s.missing != nil {
-		err = r.Incomplete(s.missing)
+		m := *s.missing
+		if m.Stored = make([]time.Time, len(m.Files)); !m.Lost { // uploads go on, and can't be read either
+			m.Files, m.Stored = append(slices.Clip(m.Files), r.ID), append(m.Stored, time.Now())
+		}
+		err = r.Incomplete(&m)
 	}
 	stream := noted(s.T, `{"cluster_id":"clu_a","id":"`+r.ID+`","file_store":"`+folder+`"}`)
 	return &replica.Backup{ReadCloser: io.NopCloser(bytes.NewReader(stream)), Size: int64(len(stream))}, err
@@ -150,6 +154,10 @@ func TestTargets_CopiesInLockstep(t *testing.T) {
 		first, second := newSite(t, v, time.Minute), newSite(t, v, 2*time.Minute)
 		if got := first.pass(3*day+time.Hour, nil); !got.Paused || got.ForeignBackup == "" {
 			t.Fatalf("got %+v, want a paused target", got)
+		}
+		v.Name = "nightly"
+		if got, _, _, err := first.Put(t.Context(), operator, v); err != nil || !got.Paused || !first.States()[0].Conflict {
+			t.Errorf("after a put: got %+v and %v, want a paused target", got, err)
 		}
 		if _, err := second.Delete(t.Context(), operator, "nightly"); err != nil {
 			t.Fatal(err)

@@ -41,7 +41,10 @@ func (t *Targets) begin(ctx context.Context, v *Target) (j *job, err error) {
 		j.close()
 		return nil, fmt.Errorf("%s can't write to %s: %w", t.o.StackID, v.place(), err)
 	}
-	j.names, j.listErr = j.at.list(ctx)
+	if j.names, j.listErr = j.at.list(ctx); transient(j.listErr) {
+		j.close()
+		return nil, j.listErr
+	}
 	slices.Sort(j.names)
 	j.stamp()
 	return j, nil

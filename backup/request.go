@@ -36,6 +36,8 @@ type Missing struct {
 	Reason string `json:"reason"`
 	// Lost says that their objects are missing or damaged, so that trying again won't help.
 	Lost bool `json:"lost,omitempty"`
+	// Stored says when each of Files went to the bucket.
+	Stored []time.Time `json:"-"`
 }
 
 // String names the first files, and the reason.

@@ -213,6 +213,7 @@ type State struct {
 	Last     time.Time // the last good backup, or the target's creation
 	Interval time.Duration
 	Failures int64 // of this node since its start
+	Conflict bool // a copy of the cluster has paused it
 }
 
 // States returns the state of all targets, from memory.
@@ -223,7 +224,7 @@ func (t *Targets) States() []State {
 	states := make([]State, len(all))
 	for i, v := range all {
 		states[i] = State{Name: v.Name, Last: v.CreatedAt, Interval: v.every(), Failures: t.failures[v.Name]}
-		if v.LastBackup != nil {
+		if states[i].Conflict = v.ForeignBackup != ""; v.LastBackup != nil {
 			states[i].Last = v.LastBackup.Time
 		}
 	}

@@ -98,7 +98,10 @@ tests:
     input_series:
       - {series: 'agentos_backup_last_success_timestamp_seconds{job="agentos", instance="a", target="nightly"}', values: '0x200'}
       - {series: 'agentos_backup_interval_seconds{job="agentos", instance="a", target="nightly"}', values: '3600x200'}
+      - {series: 'agentos_backup_conflict{job="agentos", instance="a", target="nightly"}', values: '0x10 1x30'}
     promql_expr_test:
+      - {eval_time: 9m, expr: 'count(ALERTS{alertname="AgentOSBackupConflict", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 15m, expr: 'count(ALERTS{alertname="AgentOSBackupConflict", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
       - {eval_time: 170m, expr: 'count(ALERTS{alertname="AgentOSBackupOld", alertstate="firing"})', exp_samples: []}
       - {eval_time: 190m, expr: 'count(ALERTS{alertname="AgentOSBackupOld", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
   - interval: 1m

@@ -116,6 +116,7 @@ type backupMetrics struct{ states func() []backup.State }
 var (
 	backupLast     = backupMetric("last_success_timestamp_seconds", "Unix time of the last verified backup, or of the target's creation if there is none yet.")
 	backupInterval = backupMetric("interval_seconds", "Configured interval between backups.")
+	backupConflict = backupMetric("conflict", "1 if the target is paused because a copy of the cluster has written to it.")
 	backupFailures = backupMetric("failures_total", "Backups that this node has failed to write.")
 )
 
@@ -128,11 +129,17 @@ func (backupMetrics) Describe(out chan<- *prometheus.Desc) {
 	out <- backupLast
 	out <- backupInterval
 	out <- backupFailures
+	out <- backupConflict
 }
 
 // Collect implements prometheus.Collector.
 func (m backupMetrics) Collect(out chan<- prometheus.Metric) {
 	for _, s := range m.states() {
+		conflict := 0.0
+		if s.Conflict {
+			conflict = 1
+		}
+		out <- prometheus.MustNewConstMetric(backupConflict, prometheus.GaugeValue, conflict, s.Name)
 		out <- prometheus.MustNewConstMetric(backupLast, prometheus.GaugeValue, float64(s.Last.Unix()), s.Name)
 		out <- prometheus.MustNewConstMetric(backupInterval, prometheus.GaugeValue, s.Interval.Seconds(), s.Name)
 		out <- prometheus.MustNewConstMetric(backupFailures, prometheus.CounterValue, float64(s.Failures), s.Name)

@@ -76,11 +76,13 @@ type MissingFiles struct {
 	Files []string `json:"files"`
 	// Reason is the error of one of them.
 	Reason string `json:"reason"`
+	// Lost says that their objects are missing or damaged. Otherwise the old bucket may still have some.
+	Lost bool `json:"lost"`
 }
 
 func missingFiles(r *bucket.Restorer) *MissingFiles {
 	if r.Missing == nil {
 		return nil
 	}
-	return &MissingFiles{Files: r.Missing.Files, Reason: r.Missing.Reason}
+	return &MissingFiles{Files: r.Missing.Files, Reason: r.Missing.Reason, Lost: r.Missing.Lost}
 }

@@ -107,5 +107,6 @@ func addMissing(m *backup.Missing, b *Blob, cause error) *backup.Missing {
 		m.Reason, m.Lost = truncate.Text(cause.Error(), maxReason), isLost(cause)
 	}
 	m.Count, m.Files = m.Count+1, append(m.Files, b.TenantID+"/"+b.FileID)
+	m.Stored = append(m.Stored, b.WriteUntil.Add(-WriteTime))
 	return m
 }

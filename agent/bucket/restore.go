@@ -203,7 +203,9 @@ func (r *Restorer) fromBucket(ctx context.Context, old *Settings, blobs []*Blob)
 		defer c.Close()
 	}
 	from := newFetcher(func(context.Context) (*client, error) { return c, err }, r.o.Seal, blobs, time.Time{})
-	from.outage = from.probe(ctx)
+	probing, cancel := context.WithTimeout(backup.Background(ctx), requestTime)
+	defer cancel()
+	from.outage = from.probe(probing)
 	return r.restoreEach(ctx, blobs, func(ctx context.Context, batch []content) error {
 		from.fetch(ctx, batch)
 		return nil

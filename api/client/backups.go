@@ -25,7 +25,7 @@ type BackupTarget struct {
 	Incremental bool `json:"incremental,omitempty"`
 
 	// Paused says that the cluster writes nothing here until somebody puts the target again or asks for a
-	// backup. It was restored from a backup, or another copy of it has written ForeignBackup.
+	// backup. It was restored from a backup, or another copy of it has written ForeignBackup; a put doesn't end that pause.
 	Paused        bool   `json:"paused,omitempty"`
 	ForeignBackup string `json:"foreign_backup,omitempty"`
 

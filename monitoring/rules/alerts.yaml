@@ -109,6 +109,13 @@ groups:
         annotations:
           summary: "The certificate {{ $labels.certificate }} of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}, and isn't renewed by itself."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSCertificateExpiring'
+      - alert: AgentOSBackupConflict
+        expr: max by (job, target) (agentos_backup_conflict) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Backups to {{ $labels.target }} are paused, because a copy of the cluster writes there."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSBackupConflict'
       - alert: AgentOSBackupOld
         expr: |-
           time() - max by (job, target) (agentos_backup_last_success_timestamp_seconds)

@@ -49,8 +49,10 @@ func (r *restoreFiles) restore(ctx context.Context, a *cli.App, o node.Options, 
 		return nil, badBackup("restore", err, b.Name)
 	}
 	if m := restored.MissingFiles; m != nil {
-		a.Say("warning: deleted the files that neither the backup nor the old file bucket has: %s",
-			cli.Escape(asMissing(m).String()))
+		a.Say("warning: the new cluster lacks these files: %s", cli.Escape(asMissing(m).String()))
+		if !m.Lost {
+			a.Say("warning: failed to read the old file bucket, which may still have them; keep it, and restore again once it works")
+		}
 	}
 	return restored, nil
 }
