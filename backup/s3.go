@@ -171,7 +171,7 @@ func (b *bucket) clear(ctx context.Context) {
 	_, _ = b.try(ctx, 4*firstIdle, func(c minio.Core) error {
 		found, err := c.ListMultipartUploads(ctx, b.name, b.prefix+"agentos-", "", "", "", 1000)
 		for _, u := range found.Uploads {
-			if err == nil && time.Since(u.Initiated) > 24*time.Hour {
+			if err == nil && !u.Initiated.IsZero() && time.Since(u.Initiated) > 24*time.Hour {
 				err = c.AbortMultipartUpload(ctx, b.name, u.Key, u.UploadID)
 			}
 		}
