@@ -39,6 +39,13 @@ tests:
       - {eval_time: 13m, expr: 'count(ALERTS{alertname="AgentOSQuorumAtRisk", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'agentos_cluster_voters{job="agentos", instance="a"}', values: '1x20'}
+      - {series: 'agentos_cluster_members{job="agentos", instance="a"}', values: '1x10 2x10'}
+    promql_expr_test:
+      - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSSingleVoter", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 13m, expr: 'count(ALERTS{alertname="AgentOSSingleVoter", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'agentos_member_lag_entries{job="agentos", instance="a", member="b"}', values: '0x10 5000x20'}
     promql_expr_test:
       - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSMemberLagging", alertstate="firing"})', exp_samples: []}

@@ -121,7 +121,8 @@ func (n *Node) clusterMetrics() {
 // memberMetrics say how the leader sees the members.
 func (n *Node) memberMetrics(set metric.Set) {
 	voters, alive := 0, 0
-	for _, h := range n.cluster.membership.Health() {
+	members := n.cluster.membership.Health()
+	for _, h := range members {
 		if h.Voter {
 			voters++
 		}
@@ -134,6 +135,7 @@ func (n *Node) memberMetrics(set metric.Set) {
 		set("member_lag_entries", "How many log entries a member was behind the leader when it last answered.", float64(h.Lag), "member", h.StackID)
 		set("member_clock_offset_seconds", "How far a member's clock is ahead of the leader's.", h.ClockOffset.Seconds(), "member", h.StackID)
 	}
+	set("cluster_members", "Members, with or without a vote.", float64(len(members)))
 	set("cluster_voters", "Voting members.", float64(voters))
 	set("cluster_voters_alive", "Voting members that respond to the leader, including the leader.", float64(alive))
 }

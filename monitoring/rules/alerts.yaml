@@ -41,6 +41,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }} can't write any more if one more voter is lost."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSQuorumAtRisk'
+      - alert: AgentOSSingleVoter
+        expr: max by (job) (agentos_cluster_voters) == 1 and max by (job) (agentos_cluster_members) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has one voter: losing its disk loses acknowledged writes."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSSingleVoter'
       - alert: AgentOSMemberLagging
         expr: max by (job, member) (agentos_member_lag_entries) > 2000
         for: 10m
