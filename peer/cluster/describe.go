@@ -189,30 +189,35 @@ func (d *Description) addWarnings(voters int, selfDiverged bool) {
 		d.Warnings = append(d.Warnings, "One more voter lost, and nothing can be written: bring the dead ones back, "+
 			"or let others join and remove them with 'agentos cluster remove NODE --yes-really'.")
 	case voters == 2:
-		d.Warnings = append(d.Warnings, "Two voters survive no failure: "+d.thirdVoter())
+		d.Warnings = append(d.Warnings, "Two voters survive no failure: "+d.nextVoter("third"))
+	}
+	if voters == 1 && len(d.Members) > 1 {
+		d.Warnings = append(d.Warnings, "Only one member votes, so losing its disk loses acknowledged writes: "+d.nextVoter("second"))
 	}
 	if !d.CanSign {
 		d.Warnings = append(d.Warnings, "This node has no seal key: it can't sign certificates for nodes that join or renew.")
 	}
 }
 
-// thirdVoter says how the cluster can get a third voter.
-func (d *Description) thirdVoter() string {
+// nextVoter says how the cluster can get its second or third voter.
+func (d *Description) nextVoter(nth string) string {
 	var drained string
 	for _, m := range d.Members {
 		switch {
+		case m.State == string(registry.Draining) && m.Role == "voter":
+			return m.StackID + " is drained, but keeps its vote until another member can take it: don't stop it yet."
 		case m.State == string(registry.Draining):
 			drained = m.StackID
 		case m.Role != "voter" && m.Status == "alive":
-			return m.StackID + " becomes the third by itself, once it has caught up."
+			return m.StackID + " becomes the " + nth + " by itself, once it has caught up."
 		case m.Role != "voter":
-			return m.StackID + " becomes the third by itself, once it answers and has caught up."
+			return m.StackID + " becomes the " + nth + " by itself, once it answers and has caught up."
 		}
 	}
 	if drained != "" {
 		return drained + " is drained, and gets its vote back with: agentos cluster drain " + drained + " --undo"
 	}
-	return "let a third node join."
+	return "let a " + nth + " node join."
 }
 
 // RunStorage says how much disk the runs of all tenants take, on the node that is asked.

@@ -16,11 +16,6 @@ func Plan(self string, members []registry.Member, servers []replica.Server, stab
 	return string(c.kind), c.server, c.address
 }
 
-// BlockingVoter returns the voter to demote so that the others can write, or "".
-func BlockingVoter(servers []replica.Server, keepsUp func(serverID string) bool) string {
-	return blockingVoter(servers, keepsUp)
-}
-
 // Kinds of changes, for tests.
 const (
 	ChangeAdd      = string(changeAdd)

@@ -61,6 +61,9 @@ func (m *Membership) HasRoom(serverID string) bool {
 
 // diskFull reports whether a server's last answer said that its disk is below the floor.
 func (m *Membership) diskFull(serverID string) bool {
+	if own := m.o.Status(); own.ServerID == serverID {
+		return own.DiskFull
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.probed[StackOf(serverID)].diskFull

@@ -42,8 +42,11 @@ func (m *Membership) eligible(to string) error {
 
 // SetState drains a member, reactivates it, or removes it permanently.
 func (m *Membership) SetState(ctx context.Context, by tenancy.Actor, stackID string, state registry.MemberState) (row *registry.Member, replayed bool, index uint64, err error) {
-	if member, ok := m.o.Members.Member(stackID); ok && state == registry.Removed && member.State != registry.Removed {
-		if err := m.prepareRemoval(ctx, by, member); err != nil {
+	if member, ok := m.o.Members.Member(stackID); ok && state != registry.Active && member.State != registry.Removed {
+		if err = m.unblock(ctx, member.ServerID); err == nil && state == registry.Removed {
+			err = m.prepareRemoval(ctx, by, member)
+		}
+		if err != nil {
 			return nil, false, 0, err
 		}
 	}
@@ -55,6 +58,27 @@ func (m *Membership) SetState(ctx context.Context, by tenancy.Actor, stackID str
 		}
 	}
 	return &done.Member, err == nil && done.ID != change.ID, index, err
+}
+
+// unblock lets an operator drain or remove the second of two voters while it acknowledges no command.
+// Only the leader can: raft uses a configuration as soon as it is appended.
+func (m *Membership) unblock(ctx context.Context, serverID string) error {
+	own, _ := m.o.Members.Member(m.o.Status().StackID)
+	if own.State != registry.Active || own.ServerID != m.o.Status().Leader || own.ServerID == serverID || !m.oneOfTwoVoters(serverID) {
+		return nil
+	}
+	wait, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	err := m.o.Store.View(wait, storage.Read{Consistency: storage.Linearizable}, func(storage.Snapshot) error { return nil })
+	if wait.Err() == nil || ctx.Err() != nil { // the read appends an entry
+		return err
+	}
+	return m.o.Log.Demote(ctx, serverID)
+}
+
+func (m *Membership) oneOfTwoVoters(serverID string) bool {
+	voters := votersOf(m.o.Log.Configuration())
+	return len(voters) == 2 && (voters[0].ID == serverID || voters[1].ID == serverID)
 }
 
 // awaitOwnRemoval waits until this node has learned of its own removal from the store. The leader's answer doesn't arrive, because the
@@ -73,11 +97,17 @@ func (m *Membership) awaitOwnRemoval(ctx context.Context) (own registry.Member, 
 // The remaining members must have a quorum. The member must also not be the leader, because its last action would then be a
 // change that nobody accepts from it.
 func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, member registry.Member) error {
-	others := slices.ContainsFunc(m.o.Members.Members(), func(o registry.Member) bool {
-		return o.StackID != member.StackID && o.State == registry.Active
-	})
-	if !others {
+	others := len(slices.DeleteFunc(slices.Clone(m.o.Members.Members()), func(o registry.Member) bool {
+		return o.StackID == member.StackID || o.State != registry.Active
+	}))
+	if others == 0 {
 		return fault.New(fault.Conflict, "Node %s is the last active member; to be rid of the cluster, stop it and remove its data directory.", member.StackID)
+	}
+	wait, stop := context.WithTimeout(ctx, 5*time.Second) // a member that has just joined is about to vote
+	defer stop()
+	if others > 1 && retry.Poll(wait, 20*time.Millisecond, func() bool { return !m.oneOfTwoVoters(member.ServerID) }) != nil {
+		return fault.New(fault.Conflict, "Without %s one voter would be left: "+
+			"let the members without a vote catch up, or drain or remove them first.", member.StackID)
 	}
 	servers, healthy, err := m.awaitHealthy(ctx, member.ServerID)
 	if err != nil {
@@ -86,9 +116,9 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 	if !HasQuorumWithout(servers, "", healthy) {
 		return fault.New(fault.Conflict, "The voters that answer are not more than half, so nobody can be removed: bring the others back. If they are lost for good, one that is left can go on: agentos cluster recover.")
 	}
-	if !HasQuorumWithout(servers, member.ServerID, healthy) {
+	if !canWriteWithout(servers, member.ServerID, func(id string) health { return health{healthy: healthy(id), full: m.diskFull(id)} }) {
 		return fault.New(fault.Conflict, "Without %s the voters that answer are not more than half of those left: "+
-			"bring the others back, let them catch up, or remove the dead ones first.", member.StackID)
+			"bring the others back, let them catch up, free their disks, or remove the dead ones first.", member.StackID)
 	}
 	if !HasQuorumWithout(servers, "", func(id string) bool { return id != member.ServerID && healthy(id) }) {
 		return m.demote(ctx, by, member)

@@ -29,6 +29,7 @@ type change struct {
 type health struct {
 	healthy bool // it answers, and acknowledges new entries in time
 	stable  bool // it has been healthy for at least ReconcilerOptions.Stable, and has disk space
+	full    bool // its disk is below the floor
 	dead    bool // it has not been healthy for at least ReconcilerOptions.Dead
 }
 
@@ -94,16 +95,26 @@ func (v *view) removal() change {
 		if s.ID == v.self {
 			return change{kind: changeStepDown}
 		}
-		if !s.Voter || v.quorumWithout(s.ID) {
+		if !s.Voter || v.canSpare(s.ID) {
 			return change{kind: changeRemove, server: s.ID}
 		}
 	}
 	return change{}
 }
 
-// quorumWithout reports whether the remaining voters have a quorum without id.
-func (v *view) quorumWithout(id string) bool {
-	return HasQuorumWithout(v.servers, id, func(other string) bool { return v.health[other].healthy })
+// canSpare reports whether the cluster can do without the vote of id. Every change that takes a vote
+// away asks it. One voter may remain only if an operator has drained or removed all other members.
+func (v *view) canSpare(id string) bool {
+	return (len(votersOf(v.servers)) > 2 || v.wantedVoters() < 2) &&
+		canWriteWithout(v.servers, id, func(other string) health { return v.health[other] })
+}
+
+// canWriteWithout reports whether the other healthy voters are a quorum without id. If those with
+// disk space are a quorum now, they must remain one.
+func canWriteWithout(servers []replica.Server, id string, of func(serverID string) health) bool {
+	hasRoom := func(id string) bool { return of(id).healthy && !of(id).full }
+	return HasQuorumWithout(servers, id, func(id string) bool { return of(id).healthy }) &&
+		(HasQuorumWithout(servers, id, hasRoom) || !HasQuorumWithout(servers, "", hasRoom))
 }
 
 // wantedVoters returns how many members should vote now.
@@ -130,7 +141,7 @@ func (v *view) votes() change {
 		switch m, _ := v.member(s.ID); {
 		case m.State != registry.Draining:
 			staying++
-		case !v.quorumWithout(s.ID): // it keeps its vote until another member has got one
+		case !v.canSpare(s.ID): // it keeps its vote until another member has got one
 		case s.ID == v.self:
 			return change{kind: changeStepDown}
 		default:
@@ -143,14 +154,14 @@ func (v *view) votes() change {
 	}
 	// A dead voter loses its vote before its successor gets one, so that the quorum never depends on
 	// the successor.
-	surplus := len(voters) > v.wantedVoters()
+	surplus := len(voters) > v.wantedVoters() && staying > 2
 	for _, demote := range []func(health) bool{
 		func(h health) bool { return h.dead && (found || surplus) },
 		func(h health) bool { return !h.healthy && surplus },
 		func(health) bool { return surplus },
 	} {
 		for _, s := range slices.Backward(voters) {
-			if s.ID != v.self && demote(v.health[s.ID]) && v.quorumWithout(s.ID) {
+			if s.ID != v.self && demote(v.health[s.ID]) && v.canSpare(s.ID) {
 				return change{kind: changeDemote, server: s.ID}
 			}
 		}
@@ -169,7 +180,7 @@ func (v *view) candidate() (replica.Server, bool) {
 }
 
 // canPromote reports whether the healthy voters remain a quorum with one more voter, even if that one
-// fails at once. The second voter is the exception: every cluster has to pass through two.
+// fails at once. Every cluster has to pass through two voters, and a third doesn't enlarge their quorum.
 func (v *view) canPromote(voters []replica.Server) bool {
 	healthy := 0
 	for _, s := range voters {
@@ -177,21 +188,7 @@ func (v *view) canPromote(voters []replica.Server) bool {
 			healthy++
 		}
 	}
-	return len(voters) == 1 || healthy > (len(voters)+1)/2
-}
-
-// blockingVoter returns a voter without which the voters that keep up are a quorum, if they are none
-// with it. Otherwise it returns "".
-func blockingVoter(servers []replica.Server, keepsUp func(serverID string) bool) string {
-	if HasQuorumWithout(servers, "", keepsUp) {
-		return ""
-	}
-	for _, s := range votersOf(servers) {
-		if HasQuorumWithout(servers, s.ID, keepsUp) {
-			return s.ID
-		}
-	}
-	return ""
+	return len(voters) <= 2 || healthy > (len(voters)+1)/2
 }
 
 // waiting reports whether a change may become due without a new event, because a server is being observed.

@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -26,6 +25,7 @@ type world struct {
 func (w *world) step(t interface{ Fatalf(string, ...any) }) bool {
 	kind, id, address := cluster.Plan(w.self, w.members, w.servers, w.stable, w.dead)
 	at := slices.IndexFunc(w.servers, func(s replica.Server) bool { return s.ID == id })
+	before := w.voters()
 	switch kind {
 	case "":
 		return false
@@ -45,7 +45,7 @@ func (w *world) step(t interface{ Fatalf(string, ...any) }) bool {
 		if !w.servers[at].Voter && !w.stable[id] {
 			t.Fatalf("%s gets a vote without having been well", id)
 		}
-		if well := w.well(); !w.servers[at].Voter && w.voters() > 1 && well <= (w.voters()+1)/2 {
+		if well := w.well(); !w.servers[at].Voter && w.voters() > 2 && well <= (w.voters()+1)/2 {
 			t.Fatalf("with %d of %d voters well, the quorum would depend on the new voter %s", well, w.voters(), id)
 		}
 		w.servers[at].Voter, w.servers[at].Address = true, address
@@ -65,6 +65,10 @@ func (w *world) step(t interface{ Fatalf(string, ...any) }) bool {
 	if kind == cluster.ChangeDemote || kind == cluster.ChangeRemove {
 		if id == w.self {
 			t.Fatalf("the leader takes itself out")
+		}
+		active := slices.DeleteFunc(slices.Clone(w.members), func(m registry.Member) bool { return m.State != registry.Active })
+		if before > 1 && w.voters() == 1 && len(active) > 1 {
+			t.Fatalf("%s of %s leaves one voter for %d active members, want two", kind, id, len(active))
 		}
 		if voters, well := w.voters(), w.well(); well <= voters/2 {
 			t.Fatalf("after %s of %s %d of %d voters are well: no quorum", kind, id, well, voters)
@@ -156,9 +160,9 @@ func TestPlan_converges(t *testing.T) {
 			if m.State == registry.Active && in < 0 {
 				rt.Fatalf("%s is active and not in the log", m.ServerID)
 			}
-			// A removed voter stays for as long as the others have no quorum without it.
+			// A removed voter stays for as long as the others have no quorum without it, or are only one.
 			stable := func(id string) bool { return w.stable[id] }
-			if m.State == registry.Removed && in >= 0 && (!w.servers[in].Voter || cluster.HasQuorumWithout(w.servers, m.ServerID, stable)) {
+			if m.State == registry.Removed && in >= 0 && (!w.servers[in].Voter || w.voters() > 2 && cluster.HasQuorumWithout(w.servers, m.ServerID, stable)) {
 				rt.Fatalf("%s was removed and is in the log", m.ServerID)
 			}
 			if in >= 0 && w.servers[in].Address != m.ClusterAddr {
@@ -191,17 +195,31 @@ func TestPlan_drainSoleVoter(t *testing.T) {
 	}
 }
 
-// TestBlockingVoter checks that a lagging voter loses its vote only if that lets the others write.
-func TestBlockingVoter(t *testing.T) {
-	for _, c := range []struct{ voters, lagging, want string }{
-		{"ab", "", ""}, {"ab", "b", "b"}, {"abc", "c", ""}, {"abc", "bc", ""}, {"abcd", "d", ""}, {"abcd", "cd", "c"}, {"abcd", "bcd", ""},
+// TestPlan_keepsTwoVoters has the cases in which a failure, not an operator, would leave one voter.
+func TestPlan_keepsTwoVoters(t *testing.T) {
+	for name, c := range map[string]struct {
+		serverOfB string
+		stateOfC  registry.MemberState
+		voters    int
+	}{
+		"a successor for a dead second voter": {"b.1", registry.Active, 3},
+		"a drain beside a dead voter":         {"b.1", registry.Draining, 3},
+		"a drain beside an emptied voter":     {"b.2", registry.Draining, 2},
 	} {
-		servers := []replica.Server{{ID: "nonvoter"}}
-		for _, id := range c.voters {
-			servers = append(servers, replica.Server{ID: string(id), Voter: true})
+		w := &world{
+			self: "a.1", stable: map[string]bool{"a.1": true, "c.1": true}, dead: map[string]bool{"b.1": true},
+			members: []registry.Member{
+				{StackID: "a", ServerID: "a.1", State: registry.Active},
+				{StackID: "b", ServerID: c.serverOfB, State: registry.Active},
+				{StackID: "c", ServerID: "c.1", State: c.stateOfC},
+			},
+			servers: []replica.Server{{ID: "a.1", Voter: true}, {ID: "b.1", Voter: true}, {ID: "c.1", Voter: c.stateOfC == registry.Draining}},
 		}
-		if got := cluster.BlockingVoter(servers, func(id string) bool { return !strings.Contains(c.lagging, id) }); got != c.want {
-			t.Errorf("voters %s, lagging %q: got %q, want %q", c.voters, c.lagging, got, c.want)
+		for range 10 {
+			w.step(t)
+		}
+		if w.voters() != c.voters {
+			t.Errorf("%s: got %+v, want %d voters", name, w.servers, c.voters)
 		}
 	}
 }

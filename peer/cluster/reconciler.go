@@ -43,8 +43,6 @@ type Reconciler struct {
 	m    *Membership
 	log  *zap.Logger
 	task *leader.Task
-	// quorum is a task of its own, because it must not wait for members that don't respond.
-	quorum *leader.Task
 
 	unhealthy map[string]time.Time // server id → since when it hasn't kept up; used by task only
 }
@@ -56,9 +54,6 @@ func NewReconciler(m *Membership, o ReconcilerOptions) *Reconciler {
 	r.task = leader.Start(leader.Options{
 		Store: m.o.Store, Name: "members", Pass: r.pass, MaxBackoff: checkInterval, Logger: m.log,
 		Begin: func() { r.unhealthy = make(map[string]time.Time) },
-	})
-	r.quorum = leader.Start(leader.Options{
-		Store: m.o.Store, Name: "quorum", Pass: r.keepQuorum, MaxBackoff: checkInterval, Logger: m.log,
 	})
 	m.o.Members.Subscribe(r.Wake)
 	return r
@@ -102,29 +97,7 @@ func (r *Reconciler) step(ctx context.Context) (more bool, err error) {
 	if c.kind == changeNone {
 		return v.waiting() || v.lowOnRoom, nil
 	}
-	defer r.quorum.Wake()
 	return true, r.apply(ctx, c)
-}
-
-// blockedAfter is how long commands may wait for a voter that the quorum can do without.
-const blockedAfter = 1500 * time.Millisecond
-
-// keepQuorum demotes a voter that responds to heartbeats but blocks all commands, for example because
-// its link is slow or its disk is full. Only with an even number of voters does that shrink the quorum.
-func (r *Reconciler) keepQuorum(ctx context.Context) (time.Duration, error) {
-	servers, followers := r.m.o.Log.Configuration(), r.m.o.Log.Followers()
-	if len(votersOf(servers))%2 == 1 {
-		return leader.Idle, nil
-	}
-	keepsUp := func(id string) bool {
-		// If this disk is full too, a demotion would let no more commands through.
-		return followers[id].Lag < blockedAfter && (!r.m.diskFull(id) || r.m.o.Status().DiskFull)
-	}
-	if id := blockingVoter(servers, keepsUp); id != "" {
-		r.log.Warn("a voter doesn't keep up and blocks all writes; it loses its vote until it does", zap.String("server_id", id))
-		return checkInterval, r.apply(ctx, change{kind: changeDemote, server: id})
-	}
-	return checkInterval, nil
 }
 
 // transfer transfers leadership to the member with that stack id, or to any if it is "".
@@ -171,7 +144,7 @@ func (r *Reconciler) view(ctx context.Context) *view {
 	followers, now := r.m.o.Log.Followers(), r.o.Now()
 	for _, s := range v.servers {
 		if s.ID == v.self {
-			v.health[s.ID] = health{healthy: true, stable: true}
+			v.health[s.ID] = health{healthy: true, stable: true, full: r.m.o.Status().DiskFull}
 			continue
 		}
 		st, keptUp := responses.of(s.ID), followers[s.ID].KeptUp
@@ -181,6 +154,7 @@ func (r *Reconciler) view(ctx context.Context) *view {
 		}
 		v.health[s.ID] = health{
 			healthy: healthy,
+			full:    healthy && st.DiskFull,
 			stable:  healthy && keptUp >= r.o.Stable && !st.DiskFull,
 			dead:    since(r.unhealthy, s.ID, !healthy, now) >= r.o.Dead,
 		}

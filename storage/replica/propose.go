@@ -112,8 +112,7 @@ func (s *Store) checkRoom(p *proposal) error {
 	return nil
 }
 
-// quorumHasRoom reports whether this server and the voters with room are a majority, or half: then one
-// of the others is about to lose its vote, and a command only has to wait for that.
+// quorumHasRoom reports whether this server and the voters with room are a majority.
 func (s *Store) quorumHasRoom() bool {
 	if s.o.OthersFull == nil || !s.o.OthersFull() {
 		return true
@@ -124,7 +123,7 @@ func (s *Store) quorumHasRoom() bool {
 			balance += pick(server.ID == s.o.ServerID || s.o.HasRoom(server.ID), 1, -1)
 		}
 	}
-	return balance >= 0
+	return balance > 0
 }
 
 // ended maps the error of a caller's context to the error to return: an expired deadline means that no leader responded in

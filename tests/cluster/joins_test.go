@@ -173,7 +173,8 @@ func TestJoin_WritesDuringCopy(t *testing.T) {
 }
 
 // TestJoin_FullDisk fills the disk of a member before it joins, as one of two voters, and as one of
-// three. The cluster must write throughout, and refuse a removal that would stop it.
+// three. As one of two it blocks writes until it is drained. Otherwise the cluster must write, and
+// refuse a removal that would stop it.
 //
 // Requirements: N3.
 func TestJoin_FullDisk(t *testing.T) {
@@ -196,19 +197,26 @@ func TestJoin_FullDisk(t *testing.T) {
 	g.AwaitVoters(t, 2)
 
 	disk.FillTo(t, 24<<20) // its log refuses entries
-	g.tenant.Create(t, "/say one of two", nil)
-	if role := g.role(t, second); role != "nonvoter" {
-		t.Errorf("the member with the full disk is a %s", role)
+	g.awaitStatus(t, "The disk of stk_n2 is below its floor")
+	awaitCreate(t, g.tenant, 503, "one of two voters has a full disk")
+	if role := g.role(t, second); role != "voter" {
+		t.Errorf("the member with the full disk is a %s, want a voter", role)
 	}
+	g.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster/members/stk_n2:drain", nil)
+	awaitCreate(t, g.tenant, 201, "the full member is drained")
 	disk.Clear(t)
+	g.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster/members/stk_n2:undrain", nil)
 	third := g.prepare(t, "stk_n3")
 	third.Launch(t)
 	third.AwaitReady(t)
 	g.AwaitVoters(t, 3)
 
-	disk.FillTo(t, 24<<20)
-	if a := g.Admin(t, 0).Do(t, "DELETE", "/v1/admin/cluster/members/stk_n3", nil); a.Status != 409 {
-		t.Errorf("removing a voter that the quorum needs: %d %s", a.Status, a.Body)
+	for _, free := range []int64{120 << 20, 24 << 20} { // it takes only essential commands, and then none
+		disk.FillTo(t, free)
+		g.awaitStatus(t, "The disk of stk_n2 is below its floor")
+		if a := g.Admin(t, 0).Do(t, "DELETE", "/v1/admin/cluster/members/stk_n3", nil); a.Status != 409 {
+			t.Errorf("removing a voter that the quorum needs: got %d %s, want 409", a.Status, a.Body)
+		}
 	}
 	g.tenant.Create(t, "/say still", nil)
 }

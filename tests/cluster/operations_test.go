@@ -17,14 +17,15 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestOperations draws joins, removals, slow links, backups, full disks and restarts, whose effects last
-// and overlap. Writes must succeed whenever a majority of the voters is healthy, no acknowledged write may
-// be lost, and all members must end with the same hash.
+// TestOperations draws joins, removals, slow links, backups, full and destroyed disks and restarts, whose
+// effects last and overlap. Writes must succeed whenever a majority of the voters is healthy, every
+// acknowledged write must be on two disks unless a removal has left one voter, and all members must end
+// with the same hash.
 //
 // Requirements: N3, N7, Q3.
 func TestOperations(t *testing.T) {
 	t.Parallel()
-	if !harness.InNamespace(t, suite.Binary(t), form.Pick(8*time.Minute, 14*time.Minute)) {
+	if !harness.InNamespace(t, suite.Binary(t), form.Pick(8*time.Minute, 30*time.Minute)) {
 		return
 	}
 	s := newOperated(t)
@@ -32,11 +33,15 @@ func TestOperations(t *testing.T) {
 	defer stop()
 	s.check(s.join())
 	s.check(s.join())
-	operations := []func() string{s.join, s.remove, s.slowLink, s.backUp, s.fillDisk, s.kill, s.restart}
+	operations := []func() string{s.join, s.remove, s.slowLink, s.backUp, s.fillDisk, s.kill, s.restart, s.destroyDisk}
 	for range form.Pick(1, 15) {
 		s.chance.Shuffle(len(operations), func(i, j int) { operations[i], operations[j] = operations[j], operations[i] })
-		for _, operation := range operations {
+		moment := s.chance.IntN(len(operations))
+		for i, operation := range operations {
 			s.check(operation())
+			if i == moment || form.Long() && !s.healthyMajority() {
+				s.checkDisks()
+			}
 			for !s.healthyMajority() || s.chance.IntN(3) == 0 && len(s.faults) > 0 {
 				s.check(s.mendOne())
 			}
@@ -59,6 +64,9 @@ type operated struct {
 	rootKey string
 	disks   map[*harness.Node]harness.Disk
 	faults  []machineFault
+	// redundant says that the cluster has written with several voters since the last removal.
+	redundant bool
+	spare     *harness.Host // isolated, for copies of disks
 
 	mu      sync.Mutex
 	members []*harness.Node
@@ -76,6 +84,8 @@ type machineFault struct {
 func newOperated(t *testing.T) *operated {
 	s := &operated{t: t, chance: seeded(t), network: harness.NewNetwork(t, 0), disks: map[*harness.Node]harness.Disk{}}
 	s.c = harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
+	s.spare = s.network.AddHost(t)
+	s.spare.Isolate()
 	first := s.addMachine()
 	first.Launch(t)
 	first.AwaitReady(t)
@@ -136,7 +146,14 @@ func (s *operated) throttle(n *harness.Node) string {
 
 func (s *operated) fillDisk() string {
 	n := s.anyOf(s.members)
-	return s.inject(n, "has a full disk", func() { s.disks[n].FillTo(s.t, smallFloor/2) }, func() { s.disks[n].Clear(s.t) })
+	return s.inject(n, "has a full disk", func() {
+		s.disks[n].FillTo(s.t, smallFloor/2)
+		// Until the node notices, it may become one of two voters. One that is starting may not say so.
+		harness.Poll(3*time.Second, 50*time.Millisecond, func() bool {
+			log := n.Output()
+			return !n.Running() || strings.LastIndex(log, "space below the floor") > strings.LastIndex(log, "space above the floor")
+		})
+	}, func() { s.disks[n].Clear(s.t) })
 }
 
 func (s *operated) kill() string {
@@ -178,6 +195,7 @@ func (s *operated) remove() string {
 		return "nothing"
 	}
 	var a harness.Answer
+	s.redundant = false
 	s.await("the removal of "+n.Name, func() bool {
 		a, _ = others[0].Client(s.rootKey).Try(s.t.Context(), "DELETE", "/v1/admin/cluster/members/"+n.Name, nil)
 		return a.Status == 204 || a.Status == 409
@@ -237,7 +255,11 @@ func (s *operated) newestStatus() (newest clusterStatus) {
 }
 
 func (s *operated) healthyMajority() bool {
-	voters, healthy := 0, 0
+	voters, healthy := s.countVoters()
+	return healthy > voters/2
+}
+
+func (s *operated) countVoters() (voters, healthy int) {
 	for _, m := range s.newestStatus().Members {
 		if m.Role != "voter" {
 			continue
@@ -247,14 +269,25 @@ func (s *operated) healthyMajority() bool {
 			healthy++
 		}
 	}
-	return healthy > voters/2
+	return voters, healthy
 }
 
 // check requires that a write succeeds, unless a majority of the voters is unhealthy.
 func (s *operated) check(did string) {
 	s.t.Helper()
 	s.t.Log(did)
-	s.await("a write after: "+did, func() bool { return !s.healthyMajority() || s.write(s.anyHealthy()) })
+	s.await("a write after: "+did, func() bool {
+		voters, healthy := s.countVoters()
+		if healthy <= voters/2 {
+			return true
+		}
+		wrote := s.write(s.anyHealthy())
+		if wrote && !s.redundant {
+			voters, _ = s.countVoters() // now that a member is known to be current
+			s.redundant = voters > 1 && s.write(s.anyHealthy())
+		}
+		return wrote
+	})
 }
 
 func (s *operated) await(what string, done func() bool) {

@@ -48,14 +48,20 @@ func (h *Hosts) Save(tb testing.TB) {
 // copy for machine h. The clone isn't started, and isn't among the cluster's Nodes.
 func (n *Node) CloneOn(tb testing.TB, h *Host) *Node {
 	tb.Helper()
-	clone := *n
-	clone.process, clone.DataDir = nil, filepath.Join(tb.TempDir(), n.Name)
-	clone.MoveTo(h)
 	if n.Running() {
 		n.Signal(tb, syscall.SIGSTOP)
 		defer n.Signal(tb, syscall.SIGCONT)
 	}
-	if out := Command(tb, time.Minute, "", nil, "cp", "-a", n.DataDir, clone.DataDir); out.Code != 0 {
+	return n.CopyOn(tb, h)
+}
+
+// CopyOn is like CloneOn for a node that the caller has stopped or frozen.
+func (n *Node) CopyOn(tb testing.TB, h *Host) *Node {
+	tb.Helper()
+	clone := *n
+	clone.process, clone.DataDir = nil, filepath.Join(tb.TempDir(), n.Name)
+	clone.MoveTo(h)
+	if out := Command(tb, time.Minute, "", nil, "cp", "-a", "--sparse=always", n.DataDir, clone.DataDir); out.Code != 0 {
 		tb.Fatalf("copy %s: %s", n.DataDir, out.Stderr)
 	}
 	return &clone
