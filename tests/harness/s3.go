@@ -70,12 +70,13 @@ func NewS3(tb testing.TB, starter *Starter) *S3 {
 			return false
 		}
 		conn.Close()
-		// This creates the bucket. A new server takes many seconds for its first write to a volume.
+		// This creates the bucket.
 		a, err := filer.Try(tb.Context(), "PUT", "/buckets/"+s.Bucket+"/first", make([]byte, 1<<20))
 		return err == nil && a.Status/100 == 2
 	}) {
 		tb.Fatalf("the S3 server doesn't start:\n%s", server.Output())
 	}
+	s.Put(tb, "first", make([]byte, 1<<20)) // a new server holds this write for about 13 s
 	return s.Fork(tb)
 }
 
