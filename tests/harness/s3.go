@@ -76,6 +76,8 @@ func NewS3(tb testing.TB, starter *Starter) *S3 {
 	}) {
 		tb.Fatalf("the S3 server doesn't start:\n%s", server.Output())
 	}
+	// S3 has its own slow first write. A node would repeat that, and the abandoned attempt would arrive later.
+	s.Put(tb, "first", []byte("first"))
 	return s.Fork(tb)
 }
 
