@@ -46,7 +46,7 @@ type Blob struct {
 	Complete   bool      `json:"complete,omitempty"`
 	WriteUntil time.Time `json:"write_until"`
 	// Key encrypts the pieces, and is sealed with the seal key. Blobs from before feature.BlobKeys
-	// have none, and use the seal key itself. NeedsKey is set until the first write.
+	// have none, and use the seal key itself. NeedsKey is set until SetKey.
 	Key      []byte `json:"key,omitempty"`
 	NeedsKey bool   `json:"needs_key,omitempty"`
 }

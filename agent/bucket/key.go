@@ -22,21 +22,36 @@ func newKey(seal backup.Sealer) ([]byte, error) {
 	return seal.Seal(keyPurpose, key)
 }
 
-// withKey returns b with its key. The first writer provides that, because commands have no seal key.
-func (s *Service) withKey(ctx context.Context, b *Blob) (*Blob, error) {
+// NewKey returns a key for SetKey, or nil while blobs have none. Commands can't make one, because
+// they have no seal key.
+func (s *Service) NewKey(ctx context.Context) ([]byte, error) {
+	v, err := s.state(ctx, storage.Read{})
+	if err != nil || !v.upgraded || v.drill {
+		return nil, err
+	}
+	if err := s.checkSeal(v.settings); err != nil {
+		return nil, s.forTenant(ctx, new(Blob), err)
+	}
+	return newKey(s.o.Seal)
+}
+
+// SetKey stores the key of b, if that needs one. Both may be nil.
+func SetKey(tx storage.Tx, b *Blob, key []byte) error {
+	if b == nil || !b.NeedsKey || key == nil {
+		return nil
+	}
+	b.Key, b.NeedsKey = key, false
+	return jsonkv.Set(tx, blobKey(b.TenantID, b.FileID), b)
+}
+
+// withKey returns b with its key. If it was begun without one, the first writer's key wins.
+func (s *Service) withKey(ctx context.Context, b *Blob) (_ *Blob, err error) {
 	if !b.NeedsKey {
 		return b, nil
 	}
-	v, err := s.state(ctx, storage.Read{})
-	if err != nil || v.settings == nil {
-		return nil, cmp.Or(err, errReleased())
-	}
 	keyed := *b
-	if err = s.checkSeal(v.settings); err == nil {
-		keyed.Key, err = newKey(s.o.Seal)
-	}
-	if err != nil {
-		return nil, s.forTenant(ctx, b, err)
+	if keyed.Key, err = s.NewKey(ctx); keyed.Key == nil {
+		return nil, cmp.Or(err, errReleased())
 	}
 	b, _, err = s.o.Commands.key.Do(ctx, s.o.Store, "", keyed) // with an id, the store would keep the result
 	return b, err
@@ -47,10 +62,7 @@ func evalKey(tx storage.Tx, keyed Blob) (*Blob, error) {
 	if err != nil || b == nil || b.ID != keyed.ID {
 		return nil, cmp.Or(err, errReleased())
 	}
-	if b.NeedsKey {
-		b.Key, b.NeedsKey = keyed.Key, false
-	}
-	return b, jsonkv.Set(tx, blobKey(b.TenantID, b.FileID), b)
+	return b, SetKey(tx, b, keyed.Key)
 }
 
 // seal encrypts the piece with the number n for its object's name, so that none can replace another.

@@ -96,9 +96,10 @@ type Service struct {
 	lost          atomic.Pointer[lostPieces] // as found by this node's last backup
 
 	leadership leadership
-	purging    sync.Map    // the ids of the tenants for which Purge waits
-	collecting atomic.Bool // garbage may be due before the next tick
-	confirmed  atomic.Bool // this process has served a put
+	purging    sync.Map      // the ids of the tenants for which Purge waits
+	collecting atomic.Bool   // garbage may be due before the next tick
+	confirmed  atomic.Bool   // this process has served a put
+	connecting chan struct{} // a lock for replacing the client
 }
 
 // New returns a Service, which must be closed. The store must not have been started.
@@ -108,6 +109,7 @@ func New(o Options) *Service {
 		o.Epoch = func(storage.Reader) (string, error) { return "", nil }
 	}
 	s := &Service{o: o, failures: zaplog.NewLimiter(time.Minute), hanging: breaker{tolerant: true}}
+	s.connecting = make(chan struct{}, 1)
 	s.task = leader.Start(leader.Options{
 		Store: o.Store, Name: "file_bucket", Pass: s.pass, Watch: []string{settingsKeys, ownershipKey, feature.VersionKey},
 		End: func() { s.leadership = leadership{}; s.purging.Clear() },
@@ -217,7 +219,6 @@ func (s *Service) request(ctx context.Context, do func(context.Context, *client)
 // currentClient returns the one client for the current edition of the settings. Don't close it.
 func (s *Service) currentClient(ctx context.Context) (*client, error) {
 	var v *Settings
-	old := s.client.Load()
 	err := s.o.Store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
 		v, err = readSettings(r)
 		return err
@@ -225,18 +226,23 @@ func (s *Service) currentClient(ctx context.Context) (*client, error) {
 	if err != nil || v == nil {
 		return nil, cmp.Or(err, errNoBucket())
 	}
-	if old != nil && old.edition.Equal(v.UpdatedAt) {
-		return old, nil
+	if c := s.client.Load(); c != nil && c.edition.Equal(v.UpdatedAt) {
+		return c, nil
 	}
-	c, err := s.connect(ctx, v)
-	if err != nil {
+	select {
+	case s.connecting <- struct{}{}:
+		defer func() { <-s.connecting }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	c := s.client.Load()
+	if c != nil && c.edition.Equal(v.UpdatedAt) {
+		return c, nil
+	}
+	if c, err = s.connect(ctx, v); err != nil {
 		return nil, err
 	}
-	if !s.client.CompareAndSwap(old, c) {
-		c.Close()
-		return s.currentClient(ctx)
-	}
-	if old != nil {
+	if old := s.client.Swap(c); old != nil {
 		old.Close()
 	}
 	return c, nil

@@ -75,7 +75,7 @@ func (s *Service) collectDue(ctx context.Context, v *state) (wait time.Duration,
 		if !g.pending() {
 			due = g.Due.Before(time.Now())
 		}
-		if due {
+		if due || awaited {
 			s.collecting.Store(true) // until it is gone
 		}
 		return due && s.task.Ready(g.ID)

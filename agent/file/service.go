@@ -202,7 +202,8 @@ func (s *Service) send(ctx context.Context, u *Upload, piece writeArgs) error {
 	if piece.Piece == 0 && !u.embedded {
 		on, err := s.hasBucket(ctx)
 		if on {
-			args := beginArgs{piece.TenantID, piece.FileID, piece.Announced, piece.Paid, id.New("")}
+			key, _ := s.bucket.NewKey(ctx) // NewWriter tries again, and its error allows a fallback
+			args := beginArgs{piece.TenantID, piece.FileID, piece.Announced, piece.Paid, id.New(""), key}
 			u.blob, _, err = s.c.begin.Do(ctx, s.store, "", args)
 		}
 		if u.blob != nil {

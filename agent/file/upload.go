@@ -98,6 +98,8 @@ type beginArgs struct {
 	Announced int64  `json:"announced,omitempty"`
 	Paid      bool   `json:"paid,omitempty"`
 	Token     string `json:"token"`
+	// Key saves the writer a second command.
+	Key []byte `json:"key,omitempty"`
 }
 
 // evalBegin begins an upload to the bucket. If it returns nil, the pieces go to evalWrite.
@@ -112,5 +114,6 @@ func evalBegin(tx storage.Tx, a beginArgs) (*bucket.Blob, error) {
 	if err := jsonkv.Set(tx, uploadKey(a.TenantID, a.FileID), u); err != nil {
 		return nil, err
 	}
-	return bucket.Begin(tx, a.TenantID, a.FileID, a.Token, min(cmp.Or(a.Announced, MaxBytes), MaxBytes))
+	b, err := bucket.Begin(tx, a.TenantID, a.FileID, a.Token, min(cmp.Or(a.Announced, MaxBytes), MaxBytes))
+	return b, cmp.Or(err, bucket.SetKey(tx, b, a.Key))
 }
