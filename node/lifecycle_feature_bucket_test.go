@@ -13,11 +13,12 @@ import (
 
 // Organisations begin to use a bucket at any time, move their files to it, and lose it for a moment.
 // Every object belongs to a blob, every blob to a file or an upload, and no file lacks an object.
+// Only the record of a live blob has its key, and no restart is taken for a copy.
 var _ = register(feature{
 	name:     "bucket",
-	counters: []string{"objects in buckets"},
+	counters: []string{"objects in buckets", "erased blobs"},
 	setup:    useBucket,
-	actions:  []action{{2, useBucket}, {3, createWithFile}, {1, interruptBucket}},
+	actions:  []action{{2, useBucket}, {3, createWithFile}, {1, interruptBucket}, {1, pruneBucket}},
 	atRest:   checkBuckets,
 })
 
@@ -36,6 +37,14 @@ func useBucket(d *draw) step {
 			w.violate("a working bucket is accepted", "%v", err)
 		}
 	}, "%s moves its files to a bucket", orgNames[org])
+}
+
+func pruneBucket(d *draw) step {
+	org, age := d.org(), oneOf(d, 0, time.Minute)
+	return newStep(func(w *world) {
+		_, err := w.orgs[org].operator.PruneFileBucket(w.ctx(), age)
+		w.accepted(err)
+	}, "%s prunes the files that were deleted %v ago", orgNames[org], age)
 }
 
 func interruptBucket(d *draw) step {
@@ -60,9 +69,22 @@ func checkBuckets(w *world) {
 		}
 		o.read(func(s storage.Snapshot) error {
 			return s.Scan(storage.Prefix("file-bucket/"), func(key string, value []byte) bool {
-				var b bucket.Blob
+				var b struct {
+					bucket.Blob
+					Erased, Suspended bool
+				}
 				w.must(json.Unmarshal(value, &b))
-				if strings.Contains(key, "/blobs/") {
+				live := strings.Contains(key, "/blobs/")
+				if b.Erased {
+					w.tally["erased blobs"]++
+				}
+				if !live && (b.Key != nil || b.TenantID != "") || live && b.Complete && b.Key == nil {
+					w.violate("deleting a file erases it", "%s has %s: %s", o.name, key, value)
+				}
+				if b.Suspended {
+					w.violate("only a copy suspends removal", "%s has %s", o.name, value)
+				}
+				if live {
 					file, _ := s.Get(tenancy.TenantKey(b.TenantID, "files", b.FileID))
 					upload, _ := s.Get(tenancy.TenantKey(b.TenantID, "file-upload", b.FileID))
 					if file == nil && upload == nil || b.Complete && objects[b.ID]*bucket.PieceBytes < b.Bytes {

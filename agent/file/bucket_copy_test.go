@@ -9,8 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // latency is the time that one cluster's requests and responses are under way.
@@ -43,7 +46,7 @@ func (l link) Put(ctx context.Context, name string, content []byte) error {
 func (w *world) image() (start func(latency) *world) {
 	values := map[string][]byte{}
 	w.must(w.store.View(w.Context(), storage.Read{}, func(r storage.Snapshot) error {
-		for _, prefix := range []string{"tenant/", "file-bucket/"} {
+		for _, prefix := range []string{"tenant/", "file-bucket/", "cluster/"} {
 			w.must(r.Scan(storage.Prefix(prefix), func(key string, value []byte) bool {
 				values[strings.Clone(key)] = bytes.Clone(value)
 				return true
@@ -72,7 +75,7 @@ func (w *world) deleteFile(fileID string) {
 
 // However old an image is, neither it nor its original deletes the other's files, until a put decides.
 func TestBucket_Image(t *testing.T) {
-	for _, age := range []time.Duration{0, 7 * time.Second, 8 * time.Second, time.Hour} {
+	for _, age := range []time.Duration{0, time.Hour, 50 * time.Hour} {
 		withBucket(t, func(w *world) {
 			kept, deleted := w.uploadThree(), w.uploadThree()
 			<-time.After(63 * time.Second)
@@ -81,19 +84,20 @@ func TestBucket_Image(t *testing.T) {
 			clone := start(latency{})
 			clone.deleteFile(kept)
 			w.wantObjects(time.Minute, 6)
+			w.wantCode(fault.Conflict, clone.prune(0))
 			w.deleteFile(deleted)
 			w.wantObjects(time.Hour, 6)
 
 			clone.store.Close()
 			w.must(w.putBucket("https://a.invalid", "files"))
-			w.wantObjects(time.Minute, 3)
+			w.wantObjects(afterGrace, 3)
 			w.wantContent(kept)
 		})
 	}
 }
 
-// Two copies that start together each read the heartbeat before the other writes it. They must
-// notice each other, whichever has the later time and whichever writes last.
+// Two copies that start together each read the markers before the other writes one. They must
+// notice each other, whichever writes last.
 func TestBucket_ImagesInLockstep(t *testing.T) {
 	const s = time.Second
 	latencies := []latency{{0, s, 2 * s}, {0, 3 * s, 0}, {s, s, s}, {s, 0, 2 * s}, {2 * s, s, 0}, {s / 100, s / 100, 0}}
@@ -108,29 +112,94 @@ func TestBucket_ImagesInLockstep(t *testing.T) {
 					<-time.After(time.Minute)
 					start(first).deleteFile(a)
 					start(second).deleteFile(b)
-					w.wantObjects(5*time.Minute, 6)
+					w.wantObjects(2*afterGrace, 6)
 				})
 			})
 		}
 	}
 }
 
-// A restart only delays deletions, also if the heartbeat is outdated, damaged or missing.
-func TestBucket_Restart(t *testing.T) {
-	for _, keep := range []int{1 << 10, 10, 0} {
-		withBucket(t, func(w *world) {
-			fileID := w.uploadThree()
-			old, err := w.objects.Get(w.Context(), "heartbeat", 0)
-			w.must(err)
-			<-time.After(63 * time.Second)
-			start := w.image()
-			w.store.Close()
-			if w.must(w.objects.Put(w.Context(), "heartbeat", old[:min(keep, len(old))])); keep == 0 {
-				w.must(w.objects.Delete(w.Context(), "heartbeat"))
+// The time for which a copy is switched off doesn't count, and its original stops it when it returns.
+func TestBucket_ImageOfStoppedCluster(t *testing.T) {
+	withBucket(t, func(w *world) {
+		fileID, start := w.uploadThree(), w.image()
+		w.store.Close()
+		clone := start(latency{})
+		clone.deleteFile(fileID)
+		w.wantObjects(grace/2, 3)
+		restart := clone.image()
+		clone.store.Close()
+		<-time.After(30 * 24 * time.Hour)
+		restart(latency{})
+		w.wantObjects(grace/4, 3)
+		original := start(latency{})
+		w.wantObjects(time.Hour, 3)
+		original.wantContent(fileID)
+	})
+}
+
+// Restarts suspend nothing, rewrite nothing, and leave few markers.
+func TestBucket_Restarts(t *testing.T) {
+	withBucket(t, func(w *world) {
+		w.deleteFile(w.uploadThree())
+		for range 40 {
+			w = w.restart()
+		}
+		w.wantObjects(afterGrace, 0)
+		markers := 0
+		for n := range 100 {
+			if _, err := w.objects.Get(w.Context(), fmt.Sprint("marker-", n), 0); err == nil {
+				markers++
 			}
-			start(latency{}).deleteFile(fileID)
-			w.wantObjects(29*time.Second, 3)
-			w.wantObjects(2*time.Second, 0)
+		}
+		if n := w.objects.rewrites.Load(); n > 0 || markers == 0 || markers > 11 {
+			w.Errorf("got %d rewrites and %d markers, want none and 1 to 11", n, markers)
+		}
+	})
+}
+
+func (w *world) restart() *world {
+	start := w.image()
+	w.store.Close()
+	defer synctest.Wait()
+	return start(latency{})
+}
+
+// A copy's deletion of a tenant leaves the keyless files of an original that runs, upgraded or not.
+func TestBucket_ImageDeletesTenant(t *testing.T) {
+	for _, version := range []string{"14", "16"} {
+		withBucket(t, func(w *world) {
+			fileID := w.uploadKeyless()
+			w.set(feature.VersionKey, version)
+			clone := w.image()(latency{})
+			clone.set(feature.VersionKey, "16")
+			for range 2 {
+				clone.wantPurged(false)
+				w.wantObjects(time.Hour, 3)
+			}
+			w.wantContent(fileID)
 		})
 	}
+}
+
+// A drill reads production's bucket, and changes nothing there.
+func TestBucket_Drill(t *testing.T) {
+	withBucket(t, func(w *world) {
+		keyless, keyed := w.uploadKeyless(), w.uploadThree()
+		w.deleteFile(w.uploadThree())
+		w.set(drill.Key, "{}")
+		before := w.objects.writes.Load()
+		w = w.restart()
+		for _, fileID := range []string{keyless, keyed, w.uploadThree()} {
+			w.wantContent(fileID)
+		}
+		for _, err := range []error{w.prune(0), w.Move(w.Context()), w.putBucket("https://a.invalid", "files")} {
+			w.wantCode(fault.Conflict, err)
+		}
+		w.wantPurged(true)
+		w.wantObjects(25*time.Hour, 9)
+		if n := w.objects.writes.Load() - before; n != 0 {
+			w.Errorf("got %d writes, want none", n)
+		}
+	})
 }

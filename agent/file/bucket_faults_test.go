@@ -26,8 +26,9 @@ import (
 // slowBucket delays its requests.
 type slowBucket struct {
 	s3server.Bucket
-	delay atomic.Int64
-	full  atomic.Bool
+	delay            atomic.Int64
+	full             atomic.Bool
+	writes, rewrites atomic.Int64 // writes include deletions
 }
 
 func (b *slowBucket) setDelay(d time.Duration) { b.delay.Store(int64(d)) }
@@ -47,6 +48,10 @@ func (b *slowBucket) Put(ctx context.Context, name string, content []byte) error
 	if b.full.Load() {
 		return io.ErrShortWrite
 	}
+	b.writes.Add(1)
+	if _, err := b.Bucket.Get(ctx, name, 0); err == nil {
+		b.rewrites.Add(1)
+	}
 	return b.Bucket.Put(ctx, name, content)
 }
 
@@ -58,6 +63,7 @@ func (b *slowBucket) Get(ctx context.Context, name string, limit int64) ([]byte,
 }
 
 func (b *slowBucket) Delete(ctx context.Context, name string) error {
+	b.writes.Add(1)
 	return cmp.Or(b.wait(ctx), b.Bucket.Delete(ctx, name))
 }
 
@@ -107,7 +113,7 @@ func TestBucket_SlowResults(t *testing.T) {
 	}
 }
 
-// After a timeout of the bucket, and after nothing else, requests don't pile up there.
+// After timeouts of two files, and after nothing else, requests don't pile up there.
 func TestBucket_FailsFast(t *testing.T) {
 	withBucket(t, func(w *world) {
 		failsAfter := func(want, patience time.Duration, fileID string) {
@@ -125,12 +131,17 @@ func TestBucket_FailsFast(t *testing.T) {
 		w.objects.setDelay(time.Hour)
 		failsAfter(time.Second, time.Second, fileID)
 		failsAfter(20*time.Second, time.Hour, fileID)
+		w.objects.setDelay(0)
+		w.wantContent(w.uploadThree())
+		w.objects.setDelay(time.Hour)
+		failsAfter(20*time.Second, time.Hour, fileID)
+		failsAfter(20*time.Second, time.Hour, lost)
 		failsAfter(0, time.Hour, fileID)
 		<-time.After(5 * time.Second)
 		failsAfter(time.Second, time.Second, fileID)
 		go failsAfter(20*time.Second, time.Hour, fileID)
 		synctest.Wait()
-		failsAfter(0, time.Hour, fileID)
+		failsAfter(0, time.Hour, lost)
 		w.objects.setDelay(0)
 		<-time.After(25 * time.Second)
 		w.wantContent(fileID)
@@ -218,17 +229,6 @@ func TestBucket_EndpointDuringTransfer(t *testing.T) {
 	})
 }
 
-// A bucket that takes no writes, not even heartbeats, can still be emptied.
-func TestBucket_Full(t *testing.T) {
-	withBucket(t, func(w *world) {
-		fileID := w.uploadThree()
-		w.objects.full.Store(true)
-		<-time.After(time.Minute)
-		w.deleteFile(fileID)
-		w.wantObjects(time.Minute, 0)
-	})
-}
-
 // backUp reads the patches of a backup, and counts their pieces.
 func (w *world) backUp() (pieces int, err error) {
 	b, err := w.Backup(w.Context(), func(patcher replica.Patcher) (*replica.Backup, error) {
@@ -282,6 +282,33 @@ func TestBucket_DeletesConcurrently(t *testing.T) {
 		w.objects.setDelay(time.Second)
 		_, err := w.bucket.Purge(w.Context(), "tnt_b")
 		w.must(err)
-		w.wantObjects(5*time.Second, 0)
+		began := time.Now()
+		w.must(w.prune(0))
+		if w.wantObjects(0, 0); time.Since(began) > 10*time.Second {
+			w.Errorf("took %v, want at most 10s", time.Since(began))
+		}
+	})
+}
+
+// No path takes a round trip for each piece.
+func TestBucket_RoundTrips(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, content := newWorld(t), make([]byte, file.MaxBytes)
+		f, _, err := w.upload("tnt_b", "", "a", content)
+		w.must(cmp.Or(err, w.putBucket("https://a.invalid", "files")))
+		w.objects.setDelay(time.Second)
+		began := time.Now()
+		measure := func(path string, err error) {
+			if took := time.Since(began); err != nil || took > 16*time.Second {
+				t.Errorf("%s: %v round trips, want at most 16: %v", path, took.Seconds(), err)
+			}
+			began = time.Now()
+		}
+		measure("move", w.Move(w.Context()))
+		measure("export", w.ExportContent(w.Context(), storage.Read{}, "tnt_b", func(any) error { return nil }))
+		_, err = w.Load(w.Context(), "tnt_b", f.ID)
+		measure("model call", err)
+		_, _, err = w.upload("tnt_b", "", "a", content)
+		measure("upload", err)
 	})
 }

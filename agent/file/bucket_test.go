@@ -17,11 +17,12 @@ import (
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/replica"
 )
 
 var threePieces = bytes.Repeat([]byte("confidential. "), 40_000)
+
+// Objects stay for grace, and are gone after afterGrace.
+const grace, afterGrace = 10 * time.Minute, 13 * time.Minute
 
 // sealKey stands in for the node's.
 type sealKey struct{ changes atomic.Int32 }
@@ -42,7 +43,7 @@ func (k *sealKey) Open(purpose string, sealed []byte) ([]byte, error) {
 
 func (w *world) putBucket(endpoint, name string) error {
 	s3 := backup.S3{Endpoint: endpoint, Bucket: name, Credentials: backup.FromEnvironment}
-	_, _, err := w.bucket.Put(w.Context(), actor("tnt_a", ""), s3, 0)
+	_, _, err := w.bucket.Put(w.Context(), actor("tnt_a", ""), s3, grace)
 	return err
 }
 
@@ -50,7 +51,7 @@ func withBucket(t *testing.T, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.must(w.putBucket("https://a.invalid", "files"))
-		synctest.Wait() // for the first heartbeat, which a test's delays and faults would otherwise sometimes meet
+		synctest.Wait() // for the first marker, which a test's delays and faults would otherwise sometimes meet
 		test(w)
 	})
 }
@@ -103,6 +104,7 @@ func TestBucket_Sealed(t *testing.T) {
 			w.wantCode(fault.Unavailable, err)
 		}
 		w.deleteFile(fileID)
+		w.must(w.prune(0))
 		brief := file.Upload{Name: "a", Size: -1, Body: bytes.NewReader(threePieces), Keep: time.Hour}
 		_, _, _, err := w.Create(w.Context(), actor("tnt_b", ""), brief)
 		w.must(err)
@@ -127,7 +129,9 @@ func TestBucket_Abandoned(t *testing.T) {
 		}()
 		_, _ = sender.Write(threePieces)
 		names := w.wantObjects(0, 2)
-		w.wantObjects(file.UploadTime()+time.Minute, 0)
+		w.wantObjects(file.UploadTime()+time.Minute, 2)
+		w.must(w.prune(0))
+		w.wantObjects(0, 0)
 		w.must(w.objects.Put(w.Context(), names[1], nil))
 		w.must(sender.Close())
 		w.wantCode(fault.Timeout, <-failed)
@@ -138,7 +142,7 @@ func TestBucket_Abandoned(t *testing.T) {
 			_, _, _, err := w.Create(w.Context(), actor("tnt_a", ""), u)
 			w.wantCode(fault.QuotaExceeded, err)
 		}
-		w.wantObjects(0, 0)
+		w.wantObjects(afterGrace, 0)
 		if keys, counted := w.left("tnt_a"); len(keys) > 0 || counted != 0 {
 			w.Errorf("%q and %d bytes are left", keys, counted)
 		}
@@ -164,29 +168,9 @@ func TestBucket_Outage(t *testing.T) {
 		_, _, err = w.upload("tnt_a", "", "other.txt", []byte("another tenant's"))
 		w.must(err)
 		w.objects.Down.Store(true)
-		for _, want := range []bool{false, true} {
-			if done, err := w.bucket.Purge(w.Context(), "tnt_b"); done != want {
-				w.Errorf("purged: %v, %v", done, err)
-			}
-			w.objects.Down.Store(false)
-			w.wantObjects(time.Minute, 1)
-		}
-	})
-}
-
-// The objects of a file that is deleted during a backup stay until that has ended.
-func TestBucket_HeldByBackup(t *testing.T) {
-	withBucket(t, func(w *world) {
-		fileID := w.uploadThree()
-		b, err := w.Backup(w.Context(), func(replica.Patcher) (*replica.Backup, error) {
-			return &replica.Backup{ReadCloser: io.NopCloser(nil)}, nil
-		})
-		w.must(err)
-		_, err = w.Delete(w.Context(), actor("tnt_b", ""), fileID)
-		w.must(err)
-		w.wantObjects(time.Hour, 3)
-		w.must(b.Close())
-		w.wantObjects(0, 0)
+		w.wantPurged(true)
+		w.objects.Down.Store(false)
+		w.wantObjects(afterGrace, 1)
 	})
 }
 
@@ -202,17 +186,14 @@ func TestBucket_Settings(t *testing.T) {
 		w.wantCode(fault.Conflict, err)
 		_, err = w.Delete(w.Context(), by, fileID)
 		w.must(err)
-		w.wantObjects(0, 0)
+		w.wantObjects(afterGrace, 0)
 		_, err = w.bucket.Delete(w.Context(), by, false)
 		w.must(err)
 		w.wantContent(w.uploadThree())
 		w.wantObjects(bucket.WriteTime(), 0)
 
-		_, _, err = w.do.Do(w.Context(), w.store, "", func(tx storage.Tx) error {
-			tx.Set(feature.VersionKey, []byte("12"))
-			return nil
-		})
-		w.must(err)
-		w.wantCode(fault.UnsupportedCapability, w.putBucket("https://a.invalid", "files"))
+		w.set(feature.VersionKey, "12")
+		_, _, err = w.bucket.Put(w.Context(), by, backup.S3{}, 0)
+		w.wantCode(fault.UnsupportedCapability, err)
 	})
 }

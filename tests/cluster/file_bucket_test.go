@@ -94,15 +94,22 @@ func (s *s3Server) useForFiles(t *testing.T, endpoint string, admin []string) st
 // pieces returns the names of the objects that hold files.
 func (s *s3Server) pieces(t *testing.T, folder string) []string {
 	t.Helper()
-	return slices.DeleteFunc(s.Objects(t, folder), func(name string) bool { return name == "heartbeat" })
+	return slices.DeleteFunc(s.Objects(t, folder), func(name string) bool { return !isPiece(name) })
 }
 
-// wantEmptied deletes a tenant, and waits until the folder is empty.
+func isPiece(name string) bool { return name != "heartbeat" && !strings.HasPrefix(name, "marker-") }
+
+const pruneAll = `{"older_than_seconds":0}`
+
+// wantEmptied deletes a tenant, and prunes until the folder is empty.
 func (s *s3Server) wantEmptied(t *testing.T, root *harness.Client, tenantID, folder string) {
 	t.Helper()
 	root.Want(t, 200, "POST", "/v1/admin/tenants/"+tenantID+":disable", "{}")
 	root.Want(t, 202, "DELETE", "/v1/admin/tenants/"+tenantID, nil)
-	if !harness.Poll(form.Pick(bound, 5*bound), 200*time.Millisecond, func() bool { return len(s.pieces(t, folder)) == 0 }) {
+	if !harness.Poll(form.Pick(bound, 5*bound), 200*time.Millisecond, func() bool {
+		root.Want(t, 200, "POST", fileBucketPath+":prune", pruneAll)
+		return len(s.pieces(t, folder)) == 0
+	}) {
 		t.Errorf("the deleted tenant has left %q", s.pieces(t, folder))
 	}
 }
@@ -124,7 +131,15 @@ func bytesBelow(dir string) (n int64) {
 // object, and a new member serves the files without copying them.
 func TestFileBucket_Kills(t *testing.T) {
 	t.Parallel()
-	s, c := newS3(t), harness.NewCluster(t, suite.Binary(t), &starter, 3)
+	binary := suite.Binary(t)
+	if form.Long() {
+		source, err := harness.Root()
+		if err != nil {
+			t.Fatal(err)
+		}
+		binary = harness.Compile(t, source, "./cmd/agentos", "agentos", "-X github.com/nexixai/agentos/agent/bucket.testWriteTime=45s")
+	}
+	s, c := newS3(t), harness.NewCluster(t, binary, &starter, 3)
 	c.AwaitVoters(t, 3)
 	tn, files := harness.NewTenant(t, c.Admin(t, 0), nil), storedFiles{}
 	tn.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+tn.ID, `{"tenant_update":{"quotas":{"storage":{"max_file_bytes":8000000000}}}}`)
@@ -150,12 +165,12 @@ func TestFileBucket_Kills(t *testing.T) {
 		t.Errorf("the new member stores %d bytes", n)
 	}
 
-	// Uploads of killed nodes expire after 15 minutes, which only the long form waits for.
+	// Uploads of killed nodes expire after bucket.WriteTime, which the long form shortens and waits for.
 	root := c.Admin(t, 0)
 	var status harness.Answer
 	var blobs map[string]bool
-	if !harness.Poll(form.Pick(bound, 22*time.Minute), time.Second, func() bool {
-		status, blobs = root.Want(t, 200, "GET", fileBucketPath, nil), map[string]bool{}
+	if !harness.Poll(form.Pick(bound, 8*time.Minute), time.Second, func() bool {
+		status, blobs = root.Want(t, 200, "POST", fileBucketPath+":prune", pruneAll), map[string]bool{}
 		for _, name := range s.pieces(t, folder) {
 			blobs[name[:strings.IndexByte(name, '-')]] = true
 		}

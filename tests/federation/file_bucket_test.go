@@ -10,7 +10,7 @@ import (
 	"github.com/nexixai/agentos/tests/s3server"
 )
 
-// Files go from the origin's bucket to the executor's, and leave that with their run. While either
+// Files go from the origin's bucket to the executor's, and are deleted there with their run. While either
 // is down, the run waits, and others pass it.
 func TestFiles_Buckets(t *testing.T) {
 	t.Parallel()
@@ -39,7 +39,10 @@ func TestFiles_Buckets(t *testing.T) {
 		test(t, c)
 	}
 	c.wantNoFiles(t)
-	if !harness.Poll(bound, 20*time.Millisecond, func() bool { return len(buckets[1].Objects()) == 0 }) {
+	if !harness.Poll(bound, 20*time.Millisecond, func() bool {
+		c.there.Root.Want(t, 200, "POST", "/v1/admin/file-bucket:prune", `{"older_than_seconds":0}`)
+		return len(buckets[1].Objects()) == 0
+	}) {
 		t.Errorf("the executor has kept %d objects", len(buckets[1].Objects()))
 	}
 }

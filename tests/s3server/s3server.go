@@ -58,11 +58,11 @@ func (b *Bucket) Delete(_ context.Context, name string) error {
 // Close does nothing, as there is no connection.
 func (*Bucket) Close() {}
 
-// Objects returns a copy of all objects but the heartbeat of a file bucket.
+// Objects returns a copy of all objects but the markers and the heartbeat of a file bucket.
 func (b *Bucket) Objects() map[string][]byte {
 	all := map[string][]byte{}
 	for name, content := range b.objects.Range {
-		if path.Base(name.(string)) != "heartbeat" {
+		if base := path.Base(name.(string)); base != "heartbeat" && !strings.HasPrefix(base, "marker-") {
 			all[name.(string)] = []byte(content.(string))
 		}
 	}
