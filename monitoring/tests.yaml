@@ -103,6 +103,12 @@ tests:
       - {eval_time: 190m, expr: 'count(ALERTS{alertname="AgentOSBackupOld", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'agentos_file_bucket_removal_suspended{job="agentos", instance="a"}', values: '0x10 1x30'}
+    promql_expr_test:
+      - {eval_time: 12m, expr: 'count(ALERTS{alertname="AgentOSFileRemovalSuspended", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 15m, expr: 'count(ALERTS{alertname="AgentOSFileRemovalSuspended", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'agentos_leader_task_stalled{job="agentos", instance="a", task="run_deadlines"}', values: '0x10 1x30'}
       - {series: 'agentos_leader_task_stalled{job="agentos", instance="a", task="feed_traces"}', values: '1x40'}
       - {series: 'agentos_leader_task_stalled{job="agentos", instance="a", task="postgres_records"}', values: '0x10 1x30'}

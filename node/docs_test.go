@@ -89,7 +89,6 @@ A node in prod that lacks one of these does not start, and says which by name.
 |---|---|---|
 | DATA_DIR | all data of a node; only one process can use it at a time | 0700 |
 | DATA_DIR/node.json | the identity of the node and its cluster | 0600 |
-| DATA_DIR/location.json | where the directory was last used, to recognise a copy | 0600 |
 | DATA_DIR/lock | locked while a process uses the directory; contains its process ID | 0600 |
 | DATA_DIR/store | the replicated log, and the state built from it | 0700 |
 | DATA_DIR/trust | the CA's certificate, the node's own and its key, the gossip key; in demo and dev also the seal key | 0700 |

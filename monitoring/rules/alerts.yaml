@@ -118,6 +118,13 @@ groups:
         annotations:
           summary: "The last good backup to {{ $labels.target }} is {{ $value | humanizeDuration }} old."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSBackupOld'
+      - alert: AgentOSFileRemovalSuspended
+        expr: max by (job) (agentos_file_bucket_removal_suspended) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Another copy of the cluster may use its file bucket, so no objects are removed."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSFileRemovalSuspended'
       - alert: AgentOSLeaderTaskStalled
         expr: max by (job, task) (agentos_leader_task_stalled{task!~"feed_traces|feed_postgres|postgres_records"}) == 1
         for: 2m

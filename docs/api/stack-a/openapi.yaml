@@ -5155,6 +5155,10 @@ paths:
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
         - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - name: abandon
+          in: query
+          description: Leave the objects of deleted files and unfinished uploads in the bucket, which need not be reachable.
+          schema: {type: boolean, default: false}
       responses:
         "204":
           description: The members store new files again.
@@ -5206,6 +5210,51 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/file-bucket:prune:
+    post:
+      operationId: fileBucketPrune
+      tags: [admin]
+      summary: Remove the objects of deleted files before their grace period ends
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/FileBucketPrune"}
+            examples:
+              one: {externalValue: examples/file-bucket-prune.request.json}
+      responses:
+        "200":
+          description: The bucket. Repeat the call while `more_to_prune` is true.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileBucketAnswer"}
+              examples:
+                one: {externalValue: examples/file-bucket-prune.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -9010,6 +9059,12 @@ components:
                 credentials: {type: string, enum: [environment, web_identity], description: "Each member's own credentials, in place of an access key."}
                 encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
                 kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
+            grace_period_seconds: {type: integer, format: int64, minimum: 1, maximum: 31536000, description: "How long the objects of deleted files stay. Unchanged when left out, and seven days at first."}
+    FileBucketPrune:
+      type: object
+      required: [older_than_seconds]
+      properties:
+        older_than_seconds: {type: integer, format: int64, minimum: 0, maximum: 31536000, description: Only files that were deleted at least this long ago.}
     FileBucket:
       type: object
       required: [s3, folder, files, bytes, embedded_files, unfinished_uploads, pending_deletions, created_at, updated_at]
@@ -9032,6 +9087,10 @@ components:
         embedded_files: {type: integer, description: Files that the members store.}
         unfinished_uploads: {type: integer, description: Uploads and moves that are in progress or were interrupted.}
         pending_deletions: {type: integer, description: Deleted files and uploads whose objects are still there.}
+        reclaimable_bytes: {type: integer, format: int64, description: "Their size. A broken upload counts with its announced size, or else 16 MiB."}
+        grace_period_seconds: {type: integer, format: int64, description: How long their objects stay.}
+        removal_suspended: {type: boolean, description: "Another copy of the cluster may use the bucket, so no object is removed until the next put."}
+        more_to_prune: {type: boolean, description: "Only in the response to a prune that has to be repeated."}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
     FileBucketAnswer:
