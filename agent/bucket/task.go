@@ -35,12 +35,15 @@ func (s *Service) pass(ctx context.Context) (wait time.Duration, err error) {
 	case v.Suspended && v.Next == "":
 		return 0, errSuspended()
 	}
+	inherited := v.Next != "" // an image may have the same token, so a new one must follow
 	v, newest, err := s.checkOwner(ctx, mode)
 	if err != nil {
 		return 0, err
 	}
-	if now := time.Now(); mode == renew {
-		*l = leadership{cmp.Or(l.firstMarker, now), now, cmp.Or(l.tick, now)}
+	now := time.Now()
+	l.firstMarker, l.tick = cmp.Or(l.firstMarker, now), cmp.Or(l.tick, now)
+	if mode == renew && !inherited {
+		l.lastMarker = now
 	}
 	if v.Last == "" { // a last heartbeat stops images from before the upgrade
 		err = s.beat(ctx, &v)

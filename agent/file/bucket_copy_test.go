@@ -138,6 +138,18 @@ func TestBucket_ImageOfStoppedCluster(t *testing.T) {
 	})
 }
 
+// An image that shares a recorded but unwritten marker with its original is noticed too.
+func TestBucket_ImageWithPendingMarker(t *testing.T) {
+	withBucket(t, func(w *world) {
+		fileID := w.uploadThree()
+		w.objects.full.Store(true)
+		w.restart().image()(latency{}).deleteFile(fileID)
+		synctest.Wait()
+		w.objects.full.Store(false)
+		w.wantObjects(time.Hour, 3)
+	})
+}
+
 // Restarts suspend nothing, rewrite nothing, and leave few markers.
 func TestBucket_Restarts(t *testing.T) {
 	withBucket(t, func(w *world) {

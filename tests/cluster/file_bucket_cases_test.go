@@ -89,18 +89,14 @@ func (x *bucketCase) image() {
 	x.at.Stop(x)
 	image := x.at.CloneOn(x, x.spare)
 	_ = os.Remove(filepath.Join(image.DataDir, "location.json")) // earlier releases recognise a copy by it
-	before := strings.Join(x.s3.Objects(x, x.folder), " ")
+	x.spare.Block(x.at.Machine)                                  // they share only the bucket
 	x.start(image)
 	image.Client(x.tn.Key).Want(x, 204, "DELETE", x.file, nil)
 	if harness.Poll(form.Pick(0, 50*time.Second), time.Second, x.emptied) {
 		x.Fatal("the image has removed its original's objects")
 	}
 	x.awaitMetric(image, "reclaimable_bytes 4")
-	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Join(x.s3.Objects(x, x.folder), " ") != before }) {
-		x.Fatalf("the image has added no marker to %s", before)
-	}
-	image.Kill(x)
-	x.wantSuspendedUntilPut()
+	x.wantSuspendedUntilPut(image)
 }
 
 func (x *bucketCase) recovered() {
@@ -109,10 +105,12 @@ func (x *bucketCase) recovered() {
 	x.wantSuspendedUntilPut()
 }
 
-func (x *bucketCase) wantSuspendedUntilPut() {
+func (x *bucketCase) wantSuspendedUntilPut(copies ...*harness.Node) {
 	x.start(x.at)
 	x.awaitMetric(x.at, "removal_suspended 1")
-	x.at.Kill(x)
+	for _, n := range append(copies, x.at) {
+		n.Kill(x)
+	}
 	x.start(x.at)
 	x.at.Client(x.tn.Key).Want(x, 200, "GET", x.file+"/content", nil)
 	x.at.Client(x.tn.Key).Want(x, 204, "DELETE", x.file, nil)
