@@ -5239,6 +5239,7 @@ paths:
         "200":
           description: The bucket. Repeat the call while `more_to_prune` is true.
           headers:
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
