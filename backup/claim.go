@@ -78,7 +78,7 @@ func (c *Commands) evalClaim(tx storage.Tx, a claimArgs) (bool, error) {
 		t.ForeignBackup, t.Progress = a.Found[i].Name, nil
 		t.LastFailure = &Failure{Time: tx.Now(), Attempts: 1, Reason: fmt.Sprintf(
 			"another copy of this cluster has written %s; stop the copy, delete its backups, and then run "+
-			"'agentos backup targets run %s'", a.Found[i].Name, t.Name)}
+				"'agentos backup targets run %s'", a.Found[i].Name, t.Name)}
 		return false, c.write(tx, t, tenancy.By{Principal: "node/" + a.StackID}, "paused", nil)
 	}
 	if a.Next.ID != "" {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"slices"
 	"strings"
@@ -46,8 +47,13 @@ func inBackground(ctx context.Context) bool { return ctx.Value(backgroundKey{}) 
 
 // do repeats a request until it succeeds, is refused, or has used up its attempts.
 func (b *bucket) do(ctx context.Context, request func(minio.Core) error) error {
+	return b.doWithin(ctx, firstIdle, request)
+}
+
+// doWithin is do for a request whose first attempt may make no progress for idle.
+func (b *bucket) doWithin(ctx context.Context, idle time.Duration, request func(minio.Core) error) error {
 	var deadline time.Time
-	for try, idle := 0, firstIdle; ; try++ {
+	for try := 0; ; try++ {
 		pause, err := b.try(ctx, idle, request)
 		if !transient(err) {
 			return err
@@ -142,9 +148,11 @@ type s3Error struct {
 
 func (e *s3Error) Error() string { return e.text }
 
-// Is makes a request that hung match context.DeadlineExceeded. Nothing else is wrapped: a missing
-// token file must not look like a missing object.
-func (e *s3Error) Is(target error) bool { return e.timeout && target == context.DeadlineExceeded }
+// Is makes a request that hung match context.DeadlineExceeded, and AccessDenied fs.ErrPermission.
+// Nothing else is wrapped: a missing token file must not look like a missing object.
+func (e *s3Error) Is(target error) bool {
+	return e.timeout && target == context.DeadlineExceeded || e.code == minio.AccessDenied && target == fs.ErrPermission
+}
 
 // outage returns the error for a request that no S3 server has answered.
 func outage(err error) error {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -68,7 +69,8 @@ func (b *bucket) upload(ctx context.Context, key string, r io.Reader, size int64
 			return err
 		}
 	}
-	return b.do(ctx, func(c minio.Core) error {
+	// A server may be silent while it assembles the parts.
+	return b.doWithin(ctx, min(firstIdle+time.Duration(len(parts))*time.Second, maxIdle), func(c minio.Core) error {
 		_, err := c.CompleteMultipartUpload(ctx, b.name, key, uploadID, parts, minio.PutObjectOptions{})
 		if minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
 			return err
@@ -76,7 +78,7 @@ func (b *bucket) upload(ctx context.Context, key string, r io.Reader, size int64
 		// An attempt whose response was lost may have completed it. put compares the content.
 		body, _, _, missing := c.GetObject(ctx, b.name, key, minio.GetObjectOptions{})
 		if missing != nil {
-			return missing
+			return outage(missing) // or it is still being assembled
 		}
 		return body.Close()
 	})

@@ -213,7 +213,7 @@ type State struct {
 	Last     time.Time // the last good backup, or the target's creation
 	Interval time.Duration
 	Failures int64 // of this node since its start
-	Conflict bool // a copy of the cluster has paused it
+	Conflict bool  // a copy of the cluster has paused it
 }
 
 // States returns the state of all targets, from memory.

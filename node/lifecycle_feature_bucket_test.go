@@ -16,10 +16,10 @@ import (
 // Only the record of a live blob has its key, and no restart is taken for a copy.
 var _ = register(feature{
 	name:     "bucket",
-	counters: []string{"objects in buckets", "erased blobs"},
+	counters: []string{"objects in buckets", "erased blobs", "restored objects"},
 	setup:    useBucket,
 	actions:  []action{{2, useBucket}, {3, createWithFile}, {1, interruptBucket}, {1, pruneBucket}},
-	atRest:   checkBuckets,
+	atRest:   func(w *world) { checkBuckets(w); checkFileBackups(w) },
 })
 
 func useBucket(d *draw) step {

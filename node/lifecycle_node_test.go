@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/bucket"
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/model"
@@ -152,6 +153,11 @@ func (s *Simulated) Serve(tap func(http.Handler) http.Handler) (err error) {
 
 // Handler returns the handler of the API.
 func (s *Simulated) Handler() http.Handler { return s.api.Handler() }
+
+// Files returns the node's files, and its seal key.
+func (s *Simulated) Files() (*file.Service, *trust.SealKey) {
+	return s.n.w.files, s.n.cluster.credentials.seal
+}
 
 // Tasks returns the health of the node's leader tasks.
 func (s *Simulated) Tasks() []leader.Health { return s.n.w.store.Tasks() }

@@ -84,7 +84,7 @@ func (w *backupWriter) patches(ctx context.Context, r storage.Reader) (patches [
 	if err != nil {
 		return nil, err
 	}
-	w.from = newFetcher(w.s.currentClient, w.s.o.Seal, blobs, w.request.Deadline)
+	w.from = newFetcher(w.s.currentClient, blobs, w.request.Deadline)
 	if w.request.Files != nil {
 		err = w.copyFiles(ctx, blobs)
 	} else {

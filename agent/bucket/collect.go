@@ -126,15 +126,12 @@ func evalPrune(tx storage.Tx, a pruneArgs) (until time.Time, err error) {
 }
 
 func (s *Service) deleteObjects(ctx context.Context, g *garbage) error {
-	for from := 0; from < g.pieces(); from += atOnce {
-		err := concurrently(min(atOnce, g.pieces()-from), func(i int) error {
-			return s.request(ctx, func(ctx context.Context, c *client) error { return c.Delete(ctx, g.object(from+i)) })
-		})
-		if err != nil {
-			return err
-		}
+	err := g.eachPiece(func(n int) error {
+		return s.request(ctx, func(ctx context.Context, c *client) error { return c.Delete(ctx, g.object(n)) })
+	})
+	if err == nil {
+		_, _, err = s.o.Commands.collected.Do(ctx, s.o.Store, "", *g)
 	}
-	_, _, err := s.o.Commands.collected.Do(ctx, s.o.Store, "", *g)
 	return err
 }
 

@@ -35,14 +35,6 @@ func batches(blobs []*Blob) iter.Seq[[]content] {
 	}
 }
 
-// eachPiece calls do for the number of each piece, atOnce at a time, until one call fails.
-func (c *content) eachPiece(do func(n int) error) (err error) {
-	for from := 0; from < c.pieces() && err == nil; from += atOnce {
-		err = concurrently(min(atOnce, c.pieces()-from), func(i int) error { return do(from + i) })
-	}
-	return err
-}
-
 // A copy in a backup.FileStore has the blob's pieces, encrypted as in the bucket, each after its length.
 const (
 	lengthBytes = 4
@@ -107,6 +99,6 @@ func addMissing(m *backup.Missing, b *Blob, cause error) *backup.Missing {
 		m.Reason, m.Lost = truncate.Text(cause.Error(), maxReason), isLost(cause)
 	}
 	m.Count, m.Files = m.Count+1, append(m.Files, b.TenantID+"/"+b.FileID)
-	m.Stored = append(m.Stored, b.WriteUntil.Add(-WriteTime))
+	m.Stored = append(m.Stored, b.WriteUntil.Add(-WriteTime()))
 	return m
 }

@@ -3,7 +3,6 @@ package bucket
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -20,7 +19,6 @@ var errDeadline = errors.New("the time limit for reading files has passed")
 // the next blob. After the second, it stops asking, so that its work ends in bounded time.
 type fetcher struct {
 	client   func(context.Context) (*client, error)
-	seal     backup.Sealer
 	deadline time.Time // zero for none
 
 	samples  []*Blob // whose first pieces show whether the bucket works
@@ -28,8 +26,8 @@ type fetcher struct {
 	outage   error
 }
 
-func newFetcher(c func(context.Context) (*client, error), seal backup.Sealer, blobs []*Blob, deadline time.Time) *fetcher {
-	f := &fetcher{client: c, seal: seal, deadline: deadline}
+func newFetcher(c func(context.Context) (*client, error), blobs []*Blob, deadline time.Time) *fetcher {
+	f := &fetcher{client: c, deadline: deadline}
 	blobs = slices.DeleteFunc(slices.Clone(blobs), func(b *Blob) bool { return b.Bytes == 0 })
 	for i, n := 0, min(len(blobs), atOnce); i < n; i++ {
 		f.samples = append(f.samples, blobs[i*len(blobs)/n])
@@ -47,11 +45,7 @@ func (f *fetcher) piece(ctx context.Context, b *Blob, n int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := c.Get(ctx, b.object(n), 2*PieceBytes)
-	if err != nil {
-		return nil, fmt.Errorf("object %s: %w", b.object(n), err)
-	}
-	return b.open(f.seal, n, sealed)
+	return c.readPiece(ctx, b, n)
 }
 
 // probe returns an error unless the bucket serves one of the samples, or says that it has lost it.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"time"
 
 	"github.com/nexixai/agentos/storage"
@@ -67,7 +68,7 @@ func lastHeartbeat(r storage.Reader) (time.Time, error) {
 func (s *Service) readHeartbeat(ctx context.Context) (found time.Time, err error) {
 	err = s.request(ctx, func(ctx context.Context, c *client) error {
 		raw, err := c.read(ctx, heartbeatObject)
-		if isLost(err) {
+		if isLost(err) || errors.Is(err, fs.ErrPermission) { // see newestMarker
 			return nil
 		}
 		return cmp.Or(err, found.UnmarshalText(raw))

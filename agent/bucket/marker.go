@@ -72,6 +72,8 @@ func (s *Service) swap(ctx context.Context, v *state, o ownership) (swapped bool
 type marker struct {
 	n     int
 	token string
+	// denied is the error if access to the first marker was denied.
+	denied error
 }
 
 func markerName(n int) string { return fmt.Sprintf("marker-%d", n) }
@@ -83,7 +85,11 @@ func (s *Service) newestMarker(ctx context.Context) (m marker, err error) {
 		err = s.request(ctx, func(ctx context.Context, c *client) error {
 			token, err := c.Get(ctx, markerName(m.n+step), id.MaxLen)
 			if err == nil {
-				m = marker{m.n + step, strings.ToValidUTF8(string(token), "?")}
+				m = marker{n: m.n + step, token: strings.ToValidUTF8(string(token), "?")}
+			} else if errors.Is(err, fs.ErrPermission) { // AWS's response for a missing object, if the key may not list
+				if m.n == 0 {
+					m.denied = err
+				}
 			} else if !errors.Is(err, fs.ErrNotExist) {
 				return fmt.Errorf("object %s: %w", markerName(m.n+step), err)
 			}
@@ -119,6 +125,9 @@ func (s *Service) checkOwner(ctx context.Context, mode checkMode) (v state, newe
 		if err == nil {
 			newest, err = s.newestMarker(ctx)
 		}
+		if v.Last != "" && mode != confirm { // revoked credentials are no sign of a copy
+			err = cmp.Or(err, newest.denied)
+		}
 		if err != nil || v.settings == nil {
 			return v, newest, cmp.Or(err, errNoBucket())
 		}
@@ -130,6 +139,9 @@ func (s *Service) checkOwner(ctx context.Context, mode checkMode) (v state, newe
 		}
 		if o.Next == "" && (mode != checkOnly || o.Suspended != v.Suspended) {
 			o.Next = id.New("")
+		}
+		if v.recovered() && mode != confirm { // it may be a rehearsal, which must not suspend its original
+			o.Epoch, o.Next = v.ownership.Epoch, ""
 		}
 		swapped, err = s.swap(ctx, &v, o)
 	}

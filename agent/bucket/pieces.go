@@ -50,3 +50,11 @@ func readAhead(all []pieceOf, read func(pieceOf) ([]byte, error), visit func(pie
 	}
 	return nil
 }
+
+// eachPiece calls do for the number of each piece, atOnce at a time, until one call fails.
+func (b *Blob) eachPiece(do func(n int) error) (err error) {
+	for from := 0; from < b.pieces() && err == nil; from += atOnce {
+		err = concurrently(min(atOnce, b.pieces()-from), func(i int) error { return do(from + i) })
+	}
+	return err
+}

@@ -76,8 +76,8 @@ func (r *Restorer) Close(ctx context.Context, failed bool) error {
 	}
 	defer r.into.Close()
 	for i := 0; failed && i < len(r.written); i++ {
-		c := content{Blob: r.written[i]}
-		if err := c.eachPiece(func(n int) error { return r.into.Delete(ctx, c.object(n)) }); err != nil {
+		b := r.written[i]
+		if err := b.eachPiece(func(n int) error { return r.into.Delete(ctx, b.object(n)) }); err != nil {
 			return fmt.Errorf("delete the folder %s from the file bucket by hand: %w", r.settings.Folder, err)
 		}
 	}
@@ -202,7 +202,7 @@ func (r *Restorer) fromBucket(ctx context.Context, old *Settings, blobs []*Blob)
 	if err == nil {
 		defer c.Close()
 	}
-	from := newFetcher(func(context.Context) (*client, error) { return c, err }, r.o.Seal, blobs, time.Time{})
+	from := newFetcher(func(context.Context) (*client, error) { return c, err }, blobs, time.Time{})
 	probing, cancel := context.WithTimeout(backup.Background(ctx), requestTime)
 	defer cancel()
 	from.outage = from.probe(probing)

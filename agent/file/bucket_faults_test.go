@@ -5,11 +5,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -18,7 +21,6 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tests/s3server"
 )
@@ -27,6 +29,8 @@ import (
 type slowBucket struct {
 	s3server.Bucket
 	delay            atomic.Int64
+	refused          sync.Map // names of objects
+	mayNotList       atomic.Bool
 	full             atomic.Bool
 	writes, rewrites atomic.Int64 // writes include deletions
 }
@@ -59,7 +63,11 @@ func (b *slowBucket) Get(ctx context.Context, name string, limit int64) ([]byte,
 	if err := b.wait(ctx); err != nil {
 		return nil, err
 	}
-	return b.Bucket.Get(ctx, name, limit)
+	content, err := b.Bucket.Get(ctx, name, limit)
+	if _, refused := b.refused.Load(name); refused || b.mayNotList.Load() && errors.Is(err, fs.ErrNotExist) {
+		return nil, fs.ErrPermission
+	}
+	return content, err
 }
 
 func (b *slowBucket) Delete(ctx context.Context, name string) error {
@@ -229,46 +237,17 @@ func TestBucket_EndpointDuringTransfer(t *testing.T) {
 	})
 }
 
-// backUp reads the patches of a backup, and counts their pieces.
-func (w *world) backUp() (pieces int, err error) {
-	b, err := w.Backup(w.Context(), func(patcher replica.Patcher) (*replica.Backup, error) {
-		var patches []replica.Patch
-		err := w.store.View(w.Context(), storage.Read{}, func(r storage.Snapshot) (err error) {
-			patches, err = patcher(r)
-			return err
-		})
-		for i := 0; i < len(patches) && err == nil; i++ {
-			err = patches[i].Values(func([]byte) error { pieces++; return nil })
-		}
-		return &replica.Backup{ReadCloser: io.NopCloser(nil)}, err
-	})
-	if err == nil {
-		err = b.Close()
-	}
-	return pieces, err
-}
-
-// One backup names all lost files, and never ends as if it had them. The next says so before it begins.
-func TestBucket_BackupNamesLostFiles(t *testing.T) {
-	withBucket(t, func(w *world) {
-		damaged := w.uploadThree()
-		for name := range w.objects.Objects() {
-			w.must(w.objects.Put(w.Context(), name, []byte("damaged")))
-		}
-		w.uploadThree()
-		missing, restore := w.uploadAndLose()
-		for _, want := range []int{8, 0} {
-			pieces, err := w.backUp()
-			if w.wantNamed(fault.Unavailable, err, damaged, missing); pieces != want {
-				w.Errorf("failed after %d pieces, want %d", pieces, want)
-			}
-		}
-		restore()
-		_, err := w.Delete(w.Context(), actor("tnt_b", ""), damaged)
-		w.must(err)
-		if pieces, err := w.backUp(); pieces != 6 || err != nil {
-			w.Errorf("%d pieces: %v", pieces, err)
-		}
+// AWS denies access to a missing object if the key may not list. Objects must still be removed.
+func TestBucket_WithoutListing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.objects.mayNotList.Store(true)
+		w.must(w.putBucket("https://a.invalid", "files"))
+		w.deleteFile(w.uploadThree())
+		w.objects.refused.Store("marker-1", true) // as if the key had been revoked for a while
+		w.wantObjects(afterGrace, 3)
+		w.objects.refused.Clear()
+		w.wantObjects(2*afterGrace, 0)
 	})
 }
 
