@@ -59,10 +59,11 @@ func (w *world) backUp(deadline time.Time, meanwhile func()) *taken {
 }
 
 func (w *world) restore(t *taken, allowIncomplete bool) (*world, error) {
-	o := bucket.RestoreOptions{Seal: &w.seal, Objects: w.objects, AllowIncomplete: allowIncomplete}
+	s3 := backup.S3{Endpoint: "https://a.invalid", Bucket: "files", Credentials: backup.FromEnvironment}
+	o := bucket.RestoreOptions{Seal: &w.seal, Into: &s3, Objects: w.objects, AllowIncomplete: allowIncomplete}
 	r, err := bucket.NewRestorer(w.Context(), o)
 	w.must(err)
-	restored := newWorld(w.T)
+	restored := newWorldWith(w.T, w.objects, latency{})
 	_, _, err = restored.do.Do(w.Context(), restored.store, "", func(tx storage.Tx) error {
 		for key, value := range t.state {
 			tx.Set(key, value)
