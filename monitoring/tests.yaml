@@ -39,6 +39,13 @@ tests:
       - {eval_time: 13m, expr: 'count(ALERTS{alertname="AgentOSQuorumAtRisk", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'agentos_cluster_voters{job="agentos", instance="a"}', values: '1x20'}
+      - {series: 'agentos_cluster_members{job="agentos", instance="a"}', values: '1x10 2x10'}
+    promql_expr_test:
+      - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSSingleVoter", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 13m, expr: 'count(ALERTS{alertname="AgentOSSingleVoter", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'agentos_member_lag_entries{job="agentos", instance="a", member="b"}', values: '0x10 5000x20'}
     promql_expr_test:
       - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSMemberLagging", alertstate="firing"})', exp_samples: []}
@@ -98,9 +105,18 @@ tests:
     input_series:
       - {series: 'agentos_backup_last_success_timestamp_seconds{job="agentos", instance="a", target="nightly"}', values: '0x200'}
       - {series: 'agentos_backup_interval_seconds{job="agentos", instance="a", target="nightly"}', values: '3600x200'}
+      - {series: 'agentos_backup_conflict{job="agentos", instance="a", target="nightly"}', values: '0x10 1x30'}
     promql_expr_test:
+      - {eval_time: 9m, expr: 'count(ALERTS{alertname="AgentOSBackupConflict", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 15m, expr: 'count(ALERTS{alertname="AgentOSBackupConflict", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
       - {eval_time: 170m, expr: 'count(ALERTS{alertname="AgentOSBackupOld", alertstate="firing"})', exp_samples: []}
       - {eval_time: 190m, expr: 'count(ALERTS{alertname="AgentOSBackupOld", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'agentos_file_bucket_removal_suspended{job="agentos", instance="a"}', values: '0x10 1x30'}
+    promql_expr_test:
+      - {eval_time: 12m, expr: 'count(ALERTS{alertname="AgentOSFileRemovalSuspended", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 15m, expr: 'count(ALERTS{alertname="AgentOSFileRemovalSuspended", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
   - interval: 1m
     input_series:
       - {series: 'agentos_leader_task_stalled{job="agentos", instance="a", task="run_deadlines"}', values: '0x10 1x30'}

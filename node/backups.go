@@ -39,11 +39,7 @@ type BackupNote struct {
 func (n *Node) openBackups() {
 	o := backup.Options{
 		Store: n.w.store, Commands: n.w.commands.backup, Backup: n.backup, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID, Logger: n.log.Named("backup"),
-		Outbound: n.w.outbound, CheckRoom: n.checkBackupRoom,
-		Epoch: func(r storage.Reader) (string, error) {
-			record, err := registry.GetCluster(r)
-			return record.StoreEpoch, err
-		},
+		Outbound: n.w.outbound, CheckRoom: n.checkBackupRoom, Epoch: readStoreEpoch,
 		Archive: func(ctx context.Context, names []string, put func(string, []byte) error) error {
 			return n.w.ledger.Archive(ctx, names, put) // which is opened later
 		},
@@ -118,6 +114,7 @@ type backupMetrics struct{ states func() []backup.State }
 var (
 	backupLast     = backupMetric("last_success_timestamp_seconds", "Unix time of the last verified backup, or of the target's creation if there is none yet.")
 	backupInterval = backupMetric("interval_seconds", "Configured interval between backups.")
+	backupConflict = backupMetric("conflict", "1 if the target is paused because a copy of the cluster has written to it.")
 	backupFailures = backupMetric("failures_total", "Backups that this node has failed to write.")
 )
 
@@ -130,11 +127,17 @@ func (backupMetrics) Describe(out chan<- *prometheus.Desc) {
 	out <- backupLast
 	out <- backupInterval
 	out <- backupFailures
+	out <- backupConflict
 }
 
 // Collect implements prometheus.Collector.
 func (m backupMetrics) Collect(out chan<- prometheus.Metric) {
 	for _, s := range m.states() {
+		conflict := 0.0
+		if s.Conflict {
+			conflict = 1
+		}
+		out <- prometheus.MustNewConstMetric(backupConflict, prometheus.GaugeValue, conflict, s.Name)
 		out <- prometheus.MustNewConstMetric(backupLast, prometheus.GaugeValue, float64(s.Last.Unix()), s.Name)
 		out <- prometheus.MustNewConstMetric(backupInterval, prometheus.GaugeValue, s.Interval.Seconds(), s.Name)
 		out <- prometheus.MustNewConstMetric(backupFailures, prometheus.CounterValue, float64(s.Failures), s.Name)

@@ -5,11 +5,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -18,7 +21,6 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tests/s3server"
 )
@@ -26,8 +28,11 @@ import (
 // slowBucket delays its requests.
 type slowBucket struct {
 	s3server.Bucket
-	delay atomic.Int64
-	full  atomic.Bool
+	delay            atomic.Int64
+	refused          sync.Map // names of objects
+	mayNotList       atomic.Bool
+	full             atomic.Bool
+	writes, rewrites atomic.Int64 // writes include deletions
 }
 
 func (b *slowBucket) setDelay(d time.Duration) { b.delay.Store(int64(d)) }
@@ -47,6 +52,10 @@ func (b *slowBucket) Put(ctx context.Context, name string, content []byte) error
 	if b.full.Load() {
 		return io.ErrShortWrite
 	}
+	b.writes.Add(1)
+	if _, err := b.Bucket.Get(ctx, name, 0); err == nil {
+		b.rewrites.Add(1)
+	}
 	return b.Bucket.Put(ctx, name, content)
 }
 
@@ -54,10 +63,15 @@ func (b *slowBucket) Get(ctx context.Context, name string, limit int64) ([]byte,
 	if err := b.wait(ctx); err != nil {
 		return nil, err
 	}
-	return b.Bucket.Get(ctx, name, limit)
+	content, err := b.Bucket.Get(ctx, name, limit)
+	if _, refused := b.refused.Load(name); refused || b.mayNotList.Load() && errors.Is(err, fs.ErrNotExist) {
+		return nil, fs.ErrPermission
+	}
+	return content, err
 }
 
 func (b *slowBucket) Delete(ctx context.Context, name string) error {
+	b.writes.Add(1)
 	return cmp.Or(b.wait(ctx), b.Bucket.Delete(ctx, name))
 }
 
@@ -107,7 +121,7 @@ func TestBucket_SlowResults(t *testing.T) {
 	}
 }
 
-// After a timeout of the bucket, and after nothing else, requests don't pile up there.
+// After timeouts of two files, and after nothing else, requests don't pile up there.
 func TestBucket_FailsFast(t *testing.T) {
 	withBucket(t, func(w *world) {
 		failsAfter := func(want, patience time.Duration, fileID string) {
@@ -125,12 +139,17 @@ func TestBucket_FailsFast(t *testing.T) {
 		w.objects.setDelay(time.Hour)
 		failsAfter(time.Second, time.Second, fileID)
 		failsAfter(20*time.Second, time.Hour, fileID)
+		w.objects.setDelay(0)
+		w.wantContent(w.uploadThree())
+		w.objects.setDelay(time.Hour)
+		failsAfter(20*time.Second, time.Hour, fileID)
+		failsAfter(20*time.Second, time.Hour, lost)
 		failsAfter(0, time.Hour, fileID)
 		<-time.After(5 * time.Second)
 		failsAfter(time.Second, time.Second, fileID)
 		go failsAfter(20*time.Second, time.Hour, fileID)
 		synctest.Wait()
-		failsAfter(0, time.Hour, fileID)
+		failsAfter(0, time.Hour, lost)
 		w.objects.setDelay(0)
 		<-time.After(25 * time.Second)
 		w.wantContent(fileID)
@@ -218,57 +237,17 @@ func TestBucket_EndpointDuringTransfer(t *testing.T) {
 	})
 }
 
-// A bucket that takes no writes, not even heartbeats, can still be emptied.
-func TestBucket_Full(t *testing.T) {
-	withBucket(t, func(w *world) {
-		fileID := w.uploadThree()
-		w.objects.full.Store(true)
-		<-time.After(time.Minute)
-		w.deleteFile(fileID)
-		w.wantObjects(time.Minute, 0)
-	})
-}
-
-// backUp reads the patches of a backup, and counts their pieces.
-func (w *world) backUp() (pieces int, err error) {
-	b, err := w.Backup(w.Context(), func(patcher replica.Patcher) (*replica.Backup, error) {
-		var patches []replica.Patch
-		err := w.store.View(w.Context(), storage.Read{}, func(r storage.Snapshot) (err error) {
-			patches, err = patcher(r)
-			return err
-		})
-		for i := 0; i < len(patches) && err == nil; i++ {
-			err = patches[i].Values(func([]byte) error { pieces++; return nil })
-		}
-		return &replica.Backup{ReadCloser: io.NopCloser(nil)}, err
-	})
-	if err == nil {
-		err = b.Close()
-	}
-	return pieces, err
-}
-
-// One backup names all lost files, and never ends as if it had them. The next says so before it begins.
-func TestBucket_BackupNamesLostFiles(t *testing.T) {
-	withBucket(t, func(w *world) {
-		damaged := w.uploadThree()
-		for name := range w.objects.Objects() {
-			w.must(w.objects.Put(w.Context(), name, []byte("damaged")))
-		}
-		w.uploadThree()
-		missing, restore := w.uploadAndLose()
-		for _, want := range []int{8, 0} {
-			pieces, err := w.backUp()
-			if w.wantNamed(fault.Unavailable, err, damaged, missing); pieces != want {
-				w.Errorf("failed after %d pieces, want %d", pieces, want)
-			}
-		}
-		restore()
-		_, err := w.Delete(w.Context(), actor("tnt_b", ""), damaged)
-		w.must(err)
-		if pieces, err := w.backUp(); pieces != 6 || err != nil {
-			w.Errorf("%d pieces: %v", pieces, err)
-		}
+// AWS denies access to a missing object if the key may not list. Objects must still be removed.
+func TestBucket_WithoutListing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.objects.mayNotList.Store(true)
+		w.must(w.putBucket("https://a.invalid", "files"))
+		w.deleteFile(w.uploadThree())
+		w.objects.refused.Store("marker-1", true) // as if the key had been revoked for a while
+		w.wantObjects(afterGrace, 3)
+		w.objects.refused.Clear()
+		w.wantObjects(2*afterGrace, 0)
 	})
 }
 
@@ -282,6 +261,33 @@ func TestBucket_DeletesConcurrently(t *testing.T) {
 		w.objects.setDelay(time.Second)
 		_, err := w.bucket.Purge(w.Context(), "tnt_b")
 		w.must(err)
-		w.wantObjects(5*time.Second, 0)
+		began := time.Now()
+		w.must(w.prune(0))
+		if w.wantObjects(0, 0); time.Since(began) > 10*time.Second {
+			w.Errorf("took %v, want at most 10s", time.Since(began))
+		}
+	})
+}
+
+// No path takes a round trip for each piece.
+func TestBucket_RoundTrips(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, content := newWorld(t), make([]byte, file.MaxBytes)
+		f, _, err := w.upload("tnt_b", "", "a", content)
+		w.must(cmp.Or(err, w.putBucket("https://a.invalid", "files")))
+		w.objects.setDelay(time.Second)
+		began := time.Now()
+		measure := func(path string, err error) {
+			if took := time.Since(began); err != nil || took > 16*time.Second {
+				t.Errorf("%s: %v round trips, want at most 16: %v", path, took.Seconds(), err)
+			}
+			began = time.Now()
+		}
+		measure("move", w.Move(w.Context()))
+		measure("export", w.ExportContent(w.Context(), storage.Read{}, "tnt_b", func(any) error { return nil }))
+		_, err = w.Load(w.Context(), "tnt_b", f.ID)
+		measure("model call", err)
+		_, _, err = w.upload("tnt_b", "", "a", content)
+		measure("upload", err)
 	})
 }

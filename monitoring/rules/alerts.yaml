@@ -41,6 +41,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }} can't write any more if one more voter is lost."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSQuorumAtRisk'
+      - alert: AgentOSSingleVoter
+        expr: max by (job) (agentos_cluster_voters) == 1 and max by (job) (agentos_cluster_members) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has one voter: losing its disk loses acknowledged writes."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSSingleVoter'
       - alert: AgentOSMemberLagging
         expr: max by (job, member) (agentos_member_lag_entries) > 2000
         for: 10m
@@ -109,6 +116,13 @@ groups:
         annotations:
           summary: "The certificate {{ $labels.certificate }} of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}, and isn't renewed by itself."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSCertificateExpiring'
+      - alert: AgentOSBackupConflict
+        expr: max by (job, target) (agentos_backup_conflict) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Backups to {{ $labels.target }} are paused, because a copy of the cluster writes there."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSBackupConflict'
       - alert: AgentOSBackupOld
         expr: |-
           time() - max by (job, target) (agentos_backup_last_success_timestamp_seconds)
@@ -118,6 +132,13 @@ groups:
         annotations:
           summary: "The last successful backup to {{ $labels.target }} is {{ $value | humanizeDuration }} old."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSBackupOld'
+      - alert: AgentOSFileRemovalSuspended
+        expr: max by (job) (agentos_file_bucket_removal_suspended) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Another copy of the cluster may use its file bucket, so no objects are removed."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSFileRemovalSuspended'
       - alert: AgentOSLeaderTaskStalled
         expr: max by (job, task) (agentos_leader_task_stalled{task!~"feed_traces|feed_postgres|postgres_records"}) == 1
         for: 2m

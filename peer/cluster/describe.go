@@ -194,30 +194,35 @@ func (d *Description) addWarnings(voters int, selfDiverged bool) {
 			"Restart the failed voters, or add new nodes and remove the failed voters with "+
 			"'agentos cluster remove NODE --yes-really'.", voters-alive, voters))
 	case voters == 2:
-		d.Warnings = append(d.Warnings, "A cluster with two voters can't tolerate a failure: "+d.thirdVoter())
+		d.Warnings = append(d.Warnings, "A cluster with two voters can't tolerate a failure: "+d.nextVoter("third"))
+	}
+	if voters == 1 && len(d.Members) > 1 {
+		d.Warnings = append(d.Warnings, "Only one member votes, so losing its disk loses acknowledged writes: "+d.nextVoter("second"))
 	}
 	if !d.CanSign {
 		d.Warnings = append(d.Warnings, "This node has no seal key, so it can't issue or renew node certificates.")
 	}
 }
 
-// thirdVoter says how the cluster can get a third voter.
-func (d *Description) thirdVoter() string {
+// nextVoter says how the cluster can get its second or third voter.
+func (d *Description) nextVoter(nth string) string {
 	var drained string
 	for _, m := range d.Members {
 		switch {
+		case m.State == string(registry.Draining) && m.Role == "voter":
+			return m.StackID + " is drained, but keeps its vote until another member can take it: don't stop it yet."
 		case m.State == string(registry.Draining):
 			drained = m.StackID
 		case m.Role != "voter" && m.Status == "alive":
-			return m.StackID + " will become the third voter once it has caught up."
+			return m.StackID + " will become the " + nth + " voter once it has caught up."
 		case m.Role != "voter":
-			return m.StackID + " will become the third voter once it is reachable and has caught up."
+			return m.StackID + " will become the " + nth + " voter once it is reachable and has caught up."
 		}
 	}
 	if drained != "" {
 		return drained + " is drained; make it a voter again with: agentos cluster drain " + drained + " --undo"
 	}
-	return "add a third node."
+	return "add a " + nth + " node."
 }
 
 // RunStorage says how much disk the runs of all tenants take, on the node that is asked.
