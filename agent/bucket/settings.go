@@ -167,6 +167,8 @@ func (s *Service) Put(
 			return false, 0, err
 		}
 		a.HasFiles = len(a.Checked) > 0
+	} else if old != nil && !old.sameFolder(v) {
+		s.pruneBeforeLeaving(ctx, by)
 	}
 	if isNew, index, err = s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), a); err == nil {
 		_ = s.confirmOwner(ctx) // the settings are in force; the leader's task reports what still fails
@@ -233,6 +235,18 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (isNew bool, err error) {
 	return c.table.Put(tx, a.By, &a.Settings, map[string]any{"place": s3.Endpoint + "/" + s3.Bucket + "/" + s3.Prefix})
 }
 
+// pruneBeforeLeaving spends a few seconds on emptying a bucket that holds only deleted files, so that
+// leaving it doesn't wait for the grace period. requireUnused reports what is left.
+func (s *Service) pruneBeforeLeaving(ctx context.Context, by tenancy.Actor) {
+	ctx, cancel := context.WithTimeout(ctx, collectTime)
+	defer cancel()
+	var u Usage
+	err := s.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) { u, err = ReadUsage(r); return err })
+	for more := u.Files == 0 && u.PendingDeletions > 0; more && err == nil; {
+		more, err = s.Prune(ctx, by, 0)
+	}
+}
+
 func requireUnused(r storage.Reader, action string) error {
 	switch u, err := ReadUsage(r); {
 	case err != nil:
@@ -258,6 +272,9 @@ func (s *Service) Delete(ctx context.Context, by tenancy.Actor, abandon bool) (i
 		}
 		return err
 	})
+	if err == nil && !abandon {
+		s.pruneBeforeLeaving(ctx, by)
+	}
 	if err == nil { // so the leader knows the command
 		_, index, err = command.Do(ctx, s.o.Store, id.New(id.Command), by.ForPlatform())
 	}

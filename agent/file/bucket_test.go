@@ -186,9 +186,9 @@ func TestBucket_Settings(t *testing.T) {
 		w.wantCode(fault.Conflict, err)
 		_, err = w.Delete(w.Context(), by, fileID)
 		w.must(err)
-		w.wantObjects(afterGrace, 0)
 		_, err = w.bucket.Delete(w.Context(), by, false)
 		w.must(err)
+		w.wantObjects(0, 0)
 		w.wantContent(w.uploadThree())
 		w.wantObjects(bucket.WriteTime(), 0)
 

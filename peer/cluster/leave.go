@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
@@ -73,6 +75,7 @@ func (m *Membership) unblock(ctx context.Context, serverID string) error {
 	if wait.Err() == nil || ctx.Err() != nil { // the read appends an entry
 		return err
 	}
+	m.log.Warn("demoting a voter that blocks writes, as an operator requested", zap.String("server_id", serverID))
 	return m.o.Log.Demote(ctx, serverID)
 }
 
