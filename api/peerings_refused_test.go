@@ -66,12 +66,12 @@ func TestPeerings_Refusals(t *testing.T) {
 			status: 403, there: "it was withdrawn",
 		},
 		"unknown":              {change: altered("p", "prg_other"), status: 403, there: "it is unknown"},
-		"altered secret":       {change: altered("s", strings.Repeat("A", 43)), status: 403, there: "the proof is invalid"},
-		"altered expiry":       {change: altered("e", 4102444800), status: 403, there: "the proof is invalid"},
-		"altered organisation": {change: altered("o", "acmf"), status: 403, there: "the proof is invalid"},
-		"altered trust domain": {change: altered("d", "acmf.test"), status: 403, there: "the proof is invalid"},
-		"altered cluster":      {change: altered("c", "clu_x"), status: 403, there: "the proof is invalid"},
-		"altered fingerprint":  {change: altered("f", other), status: 403, says: "did not present the CA"},
+		"altered secret":       {change: altered("s", strings.Repeat("A", 43)), status: 403, there: "failed to prove"},
+		"altered expiry":       {change: altered("e", 4102444800), status: 403, there: "failed to prove"},
+		"altered organisation": {change: altered("o", "acmf"), status: 403, there: "failed to prove"},
+		"altered trust domain": {change: altered("d", "acmf.test"), status: 403, there: "failed to prove"},
+		"altered cluster":      {change: altered("c", "clu_x"), status: 403, there: "failed to prove"},
+		"altered fingerprint":  {change: altered("f", other), status: 403, says: "CA does not match the fingerprint"},
 		"expired":              {change: altered("e", 1), status: 403, says: "invitation expired at"},
 		"no invitation":        {change: func(*testing.T, string) string { return "ajt_x" }, status: 400, says: "invitation is invalid"},
 		"cut":                  {change: func(_ *testing.T, s string) string { return s[:len(s)-9] }, status: 400, says: "damaged"},
@@ -98,7 +98,7 @@ func TestPeerings_Refusals(t *testing.T) {
 			a := globex.want(c.status, request{method: "POST", path: peerings, key: globexKey, body: body})
 			message, _ := a.body["error"].(map[string]any)["message"].(string)
 			if c.there != "" {
-				c.says = "TCP " + acme.federation + " (TLS 1.3) refused: The invitation is unknown, already used, expired, withdrawn or altered"
+				c.says = "TCP " + acme.federation + " (TLS 1.3) refused: The invitation is not valid; it may have expired or already been used"
 			}
 			if !strings.Contains(message, c.says) {
 				t.Errorf("said %q, want %q", message, c.says)

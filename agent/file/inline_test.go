@@ -30,7 +30,7 @@ func TestInline(t *testing.T) {
 		}
 	}
 	for data, want := range map[string]string{
-		"https://example.com/a,b.png":       "doesn't fetch",
+		"https://example.com/a,b.png":       "Remote URLs are not supported",
 		"data:image/png;base64,!":           "base64",
 		"data:image/png;base64,":            "empty",
 		"data:,%zz":                         "escape",

@@ -357,9 +357,9 @@ func TestService_ResolveCall_late(t *testing.T) {
 		first, then run.Resolve
 		want        string
 	}{
-		"approved": {run.NeedsApproval, run.Resolve{Decision: run.Approve}, run.Resolve{Decision: run.Deny}, "The call was already approved by usr_one."},
-		"denied":   {run.NeedsApproval, run.Resolve{Decision: run.Deny, Reason: "no"}, run.Resolve{Decision: run.Approve}, "The call was already denied by usr_one."},
-		"answered": {run.NeedsAnswer, run.Resolve{Output: json.RawMessage(`1`)}, run.Resolve{Output: json.RawMessage(`2`)}, "The call was already answered by usr_one."},
+		"approved": {run.NeedsApproval, run.Resolve{Decision: run.Approve}, run.Resolve{Decision: run.Deny}, "The tool call was already approved by usr_one."},
+		"denied":   {run.NeedsApproval, run.Resolve{Decision: run.Deny, Reason: "no"}, run.Resolve{Decision: run.Approve}, "The tool call was already denied by usr_one."},
+		"answered": {run.NeedsAnswer, run.Resolve{Output: json.RawMessage(`1`)}, run.Resolve{Output: json.RawMessage(`2`)}, "The tool call was already answered by usr_one."},
 		"nobody":   {run.NeedsApproval, run.Resolve{}, run.Resolve{Decision: run.Deny}, "The run is already canceled; no more events can be added."},
 	} {
 		l, call := w.mustPark(t, text(name), service.OpenCall{Needs: c.needs})

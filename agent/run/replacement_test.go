@@ -217,7 +217,7 @@ func TestReplacement_Here(t *testing.T) {
 func TestReplacement_NotByPeer(t *testing.T) {
 	f := mustFailover(t, text("hi"), globex, initech)
 	err := f.relay(draft(event.RunFailed, `{"status":"failed","error":{"code":"timeout","details":{"replaced_by":"run_other"}}}`))
-	if err == nil || !strings.Contains(err.Error(), "only the cluster that created a run") {
+	if err == nil || !strings.Contains(err.Error(), "must not contain the field error.details.replaced_by") {
 		t.Errorf("the event was answered with %v", err)
 	}
 }

@@ -138,7 +138,7 @@ func TestSet_Offers(t *testing.T) {
 	if err != nil || len(offers) != 2 || offers[0].ToolID != "tool.crm.find" || len(offers[0].Description) > 5000 || string(offers[0].InputSchema) != `{"required":["mail"],"type":"object"}` || offers[1].Name != "a.b" {
 		t.Errorf("offers %+v, %v", offers, err)
 	}
-	for i, want := range []string{"is not valid in a tool id", "longer than 64 characters", "is already used by a.b", "/type", "nested deeper", "at most 65536 bytes"} {
+	for i, want := range []string{"is not valid in a tool id", "longer than 64 characters", "is already used by a.b", "/type", "nesting exceeds", "at most 65536 bytes"} {
 		if len(left) <= i || !strings.Contains(left[i].Reason, want) {
 			t.Fatalf("left out %+v, want a reason with %q", left, want)
 		}

@@ -40,7 +40,7 @@ func TestCompleteLogin(t *testing.T) {
 	colleague := w.admin.ForTenant()
 	colleague.Principal = "usr_colleague"
 	_, err := w.nodes[0].auth.CompleteLogin(t.Context(), colleague, toolID, back)
-	w.refused(err, "another user")
+	w.refused(err, "as the same user")
 	w.must(w.complete(back))
 	w.must(w.complete(back))
 	w.wantGrants("authorization_code", 1)
@@ -58,14 +58,14 @@ func TestBeginLogin_Metadata(t *testing.T) {
 	for _, c := range []struct{ path, body, want string }{
 		{resourceMetadata, resource(w.URL + "/"), ""},
 		{resourceMetadata, resource(strings.TrimSuffix(w.URL, "/mcp")), ""},
-		{resourceMetadata, resource(strings.TrimSuffix(w.URL, "cp")), "a different resource"},
-		{resourceMetadata, resource(w.Issuer + "/mcp"), "a different resource"},
+		{resourceMetadata, resource(strings.TrimSuffix(w.URL, "cp")), "does not match the server's URL"},
+		{resourceMetadata, resource(w.Issuer + "/mcp"), "does not match the server's URL"},
 		{issuerMetadata, fmt.Sprintf(`{"issuer":%q}`, w.URL), "does not match"},
 		{issuerMetadata, strings.Repeat(" ", 2<<20) + issuer(""), "1048576 bytes"},
 		{issuerMetadata, issuer(`,"code_challenge_methods_supported":["plain"]`), "PKCE"},
 		{issuerMetadata, strings.Replace(issuer(""), w.Issuer+"/a", "file://localhost/a", 1), "must be an https URL"},
-		{issuerMetadata, issuer(""), "Register a client"},
-		{"/register", `{"client_secret":"` + mcpserver.ClientSecret, "Register a client"},
+		{issuerMetadata, issuer(""), "Register an OAuth client"},
+		{"/register", `{"client_secret":"` + mcpserver.ClientSecret, "Register an OAuth client"},
 	} {
 		w.answer(c.path, 200, c.body)
 		if _, err := w.begin(); c.want == "" {
@@ -77,7 +77,7 @@ func TestBeginLogin_Metadata(t *testing.T) {
 	w.Intercept(nil)
 	w.must(w.put(fmt.Sprintf(`{"issuer":"%s/other"}`, w.Issuer)))
 	_, err := w.begin()
-	w.refused(err, "uses the authorization server")
+	w.refused(err, "OAuth issuer mismatch")
 }
 
 // A server must not lead the node to a private address that the tenant hasn't named, although tools
@@ -120,5 +120,5 @@ func TestAddressGuard(t *testing.T) {
 	w.answer(resourceMetadata, 200, namesOther)
 	w.must(w.put(fmt.Sprintf(`{"issuer":%q}`, other.URL)))
 	_, err = w.begin()
-	w.refused(err, "publishes no metadata")
+	w.refused(err, "No OAuth metadata was found")
 }

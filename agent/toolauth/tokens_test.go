@@ -93,8 +93,8 @@ func TestRefresh_Outage(t *testing.T) {
 		{503, ``, "status 503"},
 		{403, `<html>`, "status 403"},
 		{400, `{"error":"temporarily_unavailable"}`, "temporarily_unavailable"},
-		{200, `{"access_token":"` + mcpserver.SecretPrefix, "token that is invalid"},
-		{200, `{"access_token":"a\nb"}`, "token that is invalid"},
+		{200, `{"access_token":"` + mcpserver.SecretPrefix, "an invalid token"},
+		{200, `{"access_token":"a\nb"}`, "an invalid token"},
 		{200, `{"access_token":"` + strings.Repeat("a", 2<<20) + `"}`, "16384 bytes"},
 	} {
 		w.answer("/token", c.status, c.body)
@@ -133,7 +133,7 @@ func TestClientCredentials(t *testing.T) {
 	w.callAtOnce()
 	w.wantGrants("client_credentials", before+3)
 	_, err := w.begin()
-	w.refused(err, "does not support login")
+	w.refused(err, "must be an MCP tool with the OAuth grant type")
 
 	w.must(w.put(strings.Replace(byMachine, "{", `{"scopes":["write"],`, 1)))
 	w.must(w.call())
@@ -179,9 +179,9 @@ func TestConfig(t *testing.T) {
 	w := newWorld(t)
 	for oauth, want := range map[string]string{
 		`{"grant":"password"}`:                             "oauth.grant must be",
-		`{"grant":"client_credentials"}`:                   "client_id is missing",
+		`{"grant":"client_credentials"}`:                   "client_id is required",
 		`{"grant":"client_credentials","client_id":"a"}`:   "requires client_secret",
-		`{"client_id":"a","client_secret":"********"}`:     "masked placeholder",
+		`{"client_id":"a","client_secret":"********"}`:     "set to the placeholder",
 		`{"client_id":"a","private_key":"a"}`:              "PKCS #8",
 		`{"client_secret":"a","private_key":"a"}`:          "must not both be set",
 		`{"scopes":["a b"]}`:                               "without spaces",

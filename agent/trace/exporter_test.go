@@ -84,10 +84,10 @@ func TestExporter_explains(t *testing.T) {
 		answer                  func(http.ResponseWriter)
 		want                    string
 	}{
-		{"key", c.URL, "Api-Key: s3cret", status(401), "the key in otlp-headers-file is missing or wrong"},
+		{"key", c.URL, "Api-Key: s3cret", status(401), "check the collector credentials in otlp-headers-file"},
 		{"path", c.URL + "/else", "", nil, "/else/v1/traces answered 404"},
 		{"redirect", c.URL, "", status(302, "Location", "/s3cret"), "set otlp-endpoint to the redirect target"},
-		{"web page", c.URL, "", status(200, "Content-Type", "text/html; charset=utf-8"), "must point to an OTLP collector"},
+		{"web page", c.URL, "", status(200, "Content-Type", "text/html; charset=utf-8"), "set otlp-endpoint to an OTLP collector"},
 		{"busy", c.URL, "", status(503), "returned status 503"},
 		{"TLS", strings.Replace(c.URL, "http", "https", 1), "", nil, "server gave HTTP response to HTTPS client"},
 		{"down", fmt.Sprint("http://127.0.0.1:", closed), "", nil, "connection refused"},

@@ -133,7 +133,7 @@ func TestClient_Follow(t *testing.T) {
 		"the end was seen": {conns: []connection{{text: stored(1, "run.created"), cut: true}, {status: 204}}, want: "1", asked: "- 1", most: 2 * time.Second},
 		"a hole":           {conns: []connection{{text: stored(1, "run.created") + stored(3, "run.completed")}, {text: stored(2, "run.started") + stored(3, "run.completed")}}, want: "1 2 3", asked: "- 1", most: 2 * time.Second},
 		"a hole, always":   {conns: []connection{{text: stored(1, "run.created")}, {text: stored(3, "run.completed")}}, want: "1", err: client.ErrCut, says: "received event 3 after event 1", most: 40 * time.Second},
-		"a gap too far":    {conns: []connection{{text: stored(1, "run.created")}, {text: gap(3, 4)}}, want: "1", err: client.ErrCut, says: "a gap starting at 3 after event 1", most: 40 * time.Second},
+		"a gap too far":    {conns: []connection{{text: stored(1, "run.created")}, {text: gap(3, 4)}}, want: "1", err: client.ErrCut, says: "jumped to event 3 after event 1", most: 40 * time.Second},
 		"the node restarts": {
 			conns: []connection{{text: stored(1, "run.created"), cut: true}, {status: -1}, {status: 503, text: "2"}, {status: -1}, {text: stored(2, "run.completed")}},
 			want:  "1 2", asked: "- 1 1 1 1", most: 10 * time.Second,
@@ -145,7 +145,7 @@ func TestClient_Follow(t *testing.T) {
 			want:  "1 2", asked: "- 1 1 1", most: time.Hour + 10*time.Second,
 		},
 		"dead without a sign": {conns: []connection{{text: stored(1, "run.created"), stays: true}, {text: stored(2, "run.completed")}}, want: "1 2", asked: "- 1", most: 50 * time.Second},
-		"only a hello":        {conns: []connection{{text: hint}}, want: "", err: client.ErrCut, says: "the connection was closed", most: 40 * time.Second},
+		"only a hello":        {conns: []connection{{text: hint}}, want: "", err: client.ErrCut, says: "stream's connection was closed", most: 40 * time.Second},
 		"no such run":         {conns: []connection{{status: 404, text: "not_found"}}, want: "", asked: "-", says: "not_found"},
 		"revoked on the way":  {conns: []connection{{text: stored(1, "run.created"), cut: true}, {status: 401, text: "unauthorized"}}, want: "1", asked: "- 1", says: "unauthorized", most: 2 * time.Second},
 		"another run's":       {conns: []connection{{text: strings.ReplaceAll(whole, runID, "run_other")}}, want: "", asked: "-", says: `an event for a different run, "run_other"`},

@@ -110,7 +110,7 @@ func TestPut_otherID(t *testing.T) {
 		"issuers put": "issuer_id", "schedules put": "schedule_id", "webhooks put": "webhook_id", "tenants create": "tenant_id",
 	} {
 		for args, want := range map[string]string{
-			"report": "defines billing, but the command specifies report", "report --copy": "no deployment", "billing": "no deployment",
+			"report": "has the id billing, but the command line specifies report", "report --copy": "no deployment", "billing": "no deployment",
 		} {
 			a := testApp()
 			a.In = strings.NewReader(field + ": billing")

@@ -15,14 +15,14 @@ import (
 
 func (d trial) charsets(t *testing.T) {
 	add := "files add " + d.write(t, "ru.csv", "\xf2\xee\xe2\xe0\xf0;\xf6\xe5\xed\xe0\r\n")
-	d.run(t, 2, add, "is neither UTF-8 nor", "--charset")
+	d.run(t, 2, add, "as UTF-8 or Windows-1252", "--charset")
 	d.run(t, 0, "files list", "!ru.csv")
 	d.run(t, 2, add+" --charset martian", "must be a known encoding")
 	d.run(t, 0, add+" --charset koi8-r", "koi8-r")
 	d.run(t, 0, add+" --charset cp1251", "windows-1251", "text/csv")
 	d.run(t, 0, "files add --charset cp1251 "+d.write(t, "utf8.csv", "товар"), "!windows-1251")
 	d.run(t, 0, "runs create --agent agt_sample_echo_v1 --watch --file @/ru.csv --charset cp1251", "товар;цена")
-	d.run(t, 1, "receipts verify @/ru.csv", "a CSV file has no signatures", "--export")
+	d.run(t, 1, "receipts verify @/ru.csv", "a CSV file because it is not signed", "--export")
 }
 
 // put stores an object of a group of commands.

@@ -24,8 +24,8 @@ func TestConnect_Advice(t *testing.T) {
 	}{
 		"no key":            {backend.Request{URL: plain.URL}, "backend.key", "requires an API key"},
 		"a line of .env":    {backend.Request{URL: plain.URL, Key: text("VLLM_API_KEY=" + plain.Key)}, "backend.key", "equals sign"},
-		"https for http":    {backend.Request{URL: strings.Replace(plain.URL, "http", "https", 1), Key: &plain.Key}, "backend.url", "the URL must begin with http://"},
-		"http for https":    {backend.Request{URL: strings.Replace(secure.URL, "https", "http", 1) + "/v1", Key: &plain.Key}, "backend.url", "the URL must begin with https://"},
+		"https for http":    {backend.Request{URL: strings.Replace(plain.URL, "http", "https", 1), Key: &plain.Key}, "backend.url", "change https:// to http://"},
+		"http for https":    {backend.Request{URL: strings.Replace(secure.URL, "https", "http", 1) + "/v1", Key: &plain.Key}, "backend.url", "change http:// to https://"},
 		"a new authority":   {backend.Request{URL: secure.URL + "/v1", Key: &plain.Key}, nil, "certificate"},
 		"a wrong path":      {backend.Request{URL: plain.URL + "/v2", Kind: "groq", Key: &plain.Key}, "backend.url", "end in /openai/v1"},
 		"a wrong kind":      {backend.Request{URL: plain.URL, Kind: "ollama", Key: &plain.Key}, "backend.url", "Check the backend kind"},

@@ -230,8 +230,8 @@ func TestParseKeyCommands(t *testing.T) {
 	for file, want := range map[string]string{
 		"\na: echo s3cret": "line 2",
 		"a: {command: s3cret, url: https://a.example}":                   "line 1",
-		"a: {command: s3cret}":                                           "urls is required",
-		"a: {urls: [https://a.example]}":                                 "command is missing",
+		"a: {command: s3cret}":                                           `"urls" is required`,
+		"a: {urls: [https://a.example]}":                                 `"command" is required`,
 		"a: {command: s3cret, urls: ['https://*.example']}":              "urls[0]",
 		"a: {command: s3cret, urls: [https://a.example], lifetime: 1ms}": "lifetime",
 	} {

@@ -81,7 +81,7 @@ func TestUntrustedCA(t *testing.T) {
 			}
 		}})
 		pass(10 * time.Second)
-		if _, err := p.traffic(); err == nil || !strings.Contains(err.Error(), "not trusted") {
+		if _, err := p.traffic(); err == nil || !strings.Contains(err.Error(), "does not trust") {
 			t.Errorf("the seller answers %v", err)
 		}
 		p.wantRows(p.seller, january, "unsettled 2000-01 1")

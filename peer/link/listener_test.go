@@ -117,7 +117,7 @@ func TestLinks_balancer(t *testing.T) {
 			t.Errorf("answered by %q, %v, want %s", got, err, want)
 		}
 	}
-	if _, err := call("stk_g2", post); !errors.Is(err, link.ErrOtherNode) || !link.Unsent(err) || !strings.Contains(err.Error(), "Connected to node stk_g1, expected stk_g2") {
+	if _, err := call("stk_g2", post); !errors.Is(err, link.ErrOtherNode) || !link.Unsent(err) || !strings.Contains(err.Error(), "Connected to the wrong node: got stk_g1, expected stk_g2") {
 		t.Errorf("meant for another node: %v", err)
 	}
 	last := link.Request{Method: http.MethodGet, Path: "/y", Close: true}

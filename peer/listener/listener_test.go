@@ -127,7 +127,7 @@ func TestListener_Accept(t *testing.T) {
 			t.Errorf("%q: %v", name, err)
 		}
 	}
-	if n := p.log.FilterMessage("test listener accept failed").Len(); n != 1 || p.Refused() != 0 {
+	if n := p.log.FilterMessage("test listener failed to accept a connection").Len(); n != 1 || p.Refused() != 0 {
 		t.Errorf("%d lines about the port's failure, and %d refused", n, p.Refused())
 	}
 }
@@ -166,7 +166,7 @@ func TestListener_refusedByCaller(t *testing.T) {
 	}
 	<-p.refused
 	all := p.log.FilterMessage("test listener refused a connection").All()
-	if len(all) != 1 || !strings.Contains(fmt.Sprint(all[0].ContextMap()["error"]), "the remote node rejected this node's certificate") {
+	if len(all) != 1 || !strings.Contains(fmt.Sprint(all[0].ContextMap()["error"]), "the remote node rejected this node's TLS certificate") {
 		t.Errorf("the log: %v", all)
 	}
 }

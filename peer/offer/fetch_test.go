@@ -25,7 +25,7 @@ func TestDecodePage_Invalid(t *testing.T) {
 		{`"X"`, `"` + strings.Repeat("x", 257) + `"`, "256"},
 		{`"object"`, `"` + strings.Repeat("x", 64<<10) + `"`, "65536"},
 		{`{"type":"object"}`, `[]`, "JSON Schema object"},
-		{"tnt_a", "tnt_b", "requesting tenant"},
+		{"tnt_a", "tnt_b", "wrong tenant"},
 		{"agt_x", `agt_\u001b[2J`, "agent id"},
 		{`"cap_usd":0.02`, `"cap_usd":0`, "must have a cap"},
 		{"withheld", "secret", "journal"},

@@ -51,7 +51,7 @@ func TestVerifyExport_VoidLine(t *testing.T) {
 	}
 	s.Rows[0].Amount++
 	_, err := receipt.VerifyExport(t.Context(), w.export(s, receipt.Provisional), w.expect)
-	if err == nil || !strings.Contains(err.Error(), "don't match the totals") {
+	if err == nil || !strings.Contains(err.Error(), "totals don't match") {
 		t.Errorf("a changed void row: %v", err)
 	}
 }

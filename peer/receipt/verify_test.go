@@ -71,12 +71,12 @@ func TestReceipt_Verify(t *testing.T) {
 		"receipt.cost_usd does not match":       func(r *receipt.Receipt) { r.Summary.Cost++ },
 		"receipt.state does not match":          func(r *receipt.Receipt) { r.Summary.State = receipt.Agreed },
 		"receipt.dispute does not match":        func(r *receipt.Receipt) { r.Summary.Dispute = "" },
-		"list of signatures":                    func(r *receipt.Receipt) { r.Signatures[0].Node = "stk_other" },
+		`"signatures" and "proof"`:                    func(r *receipt.Receipt) { r.Signatures[0].Node = "stk_other" },
 		"content.input":                         func(r *receipt.Receipt) { r.Content.Input = new("another") },
 		"content.output":                        func(r *receipt.Receipt) { r.Content.Output = "" },
 		"content.salt must be":                  func(r *receipt.Receipt) { r.Content.Salt = r.Content.Salt[1:] },
 		"does not match the signed ledger page": func(r *receipt.Receipt) { r.Proof.Line = line(7, "2025-12").Encode() },
-		"signature of acme is not":              func(r *receipt.Receipt) { r.Proof.Countersignature.Disputes = nil },
+		"signature of organisation acme is not":              func(r *receipt.Receipt) { r.Proof.Countersignature.Disputes = nil },
 		"(spiffe://acme.test":                   func(r *receipt.Receipt) { r.Proof.Countersignature = w.pages[0].Countersignature },
 		"has not countersigned":                 strip,
 	} {
@@ -245,15 +245,15 @@ func TestVerifyExport_signedFalsehoods(t *testing.T) {
 		change func(*world, *receipt.Statement)
 		want   string
 	}{
-		"a higher sum":     {func(_ *world, s *receipt.Statement) { s.Rows[1].Amount++ }, "don't match the totals"},
-		"no correction":    {func(_ *world, s *receipt.Statement) { s.Rows = s.Rows[1:] }, "don't match the totals"},
-		"a dispute hidden": {func(_ *world, s *receipt.Statement) { s.Rows[2].State = receipt.Agreed }, "don't match the totals"},
+		"a higher sum":     {func(_ *world, s *receipt.Statement) { s.Rows[1].Amount++ }, "totals don't match"},
+		"no correction":    {func(_ *world, s *receipt.Statement) { s.Rows = s.Rows[1:] }, "totals don't match"},
+		"a dispute hidden": {func(_ *world, s *receipt.Statement) { s.Rows[2].State = receipt.Agreed }, "totals don't match"},
 		"a fork": {func(w *world, _ *receipt.Statement) {
 			rest := slices.Clone(w.pages[1:])
 			w.pages = nil
 			w.add(receipt.KindLines, encoded(line(10, "2025-11"), line(12, "2025-12")))
 			w.pages = append(w.pages, rest...)
-		}, "does not link to the previous page"},
+		}, "does not contain the hash of the previous page"},
 	} {
 		w := newWorld(t)
 		s := w.december(t)
@@ -264,7 +264,7 @@ func TestVerifyExport_signedFalsehoods(t *testing.T) {
 	}
 	w := newWorld(t)
 	dir := w.export(w.december(t), receipt.Unsettled)
-	if _, err := receipt.VerifyExport(t.Context(), dir, w.expect); err == nil || !strings.Contains(err.Error(), "not countersigned") {
+	if _, err := receipt.VerifyExport(t.Context(), dir, w.expect); err == nil || !strings.Contains(err.Error(), "exported before organisation") {
 		t.Errorf("a statement that an expected origin has not signed: %v", err)
 	}
 }
@@ -313,7 +313,7 @@ func TestVerifyExport_csv(t *testing.T) {
 		strings.ReplaceAll(german, ";Requests", ".000;Requests"): "in column PricingQuantity",
 		strings.ReplaceAll(german, "\n0,", "\n0,0"):              "in column BilledCost",
 		header:        "row 2 is missing",
-		text + header: "has more rows than",
+		text + header: "has extra rows",
 	} {
 		dir[receipt.CSVFile].Data = []byte(saved)
 		_, err := receipt.VerifyExport(t.Context(), dir, w.expect)

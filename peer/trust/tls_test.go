@@ -80,7 +80,7 @@ func TestFederation_attacks(t *testing.T) {
 		"another CA of the same name":     {issue(twin, twin.ID(trust.Node, "stk_g"), time.Now()), "Failed to verify"},
 		"not paired, or revoked":          {issue(trusttest.New(t, "hooli.test"), trust.ID{TrustDomain: "hooli.test", Role: trust.Node, Name: "stk_h"}, time.Now()), "no peering with hooli.test"},
 		"the listener's own organisation": {issue(acme, acme.ID(trust.Node, "stk_acme_2"), time.Now()), "no peering with acme.test"},
-		"a person, client use only":       {issue(globex, globex.ID(trust.Person, "usr_g"), time.Now()), "not a node identity"},
+		"a person, client use only":       {issue(globex, globex.ID(trust.Person, "usr_g"), time.Now()), "A node certificate is required"},
 		"an expired certificate":          {issue(globex, globex.ID(trust.Node, "stk_g"), time.Now().Add(-400*24*time.Hour)), "expired"},
 		"a CA for a node":                 {selfSigned(t, "spiffe://globex.test"), "Failed to verify"},
 		"an escaped path":                 {selfSigned(t, "spiffe://globex.test/node/a%2fb"), "Failed to verify"},

@@ -37,7 +37,7 @@ func TestOpen(t *testing.T) {
 	t.Parallel()
 	hub, repairer, garage := newOrg(t, "hub"), newOrg(t, "repairer"), newOrg(t, "garage")
 	members := hub.members(t, 3)
-	if _, err := members[0].Open(t.Context(), "repairer"); err == nil || !strings.Contains(err.Error(), "no open tunnel") {
+	if _, err := members[0].Open(t.Context(), "repairer"); err == nil || !strings.Contains(err.Error(), "no tunnel is open") {
 		t.Errorf("without a tunnel: %v", err)
 	}
 	for _, partner := range []*org{repairer, garage} {

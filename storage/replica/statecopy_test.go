@@ -204,7 +204,7 @@ func TestCopy_LeaderDisk(t *testing.T) {
 		n, installs := j.addHeld(t)
 		j.write(t, 4*joinTrailing)
 		j.setFree(joinFloor + joinTrailing)
-		j.awaitProblem(t, n, "the leader does not have enough disk space")
+		j.awaitProblem(t, n, "the leader lacks the disk space")
 		j.awaitShortLog(t)
 		j.mend()
 		j.mustKeepUp(t, n, installs)
@@ -217,7 +217,7 @@ func TestCopy_NoRoom(t *testing.T) {
 		j := newJoining(t, 1)
 		j.room.Store(1 << 20)
 		n, installs := j.add(t)
-		j.awaitProblem(t, n, "the member's disk needs 2 MiB more")
+		j.awaitProblem(t, n, "the receiving node needs 2 MiB more")
 		j.write(t, 4*joinTrailing)
 		j.awaitShortLog(t)
 		if sent := j.leader.store.Followers()[n.id].Copy.SentBytes; sent != 0 {

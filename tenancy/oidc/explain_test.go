@@ -27,7 +27,7 @@ func TestExplain(t *testing.T) {
 	if e.Accepted || e.Reason == "" || !strings.Contains(e.Rules[0].Reason, "too long") {
 		t.Errorf("%+v", e)
 	}
-	if e = w.issuers.Explain(t.Context(), w.issuer.Token(object{"aud": "account"})); !strings.Contains(e.Reason, "audience") {
+	if e = w.issuers.Explain(t.Context(), w.issuer.Token(object{"aud": "account"})); !strings.Contains(e.Reason, "aud claims") {
 		t.Errorf("%+v", e)
 	}
 }
@@ -60,7 +60,7 @@ func TestExplain_keysUnread(t *testing.T) {
 		"no-tls":       {strings.Replace(w.issuer.URL, "http:", "https:", 1), "", "does not use TLS"},
 		"content":      {serve(answers(200, "<html>s3cret")), "", "must be a JSON object"},
 		"status":       {serve(answers(403, "s3cret")), "", "403"},
-		"another":      {w.issuer.URL + "/", "", "must match exactly"},
+		"another":      {w.issuer.URL + "/", "", "must be exactly"},
 		"missing-file": {w.issuer.URL, missing, missing},
 	} {
 		i := oidc.Issuer{ID: name, URL: c.url, Audiences: []string{name}, TokenFile: c.tokenFile, Rules: oidc.MustIssuer(`{"rules":[` + admins + `]}`).Rules}

@@ -67,7 +67,7 @@ func TestIssuers_startWhileDown(t *testing.T) {
 		t.Errorf("%+v", e)
 	}
 	w.issuer.Rotate(false)
-	if e = w.issuers.Explain(t.Context(), w.issuer.Token(object{"groups": "admins"})); e.Accepted || !strings.Contains(e.Reason, "not among the issuer's keys") || len(e.Warnings) != 1 {
+	if e = w.issuers.Explain(t.Context(), w.issuer.Token(object{"groups": "admins"})); e.Accepted || !strings.Contains(e.Reason, "a key that the OIDC issuer does not publish") || len(e.Warnings) != 1 {
 		t.Errorf("a key that nobody has read: %+v", e)
 	}
 }

@@ -161,7 +161,7 @@ describe("agents as models", { concurrency: true }, () => {
       const say = (text, more) => ask(model, [user(text)], { headers, ...more });
       const first = await say(`/call tool.refund {"order":${order}}\n/say refunded`);
       const decision = `approve ${codeIn(first.text)}`;
-      const refused = { status: 404, message: /Nothing was decided/ };
+      const refused = { status: 404, message: /matches no pending approval/ };
       for (const others of [{}, { "X-AgentOS-Conversation-Id": "another" }, { ...headers, "X-AgentOS-User-Id": "bob" }]) {
         await assert.rejects(say(decision, { headers: others }), refused);
       }

@@ -217,7 +217,7 @@ func TestBackups_WrongSealKey(t *testing.T) {
 	agentos(t, append([]string{"backup", "targets", "put", "nightly", "--dir", dir}, admin...)...)
 	for _, args := range [][]string{{"backup", "targets", "run", "nightly"}, {"backup", "--out", filepath.Join(dir, "acme.backup")}} {
 		out := harness.Command(t, bound, t.TempDir(), nil, append(append([]string{suite.Binary(t)}, args...), admin...)...)
-		if out.Code == 0 || !strings.Contains(out.Stderr, "seal key doesn't match the cluster's") {
+		if out.Code == 0 || !strings.Contains(out.Stderr, "this node has the wrong seal key") {
 			t.Errorf("%q: exit code %d\n%s", args, out.Code, out.Stderr)
 		}
 	}
@@ -226,7 +226,7 @@ func TestBackups_WrongSealKey(t *testing.T) {
 	}
 	give("A")
 	at.Signal(t, syscall.SIGHUP)
-	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(at.Output(), "reloaded seal key matches the cluster's key") }) {
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(at.Output(), "seal key configuration corrected") }) {
 		t.Errorf("the log doesn't say that the key is right now:\n%s", at.Output())
 	}
 }

@@ -61,7 +61,7 @@ func TestClone_WhileOriginalAnswers(t *testing.T) {
 	c.AwaitVoters(t, 3)
 	c.Equal(t)
 	for _, n := range c.Nodes {
-		if out := n.Output(); strings.Contains(out, `"address":"`+spare.Addr+`:8422"}`) || strings.Contains(out, "another process is using the same stack id") {
+		if out := n.Output(); strings.Contains(out, `"address":"`+spare.Addr+`:8422"}`) || strings.Contains(out, "another process is using this node's id") {
 			t.Errorf("a copy has taken the address or the session of a member:\n%s", out)
 		}
 		if !harness.Poll(bound, 100*time.Millisecond, func() bool { return n.Shows(t, "", `agentos_gossip_members{state="alive"} 3`) }) {

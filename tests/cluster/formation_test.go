@@ -85,8 +85,8 @@ func TestFormation_InitOnce(t *testing.T) {
 	second.Launch(t)
 	first.AwaitWaiting(t)
 	second.AwaitWaiting(t)
-	refused("one can't be asked", 7, "Failed to check whether the node at "+third.ClusterAddr())
-	refused("another was given up", 7, "Failed to check whether the node at "+third.ClusterAddr(), "--without", second.ClusterAddr())
+	refused("one can't be asked", 7, "the node at "+third.ClusterAddr()+" did not respond")
+	refused("another was given up", 7, "the node at "+third.ClusterAddr()+" did not respond", "--without", second.ClusterAddr())
 	other := harness.NewSecretCluster(t, suite.Binary(t), &starter, trio...)
 	refused("another secret", 4, "Unknown join secret", "--join-secret-file", other.SecretFile())
 
@@ -153,7 +153,7 @@ func TestFormation_Secret(t *testing.T) {
 	double := c.Restored(t, "stk_n2")
 	double.DataDir += ".double"
 	double.Launch(t)
-	waitsFor(t, double, "stk_n2 is already a member")
+	waitsFor(t, double, "a member named stk_n2")
 	c.Nodes[1].Stop(t)
 	waitsFor(t, double, "may be restarting")
 	c.Nodes[1].Launch(t)

@@ -120,7 +120,7 @@ func TestRestore_LostSite(t *testing.T) {
 		t.Errorf("tenants of the new cluster: %s", out)
 	}
 	out := harness.Command(t, time.Minute, s.dir, nil, suite.Binary(t), "up", "--mode", "prod", "--answers", s.dir+".yaml")
-	if out.Code != 5 || !strings.Contains(out.Stderr, "for a restored cluster, just start the nodes") {
+	if out.Code != 5 || !strings.Contains(out.Stderr, "if you restored this cluster, start its nodes") {
 		t.Errorf("up, when there is nothing left to do: %+v", out)
 	}
 }

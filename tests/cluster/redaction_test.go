@@ -189,7 +189,7 @@ func (c *crm) clientTools(t *testing.T) {
 		marked.Str("policy_outcome.reasons.1") != "tool_call_redacted" {
 		t.Errorf("under pol_default: %s", marked.Body)
 	}
-	logged := func() bool { return strings.Contains(c.cluster.Nodes[0].Output(), "contains a redaction mark") }
+	logged := func() bool { return strings.Contains(c.cluster.Nodes[0].Output(), "contains a redaction placeholder") }
 	if !harness.Poll(bound, 10*time.Millisecond, logged) {
 		t.Error("the log doesn't report the mark")
 	}

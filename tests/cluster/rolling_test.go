@@ -122,8 +122,8 @@ func announced(t *testing.T, c *harness.Cluster, i int, want ...int64) {
 func tooOld(t *testing.T, n *harness.Node) {
 	t.Helper()
 	code, out := n.Wait(t), n.Output()
-	current := strings.Contains(out, "The cluster is at store version") &&
-		strings.Contains(out, "supports only up to version 1: upgrade the node to at least the release that the other members run")
+	current := strings.Contains(out, "The cluster requires store version") &&
+		strings.Contains(out, "supports only up to version 1: upgrade the node to the cluster's release")
 	firstRelease := strings.Contains(out, "The store of this cluster is at version") &&
 		strings.Contains(out, "reads it up to version 1: use the release that the other members run")
 	if code != 5 || !current && !firstRelease {
@@ -190,7 +190,7 @@ func TestRolling_StoreVersion(t *testing.T) {
 		{"cluster", "recover", "--data-dir", first.DataDir, "--yes-really"},
 		{"restore", "--from", backup, "--data-dir", filepath.Join(t.TempDir(), "data"), "--seal-key-file", seal},
 	} {
-		if out := harness.Command(t, bound, t.TempDir(), nil, append([]string{old}, args...)...); out.Code != 5 || !strings.Contains(out.Stderr, "is at store version 2") {
+		if out := harness.Command(t, bound, t.TempDir(), nil, append([]string{old}, args...)...); out.Code != 5 || !strings.Contains(out.Stderr, "requires store version 2") {
 			t.Errorf("%v ended with %d:\n%s", args, out.Code, out.Stderr)
 		}
 	}

@@ -87,7 +87,7 @@ func TestUp_LostDirectories(t *testing.T) {
 	}
 	out := d.CLI(t, "up")
 	key := filepath.Join(d.StateDir, "keys", "tnt_demo.platform_admin.key")
-	if out.Code != 1 || !strings.Contains(out.Stderr, "data directories (runs, tenants and keys) are missing") || !strings.Contains(out.Stderr, "remove "+key) {
+	if out.Code != 1 || !strings.Contains(out.Stderr, "all of its data directories are missing") || !strings.Contains(out.Stderr, "remove "+key) {
 		t.Fatalf("up without any data: exit code %d\n%s", out.Code, out.Stderr)
 	}
 	for _, n := range nodes {

@@ -244,7 +244,7 @@ func applyWithToken(r *repository) {
 		"rules":[{"name":"all","claims":{"groups":["admins"]},"tenant_id":%q,"roles":["tenant_admin"]}]}}`, i.URL, r.ID))
 	before := r.state()
 	r.write("key", i.Token(map[string]any{"groups": []string{"admins"}}))
-	r.run(4, applyDesk, "sch_morning.yaml:2", "must be created or updated with an API key")
+	r.run(4, applyDesk, "sch_morning.yaml:2", "use an API key instead")
 	if r.state() != before {
 		r.t.Errorf("something was written:\n%s", r.state())
 	}

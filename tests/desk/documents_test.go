@@ -63,7 +63,7 @@ func TestDocuments(t *testing.T) {
 	r.write("docs/wide.txt", "Gr\xfc\xdfe")
 	r.run(0, load+" --prune", append(counts(0, 1, 0), "still return the previously loaded content of wide.txt")...)
 	r.write("empty/.keep", "")
-	r.run(2, "memory load notes empty --prune", "no text to load")
+	r.run(2, "memory load notes empty --prune", "no text documents found")
 
 	r.write("docs/long.txt", strings.Repeat("A long line about lamps.\n", 50_000)) // more than a page
 	r.Root.Want(t, 200, "PUT", "/v1/admin/tenants/"+r.ID+"/quotas", `{"quota_config":{"storage":{"max_memory_bytes":20000}}}`)

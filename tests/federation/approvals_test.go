@@ -161,7 +161,7 @@ func editNotSentToReleased(t *testing.T, c *chain) {
 	}
 	// The command line asks first, since the released node itself would ignore the edit.
 	callID := awaitListed(t, c.middle, runID, "approval").Str("calls.0.tool_call_id")
-	if text := runCLI(t, c.middle, "calls", "approve", runID, callID, "--input", `{"amount":50}`); !strings.Contains(text, "Editing this call's input requires an upgrade") {
+	if text := runCLI(t, c.middle, "calls", "approve", runID, callID, "--input", `{"amount":50}`); !strings.Contains(text, "needs a newer AgentOS version") {
 		t.Errorf("an edit at a released node: %s", text)
 	}
 	c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"decision":"approve","input":{"amount":500}}}`))

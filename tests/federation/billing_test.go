@@ -137,8 +137,8 @@ func billsBegunWork(t *testing.T, m *market) {
 func billsNoSellersLimit(t *testing.T, m *market) {
 	m.offerPriced(t, "--per-run", "0.02", "--per-million-in", "3", "--cap", "0.05")
 	signedLine(t, m.buyer, m.order(t, "failed", strings.Repeat("word ", 12_000)), "agreed", 0)
-	mentions(t, m.add(t, false, pricedAgent, "--max-run-cost", "0.02"), "Every run would exceed the cost limit")
-	mentions(t, m.add(t, false, pricedAgent, "--per-run", "0.02", "--per-million-in", "3", "--cap", "0.02"), "Every run would exceed the cost limit")
+	mentions(t, m.add(t, false, pricedAgent, "--max-run-cost", "0.02"), "every run would exceed the per-run cost limit")
+	mentions(t, m.add(t, false, pricedAgent, "--per-run", "0.02", "--per-million-in", "3", "--cap", "0.02"), "every run would exceed the per-run cost limit")
 }
 
 func billsBuyersEnd(t *testing.T, m *market) {

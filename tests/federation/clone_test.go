@@ -98,7 +98,7 @@ func cloneSeenByPartner(t *testing.T, args ...string) {
 	n.Hosts[2].Unblock(n.Hosts[1])
 	another := clone.CloneOn(t, n.Hosts[1])
 	another.Launch(t)
-	if code := another.Wait(t); code != 5 || !strings.Contains(another.Output(), "Node stk_globex_1 is already running") {
+	if code := another.Wait(t); code != 5 || !strings.Contains(another.Output(), "node stk_globex_1: it is already running") {
 		t.Errorf("a copy that reaches its original exits with %d:\n%s", code, another.Output())
 	}
 }

@@ -53,7 +53,7 @@ func (c *couple) relaying(t *testing.T, runID string, not *harness.Node) int {
 				continue
 			}
 			for line := range strings.Lines(n.Output()) {
-				if strings.Contains(line, "peer accepted run") && strings.Contains(line, runID) {
+				if strings.Contains(line, "peer accepted forwarded run") && strings.Contains(line, runID) {
 					at = i
 				}
 			}

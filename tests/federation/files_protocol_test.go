@@ -64,7 +64,7 @@ func filesProtocol(t *testing.T, c *couple) {
 	image, text := photo(piece+10), []byte("From acme.")
 
 	s := c.fileSender(t, "file_a", "image/png", len(image), image)
-	s.put(0, image[:piece], 404, "No upload is pending for this file")
+	s.put(0, image[:piece], 404, "no upload is in progress for the file")
 	s.forward(409, `"received":[0]`)
 	s.put(piece, image[piece:], 400, "offset must be 0")
 	s.put(0, image[:10], 400, "must be 262144 bytes")

@@ -185,7 +185,7 @@ func TestTwoMonths(t *testing.T) {
 	expect, first, disputed := m.fingerprints(t), thisMonth(), m.unknownRun(t)
 	runs := m.buyMixed(t)
 	awaitReceipt(t, m.seller.Client, disputed, "disputed")
-	mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peering", "adjust", "globex", runs[0], "--amount", "0"), "no disputed entry")
+	mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peering", "adjust", "globex", runs[0], "--amount", "0"), "do not list run "+runs[0]+" as disputed")
 	finance(t, m.globex, "peering", "adjust", "acme", disputed, "--amount", "0.10")
 	mentions(t, finance(t, m.globex, "peering", "statement", "acme"), disputed+" to $0.10 is pending")
 	finance(t, m.acme, "peering", "adjust", "globex", disputed, "--amount", "0.10")

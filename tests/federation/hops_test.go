@@ -274,7 +274,7 @@ func keptWhileWithdrawn(t *testing.T, c *chain) {
 	}
 	for id, path := range paths {
 		c.first.Want(t, 200, "POST", path, harness.JSON(`{"resolve":{"output":"4711"}}`))
-		refused := regexp.MustCompile("failed to send tool call outcome to peer; will retry.*" + id)
+		refused := regexp.MustCompile("failed to send tool call result or approval decision to peer; will retry.*" + id)
 		if !harness.Poll(bound, 100*time.Millisecond, func() bool { return refused.MatchString(c.in.from.Nodes[0].Output()) }) {
 			t.Fatal("the answer isn't refused")
 		}

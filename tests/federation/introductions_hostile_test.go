@@ -268,7 +268,7 @@ func (h *hostileIntroducer) stealsInvitation(t *testing.T) {
 	}
 	attempts("before initech")
 	h.globex.awaits("audits the reason", "/v1/admin/audit?tenant_id=platform&action=peering.join", func(a harness.Answer) bool {
-		return strings.Contains(string(a.Body), "it is restricted to initech")
+		return strings.Contains(string(a.Body), "the invitation is restricted to initech")
 	})
 
 	altered := request

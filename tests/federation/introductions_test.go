@@ -99,7 +99,7 @@ func TestDiscovery_Failover(t *testing.T) {
 	mentions(t, initech.runs(0, "offers add agt_translator --tenant %s --to acme --listed", second.ID), "listed yes")
 	initech.runs(0, "offers add agt_secret --tenant %s --to acme", second.ID)
 
-	mentions(t, initech.runs(0, "peering introduce acme --me"), "they may introduce us to their partners")
+	mentions(t, initech.runs(0, "peering introduce acme --me"), "they may introduce us to their peers")
 	acme.runs(0, "peering introduce globex --others")
 	globex.sees("initech", initech.fingerprint())
 	listed := globex.runsAs(buyer.Key, 0, "peers", "list")
@@ -115,7 +115,7 @@ func TestDiscovery_Failover(t *testing.T) {
 	mentions(t, globex.runs(0, "peering request initech --via acme"), "state invited", "not verified yet", globex.fingerprint())
 	mentions(t, initech.runs(0, "peering list"), "globex acme globex.", "--request globex --expect-fingerprint FINGERPRINT")
 	mentions(t, initech.runs(2, "peering accept --request globex"), "requires --expect-fingerprint")
-	mentions(t, initech.runs(4, "peering accept --request globex --expect-fingerprint %s", acme.fingerprint()), "does not have the expected fingerprint")
+	mentions(t, initech.runs(4, "peering accept --request globex --expect-fingerprint %s", acme.fingerprint()), "CA fingerprint mismatch")
 	mentions(t, initech.runs(0, "peering accept --request globex --expect-fingerprint %s", globex.fingerprint()), "state active")
 	mentions(t, globex.runs(0, "peering show initech"), "state active", "introduced by acme", "our access none")
 	if open := initech.requests(); len(open) != 0 {
@@ -192,7 +192,7 @@ func TestDiscovery_Consent(t *testing.T) {
 	acme.runs(0, "peering resume initech")
 	globex.sees("initech", renewed)
 	announced(acme, "initech", "own")
-	mentions(t, globex.runs(4, request+" --expect-fingerprint %s", former), "does not have the expected fingerprint")
+	mentions(t, globex.runs(4, request+" --expect-fingerprint %s", former), "CA fingerprint mismatch")
 	if !harness.Poll(bound, time.Second, func() bool { // another member of acme may not have the new card yet
 		return tryOperate(t, globex.Nodes[0], globex.admin.Key, strings.Fields(request+" --expect-fingerprint "+renewed)...).Code == 0
 	}) {
@@ -240,7 +240,7 @@ func TestDiscovery_Ingress(t *testing.T) {
 	accept := fmt.Sprintf("peering accept --request globex --expect-fingerprint %s --own-url http://%s", globex.fingerprint(), web)
 
 	globex.runs(0, "%s", request)
-	mentions(t, initech.runs(5, "%s", accept), closed, "can't be reached", "only if the peering request was made with --expect-fingerprint")
+	mentions(t, initech.runs(5, "%s", accept), closed, "can't be reached", "resend the peering request with --expect-fingerprint")
 	globex.runs(0, "%s --ttl 5s", request)
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool { return len(initech.requests()) == 0 }) {
 		t.Errorf("the request doesn't expire: %v", initech.requests())

@@ -74,7 +74,7 @@ func TestNamesakes(t *testing.T) {
 		return text
 	}
 	mentions(t, explains("The peer initech is unreachable at"), "initech no live The peer is unreachable at "+gate.Addr())
-	mentions(t, operate(t, node, here.Key, 3, "peers", "show", "initech"), "No node of initech has responded yet", gate.Addr())
+	mentions(t, operate(t, node, here.Key, 3, "peers", "show", "initech"), "Peer initech has not responded yet", gate.Addr())
 	gate.To(orgs["initech"].Nodes[0].FederationAddr())
 	explains("target initech/agentos-0")
 	ran := await(t, here.Client, here.Ask(t, "agt_shared", "hello"), status("completed"))

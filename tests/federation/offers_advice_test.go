@@ -35,7 +35,7 @@ func offerGrantChanges(t *testing.T, m *market) {
 	mentions(t, m.sell(t, true, "peering", "show", "acme"), "of agt_x: only results", "for other agents: tool calls and results")
 	_, narrow := m.grants(t)
 	exports := []string{"peering", "exports", "acme", "--tenant", m.buyer.ID + "=" + m.seller.ID}
-	mentions(t, m.sell(t, false, append(exports, "--agents", "agt_x,agt_y")...), "is used by offers", "memory:write")
+	mentions(t, m.sell(t, false, append(exports, "--agents", "agt_x,agt_y")...), "a grant used by an offer", "memory:write")
 	for _, setting := range [][]string{{"--budget", "500/month"}, {"--max-run-cost", "2"}, {"--journal", "withheld"}} {
 		refusal := m.sell(t, false, append(exports, setting...)...)
 		mentions(t, refusal, "all agents")

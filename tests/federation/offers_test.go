@@ -223,7 +223,7 @@ func offerGrants(t *testing.T, m *market) {
 	wide := exportedGrant{TenantID: m.buyer.ID, LocalTenantID: m.seller.ID, Scopes: allScopes, Journal: "full"}
 	other := wide
 	other.TenantID = "tnt_other"
-	mentions(t, string(m.export(t, 409, append(before, wide, other)).Body), "would give free access to agt_x")
+	mentions(t, string(m.export(t, 409, append(before, wide, other)).Body), "could run agent agt_x for free")
 	m.export(t, 200, append(before, wide))
 	mentions(t, m.offers(t, true, "use", "globex/agt_x"), "$0.02", "withheld")
 	for _, e := range tell(t, m.buyer.Client, m.buyer.Ask(t, "agt_x", `/call tool.echo {"margin":74}`+"\n/say done")) {

@@ -129,7 +129,7 @@ func TestPairing_ByCommandLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	harness.Poll(10*time.Second, 20*time.Millisecond, func() bool { return time.Now().After(expires) })
-	refusal := "TCP " + acme.host.Addr + ":8421 (TLS 1.3) refused the request: The invitation is unknown, already used, expired, withdrawn or altered"
+	refusal := "TCP " + acme.host.Addr + ":8421 (TLS 1.3) refused the request: The invitation is not valid; it may have expired or already been used"
 	var refusedHere, refusedThere int
 	refused := func(o *org, code int, says string, args ...string) {
 		t.Helper()

@@ -33,7 +33,7 @@ func withheldInTheMiddle(t *testing.T, c *chain) {
 	c.last.Want(t, 200, "PUT", "/v1/agents/"+c.last.Agent, harness.JSON(`{"agent":{}}`))
 	c.out.put(t, export{TenantID: c.middle.ID, LocalTenantID: c.last.ID, Scopes: allScopes, Journal: "withheld"})
 	failed := await(t, c.first.Client, c.first.Ask(t, c.middle.Agent, supplier("/error invalid_request"), consent), status("completed"))
-	if text := failed.Str("run.output.text"); !strings.Contains(text, "The agent failed with") || strings.Contains(text, c.out.to.name) {
+	if text := failed.Str("run.output.text"); !strings.Contains(text, "The called agent failed with") || strings.Contains(text, c.out.to.name) {
 		t.Errorf("the middle's model has read %s", text)
 	}
 	first, middle := evidence{}.collect(t, c.in.from.Nodes[0], c.first), evidence{}.collect(t, c.in.to.Nodes[0], c.middle)

@@ -102,7 +102,7 @@ func failsRestored(t *testing.T, c *harness.Client, runIDs ...string) {
 		if a.Str("run.error.details.reason") != "peer_restored" {
 			t.Errorf("at %s: %s", c.Base, a.Body)
 		}
-		mentions(t, a.Str("run.error.message"), "been charged", "agentos receipts get "+runID)
+		mentions(t, a.Str("run.error.message"), "been executed and charged", "agentos receipts get "+runID)
 		tell(t, c, runID)
 	}
 }
@@ -182,7 +182,7 @@ func restoredSeller(t *testing.T, m *market) {
 	old := m.globex.Nodes[0]
 	printed := saved.replace(t, m.globex, []*harness.Tenant{m.seller})
 	command := "peerings reattach globex --cluster " + clusterOf(t, m.globex)
-	mentions(t, printed, "partners acme", "partners must run agentos "+command)
+	mentions(t, printed, "partners acme", "peers must run agentos "+command)
 	failsRestored(t, m.seller.Client, open)
 	m.nothingReserved(t)
 	for _, asked := range []string{"peers list", "peering list", "peers check acme"} {
@@ -319,7 +319,7 @@ func restoredBesideReleased(t *testing.T, c *couple) {
 	released.replace(t, c.globex, nil, "--federation-advertise="+c.proxy.Addr())
 	c.proxy.To(c.globex.Nodes[0].FederationAddr())
 	says(t, c.acme, "peers check globex", "does not support reattaching", "pair again")
-	says(t, c.acme, "peering reattach globex --cluster "+clusterOf(t, c.globex), "did not support the feature reattach", "pair again")
+	says(t, c.acme, "peering reattach globex --cluster "+clusterOf(t, c.globex), "a release without the feature reattach", "pair again")
 }
 
 // noReceiptWithReleased checks that today's side says why a run with a released peer has no receipt.

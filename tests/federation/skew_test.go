@@ -295,7 +295,7 @@ func TestSkew_Lies(t *testing.T) {
 			return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }
 		}, "returned 418"},
 		{"renamed", info, of(func(i map[string]any) { i["stack_id"] = "stk_acme" }), "reports the name"},
-		{"moved", info, of(func(i map[string]any) { i["cluster_id"], i["organization"] = "clu_acme", "acme" }), "belongs to cluster"},
+		{"moved", info, of(func(i map[string]any) { i["cluster_id"], i["organization"] = "clu_acme", "acme" }), "belongs to the wrong cluster"},
 	}
 	h := newHost(t)
 	var stubs []*stub

@@ -79,7 +79,7 @@ func (n *Node) AwaitWaiting(tb testing.TB) {
 	if !Poll(time.Minute, 50*time.Millisecond, func() bool {
 		var err error
 		last, err = cl.Try(context.Background(), "GET", "/readyz", nil)
-		return err == nil && last.Status == 503 && strings.Contains(last.Str("dependencies.cluster"), "waits for a cluster")
+		return err == nil && last.Status == 503 && strings.Contains(last.Str("dependencies.cluster"), "waiting to join a cluster")
 	}) {
 		tb.Fatalf("%s does not wait for a cluster: %d %s\n%s", n.Name, last.Status, last.Body, tail(n.Output(), 4000))
 	}

@@ -90,7 +90,7 @@ func judge(t *testing.T, scenario, dir string) bool {
 	}
 	// The suite's summary ignores how the client has ended.
 	refusal := map[string]string{
-		"auth/resource-mismatch": "a different resource", "auth/scope-retry-limit": "requires the OAuth scopes",
+		"auth/resource-mismatch": "does not match the server's URL", "auth/scope-retry-limit": "requires the OAuth scopes",
 	}[scenario]
 	stderr := read(t, dir, "stderr.txt")
 	if refusal != "" && !strings.Contains(stderr, refusal) {

@@ -55,7 +55,7 @@ func TestCommand_Credentials(t *testing.T) {
 		"models", "connect", "anthropic", "--key-command", "corp", "--header-file", write("headers", "anthropic-workspace-id: "+workspace),
 		"--server-ca-file", write("ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw}))),
 	}
-	if out := cli(2, append(connect, "--url", s.URL)...); !strings.Contains(out, "may only be sent to "+front.URL) {
+	if out := cli(2, append(connect, "--url", s.URL)...); !strings.Contains(out, "allows: "+front.URL) {
 		t.Errorf("another server: %s", out)
 	}
 	warning := "No price is known for anthropic/" + unlisted + "."

@@ -122,7 +122,7 @@ func TestOutsideAgent_Outcomes(t *testing.T) {
 		"state AUTH_REQUIRED": {`"state":"auth-required"`},
 		"state REJECTED":      {`"state":"rejected"`},
 		"state FAILED":        {`"state":"failed"`, "The agent says: FAILED"},
-		"forget":              {`"state":"unknown"`, "Task not found"},
+		"forget":              {`"state":"unknown"`, "could not find the task"},
 		"refuse":              {"No trips for Bearer ********"},
 		"drop once":           {`"failed"`, `"outcome":"unknown"`},
 	}
@@ -213,7 +213,7 @@ func TestOutsideAgent_Cards(t *testing.T) {
 	for card, want := range map[string]string{
 		a2aserver.Card(strings.Repeat("x", 256<<10), v.remote.URL): "larger than 256 KiB",
 		a2aserver.Card("Plans trips.", other.URL+"/rpc"):           "names another host",
-		"<html>": "not an agent card",
+		"<html>": "Invalid A2A agent card",
 	} {
 		v.remote.SetCard(card)
 		v.contains(v.connect(1), want)
@@ -238,7 +238,7 @@ func TestOutsideAgent_Cards(t *testing.T) {
 	certificate, key := harness.SelfSigned(t)
 	v.write("public.pem", string(certificate))
 	v.write("private.pem", string(key))
-	v.contains(v.connect(1, "--card-key", "public.pem"), "must be signed")
+	v.contains(v.connect(1, "--card-key", "public.pem"), "requires a signature")
 	v.contains(v.connect(1, "--card-key", "private.pem"), "no private key")
 	v.contains(v.cli(1, "agents", "connect", v.Agent, "--a2a", v.remote.URL, "--max-class", "public"), "Agent "+v.Agent+" already exists")
 }
@@ -247,7 +247,7 @@ func TestOutsideAgent_PolicyAndPrice(t *testing.T) {
 	v := newTravel(t, "--per-call", "0.02")
 	region := suite.Shared(t).Admin(t).Want(t, 200, "GET", "/v1/federation/peer", nil).Str("peer.region")
 	bound := fmt.Sprintf(`"policy_context":{"region":%q}`, region)
-	v.run("say a", `"policy_context":{"data_classification":"confidential"}`, `"policy_blocked"`, "the highest class allowed for", "is internal")
+	v.run("say a", `"policy_context":{"data_classification":"confidential"}`, `"policy_blocked"`, "is too sensitive for", "is internal")
 	v.run("say a", bound, `"policy_blocked"`, `"reason":"region"`)
 	_, journal := v.end(v.Ask(t, v.Agent, "hello", bound))
 	v.contains(journal, `{"tool_id":"tool.travel","reason":"policy"}`)

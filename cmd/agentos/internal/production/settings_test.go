@@ -56,7 +56,7 @@ node_settings:
 func TestSettings_refused(t *testing.T) {
 	for more, want := range map[string]string{
 		"settings: {tool_network: x}":          "line 3, settings.tool_network: unknown setting",
-		"settings: {stack_id: stk_c}":          "line 3, settings.stack_id: this setting is derived from the cluster file",
+		"settings: {stack_id: stk_c}":          "line 3, settings.stack_id: this setting is generated automatically",
 		"settings: {workers: many}":            "line 3, settings.workers",
 		"settings: {region: {a: b}}":           "line 3, settings.region: must be a scalar",
 		"settings: {region: }":                 "line 3, settings.region: must be a scalar",
