@@ -42,8 +42,7 @@ func TestBackups_S3(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s.over = func() { _ = syscall.Kill(at.Pid(), syscall.SIGKILL) }
-	s.limit.Store(8 << 20)
+	s.AfterUpload(8<<20, func() { _ = syscall.Kill(at.Pid(), syscall.SIGKILL) })
 	secret, err := os.ReadFile(s.SecretFile)
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +51,7 @@ func TestBackups_S3(t *testing.T) {
 		"endpoint": s.Endpoint, "bucket": s.Bucket, "prefix": "acme/", "access_key_id": s.Access, "secret_access_key": strings.TrimSpace(string(secret)),
 	}}})
 	at.Wait(t)
-	if left := s.objects(t, "acme"); len(left) > 0 {
+	if left := s.Objects(t, "acme"); len(left) > 0 {
 		t.Errorf("a backup that was broken off has left %q", left)
 	}
 	at.Launch(t)
@@ -65,7 +64,7 @@ func TestBackups_S3(t *testing.T) {
 	}) {
 		t.Fatalf("no backup after the restart: %s\n%s", last.Body, at.Output())
 	}
-	if got := s.objects(t, "acme"); len(got) != 1 || got[0] != last.Str("backup_target.last_backup.name") {
+	if got := s.Objects(t, "acme"); len(got) != 1 || got[0] != last.Str("backup_target.last_backup.name") {
 		t.Errorf("the bucket has %q, the target says %s", got, last.Body)
 	}
 	shown := agentos(t, append([]string{"backup", "targets", "get", "offsite", "--output", "json"}, adminFlags(t, c, 0)...)...)
@@ -76,8 +75,8 @@ func TestBackups_S3(t *testing.T) {
 	}
 	root.Want(t, 200, "POST", "/v1/admin/tenants/"+gone.ID+":disable", map[string]any{})
 	root.Want(t, 202, "DELETE", "/v1/admin/tenants/"+gone.ID, nil) // after the backup
-	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return len(s.objects(t, "acme")) == 2 }) {
-		t.Errorf("no list of deleted tenants lies beside the backup: %q", s.objects(t, "acme"))
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return len(s.Objects(t, "acme")) == 2 }) {
+		t.Errorf("no list of deleted tenants lies beside the backup: %q", s.Objects(t, "acme"))
 	}
 	key := c.AdminKey(t)
 	at.Kill(t)
@@ -96,11 +95,11 @@ func TestBackups_S3(t *testing.T) {
 	if a := restored.Client(gone.Key).Do(t, "GET", "/v1/runs", nil); a.Status != 401 && a.Status != 403 {
 		t.Errorf("the restore brings a deleted tenant back: its key gets %d", a.Status)
 	}
-	if got := s.objects(t, "acme"); len(got) != 2 {
+	if got := s.Objects(t, "acme"); len(got) != 2 {
 		t.Errorf("the restored cluster writes among the backups of the former one: %q", got)
 	}
 	agentos(t, append([]string{"backup", "targets", "run", "offsite"}, adminFlagsOf(t, restored, key)...)...)
-	if got := s.objects(t, "acme"); len(got) != 4 { // a backup and a list of each cluster
+	if got := s.Objects(t, "acme"); len(got) != 4 { // a backup and a list of each cluster
 		t.Errorf("after it was resumed, the bucket has %q", got)
 	}
 	t.Logf("the restored cluster worked %v after the start of the restore", time.Since(began).Round(time.Millisecond))

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -95,7 +94,7 @@ func (s *s3Server) useForFiles(t *testing.T, endpoint string, admin []string) st
 // pieces returns the names of the objects that hold files.
 func (s *s3Server) pieces(t *testing.T, folder string) []string {
 	t.Helper()
-	return slices.DeleteFunc(s.objects(t, folder), func(name string) bool { return name == "heartbeat" })
+	return slices.DeleteFunc(s.Objects(t, folder), func(name string) bool { return name == "heartbeat" })
 }
 
 // wantEmptied deletes a tenant, and waits until the folder is empty.
@@ -130,14 +129,12 @@ func TestFileBucket_Kills(t *testing.T) {
 	tn, files := harness.NewTenant(t, c.Admin(t, 0), nil), storedFiles{}
 	tn.Root.Want(t, 200, "PATCH", "/v1/admin/tenants/"+tn.ID, `{"tenant_update":{"quotas":{"storage":{"max_file_bytes":8000000000}}}}`)
 	folder := s.useForFiles(t, s.Endpoint, adminFlags(t, c, 0))
-	var pid atomic.Int64
-	s.over = func() { _ = syscall.Kill(int(pid.Load()), syscall.SIGKILL) }
 	rounds, size := form.Pick(3, 32), form.Pick(2<<20, 16<<20)
 	for round := range rounds {
 		leader, follower := c.Leader(t), c.Follower(t)
 		at, victim := []*harness.Node{leader, follower, follower}[round%3], []*harness.Node{leader, follower, leader}[round%3]
-		pid.Store(int64(victim.Pid()))
-		s.limit.Store(s.sent.Load() + int64(size*(round+1)/rounds))
+		pid := victim.Pid()
+		s.AfterUpload(int64(size*(round+1)/rounds), func() { _ = syscall.Kill(pid, syscall.SIGKILL) })
 		for range 4 {
 			files.upload(t, size, append([]*harness.Client{at.Client(tn.Key)}, c.Clients(tn.Key)...)...)
 		}

@@ -1,0 +1,142 @@
+package harness
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/ports"
+)
+
+// S3Secret is the secret access key of every S3.
+const S3Secret = "not-to-be-seen-in-any-output"
+
+// S3 is a real S3 server, SeaweedFS, with one bucket. Nodes reach it through a proxy that injects faults.
+type S3 struct {
+	*S3Proxy
+	Bucket, Access, SecretFile string
+	addr                       string
+	filer                      *Client
+}
+
+// NewS3 starts a server that ends with the test. For the machines of a Network to reach it, call
+// NewNetwork first. The start takes seconds, so subtests should share a server through Fork.
+func NewS3(tb testing.TB, starter *Starter) *S3 {
+	tb.Helper()
+	Needs(tb, "weed")
+	dir := tb.TempDir()
+	p, err := ports.Free(8)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	s := &S3{
+		Bucket: "backups", Access: "tester", SecretFile: filepath.Join(dir, "s3.secret"),
+		addr: fmt.Sprintf("127.0.0.1:%d", p+6), filer: NewClient(fmt.Sprintf("http://127.0.0.1:%d", p+4), ""),
+	}
+	config := fmt.Sprintf(`{"identities":[{"name":"t","credentials":[{"accessKey":%q,"secretKey":%q}],
+		"actions":["Admin","Read","Write","List"]}]}`, s.Access, S3Secret)
+	for name, text := range map[string]string{s.SecretFile: S3Secret, filepath.Join(dir, "s3.json"): config} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			tb.Fatal(err)
+		}
+	}
+	argv := []string{
+		"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + dir,
+		"weed", "server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=" + dir, "-volume.max=100",
+		"-master.volumeSizeLimitMB=100", "-s3", "-s3.config=" + filepath.Join(dir, "s3.json"),
+		// A sole master needs no election, and the fixed port of Iceberg would end a second server.
+		"-master.peers=none", "-s3.port.iceberg=0", "-master.telemetry=false",
+	}
+	for i, name := range []string{"master", "volume", "filer", "s3"} {
+		argv = append(argv, fmt.Sprintf("-%s.port=%d", name, p+2*i), fmt.Sprintf("-%s.port.grpc=%d", name, p+2*i+1))
+	}
+	server := starter.Launch(tb, dir, nil, argv)
+	if !Poll(2*time.Minute, 100*time.Millisecond, func() bool {
+		conn, err := net.Dial("tcp", s.addr) // S3 starts last
+		if err != nil {
+			return false
+		}
+		conn.Close()
+		// This creates the bucket. A new server takes many seconds for its first write to a volume.
+		a, err := s.filer.Try(tb.Context(), "PUT", s.path("first"), make([]byte, 1<<20))
+		return err == nil && a.Status/100 == 2
+	}) {
+		tb.Fatalf("the S3 server doesn't start:\n%s", server.Output())
+	}
+	return s.Fork(tb)
+}
+
+// Fork returns the same bucket behind another proxy, which has its own faults and counters.
+func (s *S3) Fork(tb testing.TB) *S3 {
+	tb.Helper()
+	fork := *s
+	fork.S3Proxy = newS3Proxy(tb, s.addr)
+	return &fork
+}
+
+// AccessFlags returns the flags for the endpoint and the key. prefix is "--s3-" for most commands.
+func (s *S3) AccessFlags(prefix string) []string {
+	return []string{prefix + "endpoint", s.Endpoint, prefix + "access-key", s.Access, prefix + "secret-file", s.SecretFile}
+}
+
+// Flags returns AccessFlags and the flag for the bucket.
+func (s *S3) Flags(prefix string) []string {
+	return append(s.AccessFlags(prefix), prefix+"bucket", s.Bucket)
+}
+
+func (s *S3) path(key string) string { return path.Join("/buckets", s.Bucket, key) }
+
+// Objects returns the names of all objects at any depth below a folder, relative to it. Like Get,
+// Put and Delete, it bypasses the proxy.
+func (s *S3) Objects(tb testing.TB, folder string) (names []string) {
+	tb.Helper()
+	a := s.filer.Do(tb, "GET", s.path(folder)+"/?limit=100000", nil, "Accept", "application/json")
+	if a.Status == http.StatusNotFound {
+		return nil
+	}
+	var list struct {
+		Entries []struct {
+			FullPath string
+			Mode     fs.FileMode
+		}
+	}
+	if err := json.Unmarshal(a.Body, &list); err != nil {
+		tb.Fatalf("list %s: %d %s: %v", folder, a.Status, a.Body, err)
+	}
+	for _, e := range list.Entries {
+		if name := path.Base(e.FullPath); !e.Mode.IsDir() {
+			names = append(names, name)
+		} else if !strings.HasPrefix(name, ".") { // .uploads holds the parts of multipart uploads
+			for _, below := range s.Objects(tb, path.Join(folder, name)) {
+				names = append(names, name+"/"+below)
+			}
+		}
+	}
+	return names
+}
+
+// Get returns the content of an object.
+func (s *S3) Get(tb testing.TB, key string) []byte {
+	tb.Helper()
+	return s.filer.Want(tb, http.StatusOK, "GET", s.path(key), nil).Body
+}
+
+// Put writes an object.
+func (s *S3) Put(tb testing.TB, key string, content []byte) {
+	tb.Helper()
+	s.filer.Want(tb, http.StatusCreated, "PUT", s.path(key), content, "Content-Type", "application/octet-stream")
+}
+
+// Delete deletes an object, or a folder with its objects.
+func (s *S3) Delete(tb testing.TB, key string) {
+	tb.Helper()
+	s.filer.Want(tb, http.StatusNoContent, "DELETE", s.path(key)+"?recursive=true", nil)
+}
