@@ -1,11 +1,14 @@
 package harness
 
 import (
-	"encoding/json"
+	"crypto/hmac"
+	"crypto/sha1"
+	"encoding/base64"
+	"encoding/xml"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path"
 	"path/filepath"
@@ -24,7 +27,7 @@ type S3 struct {
 	*S3Proxy
 	Bucket, Access, SecretFile string
 	addr                       string
-	filer                      *Client
+	direct                     *Client
 }
 
 // NewS3 starts a server that ends with the test. For the machines of a Network to reach it, call
@@ -39,8 +42,10 @@ func NewS3(tb testing.TB, starter *Starter) *S3 {
 	}
 	s := &S3{
 		Bucket: "backups", Access: "tester", SecretFile: filepath.Join(dir, "s3.secret"),
-		addr: fmt.Sprintf("127.0.0.1:%d", p+6), filer: NewClient(fmt.Sprintf("http://127.0.0.1:%d", p+4), ""),
+		addr: fmt.Sprintf("127.0.0.1:%d", p+6),
 	}
+	s.direct = NewClient("http://"+s.addr, "")
+	filer := NewClient(fmt.Sprintf("http://127.0.0.1:%d", p+4), "")
 	config := fmt.Sprintf(`{"identities":[{"name":"t","credentials":[{"accessKey":%q,"secretKey":%q}],
 		"actions":["Admin","Read","Write","List"]}]}`, s.Access, S3Secret)
 	for name, text := range map[string]string{s.SecretFile: S3Secret, filepath.Join(dir, "s3.json"): config} {
@@ -66,7 +71,7 @@ func NewS3(tb testing.TB, starter *Starter) *S3 {
 		}
 		conn.Close()
 		// This creates the bucket. A new server takes many seconds for its first write to a volume.
-		a, err := s.filer.Try(tb.Context(), "PUT", s.path("first"), make([]byte, 1<<20))
+		a, err := filer.Try(tb.Context(), "PUT", "/buckets/"+s.Bucket+"/first", make([]byte, 1<<20))
 		return err == nil && a.Status/100 == 2
 	}) {
 		tb.Fatalf("the S3 server doesn't start:\n%s", server.Output())
@@ -92,51 +97,58 @@ func (s *S3) Flags(prefix string) []string {
 	return append(s.AccessFlags(prefix), prefix+"bucket", s.Bucket)
 }
 
-func (s *S3) path(key string) string { return path.Join("/buckets", s.Bucket, key) }
+// request bypasses the proxy. It signs with version 2, which needs no library.
+func (s *S3) request(tb testing.TB, status int, method, key, query string, body []byte) []byte {
+	tb.Helper()
+	resource, date := path.Join("/", s.Bucket, key), time.Now().UTC().Format(http.TimeFormat)
+	mac := hmac.New(sha1.New, []byte(S3Secret))
+	fmt.Fprintf(mac, "%s\n\n\n%s\n%s", method, date, resource)
+	return s.direct.Want(tb, status, method, resource+query, body, "Content-Type", "-", "Date", date,
+		"Authorization", "AWS "+s.Access+":"+base64.StdEncoding.EncodeToString(mac.Sum(nil))).Body
+}
 
 // Objects returns the names of all objects at any depth below a folder, relative to it. Like Get,
 // Put and Delete, it bypasses the proxy.
 func (s *S3) Objects(tb testing.TB, folder string) (names []string) {
 	tb.Helper()
-	a := s.filer.Do(tb, "GET", s.path(folder)+"/?limit=100000", nil, "Accept", "application/json")
-	if a.Status == http.StatusNotFound {
-		return nil
-	}
-	var list struct {
-		Entries []struct {
-			FullPath string
-			Mode     fs.FileMode
+	prefix := strings.TrimPrefix(strings.Trim(folder, "/")+"/", "/")
+	for query := (url.Values{"list-type": {"2"}, "prefix": {prefix}}); ; {
+		var page struct {
+			Keys                  []string `xml:"Contents>Key"`
+			IsTruncated           bool
+			NextContinuationToken string
 		}
-	}
-	if err := json.Unmarshal(a.Body, &list); err != nil {
-		tb.Fatalf("list %s: %d %s: %v", folder, a.Status, a.Body, err)
-	}
-	for _, e := range list.Entries {
-		if name := path.Base(e.FullPath); !e.Mode.IsDir() {
-			names = append(names, name)
-		} else if !strings.HasPrefix(name, ".") { // .uploads holds the parts of multipart uploads
-			for _, below := range s.Objects(tb, path.Join(folder, name)) {
-				names = append(names, name+"/"+below)
+		if err := xml.Unmarshal(s.request(tb, http.StatusOK, "GET", "", "?"+query.Encode(), nil), &page); err != nil {
+			tb.Fatalf("list %s: %v", folder, err)
+		}
+		for _, key := range page.Keys {
+			if !strings.HasSuffix(key, "/") {
+				names = append(names, strings.TrimPrefix(key, prefix))
 			}
 		}
+		if !page.IsTruncated {
+			return names
+		}
+		query.Set("continuation-token", page.NextContinuationToken)
 	}
-	return names
 }
 
 // Get returns the content of an object.
 func (s *S3) Get(tb testing.TB, key string) []byte {
 	tb.Helper()
-	return s.filer.Want(tb, http.StatusOK, "GET", s.path(key), nil).Body
+	return s.request(tb, http.StatusOK, "GET", key, "", nil)
 }
 
 // Put writes an object.
 func (s *S3) Put(tb testing.TB, key string, content []byte) {
 	tb.Helper()
-	s.filer.Want(tb, http.StatusCreated, "PUT", s.path(key), content, "Content-Type", "application/octet-stream")
+	s.request(tb, http.StatusOK, "PUT", key, "", content)
 }
 
 // Delete deletes an object, or a folder with its objects.
 func (s *S3) Delete(tb testing.TB, key string) {
 	tb.Helper()
-	s.filer.Want(tb, http.StatusNoContent, "DELETE", s.path(key)+"?recursive=true", nil)
+	for _, name := range append(s.Objects(tb, key), "") {
+		s.request(tb, http.StatusNoContent, "DELETE", path.Join(key, name), "", nil)
+	}
 }
