@@ -6,6 +6,7 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // open returns a route that needs no credential.
@@ -31,6 +32,16 @@ func platform(method, path string, serve func(*call) error) Route {
 // invoke returns a route that calls models, whose requests may be large.
 func invoke(path string, openAI bool, serve func(*call) error) Route {
 	return Route{Method: "POST", Template: path, Scope: tenancy.ModelsInvoke, MaxBody: modelBody, OpenAI: openAI, serve: serve}
+}
+
+// inDrill returns a handler that a drill serves only with a permission.
+func inDrill(permission string, serve func(*call) error) func(*call) error {
+	return func(c *call) error {
+		if err := c.s.o.Drill.Check(permission); err != nil {
+			return err
+		}
+		return serve(c)
+	}
 }
 
 // forOperators reports whether the admin listener serves the route. Commands of a platform
@@ -83,7 +94,7 @@ var apiRoutes = []Route{
 	at("POST", "/v1/tools/{tool_id}:refresh", tenancy.ToolsWrite, (*call).refreshTool),
 	at("POST", "/v1/tools/{tool_id}:login", tenancy.ToolsWrite, (*call).beginToolLogin),
 	at("POST", "/v1/tools/{tool_id}:complete-login", tenancy.ToolsWrite, (*call).completeToolLogin),
-	at("POST", "/v1/tools:fetch", tenancy.ToolsServe, (*call).fetchCalls),
+	at("POST", "/v1/tools:fetch", tenancy.ToolsServe, inDrill(drill.Tools, (*call).fetchCalls)),
 
 	open("GET", "/a2a/{tenant_id}/{agent_id}"+cardPath, (*call).publicCardByPath),
 	{Method: "GET", Template: "/a2a/{agent_id}" + cardPath, Scope: tenancy.RunsCreate, serve: (*call).agentCard, anonymous: (*call).anonymousCard},
@@ -156,14 +167,14 @@ var apiRoutes = []Route{
 	at("GET", "/v1/federation/peers/{organization}/{stack_id}", tenancy.PeersRead, (*call).getPeer),
 	at("POST", "/v1/federation/peers/{organization}/{stack_id}:ping", tenancy.PeersRead, (*call).pingPeer),
 
-	at("POST", "/v1/federation/peerings", tenancy.PlatformAdmin, (*call).createPeering),
+	at("POST", "/v1/federation/peerings", tenancy.PlatformAdmin, inDrill(drill.Partners, (*call).createPeering)),
 	at("GET", "/v1/federation/peerings", tenancy.PlatformAdmin, (*call).listPeerings),
 	at("GET", "/v1/federation/peerings/{peering_id}", tenancy.PlatformAdmin, (*call).getPeering),
 	at("DELETE", "/v1/federation/peerings/{peering_id}", tenancy.PlatformAdmin, setPeering(registry.PeeringRevoked)),
 	at("POST", "/v1/federation/peerings/{peering_id}:suspend", tenancy.PlatformAdmin, setPeering(registry.PeeringSuspended)),
 	at("POST", "/v1/federation/peerings/{peering_id}:resume", tenancy.PlatformAdmin, setPeering(registry.PeeringActive)),
 	at("POST", "/v1/federation/peerings/{peering_id}:reattach", tenancy.PlatformAdmin, (*call).reattachPeering),
-	at("POST", "/v1/federation/peerings/{peering_id}:check", tenancy.PlatformAdmin, (*call).checkPeering),
+	at("POST", "/v1/federation/peerings/{peering_id}:check", tenancy.PlatformAdmin, inDrill(drill.Partners, (*call).checkPeering)),
 	at("PUT", "/v1/federation/peerings/{peering_id}/exports", tenancy.PlatformAdmin, (*call).putExports),
 	at("PUT", "/v1/federation/peerings/{peering_id}/addresses", tenancy.PlatformAdmin, (*call).putAddresses),
 	at("PUT", "/v1/federation/peerings/{peering_id}/ca", tenancy.PlatformAdmin, (*call).putPeeringCA),
@@ -218,9 +229,9 @@ var apiRoutes = []Route{
 	platform("POST", "/v1/admin/backup", (*call).backup),
 	platform("GET", "/v1/admin/backup-targets", (*call).listBackupTargets),
 	platform("GET", "/v1/admin/backup-targets/{name}", (*call).getBackupTarget),
-	platform("PUT", "/v1/admin/backup-targets/{name}", (*call).putBackupTarget),
+	platform("PUT", "/v1/admin/backup-targets/{name}", inDrill(drill.Backups, (*call).putBackupTarget)),
 	platform("DELETE", "/v1/admin/backup-targets/{name}", (*call).deleteBackupTarget),
-	platform("POST", "/v1/admin/backup-targets/{name}:run", (*call).runBackupTarget),
+	platform("POST", "/v1/admin/backup-targets/{name}:run", inDrill(drill.Backups, (*call).runBackupTarget)),
 	platform("GET", "/v1/admin/file-bucket", (*call).getFileBucket),
 	platform("PUT", "/v1/admin/file-bucket", (*call).putFileBucket),
 	platform("DELETE", "/v1/admin/file-bucket", (*call).deleteFileBucket),

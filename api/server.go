@@ -43,6 +43,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
+	"github.com/nexixai/agentos/tenancy/drill"
 	"github.com/nexixai/agentos/tenancy/oidc"
 )
 
@@ -85,6 +86,8 @@ type Options struct {
 	Models     Models
 	// Backends stores the model backends that are connected while nodes run.
 	Backends *backend.Backends
+	// Drill is nil unless the cluster is one.
+	Drill *drill.State
 	// Backups stores where backups are written, and writes them.
 	Backups *backup.Targets
 	// Rulesets and Prices govern the use of models.

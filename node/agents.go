@@ -24,6 +24,7 @@ import (
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // heartbeat is the interval of keep-alive messages on an idle event stream. Python's httpx gives up after 5 s.
@@ -114,7 +115,8 @@ func (n *Node) openTools() {
 			tool.KindA2A:     n.openOutsideAgents(),
 			agent.KindSearch: tool.Search{Memory: w.memory},
 		}),
-		Logger: n.log.Named("tool"),
+		CheckKind: n.checkToolKind,
+		Logger:    n.log.Named("tool"),
 	})
 }
 
@@ -229,7 +231,7 @@ func (n *Node) openDeleter() {
 		Purge:    w.bucket.Purge,
 		Logger:   n.log.Named("tenancy"),
 		AwaitsAudit: func(tenantID string, sequence uint64) bool {
-			return w.postgres != nil && w.postgres.AwaitsAudit(tenantID, sequence)
+			return w.postgres != nil && n.drill().Allows(drill.Feeds) && w.postgres.AwaitsAudit(tenantID, sequence)
 		},
 	})
 	n.down.close("deletion of tenants", deleter.Close)

@@ -25,6 +25,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 	large, medium := n.bodyMemory()
 	pairs, seller := n.pairing(), offer.NewSeller(w.store, w.commands.offers, w.catalog)
 	d, err := api.New(api.Options{
+		Drill:            n.drill(),
 		BodyMemory:       large,
 		MediumBodyMemory: medium,
 		Preconditions:    n.preconditions,

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // BackupNote is what a backup says of itself before its data. Backups of the first releases have none.
@@ -35,7 +36,7 @@ type BackupNote struct {
 func (n *Node) openBackups() {
 	o := backup.Options{
 		Store: n.w.store, Commands: n.w.commands.backup, Backup: n.backup, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID, Logger: n.log.Named("backup"),
-		Outbound: n.w.outbound, CheckRoom: n.checkBackupRoom,
+		Outbound: n.outboundFor(drill.Backups), CheckRoom: n.checkBackupRoom,
 		Archive: func(ctx context.Context, names []string, put func(string, []byte) error) error {
 			return n.w.ledger.Archive(ctx, names, put) // which is opened later
 		},

@@ -54,6 +54,7 @@ func (n *Node) openTransport(ctx context.Context) error {
 	c.transport = cluster.NewTransport(cluster.TransportOptions{
 		Listener: ln, Advertise: boundAs(n.o.ClusterAdvertise, ln.Addr()), Credentials: c.credentials.tls, Admit: n.admit, Server: n.serverOf,
 		Key: n.keyOf, Claims: n.claims(), RetiredCAs: n.retiredCAs, Dial: n.dial(), Logger: n.log.Named("cluster"),
+		CheckAddress: n.checkMemberAddress,
 	})
 	n.down.push("cluster listener", func(context.Context) error {
 		err := c.transport.Close()
@@ -123,6 +124,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 	c.peerings = registry.NewPeeringCache(store, n.log.Named("peerings"))
 	n.down.close("peerings", c.peerings.Close)
 	c.membership = cluster.NewMembership(cluster.MembershipOptions{
+		Drill: n.drill(),
 		Store: store, Commands: n.w.commands.members, Members: members, Transport: c.transport, Log: store, Seal: c.credentials.seal, ShareSeal: n.o.Mode != Prod,
 		Gossip: func() *gossip.Pool { return c.gossip }, Self: n.self, Life: n.o.CertificateLife, Status: n.status, RunStorage: n.runStorage, Backup: n.backup, Peerings: c.peerings.All, Initialized: n.initialized,
 		Warnings:      func() []string { return append(n.addressWarnings(), n.w.issuers.Troubles()...) }, // they are opened before anybody can ask

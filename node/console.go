@@ -20,6 +20,7 @@ import (
 func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 	o := console.Options{
 		API: s.Handler(), Seal: n.cluster.credentials.seal, ClusterID: n.dir.id.ClusterID, Organization: n.o.Organization, Operators: n.o.Mode != Prod,
+		Banner:      n.drill().Notice(),
 		VerifyAudit: n.verifyAudit,
 		Reader:      n.reader,
 		Issuers:     n.w.issuers,

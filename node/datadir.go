@@ -114,7 +114,7 @@ func (d *dataDir) adopt(o *Options) error {
 
 func (d *dataDir) check(o Options) error {
 	switch {
-	case d.id.Format != datadir.Format:
+	case d.id.Format != datadir.Format && (d.id.Format != datadir.DrillFormat || d.id.Drill == nil):
 		return &FieldError{"data-dir", fmt.Sprintf("%s has format %d, and this binary reads format %d", d.Path, d.id.Format, datadir.Format), "use the version of agentos that wrote it"}
 	case o.StackID != "" && o.StackID != d.id.StackID:
 		return &FieldError{"stack-id", fmt.Sprintf("%q is not the node of %s, which is %q", o.StackID, d.Path, d.id.StackID), "leave it out, or give the right directory"}

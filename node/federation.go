@@ -30,6 +30,7 @@ import (
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/tunnel"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // maxLeaderless is how long a node without a known leader still trusts its view of the peerings.
@@ -185,6 +186,9 @@ func (n *Node) serveFederation(ctx context.Context, h http.Handler) error {
 	ln, err := n.listen(ctx, "federation-listen", n.o.FederationListen)
 	if err != nil {
 		return err
+	}
+	if !n.drill().Allows(drill.Partners) {
+		ln = refusingListener{ln}
 	}
 	f := &n.federation
 	f.listener = link.Listen(link.ListenerOptions{

@@ -16,7 +16,7 @@ func (n *Node) openFiles() {
 	w, log := &n.w, n.log.Named("file")
 	o := bucket.Options{
 		Store: w.store, Commands: w.commands.bucket, ClusterID: n.dir.id.ClusterID, CheckSeal: n.checkSealed,
-		Outbound: w.outbound, Objects: w.objects, Epoch: n.epochReader(), Logger: log,
+		Outbound: n.outboundForReads(), Objects: w.objects, Epoch: n.epochReader(), Logger: log,
 	}
 	var err error
 	if o.CopiedAt, err = n.dir.CopiedAt(); err != nil {

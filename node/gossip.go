@@ -14,6 +14,9 @@ import (
 )
 
 func (n *Node) gossipSeeds() []string {
+	if n.listsOriginal() {
+		return nil
+	}
 	var seeds []string
 	for _, m := range n.cluster.members.Load().Members() {
 		if m.StackID != n.dir.id.StackID && m.State != registry.Removed && m.GossipAddr != "" {

@@ -69,6 +69,7 @@ func (n *Node) saveAdmission(a *cluster.JoinResponse) error {
 		return fmt.Errorf("join: %w", err)
 	}
 	n.dir.id.ClusterID = a.ClusterID
+	n.dir.id.SetDrill(a.Drill)
 	n.dir.id.Organization, n.dir.id.TrustDomain = a.Organization, a.TrustDomain
 	if err := n.dir.adopt(&n.o); err != nil {
 		return err

@@ -72,10 +72,12 @@ func (n *Node) startMembership(ctx context.Context) error {
 	if err := n.w.replica.Start(ctx); err != nil {
 		return err
 	}
-	n.down.background("search for members", func(ctx context.Context) { c.membership.Find(ctx, n.o.Join) })
+	if n.drill() == nil { // a drill's settings may name production's members
+		n.down.background("search for members", func(ctx context.Context) { c.membership.Find(ctx, n.o.Join) })
+	}
 	first, cancel := context.WithTimeout(ctx, n.timing(3*time.Second, 5*time.Second))
 	defer cancel()
-	if n.restorePending() { // it is the only member, and must not work on the backup's runs before renewed
+	if n.renewing != nil { // it is the only member, and must not serve before renewed
 		first = ctx
 	}
 	err := n.w.replica.Ready(first)
@@ -93,7 +95,7 @@ func (n *Node) startMembership(ctx context.Context) error {
 		}
 		_ = c.membership.Announce(ctx) // so that all know its store version when it is ready; maintainMembership repeats what fails
 		_ = n.syncCertificate(ctx)     // so that partners never see an expired certificate
-	case ctx.Err() != nil || c.credentials.founding != nil || !fault.Is(err, fault.Unavailable):
+	case ctx.Err() != nil || c.credentials.founding != nil || n.renewing != nil || !fault.Is(err, fault.Unavailable):
 		return fmt.Errorf("store: %w", err)
 	default:
 		n.log.Warn("no leader yet; this node serves the data it has, marked as stale, and waits", zap.Error(err))

@@ -50,7 +50,7 @@ func (n *Node) openModels(context.Context) error {
 		own = append(own, w.metrics.Count(builtin.New()))
 	}
 	for _, p := range n.o.Providers {
-		own = append(own, w.metrics.Count(p))
+		own = append(own, w.metrics.Count(n.confineProvider(p)))
 	}
 	var err error
 	if w.backends, err = n.connectedBackends(); err != nil {
@@ -131,7 +131,8 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 	o := backend.Options{
 		KeyCommands: commands, KeyRead: n.auditKeyRead, RootCAs: n.w.outbound.RootCAs, Connections: n.w.descriptors.outbound,
 		Store: n.w.store, Commands: n.w.commands.backend, Taken: append(n.o.providerNames(), builtin.Name),
-		Wrap: n.w.metrics.Count, Known: known.Info, Transport: n.w.transport, Logger: n.log.Named("model"),
+		Confine: n.confineProvider,
+		Wrap:    n.w.metrics.Count, Known: known.Info, Transport: n.w.transport, Logger: n.log.Named("model"),
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
 		o.Seal = seal

@@ -40,6 +40,7 @@ type Node struct {
 	cluster    clusterParts
 	federation federation
 	instance   instanceParts
+	renewing   chan struct{} // closed once the pending renewal is applied; nil without one
 
 	mu      sync.Mutex
 	started bool

@@ -39,6 +39,8 @@ type Options struct {
 
 	// Deletions are tenants that Restore deletes again, because they were deleted after the backup was made. Other functions ignore it.
 	Deletions []tenancy.Deletion
+	// Drill is for Restore and Recover.
+	Drill DrillOptions
 
 	Init          bool
 	Join          []string

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // maxServerStream limits how long a stream from an MCP server stays open, for example while its question waits.
@@ -40,10 +41,11 @@ func (n *Node) openOutside(context.Context) error {
 	if err != nil {
 		return err
 	}
-	fetch := safehttp.Options{Policy: n.w.outbound, Proxy: safehttp.ProxyMode(n.o.ToolProxy), Connections: n.w.descriptors.outbound}
+	fetch := safehttp.Options{Policy: n.outboundFor(drill.Tools), Proxy: safehttp.ProxyMode(n.o.ToolProxy), Connections: n.w.descriptors.outbound}
 	tools := fetch
 	tools.Allow, tools.Setting = allowed, "--tool-networks ("+EnvName("tool-networks")+")"
 	webhooks := tools
+	webhooks.Policy = n.outboundFor(drill.Webhooks)
 	tools.Timeout, webhooks.MaxRedirects = tool.MaxTimeout, -1
 
 	fetchClient, toolClient, webhookClient := safehttp.New(fetch), safehttp.New(tools), safehttp.New(webhooks)

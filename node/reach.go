@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/peer/tunnel"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // dialsOut reports whether other organisations reach this node through tunnels only.
@@ -37,7 +38,7 @@ func (o Options) federationProxy() (carrier.ProxyFunc, error) {
 
 // loadCarrier creates the dialer for connections to other organisations.
 func (n *Node) loadCarrier() (err error) {
-	o := carrier.Options{Dial: n.dial()}
+	o := carrier.Options{Dial: n.dialPartner}
 	if o.Proxy, err = n.o.federationProxy(); err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func (n *Node) serveTunnels() (drain func()) {
 
 // serveWeb opens the web listener, whose WebSockets lead to the federation listener.
 func (n *Node) serveWeb(ctx context.Context) error {
-	if n.o.FederationWebListen == "" {
+	if n.o.FederationWebListen == "" || !n.drill().Allows(drill.Partners) {
 		return nil
 	}
 	ln, err := n.listen(ctx, "federation-web-listen", n.o.FederationWebListen)

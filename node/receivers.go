@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/agent/postgres"
 	"github.com/nexixai/agentos/agent/trace"
 	"github.com/nexixai/agentos/internal/metric"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // maxTraces is how many runs may wait for the collector of traces.
@@ -26,7 +27,7 @@ func (n *Node) openReceivers() error {
 	if n.o.OTLPEndpoint != "" {
 		exporter, err := trace.New(trace.Options{
 			Endpoint: n.o.OTLPEndpoint, HeadersFile: n.o.OTLPHeadersFile, Content: n.o.OTLPContent, Runs: w.runs.Query,
-			Organization: n.o.Organization, Version: n.o.Build.Version, Outbound: w.outbound, Transport: w.transport,
+			Organization: n.o.Organization, Version: n.o.Build.Version, Outbound: n.outboundFor(drill.Feeds), Transport: w.transport,
 			Logger: n.log.Named("trace"),
 		})
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // renewalName is the file that holds a renewal until the next start applies it to the cluster's record.
@@ -45,7 +46,7 @@ func (n *Node) renewed(ctx context.Context) error {
 		return err
 	}
 	by := tenancy.By{Principal: "operator/" + n.dir.id.StackID, CorrelationID: id.New(id.Correlation)}
-	args := registry.Reset{ClusterID: r.ClusterID, StoreEpoch: r.StoreEpoch, Self: self, By: by, Why: r.Why}
+	args := registry.Reset{ClusterID: r.ClusterID, StoreEpoch: r.StoreEpoch, Self: self, By: by, Why: r.Why, Drill: n.drill()}
 	if _, _, err := n.w.commands.members.Reset.Do(ctx, n.w.store, "", args); err != nil {
 		return fmt.Errorf("cluster record: %w", err)
 	}
@@ -56,10 +57,13 @@ func (n *Node) renewed(ctx context.Context) error {
 	if again > 0 {
 		n.log.Info("tenants of the backup were deleted after it was made, and are deleted again", zap.Int("tenants", again))
 	}
-	if r.Why == "restore" {
-		if err := n.w.runs.Reviewer.EndRestored(ctx); err != nil {
-			return err
-		}
+	if r.Why == "restore" || n.drill() != nil {
+		err = n.w.runs.Reviewer.EndRestored(ctx)
+	} else {
+		err = n.w.ledger.Rewind(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	if r.JoinSecret != nil {
 		if _, _, err := n.w.commands.members.PutSecret.Do(ctx, n.w.store, "", registry.NewSecret{JoinSecret: *r.JoinSecret}); err != nil {
@@ -67,13 +71,24 @@ func (n *Node) renewed(ctx context.Context) error {
 		}
 	}
 	n.log.Info("the cluster was recreated with this node as its only member", zap.String("why", r.Why), zap.String("cluster_id", r.ClusterID), zap.String("store_epoch", r.StoreEpoch))
-	return os.Remove(n.dir.Trust(renewalName))
+	if err := os.Remove(n.dir.Trust(renewalName)); err != nil {
+		return err
+	}
+	close(n.renewing)
+	return nil
 }
 
-// restorePending reports whether the node starts for the first time after a restore.
-func (n *Node) restorePending() bool {
+// findRenewal notes whether the node starts for the first time after a restore or a recovery.
+func (n *Node) findRenewal(context.Context) error {
+	if n.dir.id.RecoveringFrom != "" {
+		return &FieldError{"data-dir", n.dir.Path + " holds an interrupted recovery", "run agentos cluster recover again"}
+	}
 	var r renewal
-	return n.dir.readTrust(renewalName, &r) == nil && r.Why == "restore"
+	err := n.dir.readTrust(renewalName, &r)
+	if r.ClusterID != "" {
+		n.renewing = make(chan struct{})
+	}
+	return err
 }
 
 // plan saves a renewal for the next start.
@@ -83,29 +98,6 @@ func (d *dataDir) plan(r renewal) error {
 		return err
 	}
 	return WriteFile(d.Trust(renewalName), append(raw, '\n'), 0o600)
-}
-
-// Recover makes the node in o.DataDir the only member of its cluster, for a cluster that has permanently lost more than
-// half of its voters. The node must not be running. Changes that only the lost nodes had stored are lost. Those nodes
-// must never be started again; they can join anew with empty data directories.
-func Recover(o Options) (stackID string, err error) {
-	o = o.withDefaults()
-	if !HoldsNode(o.DataDir) {
-		return "", &FieldError{"data-dir", o.DataDir + " holds no node", "give the directory of the node that is to go on"}
-	}
-	d, err := openDataDir(Options{DataDir: o.DataDir})
-	if err != nil {
-		return "", err
-	}
-	defer d.Close()
-	ro := replica.Options{Dir: d.Store(), ServerID: d.id.ServerID, ClusterID: d.id.ClusterID, Registry: define().registry}
-	if err := peek(ro, func(s storage.Snapshot) error { return readable(s, d.id.StackID, o.StoreVersion) }); err != nil {
-		return "", err
-	}
-	if err := d.plan(renewal{ClusterID: d.id.ClusterID, StoreEpoch: id.New(""), Why: "recover"}); err != nil {
-		return "", err
-	}
-	return d.id.StackID, replica.Recover(ro)
 }
 
 // ErrBackup is returned for a backup that can't be restored.
@@ -133,6 +125,8 @@ type Restored struct {
 	// whose release couldn't when the backup was made.
 	Reattach  []string `json:"reattach,omitempty"`
 	PairAgain []string `json:"pair_again,omitempty"`
+	// Drill says that the cluster is one. No partner is listed then.
+	Drill bool `json:"drill,omitempty"`
 }
 
 // listPartners fills in the organisations with which the backup has a peering.
@@ -160,6 +154,10 @@ func RestoreCluster(o Options, backup io.Reader) (*Restored, error) {
 	if err != nil {
 		return nil, err
 	}
+	state, err := n.o.drillState()
+	if err != nil {
+		return nil, err
+	}
 	seal, err := n.restoringKey()
 	if err != nil {
 		return nil, err
@@ -176,7 +174,8 @@ func RestoreCluster(o Options, backup io.Reader) (*Restored, error) {
 		return nil, err
 	}
 	n.dir = dir
-	r := &Restored{ClusterID: n.dir.id.ClusterID}
+	dir.id.SetDrill(state)
+	r := &Restored{ClusterID: n.dir.id.ClusterID, Drill: state != nil}
 	if err = n.restore(seal, backup, r); err == nil {
 		err = dir.save()
 	}
@@ -207,6 +206,11 @@ func (n *Node) restore(seal *trust.SealKey, backup io.Reader, r *Restored) (err 
 			return err
 		}
 		r.Organization = record.Organization
+		if ofDrill, err := drill.Active(s); err != nil || r.Drill {
+			return err
+		} else if ofDrill && !n.o.Drill.End {
+			return &FieldError{"drill", "must be given for the backup of a drill", "to make its data production's, give --end-drill"}
+		}
 		return r.listPartners(s)
 	})
 	if err != nil {

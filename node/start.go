@@ -173,8 +173,10 @@ func define() commands {
 // exists, so the node stops in reverse order.
 func (n *Node) parts() []func(context.Context) error {
 	return []func(context.Context) error{
+		n.findRenewal,     // of a restore or a recovery
 		n.prepare,         // what all parts use
 		n.openTransport,   // the cluster listener. A node without a cluster waits here until it has one
+		n.confineDrill,    // a node that joins has only now learnt whether its cluster is one
 		n.openStore,       // the replicated store, which doesn't take part in the cluster yet
 		n.openCluster,     // the other members: their list, gossip, requests, and the reconciler
 		n.openTenancy,     // tenants, permissions and audit
@@ -214,7 +216,7 @@ func (n *Node) prepare(context.Context) error {
 
 func (n *Node) openTenancy(context.Context) error {
 	w := &n.w
-	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: w.commands.issuers, Outbound: w.outbound, Logger: n.log.Named("issuers")})
+	w.issuers = oidc.New(oidc.Options{Store: w.store, Commands: w.commands.issuers, Outbound: n.outboundForReads(), Logger: n.log.Named("issuers")})
 	n.down.close("issuers", w.issuers.Close)
 	w.metrics.Total("issuer_fetches_total", "Successful fetches of issuer keys.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
 	w.metrics.Total("issuer_fetch_failures_total", "Failed fetches of issuer keys.", func() int64 { _, failed := w.issuers.Fetches(); return failed })

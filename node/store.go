@@ -48,7 +48,7 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
-	n.w.store, n.w.replica = &monitoredStore{serviceStore: store}, store
+	n.w.store, n.w.replica = &monitoredStore{store, leader.Monitor{Admit: n.admitTask}}, store
 	n.down.push("store", func(context.Context) error { return store.Close() })
 	if err := n.checkVersion(ctx); err != nil { // before this node writes, votes or answers
 		return err
@@ -106,6 +106,8 @@ var (
 		"model.settle", "model.block", "run.settle", "webhook.record", "tool.tokens.swap",
 		// Moving files to a bucket, backing them up, and deleting them there.
 		"bucket.put", "file.move", "bucket.hold", "bucket.collected", "bucket.purge", "bucket.heartbeat",
+		// The first start after a recovery.
+		"ledger.rewind",
 		// The operator's access.
 		"tenancy.admin.recover", "console.session.create", "console.session.swap", "peering.state",
 	}

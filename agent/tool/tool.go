@@ -91,6 +91,8 @@ const (
 type Options struct {
 	// Kinds maps the names of the kinds to their implementations. Tools of any other kind can't be called.
 	Kinds map[string]Kind
+	// CheckKind, unless nil, returns an error if tools of a kind must not be called.
+	CheckKind func(kind string) error
 	// Timeout limits calls of tools that don't configure a timeout; 0 means 30 s.
 	Timeout time.Duration
 	// Logger may be nil.
@@ -100,6 +102,7 @@ type Options struct {
 // Set invokes tools of all kinds.
 type Set struct {
 	kinds   map[string]Kind
+	check   func(kind string) error
 	timeout time.Duration
 	schemas *schemas
 	log     *zap.Logger
@@ -117,7 +120,7 @@ func New(o Options) *Set {
 		o.Timeout = defaultTimeout
 	}
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
-	return &Set{kinds: o.Kinds, timeout: o.Timeout, schemas: newSchemas(), log: o.Logger}
+	return &Set{kinds: o.Kinds, check: o.CheckKind, timeout: o.Timeout, schemas: newSchemas(), log: o.Logger}
 }
 
 // Check rejects a definition that could not be called, because its kind is unknown, its schema is invalid, or its kind can't use
@@ -183,6 +186,11 @@ func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage
 	if !ok {
 		return nil, false, unsent(fault.New(fault.UnsupportedCapability, "This node has no tools of kind %q.", in.Tool.Kind).
 			With("missing", []string{"tools." + in.Tool.Kind}))
+	}
+	if s.check != nil {
+		if err := s.check(in.Tool.Kind); err != nil {
+			return nil, false, unsent(err)
+		}
 	}
 	if len(in.Input) == 0 {
 		in.Input = json.RawMessage("{}")

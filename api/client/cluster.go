@@ -25,6 +25,13 @@ type Cluster struct {
 	// RunStorage is nil if the node doesn't know it.
 	RunStorage *RunStorage `json:"run_storage"`
 	CA         *ClusterCA  `json:"ca"` // nil if the node's release doesn't say
+	// Drill is nil unless the cluster is one.
+	Drill *Drill `json:"drill,omitempty"`
+}
+
+// Drill describes a cluster that was restored or recovered as a rehearsal.
+type Drill struct {
+	Allow []string `json:"allow"` // what it may use, such as "models"
 }
 
 // ClusterCA is the CA that signs the certificates of an organisation's nodes.

@@ -21,9 +21,14 @@ type Policy struct {
 	Proxy func(*http.Request) (*url.URL, error)
 	// RootCAs are the trusted authorities; nil means those of the system.
 	RootCAs *x509.CertPool
+	// Refusal, unless nil, is the error of every request. Nothing is resolved or dialled.
+	Refusal error
 }
 
 func (p Policy) proxy(req *http.Request) (*url.URL, error) {
+	if p.Refusal != nil { // a transport asks for the proxy first
+		return nil, p.Refusal
+	}
 	if p.Proxy == nil {
 		return http.ProxyFromEnvironment(req)
 	}

@@ -124,6 +124,9 @@ type transports struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t *transports) RoundTrip(req *http.Request) (*http.Response, error) {
+	if err := t.o.Policy.Refusal; err != nil {
+		return nil, err
+	}
 	first := req
 	for first.Response != nil && first.Response.Request != nil {
 		first = first.Response.Request

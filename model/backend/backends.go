@@ -54,6 +54,8 @@ type Options struct {
 	Own []Record
 	// Known says what public lists know about models; nil knows nothing.
 	Known Known
+	// Confine, unless nil, is like Wrap, but also applies to backends that are only being tried.
+	Confine func(model.Provider) model.Provider
 	// Wrap returns a provider to be used in the place of another one; nil changes nothing.
 	Wrap   func(model.Provider) model.Provider
 	Logger *zap.Logger

@@ -31,7 +31,11 @@ func (b *Backends) provider(r *Record) (model.Provider, error) {
 	}
 	with := *r
 	with.known = b.o.Known
-	return kinds()[r.Kind].build(o, &with)
+	p, err := kinds()[r.Kind].build(o, &with)
+	if err == nil && b.o.Confine != nil {
+		p = b.o.Confine(p)
+	}
+	return p, err
 }
 
 // key returns the source of a backend's key.

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/drill"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -220,7 +221,11 @@ func (c *Commands) evalRemove(tx storage.Tx, a removeArgs) (none struct{}, err e
 // get returns a response that is complete and hasn't expired, or fault.NotFound.
 func (c *Commands) get(from storage.Reader, tenantID, responseID string, now time.Time) (*record, error) {
 	r, err := c.find(from, tenantID, responseID)
-	if err == nil && (r == nil || r.State != complete || !r.ExpiresAt.After(now)) {
+	kept := err == nil && r != nil && r.State == complete
+	if kept && !r.ExpiresAt.After(now) {
+		kept, err = drill.Active(from)
+	}
+	if err == nil && !kept {
 		return nil, c.table.NotFound()
 	}
 	return r, err

@@ -111,6 +111,11 @@ func (t *Transport) dialAt(ctx context.Context, addr, want string, p Protocol) (
 		name = who.Name
 		return t.o.Admit(who, leaf)
 	}
+	if t.o.CheckAddress != nil {
+		if err := t.o.CheckAddress(addr); err != nil {
+			return nil, err
+		}
+	}
 	conf := t.acceptListedKeys(t.o.Credentials.ClusterClient(admit), admit)
 	conf.NextProtos = []string{string(p)}
 	conn, err := t.o.Dial.dial(ctx, addr, conf)

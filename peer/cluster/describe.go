@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // Description is the cluster as one node sees it; see the contract, section "Admin", Cluster.
@@ -34,6 +35,8 @@ type Description struct {
 	RunStorage   *RunStorage         `json:"run_storage,omitempty"`
 	// CA is nil while this node doesn't have the cluster's record.
 	CA *CADescription `json:"ca,omitempty"`
+	// Drill is nil unless the cluster is one.
+	Drill *drill.State `json:"drill,omitempty"`
 }
 
 // MemberDescription describes one member of the cluster.
@@ -77,6 +80,9 @@ func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 	d := &Description{
 		ClusterID: c.ID, StoreEpoch: c.StoreEpoch, StoreVersion: upgrade.InUse, Upgrade: m.describeUpgrade(upgrade), Term: own.Term, AppliedIndex: own.Applied, Version: own.Version,
 		CanSign: m.o.Seal != nil, Members: []MemberDescription{}, Warnings: []string{}, CA: m.describeCA(&c, states),
+	}
+	if m.o.Drill != nil {
+		d.Drill, d.Warnings = &drill.State{Allow: m.o.Drill.Allow}, []string{m.o.Drill.Notice()}
 	}
 	if own.Leader != "" {
 		leader := StackOf(own.Leader)

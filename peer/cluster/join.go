@@ -23,6 +23,7 @@ import (
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 const (
@@ -64,6 +65,8 @@ type JoinResponse struct {
 	Servers []string `json:"servers"`
 	// GossipSeeds are the gossip addresses of the members.
 	GossipSeeds []string `json:"gossip_seeds"`
+	// Drill confines a new member of a drill from its start.
+	Drill *drill.State `json:"drill,omitempty"`
 	// SealKey is sent in demo mode only; otherwise an operator gives each node the key.
 	SealKey []byte `json:"seal_key,omitempty"`
 	// Proof answers the proof of a node that joins with a secret: this member knows the secret too, and vouches for the CA.

@@ -22,6 +22,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // Purposes for which a cluster's secrets are encrypted; see trust.SealKey.
@@ -32,6 +33,9 @@ const (
 
 // MembershipOptions configure a Membership. All fields except Seal and Logger are required.
 type MembershipOptions struct {
+	// Drill is nil unless the cluster is one.
+	Drill *drill.State
+
 	Store     storage.Store
 	Commands  *registry.Commands
 	Members   *registry.MemberCache
@@ -127,7 +131,10 @@ func (m *Membership) admit(ctx context.Context, pub *ecdsa.PublicKey, r *JoinReq
 	if m.o.ShareSeal && m.o.Seal != nil {
 		a.SealKey = m.o.Seal[:]
 	}
-	err = m.o.Store.View(ctx, storage.Read{MinIndex: index}, func(s storage.Snapshot) error {
+	err = m.o.Store.View(ctx, storage.Read{MinIndex: index}, func(s storage.Snapshot) (err error) {
+		if a.Drill, err = drill.Get(s); err != nil {
+			return err
+		}
 		all, err := registry.Members(s)
 		for _, other := range all {
 			if other.State != registry.Removed && other.StackID != r.Member.StackID {

@@ -48,6 +48,9 @@ const dialTimeout = 5 * time.Second
 
 // TransportOptions configure a Transport. Listener and Credentials are required.
 type TransportOptions struct {
+	// CheckAddress, unless nil, returns an error for an address that must not be dialled.
+	CheckAddress func(address string) error
+
 	// Listener is the port, already bound.
 	Listener net.Listener
 	// Advertise is the address that others dial; empty means the bound one.

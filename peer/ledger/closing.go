@@ -38,13 +38,14 @@ func (l *Ledger) close(tx storage.Tx, reason string) error {
 		l.Reason = reason
 	}
 	l.State, l.Overdue, l.Rejected, l.SyncedAt = Closed, false, "", time.Time{}
+	l.Rewound, l.BehindSince = false, time.Time{}
 	if l.Head == 0 && l.OpenLines == 0 {
 		return nil
 	}
 	return l.audit(tx, "ledger.close", map[string]any{"reason": l.Reason, "head": l.Head, "open_lines": l.OpenLines})
 }
 
-// closeArgs carry this cluster's id, because a restored node leads before the store has its new one.
+// closeArgs carry this cluster's id.
 type closeArgs struct {
 	target
 	ClusterID string `json:"cluster_id"`
@@ -77,6 +78,8 @@ func Reattach(tx storage.Tx, p *registry.Peering) (changed bool, err error) {
 			continue
 		case l.settles(): // a mistaken reattachment is undone
 			l.State, l.Reason = Open, ""
+		case !l.BehindSince.IsZero() && tx.Now().Sub(l.BehindSince) > returnWait: // the origin will stop it
+			l.Rewound, l.BehindSince = false, time.Time{}
 		case l.State == Stopped:
 			err = l.succeed(tx)
 		case l.State == Closed && !slices.ContainsFunc(all, l.precedes): // the mistake has closed a stopped one

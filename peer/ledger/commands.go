@@ -61,6 +61,9 @@ type Commands struct {
 	recover storage.Call[recoverArgs, struct{}]
 	settle  storage.Call[settleArgs, struct{}]
 	expire  storage.Call[target, struct{}]
+	// These follow a recovery.
+	rewind storage.Call[rewindArgs, struct{}]
+	behind storage.Call[target, struct{}]
 	// These need feature.Settlement.
 	propose storage.Call[proposeArgs, struct{}]
 	ask     storage.Call[askArgs, struct{}]
@@ -87,6 +90,8 @@ func Define(reg *storage.Registry, runs Runs) *Commands {
 	c.recover = define(reg, "ledger.recover", evalRecover)
 	c.settle = define(reg, "ledger.settle", evalSettle)
 	c.expire = define(reg, "ledger.expire", evalExpire)
+	c.rewind = define(reg, "ledger.rewind", evalRewind)
+	c.behind = define(reg, "ledger.behind", evalBehind)
 	c.propose = define(reg, "ledger.propose", evalPropose)
 	c.ask = define(reg, "ledger.ask", evalAsk)
 	c.release = storage.Define(reg, "ledger.release", evalRelease)

@@ -22,6 +22,8 @@ type entry struct {
 	Line *receipt.Line `json:"line,omitempty"`
 	// OpenMS is the entry's time in the index of open lines, or 0 if it has left it.
 	OpenMS int64 `json:"open_ms,omitempty"`
+	// Deferred says that the run is concluded, and that its line only waits for a rewound ledger.
+	Deferred bool `json:"deferred,omitempty"`
 	// MissingIn is the month of the statement that lists the line as missing.
 	MissingIn receipt.Month `json:"missing_in,omitempty"`
 	// These are the origin's facts.Facts. Corrected says that the Estimate or the Purchase is settled.

@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 const (
@@ -31,6 +32,9 @@ func (s *Service) expire(ctx context.Context, l *Ledger) error {
 	for {
 		due := false
 		err := s.view(ctx, func(r storage.Snapshot) error {
+			if keeps, err := drill.Active(r); keeps || err != nil {
+				return err
+			}
 			if err := l.reload(r); err != nil {
 				return err
 			}

@@ -71,6 +71,10 @@ type Ledger struct {
 	Reason string `json:"reason,omitempty"`
 	// StopShared says that both sides know that the ledger has stopped.
 	StopShared bool `json:"stop_shared,omitempty"`
+	// Rewound says that this cluster was recovered, and has not compared the open ledger with the peer's yet.
+	// BehindSince is when such an executor found that it lacks pages, by the store's clock.
+	Rewound     bool      `json:"rewound,omitempty"`
+	BehindSince time.Time `json:"behind_since,omitzero"`
 
 	// Head is the number of the last page, or 0.
 	Head     int64        `json:"head"`

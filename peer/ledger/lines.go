@@ -102,7 +102,6 @@ func (s *Service) newBatch(r storage.Reader, name Name, role Role) *batch {
 	if err != nil {
 		return &batch{err: err}
 	}
-	// A restored node leads before the store has its new cluster id.
 	return &batch{ledger: l, paging: joins && l.Self.ClusterID == s.o.ClusterID && role == Executor && l.State == Open}
 }
 
@@ -125,6 +124,17 @@ func (b *batch) add(r storage.Reader, f *facts.Facts, line *receipt.Line) error 
 	switch {
 	case err != nil:
 		return err
+	case b.ledger.recovered(r, old, line):
+		b.held = append(b.held, own)
+	case b.ledger.Rewound:
+		if old != nil && old.Line != nil {
+			if !f.Repeated {
+				return nil // the origin has used the run's id again; the marker waits
+			}
+			own.Line = old.Line
+		}
+		own.Deferred = f.Concluded || f.Repeated
+		b.held = append(b.held, own)
 	case old != nil && old.Line != nil && f.Repeated:
 		b.paged = append(b.paged, ownLine{Marker: &f.Marker, entry: *old})
 	case old != nil && old.Line != nil: // the origin has used the run's id again; both runs are billed
@@ -193,6 +203,9 @@ type holdArgs struct {
 func (c *Commands) evalHold(tx storage.Tx, l *Ledger, a holdArgs) error {
 	sums := changes{}
 	for _, own := range a.Lines {
+		if own.Deferred && !l.Rewound { // the next pass puts it on a page
+			continue
+		}
 		if cleared, err := c.runs.ClearMarker(tx, *own.Marker); err != nil {
 			return fmt.Errorf("clear the marker of %s: %w", own.Marker.RunID, err)
 		} else if !cleared || own.Line == nil {
@@ -207,15 +220,7 @@ func (c *Commands) evalHold(tx storage.Tx, l *Ledger, a holdArgs) error {
 		if l.Role == Executor && !own.Marker.Concluded && l.revoked(tx) {
 			l.voidUnconcluded(tx, own.Line)
 		}
-		// Its page may have come back from the peer, or the origin has used the run's id again.
-		if l.State != Open {
-			if old, err := l.entry(tx, l.ref(own.Line)); err != nil {
-				return err
-			} else if old != nil {
-				continue
-			}
-		}
-		if err := l.open(tx, &own.entry, a.Now, sums); err != nil {
+		if err := l.holdLine(tx, &own.entry, a.Now, sums); err != nil {
 			return err
 		}
 	}

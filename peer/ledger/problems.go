@@ -44,6 +44,9 @@ func (l *Ledger) Problems(now time.Time) (all []Problem) {
 	if l.State != Stopped && l.Rejected != "" {
 		all = append(all, Problem{"rejected", "gets invalid responses (" + l.Rejected + ")", true})
 	}
+	if !l.BehindSince.IsZero() {
+		all = append(all, Problem{"rejected", "has lost pages in a recovery, and the partner may have to upgrade to return them", true})
+	}
 	if l.State == Open && l.Overdue {
 		all = append(all, Problem{"overdue", "has a page or a statement that is not signed by both after 7 days", true})
 	}
@@ -116,6 +119,7 @@ func evalStop(tx storage.Tx, l *Ledger, a stopArgs) error {
 		return nil
 	}
 	l.State, l.Reason, l.StopShared = Stopped, a.Reason, l.Role == Executor
+	l.Rewound, l.BehindSince = false, time.Time{}
 	if a.Evidence != nil {
 		if err := jsonkv.Set(tx, evidenceKeys+l.ID, a.Evidence); err != nil {
 			return err

@@ -44,7 +44,7 @@ func (s *Service) Recovering(peeringID string) bool {
 		if l.PeeringID != peeringID {
 			continue
 		}
-		if !l.recovers() {
+		if !l.recovers() && (!l.Rewound || l.Role != Origin) {
 			s.awaited.Delete(l.ID) // after a mistaken reattachment, it may be closed again
 		} else if since, _ := s.awaited.LoadOrStore(l.ID, time.Now()); time.Since(since.(time.Time)) < recoveryWait {
 			return true
@@ -143,7 +143,7 @@ func (s *Service) takeReturned(ctx context.Context, p *registry.Peering, q *Sync
 		return err
 	})
 	certs := &receipt.Certificates{Signers: q.Signers, Authorities: q.Authorities}
-	for i := 0; i < len(q.Returned) && err == nil && l.settles(); i++ {
+	for i := 0; i < len(q.Returned) && err == nil && (l.settles() || l.Rewound); i++ {
 		err = s.recoverPage(ctx, l, q.Returned[i], certs)
 	}
 	if _, ok := errors.AsType[rejection](err); ok {
@@ -249,7 +249,7 @@ func evalRecover(tx storage.Tx, l *Ledger, a recoverArgs) error {
 	if err := evalClose(tx, l, a.closeArgs); err != nil { // the backup may have lacked the whole ledger
 		return err
 	}
-	if !l.settles() || a.Page.Number != l.nextToRecover() {
+	if !l.settles() && !l.Rewound || a.Page.Number != l.nextToRecover() {
 		return errStale()
 	}
 	known := a.Page.Number <= l.Head

@@ -35,7 +35,7 @@ func (s *Service) review(ctx context.Context, l *Ledger, current bool) error {
 		a, due := reviewArgs{s.target(l), current}, false
 		var unconcluded []ownLine
 		err := s.view(ctx, func(r storage.Snapshot) (err error) {
-			if due, err = l.reviewDue(r, a); err == nil && l.Role == Executor {
+			if due, err = l.reviewDue(r, a); err == nil && l.Role == Executor && !l.Rewound {
 				unconcluded, err = l.oldLines(r, a.Now.Add(-concludeWait), receipt.MaxLines)
 			}
 			return err

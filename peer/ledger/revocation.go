@@ -32,7 +32,9 @@ func (l *Ledger) unconcluded(tx storage.Tx) (lines []*receipt.Line, err error) {
 		return nil, err
 	}
 	for _, own := range held {
-		lines = append(lines, own.Line)
+		if !own.Deferred {
+			lines = append(lines, own.Line)
+		}
 	}
 	for number, read := l.Countersigned+1, len(held); number <= l.Head && read < maxRevokedLines; number++ {
 		page, err := loadPage(tx, l.ID, number)

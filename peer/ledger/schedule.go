@@ -49,7 +49,7 @@ func (l *Ledger) waits() bool {
 	if l.State == Stopped {
 		return !l.StopShared
 	}
-	return l.OpenLines > 0 || len(l.Proposals) > 0 || l.Head > l.Countersigned || l.Asked > l.Stated || l.Rejected != ""
+	return l.Rewound || l.OpenLines > 0 || len(l.Proposals) > 0 || l.Head > l.Countersigned || l.Asked > l.Stated || l.Rejected != ""
 }
 
 // syncPass starts the turn of each ledger that is due. Turns run side by side, so a silent peer

@@ -37,6 +37,9 @@ func (s *Service) Serve(ctx context.Context, p *registry.Peering, q *SyncRequest
 		diverged, err = l.diverges(r, q.After, q.HeadHash)
 		return err
 	})
+	if err == nil && l.Rewound && q.Stopped == "" {
+		err = s.resume(ctx, l, q)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -39,7 +39,7 @@ func (s *Service) syncOnce(ctx context.Context, l *Ledger) (more bool, err error
 		return false, err
 	}
 	before := *l
-	a, err := s.call(ctx, l, q)
+	a, err := s.callReturning(ctx, l, q)
 	if err == nil {
 		err = s.takeResponse(ctx, l, a)
 	}
@@ -165,10 +165,17 @@ func (s *Service) call(ctx context.Context, l *Ledger, q *SyncRequest) (*SyncRes
 		var said struct {
 			Error struct {
 				Message string `json:"message"`
+				Details struct {
+					ReturnAfter *int64 `json:"return_after"`
+				} `json:"details"`
 			} `json:"error"`
 		}
 		_ = strictjson.Decode(body, &said)
-		return nil, peerError{fmt.Errorf("it answers %d: %s", resp.StatusCode, carrier.Printable(said.Error.Message))}
+		err = fmt.Errorf("it answers %d: %s", resp.StatusCode, carrier.Printable(said.Error.Message))
+		if after := said.Error.Details.ReturnAfter; after != nil {
+			err = pagesWanted{err, *after}
+		}
+		return nil, peerError{err}
 	}
 	a, err := DecodeResponse(body)
 	if err != nil {
@@ -186,13 +193,16 @@ func (s *Service) takeResponse(ctx context.Context, l *Ledger, a *SyncResponse) 
 		if l.State == Open && l.Rejected != "" && datedAfter(a.Pages[i], s.now().Add(countersignWait)) {
 			return s.stop(ctx, l, stopArgs{Reason: stopGap}) // the operators can then begin a new ledger
 		}
-		err = s.acceptPage(ctx, l, a.Pages[i], certs, acknowledged)
+		err = s.takePage(ctx, l, a.Pages[i], certs, acknowledged)
 	}
 	if fault.Is(err, fault.PayloadTooLarge) {
 		err = rejection{fmt.Errorf("page %d is too large", l.Head+1)}
 	}
 	if err == nil && a.Head < head && l.State != Stopped {
 		return s.stop(ctx, l, stopArgs{Reason: stopGap})
+	}
+	if err == nil && l.Rewound && a.Head <= l.Head {
+		err = update(ctx, s, l, s.o.Commands.rewind, rewindArgs{target: s.target(l)})
 	}
 	n := noteArgs{Countersigned: acknowledged, StopShared: l.State == Stopped && a.Stopped, Synced: err == nil}
 	outdated := l.Rejected != "" || s.now().Sub(l.SyncedAt) > syncEvery/2

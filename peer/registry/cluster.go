@@ -6,10 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // Cluster is what all nodes of a cluster share, apart from its data.
@@ -66,11 +68,13 @@ type Reset struct {
 	By   tenancy.By `json:"by"`
 	// Why goes into the audit record: "restore" or "recover".
 	Why string `json:"why"`
+	// Drill makes the cluster a drill; nil makes it a real one.
+	Drill *drill.State `json:"drill,omitempty"`
 }
 
 // resetCluster writes the cluster's new identity and removes every member but one: the others have a different history and must not
 // bring it back.
-func resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
+func (m migrations) resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
 	c, err := GetCluster(tx)
 	if err != nil {
 		return Cluster{}, err
@@ -99,11 +103,35 @@ func resetCluster(tx storage.Tx, r Reset) (Cluster, error) {
 	if err := jsonkv.Set(tx, memberKeys+self.StackID, self); err != nil {
 		return Cluster{}, err
 	}
-	if c.ID != r.ClusterID {
+	wasDrill, err := m.setDrill(tx, r, members)
+	if err != nil {
+		return Cluster{}, err
+	}
+	if c.ID != r.ClusterID && !wasDrill { // partners know the cluster that the drill was copied from
 		c.RestoredAt, c.FormerID = tx.Now(), c.ID
 	}
 	c.ID, c.StoreEpoch = r.ClusterID, r.StoreEpoch
 	return c, putAudited(tx, clusterKey, c, r.By, "cluster."+r.Why, "cluster/"+c.ID, map[string]any{"store_epoch": c.StoreEpoch, "stack_id": self.StackID})
+}
+
+// setDrill stores or deletes the state of a drill, and reports whether the cluster was one before.
+func (m migrations) setDrill(tx storage.Tx, r Reset, former []Member) (wasDrill bool, err error) {
+	old, err := drill.Get(tx)
+	if err != nil || r.Drill == nil {
+		tx.Delete(drill.Key)
+		return old != nil, err
+	}
+	state := cmp.Or(old, &drill.State{})
+	if state.Allow = r.Drill.Allow; old == nil {
+		for i := range former {
+			state.OriginalAddrs = append(state.OriginalAddrs, former[i].ClusterAddr)
+		}
+	}
+	// Earlier releases know no drills, so they must neither join this one nor restore its backups.
+	if _, err := m.raiseVersion(tx, r.By); err != nil {
+		return false, err
+	}
+	return old != nil, cmp.Or(feature.Drills.Require(tx), jsonkv.Set(tx, drill.Key, state))
 }
 
 // GetCluster reads the cluster's record.

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // Commands are the package's store commands.
@@ -40,11 +41,11 @@ type Commands struct {
 // Define adds the package's commands to reg.
 func Define(reg *storage.Registry) *Commands {
 	tenancy.Platform.Declare(reg, clusterKey, versionKey, transferKey)
-	tenancy.Platform.Declare(reg, memberKeys+"{stack}", tokenKeys+"{id}", secretKeys+"{id}")
+	tenancy.Platform.Declare(reg, memberKeys+"{stack}", tokenKeys+"{id}", secretKeys+"{id}", drill.Key)
 	return &Commands{
 		Init:                storage.Define(reg, "cluster.init", initCluster),
 		AddFirstMember:      storage.Define(reg, "cluster.found", addFirstMember),
-		Reset:               storage.Define(reg, "cluster.reset", resetCluster),
+		Reset:               storage.Define(reg, "cluster.reset", migrations{reg}.resetCluster),
 		AuditAction:         storage.Define(reg, "cluster.note", auditAction),
 		SetGossipKeys:       storage.Define(reg, "cluster.gossip", setGossipKeys),
 		BeginGossipRotation: storage.Define(reg, "cluster.gossip.ask", beginGossipRotation),

@@ -53,6 +53,7 @@ type Task struct {
 	sooner  chan struct{} // capacity 1: next has moved
 	workers sync.WaitGroup
 	queue   queue
+	admit   func(context.Context, string) bool // the Monitor's, or nil
 
 	mu        sync.Mutex
 	leading   <-chan struct{} // closed when the leadership ends; nil while this node doesn't lead
@@ -139,6 +140,9 @@ func (t *Task) Began() time.Time {
 }
 
 func (t *Task) run(ctx context.Context) {
+	if t.admit != nil && !t.admit(ctx, t.o.Name) {
+		return
+	}
 	t.reset(ctx.Done())
 	if t.o.Begin != nil {
 		t.o.Begin()
@@ -343,6 +347,10 @@ func (t *Task) Health() Health {
 // Monitor collects the tasks of a store. Start registers a task with the Monitor that its
 // Options.Store embeds, if any, so that no task can be left out of a node's metrics and status.
 type Monitor struct {
+	// Admit, unless nil, decides whether a task runs during a leadership, and may block until ctx ends.
+	// It must be set before a task is started.
+	Admit func(ctx context.Context, task string) bool
+
 	mu    sync.Mutex
 	tasks []*Task
 }
@@ -350,7 +358,7 @@ type Monitor struct {
 func (m *Monitor) register(t *Task) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.tasks = append(m.tasks, t)
+	m.tasks, t.admit = append(m.tasks, t), m.Admit
 }
 
 // Tasks returns the health of all tasks, in the order of their registration.

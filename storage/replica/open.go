@@ -162,6 +162,12 @@ func (s *Store) reopen() error {
 		return s.dir.unopened("the state", path, err)
 	}
 	s.cur = newState(db, path)
+	moves := s.o.FormerClusterID != "" && s.o.FormerClusterID != s.o.ClusterID
+	if moves && checkIdentity(db, s.o.FormerClusterID) == nil {
+		if err := errors.Join(db.Set(identityKey, []byte(identity(s.o.ClusterID)), pebble.NoSync), db.Flush()); err != nil {
+			return err
+		}
+	}
 	if err := checkIdentity(db, s.o.ClusterID); err != nil {
 		return damaged("the state", err)
 	}
@@ -178,6 +184,10 @@ func (s *Store) reopen() error {
 		return err
 	}
 	owner, err := s.logs.Get(serverKey)
+	if moves && string(owner) == s.o.FormerClusterID+" "+s.o.ServerID {
+		owner = []byte(s.owner())
+		err = s.logs.Set(serverKey, owner)
+	}
 	if err != nil && !errors.Is(err, errNotFound) {
 		return err
 	}

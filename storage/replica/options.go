@@ -45,6 +45,8 @@ type Options struct {
 	ServerID string
 	// ClusterID identifies the cluster that the log belongs to. The directory of another cluster is rejected. Required.
 	ClusterID string
+	// FormerClusterID, unless empty, makes Open transfer a directory of that cluster to ClusterID.
+	FormerClusterID string
 	// Registry holds the command definitions. Required.
 	Registry *storage.Registry
 	// Bootstrap creates a new cluster with this server as its only voter. It fails if the directory already holds a replica.

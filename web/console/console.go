@@ -41,6 +41,8 @@ type Options struct {
 	ClusterID string
 	// Organization is whose node this is.
 	Organization string
+	// Banner, unless empty, is shown on every page.
+	Banner string
 	// Operators says that API serves admin calls, so that there are pages for operators.
 	Operators bool
 	// VerifyAudit checks audit records, one a line as JSON, up to the head of their chain. It returns how many there are, and how many were deleted

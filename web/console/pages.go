@@ -167,6 +167,7 @@ type frame struct {
 	rights
 	Title        string
 	Organization string
+	Banner       string
 	TenantID     string
 	// Token is the hidden field of every form: {{template "token" .Token}}.
 	Token string
@@ -184,7 +185,7 @@ type frame struct {
 
 // show responds with the page in the template file name, which shows view.
 func (q *request) show(name, title string, view any) error {
-	f := frame{Title: title, Organization: q.c.o.Organization, Token: q.token(), Address: q.address, Done: q.done, View: view}
+	f := frame{Title: title, Banner: q.c.o.Banner, Organization: q.c.o.Organization, Token: q.token(), Address: q.address, Done: q.done, View: view}
 	if q.problem != nil {
 		f.Problem = q.problem
 	}

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // Identity describes the node that a data directory belongs to. It is written before the store is created, so that the
@@ -35,10 +37,24 @@ type Identity struct {
 	Stored bool `json:"stored"`
 	// Seeded is set once the first start has created all its tenants, agents and keys.
 	Seeded bool `json:"seeded"`
+	// Drill is a copy of the store's drill state; see SetDrill.
+	Drill *drill.State `json:"drill,omitempty"`
+	// RecoveringFrom is the former cluster id while a recovery is changing the directory.
+	RecoveringFrom string `json:"recovering_from,omitempty"`
 }
 
-// Format is the only Identity.Format that this binary reads and writes.
-const Format = 1
+// The values of Identity.Format. Releases that know no drills refuse DrillFormat.
+const (
+	Format      = 1
+	DrillFormat = 2
+)
+
+// SetDrill makes the directory that of a drill, unless s is nil.
+func (i *Identity) SetDrill(s *drill.State) {
+	if s != nil {
+		i.Format, i.Drill = DrillFormat, s
+	}
+}
 
 // ReadIdentity returns the directory's identity. If the directory is unused, found is false.
 func (d *Dir) ReadIdentity() (who Identity, found bool, err error) {

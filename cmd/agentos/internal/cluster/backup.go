@@ -65,6 +65,7 @@ doesn't contain.`,
 }
 
 func restoreCommand(a *cli.App) *cobra.Command {
+	var drill node.DrillOptions
 	var from, deletions string
 	var at backupSource
 	cmd := &cobra.Command{
@@ -72,7 +73,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 		Short: "Create a new cluster from a backup",
 		Long: `Create the first node of a new cluster from a backup, in an empty data directory. It keeps the
 organisation, CA, tenants, keys, agents and runs of the old cluster. It gets a new cluster id and store epoch, from
-which peers detect the restore. The old cluster must be stopped.
+which peers detect the restore. The old cluster must be stopped, unless you rehearse with --drill.
 
 Then start the node with "agentos node run". Further nodes join with the join secret in its settings, or with one from
 the backup. Peers refuse the new cluster until they confirm it; the command prints what to send them.
@@ -91,6 +92,7 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 			if err != nil {
 				return err
 			}
+			config.Options.Drill = drill
 			b, err := at.open(cmd.Context(), "restore", from)
 			if err != nil {
 				return err
@@ -125,6 +127,8 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 			})
 		},
 	}
+	drillFlags(cmd.Flags(), &drill)
+	cmd.Flags().BoolVar(&drill.End, "end-drill", false, "create a real cluster from the backup of a drill")
 	settingFlags(cmd.Flags())
 	cmd.Flags().StringVar(&from, "from", "", "the backup: a file, a directory, or s3://BUCKET/NAME; a directory, or a NAME that ends in a slash, selects the newest one there")
 	at.flags(cmd.Flags())
@@ -167,39 +171,6 @@ func badBackup(operation string, err error, from string) error {
 	return err
 }
 
-func clusterRecoverCommand(a *cli.App) *cobra.Command {
-	var dir string
-	var sure bool
-	cmd := &cobra.Command{
-		Use:   "recover --data-dir DIR --yes-really",
-		Short: "Recover a cluster from one node after permanent loss of quorum",
-		Long: `Make the node in a data directory the only member of its cluster. Use this when more than half of the
-voters are permanently lost. The node must be stopped. Writes that only the lost nodes had acknowledged are lost. Never
-start those nodes on their old data again; they can rejoin with empty data directories.`,
-		Example: "  agentos cluster recover --data-dir data --yes-really && agentos node run --data-dir data",
-		Args:    cli.NoArgs,
-		PreRunE: cli.RequireFlags("data-dir"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !sure {
-				return cli.UsageError("recovering leaves every other member behind for good; add --yes-really if you mean it")
-			}
-			highest, err := a.StoreVersion()
-			if err != nil {
-				return err
-			}
-			stackID, err := node.Recover(node.Options{DataDir: dir, StoreVersion: highest})
-			if err != nil {
-				return fmt.Errorf("recover: %w", err)
-			}
-			a.Say("start it with: %s", startCommand(cmd.Flags(), dir))
-			return a.PrintDone("recovered", stackID)
-		},
-	}
-	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of the node to continue with")
-	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
-	return cmd
-}
-
 // deletionsFor returns the tenants that a restore has to delete again: those of the lists beside the backup, and those in file, if one is given.
 func deletionsFor(a *cli.App, b *backup.Backup, file string) ([]tenancy.Deletion, error) {
 	if file == "" {
@@ -235,6 +206,9 @@ func readDeletions(a *cli.App, file string) ([]tenancy.Deletion, error) {
 
 // partnerRows prints what the operator of a restored cluster has to send its partners.
 func partnerRows(t *cli.Table, r *node.Restored) {
+	if r.Drill {
+		t.Row("drill", "yes; partners must not reattach it")
+	}
 	if len(r.Reattach) > 0 {
 		t.Row("partners", fault.Enumerate(r.Reattach))
 		t.Row("send them", registry.ReattachCommand(r.Organization, r.ClusterID))

@@ -111,6 +111,9 @@ func printCluster(a *cli.App, c *client.Cluster) {
 	}
 	t := a.NewTable()
 	t.Row("cluster", c.ID)
+	if c.Drill != nil {
+		t.Row("drill", "yes")
+	}
 	t.Row("store version", c.StoreVersion)
 	t.Row("upgrade", upgradeState(c))
 	t.Row("leader", leader)
