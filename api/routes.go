@@ -251,7 +251,7 @@ var apiRoutes = []Route{
 	platform("DELETE", "/v1/admin/cluster/join-secrets/{secret_id}", (*call).revokeJoinSecret),
 	admin("GET", "/v1/admin/backends", (*call).backends),
 	platform("GET", "/v1/admin/backends/{name}", (*call).getBackend),
-	platform("PUT", "/v1/admin/backends/{name}", (*call).putBackend),
+	platform("PUT", "/v1/admin/backends/{name}", inDrill(drill.Models, (*call).putBackend)),
 	platform("DELETE", "/v1/admin/backends/{name}", (*call).deleteBackend),
 	platform("POST", "/v1/admin/backends/{name}:test", (*call).testBackend),
 	platform("GET", "/v1/admin/tiers", (*call).listTiers),

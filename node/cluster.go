@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/peer/gossip"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/replica"
 )
 
@@ -123,9 +124,11 @@ func (n *Node) openCluster(ctx context.Context) error {
 	n.down.close("member list", members.Close)
 	c.peerings = registry.NewPeeringCache(store, n.log.Named("peerings"))
 	n.down.close("peerings", c.peerings.Close)
+	// The reconciler's tasks wait for a renewal like all others, but are not part of the node's task health.
+	gated := &monitoredStore{store, leader.Monitor{Admit: n.admitTask}}
 	c.membership = cluster.NewMembership(cluster.MembershipOptions{
 		Drill: n.drill(),
-		Store: store, Commands: n.w.commands.members, Members: members, Transport: c.transport, Log: store, Seal: c.credentials.seal, ShareSeal: n.o.Mode != Prod,
+		Store: gated, Commands: n.w.commands.members, Members: members, Transport: c.transport, Log: store, Seal: c.credentials.seal, ShareSeal: n.o.Mode != Prod,
 		Gossip: func() *gossip.Pool { return c.gossip }, Self: n.self, Life: n.o.CertificateLife, Status: n.status, RunStorage: n.runStorage, Backup: n.backup, Peerings: c.peerings.All, Initialized: n.initialized,
 		Warnings:      func() []string { return append(n.addressWarnings(), n.w.issuers.Troubles()...) }, // they are opened before anybody can ask
 		FinalizeAfter: n.o.FinalizeAfter, ReleaseNameAfter: n.timing(10*time.Second, 30*time.Second), Logger: log,

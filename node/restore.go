@@ -71,6 +71,10 @@ func (n *Node) renewed(ctx context.Context) error {
 		}
 	}
 	n.log.Info("the cluster was recreated with this node as its only member", zap.String("why", r.Why), zap.String("cluster_id", r.ClusterID), zap.String("store_epoch", r.StoreEpoch))
+	// With the former list, the leader would add the former members to its log again.
+	if err := n.cluster.members.Load().Refresh(ctx, storage.Read{Consistency: storage.Linearizable}); err != nil {
+		return err
+	}
 	if err := os.Remove(n.dir.Trust(renewalName)); err != nil {
 		return err
 	}
