@@ -2,13 +2,16 @@ package node
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/node/internal/datadir"
 	"github.com/nexixai/agentos/peer/cluster"
@@ -63,7 +66,7 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 	booted := time.Now()
 	replaced := func(context.Context) error {
 		w, c := &n.w, &n.cluster
-		w.store = &monitoredStore{serviceStore: s.Store}
+		w.store = &monitoredStore{s.Store, leader.Monitor{Admit: n.admitTask}}
 		w.fetchClient, w.toolClient, w.webhookClient, w.serverClient = s.Outside, s.Outside, s.Outside, s.Outside
 		w.objects, w.transport = s.Bucket, s.Transport
 		w.bootClock = func() time.Duration { return time.Since(booted) }
@@ -76,8 +79,20 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 		c.caughtUp.Store(true)
 		return nil
 	}
+	drilled := func(ctx context.Context) (err error) {
+		if n.dir.id.Drill, err = n.o.drillState(); n.drill() == nil {
+			return err
+		}
+		// A drill has the real clients. What they let pass is shown to Transport, which must fail it.
+		n.renewing, n.o.ToolProxy, n.o.BuiltinBackend = make(chan struct{}), string(safehttp.ProxyByAddress), "on"
+		n.w.outbound.Proxy = func(r *http.Request) (*url.URL, error) {
+			_, err := s.Transport.RoundTrip(r)
+			return nil, err
+		}
+		return errors.Join(n.confineDrill(ctx), n.openOutside(ctx))
+	}
 	for _, part := range []func(context.Context) error{
-		n.prepare, replaced, n.openTenancy, n.openModels, n.openPeers, n.openAgents,
+		n.prepare, replaced, drilled, n.openTenancy, n.openModels, n.openPeers, n.openAgents,
 	} {
 		if err := part(ctx); err != nil {
 			return nil, err
@@ -124,7 +139,10 @@ func (s *Simulated) Renew(ctx context.Context, record registry.Cluster) error {
 	w := &s.n.w
 	reset := registry.Reset{
 		ClusterID: record.ID, StoreEpoch: record.StoreEpoch, Self: s.n.memberRow(s.n.o.ClusterAdvertise),
-		By: tenancy.By{Principal: "operator"}, Why: "restore",
+		By: tenancy.By{Principal: "operator"}, Why: "restore", Drill: s.n.drill(),
+	}
+	if s.n.renewing != nil {
+		defer close(s.n.renewing)
 	}
 	if _, _, err := w.commands.members.Reset.Do(ctx, w.store, "", reset); err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/facts"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/negotiation"
@@ -291,7 +292,8 @@ func (o *org) Do(ctx context.Context, to link.Target, r link.Request) (*http.Res
 	p.failure = err
 	p.mu.Unlock()
 	if err != nil {
-		return &http.Response{StatusCode: http.StatusBadRequest, Body: http.NoBody}, nil
+		body := fmt.Sprintf(`{"error":{"details":%s}}`, must(json.Marshal(fault.Of(err).Details)))
+		return &http.Response{StatusCode: http.StatusBadRequest, Body: io.NopCloser(strings.NewReader(body))}, nil
 	}
 	if n.response != nil {
 		n.response(a)
