@@ -957,6 +957,7 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -4573,6 +4574,13 @@ components:
         gossip_keys: {type: array, items: {type: string, format: byte}, description: Secrets.}
         servers: {type: array, items: {type: string}, description: "HOST:PORT of the members' cluster listeners."}
         gossip_seeds: {type: array, items: {type: string}, description: "HOST:PORT of the members' gossip."}
+        drill:
+          type: object
+          description: Present if the cluster is a drill.
+          required: [allow]
+          properties:
+            allow: {type: array, items: {type: string}, description: "What the drill may use."}
+            original_addrs: {type: array, items: {type: string}, description: "HOST:PORT of the copied cluster's members."}
         seal_key: {type: string, format: byte, description: "A secret, and not sent in prod."}
         proof: {type: string, pattern: "^[0-9a-f]{64}$", description: "For a node that joins with a secret: the member's own proof."}
         correlation_id: {type: string}

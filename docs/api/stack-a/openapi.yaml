@@ -8360,6 +8360,12 @@ components:
         warnings: {type: array, items: {type: string}, description: "About the cluster, the leader's background tasks, and the node that is asked."}
         upgrade: {$ref: "#/components/schemas/ClusterUpgrade"}
         run_storage: {$ref: "#/components/schemas/RunStorage"}
+        drill:
+          type: object
+          description: Present if the cluster was restored or recovered as a drill.
+          required: [allow]
+          properties:
+            allow: {type: array, items: {type: string}, description: "What the drill may use, such as `models`."}
         ca: {$ref: "#/components/schemas/ClusterCA"}
     ClusterCA:
       type: object
