@@ -117,7 +117,7 @@ func (d *dataDir) adopt(o *Options) error {
 
 func (d *dataDir) check(o Options) error {
 	switch {
-	case d.id.Format != datadir.Format:
+	case d.id.Format != datadir.Format && (d.id.Format != datadir.DrillFormat || d.id.Drill == nil):
 		return &FieldError{"data-dir", fmt.Sprintf("%s has unsupported format %d; this binary supports format %d",
 			d.Path, d.id.Format, datadir.Format), "use the version of agentos that wrote it"}
 	case o.StackID != "" && o.StackID != d.id.StackID:

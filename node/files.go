@@ -17,7 +17,7 @@ func (n *Node) openFiles() {
 	w, log := &n.w, n.log.Named("file")
 	o := bucket.Options{
 		Store: w.store, Commands: w.commands.bucket, ClusterID: n.dir.id.ClusterID, CheckSeal: n.checkSealed,
-		Outbound: w.outbound, Objects: w.objects, Epoch: readStoreEpoch, Logger: log,
+		Outbound: n.outboundForReads(), Objects: w.objects, Epoch: readStoreEpoch, Logger: log,
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
 		o.Seal = seal
