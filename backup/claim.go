@@ -16,7 +16,7 @@ import (
 
 // A booted disk image can't tell that it is a copy. So a leader records each backup's name in its
 // store before it writes it. A backup of this cluster that the store doesn't know comes from another
-// copy, and pauses the target until an operator resumes it.
+// copy, and pauses the target until an operator removes it, or creates the target anew.
 const (
 	claimKeys = "backup/claims/" // backup/claims/{target}: a claim
 	// maxClaimed is how many names a claim keeps, and how many of the newest backups are compared with it.

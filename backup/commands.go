@@ -67,7 +67,7 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error)
 		t.RequestedAt, t.LastBackup = old.RequestedAt, nil
 		if old.samePlace(&t) { // what was written elsewhere says nothing about a new place
 			t.LastBackup = old.LastBackup
-			if old.ForeignBackup != "" { // a job that renews credentials must not adopt a copy's backups
+			if old.ForeignBackup != "" { // only a run checks again
 				t.ForeignBackup, t.LastFailure = old.ForeignBackup, old.LastFailure
 			}
 		}
@@ -114,9 +114,6 @@ func (c *Commands) evalAsk(tx storage.Tx, a nameArgs) (*Target, error) {
 	t, err := c.get(tx, a.Name)
 	if err != nil {
 		return nil, err
-	}
-	if t.ForeignBackup != "" { // the next claim adopts what it finds
-		tx.Delete(claimKeys + t.Name)
 	}
 	t.RequestedAt, t.LastFailure, t.ClusterID, t.ForeignBackup = new(tx.Now()), nil, a.ClusterID, ""
 	return t, c.write(tx, t, a.By, "run", nil)

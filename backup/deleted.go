@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -47,19 +49,29 @@ func (t *Targets) deleted() ([]byte, error) {
 
 func (t *Targets) deletedName() string { return namePrefix + t.o.ClusterID + deletedSuffix }
 
-// correctDeleted empties the file if this cluster has deleted no tenant. A booted image has then
-// written it, and a restore would delete tenants that are in use.
-func (j *job) correctDeleted(ctx context.Context) error {
-	if _, _, claimed, err := j.readClaim(ctx, j.target); !claimed {
-		return err
+// listInterval is how often the leader compares the file with its own list. A booted image of the
+// cluster may have replaced it, and a restore would then delete tenants that are in use.
+const listInterval = 10 * time.Minute
+
+// writtenList is what this leader knows to be in a target's file, and since when.
+type writtenList struct {
+	content string
+	at      time.Time
+}
+
+// syncDeleted makes the file match list. Without deleted tenants, it creates none.
+func (j *job) syncDeleted(ctx context.Context, list []byte) error {
+	exists := slices.Contains(j.names, j.deletedName())
+	if list == nil && !exists {
+		return nil
+	} else if list == nil {
+		list, _ = json.Marshal(deletedTenants{ClusterID: j.o.ClusterID, SealKey: j.o.SealKey, Tenants: []json.RawMessage{}})
 	}
-	j.listMu.Lock()
-	defer j.listMu.Unlock()
-	if list, err := j.deleted(); list != nil || err != nil || !slices.Contains(j.names, j.deletedName()) {
-		return err
+	var stored json.RawMessage
+	if exists && readJSON(ctx, j.at, j.deletedName(), &stored) == nil && bytes.Equal(stored, list) {
+		return nil
 	}
-	empty := deletedTenants{ClusterID: j.o.ClusterID, SealKey: j.o.SealKey, Tenants: []json.RawMessage{}}
-	return putJSON(ctx, j.at, j.deletedName(), &empty)
+	return putBytes(ctx, j.at, j.deletedName(), list)
 }
 
 // deletedBeside returns the tenants that the list beside a backup with this note names as deleted in its cluster. elsewhere are those that only other

@@ -150,9 +150,9 @@ func TestTargets_IncrementalExpiry(t *testing.T) {
 // Copies with one schedule choose the same names. The one whose backup was replaced still notices.
 func TestTargets_CopiesInLockstep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v := backup.Target{Directory: t.TempDir()}
+		v := backup.Target{Directory: t.TempDir(), EverySeconds: 600}
 		first, second := newSite(t, v, time.Minute), newSite(t, v, 2*time.Minute)
-		if got := first.pass(3*day+time.Hour, nil); !got.Paused || got.ForeignBackup == "" {
+		if got := first.pass(time.Hour, nil); !got.Paused || got.ForeignBackup == "" {
 			t.Fatalf("got %+v, want a paused target", got)
 		}
 		v.Name = "nightly"
@@ -162,16 +162,28 @@ func TestTargets_CopiesInLockstep(t *testing.T) {
 		if _, err := second.Delete(t.Context(), operator, "nightly"); err != nil {
 			t.Fatal(err)
 		}
-		list := filepath.Join(v.Directory, "agentos-clu_a-deleted-tenants.json")
-		if err := os.WriteFile(list, []byte(`{"cluster_id":"clu_a","tenant_deletions":[{"tenant_id":"t"}]}`), 0o600); err != nil {
+		if err := errors.Join(os.RemoveAll(v.Directory), os.Mkdir(v.Directory, 0o700)); err != nil {
 			t.Fatal(err)
 		}
 		if _, _, err := first.Targets.Run(t.Context(), operator, "nightly"); err != nil {
 			t.Fatal(err)
 		}
-		if got := first.pass(110*day, nil); got.Paused || got.LastFailure != nil { // more than a claim lists
+		if got := first.pass(18*time.Hour, nil); got.Paused || got.LastFailure != nil { // more than a claim lists
 			t.Errorf("after resuming: got %+v, want a working target", got)
 		}
+	})
+}
+
+// A tenant that only a booted image has deleted leaves the list long before the next backup.
+func TestTargets_CorrectsDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := backup.Target{Directory: t.TempDir()}
+		s := newSite(t, v, 0)
+		list := filepath.Join(v.Directory, "agentos-clu_a-deleted-tenants.json")
+		if err := os.WriteFile(list, []byte(`{"cluster_id":"clu_a","tenant_deletions":[{"tenant_id":"t"}]}`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s.pass(11*time.Minute, nil)
 		b, err := backup.Open(t.Context(), backup.Source{Path: v.Directory})
 		if err != nil {
 			t.Fatal(err)

@@ -87,9 +87,6 @@ func (j *job) backUp(ctx context.Context, p *tracker) (*Written, error) {
 		log.Warn("failed to copy the ledger to the backup target; will retry with the next backup",
 			zap.String("reason", j.reason(j.target, err)))
 	}
-	if err := j.correctDeleted(ctx); err != nil {
-		log.Warn("failed to update the list of deleted tenants in backup storage", zap.String("reason", j.reason(j.target, err)))
-	}
 	written.DurationMS = time.Since(j.began).Milliseconds()
 	return written, nil
 }

@@ -60,8 +60,7 @@ type Targets struct {
 	cache   *cache.Cache[cache.Records]
 	gone    *cache.Cache[cache.Records] // the deleted tenants
 	task    *leader.Task
-	lists   map[string]string // the list of deleted tenants that this leader has written, by target
-	listMu  sync.Mutex        // held while such a list is written
+	lists   map[string]writtenList // the list of deleted tenants that this leader has written, by target
 
 	mu       sync.Mutex
 	failures map[string]int64
@@ -75,7 +74,7 @@ func New(o Options) *Targets {
 	t.task = leader.Start(leader.Options{
 		Store: o.Store, Name: "backups", Pass: t.pass, MaxBackoff: time.Minute, Logger: o.Logger,
 		Watch: []string{feature.VersionKey},
-		Begin: func() { t.lists = map[string]string{} },
+		Begin: func() { t.lists = map[string]writtenList{} },
 	})
 	wake := func(cache.Records) { t.task.Wake() }
 	t.cache = cache.New(cache.RecordOptions(o.Store, keys, "backup targets", wake))

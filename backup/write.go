@@ -55,7 +55,7 @@ func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
 		return leader.Idle, nil
 	}
 	if wait = time.Until(first.due()); wait > 0 {
-		return min(wait, leader.Idle), nil
+		return min(wait, listInterval), nil
 	}
 	t.task.Go(first.Name, func() error {
 		t.write(ctx, first) // its record says whether it failed, and when the next one is due
@@ -64,14 +64,16 @@ func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
 	return leader.Idle, nil
 }
 
-// maintain writes the list of deleted tenants to a target, unless this leader has done so. It also
-// adopts the target's backups, once the upgrade is final and after a recovery.
+// maintain keeps a target's list of deleted tenants current. Its claim also notices a copy's backups,
+// and adopts the existing ones once the upgrade is final and after a recovery.
 func (t *Targets) maintain(ctx context.Context, v *Target) error {
 	list, err := t.deleted()
 	_, enabled, current, claimErr := t.readClaim(ctx, v)
-	now := v.place() + "\n" + string(list)
-	adopt := enabled && !current && v.LastBackup != nil && v.LastFailure == nil // otherwise the next attempt does
-	if err = cmp.Or(err, claimErr); err != nil || !adopt && (len(list) == 0 || t.lists[v.Name] == now) {
+	known, content := t.lists[v.Name], v.place()+"\n"+string(list)
+	changed := list != nil && known.content != content
+	reachable := v.LastBackup != nil && (v.LastFailure == nil || v.LastFailure.IncompleteBackup != "")
+	due := enabled && reachable && (!current || time.Since(known.at) >= listInterval)
+	if err = cmp.Or(err, claimErr); err != nil || !changed && !due {
 		return err
 	}
 	j, err := t.begin(ctx, v)
@@ -79,13 +81,11 @@ func (t *Targets) maintain(ctx context.Context, v *Target) error {
 		defer j.close()
 		err = j.claim(ctx, "")
 	}
-	if err == nil && len(list) > 0 {
-		t.listMu.Lock()
-		defer t.listMu.Unlock()
-		err = putBytes(ctx, j.at, t.deletedName(), list)
+	if err == nil {
+		err = j.syncDeleted(ctx, list)
 	}
 	if err == nil {
-		t.lists[v.Name] = now
+		t.lists[v.Name] = writtenList{content, time.Now()}
 	} else if !errors.Is(err, errNotClaimed) {
 		return errors.New(t.reason(v, err))
 	}

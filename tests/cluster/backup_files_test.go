@@ -159,7 +159,7 @@ func backUpIncrementally(s *backupSite) {
 	s.wantText(s.runOn(s.node, 1, "backup verify", append(s.newest(), s.sealFlag())...), "is damaged")
 }
 
-// An image is booted without any command, while its backup is due, and a tenant is deleted there.
+// An image is booted without any command, and a tenant is deleted there.
 func backUpBesideImage(s *backupSite) {
 	tn := harness.NewTenant(s, s.cluster.Admin(s, 0), nil)
 	s.putTarget("--keep-last=1")
@@ -171,7 +171,9 @@ func backUpBesideImage(s *backupSite) {
 	image.Launch(s)
 	image.AwaitReady(s)
 	flags := adminFlagsOf(s.T, image, s.key)
-	s.wantText(s.runOn(image, 1, "backup targets run offsite", flags...), "another copy", want[0])
+	for range 2 { // asking again adopts nothing
+		s.wantText(s.runOn(image, 1, "backup targets run offsite", flags...), "another copy", want[0])
+	}
 	s.wantText(s.runOn(image, 0, "backup targets list", flags...), "paused")
 	image.Client(s.key).Want(s, 200, "POST", "/v1/admin/tenants/"+tn.ID+":disable", "{}")
 	image.Client(s.key).Want(s, 202, "DELETE", "/v1/admin/tenants/"+tn.ID, nil)

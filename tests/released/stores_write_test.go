@@ -49,7 +49,7 @@ func writeFixture(t *testing.T, versionText string) {
 	w.Journals = map[string][]string{}
 	fills := []func(){
 		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
-		w.version10, w.version11, w.version12, w.version13, w.version14, w.version15,
+		w.version10, w.version11, w.version12, w.version13, w.version14, w.version15, w.version16,
 	}
 	for _, fill := range fills[:version] {
 		fill()
@@ -450,4 +450,14 @@ func (w *fixtureWriter) version15() {
 	note := harness.Question(`/call tool.kv.put {"key":"contact","value":"ann@example.com"}`)
 	w.finish(w.send(w.tenant, "POST", "/v1/agents/agt_notes/runs", note).Str("run.run_id"))
 	w.expect(w.tenant, "/v1/memory/kv/contact")
+}
+
+// version16 has a grace period, a file with its own key, an erased one, and an incremental target.
+func (w *fixtureWriter) version16() {
+	settings := s3server.Settings("http://" + fixtureServer)
+	w.send(w.admin, "PUT", "/v1/admin/file-bucket", strings.Replace(settings, `"s3"`, `"grace_period_seconds":86400,"s3"`, 1))
+	erased := w.send(w.tenant, "POST", "/v1/files?name=erased.txt", "Erased.").Str("file.file_id")
+	w.send(w.tenant, "DELETE", "/v1/files/"+erased, nil)
+	w.put(w.admin, "/v1/admin/backup-targets/incremental", `{"backup_target":{"incremental":true,"s3":{
+		"endpoint":"http://`+fixtureServer+`","bucket":"backups","access_key_id":"fixture","secret_access_key":"not-a-real-key"}}}`)
 }

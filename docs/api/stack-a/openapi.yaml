@@ -9014,7 +9014,7 @@ components:
         keep_days: {type: integer}
         incremental: {type: boolean}
         paused: {type: boolean, description: "The cluster was restored from a backup, or has found `foreign_backup`. It writes nothing here until the target is put again, or a backup is asked for."}
-        foreign_backup: {type: string, description: A backup that another copy of this cluster has written to the target. Only asking for a backup ends this pause.}
+        foreign_backup: {type: string, description: "A backup that another copy of this cluster has written to the target. To resume, remove it and ask for a backup."}
         progress:
           type: object
           description: How far a long backup has come in its current phase.

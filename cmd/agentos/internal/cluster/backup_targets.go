@@ -125,7 +125,7 @@ func runBackup(ctx context.Context, a *cli.App, c *client.Client, name string) (
 func pauseReason(v *client.BackupTarget) string {
 	why := "since the restore"
 	if v.ForeignBackup != "" {
-		why = "because another copy of this cluster has written " + v.ForeignBackup
+		why = "because another copy of this cluster has written " + v.ForeignBackup + " (stop the copy, and delete its backups)"
 	}
 	return why + "; to resume: agentos backup targets run " + v.Name
 }
