@@ -73,7 +73,8 @@ func (d *Details) Normalize(field string, checkSchema func(json.RawMessage) erro
 	case len(d.Description) > maxDescription || !utf8.ValidString(d.Description):
 		return fault.Invalid(field+".description", "description must be valid UTF-8 and at most %d bytes.", maxDescription)
 	case d.Outside != nil && (len(d.Outside.FileTypes) > maxFileTypes || len(strings.Join(d.Outside.FileTypes, "")) > maxFileTypes*maxName):
-		return fault.Invalid(field+".outside_agent", "outside_agent must list at most %d media types of up to %d bytes each.",
+		return fault.Invalid(field+".outside_agent",
+			"The remote A2A agent must list at most %d media types, and each type name must be at most %d bytes.",
 			maxFileTypes, maxName)
 	}
 	if d.InputSchema, err = compactSchema("input", field+".input_schema", d.InputSchema, checkSchema); err != nil {

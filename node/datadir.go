@@ -124,7 +124,8 @@ func (d *dataDir) check(o Options) error {
 		return &FieldError{"stack-id", fmt.Sprintf("%q doesn't match the data directory %s, which belongs to node %q",
 			o.StackID, d.Path, d.id.StackID), "omit the setting, or specify the correct directory"}
 	case d.id.StackID == "" || d.id.ServerID == "" || d.id.ClusterID == "" && !d.id.Joined:
-		return fmt.Errorf("data directory: %s contains no node id", filepath.Join(d.Path, datadir.IdentityName))
+		return fmt.Errorf("the data directory is damaged: the file %s contains no node id",
+			filepath.Join(d.Path, datadir.IdentityName))
 	}
 	return nil
 }

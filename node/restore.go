@@ -56,7 +56,7 @@ func (n *Node) renewed(ctx context.Context) error {
 		return fmt.Errorf("failed to remove previously deleted tenants from the restored data: %w", err)
 	}
 	if again > 0 {
-		n.log.Info("removing restored tenants that were deleted after the backup was taken", zap.Int("tenants", again))
+		n.log.Info("repeating tenant deletions that are newer than the backup", zap.Int("tenants", again))
 	}
 	if r.Why == "restore" || n.drill() != nil {
 		err = n.w.runs.Reviewer.EndRestored(ctx)

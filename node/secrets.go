@@ -115,7 +115,7 @@ func (n *Node) checkSealKey() {
 		return
 	}
 	if ours, err := n.sealsCluster(context.Background(), seal); err == nil && ours {
-		n.log.Warn("seal key configuration corrected; restart the node to apply the change")
+		n.log.Warn("seal key file now holds the cluster's key; restart the node to load it")
 		return
 	}
 	n.log.Warn("failed to reload seal key: the configured key does not belong to this cluster")

@@ -20,7 +20,7 @@ func evalRotateKey(tx storage.Tx, c rotateKey) (done[Key], error) {
 		}
 		if bounded, err := c.PolicyContext.Tighten(k.PolicyContext, "policy_context"); err != nil || !reflect.DeepEqual(bounded, k.PolicyContext) {
 			return Key{}, fault.New(fault.Forbidden,
-				"The key's policy_context must be at least as restrictive as your credential's.").With("field", "policy_context")
+				"The new key's policy_context must be at least as restrictive as that of the credential that creates it.").With("field", "policy_context")
 		}
 		if k.ExpiresAt != nil && !k.ExpiresAt.After(now) {
 			return Key{}, fault.New(fault.Conflict, "The key has expired; create a new key.")

@@ -162,7 +162,7 @@ func (k *Server) Check(t *agent.Tool) error {
 		return fault.Invalid("tool.config.queue", "A queue's name must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	case config.Queue != "" && len(config.Headers) > 0:
 		return fault.Invalid("tool.config.headers",
-			"config.headers must be omitted when config.queue is set; configure headers on the worker.")
+			"config.headers can't be used with config.queue; set the headers on the tool worker that serves the queue.")
 	}
 	most := MaxTimeout
 	if config.Queue != "" {

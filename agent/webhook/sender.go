@@ -129,7 +129,7 @@ func (s *Service) post(ctx context.Context, w *stored, d *storedDelivery) (*http
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
 	if err != nil {
-		return nil, fault.New(fault.InvalidRequest, "The webhook URL is invalid.").Because(err)
+		return nil, fault.New(fault.InvalidRequest, "Cannot deliver the webhook: its URL can't be parsed.").Because(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "agentos-webhook")

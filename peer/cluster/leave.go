@@ -111,8 +111,9 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 	wait, stop := context.WithTimeout(ctx, 5*time.Second) // a member that has just joined is about to vote
 	defer stop()
 	if others > 1 && retry.Poll(wait, 20*time.Millisecond, func() bool { return !m.oneOfTwoVoters(member.ServerID) }) != nil {
-		return fault.New(fault.Conflict, "Without %s one voter would be left: "+
-			"let the members without a vote catch up, or drain or remove them first.", member.StackID)
+		return fault.New(fault.Conflict,
+			"Cannot remove node %s: only one voter would be left. Wait until the non-voters have caught up, or remove them first.",
+			member.StackID)
 	}
 	servers, healthy, err := m.awaitHealthy(ctx, member.ServerID)
 	if err != nil {

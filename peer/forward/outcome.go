@@ -115,7 +115,7 @@ func (r *relay) sendOutcome(it *outbound.Forward, c *run.Call) {
 				zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID))
 		case refused && (no.code == fault.Conflict || no.code == fault.NotFound): // its events say how the call has ended
 		case refused && no.permanent():
-			r.log().Warn("failed to resolve pending tool call: the peer rejected the request",
+			r.log().Warn("peer rejected the approval or answer for a waiting tool call",
 				zap.String("organization", target.Organization), zap.String("tool_call_id", c.ID), zap.Error(err))
 			return r.f.o.Runs.ReopenCall(r.ctx, r.lease, c.ID, &run.CallError{Code: string(no.code), Message: no.message})
 		default:

@@ -75,7 +75,7 @@ func decodeCards(body []byte, from *registry.Peering, now time.Time) (*fetched, 
 		c, err := DecodeCard(raw, now)
 		if err == nil && !isPartner(from, partyOf(&c)) {
 			err = fault.Invalid("card",
-				"Invalid introduction data: the organisation details that the peer sent do not match the peering.")
+				"Invalid introduction data: the peer's description of itself does not match its peering with this cluster.")
 		}
 		if err == nil {
 			f.own = &partnerCard{c, slices.Clone(raw), contentDigest(c)}

@@ -244,8 +244,7 @@ func (s *Service) answer(
 	}
 	if !reachable(&inv) {
 		return nil, 0, fault.Invalid("own_url",
-			"The other organisation cannot connect to this cluster, which accepts no inbound connections; set own_url to an "+
-				"ingress URL for this cluster.")
+			"This cluster has no address that the other organisation can connect to; set own_url to the URL of its ingress.")
 	}
 	err = s.o.Store.View(ctx, latest(), func(snap storage.Snapshot) error { return registry.CanPair(snap, asker) })
 	if err != nil {

@@ -256,7 +256,7 @@ func (s *Service) writeStatement(ctx context.Context, p *registry.Peering, q *Sy
 		}
 		if month != first && (first != "" && first < month || month < receipt.MonthOf(p.CreatedAt.AddDate(0, 0, -1))) {
 			return fault.Invalid("statement.month",
-				"Cannot create the statement for %s out of order: statement.month must be the next month that is due.", month)
+				"Cannot create the statement for %s: statements must be created in order of their months.", month)
 		}
 		st, err = l.statement(r, month, q.Statement.Missing)
 		return err

@@ -201,7 +201,7 @@ func (s *Store) neededByFollowers(limit uint64) uint64 {
 	needed := uint64(math.MaxUint64)
 	s.eachFollower(func(_ raft.ServerID, f *follower) {
 		if f.copy.active() && f.copy.index < limit {
-			f.copy.abort(errors.New("snapshot transfer aborted: the leader lacks the disk space to retain new Raft log entries"))
+			f.copy.abort(errors.New("snapshot transfer aborted: the leader is low on disk space"))
 		} else if f.needsLog() {
 			needed = min(needed, max(f.match, limit))
 		}

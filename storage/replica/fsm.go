@@ -144,7 +144,7 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 		}
 		w, ok := rc.(raft.ReadCloserWrapper)
 		if !ok {
-			return errors.New("storage: failed to restore the Raft snapshot: its files have not been installed on this node")
+			return errors.New("storage: failed to restore the Raft snapshot: its files are missing on this node")
 		}
 		rc = w.WrappedReadCloser()
 	}

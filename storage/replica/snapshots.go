@@ -261,7 +261,7 @@ func (k *sink) Cancel() error {
 	if k.w == nil {
 		return nil
 	}
-	_ = k.w.CloseWithError(errors.New("storage: the snapshot was cancelled"))
+	_ = k.w.CloseWithError(errors.New("storage: the snapshot was canceled"))
 	<-k.result
 	return k.s.disk.RemoveAll(k.dir)
 }
