@@ -26,7 +26,7 @@ import (
 // storeCommits are the commits whose binaries wrote the fixtures of store versions 1, 2, and so on.
 var storeCommits = []string{
 	harness.FirstRelease, "17366f2", "ab6c66b", "27d159f", harness.SecondRelease, "476a9328", "8d4ab5c4", "848e1f21",
-	"37a82de0", "fc487da1", "8832a2ec", "69412261", "34b76c48", "1a0dfc2b", "0ec9ca6e",
+	"37a82de0", "fc487da1", "8832a2ec", "69412261", "34b76c48", "1a0dfc2b", "0ec9ca6e", "e9ef616a",
 }
 
 const (
@@ -178,7 +178,7 @@ func (m manifest) compare(t *testing.T, admin, tenant *harness.Client) {
 func withoutVolatile(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
-		for _, name := range []string{"next_at", "skips", "head", "last_failure"} {
+		for _, name := range []string{"next_at", "skips", "head", "last_failure", "progress"} {
 			delete(v, name)
 		}
 		for _, member := range v {
