@@ -262,6 +262,9 @@ func runsListCommand(a *cli.App) *cobra.Command {
 you give --all or --label, and replays, unless you give --all. JSON output includes both.`,
 		Example: "  agentos runs list --agent agt_sample_echo_v1 --status completed --limit 10",
 		PreRunE: func(*cobra.Command, []string) (err error) {
+			if strings.Contains(f.ForwardedFrom, "/") {
+				return cli.UsageError("--buyer must be an organisation's name, without a tenant")
+			}
 			f.Labels, err = labelFlags(labels)
 			return cmp.Or(err, cli.ParseTimeFlag("--since", since, &f.From), cli.ParseTimeFlag("--until", until, &f.To))
 		},
@@ -271,6 +274,7 @@ you give --all or --label, and replays, unless you give --all. JSON output inclu
 	cmd.Flags().StringVar(&f.ConversationID, "conversation", "", "only runs of this conversation")
 	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs of this user")
 	cmd.Flags().StringVar(&f.ForwardedFrom, "buyer", "", "only runs that this organisation has forwarded here")
+	cli.AliasFlag(cmd.Flags(), "buyer", "partner") // as in receipts list
 	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only child runs of this run")
 	cmd.Flags().StringVar(&since, "since", "", "only runs created since this time or for this long, such as 2026-01-31, 2h or 7d")
 	cmd.Flags().StringVar(&until, "until", "", "only runs created before this time")
