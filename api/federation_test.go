@@ -177,9 +177,9 @@ func TestFederation_rights(t *testing.T) {
 func TestFederation_untold(t *testing.T) {
 	a := newFederated(t)
 	for reason, token := range map[string]string{
-		`aud is "clu_other"`: a.token(func(c *trust.ForwardClaims) { c.Audience = "clu_other" }),
-		"hops are missing":   a.token(func(c *trust.ForwardClaims) { c.Hops = 9 }),
-		"its header can't":   strings.Repeat("a", 20) + ".b.c",
+		`aud claim "clu_other"`:        a.token(func(c *trust.ForwardClaims) { c.Audience = "clu_other" }),
+		"must have a hop count":        a.token(func(c *trust.ForwardClaims) { c.Hops = 9 }),
+		"failed to parse token header": strings.Repeat("a", 20) + ".b.c",
 	} {
 		got := a.ask(a.creds.Leaf(), "GET", "/v1/federation/runs/run_none", token)
 		if got.StatusCode != 401 || strings.Contains(string(got.raw), reason) {

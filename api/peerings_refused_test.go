@@ -74,7 +74,7 @@ func TestPeerings_Refusals(t *testing.T) {
 		"altered fingerprint":  {change: altered("f", other), status: 403, says: "CA does not match the fingerprint"},
 		"expired":              {change: altered("e", 1), status: 403, says: "invitation expired at"},
 		"no invitation":        {change: func(*testing.T, string) string { return "ajt_x" }, status: 400, says: "invitation is invalid"},
-		"cut":                  {change: func(_ *testing.T, s string) string { return s[:len(s)-9] }, status: 400, says: "damaged"},
+		"cut":                  {change: func(_ *testing.T, s string) string { return s[:len(s)-9] }, status: 400, says: "it is malformed"},
 		"expected another": {
 			body:   func(token string) string { return `{"token":"` + token + `","expect_fingerprint":"` + other + `"}` },
 			status: 403, says: "does not match the expected fingerprint",
@@ -98,7 +98,7 @@ func TestPeerings_Refusals(t *testing.T) {
 			a := globex.want(c.status, request{method: "POST", path: peerings, key: globexKey, body: body})
 			message, _ := a.body["error"].(map[string]any)["message"].(string)
 			if c.there != "" {
-				c.says = "TCP " + acme.federation + " (TLS 1.3) refused: The invitation is not valid; it may have expired or already been used"
+				c.says = "TCP " + acme.federation + " (TLS 1.3) refused the request: The invitation is not valid; it may have expired or already been used"
 			}
 			if !strings.Contains(message, c.says) {
 				t.Errorf("said %q, want %q", message, c.says)

@@ -157,7 +157,9 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	w.must(err)
 	w.backups = backup.New(backup.Options{
 		Store: w.store, Commands: backup.Define(reg), Seal: trust.NewSealKey(),
-		Backup: func(context.Context) (*replica.Backup, error) { return nil, errors.New("this store has no copies") },
+		Backup: func(context.Context, backup.Request) (*replica.Backup, error) {
+			return nil, errors.New("this store has no copies")
+		},
 	})
 	gateway, err := model.New(model.Options{
 		Providers: []model.Provider{builtin.New()}, Connected: w.backends.Connected, Policy: policy.New(policy.Options{Lookup: w.sets.Lookup}), Routes: route.New(route.Options{}),

@@ -86,11 +86,11 @@ func TestTargets_ReadBack(t *testing.T) {
 		kept   bool
 		reason string
 	}{
-		"403":                   {refuse(403, "AccessDenied"), true, "could not be checked: No (AccessDenied)"},
-		"503, then 403":         {refuse(503, "SlowDown"), true, "could not be checked: No (AccessDenied)"},
-		"no body":               {breakOff(0), true, "could not be checked"},
-		"broken off":            {breakOff(700), true, "could not be checked"},
-		"broken off at a block": {breakOff(1024), true, "could not be checked"},
+		"403":                   {refuse(403, "AccessDenied"), true, "could not be read back: No (AccessDenied)"},
+		"503, then 403":         {refuse(503, "SlowDown"), true, "could not be read back: No (AccessDenied)"},
+		"no body":               {breakOff(0), true, "could not be read back"},
+		"broken off":            {breakOff(700), true, "could not be read back"},
+		"broken off at a block": {breakOff(1024), true, "could not be read back"},
 		"damaged": {func(w http.ResponseWriter, object []byte) {
 			object = bytes.ToUpper(object)
 			w.Header().Set("Content-Length", strconv.Itoa(len(object)))

@@ -79,7 +79,7 @@ func TestSessionExpirer_Damaged(t *testing.T) {
 		if row := d.session(t, session); row == nil || !row.Ended {
 			t.Errorf("the damaged session: %+v", row)
 		}
-		if named := lines.FilterMessageSnippet("failed to read a node's heartbeat record").Len(); named == 0 {
+		if named := lines.FilterMessageSnippet("a node's heartbeat record").Len(); named == 0 {
 			t.Error("the damaged session isn't named in the log")
 		}
 		d.must(t, func(tx storage.Tx) error {

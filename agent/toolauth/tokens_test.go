@@ -95,7 +95,8 @@ func TestRefresh_Outage(t *testing.T) {
 		{400, `{"error":"temporarily_unavailable"}`, "temporarily_unavailable"},
 		{200, `{"access_token":"` + mcpserver.SecretPrefix, "an invalid token"},
 		{200, `{"access_token":"a\nb"}`, "an invalid token"},
-		{200, `{"access_token":"` + strings.Repeat("a", 2<<20) + `"}`, "16384 bytes"},
+		{200, `{"access_token":"` + strings.Repeat("a", 16385) + `"}`, "16384 bytes"},
+		{200, `{"access_token":"` + strings.Repeat("a", 2<<20) + `"}`, "an invalid token"}, // read only in part
 	} {
 		w.answer("/token", c.status, c.body)
 		w.refused(w.call(), c.want)

@@ -85,7 +85,7 @@ func TestExporter_explains(t *testing.T) {
 		want                    string
 	}{
 		{"key", c.URL, "Api-Key: s3cret", status(401), "check the collector credentials in otlp-headers-file"},
-		{"path", c.URL + "/else", "", nil, "/else/v1/traces answered 404"},
+		{"path", c.URL + "/else", "", nil, "/else/v1/traces returned status 404"},
 		{"redirect", c.URL, "", status(302, "Location", "/s3cret"), "set otlp-endpoint to the redirect target"},
 		{"web page", c.URL, "", status(200, "Content-Type", "text/html; charset=utf-8"), "set otlp-endpoint to an OTLP collector"},
 		{"busy", c.URL, "", status(503), "returned status 503"},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"archive/tar"
 	"bytes"
 	"errors"
 	"io"
@@ -30,13 +31,24 @@ var writers = map[string]struct {
 
 const made = "only-once"
 
+// emptyBackup returns the smallest archive that passes the backup command's check.
+func emptyBackup(t *testing.T) string {
+	t.Helper()
+	var b strings.Builder
+	w := tar.NewWriter(&b)
+	if err := errors.Join(w.WriteHeader(&tar.Header{Name: "SUMS"}), w.Close()); err != nil {
+		t.Error(err)
+	}
+	return b.String()
+}
+
 // mustWrite runs a command with --out against a node that accepts every request, and calls asked for each of them.
 func mustWrite(t *testing.T, args []string, out string, asked func()) (code int, stdout, stderr string) {
 	t.Helper()
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked()
 		if strings.HasSuffix(r.URL.Path, "/backup") {
-			_, _ = io.WriteString(w, made+"\n")
+			_, _ = io.WriteString(w, emptyBackup(t))
 			return
 		}
 		_, _ = io.WriteString(w, `{"key":{"key_id":"key_1","secret":"`+made+`"},"join_token":{"token":"`+made+`"},"token":"`+made+`","peering":{}}`)
@@ -120,9 +132,13 @@ func TestOut_there(t *testing.T) {
 			if err := errors.Join(os.WriteFile(file, []byte("old"), 0o644), os.Symlink("file", link), syscall.Mkfifo(pipe, 0o600)); err != nil {
 				t.Fatal(err)
 			}
+			content := made + "\n"
+			if name == "backup" {
+				content = emptyBackup(t)
+			}
 			want, wantCode := "old", cli.ExitConflict
 			if w.replaces {
-				want, wantCode = made+"\n", cli.ExitOK
+				want, wantCode = content, cli.ExitOK
 			}
 			for _, out := range []string{link, file} {
 				code, _, said := mustWrite(t, w.args, out, func() {})
@@ -138,20 +154,20 @@ func TestOut_there(t *testing.T) {
 			}
 			defer reader.Close()
 			go func() {
-				b := make([]byte, len(made)+1)
+				b := make([]byte, len(content))
 				_, _ = io.ReadFull(reader, b)
 				came <- string(b)
 			}()
 			if code, _, said := mustWrite(t, w.args, pipe, func() {}); code != cli.ExitOK {
-				_, _ = reader.WriteString(strings.Repeat("-", len(made)+1))
+				_, _ = reader.WriteString(strings.Repeat("-", len(content)))
 				t.Errorf("--out pipe: exit code %d, %s", code, said)
 			}
 			info, err := os.Lstat(pipe)
 			if err != nil || info.Mode()&fs.ModeNamedPipe == 0 {
-				_, _ = reader.WriteString(strings.Repeat("-", len(made)+1))
+				_, _ = reader.WriteString(strings.Repeat("-", len(content)))
 				t.Errorf("the pipe is now %v, %v", info.Mode(), err)
 			}
-			if got := <-came; got != made+"\n" {
+			if got := <-came; got != content {
 				t.Errorf("through the pipe came %q", got)
 			}
 			if info, err := os.Lstat(link); err != nil || info.Mode()&fs.ModeSymlink == 0 {

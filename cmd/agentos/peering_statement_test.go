@@ -28,7 +28,7 @@ func TestPeeringStatement_restored(t *testing.T) {
 		"GET /v1/federation/peerings/prg_1":             `{"peering":{"state":"active","former_cluster_ids":["clu_g0"]}}`,
 		"GET /v1/admin/cluster":                         `{"cluster":{"cluster_id":"clu_a1"}}`,
 	}, "peering", "statement", "globex")
-	got := strings.Join(regexp.MustCompile(`ldg_\d|previous|total|\d runs?`).FindAllString(out, -1), " ")
+	got := strings.Join(regexp.MustCompile(`ldg_\d|previous|total\b|\d runs?`).FindAllString(out, -1), " ")
 	if got != "ldg_4 4 runs previous ldg_2 2 runs total 6 runs ldg_3 3 runs previous ldg_1 1 run total 4 runs" {
 		t.Errorf("%s\n%s%s", got, out, voice)
 	}

@@ -48,7 +48,7 @@ func TestSession_Call_failureReasons(t *testing.T) {
 	}
 	server := mcpserver.StartStateful(t, mcpserver.StatefulOptions{})
 	_, err := mustConnect(t, mcp.Options{URL: server.URL}).Call(t.Context(), "invalid", json.RawMessage(`{}`))
-	if !fault.Is(err, fault.InvalidRequest) || !strings.HasSuffix(fault.Of(err).Message, `bad session_name (-32602) {"field":"x"}`) {
+	if !fault.Is(err, fault.InvalidRequest) || !strings.HasSuffix(fault.Of(err).Message, `bad session_name (code -32602) {"field":"x"}`) {
 		t.Errorf("an error with data: %v", err)
 	}
 }

@@ -32,7 +32,7 @@ func TestExecutor_QuotaOfItsOwn(t *testing.T) {
 		r := p.create(t, "")
 		got := p.ended(t, r.ID)
 		if got.Error == nil || got.Error.Code != string(fault.QuotaExceeded) || got.Error.Details["peer"] != "globex" || len(got.Error.Details) != 2 ||
-			got.Error.Details["resets_at"] != "2026-11-26T00:00:00Z" || !strings.HasPrefix(got.Error.Message, "globex ") {
+			got.Error.Details["resets_at"] != "2026-11-26T00:00:00Z" || !strings.HasPrefix(got.Error.Message, "The organisation globex ") {
 			t.Errorf("ended as %s: %+v", got.Status, got.Error)
 		}
 		if told := strings.Join(p.acme.journal(t, r.ID), ""); strings.Contains(told, "partner") || strings.Contains(told, "4711") || strings.Contains(told, "4712") || strings.Count(told, "globex has exhausted") != 2 {
@@ -61,7 +61,7 @@ func TestExecutor_RefusalAbroad(t *testing.T) {
 		r := p.create(t, "")
 		var last *run.Refusal
 		until(t, func() bool { last = p.acme.get(t, r.ID).Placement.LastRefusal; return last != nil })
-		if last.Code != fault.RateLimited || last.Permanent || !strings.HasPrefix(last.Message, "globex ") || strings.Contains(last.Message, "0") {
+		if last.Code != fault.RateLimited || last.Permanent || !strings.HasPrefix(last.Message, "The organisation globex ") || strings.Contains(last.Message, "0") {
 			t.Errorf("refused with %+v", last)
 		}
 	})

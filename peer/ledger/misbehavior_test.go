@@ -28,12 +28,12 @@ func onPages(change func(a *ledger.SyncResponse, head receipt.Head)) network {
 func TestRejectedPages(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*pair, *ledger.SyncResponse, receipt.Head){
-		"changed or reordered":  func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { slices.Reverse(a.Pages[0].Lines) },
-		"its header declares 2": func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Lines = a.Pages[0].Lines[:1] },
-		"is not valid":          func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Signature.Value[9]++ },
-		"has not signed":        func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Signature = nil },
-		"malformed":             func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0] = nil },
-		"too large":             func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Lines = make([]string, 200_001) },
+		"don't match the hash in its header": func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { slices.Reverse(a.Pages[0].Lines) },
+		"its header declares 2":              func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Lines = a.Pages[0].Lines[:1] },
+		"is not valid":                       func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Signature.Value[9]++ },
+		"has not signed":                     func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Signature = nil },
+		"malformed":                          func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0] = nil },
+		"too large":                          func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Lines = make([]string, 200_001) },
 		"another ledger": func(p *pair, a *ledger.SyncResponse, h receipt.Head) {
 			h.Ledger = "ldg_other"
 			a.Pages[0] = p.forge(a, h, a.Pages[0].Lines...)

@@ -71,14 +71,14 @@ func TestReceipt_Verify(t *testing.T) {
 		"receipt.cost_usd does not match":       func(r *receipt.Receipt) { r.Summary.Cost++ },
 		"receipt.state does not match":          func(r *receipt.Receipt) { r.Summary.State = receipt.Agreed },
 		"receipt.dispute does not match":        func(r *receipt.Receipt) { r.Summary.Dispute = "" },
-		`"signatures" and "proof"`:                    func(r *receipt.Receipt) { r.Signatures[0].Node = "stk_other" },
+		`"signatures" and "proof"`:              func(r *receipt.Receipt) { r.Signatures[0].Node = "stk_other" },
 		"content.input":                         func(r *receipt.Receipt) { r.Content.Input = new("another") },
 		"content.output":                        func(r *receipt.Receipt) { r.Content.Output = "" },
 		"content.salt must be":                  func(r *receipt.Receipt) { r.Content.Salt = r.Content.Salt[1:] },
 		"does not match the signed ledger page": func(r *receipt.Receipt) { r.Proof.Line = line(7, "2025-12").Encode() },
-		"signature of organisation acme is not":              func(r *receipt.Receipt) { r.Proof.Countersignature.Disputes = nil },
-		"(spiffe://acme.test":                   func(r *receipt.Receipt) { r.Proof.Countersignature = w.pages[0].Countersignature },
-		"has not countersigned":                 strip,
+		"signature of organisation acme is not": func(r *receipt.Receipt) { r.Proof.Countersignature.Disputes = nil },
+		"of node spiffe://acme.test":            func(r *receipt.Receipt) { r.Proof.Countersignature = w.pages[0].Countersignature },
+		"missing the countersignature":          strip,
 	} {
 		r := clone(good)
 		change(r)
@@ -301,7 +301,7 @@ func TestVerifyExport_csv(t *testing.T) {
 		strings.ReplaceAll(text, "\n", "\r\n"):                   "",
 		strings.TrimSpace(text):                                  "",
 		strings.ReplaceAll(text, ",USD,", `,"USD",`):             "",
-		strings.ReplaceAll(text, ",USD,", ",EUR,"):               `row 2 has "EUR" in column BillingCurrency`,
+		strings.ReplaceAll(text, ",USD,", ",EUR,"):               `row 2 does not match the signed statements: got "EUR" in column BillingCurrency`,
 		strings.ReplaceAll(text, ",", ";"):                       "",
 		strings.ReplaceAll(text, ",", "\t"):                      "",
 		strings.ReplaceAll(text, ",", "|"):                       "separated by commas, semicolons or tabs",

@@ -82,8 +82,8 @@ func TestFederation_attacks(t *testing.T) {
 		"the listener's own organisation": {issue(acme, acme.ID(trust.Node, "stk_acme_2"), time.Now()), "no peering with acme.test"},
 		"a person, client use only":       {issue(globex, globex.ID(trust.Person, "usr_g"), time.Now()), "A node certificate is required"},
 		"an expired certificate":          {issue(globex, globex.ID(trust.Node, "stk_g"), time.Now().Add(-400*24*time.Hour)), "expired"},
-		"a CA for a node":                 {selfSigned(t, "spiffe://globex.test"), "Failed to verify"},
-		"an escaped path":                 {selfSigned(t, "spiffe://globex.test/node/a%2fb"), "Failed to verify"},
+		"a CA for a node":                 {selfSigned(t, "spiffe://globex.test"), "SPIFFE ID is invalid"},
+		"an escaped path":                 {selfSigned(t, "spiffe://globex.test/node/a%2fb"), "SPIFFE ID is invalid"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := globex.Node("stk_any").FederationClient(book{"acme.test": acme.CA.CertificatePEM()}.bundle, "acme.test", "")

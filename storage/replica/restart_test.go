@@ -129,8 +129,8 @@ func TestOpen_Refuses(t *testing.T) {
 		{"to bootstrap what exists", func(_ *testing.T, o *replica.Options) { o.Bootstrap = true }, replica.ErrExists, ""},
 		{"another cluster", func(_ *testing.T, o *replica.Options) { o.ClusterID = "other" }, nil, "another cluster"},
 		{"another server", func(_ *testing.T, o *replica.Options) { o.ServerID = "two" }, nil, `"test one"`},
-		{"no log", func(t *testing.T, o *replica.Options) { mustRemove(t, o.Dir, "log") }, replica.ErrDamaged, "folder log"},
-		{"no state", func(t *testing.T, o *replica.Options) { mustRemove(t, o.Dir, "st") }, replica.ErrDamaged, "folder st"},
+		{"no log", func(t *testing.T, o *replica.Options) { mustRemove(t, o.Dir, "log") }, replica.ErrDamaged, "directory log"},
+		{"no state", func(t *testing.T, o *replica.Options) { mustRemove(t, o.Dir, "st") }, replica.ErrDamaged, "directory st"},
 		{"no CURRENT", func(t *testing.T, o *replica.Options) { mustRemove(t, o.Dir, "st/CURRENT") }, replica.ErrDamaged, "CURRENT"},
 		{"CURRENT names nothing", func(t *testing.T, o *replica.Options) { mustRemove(t, o.Dir, "st/state-0") }, nil, "state-0"},
 		{"an emptied log", func(t *testing.T, o *replica.Options) {

@@ -239,7 +239,7 @@ func TestSweeper_Damaged(t *testing.T) {
 			t.Errorf("named again after eleven minutes: %s", all)
 		}
 		time.Sleep(time.Hour)
-		if all := named(); strings.Count(all, "tenancy: reservation rsv_bad") != 1 {
+		if all := named(); strings.Count(all, "failed to expire reservation record rsv_bad") != 1 {
 			t.Errorf("named after an hour: %s", all)
 		}
 	})

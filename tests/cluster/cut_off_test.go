@@ -74,7 +74,7 @@ func TestCutOff_FullDisk(t *testing.T) {
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
 		disks[2].FillTo(t, smallFloor/8) // again after the node has given up its reserve
 		return at.Do(t, "GET", "/v1/runs/"+waits+"?consistency=stale", nil).Status == 200 &&
-			strings.Contains(at.Do(t, "GET", "/readyz", nil).Str("dependencies.store"), "behind")
+			strings.Contains(at.Do(t, "GET", "/readyz", nil).Str("dependencies.store"), "not in sync")
 	}) {
 		t.Fatalf("the member doesn't notice that it is behind:\n%s", c.Nodes[2].Output())
 	}

@@ -274,7 +274,7 @@ func applyInterrupted(r *repository, c *harness.Cluster) {
 	if !harness.Poll(bound, bound/1000, func() bool { return r.Do(r.t, "GET", "/v1/tools/tool.order", nil).Status == 200 }) {
 		r.t.Fatal("the last put of the killed apply never arrived")
 	}
-	r.run(5, applyDesk, "created tool tool.refund", "agent agt_desk was modified", "applied 1 of 4 changes")
+	r.run(5, applyDesk, "created tool tool.refund", "agent agt_desk: it was modified", "applied 1 of 4 changes")
 	if got := r.Want(r.t, 200, "GET", "/v1/agents/agt_desk", nil).Str("agent.name"); got != "Faster" {
 		r.t.Errorf("the concurrent edit was overwritten by %q", got)
 	}

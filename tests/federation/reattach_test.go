@@ -182,7 +182,7 @@ func restoredSeller(t *testing.T, m *market) {
 	old := m.globex.Nodes[0]
 	printed := saved.replace(t, m.globex, []*harness.Tenant{m.seller})
 	command := "peerings reattach globex --cluster " + clusterOf(t, m.globex)
-	mentions(t, printed, "partners acme", "peers must run agentos "+command)
+	mentions(t, printed, "peers acme", "peers must run agentos "+command)
 	failsRestored(t, m.seller.Client, open)
 	m.nothingReserved(t)
 	for _, asked := range []string{"peers list", "peering list", "peers check acme"} {

@@ -18,7 +18,7 @@ func TestPeers_Introduced(t *testing.T) {
 	page := b.page(base+"/peers") + b.page(base+"/peerings")
 	for _, want := range []string{
 		"source gossip, by globex", "Conflict: It has a namesake.", "&lt;script&gt;alert(1)",
-		"peering request initech --via globex --expect-fingerprint FINGERPRINT",
+		"peerings request initech --via globex --expect-fingerprint FINGERPRINT",
 		"peerings accept --request hooli --expect-fingerprint FINGERPRINT",
 	} {
 		if !strings.Contains(page, want) {

@@ -22,7 +22,7 @@ func TestObjects_List(t *testing.T) {
 	for path, want := range map[string][]string{
 		"/agents": {"/console/agents/agt_a", "tier:fast", "at globex", "cursor=c2", "New agent"}, "/tools": {"needs approval"},
 		"/models":   {"/console/models/openai%2Fgpt", "128,000 tokens", "$0.40 in, $1.60 out", "Manage your keys"},
-		"/policies": {"There are none yet"},
+		"/policies": {"Nothing has been created yet"},
 	} {
 		page := b.page(base + path)
 		for _, w := range want {
@@ -91,7 +91,7 @@ func TestObjects_Edit(t *testing.T) {
 		t.Errorf("what isn't the tenant's: %d, want 404", status)
 	}
 	form.Set("do", "delete")
-	if status, page := b.do("POST", base+"/agents/agt_a", form); status != 200 || !strings.Contains(page, "There are none yet") {
+	if status, page := b.do("POST", base+"/agents/agt_a", form); status != 200 || !strings.Contains(page, "Nothing has been created yet") {
 		t.Errorf("deleted: %d\n%s", status, page)
 	}
 	for _, path := range []string{"/agents/agt_blue", "/tools/x", "/models/a%2Fb", "/policies/x"} {

@@ -157,7 +157,7 @@ func TestPeering(t *testing.T) {
 	exports, imports, _ := strings.Cut(b.page(base+"/peerings/globex"), `id="imports"`)
 	contains(t, exports, "globex/tnt_g</strong> <span class=\"quiet\">acts as</span> <strong>acme/tnt_a", "all of that tenant", "full journal")
 	contains(t, "<main"+imports, "acme/tnt_b</strong> <span class=\"quiet\">acts as</span> <strong>globex/tnt_h", "<dd>none</dd>",
-		"results only", "<dd>0</dd>", "through a tunnel", "by WebSocket at https://agents.globex.example", `revoke 'it'\''s $(id)'`)
+		"results only", "<dd>0</dd>", "through a tunnel", "by WebSocket at https://agents.globex.example", `delete 'it'\''s $(id)'`)
 }
 
 // A run's page names what a run below it waits for at a partner, and the organisations on its path.

@@ -260,7 +260,7 @@ func readDeletions(a *cli.App, file string) ([]tenancy.Deletion, error) {
 // partnerRows prints what the operator of a restored cluster has to send its partners.
 func partnerRows(t *cli.Table, r *node.Restored) {
 	if len(r.Reattach) > 0 {
-		t.Row("partners", fault.Enumerate(r.Reattach))
+		t.Row("peers", fault.Enumerate(r.Reattach))
 		t.Row("peers must run", registry.ReattachCommand(r.Organization, r.ClusterID))
 		t.Row("CA fingerprint", r.CAFingerprint)
 		t.Row("if it doesn't match",

@@ -95,7 +95,7 @@ func TestFleet_Up_takenPort(t *testing.T) {
 		f := mustFleet(t, fleet.Options{BasePort: port, Progress: func(e fleet.Event) { events = append(events, e) }})
 		r, err := f.Up(t.Context())
 		failed, ok := errors.AsType[*fleet.FailedError](err)
-		if !ok || failed.Phase != "preflight" || !strings.Contains(err.Error(), "tcp port 127.0.0.1:"+strconv.Itoa(port)) || failed.Next == "" {
+		if !ok || failed.Phase != "preflight" || !strings.Contains(err.Error(), "tcp address 127.0.0.1:"+strconv.Itoa(port)) || failed.Next == "" {
 			t.Fatalf("Up = %v", err)
 		}
 		if last := events[len(events)-1]; last.Kind != fleet.Failed || last.Phase != "preflight" || last.Done == 0 {

@@ -85,7 +85,7 @@ func printUsage(a *cli.App, u *client.Usage) error {
 	fmt.Fprintln(a.Out)
 	t = a.NewTable("budget", "limit", "spent", "reserved", "resets")
 	for _, b := range u.Budgets {
-		t.Row(b.Unit+" a "+b.Window, cli.FormatNumber(b.Limit), cli.FormatNumber(b.Spent), cli.FormatNumber(b.Reserved), b.ResetsAt)
+		t.Row(b.Unit+" per "+b.Window, cli.FormatNumber(b.Limit), cli.FormatNumber(b.Spent), cli.FormatNumber(b.Reserved), b.ResetsAt)
 	}
 	return t.Flush()
 }

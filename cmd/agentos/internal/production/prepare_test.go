@@ -84,8 +84,8 @@ func TestPrepare_refuses(t *testing.T) {
 		"organization": {Nodes: answers.Nodes},
 		"nodes":        {Organization: "acme"},
 		"stk_a":        {Organization: "acme", Nodes: map[string]string{"stk_a": "a:b:c"}},
-		"HOST:PORT":    {Organization: "acme", Nodes: map[string]string{"stk_a": "127.0.0.1", "stk_b": "127.0.0.1:8425"}},
-		"stack id":     {Organization: "acme", Nodes: map[string]string{"a b": "a"}},
+		"6 apart":      {Organization: "acme", Nodes: map[string]string{"stk_a": "127.0.0.1", "stk_b": "127.0.0.1:8425"}},
+		"node id":      {Organization: "acme", Nodes: map[string]string{"a b": "a"}},
 		"trust domain": {Organization: "a..b", Nodes: answers.Nodes},
 	} {
 		dir := filepath.Join(t.TempDir(), "acme")
@@ -145,7 +145,7 @@ func TestRead_asSaved(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "bad")
 	_, err = production.Prepare(dir, a)
-	for _, want := range []string{`line 2, organization: "Müller"`, `line 4, nodes.knoten_ä`, `line 5, nodes.stk_b: "b.münchen.internal"`, `line 7, names[0]: "café.internal"`, "line 8, data_dir", "xn--", "example: acme"} {
+	for _, want := range []string{`line 2, organization: invalid organisation name "Müller"`, `line 4, nodes.knoten_ä`, `line 5, nodes.stk_b: "b.münchen.internal"`, `line 7, names[0]: "café.internal"`, "line 8, data_dir", "xn--", "example: acme"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in %v", want, err)
 		}
