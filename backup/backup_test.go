@@ -245,7 +245,7 @@ func TestTargets_Tried(t *testing.T) {
 			return targets.Tried(t.Context(), v, index), time.Since(began)
 		}
 		missing := filepath.Join(dir, "missing")
-		if v, took := put(missing); v.LastFailure == nil || v.LastFailure.Reason != "stk_a failed to write to backup location "+missing+": no such file or directory" || took >= takes {
+		if v, took := put(missing); v.LastFailure == nil || v.LastFailure.Reason != "node stk_a failed to write to backup location "+missing+": no such file or directory" || took >= takes {
 			t.Errorf("without the directory: after %v, %+v", took, v.LastFailure)
 		}
 		if v, took := put(dir); v.LastFailure != nil || v.LastBackup == nil || took > 2*takes {

@@ -31,18 +31,18 @@ func TestRejectedPages(t *testing.T) {
 		"don't match the hash in its header": func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { slices.Reverse(a.Pages[0].Lines) },
 		"its header declares 2":              func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Lines = a.Pages[0].Lines[:1] },
 		"is not valid":                       func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Signature.Value[9]++ },
-		"has not signed":                     func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Signature = nil },
+		"missing the signature":              func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Signature = nil },
 		"malformed":                          func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0] = nil },
 		"too large":                          func(_ *pair, a *ledger.SyncResponse, _ receipt.Head) { a.Pages[0].Lines = make([]string, 200_001) },
-		"another ledger": func(p *pair, a *ledger.SyncResponse, h receipt.Head) {
+		"a different ledger": func(p *pair, a *ledger.SyncResponse, h receipt.Head) {
 			h.Ledger = "ldg_other"
 			a.Pages[0] = p.forge(a, h, a.Pages[0].Lines...)
 		},
-		"a day ahead": func(p *pair, a *ledger.SyncResponse, h receipt.Head) {
+		"a day in the future": func(p *pair, a *ledger.SyncResponse, h receipt.Head) {
 			h.Time = h.Time.Add(2 * day)
 			a.Pages[0] = p.forge(a, h, a.Pages[0].Lines...)
 		},
-		"a line has more": func(p *pair, a *ledger.SyncResponse, h receipt.Head) {
+		"a ledger line exceeds": func(p *pair, a *ledger.SyncResponse, h receipt.Head) {
 			a.Pages[0] = p.forge(a, h, strings.Repeat("x", receipt.MaxLineBytes+1))
 		},
 	} {

@@ -191,7 +191,7 @@ func TestJoin_FullDisk(t *testing.T) {
 	awaitCopy(t, second)
 	disk.FillTo(t, 100<<20)
 	second.Machine.Unthrottle()
-	g.awaitStatus(t, "The snapshot transfer to stk_n2 is stalled: the member's disk needs")
+	g.awaitStatus(t, "The snapshot transfer to stk_n2 is stalled: can't send the snapshot: the receiving node needs")
 	g.tenant.Journal(t, g.tenant.Create(t, "/say alone", nil))
 	disk.Clear(t)
 	g.AwaitVoters(t, 2)

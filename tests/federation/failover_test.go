@@ -88,7 +88,7 @@ func (p *providers) subscribe(t *testing.T) {
 	buy("offers use globex/" + worker)
 	buy("offers use initech/" + worker + " --also")
 	put := "routes put " + route + " --agent " + worker + " --to globex --to initech=0 --lost-after 5s --on-lost replace"
-	mentions(t, buy(put), "offer of initech is not marked as repeatable", "--repeatable")
+	mentions(t, buy(put), "twice, which the offer from initech does not allow", "--repeatable")
 	mentions(t, p.offer(t, "initech", "--repeatable"), "$0.03 per run")
 	buy("offers use initech/" + worker)
 	mentions(t, buy(put), "may be done twice", "$0.02 per run", "$0.03 per run", "pol_default")

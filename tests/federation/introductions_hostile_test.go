@@ -297,7 +297,7 @@ func (h *hostileIntroducer) stealsInvitation(t *testing.T) {
 		t.Errorf("globex relays a stranger's request: %d %s", a.Status, a.Body)
 	}
 	h.initech.reaches("globex")
-	mentions(t, h.initech.runs(3, "peering request invented --via globex"), "globex has not introduced invented")
+	mentions(t, h.initech.runs(3, "peering request invented --via globex"), "globex has not introduced organisation invented")
 }
 
 func (h *hostileIntroducer) floods(t *testing.T) {
@@ -329,7 +329,7 @@ func (h *hostileIntroducer) floods(t *testing.T) {
 		t.Errorf("globex keeps %d of 1,100 cards", got)
 	}
 	mentions(t, h.globex.runs(0, "peers list"), "stk_hub hub", "stk_initech_1 initech")
-	mentions(t, h.initech.runs(3, "peering request false --via globex"), "globex has not introduced false")
+	mentions(t, h.initech.runs(3, "peering request false --via globex"), "globex has not introduced organisation false")
 	h.globex.runs(0, "peering revoke hub --yes-really")
 	h.globex.sees("many0000", "")
 }

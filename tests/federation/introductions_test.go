@@ -166,11 +166,11 @@ func TestDiscovery_Consent(t *testing.T) {
 	// One consent is not enough.
 	initech.runs(0, "peering introduce acme --me")
 	announced(acme, "initech", "own")
-	mentions(t, globex.runs(3, request), "acme has not introduced initech")
+	mentions(t, globex.runs(3, request), "acme has not introduced organisation initech")
 	acme.runs(0, "peering introduce globex --others")
 	acme.runs(0, "peering introduce initech --others")
 	globex.sees("initech", initech.fingerprint())
-	mentions(t, initech.runs(3, "peering request globex --via acme"), "acme has not introduced globex")
+	mentions(t, initech.runs(3, "peering request globex --via acme"), "acme has not introduced organisation globex")
 
 	globex.runs(0, request)
 	initech.runs(0, "peering decline globex")
