@@ -234,7 +234,7 @@ func partnerRows(t *cli.Table, r *node.Restored) {
 		t.Row("drill", "yes; peers must not reattach it")
 	}
 	if len(r.Reattach) > 0 {
-		t.Row("partners", fault.Enumerate(r.Reattach))
+		t.Row("peers", fault.Enumerate(r.Reattach))
 		t.Row("peers must run", registry.ReattachCommand(r.Organization, r.ClusterID))
 		t.Row("CA fingerprint", r.CAFingerprint)
 		t.Row("if it doesn't match",
