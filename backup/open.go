@@ -22,8 +22,8 @@ import (
 
 // Source is a backup, or a place that has some.
 type Source struct {
-	// Path is a file; a directory, which stands for its newest backup; or, with S3, the name of an object, or a prefix that ends in a slash or is
-	// empty and stands for the newest backup there.
+	// Path is a file; a directory, which stands for its newest backup; or, with S3, the name of an object, or else a target's prefix,
+	// which stands for the newest backup there.
 	Path string
 	// S3 is the server and the bucket, with the plain secret. Prefix has no meaning here.
 	S3 *S3
@@ -147,8 +147,17 @@ func (s Source) findObject(ctx context.Context) (at place, name, full string, do
 		return nil, "", "", nil, err
 	}
 	b.prefix, name = path.Split(s.Path)
+	if i := strings.Index(name, namePrefix+string(id.Cluster)); i > 0 { // a target's prefix need not end in a slash
+		b.prefix, name = b.prefix+name[:i], name[i:]
+	}
+	err = b.check(ctx) // a wrong address must not be retried for minutes
+	if err == nil && name != "" && !strings.HasSuffix(name, ".backup") {
+		if _, unread := readNote(ctx, b, name); errors.Is(unread, os.ErrNotExist) {
+			b.prefix, name = s.Path, ""
+		}
+	}
 	where := "s3://" + v.Bucket + "/" + b.prefix
-	if err = b.check(ctx); err == nil && name == "" { // a wrong address must not be retried for minutes
+	if err == nil && name == "" {
 		var names []string
 		if names, err = b.list(ctx); err == nil {
 			name, err = newestOf(names, where)

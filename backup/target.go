@@ -164,7 +164,9 @@ func (s *S3) Complete(field string) error {
 func (s *S3) complete(at string) error {
 	s.Region = cmp.Or(s.Region, defaultRegion)
 	for _, v := range []struct{ name, text string }{{"endpoint", s.Endpoint}, {"bucket", s.Bucket}, {"access_key_id", s.AccessKeyID}, {"region", s.Region}} {
-		if v.text == "" && v.name != "access_key_id" || len(v.text) > maxText {
+		if v.text == "" && v.name != "access_key_id" {
+			return fault.Invalid(at+v.name, "The S3 %s must be set.", v.name)
+		} else if len(v.text) > maxText {
 			return fault.Invalid(at+v.name, "%s must be 1 to %d bytes.", v.name, maxText)
 		}
 	}

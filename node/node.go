@@ -138,7 +138,7 @@ func (n *Node) keepMode() error {
 	case n.o.Mode == Prod && !id.Production:
 		id.Production = true
 		return n.dir.save()
-	case n.o.Mode != Prod && id.Production:
+	case n.o.Mode != Prod && id.Production && id.Drill == nil:
 		n.log.Warn("PRODUCTION NODE IS NOT RUNNING IN MODE PROD; restart it with --mode prod and its cluster's settings",
 			zap.String("mode", string(n.o.Mode)))
 	}

@@ -188,7 +188,8 @@ func (r *Restorer) readCopies(ctx context.Context, batch []content) error {
 		case errors.Is(err, fs.ErrNotExist):
 			c.err = fmt.Errorf("file agentos-%s not found in the .files folder next to the backup", c.ID)
 		case isLost(err):
-			c.err = fmt.Errorf("file agentos-%s in the backup's .files folder is damaged", c.ID)
+			c.err = fmt.Errorf("file agentos-%s in the backup's .files folder is damaged; "+
+				"delete it, and the next backup copies it again", c.ID)
 		default:
 			return err
 		}

@@ -295,7 +295,8 @@ func (c *Commands) evalAbandon(tx storage.Tx, by tenancy.By) (none struct{}, err
 		return none, err
 	} else if b != nil {
 		return none, fault.New(fault.Conflict,
-			"Cannot disconnect the file bucket: it still contains files, such as file %s of tenant %s. Delete the files first.",
+			"Cannot disconnect the file bucket: it still contains files, such as file %s of tenant %s. Delete the files first, "+
+				"or keep them by restoring a backup into another bucket.",
 			b.FileID, b.TenantID)
 	}
 	tx.DeleteRange(storage.Prefix(blobKeys))

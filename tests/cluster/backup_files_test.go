@@ -105,6 +105,8 @@ func backUpLostObject(s *backupSite) {
 
 func backUpIncrementally(s *backupSite) {
 	count, disk := form.Pick(5, 63), form.Pick("64m", "300000000")
+	folder := s.prefix
+	s.prefix += "acme" // without a slash, as people type it
 	total := int64(count) * 16 << 20
 	for range count {
 		s.upload(16 << 20)
@@ -155,8 +157,10 @@ func backUpIncrementally(s *backupSite) {
 	out := s.restore(n, 0, append(s.newest(), s.target.Flags("--files-s3-")...)...)
 	s.wantText(out, fmt.Sprintf("of %d MiB of files", total>>20))
 
-	s.target.Put(s, s.prefix+s.stored(".files/")[0], []byte("damaged"))
-	s.wantText(s.runOn(s.node, 1, "backup verify", append(s.newest(), s.sealFlag())...), "is damaged")
+	s.target.Put(s, folder+s.stored(".files/")[0], []byte("damaged"))
+	byName := append(s.newest(), s.sealFlag())
+	byName[0] += s.get(offsitePath).Str("backup_target.last_backup.name")
+	s.wantText(s.runOn(s.node, 1, "backup verify", byName...), "is damaged")
 }
 
 // An image is booted without any command, and a tenant is deleted there.

@@ -98,7 +98,7 @@ func (s *backupSite) putTarget(flags ...string) (phases []string) {
 // stored returns the target's objects whose names contain a text; "$" marks the end.
 func (s *backupSite) stored(text string) []string {
 	s.Helper()
-	return slices.DeleteFunc(s.target.Objects(s, strings.TrimSuffix(s.prefix, "/")), func(name string) bool {
+	return slices.DeleteFunc(s.target.Objects(s, filepath.Dir(s.prefix)), func(name string) bool {
 		return !strings.Contains(name+"$", text)
 	})
 }

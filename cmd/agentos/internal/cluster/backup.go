@@ -130,6 +130,7 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 				DataDir string `json:"data_dir"`
 			}{restored, config.Options.DataDir}
 			return a.PrintResult(result, func(t *cli.Table) {
+				t.Row("backup", b.Name)
 				t.Row("cluster", restored.ClusterID)
 				t.Row("index", restored.Index)
 				if gone := config.Options.Deletions; len(gone) > 0 {
@@ -161,11 +162,13 @@ func startCommand(flags *pflag.FlagSet, dir string) string {
 	if !node.InProduction(dir) {
 		return command
 	}
-	config := "node.yaml" // its name in the manual
 	if f := flags.Lookup("config"); f != nil && f.Changed {
-		config = f.Value.String()
+		command += " --mode prod --config " + cli.ShellQuote(f.Value.String())
+	} else if node.DrillNotice(dir) == "" { // a drill must not be pointed at production's settings
+		command += " --mode prod --config node.yaml" // its name in the manual
+	} else if flags.Lookup("seal-key-file") == nil {
+		command += " --seal-key-file SEAL_KEY_FILE"
 	}
-	command += " --mode prod --config " + cli.ShellQuote(config)
 	for _, name := range []string{"seal-key-file", "seal-key-command"} {
 		if f := flags.Lookup(name); f != nil && f.Changed {
 			command += " --" + name + " " + cli.ShellQuote(f.Value.String())

@@ -37,6 +37,9 @@ func (r *restoreFiles) restore(ctx context.Context, a *cli.App, o node.Options, 
 		return nil, err
 	}
 	if r.s3 != (client.BackupS3{}) {
+		if r.s3.AccessKeyID == "" && r.s3.Credentials == "" {
+			return nil, cli.UsageError("the new file bucket must have --files-s3-access-key or --files-s3-credentials")
+		}
 		files.Bucket = &r.s3
 	}
 	if b.Missing != nil && !r.allowIncomplete {

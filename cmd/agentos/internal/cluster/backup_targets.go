@@ -110,6 +110,9 @@ func runBackup(ctx context.Context, a *cli.App, c *client.Client, name string) (
 		case err != nil:
 			return nil, err
 		case t.LastFailure != nil && t.LastFailure.Time.After(after):
+			if saved := t.LastFailure.IncompleteBackup; saved != "" {
+				a.Say("saved the store and all readable files as %s", cli.Escape(saved))
+			}
 			return nil, fmt.Errorf("the backup failed: %s", cli.Escape(t.LastFailure.Reason))
 		case t.LastBackup != nil && !t.LastBackup.Time.Before(after):
 			return t, nil

@@ -175,7 +175,7 @@ cluster invites it in turn, through the introducer.`,
 				}
 				if f, ok := errors.AsType[*fault.Error](err); ok && f.Code == fault.Forbidden && f.Details["scope"] == nil {
 					return cli.Fail(cli.ExitForbidden, err,
-						"ask the sender for a new invitation, and compare the fingerprints over a separate channel")
+						"compare the fingerprints over a separate channel; if that doesn't help, ask the sender for a new invitation")
 				}
 				if f, ok := errors.AsType[*fault.Error](err); ok && f.Details["service"] == "federation" {
 					return cli.Fail(cli.ExitUnreachable, err,
