@@ -78,8 +78,8 @@ func Reattach(tx storage.Tx, p *registry.Peering) (changed bool, err error) {
 			continue
 		case l.settles(): // a mistaken reattachment is undone
 			l.State, l.Reason = Open, ""
-		case !l.BehindSince.IsZero() && tx.Now().Sub(l.BehindSince) > returnWait: // the origin will stop it
-			l.Rewound, l.BehindSince = false, time.Time{}
+		case !l.BehindSince.IsZero() && tx.Now().Sub(l.BehindSince) > returnWait:
+			l.Rewound = false // see gaveUp
 		case l.State == Stopped:
 			err = l.succeed(tx)
 		case l.State == Closed && !slices.ContainsFunc(all, l.precedes): // the mistake has closed a stopped one

@@ -18,6 +18,8 @@ type entry struct {
 	// Unbooked is how much less than a disputed line's amount the origin's usage holds, in nano-dollars.
 	// It is nil if an earlier release has placed the line.
 	Unbooked *int64 `json:"unbooked,omitempty"`
+	// Recovered says that a recovered page has booked the run, whose end this side had lost.
+	Recovered bool `json:"recovered,omitempty"`
 
 	Line *receipt.Line `json:"line,omitempty"`
 	// OpenMS is the entry's time in the index of open lines, or 0 if it has left it.
@@ -98,15 +100,17 @@ type placement struct {
 	Position int `json:"position"`
 	// OpenMS is that of the entry, if there was one.
 	OpenMS int64 `json:"open_ms,omitempty"`
-	// Unbooked becomes that of the entry.
-	Unbooked *int64 `json:"unbooked,omitempty"`
+	// These become those of the entry.
+	Unbooked  *int64 `json:"unbooked,omitempty"`
+	recovered bool
 }
 
 // place points the entries of runs to the ledger's last page.
 func (l *Ledger) place(tx storage.Tx, placed []placement) error {
 	for _, p := range placed {
 		l.leaveOpen(tx, p.runRef, p.OpenMS)
-		if err := l.putEntry(tx, p.runRef, &entry{Page: l.Head, Position: p.Position, Unbooked: p.Unbooked}); err != nil {
+		e := &entry{Page: l.Head, Position: p.Position, Unbooked: p.Unbooked, Recovered: p.recovered}
+		if err := l.putEntry(tx, p.runRef, e); err != nil {
 			return err
 		}
 	}

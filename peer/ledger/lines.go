@@ -127,11 +127,8 @@ func (b *batch) add(r storage.Reader, f *facts.Facts, line *receipt.Line) error 
 	case b.ledger.recovered(r, old, line):
 		b.held = append(b.held, own)
 	case b.ledger.Rewound:
-		if old != nil && old.Line != nil {
-			if !f.Repeated {
-				return nil // the origin has used the run's id again; the marker waits
-			}
-			own.Line = old.Line
+		if old != nil && old.Line != nil && !f.Repeated {
+			return nil // the origin has used the run's id again; the marker waits
 		}
 		own.Deferred = f.Concluded || f.Repeated
 		b.held = append(b.held, own)
@@ -205,6 +202,13 @@ func (c *Commands) evalHold(tx storage.Tx, l *Ledger, a holdArgs) error {
 	for _, own := range a.Lines {
 		if own.Deferred && !l.Rewound { // the next pass puts it on a page
 			continue
+		}
+		if own.Deferred && own.Line == nil { // not an argument, or an older leader would open the line twice
+			if old, err := l.entry(tx, runRef{own.Marker.TenantID, own.Marker.RunID}); err != nil {
+				return err
+			} else if old != nil {
+				own.Line = old.Line
+			}
 		}
 		if cleared, err := c.runs.ClearMarker(tx, *own.Marker); err != nil {
 			return fmt.Errorf("failed to mark run %s as recorded in the ledger: %w", own.Marker.RunID, err)

@@ -45,7 +45,7 @@ func (l *Ledger) Problems(now time.Time) (all []Problem) {
 		all = append(all, Problem{"rejected", "is receiving invalid responses from the peer (" + l.Rejected + ")", true})
 	}
 	if !l.BehindSince.IsZero() {
-		all = append(all, Problem{"rejected", "has lost pages in a recovery, and the partner may have to upgrade to return them", true})
+		all = append(all, Problem{"rejected", "lost pages in a recovery; the peer may need to upgrade to resend them", true})
 	}
 	if l.State == Open && l.Overdue {
 		all = append(all, Problem{"overdue", "has a page or statement that still lacks a signature after 7 days", true})

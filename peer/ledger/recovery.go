@@ -269,6 +269,11 @@ func evalRecover(tx storage.Tx, l *Ledger, a recoverArgs) error {
 			continue
 		}
 		ref := l.ref(line)
+		if own, err := l.entry(tx, ref); err != nil {
+			return err
+		} else if l.Rewound && l.Role == Executor && own != nil && own.Line != nil {
+			continue // a marker that reuses the run's id waits for this page
+		}
 		if marked, err := facts.HasMarker(tx, ref.TenantID, ref.RunID, l.Role); marked || err != nil {
 			return cmp.Or(err, errStale())
 		}
@@ -311,6 +316,9 @@ func (l *Ledger) recoverLines(tx storage.Tx, c *receipt.Contents, verdict *recei
 		sums.settle(l, line, state)
 		ref := l.ref(line)
 		own, err := l.entry(tx, ref)
+		if l.Rewound && l.Role == Executor && (seen[ref] || own != nil && own.Line == nil) {
+			own, seen[ref] = nil, false // another run with the same id
+		}
 		switch {
 		case err != nil:
 			return err
@@ -320,7 +328,8 @@ func (l *Ledger) recoverLines(tx storage.Tx, c *receipt.Contents, verdict *recei
 			l.bookRecovered(tx, &entry{Line: line}, line, state)
 		case seen[ref], l.Role == Origin && slices.Contains([]string{receipt.ReasonUnknown, receipt.ReasonRepeated}, reason):
 		case own == nil:
-			found.Placed = append(found.Placed, placement{runRef: ref, Position: i, Unbooked: new(l.bookRecovered(tx, nil, line, state))})
+			unbooked := l.bookRecovered(tx, nil, line, state)
+			found.Placed = append(found.Placed, placement{runRef: ref, Position: i, Unbooked: &unbooked, recovered: true})
 		case own.Line != nil:
 			found.match(l, own, line, i, sums)
 			found.Placed[len(found.Placed)-1].Unbooked = new(l.bookRecovered(tx, own, line, state))

@@ -63,6 +63,9 @@ func evalBehind(tx storage.Tx, l *Ledger, _ target) error {
 	return nil
 }
 
+// gaveUp reports whether the executor's operator has given up the lost pages of a ledger that is still open.
+func (l *Ledger) gaveUp() bool { return !l.Rewound && !l.BehindSince.IsZero() }
+
 // resume lets a rewound executor write pages again, and updates l. If the request shows that pages or
 // countersignatures are lost, it asks for them with an error: a lower head would stop the ledger.
 func (s *Service) resume(ctx context.Context, l *Ledger, q *SyncRequest) error {
@@ -76,7 +79,8 @@ func (s *Service) resume(ctx context.Context, l *Ledger, q *SyncRequest) error {
 				return err
 			}
 		}
-		return fault.New(fault.Conflict, "This cluster was recovered, and the pages after %d must be returned to it.",
+		return fault.New(fault.Conflict,
+			"Cannot sync the ledger: the executor lost pages in a recovery. The origin must resend the pages after page %d.",
 			l.Countersigned).With("return_after", l.Countersigned)
 	}
 	if err := update(ctx, s, l, s.o.Commands.rewind, rewindArgs{target: s.target(l)}); err != nil {
@@ -131,7 +135,7 @@ func (s *Service) takePage(ctx context.Context, l *Ledger, p *receipt.Page, cert
 // recovered reports whether old places the same run as line on a recovered page. The run's end was
 // then lost, and it has ended a second time.
 func (l *Ledger) recovered(r storage.Reader, old *entry, line *receipt.Line) bool {
-	if old == nil || old.Unbooked == nil {
+	if old == nil || !old.Recovered {
 		return false
 	}
 	page, err := loadPage(r, l.ID, old.Page)
@@ -154,7 +158,7 @@ func (l *Ledger) holdLine(tx storage.Tx, own *entry, now time.Time, sums changes
 		_ = storage.Attempt(tx, func() error { return facts.ReleasePurchase(tx, own.Purchase) }) // or else it expires
 		l.rebook(tx, own.Line, own.Line.Amount, 0)
 		if l.Role == Executor {
-			old.Unbooked = nil // a further run with this id is billed
+			old.Recovered = false // a further run with this id is billed
 		}
 		return l.putEntry(tx, l.ref(own.Line), old)
 	case own.Deferred:

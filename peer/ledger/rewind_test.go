@@ -110,3 +110,84 @@ func TestRewind_NeverReturned(t *testing.T) {
 		}
 	})
 }
+
+// Giving up must stop the ledger even if both sides have the same head, or no new one could start.
+func TestRewind_CountersignatureNeverReturned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.use(network{cut: true})
+		p.end(p.facts(2))
+		saved := p.seller.backUp()
+		p.use(network{})
+		pass(time.Minute)
+		p.rewind(p.seller, saved)
+		p.use(network{request: func(q *ledger.SyncRequest) { q.Returned = nil }})
+		p.end(p.facts(1))
+		pass(time.Hour)
+		p.reattach(p.seller, "clu_acme")
+		pass(time.Hour)
+		p.wantProblems(p.seller, "stopped")
+		p.wantProblems(p.buyer, "stopped")
+		p.reattach(p.seller, "clu_acme")
+		if got := p.refusal(); got != "" {
+			t.Errorf("after a new ledger has started: got the refusal %q, want none", got)
+		}
+	})
+}
+
+// A run that reuses the id of an open line must not block the returned page, and is billed once.
+func TestRewind_ReusedRunID(t *testing.T) {
+	for name, onLostPage := range map[string]bool{"on the lost page": true, "after the recovery": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPair(t)
+				first := p.facts(1)
+				second, last := first[0], first[0]
+				first[0].Concluded, last.Repeated = false, !onLostPage
+				p.end(first)
+				saved := p.seller.backUp()
+				p.seller.mark(run.AsExecutor, last)
+				pass(time.Minute)
+				p.rewind(p.seller, saved)
+				p.seller.mark(run.AsExecutor, second)
+				p.use(network{})
+				p.end(p.facts(1))
+				pass(time.Hour)
+				p.wantRows(p.seller, january, "agreed 2000-01 2", "disputed 2000-01 1")
+				p.wantRows(p.buyer, january, "agreed 2000-01 2", "disputed 2000-01 1")
+			})
+		})
+	}
+}
+
+// Without a recovery, a disputed line must not hide a later line of the same run.
+func TestRewind_DisputedLineIsNotRecovered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		bought := p.facts(1)
+		sold := bought[0]
+		sold.OutputTokens++
+		p.buyer.mark(run.AsOrigin, bought...)
+		p.seller.mark(run.AsExecutor, sold)
+		pass(time.Minute)
+		p.end(bought)
+		p.wantRows(p.buyer, january, "agreed 2000-01 1", "disputed 2000-01 1")
+	})
+}
+
+// A held line whose run is concluded before the first sync gets its page right after it.
+func TestRewind_ConcludedMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		held := p.facts(1)
+		held[0].Concluded = false
+		p.end(held)
+		p.rewind(p.seller, p.seller.backUp())
+		held[0].Concluded, held[0].Repeated = true, true
+		p.seller.mark(run.AsExecutor, held...)
+		pass(time.Minute)
+		p.use(network{})
+		pass(time.Minute)
+		p.wantRows(p.seller, january, "agreed 2000-01 1")
+	})
+}

@@ -43,6 +43,9 @@ func (s *Service) Serve(ctx context.Context, p *registry.Peering, q *SyncRequest
 	if err != nil {
 		return nil, err
 	}
+	if l.gaveUp() && q.Stopped == "" { // a lower head makes the origin stop the ledger
+		return &SyncResponse{Pages: []*receipt.Page{}, Head: l.Countersigned, Countersigned: l.Countersigned}, nil
+	}
 	after := q.After
 	if diverged {
 		after = max(min(after, l.Head)-1, 0)

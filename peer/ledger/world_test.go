@@ -74,7 +74,9 @@ func skipToLateJanuary(dayOfMonth int) {
 // markers stands in for package run: a marker is a key whose value is the facts.
 type markers struct{}
 
-func markerKey(m facts.Marker) string { return run.MarkerKeys + m.TenantID + "/" + m.RunID }
+func markerKey(m facts.Marker) string {
+	return run.MarkerKeys + m.TenantID + "/" + m.RunID + "/" + string(m.Side)
+}
 
 func (markers) PendingFacts(r storage.Reader, _ string, limit int) (pending []facts.Facts, _ string, err error) {
 	err = r.Scan(storage.Prefix(run.MarkerKeys), func(key string, raw []byte) bool {
@@ -97,7 +99,7 @@ func (markers) ClearMarker(tx storage.Tx, m facts.Marker) (bool, error) {
 
 func (markers) OpenAtOrigin(r storage.Reader, tenantID, runID string) (bool, error) {
 	open, _ := r.Get("test/open/" + runID)
-	marker, err := r.Get(markerKey(facts.Marker{TenantID: tenantID, RunID: runID}))
+	marker, err := r.Get(markerKey(facts.Marker{TenantID: tenantID, RunID: runID, Side: run.AsOrigin}))
 	return open != nil || marker != nil, err
 }
 
