@@ -108,8 +108,8 @@ var (
 		"model.settle", "model.block", "run.settle", "webhook.record", "tool.tokens.swap",
 		// Moving files to a bucket, backing them up, and deleting them there.
 		"bucket.put", "file.move", "bucket.hold", "bucket.collected", "bucket.purge", "bucket.heartbeat",
-		// The first start after a recovery.
-		"ledger.rewind",
+		// The first start after a recovery or a restore. A review adds only a run's last events.
+		"ledger.rewind", "run.review",
 		// The operator's access.
 		"tenancy.admin.recover", "console.session.create", "console.session.swap", "peering.state",
 	}
