@@ -45,9 +45,29 @@ func (t *Targets) begin(ctx context.Context, v *Target) (j *job, err error) {
 		j.close()
 		return nil, j.listErr
 	}
+	if err := j.checkDrill(); err != nil {
+		j.close()
+		return nil, err
+	}
 	slices.Sort(j.names)
 	j.stamp()
 	return j, nil
+}
+
+// checkDrill keeps a drill from writing among production's backups, of which a restore picks the newest.
+func (j *job) checkDrill() error {
+	foreign := func(name string) bool {
+		rest, ok := strings.CutPrefix(name, namePrefix)
+		return ok && strings.HasSuffix(rest, ".backup") && !strings.HasPrefix(rest, j.o.ClusterID+"-")
+	}
+	switch {
+	case !j.o.Drill:
+	case j.listErr != nil:
+		return fmt.Errorf("a drill must be able to list backup location %s: %w", j.target.place(), j.listErr)
+	case slices.ContainsFunc(j.names, foreign):
+		return fmt.Errorf("%s contains backups of another cluster; a drill must use its own location", j.target.place())
+	}
+	return nil
 }
 
 func (j *job) stamp() {

@@ -43,6 +43,8 @@ type Options struct {
 	CheckRoom func(directory string, size int64) error
 	// ClusterID is part of the names of backups, and StackID names the node that writes them.
 	ClusterID, StackID string
+	// Drill refuses places that hold backups of other clusters.
+	Drill bool
 	// Seal encrypts the keys of S3; without it, this node can neither store nor use one. SealKey is its fingerprint.
 	Seal    Sealer
 	SealKey string

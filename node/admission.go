@@ -21,7 +21,7 @@ func (n *Node) admit(who trust.ID, leaf *x509.Certificate) error {
 	m, ok := n.listed(who.Name)
 	switch {
 	case n.isForeignToDrill(ok):
-		return fault.New(fault.Forbidden, "This node is part of a drill, and %s is not.", who.Name)
+		return fault.New(fault.Forbidden, "Node %s cannot connect: it is not a member of this drill.", who.Name)
 	case !ok:
 		return nil
 	case m.State == registry.Removed:

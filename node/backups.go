@@ -40,7 +40,7 @@ type BackupNote struct {
 func (n *Node) openBackups() {
 	o := backup.Options{
 		Store: n.w.store, Commands: n.w.commands.backup, Backup: n.backup, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID, Logger: n.log.Named("backup"),
-		Outbound: n.outboundFor(drill.Backups), CheckRoom: n.checkBackupRoom, Epoch: readStoreEpoch,
+		Outbound: n.outboundFor(drill.Backups), CheckRoom: n.checkBackupRoom, Epoch: readStoreEpoch, Drill: n.drill() != nil,
 		Archive: func(ctx context.Context, names []string, put func(string, []byte) error) error {
 			return n.w.ledger.Archive(ctx, names, put) // which is opened later
 		},

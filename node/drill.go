@@ -134,7 +134,7 @@ func (n *Node) checkMemberAddress(address string) error {
 	}
 	inherited := n.dir.id.Joined && slices.Contains(n.drill().OriginalAddrs, address) && !slices.Contains(n.o.Join, address)
 	if inherited || n.listsOriginal() {
-		return errors.New("this node is part of a drill, and " + address + " may belong to the copied cluster")
+		return errors.New("a drill cannot connect to " + address + ": the address may belong to production")
 	}
 	return nil
 }

@@ -78,6 +78,9 @@ func (n *Node) yieldTo(holder instance.Process) {
 // address that the data directory was last used at. The store hasn't started yet, so a copy of a single
 // node, which has no members to refuse it, repeats none of the original's work.
 func (n *Node) checkLastAddress(ctx context.Context) error {
+	if n.drill() != nil { // it may advertise production's address, and must neither save nor probe that
+		return ctx.Err()
+	}
 	transport, who := n.cluster.transport, &n.dir.id
 	own := instance.Process{ID: n.instance.id, Address: transport.Addr()}
 	if who.ClusterAddr != "" {

@@ -158,6 +158,10 @@ type FieldError struct {
 // Error names the setting by its key, flag and environment variable, because the user may have used any of them.
 func (e *FieldError) Error() string {
 	s := fmt.Sprintf("setting %s (--%s, %s): %s", Key(e.Setting), e.Setting, EnvName(e.Setting), e.Reason)
+	switch e.Setting {
+	case "drill", "end-drill", "allow", "from": // flags of restore and recover, with no key or variable
+		s = fmt.Sprintf("--%s: %s", e.Setting, e.Reason)
+	}
 	if e.Hint != "" {
 		s += "; " + e.Hint
 	}

@@ -87,7 +87,7 @@ func (n *Node) renewed(ctx context.Context) error {
 // findRenewal notes whether the node starts for the first time after a restore or a recovery.
 func (n *Node) findRenewal(context.Context) error {
 	if n.dir.id.RecoveringFrom != "" {
-		return &FieldError{"data-dir", n.dir.Path + " holds an interrupted recovery", "run agentos cluster recover again"}
+		return &FieldError{"data-dir", n.dir.Path + " contains an interrupted recovery", "run 'agentos cluster recover' again"}
 	}
 	var r renewal
 	err := n.dir.readTrust(renewalName, &r)
@@ -226,7 +226,11 @@ func (n *Node) restore(
 		if ofDrill, err := drill.Active(s); err != nil || r.Drill {
 			return err
 		} else if ofDrill && !n.o.Drill.End {
-			return &FieldError{"drill", "must be given for the backup of a drill", "to make its data production's, give --end-drill"}
+			return &FieldError{
+				"from", "this backup was taken from a drill",
+				"specify a production backup by its file name; to restore this one, add --drill for another drill " +
+					"or --end-drill for a production cluster",
+			}
 		}
 		return r.listPartners(s)
 	})

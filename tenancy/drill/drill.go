@@ -59,8 +59,8 @@ func (s *State) Check(permission string) error {
 	if s.Allows(permission) {
 		return nil
 	}
-	return fault.New(fault.Forbidden, "This cluster is a drill. To use %s, it must be created with --drill --allow %[1]s.",
-		permission).With("reason", Reason)
+	return fault.New(fault.Forbidden,
+		"Cannot use %s: this cluster is a drill that was created without --allow %[1]s.", permission).With("reason", Reason)
 }
 
 // Notice describes a drill to its users. It is "" for a real cluster.

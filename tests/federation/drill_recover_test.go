@@ -44,7 +44,7 @@ func TestDrill_RealRecovery(t *testing.T) {
 			mentions(t, recoverNode(t, lost), "must be gone", "--drill")
 			m.buy(t)
 			if buyer.Binary == old {
-				says(t, m.globex, "cluster status", "has lost pages in a recovery")
+				says(t, m.globex, "cluster status", "lost pages")
 				buyer.Stop(t)
 				buyer.Binary = today
 				buyer.Launch(t)
@@ -74,6 +74,9 @@ func TestDrill_StaysOne(t *testing.T) {
 	network, c := harness.NewNetwork(t, 3), harness.NewOrganization(t, old, &starter, "acme")
 	n := c.AddNodeOn(t, network.Hosts[0], "stk_1")
 	original, key := clusterOf(t, c), c.AdminKey(t)
+	shared := t.TempDir()
+	operate(t, n, key, 0, "backup", "targets", "put", "inherited", "--dir", shared)
+	operate(t, n, key, 0, "backup", "targets", "run", "inherited")
 	n.Kill(t)
 	n.MoveTo(network.Hosts[1])
 	n.Binary = today
@@ -97,6 +100,10 @@ func TestDrill_StaysOne(t *testing.T) {
 	recoverNode(t, n, "--drill", "--allow", "backups")
 	if got := clusterOf(t, c); got == original {
 		t.Errorf("the cluster id: got %s, want a new one", got)
+	}
+	mentions(t, operate(t, n, key, 1, "backup", "targets", "run", "inherited"), "another cluster")
+	if got, _ := filepath.Glob(filepath.Join(shared, "*"+clusterOf(t, c)+"*")); len(got) > 0 {
+		t.Errorf("in production's target: got %q, want no file of the drill", got)
 	}
 	operate(t, n, key, 0, "backup", "targets", "put", "own", "--dir", t.TempDir())
 	operate(t, n, key, 0, "backup", "targets", "run", "own")

@@ -197,7 +197,7 @@ func (p *production) restoreAsDocumented(t *testing.T, b savedCluster) *harness.
 			}
 		} else if ok {
 			out := n.Machine.Run(t, time.Minute, dir, nil, argv...)
-			if printed += out.Stdout + out.Stderr; out.Code != 0 || strings.Contains(out.Stdout, "peering reattach") {
+			if printed += out.Stdout + out.Stderr; out.Code != 0 || strings.Contains(out.Stdout, "peerings reattach") {
 				t.Errorf("%s: got %+v, want success without the advice to reattach", command, out)
 			}
 		}
@@ -237,6 +237,21 @@ func (p *production) inspect(t *testing.T, n *harness.Node, openRun string) {
 	}
 }
 
+// objectReads counts a drill's downloads from the file bucket. It fails the test if the drill has
+// written or deleted anything, or read from the backup target.
+func (p *production) objectReads(t *testing.T, n *harness.Node) (count int) {
+	for _, r := range p.s3.Log() {
+		switch {
+		case !strings.HasPrefix(r.From, n.Host+":"):
+		case r.Method != "GET" && r.Method != "HEAD" || strings.Contains(r.Path, "/b/"):
+			t.Errorf("got the request %+v from the drill, want only reads of files", r)
+		case r.Method == "GET" && strings.Contains(r.Path, "/files-"):
+			count++
+		}
+	}
+	return count
+}
+
 // TestDrill_BesideProduction runs two drills beside a selling cluster under load: one on the image of
 // a stopped member, taken while a backup is due, and one from a backup as the manual says.
 //
@@ -260,14 +275,19 @@ func TestDrill_BesideProduction(t *testing.T) {
 	p.globex.Equal(t)
 	p.globex.Nodes[2].Stop(t)
 	image := p.globex.Nodes[2].CloneOn(t, p.network.AddHost(t))
-	image.Readdress(image.Host, append(p.args, "--join="+first.ClusterAddr())...)
+	inherited := []string{"--join=" + first.ClusterAddr(), "--cluster-advertise=" + p.globex.Nodes[2].ClusterAddr()}
+	image.Readdress(image.Host, append(p.args, inherited...)...)
 	close(imaged)
 	stop := p.load(t)
 	operate(t, first, p.seller.Key, 0, "calls", "approve", openRun)
 
 	recoverNode(t, image, "--drill")
+	image.Stop(t) // a restart must not probe the inherited address
+	image.Launch(t)
+	image.AwaitReady(t)
 	mentions(t, image.Output(), "This cluster is a drill")
-	for _, n := range []*harness.Node{image, p.restoreAsDocumented(t, saved)} {
+	restored := p.restoreAsDocumented(t, saved)
+	for _, n := range []*harness.Node{image, restored} {
 		p.inspect(t, n, openRun)
 		// Any packet to or from a member or a partner leaves an entry in the neighbour table.
 		for line := range strings.Lines(n.Machine.Run(t, time.Minute, "", nil, "ip", "-4", "neigh").Stdout) {
@@ -280,11 +300,9 @@ func TestDrill_BesideProduction(t *testing.T) {
 		}
 	}
 	runIDs := stop()
-	for _, r := range p.s3.Log() {
-		reads := (r.Method == "GET" || r.Method == "HEAD") && !strings.Contains(r.Path, "/b/")
-		if strings.HasPrefix(r.From, image.Host+":") && !reads {
-			t.Errorf("got the request %+v from the drill, want only reads of files", r)
-		}
+	p.objectReads(t, restored) // its backup contains the file
+	if got := p.objectReads(t, image); got == 0 {
+		t.Error("got no read of a file's object by the image, want at least one")
 	}
 	p.wantAgreed(t, int64(len(runIDs)))
 	orders := map[string]string{openRun: `"open"`}

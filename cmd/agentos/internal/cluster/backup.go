@@ -231,7 +231,7 @@ func readDeletions(a *cli.App, file string) ([]tenancy.Deletion, error) {
 // partnerRows prints what the operator of a restored cluster has to send its partners.
 func partnerRows(t *cli.Table, r *node.Restored) {
 	if r.Drill {
-		t.Row("drill", "yes; partners must not reattach it")
+		t.Row("drill", "yes; peers must not reattach it")
 	}
 	if len(r.Reattach) > 0 {
 		t.Row("partners", fault.Enumerate(r.Reattach))

@@ -37,8 +37,8 @@ directory. That directory can never rejoin production. Repeat the command to cha
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			const gone = "the old cluster must be gone; to rehearse while it runs, use --drill on a copy"
 			if !sure && o.Drill.Enabled {
-				return cli.UsageError("%s must be a copy: it becomes a drill, and can never rejoin production; "+
-					"add --yes-really if it is one", o.DataDir)
+				return cli.UsageError("%s must be a copy, because a drill can never rejoin production; "+
+					"add --yes-really to confirm", o.DataDir)
 			} else if !sure {
 				return cli.WithHint(cli.UsageError("recovery permanently removes all other members from the cluster; add "+
 					"--yes-really to confirm"), gone)
