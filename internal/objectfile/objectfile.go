@@ -163,7 +163,7 @@ func (w *writer) value(n *yaml.Node, t reflect.Type, depth int) error {
 	case depth > strictjson.MaxDepth:
 		return fmt.Errorf("line %d exceeds the maximum nesting depth of %d", n.Line, strictjson.MaxDepth)
 	case n.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(n.ShortTag(), "!!"): // it may be a secret, so it isn't quoted
-		return fmt.Errorf("line %d has a YAML tag, which is not supported; quote strings that begin with !", n.Line)
+		return fmt.Errorf("line %d has a YAML tag, which is not supported; quote strings that begin with an exclamation mark", n.Line)
 	case w.Len() > maxJSON:
 		return fmt.Errorf("the document exceeds %d MiB after expanding YAML aliases", maxJSON>>20)
 	}

@@ -204,7 +204,7 @@ func TestCopy_LeaderDisk(t *testing.T) {
 		n, installs := j.addHeld(t)
 		j.write(t, 4*joinTrailing)
 		j.setFree(joinFloor + joinTrailing)
-		j.awaitProblem(t, n, "the leader lacks the disk space")
+		j.awaitProblem(t, n, "the leader is low on disk space")
 		j.awaitShortLog(t)
 		j.mend()
 		j.mustKeepUp(t, n, installs)

@@ -177,7 +177,7 @@ describe("agents as models", { concurrency: true }, () => {
 
   test("a denial, and a decision in the console", async () => {
     const say = chat(desk);
-    assert.match(await say(`deny ${codeIn(await say('/call tool.refund {"order":7}'))} too much`), /denied the call: too much/);
+    assert.match(await say(`deny ${codeIn(await say('/call tool.refund {"order":7}'))} too much`), /denied the tool call: too much/);
     const [, run] = (await say('/call tool.refund {"order":7}\n/say refunded')).match(/console\/runs\/(\w+)/);
     const [call] = (await client.get(`/calls?run_id=${run}`)).calls;
     await client.post(`/runs/${run}/calls/${call.tool_call_id}:resolve`, { body: { resolve: { decision: "approve" } } });

@@ -226,7 +226,7 @@ func TestBackups_WrongSealKey(t *testing.T) {
 	}
 	give("A")
 	at.Signal(t, syscall.SIGHUP)
-	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(at.Output(), "seal key configuration corrected") }) {
+	if !harness.Poll(bound, 50*time.Millisecond, func() bool { return strings.Contains(at.Output(), "now holds the cluster's key") }) {
 		t.Errorf("the log doesn't say that the key is right now:\n%s", at.Output())
 	}
 }

@@ -12,7 +12,7 @@ import (
 // awaitRefusal waits until a process ends because another one has its identity, and until that one reports it.
 func awaitRefusal(t *testing.T, second, holder *harness.Node) {
 	t.Helper()
-	if code := second.Wait(t); code != 5 || !strings.Contains(second.Output(), "Node "+holder.Name+" is already running") {
+	if code := second.Wait(t); code != 5 || !strings.Contains(second.Output(), "node "+holder.Name+": it is already running") {
 		t.Fatalf("the second process exits with %d:\n%s", code, second.Output())
 	}
 	if !holder.Shows(t, "A second process is using the identity of node "+holder.Name, "agentos_duplicate_identities 1") {

@@ -46,7 +46,7 @@ func TestCutOff_Streams(t *testing.T) {
 	at.Want(t, 503, "POST", "/v1/chat/completions", chat)
 	argv := append([]string{suite.Binary(t), "runs", "watch", waits, "--patience=2s"}, adminFlagsOf(t, alone, tn.Key)...)
 	watch := alone.Machine.Run(t, bound, t.TempDir(), nil, argv...)
-	if watch.Code == 0 || !strings.Contains(watch.Stderr, "behind the cluster") {
+	if watch.Code == 0 || !strings.Contains(watch.Stderr, "out of sync with the cluster") {
 		t.Errorf("runs watch ends with code %d, and says: %s", watch.Code, watch.Stderr)
 	}
 

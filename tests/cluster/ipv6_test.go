@@ -107,9 +107,9 @@ func TestMachines_AddressWarnings(t *testing.T) {
 		on            *harness.Host
 		command, want string
 	}{
-		{a, "peering invite --out invitation", "10.99.0.1:8421 only within your own network"},
-		{a, "peering invite --url https://agentos.prod.svc", "https://agentos.prod.svc only within your own network"},
-		{globex, "peering accept --token-file invitation", "127.0.0.1:8421 only from the node's own machine"},
+		{a, "peering invite --out invitation", "10.99.0.1:8421 can be reached only within your own network"},
+		{a, "peering invite --url https://agentos.prod.svc", "https://agentos.prod.svc can be reached only within your own network"},
+		{globex, "peering accept --token-file invitation", "127.0.0.1:8421 can be reached only from the node's own machine"},
 	} {
 		if said := m.run(c.on, c.on, c.command); !strings.Contains(said, c.want) {
 			t.Errorf("%s does not warn with %q:\n%s", c.command, c.want, said)

@@ -197,7 +197,7 @@ func TestJoin_FullDisk(t *testing.T) {
 	g.AwaitVoters(t, 2)
 
 	disk.FillTo(t, 24<<20) // its log refuses entries
-	g.awaitStatus(t, "The disk of stk_n2 is below its floor")
+	g.awaitStatus(t, "Free disk space on stk_n2 is below the minimum")
 	awaitCreate(t, g.tenant, 503, "one of two voters has a full disk")
 	if role := g.role(t, second); role != "voter" {
 		t.Errorf("the member with the full disk is a %s, want a voter", role)
@@ -213,7 +213,7 @@ func TestJoin_FullDisk(t *testing.T) {
 
 	for _, free := range []int64{120 << 20, 24 << 20} { // it takes only essential commands, and then none
 		disk.FillTo(t, free)
-		g.awaitStatus(t, "The disk of stk_n2 is below its floor")
+		g.awaitStatus(t, "Free disk space on stk_n2 is below the minimum")
 		if a := g.Admin(t, 0).Do(t, "DELETE", "/v1/admin/cluster/members/stk_n3", nil); a.Status != 409 {
 			t.Errorf("removing a voter that the quorum needs: got %d %s, want 409", a.Status, a.Body)
 		}

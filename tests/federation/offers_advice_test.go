@@ -85,10 +85,10 @@ func offerAdvice(t *testing.T, m *market) {
 
 	m.offers(t, true, "use", "globex/agt_tool_echo")
 	m.sell(t, true, "offers", "remove", "--tool", "tool.echo", "--tenant", m.seller.ID)
-	mentions(t, m.offers(t, true, "list"), "suspended")
+	mentions(t, m.offers(t, true, "list"), "only offers from active peerings")
 	echo(true, "--to", "acme/tnt_typo")
 	mentions(t, commandAs(t, m.acme, m.acme.AdminKey(t), false, "peers", "check", "globex"),
-		"agt_tool_echo was withdrawn", "agentos routes delete rte_globex_agt_tool_echo", "--per-run 0.01", "offered to tnt_typo")
+		"agt_tool_echo was withdrawn", "agentos routes delete rte_globex_agt_tool_echo", "--per-run 0.01", "offered to tenant tnt_typo")
 	m.sell(t, true, "offers", "remove", "agt_tool_echo", "--to", "acme/tnt_typo")
 	m.sell(t, true, "peering", "exports", "acme", "--remove", "tnt_typo")
 	if !harness.Poll(bound, 200*time.Millisecond, func() bool { return strings.Contains(run("agt_tool_echo"), "was withdrawn") }) {

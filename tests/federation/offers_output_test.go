@@ -34,6 +34,6 @@ func offerOutput(t *testing.T, m *market) {
 	if got := watch(true, "/call tool.echo {}"); strings.Contains(got, "withheld") || strings.Contains(got, "0 message") {
 		t.Errorf("got %s, want no placeholder", got)
 	}
-	mentions(t, watch(false, "/fail long"), "send the run id to the seller")
+	mentions(t, watch(false, "/error invalid_request"), "send the run id to the seller")
 	mentions(t, m.add(t, true, "agt_x", "--per-run", "0.02", "--to", "acme"), "use --to acme/TENANT")
 }

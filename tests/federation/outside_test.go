@@ -196,7 +196,7 @@ func (o *outsideTrade) exchangeFiles(t *testing.T) {
 	}
 	mentions(t, commandAs(t, acme.cluster, acme.Key, true, "offers", "get", "globex/agt_rpc"), "application/pdf", "in_use")
 	refused := o.ended(t, acme, send("agt_rpc", "sign 0", "order.csv", []byte("a,b")), 0)
-	mentions(t, refused.Str("run.error.message"), `"order.csv" is`, "only application/pdf")
+	mentions(t, refused.Str("run.error.message"), `"order.csv" has type`, "only application/pdf")
 }
 
 func (o *outsideTrade) fail(t *testing.T) {

@@ -290,7 +290,7 @@ func pairAnew(t *testing.T, d *harness.Deployment, id string) {
 		t.Fatalf("peering revoke: %d %s", out.Code, out.Stderr)
 	}
 	out := d.CLI(t, "up")
-	if out.Code == 0 || !strings.Contains(out.Stderr, "peering is active FAILED: "+id+" is revoked at acme") || strings.Contains(out.Stderr, `"level":"info"`) {
+	if out.Code == 0 || !strings.Contains(out.Stderr, "peering is active FAILED: peering "+id+" is revoked at acme") || strings.Contains(out.Stderr, `"level":"info"`) {
 		t.Errorf("up with a revoked peering: exit code %d\n%s", out.Code, out.Stderr)
 	}
 	_, advice, _ := strings.Cut(out.Stderr, "hint: next, try: ")

@@ -42,7 +42,7 @@ func TestStalledTask(t *testing.T) {
 			t.Fatalf("not shown as %s; status says %q", what, status)
 		}
 	}
-	const warning = "warning of stk_acme_node_01, stk_acme_node_02, stk_acme_node_03: Background task feed_traces is stalled"
+	const warning = "warning from stk_acme_node_01, stk_acme_node_02, stk_acme_node_03: Background task feed_traces is stalled"
 	await("stalled", func(metrics, status string) bool {
 		return strings.Contains(status, warning) &&
 			strings.Contains(metrics, `agentos_leader_task_stalled{task="feed_traces"} 1`) &&

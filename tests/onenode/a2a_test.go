@@ -247,7 +247,7 @@ func TestOutsideAgent_PolicyAndPrice(t *testing.T) {
 	v := newTravel(t, "--per-call", "0.02")
 	region := suite.Shared(t).Admin(t).Want(t, 200, "GET", "/v1/federation/peer", nil).Str("peer.region")
 	bound := fmt.Sprintf(`"policy_context":{"region":%q}`, region)
-	v.run("say a", `"policy_context":{"data_classification":"confidential"}`, `"policy_blocked"`, "is too sensitive for", "is internal")
+	v.run("say a", `"policy_context":{"data_classification":"confidential"}`, `"policy_blocked"`, "is too sensitive for", "up to internal")
 	v.run("say a", bound, `"policy_blocked"`, `"reason":"region"`)
 	_, journal := v.end(v.Ask(t, v.Agent, "hello", bound))
 	v.contains(journal, `{"tool_id":"tool.travel","reason":"policy"}`)

@@ -85,7 +85,7 @@ func TestWaiting_Quota(t *testing.T) {
 	if list := tn.Want(t, 200, "GET", "/v1/runs?status=waiting", nil); harness.At(list.At("runs.0"), "waiting.limit") != limit {
 		t.Errorf("the list: %s", list.Body)
 	}
-	hands(t, tn, suite.Shared(t).Node().APIURL, id, "the tenant's quota "+limit+", until 20", "waiting for"+limit)
+	hands(t, tn, suite.Shared(t).Node().APIURL, id, "the tenant's quota "+limit+", until 20", "waiting for "+limit)
 	end(t, tn.Client, id)
 }
 
@@ -105,7 +105,7 @@ func TestWaiting_Worker(t *testing.T) {
 	if a := tn.Want(t, 200, "GET", "/v1/runs/"+first, nil); harness.Has(a.At("run"), "waiting") {
 		t.Errorf("a run that is being worked on waits: %s", a.Body)
 	}
-	hands(t, tn, c.Nodes[0].URL(), second, "a node with a free slot; agentos peers list", "waiting forworker")
+	hands(t, tn, c.Nodes[0].URL(), second, "a node with a free slot; agentos peers list", "waiting for worker")
 	end(t, tn.Client, first)
 	awaitEvent(t, tn.Client, second, "model.requested")
 	if a := tn.Want(t, 200, "GET", "/v1/runs/"+second, nil); harness.Has(a.At("run"), "waiting") {

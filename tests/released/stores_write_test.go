@@ -62,6 +62,7 @@ func writeFixture(t *testing.T, versionText string) {
 	w.recordReads()
 	w.startRuns(version)
 	n.Kill(t)
+	w.Objects = w.server.bucket.All()
 	w.archive(n.DataDir, fixturePath(version))
 }
 
@@ -422,7 +423,6 @@ func (w *fixtureWriter) version13() {
 	w.put(w.admin, "/v1/admin/file-bucket", s3server.Settings("http://"+fixtureServer))
 	file := "/v1/files/" + w.send(w.tenant, "POST", "/v1/files?name=far.txt", "In the bucket.").Str("file.file_id")
 	w.expect(w.tenant, file, file+"/content")
-	w.Objects = w.server.bucket.Objects()
 }
 
 // version14 has a stored response whose messages share a chunk.

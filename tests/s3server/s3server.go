@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/http/httputil"
 	"path"
@@ -60,11 +61,18 @@ func (*Bucket) Close() {}
 
 // Objects returns a copy of all objects but the markers and the heartbeat of a file bucket.
 func (b *Bucket) Objects() map[string][]byte {
+	all := b.All()
+	maps.DeleteFunc(all, func(name string, _ []byte) bool {
+		return path.Base(name) == "heartbeat" || strings.HasPrefix(path.Base(name), "marker-")
+	})
+	return all
+}
+
+// All returns a copy of all objects.
+func (b *Bucket) All() map[string][]byte {
 	all := map[string][]byte{}
 	for name, content := range b.objects.Range {
-		if base := path.Base(name.(string)); base != "heartbeat" && !strings.HasPrefix(base, "marker-") {
-			all[name.(string)] = []byte(content.(string))
-		}
+		all[name.(string)] = []byte(content.(string))
 	}
 	return all
 }

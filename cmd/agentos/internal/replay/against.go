@@ -91,7 +91,7 @@ func (s *session) forward(ctx context.Context, c *client.Client, source *client.
 	}
 	if namesOwnTools(req.Tooling) {
 		return "", fault.New(fault.Conflict,
-			"The run can't be replayed at a peer: the peer can't enforce the run's tool restrictions.")
+			"The run can't be replayed at a peer: the peer can't enforce the run's tooling restrictions.")
 	}
 	return c.ForwardRun(ctx, s.offer.Organization, s.offer.AgentID, req)
 }
