@@ -26,8 +26,8 @@ func (b *Backends) provider(r *Record) (model.Provider, error) {
 	if o.Key, err = b.key(r); err == nil {
 		o.Header, err = b.openHeaders(r)
 	}
-	if err != nil {
-		o.Key = func(context.Context, *transport.RefusedKey) (string, error) { return "", err }
+	if cause := err; cause != nil {
+		o.Key = func(context.Context, *transport.RefusedKey) (string, error) { return "", cause }
 	}
 	with := *r
 	with.known = b.o.Known
