@@ -152,7 +152,7 @@ func TestTargets_CopiesInLockstep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := backup.Target{Directory: t.TempDir(), EverySeconds: 600}
 		first, second := newSite(t, v, time.Minute), newSite(t, v, 2*time.Minute)
-		if got := first.pass(time.Hour, nil); !got.Paused || got.ForeignBackup == "" {
+		if got := first.pass(65*time.Minute, nil); !got.Paused || got.ForeignBackup == "" {
 			t.Fatalf("got %+v, want a paused target", got)
 		}
 		v.Name = "nightly"

@@ -152,9 +152,10 @@ func TestRewind_ReusedRunID(t *testing.T) {
 				p.seller.mark(run.AsExecutor, second)
 				p.use(network{})
 				p.end(p.facts(1))
-				pass(time.Hour)
-				p.wantRows(p.seller, january, "agreed 2000-01 2", "disputed 2000-01 1")
-				p.wantRows(p.buyer, january, "agreed 2000-01 2", "disputed 2000-01 1")
+				pass(time.Minute)
+				p.end(p.facts(1)) // a buyer that awaits no line doesn't fetch the last page soon
+				p.wantRows(p.seller, january, "agreed 2000-01 3", "disputed 2000-01 1")
+				p.wantRows(p.buyer, january, "agreed 2000-01 3", "disputed 2000-01 1")
 			})
 		})
 	}
