@@ -615,7 +615,7 @@ paths:
                 type: string
                 description: >-
                   First `retry: 1000`, then one frame for each event: `id:` its sequence, `event: agentos.event`, `data:` the envelope on one
-                  line. A comment every 15 s keeps the connection. Deltas of a model's answer have no `id:`, and are not kept. Where events
+                  line. A comment every 3 s keeps the connection. Deltas of a model's answer have no `id:`, and are not kept. Where events
                   were cut off: `event: agentos.gap`, without `id:`, with `{"gap":{…}}` as its data. The stream ends after the final event.
               examples:
                 one: {externalValue: examples/federation-runs-events.response.sse}
@@ -2959,9 +2959,8 @@ components:
     Supports:
       type: object
       description: >-
-        What the node can do, by name; a name that is missing is false. `runs_forward`, `events_stream`, `events_ingest`,
-        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `forward_stream`, `run_waiting`, `approve_all`, `subcontracting`, `edited_approvals`, `chat_input`, `input_messages`, `settlement` and `buyer_faults` are the names so far. `events.stream` is the same as
-        `events_stream`.
+        What the node can do, by name; a name that is missing is false. The section "Features" of the Schemas Appendix defines all names,
+        and says which are required. `events.stream` is the same as `events_stream`.
       additionalProperties: {type: boolean}
     Limits:
       type: object
@@ -3963,7 +3962,7 @@ components:
         bundle: {type: string, description: "Its CA certificate, PEM."}
         addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress."}
         nonce: {type: string, minLength: 1, maxLength: 128}
-        proof: {type: string, description: "HMAC-SHA-256 in hex, with the invitation's key, over all of the above."}
+        proof: {type: string, description: "HMAC-SHA-256 in hex. The section Invitations of the Schemas Appendix defines its key and its input."}
         signature: {$ref: "#/components/schemas/NodeSignature"}
     PeeringJoinAnswer:
       type: object

@@ -681,7 +681,7 @@ paths:
                   First `retry: 1000`. Then frames `id: <sequence>`, `event: agentos.event`, `data: <the envelope on one line>`,
                   each with an empty line after it. Pieces of a model's answer on its way are such frames without `id:`, of type
                   `agentos.model.delta`; they are best effort, and never replayed. Where events are no longer kept, a frame
-                  `event: agentos.gap` without `id:` says which. A comment keeps a quiet stream open every 15 s.
+                  `event: agentos.gap` without `id:` says which. A comment keeps a quiet stream open every 3 s.
                 x-agentos-event: EventFrame
               examples:
                 stream: {externalValue: examples/runs-events.response.sse}
