@@ -21,7 +21,7 @@ import (
 // own objects and those of all others. So a new route is checked without a change here.
 var _ = register(feature{
 	name:     "readers",
-	counters: []string{seen("request", readerSink), seen("quiet", readerSink)},
+	counters: []string{seen("request", readerSink), seen("quiet", readerSink), debugArchives},
 	atRest: func(w *world) {
 		if !w.plan.has("readers") {
 			return
@@ -30,6 +30,7 @@ var _ = register(feature{
 		w.must(err)
 		for _, o := range w.orgs {
 			readers := map[string]*client.Client{busyTenantID: o.admin, quietTenantID: stateOf[quietTenants](w)[o.index].client}
+			checkDebugArchive(w, o)
 			values := pathValues(w, o)
 			for _, template := range paths {
 				for _, path := range expandPath(template, values) {
@@ -104,9 +105,14 @@ func readPath(w *world, c *client.Client, path string) []byte {
 	if answer == nil {
 		return []byte(err.Error())
 	}
-	archive, err := zip.NewReader(bytes.NewReader(answer.Body), int64(len(answer.Body)))
+	return unzipped(w, answer.Body)
+}
+
+// unzipped returns the contents of an archive's files, or else body.
+func unzipped(w *world, body []byte) []byte {
+	archive, err := zip.NewReader(bytes.NewReader(body), int64(len(body)))
 	if err != nil {
-		return answer.Body
+		return body
 	}
 	var all bytes.Buffer
 	for _, file := range archive.File {

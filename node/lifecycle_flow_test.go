@@ -37,6 +37,7 @@ const (
 	webhookSink   sinkKind = "webhooks"
 	traceSink     sinkKind = "traces"
 	logSink       sinkKind = "logs"
+	debugSink     sinkKind = "debug archives"
 	readerSink    sinkKind = "readers of the API"
 	partnerSink   sinkKind = "partners" // requests to a federation listener, and its responses
 	journalSink   sinkKind = "journals"
@@ -123,7 +124,7 @@ func (w *world) checkFlow(at sink, data []byte) {
 			number, _ := strconv.Atoi(string(digits))
 			n = append(n, number)
 		}
-		if may := w.flows[kind]; may == nil || !may(w, n, at) {
+		if may := w.flows[kind]; may == nil || at.kind == debugSink || !may(w, n, at) {
 			around := data[max(match[0]-200, 0):min(match[1]+60, len(data))]
 			w.violate(flowInvariant, "%v got %s in %q", at, mark(kind, n...), around)
 			return

@@ -172,6 +172,14 @@ func (s *Simulated) Serve(tap func(http.Handler) http.Handler) (err error) {
 // Handler returns the handler of the API.
 func (s *Simulated) Handler() http.Handler { return s.api.Handler() }
 
+// AdminHandler serves the admin listener, without the calls that need a real cluster.
+func (s *Simulated) AdminHandler() http.Handler {
+	calls := http.NewServeMux()
+	calls.Handle("/", s.Handler())
+	calls.Handle("/v1/admin/cluster", http.NotFoundHandler())
+	return s.n.adminHandler(calls)
+}
+
 // Files returns the node's files, and its seal key.
 func (s *Simulated) Files() (*file.Service, *trust.SealKey) {
 	return s.n.w.files, s.n.cluster.credentials.seal

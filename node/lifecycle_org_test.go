@@ -41,6 +41,7 @@ type org struct {
 
 	// operator is the platform administrator, and admin the administrator of the busy tenant.
 	operator, admin *client.Client
+	operatorKey     string
 
 	revoked  moment // when it revoked its peering with the organisation before it
 	deleting bool   // the busy tenant may be deleted
@@ -86,7 +87,7 @@ func newOrg(w *world, index int, region string, nodes int) *org {
 			o.store.appoint(p.store)
 			key, err := p.node.Found(w.ctx(), o.record)
 			w.must(err)
-			o.operator = o.client(key)
+			o.operator, o.operatorKey = o.client(key), key
 		} else {
 			w.must(p.node.Join(w.ctx()))
 		}

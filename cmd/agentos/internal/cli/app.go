@@ -39,10 +39,11 @@ type App struct {
 	calledContext string
 	pinged        string // see ExpectPeer
 
-	byToken bool // whether the last call was made with a sign-in, not with a key
-	yaml    bool // whether PrintJSON writes YAML; Output is then json
-	admin   bool // see UseAdminListener
-	daemon  bool // whether the command runs a node
+	byToken   bool // whether the last call was made with a sign-in, not with a key
+	yaml      bool // whether PrintJSON writes YAML; Output is then json
+	admin     bool // see UseAdminListener
+	adminOnly bool // see RequireAdminListener
+	daemon    bool // whether the command runs a node
 
 	args    []string
 	tree    *cobra.Command // all commands
@@ -214,6 +215,10 @@ func (a *App) ExpectPeer(name string) { a.pinged = name }
 
 // UseAdminListener declares that the command makes admin calls, even with a tenant's key.
 func (a *App) UseAdminListener() { a.admin = true }
+
+// RequireAdminListener declares that the command reads what only that listener serves, also in a
+// local deployment.
+func (a *App) RequireAdminListener() { a.adminOnly = true }
 
 // BecomeDaemon declares that the command runs a node, which exits even if standard error is blocked.
 func (a *App) BecomeDaemon() { a.daemon = true }

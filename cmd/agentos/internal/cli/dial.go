@@ -101,6 +101,9 @@ func (a *App) target(role string) (target, error) {
 		}
 		var urls []string
 		for _, n := range org.Nodes {
+			if a.adminOnly {
+				n.APIURL = n.AdminURL
+			}
 			urls = append(urls, n.APIURL)
 		}
 		at.apiURL = strings.Join(urls, ",")

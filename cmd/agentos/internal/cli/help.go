@@ -19,7 +19,7 @@ var tasks = []section{
 	{"Run agents", "runs conversations calls schedules webhooks usage"},
 	{"Work with other organisations", "peerings offers grants routes peers receipts"},
 	{"Manage access", "tenants keys issuers audit"},
-	{"Operate a cluster", "node cluster admin backup restore test-alert"},
+	{"Operate a cluster", "node cluster admin backup restore test-alert debug"},
 	{"Manage the local deployment of agentos up", "validate logs restart redeploy down nuke"},
 	{"About this program", "version completion help"},
 }

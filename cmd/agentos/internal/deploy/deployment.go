@@ -18,7 +18,7 @@ import (
 func Commands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		upCommand(a), statusCommand(a), validateCommand(a), logsCommand(a), redeployCommand(a),
-		restartCommand(a), downCommand(a), nukeCommand(a), testAlertCommand(a),
+		restartCommand(a), downCommand(a), nukeCommand(a), testAlertCommand(a), debugCommand(a),
 	}
 }
 
