@@ -53,6 +53,7 @@ func loadPages() (map[string]*page, error) {
 		pages["/openapi/"+name] = newPage(name, func() ([]byte, error) { return text, nil })
 	}
 	for _, name := range docs.Names() {
+		pages["/openapi/"+name+".yaml"] = newPage(name+".yaml", func() ([]byte, error) { return docs.Standalone(name) })
 		pages["/docs/"+name+".yaml"] = newPage(name+".yaml", func() ([]byte, error) { return docs.Reading(name) })
 	}
 	files, err := apidocs.Files()

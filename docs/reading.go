@@ -9,10 +9,15 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Reading returns a self-contained version of a document for display on a page. It includes the components of other
-// documents and the examples, so that it has no references to other files. Its server is the one that the page was loaded
-// from, instead of a node with default settings.
-func Reading(name string) ([]byte, error) {
+// Standalone returns a document as it is served. It includes the components of other documents and
+// the examples, because some generators take only one file.
+func Standalone(name string) ([]byte, error) { return standalone(name, false) }
+
+// Reading is Standalone for display on a page. Its server is the one that the page was loaded from,
+// instead of a node with default settings.
+func Reading(name string) ([]byte, error) { return standalone(name, true) }
+
+func standalone(name string, sameServer bool) ([]byte, error) {
 	files, err := Files()
 	if err != nil {
 		return nil, err
@@ -23,7 +28,17 @@ func Reading(name string) ([]byte, error) {
 		return nil, err
 	}
 	r.own = root
-	put(root, "servers", list(mapping("url", text("/"))))
+	if sameServer {
+		put(root, "servers", list(mapping("url", text("/"))))
+	}
+	common, err := r.root("common")
+	if err != nil {
+		return nil, err
+	}
+	schemes := get(get(root, "components"), "securitySchemes")
+	for i := 0; i < len(schemes.Content); i += 2 { // generators don't follow references here
+		schemes.Content[i+1] = get(get(get(common, "components"), "securitySchemes"), schemes.Content[i].Value)
+	}
 	if err := r.visit(root, name); err != nil {
 		return nil, err
 	}

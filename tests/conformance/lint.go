@@ -185,11 +185,10 @@ func (l *lint) headers(o *Operation, status string, r *openapi3.Response) {
 		if kind != "text/event-stream" {
 			continue
 		}
-		if m.Schema == nil || m.Schema.Value == nil || !m.Schema.Value.Type.Is("string") {
-			l.add("%s: the stream of %s has no string schema", o.Place(), status)
-		}
-		if o.Doc.event(m) == nil {
+		if event := o.Doc.event(m); event == nil {
 			l.add("%s: the stream of %s names no schema of its events (x-agentos-event)", o.Place(), status)
+		} else if m.Schema == nil || m.Schema.Value != event {
+			l.add("%s: the schema of the stream of %s must be that of its events", o.Place(), status)
 		}
 	}
 }

@@ -99,6 +99,7 @@ func breaks(old, now *Document) []string {
 		d.dropPlanned()
 		d.inlineEvents()
 		d.schemas(func(_ string, s *openapi3.Schema) {
+			s.Default = defaultOf(s)
 			if s.Type == nil && len(s.Enum)+len(s.OneOf)+len(s.AnyOf)+len(s.AllOf) == 0 {
 				s.Nullable = true // without a type, nullable has no meaning and null is valid (OpenAPI 3.0.3, Schema Object)
 			}
@@ -119,6 +120,14 @@ func breaks(old, now *Document) []string {
 		found = append(found, fmt.Sprintf("%s: %s: %s [%s]", now.File, or(where, c.GetSection()), c.GetUncolorizedText(checker.NewDefaultLocalizer()), c.GetId()))
 	}
 	return found
+}
+
+// defaultOf returns a schema's default, also one that generated clients must not send.
+func defaultOf(s *openapi3.Schema) any {
+	if hidden, ok := s.Extensions["x-agentos-default"]; ok {
+		return hidden
+	}
+	return s.Default
 }
 
 // severities returns where this project rates a change differently from the library. /v1 is additive only: nothing may be

@@ -162,7 +162,7 @@ func (a *appendix) defaults() {
 			}
 			if s == nil {
 				a.add("%s has a default and is in no document", name[0])
-			} else if got := fmt.Sprint(s.Default); got != value {
+			} else if got := fmt.Sprint(defaultOf(s)); got != value {
 				a.add("%s is %s when left out, and %s in the documents", name[0], value, got)
 			}
 		}

@@ -88,6 +88,7 @@ func TestPages_ReferencesResolve(t *testing.T) {
 				t.Errorf("%s: %q leads to %s, which answers %d", name, ref, u, a.Status)
 			}
 			if !strings.Contains(u.Path, "/examples/") {
+				t.Errorf("%s refers to %s, want a document that stands alone", name, ref)
 				continue
 			}
 			examples++

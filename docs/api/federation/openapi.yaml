@@ -505,7 +505,8 @@ paths:
               one: {externalValue: examples/runs-forward.request.json}
       responses:
         "200":
-          description: The run was made, or is there already.
+          description: >-
+            The run was made, or is there already. The stream: for a node that asks for it: the run's events, as at `events_url`.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -519,8 +520,8 @@ paths:
               examples:
                 one: {externalValue: examples/runs-forward.response.json}
             text/event-stream:
+              schema: {$ref: "#/components/schemas/EventFrame"}
               x-agentos-event: EventFrame
-              schema: {type: string, description: "For a node that asks for it: the run's events, as at `events_url`."}
               examples:
                 one: {externalValue: examples/runs-forward.response.sse}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
@@ -601,7 +602,11 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       responses:
         "200":
-          description: The events after the sequence that the reader has.
+          description: >-
+            The events after the sequence that the reader has. The stream: first `retry: 1000`, then one frame for each event: `id:` its
+            sequence, `event: agentos.event`, `data:` the envelope on one line. A comment every 3 s keeps the connection. Deltas of a
+            model's answer have no `id:`, and are not kept. Where events were cut off: `event: agentos.gap`, without `id:`, with
+            `{"gap":{…}}` as its data. The stream ends after the final event.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -610,13 +615,8 @@ paths:
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
             text/event-stream:
+              schema: {$ref: "#/components/schemas/EventFrame"}
               x-agentos-event: EventFrame
-              schema:
-                type: string
-                description: >-
-                  First `retry: 1000`, then one frame for each event: `id:` its sequence, `event: agentos.event`, `data:` the envelope on one
-                  line. A comment every 3 s keeps the connection. Deltas of a model's answer have no `id:`, and are not kept. Where events
-                  were cut off: `event: agentos.gap`, without `id:`, with `{"gap":{…}}` as its data. The stream ends after the final event.
               examples:
                 one: {externalValue: examples/federation-runs-events.response.sse}
         "204":
@@ -3222,10 +3222,10 @@ components:
         run_options:
           type: object
           properties:
-            priority: {type: string, enum: [low, normal, high], default: normal}
-            timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, default: 180000}
-            max_steps: {type: integer, minimum: 1, maximum: 1000, default: 30}
-            stream_events: {type: boolean, default: true}
+            priority: {type: string, enum: [low, normal, high], x-agentos-default: normal}
+            timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, x-agentos-default: 180000}
+            max_steps: {type: integer, minimum: 1, maximum: 1000, x-agentos-default: 30}
+            stream_events: {type: boolean, x-agentos-default: true}
             max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many further organisations the run may cross; it is the consent to subcontracting."}
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
             max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
@@ -3244,7 +3244,7 @@ components:
     Origin:
       type: object
       description: >-
-        Between nodes, where all of it has to be there; a principal's is ignored. The identity of the run where it comes from,
+        Between nodes, which must send the members that the Schemas Appendix requires; a principal's is ignored. The identity of the run where it comes from,
         and its journal so far.
       properties:
         cluster_id: {type: string}
@@ -3333,7 +3333,7 @@ components:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     CancelAnswer:
       type: object
-      description: One of `run` and `cancel`, by the listener.
+      description: "`run`, or `cancel` for a peer's run that has not arrived."
       required: [tenant_id, correlation_id]
       properties:
         run: {$ref: "../stack-a/openapi.yaml#/components/schemas/Run"}
@@ -4120,6 +4120,7 @@ components:
       type: object
       required: [entries, next_cursor, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: Invalid offers that were left out.}
         entries: {type: array, items: {$ref: "#/components/schemas/CatalogEntry"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         correlation_id: {type: string}
@@ -4143,6 +4144,7 @@ components:
             also: {type: boolean, default: false, description: Adds the partner to the places of an agent id that the tenant has already.}
             announced: {type: boolean, default: false, description: Also accepts the announced terms from their date on.}
             policy_id: {type: string, description: The ruleset that redacts what is sent to this partner; `pol_default` for a new route.}
+            require_receipts: {type: boolean, description: Sets that member of the route.}
             no_redact: {type: boolean, default: false}
             max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
             expect_terms: {$ref: "../common.yaml#/components/schemas/Terms"}
@@ -4156,6 +4158,7 @@ components:
       type: object
       required: [used, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: Says if priced runs get no receipts.}
         used:
           type: object
           required: [entry, route]
@@ -4209,6 +4212,7 @@ components:
           maximum: 86400000
           description: How long a peer may be silent before a run there is given up; 0 waits for the run's own deadline.
         on_lost: {type: string, enum: [fail, replace]}
+        require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
         redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -4241,6 +4245,7 @@ components:
                   pinned: {$ref: "#/components/schemas/OfferDetails"}
                   tool_id: {type: string, description: The tool that has the pinned details.}
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
+            require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
@@ -4478,6 +4483,7 @@ components:
       type: object
       required: [month, statements, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: Sellers whose priced runs get no receipts.}
         month: {$ref: "#/components/schemas/StatementMonth"}
         statements:
           type: array

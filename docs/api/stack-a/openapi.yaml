@@ -666,7 +666,11 @@ paths:
         - $ref: "../common.yaml#/components/parameters/IndexHeader"
       responses:
         "200":
-          description: The stream.
+          description: >-
+            The stream. The stream: first `retry: 1000`. Then frames `id: <sequence>`, `event: agentos.event`, `data: <the envelope on
+            one line>`, each with an empty line after it. Pieces of a model's answer on its way are such frames without `id:`, of type
+            `agentos.model.delta`; they are best effort, and never replayed. Where events are no longer kept, a frame `event:
+            agentos.gap` without `id:` says which. A comment keeps a quiet stream open every 3 s.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -675,14 +679,8 @@ paths:
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
             text/event-stream:
-              schema:
-                type: string
-                description: >-
-                  First `retry: 1000`. Then frames `id: <sequence>`, `event: agentos.event`, `data: <the envelope on one line>`,
-                  each with an empty line after it. Pieces of a model's answer on its way are such frames without `id:`, of type
-                  `agentos.model.delta`; they are best effort, and never replayed. Where events are no longer kept, a frame
-                  `event: agentos.gap` without `id:` says which. A comment keeps a quiet stream open every 3 s.
-                x-agentos-event: EventFrame
+              schema: {$ref: "#/components/schemas/EventFrame"}
+              x-agentos-event: EventFrame
               examples:
                 stream: {externalValue: examples/runs-events.response.sse}
         "204":
@@ -5459,7 +5457,10 @@ paths:
               send: {externalValue: examples/a2a-call.request.json}
       responses:
         "200":
-          description: The result or the error of the method, or the events of a task, each as such a response.
+          description: >-
+            The result or the error of the method, or the events of a task, each as such a response. The stream: frames of `data: <a
+            response on one line>`. Those with `id:` say up to where the client knows the run's journal; sent back as `Last-Event-ID`
+            with `SubscribeToTask`, the stream goes on there. A comment keeps a quiet stream open every 15 s.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -5472,12 +5473,8 @@ paths:
               examples:
                 task: {externalValue: examples/a2a-call.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: >-
-                  Frames of `data: <a response on one line>`. Those with `id:` say up to where the client knows the run's journal; sent
-                  back as `Last-Event-ID` with `SubscribeToTask`, the stream goes on there. A comment keeps a quiet stream open every 15 s.
-                x-agentos-event: A2AResponse
+              schema: {$ref: "#/components/schemas/A2AResponse"}
+              x-agentos-event: A2AResponse
               examples:
                 stream: {externalValue: examples/a2a-call.response.sse}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
@@ -5664,7 +5661,9 @@ paths:
               call: {externalValue: examples/mcp-call.request.json}
       responses:
         "200":
-          description: The result or the error of the method. For a request with a progress token, a stream of notifications that ends with it.
+          description: >-
+            The result or the error of the method. For a request with a progress token, a stream of notifications that ends with it. The
+            stream: frames with one message each.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -5678,10 +5677,8 @@ paths:
               examples:
                 result: {externalValue: examples/mcp-call.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: Frames with one message each.
-                x-agentos-event: MCPMessage
+              schema: {$ref: "#/components/schemas/MCPMessage"}
+              x-agentos-event: MCPMessage
               examples:
                 stream: {externalValue: examples/mcp-call.response.sse}
         "202":
@@ -5895,16 +5892,16 @@ components:
             priority:
               type: string
               enum: [low, normal, high]
-              default: normal
-            timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, default: 180000, description: "Counts from `created_at`."}
-            max_steps: {type: integer, minimum: 1, maximum: 1000, default: 30}
-            stream_events: {type: boolean, default: true, description: "Whether pieces of a model's answer are streamed; without them, all else is."}
-            max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
-            max_parallel_calls: {type: integer, minimum: 1, maximum: 16, default: 1, description: How many tool calls of one answer may go on at a time.}
+              x-agentos-default: normal
+            timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, x-agentos-default: 180000, description: "Counts from `created_at`."}
+            max_steps: {type: integer, minimum: 1, maximum: 1000, x-agentos-default: 30}
+            stream_events: {type: boolean, x-agentos-default: true, description: "Whether pieces of a model's answer are streamed; without them, all else is."}
+            max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, x-agentos-default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
+            max_parallel_calls: {type: integer, minimum: 1, maximum: 16, x-agentos-default: 1, description: How many tool calls of one answer may go on at a time.}
             max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations the run and the runs below it may cross. With 2 or more, a partner's agent may subcontract."}
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: What the run and all runs below it may cost.}
             max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: How many tokens they may use.}
-            dry_run: {type: boolean, default: false, description: Only tell what would happen.}
+            dry_run: {type: boolean, x-agentos-default: false, description: Only tell what would happen.}
         conversation:
           type: object
           description: Makes the run a turn of a conversation. Its model gets the messages of the runs before.
@@ -9146,7 +9143,7 @@ components:
                 type: object
                 description: An entry without a price for input or output is refused, unless it is one of LiteLLM's list.
                 properties:
-                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, default: 0, description: Left out beside a price for output it is the same as that.}
+                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, x-agentos-default: 0, description: Left out beside a price for output it is the same as that.}
                   cached_input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
                   cache_write_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
                   output_usd_per_million: {type: number, minimum: 0, maximum: 1000000, default: 0}

@@ -62,7 +62,11 @@ paths:
               chat: {externalValue: examples/chat.request.json}
       responses:
         "200":
-          description: 'The answer; with `stream: true` its pieces.'
+          description: >-
+            The answer; with `stream: true` its pieces. The stream: frames `data: <JSON on one line>`, each with an empty line after it,
+            and without `event:` or `id:`. First a piece with `role: "assistant"`, then the pieces of the answer, then one with a
+            `finish_reason`, then with `stream_options.include_usage` one without choices that has the usage. The last frame is `data:
+            [DONE]`, or an error.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -78,13 +82,7 @@ paths:
               examples:
                 chat: {externalValue: examples/chat.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: >-
-                  Frames `data: <JSON on one line>`, each with an empty line after it, and without `event:` or `id:`. First a
-                  piece with `role: "assistant"`, then the pieces of the answer, then one with a `finish_reason`, then with
-                  `stream_options.include_usage` one without choices that has the usage. The last frame is `data: [DONE]`, or
-                  an error.
+              schema: {$ref: "#/components/schemas/ChatStreamEvent"}
               x-agentos-event: ChatStreamEvent
               examples:
                 chat: {externalValue: examples/chat.response.sse}
@@ -183,7 +181,9 @@ paths:
               message: {externalValue: examples/messages.request.json}
       responses:
         "200":
-          description: 'The answer; with `stream: true` its events.'
+          description: >-
+            The answer; with `stream: true` its events. The stream: frames with `event:`, which repeats the `type` of their JSON. The
+            last one is `message_stop` or `error`.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             Request-Id: {$ref: "../common.yaml#/components/headers/AnthropicRequestId"}
@@ -199,9 +199,7 @@ paths:
               examples:
                 message: {externalValue: examples/messages.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: Frames with `event:`, which repeats the `type` of their JSON. The last one is `message_stop` or `error`.
+              schema: {$ref: "#/components/schemas/MessageStreamEvent"}
               x-agentos-event: MessageStreamEvent
               examples:
                 message: {externalValue: examples/messages.response.sse}
@@ -295,7 +293,8 @@ paths:
               response: {externalValue: examples/responses-create.request.json}
       responses:
         "200":
-          description: 'The response; with `stream: true` its events.'
+          description: >-
+            The response; with `stream: true` its events. The stream: frames with `event: <type>` and `data: <JSON on one line>`.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -310,9 +309,7 @@ paths:
               examples:
                 response: {externalValue: examples/responses-create.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: 'Frames with `event: <type>` and `data: <JSON on one line>`.'
+              schema: {$ref: "#/components/schemas/ResponseEvent"}
               x-agentos-event: ResponseEvent
               examples:
                 response: {externalValue: examples/responses-create.response.sse}

@@ -81,7 +81,7 @@ paths:
           headers: *headers
           content:
             text/event-stream:
-              schema: {type: string, description: One frame for each event.}
+              schema: {$ref: "#/components/schemas/ThingEvent"}
               x-agentos-event: ThingEvent
               examples: {stream: {externalValue: examples/things-events.response.sse}}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
