@@ -163,8 +163,8 @@ func (c *call) listCatalog() error {
 	if err != nil {
 		return err
 	}
-	entries, next, err := c.s.o.Offered.List(c.ctx(), c.auth.TenantID, cursor, limit)
-	return c.result(0, err, http.StatusOK, listOf("entries", entries), cursorOf(next))
+	entries, next, invalid, err := c.s.o.Offered.List(c.ctx(), c.auth.TenantID, cursor, limit)
+	return c.result(0, err, http.StatusOK, append([]member{listOf("entries", entries), cursorOf(next)}, warnings(invalid)...)...)
 }
 
 // catalogEntry returns the names in the path of a partner's offer.
@@ -203,5 +203,9 @@ func (c *call) useOffer() error {
 		}
 	}
 	used, index, err := c.s.o.Offered.Use(c.ctx(), c.actor(), organization, agentID, body.Use)
-	return c.result(index, err, http.StatusOK, member{"used", used})
+	members := []member{{"used", used}}
+	if err == nil && (used.Entry.Terms.Priced() || used.Entry.Announced != nil) {
+		members = append(members, warnings(c.s.o.Offered.ReceiptWarnings(used.Entry.Organization))...)
+	}
+	return c.result(index, err, http.StatusOK, members...)
 }

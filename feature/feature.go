@@ -111,6 +111,8 @@ const (
 	Drills             Feature = 16 // copies of a cluster that reach nothing outside
 	IncrementalBackups Feature = 16 // backup targets that store each file once
 	RecordedBackups    Feature = 16 // a backup's name is recorded before it is written
+	RequiredReceipts   Feature = 16 // routes that send priced runs only to peers with receipts
+	UnknownEvents      Feature = 16 // an executor's events of unknown types are stored
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -1,6 +1,7 @@
 package negotiation
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -69,6 +70,26 @@ type Terms struct {
 	Subcontracts bool `json:"subcontracts"`
 	// Repeatable says that it does no harm if a run's work is done twice, so that a buyer may replace it.
 	Repeatable bool `json:"repeatable,omitempty"`
+}
+
+// UnmarshalJSON implements json.Unmarshaler. Terms without cap_usd get DefaultCap.
+func (t *Terms) UnmarshalJSON(b []byte) error {
+	type plain Terms
+	const absent = -1
+	t.Cap = absent
+	err := json.Unmarshal(b, (*plain)(t))
+	if t.Cap == absent {
+		t.Cap = t.DefaultCap()
+	}
+	return err
+}
+
+// DefaultCap returns the fee, plus a dollar if tokens have a price.
+func (t *Terms) DefaultCap() Amount {
+	if t.Input > 0 || t.Output > 0 {
+		return min(t.Fee+Dollar, MaxAmount)
+	}
+	return t.Fee
 }
 
 // Priced reports whether runs cost anything under t, which may be nil.

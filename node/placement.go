@@ -24,6 +24,7 @@ func gatedFeatures() map[string]feature.Feature {
 		"run_limits":     feature.RunLimits,
 		"settlement":     feature.Settlement,
 		"subcontracting": feature.Subcontracting,
+		"unknown_events": feature.UnknownEvents,
 
 		"edited_approvals": feature.EditedApprovals,
 	}

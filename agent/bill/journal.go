@@ -53,6 +53,8 @@ type Journal struct {
 // payload may come from another organisation; members that can't be decoded count as absent.
 func (j *Journal) Add(t event.Type, body []byte) {
 	switch {
+	case !t.Known():
+		return
 	case t == event.RunStarted:
 		j.interrupted = j.interrupted || j.started && !j.waiting
 		j.started, j.waiting = true, false

@@ -9,6 +9,8 @@ import (
 
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // payloads has the payload of each type of event that an executor may write: of all that occur in a run except run.created.
@@ -28,6 +30,47 @@ var payloads = map[Type]reflect.Type{
 	RunCompleted:      reflect.TypeFor[payload.RunCompleted](),
 	RunFailed:         reflect.TypeFor[payload.RunFailed](),
 	RunCanceled:       reflect.TypeFor[payload.RunCanceled](),
+}
+
+// Known reports whether this version defines the type. An executor's event of another type is
+// stored, and must have no effect.
+func (t Type) Known() bool { return payloads[t] != nil || t == RunCreated || t == ModelDelta }
+
+// finalMembers are those that readers decode from a final event.
+type finalMembers struct {
+	Output    json.RawMessage `json:"output"` // it is hashed as it was sent
+	Error     *payload.Error  `json:"error"`
+	FeeDue    bool            `json:"fee_due"`
+	Total     payload.Usage   `json:"total_usage"`
+	Unsettled payload.Usage   `json:"unsettled_usage"`
+}
+
+// normalize respells a peer's payload once, so that all later readers can use encoding/json.
+func normalize(t Type, raw []byte) []byte {
+	switch {
+	case t == RunFailed:
+		return withKnownCode(strictjson.Normalize(raw, reflect.TypeFor[finalMembers]()))
+	case t.Final():
+		return strictjson.Normalize(raw, reflect.TypeFor[finalMembers]())
+	case payloads[t] != nil:
+		return strictjson.Normalize(raw, payloads[t])
+	}
+	return raw
+}
+
+// withKnownCode replaces an unknown error code of run.failed, since clients rely on the list of codes.
+func withKnownCode(raw []byte) []byte {
+	members, _ := rawjson.Members(raw)
+	for i, m := range members {
+		var e payload.Error
+		if m.Name == "error" && json.Unmarshal(m.Value, &e) == nil && e.Code != "" && !e.Code.Known() {
+			known := e.With("peer_code", fmt.Sprintf("%.64s", e.Code))
+			known.Code = fault.Unavailable
+			members[i].Value = encoded(known)
+			return rawjson.Object(members)
+		}
+	}
+	return raw
 }
 
 // Decoded returns the payload of e as a pointer to its type in package payload, or nil for run.created and for types that this version

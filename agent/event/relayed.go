@@ -1,8 +1,11 @@
 package event
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"time"
+	"unicode"
 
 	"github.com/nexixai/agentos/internal/id"
 )
@@ -51,13 +54,14 @@ func CheckRelayed(raw []byte, head *Head, after uint64, tenantID string) (View, 
 	case v.Sequence <= after:
 		return v, nil, reject(Duplicate, "duplicate event %d: events up to %d were already received", v.Sequence, after)
 	case v.Sequence != after+1:
-		return v, nil, reject(Gap, "duplicate event %d: events up to %d were already received", v.Sequence, after)
-	case payloads[Type(v.Type)] == nil:
+		return v, nil, reject(Gap, "sequence must be %d, got %d", after+1, v.Sequence)
+	case Type(v.Type) == RunCreated || Type(v.Type) == ModelDelta:
 		return v, nil, reject(TypeNotAllowed, "an executor must not send events of type %.64q", v.Type)
 	}
 	if err := v.checkForm(); err != nil {
 		return v, nil, err
 	}
+	v.Payload = normalize(Type(v.Type), v.Payload)
 	kept := v.AppendAs(make([]byte, 0, len(raw)+16), tenantID)
 	if err := checkPayload(Type(v.Type), v.Payload); err != nil {
 		return v, kept, reject(TypeNotAllowed, "invalid payload for event type %s: %v", v.Type, err)
@@ -72,20 +76,28 @@ func scanOf(raw []byte, head *Head) (View, error) {
 	case err != nil:
 		return v, reject(Malformed, "%v", err)
 	case string(v.TenantID) != head.TenantID:
-		return v, reject(WrongTenant, "the event's tenant id does not match the run's tenant")
-	case string(v.RunID) != head.RunID || string(v.AgentID) != head.AgentID:
-		return v, reject(NotOwner, "the event's run id or agent id does not match the forwarded run")
+		return v, reject(WrongTenant, "tenant_id must be the sender's own tenant, %s", head.TenantID)
+	case string(v.RunID) != head.RunID:
+		return v, reject(NotOwner, "run_id must be %s", head.RunID)
+	case string(v.AgentID) != head.AgentID:
+		return v, reject(NotOwner, "agent_id must be %s", head.AgentID)
 	}
 	return v, nil
 }
 
-// checkForm checks the ids and the time of an event.
+// checkForm checks the ids, the type and the time of an event.
 func (v *View) checkForm() error {
-	if !id.Valid(string(v.ID)) || v.hasStep && !id.Valid(string(v.StepID)) {
-		return reject(Malformed, "invalid event id or step id")
+	const notID = "%s must be 1 to %d characters of [A-Za-z0-9._-]"
+	switch {
+	case !id.Valid(string(v.ID)):
+		return reject(Malformed, notID, "event_id", id.MaxLen)
+	case v.hasStep && !id.Valid(string(v.StepID)):
+		return reject(Malformed, notID, "step_id", id.MaxLen)
+	case len(v.Type) > id.MaxLen || bytes.ContainsFunc(v.Type, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }):
+		return reject(Malformed, "type must be at most %d bytes of printable text without spaces", id.MaxLen)
 	}
 	if _, err := time.Parse(time.RFC3339, string(v.Time)); err != nil {
-		return reject(Malformed, "the event time must be in RFC 3339 format")
+		return reject(Malformed, "time must be in RFC 3339 format")
 	}
 	return nil
 }
@@ -93,7 +105,7 @@ func (v *View) checkForm() error {
 // CheckPrefix validates an envelope of the journal that comes with a forwarded run, and returns it in the canonical form used in
 // journals, with the local tenant's id. head identifies the run by the sender's ids.
 func CheckPrefix(raw []byte, head *Head, sequence uint64, localTenant string) ([]byte, error) {
-	v, err := scanOf(raw, head)
+	v, err := scanOf(OneLine(raw), head)
 	switch {
 	case err != nil:
 		return nil, err
@@ -115,4 +127,13 @@ func (v *View) AppendAs(b []byte, tenantID string) []byte {
 	e := v.Envelope()
 	e.TenantID = tenantID
 	return e.append(b)
+}
+
+// OneLine returns an envelope from a request's body without the line breaks of indented JSON.
+func OneLine(raw []byte) []byte {
+	var line bytes.Buffer
+	if !bytes.ContainsAny(raw, "\r\n") || json.Compact(&line, raw) != nil {
+		return raw
+	}
+	return line.Bytes()
 }

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
 )
 
 // MaxEnvelope is the maximum size of an envelope in bytes: a payload of 256 KiB and the members around it.
@@ -107,8 +110,11 @@ func (v *View) complete() error {
 			return fmt.Errorf("event: required field %s is missing", f.name)
 		}
 	}
-	if len(v.ID) == 0 || !v.hasSequence || v.Sequence == 0 {
-		return errors.New("event: the fields event_id and sequence are required")
+	if len(v.ID) == 0 {
+		return errors.New("event: required field event_id is missing")
+	}
+	if !v.hasSequence || v.Sequence == 0 {
+		return errors.New("event: sequence must be 1 or more")
 	}
 	if v.Payload[0] != '{' {
 		return errors.New("event: payload must be a JSON object")
@@ -119,14 +125,14 @@ func (v *View) complete() error {
 // unwrap returns the event in {"event":{…}}, or else b.
 func unwrap(b []byte) ([]byte, error) {
 	inner, wrapped := b, false
-	first := true
+	bare := false
 	err := Members(b, func(key, value []byte) error {
-		if first && string(key) == "event" && len(value) > 0 && value[0] == '{' {
+		if !wrapped && !bare && string(key) == "event" && len(value) > 0 && value[0] == '{' {
 			inner, wrapped = value, true
 		} else if wrapped && bytes.EqualFold(key, []byte("event")) {
 			return errTwice("event")
 		}
-		first = false
+		bare = bare || string(key) == "event_id"
 		return nil
 	})
 	return inner, err
@@ -143,7 +149,10 @@ func (v *View) scan(inner []byte) error {
 			return errTwice(string(key))
 		}
 		seen |= 1 << at
-		return v.set(at, value)
+		if err := v.set(at, value); err != nil {
+			return fmt.Errorf("event: field %s: %s", key, strings.TrimPrefix(err.Error(), "event: "))
+		}
+		return nil
 	})
 }
 
@@ -176,7 +185,7 @@ func (v *View) set(member int, value []byte) (err error) {
 			return nil
 		}
 		v.hasSequence = true
-		v.Sequence, err = Uint(value)
+		v.Sequence, err = Uint(strictjson.Normalize(value, reflect.TypeFor[uint64]()))
 		if err == nil && v.Sequence > maxSequence {
 			err = fmt.Errorf("event: sequence number %d is too large", v.Sequence)
 		}
@@ -224,16 +233,20 @@ func errTwice(name string) error {
 	return fmt.Errorf("event: field %q is duplicated or misspelled", name)
 }
 
-// plainString returns the contents of a JSON string without escapes; identifiers, times and types never need any.
+// plainString returns the contents of a JSON string that can be written without escapes, as
+// identifiers, times and types can.
 func plainString(value []byte) ([]byte, error) {
 	if len(value) < 2 || value[0] != '"' || value[len(value)-1] != '"' {
-		return nil, errors.New("event: ids, timestamps and types must be JSON strings")
+		return nil, errors.New("event: the value must be a string")
 	}
-	inside := value[1 : len(value)-1]
-	if bytes.IndexByte(inside, '\\') >= 0 {
-		return nil, errors.New("event: identifiers must not contain escape sequences")
+	if bytes.IndexByte(value, '\\') < 0 {
+		return value[1 : len(value)-1], nil
 	}
-	return inside, nil
+	text := strictjson.Unquote(value)
+	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == '"' || r == '\\' }) {
+		return nil, errors.New("event: the value must not contain quotes, backslashes or control characters")
+	}
+	return []byte(text), nil
 }
 
 // Uint parses a JSON number that is a non-negative integer without a fraction or an exponent.

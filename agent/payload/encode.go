@@ -106,3 +106,13 @@ func AppendString(b []byte, s string) []byte {
 	}
 	return append(append(b, s[start:]...), '"')
 }
+
+// UnmarshalJSON implements json.Unmarshaler. The members are the writing node's own, so those of
+// another implementation are ignored if they don't fit.
+func (c *Context) UnmarshalJSON(b []byte) error {
+	type plain Context
+	if json.Unmarshal(b, (*plain)(c)) != nil {
+		*c = Context{}
+	}
+	return nil
+}

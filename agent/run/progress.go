@@ -2,11 +2,8 @@ package run
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -97,7 +94,7 @@ func transition(s Status, t event.Type) (next Status, ok bool) {
 			return Canceled, true
 		}
 	}
-	return "", false
+	return s, !t.Known() && (s == Queued || s == Running)
 }
 
 func orNew(s Status) Status {
@@ -123,12 +120,11 @@ func UsageIn(body []byte, member string) (Spend, error) {
 		return Spend{}, fmt.Errorf("run: invalid token usage in event: %w", err)
 	}
 	if least, most := min(u.InputTokens, u.OutputTokens, u.TotalTokens), max(u.InputTokens, u.OutputTokens, u.TotalTokens); least < 0 || most > maxCount {
-		return Spend{}, errors.New("run: a reported token count is negative or too large")
+		return Spend{}, fmt.Errorf("run: the token counts in %s must be between 0 and %d", member, int64(maxCount))
 	}
 	cost := math.Round(float64(u.CostUSD) * 1e9)
-	_, decimals, _ := strings.Cut(strconv.FormatFloat(float64(u.CostUSD), 'f', -1, 64), ".")
-	if cost < 0 || cost > maxCount || len(decimals) > 9 {
-		return Spend{}, fmt.Errorf("run: cost %v must be a valid amount with at most nine decimal places", u.CostUSD)
+	if cost < 0 || cost > maxCount {
+		return Spend{}, fmt.Errorf("run: %s.cost_usd must be between 0 and %d", member, int(maxCount/1e9))
 	}
 	return Spend{u.InputTokens, u.OutputTokens, u.TotalTokens, int64(cost)}, nil
 }

@@ -179,6 +179,8 @@ type OfferUse struct {
 	NoRedact bool   `json:"no_redact,omitempty"`
 	// MaxDataClassification is the highest class of data that the partner gets; "" keeps the present limit.
 	MaxDataClassification string `json:"max_data_classification,omitempty"`
+	// RequireReceipts sets that field of the route; false keeps it.
+	RequireReceipts bool `json:"require_receipts,omitempty"`
 	// NoFiles keeps the calling run's files from the tool. History makes its calls in one run a conversation.
 	NoFiles bool `json:"no_files,omitempty"`
 	History bool `json:"history,omitempty"`

@@ -18,6 +18,8 @@ type Route struct {
 	UpdatedAt   time.Time     `json:"updated_at,omitzero"`
 	// Redact is the id of the ruleset that redacts what is sent to another organisation, or "" for none.
 	Redact string `json:"redact,omitempty"`
+	// RequireReceipts keeps priced runs from peers that lack the feature receipts.
+	RequireReceipts bool `json:"require_receipts,omitempty"`
 	// ManagedBy is as in Agent.
 	ManagedBy string `json:"managed_by,omitempty"`
 }

@@ -81,8 +81,10 @@ func progressOf(e *client.Event) string {
 		return "calling a model"
 	case e.Type == "agentos.tool.call.requested":
 		return "calling a tool"
-	case strings.HasPrefix(e.Type, "agentos.run.") && !strings.HasPrefix(e.Type, "agentos.run.step."):
-		return strings.TrimPrefix(e.Type, "agentos.run.")
+	}
+	switch change := strings.TrimPrefix(e.Type, "agentos.run."); change {
+	case "created", "started", "forwarded", "waiting", "cancel_requested", "completed", "failed", "canceled":
+		return change
 	}
 	return ""
 }

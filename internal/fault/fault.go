@@ -168,6 +168,15 @@ func CodeOf(err error) Code {
 // Is reports whether err has the given code.
 func Is(err error, code Code) bool { return err != nil && CodeOf(err) == code }
 
+// Describe returns the message of err, after the field that it names, for use in another message.
+func Describe(err error) string {
+	e := Of(err)
+	if field, _ := e.Details["field"].(string); field != "" {
+		return fmt.Sprintf("%.200s: %s", field, e.Message)
+	}
+	return e.Message
+}
+
 // Enumerate lists names for a message.
 func Enumerate(names []string) string {
 	const most = 10

@@ -130,10 +130,7 @@ func build(t reflect.Type, begun map[reflect.Type]*shape) *shape {
 		}
 		return nil
 	case t.Kind() == reflect.Struct:
-		s := &shape{fields: make(map[string]*shape)}
-		if !own {
-			s.of = t
-		}
+		s := &shape{fields: make(map[string]*shape), of: t}
 		begun[t] = s
 		s.addFields(t, begun)
 		return s

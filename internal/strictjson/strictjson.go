@@ -77,13 +77,7 @@ func read(b []byte, v any, visit func(name, raw []byte), strict bool) (unknown [
 	if s.wrong != nil {
 		return s.unknown, s.wrong
 	}
-	if len(s.twins) > 0 {
-		b = hide(b, s.twins)
-	}
-	if len(s.floats) > 0 {
-		b = respell(b, s.floats)
-	}
-	err = json.Unmarshal(b, v)
+	err = json.Unmarshal(s.normalized(), v)
 	if own, ok := errors.AsType[*fault.Error](err); ok {
 		return s.unknown, own
 	}
@@ -91,6 +85,29 @@ func read(b []byte, v any, visit func(name, raw []byte), strict bool) (unknown [
 		err = fault.Invalid(whole, "The body could not be decoded; check it against the documented format.").Because(err)
 	}
 	return s.unknown, err
+}
+
+// Normalize returns a text from which encoding/json decodes what Decode would from b, for a value
+// of type t. That is b itself unless it has an integer such as 14.0, or a name that differs from a
+// field's only by case.
+func Normalize(b []byte, t reflect.Type) []byte {
+	s := scanners.Get().(*scanner)
+	defer s.release()
+	if s.b = b; s.scan(shapeOf(t)) != nil {
+		return b
+	}
+	return s.normalized()
+}
+
+func (s *scanner) normalized() []byte {
+	b := s.b
+	if len(s.twins) > 0 {
+		b = hide(b, s.twins)
+	}
+	if len(s.floats) > 0 {
+		b = respell(b, s.floats)
+	}
+	return b
 }
 
 // Within adapts an error of Decode for a text that is the member at path of a larger one: it adds path to the field that the

@@ -103,6 +103,8 @@ type check struct {
 	target link.Target
 	info   registry.Info
 	caps   registry.Capabilities
+	// omitted are the invalid grants and offers, which caps lacks.
+	omitted registry.Omitted
 }
 
 // Check tests a peering. What is wrong with the peer is reported in steps; an error means that the
@@ -193,8 +195,8 @@ func (k *check) state() Step {
 // describe asks the peer what it is and what it can do. Stored reports may be outdated.
 func (k *check) describe(ctx context.Context) error {
 	var body struct {
-		Peer         *registry.Info         `json:"peer"`
-		Capabilities *registry.Capabilities `json:"capabilities"`
+		Peer         *registry.Info     `json:"peer"`
+		Capabilities *registry.Reported `json:"capabilities"`
 	}
 	for _, path := range []string{"/v1/peer/info", "/v1/peer/capabilities"} {
 		if _, err := k.call(ctx, k.target, link.Request{Method: http.MethodGet, Path: path}, &body); err != nil {
@@ -204,8 +206,8 @@ func (k *check) describe(ctx context.Context) error {
 	if body.Peer == nil || body.Capabilities == nil {
 		return fault.New(fault.Unavailable, "the peer did not return its node info or capabilities")
 	}
-	k.info, k.caps = *body.Peer, *body.Capabilities
-	k.caps.Grants = registry.SupportedGrants(k.caps.Grants)
+	k.info = *body.Peer
+	k.caps, k.omitted = body.Capabilities.Usable()
 	return nil
 }
 

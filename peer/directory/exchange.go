@@ -106,12 +106,12 @@ func (p *poller) identify(ctx context.Context) (*answer, error) {
 // node reported about itself.
 func (p *poller) inquire(ctx context.Context) (*answer, error) {
 	var can struct {
-		Capabilities registry.Capabilities `json:"capabilities"`
+		Capabilities registry.Reported `json:"capabilities"`
 	}
 	a, err := p.get(ctx, link.Request{Path: "/v1/peer/capabilities", Header: http.Header{}, Close: p.search()}, p.stackID, p.capsTag, &can)
 	if err == nil && !a.unchanged {
-		p.caps, p.capsTag = can.Capabilities, a.tag
-		p.caps.Grants = registry.SupportedGrants(p.caps.Grants)
+		p.caps, _ = can.Capabilities.Usable() // a check of the peering names what is omitted
+		p.capsTag = a.tag
 	}
 	return a, err
 }
@@ -235,7 +235,7 @@ func get(ctx context.Context, links Links, to link.Target, r link.Request, v any
 	}
 	if err := strictjson.Decode(body, v); err != nil {
 		return nil, fault.New(fault.Unavailable, "The response from %s to GET %s is invalid: %s",
-			carrier.Describe(to.Address), r.Path, fault.Of(err).Message).Because(err)
+			carrier.Describe(to.Address), r.Path, carrier.Printable(fault.Describe(err))).Because(err)
 	}
 	return a, nil
 }

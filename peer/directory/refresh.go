@@ -76,6 +76,26 @@ func (d *Directory) Fetch(ctx context.Context, p *registry.Peering, path string,
 	return nil, err
 }
 
+// Down reports whether the last poll of every listener of a peering has failed. It then has them
+// polled again, so that a peer that is back is soon noticed.
+func (d *Directory) Down(peeringID string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r := d.relations[peeringID]
+	if r == nil {
+		return false
+	}
+	for _, p := range r.pollers {
+		if p.last == nil || p.last.reachable {
+			return false
+		}
+	}
+	for _, p := range r.pollers {
+		retry.Signal(p.now)
+	}
+	return len(r.pollers) > 0
+}
+
 // listeners returns the addresses of a peering, those that answered the last poll first.
 func (d *Directory) listeners(p *registry.Peering) []string {
 	d.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"slices"
 	"strconv"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/tenancy"
@@ -89,10 +91,15 @@ func refusalOf(r *http.Response) *refusal {
 			} `json:"details"`
 		} `json:"error"`
 	}
-	if json.NewDecoder(io.LimitReader(r.Body, maxAnswer)).Decode(&body) != nil || !body.Error.Code.Known() {
+	raw, _ := io.ReadAll(io.LimitReader(r.Body, maxAnswer))
+	// Details are free-form, so one of another type is skipped.
+	if _ = json.Unmarshal(strictjson.Normalize(raw, reflect.TypeOf(body)), &body); body.Error.Code == "" {
 		return &refusal{status: r.StatusCode, code: fault.Unavailable, message: "HTTP status " + strconv.Itoa(r.StatusCode)}
 	}
 	e := &body.Error
+	if !e.Code.Known() { // only the details can say that the run was not taken
+		e.Code = fault.Unavailable
+	}
 	no := &refusal{
 		status: r.StatusCode, code: e.Code, message: clip(e.Message),
 		attempt: e.Details.Attempt, notTaken: e.Details.NotTaken, reason: e.Details.Reason, scope: e.Details.Scope,

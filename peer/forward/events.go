@@ -53,6 +53,9 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 		return nil
 	}
 	v, kept, err := event.CheckRelayed(f.data, &g.theirs, g.last, g.it.TenantID)
+	if Redelivered(&v, err, uint64(len(g.it.Prefix)), g.last, g.lastID) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -138,9 +138,13 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 		return nil, fault.Invalid("forward.origin", "forward.origin is required when a node forwards a run.")
 	case len(by.Claims.Actors) == 0 || o.ClusterID != by.Claims.Actors[len(by.Claims.Actors)-1].ClusterID || o.ClusterID != by.Peering.ClusterID || o.StackID != by.StackID,
 		by.TenantID != "" && o.TenantID != by.TenantID:
-		return nil, fault.New(fault.Forbidden, "forward.origin must match the sender's cluster, node and tenant.").With("field", "forward.origin")
-	case o.Attempt == 0 || o.RemainingMS <= 0:
-		return nil, fault.Invalid("forward.origin", "forward.origin.attempt and forward.origin.remaining_ms must be greater than 0.")
+		return nil, fault.New(fault.Forbidden,
+			"forward.origin must have the sender's cluster_id (%s), stack_id (%s) and tenant_id (the token's caller_tenant_id).",
+			by.Peering.ClusterID, by.StackID).With("field", "forward.origin")
+	case o.Attempt == 0:
+		return nil, fault.Invalid("forward.origin.attempt", "attempt must be greater than 0.")
+	case o.RemainingMS <= 0:
+		return nil, fault.Invalid("forward.origin.remaining_ms", "remaining_ms must be greater than 0.")
 	case o.FirstOrigin != "" && !id.Valid(o.FirstOrigin):
 		return nil, fault.Invalid("forward.origin.first_origin", "first_origin must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
@@ -202,11 +206,12 @@ func (e *Executor) Conclude(ctx context.Context, by *Caller, ends []Final, corre
 		}
 		switch {
 		case !id.Valid(end.RunID):
-			return nil, 0, fault.Invalid("run_id", "A run id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+			return nil, 0, fault.Invalid(strings.TrimPrefix(field+".run_id", "final."),
+				"A run id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 		case end.Sequence == 0:
-			return nil, 0, fault.Invalid(field, "The run's final event must have a sequence number greater than 0.")
+			return nil, 0, fault.Invalid(field+".sequence", "The run's final event must have a sequence number greater than 0.")
 		case !id.Valid(end.EventID):
-			return nil, 0, fault.Invalid(field, "The run's final event must have a valid event_id.")
+			return nil, 0, fault.Invalid(field+".event_id", "The run's final event must have a valid event_id.")
 		}
 		all[i] = inbound.Conclusion{
 			Origin: by.origin(), TenantID: by.Auth.TenantID, RunID: end.RunID, Sequence: end.Sequence, FinalID: end.EventID,

@@ -23,7 +23,8 @@ import (
 	"github.com/nexixai/agentos/peer/registry"
 )
 
-// silence is how long a stream may be without any data before it is considered dead: executors send a heartbeat every 15 s.
+// silence is how long a stream may be without any data before it is considered dead: executors send a heartbeat every 3 s,
+// and early releases every 15 s.
 const silence = 40 * time.Second
 
 // absence is how long a peer must be unreachable before the run is shown as waiting for it.
@@ -280,7 +281,7 @@ func read(ctx context.Context, body io.Reader, out chan<- frame) {
 		f, err := frames.Next()
 		one := frame{err: err}
 		if err == nil {
-			one = frame{data: bytes.Clone(f.Data), delta: !f.HasID, gap: f.Event == "agentos.gap"}
+			one = frame{data: bytes.Clone(f.Data), delta: !HasEvent(f), gap: f.Event == "agentos.gap"}
 		}
 		select {
 		case out <- one:
@@ -291,4 +292,20 @@ func read(ctx context.Context, body io.Reader, out chan<- frame) {
 			return
 		}
 	}
+}
+
+// HasEvent reports whether a frame of a peer's stream is meant for the journal.
+func HasEvent(f sse.Frame) bool {
+	if f.HasID && (f.Event == "agentos.event" || f.Event == "message" || f.Event == "") {
+		return true
+	}
+	v, _ := event.Scan(f.Data)
+	return v.Sequence > 0
+}
+
+// Redelivered reports whether CheckRelayed has refused v only because it was delivered before.
+// The executor's events so far follow prefix, and end with last and lastID.
+func Redelivered(v *event.View, err error, prefix, last uint64, lastID string) bool {
+	no, ok := errors.AsType[*event.Rejection](err)
+	return ok && no.Reason == event.Duplicate && (string(v.ID) == lastID || prefix < v.Sequence && v.Sequence < last)
 }

@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"io"
+	"mime"
 	"net/http"
 	"slices"
 	"time"
@@ -32,7 +33,8 @@ func (r *relay) forward(peer *registry.Peer, body []byte) ([]byte, error) {
 		return nil, err
 	}
 	response.Body = cancelingBody{response.Body, cancel}
-	if response.StatusCode == http.StatusOK && response.Header.Get("Content-Type") == "text/event-stream" {
+	mediaType, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
+	if response.StatusCode == http.StatusOK && mediaType == "text/event-stream" {
 		r.opened = response
 		return nil, nil
 	}

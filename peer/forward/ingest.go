@@ -101,12 +101,13 @@ func (e *Executor) Ingest(ctx context.Context, by *Caller, tenantID string, in I
 		return nil, 0, fault.Invalid("events", "events must contain 1 to %d events.", MaxIngest)
 	case in.Dedupe.Mode != "" && in.Dedupe.Mode != "event_id":
 		return nil, 0, fault.Invalid("ingest.dedupe.mode", "ingest.dedupe.mode must be \"event_id\".")
-	case by != nil && in.SourceStackID != by.StackID:
+	case by != nil && in.SourceStackID != "" && in.SourceStackID != by.StackID:
 		return nil, 0, fault.New(fault.Forbidden, "ingest.source_stack_id must match the sending node.").With("field", "ingest.source_stack_id")
 	}
 	pushed := make([]outbound.Pushed, len(events))
 	ids := make([]string, len(events))
 	for i, raw := range events {
+		raw = event.OneLine(raw)
 		v, err := event.Scan(raw)
 		if err != nil {
 			return nil, 0, unread(i, raw, err)

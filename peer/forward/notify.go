@@ -41,8 +41,11 @@ func (e *Executor) Notify(ctx context.Context, peeringID string, runs []run.News
 		return 0, 0, fault.Invalid("runs", "runs must contain 1 to %d entries.", inbound.MaxNews)
 	}
 	for i := range runs {
-		if n := &runs[i]; !id.Valid(n.TenantID) || !id.Valid(n.RunID) {
-			return 0, 0, fault.Invalid(fmt.Sprintf("runs[%d]", i), "Each entry in runs must have a valid tenant_id and run_id.")
+		if !id.Valid(runs[i].TenantID) {
+			return 0, 0, fault.Invalid(fmt.Sprintf("runs[%d].tenant_id", i), "tenant_id must be a valid id.")
+		}
+		if !id.Valid(runs[i].RunID) {
+			return 0, 0, fault.Invalid(fmt.Sprintf("runs[%d].run_id", i), "run_id must be a valid id.")
 		}
 	}
 	return e.o.Commands.notify.Do(ctx, e.o.Store, "", notifyArgs{PeeringID: peeringID, Runs: runs})

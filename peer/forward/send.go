@@ -128,7 +128,7 @@ func (r *relay) accepted(peer *registry.Peer, answer []byte) error {
 	// In a stream, every event names the run, and is checked.
 	if r.opened == nil && (json.Unmarshal(answer, &body) != nil || body.Forwarded.RunID != r.lease.RunID) {
 		return r.giveUp(fault.New(fault.Unavailable,
-			"Failed to forward the run: the response from peer %s does not contain the expected run id.", target.Organization).
+			"Failed to forward the run: forwarded.run_id in the response from peer %s must be the run's id.", target.Organization).
 			With("service", "peer").With("peer", target.Organization))
 	}
 	r.f.observe(target.Organization, "accepted", r.it.CreatedAt)

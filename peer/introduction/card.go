@@ -88,7 +88,7 @@ func (e *envelope) verify(label string, author trust.Party, issued, expires, now
 	case !now.Before(expires):
 		return fault.Invalid("expires_at", "The introduction has expired.")
 	case issued.After(now.Add(maxSkew)):
-		return fault.Invalid("expires_at", "The introduction is dated in the future; check the clocks of both clusters.")
+		return fault.Invalid("issued_at", "The introduction is dated in the future; check the clocks of both clusters.")
 	case expires.Sub(issued) > Validity:
 		return fault.Invalid("expires_at",
 			"The introduction must expire at most 7 days after it was issued.")

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/negotiation"
@@ -82,6 +84,11 @@ func (s *Service) acceptPage(
 		if err := commit(ctx, s, s.o.Commands.correct, correctArgs{c.target, part}); err != nil {
 			return err
 		}
+	}
+	if i := slices.Index(contents.Lines, nil); i >= 0 { // the signed dispute has only one word
+		_, why := receipt.DecodeLine(p.Lines[i])
+		s.log.Warn("disputing a malformed ledger line", zap.String("organization", l.Organization),
+			zap.Int64("page", contents.Number), zap.Int("position", i), zap.Error(why))
 	}
 	// The countersignature leaves this cluster only after the commit.
 	var countersigner receipt.Signer

@@ -103,7 +103,7 @@ func (q *SyncRequest) Validate() error {
 	case len(q.Returned) > maxPages || slices.Contains(q.Returned, nil):
 		return fault.Invalid("returned", "The field \"returned\" must be a list of at most %d ledger pages.", maxPages)
 	case len(q.Authorities) > receipt.MaxAuthorities:
-		return fault.Invalid("returned", "A ledger sync request must contain at most %d CA certificates.", receipt.MaxAuthorities)
+		return fault.Invalid("authorities", "A ledger sync request must contain at most %d CA certificates.", receipt.MaxAuthorities)
 	case len(q.Adjustments) > maxProposals:
 		return fault.Invalid("adjustments", "A ledger sync request must contain at most %d adjustments.", maxProposals)
 	case len(q.Signers) > 2*maxPages:
@@ -112,9 +112,9 @@ func (q *SyncRequest) Validate() error {
 		return fault.Invalid("stopped",
 			"Invalid ledger sync request: the field \"stopped\" must be a valid reason code, such as \"gap\" or \"fork\".")
 	case q.Statement != nil && !q.Statement.Month.Valid():
-		return fault.Invalid("statement", "statement.month must be a valid month.")
+		return fault.Invalid("statement.month", "statement.month must be a valid month.")
 	case q.Statement != nil && !q.Statement.valid():
-		return fault.Invalid("statement", "The field \"statement.missing\" must contain at most %d valid rows.", receipt.MaxRows+1)
+		return fault.Invalid("statement.missing", "The field \"statement.missing\" must contain at most %d valid rows.", receipt.MaxRows+1)
 	}
 	return nil
 }
@@ -130,15 +130,17 @@ func DecodeResponse(body []byte) (*SyncResponse, error) {
 		return nil, errors.New("the peer's ledger response is too large")
 	}
 	var a SyncResponse
-	switch {
-	case strictjson.Decode(body, &a) != nil || a.Pages == nil || slices.Contains(a.Pages, nil):
-		return nil, errors.New("the peer's ledger response is malformed")
+	switch err := strictjson.Decode(body, &a); {
+	case err != nil:
+		return nil, fmt.Errorf("the peer's ledger response is malformed: %s", fault.Describe(err))
+	case a.Pages == nil || slices.Contains(a.Pages, nil):
+		return nil, errors.New("the peer's ledger response is malformed: pages must be a list of pages")
 	case len(a.Pages) > maxPages:
 		return nil, fmt.Errorf("the peer's ledger response exceeds the limit of %d pages", maxPages)
 	case len(a.Signers) > 2*maxPages:
 		return nil, fmt.Errorf("the peer's ledger response exceeds the limit of %d signers", 2*maxPages)
 	case a.Countersigned < 0 || a.Countersigned > a.Head:
-		return nil, errors.New("the peer's ledger response has page numbers that are out of range")
+		return nil, errors.New("countersigned in the peer's ledger response must be between 0 and head")
 	}
 	return &a, nil
 }

@@ -21,6 +21,8 @@ const (
 	// maxAsked is how many partners one page of the catalog asks. A cluster with more peerings asks
 	// only those that have reported an offer to the tenant.
 	maxAsked = 32
+	// maxWarnings limits the invalid offers of one partner that a page names.
+	maxWarnings = 10
 	// listTimeout is how long a page waits for its partners.
 	listTimeout = 5 * time.Second
 )
@@ -28,6 +30,7 @@ const (
 // Peers reaches the nodes of other organisations. *directory.Directory implements it.
 type Peers interface {
 	ByName(organizations, stackIDs []string) []registry.Peer
+	Down(peeringID string) bool
 	Fetch(ctx context.Context, p *registry.Peering, path string, limit int64) ([]byte, error)
 	Refresh(ctx context.Context, peeringID string, current func(*registry.Peer) bool) error
 }
@@ -101,10 +104,16 @@ func (e *Entry) compare(route *placement.Route) {
 	switch {
 	case e.Terms.Exceeds(e.Accepted):
 		e.State = PriceChanged
-	case t.Pinned == nil || t.Pinned.Digest() != e.Digest || e.Terms.Subcontracts && !e.Accepted.Subcontracts,
+	case t.Pinned == nil || e.differs(t.Pinned.Digest()) || e.Terms.Subcontracts && !e.Accepted.Subcontracts,
 		e.Accepted.Repeatable && !e.Terms.Repeatable:
 		e.State = DetailsChanged
 	}
+}
+
+// differs reports whether e has other details than those with our digest. A stale entry has only
+// the seller's digest, which says nothing if it has another form.
+func (e *Entry) differs(digest string) bool {
+	return e.Digest != digest && (!e.Stale || len(e.Digest) == len(digest))
 }
 
 // targetOf returns the index of the route's target for an organisation, or -1. route may be nil.
@@ -116,15 +125,17 @@ func targetOf(route *placement.Route, organization string) int {
 }
 
 // List returns one page of the partners' offers to a tenant, by organisation and agent. It asks the
-// partners, and shows the stored report of one that doesn't answer.
-func (c *Catalog) List(ctx context.Context, tenantID, cursor string, limit int) (list []Entry, next string, err error) {
+// partners, and shows the stored report of one that doesn't answer. warnings name invalid offers.
+func (c *Catalog) List(
+	ctx context.Context, tenantID, cursor string, limit int,
+) (list []Entry, next string, warnings []string, err error) {
 	after, err := tenancy.ParseCursor(cursor, tenantID, "catalog", "")
 	if err != nil {
-		return nil, "", err
+		return nil, "", nil, err
 	}
 	routes, err := c.o.Routes.ForAgents(ctx, tenantID)
 	if err != nil {
-		return nil, "", err
+		return nil, "", nil, err
 	}
 	sellers := c.sellers(tenantID, after)
 	if len(sellers) > maxAsked {
@@ -132,10 +143,10 @@ func (c *Catalog) List(ctx context.Context, tenantID, cursor string, limit int) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	found := make([][]Entry, len(sellers))
+	found, invalid := make([][]Entry, len(sellers)), make([][]string, len(sellers))
 	var asking sync.WaitGroup
 	for i := range sellers {
-		asking.Go(func() { found[i] = c.entries(ctx, &sellers[i], tenantID) })
+		asking.Go(func() { found[i], invalid[i] = c.entries(ctx, &sellers[i], tenantID, routes) })
 	}
 	asking.Wait()
 	list = slices.DeleteFunc(slices.Concat(found...), func(e Entry) bool { return e.position() <= after })
@@ -147,7 +158,7 @@ func (c *Catalog) List(ctx context.Context, tenantID, cursor string, limit int) 
 	for i := range list {
 		list[i].compare(routes[list[i].AgentID])
 	}
-	return list, tenancy.Cursor(tenantID, "catalog", "", next), nil
+	return list, tenancy.Cursor(tenantID, "catalog", "", next), slices.Concat(invalid...), nil
 }
 
 // sellers returns the active peerings that may have offers to the tenant behind a position, by name.
@@ -167,17 +178,33 @@ func (c *Catalog) sellers(tenantID, after string) []registry.Peering {
 	return active
 }
 
-// entries returns the offers of one partner to the tenant.
-func (c *Catalog) entries(ctx context.Context, p *registry.Peering, tenantID string) (list []Entry) {
-	offers, err := c.fetchAll(ctx, p, tenantID)
+// entries returns the offers of one partner to the tenant, and warnings about invalid ones.
+func (c *Catalog) entries(
+	ctx context.Context, p *registry.Peering, tenantID string, routes map[string]*placement.Route,
+) (list []Entry, warnings []string) {
+	if c.o.Peers.Down(p.ID) {
+		return c.reported(p, tenantID), nil
+	}
+	offers, invalid, err := FetchAll(tenantID, func(path string, limit int64) ([]byte, error) {
+		return c.o.Peers.Fetch(ctx, p, path, limit)
+	})
+	for _, why := range invalid[:min(len(invalid), maxWarnings)] {
+		warnings = append(warnings, describeInvalid(p, why))
+	}
 	if err != nil {
-		return c.reported(p, tenantID)
+		return c.reported(p, tenantID), warnings
 	}
 	for i := range offers {
-		list = append(list, newEntry(p.Organization, &offers[i].OfferSummary, &offers[i].Details, time.Now()))
+		e := newEntry(p.Organization, &offers[i].OfferSummary, &offers[i].Details, time.Now())
+		if e.compare(routes[e.AgentID]); e.State == DetailsChanged { // or the seller computes its digest differently
+			if whole, err := c.fetchOne(ctx, p, tenantID, e.AgentID); err == nil {
+				e.Digest = whole.Digest
+			}
+		}
+		list = append(list, e)
 	}
 	c.refreshReport(ctx, p, tenantID, list...)
-	return list
+	return list, warnings
 }
 
 // refreshReport polls a seller whose last report calls an offer repeatable that no longer is, so that
@@ -200,8 +227,8 @@ func (c *Catalog) refreshReport(ctx context.Context, p *registry.Peering, tenant
 func (c *Catalog) reported(p *registry.Peering, tenantID string) (list []Entry) {
 	offers, seen := placement.ReportedOffers(c.o.Peers.ByName([]string{p.Organization}, nil), p.ID)
 	for i := range offers[:min(len(offers), registry.MaxOffers)] {
-		if validSummary(&offers[i], tenantID) == nil {
-			list = append(list, newEntry(p.Organization, &offers[i], nil, seen))
+		if o := offers[i]; o.TenantID == tenantID && o.Normalize() == nil { // earlier releases stored invalid ones
+			list = append(list, newEntry(p.Organization, &o, nil, seen))
 		}
 	}
 	return list
@@ -220,7 +247,7 @@ func (c *Catalog) Get(ctx context.Context, tenantID, organization, agentID strin
 	} else {
 		stored := c.reported(p, tenantID)
 		i := slices.IndexFunc(stored, func(e Entry) bool { return e.AgentID == agentID })
-		if i < 0 || fault.Is(err, fault.NotFound) {
+		if i < 0 || !fault.Is(err, fault.Unavailable) {
 			return nil, err
 		}
 		entry = stored[i]
@@ -242,4 +269,22 @@ func (c *Catalog) seller(ctx context.Context, organization string) (p *registry.
 			organization, p.State)
 	}
 	return p, err
+}
+
+// ReceiptWarnings names the sellers whose priced runs get no receipts. name is an organisation or a
+// peering's id, or "" for all.
+func (c *Catalog) ReceiptWarnings(name string) (warnings []string) {
+	for _, p := range c.o.Peerings.All() {
+		if name != "" && name != p.Organization && name != p.ID {
+			continue
+		}
+		for _, node := range c.o.Peers.ByName([]string{p.Organization}, nil) {
+			if a := node.Agreement; a != nil && slices.Contains(a.Features, "offers") && !slices.Contains(a.Features, "receipts") {
+				warnings = append(warnings, "Priced runs at "+p.Organization+" get no receipts and are on no statement, "+
+					"because the peering lacks the feature receipts. To refuse them, set require_receipts on the route.")
+			}
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
 }

@@ -3,11 +3,13 @@ package offer
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"net/url"
+	"slices"
 	"strconv"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/registry"
 )
@@ -17,8 +19,9 @@ const Path = "/v1/peer/offers"
 
 const (
 	// pageSize descriptions, or one with its schemas, fit into maxPage bytes however they are escaped.
-	pageSize = 25
-	maxPage  = 1 << 20
+	pageSize  = 25
+	maxPage   = 1 << 20
+	maxCursor = 2 << 10
 )
 
 // Page is a page of the offers to one of a partner's tenants.
@@ -28,76 +31,70 @@ type Page struct {
 }
 
 // DecodePage decodes a partner's response. It leaves out offers that are for another tenant or that are
-// invalid; the error for the last of those is in invalid. It compiles no schema.
-func DecodePage(body []byte, tenantID string) (page Page, invalid, err error) {
-	var sent Page
-	if err := strictjson.Decode(body, &sent); err != nil {
-		return page, nil, err
+// invalid, and returns an error for each in invalid. It compiles no schema.
+func DecodePage(body []byte, tenantID string) (page Page, invalid []error, err error) {
+	var sent struct {
+		Offers     []json.RawMessage `json:"offers"`
+		NextCursor string            `json:"next_cursor"`
 	}
-	if len(sent.Offers) > pageSize {
-		return page, nil, fault.Invalid("offers", "The peer's list of offers exceeds the limit of %d offers per response.", pageSize)
+	switch err := strictjson.Decode(body, &sent); {
+	case err != nil:
+		return page, nil, err
+	case len(sent.Offers) > registry.MaxOffers:
+		return page, nil, errTooMany()
+	case len(sent.NextCursor) > maxCursor:
+		return page, nil, fault.Invalid("next_cursor", "next_cursor must be at most %d bytes.", maxCursor)
 	}
 	page.NextCursor = sent.NextCursor
-	for _, o := range sent.Offers {
-		err := validSummary(&o.OfferSummary, tenantID)
-		if err == nil {
-			err = o.Details.Normalize("details", nil)
+	for i, raw := range sent.Offers {
+		var o Published
+		err := strictjson.Decode(raw, &o)
+		if !slices.Contains([]string{agent.KindTool, agent.KindModel}, o.Details.Kind) {
+			o.Details.Kind = agent.KindAgent
 		}
-		if err != nil {
-			invalid = err
-			continue
+		switch err = cmp.Or(err, o.Normalize(), o.Details.Normalize("details", nil)); {
+		case o.TenantID != "" && o.TenantID != tenantID: // not even its name is shown
+			invalid = append(invalid, registry.InvalidOffer(i, nil, fault.Invalid("tenant_id", "tenant_id must be %s.", tenantID)))
+		case err != nil:
+			invalid = append(invalid, registry.InvalidOffer(i, raw, err))
+		default:
+			page.Offers = append(page.Offers, o)
 		}
-		page.Offers = append(page.Offers, o)
 	}
 	return page, invalid, nil
 }
 
-// validSummary returns an error unless o is a well-formed offer to the tenant.
-func validSummary(o *registry.OfferSummary, tenantID string) error {
-	err := o.Terms.Validate()
-	if err == nil && o.Announced != nil {
-		err = o.Announced.Terms.Validate()
-	}
-	switch {
-	case err != nil:
-		return fault.Invalid("terms", "The offer's terms are invalid: %v.", err)
-	case o.TenantID != tenantID:
-		return fault.Invalid("agent_id", "The peer sent an offer for the wrong tenant.")
-	case !id.Valid(o.AgentID) || !id.Valid(o.Digest):
-		return fault.Invalid("agent_id", "The peer sent an offer with a malformed agent id or digest.")
-	case o.Journal != registry.JournalFull && o.Journal != registry.JournalWithheld:
-		return fault.Invalid("journal", "The offer's \"journal\" field must be \"full\" or \"withheld\".")
-	}
-	return nil
+func errTooMany() error {
+	return fault.Invalid("offers", "A peering must have at most %d offers.", registry.MaxOffers)
 }
 
-// fetchAll asks a partner for its offers to the tenant, without their schemas.
-func (c *Catalog) fetchAll(ctx context.Context, p *registry.Peering, tenantID string) ([]Published, error) {
-	var all []Published
+// FetchAll reads a partner's offers to the tenant with get, without their schemas. invalid says why
+// any are missing, and also has err if that is the fault of a response.
+func FetchAll(tenantID string, get func(path string, limit int64) ([]byte, error)) (all []Published, invalid []error, err error) {
 	query := url.Values{"tenant_id": {tenantID}, "limit": {strconv.Itoa(pageSize)}}
-	for range registry.MaxOffers / pageSize {
-		body, err := c.o.Peers.Fetch(ctx, p, Path+"?"+query.Encode(), maxPage)
+	for pages := 0; max(pages, len(all)+len(invalid)) <= registry.MaxOffers; pages++ {
+		body, err := get(Path+"?"+query.Encode(), maxPage)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		page, _, err := DecodePage(body, tenantID)
+		page, omitted, err := DecodePage(body, tenantID)
 		if err != nil {
-			return nil, err
+			return nil, []error{err}, err
 		}
 		for _, o := range page.Offers {
 			o.Details.InputSchema, o.Details.OutputSchema = nil, nil
 			all = append(all, o)
 		}
-		if !id.Valid(page.NextCursor) {
-			break
+		if invalid = append(invalid, omitted...); page.NextCursor == "" {
+			return all, invalid, nil
 		}
 		query.Set("cursor", page.NextCursor)
 	}
-	return all, nil
+	return all, append(invalid, errTooMany()), nil
 }
 
 // fetchOne asks a partner for one offer with its schemas. The error is fault.NotFound if the partner says
-// that there is none, and fault.Unavailable if it doesn't answer properly.
+// that there is none, fault.Conflict if it is invalid, and fault.Unavailable if the partner doesn't answer properly.
 func (c *Catalog) fetchOne(ctx context.Context, p *registry.Peering, tenantID, agentID string) (*Published, error) {
 	query := url.Values{"tenant_id": {tenantID}, "agent_id": {agentID}}
 	body, err := c.o.Peers.Fetch(ctx, p, Path+"?"+query.Encode(), maxPage)
@@ -105,8 +102,11 @@ func (c *Catalog) fetchOne(ctx context.Context, p *registry.Peering, tenantID, a
 		return nil, errSeller(p, "did not respond", err)
 	}
 	page, invalid, err := DecodePage(body, tenantID)
-	if err != nil || invalid != nil {
-		return nil, errSeller(p, "sent an invalid offer", cmp.Or(err, invalid))
+	if err != nil {
+		return nil, errSeller(p, "sent an invalid response", err)
+	}
+	if invalid != nil {
+		return nil, fault.New(fault.Conflict, "%s", describeInvalid(p, invalid[0])).With("peer", p.Organization)
 	}
 	if len(page.Offers) == 0 || page.Offers[0].AgentID != agentID {
 		return nil, errNotOffered(p, tenantID, agentID)
@@ -116,8 +116,12 @@ func (c *Catalog) fetchOne(ctx context.Context, p *registry.Peering, tenantID, a
 	return o, nil
 }
 
+func describeInvalid(p *registry.Peering, why error) string {
+	return p.Organization + " must correct an invalid offer: " + fault.Describe(why)
+}
+
 func errSeller(p *registry.Peering, what string, why error) error {
-	return fault.New(fault.Unavailable, "%s %s: %s", p.Organization, what, fault.Of(why).Message).
+	return fault.New(fault.Unavailable, "%s %s: %s", p.Organization, what, fault.Describe(why)).
 		With("service", "peer").With("peer", p.Organization).Because(why)
 }
 

@@ -100,10 +100,7 @@ func (r *Request) normalize() error {
 		return err
 	}
 	t := *r.Terms
-	if t.Cap == 0 && (t.Input > 0 || t.Output > 0) {
-		t.Cap = min(t.Fee+negotiation.Dollar, negotiation.MaxAmount)
-	}
-	t.Cap, r.Terms = cmp.Or(t.Cap, t.Fee), &t
+	t.Cap, r.Terms = cmp.Or(t.Cap, t.DefaultCap()), &t
 	if err := t.Validate(); err != nil {
 		return fault.Invalid("offer.terms", "The offer's terms are invalid: %v.", err)
 	}

@@ -36,6 +36,8 @@ type Use struct {
 	NoRedact bool   `json:"no_redact"`
 	// MaxDataClassification is the highest class of data that the partner gets; "" keeps the present limit.
 	MaxDataClassification string `json:"max_data_classification"`
+	// RequireReceipts sets that field of the route; false keeps it.
+	RequireReceipts bool `json:"require_receipts"`
 	// NoFiles and History are options of a tool: see tool.AgentConfig.
 	NoFiles bool `json:"no_files"`
 	History bool `json:"history"`
@@ -67,6 +69,11 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	if u.MaxDataClassification != "" { // before the tool is written
 		invalid := placement.ValidMaxClass("use.max_data_classification", u.MaxDataClassification)
 		if err := cmp.Or(invalid, feature.TargetClasses.Check(ctx, c.o.Store, storage.Read{})); err != nil {
+			return nil, 0, err
+		}
+	}
+	if u.RequireReceipts {
+		if err := feature.RequiredReceipts.Check(ctx, c.o.Store, storage.Read{}); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -129,17 +136,22 @@ func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID s
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
+	missing := "its capabilities"
 	err = c.o.Peers.Refresh(ctx, p.ID, func(node *registry.Peer) bool {
 		known, _ := c.o.Peerings.ByID(p.ID)
-		return slices.ContainsFunc(node.Capabilities.Offers, func(s registry.OfferSummary) bool {
+		missing = "the offer in capabilities.offers"
+		if !slices.ContainsFunc(node.Capabilities.Offers, func(s registry.OfferSummary) bool {
 			return s.TenantID == tenantID && s.AgentID == agentID
-		}) && slices.ContainsFunc(known.Imports, func(g registry.Grant) bool {
+		}) {
+			return false
+		}
+		missing = "a grant for the agent with runs:create and runs:read in capabilities.grants"
+		return slices.ContainsFunc(known.Imports, func(g registry.Grant) bool {
 			return g.LocalTenantID == tenantID && g.Allows(agentID) && g.MissingScope() == ""
 		})
 	})
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "The seller %s did not confirm access to the offered agent within %v; retry later.",
-			p.Organization, refreshTimeout).
+		return nil, fault.New(fault.Unavailable, "The seller %s did not report %s within %v.", p.Organization, missing, refreshTimeout).
 			With("service", "peer").With("peer", p.Organization)
 	}
 	return new(newEntry(p.Organization, &o.OfferSummary, &o.Details, time.Now())), nil
@@ -182,6 +194,7 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	}
 	t.Terms, t.Announced, t.Pinned = new(e.Terms), nil, e.Details
 	t.MaxDataClassification = cmp.Or(u.MaxDataClassification, t.MaxDataClassification)
+	route.RequireReceipts = route.RequireReceipts || u.RequireReceipts
 	if u.Announced {
 		t.Announced = e.Announced
 	}

@@ -182,12 +182,21 @@ func (s *Service) request(ctx context.Context, r *AcceptRequest, inv trust.Invit
 
 // check verifies that the answer comes from the cluster that issued the invitation.
 func (a *JoinResponse) check(inv trust.Invitation, self trust.Party, addr string) error {
-	domain, fingerprint, err := trust.ReadAuthority([]byte(a.Bundles.Inviter), time.Now())
-	if err != nil || fingerprint != inv.CA || domain != inv.TrustDomain || a.PeeringID != inv.PeeringID || a.ClusterID != inv.ClusterID ||
-		a.Organization != inv.Organization || a.TrustDomain != inv.TrustDomain || a.Fingerprints != (Pair{inv.CA, self.CA}) {
-		return fault.New(fault.Forbidden,
-			"Cannot pair: the cluster at %s does not match the invitation. Check that the address is correct and that the "+
-				"invitation was not altered.", place(addr))
+	domain, fingerprint, _ := trust.ReadAuthority([]byte(a.Bundles.Inviter), time.Now()) // both are empty after an error
+	for _, m := range [...]struct{ field, got, want string }{
+		{"bundles.inviter", domain + " " + fingerprint, inv.TrustDomain + " " + inv.CA},
+		{"peering_id", a.PeeringID, inv.PeeringID},
+		{"cluster_id", a.ClusterID, inv.ClusterID},
+		{"organization", a.Organization, inv.Organization},
+		{"trust_domain", a.TrustDomain, inv.TrustDomain},
+		{"fingerprints.inviter", a.Fingerprints.Inviter, inv.CA},
+		{"fingerprints.accepter", a.Fingerprints.Accepter, self.CA},
+	} {
+		if m.got != m.want {
+			return fault.New(fault.Forbidden,
+				"Cannot pair: the cluster at %s does not match the invitation (field %s). Check that the address is correct and "+
+					"that the invitation was not altered.", place(addr), m.field)
+		}
 	}
 	return trust.ValidAddresses(a.Addresses)
 }
@@ -240,9 +249,12 @@ func (s *Service) requestAt(ctx context.Context, addr, fingerprint string, body 
 	var answer struct {
 		Peering *JoinResponse `json:"peering"`
 	}
-	if err := strictjson.Decode(raw, &answer); err != nil || answer.Peering == nil {
-		return nil, fault.New(fault.Unavailable, "The federation listener at %s returned an invalid pairing response.",
-			place(addr)).Because(err)
+	if err = strictjson.Decode(raw, &answer); err == nil && answer.Peering == nil {
+		err = fault.Invalid("peering", "The field is required.")
+	}
+	if err != nil {
+		return nil, fault.New(fault.Unavailable, "The federation listener at %s returned an invalid pairing response: %s",
+			place(addr), carrier.Printable(fault.Describe(err))).Because(err)
 	}
 	return answer.Peering, nil
 }
@@ -307,7 +319,7 @@ func refusal(addr string, status int, raw []byte) error {
 			Message string     `json:"message"`
 		} `json:"error"`
 	}
-	if err := strictjson.Decode(raw, &e); err != nil || !e.Error.Code.Known() {
+	if err := strictjson.Decode(raw, &e); err != nil || e.Error.Code == "" {
 		return fault.New(fault.Unavailable, "The federation listener at %s returned HTTP %d with an unrecognised body.",
 			place(addr), status)
 	}

@@ -48,6 +48,8 @@ type Route struct {
 	OnLost      string    `json:"on_lost"` // OnLostFail or OnLostReplace
 	CreatedAt   time.Time `json:"created_at"`
 	UpdatedAt   time.Time `json:"updated_at"`
+	// RequireReceipts keeps priced runs from peers that lack the feature receipts.
+	RequireReceipts bool `json:"require_receipts,omitempty"`
 	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
 	ManagedBy string `json:"managed_by,omitempty"`
 }

@@ -44,6 +44,9 @@ func (t *Target) validateOffer(at string) error {
 
 // checkOffers refuses accepted terms and rulesets of targets while a member of the cluster would drop them.
 func (r *Routes) checkOffers(ctx context.Context, route *Route) error {
+	if route.RequireReceipts {
+		return feature.RequiredReceipts.Check(ctx, r.store, storage.Read{})
+	}
 	if slices.ContainsFunc(route.Targets, func(t Target) bool { return t.Redact != nil || t.Announced != nil }) {
 		return feature.TargetConsent.Check(ctx, r.store, storage.Read{})
 	}
@@ -104,6 +107,10 @@ func (d *decision) checkTerms(o *option, p *Peer) {
 
 // checkLedger leaves out a peer for priced runs while their receipts can't be agreed on.
 func (d *decision) checkLedger(o *option) {
+	if o.target.Terms.Priced() && d.route.RequireReceipts && !o.target.Receipts {
+		o.cause = "The route requires receipts, but " + o.Organization + " lacks that feature"
+		o.check("terms", false, "receipts", "%s.", o.cause)
+	}
 	if stopped := d.in.Here.LedgerStopped; stopped == nil || !o.target.Terms.Priced() || !stopped(o.target.PeeringID) {
 		return
 	}

@@ -75,13 +75,13 @@ func DecodeHead(text string) (Head, error) {
 	}
 	switch {
 	case !h.Parties.valid():
-		return Head{}, errors.New("the ledger page header has an invalid organisation")
+		return Head{}, errors.New("the ledger page header has an invalid ledger, origin or executor")
 	case !validTime(h.Time):
-		return Head{}, errors.New("the ledger page header has an invalid timestamp")
+		return Head{}, errors.New("the ledger page header's time must be in UTC, from 1970 on")
 	case h.Number < 1 || h.Number > maxPageNumber:
 		return Head{}, errors.New("the ledger page header has an invalid page number")
 	case (h.Number == 1) != (h.Prev == Hash{}):
-		return Head{}, errors.New("the ledger page header has an invalid hash of the previous page")
+		return Head{}, errors.New("the ledger page header's prev must be present on every page but the first")
 	case h.Kind != KindLines && h.Kind != KindStatement:
 		return Head{}, errors.New("the ledger page header has an unknown value for \"kind\"")
 	case h.Count < 1 || h.Count > MaxLines || h.Kind == KindStatement && h.Count != 1:

@@ -93,11 +93,11 @@ func DecodeLine(text string) (Line, error) {
 	}
 	switch {
 	case !id.Valid(l.RunID) || !id.Valid(l.OriginTenant) || !id.Valid(l.AgentID) || !optionalID(l.ExecutorTenant):
-		return Line{}, errors.New("the ledger line has a malformed id")
+		return Line{}, errors.New("the ledger line's run_id, origin_tenant, executor_tenant and agent_id must be valid ids")
 	case l.Status != "completed" && l.Status != "failed" && l.Status != "canceled":
 		return Line{}, errors.New("the ledger line's status must be completed, failed or canceled")
 	case !validTime(l.StartedAt) || !validTime(l.CompletedAt):
-		return Line{}, errors.New("the ledger line's timestamps are out of range or not in UTC")
+		return Line{}, errors.New("the ledger line's started_at and completed_at must be in UTC, from 1970 on")
 	case min(l.InputTokens, l.OutputTokens) < 0 || max(l.InputTokens, l.OutputTokens) > MaxTokens:
 		return Line{}, errors.New("the ledger line's token counts are out of range")
 	case !l.Terms.valid():

@@ -1,9 +1,11 @@
 package receipt
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/bits"
+	"slices"
 
 	"golang.org/x/mod/sumdb/tlog"
 )
@@ -73,15 +75,23 @@ func (p *Page) Open() (*Contents, error) {
 		return nil, fmt.Errorf("the ledger page has %d lines, but its header declares %d", len(p.Lines), h.Count)
 	}
 	if p.tree().root() != h.Root {
-		return nil, errors.New("the ledger page was changed: its contents don't match the hash in its header")
+		return nil, errors.New("the ledger page was changed: its contents don't match the hash in its header (root)")
 	}
 	c := &Contents{Head: h, Lines: decodeLines(h.Kind, p.Lines)}
 	var s sums
 	if err := decodeExact("page's totals record", p.Sums, MaxLineBytes, &s); err != nil {
 		return nil, err
 	}
-	if len(s.Salt) != SaltSize || s.Total != totalOf(c.Lines) {
-		return nil, errors.New("the ledger page's totals don't match the sum of its lines")
+	if len(s.Salt) != SaltSize {
+		return nil, fmt.Errorf("the ledger page's sums.salt must be %d bytes in base64", SaltSize)
+	}
+	if total := totalOf(c.Lines); s.Total != total {
+		why := difference([]byte(p.Sums), []byte(encode(sums{s.Salt, total})), "sums.")
+		if i := slices.Index(c.Lines, nil); i >= 0 {
+			_, err := DecodeLine(p.Lines[i])
+			why = fmt.Sprintf("lines[%d] is not counted: %v", i, cmp.Or(err, errors.New("an adjustment must be the only line")))
+		}
+		return nil, fmt.Errorf("the ledger page's totals don't match the sum of its lines: %s", why)
 	}
 	if h.Kind == KindStatement {
 		if c.Statement, err = DecodeStatement(p.Lines[0]); err != nil {
@@ -91,7 +101,7 @@ func (p *Page) Open() (*Contents, error) {
 			return nil, errors.New("the ledger page contains a statement from a different ledger")
 		}
 		if c.Statement.LastPage != h.Number-1 {
-			return nil, errors.New("the statement covers the wrong range of ledger pages")
+			return nil, errors.New("the statement covers the wrong range of ledger pages: last_page must be the page before its own")
 		}
 	}
 	return c, nil

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/negotiation"
+
+	"github.com/nexixai/agentos/peer/trust"
 )
 
 // Receipt shows one line of a page, and nothing of the others.
@@ -140,6 +142,7 @@ func (p *Proof) summarize() (Summary, []SignatureSummary, error) {
 }
 
 func (p *Proof) describe(sig Signature) SignatureSummary {
-	node := p.Signer(sig.Signer).node()
-	return SignatureSummary{TrustDomain: node.TrustDomain, Node: node.Name, Algorithm: "ES256", Value: sig.Value}
+	signer := p.Signer(sig.Signer)
+	node, algorithm := signer.node(), trust.Algorithm(signer.Certificate)
+	return SignatureSummary{TrustDomain: node.TrustDomain, Node: node.Name, Algorithm: algorithm, Value: sig.Value}
 }

@@ -64,7 +64,7 @@ func sign(key Key, payloadType, payload string) (Signature, Signer, error) {
 // given time. It may be younger, because a page can be signed, or signed anew, long after it was made.
 func (s Signer) verify(sig Signature, payloadType, payload string, by Party, at time.Time) error {
 	if max(len(s.Certificate), len(s.CA)) > MaxCertificateBytes || s.ID() != sig.Signer {
-		return fmt.Errorf("failed to verify the signature of organisation %s: the signing certificate is missing or was altered",
+		return fmt.Errorf("failed to verify the signature of organisation %s: the signing certificate is missing or was altered (signers)",
 			by.Organization)
 	}
 	for _, der := range [][]byte{s.Certificate, s.CA} {

@@ -3,6 +3,7 @@ package receipt
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 )
@@ -195,7 +196,7 @@ func DecodeStatement(text string) (*Statement, error) {
 	}
 	for i, r := range s.Rows {
 		if !r.Valid() || r.Month > s.Month {
-			return nil, errors.New("the statement has a malformed row")
+			return nil, fmt.Errorf("the statement's rows[%d] is malformed", i)
 		}
 		if i > 0 && s.Rows[i-1].compare(r.Group) >= 0 {
 			return nil, errors.New("the statement's rows must be sorted and unique")

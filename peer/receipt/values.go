@@ -1,15 +1,20 @@
 package receipt
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // Nanos is money in nano-dollars, never negative. In JSON it is a string of decimal digits, which
@@ -105,7 +110,31 @@ func decodeExact(what, text string, limit int, v any) error {
 		return fmt.Errorf("the %s exceeds %d bytes", what, limit)
 	}
 	if json.Unmarshal([]byte(text), v) != nil || encode(v) != text {
-		return fmt.Errorf("the %s is malformed", what)
+		return fmt.Errorf("the %s is malformed: %s", what, difference([]byte(text), []byte(encode(v)), ""))
 	}
 	return nil
+}
+
+// difference describes the first member below path in which got differs from want, the encoding of
+// what could be decoded from it.
+func difference(got, want []byte, path string) string {
+	theirs, err := rawjson.Members(got)
+	ours, notObject := rawjson.Members(want)
+	if err != nil || notObject != nil {
+		return fmt.Sprintf("%s must be spelled like %.80s", cmp.Or(strings.TrimSuffix(path, "."), "it"), want)
+	}
+	for i, m := range theirs {
+		switch {
+		case !slices.ContainsFunc(ours[min(i, len(ours)):], func(o rawjson.Member) bool { return o.Name == m.Name }):
+			return fmt.Sprintf("the member %.64q is unknown, repeated, empty or invalid", path+m.Name)
+		case m.Name != ours[i].Name:
+			return fmt.Sprintf("%s must come before %s", path+ours[i].Name, path+m.Name)
+		case !bytes.Equal(m.Value, ours[i].Value):
+			return difference(m.Value, ours[i].Value, path+m.Name+".")
+		}
+	}
+	if len(theirs) < len(ours) {
+		return path + ours[len(theirs)].Name + " is missing"
+	}
+	return "it must have no white space, and no escapes in names"
 }

@@ -194,22 +194,6 @@ func validGrants(field string, grants []Grant) error {
 	return nil
 }
 
-// SupportedGrants filters a peer's grants, and drops those that can't be stored here, for example one for a class of data that only a
-// later version knows. What isn't understood isn't granted; the other grants remain valid.
-func SupportedGrants(grants []Grant) []Grant {
-	if grants == nil {
-		return nil
-	}
-	kept, seen := []Grant{}, make(map[[2]string]bool)
-	for i := range grants {
-		g := &grants[i]
-		if key := [2]string{g.TenantID, g.LocalTenantID}; len(kept) < maxGrants && !seen[key] && g.validate("grants", i) == nil {
-			kept, seen[key] = append(kept, *g), true
-		}
-	}
-	return kept
-}
-
 func (g *Grant) validate(field string, i int) error {
 	at := func(name string) string { return grantField(field, i, name) }
 	switch {

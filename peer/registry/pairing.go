@@ -110,8 +110,11 @@ func joinPeering(tx storage.Tx, j PeeringJoin) (done PeeringResult, err error) {
 	refused := func(why string) (PeeringResult, error) {
 		return PeeringResult{}, fault.New(fault.Forbidden, "The invitation for peering %s was rejected: %s.", j.PeeringID, why)
 	}
-	if !id.Valid(j.PeeringID) || len(j.Nonce) == 0 || len(j.Nonce) > maxNonce {
-		return PeeringResult{}, fault.Invalid("peering_id", "The pairing request must contain a valid peering_id and nonce.")
+	if !id.Valid(j.PeeringID) {
+		return PeeringResult{}, fault.Invalid("peering_id", "peering_id must be that of the invitation.")
+	}
+	if len(j.Nonce) == 0 || len(j.Nonce) > maxNonce {
+		return PeeringResult{}, fault.Invalid("nonce", "nonce must be 1 to %d bytes.", maxNonce)
 	}
 	if err := j.Accepter.Validate(); err != nil {
 		return PeeringResult{}, err
@@ -187,7 +190,7 @@ func pair(tx storage.Tx, p *Peering, other trust.Party, bundle []byte) error {
 	}
 	domain, fingerprint, err := trust.ReadAuthority(bundle, tx.Now())
 	if err != nil {
-		return err
+		return fault.Of(err).With("field", "bundle")
 	}
 	if domain != other.TrustDomain || fingerprint != other.CA {
 		return fault.Invalid("bundle",

@@ -2,9 +2,6 @@ package trust
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/ed25519"
-	"crypto/elliptic"
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/x509"
@@ -118,7 +115,7 @@ func (a *audience) UnmarshalJSON(b []byte) error {
 			return err
 		}
 		if len(list) != 1 {
-			return errors.New("aud claim must contain exactly one audience")
+			return fault.Invalid("aud", "The claim must contain exactly one audience.")
 		}
 		*a = audience(list[0])
 		return nil
@@ -139,7 +136,7 @@ type ForwardSigner struct {
 // ForwardSigner returns a signer for the certificate in use.
 func (c *Credentials) ForwardSigner() (*ForwardSigner, error) {
 	m := c.current.Load()
-	alg, err := forwardAlgorithm(m.cert.Leaf)
+	alg, _, err := algorithms(m.cert.Leaf)
 	if err != nil {
 		return nil, err
 	}
@@ -195,8 +192,8 @@ func (s *ForwardSigner) Sign(c ForwardClaims, clusterID string, now time.Time) (
 }
 
 // VerifyForward verifies a token that was received over a connection whose other side has authenticated with leaf, signed by the
-// CA of its peering. audience is this cluster's id. The message of an error only says that the token is not acceptable; its cause
-// gives the reason, for the log and the audit.
+// CA of its peering. audience is this cluster's id. The message of an error names a mistake of form. Any other reason is only
+// in its cause, for the log and the audit.
 //
 // VerifyForward doesn't check what requires the store: whether the peering is active, whether the jti is new, what the grant
 // allows, and whether this cluster is among the actors.
@@ -209,12 +206,18 @@ func VerifyForward(token string, leaf *x509.Certificate, audience string, now ti
 	return c, unacceptable(err)
 }
 
-// unacceptable returns a generic error with the cause attached, for the log and the audit.
+// A mismatch is the error for a well-formed token that may be forged or stolen.
+type mismatch struct{ error }
+
+// unacceptable returns the error that the caller gets.
 func unacceptable(cause error) error {
 	if cause == nil {
 		return nil
 	}
-	return fault.New(fault.Unauthorized, "The forward token is invalid.").Because(cause)
+	if _, ok := errors.AsType[mismatch](cause); ok {
+		return fault.New(fault.Unauthorized, "The forward token is invalid.").Because(cause)
+	}
+	return fault.New(fault.Unauthorized, "The forward token is invalid: %s.", strings.TrimSuffix(cause.Error(), ".")).Because(cause)
 }
 
 // verifySignature verifies that a token is signed with the key of leaf, and returns its claims.
@@ -222,7 +225,7 @@ func verifySignature(token string, leaf *x509.Certificate) (*forwardWire, error)
 	if token == "" || len(token) > MaxForwardToken {
 		return nil, fmt.Errorf("invalid token length: got %d bytes, expected 1 to %d", len(token), MaxForwardToken)
 	}
-	alg, err := forwardAlgorithm(leaf)
+	alg, _, err := algorithms(leaf)
 	if err != nil {
 		return nil, err
 	}
@@ -235,27 +238,13 @@ func verifySignature(token string, leaf *x509.Certificate) (*forwardWire, error)
 	}
 	payload, err := signed.Verify(leaf.PublicKey)
 	if err != nil {
-		return nil, errors.New("token signature does not match the certificate's key")
+		return nil, mismatch{errors.New("token signature does not match the certificate's key")}
 	}
 	var w forwardWire
 	if err := strictjson.Decode(payload, &w); err != nil {
-		return nil, fmt.Errorf("failed to parse token claims: %w", err)
+		return nil, fmt.Errorf("failed to parse token claims: %s", fault.Describe(err))
 	}
 	return &w, nil
-}
-
-// forwardAlgorithm returns the only algorithm that is allowed for a certificate's key. The token's own alg is compared with it,
-// but never determines it.
-func forwardAlgorithm(leaf *x509.Certificate) (jose.SignatureAlgorithm, error) {
-	switch key := leaf.PublicKey.(type) {
-	case *ecdsa.PublicKey:
-		if key.Curve == elliptic.P256() {
-			return jose.ES256, nil
-		}
-	case ed25519.PublicKey:
-		return jose.EdDSA, nil
-	}
-	return "", errors.New("the certificate's key must be P-256 or Ed25519")
 }
 
 // checkForwardHeader accepts only headers that say how the token is signed; anything that says where to find a key is refused.
@@ -280,7 +269,7 @@ func checkForwardHeader(token string, alg jose.SignatureAlgorithm, thumb string)
 	})
 	switch {
 	case err != nil:
-		return fmt.Errorf("failed to parse token header: %w", err)
+		return fmt.Errorf("failed to parse token header: %s", fault.Describe(err))
 	case odd != nil:
 		return fmt.Errorf("token header must not contain the field %.32q", odd)
 	case said.Algorithm != string(alg):
@@ -288,7 +277,7 @@ func checkForwardHeader(token string, alg jose.SignatureAlgorithm, thumb string)
 	case said.Type != nil && !strings.EqualFold(*said.Type, "JWT"):
 		return fmt.Errorf("token type must be JWT, got %.32q", *said.Type)
 	case said.KeyID != nil && *said.KeyID != thumb:
-		return errors.New("token key id (kid) does not match the certificate's thumbprint")
+		return errors.New("token key id (kid) must be absent or the certificate's thumbprint")
 	}
 	return nil
 }
@@ -301,20 +290,26 @@ func (w *forwardWire) check(leaf *x509.Certificate, audience string, now time.Ti
 		return nil, err
 	case who.Role != Node:
 		return nil, fmt.Errorf("the token must be signed by a node, but the signing certificate belongs to %s", who)
+	case w.Issuer == "":
+		return nil, errors.New("iss claim is missing")
+	case w.Audience == "":
+		return nil, errors.New("aud claim is missing")
+	case w.Confirm.Thumbprint == "":
+		return nil, errors.New("cnf claim must have the member x5t#S256")
 	case w.Issuer != who.TrustDomain:
-		return nil, fmt.Errorf("iss claim %.64q does not match the certificate's trust domain %s", w.Issuer, who.TrustDomain)
+		return nil, mismatch{fmt.Errorf("iss claim %.64q does not match the certificate's trust domain %s", w.Issuer, who.TrustDomain)}
 	case audience == "" || string(w.Audience) != audience:
-		return nil, fmt.Errorf("aud claim %.64q does not match this cluster (%s)", string(w.Audience), audience)
+		return nil, mismatch{fmt.Errorf("aud claim %.64q does not match this cluster (%s)", string(w.Audience), audience)}
 	case subtle.ConstantTimeCompare([]byte(w.Confirm.Thumbprint), []byte(Thumbprint(leaf))) != 1:
-		return nil, errors.New("token is not bound to the caller's TLS certificate (cnf claim mismatch)")
+		return nil, mismatch{errors.New("token is not bound to the caller's TLS certificate (cnf claim mismatch)")}
 	case w.Hops == nil || *w.Hops < 0 || *w.Hops > MaxHops:
 		return nil, fmt.Errorf("token must have a hop count (hops claim) between 0 and %d", MaxHops)
 	case !id.Valid(w.TenantID):
 		return nil, errors.New("token's tenant_id claim is missing or malformed")
 	case w.CallerTenant != "" && !id.Valid(w.CallerTenant):
 		return nil, errors.New("caller_tenant_id is malformed")
-	case !id.Valid(w.ID):
-		return nil, errors.New("jti claim is missing or malformed")
+	case w.ID == "" || len(w.ID) > id.MaxLen:
+		return nil, fmt.Errorf("jti claim must be 1 to %d bytes", id.MaxLen)
 	case !principal(w.Subject):
 		return nil, errors.New("sub claim is missing or malformed")
 	}
@@ -356,7 +351,7 @@ func (w *forwardWire) timely(now time.Time) error {
 	case w.Expires == nil:
 		return errors.New("exp claim is missing")
 	case *w.Expires <= at-leeway:
-		return errors.New("token has expired")
+		return mismatch{errors.New("token has expired")}
 	case *w.Expires > at+life+leeway:
 		return errors.New("exp claim is too far in the future")
 	case w.IssuedAt != nil && *w.IssuedAt > at+leeway:
@@ -364,7 +359,7 @@ func (w *forwardWire) timely(now time.Time) error {
 	case w.IssuedAt != nil && *w.IssuedAt > *w.Expires:
 		return errors.New("token issue time (iat claim) is later than its expiry (exp claim)")
 	case w.IssuedAt != nil && *w.IssuedAt < *w.Expires-life:
-		return errors.New("token lifetime exceeds one minute")
+		return errors.New("exp claim must be at most 60 s after iat")
 	case w.NotBefore != nil && *w.NotBefore > at+leeway:
 		return errors.New("token is not valid yet (nbf claim is in the future)")
 	}
@@ -374,11 +369,11 @@ func (w *forwardWire) timely(now time.Time) error {
 // chain returns the actors from the first origin to the outermost, and checks that the outermost is the node that presents the
 // token.
 func (a *forwardActor) chain(who ID) ([]ForwardActor, error) {
-	if a == nil {
-		return nil, errors.New("token has no actor (act claim)")
+	if a == nil || a.Subject == "" {
+		return nil, errors.New("token has no actor (act claim with sub)")
 	}
 	if a.Subject != who.String() {
-		return nil, fmt.Errorf("token actor %.64q (act claim) does not match the certificate's SPIFFE ID %s", a.Subject, who)
+		return nil, mismatch{fmt.Errorf("token actor %.64q (act claim) does not match the certificate's SPIFFE ID %s", a.Subject, who)}
 	}
 	var list []ForwardActor
 	for ; a != nil; a = a.Before {

@@ -290,8 +290,11 @@ func TestVerifyForward_refuses(t *testing.T) {
 				t.Fatalf("taken: %+v", c)
 			}
 			e := fault.Of(err)
-			if e.Code != fault.Unauthorized || e.Message != "The forward token is invalid." || e.Details != nil || e.Err == nil {
-				t.Errorf("the refusal is %+v: it must say why inside, and nothing outside", e)
+			if e.Code != fault.Unauthorized || !strings.HasPrefix(e.Message, "The forward token is invalid") || e.Details != nil || e.Err == nil {
+				t.Errorf("got %+v, want unauthorized with a cause", e)
+			}
+			if strings.Contains(e.Message, "match") || strings.Contains(e.Message, "expired") {
+				t.Errorf("got %q, want only mistakes of form to be named", e.Message)
 			}
 		})
 	}

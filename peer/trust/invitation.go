@@ -127,18 +127,21 @@ func ParseInvitation(s string) (Invitation, error) {
 	}
 	secret, err := base64.RawURLEncoding.Strict().DecodeString(t.Secret)
 	if err != nil || len(secret) != 32 {
-		return bad("it is malformed")
+		return bad("its member s must be 32 bytes in base64url")
 	}
 	if t.ExpiresAt < 0 || t.ExpiresAt > 1<<40 {
-		return bad("it is malformed")
+		return bad("its member e must be a time in seconds")
 	}
 	i := Invitation{
 		PeeringID: t.PeeringID, ExpiresAt: time.Unix(t.ExpiresAt, 0).UTC(), URL: t.URL,
 		Party: Party{Organization: t.Organization, TrustDomain: t.TrustDomain, ClusterID: t.ClusterID, CA: t.CA, Addresses: t.Addresses},
 	}
 	copy(i.secret[:], secret)
-	if i.validate() != nil || i.text().Form != t.Form {
-		return bad("it is malformed")
+	if err := i.validate(); err != nil {
+		return bad(strings.TrimSuffix(fault.Describe(err), "."))
+	}
+	if i.text().Form != t.Form {
+		return bad("its member v must be 2 with a URL, and 1 without")
 	}
 	return i, nil
 }

@@ -3,7 +3,9 @@ package trust
 import (
 	"crypto"
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/json"
@@ -13,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/go-jose/go-jose/v4"
 
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -79,8 +83,11 @@ func (s Signature) Verify(statement []byte, at time.Time) (node ID, ca string, e
 	if err != nil {
 		return ID{}, "", err
 	}
-	sum := sha256.Sum256(statement)
-	if key, ok := leaf.PublicKey.(*ecdsa.PublicKey); !ok || !ecdsa.VerifyASN1(key, sum[:], s.Value) {
+	_, algorithm, err := algorithms(leaf)
+	if err != nil {
+		return ID{}, "", fault.New(fault.Unauthorized, "Node %s can't sign: %v.", node, err)
+	}
+	if leaf.CheckSignature(algorithm, statement, s.Value) != nil {
 		return ID{}, "", fault.New(fault.Unauthorized, "The signature of node %s does not match the signed content.", node)
 	}
 	return node, Fingerprint(root), nil
@@ -101,4 +108,33 @@ func CheckSignature(cas ...string) func(statement []byte, signature json.RawMess
 		}
 		return by, err
 	}
+}
+
+// algorithms returns the only algorithm that a certificate's key may use, for tokens and for
+// statements. A token's own alg is compared with it, but never determines it.
+func algorithms(leaf *x509.Certificate) (jose.SignatureAlgorithm, x509.SignatureAlgorithm, error) {
+	switch key := leaf.PublicKey.(type) {
+	case *ecdsa.PublicKey: // releases have verified statements with SHA-256 on every curve
+		byCurve := map[int]jose.SignatureAlgorithm{256: jose.ES256, 384: jose.ES384, 521: jose.ES512}
+		if token, ok := byCurve[key.Params().BitSize]; ok {
+			return token, x509.ECDSAWithSHA256, nil
+		}
+	case ed25519.PublicKey:
+		return jose.EdDSA, x509.PureEd25519, nil
+	case *rsa.PublicKey:
+		if bits := key.N.BitLen(); bits >= 2048 && bits <= 8192 {
+			return jose.RS256, x509.SHA256WithRSA, nil
+		}
+	}
+	return "", 0, errors.New("the certificate's key must be P-256, P-384, P-521, Ed25519, or RSA of 2048 to 8192 bits")
+}
+
+// Algorithm names how the holder of a certificate in DER signs statements. ES256 stands for ECDSA
+// with SHA-256 on any curve.
+func Algorithm(certificate []byte) string {
+	if leaf, err := x509.ParseCertificate(certificate); err == nil && leaf.PublicKeyAlgorithm != x509.ECDSA {
+		name, _, _ := algorithms(leaf)
+		return string(name)
+	}
+	return string(jose.ES256)
 }

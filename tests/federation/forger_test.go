@@ -109,8 +109,8 @@ func (f *forger) token(changes ...change) string {
 // open sends a request and returns the response with its body unread. An error means that the connection was refused.
 func (f *forger) open(method, path, token string, body any, correlation string) (*http.Response, error) {
 	f.t.Helper()
-	var in io.Reader
-	if body != nil {
+	in, verbatim := body.(io.Reader)
+	if body != nil && !verbatim {
 		raw, err := json.Marshal(body)
 		if err != nil {
 			f.t.Fatal(err)

@@ -143,7 +143,7 @@ func TestAttacks_HostileExecutor(t *testing.T) {
 	one("a forged type", 0, func(s *sent) []map[string]any {
 		return []map[string]any{s.event(s.last+1, "run.created", map[string]any{"status": "queued"})}
 	})
-	one("a made-up type", 0, func(s *sent) []map[string]any { return []map[string]any{s.event(s.last+1, "run.promoted", began)} })
+	one("a stored delta", 0, func(s *sent) []map[string]any { return []map[string]any{s.event(s.last+1, "model.delta", began)} })
 	one("an end without a beginning", 0, func(s *sent) []map[string]any { return []map[string]any{s.event(s.last+1, "run.completed", done)} })
 	add("10 MB", 0, func(s *sent) []string {
 		return []string{fmt.Sprintf("id: %d\nevent: agentos.event\ndata: %s\n\n", s.last+1, strings.Repeat("x", 10<<20))}

@@ -115,6 +115,9 @@ func (s *stub) write(run *stubRun, kind, step string, payload map[string]any) {
 func (s *stub) events(w http.ResponseWriter, r *http.Request, runID string) {
 	s.mu.Lock()
 	run := s.runs[runID]
+	if s.stream != nil {
+		w = s.stream(w)
+	}
 	s.mu.Unlock()
 	if err := s.allowed(r, "runs:read"); err != nil || run == nil {
 		s.complain(fmt.Errorf("events of %s: %v", runID, err))

@@ -45,9 +45,10 @@ type stub struct {
 		roots  *x509.CertPool
 	}
 	info, caps map[string]any
-	instead    map[string]http.HandlerFunc // replaces the handler of a path
-	edit       func(event map[string]any)  // modifies each event
-	extra      map[string]any              // additional members of each response
+	instead    map[string]http.HandlerFunc                   // replaces the handler of a path
+	edit       func(event map[string]any)                    // modifies each event
+	stream     func(http.ResponseWriter) http.ResponseWriter // wraps each stream of events
+	extra      map[string]any                                // additional members of each response
 	runs       map[string]*stubRun
 	asked      int  // number of calls of runs:forward
 	deaf       bool // refuses to be told how runs ended

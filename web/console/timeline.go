@@ -125,6 +125,9 @@ func (t *timeline) add(f *client.Frame) []*item {
 	if e.Type == "agentos.run.step.started" || e.Type == "agentos.run.step.completed" { // the call in the step says the same, and more
 		return nil
 	}
+	if !strings.HasPrefix(e.Type, "agentos.") { // a peer's own type, which must not pass for one of ours
+		return t.append(t.newItem(e, "run", e.Type))
+	}
 	var p journalPayload
 	if json.Unmarshal(e.Payload, &p) != nil { // a later version may have changed what only it knows
 		return t.append(t.newItem(e, "run", plainType(e.Type)))

@@ -51,9 +51,9 @@ func rebuildInput(r storage.Reader, st *state.State, fwd *run.Forwarding) (_ []b
 	return outbound.HashedInput(out.Input, files)
 }
 
-// hashedOutput returns the bytes of a final event's output that are hashed; none if it has no output.
+// HashedOutput returns the bytes of a final event's output that are hashed; none if it has no output.
 // They are encoded again, as they are for an origin from which the rest is withheld.
-func hashedOutput(final *event.View) []byte {
+func HashedOutput(final *event.View) []byte {
 	output := state.JSONMember(final.Payload, "output")
 	if event.Type(final.Type) != event.RunCompleted || output == nil {
 		return nil
@@ -65,6 +65,15 @@ func hashedOutput(final *event.View) []byte {
 	return raw
 }
 
+// AppendHashedEvent appends the line that stands for an event in the hash of its journal.
+func AppendHashedEvent(b []byte, v *event.View) []byte {
+	b = strconv.AppendUint(b, v.Sequence, 10)
+	for _, part := range [...][]byte{v.ID, v.Type, v.Time} {
+		b = append(append(b, ' '), part...)
+	}
+	return append(b, '\n')
+}
+
 // hashJournal returns the hashes of the events and of the output of a run that has ended. The first
 // covers one line for each event, with its sequence, id, type and time. Payloads are left out: a grant
 // can begin to withhold them at any event, and the executor doesn't record how each was sent.
@@ -72,14 +81,10 @@ func hashJournal(r storage.Reader, st *state.State, salt []byte) (events, output
 	h := outbound.NewSaltedHash(salt, outbound.EventsLabel)
 	var line []byte
 	err = st.ReadEvents(r, 1, st.Sequence, func(v *event.View) error {
-		line = strconv.AppendUint(line[:0], v.Sequence, 10)
-		for _, part := range [...][]byte{v.ID, v.Type, v.Time} {
-			line = append(append(line, ' '), part...)
-		}
-		line = append(line, '\n')
+		line = AppendHashedEvent(line[:0], v)
 		h.Write(line)
 		if v.Sequence == st.Sequence {
-			output = outbound.SaltedHash(salt, outbound.OutputLabel, hashedOutput(v))
+			output = outbound.SaltedHash(salt, outbound.OutputLabel, HashedOutput(v))
 		}
 		return nil
 	})
@@ -111,7 +116,7 @@ func ReadContent(r storage.Reader, tenantID, runID string, side run.Side) (*Cont
 	if err != nil {
 		return nil, err
 	}
-	c := &Content{Output: hashedOutput(&final)}
+	c := &Content{Output: HashedOutput(&final)}
 	if side == run.AsOrigin {
 		return c, readSentInput(r, st, c)
 	}

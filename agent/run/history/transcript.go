@@ -298,7 +298,7 @@ func (t *transcript) dropFiles() {
 }
 
 // lookBack is how many events there may be between a model's answer and the wait for the calls in it.
-const lookBack = 256
+const lookBack = 256 + state.MaxSkipped
 
 // CallArguments returns the input of a call in the latest answer of the model, as its approvers have
 // left it, or an empty object.

@@ -15,6 +15,8 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
+const journalField = "forward.origin.journal"
+
 // Accept accepts a run from another organisation, recognises one that was accepted before, or records a refusal. It must be part of
 // a command that has authenticated and authorised the sender. A refusal must not undo the command's other writes, so it is
 // returned as a value, not as an error.
@@ -168,24 +170,24 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 // prefix applies the journal that came with the run to st.
 func (in *Inbound) prefix(st *state.State) error {
 	if len(in.Prefix) == 0 || len(in.Prefix) > outbound.MaxPrefix {
-		return fault.Invalid("journal", "The journal of a forwarded run must contain 1 to %d events.", outbound.MaxPrefix)
+		return fault.Invalid(journalField, "The journal of a forwarded run must contain 1 to %d events.", outbound.MaxPrefix)
 	}
 	for i, raw := range in.Prefix {
 		v, err := event.ScanOwn(raw)
 		if err != nil {
-			return fault.Invalid("journal", "Event %d of the journal is malformed.", i+1).Because(err)
+			return fault.Invalid(journalField, "Event %d of the journal is malformed.", i+1).Because(err)
 		}
 		at, err := time.Parse(time.RFC3339, string(v.Time))
 		if err != nil || v.Sequence != uint64(i)+1 || event.Type(v.Type).Final() {
-			return fault.Invalid("journal",
+			return fault.Invalid(journalField,
 				"Event %d in the forwarded run's journal is invalid; check its timestamp, sequence number and type.", i+1)
 		}
 		if err := st.Next(event.Type(v.Type), v.Payload, at); err != nil {
-			return fault.Invalid("journal", "%s", err.Error())
+			return fault.Invalid(journalField, "%s", err.Error())
 		}
 	}
 	if st.Status != run.Queued {
-		return fault.Invalid("journal", "Cannot accept a forwarded run with the status %s; the status must be queued.", st.Status)
+		return fault.Invalid(journalField, "Cannot accept a forwarded run with the status %s; the status must be queued.", st.Status)
 	}
 	return nil
 }

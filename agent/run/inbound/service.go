@@ -154,10 +154,10 @@ type Arrival struct {
 // PrepareInbound validates an arrival, and completes and returns its Inbound for Commands.Accept.
 func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, error) {
 	if !id.Valid(a.RunID) {
-		return nil, fault.Invalid("run_id", "A run id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+		return nil, fault.Invalid("forward.origin.run_id", "A run id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
 	}
 	if len(a.Journal) == 0 || len(a.Journal) > outbound.MaxPrefix {
-		return nil, fault.Invalid("journal", "The journal of a forwarded run must contain 1 to %d events.", outbound.MaxPrefix)
+		return nil, fault.Invalid(journalField, "The journal of a forwarded run must contain 1 to %d events.", outbound.MaxPrefix)
 	}
 	invalid := func(runID string) bool { return !id.Valid(runID) }
 	if a.Turn != nil && len(a.Turn.Earlier) > run.MaxEarlierTurns {
@@ -214,7 +214,7 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	for i, raw := range a.Journal {
 		kept, err := event.CheckPrefix(raw, &head, uint64(i)+1, args.TenantID)
 		if err != nil {
-			return nil, fault.Invalid("journal", "Event %d of the journal is invalid: %v", i+1, err)
+			return nil, fault.Invalid(journalField, "Event %d of the journal is invalid: %v", i+1, err)
 		}
 		a.Prefix = append(a.Prefix, kept)
 	}
@@ -293,10 +293,10 @@ func (a *Arrival) restrictCheck() error {
 		return nil
 	}
 	if len(a.Journal) > 2 {
-		return fault.Invalid("journal", "The journal of a peering test run must contain at most 2 events.")
+		return fault.Invalid(journalField, "The journal of a peering test run must contain at most 2 events.")
 	}
 	if slices.ContainsFunc(a.Journal, func(e json.RawMessage) bool { return len(e) > maxCheckEvent }) {
-		return fault.Invalid("journal", "Each event of a peering test run must be at most %d bytes.", maxCheckEvent)
+		return fault.Invalid(journalField, "Each event of a peering test run must be at most %d bytes.", maxCheckEvent)
 	}
 	text := "now"
 	if a.Request.Input.Text == run.CheckWait {

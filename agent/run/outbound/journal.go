@@ -87,12 +87,15 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, st
 		return fault.Invalid("events", "An event is malformed.").Because(err)
 	}
 	at, err := time.Parse(time.RFC3339, string(v.Time))
-	if err != nil || v.Sequence != st.Sequence+1 || v.Sequence > maxJournal {
+	if v.Sequence > maxJournal {
+		return fault.Invalid("events", "A run must have at most %d events.", maxJournal)
+	}
+	if err != nil || v.Sequence != st.Sequence+1 {
 		return fault.Invalid("events",
 			"Cannot append event %d to the run's journal after event %d: invalid sequence number or timestamp.",
 			v.Sequence, st.Sequence).Because(err)
 	}
-	if err := readable(event.Type(v.Type), v.Payload); err != nil {
+	if err := CheckReadable(event.Type(v.Type), v.Payload); err != nil {
 		return fault.Invalid("events", "The payload of a %s event is invalid: %v", v.Type, err)
 	}
 	before := st.TotalSpend()
@@ -131,9 +134,9 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, st
 	return st.AddSpendToAncestors(tx, before)
 }
 
-// readable refuses payloads from other organisations that readers of the run could not use: a final event has to say how the run
+// CheckReadable refuses payloads from other organisations that readers of the run could not use: a final event has to say how the run
 // ended, and one of a run that waits what it waits for.
-func readable(t event.Type, payload []byte) error {
+func CheckReadable(t event.Type, payload []byte) error {
 	if t == event.RunWaiting {
 		_, err := remoteWait(payload)
 		return err
@@ -148,7 +151,7 @@ func readable(t event.Type, payload []byte) error {
 	case t == event.RunCompleted && o.Output == nil:
 		return errors.New("the field \"output\" is required")
 	case t == event.RunFailed && (o.Error == nil || !fault.Code(o.Error.Code).Known()):
-		return errors.New("the field \"error\" is required and must have a known error code")
+		return errors.New("the field \"error.code\" is required")
 	case t == event.RunFailed && o.Error.Details["replaced_by"] != nil: // clients would follow it
 		return errors.New("an event from a peer must not contain the field error.details.replaced_by")
 	}

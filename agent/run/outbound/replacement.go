@@ -293,7 +293,8 @@ func noteObstacle(tx storage.Tx, f *run.Forwarding, k state.Keys, t event.Type, 
 			return ruleOutReplacement(tx, f, k, run.ObstacleCalledAgent)
 		}
 	case event.ToolCallRequested:
-		if state.JSONMember(body, "child_run_id") != nil || state.JSONMember(body, "calls_agent") != nil {
+		var call payload.ToolCallRequested
+		if json.Unmarshal(body, &call) != nil || call.ChildRunID != "" || call.CallsAgent {
 			return ruleOutReplacement(tx, f, k, run.ObstacleCalledAgent)
 		}
 	case event.ToolCallDecided:

@@ -47,8 +47,13 @@ func remoteWait(body []byte) (*payload.RunWaiting, error) {
 		return nil, fmt.Errorf("a waiting run must have 1 to %d pending tool calls", state.MaxWaitingCalls)
 	}
 	for i := range w.Calls {
-		if c := &w.Calls[i]; !id.Valid(c.CallID) || !id.ValidTool(c.ToolID) || !id.Valid(c.Needs) {
-			return nil, fmt.Errorf("tool call %d has an invalid id", i)
+		switch c := &w.Calls[i]; {
+		case !id.Valid(c.CallID):
+			return nil, fmt.Errorf("calls[%d].tool_call_id must be a valid id", i)
+		case !id.ValidTool(c.ToolID):
+			return nil, fmt.Errorf("calls[%d].tool_id must be \"tool.\" followed by a name", i)
+		case !id.Valid(c.Needs):
+			return nil, fmt.Errorf("calls[%d].needs must be a name, such as \"approval\"", i)
 		}
 	}
 	return &w, nil

@@ -102,11 +102,18 @@ func (k Keys) awaitedChild(r storage.Reader) (awaited, error) {
 	case child.Phase() == AwaitingCalls:
 		return child.awaited(r)
 	}
-	if last, err := child.LastEvent(r); err != nil || event.Type(last.Type) != event.ModelRequested {
+	last, err := child.LastEvent(r)
+	for err == nil && !event.Type(last.Type).Known() && child.Sequence-last.Sequence < MaxSkipped {
+		last, err = child.ReadEvent(r, last.Sequence-1)
+	}
+	if err != nil || event.Type(last.Type) != event.ModelRequested {
 		return atSupplier, err
 	}
 	return atWork, nil
 }
+
+// MaxSkipped limits the events of unknown types that a backward search of a journal skips.
+const MaxSkipped = 4096
 
 // undecided reports whether only a supplier's verdict, which has not come, could say whose fault the
 // end of the run is. A cancel needs none once the supplier has taken the child.

@@ -184,6 +184,7 @@ func (l Listing[T]) request(ctx context.Context, a *App, p Paging) (items []T, r
 			if err != nil {
 				return err
 			}
+			a.SayWarnings(c)
 			for i := range page.Items {
 				if v := &page.Items[i]; (l.Hide == nil || !l.Hide(v)) && (l.Keep == nil || l.Keep(v)) {
 					items, raw = append(items, page.Items[i]), append(raw, page.Raw[i])

@@ -9,3 +9,7 @@ const MaxClassUsage = "the highest `CLASS` of data that is sent: public, interna
 // ErrNoMaxClass reports that a node has ignored that flag.
 var ErrNoMaxClass = errors.New("the route was saved, but --max-class was ignored because the node's AgentOS version " +
 	"doesn't support it")
+
+// ErrNoRequiredReceipts reports that a node has ignored --require-receipts.
+var ErrNoRequiredReceipts = errors.New("the route was saved, but --require-receipts was ignored because the node's " +
+	"AgentOS version doesn't support it")

@@ -104,6 +104,8 @@ refused until you use the offer again. Personal data is redacted before it is se
 			return cli.Fetch(a, cli.RoleTenantAdmin, usedOfferRows, func(c *cli.Conn) (*client.UsedOffer, error) {
 				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
 				switch {
+				case err == nil && u.RequireReceipts && !used.Route.RequireReceipts:
+					err = cli.ErrNoRequiredReceipts
 				case err != nil || used.Route.MaxClassFor(used.Entry.Organization) != "":
 				case u.MaxDataClassification != "":
 					err = cli.ErrNoMaxClass
@@ -124,6 +126,7 @@ refused until you use the offer again. Personal data is redacted before it is se
 	flags.StringVar(&u.PolicyID, "ruleset", "", "ruleset that redacts what is sent; pol_default when left out")
 	cli.AliasFlag(flags, "ruleset", "policy")
 	flags.StringVar(&u.MaxDataClassification, "max-class", "", cli.MaxClassUsage)
+	flags.BoolVar(&u.RequireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
 	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this partner without redacting them")
 	return cmd
 }

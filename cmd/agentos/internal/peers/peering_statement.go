@@ -110,6 +110,7 @@ func showStatement(ctx context.Context, a *cli.App, c *cli.Conn, o statementOpti
 		return err
 	}
 	body := c.Body()
+	a.SayWarnings(c)
 	for _, s := range found.Statements {
 		for _, problem := range s.Problems {
 			a.Say("warning: %s", cli.Escape(problem))

@@ -67,6 +67,9 @@ func routeRows(t *cli.Table, v *client.Route) {
 	if leavesCluster(v) {
 		t.Row(peers, "input, history, answers and files, "+redactionExposure(v.Redact))
 	}
+	if v.RequireReceipts {
+		t.Row("receipts", "required for priced runs")
+	}
 	t.Row("lost after", lostAfter(v.LostAfterMS))
 	t.Row("on lost", onLost(v.OnLost))
 	t.Row("updated", v.UpdatedAt)

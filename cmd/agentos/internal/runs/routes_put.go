@@ -20,6 +20,7 @@ type routeFlags struct {
 	redact, onLost, maxClass         string
 	labels, capabilities, to         []string
 	lostAfter                        time.Duration
+	requireReceipts                  bool
 }
 
 func routesPutCommand(a *cli.App) *cobra.Command {
@@ -34,7 +35,7 @@ lost_after_ms, …). They stand at the top level or under "route", as "routes ge
 its share of the runs (default 1). A target of weight 0 is only a fallback.
 
 If the route has accepted an offer from a target for the same agent, it keeps that offer and its redaction. With only
---max-class, --lost-after or --on-lost, an existing route keeps everything else.
+--max-class, --require-receipts, --lost-after or --on-lost, an existing route keeps everything else.
 
 With --on-lost replace, a run whose peer is lost starts again at the next target, so its work may be done twice.`,
 		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex
@@ -55,6 +56,9 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 				unlimited := func(t client.RouteTarget) bool { return !t.Local && t.MaxDataClassification == "" }
 				if f.maxClass != "" && slices.ContainsFunc(put.Targets, unlimited) {
 					return cli.ErrNoMaxClass
+				}
+				if v.RequireReceipts && !put.RequireReceipts {
+					return cli.ErrNoRequiredReceipts
 				}
 				err = a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) })
 				if err == nil {
@@ -79,6 +83,7 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 	flags.StringVar(&f.redact, "ruleset", "", "ruleset that redacts what is sent to another organisation, such as pol_default; none when left out")
 	cli.AliasFlag(flags, "ruleset", "redact")
 	flags.StringVar(&f.maxClass, "max-class", "", cli.MaxClassUsage)
+	flags.BoolVar(&f.requireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
 	flags.DurationVar(&f.lostAfter, "lost-after", 0, "how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
 	flags.StringVar(&f.onLost, "on-lost", "", "what happens to a run whose peer is lost: fail (the default) or replace")
 	return cmd
@@ -88,7 +93,10 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error) {
 	var v client.Route
 	if f.file != "" {
-		for _, name := range []string{"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset", "max-class"} {
+		for _, name := range []string{
+			"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset", "max-class",
+			"require-receipts",
+		} {
 			if cmd.Flags().Changed(name) {
 				return v, cli.UsageError("%s: --file can't be used with --%s; set the value in the file",
 					cmd.CommandPath(), name)
@@ -100,7 +108,7 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	}
 	matching := []string{"agent", "label", "tier", "region", "class", "capability", "ruleset"}
 	changed := cmd.Flags().Changed
-	partial := []string{"lost-after", "on-lost", "max-class"}
+	partial := []string{"lost-after", "on-lost", "max-class", "require-receipts"}
 	if len(f.to) == 0 && (!slices.ContainsFunc(partial, changed) || slices.ContainsFunc(matching, changed)) {
 		return v, cli.UsageError("%s requires --to or --file", cmd.CommandPath())
 	}
@@ -112,7 +120,7 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 		AgentID: f.agent, Labels: labels, ModelTier: f.tier, Region: f.region, DataClassification: f.class, RequiredCapabilities: f.capabilities,
 	}
 	v.LostAfterMS = f.lostAfter.Milliseconds()
-	v.Redact, v.OnLost = f.redact, f.onLost
+	v.Redact, v.OnLost, v.RequireReceipts = f.redact, f.onLost, f.requireReceipts
 	for _, text := range f.to {
 		t, err := targetFlag(text)
 		if err != nil {
@@ -174,6 +182,10 @@ func putRoute(a *cli.App, cmd *cobra.Command, c *cli.Conn, routeID string, v cli
 		return nil, err
 	}
 	changed := cmd.Flags().Changed
+	if changed("require-receipts") {
+		stored.RequireReceipts = v.RequireReceipts
+	}
+	v.RequireReceipts = stored.RequireReceipts
 	switch {
 	case len(f.to) == 0:
 		if changed("lost-after") {
