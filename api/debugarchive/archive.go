@@ -40,9 +40,9 @@ var sources = [...]struct{ file, target string }{
 	{"ready.json", "/readyz"},
 	{"cluster.json", "/v1/admin/cluster"},
 	{"peers.json", "/v1/federation/peers?limit=500"},
-	{"peerings.json", "/v1/federation/peerings?limit=500&consistency=stale"},
+	{"peerings.json", "/v1/federation/peerings?limit=500"},
 	{"backends.json", "/v1/admin/backends"},
-	{"backup-targets.json", "/v1/admin/backup-targets?consistency=stale"},
+	{"backup-targets.json", "/v1/admin/backup-targets"},
 	{"metrics.txt", "/metrics"},
 	{"goroutines.txt", "/debug/pprof/goroutine?debug=1"},
 }

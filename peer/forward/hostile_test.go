@@ -30,7 +30,7 @@ func TestForwarder_Hostile(t *testing.T) {
 	}{
 		"another tenant": {frame(3, event.RunStarted, tenantID, "tnt_else"), 2},
 		"another run":    {frame(3, event.RunStarted, "RUN", "run_else"), 2},
-		"repeated":       {frame(3, event.RunStarted) + frame(3, event.RunStarted), 3},
+		"repeated":       {frame(3, event.RunStarted) + frame(3, event.RunStarted, "evt_3", "evt_other"), 3},
 		"skipped":        {frame(4, event.RunStarted), 2},
 		"forged type":    {frame(3, event.RunCreated), 2},
 		"after the end":  {frame(3, event.RunStarted) + frame(4, event.StepCompleted) + frame(5, event.RunCreated), 4},

@@ -25,16 +25,24 @@ func TestDecodePage_Invalid(t *testing.T) {
 		{`"X"`, `"` + strings.Repeat("x", 257) + `"`, "256"},
 		{`"object"`, `"` + strings.Repeat("x", 64<<10) + `"`, "65536"},
 		{`{"type":"object"}`, `[]`, "JSON Schema object"},
-		{"tnt_a", "tnt_b", "wrong tenant"},
+		{"tnt_a", "tnt_b", "tenant_id must be tnt_a"},
 		{"agt_x", `agt_\u001b[2J`, "agent id"},
 		{`"cap_usd":0.02`, `"cap_usd":0`, "must have a cap"},
-		{"withheld", "secret", "journal"},
-		{`"agent",`, `"virus",`, "kind"},
+		{"0.02", "0.30000000000000004", "nine decimal"},
+		{`"d"`, `"` + strings.Repeat("d", 257) + `"`, "digest"},
 	} {
 		got, invalid, err := offer.DecodePage(page(strings.Replace(valid, c.old, c.bad, 1), valid), "tnt_a")
-		if err != nil || len(got.Offers) != 1 || invalid == nil || !strings.Contains(invalid.Error(), c.named) {
+		if err != nil || len(got.Offers) != 1 || invalid == nil || !strings.Contains(invalid[0].Error(), c.named) {
 			t.Errorf("%.40s: %d offers, invalid: %v, error: %v", c.bad, len(got.Offers), invalid, err)
 		}
+	}
+}
+
+// Names of a later version get the meaning that promises least.
+func TestDecodePage_UnknownNames(t *testing.T) {
+	got, invalid, err := offer.DecodePage(page(strings.NewReplacer("withheld", "summary", `"agent",`, `"team",`).Replace(valid)), "tnt_a")
+	if len(got.Offers) != 1 || got.Offers[0].Journal != "withheld" || got.Offers[0].Details.Kind != "agent" {
+		t.Errorf("got %+v (%v, %v), want an agent with a withheld journal", got, invalid, err)
 	}
 }
 

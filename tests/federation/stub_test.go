@@ -146,8 +146,8 @@ func tag(key []byte, texts ...string) []byte {
 	return h.Sum(nil)
 }
 
-// accept pairs the stub with the organisation that issued the invitation.
-func (s *stub) accept(invitation string) {
+// join sends the join for an invitation, and returns the response and the inviter's trust domain.
+func (s *stub) join(invitation string) (_ harness.Answer, domain string) {
 	s.t.Helper()
 	raw, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(invitation, "aiv_"))
 	if err != nil {
@@ -193,14 +193,23 @@ func (s *stub) accept(invitation string) {
 	}
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)
-	a := harness.Answer{Status: resp.StatusCode, Body: answer}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return harness.Answer{Status: resp.StatusCode, Body: answer}, in.Domain
+}
+
+// accept pairs the stub with the organisation that issued the invitation.
+func (s *stub) accept(invitation string) {
+	s.t.Helper()
+	a, domain := s.join(invitation)
 	bundle := a.Str("peering.bundles.inviter")
-	if err != nil || a.Status != 200 || a.Str("peering.state") != "active" || a.Str("peering.trust_domain") != in.Domain {
-		s.t.Fatalf("%s joins: %d %s, %v", s.name, a.Status, answer, err)
+	if a.Status != 200 || a.Str("peering.state") != "active" || a.Str("peering.trust_domain") != domain {
+		s.t.Fatalf("%s joins: got %d %s, want an active peering with %s", s.name, a.Status, a.Body, domain)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.theirs.domain, s.theirs.roots = in.Domain, x509.NewCertPool()
+	s.theirs.domain, s.theirs.roots = domain, x509.NewCertPool()
 	if !s.theirs.roots.AppendCertsFromPEM([]byte(bundle)) {
 		s.t.Fatalf("the inviter's CA is %q", bundle)
 	}

@@ -2,7 +2,9 @@ package federation_test
 
 import (
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"net/http"
@@ -124,6 +126,12 @@ func TestTolerance_Offers(t *testing.T) {
 		buyer(t, true, "offers use initech/agt_fee")
 		mentions(t, buyer(t, false, "runs create --agent agt_fee --text hello"), "requires receipts")
 	})
+	t.Run("a CA without its URI", func(t *testing.T) {
+		other := newStub(t, "umbrella")
+		other.ca = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other.listenerCert.Certificate[0]})
+		a, _ := other.join(tn.Root.Want(t, 201, "POST", "/v1/federation/peerings", harness.JSON(`{}`)).Str("token"))
+		mentions(t, string(a.Body), `"field":"bundle"`, "spiffe://")
+	})
 	t.Run("an unreachable seller", func(t *testing.T) {
 		var asked atomic.Int32
 		s.set(func() {
@@ -149,6 +157,7 @@ func TestTolerance_Forwards(t *testing.T) {
 		name, token, from, to, want string
 	}{
 		{"indented JSON and an opaque jti", f.token(set("jti", "a+b/c=")), `,"`, ",\n\"", `"forwarded"`},
+		{"a kid of its own", base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"ES256","kid":"k1"}`)) + ".e30.AA", "", "", "(kid)"},
 		{"no hops", f.token(set("hops", nil)), "", "", "hops claim"},
 		{"a text for exp", f.token(set("exp", "soon")), "", "", "exp: Expected"},
 		{"another audience", f.token(set("aud", "clu_other")), "", "", `"The forward token is invalid."`},
@@ -164,4 +173,16 @@ func TestTolerance_Forwards(t *testing.T) {
 			mentions(t, string(a.Body), row.want)
 		})
 	}
+}
+
+// TestTolerance_UnreportedOffer has a seller serve an offer that its capabilities lack.
+func TestTolerance_UnreportedOffer(t *testing.T) {
+	t.Parallel()
+	acme, tn := loneOrganization(t)
+	s := newStub(t, "initech")
+	s.publish(tn.ID, [2]string{"agt_free", `{}`})
+	s.set(func() { delete(s.caps, "offers") })
+	s.accept(tn.Root.Want(t, 201, "POST", "/v1/federation/peerings", harness.JSON(`{}`)).Str("token"))
+	says(t, acme, "peers list", "stk_initech")
+	mentions(t, string(tn.Want(t, 503, "POST", "/v1/federation/catalog/initech/agt_free:use", nil).Body), "capabilities.offers")
 }
