@@ -1,9 +1,12 @@
 package file
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"mime"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding/htmlindex"
 
@@ -93,6 +96,27 @@ func (f *File) text(content []byte) ([]byte, error) {
 		return nil, err
 	}
 	return encoding.NewDecoder().Bytes(content)
+}
+
+// ErrCharset is the error of DecodeText for a text whose charset has to be declared.
+var ErrCharset = errors.New("the text must be in UTF-8, UTF-16 or Windows-1252, or have a declared charset")
+
+// DecodeText returns a text in UTF-8, by the rules for uploaded files. charset may be empty, and
+// applies only to a text that isn't Unicode.
+func DecodeText(content []byte, charset string) (text []byte, err error) {
+	text = textfile.Decode(content)
+	valid, converted := utf8.Valid(text), len(text) != len(content)
+	switch {
+	case bytes.IndexByte(text, 0) >= 0, !valid && hasControls(text):
+		return nil, errors.New("not a plain text file: it contains NUL or other control characters")
+	case valid, converted:
+		return text, textfile.Check(text)
+	}
+	var words spelling
+	if words.add(text); charset == "" && !words.western() {
+		return nil, ErrCharset
+	}
+	return (&File{Charset: cmp.Or(charset, western)}).text(text)
 }
 
 // ContentType returns the type with which the file's bytes are served; see Served.

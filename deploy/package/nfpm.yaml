@@ -42,11 +42,13 @@ scripts:
 
 overrides:
   deb:
+    recommends: [poppler-utils] # "memory load" reads PDF with pdftotext
     deb:
       compression: gzip:6
       predepends: [passwd]
   rpm:
     depends: [shadow-utils]
+    recommends: [poppler-utils]
     rpm:
       summary: node that runs agents and governs their access to models
       compression: gzip:6

@@ -36,12 +36,12 @@ func TestDocuments(t *testing.T) {
 	r.write("docs/.env", "secret-of-the-shop")
 	r.write("docs/scan.pdf", "%PDF-1.7")
 	r.write("docs/logo.png", "\x89PNG\x00")
-	r.write("docs/latin.txt", "Gr\xfc\xdfe")
+	r.write("docs/cyrillic.txt", "\xd6\xe5\xed\xe0")
 	r.write("private.txt", "secret-of-the-shop")
 	if err := os.Symlink("../private.txt", filepath.Join(r.dir, "docs", "link.txt")); err != nil {
 		t.Fatal(err)
 	}
-	r.run(0, load, append(counts(4, 0, 0), "skipped scan.pdf: PDF files are not supported", "skipped logo.png", "skipped latin.txt: line 1", "points outside the directory")...)
+	r.run(0, load, append(counts(4, 0, 0), "skipped scan.pdf: ", "skipped logo.png", "skipped cyrillic.txt: the text must be in UTF-8", "points outside the directory")...)
 	if got := search("returns zebra secret"); strings.Count(got, `"source":`) != 3 || !strings.Contains(got, `"source":"b/faq.md","title":"Returns"`) {
 		t.Errorf("%s", got)
 	}
@@ -60,7 +60,7 @@ func TestDocuments(t *testing.T) {
 		t.Errorf("only the other load and the other value should be left: %s", got)
 	}
 	r.run(0, "memory unload notes --metadata team=b --yes-really --output json", counts(0, 0, 4)...)
-	r.write("docs/wide.txt", "Gr\xfc\xdfe")
+	r.write("docs/wide.txt", "\xd6\xe5\xed\xe0")
 	r.run(0, load+" --prune", append(counts(0, 1, 0), "still return the previously loaded content of wide.txt")...)
 	r.write("empty/.keep", "")
 	r.run(2, "memory load notes empty --prune", "no text documents found")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
@@ -17,9 +18,9 @@ func LoadCommand(a *cli.App) *cobra.Command {
 	l := new(load)
 	cmd := &cobra.Command{
 		Use: "load NAMESPACE DIR", Short: "Load a directory of documents, for agents to search",
-		Long: `Split the text and Markdown files in and below DIR into passages of up to 2 KB, and store them with their source and
-title. Hidden files are ignored. PDFs, other binary files, editors' backups and links that leave DIR are skipped
-and named.
+		Long: `Split the PDF, DOCX, HTML, CSV, Markdown and text files in and below DIR into passages of up to 2 KB, and store them
+with their source, title and section. PDF needs pdftotext (poppler-utils). Hidden files are ignored. Files that can't be
+converted, credential files, editors' backups and links that leave DIR are skipped and named.
 
 Repeat the command after a change: it writes only the passages that differ, and resumes a load that was interrupted.`,
 		Example: `  agentos memory load manual ./docs --prune
@@ -33,6 +34,7 @@ Repeat the command after a change: it writes only the passages that differ, and 
 		},
 	}
 	cmd.Flags().StringArrayVar(&metadata, "metadata", nil, "`NAME=VALUE` for all passages, which searches can filter by; may be repeated")
+	cmd.Flags().StringVar(&l.charset, "charset", "", "encoding of the text files that aren't Unicode, such as windows-1251 or shift_jis")
 	cmd.Flags().BoolVar(&l.prune, "prune", false, "delete the passages of files that are gone, if they were loaded with the same metadata")
 	return cmd
 }
@@ -87,13 +89,19 @@ func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return cli.UsageError("directory %s not found", cli.Escape(dir))
 	}
-	documents, skipped, err := readDirectory(dir)
+	if l.charset != "" && file.TextType("", l.charset) == "" {
+		return cli.UsageError("invalid --charset %q: must be an encoding such as windows-1251 or shift_jis", l.charset)
+	}
+	documents, skipped, err := l.readDirectory(ctx, a, dir)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	if err != nil {
 		return cli.UsageError("%s", cli.Escape(err.Error()))
 	}
 	l.Files, l.Skipped = len(documents), append([]skippedFile{}, skipped...)
 	for _, f := range skipped {
-		a.Say("warning: skipped %s: %s", cli.Escape(f.Source), f.Reason)
+		a.Say("warning: skipped %s: %s", cli.Escape(f.Source), cli.Escape(f.Reason))
 	}
 	if !hasText(documents) && (l.prune || len(documents) == 0) {
 		return cli.UsageError("no text documents found in %s; nothing was changed", cli.Escape(dir))
@@ -102,7 +110,7 @@ func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
 }
 
 // apply stores the documents, and prints the report.
-func (l *load) apply(ctx context.Context, a *cli.App, documents []document) error {
+func (l *load) apply(ctx context.Context, a *cli.App, documents []sourceFile) error {
 	return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
 		if len(documents) > 0 {
 			l.sayModel(ctx, a, c)
@@ -129,7 +137,7 @@ func (l *load) sayModel(ctx context.Context, a *cli.App, c *cli.Conn) {
 	a.Say("passages are embedded by %s", cli.Escape(name))
 }
 
-func hasText(documents []document) bool {
+func hasText(documents []sourceFile) bool {
 	for _, d := range documents {
 		if len(d.passages) > 0 {
 			return true

@@ -3,6 +3,7 @@ package documents
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"reflect"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
@@ -18,8 +20,9 @@ import (
 
 // The metadata that every passage has.
 const (
-	sourceMember = "source"
-	titleMember  = "title"
+	sourceMember  = "source"
+	titleMember   = "title"
+	sectionMember = "section" // unless --metadata sets it
 )
 
 // load is one run of the command.
@@ -27,6 +30,8 @@ type load struct {
 	namespace string
 	metadata  map[string]string
 	prune     bool
+	charset   string
+	replaced  []string        // the files that seem to replace those of another directory
 	outdated  map[string]bool // the skipped files of which an earlier load has left passages
 	report
 }
@@ -60,52 +65,81 @@ func Source(key string, metadata map[string]any) (source string) {
 // item is a passage as it is stored.
 type item struct {
 	key, source string
-	passage
+	document.Passage
+}
+
+// items gives a file's passages keys that don't depend on their position. A section with one passage
+// is identified by its path, so that an edit replaces it in one write. Other passages add their text.
+func (l *load) items(d sourceFile) (items []item) {
+	prefix, parts, repeats := l.keyPrefix(d.source), make(map[string]int), make(map[uint64]uint64)
+	for _, p := range d.passages {
+		parts[p.Section]++
+	}
+	for _, p := range d.passages {
+		identity := p.Section
+		if parts[p.Section] > 1 {
+			identity += "\n" + p.Text
+		}
+		sum := sha256.Sum256([]byte(identity))
+		n := binary.BigEndian.Uint64(sum[:]) >> 11 // 16 digits
+		items = append(items, item{fmt.Sprintf("%s%016d", prefix, n+repeats[n]), d.source, p})
+		repeats[n]++
+	}
+	return items
 }
 
 // changes compares the documents with the namespace. It returns the passages to write, and the keys to delete.
-func (l *load) changes(ctx context.Context, c *cli.Conn, documents []document) (write []item, surplus []string, err error) {
-	wanted, present := make(map[string]passage), make(map[string]bool)
+func (l *load) changes(ctx context.Context, c *cli.Conn, documents []sourceFile) (write []item, surplus []string, err error) {
+	wanted, present, texts := make(map[string]document.Passage), make(map[string]bool), make(map[[2]string]bool)
 	for _, d := range documents {
 		present[d.source] = true
-		prefix := l.keyPrefix(d.source)
-		for i, p := range d.passages {
-			key := fmt.Sprintf("%s%05d", prefix, i)
-			wanted[key], write = p, append(write, item{key, d.source, p})
+		for _, one := range l.items(d) {
+			wanted[one.key], write, texts[[2]string{d.source, one.Text}] = one.Passage, append(write, one), true
 		}
 	}
-	skipped := make(map[string]bool)
+	skipped := make(map[string]skippedFile)
 	for _, f := range l.Skipped {
-		skipped[f.Source] = true
+		skipped[f.Source] = f
 	}
+	replaced, anyKept, anyAbsent := make(map[string]bool), false, false
 	for stored, err := range c.With(client.Call{Consistency: client.Linearizable}).Memories(l.namespace).All(ctx) {
 		if err != nil {
 			return nil, nil, err
 		}
 		source, _ := stored.Metadata[sourceMember].(string)
+		if !strings.HasPrefix(stored.Key, l.keyPrefix(source)) {
+			continue // another load's
+		}
+		text := rawjson.TextOrRaw(stored.Value)
+		if texts[[2]string{source, text}] {
+			anyKept = true
+		} else if present[source] {
+			replaced[source] = true
+		}
+		skip, isSkipped := skipped[source]
 		switch p, ok := wanted[stored.Key]; {
-		case ok && rawjson.TextOrRaw(stored.Value) == p.text && reflect.DeepEqual(l.metadataOf(source, p), stored.Metadata):
+		case ok && text == p.Text && reflect.DeepEqual(l.metadataOf(source, p), stored.Metadata):
 			delete(wanted, stored.Key)
 			l.Unchanged++
-		case ok, !strings.HasPrefix(stored.Key, l.keyPrefix(source)): // changed, or another load's
-		case skipped[source]:
+		case ok: // overwritten
+		case isSkipped && !skip.credentials && !present[source]:
 			l.outdated[source] = true
-		case present[source] || l.prune:
+		case present[source] || l.prune || skip.credentials:
 			surplus = append(surplus, stored.Key)
+		default:
+			anyAbsent = true
 		}
 	}
-	changed := write[:0]
-	for _, one := range write {
-		if _, ok := wanted[one.key]; ok {
-			changed = append(changed, one)
-		}
+	// The directory isn't stored, because its path differs between checkouts of the same documents.
+	if !l.prune && (anyAbsent || !anyKept) {
+		l.replaced = slices.Sorted(maps.Keys(replaced))
 	}
-	return changed, surplus, nil
+	return slices.DeleteFunc(write, func(one item) bool { return wanted[one.key].Text == "" }), surplus, nil
 }
 
 // metadataOf returns a passage's metadata in the client's type. All values are strings.
-func (l *load) metadataOf(source string, p passage) map[string]any {
-	all := map[string]any{sourceMember: source, titleMember: p.title}
+func (l *load) metadataOf(source string, p document.Passage) map[string]any {
+	all := map[string]any{sourceMember: source, titleMember: p.Title, sectionMember: p.Section}
 	for name, value := range l.metadata {
 		all[name] = value
 	}
@@ -114,13 +148,17 @@ func (l *load) metadataOf(source string, p passage) map[string]any {
 
 // store makes the namespace hold the documents. Deletions come last, so that a search never misses a
 // document, unless the quota is full: then they make room.
-func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []document) error {
+func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []sourceFile) error {
 	write, surplus, err := l.changes(ctx, c, documents)
 	if err != nil {
 		return err
 	}
 	for _, source := range slices.Sorted(maps.Keys(l.outdated)) {
 		a.Say("warning: searches still return the previously loaded content of %s", cli.Escape(source))
+	}
+	for _, source := range l.replaced {
+		a.Say("warning: %s replaces a loaded file of the same name; if that came from another directory, "+
+			"load each with its own --metadata", cli.Escape(source))
 	}
 	bar := a.NewProgress(len(write) + len(surplus))
 	defer bar.Clear()
@@ -137,7 +175,7 @@ func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []d
 	for l.Written < len(write) {
 		one := write[l.Written]
 		bar.Show(l.Written+l.Deleted, cli.Escape(one.source))
-		_, err := c.PutMemory(ctx, l.namespace, one.key, rawjson.Quote(one.text), l.metadataOf(one.source, one.passage))
+		_, err := c.PutMemory(ctx, l.namespace, one.key, rawjson.Quote(one.Text), l.metadataOf(one.source, one.Passage))
 		if err == nil {
 			l.Written++
 		} else if fault.Is(err, fault.QuotaExceeded) && l.Deleted < len(surplus) {

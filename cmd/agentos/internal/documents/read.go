@@ -1,39 +1,38 @@
 package documents
 
 import (
-	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/agent/document"
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
-
-// maxFile is the size of the largest file that is loaded, in bytes.
-const maxFile = 16 << 20
 
 // backup matches the names of the copies that editors and merges leave, which have outdated facts.
 var backup = regexp.MustCompile(`(?i)~$|^#.*#$|^~\$|\.(bak|orig|rej|old|swp|tmp)$`)
 
-// document is a text in the directory.
-type document struct {
+// sourceFile is a document in the directory.
+type sourceFile struct {
 	source   string // its path relative to the directory, with slashes
-	passages []passage
+	passages []document.Passage
 }
 
 // skippedFile is a file that can't be loaded.
 type skippedFile struct {
 	Source string `json:"source"`
 	Reason string `json:"reason"`
+
+	credentials bool // its stored passages are deleted
 }
 
 // unloadable is why a file is skipped. Any other error ends the load, or --prune would delete the
@@ -43,73 +42,80 @@ type unloadable string
 // Error implements error.
 func (why unloadable) Error() string { return string(why) }
 
-// readDirectory splits the files in and below dir, except for hidden ones.
-func readDirectory(dir string) (documents []document, skipped []skippedFile, err error) {
+// listFiles returns the files in and below dir, except for hidden ones.
+func listFiles(dir string) (names []string, err error) {
+	err = filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+		hidden := err == nil && name != dir && strings.HasPrefix(entry.Name(), ".")
+		if hidden && entry.IsDir() {
+			return fs.SkipDir
+		}
+		if err == nil && !hidden && !entry.IsDir() {
+			names = append(names, name)
+		}
+		return err
+	})
+	return names, err
+}
+
+// readDirectory converts the files of listFiles.
+func (l *load) readDirectory(ctx context.Context, a *cli.App, dir string) (documents []sourceFile, skipped []skippedFile, err error) {
 	if dir, err = filepath.Abs(dir); err == nil {
 		dir, err = filepath.EvalSymlinks(dir)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	seen := make(map[string]bool)
-	err = filepath.WalkDir(dir, func(file string, entry fs.DirEntry, err error) error {
-		hidden := err == nil && file != dir && strings.HasPrefix(entry.Name(), ".")
-		if hidden && entry.IsDir() {
-			return fs.SkipDir
-		}
-		if err != nil || hidden || entry.IsDir() {
-			return err
-		}
-		relative, _ := filepath.Rel(dir, file)                // it is below dir
-		source := norm.NFC.String(filepath.ToSlash(relative)) // macOS decomposes names
-		if backup.MatchString(entry.Name()) {
-			skipped = append(skipped, skippedFile{source, "editor backup file"})
-			return nil
-		}
-		text, err := readText(dir, file)
-		if err == nil && (seen[source] || !utf8.ValidString(source)) {
+	names, err := listFiles(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	bar, seen := a.NewProgress(len(names)), make(map[string]bool)
+	defer bar.Clear()
+	for i := 0; i < len(names) && ctx.Err() == nil; i++ {
+		relative, _ := filepath.Rel(dir, names[i])                           // it is below dir
+		d := sourceFile{source: norm.NFC.String(filepath.ToSlash(relative))} // macOS decomposes names
+		bar.Show(i, "reading "+d.source)
+		content, err := readFile(dir, names[i])
+		switch _, skip := errors.AsType[unloadable](err); {
+		case skip:
+		case err != nil:
+			return nil, nil, err
+		case seen[d.source] || !utf8.ValidString(d.source):
 			err = unloadable("the file name is not valid UTF-8, or conflicts with another file name")
+		default:
+			d.passages, err = document.Split(ctx, d.source, content, l.charset)
 		}
-		if why, ok := errors.AsType[unloadable](err); ok {
-			skipped = append(skipped, skippedFile{source, string(why)})
-			return nil
+		if errors.Is(err, file.ErrCharset) {
+			err = fmt.Errorf("%w; add --charset, such as --charset windows-1251", err)
 		}
-		markdown := slices.Contains([]string{".md", ".markdown", ".mdx"}, strings.ToLower(path.Ext(source)))
-		documents, seen[source] = append(documents, document{source, split(text, path.Base(source), markdown)}), true
-		return err
-	})
-	return documents, skipped, err
+		if err != nil {
+			skipped = append(skipped, skippedFile{d.source, err.Error(), errors.Is(err, document.ErrCredentials)})
+		} else {
+			documents, seen[d.source] = append(documents, d), true
+		}
+	}
+	return documents, skipped, nil
 }
 
-// readText returns the text of a file in dir, with LF line ends.
-func readText(dir, file string) (string, error) {
-	target, err := filepath.EvalSymlinks(file)
+// readFile returns the content of a file in dir.
+func readFile(dir, name string) ([]byte, error) {
+	if backup.MatchString(filepath.Base(name)) {
+		return nil, unloadable("editor backup file")
+	}
+	target, err := filepath.EvalSymlinks(name)
 	if err != nil {
-		return "", unloadable("broken link")
+		return nil, unloadable("broken link")
 	}
 	if relative, err := filepath.Rel(dir, target); err != nil || !filepath.IsLocal(relative) {
-		return "", unloadable("the link points outside the directory")
+		return nil, unloadable("the link points outside the directory")
 	}
 	switch info, err := os.Stat(target); {
 	case err != nil:
-		return "", err
+		return nil, err
 	case !info.Mode().IsRegular():
-		return "", unloadable("not a regular file")
-	case info.Size() > maxFile:
-		return "", unloadable(fmt.Sprintf("the file is larger than %d MiB", maxFile>>20))
+		return nil, unloadable("not a regular file")
+	case info.Size() > document.MaxFile:
+		return nil, unloadable(fmt.Sprintf("the file is larger than %d MiB", document.MaxFile>>20))
 	}
-	raw, err := os.ReadFile(target)
-	if err != nil {
-		return "", err
-	}
-	switch raw = textfile.Decode(raw); {
-	case bytes.HasPrefix(raw, []byte("%PDF-")):
-		return "", unloadable("PDF files are not supported; convert the file to text, for example with pdftotext")
-	case bytes.IndexByte(raw, 0) >= 0, bytes.HasPrefix(raw, []byte(`{\rtf`)):
-		return "", unloadable("not a plain text file")
-	}
-	if err := textfile.Check(raw); err != nil {
-		return "", unloadable(err.Error())
-	}
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(raw)), nil
+	return os.ReadFile(target)
 }

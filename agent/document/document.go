@@ -1,0 +1,134 @@
+package document
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/agent/file"
+)
+
+// MaxFile is the size of the largest PDF or DOCX file, in bytes.
+const MaxFile = 128 << 20
+
+// Limits for one file.
+const (
+	maxText     = 16 << 20  // bytes of a text file
+	maxOutput   = 64 << 20  // bytes of extracted text
+	maxMarkup   = 128 << 20 // bytes of a decompressed part of a DOCX, or of pdftotext's output
+	maxElements = 2_000_000
+	maxDepth    = 512 // also the limit of package html
+	timeout     = 2 * time.Minute
+)
+
+// ErrCredentials is the error for a known kind of credential file.
+var ErrCredentials = errors.New("credential file")
+
+var (
+	credentialName = regexp.MustCompile(`(?i)\.(env|p12|pfx|jks|keystore|kdbx|ppk|tfvars|tfvars\.json|tfstate(\.backup)?)$|` +
+		`(^|\.)env\.(local|dev|development|test|staging|prod|production)$|\.(key|secret|token)$|` +
+		`(^|[._])(netrc|pgpass|htpasswd|npmrc|pypirc|kubeconfig)(\.conf|\.ya?ml)?$|^id_(rsa|dsa|ecdsa|ed25519)$|` +
+		`(^|[._-])(credentials|secrets?|accesskeys)(\.(json|ya?ml|toml|ini|csv|properties))?$|^client_secret.*\.json$`)
+	// privateKey needs key material, so that a manual can still show the format.
+	privateKey     = regexp.MustCompile(`PRIVATE KEY(?: BLOCK)?-----(?:\s|\\[rn]|[\w-]+: .*\n)*[A-Za-z0-9+/]{60}`)
+	credentialText = regexp.MustCompile(`(?:client-key-data:|aws_secret_access_key *=) *[A-Za-z0-9+/]{40}`)
+	htmlStart      = regexp.MustCompile(`(?i)^\s*(<\?xml[^>]*>\s*)?<(!doctype html|html)`)
+	htmlCharset    = regexp.MustCompile(`(?i)<(?:meta[^>]*charset|\?xml[^>]*encoding)\s*=\s*["']?([\w-]+)`)
+)
+
+// Passage is a part of a document.
+type Passage struct {
+	Title   string // the nearest heading, or else the document's title or the file's name
+	Section string // the document's title and all headings above the text, joined by " > "
+	Text    string
+}
+
+// Split converts a file into passages. charset, which may be empty, is the encoding of a text that
+// isn't Unicode and declares none. An error tells the file's owner why it can't be loaded.
+func Split(ctx context.Context, name string, content []byte, charset string) ([]Passage, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the conversion must take at most %v", timeout))
+	defer cancel()
+	s := &splitter{name: path.Base(name), done: ctx.Done()}
+	var err error
+	switch extension := strings.ToLower(path.Ext(name)); {
+	case credentialName.MatchString(s.name):
+		err = ErrCredentials
+	case len(content) > MaxFile:
+		err = fmt.Errorf("the file must be at most %d MiB", MaxFile>>20)
+	case extension == ".pdf", bytes.HasPrefix(content, []byte("%PDF-")):
+		err = s.pdf(ctx, content)
+	case extension == ".docx", extension == ".docm", extension == ".dotx":
+		err = s.docx(content)
+	default:
+		err = s.textFile(extension, content, charset)
+	}
+	s.endSection()
+	if err = cmp.Or(context.Cause(ctx), s.err, err); err != nil {
+		return nil, err
+	}
+	return s.passages, nil
+}
+
+func (s *splitter) textFile(extension string, content []byte, charset string) error {
+	if len(content) > maxText {
+		return fmt.Errorf("a file other than PDF or DOCX must be at most %d MiB", maxText>>20)
+	}
+	head := content[:min(len(content), 4096)]
+	isHTML := extension == ".html" || extension == ".htm" || extension == ".xhtml" || htmlStart.Match(head)
+	if m := htmlCharset.FindSubmatch(head); isHTML && m != nil && !bytes.HasPrefix(bytes.ToLower(m[1]), []byte("utf")) {
+		charset = string(m[1])
+	}
+	content, err := file.DecodeText(content, charset)
+	if err != nil {
+		return err
+	}
+	text := strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n", "\x1a", "", "\ufeff", "").Replace(string(content))
+	switch {
+	case strings.HasPrefix(text, `{\rtf`):
+		return errors.New("RTF is not supported; save the file as DOCX")
+	case extension == ".md", extension == ".markdown", extension == ".mdx":
+		return s.markdown(text)
+	case isHTML:
+		if err := s.html(text); err != nil {
+			return err
+		}
+		return s.requireText("the page has no visible text; scripts are not run")
+	case privateKey.MatchString(text), credentialText.Match(head):
+		return ErrCredentials
+	case extension == ".csv", extension == ".tsv", extension == ".tab":
+		s.csv(text)
+	case isTabSeparated(text): // Excel's "Unicode Text"
+		s.csv("sep=\t\n" + text)
+	default:
+		s.write(withoutDataURLs(text))
+	}
+	return nil
+}
+
+// requireText makes an empty conversion an error, so that it can't replace a stored document.
+func (s *splitter) requireText(cause string) error {
+	if s.endSection(); len(s.passages) == 0 {
+		return errors.New(cause)
+	}
+	return nil
+}
+
+// spend counts elements and bytes of text against the limits, and reports whether to go on.
+func (s *splitter) spend(elements, size int) bool {
+	s.elements, s.size = s.elements+elements, s.size+size
+	if s.err == nil && (s.elements > maxElements || s.size > maxOutput) {
+		s.err = fmt.Errorf("the document must have at most %d elements and %d MiB of text", maxElements, maxOutput>>20)
+	}
+	select {
+	case <-s.done:
+		return false
+	default:
+		return s.err == nil
+	}
+}

@@ -1,0 +1,137 @@
+package document
+
+import (
+	"html"
+	"regexp"
+	"strings"
+
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/parser"
+	"github.com/yuin/goldmark/text"
+)
+
+var (
+	frontMatter  = regexp.MustCompile(`^--- *\n(?:#.*\n)*[\w"'-]+ *:.*\n(?:.*\n)*?--- *\n`)
+	frontTitle   = regexp.MustCompile(`(?m)^title: *["']?(.+?)["']? *$`)
+	delimiterRow = regexp.MustCompile(`\n[ \t>]*(?:\|[ :]*-|:?-+[ :]*\|)[-|: \t]*\n`)
+	dataURL      = regexp.MustCompile(`data:\w+/[\w.+-]+(?:;[\w=-]+)*?(?:;base64,[\w+/=%]*(?:\n[\w+/=]{60,})*|,[^\s)"]{100,})`)
+	titleMarkup  = regexp.MustCompile("!?\\[([^][]*)\\]\\([^()]*\\)|\\*\\*|`|\\{#[\\w-]+\\}")
+	// inline matches code spans, escapes and HTML. An unclosed comment matches up to the end, so that
+	// the text is scanned once. Unknown tags are usually placeholders, such as <name>.
+	inline = regexp.MustCompile("(?s)``.+?``|`[^`]+`|" + `\\.|&#?\w+;|<!--.*?(?:-->|$)|` +
+		`<(?:script|style|svg)\b.*?(?:</(?:script|style|svg)>|$)|` +
+		`</?(?:a|abbr|b|br|code|div|em|font|i|img|kbd|mark|p|small|span|strong|sub|sup|u)(?:\s[^<>]*)?/?>`)
+)
+
+// boundedParser opens no blocks beyond a depth, where goldmark's time would be quadratic.
+type boundedParser struct {
+	parser.BlockParser
+	s *splitter
+}
+
+// Open implements parser.BlockParser.
+func (p boundedParser) Open(parent ast.Node, r text.Reader, c parser.Context) (ast.Node, parser.State) {
+	depth := 0
+	for n := parent; n != nil; n = n.Parent() {
+		depth++
+	}
+	if depth > 32 && p.Trigger() != nil && parent.Kind() != ast.KindList || !p.s.spend(0, 0) {
+		return nil, parser.NoChildren
+	}
+	node, state := p.BlockParser.Open(parent, r, c)
+	if node != nil {
+		p.s.spend(1, 0)
+	}
+	return node, state
+}
+
+// Continue implements parser.BlockParser.
+func (p boundedParser) Continue(node ast.Node, r text.Reader, c parser.Context) parser.State {
+	if !p.s.spend(1, 0) {
+		return parser.Close
+	}
+	return p.BlockParser.Continue(node, r, c)
+}
+
+// markdown copies the source without its invisible parts. It parses only blocks, since goldmark's
+// inline parsers take quadratic time for some texts.
+func (s *splitter) markdown(source string) error {
+	source = withoutDataURLs(source) + "\n"
+	front := frontMatter.FindString(source)
+	if named := frontTitle.FindStringSubmatch(front); named != nil {
+		s.title = named[1]
+	}
+	s.write(front)
+	source = source[len(front):]
+	parsers := parser.DefaultBlockParsers()
+	for i, p := range parsers {
+		parsers[i].Value = boundedParser{p.Value.(parser.BlockParser), s}
+	}
+	root := parser.NewParser(parser.WithBlockParsers(parsers...)).Parse(text.NewReader([]byte(source)))
+	copied := 0
+	replace := func(start, end int) { s.write(source[copied:max(copied, start)]); copied = end }
+	lineEnd := func(at int) int { return at + strings.IndexByte(source[at:], '\n') + 1 }
+	err := ast.Walk(root, func(n ast.Node, entering bool) (_ ast.WalkStatus, err error) {
+		if !entering || n.Type() != ast.TypeBlock || n.Lines().Len() == 0 || !s.spend(0, 0) {
+			return ast.WalkContinue, nil
+		}
+		start, end := n.Lines().At(0).Start, n.Lines().At(n.Lines().Len()-1).Stop
+		switch n := n.(type) {
+		case *ast.Heading:
+			if n.Parent() == root {
+				from, to := strings.LastIndexByte(source[:start], '\n')+1, lineEnd(end-1)
+				if !strings.Contains(source[from:start], "#") {
+					to = lineEnd(to) // the underline
+				}
+				replace(from, len(source)-len(strings.TrimLeft(source[to:], "\n")))
+				s.heading(n.Level, titleMarkup.ReplaceAllString(visible(source[start:end]), "$1"))
+			}
+		case *ast.HTMLBlock:
+			end = max(end, n.ClosureLine.Stop)
+			replace(start, end)
+			err = s.html(source[start:end])
+		case *ast.Paragraph, *ast.TextBlock:
+			replace(start, end)
+			s.paragraph(visible(source[start:end]))
+		}
+		return ast.WalkContinue, err
+	})
+	s.write(source[copied:])
+	return err
+}
+
+// paragraph writes a paragraph of Markdown, which may end with a table.
+func (s *splitter) paragraph(text string) {
+	if row := delimiterRow.FindStringIndex(text); row != nil {
+		header := strings.LastIndexByte(text[:row[0]], '\n') + 1
+		s.write(text[:header])
+		s.table(text[header:row[1]], text[row[1]:])
+	} else {
+		s.write(text)
+	}
+}
+
+// visible removes inline HTML, and decodes character references.
+func visible(text string) string {
+	if !strings.ContainsAny(text, "<&") {
+		return text
+	}
+	return inline.ReplaceAllStringFunc(text, func(match string) string {
+		switch {
+		case match[0] == '&':
+			return html.UnescapeString(match)
+		case match[0] != '<' || !strings.HasSuffix(match, ">"):
+			return match
+		case strings.HasPrefix(match, "<br"), match == "</p>", match == "</div>":
+			return " "
+		}
+		return ""
+	})
+}
+
+func withoutDataURLs(text string) string {
+	if !strings.Contains(text, "data:") {
+		return text
+	}
+	return dataURL.ReplaceAllString(text, "data:")
+}
