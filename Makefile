@@ -152,7 +152,7 @@ release-contract:
 # BASE=commit alternates the agent and gateway workloads with a build of that commit; PEERS=1 with Restate, DBOS and Portkey.
 bench: build
 	$(TEST_BINARY) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(BASE),-base $(BASE)) \
-	$(if $(PEERS),-peers)
+	$(if $(PEERS),-peers) $(if $(CRANFIELD),-cranfield $(abspath $(CRANFIELD)))
 
 # Codex, opencode and Claude Code are large, so `test-slow` only replays requests of their shapes. The lock file lacks their packages
 # for some other platforms, which `npm ci` refuses.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
 )
 
 func (c *call) getMemory() error {
@@ -33,6 +34,23 @@ func (c *call) listMemory() error {
 		members = append(members, member{"embedding_model", name})
 	}
 	return c.result(index, err, http.StatusOK, members...)
+}
+
+func (c *call) getMemoryStatus() error {
+	read, err := c.read()
+	if err != nil {
+		return err
+	}
+	status, index, err := c.s.o.Memory.Status(c.ctx(), read, c.auth.TenantID, c.param("ns"))
+	return c.result(index, err, http.StatusOK, member{"memory_status", status})
+}
+
+// namespaceWarnings warns of a search tool whose namespace has no values. They may be loaded later.
+func (c *call) namespaceWarnings(namespace string) []string {
+	if items, _, _, err := c.s.o.Memory.List(c.ctx(), storage.Read{}, c.auth.TenantID, namespace, "", 1); err != nil || len(items) > 0 {
+		return nil
+	}
+	return []string{"Namespace " + namespace + " is empty; this tool will find nothing until documents are loaded."}
 }
 
 // embeddingModels returns the connected models that embed the memory of tenants, by tenant. It only

@@ -125,6 +125,7 @@ var apiRoutes = []Route{
 	at("POST", "/v1/webhooks/{webhook_id}/deliveries/{delivery_id}:redeliver", tenancy.TenantsAdmin, (*call).redeliver),
 
 	at("GET", "/v1/memory/{ns}", tenancy.MemoryRead, (*call).listMemory),
+	at("GET", "/v1/memory/{ns}:status", tenancy.MemoryRead, (*call).getMemoryStatus),
 	at("GET", "/v1/memory/{ns}/{key}", tenancy.MemoryRead, (*call).getMemory),
 	at("PUT", "/v1/memory/{ns}/{key}", tenancy.MemoryWrite, (*call).putMemory),
 	at("DELETE", "/v1/memory/{ns}/{key}", tenancy.MemoryWrite, (*call).deleteMemory),

@@ -135,6 +135,7 @@ var samples = map[string]sample{
 	"DELETE /v1/memory/{ns}/{key}":                      {status: 204, foreign: "key"},
 	"DELETE /v1/policy/rulesets/{policy_id}":            {status: 204, foreign: "policy_id"},
 	"GET /v1/memory/{ns}":                               {status: 200},
+	"GET /v1/memory/{ns}:status":                        {status: 200},
 	"POST /v1/memory/{ns}:search":                       {status: 200, body: `{"query":"note"}`},
 	"POST /v1/chat/completions":                         {status: 200, body: chat},
 	"POST /v1/embeddings":                               {status: 200, body: `{"model":"builtin/hash-embed-1","input":"x"}`},

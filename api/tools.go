@@ -45,6 +45,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 				return err
 			}
 			c.bodyWarnings = append(c.bodyWarnings, toolVariableWarnings(t.Config)...)
+			c.bodyWarnings = append(c.bodyWarnings, c.namespaceWarnings(tool.SearchedNamespace(t))...)
 			switch {
 			case !id.ValidTool(t.ID):
 				return fault.Invalid("tool_id", "tool_id must have the form tool.NAME, such as tool.crm.search.")

@@ -60,6 +60,7 @@ func (n *Node) openMemory() {
 		Connected:     &connectedEmbedder{w.gateway, w.directory},
 		Tenants:       everyTenant(w.directory),
 		DefaultScreen: n.screenOldValues,
+		IndexBytes:    n.memoryLimit() / 8,
 		Logger:        n.log.Named("memory"),
 	})
 	n.down.close("memory", w.memory.Close)

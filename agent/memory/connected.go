@@ -33,8 +33,6 @@ type Connected interface {
 const (
 	// indexer is the principal to which embedding in the background is charged.
 	indexer = "memory"
-	// maxPending limits how many new values wait for their vectors. The leader finds those beyond.
-	maxPending = 1024
 	// batchSize is how many values are embedded in one call.
 	batchSize = 32
 	// maxConnected limits how much of a value's text a connected model gets, in bytes: many take 8,192 tokens.
@@ -53,22 +51,46 @@ type place struct{ tenantID, namespace, key string }
 // their tenant uses now.
 type indexing struct {
 	s       *Store
-	pending chan place
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 	scans   map[string]scan // the leader's, by tenant
+	claimed sync.Map        // the places that are being embedded
+
+	mu         sync.Mutex
+	backlogs   map[string][]place // by tenant, while its goroutine runs
+	startDrain func(tenantID string)
 }
 
 // scan is the leader's progress through the values of a tenant.
 type scan struct {
 	model, after string
 	again        time.Time // when it goes on
+	// seen and scanned are the tenant's usage at seenAt, and when the scan began.
+	seen, scanned usage
+	seenAt        time.Time
+	failed        bool // some values were skipped
+}
+
+// usage changes when a tenant's values are written or embedded.
+type usage struct{ values, vectors int64 }
+
+func (x *indexing) usageOf(ctx context.Context, tenantID string) (u usage, err error) {
+	err = x.s.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
+		if u.values, err = Used(r, tenantID); err == nil {
+			u.vectors, err = count(r, connectedBytesKey(tenantID))
+		}
+		return err
+	})
+	return u, err
 }
 
 func (s *Store) startIndexing() {
 	ctx, cancel := context.WithCancel(context.Background())
-	s.indexing = &indexing{s: s, pending: make(chan place, maxPending), cancel: cancel}
-	s.indexing.wg.Go(func() { s.indexing.follow(ctx) })
+	s.indexing = &indexing{s: s, backlogs: map[string][]place{}, cancel: cancel, startDrain: func(tenantID string) {
+		if ctx.Err() == nil {
+			s.indexing.wg.Go(func() { s.indexing.drain(ctx, tenantID) })
+		}
+	}}
 	leader.Start(leader.Options{ // it watches nothing, so there is nothing to close
 		Store: s.store, Name: "memory_embedding", Pass: s.indexing.pass, Logger: s.log,
 		Begin: func() { s.indexing.scans = map[string]scan{} },
@@ -77,8 +99,10 @@ func (s *Store) startIndexing() {
 
 // Close stops the background work and waits for it.
 func (s *Store) Close() {
-	if s.indexing != nil {
+	if s.unwatch(); s.indexing != nil {
+		s.indexing.mu.Lock()
 		s.indexing.cancel()
+		s.indexing.mu.Unlock()
 		s.indexing.wg.Wait()
 	}
 }
@@ -106,49 +130,6 @@ func (s *Store) Model(ctx context.Context, tenantID string) (string, error) {
 	return s.connected.Model(ctx, tenantID, current)
 }
 
-// stored tells the background work of a new value.
-func (s *Store) stored(p place) {
-	if s.indexing == nil || !s.connected.Any() {
-		return
-	}
-	select {
-	case s.indexing.pending <- p:
-	default:
-	}
-}
-
-// follow embeds what this node has stored.
-func (x *indexing) follow(ctx context.Context) {
-	for {
-		var batch []place
-		select {
-		case <-ctx.Done():
-			return
-		case p := <-x.pending:
-			batch = append(batch, p)
-		}
-		for more := true; more && len(batch) < batchSize; {
-			select {
-			case p := <-x.pending:
-				batch = append(batch, p)
-			default:
-				more = false
-			}
-		}
-		byTenant := make(map[string][]place)
-		for _, p := range batch {
-			byTenant[p.tenantID] = append(byTenant[p.tenantID], p)
-		}
-		for tenantID, places := range byTenant {
-			model, err := x.s.Model(ctx, tenantID)
-			if err == nil && model != "" {
-				err = x.embed(ctx, tenantID, model, places)
-			}
-			x.report(ctx, tenantID, err)
-		}
-	}
-}
-
 func (x *indexing) report(ctx context.Context, tenantID string, err error) {
 	if err != nil && ctx.Err() == nil {
 		x.s.log.Info("failed to compute embeddings for memory entries; will retry",
@@ -164,21 +145,34 @@ func (x *indexing) pass(ctx context.Context) (wait time.Duration, err error) {
 	}
 	err = x.s.tenants(ctx, func(tenantID string) error {
 		model, err := x.s.Model(ctx, tenantID)
-		s := x.scans[tenantID]
-		if err != nil || model == "" || s.model == model && time.Now().Before(s.again) {
+		if err != nil || model == "" {
 			return nil
 		}
+		s := x.scans[tenantID]
 		if s.model != model {
 			s = scan{model: model}
 		}
-		s.after, err = x.embedSome(ctx, tenantID, model, s.after)
-		switch x.report(ctx, tenantID, err); {
-		case err != nil:
-			s.again = time.Now().Add(passEvery)
-		case s.after == "":
-			s.again = time.Now().Add(recheckEvery)
-		default:
-			wait = 0
+		// Once writing and embedding have stopped, a scan finds what any node has dropped.
+		if time.Since(s.seenAt) >= passEvery {
+			now, err := x.usageOf(ctx, tenantID)
+			if err == nil && now == s.seen && now != s.scanned {
+				s.again = time.Time{}
+			}
+			s.seen, s.seenAt = now, time.Now()
+		}
+		if !time.Now().Before(s.again) {
+			if s.after == "" {
+				s.scanned, s.failed = s.seen, false
+			}
+			s.after, err = x.embedSome(ctx, tenantID, model, s.after)
+			switch x.report(ctx, tenantID, err); {
+			case err != nil:
+				s.again, s.failed = time.Now().Add(passEvery), true
+			case s.after == "" && !s.failed:
+				s.again = time.Now().Add(recheckEvery)
+			default:
+				wait = 0
+			}
 		}
 		x.scans[tenantID] = s
 		return nil
@@ -187,18 +181,20 @@ func (x *indexing) pass(ctx context.Context) (wait time.Duration, err error) {
 }
 
 // embedSome embeds a tenant's values that have no vector of model, for one turn. It begins after a
-// key, and returns where to go on, or "" at the end.
+// key, and returns where to go on, or "" at the end. That is after a value that failed, which
+// would otherwise hold up the rest.
 func (x *indexing) embedSome(ctx context.Context, tenantID, model, after string) (string, error) {
 	for end := time.Now().Add(turn); ; {
 		places, next, err := x.lacking(ctx, tenantID, model, after)
-		if err == nil && len(places) > 0 {
-			err = x.embed(ctx, tenantID, model, places)
+		if err == nil && len(places) > 0 && x.embed(ctx, tenantID, model, places) != nil {
+			for _, p := range places { // a server may always fail on one text
+				if err := x.embed(ctx, tenantID, model, []place{p}); err != nil {
+					return itemKey(tenantID, p.namespace, p.key), err
+				}
+			}
 		}
-		if err != nil {
-			return after, err
-		}
-		if after = next; next == "" || time.Now().After(end) {
-			return next, nil
+		if after = next; err != nil || next == "" || time.Now().After(end) {
+			return next, err
 		}
 	}
 }
@@ -242,11 +238,22 @@ func (x *indexing) lacking(ctx context.Context, tenantID, model, after string) (
 
 // embed gives values their vectors of model. A text that the model refuses gets an empty one, so that it isn't tried again.
 func (x *indexing) embed(ctx context.Context, tenantID, model string, places []place) error {
+	var claimed []place // the backlog and the leader's scan must not both pay for a value
+	defer func() {
+		for _, p := range claimed {
+			x.claimed.Delete(p)
+		}
+	}()
+	for _, p := range places {
+		if _, taken := x.claimed.LoadOrStore(p, true); !taken {
+			claimed = append(claimed, p)
+		}
+	}
 	a := embedArgs{TenantID: tenantID}
 	var texts []string
 	unscreened := make(map[int][]byte) // values, by their index in texts
-	err := x.s.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
-		for _, p := range places {
+	err := x.s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		for _, p := range claimed {
 			raw, err := r.Get(itemKey(p.tenantID, p.namespace, p.key))
 			if err != nil {
 				return err
@@ -254,6 +261,10 @@ func (x *indexing) embed(ctx context.Context, tenantID, model string, places []p
 			rec, err := decode(raw)
 			if err != nil {
 				continue // deleted meanwhile, or can't be read
+			}
+			vector, _ := r.Get(connectedKey(p)) // one that can't be read is computed again
+			if _, current := connectedVector(vector, model, rec.updated); current {
+				continue
 			}
 			a.Items = append(a.Items, embedded{Namespace: p.namespace, Key: p.key, Updated: rec.updated, Vector: emptyVector(model)})
 			text, screened, err := storedText(r, p, &rec)
@@ -303,7 +314,7 @@ func (x *indexing) vectors(ctx context.Context, tenantID, model string, texts []
 			}
 		}
 		return nil
-	case fault.CodeOf(err).Retryable() || fault.Is(err, fault.QuotaExceeded) || ctx.Err() != nil:
+	case !refusesText(err) || ctx.Err() != nil:
 		return err
 	case len(some) == 1:
 		return nil
@@ -314,6 +325,14 @@ func (x *indexing) vectors(ctx context.Context, tenantID, model string, texts []
 		}
 	}
 	return nil
+}
+
+// refusesText reports whether an error is due to a text, and not to the model, its key or the budget.
+func refusesText(err error) bool {
+	if e, ok := errors.AsType[*fault.Error](err); ok && e.Code == fault.QuotaExceeded {
+		return e.Details["quota"] == "max_tokens_per_request"
+	}
+	return slices.Contains([]fault.Code{fault.InvalidRequest, fault.PayloadTooLarge, fault.PolicyBlocked}, fault.CodeOf(err))
 }
 
 // embedArgs are vectors of a connected model for values that are already stored.

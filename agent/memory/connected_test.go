@@ -63,6 +63,9 @@ func (c *clever) Embed(ctx context.Context, _, _, model string, texts []string) 
 	if slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(s, "refused") }) {
 		return nil, fault.Invalid("input", "This text is refused.")
 	}
+	if slices.Contains(texts, "crash") {
+		return nil, fault.New(fault.Unavailable, "crashed")
+	}
 	var vectors [][]float32
 	for _, text := range texts {
 		v := []float32{0.01, 0.01, 0.01}
@@ -228,4 +231,36 @@ func TestStore_ModelOfEarlierRelease(t *testing.T) {
 			w.mustPut(t, "n", "a", `"my dog"`, ``)
 		}
 	})
+}
+
+// What a node has given up on is embedded within minutes, once. A missing model refuses no value.
+func TestStore_Connected_finishes(t *testing.T) {
+	for _, code := range []fault.Code{fault.Unavailable, fault.NotFound, fault.QuotaExceeded} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &clever{model: "far/one"}
+			w := newConnected(t, &letters{model: "letters"}, c, 1<<20)
+			w.store.Start()
+			synctest.Wait()
+			c.set("far/one", fault.New(code, "away"))
+			for i := range 200 {
+				w.mustPut(t, "n", fmt.Sprint(i), `"a car"`, ``)
+			}
+			w.mustPut(t, "n", "odd", `"refused"`, ``)
+			w.mustPut(t, "n", "none", `null`, ``)
+			w.mustPut(t, "n", "50a", `"crash"`, ``)
+			for _, want := range []string{"{203 far/one 0 203 0 []}", "{203 far/one 200 1 1 [{odd }]}"} {
+				time.Sleep(270 * time.Second)
+				if got, _, err := w.memory.Status(t.Context(), storage.Read{}, "tnt_a", "n"); fmt.Sprint(got) != want {
+					t.Errorf("%s: got %v (%v), want %s", code, got, err, want)
+				}
+				c.set("far/one", nil)
+			}
+			if got := c.embedded(); got != 200 {
+				t.Errorf("%s: got %d embedded texts, want 200", code, got)
+			}
+			if got := w.search(t, "tnt_a", memory.Query{Query: "refused", Mode: memory.Hybrid}); got[0] != "odd" {
+				t.Errorf("got %v, want the refused value first", got)
+			}
+		})
+	}
 }

@@ -3,8 +3,8 @@
 //
 // A value is any JSON. The command that writes a value also counts its bytes against the tenant's quota, so the quota
 // is exact. Keyword search ranks by BM25 over the words in a value, vector search by exact cosine similarity of
-// embeddings, and hybrid search merges both by reciprocal rank fusion. All of them search the current state of the
-// namespace. An Embedder, passed in by package node, computes embeddings before the command. If this fails, the value
+// embeddings, and hybrid search merges both. All of them search the current state of the namespace; DESIGN.md
+// explains the index. An Embedder, passed in by package node, computes embeddings before the command. If this fails, the value
 // is stored without an embedding. If an operator has connected an embedding model, values also get its vectors, afterwards and in the
 // background, and search compares those.
 //

@@ -57,12 +57,14 @@ type Options struct {
 	Commands *Commands
 	// Embedder may be nil; then vector search isn't available.
 	Embedder Embedder
-	// Connected may be nil; then only Embedder is used. Otherwise the Store must be closed.
+	// Connected may be nil; then only Embedder is used.
 	Connected Connected
 	// Tenants calls visit with the id of each tenant. It is required with Connected.
 	Tenants func(ctx context.Context, visit func(tenantID string) error) error
 	// DefaultScreen returns the Screen for the values of a namespace that were stored without one. It may be nil.
 	DefaultScreen func(ctx context.Context, tenantID, namespace string) (Screen, error)
+	// IndexBytes limits the memory of the search indexes of all tenants. The default is 256 MiB.
+	IndexBytes int64
 	// Logger may be nil.
 	Logger *zap.Logger
 }
@@ -73,6 +75,8 @@ type Store struct {
 	commands *Commands
 	embedder Embedder
 	log      *zap.Logger
+	indexes  *indexCache
+	unwatch  func()
 
 	connected Connected
 	tenants   func(context.Context, func(string) error) error
@@ -81,13 +85,15 @@ type Store struct {
 	defaultScreen func(ctx context.Context, tenantID, namespace string) (Screen, error)
 }
 
-// New returns a Store. With Options.Connected, it must be created before the store starts.
+// New returns a Store, which must be closed. With Options.Connected, it must be created before the store starts.
 func New(o Options) *Store {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	s := &Store{
 		store: o.Store, commands: o.Commands, embedder: o.Embedder, log: o.Logger,
 		connected: o.Connected, tenants: o.Tenants, defaultScreen: o.DefaultScreen,
+		indexes: &indexCache{limit: cmp.Or(o.IndexBytes, defaultIndexBytes), byPrefix: map[string]*namespaceIndex{}},
 	}
+	s.unwatch = s.store.Watch("tenant/", s.indexes)
 	if s.connected != nil {
 		s.startIndexing()
 	}

@@ -28,6 +28,7 @@ type world struct {
 	damage storage.Call[string, struct{}] // overwrites a record
 	drop   storage.Call[string, struct{}] // deletes a record
 	clear  storage.Call[string, struct{}] // clears a namespace
+	purge  storage.Call[string, struct{}] // deletes the keys with a prefix
 }
 
 // letters embeds a text by counting its letters, which is crude but enough to tell near from far.
@@ -73,6 +74,10 @@ func newConnected(tb testing.TB, embedder memory.Embedder, connected memory.Conn
 	})
 	w.clear = storage.Define(reg, "test.clear", func(tx storage.Tx, namespace string) (none struct{}, err error) {
 		return none, memory.Clear(tx, "tnt_a", namespace)
+	})
+	w.purge = storage.Define(reg, "test.purge", func(tx storage.Tx, prefix string) (none struct{}, err error) {
+		tx.DeleteRange(storage.Prefix(prefix))
+		return none, nil
 	})
 	directory := tenancy.New(tenancy.Options{Store: w.store, Commands: tenantCommands})
 	w.memory = memory.New(memory.Options{

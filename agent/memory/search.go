@@ -5,13 +5,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"math"
-	"reflect"
-	"slices"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/nexixai/agentos/agent/memory/internal/fulltext"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -29,7 +27,6 @@ const (
 	DefaultLimit = 50
 	MaxLimit     = 500
 	maxQuery     = 8 << 10
-	maxTerms     = 64
 	maxAnswer    = 8 << 20 // bytes of values in one result; above this limit further hits are left out
 	rankPool     = 200     // minimum length of the lists that Hybrid merges
 	rankConstant = 60      // constant of reciprocal rank fusion (Cormack, Clarke, Buettcher 2009)
@@ -40,7 +37,7 @@ type Query struct {
 	Query string `json:"query"`
 	// Limit is 1 to MaxLimit; 0 means DefaultLimit.
 	Limit int `json:"limit"`
-	// Filters are members that an item's metadata must have, with equal values.
+	// Filters are members that an item's metadata must have, with equal values. A number or a boolean equals its text.
 	Filters map[string]any `json:"filters"`
 	// Mode defaults to Keyword.
 	Mode string `json:"mode"`
@@ -92,24 +89,21 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 	if err := q.validate(); err != nil {
 		return nil, 0, err
 	}
-	var builtin, connected meaning
+	f := finder{ctx: ctx, tenantID: by.TenantID, namespace: namespace, q: &q}
+	for name, value := range q.Filters {
+		f.filters = append(f.filters, tag(name, value))
+	}
 	if q.Mode != Keyword {
-		if builtin, connected, err = s.meanings(ctx, by, norm.NFC.String(q.Query), q.Screen); err != nil {
+		if f.builtin, f.connected, err = s.meanings(ctx, by, norm.NFC.String(q.Query), q.Screen); err != nil {
 			return nil, 0, err
 		}
+		f.used = f.builtin.model
 	}
-	err = s.store.View(ctx, r, func(v storage.Snapshot) error {
-		index = v.Index()
-		f := finder{
-			ctx: ctx, r: v, tenantID: by.TenantID, namespace: namespace, q: &q, filters: normalized(q.Filters).(map[string]any),
-			builtin: builtin, connected: connected,
+	err = s.rank(&f, r, func(hits []hit, err error) error {
+		if index = f.r.Index(); err == nil {
+			found = &Found{Model: f.used}
+			found.Results, err = f.fetch(hits)
 		}
-		hits, err := f.find()
-		if err != nil {
-			return err
-		}
-		results, err := f.fetch(hits)
-		found = &Found{Results: results, Model: f.used}
 		return err
 	})
 	if err != nil {
@@ -118,209 +112,121 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 	return found, index, nil
 }
 
+// rank gives f a snapshot, and calls done with the hits while that is open.
+func (s *Store) rank(f *finder, r storage.Read, done func([]hit, error) error) error {
+	if f.q.Mode == Vector {
+		return s.store.View(f.ctx, r, func(v storage.Snapshot) error {
+			f.r = v
+			return done(f.byMeaning(f.q.Limit))
+		})
+	}
+	await := func(r storage.Read) error { return s.store.View(f.ctx, r, func(storage.Snapshot) error { return nil }) }
+	if err := await(r); err != nil {
+		return err
+	}
+	// The snapshot is taken under the lock, so that an index never goes back in time.
+	x, release, err := s.indexes.acquire(f.ctx, f.tenantID, f.namespace)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return s.store.View(f.ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error {
+		if f.r = v; r.Consistency != storage.Stale { // watchers learn of a change just after it is visible
+			if err := await(storage.Read{MinIndex: v.Index()}); err != nil {
+				return err
+			}
+		}
+		pool := f.q.Limit
+		if f.connected.vector != nil {
+			pool = max(rankPool, 4*pool)
+		}
+		words, near, err := f.byWords(s.indexes, x, pool)
+		if release(); err != nil || f.q.Mode == Keyword {
+			return done(words, err)
+		}
+		return done(f.hybrid(words, near, pool))
+	})
+}
+
 // finder is one search over one snapshot.
 type finder struct {
 	ctx                 context.Context
-	r                   storage.Reader
+	r                   storage.Snapshot
 	tenantID, namespace string
 	q                   *Query
-	filters             map[string]any // those of q, composed
-	builtin, connected  meaning        // of the query
-	used                string         // the model whose vectors were compared
+	filters             []string // those of q, as tags
+	builtin, connected  meaning  // of the query
+	used                string   // the model whose vectors were compared
 }
 
-type hit struct {
-	key   string
-	score float64
-}
+type hit = fulltext.Hit
 
-// better orders hits by descending score and then by key, so that equal searches give equal results.
-func better(a, b hit) int {
-	if c := cmp.Compare(b.score, a.score); c != 0 {
-		return c
-	}
-	return strings.Compare(a.key, b.key)
-}
-
-func (f *finder) find() ([]hit, error) {
-	switch f.q.Mode {
-	case Keyword:
-		return f.byWords(f.q.Limit)
-	case Vector:
-		return f.byMeaning(f.q.Limit)
-	}
-	pool := max(rankPool, 4*f.q.Limit)
-	words, err := f.byWords(pool)
+// hybrid merges the keyword matches with the connected model's ranking, by reciprocal rank fusion. The
+// built-in model knows no meanings, so it only fills the remaining places, from the candidates.
+func (f *finder) hybrid(words, candidates []hit, pool int) ([]hit, error) {
+	near, embedded, err := f.byConnected(pool)
 	if err != nil {
 		return nil, err
 	}
-	near, err := f.byMeaning(pool)
-	if err != nil {
-		return nil, err
+	scores := make(map[string]float64)
+	for rank, h := range words {
+		if scores[h.Key] = rankScore(rank); len(embedded) > 0 && !embedded[h.Key] {
+			scores[h.Key] *= 2 // or a value without a vector would lose against weaker matches
+		}
 	}
-	return best(fuse(words, near), f.q.Limit), nil
+	for rank, h := range near {
+		scores[h.Key] += rankScore(rank)
+	}
+	top := fulltext.Top{Limit: f.q.Limit}
+	for key, score := range scores {
+		top.Add(hit{Key: key, Score: score})
+	}
+	rest := fulltext.Top{Limit: top.Limit - len(top.Hits)}
+	for i := 0; rest.Limit > 0 && i < len(candidates); i++ {
+		key := candidates[i].Key
+		raw, err := f.r.Get(vectorKey(f.tenantID, f.namespace, key))
+		if err != nil {
+			return nil, err
+		}
+		if score, ok := cosine(f.builtin.vector, f.builtin.model, raw); ok && scores[key] == 0 {
+			rest.Add(hit{Key: key, Score: score})
+		}
+	}
+	for _, h := range rest.Hits {
+		top.Add(hit{Key: h.Key, Score: rankScore(len(top.Hits))})
+	}
+	return top.Hits, nil
 }
 
 // rankScore is the share of one ranked list in reciprocal rank fusion; rank 0 is the best.
 func rankScore(rank int) float64 { return 1 / float64(rankConstant+rank+1) }
 
-// fuse merges ranked lists by reciprocal rank fusion.
-func fuse(lists ...[]hit) []hit {
-	score := make(map[string]float64)
-	for _, list := range lists {
-		for rank, h := range list {
-			score[h.key] += rankScore(rank)
-		}
-	}
-	out := make([]hit, 0, len(score))
-	for key, s := range score {
-		out = append(out, hit{key, s})
-	}
-	return out
-}
-
-// best returns the n best hits in order.
-func best(hits []hit, n int) []hit {
-	slices.SortFunc(hits, better)
-	return hits[:min(n, len(hits))]
-}
-
-// scan visits all keys with the given prefix until visit fails or the context ends.
-func (f *finder) scan(prefix string, visit func(key string, value []byte) error) error {
-	n := 0
+// scan visits the keys under prefix, beginning at from, until visit fails or the context ends.
+func (f *finder) scan(prefix, from string, visit func(key string, value []byte) error) error {
 	var broken error
-	err := f.r.Scan(storage.Prefix(prefix), func(key string, value []byte) bool {
-		if n++; n%256 == 0 && f.ctx.Err() != nil {
-			broken = f.ctx.Err()
-			return false
-		}
-		broken = visit(key[len(prefix):], value)
+	err := f.r.Scan(storage.Range{From: prefix + from, To: storage.PrefixEnd(prefix)}, func(key string, value []byte) bool {
+		broken = cmp.Or(visit(key[len(prefix):], value), f.ctx.Err())
 		return broken == nil
 	})
-	if err == nil {
-		err = broken
-	}
-	return err
-}
-
-// Parameters of BM25, with Lucene's default values.
-const (
-	bm25K1 = 1.2
-	bm25B  = 0.75
-)
-
-type match struct {
-	key    string
-	length int
-	counts []int
-}
-
-// byWords ranks items by BM25. The statistics cover all items of the namespace; the filters apply only to items that contain a
-// word of the query.
-func (f *finder) byWords(limit int) ([]hit, error) {
-	terms := make(map[string]int)
-	var first [256]bool // first bytes of the terms, which saves most words a map lookup
-	words([]byte(f.q.Query), nil, func(word []byte) {
-		if _, known := terms[string(word)]; !known && len(terms) < maxTerms {
-			terms[string(word)] = len(terms)
-			first[word[0]] = true
-		}
-	})
-	var matches []match
-	documents, total := 0, 0
-	holding := make([]int, len(terms)) // number of items that contain each term
-	counts := make([]int, len(terms))
-	var buf []byte
-	err := f.scan(itemKey(f.tenantID, f.namespace, ""), func(key string, raw []byte) error {
-		r, err := decode(raw)
-		if err != nil {
-			return nil // one that can't be read must not hide the others
-		}
-		clear(counts)
-		length, found := 0, false
-		leaves(r.value, func(text []byte) bool {
-			buf = words(text, buf, func(word []byte) {
-				length++
-				if !first[word[0]] {
-					return
-				}
-				if i, ok := terms[string(word)]; ok {
-					counts[i]++
-					found = true
-				}
-			})
-			return true
-		})
-		documents++
-		total += length
-		if !found {
-			return nil
-		}
-		for i, n := range counts {
-			if n > 0 {
-				holding[i]++
-			}
-		}
-		if f.passes(r.metadata) {
-			matches = append(matches, match{strings.Clone(key), length, slices.Clone(counts)})
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	hits := make([]hit, 0, len(matches))
-	mean := float64(total) / float64(max(documents, 1))
-	for _, m := range matches {
-		score := 0.0
-		for i, n := range m.counts {
-			if n > 0 {
-				idf := math.Log(1 + (float64(documents-holding[i])+0.5)/(float64(holding[i])+0.5))
-				score += idf * float64(n) * (bm25K1 + 1) / (float64(n) + bm25K1*(1-bm25B+bm25B*float64(m.length)/mean))
-			}
-		}
-		hits = append(hits, hit{m.key, score})
-	}
-	return best(hits, limit), nil
-}
-
-// passes reports whether metadata has all members that the filters require.
-func (f *finder) passes(metadata []byte) bool {
-	if len(f.filters) == 0 {
-		return true
-	}
-	var members map[string]any
-	if json.Unmarshal(metadata, &members) != nil {
-		return false
-	}
-	members = normalized(members).(map[string]any)
-	for name, want := range f.filters {
-		if got, has := members[name]; !has || !reflect.DeepEqual(got, want) {
-			return false
-		}
-	}
-	return true
+	return cmp.Or(err, broken)
 }
 
 // fetch reads the items of the hits.
 func (f *finder) fetch(hits []hit) ([]Result, error) {
 	results, size := make([]Result, 0, len(hits)), 0
 	for _, h := range hits {
-		raw, err := f.r.Get(itemKey(f.tenantID, f.namespace, h.key))
+		raw, err := f.r.Get(itemKey(f.tenantID, f.namespace, h.Key))
 		if err != nil {
 			return nil, err
 		}
-		if raw == nil {
-			continue
-		}
 		r, err := decode(bytes.Clone(raw))
-		if err != nil {
+		if err != nil || !f.passes(r.metadata) { // a bound filter must not rely on the index alone
 			continue
 		}
 		if size += len(raw); size > maxAnswer && len(results) > 0 {
 			break // the best results are included
 		}
-		results = append(results, Result{Key: h.key, Value: r.value, Metadata: r.metadata, Score: h.score})
+		results = append(results, Result{Key: h.Key, Value: r.value, Metadata: r.metadata, Score: h.Score})
 	}
 	return results, nil
 }

@@ -3,7 +3,6 @@ package memory
 import (
 	"bytes"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
@@ -73,48 +72,4 @@ func normalized(v any) any {
 		return out
 	}
 	return v
-}
-
-// words calls visit with each word of text in lower case: a run of letters, marks and digits, or one character of a script
-// that is written without spaces. A letter and its accent are composed (Unicode normalisation form C), since the same word is typed
-// either way. The word is valid during the call only.
-func words(text, buf []byte, visit func(word []byte)) []byte {
-	if !norm.NFC.IsNormal(text) {
-		text = norm.NFC.Bytes(text)
-	}
-	word := buf[:0]
-	flush := func() {
-		if len(word) > 0 {
-			visit(word)
-			word = word[:0]
-		}
-	}
-	for i := 0; i < len(text); {
-		if c := text[i]; c < utf8.RuneSelf {
-			switch {
-			case 'a' <= c && c <= 'z' || '0' <= c && c <= '9':
-				word = append(word, c)
-			case 'A' <= c && c <= 'Z':
-				word = append(word, c+'a'-'A')
-			default:
-				flush()
-			}
-			i++
-			continue
-		}
-		r, n := utf8.DecodeRune(text[i:])
-		i += n
-		switch {
-		case unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai):
-			flush()
-			word = utf8.AppendRune(word, r)
-			flush()
-		case unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r):
-			word = utf8.AppendRune(word, unicode.ToLower(r))
-		default:
-			flush()
-		}
-	}
-	flush()
-	return word
 }

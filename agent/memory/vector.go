@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/memory/internal/fulltext"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/tenancy"
@@ -62,38 +63,47 @@ func (s *Store) meanings(ctx context.Context, by *tenancy.Auth, query string, sc
 // byMeaning ranks items by the vectors of the connected model. An item that has none, because it is new or the model refuses it, takes the
 // rank that it has among all items by the built-in model.
 func (f *finder) byMeaning(limit int) ([]hit, error) {
-	f.used = f.builtin.model
 	all, err := f.byVector(f.builtin, vectorKey(f.tenantID, f.namespace, ""), limit, nil)
-	if err != nil || f.connected.vector == nil {
+	if err != nil {
+		return nil, err
+	}
+	near, embedded, err := f.byConnected(limit)
+	if err != nil || len(embedded) == 0 {
 		return all, err
 	}
-	ranked := make(map[string]bool)
-	near, err := f.byVector(f.connected, connectedKey(place{f.tenantID, f.namespace, ""}), limit, ranked)
-	if err != nil || len(ranked) == 0 {
-		return all, err
+	top := fulltext.Top{Limit: limit}
+	for rank, h := range all {
+		if !embedded[h.Key] {
+			top.Add(hit{Key: h.Key, Score: rankScore(rank)})
+		}
 	}
-	f.used = f.connected.model
-	complete := true
-	for rank := range all {
-		all[rank].score = rankScore(rank)
-		complete = complete && ranked[all[rank].key]
-	}
-	if complete {
+	if len(top.Hits) == 0 {
 		return near, nil
 	}
-	for rank := range near {
-		near[rank].score = rankScore(rank)
+	for rank, h := range near {
+		top.Add(hit{Key: h.Key, Score: rankScore(rank)})
 	}
-	all = slices.DeleteFunc(all, func(h hit) bool { return ranked[h.key] })
-	return best(append(near, all...), limit), nil
+	return top.Hits, nil
+}
+
+// byConnected ranks the items that have a vector of the connected model, and returns all their keys.
+func (f *finder) byConnected(limit int) (near []hit, embedded map[string]bool, err error) {
+	if f.connected.vector == nil {
+		return nil, nil, nil
+	}
+	embedded = make(map[string]bool)
+	near, err = f.byVector(f.connected, connectedKey(place{f.tenantID, f.namespace, ""}), limit, embedded)
+	if len(embedded) > 0 {
+		f.used = f.connected.model
+	}
+	return near, embedded, err
 }
 
 // byVector ranks the items that have a vector of the query's model under prefix, by cosine similarity, and adds them all to seen unless it is
 // nil. The search is exact, not approximate.
 func (f *finder) byVector(query meaning, prefix string, limit int, seen map[string]bool) ([]hit, error) {
-	var hits []hit // at most 2·limit; reduced to the best limit hits when full
-	worst := math.Inf(-1)
-	err := f.scan(prefix, func(key string, raw []byte) error {
+	top := fulltext.Top{Limit: limit}
+	err := f.scan(prefix, "", func(key string, raw []byte) error {
 		if f.connected.vector != nil && query.model == f.connected.model {
 			raw = raw[min(updatedBytes, len(raw)):]
 		}
@@ -101,7 +111,7 @@ func (f *finder) byVector(query meaning, prefix string, limit int, seen map[stri
 		if ok && seen != nil {
 			seen[strings.Clone(key)] = true
 		}
-		if !ok || score <= worst {
+		if !ok || !top.Admits(hit{Key: key, Score: score}) {
 			return nil
 		}
 		if len(f.filters) > 0 {
@@ -113,17 +123,10 @@ func (f *finder) byVector(query meaning, prefix string, limit int, seen map[stri
 				return nil
 			}
 		}
-		hits = append(hits, hit{strings.Clone(key), score})
-		if len(hits) >= 2*limit {
-			hits = best(hits, limit)
-			worst = hits[len(hits)-1].score
-		}
+		top.Add(hit{Key: strings.Clone(key), Score: score})
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return best(hits, limit), nil
+	return top.Hits, err
 }
 
 // maxDimensions limits the length of a vector.
@@ -161,6 +164,15 @@ func encodeVector(v []float32, model string) []byte {
 		b = binary.LittleEndian.AppendUint32(b, math.Float32bits(x))
 	}
 	return b
+}
+
+// decodeVector returns the components of an encoded vector, which may be nil.
+func decodeVector(raw []byte) []float32 {
+	v := make([]float32, 0, len(raw)/4)
+	for at := 1 + len(modelOf(raw)); at+4 <= len(raw); at += 4 {
+		v = append(v, math.Float32frombits(binary.LittleEndian.Uint32(raw[at:])))
+	}
+	return v
 }
 
 // cosine returns the cosine similarity of a unit vector and a stored one; ok is false if their models or dimensions differ.

@@ -39,8 +39,16 @@ type Search struct{ Memory *memory.Store }
 var _ Kind = Search{}
 
 func searchConfigOf(t *agent.Tool) (c SearchConfig) {
-	_ = json.Unmarshal(t.Config, &c) // Check has accepted it, or it is empty
+	_ = strictjson.Decode(t.Config, &c) // Check has accepted it, or it is empty
 	return c
+}
+
+// SearchedNamespace returns the namespace that a search tool names, or "".
+func SearchedNamespace(t *agent.Tool) string {
+	if t.Kind != agent.KindSearch {
+		return ""
+	}
+	return searchConfigOf(t).Namespace
 }
 
 // Check implements Kind.
@@ -136,8 +144,8 @@ func (s *Set) Shares(a *agent.Agent, t *agent.Tool) bool {
 
 // SharedNamespace returns the namespace that a's calls of t use, if Shares holds for them.
 func SharedNamespace(a *agent.Agent, t *agent.Tool) string {
-	if t.Kind == agent.KindSearch && searchConfigOf(t).Namespace != "" {
-		return searchConfigOf(t).Namespace
+	if named := SearchedNamespace(t); named != "" {
+		return named
 	}
 	namespace, _ := (&Invocation{AgentID: a.ID, MemoryOwner: a.MemoryOwner}).namespace("") // a shared owner needs no caller
 	return namespace

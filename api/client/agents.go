@@ -228,6 +228,27 @@ func (c *Client) DeleteMemory(ctx context.Context, namespace, key string) error 
 	return c.remove(ctx, "/v1/memory/{ns}/{key}", namespace, key)
 }
 
+// MemoryStatus says how far the connected model has embedded a namespace. Without one, only Values is set.
+type MemoryStatus struct {
+	Values         int            `json:"values"`
+	EmbeddingModel string         `json:"embedding_model,omitempty"`
+	Embedded       int            `json:"embedded"`
+	Pending        int            `json:"pending"`
+	Refused        int            `json:"refused"`
+	RefusedValues  []RefusedValue `json:"refused_values,omitempty"` // the first 100
+}
+
+// RefusedValue is a value that gets no vector of the connected model.
+type RefusedValue struct {
+	Key    string `json:"key"`
+	Source string `json:"source,omitempty"`
+}
+
+// GetMemoryStatus returns the status of a namespace.
+func (c *Client) GetMemoryStatus(ctx context.Context, namespace string) (*MemoryStatus, error) {
+	return get[MemoryStatus](ctx, c, "memory_status", "/v1/memory/{ns}:status", namespace)
+}
+
 // MemoryQuery describes a search of a namespace.
 type MemoryQuery struct {
 	Query   string         `json:"query"`

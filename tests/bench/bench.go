@@ -24,6 +24,8 @@ type bench struct {
 	peers    bool
 	peerDir  string // where the peers are installed; set only inside their network namespace
 
+	cranfield string // directory of the test collection
+
 	// operations, if set, replaces the duration of every load by a count for each connection.
 	operations int
 
@@ -81,6 +83,8 @@ func (b *bench) measures() []measure {
 		{"raft", b.raft, false},
 		{"gossip", b.gossip, false},
 		{"redaction", b.redaction, false},
+		{"ranking", b.ranking, false},
+		{"search", b.search, false},
 	}
 }
 

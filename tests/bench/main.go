@@ -61,6 +61,7 @@ func run() error {
 	flag.StringVar(&b.only, "only", "", "take these measures only; docs/performance.md lists them")
 	flag.StringVar(&b.base, "base", "", "alternate the agent and gateway workloads with a build of this commit")
 	flag.BoolVar(&b.peers, "peers", false, "also measure Restate, DBOS and Portkey; needs root, npm and PostgreSQL")
+	flag.StringVar(&b.cranfield, "cranfield", "", "directory of the Cranfield collection, for the measure ranking")
 	flag.Parse()
 	b.peerDir, b.baseBinary = os.Getenv(envPeers), os.Getenv(envBase)
 	stage := &harness.Stage{}

@@ -70,6 +70,7 @@ func unprovoked() map[string][]int {
 	return map[string][]int{
 		"POST /v1/memory/{ns}:search": {404}, // a search in a namespace without entries finds nothing
 		"GET /v1/memory/{ns}":         {404},
+		"GET /v1/memory/{ns}:status":  {404},
 		"POST /a2a/{agent_id}":        {415}, // it is an error of JSON-RPC
 	}
 }

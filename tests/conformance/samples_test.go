@@ -183,6 +183,7 @@ func catalogSamples() map[string]sample {
 		"GET /v1/memory/{ns}/{key}":                notes,
 		"PUT /v1/memory/{ns}/{key}":                again(notes, note),
 		"GET /v1/memory/{ns}":                      notes,
+		"GET /v1/memory/{ns}:status":               notes,
 		"DELETE /v1/memory/{ns}/{key}":             notes,
 		"POST /v1/memory/{ns}:search":              again(notes, object{"query": "note", "limit": 3, "filters": object{"kind": "note"}, "mode": "keyword"}),
 		"GET /v1/federation/peers":                 nothing,

@@ -75,23 +75,3 @@ func TestDocuments(t *testing.T) {
 		t.Errorf("the results have %d bytes", len(got))
 	}
 }
-
-// BenchmarkSearch searches 10,000 passages of 2 KB over HTTP, with the built-in embedding model.
-func BenchmarkSearch(b *testing.B) {
-	tenant := harness.NewTenant(b, harness.NewCluster(b, suite.Binary(b), &starter, 1).Admin(b, 0), nil)
-	manual, err := os.ReadFile("../../docs/reference/runs.md")
-	if err != nil {
-		b.Fatal(err)
-	}
-	for i := range 10_000 {
-		text := strings.ToValidUTF8(string(manual[i%(len(manual)-2000):][:2000]), "")
-		tenant.Want(b, 201, "PUT", fmt.Sprint("/v1/memory/manual/", i), map[string]string{"value": text})
-	}
-	for _, mode := range []string{"keyword", "vector", "hybrid"} {
-		b.Run(mode, func(b *testing.B) {
-			for b.Loop() {
-				tenant.Want(b, 200, "POST", "/v1/memory/manual:search", harness.JSON(`{"query":"cancel a waiting run","limit":5,"mode":%q}`, mode))
-			}
-		})
-	}
-}

@@ -2567,6 +2567,46 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/memory/{ns}:status:
+    get:
+      operationId: memoryStatus
+      tags: [memory]
+      summary: Count the embedded, pending and refused values of a namespace
+      description: Without a connected embedding model, only `values` is counted.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: memory:read
+      parameters:
+        - $ref: "#/components/parameters/Namespace"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The status.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MemoryStatusAnswer"}
+              examples:
+                status: {externalValue: examples/memory-status.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/memory/{ns}:search:
     post:
       operationId: memorySearch
@@ -7881,6 +7921,29 @@ components:
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    MemoryStatus:
+      type: object
+      required: [values, embedded, pending, refused]
+      properties:
+        values: {type: integer}
+        embedding_model: {type: string, description: The connected model. Absent if there is none.}
+        embedded: {type: integer, description: Values with a vector of that model.}
+        pending: {type: integer, description: Values that wait for one.}
+        refused: {type: integer, description: "Values with text that get none, because of the model, a ruleset or a quota."}
+        refused_values: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/RefusedValue"}}
+    RefusedValue:
+      type: object
+      required: [key]
+      properties:
+        key: {type: string}
+        source: {type: string, description: The `source` of its metadata.}
+    MemoryStatusAnswer:
+      type: object
+      required: [memory_status, tenant_id, correlation_id]
+      properties:
+        memory_status: {$ref: "#/components/schemas/MemoryStatus"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
     MemorySearch:
       type: object
       required: [query]
@@ -7890,7 +7953,7 @@ components:
         filters:
           type: object
           nullable: true
-          description: Members that the metadata must have, with equal values.
+          description: Members that the metadata must have, with equal values. A number or a boolean equals its text.
           additionalProperties: true
         mode:
           type: string

@@ -40,7 +40,7 @@ func memoryCommand(a *cli.App) *cobra.Command {
 				return a.PrintDone("deleted", args[0]+"/"+args[1])
 			}),
 		},
-		memorySearchCommand(a),
+		memorySearchCommand(a), memoryStatusCommand(a),
 		documents.LoadCommand(a),
 		documents.UnloadCommand(a),
 	)
@@ -142,4 +142,30 @@ func memorySearchCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&q.Mode, "mode", "", "keyword, vector or hybrid; keyword when left out")
 	cmd.Flags().IntVar(&q.Limit, "limit", 0, "how many to show, 1 to 500")
 	return cmd
+}
+
+func memoryStatusCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "status NAMESPACE", Short: "Show how many values are embedded, pending or refused",
+		Example: "  agentos memory status manual", Args: cli.ExactArgs(1, "one namespace"),
+		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			s, err := c.GetMemoryStatus(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			for _, v := range s.RefusedValues {
+				a.Say("refused: %s %s", cli.Escape(v.Key), cli.Escape(v.Source))
+			}
+			if s.Refused > 0 {
+				a.Say("refused values are not found by meaning; check the model's input limit, rulesets and quotas")
+			}
+			return a.PrintResponse(c, func(t *cli.Table) {
+				if s.EmbeddingModel == "" {
+					t.Row("built-in", s.Values, "", 0, 0)
+				} else {
+					t.Row(s.EmbeddingModel, s.Values, s.Embedded, s.Pending, s.Refused)
+				}
+			}, "model", "values", "embedded", "pending", "refused")
+		}),
+	}
 }
