@@ -72,10 +72,6 @@ func TestIndex_EqualsScan(t *testing.T) {
 		change := func(r *rapid.T) {
 			id, ns, key := tenant.Draw(r, "tenant"), namespace.Draw(r, "ns"), fmt.Sprint(rapid.IntRange(0, 12).Draw(r, "key"))
 			switch n := rapid.IntRange(0, 20).Draw(r, "change"); {
-			case n == 15:
-				_, _, _ = w.clear.Do(t.Context(), w.store, fmt.Sprint(w.store.Status().Applied), ns)
-			case n == 16:
-				_, _, _ = w.purge.Do(t.Context(), w.store, fmt.Sprint(w.store.Status().Applied), "tenant/"+id+"/mem")
 			case n > 16:
 				_, _ = w.memory.Delete(t.Context(), by(id), ns, key)
 			default:
@@ -83,6 +79,12 @@ func TestIndex_EqualsScan(t *testing.T) {
 				if _, _, _, err := w.memory.Put(t.Context(), by(id), memory.Write{Namespace: ns, Key: key, Value: value, Metadata: metadata}); err != nil {
 					r.Fatal(err)
 				}
+			}
+		}
+		deleteRange := func(r *rapid.T) {
+			prefix := "tenant/" + tenant.Draw(r, "tenant") + rapid.SampledFrom([]string{"/mem", "/memory/n/", "/memory/n/1"}).Draw(r, "range")
+			if _, _, err := w.purge.Do(t.Context(), w.store, fmt.Sprint(w.store.Status().Applied), prefix); err != nil {
+				r.Fatal(err)
 			}
 		}
 		restore := func(r *rapid.T) {
@@ -116,6 +118,7 @@ func TestIndex_EqualsScan(t *testing.T) {
 		r.Repeat(map[string]func(*rapid.T){
 			"":               func(r *rapid.T) { search(r, nil) },
 			"change":         change,
+			"delete range":   deleteRange,
 			"restore":        restore,
 			"change during":  func(r *rapid.T) { search(r, func() { change(r) }) },
 			"restore during": func(r *rapid.T) { search(r, func() { restore(r) }) },
