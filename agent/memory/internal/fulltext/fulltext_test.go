@@ -43,7 +43,7 @@ func TestSearch_Forms(t *testing.T) {
 }
 
 func TestSearch_BM25(t *testing.T) {
-	want := math.Log(1+1.5/1.5) * 2 * 2.2 / (2 + 1.2*(0.25+0.75*3/2))
+	want := math.Ln2 * 2 * 2.2 / (2 + 1.2*(0.25+0.75*3/2))
 	if got := search("fox", "fox fox dog", "cat"); math.Abs(got[0].Score-want) > 1e-9 {
 		t.Errorf("got %v, want the score %v", got, want)
 	}
