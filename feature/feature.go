@@ -111,8 +111,12 @@ const (
 	Drills             Feature = 16 // copies of a cluster that reach nothing outside
 	IncrementalBackups Feature = 16 // backup targets that store each file once
 	RecordedBackups    Feature = 16 // a backup's name is recorded before it is written
-	RequiredReceipts   Feature = 16 // routes that send priced runs only to peers with receipts
-	UnknownEvents      Feature = 16 // an executor's events of unknown types are stored
+
+	Budgets          Feature = 17 // budgets for a principal, a user or an agent
+	IssuerOptions    Feature = 17 // an issuer's mcp and prompt, and a tool's prompt
+	RequiredReceipts Feature = 17 // routes that send priced runs only to peers with receipts
+	TenantMembers    Feature = 17 // the role tenant_member, and the owners of runs and files
+	UnknownEvents    Feature = 17 // an executor's events of unknown types are stored
 )
 
 // The keys that a gate reads. Package peer/registry writes them.
