@@ -34,7 +34,8 @@ var (
 	credentialName = regexp.MustCompile(`(?i)\.(env|p12|pfx|jks|keystore|kdbx|ppk|tfvars|tfvars\.json|tfstate(\.backup)?)$|` +
 		`(^|\.)env\.(local|dev|development|test|staging|prod|production)$|\.(key|secret|token)$|` +
 		`(^|[._])(netrc|pgpass|htpasswd|npmrc|pypirc|kubeconfig)(\.conf|\.ya?ml)?$|^id_(rsa|dsa|ecdsa|ed25519)$|` +
-		`(^|[._-])(credentials|secrets?|accesskeys)(\.(json|ya?ml|toml|ini|csv|properties))?$|^client_secret.*\.json$`)
+		`(^|\.)(credentials|secrets?)(\.(json|ya?ml|toml|ini|csv|properties))?$|[_-]credentials\.json$|accesskeys\.csv$|` +
+		`^client_secret.*\.json$`)
 	// privateKey needs key material, so that a manual can still show the format.
 	privateKey     = regexp.MustCompile(`PRIVATE KEY(?: BLOCK)?-----(?:\s|\\[rn]|[\w-]+: .*\n)*[A-Za-z0-9+/]{60}`)
 	credentialText = regexp.MustCompile(`(?:client-key-data:|aws_secret_access_key *=) *[A-Za-z0-9+/]{40}`)
@@ -99,7 +100,7 @@ func (s *splitter) textFile(extension string, content []byte, charset string) er
 			return err
 		}
 		return s.requireText("the page has no visible text; scripts are not run")
-	case privateKey.MatchString(text), credentialText.Match(head):
+	case privateKey.MatchString(text), credentialText.Match(bytes.ReplaceAll(head, []byte("EXAMPLE"), []byte(" "))):
 		return ErrCredentials
 	case extension == ".csv", extension == ".tsv", extension == ".tab":
 		s.csv(text)

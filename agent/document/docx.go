@@ -108,7 +108,7 @@ func (w wordReader) element(e xml.StartElement, n *html.Node) *html.Node {
 	case "del", "moveFrom", "pPrChange", "rPrChange", "tcPrChange", "Fallback", "rt", "docDefaults":
 		return new(html.Node) // outside the tree
 	case "style":
-		n = w.add(new(html.Node), html.ElementNode, "p")
+		n = w.add(&html.Node{Data: "style"}, html.ElementNode, "p")
 		w.styles[xmlAttribute(e, "styleId")] = n
 	case "footnote", "endnote":
 		n = w.add(new(html.Node), html.ElementNode, "p")
@@ -127,7 +127,8 @@ func (w wordReader) element(e xml.StartElement, n *html.Node) *html.Node {
 // property applies a property to a style, a paragraph, a run or a cell. The names of built-in styles
 // are English in every language, unlike their IDs.
 func (w wordReader) property(n *html.Node, name, value string) {
-	lower := strings.ToLower(value)
+	lower, hidden := strings.ToLower(value), html.Attribute{Key: "hidden", Val: "1"}
+	isStyle := n.Parent != nil && n.Parent.Data == "style"
 	level, err := strconv.Atoi(strings.TrimPrefix(lower, "heading "))
 	switch {
 	case len(n.Attr) > 2: // repeated properties
@@ -135,8 +136,9 @@ func (w wordReader) property(n *html.Node, name, value string) {
 		n.Attr = append(n.Attr, html.Attribute{Key: "colspan", Val: strconv.Itoa(level)})
 	case name == "vMerge" && cmp.Or(value, "continue") == "continue":
 		n.Attr = append(n.Attr, html.Attribute{Key: name, Val: "1"})
-	case name == "vanish" && is(n, "r") && value != "0" && value != "false" && value != "off":
-		n.Attr = append(n.Attr, html.Attribute{Key: "hidden", Val: "1"})
+	case name == "vanish" && (is(n, "r") || isStyle) && value != "0" && value != "false" && value != "off",
+		(name == "rStyle" && is(n, "r") || name == "pStyle") && w.styles[value] != nil && slices.Contains(w.styles[value].Attr, hidden):
+		n.Attr = append(n.Attr, hidden)
 	case !is(n, "p", "li") && !isHeading(n):
 	case name == "name" && lower == "title":
 		n.Data = "h1"

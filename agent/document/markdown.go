@@ -68,7 +68,7 @@ func (s *splitter) markdown(source string) error {
 		parsers[i].Value = boundedParser{p.Value.(parser.BlockParser), s}
 	}
 	root := parser.NewParser(parser.WithBlockParsers(parsers...)).Parse(text.NewReader([]byte(source)))
-	copied := 0
+	copied, lastTable := 0, strings.LastIndex(source, "</table>")
 	replace := func(start, end int) { s.write(source[copied:max(copied, start)]); copied = end }
 	lineEnd := func(at int) int { return at + strings.IndexByte(source[at:], '\n') + 1 }
 	err := ast.Walk(root, func(n ast.Node, entering bool) (_ ast.WalkStatus, err error) {
@@ -76,6 +76,9 @@ func (s *splitter) markdown(source string) error {
 			return ast.WalkContinue, nil
 		}
 		start, end := n.Lines().At(0).Start, n.Lines().At(n.Lines().Len()-1).Stop
+		if start = max(start, copied); start >= end { // within an HTML table
+			return ast.WalkContinue, nil
+		}
 		switch n := n.(type) {
 		case *ast.Heading:
 			if n.Parent() == root {
@@ -88,6 +91,10 @@ func (s *splitter) markdown(source string) error {
 			}
 		case *ast.HTMLBlock:
 			end = max(end, n.ClosureLine.Stop)
+			// A blank line ends the block, but not its table.
+			if block := source[start:end]; end <= lastTable && strings.LastIndex(block, "<table") > strings.LastIndex(block, "</table>") {
+				end = lineEnd(end + strings.Index(source[end:], "</table>"))
+			}
 			replace(start, end)
 			err = s.html(source[start:end])
 		case *ast.Paragraph, *ast.TextBlock:

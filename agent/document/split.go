@@ -63,8 +63,12 @@ func (s *splitter) heading(level int, title string) {
 	}
 	s.endSection()
 	s.headings = slices.DeleteFunc(s.headings, func(h heading) bool { return h.level >= level })
+	s.write(strings.Repeat("#", min(level, 6)) + " ")
+	for _, above := range s.headings { // embedding models get only the text
+		s.write(above.title + " > ")
+	}
 	s.headings = append(s.headings, heading{level, truncate.Text(title, maxTitle)})
-	s.write(strings.Repeat("#", min(level, 6)) + " " + title + "\n\n")
+	s.write(title + "\n\n")
 	s.hasBody = len(title) > maxTitle
 }
 
@@ -118,6 +122,12 @@ func breakAt(text string, room int) int {
 		}
 		if best > 0 {
 			return best
+		}
+		// A paragraph that fits stays whole, or a ruleset might not recognise a secret in it.
+		if at := strings.LastIndex(text[:room], end) + len(end); end == "\n\n" && at > len(end) {
+			if len(text)-at <= room || strings.Contains(text[at:at+room], end) {
+				return at
+			}
 		}
 	}
 	for !utf8.RuneStart(text[room]) {

@@ -59,8 +59,9 @@ func numbered(format string, n int) string {
 }
 
 func TestSplit(t *testing.T) {
+	intro, block := strings.Repeat("a", 500), strings.Repeat("line\n", 350)+"end"
 	for _, c := range [][3]string{
-		{"a.md", "Intro.\n\n# Shop\n\n## Returns ##\n30 days.\n\n    # code\n## C#\n\nYes.", "@a.md\nIntro.\n@Shop > Returns\n## Returns\n\n30 days.\n\n    # code\n@Shop > C#\n## C#\n\nYes."},
+		{"a.md", "Intro.\n\n# Shop\n\n## Returns ##\n30 days.\n\n    # code\n## C#\n\nYes.", "@a.md\nIntro.\n@Shop > Returns\n## Shop > Returns\n\n30 days.\n\n    # code\n@Shop > C#\n## Shop > C#\n\nYes."},
 		{"a.md", "---\ntitle: 'HR'\n# draft\n---\nSick\n**leave**\n---\nCall.", "@HR\n---\ntitle: 'HR'\n# draft\n---\n@HR > Sick leave\n## Sick leave\n\nCall."},
 		{"a.md", "<!--\n# no\n-->\nA<!-- b --> <b>&uuml;</b> `<b>` <name>\n\n<script>\nx\n</script>", "@a.md\nA ü `<b>` <name>"},
 		{"a.md", "<html>\n\n# H\nx", "@H\n# H\n\nx"},
@@ -68,9 +69,13 @@ func TestSplit(t *testing.T) {
 		{"a.html", "<title>T</title><script/><nav>n</nav><h2>H</h2><a hidden>x</a><p style='display: none'>y<ol start=3><li>a<b>b</b><li>c", "@T > H\n## H\n\n3. ab\n\n4. c"},
 		{"a.html", "<meta charset=windows-1251>\xc4\xe0", "@a.html\nДа"},
 		{"a.html", "<table><tr><th>A<br>a<th>B<tr><td rowspan=2>1<td>2<tr><td>3", "@a.html\n| A a | B |\n| 1 | 2 |\n| 1 | 3 |"},
-		{"a.docx", fixture(t, "lamp.docx"), "@Garnet lamp > Warranty\n## Warranty\n\nThe warranty lasts five years. [Bulbs are excluded.]\n" +
-			"@Garnet lamp > Warranty > Claims\n### Claims\n\n- Keep the receipt.\n\n- Write to Ms Müller.\n" +
-			"@Garnet lamp > Spare parts\n## Spare parts\n\n| Part | Price |\n| Shade | 12 € |\n| Cable | 12 € |"},
+		{"a.docx", fixture(t, "lamp.docx"), "@Garnet lamp > Warranty\n## Garnet lamp > Warranty\n\nThe warranty lasts five years. [Bulbs are excluded.]\n" +
+			"@Garnet lamp > Warranty > Claims\n### Garnet lamp > Warranty > Claims\n\n- Keep the receipt.\n\n- Write to Ms Müller.\n" +
+			"@Garnet lamp > Spare parts\n## Garnet lamp > Spare parts\n\n| Part | Price |\n| Shade | 12 € |\n| Cable | 12 € |"},
+		{"a.md", "<table>\n\n<tr><td>10</td><td>20</td></tr>\n\n</table>\n", "@a.md\n| 10 | 20 |"},
+		{"a.txt", intro + "\n\n" + block, "@a.txt\n" + intro + "\n@a.txt\n" + block},
+		{"xml.docx", `<d><style styleId="h"><vanish/></style><p><r><t>a</t></r><r><rStyle val="h"/><t>b</t></r></p></d>`, "@xml.docx\na"},
+		{"trade-secrets.csv", "a,b", "@trade-secrets.csv\n| a | b |"},
 		{"secrets.md", "Rotate them.", "@secrets.md\nRotate them."},
 	} {
 		if got := strings.Join(split(t, c[0], c[1]), "\n"); got != c[2] {

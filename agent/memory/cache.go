@@ -75,6 +75,9 @@ func (c *indexCache) acquire(ctx context.Context, tenantID, namespace string) (x
 // reserve reports whether x may use more than so many bytes. It evicts the least recently used
 // indexes to make room, but only the tenant's own once that has its share.
 func (c *indexCache) reserve(x *namespaceIndex, bytes int64) bool {
+	if bytes > c.limit/2*7/8 { // or each search of a small namespace would evict x
+		return false
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for bytes >= x.reserved {

@@ -42,6 +42,8 @@ const (
 	recheckEvery = time.Hour
 	// turn is how long the leader embeds the values of one tenant before those of the next.
 	turn = 5 * time.Second
+	// callTimeout limits how long a model that hangs can extend a turn.
+	callTimeout = 5 * time.Minute
 )
 
 // place is where a value is stored.
@@ -68,7 +70,8 @@ type scan struct {
 	// seen and scanned are the tenant's usage at seenAt, and when the scan began.
 	seen, scanned usage
 	seenAt        time.Time
-	failed        bool // some values were skipped
+	failed        bool          // some values were skipped
+	pause         time.Duration // after the next scan that skips values
 }
 
 // usage changes when a tenant's values are written or embedded.
@@ -169,7 +172,10 @@ func (x *indexing) pass(ctx context.Context) (wait time.Duration, err error) {
 			case err != nil:
 				s.again, s.failed = time.Now().Add(passEvery), true
 			case s.after == "" && !s.failed:
-				s.again = time.Now().Add(recheckEvery)
+				s.again, s.pause = time.Now().Add(recheckEvery), 0
+			case s.after == "": // a value that always fails may be paid for each time
+				wait = min(wait, s.pause)
+				s.again, s.pause = time.Now().Add(s.pause), min(2*s.pause+passEvery, recheckEvery)
 			default:
 				wait = 0
 			}
@@ -187,8 +193,9 @@ func (x *indexing) embedSome(ctx context.Context, tenantID, model, after string)
 	for end := time.Now().Add(turn); ; {
 		places, next, err := x.lacking(ctx, tenantID, model, after)
 		if err == nil && len(places) > 0 && x.embed(ctx, tenantID, model, places) != nil {
+			singlesEnd := time.Now().Add(turn)
 			for _, p := range places { // a server may always fail on one text
-				if err := x.embed(ctx, tenantID, model, []place{p}); err != nil {
+				if err := x.embed(ctx, tenantID, model, []place{p}); err != nil || time.Now().After(singlesEnd) {
 					return itemKey(tenantID, p.namespace, p.key), err
 				}
 			}
@@ -305,7 +312,9 @@ func (x *indexing) vectors(ctx context.Context, tenantID, model string, texts []
 	if len(some) == 0 {
 		return nil
 	}
-	vectors, err := x.s.connected.Embed(ctx, tenantID, indexer, model, some)
+	call, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	vectors, err := x.s.connected.Embed(call, tenantID, indexer, model, some)
 	switch {
 	case err == nil:
 		for k, i := range at {

@@ -76,8 +76,19 @@ var loadCases = map[string]func(r *repository){
 	"credentials": func(r *repository) {
 		r.putByPosition("prod.env", "PASSWORD=hunter2")
 		r.write("kb/prod.env", "PASSWORD=hunter2")
+		r.write("kb/a.txt", "Text.")
+		r.run(0, "memory load kb kb", "previously loaded content of prod.env")
 		r.load("app.conf", "port=1", "skipped prod.env: credential file", `"written": 1,`)
 		r.stored("hunter2", 0)
+	},
+	"full quota": func(r *repository) {
+		r.Root.Want(r.t, 200, "PUT", "/v1/admin/tenants/"+r.ID+"/quotas", `{"quota_config":{"storage":{"max_memory_bytes":5000}}}`)
+		r.putByPosition("a.txt", "Short.")
+		r.putByPosition("z.txt", "Still here.")
+		r.write("kb/a.txt", strings.Repeat("Too long. ", 1000))
+		r.write("kb/z.txt", "Still here.")
+		r.run(6, "memory load kb kb")
+		r.stored("Still here.", 1)
 	},
 	"header": func(r *repository) {
 		r.load("a.csv", "Part,Price\n"+strings.Repeat("lamp,100\n", 400))
@@ -104,7 +115,7 @@ var loadCases = map[string]func(r *repository){
 		if got := r.run(0, "memory load kb hr").Stderr; strings.Contains(got, "warning") {
 			r.t.Errorf("got %q after an edit, want no warning", got)
 		}
-		r.write("it/README.md", "Restart it.")
+		r.write("it/README.md", "# Printer\nRestart it.\n# Pay\nWeekly.")
 		r.run(0, "memory load kb it", "warning: README.md replaces")
 	},
 }

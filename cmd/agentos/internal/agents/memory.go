@@ -157,7 +157,8 @@ func memoryStatusCommand(a *cli.App) *cobra.Command {
 				a.Say("refused: %s %s", cli.Escape(v.Key), cli.Escape(v.Source))
 			}
 			if s.Refused > 0 {
-				a.Say("refused values are not found by meaning; check the model's input limit, rulesets and quotas")
+				a.Say("refused values are not found by meaning; check the model's input limit, rulesets and quotas, " +
+					"then store them again: for documents, with agentos memory unload and load")
 			}
 			return a.PrintResponse(c, func(t *cli.Table) {
 				if s.EmbeddingModel == "" {

@@ -88,13 +88,16 @@ func (l *load) items(d sourceFile) (items []item) {
 	return items
 }
 
-// changes compares the documents with the namespace. It returns the passages to write, and the keys to delete.
-func (l *load) changes(ctx context.Context, c *cli.Conn, documents []sourceFile) (write []item, surplus []string, err error) {
+// changes compares the documents with the namespace. It returns the passages to write, those of
+// loaded files first, and the passages to delete.
+func (l *load) changes(ctx context.Context, c *cli.Conn, documents []sourceFile) (write, surplus []item, err error) {
 	wanted, present, texts := make(map[string]document.Passage), make(map[string]bool), make(map[[2]string]bool)
+	titles, retitled, loaded := make(map[[2]string]bool), make(map[string]bool), make(map[string]int)
 	for _, d := range documents {
 		present[d.source] = true
 		for _, one := range l.items(d) {
 			wanted[one.key], write, texts[[2]string{d.source, one.Text}] = one.Passage, append(write, one), true
+			titles[[2]string{d.source, documentTitle(one.Section)}] = true
 		}
 	}
 	skipped := make(map[string]skippedFile)
@@ -114,27 +117,41 @@ func (l *load) changes(ctx context.Context, c *cli.Conn, documents []sourceFile)
 		if texts[[2]string{source, text}] {
 			anyKept = true
 		} else if present[source] {
+			section, _ := stored.Metadata[sectionMember].(string)
 			replaced[source] = true
+			if section != l.metadata[sectionMember] && !titles[[2]string{source, documentTitle(section)}] {
+				retitled[source] = true
+			}
 		}
+		loaded[source] = 1
 		skip, isSkipped := skipped[source]
 		switch p, ok := wanted[stored.Key]; {
 		case ok && text == p.Text && reflect.DeepEqual(l.metadataOf(source, p), stored.Metadata):
 			delete(wanted, stored.Key)
 			l.Unchanged++
 		case ok: // overwritten
-		case isSkipped && !skip.credentials && !present[source]:
+		case isSkipped && (!skip.credentials || !l.prune) && !present[source]:
 			l.outdated[source] = true
-		case present[source] || l.prune || skip.credentials:
-			surplus = append(surplus, stored.Key)
+		case present[source] || l.prune:
+			surplus = append(surplus, item{key: stored.Key, source: source})
 		default:
 			anyAbsent = true
 		}
 	}
 	// The directory isn't stored, because its path differs between checkouts of the same documents.
-	if !l.prune && (anyAbsent || !anyKept) {
+	if anyKept && !anyAbsent {
+		replaced = retitled
+	}
+	if !l.prune {
 		l.replaced = slices.Sorted(maps.Keys(replaced))
 	}
+	slices.SortStableFunc(write, func(a, b item) int { return loaded[b.source] - loaded[a.source] })
 	return slices.DeleteFunc(write, func(one item) bool { return wanted[one.key].Text == "" }), surplus, nil
+}
+
+func documentTitle(section string) string {
+	title, _, _ := strings.Cut(section, " > ")
+	return title
 }
 
 // metadataOf returns a passage's metadata in the client's type. All values are strings.
@@ -147,7 +164,8 @@ func (l *load) metadataOf(source string, p document.Passage) map[string]any {
 }
 
 // store makes the namespace hold the documents. Deletions come last, so that a search never misses a
-// document, unless the quota is full: then they make room.
+// document, unless the quota is full: then the files that have been written, or are being
+// written, make room.
 func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []sourceFile) error {
 	write, surplus, err := l.changes(ctx, c, documents)
 	if err != nil {
@@ -162,23 +180,33 @@ func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []s
 	}
 	bar := a.NewProgress(len(write) + len(surplus))
 	defer bar.Clear()
+	waiting := make(map[string]bool) // the files whose turn has not come
+	for _, one := range write {
+		waiting[one.source] = true
+	}
+	deletable := func(old item) bool { return !waiting[old.source] }
 	deleteSurplus := func() error {
-		for _, key := range surplus[l.Deleted:] {
+		for _, old := range surplus {
+			if !deletable(old) {
+				continue
+			}
 			bar.Show(l.Written+l.Deleted, "deleting")
-			if err := c.DeleteMemory(ctx, l.namespace, key); err != nil && !fault.Is(err, fault.NotFound) {
+			if err := c.DeleteMemory(ctx, l.namespace, old.key); err != nil && !fault.Is(err, fault.NotFound) {
 				return err
 			}
 			l.Deleted++
 		}
+		surplus = slices.DeleteFunc(surplus, deletable)
 		return nil
 	}
 	for l.Written < len(write) {
 		one := write[l.Written]
+		delete(waiting, one.source)
 		bar.Show(l.Written+l.Deleted, cli.Escape(one.source))
 		_, err := c.PutMemory(ctx, l.namespace, one.key, rawjson.Quote(one.Text), l.metadataOf(one.source, one.Passage))
 		if err == nil {
 			l.Written++
-		} else if fault.Is(err, fault.QuotaExceeded) && l.Deleted < len(surplus) {
+		} else if fault.Is(err, fault.QuotaExceeded) && slices.ContainsFunc(surplus, deletable) {
 			err = deleteSurplus()
 		}
 		if err != nil {
