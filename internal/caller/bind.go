@@ -3,7 +3,9 @@ package caller
 import (
 	"encoding/json"
 	"maps"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -53,7 +55,7 @@ func (b Bindings) Declared(schema json.RawMessage) (declared Bindings, err error
 		if !ok {
 			continue
 		}
-		if declared[name] = b[name]; !takesString(property) {
+		if declared[name] = b[name]; !takesString(schema, property, new(maxRefs)) {
 			err = fault.Invalid("tool.bind."+name, "Cannot use the argument %s in tool.bind: its type must be string.", name)
 		}
 	}
@@ -68,18 +70,52 @@ func Properties(schema json.RawMessage) (properties map[string]json.RawMessage) 
 	return properties
 }
 
-// takesString reports whether a schema names the type string, alone or as one of several.
-func takesString(schema json.RawMessage) bool {
+// maxRefs limits the references that are followed for one argument. They may be circular.
+const maxRefs = 32
+
+// takesString reports whether a part of the schema root names the type string, alone or as one of
+// several. refs is how many references may still be followed.
+func takesString(root, schema json.RawMessage, refs *int) bool {
 	var s struct {
 		Type  json.RawMessage   `json:"type"`
+		Ref   string            `json:"$ref"`
 		AnyOf []json.RawMessage `json:"anyOf"`
+		OneOf []json.RawMessage `json:"oneOf"`
+		AllOf []json.RawMessage `json:"allOf"`
 	}
 	var types []string
 	if json.Unmarshal(schema, &s) != nil {
 		return false
 	}
 	_ = json.Unmarshal(s.Type, &types) // or it is a single name
-	return string(s.Type) == `"string"` || slices.Contains(types, "string") || slices.ContainsFunc(s.AnyOf, takesString)
+	parts := slices.Concat(s.AnyOf, s.OneOf, s.AllOf)
+	if s.Ref != "" && *refs > 0 {
+		*refs--
+		parts = append(parts, resolveRef(root, s.Ref))
+	}
+	return string(s.Type) == `"string"` || slices.Contains(types, "string") ||
+		slices.ContainsFunc(parts, func(part json.RawMessage) bool { return takesString(root, part, refs) })
+}
+
+// resolveRef returns the part of schema that a JSON Pointer (RFC 6901) in a URI fragment names, or nil.
+func resolveRef(schema json.RawMessage, ref string) json.RawMessage {
+	ref, _ = url.PathUnescape(ref)
+	pointer, ok := strings.CutPrefix(ref, "#/")
+	if !ok {
+		return nil
+	}
+	for name := range strings.SplitSeq(pointer, "/") {
+		var members map[string]json.RawMessage
+		var items []json.RawMessage
+		if i, err := strconv.Atoi(name); err == nil && json.Unmarshal(schema, &items) == nil && i >= 0 && i < len(items) {
+			schema = items[i]
+		} else if json.Unmarshal(schema, &members) == nil {
+			schema = members[strings.NewReplacer("~1", "/", "~0", "~").Replace(name)]
+		} else {
+			return nil
+		}
+	}
+	return schema
 }
 
 // covers reports whether a server could take name for a bound argument. Go's servers ignore case.
