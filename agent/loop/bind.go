@@ -9,8 +9,14 @@ import (
 // bind fills in a call's bound arguments as soon as the call is known, so that its validation, its
 // approval and the journal all have the same input. A replay compares what the model has written.
 func (s *State) bind(c *toolCall) {
+	if s.plan.Recording == nil {
+		s.fillBound(c)
+	}
+}
+
+func (s *State) fillBound(c *toolCall) {
 	i := slices.IndexFunc(s.plan.Tools, func(t agent.Tool) bool { return t.ID == c.ToolID })
-	if i < 0 || len(s.plan.Tools[i].Bind) == 0 || s.plan.Recording != nil {
+	if i < 0 || len(s.plan.Tools[i].Bind) == 0 {
 		return
 	}
 	call := *c.ToolCall // the original belongs to the model's answer

@@ -2,30 +2,38 @@ package loop
 
 import (
 	"context"
+	"encoding/json"
 	"runtime/debug"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
 )
+
+// invocation returns a call with the identity and the rights of the run, or of a replay's source.
+func (w *worker) invocation(t *agent.Tool, input json.RawMessage) tool.Invocation {
+	of := w.original()
+	return tool.Invocation{
+		Auth: new(of.Auth), Tenant: w.tenant, RunID: w.work.RunID, AgentID: w.work.AgentID, MemoryOwner: w.memoryOwner,
+		User: tool.User{ID: of.Request.Context.UserID, Origin: of.Origin, FirstOrigin: w.work.FirstOrigin},
+		Tool: t, Input: input, Caller: w.work.Caller, CorrelationID: w.work.CorrelationID,
+		NoQuestions: !w.state.plan.CanPark || w.state.plan.NoQuestions,
+	}
+}
 
 // callTool starts a tool call. Its result comes with an await.
 func (w *worker) callTool(action *Action) (Outcome, error) {
 	if err := w.valid(); err != nil {
 		return Outcome{}, err
 	}
-	ctx, callID, in := w.ctx, action.Requested.CallID, tool.Invocation{
-		Auth: new(w.work.Auth), Tenant: w.tenant, RunID: w.work.RunID, AgentID: w.work.AgentID, MemoryOwner: w.memoryOwner,
-		User: tool.User{ID: w.work.Request.Context.UserID, Origin: w.work.Origin, FirstOrigin: w.work.FirstOrigin},
-		Tool: action.Tool, EffectID: action.EffectID,
-		CorrelationID: w.work.CorrelationID, Traceparent: event.WithSpan(w.work.Traceparent, action.Span), Input: action.Requested.Input,
-		Question: action.Question, Answer: action.Answer, NoQuestions: !w.state.plan.CanPark || w.state.plan.NoQuestions,
-		Timeout: time.Duration(action.Requested.TimeoutMS) * time.Millisecond, Exchange: new(action.Exchange), Caller: w.work.Caller,
-		Screen: w.screen(action.Restored),
-	}
+	ctx, callID, in := w.ctx, action.Requested.CallID, w.invocation(action.Tool, action.Requested.Input)
+	in.EffectID, in.Traceparent = action.EffectID, event.WithSpan(w.work.Traceparent, action.Span)
+	in.Question, in.Answer, in.Exchange = action.Question, action.Answer, new(action.Exchange)
+	in.Timeout, in.Screen = time.Duration(action.Requested.TimeoutMS)*time.Millisecond, w.screen(action.Restored)
 	caller, checkOutput := w.caller, w.state.plan.CheckOutput
 	w.calls.Go(func() {
 		result := Outcome{Kind: WorkerFailed, CallID: callID, Err: errPanic}

@@ -104,6 +104,8 @@ type Tools interface {
 	Timeout(t *agent.Tool) time.Duration
 	// CheckInput returns an error if an input doesn't fit the tool's schema.
 	CheckInput(t *agent.Tool, input json.RawMessage) error
+	// CheckCall returns the error with which Invoke would refuse a call, without making it.
+	CheckCall(ctx context.Context, in tool.Invocation) error
 	// InputValue returns the value that a run's input stands for, if it fits the agent's input schema.
 	InputValue(schema json.RawMessage, text string) (json.RawMessage, error)
 	// Shares reports whether an agent's calls of a tool use memory that other runs use too.

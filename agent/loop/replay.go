@@ -1,12 +1,15 @@
 package loop
 
 import (
+	"encoding/json"
 	"time"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/replay"
+	"github.com/nexixai/agentos/internal/fault"
 )
 
 // original returns the run whose creator decides what the model may call: for a replay, its source.
@@ -25,6 +28,9 @@ func (w *worker) planReplay(p *Plan) (err error) {
 	if w.work.History.Incomplete {
 		return replay.ErrHistoryLost()
 	}
+	p.CheckCall = func(t *agent.Tool, input json.RawMessage) error {
+		return w.r.o.Tools.CheckCall(w.r.ctx, w.invocation(t, input))
+	}
 	p.LooseTools = w.work.Replay.LooseTools
 	p.Recording, err = replay.NewRecording(w.work.SourceJournal)
 	w.work.SourceJournal = nil
@@ -42,6 +48,17 @@ func (s *State) recorded(c *toolCall) *replay.Call {
 	return s.plan.Recording.Find(c.ToolID, arguments, loose)
 }
 
+// liveRefusal returns why a live call with these arguments would be refused, or nil.
+func (s *State) liveRefusal(call payload.ToolCall, arguments json.RawMessage) error {
+	call.Arguments = arguments
+	c := &toolCall{ToolCall: &call}
+	s.fillBound(c)
+	if _, err := s.admit(s.plan.Recording.Now(), c); err != nil {
+		return err
+	}
+	return s.plan.CheckCall(s.allowed(c.ToolID), c.Arguments)
+}
+
 // replayCall records a call with the outcome that it had in the source, or fails the run. All events
 // of the call go into one append, so that no later worker finds it open.
 func (s *State) replayCall(now time.Time, c *toolCall) (Action, bool) {
@@ -49,8 +66,16 @@ func (s *State) replayCall(now time.Time, c *toolCall) (Action, bool) {
 		return s.appendAction(Action{}), true
 	}
 	recorded := s.recorded(c)
-	if recorded == nil || s.refusal(c) != nil && recorded.Outcome.Error == nil {
-		s.fatal = new(payload.ErrorOf(s.plan.Recording.Divergence(c.ToolCall)))
+	if recorded == nil {
+		s.fatal = new(payload.ErrorOf(s.plan.Recording.Divergence(c.ToolCall, nil)))
+		return Action{}, false
+	}
+	refusal := s.liveRefusal(*c.ToolCall, c.Arguments)
+	if refusal == nil && recorded.Edit != nil {
+		refusal = s.liveRefusal(*c.ToolCall, recorded.Edit.Input)
+	}
+	if failed := recorded.Outcome.Error; refusal != nil && (failed == nil || failed.Code != fault.CodeOf(refusal)) {
+		s.fatal = new(payload.ErrorOf(s.plan.Recording.Divergence(c.ToolCall, refusal)))
 		return Action{}, false
 	}
 	if recorded.Edit != nil { // the model is told of it

@@ -102,6 +102,8 @@ type Plan struct {
 	// SecondSchema, unless nil, is another schema that the answer must fit.
 	SecondSchema json.RawMessage
 	Source       Source
+	// CheckCall is Tools.CheckCall for the source of a replay.
+	CheckCall func(*agent.Tool, json.RawMessage) error
 	// Recording is set for a replay, and gives the outcomes of all its calls. LooseTools are run.Replay's.
 	Recording  *replay.Recording
 	LooseTools []string

@@ -122,20 +122,25 @@ func (s *State) start(now time.Time, c *toolCall) (Action, bool) {
 	if s.plan.Recording != nil {
 		return s.replayCall(now, c)
 	}
-	t := s.allowed(c.ToolID)
-	refusal := s.refusal(c)
-	if refusal == nil {
-		var open *service.OpenCall
-		if open, refusal = s.leaveTo(now, c, t); open != nil && refusal == nil {
-			return s.register(now, c, open), true
-		}
-	}
+	open, refusal := s.admit(now, c)
 	if refusal != nil {
 		s.refuse(now, c, refusal)
 		return Action{}, false
 	}
+	if open != nil {
+		return s.register(now, c, open), true
+	}
+	t := s.allowed(c.ToolID)
 	s.intent, s.next, s.starting = s.announce(now, c, t), CallTool, c
 	return s.appendAction(Action{ToolCall: true, Tasks: service.TaskUpdates{Reserve: s.price(c, t)}}), true
+}
+
+// admit checks a call, live or replayed. It returns what the call waits for, if anything.
+func (s *State) admit(now time.Time, c *toolCall) (*service.OpenCall, error) {
+	if err := s.refusal(c); err != nil {
+		return nil, err
+	}
+	return s.leaveTo(now, c, s.allowed(c.ToolID))
 }
 
 // announce returns the entries with which a call begins.

@@ -87,6 +87,7 @@ func newWorld(tb testing.TB, script ...turn) *world {
 		MayInvoke: true, MaxSteps: 30, TimeoutMS: 60_000, Deadline: w.now.Add(time.Minute),
 		ToolTimeout: func(*agent.Tool) time.Duration { return 30 * time.Second },
 		Repeatable:  func(t *agent.Tool, _ json.RawMessage) bool { return t.Idempotent },
+		CheckCall:   func(*agent.Tool, json.RawMessage) error { return nil },
 		CheckInput:  func(*agent.Tool, json.RawMessage) error { return nil },
 		Source: loop.Source{
 			ID:     func(p id.Prefix) string { w.ids++; return fmt.Sprintf("%s%06d", p, w.ids) },

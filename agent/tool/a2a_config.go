@@ -1,7 +1,6 @@
 package tool
 
 import (
-	"encoding/json"
 	"maps"
 	"net/url"
 	"slices"
@@ -39,7 +38,7 @@ type A2AConfig struct {
 
 // A2AConfigOf returns the config of an outside agent, which is empty for any other tool, and for nil.
 func A2AConfigOf(t *agent.Tool) (c A2AConfig) {
-	if t == nil || t.Card == nil || json.Unmarshal(t.Config, &c) != nil {
+	if t == nil || t.Card == nil || strictjson.Decode(t.Config, &c) != nil {
 		return A2AConfig{}
 	}
 	return c
@@ -82,7 +81,7 @@ func (k *A2A) Check(t *agent.Tool) error {
 // options returns how the agent that t stands for is reached.
 func (k *A2A) options(t *agent.Tool) (o a2a.Options, err error) {
 	var c A2AConfig
-	if err := json.Unmarshal(t.Config, &c); err != nil {
+	if err := strictjson.Decode(t.Config, &c); err != nil {
 		return o, fault.New(fault.Internal, "invalid config for %s", t.ID).Because(err)
 	}
 	quote := func(text []byte) string {

@@ -93,6 +93,14 @@ func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
 		in.MemoryOwner).With("missing", []string{"memory:" + in.MemoryOwner})
 }
 
+// searchNamespace returns the namespace of a search, if the run may read it.
+func (in *Invocation) searchNamespace() (string, error) {
+	if named := searchConfigOf(in.Tool).Namespace; named != "" {
+		return named, in.checkGrant(tenancy.MemoryRead)
+	}
+	return in.namespace(tenancy.MemoryRead)
+}
+
 // MemoryKV returns a KV that stores values in the tenants' memory, where they count against the memory quota.
 func MemoryKV(s *memory.Store) KV { return memoryKV{s} }
 

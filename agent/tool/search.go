@@ -12,7 +12,6 @@ import (
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy"
 )
 
 // Limits of a search.
@@ -39,7 +38,7 @@ type Search struct{ Memory *memory.Store }
 var _ Kind = Search{}
 
 func searchConfigOf(t *agent.Tool) (c SearchConfig) {
-	_ = json.Unmarshal(t.Config, &c) // Check has accepted it, or it is empty
+	_ = strictjson.Decode(t.Config, &c) // Check has accepted it, or it is empty
 	return c
 }
 
@@ -78,12 +77,7 @@ func (Search) Repeatable(*agent.Tool, json.RawMessage) bool { return true }
 // Invoke implements Kind.
 func (k Search) Invoke(ctx context.Context, in *Invocation) (_ json.RawMessage, err error) {
 	c := searchConfigOf(in.Tool)
-	if c.Namespace == "" {
-		c.Namespace, err = in.namespace(tenancy.MemoryRead)
-	} else {
-		err = in.checkGrant(tenancy.MemoryRead)
-	}
-	if err != nil {
+	if c.Namespace, err = in.searchNamespace(); err != nil {
 		return nil, err
 	}
 	q := memory.Query{Mode: cmp.Or(c.Mode, memory.Hybrid), Limit: cmp.Or(c.Limit, defaultResults), Screen: in.Screen}

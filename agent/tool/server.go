@@ -108,7 +108,7 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 		ServerConfig
 		Name string `json:"name"`
 	}
-	if err := json.Unmarshal(in.Tool.Config, &config); err != nil || config.Name == "" {
+	if err := strictjson.Decode(in.Tool.Config, &config); err != nil || config.Name == "" {
 		return nil, fault.New(fault.Internal, "invalid config for %s", in.Tool.ID).Because(err)
 	}
 	if config.Queue != "" {
@@ -215,7 +215,7 @@ const listTimeout = 30 * time.Second
 // list asks a server for its tools.
 func (k *Server) list(ctx context.Context, t *agent.Tool) ([]mcp.Tool, error) {
 	var config ServerConfig
-	if err := json.Unmarshal(t.Config, &config); err != nil {
+	if err := strictjson.Decode(t.Config, &config); err != nil {
 		return nil, fault.New(fault.Internal, "invalid config for %s", t.ID).Because(err)
 	}
 	if config.Queue != "" {

@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/sending"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -171,7 +172,7 @@ func (s *Set) Timeout(t *agent.Tool) time.Duration {
 	var config struct {
 		TimeoutMS int64 `json:"timeout_ms"`
 	}
-	if err := json.Unmarshal(t.Config, &config); err != nil || config.TimeoutMS <= 0 {
+	if err := strictjson.Decode(t.Config, &config); err != nil || config.TimeoutMS <= 0 {
 		return s.timeout
 	}
 	return min(time.Duration(min(config.TimeoutMS, MaxTimeout.Milliseconds()))*time.Millisecond, MaxTimeout)
@@ -182,27 +183,12 @@ func (s *Set) Timeout(t *agent.Tool) time.Duration {
 // fault.Timeout if the call takes too long, and the cause of ctx if ctx ends first. If a call fails that may have had its effect and
 // must not be repeated, the error is marked with fault.Error.Unknown. It is a *mcp.Question if the call can go on only with a person's answer.
 func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage, truncated bool, err error) {
-	kind, ok := s.kinds[in.Tool.Kind]
-	if !ok {
-		return nil, false, unsent(fault.New(fault.UnsupportedCapability, "This node does not support tools of kind %q.",
-			in.Tool.Kind).
-			With("missing", []string{"tools." + in.Tool.Kind}))
+	kind, err := s.admit(&in)
+	if err == nil && s.check != nil {
+		err = s.check(in.Tool.Kind)
 	}
-	if s.check != nil {
-		if err := s.check(in.Tool.Kind); err != nil {
-			return nil, false, unsent(err)
-		}
-	}
-	if len(in.Input) == 0 {
-		in.Input = json.RawMessage("{}")
-	}
-	if err := s.checkInput(in.Tool, in.Input); err != nil {
+	if err != nil {
 		return nil, false, unsent(err)
-	}
-	if !in.Tool.SendCaller {
-		in.Caller = nil
-	} else if in.Caller == nil {
-		return nil, false, unsent(caller.ErrUnknown())
 	}
 	if ctx.Err() != nil { // a kind may not notice that before it has sent its request
 		return nil, false, unsent(fmt.Errorf("tool: %s failed: %w", in.Tool.ID, context.Cause(ctx)))

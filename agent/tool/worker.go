@@ -73,7 +73,7 @@ func ServedBy(t *agent.Tool) (s Served, ok bool) {
 		WorkerConfig
 		Name string `json:"name"`
 	}
-	if t.Kind != KindWorker && t.Kind != KindMCP || json.Unmarshal(t.Config, &c) != nil || c.Queue == "" {
+	if t.Kind != KindWorker && t.Kind != KindMCP || strictjson.Decode(t.Config, &c) != nil || c.Queue == "" {
 		return Served{}, false
 	}
 	if c.TimeoutMS <= 0 {

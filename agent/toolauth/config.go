@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp/oauth"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -52,7 +53,7 @@ type serverConfig struct {
 // configOf returns the config of an MCP server that uses OAuth, or nil for any other tool.
 func configOf(t *agent.Tool) *serverConfig {
 	var c serverConfig
-	if t == nil || t.Kind != "mcp" || json.Unmarshal(t.Config, &c) != nil || c.OAuth == nil {
+	if t == nil || t.Kind != "mcp" || strictjson.Decode(t.Config, &c) != nil || c.OAuth == nil {
 		return nil
 	}
 	return &c

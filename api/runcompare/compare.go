@@ -4,6 +4,7 @@ package runcompare
 
 import (
 	"encoding/json"
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -91,6 +92,9 @@ func (r *Result) Compare(recorded bool) {
 		}
 	}
 	switch e := after.Error; {
+	case e != nil && e.Details["reason"] == "replay_diverged" && e.Details["refusal"] != nil:
+		r.Outcome = Diverged
+		r.Reason = fmt.Sprintf("the definition doesn't allow %s: %v", describeCall(e.Details["call"]), e.Details["refusal"])
 	case e != nil && e.Details["reason"] == "replay_diverged" && before.Error != nil && e.Details["recorded"] == nil:
 		r.Outcome, r.Reason = Skipped, "it failed before its next call had a result"
 	case e != nil && e.Details["reason"] == "replay_diverged":

@@ -130,8 +130,8 @@ func quote(callID, toolID string, arguments json.RawMessage) *quotedCall {
 }
 
 // Divergence returns the error for a call that gets no result. It quotes the call, and the next
-// remaining one of the same tool, or else of any.
-func (r *Recording) Divergence(c *payload.ToolCall) *fault.Error {
+// remaining one of the same tool, or else of any. refusal is why a live call would be refused, or nil.
+func (r *Recording) Divergence(c *payload.ToolCall, refusal error) *fault.Error {
 	var recorded *quotedCall
 	why := "the original run made no further call"
 	if len(r.calls) > 0 {
@@ -140,13 +140,17 @@ func (r *Recording) Divergence(c *payload.ToolCall) *fault.Error {
 		case next == nil:
 			next = r.calls[0]
 			why = "the original run called " + next.ToolID
-		case r.Find(c.ToolID, c.Arguments, false) != nil:
-			why = "the replay is not allowed to call this tool"
+		case refusal != nil:
+			why = "a live call would be refused"
 		default:
 			why = "the original run used different arguments"
 		}
 		recorded = quote(next.ID, next.ToolID, next.Arguments)
 	}
-	return fault.New(fault.Conflict, "The replay diverged from the original run at a call to %s: %s.", c.ToolID, why).
+	err := fault.New(fault.Conflict, "The replay diverged from the original run at a call to %s: %s.", c.ToolID, why).
 		With("reason", Diverged).With("call", quote(c.CallID, c.ToolID, c.Arguments)).With("recorded", recorded)
+	if refusal != nil {
+		return err.With("refusal", fault.Of(refusal).Message)
+	}
+	return err
 }
