@@ -94,7 +94,10 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) erro
 
 // PlanTool validates t as PutTool does, but contacts no server. It returns the stored tool, or nil,
 // and what would replace it. Both have their secrets in the clear, so that they can be compared.
-func (c *Catalog) PlanTool(ctx context.Context, by tenancy.Actor, read storage.Read, t Tool) (before, after *Tool, err error) {
+// The names of the tool with the id replaced, which may be "", count as free.
+func (c *Catalog) PlanTool(
+	ctx context.Context, by tenancy.Actor, read storage.Read, t Tool, replaced string,
+) (before, after *Tool, err error) {
 	if err := c.checkTool(ctx, by, &t); err != nil {
 		return nil, nil, err
 	}
@@ -102,7 +105,7 @@ func (c *Catalog) PlanTool(ctx context.Context, by tenancy.Actor, read storage.R
 		return nil, nil, err
 	}
 	err = c.store.View(ctx, read, func(s storage.Snapshot) error {
-		if err := checkNameFree(s, &t, t.Name); err != nil {
+		if err := checkNameFree(s, &t, t.Name); err != nil && fault.Of(err).Details["used_by"] != replaced {
 			return err
 		}
 		stored, err := c.commands.Tool(s, t.TenantID, t.ID)

@@ -190,5 +190,5 @@ func (c *Commands) releaseNames(tx storage.Tx, tenantID, toolID string) error {
 func sameName(name, holder string) error {
 	return fault.New(fault.Conflict,
 		"The tool's function name %s is already used by %s. Function names are derived from tool ids, so choose a different tool id.",
-		name, holder).With("field", "tool_id")
+		name, holder).With("field", "tool_id").With("used_by", holder)
 }

@@ -73,6 +73,19 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 	return out
 }
 
+// agentMissing reports whether agentID, which may be "", is neither stored, planned nor routed.
+func (c *call) agentMissing(agentID string) bool {
+	if agentID == "" || c.planned.hasAgent(agentID) {
+		return false
+	}
+	_, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, c.auth.TenantID, agentID)
+	if !fault.Is(err, fault.NotFound) {
+		return false
+	}
+	hosted, err := c.elsewhere(agentID)
+	return err == nil && hosted == nil
+}
+
 func (c *call) listRevisions() error {
 	agentID, err := c.ident("agent_id")
 	if err != nil {

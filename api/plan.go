@@ -39,6 +39,8 @@ type planned struct {
 	Agents   []string `json:"agents"`
 	Tools    []string `json:"tools"`
 	Rulesets []string `json:"rulesets"`
+	// ReplacedTool is going to give up its function names first.
+	ReplacedTool string `json:"replaced_tool"`
 }
 
 // The methods of planned may be called on nil, which has no objects.

@@ -60,7 +60,7 @@ func (c *call) toolPlanner() *planner[agent.Tool, agent.Tool] {
 		managedBy: func(t *agent.Tool) *string { return &t.ManagedBy },
 		mask:      func(t agent.Tool) *agent.Tool { return redacted(&t) },
 		compare: func(t agent.Tool) (before, after *agent.Tool, err error) {
-			return catalog.PlanTool(c.ctx(), c.actor(), latest(), t)
+			return catalog.PlanTool(c.ctx(), c.actor(), latest(), t, cmp.Or(c.planned, new(planned)).ReplacedTool)
 		},
 	}
 }
@@ -130,7 +130,9 @@ func (c *call) schedulePlanner() *planner[schedule.Schedule, schedule.Schedule] 
 			return before, &s, err
 		},
 		effects: func(before, after *schedule.Schedule, _ []jsondiff.Change) (effects []string) {
-			if before.Status == schedule.Paused {
+			if c.keepsPaused(before) {
+				effects = append(effects, "The schedule stays paused.")
+			} else if before.Status == schedule.Paused {
 				effects = append(effects, "The paused schedule will be resumed.")
 			}
 			if before.PrincipalID != after.PrincipalID {

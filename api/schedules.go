@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -17,7 +18,11 @@ func schedules(c *call) resource[schedule.Schedule, schedule.Schedule] {
 		updated: func(v *schedule.Schedule) time.Time { return v.UpdatedAt },
 		owner:   func(v *schedule.Schedule) (id, tenantID *string) { return &v.ID, &v.TenantID },
 
-		approvals: true, check: c.checkScheduleApprovals, warnings: (*schedule.Schedule).Warnings, plan: c.schedulePlanner(),
+		approvals: true, warnings: (*schedule.Schedule).Warnings, plan: c.schedulePlanner(),
+		check: func(v *schedule.Schedule) error {
+			_, err := c.flag("keep_paused")
+			return cmp.Or(err, c.checkScheduleApprovals(v))
+		},
 	}
 }
 
@@ -25,12 +30,25 @@ func schedules(c *call) resource[schedule.Schedule, schedule.Schedule] {
 func (c *call) putSchedule(
 	ctx context.Context, by tenancy.Actor, v schedule.Schedule,
 ) (*schedule.Schedule, bool, uint64, error) {
-	before, _ := storedOrNil(c, v.ID, c.s.o.Schedules.Get) // the put reports any error
-	after, isNew, index, err := c.s.o.Schedules.Put(ctx, by, v)
+	before, err := storedOrNil(c, v.ID, c.s.o.Schedules.Get)
+	if err != nil {
+		return nil, false, 0, err
+	}
+	put := c.s.o.Schedules.Put
+	if c.keepsPaused(before) {
+		put, v.PausedBecause = c.s.o.Schedules.PutPaused, before.PausedBecause
+	}
+	after, isNew, index, err := put(ctx, by, v)
 	if err == nil && before != nil {
 		c.bodyWarnings = append(c.bodyWarnings, after.LostBounds(before)...)
 	}
 	return after, isNew, index, err
+}
+
+// keepsPaused reports whether the put leaves a stored schedule, which may be nil, paused.
+func (c *call) keepsPaused(stored *schedule.Schedule) bool {
+	keep, _ := c.flag("keep_paused") // the resource's check has accepted it
+	return keep && stored != nil && stored.Status == schedule.Paused
 }
 
 func (c *call) pauseSchedule() error { return c.changeSchedule(c.s.o.Schedules.Pause) }

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -58,6 +59,11 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 				return c.part("tool.config", t.Config, new(tool.WorkerConfig))
 			case t.Kind == tool.KindAgent && len(t.Config) > 0:
 				return c.part("tool.config", t.Config, new(tool.AgentConfig))
+			case t.Kind == agent.KindSearch: // not as ignored fields, which apply would refuse
+				unknown, _ := strictjson.Inspect(t.Config, new(tool.SearchConfig), nil)
+				if names := ignoredFields(unknown); names != "" {
+					c.bodyWarnings = append(c.bodyWarnings, "Unknown fields in config have no effect: "+names+".")
+				}
 			}
 			return nil
 		},
@@ -74,13 +80,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 // agentToolWarnings warns of a tool that stands for an agent which isn't there, here or elsewhere. It may come later.
 func (c *call) agentToolWarnings(t *agent.Tool) []string {
 	agentID := tool.AgentOf(t)
-	if agentID == "" || c.planned.hasAgent(agentID) {
-		return nil
-	}
-	if _, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, c.auth.TenantID, agentID); !fault.Is(err, fault.NotFound) {
-		return nil
-	}
-	if hosted, err := c.elsewhere(agentID); err != nil || hosted != nil {
+	if !c.agentMissing(agentID) {
 		return nil
 	}
 	return []string{fmt.Sprintf("Agent %s not found; calls to this tool will fail until the agent is created.", agentID)}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/webhook"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -19,7 +18,7 @@ func webhooks(c *call) resource[webhook.Webhook, webhook.Webhook] {
 		plan:    c.webhookPlanner(),
 		warnings: func(w *webhook.Webhook) []string {
 			if c.planned != nil { // the address would be looked up
-				return nil
+				return c.webhookAgentWarnings(w)
 			}
 			return append(s.Warnings(c.ctx(), w), c.webhookAgentWarnings(w)...)
 		},
@@ -29,10 +28,7 @@ func webhooks(c *call) resource[webhook.Webhook, webhook.Webhook] {
 // webhookAgentWarnings names the agents of w that are neither here nor reachable by a route.
 func (c *call) webhookAgentWarnings(w *webhook.Webhook) (out []string) {
 	for _, agentID := range w.AgentIDs {
-		if _, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, w.TenantID, agentID); !fault.Is(err, fault.NotFound) {
-			continue
-		}
-		if hosted, err := c.elsewhere(agentID); err == nil && hosted == nil {
+		if c.agentMissing(agentID) {
 			out = append(out, "There is no agent "+agentID+"; the webhook receives no events for this agent until the agent is created.")
 		}
 	}

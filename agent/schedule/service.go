@@ -80,11 +80,24 @@ func shown(f *stored) *Schedule {
 
 // Put creates a schedule, or replaces the one with its id. Its runs belong to by from now on, who must be allowed to create them.
 func (s *Service) Put(ctx context.Context, by tenancy.Actor, v Schedule) (_ *Schedule, created bool, index uint64, err error) {
+	return s.put(ctx, by, v, false)
+}
+
+// PutPaused is Put, but stores the schedule as paused, with v's PausedBecause.
+func (s *Service) PutPaused(ctx context.Context, by tenancy.Actor, v Schedule) (*Schedule, bool, uint64, error) {
+	return s.put(ctx, by, v, true)
+}
+
+func (s *Service) put(ctx context.Context, by tenancy.Actor, v Schedule, paused bool) (*Schedule, bool, uint64, error) {
+	because := v.PausedBecause // check clears it
 	l, err := s.check(ctx, &by, &v, false)
 	if err != nil {
 		return nil, false, 0, err
 	}
 	args := stored{Schedule: v, Auth: *by.Auth, HomeTenantID: by.Auth.HomeTenantID, NextMS: l.nextMS(time.Now())}
+	if paused {
+		args.Status, args.PausedBecause, args.NextMS = Paused, because, 0
+	}
 	done, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), putArgs{By: by.ForTenant(), Schedule: args})
 	if err != nil {
 		return nil, false, index, err

@@ -612,6 +612,7 @@ components:
         agents: {type: array, items: {type: string}}
         tools: {type: array, items: {type: string}}
         rulesets: {type: array, items: {type: string}}
+        replaced_tool: {type: string, description: A tool that is going to give up its function names first.}
     PlanAnswer:
       type: object
       required: [plan, tenant_id, correlation_id]

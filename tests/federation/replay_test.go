@@ -212,6 +212,7 @@ func (d *replayDesk) replayCandidates(t *testing.T) {
 	if r := d.replay(t, 0, "", fmt.Sprintf("--max-cost %.9f", 10*full), map[string]int{"failed": 0}); r.SpentUSD > 10*full || r.Counts["skipped"] == 0 {
 		t.Errorf("one run costs %v, and with a limit of ten times that: %+v", full, r)
 	}
+	d.replay(t, 1, "", fmt.Sprintf("--fail-on skipped --max-cost %.9f", 2*full), map[string]int{"failed": 0, "diverged": 0})
 
 	replay := func(runID string) string { return "/v1/runs/" + runID + ":replay" }
 	child := d.buyer.Want(t, 200, "GET", "/v1/runs/"+one.SourceID, nil).Str("run.children.0.run_id")

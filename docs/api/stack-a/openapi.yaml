@@ -2141,6 +2141,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "#/components/parameters/KeepPaused"
         - $ref: "../common.yaml#/components/parameters/IfMatch"
         - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
       requestBody:
@@ -2241,6 +2242,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "#/components/parameters/KeepPaused"
       requestBody:
         required: true
         content:
@@ -5770,6 +5772,11 @@ components:
       required: true
       schema: {$ref: "#/components/schemas/ToolId"}
       example: tool.echo
+    KeepPaused:
+      name: keep_paused
+      in: query
+      description: A paused schedule stays paused. Otherwise a put resumes it.
+      schema: {type: boolean, default: false}
     ScheduleId:
       name: schedule_id
       in: path

@@ -1,12 +1,14 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
@@ -15,31 +17,56 @@ import (
 
 // apply makes the planned changes, and stops at the first that fails.
 func (s *session) apply(ctx context.Context) error {
-	if err := s.checkSecretFiles(); err != nil {
+	if err := cmp.Or(s.checkSecretFiles(), s.checkStrict(s.steps...)); err != nil {
 		return err
 	}
-	done, total := 0, len(s.steps)-s.count(unchanged)
+	warned := slices.ContainsFunc(s.steps, func(one *step) bool { return len(one.Warnings) > 0 })
+	total := len(s.steps) - s.count(unchanged)
 	for _, one := range s.steps {
-		if one.Action != unchanged {
-			if err := s.applyStep(ctx, one); err != nil {
-				s.a.Say("applied %d of %d changes; run the command again to apply the rest", done, total)
-				return errors.Join(err, s.printJSON())
-			}
-			done++
+		if err := s.applyStep(ctx, one); err != nil {
+			done := slices.DeleteFunc(slices.Clone(s.steps), func(one *step) bool { return !one.Applied })
+			s.a.Say("applied %d of %d changes; run the command again to apply the rest", len(done), total)
+			return errors.Join(err, s.printJSON())
 		}
-		s.printApplied(one)
+	}
+	if warned {
+		s.a.Say("to stop at warnings before anything is changed, use --strict")
 	}
 	s.a.Say("%d created, %d updated, %d deleted, %d unchanged", s.count(create), s.count(update), s.count(remove), s.count(unchanged))
 	return s.printJSON()
 }
 
+// applyStep makes a change, unless an earlier step has needed it, and prints it.
 func (s *session) applyStep(ctx context.Context, one *step) error {
+	if one.Applied {
+		return nil
+	}
+	if s.strict && one.Kind == nounAgent && one.object != nil { // only now are the servers' tools known
+		again, err := s.planObject(ctx, one.object, planned{})
+		if err == nil {
+			err = s.checkStrict(again)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if one.Action != unchanged {
+		if err := s.write(ctx, one); err != nil {
+			return err
+		}
+	}
+	s.printApplied(one)
+	return nil
+}
+
+func (s *session) write(ctx context.Context, one *step) error {
 	call, r := client.Call{IfMatch: one.etag}, client.Request{Method: http.MethodDelete, Path: one.name().path()}
 	if one.Action == create {
 		call.IfNoneMatch = "*"
 	}
 	if one.Action != remove {
 		r.Method, r.Body, r.Slow = http.MethodPut, s.body(one.object).encode(), one.Kind == nounTool // its server may be asked
+		r.Query = one.object.query()
 	}
 	if one.createsWebhook() {
 		// The empty file tells a later apply that the secret was lost, if this one is killed.
@@ -48,6 +75,15 @@ func (s *session) applyStep(ctx context.Context, one *step) error {
 		}
 	}
 	answer, err := s.c.With(call).Do(ctx, r)
+	// A tool gives up its name only after its successor has passed all other checks.
+	if holder, released := s.releasedBy(err); released {
+		delete(s.releasing, holder)
+		i := slices.IndexFunc(s.steps, func(other *step) bool { return other.name() == name{nounTool, holder} })
+		if err := s.applyStep(ctx, s.steps[i]); err != nil {
+			return err
+		}
+		return s.write(ctx, one)
+	}
 	if err != nil {
 		if answer != nil && answer.Status < http.StatusInternalServerError && one.createsWebhook() {
 			_ = os.Remove(s.secretFile(one))
@@ -55,7 +91,7 @@ func (s *session) applyStep(ctx context.Context, one *step) error {
 		return s.failure(one, err)
 	}
 	if one.Applied = true; one.Action != remove {
-		one.Warnings = append(answer.Warnings(), one.notes...)
+		one.Warnings = append(one.object.redact(answer.Warnings()...), one.notes...)
 	}
 	if one.createsWebhook() {
 		return s.saveSecret(one, answer)

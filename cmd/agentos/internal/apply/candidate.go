@@ -18,7 +18,7 @@ type Candidate struct {
 
 	a      *cli.App
 	object *object
-	others []*object // the tools and rulesets beside it
+	others []*object // the documents beside it
 }
 
 // ReadCandidate reads an agent from a file as "agents put" or "apply" takes it, or from a directory. Of
@@ -28,7 +28,7 @@ func ReadCandidate(a *cli.App, path, agentID string) (*Candidate, error) {
 	if !isDir(path) {
 		r.unwrapped = kindOf(nounAgent)
 	}
-	if r.readPath(path); len(r.problems) > 0 {
+	if r.readAll(path); len(r.problems) > 0 {
 		return nil, r.err()
 	}
 	agents := slices.DeleteFunc(slices.Clone(r.objects), func(o *object) bool { return o.noun != nounAgent })
@@ -53,34 +53,86 @@ func ReadCandidate(a *cli.App, path, agentID string) (*Candidate, error) {
 	}
 	c := &Candidate{AgentID: cmp.Or(agentID, o.id), Agent: decoded[client.Agent](o.definition.encode()), a: a, object: o}
 	c.Agent.ID = ""
-	c.others = slices.DeleteFunc(r.objects, func(o *object) bool { return o.noun != nounTool && o.noun != nounRuleset })
+	c.others = slices.DeleteFunc(r.objects, func(other *object) bool { return other == o })
+	for _, warning := range o.warnings {
+		a.Say("warning: %s: %s", cli.Escape(cli.SourceName(o.file)), cli.Escape(warning))
+	}
 	return c, nil
 }
 
-// WarnOfUntested warns of the candidate's tools and rulesets whose documents differ from what is stored,
-// because a run uses the stored ones. Those that the caller can't plan are passed over. c may be nil.
-func (c *Candidate) WarnOfUntested(ctx context.Context, conn *cli.Conn) {
-	if c == nil {
-		return
+// WarnOfUntested warns of the objects that the candidate depends on and whose documents differ from
+// what is stored, because a run uses the stored ones. It returns their names. c may be nil.
+func (c *Candidate) WarnOfUntested(ctx context.Context, conn *cli.Conn) (untested []string) {
+	if c == nil || len(c.others) == 0 {
+		return nil
 	}
-	s, beside := &session{a: c.a, c: conn}, make(providers)
+	s := &session{a: c.a, c: conn}
+	used := c.dependencies(ctx, s)
 	for _, o := range c.others {
-		beside.add(o.name, o.definition)
-	}
-	used := make(map[name]bool)
-	for _, ref := range needs(nounAgent, c.object.definition) {
-		if by, ok := beside.find(ref); ok {
-			used[by] = true
+		if o.noun == nounRoute {
+			agentID := decoded[client.Route](o.definition.encode()).Match.AgentID
+			used[o.name] = agentID == "" || used[name{nounAgent, agentID}]
 		}
-	}
-	for _, o := range c.others {
-		if !used[o.name] || o.resolve(c.a) != nil {
+		if !used[o.name] {
 			continue
 		}
-		if one, err := s.planObject(ctx, o, nil); err == nil && one.Action != unchanged {
+		var one *step
+		err := o.resolve(c.a)
+		if err == nil {
+			one, err = s.planObject(ctx, o, planned{})
+		}
+		switch {
+		case err != nil:
+			c.a.Say("warning: any changes to %s are not tested; failed to compare it: %v", cli.Escape(o.name.String()), err)
+		case one.Action == unchanged:
+			continue
+		default:
 			c.a.Say("warning: changes to %s are not tested; runs use the stored definition", o.name)
 		}
+		untested = append(untested, o.name.String())
 	}
+	return untested
+}
+
+// dependencies returns what the candidate uses, directly or through other documents and stored objects.
+func (c *Candidate) dependencies(ctx context.Context, s *session) map[name]bool {
+	root := name{nounAgent, c.AgentID}
+	beside, definitions, used := make(providers), map[name]members{root: c.object.definition}, make(map[name]bool)
+	var defaults []name // the rulesets that may be the tenant's default
+	defaultID, known := s.defaultRuleset(ctx)
+	for _, o := range c.others {
+		beside.add(o.name, o.definition)
+		if definitions[o.name] = o.definition; o.noun == nounRuleset && (!known || o.id == defaultID) {
+			defaults = append(defaults, o.name)
+		}
+	}
+	for queue := []name{root}; len(queue) > 0; queue = queue[1:] {
+		n := queue[0]
+		if used[n] {
+			continue
+		}
+		used[n] = true
+		if by, ok := beside.find(n); ok {
+			queue = append(queue, by)
+		} else if n != root {
+			definitions[n], _ = s.stored(ctx, n) // a missing object refers to nothing
+		}
+		queue = append(queue, needs(n.noun, definitions[n])...)
+		if n.noun == nounAgent && definitions[n].text("policy_id") == "" {
+			queue = append(queue, defaults...)
+		}
+	}
+	return used
+}
+
+// defaultRuleset returns the tenant's default ruleset. Only the admin listener serves it.
+func (s *session) defaultRuleset(ctx context.Context) (policyID string, known bool) {
+	if me, err := s.c.WhoAmI(ctx); err == nil {
+		if tenant, err := s.c.GetTenant(ctx, me.Auth.TenantID); err == nil {
+			return tenant.DefaultPolicyID, true
+		}
+	}
+	return "", false
 }
 
 // Locate adds the file and line to a node's error about the candidate. It returns any other unchanged.

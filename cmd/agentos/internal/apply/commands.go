@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -21,6 +22,7 @@ type options struct {
 	paths        []string
 	set          string
 	prune, adopt bool
+	strict       bool
 	writes       bool // the command is apply
 	secretsOut   string
 }
@@ -30,6 +32,7 @@ func (o *options) addFlags(cmd *cobra.Command) {
 	flags.StringArrayVarP(&o.paths, "file", "f", nil, "YAML or JSON file, or a directory of them; - reads standard input; may be repeated")
 	flags.StringVar(&o.set, "set", "", "name of the set that manages the objects; objects without a set join it")
 	flags.BoolVar(&o.prune, "prune", false, "delete the set's objects that the files don't have")
+	flags.BoolVar(&o.strict, "strict", false, "fail if the plan has a warning, such as a reference to a missing object")
 	flags.BoolVar(&o.adopt, "adopt", false, "take objects from other sets; without --set they then belong to none")
 }
 
@@ -67,8 +70,8 @@ func applyCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "apply -f PATH", Short: "Create and update agents, tools and other objects from files",
 		Long: `Make the tenant's rulesets, tools, agents, routes, schedules and webhooks what the files say. Each document is
-one object under its noun, as "get --output yaml" prints it, and replaces the whole definition. An agent's instructions and
-a tool's secrets may be {from_file: PATH}; secrets may also be {from_env: NAME}.
+one object under its noun, as "get --output yaml" prints it, and replaces the whole definition. Instructions, schemas,
+URLs and secrets may be {from_file: PATH}; URLs and secrets may also be {from_env: NAME}.
 
 Everything is checked before the first change, and unchanged objects aren't written. If a change fails, the
 earlier ones stay, and the same command goes on with the rest.`,
@@ -99,7 +102,8 @@ the objects; it stores nothing and contacts no server. Of a secret, diff shows o
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.run(a, cmd, func(s *session, _ context.Context) error {
-				if err := s.printDiff(); err != nil || !exitCode || s.count(unchanged) == len(s.steps) {
+				err := cmp.Or(s.printDiff(), s.checkStrict(s.steps...))
+				if err != nil || !exitCode || s.count(unchanged) == len(s.steps) {
 					return err
 				}
 				return cli.Fail(cli.ExitDifferent, errors.New("the objects on the server differ from the local files"), "")

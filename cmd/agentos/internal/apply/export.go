@@ -83,20 +83,20 @@ func (e *export) add(a *cli.App, o storedObject) error {
 	definition := slices.DeleteFunc(kindOf(o.noun).definition(o.all), func(m member) bool {
 		return slices.Contains([]string{"null", `""`, "{}", "false"}, string(m.value)) && m.name != "input_schema" && m.name != "output_schema"
 	})
-	err := rewriteSecrets(o.noun, definition, func(path string, raw json.RawMessage) (json.RawMessage, error) {
-		if path == urlPath(o.noun) && !hasSecretURL(decoded[string](raw)) {
-			return raw, nil
+	definition, err := rewrite(definition, func(f *field) (err error) {
+		switch text := decoded[string](f.value); {
+		case f.typ == secretField, f.typ == urlField && hasSecretURL(text):
+			variable := e.unique(variableName(o.id + "_" + strings.NewReplacer("config.headers.", "", "config.", "").Replace(f.path)))
+			e.Variables = append(e.Variables, variable)
+			f.value, err = json.Marshal(source{FromEnv: variable})
+		case hasSecretURL(text), f.typ == urlField && strings.Contains(text, "?"):
+			a.Say("warning: %s: %s has a URL that may contain a secret; check it before you commit the file",
+				o.name, cli.Escape(f.path))
 		}
-		variable := e.unique(variableName(o.id + "_" + strings.NewReplacer("config.headers.", "", "config.", "").Replace(path)))
-		e.Variables = append(e.Variables, variable)
-		return json.Marshal(source{FromEnv: variable})
+		return err
 	})
 	if err != nil {
 		return err
-	}
-	for _, path := range suspectURLs(o.noun, "", definition.encode()) {
-		a.Say("warning: %s: %s has a URL that may contain a secret; check it before you commit the file",
-			o.name, cli.Escape(path))
 	}
 	instructions := definition.text("instructions")
 	if read, err := textfile.Text("", []byte(instructions)); err == nil && string(read) == instructions && strings.Contains(instructions, "\n") {

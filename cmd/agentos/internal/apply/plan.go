@@ -1,11 +1,13 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 
 	"github.com/nexixai/agentos/api/client"
@@ -38,6 +40,7 @@ type step struct {
 
 	object *object // nil for a deletion
 	etag   string
+	server bool     // an MCP server is deleted
 	owner  string   // the set that the stored object belongs to
 	notes  []string // the warnings that aren't the node's
 }
@@ -54,35 +57,71 @@ type session struct {
 	c *cli.Conn
 	options
 	steps []*step
+	// releasing has the ids of the tools that are pruned, or put as something other than a server.
+	// Other tools may take their function names.
+	releasing map[string]bool
 }
 
 // plan asks the node what a put of each object would do, and adds the deletions.
 func (s *session) plan(ctx context.Context, objects []*object) error {
 	input, settled := make(providers), make(map[name]bool)
+	s.releasing = make(map[string]bool)
 	for _, o := range objects {
 		input.add(o.name, o.definition)
+		if o.noun == nounTool {
+			s.releasing[o.id] = o.definition.text("kind") != "mcp"
+		}
 	}
+	if s.prune {
+		if err := s.planDeletions(ctx, objects); err != nil {
+			return err
+		}
+	}
+	var puts []*step
 	bar := s.a.NewProgress(len(objects))
 	defer bar.Clear()
 	for i, o := range objects {
 		bar.Show(i, "planning "+o.name.String())
-		planned := make(map[string][]string) // what this apply is going to put first
+		var first planned
+		lists := map[string]*[]string{nounAgent: &first.Agents, nounTool: &first.Tools, nounRuleset: &first.Rulesets}
 		for _, ref := range needs(o.noun, o.definition) {
 			if by, ok := input.find(ref); ok && !settled[by] {
-				planned[ref.noun+"s"] = append(planned[ref.noun+"s"], ref.id)
+				*lists[ref.noun] = append(*lists[ref.noun], ref.id)
 			}
 		}
-		one, err := s.planObject(ctx, o, planned)
+		one, err := s.planObject(ctx, o, first)
 		if err == nil {
-			err = s.checkOwner(one)
+			err = cmp.Or(s.checkOwner(one), s.checkStatus(ctx, one))
 		}
 		if err != nil {
 			return err
 		}
-		s.steps, settled[o.name] = append(s.steps, one), one.Action == unchanged
+		puts, settled[o.name] = append(puts, one), one.Action == unchanged
 	}
-	if s.prune {
-		return s.planDeletions(ctx, objects)
+	s.steps = append(puts, s.steps...)
+	return s.checkWaitingCalls(ctx)
+}
+
+// planned tells a node what this apply is going to do before a put.
+type planned struct {
+	Agents       []string `json:"agents,omitempty"`
+	Tools        []string `json:"tools,omitempty"`
+	Rulesets     []string `json:"rulesets,omitempty"`
+	ReplacedTool string   `json:"replaced_tool,omitempty"`
+}
+
+// releasedBy returns the tool whose function name err is about, if this apply frees that name.
+func (s *session) releasedBy(err error) (toolID string, ok bool) {
+	if err != nil {
+		toolID, _ = fault.Of(err).Details["used_by"].(string)
+	}
+	return toolID, s.releasing[toolID]
+}
+
+// query returns the parameters of o's put and its plan.
+func (o *object) query() url.Values {
+	if o.noun == nounSchedule && o.status == "paused" {
+		return url.Values{"keep_paused": {"true"}}
 	}
 	return nil
 }
@@ -99,12 +138,17 @@ func (s *session) body(o *object) members {
 	return members{{o.noun, definition.encode()}}
 }
 
-func (s *session) planObject(ctx context.Context, o *object, planned map[string][]string) (*step, error) {
-	references, _ := json.Marshal(planned) // lists of strings always encode
+func (s *session) planObject(ctx context.Context, o *object, first planned) (*step, error) {
+	references, _ := json.Marshal(first) // lists of strings always encode
 	body := append(s.body(o), member{"planned", references})
 	retried := s.c.With(client.Call{IdempotencyKey: id.New(id.Idempotency)}) // a POST without a key isn't
-	answer, err := retried.Do(ctx, client.Request{Method: http.MethodPost, Path: o.path() + ":plan", Body: body.encode()})
-	switch {
+	answer, err := retried.Do(ctx, client.Request{
+		Method: http.MethodPost, Path: o.path() + ":plan", Query: o.query(), Body: body.encode(),
+	})
+	switch holder, released := s.releasedBy(err); {
+	case released && first.ReplacedTool == "":
+		first.ReplacedTool = holder
+		return s.planObject(ctx, o, first)
 	case fault.Is(err, fault.MethodNotAllowed):
 		return nil, cli.Fail(cli.ExitConflict, errors.New("the node's AgentOS version is too old to support apply and diff"), "upgrade the cluster first")
 	case fault.Is(err, fault.NotFound) && fieldOf(err) != "": // a reference to something that is nowhere
@@ -128,19 +172,20 @@ func (s *session) planObject(ctx context.Context, o *object, planned map[string]
 	if json.Unmarshal(answer.Body, &got) != nil || !slices.Contains([]string{create, update, unchanged}, p.Action) {
 		return nil, fmt.Errorf("failed to parse the planned changes that the node returned for %s", o.name)
 	}
-	o.maskURL(p.Changes)
+	o.maskURLs(p.Changes)
 	one := &step{
-		Kind: o.noun, ID: o.id, Action: p.Action, Changes: p.Changes, Effects: p.Effects, Warnings: answer.Warnings(),
+		Kind: o.noun, ID: o.id, Action: p.Action, Changes: p.Changes, Effects: p.Effects,
+		Warnings: append(o.redact(answer.Warnings()...), o.warnings...), notes: slices.Clip(o.warnings),
 		object: o, etag: p.ETag, owner: p.ManagedBy,
-	}
-	if o.paused && p.Action == create {
-		one.note("The status paused is ignored in a definition; the object is created as active.")
 	}
 	return one, nil
 }
 
 // about adds the object, its file and its line to a node's error.
 func (s *session) about(o *object, err error) error {
+	if refused, ok := errors.AsType[*fault.Error](err); ok {
+		refused.Message = o.redact(refused.Message)[0]
+	}
 	return s.a.Annotate(o.at(fieldOf(err))+": "+o.name.String(), err)
 }
 

@@ -49,7 +49,9 @@ func (s *session) printDiff() error {
 			}
 			s.printEffects(one)
 		}
-		s.warn(one)
+		if !s.strict { // which reports them as errors
+			s.warn(one)
+		}
 	}
 	s.a.Say("%d to create, %d to update, %d to delete, %d unchanged", s.count(create), s.count(update), s.count(remove), s.count(unchanged))
 	return s.printJSON()

@@ -66,6 +66,9 @@ func (s *session) planDeletions(ctx context.Context, objects []*object) error {
 			staying = append(staying, o)
 		default:
 			pruned.add(o.name, o.all)
+			if o.noun == nounTool {
+				s.releasing[o.id] = true
+			}
 			deleted[o.name], s.steps = true, append(s.steps, deletion(o))
 		}
 	}
@@ -96,6 +99,7 @@ func (s *session) planDeletions(ctx context.Context, objects []*object) error {
 
 func deletion(o storedObject) *step {
 	one := &step{Kind: o.noun, ID: o.id, Action: remove, etag: `"` + o.all.text("updated_at") + `"`}
+	one.server = o.all.text("kind") == "mcp"
 	if o.noun == nounAgent {
 		one.Effects = []string{"Its revisions are deleted, and its unfinished runs fail."}
 		if o.all.find("run_retention_ms") != nil {

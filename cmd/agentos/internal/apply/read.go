@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -32,8 +33,9 @@ type object struct {
 	document objectfile.Document
 	// definition has no members that the node sets. After resolve, it has the values of its references.
 	definition members
-	paused     bool // the document says so, which has no effect
-	secretURL  bool // its URL comes from a variable or a file
+	status     string   // what the document says, if the node sets it
+	hidden     []field  // the URLs that come from a variable or a file
+	warnings   []string // about the document
 }
 
 // at returns the file and line of a member, whose path may begin with the noun.
@@ -66,9 +68,7 @@ type reader struct {
 // which they are put.
 func readObjects(a *cli.App, paths []string) ([]*object, error) {
 	r := &reader{a: a, seen: make(map[string]bool)}
-	for _, path := range paths {
-		r.readPath(path)
-	}
+	r.readAll(paths...)
 	first := make(map[name]*object)
 	for _, o := range r.objects {
 		key := o.name
@@ -109,14 +109,37 @@ func (r *reader) err() error {
 	return cli.UsageError("%s", errors.Join(r.problems...))
 }
 
+// notAnObject is the error for a document that defines no known kind.
+type notAnObject struct {
+	error
+	file string // its real path
+}
+
+// readAll reads paths. A file that a document names as a source, such as a schema, needs no object.
+func (r *reader) readAll(paths ...string) {
+	for _, path := range paths {
+		r.readPath(path)
+	}
+	sources := make(map[string]bool)
+	for _, o := range r.objects {
+		_, _ = rewrite(o.definition, func(f *field) error {
+			if f.isSource() {
+				sources[realPath(decoded[source](f.value).file(filepath.Dir(o.file)))] = true
+			}
+			return nil
+		})
+	}
+	r.problems = slices.DeleteFunc(r.problems, func(err error) bool {
+		other, ok := errors.AsType[notAnObject](err)
+		return ok && sources[other.file]
+	})
+}
+
 // readPath reads a file, or the YAML and JSON files in and below a directory, except for hidden ones.
 // It follows links, because prune would delete the objects behind one that it skipped.
 func (r *reader) readPath(path string) {
-	resolved, err := filepath.EvalSymlinks(path)
-	if err != nil { // such as standard input, or a pipe
-		resolved = path
-	}
-	if resolved, _ = filepath.Abs(resolved); r.seen[resolved] {
+	resolved := realPath(path)
+	if r.seen[resolved] {
 		return
 	}
 	r.seen[resolved] = true
@@ -135,6 +158,12 @@ func (r *reader) readPath(path string) {
 			r.readPath(below)
 		}
 	}
+}
+
+func realPath(path string) string {
+	path, _ = filepath.Abs(path)
+	resolved, _ := filepath.EvalSymlinks(path) // which fails for standard input, or a pipe
+	return cmp.Or(resolved, path)
 }
 
 func isDir(path string) bool {
@@ -157,7 +186,9 @@ func (r *reader) readFile(file string) {
 	}
 	for _, d := range documents {
 		o := &object{file: file, document: d}
-		if err := o.unwrap(r.unwrapped); err != nil {
+		if err := o.unwrap(r.unwrapped); err != nil && o.kind == nil {
+			r.report(notAnObject{err, realPath(file)})
+		} else if err != nil {
 			r.report(err)
 		} else {
 			r.objects = append(r.objects, o)
@@ -197,7 +228,17 @@ func (o *object) unwrap(unwrapped *kind) error {
 	}
 	all := parseMembers(raw)
 	o.name, o.definition = name{o.kind.Noun, all.text(o.kind.IDField)}, o.kind.definition(all)
-	o.paused = o.noun != nounAgent && all.text("status") == "paused"
+	o.warnings = o.document.Warnings()
+	for _, m := range all {
+		f, text := field{value: m.value}, decoded[string](m.value)
+		switch {
+		case o.definition.find(m.name) != nil:
+		case f.isSource(), text != "" && (m.name == "secret" || m.name == "name" && text != agent.ToolName(o.id)):
+			o.warnings = append(o.warnings, "The field "+m.name+" is ignored in a definition; the node sets it.")
+		case m.name == "status":
+			o.status = text
+		}
+	}
 	return nil
 }
 

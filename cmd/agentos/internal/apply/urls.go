@@ -1,7 +1,7 @@
 package apply
 
 import (
-	"encoding/json"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,33 +30,29 @@ func hasSecretURL(text string) bool {
 	})
 }
 
-// urlPath returns the path of the URL that a node calls for an object of this kind, or "".
-func urlPath(noun string) string {
-	return map[string]string{nounTool: "config.url", nounWebhook: "url"}[noun]
-}
-
-// suspectURLs returns the paths of the texts in raw that have a URL which may contain a secret.
-func suspectURLs(noun, path string, raw json.RawMessage) (paths []string) {
-	for _, m := range parseMembers(raw) {
-		paths = append(paths, suspectURLs(noun, strings.TrimPrefix(path+"."+m.name, "."), m.value)...)
-	}
-	for _, item := range decoded[[]json.RawMessage](raw) {
-		paths = append(paths, suspectURLs(noun, path, item)...)
-	}
-	if text := decoded[string](raw); hasSecretURL(text) || path == urlPath(noun) && strings.Contains(text, "?") {
-		paths = append(paths, path)
-	}
-	return slices.Compact(paths)
-}
-
-// maskURL hides a change of o's URL if the old or the new one is a secret. Nodes don't mask URLs.
-func (o *object) maskURL(changes []jsondiff.Change) {
+// maskURLs hides a change of a URL if the old or the new one is a secret. Nodes don't mask URLs.
+func (o *object) maskURLs(changes []jsondiff.Change) {
 	for i, c := range changes {
-		if c.Member != urlPath(o.noun) {
+		if plainField.member(c.Member, "") != urlField {
 			continue
 		}
-		if o.secretURL || hasSecretURL(decoded[string](c.Before)) || hasSecretURL(decoded[string](c.After)) {
+		hidden := slices.ContainsFunc(o.hidden, func(f field) bool { return f.path == c.Member })
+		if hidden || hasSecretURL(decoded[string](c.Before)) || hasSecretURL(decoded[string](c.After)) {
 			changes[i] = jsondiff.Change{Member: c.Member, Secret: true}
 		}
 	}
+}
+
+// redact removes the URLs that came from sources, and their hosts, from a node's messages.
+func (o *object) redact(messages ...string) []string {
+	for _, f := range o.hidden {
+		address := decoded[string](f.value)
+		if u, err := url.Parse(address); err == nil && u.Hostname() != "" { // nodes don't quote an invalid one
+			parts := regexp.MustCompile(regexp.QuoteMeta(address) + `|\b` + regexp.QuoteMeta(strings.ToValidUTF8(u.Hostname(), "?")) + `\b(:\d+)?`)
+			for i := range messages {
+				messages[i] = parts.ReplaceAllString(messages[i], "(secret)")
+			}
+		}
+	}
+	return messages
 }

@@ -1,17 +1,19 @@
 package apply
 
 import (
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/objectfile"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/internal/textfile"
@@ -25,55 +27,95 @@ type source struct {
 
 // resolve replaces the sources in o by their values, and checks the result.
 func (o *object) resolve(a *cli.App) (err error) {
-	if m := o.definition.find("instructions"); m != nil && o.noun == nounAgent {
-		if m.value, err = o.value(a, m.name, m.value, false); err != nil {
-			return err
-		}
-	}
-	err = rewriteSecrets(o.noun, o.definition, func(path string, raw json.RawMessage) (json.RawMessage, error) {
-		if path == urlPath(o.noun) {
-			if o.secretURL = raw[0] == '{'; !o.secretURL {
-				return raw, nil
-			}
-		}
-		return o.value(a, path, raw, true)
-	})
-	if err != nil {
+	if o.definition, err = rewrite(o.definition, func(f *field) error { return o.resolveField(a, f) }); err != nil {
 		return err
 	}
 	return o.check()
 }
 
-// value returns the value of the member at path, which may be a source.
-func (o *object) value(a *cli.App, path string, raw json.RawMessage, secret bool) (json.RawMessage, error) {
+// resolveField resolves or refuses f if it is a source, and checks a secret.
+func (o *object) resolveField(a *cli.App, f *field) error {
+	path, secret := f.path, f.typ == secretField
 	if name, isHeader := strings.CutPrefix(path, "config.headers."); isHeader && !httpguts.ValidHeaderFieldName(name) {
-		return nil, o.errorAt(path, "invalid header name; check for a missing space after the colon") // it may contain the value
+		return o.errorAt(path, "invalid header name; check for a missing space after the colon") // it may contain the value
 	}
-	if secret && raw[0] != '{' && decoded[string](raw) == "" {
-		return nil, o.errorAt(path, "%s must be a non-empty string; quote the value, or use {from_env: NAME}", path)
+	switch takesText := secret || f.typ == urlField || f.typ == textField; {
+	case takesText && f.value[0] == '{', f.typ == schemaField && f.isSource():
+		if err := o.load(a, f); err != nil {
+			return o.errorAt(path, "%v", err)
+		}
+	case !f.isSource():
+	case f.typ == userData, strings.HasPrefix(path, "config") && !slices.Contains(toolKinds, o.definition.text("kind")):
+		o.warnings = append(o.warnings, path+" is stored as written; from_file and from_env are not resolved there.")
+	default:
+		return o.errorAt(path, "%s must not use from_file or from_env; only a text, a whole schema, a URL or a secret can",
+			cmp.Or(path, o.noun))
 	}
-	if raw[0] == '{' {
-		var s source
-		if strictjson.DecodeKnown(raw, &s) != nil || (s.FromFile == "") == (s.FromEnv == "") || s.FromEnv != "" && !secret {
-			return nil, o.errorAt(path, "%s must be a string or {from_file: PATH}; a secret may also be {from_env: NAME}", path)
-		}
-		text, err := s.read(a, filepath.Dir(o.file))
-		if secret {
-			text = strings.TrimSpace(text)
-		}
-		if err == nil && strings.TrimSpace(text) == "" {
-			err = fmt.Errorf("%s is empty", s.FromFile+s.FromEnv)
-		}
-		if err != nil {
-			return nil, o.errorAt(path, "%s: %v", path, err)
-		}
-		raw = rawjson.Quote(text)
-	}
-	if secret && decoded[string](raw) == agent.ShownSecret {
-		return nil, o.errorAt(path, "%s is %s, the placeholder for a hidden secret; use {from_env: NAME} or {from_file: PATH}",
+	switch text := decoded[string](f.value); {
+	case secret && text == "":
+		return o.errorAt(path, "%s must be a non-empty string; quote the value, or use {from_env: NAME}", path)
+	case secret && text == agent.ShownSecret:
+		return o.errorAt(path, "%s is %s, the placeholder for a hidden secret; use {from_env: NAME} or {from_file: PATH}",
 			path, agent.ShownSecret)
 	}
-	return raw, nil
+	return nil
+}
+
+// toolKinds are the kinds whose config is known. That of an extension may have any key.
+var toolKinds = []string{"http", "mcp", "a2a", "agent", "worker", "search"}
+
+// load replaces the source f by its value.
+func (o *object) load(a *cli.App, f *field) error {
+	var s source
+	secret, form := f.typ == secretField || f.typ == urlField, "string"
+	if f.typ == schemaField {
+		form = "schema"
+	}
+	if strictjson.DecodeKnown(f.value, &s) != nil || (s.FromFile == "") == (s.FromEnv == "") || s.FromEnv != "" && !secret {
+		return fmt.Errorf("%s must be a %s or {from_file: PATH}; a secret or a URL may also be {from_env: NAME}", f.path, form)
+	}
+	text, err := s.read(a, filepath.Dir(o.file))
+	if secret {
+		text = strings.TrimSpace(text)
+	}
+	switch f.value = rawjson.Quote(text); {
+	case err != nil:
+	case strings.TrimSpace(text) == "":
+		err = fmt.Errorf("%s is empty", s.FromFile+s.FromEnv)
+	case f.typ == urlField:
+		o.hidden = append(o.hidden, *f)
+	case f.typ == schemaField:
+		if err = o.parseSchema(f, s.FromFile, text); err != nil {
+			err = fmt.Errorf("%s: %w", s.FromFile, err)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.path, err)
+	}
+	return nil
+}
+
+// parseSchema sets f to the schema in a file's JSON or YAML text.
+func (o *object) parseSchema(f *field, file, text string) error {
+	documents, err := objectfile.Documents([]byte(text))
+	if len(documents) == 1 {
+		f.value, err = documents[0].JSON(nil)
+		for _, warning := range documents[0].Warnings() {
+			o.warnings = append(o.warnings, file+": "+warning)
+		}
+	}
+	if err == nil && (len(documents) != 1 || f.isSource()) {
+		return errors.New("the file must contain one schema")
+	}
+	return err
+}
+
+// file returns the path of s's file. A relative one begins at dir.
+func (s source) file(dir string) string {
+	if file := filepath.FromSlash(s.FromFile); filepath.IsAbs(file) {
+		return file
+	}
+	return filepath.Join(dir, s.FromFile)
 }
 
 // read returns the text that s names. A relative path begins at dir.
@@ -85,10 +127,7 @@ func (s source) read(a *cli.App, dir string) (string, error) {
 		}
 		return text, nil
 	}
-	file := filepath.FromSlash(s.FromFile)
-	if !filepath.IsAbs(file) {
-		file = filepath.Join(dir, file)
-	}
+	file := s.file(dir)
 	if file == "-" { // a file of that name, not standard input
 		file = "./-"
 	}
@@ -105,33 +144,4 @@ func (s source) read(a *cli.App, dir string) (string, error) {
 		err = textfile.Check(text)
 	}
 	return string(text), err
-}
-
-// rewriteSecrets replaces each field of a definition that may be a secret by what rewrite returns for
-// it: the URL, and those that agent.RedactConfig masks.
-func rewriteSecrets(
-	noun string, definition members, rewrite func(path string, raw json.RawMessage) (json.RawMessage, error),
-) error {
-	var walk func(m *member, path string) error
-	walk = func(m *member, path string) (err error) {
-		switch {
-		case path == urlPath(noun),
-			path == "config.signing_secret", path == "config.oauth.client_secret", path == "config.oauth.private_key",
-			strings.HasPrefix(path, "config.headers."):
-			m.value, err = rewrite(path, m.value)
-		case path == "config", path == "config.headers", path == "config.oauth":
-			inner := parseMembers(m.value)
-			for i := 0; i < len(inner) && err == nil; i++ {
-				err = walk(&inner[i], path+"."+inner[i].name)
-			}
-			if inner != nil {
-				m.value = inner.encode()
-			}
-		}
-		return err
-	}
-	if top, _, _ := strings.Cut(urlPath(noun), "."); top != "" && definition.find(top) != nil {
-		return walk(definition.find(top), top)
-	}
-	return nil
 }

@@ -92,15 +92,26 @@ func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any) error {
 	if err != nil {
 		return err
 	}
+	const onlyApply = "from_file and from_env are supported only by apply: agentos apply --file "
 	if err := objectfile.Decode(raw, noun, v); err != nil {
 		if applyReference.Match(raw) {
-			return Fail(ExitUsage, fmt.Errorf("%s: %w", SourceName(file), err),
-				"from_file and from_env are supported only by apply: agentos apply --file "+ShellQuote(file))
+			return Fail(ExitUsage, fmt.Errorf("%s: %w", SourceName(file), err), onlyApply+ShellQuote(file))
 		}
 		return UsageError("%s: %w", SourceName(file), err)
 	}
+	if schemaReference.Match(raw) {
+		a.Say("warning: %s", onlyApply+ShellQuote(file))
+	}
+	if documents, _ := objectfile.Documents(raw); len(documents) > 0 {
+		for _, warning := range documents[0].Warnings() {
+			a.Say("warning: %s: %s", Escape(SourceName(file)), warning)
+		}
+	}
 	return nil
 }
+
+// schemaReference matches an applyReference in place of a schema, which would accept every value.
+var schemaReference = regexp.MustCompile(`put_schema"?\s*:[\s{"]*from_(file|env)"?\s*:`)
 
 // applyReference matches the members with which a file for apply refers to a value.
 var applyReference = regexp.MustCompile(`\bfrom_(file|env)"?\s*:`)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -24,6 +26,8 @@ type options struct {
 	maxCostUSD      *float64
 	looseTools      []string
 	includePartners bool
+	failOn          []string
+	allowNoRuns     bool
 	confirmed       bool
 }
 
@@ -40,7 +44,7 @@ by itself.
 --against sends the same inputs to a partner's offer instead. These are ordinary runs, which are charged and
 use the partner's tools.
 
-The exit code is 1 if a run diverged or failed, and 3 if none could be repeated.`,
+The exit code is 1 for the results that --fail-on lists, and 3 if no run has tested the definition.`,
 		Example: `  agentos agents replay agt_desk --file new.yaml --last 50 --max-cost 2
   agentos agents replay agt_translate --against globex/agt_translator --last 10 --yes-really`,
 		Args: cli.ExactArgs(1, "one agent id"),
@@ -54,11 +58,21 @@ The exit code is 1 if a run diverged or failed, and 3 if none could be repeated.
 	flags.BoolVar(&o.includePartners, "include-partners", false, "also replay the runs that partners have sent")
 	flags.StringVar(&o.against, "against", "", "offer to send the inputs to, as ORG/AGENT; it has to be in use and repeatable")
 	flags.BoolVar(&o.confirmed, "yes-really", false, "confirm the charges of --against")
+	flags.StringSliceVar(&o.failOn, "fail-on", []string{runcompare.Diverged, runcompare.Failed},
+		"results that fail the command: "+strings.Join(failures, ", ")+" (changes in --file that a replay can't test)")
+	flags.BoolVar(&o.allowNoRuns, "allow-no-runs", false, "succeed if the agent has no runs yet")
 	return cmd
 }
 
 func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err error) {
+	for i, given := range o.failOn {
+		if o.failOn[i] = strings.NewReplacer("-", "_", " ", "_").Replace(strings.TrimSpace(given)); !slices.Contains(failures, o.failOn[i]) {
+			return cli.UsageError("invalid --fail-on %q: must be one of %s", given, strings.Join(failures, ", "))
+		}
+	}
 	switch {
+	case len(o.failOn) == 0:
+		return cli.UsageError("--fail-on must not be empty")
 	case o.last < 1 || o.last > maxLast:
 		return cli.UsageError("invalid --last %d: must be between 1 and %d", o.last, maxLast)
 	case o.against != "" && (o.file != "" || o.looseTools != nil):
@@ -75,7 +89,7 @@ func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err erro
 	}
 	return a.WithConn(role, func(c *cli.Conn) error {
 		s.c = c
-		s.candidate.WarnOfUntested(ctx, c)
+		s.untested = s.candidate.WarnOfUntested(ctx, c)
 		var sources []client.Run
 		selection := runcompare.Selection{AgentID: agentID, Last: o.last, Partners: o.includePartners}
 		if sources, s.fromPartners, err = selection.Runs(ctx, c.Client); err != nil {
@@ -90,6 +104,11 @@ func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err erro
 			if _, err := c.GetAgent(ctx, agentID); fault.Is(err, fault.NotFound) && s.candidate == nil {
 				return err
 			}
+			if o.allowNoRuns && s.fromPartners == 0 {
+				a.Say("warning: agent %s has no runs, so it is not tested", cli.Escape(agentID))
+				s.results = []runcompare.Result{}
+				return s.print(agentID)
+			}
 			return cli.Fail(cli.ExitNotFound, fmt.Errorf("agent %s has no runs to replay", cli.Escape(agentID)), s.hintAtRuns())
 		}
 		if s.offer != nil {
@@ -103,7 +122,8 @@ func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err erro
 			}
 			return err
 		}
-		return errors.Join(s.print(agentID), s.verdict())
+		s.findUncalled(ctx, agentID)
+		return errors.Join(s.print(agentID), s.verdict(sources))
 	})
 }
 

@@ -25,6 +25,8 @@ type session struct {
 
 	fromPartners int // how many of the newest runs were left out because partners have sent them
 	results      []runcompare.Result
+	untested     []string // the changed objects that the candidate depends on
+	uncalled     []string // the agent's tools that no replay has called
 	spentNUSD    int64
 	exhausted    bool // --max-cost leaves no room for another run
 }

@@ -1,12 +1,14 @@
 package replay
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/runcompare"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/tenancy/quota"
@@ -45,10 +47,14 @@ type report struct {
 	After   totals              `json:"after"`
 	// SpentUSD also includes the runs that were cut short, and so are missing from After.
 	SpentUSD float64 `json:"spent_usd"`
+
+	UntestedChanges []string `json:"untested_changes,omitempty"`
+	UncalledTools   []string `json:"uncalled_tools,omitempty"`
 }
 
 func (s *session) print(agentID string) error {
 	all := report{AgentID: agentID, Runs: s.results, Counts: make(map[string]int), SpentUSD: quota.USD(s.spentNUSD)}
+	all.UntestedChanges, all.UncalledTools = s.untested, s.uncalled
 	var counts []string
 	outcomes := []string{runcompare.Same, runcompare.Changed, runcompare.Diverged, runcompare.Failed, runcompare.Skipped}
 	for _, outcome := range outcomes {
@@ -84,12 +90,11 @@ func (s *session) print(agentID string) error {
 	if slices.ContainsFunc(s.results, func(r runcompare.Result) bool { return r.Reason == usedUp }) {
 		s.a.Say("warning: --max-cost was reached after %s USD, so not all runs were replayed", formatCost(all.SpentUSD))
 	}
+	if len(s.uncalled) > 0 {
+		s.a.Say("not tested, because no replay called them: %s", cli.Escape(strings.Join(s.uncalled, ", ")))
+	}
 	for _, toolID := range s.looseTools {
-		matches := func(called string) bool { return called == toolID || strings.HasPrefix(called, toolID+".") }
-		calls := func(r runcompare.Result) bool {
-			return r.Before != nil && slices.ContainsFunc(r.Before.ToolCalls, matches)
-		}
-		if !slices.ContainsFunc(s.results, calls) {
+		if !slices.ContainsFunc(s.results, func(r runcompare.Result) bool { return called(r.Before, toolID) }) {
 			s.a.Say("warning: --loose-tool %s was not called by any run", cli.Escape(toolID))
 		}
 	}
@@ -100,15 +105,52 @@ func formatCost(usd float64) string {
 	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.6f", usd), "0"), ".")
 }
 
-// verdict returns the error that sets the exit code.
-func (s *session) verdict() error {
-	switch bad := s.regressions(); {
-	case bad > 0:
-		return cli.Fail(cli.ExitFailed, fmt.Errorf("%d of %d replayed runs failed or diverged from the original",
-			bad, len(s.results)),
+// called reports whether a run, which may be nil, has called a tool or one that it offers.
+func called(run *runcompare.Side, toolID string) bool {
+	return run != nil && slices.ContainsFunc(run.ToolCalls, func(id string) bool { return strings.HasPrefix(id+".", toolID+".") })
+}
+
+// findUncalled notes the agent's tools that no replay has called.
+func (s *session) findUncalled(ctx context.Context, agentID string) {
+	if s.candidate != nil {
+		s.uncalled = slices.Clone(s.candidate.Agent.ToolIDs)
+	} else if stored, err := s.c.GetAgent(ctx, agentID); err == nil && s.offer == nil {
+		s.uncalled = stored.ToolIDs
+	}
+	for _, r := range s.results {
+		s.uncalled = slices.DeleteFunc(s.uncalled, func(toolID string) bool { return called(r.After, toolID) })
+	}
+}
+
+// untested is the value of --fail-on for changed dependencies.
+const untested = "untested"
+
+// failures are the values of --fail-on.
+var failures = []string{runcompare.Changed, runcompare.Diverged, runcompare.Failed, runcompare.Skipped, untested}
+
+// verdict returns the error that sets the exit code. Each of the sources has a result.
+func (s *session) verdict(sources []client.Run) error {
+	var bad []string
+	tested := false
+	for i, r := range s.results {
+		// A busy agent always has unfinished or canceled runs, which have nothing to compare.
+		if slices.Contains(s.failOn, r.Outcome) && runcompare.SkipReason(&sources[i]) == "" {
+			bad = append(bad, strings.ReplaceAll(r.Outcome, "_", " "))
+		}
+		tested = tested || r.Outcome != runcompare.Skipped && (r.Outcome != runcompare.Same || r.After.Error == nil)
+	}
+	switch slices.Sort(bad); {
+	case len(bad) > 0:
+		return cli.Fail(cli.ExitFailed, fmt.Errorf("%d of %d runs did not pass: %s",
+			len(bad), len(s.results), strings.Join(slices.Compact(bad), ", ")),
 			"to see a run's steps, use agentos runs watch RUN")
+	case len(s.untested) > 0 && slices.Contains(s.failOn, untested):
+		return cli.Fail(cli.ExitFailed, fmt.Errorf("untested changes: %s", cli.Escape(strings.Join(s.untested, ", "))),
+			"review them with agentos diff")
 	case s.count(runcompare.Skipped) == len(s.results):
 		return cli.Fail(cli.ExitNotFound, errors.New("nothing was replayed: all runs were skipped"), s.hintAtRuns())
+	case !tested:
+		return cli.Fail(cli.ExitNotFound, errors.New("nothing was tested: each replay failed as its original did"), s.hintAtRuns())
 	}
 	return nil
 }
