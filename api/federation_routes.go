@@ -3,7 +3,6 @@ package api
 import (
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -23,13 +22,6 @@ func routes(c *call) resource[placement.Route, placement.Route] {
 		updated: func(v *placement.Route) time.Time { return v.UpdatedAt },
 		owner:   func(r *placement.Route) (id, tenantID *string) { return &r.ID, &r.TenantID },
 		check:   c.checkRedaction, plan: c.routePlanner(),
-		warnings: func(r *placement.Route) []string {
-			local := slices.ContainsFunc(r.Targets, func(t placement.Target) bool { return t.Local })
-			if c.planned == nil || !local || !c.agentMissing(r.Match.AgentID) {
-				return nil
-			}
-			return []string{"Agent " + r.Match.AgentID + " not found; the local target can't take its runs."}
-		},
 	}
 }
 

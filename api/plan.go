@@ -94,11 +94,10 @@ func plan[T, V any](of func(*call) resource[T, V]) func(*call) error {
 				p.Changes[i].Before = nil
 			}
 		}
-		members := []member{{"plan", p}}
 		if r.warnings != nil {
-			members = append(members, warnings(append(c.bodyWarnings, r.warnings(after)...))...)
+			c.bodyWarnings = append(c.bodyWarnings, r.warnings(after)...)
 		}
-		return c.reply(http.StatusOK, members...)
+		return c.reply(http.StatusOK, append([]member{{"plan", p}}, warnings(c.bodyWarnings)...)...)
 	}
 }
 

@@ -112,6 +112,9 @@ func (c *call) routePlanner() *planner[placement.Route, placement.Route] {
 			if err = routes.Check(c.ctx(), c.actor(), &r); err == nil {
 				before, err = storedOrNil(c, r.ID, routes.Get)
 			}
+			if slices.ContainsFunc(r.Targets, func(t placement.Target) bool { return t.Local }) && c.agentMissing(r.Match.AgentID) {
+				c.bodyWarnings = append(c.bodyWarnings, "Agent "+r.Match.AgentID+" not found; the local target can't take its runs.")
+			}
 			return before, &r, err
 		},
 	}
