@@ -154,11 +154,18 @@ func (c *Commands) takeNames(tx storage.Tx, t *Tool) error {
 	if err := c.releaseNames(tx, t.TenantID, t.ID); err != nil {
 		return err
 	}
+	var conflict *fault.Error
+	var holders []any
 	for _, name := range t.names() {
-		if err := checkNameFree(tx, t, name); err != nil {
+		if err := checkNameFree(tx, t, name); fault.Is(err, fault.Conflict) {
+			conflict, holders = cmp.Or(conflict, fault.Of(err)), append(holders, fault.Of(err).Details["used_by"])
+		} else if err != nil {
 			return err
 		}
 		tx.Set(nameKey(t.TenantID, name), []byte(t.ID))
+	}
+	if conflict != nil {
+		return conflict.With("all_used_by", holders)
 	}
 	return nil
 }

@@ -271,7 +271,7 @@ func (s *Server) AdminHandler() http.Handler { return s.handler(s.admin) }
 // HTTP returns a server with the timeouts that this API needs: slow request headers time out, long streams don't.
 func HTTP(h http.Handler, log *zap.Logger) *http.Server {
 	log = cmp.Or(log, zap.NewNop())
-	std, _ := zap.NewStdLogAt(log, zap.DebugLevel)
+	std, _ := zap.NewStdLogAt(log.Named("library"), zap.DebugLevel)
 	return &http.Server{
 		Handler: connlimit.Handler(h), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
 		MaxHeaderBytes: maxHeader, ErrorLog: std,

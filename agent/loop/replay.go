@@ -48,12 +48,13 @@ func (s *State) recorded(c *toolCall) *replay.Call {
 	return s.plan.Recording.Find(c.ToolID, arguments, loose)
 }
 
-// liveRefusal returns why a live call with these arguments would be refused, or nil.
-func (s *State) liveRefusal(call payload.ToolCall, arguments json.RawMessage) error {
+// liveRefusal returns why a live call with these arguments would be refused, or nil. The checks of
+// the tool's kind come after an approval, so they apply only to arguments that were approved.
+func (s *State) liveRefusal(call payload.ToolCall, arguments json.RawMessage, approved bool) error {
 	call.Arguments = arguments
 	c := &toolCall{ToolCall: &call}
 	s.fillBound(c)
-	if _, err := s.admit(s.plan.Recording.Now(), c); err != nil {
+	if _, err := s.admit(s.plan.Recording.Now(), c); err != nil || !approved {
 		return err
 	}
 	return s.plan.CheckCall(s.allowed(c.ToolID), c.Arguments)
@@ -70,9 +71,10 @@ func (s *State) replayCall(now time.Time, c *toolCall) (Action, bool) {
 		s.fatal = new(payload.ErrorOf(s.plan.Recording.Divergence(c.ToolCall, nil)))
 		return Action{}, false
 	}
-	refusal := s.liveRefusal(*c.ToolCall, c.Arguments)
+	expired := recorded.Outcome.Error.Undelivered() && recorded.Outcome.Error.Code == fault.Timeout
+	refusal := s.liveRefusal(*c.ToolCall, c.Arguments, recorded.Edit == nil && recorded.Outcome.Status != "denied" && !expired)
 	if refusal == nil && recorded.Edit != nil {
-		refusal = s.liveRefusal(*c.ToolCall, recorded.Edit.Input)
+		refusal = s.liveRefusal(*c.ToolCall, recorded.Edit.Input, true)
 	}
 	if failed := recorded.Outcome.Error; refusal != nil && (failed == nil || failed.Code != fault.CodeOf(refusal)) {
 		s.fatal = new(payload.ErrorOf(s.plan.Recording.Divergence(c.ToolCall, refusal)))

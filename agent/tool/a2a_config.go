@@ -1,6 +1,7 @@
 package tool
 
 import (
+	"encoding/json"
 	"maps"
 	"net/url"
 	"slices"
@@ -83,6 +84,11 @@ func (k *A2A) options(t *agent.Tool) (o a2a.Options, err error) {
 	var c A2AConfig
 	if err := strictjson.Decode(t.Config, &c); err != nil {
 		return o, fault.New(fault.Internal, "invalid config for %s", t.ID).Because(err)
+	}
+	var anyCase A2AConfig // releases took Card_Key too, and a signature must not go unchecked
+	_ = json.Unmarshal(t.Config, &anyCase)
+	if len(c.CardKey) == 0 {
+		c.CardKey = anyCase.CardKey
 	}
 	quote := func(text []byte) string {
 		secrets := strings.Fields(strings.Join(slices.Collect(maps.Values(c.Headers)), " "))

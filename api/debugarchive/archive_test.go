@@ -47,6 +47,7 @@ func TestWrite(t *testing.T) {
 		{"errors.txt", "12:00 WARN SECRET\n", "logs/a: unreadable\n"},
 		{"logs/a", `host agentos[1]: {"level":"warn","logger":"model","msg":"failed","error":"SECRET"}` + "\r\n", `"msg":"failed"`},
 		{"logs/a", `{"level":"warn","logger":"gossip","error":"no route"}`, `"error":"no route"`},
+		{"logs/a", `{"level":"info","logger":"library","msg":"Unsolicited SECRET"}`, `"msg":"omitted"`},
 		{"logs/a", "panic: SECRET\nmain.f(SECRET)\n\tnode/node.go:12 +0x1d\n", "panic:\n\tnode/node.go:12\n"},
 		{"logs/a", strings.Repeat("SECRET", 1<<15) + "\n" + `{"level":"info"}`, `{"level":"info"}`},
 		{"logs/a", `{"level":"SECRET"}` + strings.Repeat("\n"+`{"level":"info"}`, 10_000), `{"level":"info"}`},

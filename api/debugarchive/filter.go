@@ -24,7 +24,7 @@ var (
 	// safeField matches the names of fields whose text the node has chosen, or validated as an id.
 	safeField = regexp.MustCompile(`^(` +
 		`(stack|peer_stack|server|cluster|peering|tenant|local_tenant|run|agent|tool|tool_call)_id|\w+_at|time(stamp)?|took|` +
-		`level|logger|msg|stack|code|route|task|step|status|state|role|source|kind|name|backend|model|leader|member|nodes|` +
+		`level|logger|stack|code|route|task|step|status|state|role|source|kind|name|backend|model|leader|member|nodes|` +
 		`organization|trust_domain|region|environment|address(es)?|cluster_addr|version|git_sha|store_epoch|hash|` +
 		`api_versions?|contract|min|max|features|scopes|agents|tiers|journal|window|behind|warnings)$`)
 	fieldName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,63}$`)
@@ -111,6 +111,9 @@ func filterLine(line string) []byte {
 		return []byte(stackLine.FindString(line))
 	}
 	return filter(raw, "", func(field string) bool {
+		if field == "msg" { // libraries put data into their messages
+			return !strings.HasSuffix(entry.Logger, "library")
+		}
 		return safeField.MatchString(field) || (field == "error" || field == "reason") && slices.Contains(clusterLoggers, entry.Logger)
 	})
 }

@@ -96,7 +96,7 @@ func (r *Result) Compare(recorded bool) {
 		r.Outcome = Diverged
 		r.Reason = fmt.Sprintf("the definition doesn't allow %s: %v", describeCall(e.Details["call"]), e.Details["refusal"])
 	case e != nil && e.Details["reason"] == "replay_diverged" && before.Error != nil && e.Details["recorded"] == nil:
-		r.Outcome, r.Reason = Skipped, "it failed before its next call had a result"
+		r.Outcome, r.Reason = Skipped, FailedEarly
 	case e != nil && e.Details["reason"] == "replay_diverged":
 		call, instead := describeCall(e.Details["call"]), describeCall(e.Details["recorded"])
 		if r.Outcome, r.Reason = Diverged, call+" instead of "+instead; call == instead {
@@ -136,3 +136,6 @@ func sameAnswer(a, b *client.Text) bool {
 	sameValue := len(a.Value) > 0 && approval.SameInput(a.Value, b.Value)
 	return (a.Text == b.Text || sameValue) && slices.EqualFunc(a.ToolCalls, b.ToolCalls, sameCall)
 }
+
+// FailedEarly is the reason for skipping a run whose replay got further than it did.
+const FailedEarly = "it failed before its next call had a result"

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/nexixai/agentos/api/client"
 )
 
@@ -166,7 +168,7 @@ func (l *live) flush(ctx context.Context) bool {
 	if len(l.changed) > 0 {
 		items, err := l.q.c.render(l.file, "items", itemsView{RunID: l.runID, Items: l.changed})
 		if err != nil {
-			l.q.c.log.Error("failed to render run timeline in the console: " + err.Error())
+			l.q.c.log.Error("failed to render run timeline in the console", zap.Error(err))
 			return false
 		}
 		for _, i := range l.changed {

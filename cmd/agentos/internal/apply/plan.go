@@ -114,6 +114,12 @@ type planned struct {
 func (s *session) releasedBy(err error) (toolID string, ok bool) {
 	if err != nil {
 		toolID, _ = fault.Of(err).Details["used_by"].(string)
+		holders, _ := fault.Of(err).Details["all_used_by"].([]any)
+		for _, holder := range holders { // no tool is deleted for a successor that can't be stored
+			if other, _ := holder.(string); !s.releasing[other] {
+				return other, false
+			}
+		}
 	}
 	return toolID, s.releasing[toolID]
 }

@@ -133,8 +133,8 @@ func (s *session) verdict(sources []client.Run) error {
 	var bad []string
 	tested := false
 	for i, r := range s.results {
-		// A busy agent always has unfinished or canceled runs, which have nothing to compare.
-		if slices.Contains(s.failOn, r.Outcome) && runcompare.SkipReason(&sources[i]) == "" {
+		// A busy agent always has unfinished, canceled or interrupted runs, which have nothing to compare.
+		if slices.Contains(s.failOn, r.Outcome) && runcompare.SkipReason(&sources[i]) == "" && r.Reason != runcompare.FailedEarly {
 			bad = append(bad, strings.ReplaceAll(r.Outcome, "_", " "))
 		}
 		tested = tested || r.Outcome != runcompare.Skipped && (r.Outcome != runcompare.Same || r.After.Error == nil)
