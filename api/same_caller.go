@@ -20,13 +20,12 @@ func (c *call) asCaller() http.RoundTripper {
 // RoundTrip implements http.RoundTripper.
 func (s *sameCaller) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	for _, name := range []string{"Authorization", "X-Api-Key", "X-Tenant-Id", "User-Agent"} {
+	for _, name := range []string{"Authorization", "X-Api-Key", "X-Tenant-Id", "User-Agent", "Traceparent"} {
 		if values := s.c.r.Header.Values(name); len(values) > 0 {
 			r.Header[name] = values
 		}
 	}
 	r.Header.Set("X-Correlation-Id", s.c.correlationID)
-	r.Header.Set("Traceparent", s.c.traceparent)
 	return s.to.RoundTrip(r)
 }
 

@@ -22,18 +22,43 @@ type part struct {
 	Content   string          `json:"content,omitempty"`
 	ID        string          `json:"id,omitempty"`
 	Name      string          `json:"name,omitempty"`
+	FileID    string          `json:"file_id,omitempty"`
+	Response  string          `json:"response,omitempty"`
 	Arguments json.RawMessage `json:"arguments,omitempty"`
 }
 
+// inputOf returns a run's input as a list of messages. Of a long one, the last messages remain.
 func inputOf(in *run.Input) string {
-	if in.Type == "text" {
+	if in.Type != run.MessagesInput {
 		return messages("user", in.Text)
 	}
-	raw, _ := json.Marshal(in)
-	if len(raw) > maxText {
-		return messages("user", string(raw))
+	return fit(func(limit int) []byte {
+		var list []message
+		for _, m := range in.Messages[max(len(in.Messages)-limit-1, 0):] {
+			parts := inputParts(&m, limit)
+			list = append(list, message{Role: m.Role, Parts: parts[:min(len(parts), limit)]})
+		}
+		raw, _ := json.Marshal(list) // the run's creation has validated the arguments
+		return raw
+	})
+}
+
+func inputParts(m *run.InputMessage, limit int) []part {
+	parts := []part{}
+	for _, p := range m.Content {
+		switch text := truncate.WithEllipsis(p.Text, limit); {
+		case p.Type != run.TextPart:
+			parts = append(parts, part{Type: "file", FileID: p.FileID})
+		case m.Role == "tool":
+			parts = append(parts, part{Type: "tool_call_response", ID: m.ToolCallID, Response: text})
+		default:
+			parts = append(parts, part{Type: "text", Content: text})
+		}
 	}
-	return string(raw)
+	for _, c := range m.ToolCalls {
+		parts = append(parts, part{Type: "tool_call", ID: c.ID, Name: c.Name, Arguments: clipJSON(c.Arguments, limit)})
+	}
+	return parts
 }
 
 // messages returns a list of one message as JSON.

@@ -1,6 +1,8 @@
 package federation_test
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +19,7 @@ func TestTraces(t *testing.T) {
 	t.Parallel()
 	seen := collector.New()
 	defer seen.Close()
-	d := harness.NewDeployment(t, suite.Binary(t), "AGENTOS_OTLP_ENDPOINT="+seen.URL)
+	d := harness.NewDeployment(t, suite.Binary(t), "AGENTOS_OTLP_ENDPOINT="+seen.URL, "AGENTOS_OTLP_CONTENT=true")
 	d.Shape = []string{"--orgs", "2", "--nodes", "1"}
 	d.Up(t)
 	c := user(t, d.Org(t, "acme"), 0)
@@ -55,6 +57,39 @@ func TestTraces(t *testing.T) {
 		t.Errorf("the collector has %+v", seen.Spans(""))
 	}
 	checkTrace(t, seen.Spans(traceID), caller)
+	checkProtocolTraces(t, c.As(d.Org(t, "acme").Key(t, "tnt_demo", "tenant_admin")), seen)
+}
+
+// checkProtocolTraces checks that in each protocol a run's parent is the caller's span or none, and
+// that its input is a list of messages.
+func checkProtocolTraces(t *testing.T, c *harness.Client, seen *collector.Collector) {
+	const rpc = `{"jsonrpc":"2.0","id":1,"method":`
+	c.Want(t, 200, "PUT", "/v1/agents/"+editor, harness.JSON(`{"agent":{"a2a":"tenant"}}`))
+	parents := map[string]string{} // by input
+	for path, body := range map[string]string{
+		"/mcp":                 rpc + `"tools/call","params":{"name":"` + editor + `","arguments":{"text":%q}}}`,
+		"/a2a/" + editor:       rpc + `"SendMessage","params":{"message":{"messageId":%q,"role":"ROLE_USER","parts":[{"text":%[1]q}]}}}`,
+		"/v1/chat/completions": `{"model":"agent/` + editor + `","messages":[{"role":"user","content":%q}]}`,
+	} {
+		for parent, header := range map[string]string{"": "", "00f067aa0ba902b7": "00-" + strings.Repeat("ab", 16) + "-00f067aa0ba902b7-01"} {
+			text := fmt.Sprintf("via-%s-%d", path[1:3], len(parents))
+			parents[text] = parent
+			c.Want(t, 200, "POST", path, harness.JSON(body, text), "traceparent", header, "A2A-Version", "1.0", "Accept", "application/json")
+		}
+	}
+	for text, parent := range parents {
+		var span collector.Span
+		var input string
+		harness.Poll(bound, 100*time.Millisecond, func() bool {
+			return slices.ContainsFunc(seen.Spans(""), func(s collector.Span) bool {
+				span, input = s, fmt.Sprint(s.Attributes["gen_ai.input.messages"])
+				return strings.HasPrefix(s.Name, "invoke_agent") && strings.Contains(input, text)
+			})
+		})
+		if want := `[{"role":"user","parts":[{"type":"text","content":"` + text + `"}]}]`; input != want || span.Parent != parent {
+			t.Errorf("got the parent %q and %s, want %q and %s", span.Parent, input, parent, want)
+		}
+	}
 }
 
 // invoked returns how many of the spans are runs.
