@@ -2,12 +2,16 @@ package api
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
+	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -21,7 +25,7 @@ func (c *call) backends() error {
 	if err != nil {
 		return err
 	}
-	health := c.s.o.Models.Health(c.ctx())
+	health, failures := c.s.o.Models.Health(c.ctx()), c.backendFailures()
 	type listed struct {
 		Name    string `json:"name"`
 		Healthy bool   `json:"healthy"`
@@ -36,6 +40,9 @@ func (c *call) backends() error {
 		b := listed{Name: name, Healthy: err == nil, Kind: c.s.o.Backends.Kind(name)}
 		if err != nil {
 			b.Reason = fault.Of(err).Message
+		} else if last, ok := failures[name]; ok {
+			b.Healthy, b.Reason = false, fmt.Sprintf("The last call failed at %s: %s. After the repair, run 'agentos models test %s'.",
+				last.At.UTC().Format(time.RFC3339), last.Failure, name)
 		}
 		out = append(out, b)
 	}
@@ -44,6 +51,27 @@ func (c *call) backends() error {
 		return err
 	}
 	return c.reply(http.StatusOK, listOf("backends", page), cursorOf(next))
+}
+
+// backendFailures returns the backends whose last call in the cluster has failed, unless they have
+// been changed since.
+func (c *call) backendFailures() map[string]route.Outcome {
+	if c.s.o.BackendOutcomes == nil {
+		return nil
+	}
+	last := make(map[string]route.Outcome)
+	for _, outcomes := range c.s.o.BackendOutcomes(c.ctx()) {
+		for name, o := range outcomes {
+			if o.At.After(last[name].At) {
+				last[name] = o
+			}
+		}
+	}
+	maps.DeleteFunc(last, func(name string, o route.Outcome) bool {
+		d, _, err := c.s.o.Backends.Get(c.ctx(), storage.Read{Consistency: storage.Stale}, name)
+		return o.Failure == "" || err == nil && d.UpdatedAt != nil && d.UpdatedAt.After(o.At)
+	})
+	return last
 }
 
 func (c *call) getBackend() error {

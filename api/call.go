@@ -29,6 +29,8 @@ type call struct {
 	query  url.Values
 
 	requestID, correlationID string
+	// forwardBody is the body of a forward, until its run is accepted.
+	forwardBody []byte
 	// traceparent is the call's own, and parentSpan the caller's, if it has sent one.
 	traceparent, parentSpan string
 	// chosen is set if the caller sent a correlation id in a header; one in the body is then ignored.

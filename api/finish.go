@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"maps"
 	"strings"
 	"time"
 
@@ -23,11 +24,12 @@ func (c *call) finish(err error) {
 			c.s.log.Error("request failed",
 				zap.Error(err), zap.String("correlation_id", c.correlationID), zap.String("path", c.template()))
 		}
+		forward := c.refusedRun(f) // before the body is dropped
 		if !c.wrote && !c.hijacked {
 			c.dropBody()
 			c.status = c.writeError(err)
 		}
-		c.refused(f)
+		c.refused(f, forward)
 	}
 	if c.s.o.Observe != nil {
 		o := Observation{Method: c.r.Method, Template: c.template(), Status: c.status, Code: code, Duration: c.duration()}
@@ -78,12 +80,15 @@ func (c *call) hiddenReason(f *fault.Error) string {
 }
 
 // refused records refusals in the audit: those that concern identity, rights and limits, but not malformed requests.
-func (c *call) refused(f *fault.Error) {
+// A forward with details is recorded whatever its code.
+func (c *call) refused(f *fault.Error, forward map[string]any) {
 	code := f.Code
 	switch code {
 	case fault.Unauthorized, fault.Forbidden, fault.NotFound, fault.RateLimited, fault.QuotaExceeded, fault.PolicyBlocked, fault.LoopDetected:
 	default:
-		return
+		if forward == nil {
+			return
+		}
 	}
 	if c.audited || c.s.o.Denials == nil || c.route == nil {
 		return
@@ -92,6 +97,7 @@ func (c *call) refused(f *fault.Error) {
 		Principal: "anonymous", Action: "http." + strings.ToLower(c.r.Method), Resource: c.route.Template, Outcome: string(code),
 		CorrelationID: c.correlationID, Details: map[string]any{"source": c.source().IP},
 	}
+	maps.Copy(rec.Details, forward)
 	if c.auth != nil {
 		rec.TenantID, rec.Principal = c.auth.TenantID, c.auth.Principal.ID
 	}

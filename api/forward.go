@@ -27,7 +27,10 @@ type forwardBody struct {
 // readForward reads the body of runs:forward: the forwarding request, and the run in it.
 func (c *call) readForward() (req *forward.Request, agentID string, create run.Request, err error) {
 	var body forwardBody
-	if err := c.body(&body); err != nil {
+	if c.forwardBody, err = c.rawBody(); err == nil {
+		err = c.decode(c.forwardBody, &body)
+	}
+	if err != nil {
 		return nil, "", create, err
 	}
 	f := body.Forward
@@ -164,7 +167,9 @@ func (c *call) acceptRun() error {
 	}
 	c.handed = true
 	sender := c.sender()
-	sender.Stream = func(runID string, index uint64) bool {
+	sender.Stream = func(runID string, index uint64) bool { // called once for each new run
+		c.forwardBody = nil
+		c.countForward(agentID, "accepted")
 		return c.streamAccepted(runID, uint64(len(req.Origin.Journal)), index)
 	}
 	done, replayed, index, err := c.s.o.Executor.Accept(c.ctx(), sender, req, agentID, create, meta)

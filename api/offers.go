@@ -10,7 +10,6 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -117,28 +116,9 @@ func (c *call) publishedOffers() error {
 		page[i].Details.InputSchema, page[i].Details.OutputSchema = nil, nil
 	}
 	if grant, ok := c.peer.peering.Export(tenantID); ok && agentID != "" && len(page) == 1 {
-		page[0].Unavailable = c.lacksSetup(grant.LocalTenantID, agentID)
+		page[0].Unavailable = c.cannotServe(grant.LocalTenantID, agentID)
 	}
 	return c.reply(http.StatusOK, listOf("offers", page), cursorOf(next))
-}
-
-// lacksSetup reports whether every run of an agent is known to fail, because its model, its ruleset or
-// its only tool doesn't exist. An agent that a route passes on needs none of them.
-func (c *call) lacksSetup(tenantID, agentID string) bool {
-	ctx, o, auth := c.ctx(), &c.s.o, &tenancy.Auth{TenantID: tenantID}
-	tenant, noTenant := o.Tenants.Tenant(ctx, tenantID)
-	a, _, noAgent := o.Catalog.GetAgent(ctx, storage.Read{}, tenantID, agentID)
-	remote, err := o.Placement.RemoteAgent(ctx, auth, agentID)
-	if cmp.Or(noTenant, noAgent, err) != nil || remote != nil {
-		return false
-	}
-	if a.OnlyTool == "" {
-		try := &model.ChatRequest{ModelRef: a.ModelRef, Messages: []model.Message{{Role: "user", Content: "?"}}}
-		_, err = o.Models.Explain(ctx, model.Caller{Auth: auth, Tenant: tenant, AgentID: agentID, PolicyID: a.PolicyID}, try)
-	} else if _, _, err = o.Catalog.GetTool(ctx, storage.Read{}, tenantID, a.OnlyTool); err == nil && a.PolicyID != "" {
-		_, _, err = o.Rulesets.Get(ctx, storage.Read{}, tenantID, a.PolicyID)
-	}
-	return fault.Is(err, fault.NotFound)
 }
 
 // reportOffers adds the summaries of the offers to the caller's organisation to its capabilities,

@@ -37,6 +37,8 @@ type resource[T, V any] struct {
 	warnings func(*V) []string
 	// warnsOnGet is set if a get returns the warnings too. They must not need the network.
 	warnsOnGet bool
+	// status, if set, returns further members for the response to a get.
+	status func(*V) []member
 	// approvals is set where somebody may mean to ask for approvals: a misplaced setting is refused.
 	approvals bool
 	// plan is set for the kinds that can be planned, and belong to a set.
@@ -54,6 +56,9 @@ func get[T, V any](of func(*call) resource[T, V]) func(*call) error {
 		members := []member{{r.noun, v}}
 		if err == nil {
 			c.edition(r.updated(v))
+			if r.status != nil {
+				members = append(members, r.status(v)...)
+			}
 			if r.warnsOnGet {
 				members = append(members, warnings(r.warnings(v))...)
 			}

@@ -62,6 +62,9 @@ func (c *call) getRun() error {
 		get = c.s.o.RunQueries.GetForPeer
 	}
 	r, index, err := get(c.ctx(), read, c.auth.TenantID, runID)
+	if c.peer == nil && fault.Is(err, fault.NotFound) {
+		err = c.explainMissingRun(runID, err)
+	}
 	return c.result(index, err, http.StatusOK, member{"run", r})
 }
 

@@ -34,11 +34,13 @@ import (
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/meter"
 	"github.com/nexixai/agentos/model/policy"
+	"github.com/nexixai/agentos/model/route"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/introduction"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/peer/refusal"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -121,6 +123,10 @@ type Options struct {
 	A2A A2A
 	// MCP serves agents as tools of the Model Context Protocol.
 	MCP MCP
+	// BackendOutcomes returns the results of each member's last model calls. It may be nil.
+	BackendOutcomes func(context.Context) []map[string]route.Outcome
+	// Received counts a peer's forward as accepted or refused. It may be nil.
+	Received func(organization, outcome string)
 	// Denials records refusals in the audit; nil means that they are not audited.
 	Denials interface{ Refused(audit.Record) }
 	// AuditRetention decides how long audit records are kept.
@@ -195,8 +201,11 @@ type Server struct {
 	streams  *streams
 	fetches  *streams        // of tool workers
 	refusals *zaplog.Limiter // limits the log lines about peers that are refused without a reason in the response
-	bodies   atomic.Int64    // bytes reserved of Options.BodyMemory
-	draining atomic.Bool
+
+	refusedRuns refusal.Limiter
+	probes      modelProbes
+	bodies      atomic.Int64 // bytes reserved of Options.BodyMemory
+	draining    atomic.Bool
 
 	mediumBodies mediumBodies
 }

@@ -16,10 +16,14 @@ import (
 )
 
 func tools(c *call) resource[agent.Tool, agent.Tool] {
+	var login []member
 	return resource[agent.Tool, agent.Tool]{
 		noun: "tool", plural: "tools", param: "tool_id", approvals: true,
 		get: func(ctx context.Context, r storage.Read, tenantID, toolID string) (*agent.Tool, uint64, error) {
 			t, index, err := c.s.o.Catalog.GetTool(ctx, r, tenantID, toolID)
+			if status := c.s.o.ToolLogins.Status(ctx, t); status != nil { // it needs the unredacted config
+				login = []member{{"login_status", status}}
+			}
 			return redacted(t), index, err
 		},
 		list: func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]agent.Tool, string, uint64, error) {
@@ -37,6 +41,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			stored, isNew, index, err := c.s.o.Catalog.PutTool(ctx, by, t)
 			return redacted(stored), isNew, index, err
 		},
+		status:  func(*agent.Tool) []member { return login },
 		delete:  c.s.o.Catalog.DeleteTool,
 		updated: func(v *agent.Tool) time.Time { return v.UpdatedAt },
 		owner:   func(t *agent.Tool) (id, tenantID *string) { return &t.ID, &t.TenantID },

@@ -194,6 +194,17 @@ tests:
       - {eval_time: 45m, expr: 'count(ALERTS{alertname="AgentOSModelErrors", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'agentos_tenant_tool_calls_total{job="agentos", instance="a", tenant="tnt_a", tool="tool.busy", outcome="ok"}', values: '0+20x70'}
+      - {series: 'agentos_tenant_tool_calls_total{job="agentos", instance="a", tenant="tnt_a", tool="tool.busy", outcome="failed"}', values: '0+1x70'}
+      - {series: 'agentos_tenant_tool_calls_total{job="agentos", instance="a", tenant="tnt_a", tool="tool.burst", outcome="failed"}', values: '_x20 25x50'}
+      - {series: 'agentos_tenant_tool_calls_total{job="agentos", instance="a", tenant="tnt_a", tool="tool.dead", outcome="failed"}', values: '1x45 2+1x25'}
+    promql_expr_test:
+      - {eval_time: 19m, expr: 'count by (tool) (ALERTS{alertname="AgentOSToolErrors", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 30m, expr: 'count by (tool) (ALERTS{alertname="AgentOSToolErrors", alertstate="firing"})', exp_samples: [{labels: '{tool="tool.burst"}', value: 1}]}
+      - {eval_time: 44m, expr: 'count by (tool) (ALERTS{alertname="AgentOSToolErrors", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 65m, expr: 'count by (tool) (ALERTS{alertname="AgentOSToolErrors", alertstate="firing"})', exp_samples: [{labels: '{tool="tool.dead"}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'agentos_peers_unreachable{job="agentos", instance="a"}', values: '0x10 1x40'}
     promql_expr_test:
       - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSPeerUnreachable", alertstate="firing"})', exp_samples: []}

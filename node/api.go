@@ -65,6 +65,8 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Responses:        responses.Service{Store: responsestore.New(w.store, w.commands.response), Policy: w.gateway},
 		A2A:              a2a.Protocol{},
 		MCP:              mcp.Protocol{Version: n.about().Version},
+		BackendOutcomes:  n.backendOutcomes,
+		Received:         w.metrics.Received,
 		Denials:          w.denials,
 		AuditRetention:   w.auditRetention,
 		Observe:          w.metrics.Request,

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
@@ -184,4 +185,10 @@ func taskWarnings(tasks []leader.Health) (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// organizationOf returns the label of the peer with a trust domain.
+func (n *Node) organizationOf(trustDomain string) string {
+	p, _ := n.cluster.peerings.ByTrustDomain(trustDomain)
+	return cmp.Or(p.Organization, "other")
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -32,6 +33,8 @@ type tenantFigures struct {
 	tenants    map[string]*tenantFigure // by label
 	exhausted  int                      // tenants with a budget that is used up
 	deliveries int64                    // of webhooks, that have not ended
+
+	sold, bought map[string]int64 // nano-dollars this month, by organisation
 }
 
 type tenantFigure struct {
@@ -63,6 +66,15 @@ func (t *tenantMetrics) collect(set metric.Set) {
 			set("tenant_quota_used_ratio", "Fraction of a tenant's quota that is used.", used, "tenant", tenant, "quota", name)
 		}
 	}
+	seen := map[string]bool{"": true} // an invitation has no organisation yet
+	for _, p := range t.n.cluster.peerings.All() {
+		if name := p.Organization; !seen[name] {
+			seen[name] = true
+			t.n.w.metrics.KnownPeer(name)
+			set("month_sales_usd", "What a peer was charged this month.", quota.USD(f.sold[name]), "organization", name)
+			set("month_purchases_usd", "What a peer has charged this month.", quota.USD(f.bought[name]), "organization", name)
+		}
+	}
 	set("budgets_exhausted", "Tenants that have used 95 % or more of a budget for models.", float64(f.exhausted))
 }
 
@@ -74,7 +86,7 @@ func (t *tenantMetrics) figures() tenantFigures {
 	if began.Before(t.until) {
 		return t.now
 	}
-	now := tenantFigures{tenants: make(map[string]*tenantFigure)}
+	now := tenantFigures{tenants: make(map[string]*tenantFigure), sold: map[string]int64{}, bought: map[string]int64{}}
 	if err := t.read(&now); err != nil {
 		t.n.log.Warn("failed to read tenant metrics", zap.Error(err))
 	} else {
@@ -137,5 +149,5 @@ func (t *tenantMetrics) add(f *tenantFigures, r storage.Reader, tenant *tenancy.
 	one.runBytes += size
 	open, err := webhook.Open(r, tenant.ID)
 	f.deliveries += open
-	return err
+	return cmp.Or(err, quota.AddTrade(r, tenant.ID, time.Now(), f.sold, f.bought))
 }

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/feature"
@@ -17,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/model/provider/builtin"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/route"
+	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/audit"
@@ -45,6 +48,7 @@ func (n *Node) checkOutputSchema(schema json.RawMessage) error {
 // openModels creates Stack B.
 func (n *Node) openModels(context.Context) error {
 	w := &n.w
+	w.router = route.New(route.Options{})
 	var own []model.Provider
 	if n.hasBuiltin() {
 		own = append(own, w.metrics.Count(builtin.New()))
@@ -66,7 +70,6 @@ func (n *Node) openModels(context.Context) error {
 	n.down.close("prices", w.prices.Close)
 	w.rulesets = policy.NewRulesets(w.store, w.commands.policy, n.log)
 	w.policy = policy.New(policy.Options{Lookup: w.rulesets.Lookup, Key: w.rulesets.Key, IDs: w.rulesets.IDs})
-	w.router = route.New(route.Options{})
 	w.gateway, err = model.New(model.Options{
 		Providers: own,
 		Connected: w.backends.Connected,
@@ -129,6 +132,7 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 		return nil, err
 	}
 	o := backend.Options{
+		Tested:      n.w.router.End,
 		KeyCommands: commands, KeyRead: n.auditKeyRead, RootCAs: n.w.outbound.RootCAs, Connections: n.w.descriptors.outbound,
 		Store: n.w.store, Commands: n.w.commands.backend, Taken: append(n.o.providerNames(), builtin.Name),
 		Confine: n.confineProvider,
@@ -155,4 +159,24 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 		return nil, &FieldError{"openai-base-url", err.Error(), ""}
 	}
 	return b, nil
+}
+
+// backendOutcomes returns the outcomes of model calls at each member that reports them within a second.
+func (n *Node) backendOutcomes(ctx context.Context) []map[string]route.Outcome {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	names := n.nodeNames()
+	all := make([]map[string]route.Outcome, len(names))
+	var wg sync.WaitGroup
+	for i, name := range names {
+		if m, _ := n.cluster.members.Load().Member(name); name != n.dir.id.StackID {
+			wg.Go(func() {
+				if a, err := n.cluster.transport.Call(ctx, m.ClusterAddr, name, cluster.Request{BackendOutcomes: &struct{}{}}); err == nil {
+					_ = json.Unmarshal(a.Probed, &all[i]) // an earlier release reports nothing
+				}
+			})
+		}
+	}
+	wg.Wait()
+	return append(all, n.w.router.Outcomes())
 }

@@ -192,7 +192,7 @@ func (n *Node) parts() []func(context.Context) error {
 
 func (n *Node) prepare(context.Context) error {
 	w := &n.w
-	w.metrics, w.commands, w.running = metrics.New(n.o.Build.Version, n.o.Build.GitSHA), define(), running.NewClock()
+	w.metrics, w.commands, w.running = metrics.New(n.o.Build.Version, n.o.Build.GitSHA, n.organizationOf), define(), running.NewClock()
 	n.down.close("clock", w.running.Close)
 	n.planDescriptors()
 	w.metrics.Total("connections_evicted_total", "Idle or unauthenticated connections that were closed to make room for new ones.",

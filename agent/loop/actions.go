@@ -167,13 +167,13 @@ func (w *worker) observe(entries []Entry) {
 		case *payload.StepCompleted:
 			o.Step(entries[i].stepKind, body.Status, time.Duration(body.DurationMS)*time.Millisecond)
 		case *payload.ToolCallCompleted:
-			o.ToolCall(body.ToolID, body.Status, time.Duration(body.DurationMS)*time.Millisecond)
+			o.ToolCall(w.work.TenantID, body)
 		case *payload.RunCompleted:
-			o.Run(w.work.TenantID, run.Completed, time.Since(w.work.CreatedAt))
+			o.Run(&w.work.Assignment, run.Completed)
 		case *payload.RunFailed:
-			o.Run(w.work.TenantID, run.Failed, time.Since(w.work.CreatedAt))
+			o.Run(&w.work.Assignment, run.Failed)
 		case *payload.RunCanceled:
-			o.Run(w.work.TenantID, run.Canceled, time.Since(w.work.CreatedAt))
+			o.Run(&w.work.Assignment, run.Canceled)
 		}
 	}
 }

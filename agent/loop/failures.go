@@ -51,6 +51,9 @@ func (p *Plan) errNoTool(toolID string) error {
 
 const unknownTool = "unknown_tool"
 
+// backendRejection begins the message for a request that a backend, but not its content filter, rejects.
+const backendRejection = "The model backend "
+
 // rejection returns err for the journal, marked as the caller's if it rejects an input: it is a
 // fault.Invalid that doesn't name a part of a tool's definition, or has an outside agent's explanation.
 func rejection(err error) *payload.Error {
@@ -70,6 +73,10 @@ func (p *Plan) forPartner(e *payload.Error) *payload.Error {
 		return errorOf(fault.New(fault.Unavailable,
 			"The agent is unavailable because of a configuration problem at the organisation that hosts it. %s.", cause).
 			With("reason", payload.ReasonNotSetUp))
+	}
+	if p.PlainRequest && e.Code == fault.InvalidRequest && e.Cause() == "" && e.Details["reason"] == nil &&
+		strings.HasPrefix(string(e.Message), backendRejection) {
+		return &payload.Error{Code: fault.Unavailable, Message: e.Message, Retryable: true, Details: e.Details}
 	}
 	misleading := []fault.Code{fault.InvalidRequest, fault.NotFound, fault.PayloadTooLarge, fault.Unauthorized}
 	if p.OnlyCall == nil || e.Cause() != "" && e.Cause() != payload.CauseLimit || !slices.Contains(misleading, e.Code) {

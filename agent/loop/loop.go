@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
@@ -121,9 +122,9 @@ type Observer interface {
 	// Step reports a completed step with its kind (model or tool) and status (ok or error).
 	Step(kind, status string, took time.Duration)
 	// ToolCall reports a completed tool call with its status (ok, error, timeout or denied).
-	ToolCall(toolID, status string, took time.Duration)
-	// Run reports a run that this node has ended, and how long that was after its creation.
-	Run(tenantID string, status run.Status, took time.Duration)
+	ToolCall(tenantID string, call *payload.ToolCallCompleted)
+	// Run reports a run that this node has ended.
+	Run(a *run.Assignment, status run.Status)
 }
 
 // DefaultWorkers is the number of runs executed concurrently if neither Workers nor Memory is set.

@@ -89,6 +89,8 @@ func (w *worker) plan() (*Plan, error) {
 		w.memoryOwner = a.MemoryOwner
 		w.caller = model.Caller{Auth: &work.Auth, Tenant: tenant, AgentID: work.AgentID, RunID: work.RunID, PolicyID: a.PolicyID}
 		p.ModelRef, p.Instructions, p.AgentRevision = a.ModelRef, a.Instructions, a.Revision
+		in := &work.Request.Input
+		p.PlainRequest = in.Parameters == nil && len(in.Tools)+len(in.FileIDs())+len(work.Request.OutputSchema) == 0
 		fixed := work.FixedSchema && len(a.OutputSchema) > 0
 		p.planSchemas(work.Request.OutputSchema, a.OutputSchema, fixed)
 		entitled, tooling := tenant.Entitlements.ToolIDsAllowed, &work.Request.Tooling

@@ -65,6 +65,8 @@ type Plan struct {
 	Caller *caller.Caller
 	// Terms are those of the offer under which a partner's run was accepted, or nil.
 	Terms *negotiation.Terms
+	// PlainRequest says that the caller has sent only text, so that the form of model calls is the agent's.
+	PlainRequest bool
 	// Files are the images and files that Input comes with.
 	Files []model.File
 	// Tools are the tools that the run may call; all others are denied.

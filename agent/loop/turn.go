@@ -219,6 +219,9 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 	if field, _ := err.Details["field"].(string); strings.HasPrefix(field, "messages") {
 		body.Error = rejection(err)
 	}
+	if s.plan.ForPartner && model.Overflows(in.Err) && err.Details["reason"] == nil {
+		body.Error = body.Error.With("reason", string(fault.ContextLengthExceeded))
+	}
 	switch {
 	case in.Interrupted && s.expired:
 		body.Error = timedOut(s.plan.TimeoutMS)
@@ -235,7 +238,7 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 	default:
 		if pause := s.pause(in.Now, err.RetryAfter); in.Now.Add(pause).Before(s.plan.Deadline) {
 			body.RetryInMS = new(pause.Milliseconds())
-		} else {
+		} else if reason := err.Details["reason"]; reason != "credit" && reason != "key" { // which time doesn't repair
 			body.Error.Message += payload.Text(fmt.Sprintf(" The run's timeout of %d ms leaves no time to retry; increase "+
 				"run_options.timeout_ms.", s.plan.TimeoutMS))
 		}

@@ -54,3 +54,10 @@ const OutOfTime = "The run did not end within its "
 func (e *Error) RunTimedOut() bool {
 	return e.Code == fault.Timeout && strings.HasPrefix(string(e.Message), OutOfTime)
 }
+
+// OfTool reports whether a tool call has failed because the tool is down or refuses the node's
+// credentials, rather than because of its input, a rule or the run's end. e may be nil.
+func (e *Error) OfTool() bool {
+	return e != nil && e.Cause() == "" && !e.RunTimedOut() &&
+		(e.Code.Retryable() || e.Details["status"] != nil || e.Details["login_required"] != nil)
+}

@@ -208,7 +208,8 @@ type CheckStep struct {
 	Address  string  `json:"address"`
 	TookMS   float64 `json:"took_ms"`
 	Reason   string  `json:"reason"`
-	Remedy   string  `json:"remedy"` // set if the step failed
+	Remedy   string  `json:"remedy"` // set if the step failed or warns
+	Warning  bool    `json:"warning,omitempty"`
 }
 
 // CheckPeering lets the cluster test a peering, which takes up to 30 seconds. peering is its id, or

@@ -44,6 +44,8 @@ type Options struct {
 	// KeyRead is called when a backend's key file is first read, and whenever it has another key. It
 	// must return quickly, and may be nil.
 	KeyRead func(backend, path string)
+	// Tested is told the result of each call that Test makes. It may be nil.
+	Tested func(backend, name string, rep model.Report)
 	// RootCAs are the authorities that are trusted for all backends; nil means those of the system.
 	RootCAs *x509.CertPool
 	// Connections bounds the requests and connections to all backends, together with those of other clients; nil means no limit.

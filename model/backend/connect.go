@@ -359,6 +359,9 @@ func (b *Backends) Test(ctx context.Context, backend, name string) (*Trial, erro
 	_, err := o.Provider.Chat(ctx, name, &model.ChatRequest{
 		RequestID: id.New(id.Request), Messages: []model.Message{{Role: "user", Content: "Answer with the word OK."}},
 	}, nil)
+	if b.o.Tested != nil && (err == nil || model.ScopeOf(err) == model.ScopeBackend) {
+		b.o.Tested(backend, name, model.Report{Err: err, Left: ctx.Err() != nil, Latency: time.Since(began)})
+	}
 	if err != nil {
 		return failed(err)
 	}

@@ -31,6 +31,7 @@ type health struct {
 	mu       sync.Mutex
 	circuits map[string]*circuit // by backend, and by "backend/model"
 	seen     map[string]seen
+	outcomes map[string]Outcome // by backend
 }
 
 type seen struct {
@@ -41,7 +42,7 @@ type seen struct {
 func newHealth(o Options) *health {
 	h := &health{
 		threshold: o.Threshold, cooldown: o.Cooldown, maxCooldown: o.MaxCooldown, now: o.Now,
-		circuits: make(map[string]*circuit), seen: make(map[string]seen),
+		circuits: make(map[string]*circuit), seen: make(map[string]seen), outcomes: make(map[string]Outcome),
 	}
 	if h.threshold <= 0 {
 		h.threshold = 5
@@ -86,7 +87,7 @@ func (h *health) reason(t model.Target) model.Reason {
 				s.name(), c.limited.Sub(now).Round(time.Second))}
 		case c.openFor(t.TenantID) && c.until.After(now):
 			return model.Reason{Check: "health", Detail: fmt.Sprintf("the circuit breaker of the %s is open for %s after %d "+
-				"consecutive failures", s.name(), c.until.Sub(now).Round(time.Second), c.failures)}
+				"consecutive failures: %s", s.name(), c.until.Sub(now).Round(time.Second), c.failures, c.cause)}
 		}
 	}
 	return model.Reason{Check: "health", OK: true, Detail: "the backend is healthy"}
@@ -102,14 +103,14 @@ func (h *health) begin(t model.Target) error {
 		if c == nil {
 			continue
 		}
-		if wait := c.limited.Sub(now); wait > 0 {
+		if wait := c.limited.Sub(now); wait > 0 && c.reason != "" {
+			return c.refusal(s, wait)
+		} else if wait > 0 {
 			return fault.New(fault.RateLimited, "The %s is rate limited; retry later or use another model.", s.name()).
 				With("service", s.backend).After(wait)
 		}
 		if wait := c.wait(t.TenantID, now, h.cooldown); wait > 0 {
-			return fault.New(fault.Unavailable,
-				"The %s has failed repeatedly, so its circuit breaker is open; retry later or use another model.", s.name()).
-				With("service", s.backend).After(wait)
+			return c.refusal(s, wait)
 		}
 	}
 	for _, s := range all {
@@ -143,6 +144,7 @@ func (h *health) end(t model.Target, rep model.Report) {
 	backend, id := all[0].key, all[len(all)-1].key
 	if rep.Err == nil {
 		h.measure(id, rep.Latency, h.now())
+		h.outcomes[backend] = Outcome{At: h.now()}
 	}
 	retryable := fault.CodeOf(rep.Err).Retryable()
 	switch scope := model.ScopeOf(rep.Err); {
@@ -188,8 +190,15 @@ func (h *health) failed(key, tenantID string, err error) {
 	if until := now.Add(min(fault.Of(err).RetryAfter, maxRetryAfter)); until.After(c.limited) {
 		c.limited = until
 	}
-	if !fault.Is(err, fault.RateLimited) {
-		c.fail(tenantID, now, h)
+	if fault.Is(err, fault.RateLimited) {
+		c.reason = ""
+		return
+	}
+	c.fail(tenantID, now, h)
+	c.cause, c.reason = causeOf(err)
+	if c.common && c.opened > 0 || tenantID == "" && c.reason != "" { // not what one tenant's requests can cause
+		backend, _, _ := strings.Cut(key, "/")
+		h.outcomes[backend] = Outcome{At: now, Failure: c.cause}
 	}
 }
 
@@ -245,6 +254,8 @@ type circuit struct {
 	limited  time.Time // end of the pause that the backend has asked for
 	tenantID string    // who has seen the failures, if it was one tenant
 	common   bool      // several have
+
+	cause, reason string // of the last failure; see causeOf
 }
 
 func (c *circuit) openFor(tenantID string) bool { return c.common || c.tenantID == tenantID }

@@ -229,6 +229,13 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.backend }} fail."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSModelErrors'
+      - alert: AgentOSToolErrors
+        expr: sum without (outcome) (job_tenant_tool_outcome:agentos_tenant_tool_calls:increase15m{outcome="failed"} >= 5) / sum without (outcome) (job_tenant_tool_outcome:agentos_tenant_tool_calls:increase15m) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.tool }} of {{ $labels.tenant }} fail."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSToolErrors'
       - alert: AgentOSPeerUnreachable
         expr: max by (job) (agentos_peers_unreachable) > 0
         for: 15m

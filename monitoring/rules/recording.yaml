@@ -10,6 +10,10 @@ groups:
       - record: job_backend:agentos_model_requests:errors_ratio_rate5m
         expr: sum by (job, backend) (rate(agentos_model_errors_total[5m])) / sum by (job, backend) (rate(agentos_model_requests_total[5m]))
 
+      # Calls of tenants' tools. A tool's series begins with its first failure, which increase() alone would miss.
+      - record: job_tenant_tool_outcome:agentos_tenant_tool_calls:increase15m
+        expr: sum by (job, tenant, tool, outcome) ((agentos_tenant_tool_calls_total unless last_over_time(agentos_tenant_tool_calls_total[1h] offset 15m)) or increase(agentos_tenant_tool_calls_total[15m]))
+
       # How long 95 of 100 runs wait for a worker and take, and 99 of 100 requests that create one: those wait for more than half of the voters' disks.
       - record: job:agentos_run_wait_duration_seconds:p95_rate15m
         expr: histogram_quantile(0.95, sum by (job, le) (rate(agentos_run_wait_duration_seconds_bucket[15m])))

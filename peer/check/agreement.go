@@ -52,8 +52,9 @@ func (k *check) agreement(ctx context.Context) (steps []Step, usable bool) {
 		features = skipped("there is no common version", featuresStep)[0]
 	}
 	targets := k.targets()
-	routes := k.routes(ctx, targets, agreed.Features)
-	steps = slices.Concat([]Step{version, features}, routes, k.grants(ctx), k.terms(targets), k.ledgers(ctx))
+	unavailable, invalid := k.offers(ctx, targets)
+	routes := k.routes(targets, agreed.Features, unavailable)
+	steps = slices.Concat([]Step{version, features}, routes, k.grants(ctx), k.terms(targets, invalid), k.ledgers(ctx))
 	return steps, features.Status == OK
 }
 
@@ -102,22 +103,25 @@ func summarize(failures []Step, otherwise Step) []Step {
 	if len(failures) == 0 {
 		return []Step{otherwise}
 	}
-	if more := len(failures) - maxFindings; more > 0 {
+	slices.SortStableFunc(failures, func(a, b Step) int { return cmp.Compare(a.Status, b.Status) }) // warnings last
+	if more := len(failures) - maxFindings; more > 0 && failures[maxFindings].Warning {
+		return failures[:maxFindings]
+	} else if more > 0 {
 		return append(failures[:maxFindings], failed(otherwise.Name, "fix the failures above, then check again",
 			"%d more failures", more))
 	}
 	return failures
 }
 
-// routes tests that the peer would take the runs of each route that leads there.
-func (k *check) routes(ctx context.Context, targets []routeTarget, features []string) []Step {
+// routes tests that the peer would take the runs of each route that leads there. It adds its
+// findings to failures.
+func (k *check) routes(targets []routeTarget, features []string, failures []Step) []Step {
 	switch {
-	case len(targets) == 0:
+	case len(targets)+len(failures) == 0:
 		return skipped("no route targets the peer", routesStep)
 	case k.caps.Grants == nil:
 		return skipped("the peer does not report its grants", routesStep)
 	}
-	failures := k.unavailableOffers(ctx, targets)
 	for _, t := range targets {
 		if reason, remedy := k.obstacle(t, features); reason != "" {
 			failures = append(failures, failed(routesStep, remedy, "%v: %s", t, reason))

@@ -107,6 +107,8 @@ func (k *check) timed(name string, test func() (string, error)) Step {
 		step = skipped(tooOftenReason, name)[0]
 	case refused && no.Details.Reason == "terms_not_accepted":
 		step = skipped("checks don't run priced agents; use 'agentos runs create'", name)[0]
+	case errors.Is(err, errInvalidEvent):
+		step = failed(name, k.seeAppendix("Event types"), "%s", carrier.Reason(err))
 	case refused:
 		step = failed(name, k.refusalRemedy(no), "%v", no)
 	default:

@@ -219,6 +219,11 @@ func (k *check) askPeer() string {
 	return k.atPeer("agentos cluster status; the node logs show the cause")
 }
 
+// seeAppendix is the remedy for a response that violates the protocol.
+func (k *check) seeAppendix(section string) string {
+	return k.atPeer("correct the implementation; see the section %q of the Schemas Appendix", section)
+}
+
 // refusal is a peer's error response.
 type refusal struct {
 	status  int

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/peer/ledger"
+	"github.com/nexixai/agentos/peer/registry"
 )
 
 const (
@@ -26,6 +27,11 @@ type Ledgers interface {
 
 // ledgers names the head of each ledger with the peer, and fails for one that makes no progress.
 func (k *check) ledgers(ctx context.Context) []Step {
+	priced := func(o registry.OfferSummary) bool { return o.Terms.Priced() }
+	if !k.caps.Supports[receiptsFeature] && slices.ContainsFunc(k.caps.Offers, priced) {
+		return []Step{warning(ledgerStep, k.atPeer("upgrade to a release with receipts, or implement them"),
+			"priced runs get no receipts and are on no statement, because the peer lacks the feature %s", receiptsFeature)}
+	}
 	if !k.caps.Supports[receiptsFeature] || k.o.Ledgers == nil {
 		return skipped("the peer's release does not support receipts", ledgerStep)
 	}
@@ -53,7 +59,7 @@ func (k *check) ledgers(ctx context.Context) []Step {
 		if l.Role == ledger.Origin && l.State == ledger.Open {
 			theirs, err := k.o.Ledgers.Probe(ctx, l)
 			if err != nil {
-				failures = append(failures, failed(ledgerStep, k.askPeer(), "the %s: %v", l.Title(), err))
+				failures = append(failures, failed(ledgerStep, k.ledgerRemedy(l), "the %s: %v", l.Title(), err))
 			}
 			head = fmt.Sprintf("%s: page %d of %d", l.Title(), l.Head, theirs)
 		}
@@ -69,6 +75,9 @@ func (k *check) ledgers(ctx context.Context) []Step {
 func (k *check) ledgerRemedy(l *ledger.Ledger) string {
 	if l.State == ledger.Stopped {
 		return "resolve the cause with the partner, then run 'agentos peerings reattach' on both sides; on this side, specify " + k.peering.Organization
+	}
+	if l.Rejected != "" {
+		return k.seeAppendix("Syncing a ledger")
 	}
 	return k.askPeer()
 }

@@ -39,6 +39,8 @@ type Step struct {
 	Reason string `json:"reason,omitempty"`
 	// Remedy says how to fix a failure. Every failed step has one.
 	Remedy string `json:"remedy,omitempty"`
+	// Warning marks a passed step that has found something to attend to.
+	Warning bool `json:"warning,omitempty"`
 }
 
 // Result is the result of a check.
@@ -73,6 +75,10 @@ func passed(name, format string, args ...any) Step {
 
 func failed(name, remedy, format string, args ...any) Step {
 	return Step{Name: name, Status: Failed, Reason: fmt.Sprintf(format, args...), Remedy: remedy}
+}
+
+func warning(name, remedy, format string, args ...any) Step {
+	return Step{Name: name, Status: OK, Warning: true, Reason: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
 // skipped returns a skipped step for each name.

@@ -29,6 +29,8 @@ const (
 	maxStreamBytes = 32 << 20
 )
 
+var errInvalidEvent = errors.New("the peer sent an invalid event")
+
 // testRun is a run that a check sends to the peer. It has no record in this cluster.
 type testRun struct {
 	k     *check
@@ -83,7 +85,7 @@ func (r *testRun) forward(ctx context.Context) error {
 	}
 	deadline, _ := ctx.Deadline()
 	body, err := json.Marshal(map[string]forward.Request{"forward": {
-		Run: request, Traceparent: r.head.Traceparent,
+		Selector: run.Selector{StackID: r.k.info.StackID}, Run: request, Traceparent: r.head.Traceparent,
 		Origin: &forward.Sender{
 			ClusterID: r.k.o.Self.ClusterID, StackID: r.k.o.Self.StackID, TenantID: r.grant.TenantID, RunID: r.head.RunID, Attempt: 1,
 			RemainingMS: max(time.Until(deadline).Milliseconds(), 1), Journal: []json.RawMessage{r.created},
@@ -128,7 +130,7 @@ func (r *testRun) follow(ctx context.Context, count int) error {
 		}
 		v, _, err := event.CheckRelayed(frame.Data, &r.head, r.last, r.grant.TenantID)
 		if err != nil {
-			return fmt.Errorf("the peer sent an invalid event: %w", err)
+			return fmt.Errorf("%w: %w", errInvalidEvent, err)
 		}
 		r.last, r.lastID, count = v.Sequence, string(v.ID), count-1
 		if t := event.Type(v.Type); t.Final() {

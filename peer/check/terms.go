@@ -1,7 +1,9 @@
 package check
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -9,8 +11,12 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/registry"
@@ -19,13 +25,13 @@ import (
 // offersFeature is the negotiated feature of peers that have offers and prices.
 const offersFeature = "offers"
 
-// terms finds routes whose runs the peer refuses because of its price, and exhausted budgets.
-func (k *check) terms(targets []routeTarget) []Step {
+// terms finds routes whose runs the peer refuses because of its price, and exhausted budgets. It adds
+// them to failures.
+func (k *check) terms(targets []routeTarget, failures []Step) []Step {
 	if !k.caps.Supports[offersFeature] {
 		return skipped("the peer's release does not support offers", termsStep)
 	}
 	offers := k.caps.Offers[:min(len(k.caps.Offers), registry.MaxOffers)]
-	var failures []Step
 	for _, t := range targets {
 		i := slices.IndexFunc(offers, func(o registry.OfferSummary) bool {
 			return o.TenantID == t.route.TenantID && o.AgentID == t.route.Match.AgentID && id.Valid(o.AgentID)
@@ -59,26 +65,48 @@ func (k *check) terms(targets []routeTarget) []Step {
 	return summarize(failures, passed(termsStep, "all routes have accepted the current prices"))
 }
 
-// unavailableOffers asks the peer whether the offered agents that routes lead to can run. Failed
-// requests are left to the other steps.
-func (k *check) unavailableOffers(ctx context.Context, targets []routeTarget) (failures []Step) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout/6)
+// offers asks the peer for each offer, and returns the findings for the steps routes and terms.
+func (k *check) offers(ctx context.Context, targets []routeTarget) (unavailable, invalid []Step) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout/4)
 	defer cancel()
-	for _, t := range targets {
-		tenantID, agentID := t.route.TenantID, t.route.Match.AgentID
-		offered := func(o registry.OfferSummary) bool { return o.TenantID == tenantID && o.AgentID == agentID }
-		if !slices.ContainsFunc(k.caps.Offers, offered) {
-			continue
-		}
-		var page offer.Page
-		path := offer.Path + "?" + url.Values{"tenant_id": {tenantID}, "agent_id": {agentID}}.Encode()
-		_, err := k.call(ctx, k.target, link.Request{Method: http.MethodGet, Path: path}, &page)
-		if err == nil && len(page.Offers) == 1 && page.Offers[0].Unavailable {
-			remedy := k.atPeer("add the missing model, ruleset or tool; see 'agentos agents get %s'", agentID)
-			failures = append(failures, failed(routesStep, remedy, "%v: %s is unavailable until it is set up", t, agentID))
-		}
+	found := make([]Step, min(len(k.caps.Offers), registry.MaxOffers))
+	var asking errgroup.Group
+	asking.SetLimit(8)
+	for i := range found {
+		asking.Go(func() error { found[i] = k.offer(ctx, &k.caps.Offers[i], targets); return nil })
 	}
-	return failures
+	_ = asking.Wait()
+	named := func(name string) []Step {
+		return slices.DeleteFunc(slices.Clone(found), func(s Step) bool { return s.Name != name })
+	}
+	return named(routesStep), named(termsStep)
+}
+
+// offer returns what is wrong with an offer, or the zero Step. One that no route uses can't fail a run yet.
+func (k *check) offer(ctx context.Context, o *registry.OfferSummary, targets []routeTarget) Step {
+	if !id.Valid(o.TenantID) || !id.Valid(o.AgentID) {
+		return failed(termsStep, k.seeAppendix("Offers"), "the offer of %.64q has an invalid agent_id or tenant_id", o.AgentID)
+	}
+	var body json.RawMessage
+	path := offer.Path + "?" + url.Values{"tenant_id": {o.TenantID}, "agent_id": {o.AgentID}}.Encode()
+	if _, err := k.call(ctx, k.target, link.Request{Method: http.MethodGet, Path: path}, &body); err != nil {
+		return warning(routesStep, k.askPeer(), "the state of %s is unknown: %s", o.AgentID, carrier.Reason(err))
+	}
+	page, invalid, err := offer.DecodePage(body, o.TenantID)
+	if err = cmp.Or(err, invalid); err != nil {
+		return failed(termsStep, k.seeAppendix("Offers"), "the offer of %s is invalid: %s", o.AgentID, fault.Of(err).Message)
+	}
+	if !slices.ContainsFunc(page.Offers, func(p offer.Published) bool { return p.AgentID == o.AgentID && p.Unavailable }) {
+		return Step{}
+	}
+	report := warning
+	if slices.ContainsFunc(targets, func(t routeTarget) bool {
+		return t.route.TenantID == o.TenantID && cmp.Or(t.route.Match.AgentID, o.AgentID) == o.AgentID
+	}) {
+		report = failed
+	}
+	remedy := k.atPeer("find the cause with 'agentos runs get RUN' or 'agentos agents get %s'; after the repair, retry a run", o.AgentID)
+	return report(routesStep, remedy, "%s is unavailable: the seller can't serve its offer to %s at present", o.AgentID, o.TenantID)
 }
 
 // strayOffers finds the peer's offers to tenants that this cluster doesn't have.

@@ -44,6 +44,8 @@ type Request struct {
 	Listed *struct{} `json:"listed,omitempty"`
 	// ProbePeer asks the other member to test its path to another organisation. Package peer/check defines it, and Response.Probed.
 	ProbePeer json.RawMessage `json:"probe_peer,omitempty"`
+	// BackendOutcomes asks for the results of the other member's last model calls, in Response.Probed.
+	BackendOutcomes *struct{} `json:"backend_outcomes,omitempty"`
 }
 
 // timeout limits the request. A probe or a claim has to outlast the other member's attempt to connect.

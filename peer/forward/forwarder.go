@@ -58,8 +58,8 @@ type Observer interface {
 	// Forwarded reports the outcome of forwarding a run to a peer, such as accepted, refused, unreachable or lost, and how long
 	// that took.
 	Forwarded(organization, outcome string, took time.Duration)
-	// Run reports that this node has relayed the end of a run, and the time since the run's creation.
-	Run(tenantID string, status run.Status, took time.Duration)
+	// Run reports that this node has relayed the end of a run.
+	Run(a *run.Assignment, status run.Status)
 }
 
 // Options configure a Forwarder.
@@ -236,6 +236,6 @@ func (f *Forwarder) ended(it *outbound.Forward, final event.Type) {
 	f.observe(it.Target().Organization, "ended", it.CreatedAt)
 	if f.o.Observer != nil {
 		status := map[event.Type]run.Status{event.RunCompleted: run.Completed, event.RunFailed: run.Failed, event.RunCanceled: run.Canceled}[final]
-		f.o.Observer.Run(it.TenantID, status, time.Since(it.CreatedAt))
+		f.o.Observer.Run(&it.Assignment, status)
 	}
 }

@@ -298,7 +298,7 @@ func (s *Seller) Remove(ctx context.Context, by tenancy.Actor, tenantID, offerID
 type Published struct {
 	registry.OfferSummary
 	Details agent.Details `json:"details"`
-	// Unavailable says that the agent lacks its model, ruleset or only tool. Lists leave it out.
+	// Unavailable says that the agent's runs are known to fail, and not why. Lists leave it out.
 	Unavailable bool `json:"unavailable,omitempty"`
 }
 

@@ -165,6 +165,9 @@ func (d *Denials) Refused(r Record) {
 	bound(&r)
 	source, _ := r.Details["source"].(string)
 	class, _, _ := strings.Cut(r.Resource, "/")
+	if runID, ok := r.Details["run_id"].(string); ok { // never merged, so the caller limits these
+		class = runID
+	}
 	k := kind{tenant: r.TenantID, principal: r.Principal, action: r.Action, resource: class, code: r.Outcome, source: source}
 	d.mu.Lock()
 	defer d.mu.Unlock()

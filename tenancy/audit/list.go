@@ -15,6 +15,7 @@ import (
 type Filter struct {
 	From, To time.Time // From ≤ time < To
 	Action   string    // e.g. "run.create", or "run." for all actions with that prefix
+	RunID    string    // in the details
 	// After continues the list after the record with that sequence number: towards newer records, or older ones if Newest is set.
 	After uint64
 	// Newest lists the newest records first.
@@ -87,7 +88,7 @@ func sequenceOf(key string) (n uint64) {
 
 func (f *Filter) match(raw []byte) (rec Record, ok bool, err error) {
 	// These two checks avoid decoding most records.
-	if f.Action != "" && !bytes.Contains(raw, []byte(f.Action)) {
+	if f.Action != "" && !bytes.Contains(raw, []byte(f.Action)) || !bytes.Contains(raw, []byte(f.RunID)) {
 		return rec, false, nil
 	}
 	if at, ok := timeOf(raw); ok && !f.spans(at) {
@@ -96,7 +97,7 @@ func (f *Filter) match(raw []byte) (rec Record, ok bool, err error) {
 	if err := json.Unmarshal(raw, &rec); err != nil {
 		return rec, false, err
 	}
-	if !f.spans(rec.Time) {
+	if !f.spans(rec.Time) || f.RunID != "" && rec.Details["run_id"] != f.RunID {
 		return rec, false, nil
 	}
 	if f.Action == "" || rec.Action == f.Action {

@@ -1,9 +1,11 @@
 package quota
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -114,4 +116,22 @@ func Sales(r storage.Reader, tenantID string, from, to time.Time, window string,
 		sales = append(sales, sums[group])
 	}
 	return sales, err
+}
+
+// AddTrade adds what a tenant has sold and bought in the month of now to the sums by organisation, in
+// nano-dollars.
+func AddTrade(r storage.Reader, tenantID string, now time.Time, sold, bought map[string]int64) error {
+	sales, err := Sales(r, tenantID, now, now, "month", false)
+	for _, s := range sales {
+		sold[s.Organization] = add(sold[s.Organization], s.ChargedNUSD)
+	}
+	month := windowAt("month", now)
+	return cmp.Or(err, r.Scan(rows(tenantID, month.start, month.end), func(key string, value []byte) bool {
+		if key, ok := strings.CutSuffix(key, "/"+BoughtRun); ok {
+			seller := strings.Clone(strings.TrimPrefix(nameOf(path.Base(key)), PeerModels))
+			t, _ := parseTally(value) // usage reports name a damaged row
+			bought[seller] = add(bought[seller], t.cost)
+		}
+		return true
+	}))
 }

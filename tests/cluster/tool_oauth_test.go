@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/mcpserver"
@@ -72,8 +73,21 @@ func TestToolOAuth(t *testing.T) {
 	if n := server.Grants("refresh_token"); n != 2 {
 		t.Errorf("two expired tokens were refreshed %d times", n)
 	}
+	wantLogin := func(want string) {
+		t.Helper()
+		key := filepath.Join(t.TempDir(), "key")
+		if err := os.WriteFile(key, []byte(tenant.Key), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		out := harness.Command(t, time.Minute, "", nil, suite.Binary(t), "tools", "get", "tool.crm", "--api-url", leader.URL(), "--key-file", key)
+		if !strings.Contains(strings.Join(strings.Fields(out.Stdout), " "), "login "+want) {
+			t.Errorf("tools get: got %+v, want the login %s", out, want)
+		}
+	}
+	wantLogin("valid")
 	server.Revoke()
 	callEverywhere("error.message", "agentos tools login tool.crm")
+	wantLogin("required")
 
 	export := leader.Client(c.AdminKey(t)).Want(t, 200, "GET", "/v1/admin/tenants/"+tenant.ID+"/export", nil)
 	if !strings.Contains(string(export.Body), `"client_secret":"********"`) || !strings.Contains(string(export.Body), `"tool.login"`) {

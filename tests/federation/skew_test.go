@@ -67,7 +67,7 @@ func (h *host) shows(s *stub, want ...string) string {
 	h.t.Helper()
 	var text string
 	if !harness.Poll(30*time.Second, 100*time.Millisecond, func() bool {
-		text = squeezed(h.agentos("root", "peers", "show", s.node).Stdout)
+		text = squeezed(h.agentos("root", "peers", "show", s.node, "--all").Stdout)
 		return !slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(text, w) })
 	}) {
 		h.t.Errorf("peers show %s prints no %q:\n%s", s.node, want, text)

@@ -2,6 +2,7 @@ package outbound
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -334,6 +335,10 @@ func errNotTaken(f *run.Forwarding, st *state.State) *fault.Error {
 func errRefused(f *run.Forwarding) *fault.Error {
 	last := f.LastRefusal
 	e := fault.New(last.Code, "%s does not take the run: %s", last.Organization, last.Message)
+	if last.Code == fault.NotFound || last.Code == fault.Forbidden {
+		cause, _, _ := strings.Cut(e.Message, "; see GET ") // that list would be the buyer's own
+		e.Message = strings.TrimSuffix(cause, ".") + ". To learn more, send the run id to the seller."
+	}
 	if last.Reason != "" {
 		e = e.With("reason", last.Reason)
 	}

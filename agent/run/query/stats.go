@@ -93,7 +93,7 @@ func withoutTests(r storage.Reader, tenantID string, runIDs []string) (kept []*s
 	budget := sampleBytes
 	for _, runID := range runIDs {
 		st, err := state.ReadState(r, state.KeysOf(tenantID, runID))
-		test := err == nil && (st.ReplayOf != "" || st.Candidate)
+		test := err == nil && (st.ReplayOf != "" || st.Candidate || st.IsCheck())
 		if err == nil && !test && budget > 0 {
 			var size int
 			test, size, err = isProbe(r, st.Keys)

@@ -225,6 +225,9 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 	}
 	out.Message = payload.Text(w.organization + " reports the error " + string(out.Code) + " and withholds the details. " +
 		"To learn the cause, send the run id to the seller.")
+	if e.Code.Retryable() && e.Cause() == "" && e.Code != fault.Timeout {
+		out.Message += " The failure is on the seller's side."
+	}
 	if e.Uncertain() {
 		out.Details["outcome"] = "unknown"
 	}
@@ -261,7 +264,7 @@ func (w *withholding) explain(e, out *payload.Error) {
 	case e.RunTimedOut():
 		message = payload.OutOfTime + "time limit at %s; increase run_options.timeout_ms or max_wait_ms, up to the agent's " +
 			"own limits."
-	case e.Code == fault.ContextLengthExceeded:
+	case e.Code == fault.ContextLengthExceeded, reason == string(fault.ContextLengthExceeded):
 		message = "The run's messages are too long for the agent at %s."
 	default:
 		return

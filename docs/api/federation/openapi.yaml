@@ -3433,6 +3433,7 @@ components:
         took_ms: {type: number, minimum: 0}
         reason: {type: string, description: "Why it failed or was skipped, or what it found. It may quote the peer."}
         remedy: {type: string, description: How to fix a failure.}
+        warning: {type: boolean, description: "The step has passed, but found something to attend to."}
     ProbeAnswer:
       type: object
       required: [paths, correlation_id]
@@ -4092,7 +4093,7 @@ components:
         journal: {type: string, enum: [withheld, full]}
         digest: {type: string, description: Identifies the details.}
         details: {$ref: "#/components/schemas/OfferDetails"}
-        unavailable: {type: boolean, description: "The agent lacks its model, ruleset or only tool. Only in the response for one `agent_id`."}
+        unavailable: {type: boolean, description: "The agent's runs are known to fail. Only in the response for one `agent_id`."}
     PublishedOffersAnswer:
       type: object
       required: [offers, next_cursor, correlation_id]

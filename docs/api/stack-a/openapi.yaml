@@ -7560,6 +7560,14 @@ components:
       required: [tool, tenant_id, correlation_id]
       properties:
         tool: {$ref: "#/components/schemas/Tool"}
+        login_status:
+          type: object
+          description: After a get of a tool that uses OAuth.
+          required: [state]
+          properties:
+            state: {type: string, enum: [valid, required, failing]}
+            reason: {type: string}
+            ends_at: {type: string, format: date-time, description: When a login that can't be renewed ends.}
         warnings: {type: array, items: {type: string}, description: "After a put: what may be wrong, such as parts of `input_schema` that inputs are not checked against."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}

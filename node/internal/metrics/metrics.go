@@ -3,11 +3,13 @@ package metrics
 import (
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/nexixai/agentos/agent/loop"
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/fault"
@@ -44,6 +46,10 @@ type Metrics struct {
 	refusals    *prometheus.CounterVec
 	forwards    *prometheus.CounterVec
 	forwardTime *prometheus.HistogramVec
+
+	receivedForwards, receivedRuns, tenantToolCalls *prometheus.CounterVec
+	// organizationOf returns the name of the peer with a trust domain.
+	organizationOf func(string) string
 }
 
 var (
@@ -54,8 +60,9 @@ var (
 
 // New returns the metrics in a registry of their own. Counters with labels begin at 0 for the values that are known, because a series
 // that appears with its first error has no rate, and hides it.
-func New(version, gitSHA string) *Metrics {
-	m := &Metrics{Registry: metric.NewRegistry(), Deliveries: metric.NewDeliveries()}
+func New(version, gitSHA string, organizationOf func(trustDomain string) string) *Metrics {
+	m := &Metrics{Registry: metric.NewRegistry(), Deliveries: metric.NewDeliveries(), organizationOf: organizationOf}
+	m.tenants.tools = make(map[string][]string)
 	m.Registry.MustRegister(m.Deliveries)
 	m.runs = m.counter("runs_total", "run_count", "Runs that ended on this node, by final status.", "status")
 	m.former("run_success", m.runs, prometheus.Labels{"status": string(run.Completed)})
@@ -80,6 +87,9 @@ func New(version, gitSHA string) *Metrics {
 	m.refusals = m.counter("auth_failures_total", "auth_failure_count", "Requests refused as unauthorized or forbidden.", "code")
 	m.forwards = m.counter("forwards_total", "forward_count", "Attempts to forward runs to peers, by outcome: accepted, refused, unreachable, lost, disbelieved, ended.", "organization", "outcome")
 	m.forwardTime = m.duration("forward_duration_seconds", "forward_latency_ms", "Time until the outcome of a forward was known; for accepted and ended, since the run's creation.", "outcome")
+	m.receivedForwards = m.counter("received_forwards_total", "", "Forwards from peers: accepted or refused.", "organization", "outcome")
+	m.receivedRuns = m.counter("received_runs_total", "", "Runs from peers that ended on this node.", "organization", "status")
+	m.tenantToolCalls = m.counter("tenant_tool_calls_total", "", "Calls of tenants' tools: ok or failed.", "tenant", "tool", "outcome")
 	m.Constant("build_info", "Always 1; the labels identify the binary.", 1, prometheus.Labels{"version": version, "git_sha": gitSHA})
 	m.Constant("start_time_seconds", "Unix time at which this node started.", float64(time.Now().UnixMilli())/1000, nil)
 	for _, status := range finalStatuses {
@@ -92,6 +102,7 @@ func New(version, gitSHA string) *Metrics {
 		m.knownTool(tool)
 	}
 	m.knownTool(other)
+	m.tenantToolCalls.WithLabelValues(other, other, "failed")
 	return m
 }
 
@@ -158,9 +169,11 @@ func (m *Metrics) Step(kind, status string, took time.Duration) {
 	m.stepTime.WithLabelValues(kind, status).Observe(took.Seconds())
 }
 
-// ToolCall implements loop.Observer. All tools that tenants created share one label.
-func (m *Metrics) ToolCall(toolID, status string, took time.Duration) {
+// ToolCall implements loop.Observer.
+func (m *Metrics) ToolCall(tenantID string, call *payload.ToolCallCompleted) {
+	toolID, status, took := call.ToolID, call.Status, time.Duration(call.DurationMS)*time.Millisecond
 	if !builtinTools[toolID] {
+		m.tenantToolCall(tenantID, call)
 		toolID = other
 	}
 	m.toolCalls.WithLabelValues(toolID, status).Inc()
@@ -182,14 +195,17 @@ func (m *Metrics) knownTool(toolID string) {
 var builtinTools = map[string]bool{"tool.echo": true, "tool.kv.put": true, "tool.kv.get": true, "tool.http.fetch": true}
 
 // Run implements loop.Observer.
-func (m *Metrics) Run(tenantID string, status run.Status, took time.Duration) {
+func (m *Metrics) Run(a *run.Assignment, status run.Status) {
 	m.runs.WithLabelValues(string(status)).Inc()
-	tenant := m.tenants.of(tenantID)
+	tenant := m.tenants.of(a.TenantID)
 	for _, known := range finalStatuses {
 		m.tenantRuns.WithLabelValues(tenant, string(known))
 	}
 	m.tenantRuns.WithLabelValues(tenant, string(status)).Inc()
-	m.runTime.WithLabelValues(string(status)).Observe(took.Seconds())
+	m.runTime.WithLabelValues(string(status)).Observe(time.Since(a.CreatedAt).Seconds())
+	if domain, _, ok := strings.Cut(a.Origin, "/"); ok && !a.Child && !a.IsCheck() {
+		m.receivedRuns.WithLabelValues(m.organizationOf(domain), string(status)).Inc()
+	}
 }
 
 // Forwarded implements forward.Observer. The number of organisations is bounded: an operator has paired each of them.
@@ -199,6 +215,20 @@ func (m *Metrics) Forwarded(organization, outcome string, took time.Duration) {
 	}
 	m.forwards.WithLabelValues(organization, outcome).Inc()
 	m.forwardTime.WithLabelValues(outcome).Observe(took.Seconds())
+}
+
+// Received counts a peer's forward.
+func (m *Metrics) Received(organization, outcome string) {
+	m.receivedForwards.WithLabelValues(organization, outcome).Inc()
+}
+
+// KnownPeer makes the counters of what a peer sends begin at 0.
+func (m *Metrics) KnownPeer(organization string) {
+	m.receivedForwards.WithLabelValues(organization, "accepted")
+	m.receivedForwards.WithLabelValues(organization, "refused")
+	for _, status := range finalStatuses {
+		m.receivedRuns.WithLabelValues(organization, string(status))
+	}
 }
 
 // Request records an answered request.

@@ -1,9 +1,11 @@
 package metrics
 
 import (
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -17,6 +19,8 @@ type tenantLabels struct {
 	list func(limit int) ([]tenancy.Tenant, error) // nil before there are any
 	own  map[string]bool
 	at   time.Time
+	// tools are those with a label of their own, by tenant.
+	tools map[string][]string
 }
 
 // of returns the label of a tenant.
@@ -45,4 +49,28 @@ func (m *Metrics) LabelTenants(list func(limit int) ([]tenancy.Tenant, error)) {
 	m.tenants.mu.Lock()
 	defer m.tenants.mu.Unlock()
 	m.tenants.list = list
+}
+
+// ownTools is how many tools of a tenant have time series of their own: the first that fail on this node.
+const ownTools = 20
+
+// tenantToolCall counts a call that says whether its tool works.
+func (m *Metrics) tenantToolCall(tenantID string, call *payload.ToolCallCompleted) {
+	outcome := "ok"
+	if call.Error.OfTool() {
+		outcome = "failed"
+	} else if call.Error != nil {
+		return
+	}
+	l, tenant, tool := &m.tenants, m.tenants.of(tenantID), call.ToolID
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch own := l.tools[tenant]; {
+	case slices.Contains(own, tool):
+	case outcome == "ok" || tenant == other || len(own) == ownTools:
+		tool = other
+	default:
+		l.tools[tenant] = append(own, tool)
+	}
+	m.tenantToolCalls.WithLabelValues(tenant, tool, outcome).Inc()
 }

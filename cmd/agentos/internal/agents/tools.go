@@ -1,8 +1,11 @@
 package agents
 
 import (
+	"context"
+	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,7 +16,10 @@ import (
 
 func toolsCommand(a *cli.App) *cobra.Command {
 	tools := cli.Resource[client.Tool]{
-		Noun: "tool", Argument: "one tool id", ReadRole: cli.RoleUser, WriteRole: cli.RoleTenantAdmin, Rows: toolRows,
+		Noun: "tool", Argument: "one tool id", ReadRole: cli.RoleUser, WriteRole: cli.RoleTenantAdmin,
+		Printer: func(_ context.Context, c *cli.Conn, v *client.Tool) error {
+			return a.PrintResponse(c, func(t *cli.Table) { toolRows(t, v); loginRow(t, c.Body()) })
+		},
 		Managed: (*client.Client).GetTool,
 	}
 	list := cli.Listing[client.Tool]{
@@ -82,5 +88,22 @@ func toolRows(t *cli.Table, v *client.Tool) {
 func leftOutRows(t *cli.Table, v *client.Tool) {
 	for _, o := range v.LeftOut {
 		t.Row("omitted", o.Name+": "+o.Reason)
+	}
+}
+
+// loginRow shows the state of an OAuth login, if the node's response has one.
+func loginRow(t *cli.Table, response []byte) {
+	var body struct {
+		Login struct {
+			State, Reason string
+			EndsAt        time.Time `json:"ends_at"`
+		} `json:"login_status"`
+	}
+	switch l := &body.Login; {
+	case json.Unmarshal(response, &body) != nil || l.State == "":
+	case !l.EndsAt.IsZero():
+		t.Row("login", "valid until "+cli.Cell(l.EndsAt)+"; it can't be renewed")
+	default:
+		t.Row("login", strings.TrimSuffix(l.State+": "+l.Reason, ": "))
 	}
 }

@@ -1,8 +1,10 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -65,11 +67,12 @@ seen; "peerings request" asks one of them for a peering. Addresses that don't re
 }
 
 func peersShowCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	var all bool
+	cmd := &cobra.Command{
 		Use:   "get PEER",
-		Short: "Show a peer's capabilities and offers, the agreement with it, and what is missing",
-		Long: `Show the capabilities that a peer reports, what was negotiated with it, how old that is, and why each missing capability is
-missing. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
+		Short: "Show a peer's health and offers, and what it lacks",
+		Long: `Show whether a peer can take runs, its offers and grants, and the features that it lacks, as it last reported them.
+"peers check" tests whether its offers can be served. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
 		Example: "  agentos peers get globex\n  agentos peers get globex/stk_globex_node_01 --output json",
 		Args:    cli.ExactArgs(1, "one peer"),
 		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
@@ -80,6 +83,9 @@ missing. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
 			if a.Output == "json" {
 				return a.PrintJSON(c.Body())
 			}
+			if !all && p.Card == nil {
+				return showSummary(cmd.Context(), a, c, p)
+			}
 			t := a.NewTable()
 			for _, f := range facts(p) {
 				t.Row(f.name, f.value)
@@ -87,12 +93,43 @@ missing. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
 			if err := t.Flush(); err != nil {
 				return err
 			}
-			if err := showOffers(cmd.Context(), a, c, p); err != nil {
+			if err := showOffers(cmd.Context(), a, c, p, math.MaxInt); err != nil {
 				return err
 			}
 			return showMissing(a, p)
 		}),
 	}
+	cmd.Flags().BoolVar(&all, "all", false, "show every offer, grant, feature and limit")
+	return cmd
+}
+
+// showSummary prints a peer's health, its first offers and its main facts, in at most 30 lines.
+func showSummary(ctx context.Context, a *cli.App, c *cli.Conn, p *client.KnownPeer) error {
+	const maxOffers, maxGrants, maxValue = 8, 3, 120
+	list := facts(p)
+	if p.Agreement != nil {
+		var missing []string
+		for _, m := range p.Agreement.Missing {
+			missing = append(missing, m.Name)
+		}
+		list = append(list, fact{"missing", set(missing)})
+	}
+	section := func(limit int, names ...string) error {
+		t := a.NewTable()
+		for _, name := range names {
+			rows := slices.DeleteFunc(slices.Clone(list), func(f fact) bool { return f.value == "" || !strings.HasPrefix(f.name, name) })
+			for _, f := range rows[:min(len(rows), maxGrants)] {
+				t.Row(f.name, cli.Truncate(f.value, limit))
+			}
+			if len(rows) > maxGrants {
+				t.Row(name, fmt.Sprintf("%d more; see --all", len(rows)-maxGrants))
+			}
+		}
+		return t.Flush()
+	}
+	err := cmp.Or(section(4*maxValue, "usable", "reachable", "ready", "state", "last seen"), showOffers(ctx, a, c, p, maxOffers))
+	fmt.Fprintln(a.Out)
+	return cmp.Or(err, section(maxValue, "organisation", "stack", "version", "federation listener", "agents", "grants", "missing"))
 }
 
 // showMissing prints what a peer doesn't offer.
@@ -175,7 +212,7 @@ const titlesPatience = 3 * time.Second
 
 // showOffers prints the offers that a peer has reported. Reports have no titles, so it asks the
 // catalog of each tenant for them, and does without if the peer doesn't answer or the key may not.
-func showOffers(ctx context.Context, a *cli.App, c *cli.Conn, p *client.KnownPeer) error {
+func showOffers(ctx context.Context, a *cli.App, c *cli.Conn, p *client.KnownPeer, limit int) error {
 	if p.Capabilities == nil || len(p.Capabilities.Offers) == 0 {
 		return nil
 	}
@@ -185,7 +222,11 @@ func showOffers(ctx context.Context, a *cli.App, c *cli.Conn, p *client.KnownPee
 	var asked []string
 	fmt.Fprintln(a.Out)
 	t := a.NewTable("offer", "title", "price", "for tenant")
-	for _, o := range p.Capabilities.Offers {
+	for i, o := range p.Capabilities.Offers {
+		if i == limit {
+			t.Row(fmt.Sprintf("%d more; see --all", len(p.Capabilities.Offers)-i), " ", " ", " ")
+			break
+		}
 		if p.Reachable && !slices.Contains(asked, o.TenantID) {
 			asked = append(asked, o.TenantID)
 			for e, err := range c.BaseClient().With(client.Call{TenantID: o.TenantID}).Catalog().All(ctx) {

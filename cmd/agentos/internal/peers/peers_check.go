@@ -92,6 +92,9 @@ func printCheck(a *cli.App, r *client.PeeringCheck) error {
 			out.WriteString(heading + "\n")
 		}
 		status := strings.Replace(cli.Escape(s.Status), "failed", "FAILED", 1)
+		if s.Warning {
+			status = "warning"
+		}
 		wrapped(fmt.Sprintf("  %-9s", status), stepText(&s))
 		if s.Remedy != "" {
 			wrapped(indent, "fix: "+cli.Escape(s.Remedy))

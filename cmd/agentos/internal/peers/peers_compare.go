@@ -38,6 +38,9 @@ func abilities(p *client.KnownPeer) string {
 	for _, ag := range c.Agents {
 		agents = append(agents, ag.ID)
 	}
+	for _, o := range c.Offers {
+		agents = append(agents, o.AgentID)
+	}
 	if len(agents) > 0 {
 		parts = append(parts, set(agents))
 	}
@@ -105,7 +108,9 @@ func facts(p *client.KnownPeer) []fact {
 }
 
 // set formats a set of names in sorted order, as two peers may report it in different orders.
-func set(names []string) string { return strings.Join(slices.Sorted(slices.Values(names)), ", ") }
+func set(names []string) string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", ")
+}
 
 func peersCompareCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{

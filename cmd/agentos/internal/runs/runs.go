@@ -3,6 +3,7 @@ package runs
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -140,6 +141,7 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 		if r.CancelRequestedAt != nil && !r.Final() {
 			t.Row("cancel", "requested at "+cli.Cell(r.CancelRequestedAt))
 		}
+		failedCallRows(ctx, t, c, r)
 		if r.Error != nil {
 			t.Row("error", string(r.Error.Code)+": "+cli.WithCommands(r.Error.Message))
 		}
@@ -148,6 +150,27 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 		err = printOutput(a, r)
 	}
 	return err
+}
+
+// failedCallRows shows the first failure of each tool in a run that has ended. A run can complete despite them.
+func failedCallRows(ctx context.Context, t *cli.Table, c *cli.Conn, r *client.Run) {
+	if !r.Final() || r.Summary.ToolCalls == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	shown := make(map[string]bool)
+	for f, err := range c.Follow(ctx, r.ID, 0) {
+		var call struct {
+			ToolID string `json:"tool_id"`
+			Error  *struct{ Message string }
+		}
+		if err == nil && f.Event != nil && json.Unmarshal(f.Event.Payload, &call) == nil &&
+			call.ToolID != "" && call.Error != nil && !shown[call.ToolID] {
+			shown[call.ToolID] = true
+			t.Row("failed call", strings.TrimPrefix(call.ToolID+": ", "tool."+withheldName+": ")+cli.Truncate(call.Error.Message, 300))
+		}
+	}
 }
 
 // definitionRows shows which definitions a run has worked by.
