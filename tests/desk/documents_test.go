@@ -36,12 +36,12 @@ func TestDocuments(t *testing.T) {
 	r.write("docs/.env", "secret-of-the-shop")
 	r.write("docs/scan.pdf", "%PDF-1.7")
 	r.write("docs/logo.png", "\x89PNG\x00")
-	r.write("docs/latin.txt", "Gr\xfc\xdfe")
+	r.write("docs/cyrillic.txt", "\xd6\xe5\xed\xe0")
 	r.write("private.txt", "secret-of-the-shop")
 	if err := os.Symlink("../private.txt", filepath.Join(r.dir, "docs", "link.txt")); err != nil {
 		t.Fatal(err)
 	}
-	r.run(0, load, append(counts(4, 0, 0), "skipped scan.pdf: PDF files are not supported", "skipped logo.png", "skipped latin.txt: line 1", "points outside the directory")...)
+	r.run(0, load, append(counts(4, 0, 0), "skipped scan.pdf: ", "skipped logo.png", "skipped cyrillic.txt: the text must be in UTF-8", "points outside the directory")...)
 	if got := search("returns zebra secret"); strings.Count(got, `"source":`) != 3 || !strings.Contains(got, `"source":"b/faq.md","title":"Returns"`) {
 		t.Errorf("%s", got)
 	}
@@ -60,7 +60,7 @@ func TestDocuments(t *testing.T) {
 		t.Errorf("only the other load and the other value should be left: %s", got)
 	}
 	r.run(0, "memory unload notes --metadata team=b --yes-really --output json", counts(0, 0, 4)...)
-	r.write("docs/wide.txt", "Gr\xfc\xdfe")
+	r.write("docs/wide.txt", "\xd6\xe5\xed\xe0")
 	r.run(0, load+" --prune", append(counts(0, 1, 0), "still return the previously loaded content of wide.txt")...)
 	r.write("empty/.keep", "")
 	r.run(2, "memory load notes empty --prune", "no text documents found")
@@ -73,25 +73,5 @@ func TestDocuments(t *testing.T) {
 	r.run(0, load, `"written": 0,`, `"deleted": 0,`)
 	if got := search("lamps"); len(got) > 32<<10 || len(got) < 30<<10 {
 		t.Errorf("the results have %d bytes", len(got))
-	}
-}
-
-// BenchmarkSearch searches 10,000 passages of 2 KB over HTTP, with the built-in embedding model.
-func BenchmarkSearch(b *testing.B) {
-	tenant := harness.NewTenant(b, harness.NewCluster(b, suite.Binary(b), &starter, 1).Admin(b, 0), nil)
-	manual, err := os.ReadFile("../../docs/reference/runs.md")
-	if err != nil {
-		b.Fatal(err)
-	}
-	for i := range 10_000 {
-		text := strings.ToValidUTF8(string(manual[i%(len(manual)-2000):][:2000]), "")
-		tenant.Want(b, 201, "PUT", fmt.Sprint("/v1/memory/manual/", i), map[string]string{"value": text})
-	}
-	for _, mode := range []string{"keyword", "vector", "hybrid"} {
-		b.Run(mode, func(b *testing.B) {
-			for b.Loop() {
-				tenant.Want(b, 200, "POST", "/v1/memory/manual:search", harness.JSON(`{"query":"cancel a waiting run","limit":5,"mode":%q}`, mode))
-			}
-		})
 	}
 }

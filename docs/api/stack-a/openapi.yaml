@@ -666,7 +666,11 @@ paths:
         - $ref: "../common.yaml#/components/parameters/IndexHeader"
       responses:
         "200":
-          description: The stream.
+          description: >-
+            The stream. The stream: first `retry: 1000`. Then frames `id: <sequence>`, `event: agentos.event`, `data: <the envelope on
+            one line>`, each with an empty line after it. Pieces of a model's answer on its way are such frames without `id:`, of type
+            `agentos.model.delta`; they are best effort, and never replayed. Where events are no longer kept, a frame `event:
+            agentos.gap` without `id:` says which. A comment keeps a quiet stream open every 3 s.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -675,14 +679,8 @@ paths:
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
             text/event-stream:
-              schema:
-                type: string
-                description: >-
-                  First `retry: 1000`. Then frames `id: <sequence>`, `event: agentos.event`, `data: <the envelope on one line>`,
-                  each with an empty line after it. Pieces of a model's answer on its way are such frames without `id:`, of type
-                  `agentos.model.delta`; they are best effort, and never replayed. Where events are no longer kept, a frame
-                  `event: agentos.gap` without `id:` says which. A comment keeps a quiet stream open every 15 s.
-                x-agentos-event: EventFrame
+              schema: {$ref: "#/components/schemas/EventFrame"}
+              x-agentos-event: EventFrame
               examples:
                 stream: {externalValue: examples/runs-events.response.sse}
         "204":
@@ -2558,6 +2556,46 @@ paths:
               schema: {$ref: "#/components/schemas/MemoryList"}
               examples:
                 memories: {externalValue: examples/memory-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/memory/{ns}:status:
+    get:
+      operationId: memoryStatus
+      tags: [memory]
+      summary: Count the embedded, pending and refused values of a namespace
+      description: Without a connected embedding model, only `values` is counted.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: memory:read
+      parameters:
+        - $ref: "#/components/parameters/Namespace"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The status.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MemoryStatusAnswer"}
+              examples:
+                status: {externalValue: examples/memory-status.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -5459,7 +5497,10 @@ paths:
               send: {externalValue: examples/a2a-call.request.json}
       responses:
         "200":
-          description: The result or the error of the method, or the events of a task, each as such a response.
+          description: >-
+            The result or the error of the method, or the events of a task, each as such a response. The stream: frames of `data: <a
+            response on one line>`. Those with `id:` say up to where the client knows the run's journal; sent back as `Last-Event-ID`
+            with `SubscribeToTask`, the stream goes on there. A comment keeps a quiet stream open every 15 s.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -5472,12 +5513,8 @@ paths:
               examples:
                 task: {externalValue: examples/a2a-call.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: >-
-                  Frames of `data: <a response on one line>`. Those with `id:` say up to where the client knows the run's journal; sent
-                  back as `Last-Event-ID` with `SubscribeToTask`, the stream goes on there. A comment keeps a quiet stream open every 15 s.
-                x-agentos-event: A2AResponse
+              schema: {$ref: "#/components/schemas/A2AResponse"}
+              x-agentos-event: A2AResponse
               examples:
                 stream: {externalValue: examples/a2a-call.response.sse}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
@@ -5664,7 +5701,9 @@ paths:
               call: {externalValue: examples/mcp-call.request.json}
       responses:
         "200":
-          description: The result or the error of the method. For a request with a progress token, a stream of notifications that ends with it.
+          description: >-
+            The result or the error of the method. For a request with a progress token, a stream of notifications that ends with it. The
+            stream: frames with one message each.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -5678,10 +5717,8 @@ paths:
               examples:
                 result: {externalValue: examples/mcp-call.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: Frames with one message each.
-                x-agentos-event: MCPMessage
+              schema: {$ref: "#/components/schemas/MCPMessage"}
+              x-agentos-event: MCPMessage
               examples:
                 stream: {externalValue: examples/mcp-call.response.sse}
         "202":
@@ -5895,16 +5932,16 @@ components:
             priority:
               type: string
               enum: [low, normal, high]
-              default: normal
-            timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, default: 180000, description: "Counts from `created_at`."}
-            max_steps: {type: integer, minimum: 1, maximum: 1000, default: 30}
-            stream_events: {type: boolean, default: true, description: "Whether pieces of a model's answer are streamed; without them, all else is."}
-            max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
-            max_parallel_calls: {type: integer, minimum: 1, maximum: 16, default: 1, description: How many tool calls of one answer may go on at a time.}
+              x-agentos-default: normal
+            timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, x-agentos-default: 180000, description: "Counts from `created_at`."}
+            max_steps: {type: integer, minimum: 1, maximum: 1000, x-agentos-default: 30}
+            stream_events: {type: boolean, x-agentos-default: true, description: "Whether pieces of a model's answer are streamed; without them, all else is."}
+            max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, x-agentos-default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
+            max_parallel_calls: {type: integer, minimum: 1, maximum: 16, x-agentos-default: 1, description: How many tool calls of one answer may go on at a time.}
             max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations the run and the runs below it may cross. With 2 or more, a partner's agent may subcontract."}
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: What the run and all runs below it may cost.}
             max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: How many tokens they may use.}
-            dry_run: {type: boolean, default: false, description: Only tell what would happen.}
+            dry_run: {type: boolean, x-agentos-default: false, description: Only tell what would happen.}
         conversation:
           type: object
           description: Makes the run a turn of a conversation. Its model gets the messages of the runs before.
@@ -7889,6 +7926,29 @@ components:
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    MemoryStatus:
+      type: object
+      required: [values, embedded, pending, refused]
+      properties:
+        values: {type: integer}
+        embedding_model: {type: string, description: The connected model. Absent if there is none.}
+        embedded: {type: integer, description: Values with a vector of that model.}
+        pending: {type: integer, description: Values that wait for one.}
+        refused: {type: integer, description: "Values with text that get none, because of the model, a ruleset or a quota."}
+        refused_values: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/RefusedValue"}}
+    RefusedValue:
+      type: object
+      required: [key]
+      properties:
+        key: {type: string}
+        source: {type: string, description: The `source` of its metadata.}
+    MemoryStatusAnswer:
+      type: object
+      required: [memory_status, tenant_id, correlation_id]
+      properties:
+        memory_status: {$ref: "#/components/schemas/MemoryStatus"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
     MemorySearch:
       type: object
       required: [query]
@@ -7898,7 +7958,7 @@ components:
         filters:
           type: object
           nullable: true
-          description: Members that the metadata must have, with equal values.
+          description: Members that the metadata must have, with equal values. A number or a boolean equals its text.
           additionalProperties: true
         mode:
           type: string
@@ -9154,7 +9214,7 @@ components:
                 type: object
                 description: An entry without a price for input or output is refused, unless it is one of LiteLLM's list.
                 properties:
-                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, default: 0, description: Left out beside a price for output it is the same as that.}
+                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, x-agentos-default: 0, description: Left out beside a price for output it is the same as that.}
                   cached_input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
                   cache_write_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
                   output_usd_per_million: {type: number, minimum: 0, maximum: 1000000, default: 0}
