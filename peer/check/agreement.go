@@ -200,7 +200,7 @@ func (k *check) grants(ctx context.Context) []Step {
 	}
 	const reason = "the grant from %s to %s lacks the scope tools:invoke, so all tool calls are denied"
 	us, them := k.o.Self.Organization, k.peering.Organization
-	failures := k.strayOffers(ctx)
+	failures := append(k.strayOffers(ctx), k.invalid(grantsStep, "Grants and peerings", k.omitted.Grants...)...)
 	for i := range k.caps.Grants {
 		if g := &k.caps.Grants[i]; toolless(g) {
 			failures = append(failures, failed(grantsStep, k.scopeRemedy(g, tenancy.ToolsInvoke), reason, them, us+"/"+g.TenantID))

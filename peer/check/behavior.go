@@ -108,7 +108,7 @@ func (k *check) timed(name string, test func() (string, error)) Step {
 	case refused && no.Details.Reason == "terms_not_accepted":
 		step = skipped("checks don't run priced agents; use 'agentos runs create'", name)[0]
 	case errors.Is(err, errInvalidEvent):
-		step = failed(name, k.seeAppendix("Event types"), "%s", carrier.Reason(err))
+		step = failed(name, k.seeAppendix("The executor's events"), "%s", carrier.Reason(err))
 	case refused:
 		step = failed(name, k.refusalRemedy(no), "%v", no)
 	default:

@@ -69,7 +69,7 @@ func (k *check) terms(targets []routeTarget, failures []Step) []Step {
 func (k *check) offers(ctx context.Context, targets []routeTarget) (unavailable, invalid []Step) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout/4)
 	defer cancel()
-	found := make([]Step, min(len(k.caps.Offers), registry.MaxOffers))
+	found := make([]Step, len(k.caps.Offers))
 	var asking errgroup.Group
 	asking.SetLimit(8)
 	for i := range found {
@@ -79,22 +79,27 @@ func (k *check) offers(ctx context.Context, targets []routeTarget) (unavailable,
 	named := func(name string) []Step {
 		return slices.DeleteFunc(slices.Clone(found), func(s Step) bool { return s.Name != name })
 	}
-	return named(routesStep), named(termsStep)
+	return named(routesStep), append(named(termsStep), k.invalid(termsStep, "Offers", k.omitted.Offers...)...)
+}
+
+// invalid returns a failed step for each item that violates a section of the appendix.
+func (k *check) invalid(name, section string, errs ...error) (failures []Step) {
+	for _, err := range errs {
+		failures = append(failures, failed(name, k.seeAppendix(section), "the peer sent invalid data: %s", fault.Describe(err)))
+	}
+	return failures
 }
 
 // offer returns what is wrong with an offer, or the zero Step. One that no route uses can't fail a run yet.
 func (k *check) offer(ctx context.Context, o *registry.OfferSummary, targets []routeTarget) Step {
-	if !id.Valid(o.TenantID) || !id.Valid(o.AgentID) {
-		return failed(termsStep, k.seeAppendix("Offers"), "the offer of %.64q has an invalid agent_id or tenant_id", o.AgentID)
-	}
 	var body json.RawMessage
 	path := offer.Path + "?" + url.Values{"tenant_id": {o.TenantID}, "agent_id": {o.AgentID}}.Encode()
 	if _, err := k.call(ctx, k.target, link.Request{Method: http.MethodGet, Path: path}, &body); err != nil {
 		return warning(routesStep, k.askPeer(), "the state of %s is unknown: %s", o.AgentID, carrier.Reason(err))
 	}
 	page, invalid, err := offer.DecodePage(body, o.TenantID)
-	if err = cmp.Or(err, invalid); err != nil {
-		return failed(termsStep, k.seeAppendix("Offers"), "the offer of %s is invalid: %s", o.AgentID, fault.Of(err).Message)
+	if err = cmp.Or(err, cmp.Or(invalid...)); err != nil {
+		return k.invalid(termsStep, "Offers", err)[0]
 	}
 	if !slices.ContainsFunc(page.Offers, func(p offer.Published) bool { return p.AgentID == o.AgentID && p.Unavailable }) {
 		return Step{}

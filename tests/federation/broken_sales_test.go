@@ -216,5 +216,5 @@ func TestCheck_ThirdParty(t *testing.T) {
 	publish(0.01)
 	s.set(func() { s.edit = func(e map[string]any) { e["run_id"] = "run_other" } })
 	mentions(t, h.agentos("root", "peers", "check", "third", "--agent", agentOf(s)).Stdout,
-		"terms: the offer of agt_paid is invalid", "cap", `"Event types" of the Schemas Appendix`)
+		"terms: the peer sent invalid data", "agt_paid", "price cap", `"The executor's events" of the Schemas Appendix`)
 }
