@@ -34,7 +34,7 @@ func causeOf(err error) (cause, reason string) {
 	case f.Details["reason"] == "credit":
 		return "the account has no credit left", "credit"
 	case f.Details["reason"] == "key":
-		return "the key is refused or can't be read", "key"
+		return "the server refused this node's key, or the key can't be read", "key"
 	case f.Code == fault.Timeout:
 		return "calls time out", ""
 	case model.ScopeOf(err) == model.ScopeBackend:
