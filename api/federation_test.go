@@ -182,8 +182,8 @@ func TestFederation_untold(t *testing.T) {
 		"failed to parse token header": strings.Repeat("a", 20) + ".b.c",
 	} {
 		got := a.ask(a.creds.Leaf(), "GET", "/v1/federation/runs/run_none", token)
-		if got.StatusCode != 401 || strings.Contains(string(got.raw), reason) {
-			t.Errorf("%d %s", got.StatusCode, got.raw)
+		if form := !strings.HasPrefix(reason, "aud"); got.StatusCode != 401 || strings.Contains(string(got.raw), "invalid: ") != form {
+			t.Errorf("got %d %s, want 401 with the cause only for a mistake of form", got.StatusCode, got.raw)
 		}
 		last := a.refused[len(a.refused)-1]
 		told, _ := last.Details["reason"].(string)

@@ -75,7 +75,7 @@ func (c *call) modelFails(caller model.Caller, a *agent.Agent, last query.Result
 		return fault.Is(err, fault.NotFound)
 	}
 	failedAt := c.backendFailures()[plan.Decision.Candidates[0].Backend].At
-	if last.FailedSince(failedAt) {
+	if last.FailedSince(failedAt) && time.Since(last.At) < failureMemory {
 		failedAt = last.At
 	}
 	return !failedAt.IsZero() && c.s.probes.fails(a.TenantID+"/"+a.ID, failedAt, func() bool {

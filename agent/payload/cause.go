@@ -55,9 +55,12 @@ func (e *Error) RunTimedOut() bool {
 	return e.Code == fault.Timeout && strings.HasPrefix(string(e.Message), OutOfTime)
 }
 
+// ApprovalExpired is the message of a call that nobody has approved in time.
+const ApprovalExpired = "The approval request for the tool call expired."
+
 // OfTool reports whether a tool call has failed because the tool is down or refuses the node's
 // credentials, rather than because of its input, a rule or the run's end. e may be nil.
 func (e *Error) OfTool() bool {
-	return e != nil && e.Cause() == "" && !e.RunTimedOut() &&
+	return e != nil && e.Cause() == "" && !e.RunTimedOut() && e.Message != ApprovalExpired &&
 		(e.Code.Retryable() || e.Details["status"] != nil || e.Details["login_required"] != nil)
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
@@ -146,6 +147,7 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 	}
 	g := &k.caps.Grants[i]
 	hosted := func(a registry.AgentOffered) bool { return a.ID == match.AgentID }
+	offered := func(o registry.OfferSummary) bool { return o.TenantID == tenantID && o.AgentID == match.AgentID }
 	class, _ := tenancy.ClassRank(match.DataClassification)
 	most, _ := tenancy.ClassRank(g.MaxDataClassification)
 	switch {
@@ -157,6 +159,11 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 		!k.caps.PassesOn(match.AgentID):
 		return "the peer does not host the agent " + match.AgentID,
 			k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)
+	case t.target.Pinned != nil && g.Agents != nil && !g.ShowsAgents() && !slices.ContainsFunc(k.caps.Offers, offered):
+		return "the peer no longer publishes a valid offer of " + match.AgentID,
+			k.atPeer("check that the agent is active: agentos agents get %s", match.AgentID)
+	case t.route.RequireReceipts && t.target.TermsAt(time.Now()).Priced() && !slices.Contains(features, receiptsFeature):
+		return "the route requires receipts, but the peer lacks that feature", upgradeRemedy
 	case g.MaxDataClassification != "" && class > most:
 		return "the highest data class that the grant allows is " + g.MaxDataClassification,
 			k.atPeer("agentos peerings exports %s --add --tenant %s --max-class %s",

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/sse"
 	"github.com/nexixai/agentos/peer/carrier"
@@ -41,9 +43,10 @@ type testRun struct {
 	options json.RawMessage
 	created json.RawMessage
 
-	last   uint64 // the sequence and the id of the last event
-	lastID string
-	final  event.Type // "" until the run has ended
+	last     uint64 // the sequence and the id of the last event
+	lastID   string
+	progress run.Progress
+	final    event.Type // "" until the run has ended
 	// failure is the peer's message for a failed run.
 	failure string
 }
@@ -53,7 +56,7 @@ func (k *check) newRun(grant *registry.Grant, agentID, text string) *testRun {
 	r.head = event.Head{TenantID: grant.TenantID, AgentID: agentID, RunID: id.New(id.Run), Traceparent: event.NewTraceparent()}
 	draft := event.Draft{ID: r.lastID, Type: event.RunCreated, Payload: event.Created()}
 	r.created = event.AppendEnvelope(nil, &r.head, &draft, 1, time.Now())
-	r.head.TenantID = grant.LocalTenantID
+	r.head.TenantID, r.progress.Status = grant.LocalTenantID, run.Queued
 	return r
 }
 
@@ -125,10 +128,16 @@ func (r *testRun) follow(ctx context.Context, count int) error {
 		if err != nil {
 			return fmt.Errorf("the test run's event stream was interrupted after event %d: %s", r.last, carrier.Reason(err))
 		}
-		if !frame.HasID { // a delta
+		if !forward.HasEvent(frame) {
 			continue
 		}
 		v, _, err := event.CheckRelayed(frame.Data, &r.head, r.last, r.grant.TenantID)
+		if forward.Redelivered(&v, err, 1, r.last, r.lastID) {
+			continue
+		}
+		if t := event.Type(v.Type); err == nil {
+			err = cmp.Or(outbound.CheckReadable(t, v.Payload), r.progress.Next(t, v.Payload, time.Now()))
+		}
 		if err != nil {
 			return fmt.Errorf("%w: %w", errInvalidEvent, err)
 		}

@@ -181,13 +181,12 @@ func TestAttacks_Listener(t *testing.T) {
 	t.Run("tokens", func(t *testing.T) {
 		tries := []try{
 			{"for another cluster", 401, "unauthorized", forward(set("aud", f.cluster))},
-			{"for nobody", 401, "unauthorized", forward(set("aud", nil))},
+			{"another in the chain's place", 401, "unauthorized", forward(set("act", act([2]string{"spiffe://acme.agentos.internal/node/stk_else", f.cluster})))},
 			{"replayed", 401, "unauthorized", func(correlation string) (harness.Answer, error) {
 				return f.call("POST", path, once, f.forwarded(newRun(), "x"), correlation)
 			}},
 			{"another issuer", 401, "unauthorized", forward(set("iss", "initech.agentos.internal"))},
 			{"expired", 401, "unauthorized", forward(set("iat", time.Now().Unix()-300), set("exp", time.Now().Unix()-240))},
-			{"too long-lived", 401, "unauthorized", forward(set("exp", time.Now().Unix()+3600))},
 			{"of another certificate", 401, "unauthorized", forward(set("cnf", map[string]any{"x5t#S256": strings.Repeat("A", 43)}))},
 			{"signed by another", 401, "unauthorized", func(correlation string) (harness.Answer, error) {
 				thief := f.with(ca.Issue(t, harness.Identity{URIs: []string{f.spiffe()}}))
@@ -202,15 +201,16 @@ func TestAttacks_Listener(t *testing.T) {
 			{"an API key", 401, "unauthorized", func(correlation string) (harness.Answer, error) {
 				return f.call("POST", path, c.there.Key, f.forwarded(newRun(), "x"), correlation)
 			}},
+			{"for nobody", 401, "unauthorized", forward(set("aud", nil))},
+			{"too long-lived", 401, "unauthorized", forward(set("exp", time.Now().Unix()+3600))},
 			{"no hops", 401, "unauthorized", forward(set("hops", nil))},
 			{"hops below zero", 401, "unauthorized", forward(set("hops", -1))},
 			{"hops beyond three", 401, "unauthorized", forward(set("hops", 4))},
 			{"huge hops", 401, "unauthorized", forward(set("hops", 1<<40))},
 			{"no chain", 401, "unauthorized", forward(set("act", nil))},
-			{"another in the chain's place", 401, "unauthorized", forward(set("act", act([2]string{"spiffe://acme.agentos.internal/node/stk_else", f.cluster})))},
 			{"a chain of four", 401, "unauthorized", forward(set("act", act([2]string{"a", "a"}, [2]string{"b", "b"}, [2]string{"c", "c"}, [2]string{f.spiffe(), f.cluster})))},
 		}
-		refuse(t, "more", g, []string{c.there.ID}, secret, tries)
+		refuse(t, "more", g, []string{c.there.ID}, []string{c.there.Key, c.peering}, tries) // mistakes of form are named
 	})
 
 	t.Run("rights", func(t *testing.T) {

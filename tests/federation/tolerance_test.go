@@ -125,6 +125,7 @@ func TestTolerance_Offers(t *testing.T) {
 		buyer(t, true, "routes put rte_initech_agt_fee --require-receipts")
 		buyer(t, true, "offers use initech/agt_fee")
 		mentions(t, buyer(t, false, "runs create --agent agt_fee --text hello"), "requires receipts")
+		says(t, acme, "peers check initech", "the route requires receipts")
 	})
 	t.Run("a CA without its URI", func(t *testing.T) {
 		other := newStub(t, "umbrella")

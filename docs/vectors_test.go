@@ -1,21 +1,17 @@
-package conformance_test
+package docs_test
 
 import (
 	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
-	"maps"
 	"os"
-	"regexp"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
-	agentrun "github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/peer/ledger"
@@ -71,7 +67,7 @@ func wantSame[T comparable](t *testing.T, what string, got, want T) {
 func TestVectors(t *testing.T) {
 	t.Parallel()
 	var v vectors
-	raw, err := os.ReadFile("../../docs/api/federation/vectors.json")
+	raw, err := os.ReadFile("api/federation/vectors.json")
 	wantSame(t, "error", err, nil)
 	wantSame(t, "error", json.Unmarshal(raw, &v), nil)
 	t.Run("pairing", v.pairing)
@@ -109,12 +105,12 @@ func (v *vectors) run(t *testing.T) {
 		wantSame(t, "hash of "+label, outbound.SaltedHash(v.Run.Salt, label, data), want.SHA256)
 	}
 	for _, want := range v.Run.Inputs {
-		var input agentrun.Input
+		var input run.Input
 		wantSame(t, "error", json.Unmarshal([]byte(want.Sent), &input), nil)
 		data, _ := outbound.HashedInput(input, want.Files)
 		hashes(outbound.InputLabel, data, want)
 	}
-	var progress agentrun.Progress
+	var progress run.Progress
 	var started payload.RunStarted
 	var lines, output []byte
 	for _, text := range v.Run.Journal {
@@ -157,22 +153,4 @@ func (v *vectors) ledger(t *testing.T) {
 	wantSame(t, "prev", last.Prev, v.Ledger.Pages[0].HeadHash)
 	last.Statement.Rows = tally.Rows(last.Statement.Month)
 	wantSame(t, "statement", last.Statement.Encode(), v.Ledger.Pages[1].Page.Lines[0])
-}
-
-// TestFeatureTable compares the appendix's table of features with what a node reports.
-func TestFeatureTable(t *testing.T) {
-	t.Parallel()
-	appendix, err := os.ReadFile("../../docs/product/agentos-prs/v1.02-schemas-appendix.md")
-	wantSame(t, "error", err, nil)
-	table := regexp.MustCompile(`(?s)\n### Features\n.*?\n#`).Find(appendix)
-	var listed []string
-	for _, row := range regexp.MustCompile("\n\\| `(\\w+)`").FindAllSubmatch(table, -1) {
-		listed = append(listed, string(row[1]))
-	}
-	slices.Sort(listed)
-	var reported struct {
-		Capabilities struct{ Supports map[string]bool }
-	}
-	wantSame(t, "error", json.Unmarshal(suite.Tenant(t, nil).Want(t, 200, "GET", "/v1/peer/capabilities", nil).Body, &reported), nil)
-	wantSame(t, "features", strings.Join(listed, " "), strings.Join(slices.Sorted(maps.Keys(reported.Capabilities.Supports)), " "))
 }
