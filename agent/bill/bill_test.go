@@ -107,6 +107,7 @@ func TestCompute(t *testing.T) {
 	} {
 		j := bill.Journal{InputTokens: 3, OutputTokens: 2}
 		for _, e := range append([]entry{started}, c.events...) {
+			j.Add("initech.progress", []byte(`{}`)) // an event of an unknown type must change no bill
 			j.Add(e.t, []byte(e.body))
 		}
 		want := map[int]bill.Bill{

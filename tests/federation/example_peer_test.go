@@ -58,6 +58,8 @@ func startExamplePeer(t *testing.T, tn *harness.Tenant, key string) func(command
 
 // TestExamplePeer follows docs/how-to/implement-a-peer.md with a peer that was written from the
 // specification alone. Its runs have an event of its own type.
+//
+// Requirements: P2, P8.
 func TestExamplePeer(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "node", "openssl")

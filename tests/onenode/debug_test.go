@@ -12,6 +12,8 @@ import (
 )
 
 // TestDebug writes the archive of a deployment whose tenant has a failed run, and again after it has stopped.
+//
+// Requirements: O1.
 func TestDebug(t *testing.T) {
 	t.Parallel()
 	d, dir := harness.Up(t, suite.Binary(t)), t.TempDir()
