@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -45,6 +46,19 @@ func (c *call) cannotServe(tenantID, agentID string) bool {
 		_, _, err = o.Rulesets.Get(ctx, storage.Read{}, tenantID, a.PolicyID)
 	}
 	return fault.Is(err, fault.NotFound)
+}
+
+// lacksBudget reports whether a grant's budget has no room for a run of one offer. Capabilities say
+// so only when it has none for any agent.
+func (c *call) lacksBudget(grant registry.Grant, o registry.OfferSummary) (lacks bool) {
+	grant.Agents = []string{o.AgentID}
+	p := registry.Peering{ID: c.peer.peering.ID, Exports: []registry.Grant{grant}}
+	_ = c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) error {
+		exhausted, err := p.ExhaustedBudgets(r, []registry.OfferSummary{o}, time.Now())
+		lacks = len(exhausted) > 0
+		return err
+	})
+	return lacks
 }
 
 // toolFails reports whether a tool, worker or supplier of a has failed last, and nothing was changed since.

@@ -116,7 +116,7 @@ func (c *call) publishedOffers() error {
 		page[i].Details.InputSchema, page[i].Details.OutputSchema = nil, nil
 	}
 	if grant, ok := c.peer.peering.Export(tenantID); ok && agentID != "" && len(page) == 1 {
-		page[0].Unavailable = c.cannotServe(grant.LocalTenantID, agentID)
+		page[0].Unavailable = c.lacksBudget(grant, page[0].OfferSummary) || c.cannotServe(grant.LocalTenantID, agentID)
 	}
 	return c.reply(http.StatusOK, listOf("offers", page), cursorOf(next))
 }

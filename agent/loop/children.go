@@ -45,14 +45,17 @@ func (w *worker) prepareChildren(calls []service.OpenCall) error {
 const withoutConsent = "No place may or can take this run; what is missing: hops."
 
 // forModel returns what the model reads of a call's outcome. In a withheld run, the error of a called
-// agent is reduced to its code: the message may name a supplier or its price, and the model may
-// repeat it to the partner. The journal keeps the whole error.
+// agent, or of a tool that is down, is reduced to its code: the message may name a supplier, its
+// price or a host, and the model may repeat it to the partner. The journal keeps the whole error.
 func (s *State) forModel(c *toolCall, body *payload.ToolCallCompleted) string {
 	if !s.plan.Withheld || body.Error == nil {
 		return body.ForModel()
 	}
 	code, fromRun := body.Error.Details["code"].(string) // a misfit of the call's input has none
-	if t := s.allowed(c.ToolID); !fromRun || t != nil && t.Kind != agent.KindAgent {
+	what := "called agent"
+	if t := s.allowed(c.ToolID); t != nil && t.Kind != agent.KindAgent && t.Kind != "builtin" && body.Error.OfTool() {
+		what, code = "tool", string(body.Error.Code)
+	} else if !fromRun || t != nil && t.Kind != agent.KindAgent {
 		return body.ForModel()
 	}
 	if strings.HasPrefix(string(body.Error.Message), withoutConsent) {
@@ -61,7 +64,7 @@ func (s *State) forModel(c *toolCall, body *payload.ToolCallCompleted) string {
 	if !fault.Code(code).Known() {
 		code = string(fault.Unavailable)
 	}
-	reduced := fault.New(body.Error.Code, "The called agent failed with error code %s.", code)
+	reduced := fault.New(body.Error.Code, "The %s failed with error code %s.", what, code)
 	if body.Error.Uncertain() {
 		reduced.Unknown().Message += " " + tool.CheckFirst
 	}

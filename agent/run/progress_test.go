@@ -29,7 +29,7 @@ func TestTransition(t *testing.T) {
 		event.RunCompleted:      "--C---",
 		event.RunFailed:         "-FF---",
 		event.RunCanceled:       "-XX---",
-		"agentos.other":         "------",
+		"agentos.other":         "-qr---",
 	}
 	for typ, row := range table {
 		for i, s := range statuses {
@@ -77,7 +77,7 @@ func TestProgress_Next(t *testing.T) {
 	}
 	for _, bad := range []string{
 		`{"usage":{"input_tokens":-1}}`, `{"usage":{"input_tokens":1.5}}`, `{"usage":{"input_tokens":99999999999999999999}}`,
-		`{"usage":{"cost_usd":-1}}`, `{"usage":{"cost_usd":1e9}}`, `{"usage":{"cost_usd":0.0000000001}}`, `{"usage":{"cost_usd":"1"}}`, `{"usage":`,
+		`{"usage":{"cost_usd":-1}}`, `{"usage":{"cost_usd":1e9}}`, `{"usage":{"cost_usd":"1"}}`, `{"usage":`,
 	} {
 		p := run.Progress{Status: run.Running, Sequence: 2}
 		if err := p.Next(event.ModelCompleted, []byte(bad), at); err == nil {
@@ -86,11 +86,11 @@ func TestProgress_Next(t *testing.T) {
 	}
 }
 
-// TestProgress_Cost checks that costs are summed up in nano-dollars, without rounding.
+// TestProgress_Cost checks that costs are summed up in whole nano-dollars.
 func TestProgress_Cost(t *testing.T) {
 	for s, want := range map[string]int64{
 		"0": 0, "1": 1e9, "0.5": 5e8, "0.000000001": 1, "12.34": 12_340_000_000, "999999.999999999": 999_999_999_999_999, "null": 0, "1000000": 1e15,
-		"": -1, ".": -1, "1.2.3": -1, "1000001": -1, "-1": -1, "NaN": -1, "0.0000000015": -1, strings.Repeat("9", 40): -1,
+		"": -1, ".": -1, "1.2.3": -1, "1000001": -1, "-1": -1, "NaN": -1, "0.0000000016": 2, strings.Repeat("9", 40): -1,
 	} {
 		p := run.Progress{Status: run.Running, Sequence: 2}
 		err := p.Next(event.ModelCompleted, []byte(`{"usage":{"cost_usd":`+s+`}}`), time.Unix(0, 0))

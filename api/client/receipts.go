@@ -119,6 +119,8 @@ type Statements struct {
 	Statements []Statement `json:"statements"` // one for each ledger
 	// Manifest is the signed manifest of an export, if it was asked for and there are statements.
 	Manifest json.RawMessage `json:"manifest,omitempty"`
+	// Warnings name the sellers whose priced runs get no receipts.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Statement is the sums of one ledger for a month, and what this side knows about them.
@@ -237,7 +239,7 @@ func (c *Client) GetAllStatements(ctx context.Context, month string) (*Statement
 	if err != nil {
 		return nil, err
 	}
-	all := &Statements{}
+	all := &Statements{Warnings: a.Warnings()}
 	return all, errors.Join(a.member("month", &all.Month), a.member("statements", &all.Statements))
 }
 

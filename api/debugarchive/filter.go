@@ -54,7 +54,7 @@ func filter(raw json.RawMessage, field string, safe func(field string) bool) jso
 		}
 		return rawjson.MustMarshal(items)
 	case '"':
-		if !safe(field) || bytes.Contains(raw, []byte("://")) { // a URL may have a token anywhere
+		if !safe(field) && string(raw) != `"ok"` || bytes.Contains(raw, []byte("://")) { // a URL may have a token anywhere
 			return json.RawMessage(omitted)
 		}
 	}

@@ -155,13 +155,12 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 		return "the grant lacks the scope " + string(g.MissingScope()), k.scopeRemedy(g, g.MissingScope())
 	case match.AgentID != "" && !g.Allows(match.AgentID):
 		return "the grant does not include the agent " + match.AgentID, k.shareRemedy(match.AgentID, g.LocalTenantID, tenantID)
+	case t.target.Pinned != nil && (t.target.Terms.Priced() || g.Agents != nil) && !slices.ContainsFunc(k.caps.Offers, offered):
+		return "the offer of " + match.AgentID + " was withdrawn or is invalid, or its agent is inactive", k.withdrawnRemedy(t, g.LocalTenantID)
 	case match.AgentID != "" && g.ShowsAgents() && k.caps.Agents != nil && !slices.ContainsFunc(k.caps.Agents, hosted) &&
 		!k.caps.PassesOn(match.AgentID):
 		return "the peer does not host the agent " + match.AgentID,
 			k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)
-	case t.target.Pinned != nil && g.Agents != nil && !g.ShowsAgents() && !slices.ContainsFunc(k.caps.Offers, offered):
-		return "the peer no longer publishes a valid offer of " + match.AgentID,
-			k.atPeer("check that the agent is active: agentos agents get %s", match.AgentID)
 	case t.route.RequireReceipts && t.target.TermsAt(time.Now()).Priced() && !slices.Contains(features, receiptsFeature):
 		return "the route requires receipts, but the peer lacks that feature", upgradeRemedy
 	case g.MaxDataClassification != "" && class > most:

@@ -77,7 +77,7 @@ func (d *decision) cause(o *option) string {
 	switch {
 	case len(o.missing) == 0:
 		return ""
-	case o.cause == "" && o.pinned != nil && slices.Contains(o.missing, "grant:"+d.tenantID):
+	case o.cause == "" && o.pinned != nil && (slices.Contains(o.missing, "grant:"+d.tenantID) || slices.Contains(o.missing, "agent:"+d.agentID)):
 		return "The route's offer was withdrawn or no longer has a grant; contact the seller, or delete the route"
 	}
 	return o.cause

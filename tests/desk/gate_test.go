@@ -140,6 +140,8 @@ func (g gate) job() {
 	job(0, "updated tool tool.order", "yes")
 	g.write("desk/agents/agt_new.yaml", "agent: {agent_id: agt_new, policy_id: pol_new}\n---\nruleset: {policy_id: pol_new}")
 	job(0, "created agent agt_new", "")
+	g.edit("desk/agents/agt_new.yaml", "{policy_id: pol_new}", "{policy_id: pol_new, report_only: true}")
+	job(1, "untested changes: ruleset pol_new", "")
 }
 
 const (

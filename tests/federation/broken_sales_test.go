@@ -130,6 +130,9 @@ func TestBrokenSales(t *testing.T) {
 	const sellers, unavailable = "on the seller's side", "agt_s is unavailable"
 	status := func(of *atomic.Int32, code int32) func(*testing.T) { return func(*testing.T) { of.Store(code) } }
 	offer := func(flag string) func(*testing.T) { return func(t *testing.T) { s.add(t, true, "agt_s", flag) } }
+	deactivate := func(t *testing.T) {
+		s.seller.Want(t, 200, "PUT", "/v1/agents/agt_s", `{"agent":{"status":"inactive"}}`)
+	}
 	remove := func(t *testing.T) { s.seller.Do(t, "DELETE", "/v1/agents/agt_s", nil) }
 	for _, c := range []brokenSale{
 		{"no credit", model, status(&s.modelStatus, 429), sellers, "no credit left", unavailable},
@@ -138,6 +141,7 @@ func TestBrokenSales(t *testing.T) {
 		{"dead tool", tool, status(&s.toolStatus, 503), sellers, "tool.hidden: 127.0.0.1", unavailable},
 		{"raised price", tool, offer("--per-run=0.05"), "offers use globex/agt_s", "price_changed", "the price is now"},
 		{"exhausted budget", tool, offer("--budget=0.03/month"), "the budget resets at", "budget of 0.03 USD", "exceed the grant's budget"},
+		{"inactive agent", tool, deactivate, "Its owner must", "is inactive", "is inactive"},
 		{"deleted agent", tool, remove, "the seller", "agt_s does not exist", "was withdrawn"},
 	} {
 		t.Run(c.name, func(t *testing.T) { s.try(t, c) })

@@ -51,7 +51,7 @@ func (c *Commands) admitDefinition(r storage.Reader, a *CreateArgs) (*agent.Agen
 		return nil, err
 	case stored.Status == agent.Inactive:
 		return nil, fault.New(fault.Conflict,
-			"Cannot create the run: the agent is inactive. Set the agent's status to \"active\" first.").With("field", "agent_id")
+			"Cannot create the run: the agent is inactive. Its owner must set its status to \"active\".").With("field", "agent_id")
 	case stored.PinRuns || a.ReplayOf != "":
 		a.carried = stored
 	}

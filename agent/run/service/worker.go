@@ -318,7 +318,7 @@ func (a *Append) validate() error {
 		switch {
 		case !id.Valid(d.ID) || d.StepID != "" && !id.Valid(d.StepID) || d.SpanID != "" && !id.Valid(d.SpanID):
 			return fault.Invalid("events", "Event %d has an invalid id.", i)
-		case d.Type == event.RunCreated || d.Type == event.CancelRequested || d.Type == event.ModelDelta:
+		case d.Type == event.RunCreated || d.Type == event.CancelRequested || d.Type == event.ModelDelta || !d.Type.Known():
 			return fault.Invalid("events", "A worker must not write %s events.", d.Type)
 		case d.Type.Final() && i < len(a.Events)-1:
 			return fault.Invalid("events", "An event that ends the run must be the last event in its batch.")

@@ -15,6 +15,8 @@ type Candidate struct {
 	// AgentID is the agent that it is for. Agent itself names none.
 	AgentID string
 	Agent   client.Agent
+	// ChangesStored is set by WarnOfUntested if an untested change is not just a new object.
+	ChangesStored bool
 
 	a      *cli.App
 	object *object
@@ -89,7 +91,7 @@ func (c *Candidate) WarnOfUntested(ctx context.Context, conn *cli.Conn) (unteste
 		default:
 			c.a.Say("warning: changes to %s are not tested; runs use the stored definition", o.name)
 		}
-		untested = append(untested, o.name.String())
+		untested, c.ChangesStored = append(untested, o.name.String()), c.ChangesStored || err != nil || one.Action != create
 	}
 	return untested
 }

@@ -38,6 +38,10 @@ func (a *App) NameDependents(cmd *cobra.Command, kind string, roles ...string) *
 		if users != "" {
 			a.Say("warning: %s is still used by %s; runs may fail until you update those objects", name, users)
 		}
+		if strings.Contains(users, "offer ofr_") {
+			a.Say("warning: its offers were deleted too; if you create it again, repeat agentos offers put, " +
+				"or a grant for all agents gives it away")
+		}
 		return nil
 	}
 	return cmd

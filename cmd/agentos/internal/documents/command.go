@@ -87,7 +87,7 @@ func (l *load) setScope(namespace string, metadata []string) error {
 
 func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return cli.UsageError("directory %s not found", cli.Escape(dir))
+		return cli.UsageError("%s must be an existing directory", cli.Escape(dir))
 	}
 	if l.charset != "" && file.TextType("", l.charset) == "" {
 		return cli.UsageError("invalid --charset %q: must be an encoding such as windows-1251 or shift_jis", l.charset)

@@ -107,7 +107,10 @@ func (o *options) run(ctx context.Context, a *cli.App, agentID string) (err erro
 			if o.allowNoRuns && s.fromPartners == 0 {
 				a.Say("warning: agent %s has no runs, so it is not tested", cli.Escape(agentID))
 				s.results = []runcompare.Result{}
-				return s.print(agentID)
+				if err := s.print(agentID); err != nil || s.candidate == nil || !s.candidate.ChangesStored {
+					return err
+				}
+				return s.errUntested() // other agents may use what is changed
 			}
 			return cli.Fail(cli.ExitNotFound, fmt.Errorf("agent %s has no runs to replay", cli.Escape(agentID)), s.hintAtRuns())
 		}

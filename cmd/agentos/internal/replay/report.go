@@ -144,13 +144,21 @@ func (s *session) verdict(sources []client.Run) error {
 		return cli.Fail(cli.ExitFailed, fmt.Errorf("%d of %d runs did not pass: %s",
 			len(bad), len(s.results), strings.Join(slices.Compact(bad), ", ")),
 			"to see a run's steps, use agentos runs watch RUN")
-	case len(s.untested) > 0 && slices.Contains(s.failOn, untested):
-		return cli.Fail(cli.ExitFailed, fmt.Errorf("untested changes: %s", cli.Escape(strings.Join(s.untested, ", "))),
-			"review them with agentos diff")
+	case s.errUntested() != nil:
+		return s.errUntested()
 	case s.count(runcompare.Skipped) == len(s.results):
 		return cli.Fail(cli.ExitNotFound, errors.New("nothing was replayed: all runs were skipped"), s.hintAtRuns())
 	case !tested:
 		return cli.Fail(cli.ExitNotFound, errors.New("nothing was tested: each replay failed as its original did"), s.hintAtRuns())
 	}
 	return nil
+}
+
+// errUntested returns an error if there are untested changes, and --fail-on lists them.
+func (s *session) errUntested() error {
+	if len(s.untested) == 0 || !slices.Contains(s.failOn, untested) {
+		return nil
+	}
+	return cli.Fail(cli.ExitFailed, fmt.Errorf("untested changes: %s", cli.Escape(strings.Join(s.untested, ", "))),
+		"review them with agentos diff")
 }
