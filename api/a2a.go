@@ -73,6 +73,7 @@ func (c *call) callAgent() error {
 		MayApprove: c.auth.Has(tenancy.CallsApprove),
 		Release:    c.release, API: c.asCaller(), Journal: c.readJournal,
 		Briefs: func(ctx context.Context, f query.Filter, limit int) ([]query.Brief, error) {
+			f.Owner = c.auth.Owner()
 			return c.s.o.RunQueries.ListBriefs(ctx, c.auth.TenantID, f, limit)
 		},
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // agentNamed returns the id of the agent that a model name stands for. The models of a backend that
@@ -64,7 +65,7 @@ func (c *call) agentProducer(
 		retentionMS = cmp.Or(own.RunRetentionMS, retentionMS)
 	}
 	started, err := agentmodel.Start(c.ctx(), services, &agentmodel.Request{
-		AgentID: agentID, Chat: req, Header: c.r.Header, Actor: by, Meta: c.meta(), Origin: c.origin(), Chain: chain,
+		AgentID: agentID, Chat: req, Header: c.r.Header, Actor: by, Meta: c.meta(), Origin: c.origin(), Chain: chain, UserID: c.userID,
 		HasSchema: len(details.OutputSchema) > 0, RetentionMS: retentionMS, Reauthorize: reauthorize, Stopping: c.s.draining.Load,
 	})
 	if notFound != nil && fault.Is(err, fault.NotFound) {
@@ -107,7 +108,7 @@ func (c *call) sideCall(caller model.Caller, own *agent.Agent, req *model.ChatRe
 func (c *call) findAgent(agentID string) (*agent.Agent, agent.Details, error) {
 	none := fault.New(fault.NotFound, "There is no agent %.128q; see GET /v1/models for the available agents.", agentID).
 		With("param", "model")
-	if !id.Valid(agentID) {
+	if !id.Valid(agentID) || !ownership.MayRun(c.auth, agentID) {
 		return nil, agent.Details{}, none
 	}
 	remote, err := c.elsewhere(agentID)

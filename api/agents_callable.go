@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // CallableAgent is an agent for which a tenant can create runs.
@@ -22,10 +23,12 @@ type CallableAgent struct {
 	Organization string
 	// CreatedAt is zero for an agent elsewhere.
 	CreatedAt time.Time
+
+	version string
 }
 
 // callableAgents lists by id the tenant's agents that aren't inactive, and the agents elsewhere to
-// which its routes lead.
+// which its routes lead. A member gets only those that its credential lists.
 func (c *call) callableAgents(ctx context.Context) ([]CallableAgent, error) {
 	var list []CallableAgent
 	own := make(map[string]bool)
@@ -50,6 +53,7 @@ func (c *call) callableAgents(ctx context.Context) ([]CallableAgent, error) {
 			list = append(list, callableRemote(&remote[i]))
 		}
 	}
+	list = slices.DeleteFunc(list, func(a CallableAgent) bool { return !ownership.MayRun(c.auth, a.ID) })
 	slices.SortFunc(list, func(a, b CallableAgent) int { return strings.Compare(a.ID, b.ID) })
 	return list, nil
 }
@@ -57,7 +61,7 @@ func (c *call) callableAgents(ctx context.Context) ([]CallableAgent, error) {
 // ownCallableAgent returns an agent that the tenant has defined, or nil if there is none or it's inactive.
 func (c *call) ownCallableAgent(ctx context.Context, agentID string) (*CallableAgent, error) {
 	a, _, err := c.s.o.Catalog.GetAgent(ctx, storage.Read{}, c.auth.TenantID, agentID)
-	if fault.Is(err, fault.NotFound) || err == nil && a.Status == agent.Inactive {
+	if fault.Is(err, fault.NotFound) || err == nil && a.Status == agent.Inactive || !ownership.MayRun(c.auth, agentID) {
 		return nil, nil
 	}
 	if err != nil {
@@ -67,11 +71,11 @@ func (c *call) ownCallableAgent(ctx context.Context, agentID string) (*CallableA
 }
 
 func callableOwn(a *agent.Agent) CallableAgent {
-	return CallableAgent{ID: a.ID, Details: a.Details(), CreatedAt: a.CreatedAt}
+	return CallableAgent{ID: a.ID, Details: a.Details(), CreatedAt: a.CreatedAt, version: a.Version}
 }
 
 func callableRemote(r *placement.RemoteAgent) CallableAgent {
-	a := CallableAgent{ID: r.AgentID, Organization: r.Hosts[0].Organization}
+	a := CallableAgent{ID: r.AgentID, Organization: r.Hosts[0].Organization, version: r.Version}
 	a.Kind, a.Name = agent.KindAgent, r.AgentID
 	if r.Pinned != nil {
 		a.Details = *r.Pinned

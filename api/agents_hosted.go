@@ -51,6 +51,9 @@ func (c *call) hostedAgent(h *placement.RemoteAgent) *hostedAgent {
 
 // getAgent responds with an agent of this cluster, or else with what is known about one that runs can be routed to.
 func (c *call) getAgent() error {
+	if c.auth.Owner() != "" {
+		return c.getMemberAgent()
+	}
 	err := get(agents)(c)
 	if !fault.Is(err, fault.NotFound) {
 		return err
@@ -85,6 +88,9 @@ func (c *call) hostedBy(agentID string, err error) error {
 
 // listAgents lists the agents of this cluster, together with those hosted elsewhere that runs can be routed to.
 func (c *call) listAgents() error {
+	if c.auth.Owner() != "" {
+		return c.listMemberAgents()
+	}
 	hosted, err := c.s.o.Placement.RemoteAgents(c.ctx(), c.auth)
 	if err != nil {
 		return err

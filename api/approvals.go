@@ -89,8 +89,8 @@ func (c *call) checkRequiredApprovals(prefix, agentID string, toolIDs []string) 
 			continue
 		}
 		t, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, c.auth.TenantID, toolID)
-		// A peer must not learn which other tools the tenant has.
-		if fault.Is(err, fault.NotFound) || err == nil && c.peer != nil && t.Kind != tool.KindBuiltin {
+		// A peer or a member must not learn which other tools the tenant has.
+		if fault.Is(err, fault.NotFound) || err == nil && (c.peer != nil || c.auth.Owner() != "") && t.Kind != tool.KindBuiltin {
 			var possible bool
 			if possible, err = c.mayHaveTool(agentID, cmp.Or(t, &agent.Tool{ID: toolID})); err == nil && !possible {
 				err = fault.Invalid(fmt.Sprintf("%stooling.require_approval[%d]", prefix, i),

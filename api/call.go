@@ -41,6 +41,8 @@ type call struct {
 	index uint64
 	stale bool
 	wrote bool // the response has been started
+	// userID is the user for whom the call is made: a tenant member itself, or else whom the headers name, or "".
+	userID string
 	// hijacked is set once the connection has been taken over: nothing may be written through w any more.
 	hijacked bool
 	// audited is set if a refusal need not be audited here, usually because another package has recorded it.

@@ -14,6 +14,7 @@ func (c *call) listCalls() error {
 		return err
 	}
 	f := query.CallFilter{Needs: run.Needs(c.query.Get("needs")), RunID: c.query.Get("run_id"), AgentID: c.query.Get("agent_id")}
+	f.Owner = c.auth.Owner()
 	calls, next, index, err := c.s.o.RunQueries.ListCalls(c.ctx(), read, c.auth.TenantID, f, cursor, limit)
 	return c.result(index, err, http.StatusOK, listOf("calls", calls), cursorOf(next))
 }

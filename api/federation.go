@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // forwardBodySize is the maximum body size for a run that a peer forwards, in bytes: the create request, and the journal so far.
@@ -330,7 +331,7 @@ func (c *call) againWith(scope tenancy.Scope) (func(context.Context) error, erro
 				return err
 			}
 		}
-		if !now.Has(scope) {
+		if !now.Has(scope) || !ownership.Sees(now, auth.Owner()) {
 			return errRevoked
 		}
 		return nil

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"mime"
 	"net/http"
 	"strconv"
@@ -10,7 +11,9 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // uploadMemory is what a node needs for an upload in progress, whatever its size, in bytes.
@@ -38,7 +41,11 @@ func (c *call) createFile() error {
 	return c.result(index, nil, c.posted(replayed), member{"file", f})
 }
 
-func (c *call) listFiles() error { return listSome(c, "files", c.s.o.Files.List) }
+func (c *call) listFiles() error {
+	return listSome(c, "files", func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]file.File, string, uint64, error) {
+		return c.s.o.Files.ListOwned(ctx, r, tenantID, c.auth.Owner(), cursor, limit)
+	})
+}
 
 func (c *call) getFile() error { return getOne(c, "file", "file_id", c.s.o.Files.Get) }
 
@@ -95,8 +102,23 @@ func (c *call) fileHeaders(f *file.File) {
 // the model could repeat their content.
 func (c *call) checkFileScope(req *model.ChatRequest) error {
 	if c.auth.Has(tenancy.RunsRead) || !req.UsesUploads() {
-		return nil
+		return c.checkFileOwners(req.Messages)
 	}
 	return fault.New(fault.Forbidden, "The credential lacks the scope %s, which is required to use uploaded files in messages.",
 		tenancy.RunsRead).With("scope", string(tenancy.RunsRead))
+}
+
+// checkFileOwners refuses a member's messages if they name an uploaded file that isn't its own.
+func (c *call) checkFileOwners(messages []model.Message) error {
+	for i := range messages {
+		for _, f := range messages[i].Files {
+			if f.Inline() {
+				continue
+			}
+			if err := c.s.guard.Check(c.ctx(), storage.Read{}, c.auth, ownership.File, f.ID); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

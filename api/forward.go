@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"strings"
@@ -96,6 +97,7 @@ func (c *call) forwardRun() error {
 	case c.key != "":
 		create.IdempotencyKey = c.key
 	}
+	create.Context.UserID = cmp.Or(create.Context.UserID, c.userID)
 	by := c.actor()
 	by.Idem = nil
 	meta := c.meta()

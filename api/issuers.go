@@ -12,9 +12,17 @@ func issuers(c *call) resource[oidc.Issuer, oidc.Issuer] {
 	s := c.s.o.Issuers
 	return resource[oidc.Issuer, oidc.Issuer]{
 		noun: "issuer", plural: "issuers", param: "issuer_id", get: s.Get, put: s.Put, delete: s.Delete,
-		updated:  func(v *oidc.Issuer) time.Time { return v.UpdatedAt },
-		owner:    func(i *oidc.Issuer) (id, tenantID *string) { return &i.ID, new(string) }, // they belong to the cluster
-		warnings: func(i *oidc.Issuer) []string { return s.Warnings(c.ctx(), i) },
+		updated: func(v *oidc.Issuer) time.Time { return v.UpdatedAt },
+		owner:   func(i *oidc.Issuer) (id, tenantID *string) { return &i.ID, new(string) }, // they belong to the cluster
+		warnings: func(i *oidc.Issuer) []string {
+			out := s.Warnings(c.ctx(), i)
+			for _, r := range i.Rules {
+				if r.TenantID != "" {
+					out = append(out, c.sharedMemoryWarnings(r.TenantID, r.AgentIDs)...)
+				}
+			}
+			return out
+		},
 	}
 }
 

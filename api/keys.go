@@ -17,7 +17,11 @@ func (c *call) issueKey() error {
 		return err
 	}
 	k, replayed, index, err := c.s.o.Tenants.IssueKey(c.ctx(), c.actor(), tenantID, create)
-	return c.result(index, err, c.posted(replayed), member{"key", k})
+	if err != nil {
+		return err
+	}
+	warned := warnings(c.sharedMemoryWarnings(tenantID, k.AgentIDs))
+	return c.result(index, nil, c.posted(replayed), append([]member{{"key", k}}, warned...)...)
 }
 
 func (c *call) listKeys() error {

@@ -115,7 +115,7 @@ func (c *call) chatRequest(v *invocation) (*model.ChatRequest, error) {
 	return &model.ChatRequest{
 		RequestID: requestID(r.RequestID), ModelRef: r.ModelRef, Messages: in.Messages, Tools: in.Tools, ToolChoice: in.ToolChoice,
 		Requirements: r.Requirements, Temperature: r.Generation.Temperature, TopP: r.Generation.TopP, MaxOutputTokens: r.Generation.MaxOutputTokens,
-	}, nil
+	}, c.checkFileOwners(in.Messages)
 }
 
 func (c *call) invocation() (*invocation, error) {

@@ -74,6 +74,11 @@ func (c *call) run(rt *router) error {
 		if broken != nil { // ignoring it would return a list without its filter, or a stream from its beginning
 			return fault.Invalid("query", "Invalid query string: parameters must be percent-encoded and separated by '&'.").Because(broken)
 		}
+		if rt != c.s.federation {
+			if err := c.checkOwnership(); err != nil {
+				return err
+			}
+		}
 		if scope := c.route.Scope; scope != "" && !c.auth.Has(scope) && (c.route.Or == "" || !c.auth.Has(c.route.Or)) {
 			return fault.New(fault.Forbidden, "The credential lacks the required scope %s.", scope).With("scope", string(scope))
 		}

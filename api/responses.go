@@ -15,11 +15,13 @@ import (
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Responses converts OpenAI's Responses format, and keeps stored responses. Package api/responses
 // implements it.
 type Responses interface {
+	ownership.Owners
 	// Decode reads the body of POST /v1/responses, and the stored responses that it refers to.
 	Decode(ctx context.Context, body *strictjson.Object, call ResponseCall) (ResponseExchange, error)
 	// Get returns a stored response as JSON, or fault.NotFound. hold is like ResponseCall.Hold.

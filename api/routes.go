@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/drill"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // open returns a route that needs no credential.
@@ -64,22 +65,22 @@ var apiRoutes = []Route{
 
 	open("GET", "/.well-known/agent-card.json", (*call).publicCard),
 
-	at("GET", "/v1/whoami", "", (*call).whoAmI), // any credential will do
-	at("POST", "/v1/agents/{agent_id}/runs", tenancy.RunsCreate, (*call).createRun),
-	at("GET", "/v1/runs", tenancy.RunsRead, (*call).listRuns),
-	at("GET", "/v1/runs/{run_id}", tenancy.RunsRead, (*call).getRun),
+	at("GET", "/v1/whoami", "", (*call).whoAmI).members(ownership.Filtered), // any credential will do
+	at("POST", "/v1/agents/{agent_id}/runs", tenancy.RunsCreate, (*call).createRun).members(ownership.Agent),
+	at("GET", "/v1/runs", tenancy.RunsRead, (*call).listRuns).members(ownership.Filtered),
+	at("GET", "/v1/runs/{run_id}", tenancy.RunsRead, (*call).getRun).members(ownership.Run),
 	at("GET", "/v1/run-stats", tenancy.RunsRead, (*call).runStats),
-	at("POST", "/v1/runs/{run_id}:cancel", tenancy.RunsCancel, (*call).cancelRun),
+	at("POST", "/v1/runs/{run_id}:cancel", tenancy.RunsCancel, (*call).cancelRun).members(ownership.Run),
 	at("POST", "/v1/runs/{run_id}:replay", tenancy.RunsCreate, (*call).replayRun),
-	at("GET", "/v1/runs/{run_id}/events", tenancy.RunsRead, (*call).runEvents),
+	at("GET", "/v1/runs/{run_id}/events", tenancy.RunsRead, (*call).runEvents).members(ownership.Run),
 	at("GET", "/v1/runs/{run_id}/receipt", tenancy.RunsRead, (*call).runReceipt),
 	at("GET", "/v1/runs/{run_id}/context", tenancy.RunsRead, (*call).runContext),
-	at("DELETE", "/v1/conversations/{conversation_id}", tenancy.RunsCreate, (*call).deleteConversation),
-	at("GET", "/v1/calls", tenancy.RunsRead, (*call).listCalls),
-	{Method: "POST", Template: "/v1/runs/{run_id}/calls/{tool_call_id}:resolve", Scope: tenancy.RunsRead, Or: tenancy.ToolsServe, MaxBody: resolveBody, serve: (*call).resolveCall},
+	at("DELETE", "/v1/conversations/{conversation_id}", tenancy.RunsCreate, (*call).deleteConversation).members(ownership.Filtered),
+	at("GET", "/v1/calls", tenancy.RunsRead, (*call).listCalls).members(ownership.Filtered),
+	{Method: "POST", Template: "/v1/runs/{run_id}/calls/{tool_call_id}:resolve", Scope: tenancy.RunsRead, Or: tenancy.ToolsServe, MaxBody: resolveBody, Members: ownership.Run, serve: (*call).resolveCall},
 
-	at("GET", "/v1/agents", tenancy.AgentsRead, (*call).listAgents),
-	at("GET", "/v1/agents/{agent_id}", tenancy.AgentsRead, (*call).getAgent),
+	at("GET", "/v1/agents", tenancy.AgentsRead, (*call).listAgents).members(ownership.Filtered),
+	at("GET", "/v1/agents/{agent_id}", tenancy.AgentsRead, (*call).getAgent).members(ownership.Agent),
 	at("PUT", "/v1/agents/{agent_id}", tenancy.AgentsWrite, put(agents)),
 	at("POST", "/v1/agents/{agent_id}:plan", tenancy.AgentsWrite, plan(agents)),
 	at("DELETE", "/v1/agents/{agent_id}", tenancy.AgentsWrite, remove(agents)),
@@ -97,9 +98,9 @@ var apiRoutes = []Route{
 	at("POST", "/v1/tools:fetch", tenancy.ToolsServe, inDrill(drill.Tools, (*call).fetchCalls)),
 
 	open("GET", "/a2a/{tenant_id}/{agent_id}"+cardPath, (*call).publicCardByPath),
-	{Method: "GET", Template: "/a2a/{agent_id}" + cardPath, Scope: tenancy.RunsCreate, serve: (*call).agentCard, anonymous: (*call).anonymousCard},
-	{Method: "POST", Template: "/a2a/{agent_id}", Scope: tenancy.RunsCreate, MaxBody: modelBody, serve: (*call).callAgent, endpoint: true},
-	{Method: "POST", Template: "/mcp", Scope: tenancy.RunsCreate, serve: (*call).serveMCP, endpoint: true},
+	{Method: "GET", Template: "/a2a/{agent_id}" + cardPath, Scope: tenancy.RunsCreate, Members: ownership.Agent, serve: (*call).agentCard, anonymous: (*call).anonymousCard},
+	{Method: "POST", Template: "/a2a/{agent_id}", Scope: tenancy.RunsCreate, MaxBody: modelBody, Members: ownership.Agent, serve: (*call).callAgent, endpoint: true},
+	{Method: "POST", Template: "/mcp", Scope: tenancy.RunsCreate, Members: ownership.Filtered, serve: (*call).serveMCP, endpoint: true},
 
 	at("GET", "/v1/schedules", tenancy.RunsCreate, list(schedules)),
 	at("GET", "/v1/schedules/{schedule_id}", tenancy.RunsCreate, get(schedules)),
@@ -110,11 +111,11 @@ var apiRoutes = []Route{
 	at("POST", "/v1/schedules/{schedule_id}:resume", tenancy.RunsCreate, (*call).resumeSchedule),
 	at("POST", "/v1/schedules/{schedule_id}:trigger", tenancy.RunsCreate, (*call).triggerSchedule),
 
-	{Method: "POST", Template: "/v1/files", Scope: tenancy.RunsCreate, MaxBody: file.MaxBytes, serve: (*call).createFile},
-	at("GET", "/v1/files", tenancy.RunsRead, (*call).listFiles),
-	at("GET", "/v1/files/{file_id}", tenancy.RunsRead, (*call).getFile),
-	at("GET", "/v1/files/{file_id}/content", tenancy.RunsRead, (*call).fileContent),
-	at("DELETE", "/v1/files/{file_id}", tenancy.RunsCreate, (*call).deleteFile),
+	{Method: "POST", Template: "/v1/files", Scope: tenancy.RunsCreate, MaxBody: file.MaxBytes, Members: ownership.Filtered, serve: (*call).createFile},
+	at("GET", "/v1/files", tenancy.RunsRead, (*call).listFiles).members(ownership.Filtered),
+	at("GET", "/v1/files/{file_id}", tenancy.RunsRead, (*call).getFile).members(ownership.File),
+	at("GET", "/v1/files/{file_id}/content", tenancy.RunsRead, (*call).fileContent).members(ownership.File),
+	at("DELETE", "/v1/files/{file_id}", tenancy.RunsCreate, (*call).deleteFile).members(ownership.File),
 
 	at("GET", "/v1/webhooks", tenancy.TenantsAdmin, list(webhooks)),
 	at("GET", "/v1/webhooks/{webhook_id}", tenancy.TenantsAdmin, get(webhooks)),
@@ -131,16 +132,16 @@ var apiRoutes = []Route{
 	at("DELETE", "/v1/memory/{ns}/{key}", tenancy.MemoryWrite, (*call).deleteMemory),
 	at("POST", "/v1/memory/{ns}:search", tenancy.MemoryRead, (*call).searchMemory),
 
-	invoke("/v1/chat/completions", true, (*call).chatCompletions),
-	invoke(responsesPath, true, (*call).createResponse),
-	{Method: "GET", Template: "/v1/responses/{response_id}", Scope: tenancy.ModelsInvoke, OpenAI: true, serve: (*call).getResponse},
-	{Method: "DELETE", Template: "/v1/responses/{response_id}", Scope: tenancy.ModelsInvoke, OpenAI: true, serve: (*call).deleteResponse},
-	invoke("/v1/embeddings", true, (*call).embeddings),
-	{Method: "GET", Template: "/v1/models", Scope: tenancy.ModelsList, OpenAI: true, serve: (*call).listModels},
-	{Method: "GET", Template: "/v1/models/{model_id}", Scope: tenancy.ModelsList, OpenAI: true, serve: (*call).getModel},
-	invoke("/v1/messages", true, (*call).createMessage),
-	invoke("/v1/messages/count_tokens", true, (*call).countTokens),
-	invoke("/v1/models:invoke", false, (*call).invokeModel),
+	invoke("/v1/chat/completions", true, (*call).chatCompletions).members(ownership.Filtered),
+	invoke(responsesPath, true, (*call).createResponse).members(ownership.Filtered),
+	{Method: "GET", Template: "/v1/responses/{response_id}", Scope: tenancy.ModelsInvoke, OpenAI: true, Members: ownership.Response, serve: (*call).getResponse},
+	{Method: "DELETE", Template: "/v1/responses/{response_id}", Scope: tenancy.ModelsInvoke, OpenAI: true, Members: ownership.Response, serve: (*call).deleteResponse},
+	invoke("/v1/embeddings", true, (*call).embeddings).members(ownership.Filtered),
+	{Method: "GET", Template: "/v1/models", Scope: tenancy.ModelsList, OpenAI: true, Members: ownership.Filtered, serve: (*call).listModels},
+	{Method: "GET", Template: "/v1/models/{model_id}", Scope: tenancy.ModelsList, OpenAI: true, Members: ownership.Filtered, serve: (*call).getModel},
+	invoke("/v1/messages", true, (*call).createMessage).members(ownership.Filtered),
+	invoke("/v1/messages/count_tokens", true, (*call).countTokens).members(ownership.Filtered),
+	invoke("/v1/models:invoke", false, (*call).invokeModel).members(ownership.Filtered),
 	invoke("/v1/models:explain", false, (*call).explainModel),
 	at("POST", "/v1/policy/check", tenancy.PolicyCheck, (*call).checkPolicy),
 	at("POST", "/v1/policy:check", tenancy.PolicyCheck, (*call).checkPolicy),

@@ -1,12 +1,14 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 func (c *call) createRun() error {
@@ -36,9 +38,13 @@ func (c *call) create(agentID string, req run.Request, meta run.Meta) error {
 	case c.key != "":
 		req.IdempotencyKey = c.key
 	}
+	req.Context.UserID = cmp.Or(req.Context.UserID, c.userID)
 	by := c.actor()
 	by.Idem = nil // the run stores its own key, for as long as it exists
 	if req.Options.DryRun {
+		if c.auth.Owner() != "" { // it reports the tenant's usage and routes
+			return ownership.ErrClosed("A dry run").With("field", "run_options.dry_run")
+		}
 		dry, err := c.s.o.Runs.DryRun(c.ctx(), by, agentID, req)
 		if err != nil {
 			return err
@@ -62,7 +68,7 @@ func (c *call) getRun() error {
 		get = c.s.o.RunQueries.GetForPeer
 	}
 	r, index, err := get(c.ctx(), read, c.auth.TenantID, runID)
-	return c.result(index, err, http.StatusOK, member{"run", r})
+	return c.result(index, err, http.StatusOK, member{"run", c.shownRun(r)})
 }
 
 func (c *call) listRuns() error {
@@ -73,6 +79,10 @@ func (c *call) listRuns() error {
 	f := query.Filter{
 		AgentID: c.query.Get("agent_id"), Status: run.Status(c.query.Get("status")), ForwardedFrom: c.query.Get("forwarded_from"),
 		UserID: c.query.Get("user_id"), ConversationID: c.query.Get("conversation_id"), ParentRunID: c.query.Get("parent_run_id"),
+		Owner: c.auth.Owner(),
+	}
+	if _, err := ownership.User(c.auth, "user_id", f.UserID); err != nil {
+		return err
 	}
 	if f.From, err = c.time("from"); err != nil {
 		return err
@@ -103,6 +113,9 @@ func (c *call) listRuns() error {
 		f.Labels[key] = value
 	}
 	runs, next, index, err := c.s.o.RunQueries.List(c.ctx(), read, c.auth.TenantID, f, cursor, limit)
+	for i := range runs {
+		c.shownRun(&runs[i])
+	}
 	return c.result(index, err, http.StatusOK, listOf("runs", runs), cursorOf(next))
 }
 
@@ -121,5 +134,5 @@ func (c *call) cancelRun() error {
 		return err
 	}
 	r, replayed, index, err := c.s.o.Runs.Cancel(c.ctx(), c.actor(), runID)
-	return c.result(index, err, c.replayed(replayed), member{"run", r})
+	return c.result(index, err, c.replayed(replayed), member{"run", c.shownRun(r)})
 }

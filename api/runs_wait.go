@@ -47,7 +47,7 @@ func (c *call) replyCreated(r *run.Run, replayed bool, index uint64) error {
 			c.w.Header().Set("Preference-Applied", "wait="+strconv.Itoa(seconds))
 		}
 	}
-	return c.result(index, nil, c.posted(replayed), member{"run", r})
+	return c.result(index, nil, c.posted(replayed), member{"run", c.shownRun(r)})
 }
 
 // runWait is a request that waits for its run. Unlike package runwatch, it decodes no events.

@@ -3,6 +3,7 @@ package api
 import (
 	"net/http"
 
+	"github.com/nexixai/agentos/agent/agentmodel"
 	"github.com/nexixai/agentos/internal/inprocess"
 )
 
@@ -24,6 +25,9 @@ func (s *sameCaller) RoundTrip(r *http.Request) (*http.Response, error) {
 		if values := s.c.r.Header.Values(name); len(values) > 0 {
 			r.Header[name] = values
 		}
+	}
+	if s.c.userID != "" {
+		r.Header.Set(agentmodel.UserHeader, s.c.userID)
 	}
 	r.Header.Set("X-Correlation-Id", s.c.correlationID)
 	r.Header.Set("Traceparent", s.c.traceparent)

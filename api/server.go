@@ -45,6 +45,7 @@ import (
 	"github.com/nexixai/agentos/tenancy/audit"
 	"github.com/nexixai/agentos/tenancy/drill"
 	"github.com/nexixai/agentos/tenancy/oidc"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 const (
@@ -189,6 +190,7 @@ type Server struct {
 	// socket serves who owns the node's data directory.
 	socket   *router
 	joins    Joins
+	guard    ownership.Guard
 	reads    trust.ForwardTokenCache
 	routes   []Route
 	pages    func() (map[string]*page, error) // by path; loaded on first use
@@ -216,6 +218,7 @@ func New(o Options) (*Server, error) {
 	s := &Server{
 		o: o, log: o.Logger, joins: o.Cluster, streams: newStreams(o.About.maxStreams()), fetches: newStreams(o.About.maxFetches()),
 		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
+		guard: ownership.Guard{ownership.Run: o.RunQueries, ownership.File: o.Files, ownership.Response: o.Responses},
 	}
 	var err error
 	s.routes = apiRoutes

@@ -9,6 +9,7 @@ import (
 	"github.com/julienschmidt/httprouter"
 
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Route describes one endpoint, and who may call it.
@@ -19,6 +20,8 @@ type Route struct {
 	Scope tenancy.Scope
 	// Or is another scope that lets a caller in, if it isn't "".
 	Or tenancy.Scope
+	// Members says whether the role tenant_member may call the route, and what it must own. By default it may not.
+	Members ownership.Rule
 	// Open routes need no credential.
 	Open bool
 	// Node routes of the federation listener need a peer's certificate, but no token.

@@ -173,6 +173,9 @@ func (d *Directory) IssueKey(ctx context.Context, by Actor, tenantID string, c K
 	if err == nil {
 		err = key.withinRightsOf(by.Auth)
 	}
+	if err == nil && len(key.AgentIDs) > 0 {
+		err = feature.TenantMembers.Check(ctx, d.store, storage.Read{})
+	}
 	if err != nil {
 		return nil, false, 0, err
 	}

@@ -40,6 +40,7 @@ const (
 	RolePlatformAdmin Role = "platform_admin"
 	RoleTenantAdmin   Role = "tenant_admin"
 	RoleTenantUser    Role = "tenant_user"
+	RoleTenantMember  Role = "tenant_member"
 	RoleTenantService Role = "tenant_service"
 	RoleTenantWorker  Role = "tenant_worker"
 )
@@ -83,6 +84,8 @@ type Auth struct {
 	Roles         []Role        `json:"roles,omitempty"`
 	Session       *SessionInfo  `json:"session,omitempty"`
 	PolicyContext PolicyContext `json:"policy_context"`
+	// AgentIDs are the agents that a tenant member may run; nil for other roles.
+	AgentIDs []string `json:"agent_ids,omitempty"`
 	// Login tells how an issuer's token proved the identity; nil for other credentials.
 	Login *Login `json:"login,omitempty"`
 	// KeyID identifies the API key that proved the identity, for the audit log; "" for other credentials.

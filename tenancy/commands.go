@@ -219,9 +219,11 @@ func addKey(tx storage.Tx, by By, key Key, hash string) (Key, error) {
 	if err := k.write(tx); err != nil {
 		return Key{}, err
 	}
-	return key, by.In(key.TenantID).Audit(tx, "key.issue", "key/"+key.ID, map[string]any{
-		"principal_id": key.PrincipalID, "roles": key.Roles, "scopes": key.Scopes,
-	})
+	details := map[string]any{"principal_id": key.PrincipalID, "roles": key.Roles, "scopes": key.Scopes}
+	if len(key.AgentIDs) > 0 {
+		details["agent_ids"] = key.AgentIDs
+	}
+	return key, by.In(key.TenantID).Audit(tx, "key.issue", "key/"+key.ID, details)
 }
 
 type rotateKey struct {

@@ -42,6 +42,8 @@ type Key struct {
 	PolicyContext PolicyContext `json:"policy_context"`
 	CreatedAt     time.Time     `json:"created_at"`
 	ExpiresAt     *time.Time    `json:"expires_at"`
+	// AgentIDs are the agents that the role tenant_member may run.
+	AgentIDs []string `json:"agent_ids,omitempty"`
 }
 
 // IssuedKey is a key with its secret, returned only when the secret is created. Secret is "" in a replay.
@@ -59,6 +61,8 @@ type KeyCreate struct {
 	Scopes        []Scope       `json:"scopes,omitempty"` // nil: all scopes of the roles
 	PolicyContext PolicyContext `json:"policy_context"`
 	ExpiresAt     *time.Time    `json:"expires_at,omitempty"`
+	// AgentIDs are the agents that the role tenant_member may run.
+	AgentIDs []string `json:"agent_ids,omitempty"`
 }
 
 // NewSecret generates a secret of 256 random bits and returns it with its hash.
@@ -99,7 +103,7 @@ type credential struct {
 func (c *KeyCreate) key(tenantID, keyID string) (Key, error) {
 	k := Key{
 		ID: keyID, TenantID: tenantID, PrincipalID: c.PrincipalID, PrincipalType: c.PrincipalType, DisplayName: c.DisplayName,
-		Roles: slices.Clone(c.Roles),
+		Roles: slices.Clone(c.Roles), AgentIDs: slices.Clone(c.AgentIDs),
 	}
 	if c.ExpiresAt != nil {
 		k.ExpiresAt = new(c.ExpiresAt.UTC())
@@ -119,7 +123,10 @@ func (c *KeyCreate) key(tenantID, keyID string) (Key, error) {
 	}
 	if len(k.Roles) == 0 || len(k.Roles) > 5 || slices.ContainsFunc(k.Roles, func(r Role) bool { return !r.known() }) {
 		return k, fault.Invalid("roles",
-			"roles must be one or more of platform_admin, tenant_admin, tenant_user, tenant_service and tenant_worker.")
+			"roles must be one or more of platform_admin, tenant_admin, tenant_user, tenant_member, tenant_service and tenant_worker.")
+	}
+	if err := validMember(k.Roles, k.AgentIDs); err != nil {
+		return k, err
 	}
 	given := ScopesOf(k.Roles)
 	k.Scopes = given

@@ -179,7 +179,7 @@ func newEntry(raw []byte) (*entry, error) {
 	e := &entry{auth: &Auth{
 		TenantID: c.TenantID, HomeTenantID: c.TenantID, KeyID: c.ID,
 		Principal: Principal{ID: c.PrincipalID, Type: c.PrincipalType, DisplayName: c.DisplayName},
-		Scopes:    c.Scopes, Roles: c.Roles, PolicyContext: c.PolicyContext,
+		Scopes:    c.Scopes, Roles: c.Roles, PolicyContext: c.PolicyContext, AgentIDs: c.AgentIDs,
 	}}
 	for _, end := range []*time.Time{c.ExpiresAt, c.Until} {
 		if end != nil && (e.ends.IsZero() || end.Before(e.ends)) {
@@ -228,12 +228,16 @@ func (d *Directory) ActFor(auth *Auth, tenantID string) (*Auth, error) {
 // issuer's rule by which it signed in. It is for work that goes on, or begins, long after somebody asked for it. The error is fault.Forbidden if
 // nothing grants any, or if a tenant that it acts in is disabled.
 func (d *Directory) Renew(ctx context.Context, auth Auth) (Auth, error) {
-	granted, err := d.scopesOf(ctx, auth.HomeTenantID, auth.Principal.ID)
+	granted, err := d.scopesOf(ctx, &auth)
 	if err != nil {
 		return auth, err
 	}
 	if auth.Login != nil && d.tokens != nil {
 		granted = append(granted, d.tokens.Granted(&auth)...)
+	}
+	if len(granted) == 0 && auth.Owner() != "" {
+		return auth, fault.New(fault.Forbidden, "Cannot run on behalf of %s: this member no longer has a key or rule for the agent %s.",
+			auth.Principal.ID, fault.Enumerate(auth.AgentIDs)).With("principal_id", auth.Principal.ID)
 	}
 	if len(granted) == 0 {
 		return auth, fault.New(fault.Forbidden, "Cannot run on behalf of %s: this user or service no longer has a valid key.",
@@ -254,12 +258,14 @@ func (d *Directory) Renew(ctx context.Context, auth Auth) (Auth, error) {
 
 // scopesOf returns what the valid keys of a principal grant. It runs after every wait, so it decodes
 // only the keys that mention the principal.
-func (d *Directory) scopesOf(ctx context.Context, tenantID, principalID string) (scopes []Scope, err error) {
+func (d *Directory) scopesOf(ctx context.Context, auth *Auth) (scopes []Scope, err error) {
+	tenantID, principalID := auth.HomeTenantID, auth.Principal.ID
 	err = d.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		return r.Scan(storage.Prefix(keyPlace(tenantID, "")), func(_ string, raw []byte) bool {
 			var k keyRecord
 			if bytes.Contains(raw, []byte(principalID+`"`)) && json.Unmarshal(raw, &k) == nil &&
-				k.PrincipalID == principalID && (k.ExpiresAt == nil || d.now().Before(*k.ExpiresAt)) {
+				k.PrincipalID == principalID && (k.ExpiresAt == nil || d.now().Before(*k.ExpiresAt)) &&
+				(&Rights{Roles: k.Roles, AgentIDs: k.AgentIDs}).Sustains(auth) {
 				k.complete()
 				scopes = append(scopes, k.Scopes...)
 			}

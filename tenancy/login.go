@@ -33,6 +33,8 @@ type Rights struct {
 	// Scopes narrow what the roles give; nil leaves them all.
 	Scopes        []Scope       `json:"scopes,omitempty"`
 	PolicyContext PolicyContext `json:"policy_context,omitzero"`
+	// AgentIDs are the agents that the role tenant_member may run.
+	AgentIDs []string `json:"agent_ids,omitempty"`
 }
 
 // CheckGrant returns an error unless by may give these rights to others. It restricts the policy context to by's.
@@ -40,7 +42,8 @@ func (r *Rights) CheckGrant(by *Auth) error {
 	if len(r.Roles) == 0 {
 		return fault.Invalid("roles", "roles must contain at least one role.")
 	}
-	k, err := (&KeyCreate{PrincipalID: "any", Roles: r.Roles, Scopes: r.Scopes, PolicyContext: r.PolicyContext}).key("", "")
+	create := KeyCreate{PrincipalID: "any", Roles: r.Roles, Scopes: r.Scopes, PolicyContext: r.PolicyContext, AgentIDs: r.AgentIDs}
+	k, err := create.key("", "")
 	if err == nil {
 		err = k.withinRightsOf(by)
 	}

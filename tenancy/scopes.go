@@ -38,6 +38,8 @@ func (r Role) gives(s Scope) bool {
 			ModelsInvoke, ModelsList, PolicyCheck, EventsRead, PeersRead:
 			return true
 		}
+	case RoleTenantMember:
+		return slices.Contains([]Scope{RunsCreate, RunsRead, RunsCancel, AgentsRead, ToolsInvoke, ModelsInvoke, ModelsList}, s)
 	case RoleTenantWorker:
 		return s == ToolsServe
 	}
@@ -46,7 +48,7 @@ func (r Role) gives(s Scope) bool {
 
 func (r Role) known() bool {
 	switch r {
-	case RolePlatformAdmin, RoleTenantAdmin, RoleTenantUser, RoleTenantService, RoleTenantWorker:
+	case RolePlatformAdmin, RoleTenantAdmin, RoleTenantUser, RoleTenantMember, RoleTenantService, RoleTenantWorker:
 		return true
 	}
 	return false

@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Backend is the first part of the model name of an agent, and Prefix precedes the agent's id.
@@ -49,6 +50,8 @@ type Request struct {
 	Chat    *model.ChatRequest
 	Header  http.Header
 	Chain   Chain
+	// UserID is the user for whom the call is made, or "".
+	UserID string
 	// Actor has no idempotency key; the client's is taken from Header.
 	Actor tenancy.Actor
 	Meta  run.Meta
@@ -96,7 +99,7 @@ func Start(ctx context.Context, s Services, r *Request) (c *Call, err error) {
 		return nil, err
 	}
 	if w := waitOf(lastAnswer(c.history.dialogue)); w != nil {
-		c.run, err = s.Chats.ResumeChat(ctx, r.Actor, r.AgentID, w.runID, userID(r.Header))
+		c.run, err = s.Chats.ResumeChat(ctx, r.Actor, r.AgentID, w.runID, r.UserID)
 		if !fault.Is(err, fault.NotFound) {
 			c.resumed = w
 			return c, err
@@ -106,7 +109,7 @@ func Start(ctx context.Context, s Services, r *Request) (c *Call, err error) {
 		return nil, err
 	} else if runID != "" {
 		c.resumed = &wait{runID: runID}
-		c.run, err = s.Chats.ResumeChat(ctx, r.Actor, r.AgentID, runID, userID(r.Header))
+		c.run, err = s.Chats.ResumeChat(ctx, r.Actor, r.AgentID, runID, r.UserID)
 		return c, err
 	}
 	call, err := c.describe()
@@ -124,7 +127,7 @@ func Start(ctx context.Context, s Services, r *Request) (c *Call, err error) {
 // dialogueDigest returns the chat.Call.Dialogue of a call with this dialogue.
 func (c *Call) dialogueDigest(dialogue []model.Message) string {
 	r := c.r
-	return digest(dialogue, r.Actor.Auth.Principal.ID, r.AgentID, userID(r.Header), conversationName(r.Header))
+	return digest(dialogue, r.Actor.Auth.Principal.ID, r.AgentID, r.UserID, conversationName(r.Header))
 }
 
 // describe returns what tells a retry of the call from other calls.
@@ -202,12 +205,12 @@ func (c *Call) chooseConversation(ctx context.Context, runID string) ([]model.Me
 	turn, err := c.s.Chats.LatestTurn(ctx, c.r.Actor.Auth.TenantID, c.dialogueDigest(previous), func(turn *run.Run) bool {
 		// Without a name, an equal dialogue may be another person's.
 		own := named || turn.ID == linked || turn.Labels[responseLabel] == chain.PreviousID
-		return own && gave(turn, answer)
+		return own && turn.ConversationID == ownership.Conversation(c.r.Actor.Auth.Owner(), turn.ConversationName) && gave(turn, answer)
 	})
 	if err != nil || turn == nil {
 		return dialogue, err
 	}
-	c.create.Conversation.ID, c.continues = turn.ConversationID, true
+	c.create.Conversation.ID, c.continues = turn.ConversationName, true
 	return dialogue[runStart(dialogue, "user"):], nil
 }
 

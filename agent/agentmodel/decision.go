@@ -57,7 +57,7 @@ func (c *Call) decidedRun(ctx context.Context) (runID string, err error) {
 // a code belongs to the latest run if it is unfinished or the call is a retry. Otherwise it returns "".
 func (c *Call) namedRun(ctx context.Context, decisions []approval.Decision) (string, error) {
 	read := storage.Read{Consistency: storage.Linearizable}
-	filter := query.Filter{Labels: map[string]string{nameLabel: c.nameDigest()}}
+	filter := query.Filter{Labels: map[string]string{nameLabel: c.nameDigest()}, Owner: c.r.Actor.Auth.Owner()}
 	runs, _, index, err := c.s.Queries.List(ctx, read, c.r.Actor.Auth.TenantID, filter, "", maxNamedRuns)
 	if err != nil || len(runs) == 0 {
 		return "", err

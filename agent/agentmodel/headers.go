@@ -27,7 +27,11 @@ func conversationName(h http.Header) string {
 	return headerValue(h, "X-AgentOS-Conversation-Id", "X-OpenWebUI-Chat-Id", "X-Session-Id", "Thread-Id", "Session-Id")
 }
 
-func userID(h http.Header) string { return headerValue(h, "X-AgentOS-User-Id", "X-OpenWebUI-User-Id") }
+// UserHeader names the user for whom a request is made.
+const UserHeader = "X-AgentOS-User-Id"
+
+// UserID returns the user that a request's headers name, or "".
+func UserID(h http.Header) string { return headerValue(h, UserHeader, "X-OpenWebUI-User-Id") }
 
 // isRetry reports whether the client's library says that it repeats a request.
 func isRetry(h http.Header) bool {

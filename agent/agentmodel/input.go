@@ -26,7 +26,7 @@ func (r *Request) runRequest() (run.Request, error) {
 	body := r.Chat
 	req := run.Request{
 		Input:   run.Input{Type: "messages", ToolChoice: body.ToolChoice},
-		Context: run.Context{Channel: chat.Channel, UserID: userID(r.Header)},
+		Context: run.Context{Channel: chat.Channel, UserID: r.UserID},
 	}
 	for _, t := range body.Tools {
 		req.Input.Tools = append(req.Input.Tools, run.ClientTool{

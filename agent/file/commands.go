@@ -48,6 +48,7 @@ func Define(reg *storage.Registry) *Commands {
 	tenancy.Derived.Declare(reg,
 		"tenant/{tenant}/file-upload/{file}",
 		"tenant/{tenant}/file-key/{hash}",
+		"tenant/{tenant}/file-owner/{principal}/{file}",
 		"tenant/{tenant}/file-runs/{file}/{run}",
 		"tenant/{tenant}/run-files/{run}/{file}",
 	)
@@ -142,6 +143,9 @@ func (c *Commands) evalCommit(tx storage.Tx, a commitArgs) (committed, error) {
 		return committed{}, err
 	}
 	f.expire(tx, tx.Now().Add(f.unusedPeriod()))
+	if f.Owner != "" {
+		tx.Set(ownerKey(f.TenantID, f.Owner, f.ID), nil)
+	}
 	_, err = c.table.Put(tx, a.By, f, map[string]any{"name": f.Name, "bytes": f.Bytes})
 	if err == nil && a.RunID != "" && feature.OutsideAgents.Enabled(tx) {
 		err = Attach(tx, a.TenantID, a.RunID, f.ID)
@@ -302,6 +306,9 @@ func forget(tx storage.Tx, f *stored) error {
 	tx.Delete(tenancy.DueKey(tenancy.DueFile, f.ExpiresAt, f.TenantID, f.ID))
 	if f.Key != "" {
 		tx.Delete(f.Key)
+	}
+	if f.Owner != "" {
+		tx.Delete(ownerKey(f.TenantID, f.Owner, f.ID))
 	}
 	if err := bucket.Release(tx, f.TenantID, f.ID); err != nil {
 		return err

@@ -38,6 +38,8 @@ type File struct {
 	Bytes     int64     `json:"bytes"`
 	SHA256    string    `json:"sha256"` // in hexadecimal digits
 	ExpiresAt time.Time `json:"expires_at"`
+	// Owner is the tenant member that has uploaded the file, or whose run has produced it; "" for none.
+	Owner string `json:"principal_id,omitempty"`
 }
 
 // stored is the record of a file.

@@ -37,6 +37,8 @@ type Result struct {
 	ForPartner bool
 	// Paid says that the tenant owes its price, so that it is stored even beyond the tenant's quota.
 	Paid bool
+	// Owner is the tenant member that owns the run, or "".
+	Owner string
 }
 
 // ResultID returns the id of a run's result with this hash. It is the same in every organisation that
@@ -136,7 +138,7 @@ func deleteResult(tx storage.Tx, tenantID, fileID string) error {
 // SaveResult stores a result that isn't empty. Saving it again is harmless.
 func (s *Service) SaveResult(ctx context.Context, r Result) (*Description, error) {
 	sum := sha256.Sum256(r.Content)
-	one := stored{File: File{ID: ResultID(r.RunID, hex.EncodeToString(sum[:])), TenantID: r.TenantID}, Result: true}
+	one := stored{File: File{ID: ResultID(r.RunID, hex.EncodeToString(sum[:])), TenantID: r.TenantID, Owner: r.Owner}, Result: true}
 	if r.ForPartner {
 		one.KeepMS = keptForPartner.Milliseconds()
 	}

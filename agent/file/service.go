@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"io"
+	"path"
 	"time"
 
 	"go.uber.org/zap"
@@ -83,6 +84,7 @@ type Upload struct {
 // nothing is left after a while.
 func (s *Service) Create(ctx context.Context, by tenancy.Actor, u Upload) (f *File, replayed bool, index uint64, err error) {
 	one := stored{File: File{ID: id.New(id.File), TenantID: by.Auth.TenantID}, Received: u.OfRun, KeepMS: u.Keep.Milliseconds()}
+	one.Owner = by.Auth.Owner()
 	if one.Name, err = cleanName(u.Name); err != nil {
 		return nil, false, 0, err
 	}
@@ -91,7 +93,8 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, u Upload) (f *Fi
 			return nil, false, 0, fault.Invalid("idempotency_key", "The idempotency key must be 1 to %d bytes.",
 				tenancy.MaxIdempotencyKey)
 		}
-		one.Key = idempotencyKey(one.TenantID, by.Auth.Principal.ID, by.Idem.Key)
+		// A member must not be given what its principal has uploaded in another role, which it doesn't own.
+		one.Key = idempotencyKey(one.TenantID, path.Join(by.Auth.Principal.ID, one.Owner), by.Idem.Key)
 	}
 	known, err := s.begin(ctx, one.Key)
 	if err != nil {

@@ -7,10 +7,12 @@ import (
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Files reads uploaded files, and receives those of other organisations. A file.Service is one.
 type Files interface {
+	ownership.Owners
 	model.Files
 	Create(ctx context.Context, by tenancy.Actor, u file.Upload) (f *file.File, replayed bool, index uint64, err error)
 	Get(ctx context.Context, r storage.Read, tenantID, fileID string) (*file.File, uint64, error)

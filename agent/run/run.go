@@ -132,6 +132,8 @@ type Run struct {
 	// Candidate says that the run has its own definition, and ReplayOf names the run that it replays.
 	Candidate bool   `json:"candidate,omitempty"`
 	ReplayOf  string `json:"replay_of,omitempty"`
+	// ConversationName is the id in the request. For a tenant member, ConversationID is derived from it.
+	ConversationName string `json:"-"`
 }
 
 // Bounds are what a run was created with beyond its input and options, so that another one can be bound alike.

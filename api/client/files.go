@@ -19,6 +19,8 @@ type File struct {
 	Bytes     int64     `json:"bytes"`
 	SHA256    string    `json:"sha256"`     // in hexadecimal digits
 	ExpiresAt time.Time `json:"expires_at"` // moves with each use
+	// PrincipalID is the tenant member that owns the file, or "".
+	PrincipalID string `json:"principal_id,omitempty"`
 }
 
 // Files lists the tenant's files, the oldest first.

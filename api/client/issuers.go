@@ -39,6 +39,8 @@ type IssuerRule struct {
 	Roles          []string            `json:"roles"`
 	Scopes         []string            `json:"scopes,omitempty"`
 	PolicyContext  *PolicyContext      `json:"policy_context,omitempty"`
+	// AgentIDs are the agents that the role tenant_member may run.
+	AgentIDs []string `json:"agent_ids,omitempty"`
 }
 
 // TokenExplanation says what a token may do at a cluster, and why.
@@ -95,6 +97,8 @@ type Auth struct {
 	Scopes        []string      `json:"scopes"`
 	Roles         []string      `json:"roles"`
 	PolicyContext PolicyContext `json:"policy_context"`
+	// AgentIDs are the agents that the role tenant_member may run.
+	AgentIDs []string `json:"agent_ids,omitempty"`
 	// Login tells how an issuer's token proved the identity; nil for API keys.
 	Login *Login `json:"login"`
 }

@@ -239,6 +239,8 @@ type Key struct {
 	PolicyContext PolicyContext `json:"policy_context"`
 	CreatedAt     time.Time     `json:"created_at"`
 	ExpiresAt     *time.Time    `json:"expires_at"`
+	// AgentIDs are the agents that the role tenant_member may run.
+	AgentIDs []string `json:"agent_ids,omitempty"`
 	// Secret is only returned when the key is issued or rotated, and not in a replayed response.
 	Secret string `json:"secret,omitempty"`
 }
@@ -252,6 +254,8 @@ type KeyCreate struct {
 	Scopes        []string       `json:"scopes,omitzero"` // nil: all scopes of the roles
 	PolicyContext *PolicyContext `json:"policy_context,omitempty"`
 	ExpiresAt     *time.Time     `json:"expires_at,omitempty"`
+	// AgentIDs are the agents that the role tenant_member may run.
+	AgentIDs []string `json:"agent_ids,omitempty"`
 }
 
 // IssueKey creates a key in a tenant.

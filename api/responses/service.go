@@ -9,7 +9,9 @@ import (
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/responsestore"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Policy decides what may be stored of a request. *model.Gateway implements it.
@@ -29,7 +31,13 @@ var _ api.Responses = Service{}
 func (s Service) Decode(ctx context.Context, body *strictjson.Object, call api.ResponseCall) (api.ResponseExchange, error) {
 	x := &exchange{service: s, info: call.Info, store: true}
 	stored := &history{
-		load: func(q responsestore.Query) (responsestore.Content, error) { return s.Load(ctx, q) },
+		load: func(q responsestore.Query) (responsestore.Content, error) {
+			guard := ownership.Guard{ownership.Response: s}
+			if err := guard.Check(ctx, storage.Read{}, call.Auth, ownership.Response, q.ID); err != nil {
+				return responsestore.Content{}, err
+			}
+			return s.Load(ctx, q)
+		},
 		hold: call.Hold, tenantID: call.Auth.TenantID, bound: call.Auth.PolicyContext,
 	}
 	if x.decode(body, stored); body.Err() != nil {

@@ -144,6 +144,15 @@ func (s *Store) Get(
 	return body, index, err
 }
 
+// Owner implements ownership.Owners.
+func (s *Store) Owner(ctx context.Context, read storage.Read, tenantID, responseID string) (owner string, err error) {
+	err = s.view(ctx, read, tenantID, responseID, func(_ storage.Snapshot, r *record) error {
+		owner = r.PrincipalID
+		return nil
+	})
+	return owner, err
+}
+
 // Delete deletes a response, or returns fault.NotFound. Responses that continue it keep its content.
 func (s *Store) Delete(ctx context.Context, by tenancy.Actor, responseID string) (index uint64, err error) {
 	// An earlier release doesn't know the command, and may lead while there can't be any responses.

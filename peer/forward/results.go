@@ -56,7 +56,7 @@ func (r *relay) fetchResults(peer *registry.Peer, files []file.Description) erro
 		}
 		result := file.Result{
 			TenantID: r.it.TenantID, RunID: r.it.RunID, Name: d.Name, MediaType: d.MediaType, Content: content,
-			ForPartner: r.it.Origin != "", Paid: true,
+			ForPartner: r.it.Origin != "", Paid: true, Owner: r.it.Auth.Owner(),
 		}
 		if err := r.store(func() error { _, err := r.f.o.Results.SaveResult(r.ctx, result); return err }); err != nil {
 			return err

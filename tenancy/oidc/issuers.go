@@ -174,6 +174,11 @@ func (s *Issuers) Put(ctx context.Context, by tenancy.Actor, i Issuer) (_ *Issue
 	if err := feature.Issuers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, false, 0, err
 	}
+	if slices.ContainsFunc(i.Rules, func(r Rule) bool { return len(r.AgentIDs) > 0 }) {
+		if err := feature.TenantMembers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
+			return nil, false, 0, err
+		}
+	}
 	done, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), putArgs{By: by.ForPlatform(), Issuer: i})
 	if err != nil {
 		return nil, false, index, err

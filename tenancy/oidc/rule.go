@@ -105,6 +105,7 @@ func (r *Rule) auth(issuer string, c claims) (*tenancy.Auth, error) {
 		TenantID: tenantID, HomeTenantID: tenantID, Scopes: r.Granted(), Roles: r.Roles, PolicyContext: r.PolicyContext,
 		Principal: tenancy.Principal{ID: principalID(issuer, subject), Type: r.PrincipalType},
 		Login:     &tenancy.Login{IssuerID: issuer, Rule: r.Name},
+		AgentIDs:  r.AgentIDs,
 	}
 	if name := c.text("name"); tenancy.ValidName(name) {
 		a.Principal.DisplayName = name

@@ -59,7 +59,7 @@ func (s *Issuers) Granted(auth *tenancy.Auth) []tenancy.Scope {
 			continue
 		}
 		for n := range o.Rules {
-			if r := &o.Rules[n]; r.Name == auth.Login.Rule && (r.TenantID == auth.HomeTenantID || r.TenantClaim != "") {
+			if r := &o.Rules[n]; r.Name == auth.Login.Rule && (r.TenantID == auth.HomeTenantID || r.TenantClaim != "") && r.Sustains(auth) {
 				return r.Granted()
 			}
 		}

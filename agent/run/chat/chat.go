@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Commands are the store commands of calls of the model APIs.
@@ -332,7 +333,8 @@ func (s *Service) ResumeChat(ctx context.Context, by tenancy.Actor, agentID, run
 		}
 		own = rec.Auth.Principal.ID == by.Auth.Principal.ID
 		otherUser := req.Context.UserID != userID && (own || userID != "")
-		if req.Context.Channel != Channel || rec.AgentID != agentID || rec.Origin != "" || otherUser {
+		if req.Context.Channel != Channel || rec.AgentID != agentID || rec.Origin != "" || otherUser ||
+			!ownership.Sees(by.Auth, rec.Auth.Owner()) || !ownership.MayRun(by.Auth, agentID) {
 			return state.ErrNoRun()
 		}
 		return feature.AgentModels.Require(r)

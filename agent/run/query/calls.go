@@ -22,6 +22,8 @@ type CallFilter struct {
 	// RunID selects the calls of this run and of all runs below it.
 	RunID   string
 	AgentID string
+	// Owner selects the calls of this tenant member's runs.
+	Owner string
 }
 
 func (f *CallFilter) validate() error {
@@ -76,7 +78,7 @@ func (s *Service) ListCalls(ctx context.Context, r storage.Read, tenantID string
 
 // readCalls returns the calls in a span, and the last entry that was looked at if there may be more.
 func (s *Service) readCalls(v storage.Snapshot, tenantID string, f CallFilter, span storage.Range, limit int) (list []run.Call, next string, err error) {
-	entries, err := callEntries(v, tenantID, f.RunID, span)
+	entries, err := callEntries(v, tenantID, f, span)
 	if err != nil {
 		return nil, "", err
 	}
@@ -112,18 +114,18 @@ func (s *Service) readCalls(v storage.Snapshot, tenantID string, f CallFilter, s
 	return list, next, nil
 }
 
-// callEntries returns up to MaxScanned entries of the list of calls in span. With a runID, it reads
-// only the calls of that run and of those below it.
-func callEntries(r storage.Reader, tenantID, runID string, span storage.Range) (entries []string, err error) {
+// callEntries returns up to MaxScanned entries of the list of calls in span. With a RunID or an
+// Owner, it reads only the calls of the runs that they select.
+func callEntries(r storage.Reader, tenantID string, f CallFilter, span storage.Range) (entries []string, err error) {
 	add := func(key string, _ []byte) bool {
 		entries = append(entries, strings.Clone(key[len(state.CallListPrefix(tenantID)):]))
 		return len(entries) < state.MaxScanned
 	}
-	if runID == "" {
+	if f.RunID == "" && f.Owner == "" {
 		err = r.Scan(span, add)
 		return entries, err
 	}
-	tree, err := state.KeysOf(tenantID, runID).UnfinishedTree(r)
+	tree, err := f.runs(r, tenantID)
 	for _, st := range tree {
 		calls, err := st.OpenCalls(r)
 		if err != nil && !state.Unreadable(err) {

@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Filter selects the runs in a list. Zero fields don't filter.
@@ -42,6 +43,8 @@ type Filter struct {
 	FailedCalls bool
 	// ForwardedFrom selects the runs that this organisation has forwarded here.
 	ForwardedFrom string
+	// Owner selects the runs of this tenant member. ConversationID is then the member's own name for it.
+	Owner string
 
 	// searched counts the bytes of journals that find has read for FailedCalls.
 	searched int
@@ -103,6 +106,9 @@ func firstEntry(t time.Time) string {
 // index chooses the index to scan, and those that must contain an entry as well.
 func (f *Filter) index(tenantID string) (walk list, also []list) {
 	var lists []list
+	if f.Owner != "" { // first, so that the runs of colleagues cost nothing
+		lists = append(lists, list{state.UserPrefix(tenantID, f.Owner)})
+	}
 	if f.ParentRunID != "" {
 		lists = append(lists, list{state.ParentPrefix(tenantID, f.ParentRunID)})
 	}
@@ -159,7 +165,7 @@ func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f F
 	err = s.store.View(ctx, r, func(v storage.Snapshot) error {
 		index = v.Index()
 		if f.ConversationID != "" {
-			c, err := state.ReadConversation(v, tenantID, f.ConversationID)
+			c, err := state.ReadConversation(v, tenantID, ownership.Conversation(f.Owner, f.ConversationID))
 			if err != nil || c == nil {
 				return err
 			}
@@ -257,15 +263,32 @@ func (f *Filter) find(r storage.Reader, tenantID, before string, limit int) (ent
 	return entries, before, nil
 }
 
+// findAll is find for the newest entries, however many it has to examine.
+func (f *Filter) findAll(r storage.Reader, tenantID string, limit int) (entries []string, err error) {
+	for before, more := "", true; more; more = before != "" && len(entries) < limit {
+		found, next, err := f.find(r, tenantID, before, limit-len(entries))
+		if err != nil {
+			return nil, err
+		}
+		entries, before = append(entries, found...), next
+	}
+	return entries, nil
+}
+
 // matches applies to the run of an entry what no index covers: whether it waits, whether its
 // user is one of this organisation, who has forwarded it, and whether a call has failed.
 func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err error) {
-	if f.Status != run.StatusWaiting && f.UserID == "" && !f.FailedCalls && f.ForwardedFrom == "" {
+	if f.Status != run.StatusWaiting && f.UserID == "" && !f.FailedCalls && f.ForwardedFrom == "" && f.Owner == "" {
 		return true, nil
 	}
 	_, runID, _ := strings.Cut(entry, "/")
 	st, err := state.ReadState(r, state.KeysOf(tenantID, runID))
 	ok = err == nil && (f.UserID == "" || !st.Remote.FromPeer()) && (f.Status != run.StatusWaiting || !st.Status.Final())
+	if ok && f.Owner != "" { // other roles can name any user
+		var owner string
+		owner, err = readOwner(r, st.Keys)
+		ok = owner == f.Owner
+	}
 	if ok && f.UserID != "" && st.ParentID != "" {
 		var rec *state.Record
 		rec, err = state.ReadRecord(r, st.Keys)
@@ -388,19 +411,15 @@ func (s *Service) ListBriefs(ctx context.Context, tenantID string, f Filter, lim
 	}
 	err = s.store.View(ctx, storage.Read{}, func(v storage.Snapshot) error {
 		if f.ConversationID != "" {
-			c, err := state.ReadConversation(v, tenantID, f.ConversationID)
+			c, err := state.ReadConversation(v, tenantID, ownership.Conversation(f.Owner, f.ConversationID))
 			if err != nil || c == nil {
 				return err
 			}
 			f.conversation = c.RunsPrefix(tenantID)
 		}
-		var entries []string
-		for before, more := "", true; more; more = before != "" && len(entries) < limit {
-			found, next, err := f.find(v, tenantID, before, limit-len(entries))
-			if err != nil {
-				return err
-			}
-			entries, before = append(entries, found...), next
+		entries, err := f.findAll(v, tenantID, limit)
+		if err != nil {
+			return err
 		}
 		for _, entry := range entries {
 			_, runID, _ := strings.Cut(entry, "/")

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Options configure a Service.
@@ -102,12 +103,13 @@ func ReadRun(r storage.Reader, k state.Keys, withInput bool) (*run.Run, error) {
 		Usage: run.Usage{
 			InputTokens: st.InputTokens, OutputTokens: st.OutputTokens, TotalTokens: st.TotalTokens, CostUSD: float64(st.CostNUSD) / 1e9,
 		},
-		Placement:      run.Placement{StackID: rec.StackID, Organization: rec.Organization},
-		ConversationID: req.ConversationID(),
-		CorrelationID:  rec.CorrelationID,
-		Replaces:       rec.Replaces,
-		Candidate:      st.Candidate,
-		ReplayOf:       st.ReplayOf,
+		Placement:        run.Placement{StackID: rec.StackID, Organization: rec.Organization},
+		ConversationID:   ownership.Conversation(rec.Auth.Owner(), req.ConversationID()),
+		ConversationName: req.ConversationID(),
+		CorrelationID:    rec.CorrelationID,
+		Replaces:         rec.Replaces,
+		Candidate:        st.Candidate,
+		ReplayOf:         st.ReplayOf,
 	}
 	if out.AgentRevisions, err = st.ReadRevisions(r); err != nil {
 		return nil, err

@@ -122,7 +122,7 @@ func (rv *Reviewer) reviewRun(ctx context.Context, k state.Keys, lost map[string
 	})
 	if again = args.Revoked || args.Restored != nil; err == nil && !again && sent != nil {
 		by := &sent.Auth
-		creator := fmt.Sprintln(by.TenantID, by.HomeTenantID, by.Principal.ID, by.Scopes, by.Login, sent.StartedRemotely)
+		creator := fmt.Sprintln(by.TenantID, by.HomeTenantID, by.Principal.ID, by.Scopes, by.AgentIDs, by.Login, sent.StartedRemotely)
 		if sent.Origin != "" { // a grant's rights also depend on the agent and the class
 			creator = k.TenantID + "/" + k.RunID
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // maxEnqueued limits how many runs of a conversation wait for their turn.
@@ -172,7 +173,7 @@ func (s *Service) ForgetConversation(ctx context.Context, by tenancy.Actor, conv
 	if !id.Valid(conversationID) {
 		return 0, errNoConversation()
 	}
-	args := forgetArgs{By: by.ForTenant(), ConversationID: conversationID}
+	args := forgetArgs{By: by.ForTenant(), ConversationID: ownership.Conversation(by.Auth.Owner(), conversationID)}
 	_, index, err = s.commands.forget.Do(ctx, s.store, id.New(id.Command), args)
 	return index, err
 }

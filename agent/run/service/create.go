@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Create creates a run of an agent, or returns the one that was created with the same idempotency key (replayed). A refused
@@ -56,7 +57,12 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, agentID string, 
 
 // prepareCreate prepares a run that a principal asks for. It may be a turn of a conversation.
 func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenancy.Actor, agentID string, req *run.Request, meta run.Meta) (*CreateArgs, error) {
-	continues, err := s.bindTurn(ctx, read, by.Auth.TenantID, req.ConversationID(), &meta.Constraints)
+	var err error
+	if by.Auth, err = s.applyOwnership(ctx, by.Auth, agentID, req); err != nil {
+		return nil, err
+	}
+	conversationID := ownership.Conversation(by.Auth.Owner(), req.ConversationID())
+	continues, err := s.bindTurn(ctx, read, by.Auth.TenantID, conversationID, &meta.Constraints)
 	if err != nil {
 		return nil, err
 	}
@@ -130,10 +136,11 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 		TenantID: auth.TenantID, AgentID: agentID, RunID: id.New(id.Run), EventID: id.New(id.Event), Principal: auth.Principal.ID,
 		Options: req.Options, Given: req.GivenOptions(), PolicyContext: auth.PolicyContext,
 		Traceparent: meta.Traceparent, CorrelationID: meta.CorrelationID, StackID: s.stackID, Region: s.region,
-		Conversation: req.Conversation, HasMessages: req.Input.Type == run.MessagesInput, Files: req.Input.FileIDs(),
+		HasMessages: req.Input.Type == run.MessagesInput, Files: req.Input.FileIDs(),
 	}
 	args.Limited = meta.Limited
-	if args.Conversation != nil {
+	if c := req.Conversation; c != nil {
+		args.Conversation = &run.Conversation{ID: ownership.Conversation(auth.Owner(), c.ID), IfBusy: c.IfBusy}
 		args.CancelID = id.New(id.Event)
 	}
 	if req.IdempotencyKey != "" {
@@ -174,8 +181,11 @@ func (s *Service) newRun(a *CreateArgs, d *created, req *run.Request) *run.Run {
 		TenantID: a.TenantID, AgentID: a.AgentID, ID: a.RunID, Status: run.Queued,
 		CreatedAt: state.TimeOf(d.CreatedMS), Deadline: state.TimeOf(d.DeadlineMS), EventsURL: query.EventsURL(a.RunID),
 		Options: d.Options, Labels: req.Context.Labels, Input: &req.Input, Bounds: req.Bounds(a.PolicyContext),
-		Placement: place, ConversationID: req.ConversationID(), CorrelationID: a.CorrelationID,
+		Placement: place, ConversationName: req.ConversationID(), CorrelationID: a.CorrelationID,
 		Candidate: a.Candidate != nil, ReplayOf: a.ReplayOf,
+	}
+	if a.Conversation != nil {
+		r.ConversationID = a.Conversation.ID
 	}
 	if r.Labels == nil {
 		r.Labels = map[string]string{}

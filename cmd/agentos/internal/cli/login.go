@@ -235,6 +235,9 @@ func identityRows(t *Table, i *client.Identity) {
 	}
 	t.Row("tenant", i.Auth.TenantID)
 	t.Row("roles", strings.Join(i.Auth.Roles, ", "))
+	if len(i.Auth.AgentIDs) > 0 {
+		t.Row("agents", strings.Join(i.Auth.AgentIDs, ", "))
+	}
 	if i.Auth.Login != nil {
 		t.Row("signed in with", i.Auth.Login.IssuerID+", rule "+i.Auth.Login.Rule)
 	} else {

@@ -97,7 +97,7 @@ func keysIssueCommand(a *cli.App) *cobra.Command {
 		Aliases: []string{"issue"},
 		Short:   "Issue a key",
 		Example: `  agentos keys create --principal svc_ci --role tenant_service --expires 30d --out ci.key
-  agentos keys create --principal usr_ann --type user --role tenant_user --tenant tnt_mine`,
+  agentos keys create --principal usr_ann --type user --role tenant_member --agent agt_helper --tenant tnt_mine`,
 		Args:    cli.NoArgs,
 		PreRunE: cli.RequireFlags("principal"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -113,7 +113,8 @@ func keysIssueCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&k.PrincipalID, "principal", "", "principal that owns the key, such as svc_ci or usr_ann")
 	cmd.Flags().StringVar(&k.PrincipalType, "type", "", "user or service; service when left out")
-	cmd.Flags().StringArrayVar(&k.Roles, "role", nil, "tenant_user, tenant_service, tenant_worker, tenant_admin or platform_admin; may be repeated")
+	cmd.Flags().StringArrayVar(&k.Roles, "role", nil, "tenant_member, tenant_user, tenant_service, tenant_worker, tenant_admin or platform_admin; may be repeated")
+	cmd.Flags().StringArrayVar(&k.AgentIDs, "agent", nil, "agent that a tenant_member may run; may be repeated")
 	cmd.Flags().StringArrayVar(&k.Scopes, "scope", nil, "narrow the role to these scopes; may be repeated")
 	cmd.Flags().DurationVar(&expires, "expires", 0, "how long it is valid; unlimited when left out")
 	cmd.Flags().StringVar(&out, "out", "", "write the secret to this new file (mode 0600) instead of printing it")

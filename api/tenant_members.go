@@ -1,0 +1,119 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/agentmodel"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/ownership"
+)
+
+// members returns the route, opened to the role tenant_member under a rule.
+func (r Route) members(rule ownership.Rule) Route {
+	r.Members = rule
+	return r
+}
+
+// checkOwnership applies the route's rule to a member, and determines the user of any caller.
+func (c *call) checkOwnership() (err error) {
+	if c.userID, err = ownership.User(c.auth, agentmodel.UserHeader, agentmodel.UserID(c.r.Header)); err != nil {
+		return err
+	}
+	var read storage.Read
+	if c.auth.Owner() != "" && c.route.Method == http.MethodGet {
+		if read, err = c.read(); err != nil {
+			return err
+		}
+	}
+	return c.s.guard.Check(c.ctx(), read, c.auth, c.route.Members, c.param(string(c.route.Members)))
+}
+
+// shownRun gives a member's run the conversation id that the member has chosen. r may be nil.
+func (c *call) shownRun(r *run.Run) *run.Run {
+	if r != nil && c.auth.Owner() != "" {
+		r.ConversationID = r.ConversationName
+	}
+	return r
+}
+
+// memberAgent is what a member sees of an agent.
+type memberAgent struct {
+	ID           string          `json:"agent_id"`
+	TenantID     string          `json:"tenant_id"`
+	Name         string          `json:"name"`
+	Description  string          `json:"description,omitempty"`
+	Version      string          `json:"version"`
+	Status       string          `json:"status"`
+	InputSchema  json.RawMessage `json:"input_schema,omitempty"`
+	OutputSchema json.RawMessage `json:"output_schema,omitempty"`
+}
+
+func (c *call) memberAgents() (list []memberAgent, err error) {
+	callable, err := c.callableAgents(c.ctx())
+	for _, a := range callable {
+		list = append(list, memberAgent{
+			ID: a.ID, TenantID: c.auth.TenantID, Name: a.Name, Description: a.Description, Version: a.version,
+			Status: agent.Active, InputSchema: a.InputSchema, OutputSchema: a.OutputSchema,
+		})
+	}
+	return list, err
+}
+
+func (c *call) listMemberAgents() error {
+	_, _, limit, err := c.page()
+	if err != nil {
+		return err
+	}
+	all, err := c.memberAgents()
+	if err != nil {
+		return err
+	}
+	page, next, err := pageOf(c, "agents", limit, all, func(a memberAgent) string { return a.ID })
+	return c.result(c.s.o.Store.Status().Applied, err, http.StatusOK, listOf("agents", page), cursorOf(next))
+}
+
+func (c *call) getMemberAgent() error {
+	all, err := c.memberAgents()
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(all, func(a memberAgent) bool { return a.ID == c.param("agent_id") })
+	if i < 0 {
+		return fault.New(fault.NotFound, "There is no such agent.")
+	}
+	return c.result(c.s.o.Store.Status().Applied, nil, http.StatusOK, member{"agent", all[i]})
+}
+
+// sharedMemoryWarnings names the agents through whose memory members could read each other's data,
+// among the given ones and those that they call.
+func (c *call) sharedMemoryWarnings(tenantID string, agentIDs []string) (out []string) {
+	reached := slices.Compact(slices.Sorted(slices.Values(agentIDs)))
+	for i := 0; i < len(reached); i++ {
+		a, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, tenantID, reached[i])
+		if err != nil {
+			continue
+		}
+		local := *a
+		if local.MemoryOwner == agent.PartnerMemory { // all of the tenant's own runs share one
+			local.MemoryOwner = ""
+		}
+		if tool.SharesMemory(&local) {
+			out = append(out, fmt.Sprintf("The agent %s shares its memory between users, so members can read each other's "+
+				"entries through it; set its memory_owner to user.", a.ID))
+		}
+		for _, toolID := range a.ToolIDs {
+			t, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, tenantID, toolID)
+			if err == nil && tool.AgentOf(t) != "" && !slices.Contains(reached, tool.AgentOf(t)) {
+				reached = append(reached, tool.AgentOf(t))
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,46 @@
+package tenancy
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+)
+
+// maxMemberAgents limits the agent_ids of a key or a rule.
+const maxMemberAgents = 200
+
+// Owner returns the principal's id if a is a tenant member, which owns what it creates and sees nothing
+// else. For all other roles it returns "". Package ownership has the rules.
+func (a *Auth) Owner() string {
+	if a.HasRole(RoleTenantMember) {
+		return a.Principal.ID
+	}
+	return ""
+}
+
+// Sustains reports whether r counts when the rights of work that auth has begun are checked again.
+// A member's rights sustain only what was begun as a member, with an agent that they still list.
+func (r *Rights) Sustains(auth *Auth) bool {
+	unlisted := func(agentID string) bool { return !slices.Contains(r.AgentIDs, agentID) }
+	return !slices.Contains(r.Roles, RoleTenantMember) || auth.Owner() != "" && !slices.ContainsFunc(auth.AgentIDs, unlisted)
+}
+
+// validMember checks that the role tenant_member stands alone, and comes with agent_ids.
+func validMember(roles []Role, agentIDs []string) error {
+	switch member := slices.Contains(roles, RoleTenantMember); {
+	case !member && len(agentIDs) > 0:
+		return fault.Invalid("agent_ids", "agent_ids must be omitted unless the role is tenant_member.")
+	case member && len(roles) > 1:
+		return fault.Invalid("roles", "roles must not combine tenant_member with another role.")
+	case member && (len(agentIDs) == 0 || len(agentIDs) > maxMemberAgents):
+		return fault.Invalid("agent_ids", "agent_ids must list 1 to %d agents for the role tenant_member.", maxMemberAgents)
+	}
+	for i, agentID := range agentIDs {
+		if !id.Valid(agentID) {
+			return fault.Invalid(fmt.Sprintf("agent_ids[%d]", i), "An agent id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+		}
+	}
+	return nil
+}
