@@ -33,6 +33,7 @@ import (
 	"github.com/nexixai/agentos/api/openai"
 	"github.com/nexixai/agentos/api/responses"
 	"github.com/nexixai/agentos/backup"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/meter"
@@ -81,6 +82,7 @@ type world struct {
 	issuers   *oidc.Issuers
 	backups   *backup.Targets
 	cut       storage.Call[cutArgs, struct{}]
+	version   storage.Call[string, struct{}] // sets the store version
 	peerings  *pairing.Service
 	routes    *placement.Routes
 	others    *others
@@ -132,6 +134,10 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	w := &world{t: t, org: trusttest.New(t, organization+".test"), federation: "127.0.0.1:8421"}
 	w.cut = storage.Define(reg, "test.cut", func(tx storage.Tx, a cutArgs) (none struct{}, err error) {
 		tx.DeleteRange(storage.Range{From: event.Key(a.TenantID, a.RunID, 0), To: event.Key(a.TenantID, a.RunID, a.Before)})
+		return none, nil
+	})
+	w.version = storage.Define(reg, "test.version", func(tx storage.Tx, v string) (none struct{}, err error) {
+		tx.Set(feature.VersionKey, []byte(v))
 		return none, nil
 	})
 	w.store = mem.New(mem.Options{Registry: reg})

@@ -39,6 +39,7 @@ const (
 	logSink       sinkKind = "logs"
 	debugSink     sinkKind = "debug archives"
 	readerSink    sinkKind = "readers of the API"
+	memberSink    sinkKind = "tenant members"
 	partnerSink   sinkKind = "partners" // requests to a federation listener, and its responses
 	journalSink   sinkKind = "journals"
 )
@@ -51,6 +52,7 @@ type sink struct {
 	tenantID string
 	run      *modelRun // of a journal
 	name     string
+	member   string // the principal, if a tenant member reads
 }
 
 func (s sink) String() string {
@@ -76,7 +78,10 @@ func (s sink) servesOrigin(origin int) bool {
 type flowRule func(w *world, n []int, at sink) bool
 
 // ofRequest is the rule for markers whose first number is that of a request.
-func ofRequest(w *world, n []int, at sink) bool { return at.servesOrigin(w.plan.requests[n[0]].origin) }
+func ofRequest(w *world, n []int, at sink) bool {
+	r := w.plan.requests[n[0]]
+	return at.servesOrigin(r.origin) && (sharesNotes(w) || at.servesMember(r.member))
+}
 
 func flowRules() map[string]flowRule {
 	rules := map[string]flowRule{}

@@ -20,6 +20,7 @@ type request struct {
 	host   int // the organisation whose agent it names
 	user   int // index of userPolicies
 	create client.RunCreate
+	member string // the tenant member that sends it in place of the user, or ""
 
 	tags    int // number of effects in its program
 	padding int // bytes to add to the input of its next effect

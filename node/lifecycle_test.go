@@ -50,6 +50,7 @@ var pinnedCases = []struct {
 	{"forwarding,timers,revocation", 4},
 	{"limits,approvals,webhooks", 15},
 	{"limits,webhooks", 1},
+	{"members,forwarding,children,questions,retention", 1},
 }
 
 // TestLifecycle runs the pinned cases, and random ones, each with the seed after that of the one before.

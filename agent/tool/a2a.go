@@ -71,8 +71,9 @@ type a2aState struct {
 	// Asked identifies the last question.
 	Asked       string `json:"asked,omitempty"`
 	NoQuestions bool   `json:"no_questions,omitempty"`
-	// RunID and ForPartner say for whom the files of the result are stored. WithFiles says that the message had some.
+	// RunID, Owner and ForPartner say for whom the files of the result are stored. WithFiles says that the message had some.
 	RunID      string `json:"run_id,omitempty"`
+	Owner      string `json:"owner,omitempty"`
 	ForPartner bool   `json:"for_partner,omitempty"`
 	WithFiles  bool   `json:"with_files,omitempty"`
 }
@@ -200,7 +201,7 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 			fault.Enumerate(changes), in.Tool.ID).With("reason", "card_changed")
 	}
 	c = &a2aCall{Client: a2a.New(o, card), quote: o.Quote, files: k.Files, tenantID: in.Tool.TenantID}
-	c.state = a2aState{Target: interfaceOf(in.Tool.Card), RunID: in.RunID, ForPartner: in.User.Origin != ""}
+	c.state = a2aState{Target: interfaceOf(in.Tool.Card), RunID: in.RunID, Owner: in.Auth.Owner(), ForPartner: in.User.Origin != ""}
 	var former a2aState
 	if in.Exchange != nil && json.Unmarshal(in.Exchange.Context, &former) == nil && former.Target == c.state.Target {
 		c.state.ContextID = former.ContextID

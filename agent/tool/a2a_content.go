@@ -125,6 +125,7 @@ func (c *a2aCall) saveFiles(ctx context.Context, result *a2a.Content) error {
 		}
 		d, err := c.files.SaveResult(ctx, file.Result{
 			TenantID: c.tenantID, RunID: c.state.RunID, Name: f.Name, MediaType: f.MediaType, Content: f.Content, ForPartner: c.state.ForPartner,
+			Owner: c.state.Owner,
 		})
 		if fault.Is(err, fault.QuotaExceeded) {
 			return fault.New(fault.Unavailable, "Failed to store a file returned by the remote A2A agent. %s %s",

@@ -390,7 +390,7 @@ components:
         - platform:admin
     Role:
       type: string
-      enum: [platform_admin, tenant_admin, tenant_user, tenant_service, tenant_worker]
+      enum: [platform_admin, tenant_admin, tenant_user, tenant_service, tenant_worker, tenant_member]
     DataClassification:
       type: string
       description: "From open to closed: public < internal < confidential < restricted."
@@ -421,6 +421,7 @@ components:
         principal: {$ref: "#/components/schemas/Principal"}
         scopes: {type: array, items: {$ref: "#/components/schemas/Scope"}}
         roles: {type: array, items: {$ref: "#/components/schemas/Role"}}
+        agent_ids: {type: array, items: {$ref: "#/components/schemas/Name"}, description: The agents that a `tenant_member` may run.}
         session:
           type: object
           required: [session_id]

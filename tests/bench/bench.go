@@ -63,6 +63,7 @@ func (b *bench) measures() []measure {
 		{"restart", b.restart, true},
 		{"console", b.console, true},
 		{"conversation", b.conversation, false},
+		{"members", b.memberList, false},
 		{"create3", b.createThree, true},
 		{"runs3", b.completeThree, true},
 		{"loop", b.toolLoop, false},

@@ -167,3 +167,14 @@ func (t *Tenant) Revocable(tb testing.TB, principalID string) (c *Client, revoke
 	a := t.Root.Want(tb, 201, "POST", keys, JSON(`{"principal_id":%q,"roles":["tenant_user"]}`, principalID))
 	return t.As(a.Str("key.secret")), func() { t.Root.Want(tb, 204, "DELETE", keys+"/"+a.Str("key.key_id"), nil) }
 }
+
+// Member returns the tenant as a new key with the role tenant_member sees it.
+func (t *Tenant) Member(tb testing.TB, principalID string, agentIDs ...string) *Tenant {
+	tb.Helper()
+	agents, _ := json.Marshal(agentIDs) // strings always encode
+	a := t.Root.Want(tb, 201, "POST", "/v1/admin/tenants/"+t.ID+"/keys",
+		JSON(`{"principal_id":%q,"principal_type":"user","roles":["tenant_member"],"agent_ids":%s}`, principalID, agents))
+	member := *t
+	member.Client = t.As(a.Str("key.secret"))
+	return &member
+}

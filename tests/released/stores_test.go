@@ -43,6 +43,7 @@ const (
 type manifest struct {
 	TenantKey     string `json:"tenant_key"`
 	WebhookSecret string `json:"webhook_secret,omitempty"`
+	MemberKey     string `json:"member_key,omitempty"`
 	// Interrupted is the run that was running when the node was killed.
 	Interrupted string `json:"interrupted"`
 	// Waiting are two runs that wait for an approval, from store version 3 on.
@@ -101,6 +102,9 @@ func openFixture(t *testing.T, version int, server *receiver) {
 
 	m.compare(t, admin, tenant)
 	completes(t, tenant, m.Interrupted)
+	if version >= 17 {
+		checkMember(t, n.Client(m.MemberKey))
+	}
 	if version >= 3 {
 		approve(t, tenant, m.Waiting[0])
 		server.awaitDelivery(t, m.Waiting[0], m.WebhookSecret)

@@ -49,7 +49,7 @@ func writeFixture(t *testing.T, versionText string) {
 	w.Journals = map[string][]string{}
 	fills := []func(){
 		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
-		w.version10, w.version11, w.version12, w.version13, w.version14, w.version15, w.version16,
+		w.version10, w.version11, w.version12, w.version13, w.version14, w.version15, w.version16, w.version17,
 	}
 	for _, fill := range fills[:version] {
 		fill()
@@ -460,4 +460,8 @@ func (w *fixtureWriter) version16() {
 	w.send(w.tenant, "DELETE", "/v1/files/"+erased, nil)
 	w.put(w.admin, "/v1/admin/backup-targets/incremental", `{"backup_target":{"incremental":true,"s3":{
 		"endpoint":"http://`+fixtureServer+`","bucket":"backups","access_key_id":"fixture","secret_access_key":"not-a-real-key"}}}`)
+}
+
+func (w *fixtureWriter) version17() {
+	w.member()
 }

@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/url"
+	"slices"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/id"
@@ -57,13 +58,18 @@ type talkView struct {
 	Context  *client.RunMessages
 	Once     string
 	Here     string
+	More     bool // there are earlier turns
 	Unsolved bool // the newest run waits for a call
 }
 
 // showTalk shows what was said in a conversation, and a form that goes on with it.
 func (q *request) showTalk() error {
 	ctx, conversationID := q.r.Context(), q.r.PathValue("conversation_id")
-	page, err := q.api.Runs(client.RunFilter{ConversationID: conversationID}).Page(ctx, "", 1)
+	turns := 1
+	if q.rights().Member() {
+		turns = memberTurns
+	}
+	page, err := q.api.Runs(client.RunFilter{ConversationID: conversationID}).Page(ctx, "", turns)
 	if err != nil {
 		return err
 	}
@@ -72,8 +78,37 @@ func (q *request) showTalk() error {
 	}
 	v := talkView{ID: conversationID, Last: q.runLine(&page.Items[0]), Once: id.New(id.Idempotency), Here: joinPath("conversations", conversationID)}
 	v.Unsolved = v.Last.State == "waiting"
-	if v.Context, err = q.api.RunMessages(ctx, v.Last.ID); err != nil {
+	if q.rights().Member() {
+		v.More = page.Next != ""
+		v.Context, err = q.dialogueOf(page.Items)
+	} else {
+		v.Context, err = q.api.RunMessages(ctx, v.Last.ID)
+	}
+	if err != nil {
 		return err
 	}
 	return q.show("talk.html", "Conversation", v)
+}
+
+// memberTurns is how many of a conversation's newest runs a member is shown.
+const memberTurns = 50
+
+// dialogueOf returns the inputs and outputs of runs, which are given newest first. It is for members,
+// who may not read a run's context, because that has the agent's instructions.
+func (q *request) dialogueOf(runs []client.Run) (*client.RunMessages, error) {
+	var messages []client.RunMessage
+	for _, listed := range slices.Backward(runs) {
+		if listed.ReplacedBy != "" {
+			continue
+		}
+		r, err := q.api.GetRun(q.r.Context(), listed.ID)
+		if err != nil {
+			return nil, err
+		}
+		messages = append(messages, client.RunMessage{Role: "user", Content: inputText(r.Input)})
+		if r.Output != nil {
+			messages = append(messages, client.RunMessage{Role: "assistant", Content: r.Output.Text})
+		}
+	}
+	return &client.RunMessages{Messages: messages}, nil
 }

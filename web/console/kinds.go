@@ -186,7 +186,7 @@ var issuers = &objects{
 	empty:    func() any { return new(client.Issuer) },
 	Explains: "An issuer is an identity provider, such as Keycloak. People and programs use its tokens in place of API keys, and its rules say what each may do.",
 	Blank: "{\n  \"url\": \"https://keycloak.example.com/realms/work\",\n  \"audiences\": [\"agentos\"],\n  \"rules\": [\n" +
-		"    {\n      \"name\": \"staff\",\n      \"claims\": {\"/realm_access/roles\": [\"agentos-user\"]},\n      \"tenant_id\": \"tnt_mine\",\n      \"roles\": [\"tenant_user\"]\n    }\n  ]\n}",
+		"    {\n      \"name\": \"staff\",\n      \"claims\": {\"/realm_access/roles\": [\"agentos-user\"]},\n      \"tenant_id\": \"tnt_mine\",\n      \"roles\": [\"tenant_member\"],\n      \"agent_ids\": [\"agt_mine\"]\n    }\n  ]\n}",
 	line: func(raw json.RawMessage) (objectLine, bool) {
 		i := decoded[client.Issuer](raw)
 		l := objectLine{ID: i.ID, Gist: i.URL, Tags: []string{fmt.Sprintf("rules: %d", len(i.Rules))}}

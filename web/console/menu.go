@@ -42,9 +42,22 @@ var menu = []entry{
 	{Group: "Manage", Path: "cluster", Name: "Cluster", Scopes: "platform:admin", Operators: true},
 }
 
+// memberMenu is the menu of tenant members.
+var memberMenu = []entry{
+	{Group: "Your work", Path: "agents", Name: "Agents", Scopes: "agents:read"},
+	{Group: "Your work", Path: "conversations", Name: "Conversations", Scopes: "runs:read"},
+	{Group: "Your work", Path: "calls", Name: "Waiting for you", Scopes: "runs:read"},
+	{Group: "Your work", Path: "runs", Name: "Runs", Scopes: "runs:read"},
+	{Group: "Your work", Path: "files", Name: "Files", Scopes: "runs:read"},
+}
+
 // entries returns the menu of the reader.
 func (q *request) entries() []entry {
-	return slices.DeleteFunc(slices.Clone(menu), func(e entry) bool {
+	all := menu
+	if q.rights().Member() {
+		all = memberMenu
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(e entry) bool {
 		return e.Operators && !q.c.o.Operators || !slices.ContainsFunc(strings.Fields(e.Scopes), q.rights().May)
 	})
 }

@@ -24,6 +24,9 @@ func (r rights) May(scope string) bool {
 	return scope == "" || !r.known || slices.Contains(r.Scopes, scope)
 }
 
+// Member reports whether the reader is a tenant member, to whom most routes are closed whatever its scopes.
+func (r rights) Member() bool { return slices.Contains(r.Roles, "tenant_member") }
+
 // rights returns those of the reader.
 func (q *request) rights() rights {
 	if q.allowed == nil {

@@ -136,7 +136,7 @@ func (q *request) tenant(refused *partForm, issued *client.Key) error {
 	}
 	_, of := q.runStorage()
 	v := tenantView{tenantLine: tenantLine{*t, of[t.ID]}, Issued: issued, Once: id.New(id.Idempotency)}
-	v.Roles = []string{"tenant_user", "tenant_admin", "tenant_service", "tenant_worker"}
+	v.Roles = []string{"tenant_user", "tenant_member", "tenant_admin", "tenant_service", "tenant_worker"}
 	keys, err := q.api.Keys(tenantID).Page(ctx, "", client.MaxLimit)
 	if err != nil {
 		return err
@@ -198,10 +198,16 @@ func (q *request) changeTenant() error {
 func (q *request) issueKey(tenantID string) (*client.Key, error) {
 	role := q.form("role")
 	k := client.KeyCreate{PrincipalID: strings.TrimSpace(q.form("principal")), PrincipalType: "user", Roles: []string{role}}
+	k.AgentIDs = strings.Fields(strings.ReplaceAll(q.form("agents"), ",", " "))
 	if role == "tenant_service" || role == "tenant_worker" {
 		k.PrincipalType = "service"
 	}
-	return q.api.With(client.Call{IdempotencyKey: q.form("once")}).IssueKey(q.r.Context(), tenantID, k)
+	var answer client.Answer
+	key, err := q.api.With(client.Call{IdempotencyKey: q.form("once"), Answer: &answer}).IssueKey(q.r.Context(), tenantID, k)
+	if warnings := answer.Warnings(); len(warnings) > 0 {
+		q.done = &done{Text: strings.Join(warnings, " ")}
+	}
+	return key, err
 }
 
 // keepRuns sets how many days the tenant's runs are kept after they have ended.

@@ -23,6 +23,8 @@ type workbenchView struct {
 	Unsaved bool
 	Chat    chatView
 	Replay  replayView
+	// Member says that the reader is a tenant member.
+	Member bool
 }
 
 // agentForm has the values of the form's fields, and what there is to choose from.
@@ -61,6 +63,7 @@ func showAgent(q *request, v *objectView) error {
 
 func (q *request) showWorkbench(v *workbenchView) error {
 	v.Once, v.Try = id.New(id.Idempotency), q.rights().May("runs:create") && q.rights().May("runs:read")
+	v.Member = q.rights().Member()
 	if q.editor() == "form" && v.Own && unreadable(v.Text, v.kind.Noun, v.empty()) == nil {
 		v.Form = q.agentForm(json.RawMessage(v.Text))
 	}

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/storage"
@@ -26,9 +27,14 @@ func (s *Service) applyOwnership(ctx context.Context, auth *tenancy.Auth, agentI
 	if req.Context.UserID, err = ownership.User(auth, "context.user_id", req.Context.UserID); err != nil {
 		return nil, err
 	}
-	for _, fileID := range req.Input.FileIDs() {
-		if err := guard.Check(ctx, storage.Read{}, auth, ownership.File, fileID); err != nil {
-			return nil, withField(err, "input.messages")
+	for i := range req.Input.Messages {
+		for j, part := range req.Input.Messages[i].Content {
+			if part.FileID == "" {
+				continue
+			}
+			if err := guard.Check(ctx, storage.Read{}, auth, ownership.File, part.FileID); err != nil {
+				return nil, withField(err, fmt.Sprintf("input.messages[%d].content[%d].file_id", i, j))
+			}
 		}
 	}
 	narrowed := *auth

@@ -7688,6 +7688,7 @@ components:
         bytes: {type: integer, format: int64, minimum: 1}
         sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
         expires_at: {type: string, format: date-time, description: "30 days after its last use. It stays longer while an unfinished run names it."}
+        principal_id: {type: string, description: "The `tenant_member` that owns the file, if any."}
     FileAnswer:
       type: object
       required: [file, tenant_id, correlation_id]
@@ -8276,6 +8277,7 @@ components:
         principal_id: {$ref: "../common.yaml#/components/schemas/Name"}
         principal_type: {type: string, enum: [user, service], default: service}
         display_name: {type: string, maxLength: 256}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles:
           type: array
           nullable: true
@@ -8306,6 +8308,7 @@ components:
         principal_id: {$ref: "../common.yaml#/components/schemas/Name"}
         principal_type: {type: string, enum: [user, service]}
         display_name: {type: string}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
@@ -8321,6 +8324,7 @@ components:
         principal_id: {$ref: "../common.yaml#/components/schemas/Name"}
         principal_type: {type: string, enum: [user, service]}
         display_name: {type: string}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
@@ -8333,6 +8337,7 @@ components:
       required: [key, tenant_id, correlation_id]
       properties:
         key: {$ref: "#/components/schemas/IssuedKey"}
+        warnings: {type: array, items: {type: string}, description: "They name a member's agents that share their memory."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     KeyList:
@@ -8837,6 +8842,7 @@ components:
         tenant_claim: {type: string, description: "In the place of `tenant_id`: the claim that holds it."}
         principal_claim: {type: string, description: The claim that tells people apart.}
         principal_type: {type: string, enum: [user, service]}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}, description: They narrow what the roles give.}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
@@ -8920,6 +8926,7 @@ components:
                   tenant_claim: {type: string, maxLength: 1024, description: Not for platform admins.}
                   principal_claim: {type: string, maxLength: 1024, default: sub}
                   principal_type: {type: string, enum: [user, service], default: user}
+                  agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
                   roles: {type: array, minItems: 1, maxItems: 5, items: {$ref: "../common.yaml#/components/schemas/Role"}}
                   scopes: {type: array, nullable: true, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
                   policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
