@@ -154,11 +154,18 @@ func (c *Commands) takeNames(tx storage.Tx, t *Tool) error {
 	if err := c.releaseNames(tx, t.TenantID, t.ID); err != nil {
 		return err
 	}
+	var conflict *fault.Error
+	var holders []any
 	for _, name := range t.names() {
-		if err := checkNameFree(tx, t, name); err != nil {
+		if err := checkNameFree(tx, t, name); fault.Is(err, fault.Conflict) {
+			conflict, holders = cmp.Or(conflict, fault.Of(err)), append(holders, fault.Of(err).Details["used_by"])
+		} else if err != nil {
 			return err
 		}
 		tx.Set(nameKey(t.TenantID, name), []byte(t.ID))
+	}
+	if conflict != nil {
+		return conflict.With("all_used_by", holders)
 	}
 	return nil
 }
@@ -190,5 +197,5 @@ func (c *Commands) releaseNames(tx storage.Tx, tenantID, toolID string) error {
 func sameName(name, holder string) error {
 	return fault.New(fault.Conflict,
 		"The tool's function name %s is already used by %s. Function names are derived from tool ids, so choose a different tool id.",
-		name, holder).With("field", "tool_id")
+		name, holder).With("field", "tool_id").With("used_by", holder)
 }

@@ -39,6 +39,8 @@ type planned struct {
 	Agents   []string `json:"agents"`
 	Tools    []string `json:"tools"`
 	Rulesets []string `json:"rulesets"`
+	// ReplacedTool is going to give up its function names first.
+	ReplacedTool string `json:"replaced_tool"`
 }
 
 // The methods of planned may be called on nil, which has no objects.
@@ -92,11 +94,10 @@ func plan[T, V any](of func(*call) resource[T, V]) func(*call) error {
 				p.Changes[i].Before = nil
 			}
 		}
-		members := []member{{"plan", p}}
 		if r.warnings != nil {
-			members = append(members, warnings(append(c.bodyWarnings, r.warnings(after)...))...)
+			c.bodyWarnings = append(c.bodyWarnings, r.warnings(after)...)
 		}
-		return c.reply(http.StatusOK, members...)
+		return c.reply(http.StatusOK, append([]member{{"plan", p}}, warnings(c.bodyWarnings)...)...)
 	}
 }
 

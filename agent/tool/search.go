@@ -12,7 +12,6 @@ import (
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy"
 )
 
 // Limits of a search.
@@ -86,12 +85,7 @@ func (Search) Repeatable(*agent.Tool, json.RawMessage) bool { return true }
 // Invoke implements Kind.
 func (k Search) Invoke(ctx context.Context, in *Invocation) (_ json.RawMessage, err error) {
 	c := searchConfigOf(in.Tool)
-	if c.Namespace == "" {
-		c.Namespace, err = in.namespace(tenancy.MemoryRead)
-	} else {
-		err = in.checkGrant(tenancy.MemoryRead)
-	}
-	if err != nil {
+	if c.Namespace, err = in.searchNamespace(); err != nil {
 		return nil, err
 	}
 	q := memory.Query{Mode: cmp.Or(c.Mode, memory.Hybrid), Limit: cmp.Or(c.Limit, defaultResults), Screen: in.Screen}
