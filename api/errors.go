@@ -137,7 +137,7 @@ func (c *call) writeError(err error) int {
 		h.Set("Retry-After", boundRetry)
 	}
 	if b.Code == fault.Unauthorized {
-		h.Set("WWW-Authenticate", `Bearer realm="agentos"`)
+		h.Set("WWW-Authenticate", c.challenge())
 	}
 	c.outHeaders()
 	tenantID := ""

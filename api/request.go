@@ -220,5 +220,5 @@ func (c *call) source() tenancy.Source {
 	if err != nil {
 		host = c.r.RemoteAddr
 	}
-	return tenancy.Source{IP: host, UserAgent: c.r.UserAgent()}
+	return tenancy.Source{IP: host, UserAgent: c.r.UserAgent(), MCP: c.viaMCP()}
 }

@@ -64,6 +64,7 @@ var apiRoutes = []Route{
 	open("GET", "/docs/", (*call).readPage),
 
 	open("GET", "/.well-known/agent-card.json", (*call).publicCard),
+	open("GET", "/.well-known/oauth-protected-resource/mcp", (*call).mcpMetadata),
 
 	at("GET", "/v1/whoami", "", (*call).whoAmI).members(ownership.Filtered), // any credential will do
 	at("POST", "/v1/agents/{agent_id}/runs", tenancy.RunsCreate, (*call).createRun).members(ownership.Agent),

@@ -20,7 +20,7 @@ func (c *call) asCaller() http.RoundTripper {
 
 // RoundTrip implements http.RoundTripper.
 func (s *sameCaller) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
+	r = r.Clone(s.c.innerContext(r.Context()))
 	for _, name := range []string{"Authorization", "X-Api-Key", "X-Tenant-Id", "User-Agent", "Traceparent"} {
 		if values := s.c.r.Header.Values(name); len(values) > 0 {
 			r.Header[name] = values

@@ -46,5 +46,6 @@ func (c *call) completeToolLogin() error {
 		}
 		t, index = &refreshed.Tool, at
 	}
-	return c.result(index, err, http.StatusOK, member{"tool", redacted(t)})
+	members := append([]member{{"tool", redacted(t)}}, warnings(c.s.o.ToolLogins.LoginWarnings(c.ctx(), t))...)
+	return c.result(index, err, http.StatusOK, members...)
 }

@@ -88,6 +88,8 @@ type Auth struct {
 	AgentIDs []string `json:"agent_ids,omitempty"`
 	// Login tells how an issuer's token proved the identity; nil for other credentials.
 	Login *Login `json:"login,omitempty"`
+	// MCPOnly means that the token was issued for the MCP endpoint alone.
+	MCPOnly bool `json:"-"`
 	// KeyID identifies the API key that proved the identity, for the audit log; "" for other credentials.
 	KeyID string `json:"-"`
 	// ExpiresAt is when the credential ends; zero if it doesn't.

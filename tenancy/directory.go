@@ -91,6 +91,8 @@ func (d *Directory) sync(ctx context.Context) error {
 type Source struct {
 	IP        string // without a port
 	UserAgent string
+	// MCP is set for a request to the MCP endpoint, and for those that the node makes to serve it.
+	MCP bool
 }
 
 // Authenticate returns the identity that secret belongs to: an API key, or an issuer's token. The result is shared between requests and must not be modified; it

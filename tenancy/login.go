@@ -72,6 +72,9 @@ func (d *Directory) Admits(ctx context.Context, auth *Auth) error {
 // authenticateToken returns the identity of an issuer's token. Tokens that prove nothing count as failures of src.
 func (d *Directory) authenticateToken(ctx context.Context, token string, src Source) (*Auth, error) {
 	auth, err := d.tokens.Authenticate(ctx, token)
+	if err == nil && auth.MCPOnly && !src.MCP {
+		return nil, fault.New(fault.Unauthorized, "The token is valid only at /mcp; sign in with 'agentos login', or send an API key.")
+	}
 	if err == nil {
 		return d.admit(ctx, auth, src)
 	}

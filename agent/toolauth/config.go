@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp/oauth"
+	"github.com/nexixai/agentos/internal/signin"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/storage"
 )
@@ -41,6 +42,8 @@ type Config struct {
 	Scopes []string `json:"scopes,omitempty"`
 	// Issuer, if set, is the only authorization server that is accepted.
 	Issuer string `json:"issuer,omitempty"`
+	// Prompt is sent with a login. Some servers issue a refresh token only with "consent".
+	Prompt string `json:"prompt,omitempty"`
 }
 
 // serverConfig has the members of a tool's config that matter here.
@@ -103,8 +106,10 @@ func (c *serverConfig) validate() error {
 	case slices.ContainsFunc(o.Scopes, func(s string) bool { return !oauth.ValidScope(s) }):
 		return fault.Invalid(field+".scopes", "An OAuth scope must be 1 to %d ASCII characters without spaces or quotes.",
 			oauth.MaxScopeBytes)
+	case o.Prompt != "" && !c.interactive():
+		return fault.Invalid(field+".prompt", "oauth.prompt must not be set with the grant type client_credentials.")
 	}
-	return nil
+	return signin.CheckPrompt(field+".prompt", o.Prompt)
 }
 
 // Prepare validates the OAuth config of a tool that is being put, if it has one, and seals its secrets.
@@ -116,7 +121,11 @@ func (s *Service) Prepare(ctx context.Context, t *agent.Tool) error {
 	if err := c.validate(); err != nil {
 		return err
 	}
-	if err := feature.ToolOAuth.Check(ctx, s.o.Store, storage.Read{}); err != nil {
+	needed := feature.ToolOAuth
+	if c.OAuth.Prompt != "" {
+		needed = feature.IssuerOptions
+	}
+	if err := needed.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return err
 	}
 	server, err := s.server(t, c)

@@ -84,7 +84,7 @@ func (s *Service) BeginLogin(ctx context.Context, by tenancy.By, toolID, redirec
 	if err != nil {
 		return nil, err
 	}
-	begun, address, err := p.Begin(ctx, server.guarded(), credentials, redirect, scopes)
+	begun, address, err := p.Begin(ctx, server.guarded(), credentials, redirect, server.OAuth.Prompt, scopes)
 	if err != nil {
 		return nil, err
 	}

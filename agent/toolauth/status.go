@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/signin"
 )
 
 // The values of Status.State.
@@ -50,4 +51,13 @@ func (s *Service) Status(ctx context.Context, t *agent.Tool) *Status {
 		return &Status{State: Required, Reason: f.Message}
 	}
 	return &Status{State: Failing, Reason: fault.Of(err).Message}
+}
+
+// LoginWarnings says when t's login ends if it can't be renewed.
+func (s *Service) LoginWarnings(ctx context.Context, t *agent.Tool) []string {
+	status := s.Status(ctx, t)
+	if status == nil || status.EndsAt.IsZero() {
+		return nil
+	}
+	return []string{signin.NotRenewable(status.EndsAt, "the tool's config.oauth.prompt (--oauth-prompt)")}
 }

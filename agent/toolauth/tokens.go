@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -180,6 +181,9 @@ func (s *server) grant(ctx context.Context, t *tokens) (oauth.Token, error) {
 		t.Client.Credentials = credentials // a secret can be replaced without a new login
 	}
 	if s.interactive() {
+		if t.Client.LoginScope == "" { // an older release has stored the tokens
+			t.Client.LoginScope = strings.Join(t.Scopes, " ")
+		}
 		return t.Client.Refresh(ctx, s.guarded(), t.Refresh)
 	}
 	return t.Client.Token(ctx, s.guarded(), t.Scopes)

@@ -16,6 +16,7 @@ type Issuer struct {
 	TokenFile     string       `json:"token_file,omitempty"`
 	Rules         []IssuerRule `json:"rules"` // the first one that fits a token counts
 	Login         *IssuerLogin `json:"login,omitempty"`
+	MCP           *IssuerMCP   `json:"mcp,omitempty"`
 	CreatedAt     time.Time    `json:"created_at,omitzero"`
 	UpdatedAt     time.Time    `json:"updated_at,omitzero"`
 }
@@ -26,6 +27,14 @@ type IssuerLogin struct {
 	Scopes   []string `json:"scopes,omitempty"` // beside openid and profile
 	// ConsoleURL is where browsers find the console; "" offers the issuer at the command line alone.
 	ConsoleURL string `json:"console_url,omitempty"`
+	// Prompt is sent when a browser signs in, such as "consent".
+	Prompt string `json:"prompt,omitempty"`
+}
+
+// IssuerMCP lets MCP clients sign in with an issuer.
+type IssuerMCP struct {
+	URL    string   `json:"url"` // where clients reach /mcp
+	Scopes []string `json:"scopes,omitempty"`
 }
 
 // IssuerRule says what tokens with certain claims may do.
@@ -128,6 +137,7 @@ type SignIn struct {
 	ClientID      string   `json:"client_id"`
 	Scopes        []string `json:"scopes"`
 	CACertificate string   `json:"ca_certificate"` // PEM
+	Prompt        string   `json:"prompt,omitempty"`
 }
 
 // SignIns returns the issuers with which people can sign in. No credential is needed.

@@ -105,3 +105,29 @@ func TestRenew_refused(t *testing.T) {
 		})
 	}
 }
+
+// TestRenew_scope uses a provider that, like Entra, refuses a refresh without the scope.
+func TestRenew_scope(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch _ = r.ParseForm(); {
+		case r.Method == http.MethodGet:
+			fmt.Fprintf(w, `{"issuer":%q,"authorization_endpoint":%[1]q,"token_endpoint":%[1]q}`, "http://"+r.Host)
+		case r.Form.Encode() == "client_id=app&grant_type=refresh_token&refresh_token=r&scope=openid":
+			fmt.Fprintf(w, `{"access_token":"a","id_token":"h.%s.s"}`, base64.RawURLEncoding.EncodeToString([]byte(`{"exp":1}`)))
+		default:
+			w.WriteHeader(http.StatusBadRequest)
+			fmt.Fprint(w, `{"error":"invalid_request","error_description":"AADSTS90009"}`)
+		}
+	}))
+	defer server.Close()
+	p, err := signin.Discover(t.Context(), signin.Options{
+		Issuer: server.URL, ClientID: "app", Scopes: []string{"openid"}, HTTP: server.Client(),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s, err := p.Renew(t.Context(), &signin.Session{Refresh: "r"}); err != nil || s.Refresh != "r" {
+		t.Errorf("got %+v, %v, want a session with the same refresh token", s, err)
+	}
+}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/clientcredentials"
 )
 
 // maxDocument is the size of the largest discovery document that is read, in bytes.
@@ -29,6 +30,7 @@ type Options struct {
 	Issuer                 string // its URL
 	ClientID, ClientSecret string
 	Scopes                 []string
+	Prompt                 string // for sign-ins by a browser; "" sends none
 	HTTP                   *http.Client
 }
 
@@ -36,6 +38,7 @@ type Options struct {
 type Provider struct {
 	config oauth2.Config
 	http   *http.Client
+	prompt string
 }
 
 // Session is what somebody who has signed in has.
@@ -88,7 +91,8 @@ func Discover(ctx context.Context, o Options) (*Provider, error) {
 	if endpoints.AuthStyle = oauth2.AuthStyleInHeader; o.ClientSecret == "" || takesFormOnly(raw) {
 		endpoints.AuthStyle = oauth2.AuthStyleInParams
 	}
-	return &Provider{http: o.HTTP, config: oauth2.Config{ClientID: o.ClientID, ClientSecret: o.ClientSecret, Scopes: o.Scopes, Endpoint: endpoints}}, nil
+	config := oauth2.Config{ClientID: o.ClientID, ClientSecret: o.ClientSecret, Scopes: o.Scopes, Endpoint: endpoints}
+	return &Provider{http: o.HTTP, config: config, prompt: o.Prompt}, nil
 }
 
 // takesFormOnly reports whether a discovery document wants secrets in the form, and not in the header.
@@ -130,7 +134,11 @@ func (p *Provider) Begin(redirect string) Attempt {
 	a := Attempt{Redirect: redirect, State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier()}
 	config := p.config
 	config.RedirectURL = redirect
-	a.URL = config.AuthCodeURL(a.State, oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("nonce", a.Nonce))
+	params := []oauth2.AuthCodeOption{oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("nonce", a.Nonce)}
+	if p.prompt != "" {
+		params = append(params, oauth2.SetAuthURLParam("prompt", p.prompt))
+	}
+	a.URL = config.AuthCodeURL(a.State, params...)
 	return a
 }
 
@@ -163,12 +171,15 @@ func (p *Provider) Device(ctx context.Context, show func(address, code string)) 
 		return nil, errors.New("the OIDC issuer does not support device code sign-in")
 	}
 	ctx = p.with(ctx)
-	asked, err := p.config.DeviceAuth(ctx)
+	verifier := oauth2.GenerateVerifier() // RFC 8628 has no PKCE, but Keycloak can require it
+	asked, err := p.config.DeviceAuth(ctx, oauth2.S256ChallengeOption(verifier))
 	if err != nil {
 		return nil, explain(err)
 	}
 	show(asked.VerificationURI, asked.UserCode)
-	token, err := p.request(func(config oauth2.Config) (*oauth2.Token, error) { return config.DeviceAccessToken(ctx, asked) })
+	token, err := p.request(func(config oauth2.Config) (*oauth2.Token, error) {
+		return config.DeviceAccessToken(ctx, asked, oauth2.VerifierOption(verifier))
+	})
 	if err != nil {
 		return nil, explain(err)
 	}
@@ -184,6 +195,16 @@ func (p *Provider) Renew(ctx context.Context, s *Session) (*Session, error) {
 	token, err := p.request(func(config oauth2.Config) (*oauth2.Token, error) {
 		return config.TokenSource(p.with(ctx), &oauth2.Token{RefreshToken: s.Refresh}).Token()
 	})
+	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok && WantsScope(refused.ErrorDescription) {
+		token, err = p.request(func(config oauth2.Config) (*oauth2.Token, error) {
+			scoped := clientcredentials.Config{ // oauth2.Config can't add the scope to a refresh
+				ClientID: config.ClientID, ClientSecret: config.ClientSecret, Scopes: config.Scopes,
+				TokenURL: config.Endpoint.TokenURL, AuthStyle: config.Endpoint.AuthStyle,
+				EndpointParams: url.Values{"grant_type": {"refresh_token"}, "refresh_token": {s.Refresh}},
+			}
+			return scoped.Token(p.with(ctx))
+		})
+	}
 	if err != nil {
 		return nil, explain(err)
 	}

@@ -50,7 +50,11 @@ type putResult struct {
 
 func (c *Commands) evalPut(tx storage.Tx, a putArgs) (done putResult, err error) {
 	i := a.Issuer
-	done.New, err = c.table.Put(tx, a.By, &i, map[string]any{"url": i.URL, "audiences": i.Audiences, "rules": i.Rules})
+	details := map[string]any{"url": i.URL, "audiences": i.Audiences, "rules": i.Rules}
+	if i.MCP != nil { // its URL is one more audience
+		details["mcp"] = i.MCP
+	}
+	done.New, err = c.table.Put(tx, a.By, &i, details)
 	if err != nil {
 		return done, err
 	}

@@ -60,6 +60,9 @@ func (s *Issuers) Explain(ctx context.Context, token string) *Explanation {
 		}
 		return e
 	}
+	if !v.issuer.acceptsEverywhere(v.claims) {
+		e.Warnings = append(e.Warnings, "The token is valid only at /mcp, because its only accepted audience is the issuer's mcp.url.")
+	}
 	for n := range v.issuer.Rules {
 		r := &v.issuer.Rules[n]
 		why := r.mismatch(v.claims)

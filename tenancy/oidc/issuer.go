@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/netscope"
 	"github.com/nexixai/agentos/internal/safehttp"
+	"github.com/nexixai/agentos/internal/signin"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -47,7 +48,9 @@ type Issuer struct {
 	// Rules decide what a token may do. The first one that fits counts.
 	Rules []Rule `json:"rules"`
 	// Login lets people sign in with it; nil if only programs send its tokens.
-	Login     *Login    `json:"login,omitempty"`
+	Login *Login `json:"login,omitempty"`
+	// MCP lets MCP clients sign in with it; it may be nil.
+	MCP       *MCP      `json:"mcp,omitempty"`
 	CreatedAt time.Time `json:"created_at,omitzero"`
 	UpdatedAt time.Time `json:"updated_at,omitzero"`
 }
@@ -59,6 +62,8 @@ type Login struct {
 	Scopes []string `json:"scopes,omitempty"`
 	// ConsoleURL is where browsers find the console, without its path; "" offers the issuer at the command line alone.
 	ConsoleURL string `json:"console_url,omitempty"`
+	// Prompt is sent when a browser signs in. Some issuers grant offline_access only with "consent".
+	Prompt string `json:"prompt,omitempty"`
 }
 
 func (l *Login) validate(audiences []string) error {
@@ -67,6 +72,9 @@ func (l *Login) validate(audiences []string) error {
 	}
 	if len(l.Scopes) > maxScopes || slices.ContainsFunc(l.Scopes, func(s string) bool { return s == "" || len(s) > maxText || strings.ContainsAny(s, " \t\r\n") }) {
 		return fault.Invalid("issuer.login.scopes", "login.scopes must contain at most %d scopes, each a single word.", maxScopes)
+	}
+	if err := signin.CheckPrompt("issuer.login.prompt", l.Prompt); err != nil {
+		return err
 	}
 	if l.ConsoleURL != "" {
 		return checkConsole(l.ConsoleURL)
@@ -102,6 +110,11 @@ func (i *Issuer) validate(by *tenancy.Auth) error {
 	}
 	if i.Login != nil {
 		if err := i.Login.validate(i.Audiences); err != nil {
+			return err
+		}
+	}
+	if i.MCP != nil {
+		if err := i.MCP.validate(); err != nil {
 			return err
 		}
 	}

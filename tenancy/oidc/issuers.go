@@ -150,6 +150,7 @@ type SignIn struct {
 	URL           string   `json:"url"`
 	ClientID      string   `json:"client_id"`
 	Scopes        []string `json:"scopes"`
+	Prompt        string   `json:"prompt,omitempty"`
 	CACertificate string   `json:"ca_certificate,omitempty"`
 }
 
@@ -159,7 +160,8 @@ func (s *Issuers) SignIns() []SignIn {
 	for _, o := range *s.current.Load() {
 		if o.Login != nil {
 			all = append(all, SignIn{
-				IssuerID: o.ID, URL: o.URL, ClientID: o.Login.ClientID, Scopes: append([]string{"openid", "profile"}, o.Login.Scopes...), CACertificate: o.CACertificate,
+				IssuerID: o.ID, URL: o.URL, ClientID: o.Login.ClientID, Scopes: append([]string{"openid", "profile"}, o.Login.Scopes...),
+				Prompt: o.Login.Prompt, CACertificate: o.CACertificate,
 			})
 		}
 	}
@@ -176,6 +178,11 @@ func (s *Issuers) Put(ctx context.Context, by tenancy.Actor, i Issuer) (_ *Issue
 	}
 	if slices.ContainsFunc(i.Rules, func(r Rule) bool { return len(r.AgentIDs) > 0 }) {
 		if err := feature.TenantMembers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
+			return nil, false, 0, err
+		}
+	}
+	if i.MCP != nil || i.Login != nil && i.Login.Prompt != "" {
+		if err := feature.IssuerOptions.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 			return nil, false, 0, err
 		}
 	}
@@ -210,6 +217,7 @@ func (s *Issuers) Warnings(ctx context.Context, i *Issuer) (warnings []string) {
 	defer cancel()
 	for _, o := range *s.current.Load() {
 		if o.ID != i.ID {
+			warnings = append(warnings, i.mcpWarnings(o.Issuer)...)
 			if o.URL == i.URL && slices.ContainsFunc(o.Audiences, func(a string) bool { return slices.Contains(i.Audiences, a) }) {
 				warnings = append(warnings, fmt.Sprintf("The issuer %s has the same URL and audience. If both use the same "+
 					"signing keys, only the rules of %s apply.", o.ID, min(o.ID, i.ID)))
@@ -298,6 +306,7 @@ func (o *opened) discoverProvider(ctx context.Context, policy safehttp.Policy) (
 	}
 	return signin.Discover(ctx, signin.Options{
 		Issuer: o.URL, ClientID: o.Login.ClientID, Scopes: append([]string{"openid", "profile"}, o.Login.Scopes...),
-		HTTP: &http.Client{Transport: from, Timeout: fetchTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
+		Prompt: o.Login.Prompt,
+		HTTP:   &http.Client{Transport: from, Timeout: fetchTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 	})
 }

@@ -3,6 +3,8 @@ package oidc
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -42,14 +44,26 @@ func (s *Issuers) Authenticate(ctx context.Context, token string) (*tenancy.Auth
 	}
 	r := v.rule()
 	if r == nil {
-		return nil, forbidden("The token is valid, but matches no access rule of the issuer %s; contact the platform's operator.",
-			v.issuer.ID)
+		return nil, forbidden("The token is valid, but matches no access rule of the issuer %s; contact the platform's operator. %s",
+			v.issuer.ID, v.claimNames())
 	}
 	a, err := r.auth(v.issuer.ID, v.claims)
-	if err == nil {
-		a.ExpiresAt = v.ends
+	if err != nil {
+		return nil, forbidden("%s %s", fault.Of(err).Message, v.claimNames())
 	}
-	return a, err
+	a.ExpiresAt, a.MCPOnly = v.ends, !v.issuer.acceptsEverywhere(v.claims)
+	return a, nil
+}
+
+// claimNames returns a sentence with the names of the token's claims. It omits nested names, which
+// some providers use for values such as roles.
+func (v *verified) claimNames() string {
+	const most = 50
+	names := slices.Sorted(maps.Keys(v.claims))
+	if len(names) > most {
+		names = append(names[:most], "…")
+	}
+	return fmt.Sprintf("The token's claims are: %.2000s.", strings.Join(names, ", "))
 }
 
 // Granted implements tenancy.Tokens.
@@ -104,14 +118,19 @@ func (s *Issuers) verify(ctx context.Context, token string) (*verified, error) {
 }
 
 // judges returns the issuers that a token with these claims names. There may be several: clusters that were set up alike, such as those of
-// Kubernetes, may have the same URL.
+// Kubernetes, may have the same URL. Those that accept the token only at /mcp come last.
 func (s *Issuers) judges(c claims) (some []*opened) {
+	var forMCP []*opened
 	for _, o := range *s.current.Load() {
-		if o.issued(c) && slices.ContainsFunc(c.audiences(), func(a string) bool { return slices.Contains(o.Audiences, a) }) {
+		switch {
+		case !o.issued(c):
+		case o.acceptsEverywhere(c):
 			some = append(some, o)
+		case slices.ContainsFunc(c.audiences(), o.isMCP):
+			forMCP = append(forMCP, o)
 		}
 	}
-	return some
+	return append(some, forMCP...)
 }
 
 // issued reports whether a token names the issuer. Some of Google's tokens leave the scheme out.

@@ -423,6 +423,7 @@ func issuerSamples() map[string]sample {
 		return root(func(w *world) request {
 			id, v := strings.ReplaceAll(fresh("iss"), "_", "-"), object{"issuer": object{
 				"url": issuer.Start(w.t).URL, "audiences": []string{"agentos"}, "login": object{"client_id": "agentos", "scopes": []string{"offline_access"}},
+				"mcp": object{"url": "https://agentos.example.com/mcp", "scopes": []string{"agents"}},
 				"rules": []object{{
 					"name": "staff", "claims": object{"groups": []string{"staff"}}, "tenant_id": w.ID, "principal_claim": "sub", "principal_type": "user",
 					"roles": []string{"tenant_user"}, "scopes": []string{"runs:read"}, "policy_context": object{"data_classification": "internal"},
@@ -438,6 +439,10 @@ func issuerSamples() map[string]sample {
 		})
 	}
 	return map[string]sample{
+		"GET /.well-known/oauth-protected-resource/mcp": func(w *world) request {
+			sampled(false)(w)
+			return request{}
+		},
 		"GET /v1/admin/issuers/{issuer_id}": sampled(false), "PUT /v1/admin/issuers/{issuer_id}": sampled(true), "DELETE /v1/admin/issuers/{issuer_id}": sampled(false),
 	}
 }

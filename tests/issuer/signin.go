@@ -43,9 +43,13 @@ func (i *Issuer) grant(g grant) string {
 	return code
 }
 
-// device begins a sign-in at another device. Approve ends it.
-func (i *Issuer) device(w http.ResponseWriter, _ *http.Request) {
-	code := i.grant(grant{})
+// device begins a sign-in at another device. Approve ends it. It requires PKCE, as Keycloak can.
+func (i *Issuer) device(w http.ResponseWriter, r *http.Request) {
+	if r.PostFormValue("code_challenge_method") != "S256" {
+		answer(w, http.StatusBadRequest, map[string]string{"error": "invalid_request", "error_description": "PKCE is required"})
+		return
+	}
+	code := i.grant(grant{challenge: r.PostFormValue("code_challenge")})
 	answer(w, http.StatusOK, map[string]any{
 		"device_code": code, "user_code": code[:8], "verification_uri": i.URL + "/activate", "expires_in": 600, "interval": 1,
 	})
@@ -57,7 +61,7 @@ func (i *Issuer) Approve(person string) (n int) {
 	defer i.mu.Unlock()
 	for code, g := range i.grants {
 		if !g.approved {
-			i.grants[code] = grant{person: person, approved: true}
+			i.grants[code] = grant{person: person, challenge: g.challenge, approved: true}
 			n++
 		}
 	}
@@ -85,7 +89,7 @@ func (i *Issuer) token(w http.ResponseWriter, r *http.Request) {
 	case !g.approved:
 		refuse("authorization_pending")
 		return
-	case r.PostFormValue("grant_type") == "authorization_code" &&
+	case r.PostFormValue("grant_type") != "refresh_token" &&
 		(g.challenge != base64.RawURLEncoding.EncodeToString(sum[:]) || g.redirect != r.PostFormValue("redirect_uri")):
 		refuse("invalid_grant")
 		return

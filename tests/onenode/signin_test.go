@@ -101,10 +101,10 @@ func TestSignIn_CommandLine(t *testing.T) {
 		}
 	}()
 	out := d.CLI(t, "login", "--device")
-	<-approved
 	if out.Code != 0 || !strings.Contains(out.Stdout, "work.ann") {
 		t.Fatalf("exit code %d\n%s%s", out.Code, out.Stdout, out.Stderr)
 	}
+	<-approved
 	file, err := os.Stat(filepath.Join(home, "agentos", "logins.json"))
 	if err != nil || file.Mode().Perm() != 0o600 {
 		t.Errorf("the sign-in is kept with %v, %v", file, err)

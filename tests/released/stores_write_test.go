@@ -216,6 +216,7 @@ func (w *fixtureWriter) version5() {
 	w.send(w.admin, "PATCH", "/v1/admin/tenants/tnt_fixture", fmt.Sprintf(`{"tenant_update":{"run_retention_ms":%d}}`, fixtureLifeMS))
 	w.put(w.admin, "/v1/admin/audit/retention", fmt.Sprintf(`{"audit_retention":{"retention_ms":%d}}`, fixtureLifeMS))
 	w.put(w.admin, "/v1/admin/issuers/staff", `{"issuer":{"url":"http://`+fixtureServer+`","audiences":["agentos"],
+		"login":{"client_id":"agentos","prompt":"consent"},"mcp":{"url":"https://agentos.example.com/mcp","scopes":["agents"]},
 		"rules":[{"name":"staff","claims":{"groups":["staff"]},"tenant_id":"tnt_fixture","roles":["tenant_user"]}]}}`)
 	w.put(w.admin, "/v1/admin/backup-targets/nightly", `{"backup_target":{"s3":{"endpoint":"http://`+fixtureServer+`",
 		"bucket":"backups","access_key_id":"fixture","secret_access_key":"not-a-real-key"}}}`)
@@ -255,7 +256,7 @@ func (w *fixtureWriter) version7() {
 	w.put(w.admin, "/v1/admin/backends/inhouse", `{"backend":{"kind":"vllm","url":"http://`+fixtureServer+`/v1",
 		"headers":{"x-workspace":"not-a-real-secret"},"model_settings":{"large":{"api":"responses"}}},"tenants":[]}`)
 	w.put(w.tenant, "/v1/tools/tool.crm", `{"tool":{"kind":"mcp","config":{"url":"http://`+fixtureServer+`/mcp",
-		"oauth":{"grant":"authorization_code","client_id":"fixture","client_secret":"not-a-real-secret"}}}}`)
+		"oauth":{"grant":"authorization_code","prompt":"consent","client_id":"fixture","client_secret":"not-a-real-secret"}}}}`)
 	w.put(w.tenant, "/v1/tools/tool.pay", `{"tool":{"kind":"worker","description":"Pays.","approval":"always",
 		"separate_approver":true,"config":{"queue":"office"}}}`)
 	w.put(w.tenant, "/v1/agents/agt_lasting", `{"agent":{"model_ref":"tier:fast","tool_ids":["tool.echo"],"temperature":0.2,

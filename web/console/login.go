@@ -49,6 +49,14 @@ type login struct {
 	Ends    time.Time `json:"ends"` // when the key ends
 }
 
+// loginEnds returns a warning if the session ends early because its token can't be renewed, or else "".
+func (s *session) loginEnds() string {
+	if s.Login == nil || s.Login.Refresh != "" || s.Login.Ends.After(s.Ends) {
+		return ""
+	}
+	return signin.NotRenewable(s.Login.Ends, "the issuer’s login.prompt")
+}
+
 // attempt is a sign-in that has begun in this browser.
 type attempt struct {
 	signin.Attempt

@@ -169,6 +169,8 @@ type frame struct {
 	Organization string
 	Banner       string
 	TenantID     string
+	// LoginEnds says when a sign-in that can't be renewed ends; "" for other sessions.
+	LoginEnds string
 	// Token is the hidden field of every form: {{template "token" .Token}}.
 	Token string
 	Menu  []*menuGroup
@@ -190,7 +192,7 @@ func (q *request) show(name, title string, view any) error {
 		f.Problem = q.problem
 	}
 	if q.session != nil {
-		f.TenantID = q.session.TenantID
+		f.TenantID, f.LoginEnds = q.session.TenantID, q.session.loginEnds()
 		here, _, _ := strings.Cut(strings.TrimPrefix(cmp.Or(q.address, q.r.URL.Path), Root), "?")
 		f.rights, f.Menu, f.Operators = q.rights(), q.menuAt(here), q.c.o.Operators
 	}

@@ -5580,6 +5580,30 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /.well-known/oauth-protected-resource/mcp:
+    get:
+      operationId: mcpResourceMetadata
+      tags: [mcp]
+      summary: Tell MCP clients where to sign in
+      description: Protected resource metadata (RFC 9728). It is 404 unless an issuer has `mcp`.
+      security: []
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The metadata.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ResourceMetadata"}
+              examples:
+                metadata: {externalValue: examples/mcp-resource-metadata.response.json}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+
   /.well-known/agent-card.json:
     get:
       operationId: agentCard
@@ -7470,7 +7494,7 @@ components:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept."
+          description: "For `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept. `prompt`: sent with a login; some servers issue a refresh token only with `consent`."
         max_data_classification: {type: string, nullable: true, description: "For `a2a`, where it is required: runs with a higher data classification can't call the tool. One of `public`, `internal`, `confidential` and `restricted`."}
         region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run that is bound to a region can call the tool only if it is this one."}
         allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: other hosts that the agent's card may name, each as `host` or `host:port`. They receive the `headers` too."}
@@ -7612,7 +7636,7 @@ components:
             state: {type: string, enum: [valid, required, failing]}
             reason: {type: string}
             ends_at: {type: string, format: date-time, description: When a login that can't be renewed ends.}
-        warnings: {type: array, items: {type: string}, description: "After a put: what may be wrong, such as parts of `input_schema` that inputs are not checked against."}
+        warnings: {type: array, items: {type: string}, description: "After a put or a login: what may be wrong, such as parts of `input_schema` that inputs are not checked against."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ToolList:
@@ -8880,6 +8904,13 @@ components:
             client_id: {type: string}
             scopes: {type: array, items: {type: string}}
             console_url: {type: string}
+            prompt: {type: string}
+        mcp:
+          type: object
+          required: [url]
+          properties:
+            url: {type: string}
+            scopes: {type: array, items: {type: string}}
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
     IssuerPut:
@@ -8921,6 +8952,22 @@ components:
                   maxItems: 20
                   items: {type: string, minLength: 1, maxLength: 1024}
                   description: Beside `openid` and `profile`. Many issuers refresh a sign-in only with `offline_access`.
+                prompt:
+                  type: string
+                  description: "`consent`, `login` or `select_account`, or several with spaces between them. Some issuers grant `offline_access` only with `consent`."
+            mcp:
+              type: object
+              nullable: true
+              description: Lets MCP clients sign in.
+              required: [url]
+              properties:
+                url: {type: string, maxLength: 1024, description: Where clients reach `/mcp`. A token with only this audience is valid only there.}
+                scopes:
+                  type: array
+                  nullable: true
+                  maxItems: 20
+                  items: {type: string, minLength: 1, maxLength: 256}
+                  description: The scopes that clients request.
             token_file: {type: string, description: "Absolute path of a file, on every node, with a bearer token for reading its documents."}
             rules:
               type: array
@@ -8961,6 +9008,14 @@ components:
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    ResourceMetadata:
+      type: object
+      required: [resource, authorization_servers, bearer_methods_supported]
+      properties:
+        resource: {type: string, description: The issuer's `mcp.url`.}
+        authorization_servers: {type: array, items: {type: string}}
+        scopes_supported: {type: array, items: {type: string}}
+        bearer_methods_supported: {type: array, items: {type: string}}
     SignInList:
       type: object
       required: [sign_ins, correlation_id]
@@ -8975,6 +9030,7 @@ components:
               url: {type: string, description: Its discovery document is below it.}
               client_id: {type: string}
               scopes: {type: array, items: {type: string}}
+              prompt: {type: string, description: To send with the authorization request.}
               ca_certificate: {type: string, description: PEM certificates of the authorities of its certificate.}
         correlation_id: {type: string}
     WhoamiAnswer:

@@ -1,5 +1,5 @@
 // Package oauth is the client side of MCP's authorization: it finds a server's authorization server,
-// registers there and requests tokens. It stores nothing.
+// registers there and requests tokens. It stores nothing. Resource is the server's side of that discovery.
 //
 // Its errors are of type fault.Error, and never contain a response body, which may hold credentials.
 package oauth

@@ -30,7 +30,7 @@ type Attempt struct {
 // Without an id in credentials, it registers a new client: servers drop registrations silently, and
 // the redirect's port differs between logins.
 func (p *Provider) Begin(
-	ctx context.Context, client mcp.Doer, credentials Credentials, redirect string, scopes []string,
+	ctx context.Context, client mcp.Doer, credentials Credentials, redirect, prompt string, scopes []string,
 ) (_ *Attempt, address string, err error) {
 	if err := requireSecure("authorization endpoint", p.meta.AuthorizationEndpoint); err != nil {
 		return nil, "", err
@@ -56,8 +56,12 @@ func (p *Provider) Begin(
 		ClientID: a.Client.ID, RedirectURL: redirect, Scopes: scopes,
 		Endpoint: oauth2.Endpoint{AuthURL: p.meta.AuthorizationEndpoint},
 	}
-	resource := oauth2.SetAuthURLParam("resource", p.Resource)
-	return a, config.AuthCodeURL(a.State, oauth2.S256ChallengeOption(a.Verifier), resource), nil
+	a.Client.LoginScope = strings.Join(scopes, " ")
+	params := []oauth2.AuthCodeOption{oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("resource", p.Resource)}
+	if prompt != "" {
+		params = append(params, oauth2.SetAuthURLParam("prompt", prompt))
+	}
+	return a, config.AuthCodeURL(a.State, params...), nil
 }
 
 // register registers a client dynamically (RFC 7591).

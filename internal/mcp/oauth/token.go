@@ -26,6 +26,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
+	"github.com/nexixai/agentos/internal/signin"
 )
 
 // The methods of client authentication at a token endpoint.
@@ -51,6 +52,10 @@ type Client struct {
 	Resource string `json:"resource"`
 	// OmitResource means that the server has refused the resource, as Microsoft Entra does.
 	OmitResource bool `json:"omit_resource,omitempty"`
+	// LoginScope is the scope parameter of the login, and SendScope means that refreshes repeat it.
+	// Entra requires that, whereas a server that has granted fewer scopes refuses it.
+	LoginScope string `json:"login_scope,omitempty"`
+	SendScope  bool   `json:"send_scope,omitempty"`
 }
 
 // Token is the result of a token request.
@@ -100,8 +105,8 @@ func (c *Client) Refresh(ctx context.Context, client mcp.Doer, refreshToken stri
 	return c.request(ctx, client, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {refreshToken}})
 }
 
-// request requests a token. If the resource, or its absence, may be the reason for a refusal, it
-// tries the other form, and c remembers that if it succeeds.
+// request requests a token. If the presence or absence of the resource or the scope may be the reason
+// for a refusal, it tries the other forms, and c remembers the one that succeeds.
 func (c *Client) request(ctx context.Context, client mcp.Doer, form url.Values) (Token, error) {
 	token, err := c.requestOnce(ctx, client, maps.Clone(form))
 	if !errors.Is(err, ErrRefused) || errors.Is(err, ErrDeadGrant) {
@@ -111,15 +116,35 @@ func (c *Client) request(ctx context.Context, client mcp.Doer, form url.Values) 
 	if !named && !form.Has("refresh_token") {
 		return token, err
 	}
-	other := *c
-	other.OmitResource = !c.OmitResource
-	token, otherErr := other.requestOnce(ctx, client, form)
-	if otherErr == nil {
-		*c = other
-	} else if !named {
-		return token, err
+	for _, other := range c.otherForms(form.Has("refresh_token")) {
+		token, otherErr := other.requestOnce(ctx, client, maps.Clone(form))
+		if otherErr == nil {
+			*c = other
+			return token, nil
+		}
+		if named || signin.WantsScope(fault.Of(err).Message) { // the later refusal may have the true reason
+			err = otherErr
+		}
+		if !errors.Is(otherErr, ErrRefused) || errors.Is(otherErr, ErrDeadGrant) {
+			break
+		}
 	}
-	return token, otherErr
+	return Token{}, err
+}
+
+// otherForms returns the variants of c with which to repeat a refused request, the likeliest first.
+func (c *Client) otherForms(refresh bool) []Client {
+	resource := *c
+	resource.OmitResource = !c.OmitResource
+	if !refresh || c.LoginScope == "" {
+		return []Client{resource}
+	}
+	scope, both := *c, resource
+	scope.SendScope, both.SendScope = !c.SendScope, !c.SendScope
+	if c.OmitResource { // the server is known to refuse it
+		return []Client{scope, both, resource}
+	}
+	return []Client{both, scope, resource}
 }
 
 // requestOnce makes exactly one token request, since a grant may be spent by it. All grants use
@@ -127,6 +152,9 @@ func (c *Client) request(ctx context.Context, client mcp.Doer, form url.Values) 
 func (c *Client) requestOnce(ctx context.Context, client mcp.Doer, form url.Values) (Token, error) {
 	if !c.OmitResource {
 		form.Set("resource", c.Resource)
+	}
+	if c.SendScope {
+		form.Set("scope", c.LoginScope)
 	}
 	config := clientcredentials.Config{
 		ClientID: c.ID, TokenURL: c.TokenURL, EndpointParams: form, AuthStyle: oauth2.AuthStyleInParams,
@@ -183,7 +211,8 @@ func (c *Client) refused(refusal *oauth2.RetrieveError, form url.Values) error {
 		return fault.New(fault.Unavailable, "%s", message).With("service", c.Issuer)
 	}
 	said := strings.ToLower(code + " " + text)
-	if deadGrant.MatchString(said) && (!form.Has("resource") || !strings.Contains(said, "resource")) {
+	wrongForm := form.Has("resource") && strings.Contains(said, "resource") || !form.Has("scope") && signin.WantsScope(said)
+	if deadGrant.MatchString(said) && !wrongForm {
 		return fault.New(fault.InvalidRequest, "%s", message).Because(ErrDeadGrant)
 	}
 	return fault.New(fault.InvalidRequest, "%s", message).Because(ErrRefused)

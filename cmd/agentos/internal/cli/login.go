@@ -23,6 +23,7 @@ import (
 func (a *App) loginCommand() *cobra.Command {
 	var device, noBrowser bool
 	var secretFile string
+	var port uint16
 	cmd := &cobra.Command{
 		Use:   "login [ISSUER]",
 		Short: "Sign in with your identity provider; later commands need no key",
@@ -32,6 +33,9 @@ choose a key.`,
 		Example: "  agentos login --api-url https://agentos.example.com\n  agentos login keycloak --device",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if device && port != 0 {
+				return UsageError("--port can't be used with --device")
+			}
 			at, err := a.nodeURL()
 			if err != nil {
 				return err
@@ -60,7 +64,7 @@ choose a key.`,
 						Escape(address), Escape(code))
 				})
 			} else {
-				session, err = a.signInByBrowser(cmd.Context(), p, !noBrowser)
+				session, err = a.signInByBrowser(cmd.Context(), p, port, !noBrowser)
 			}
 			if err != nil {
 				return fmt.Errorf("failed to sign in: %w", err)
@@ -70,10 +74,14 @@ choose a key.`,
 				return err
 			}
 			a.keyFile, a.as = "", ""
-			return a.whoami(cmd)
+			if err = a.whoami(cmd); err == nil && session.Refresh == "" {
+				a.Say("warning: %s", signin.NotRenewable(session.Ends, "the issuer's login.prompt"))
+			}
+			return err
 		},
 	}
 	cmd.Flags().BoolVar(&device, "device", false, "sign in on another device, where you type a code; some identity providers don't allow it")
+	cmd.Flags().Uint16Var(&port, "port", 0, "port of the redirect URI http://127.0.0.1:PORT/; a free one when left out")
 	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address to open on this machine")
 	cmd.Flags().StringVar(&secretFile, "client-secret-file", "", "file with the client secret, for identity providers that require one, such as Google")
 	return cmd
@@ -112,9 +120,9 @@ func (a *App) chooseIssuer(ctx context.Context, at target, name string) (one cli
 }
 
 // signInByBrowser waits until somebody has signed in in a browser on this machine.
-func (a *App) signInByBrowser(ctx context.Context, p *signin.Provider, open bool) (*signin.Session, error) {
+func (a *App) signInByBrowser(ctx context.Context, p *signin.Provider, port uint16, open bool) (*signin.Session, error) {
 	var attempt signin.Attempt
-	back, err := a.AwaitRedirect(ctx, 0, open, func(redirect string) (string, string, error) {
+	back, err := a.AwaitRedirect(ctx, port, open, func(redirect string) (string, string, error) {
 		attempt = p.Begin(redirect)
 		return attempt.URL, attempt.State, nil
 	})

@@ -64,7 +64,7 @@ const early = 30 * time.Second
 
 // token returns the token of a sign-in, which it renews if that is about to end.
 func (a *App) token(s *signedIn) (string, error) {
-	if time.Until(s.Session.Ends) > early {
+	if left := time.Until(s.Session.Ends); left > early || left > 0 && s.Session.Refresh == "" {
 		return s.Session.Token, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -97,7 +97,7 @@ func (a *App) token(s *signedIn) (string, error) {
 
 // provider returns the issuer of a sign-in.
 func (s *signedIn) provider(ctx context.Context) (*signin.Provider, error) {
-	o := signin.Options{Issuer: s.Issuer.URL, ClientID: s.Issuer.ClientID, Scopes: s.Issuer.Scopes}
+	o := signin.Options{Issuer: s.Issuer.URL, ClientID: s.Issuer.ClientID, Scopes: s.Issuer.Scopes, Prompt: s.Issuer.Prompt}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	if s.Issuer.CACertificate != "" {
 		roots := x509.NewCertPool()

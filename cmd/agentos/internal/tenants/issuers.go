@@ -49,6 +49,9 @@ func issuerRows(t *cli.Table, i *client.Issuer) {
 	if i.KeysURL != "" {
 		t.Row("keys", i.KeysURL)
 	}
+	if i.MCP != nil {
+		t.Row("mcp", i.MCP.URL)
+	}
 	for _, r := range i.Rules {
 		tenant := r.TenantID
 		if r.TenantClaim != "" {
