@@ -74,8 +74,9 @@ func TestTenantMembers(t *testing.T) {
 		await(t, ida.Client, runID, status("completed"))
 		for line, want := range map[string]string{
 			"whoami": "agt_clerk", "agents list": "agt_clerk", "agents get agt_clerk": "agt_clerk", "models list": "echo",
-			"runs list": "agt_clerk", "runs get " + runID: "hello", "conversations list": "chat-1", "conversations get chat-1": "hello",
-			"runs create --agent agt_clerk --follow again": "again",
+			"runs list": "agt_clerk", "runs get " + runID: "hello", "conversations list": "chat-1",
+			"conversations get chat-1 --output json": `"messages"`, "conversations get chat-1": "hello",
+			"runs create --agent agt_clerk --watch --text again": "again",
 		} {
 			t.Run(strings.TrimSuffix(line, " "+runID), func(t *testing.T) {
 				mentions(t, commandAs(t, acme.cluster, ida.Key, true, strings.Fields(line)...), want)
@@ -131,7 +132,8 @@ func ownQuestion(t *testing.T, c *harness.Client) string {
 
 // memberResults checks who owns a file that an outside agent returns, directly and through a partner.
 func (b *bazaar) memberResults(t *testing.T) {
-	b.seller.Want(t, 201, "PUT", "/v1/tools/tool.trips", harness.JSON(`{"tool":{"kind":"a2a","config":{"url":%q}}}`, a2aserver.Start(t).URL))
+	b.seller.Want(t, 201, "PUT", "/v1/tools/tool.trips", harness.JSON(
+		`{"tool":{"kind":"a2a","config":{"url":%q,"max_data_classification":"internal"}}}`, a2aserver.Start(t).URL))
 	b.seller.Want(t, 201, "PUT", "/v1/agents/agt_trips", `{"agent":{"only_tool":"tool.trips"}}`)
 	b.sell(t, "agt_trips")
 	for _, tenant := range []*harness.Tenant{b.seller, b.buyers[0].Tenant} {

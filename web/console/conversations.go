@@ -2,7 +2,6 @@ package console
 
 import (
 	"net/url"
-	"slices"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/id"
@@ -80,7 +79,7 @@ func (q *request) showTalk() error {
 	v.Unsolved = v.Last.State == "waiting"
 	if q.rights().Member() {
 		v.More = page.Next != ""
-		v.Context, err = q.dialogueOf(page.Items)
+		v.Context, err = q.api.Dialogue(ctx, page.Items)
 	} else {
 		v.Context, err = q.api.RunMessages(ctx, v.Last.ID)
 	}
@@ -92,23 +91,3 @@ func (q *request) showTalk() error {
 
 // memberTurns is how many of a conversation's newest runs a member is shown.
 const memberTurns = 50
-
-// dialogueOf returns the inputs and outputs of runs, which are given newest first. It is for members,
-// who may not read a run's context, because that has the agent's instructions.
-func (q *request) dialogueOf(runs []client.Run) (*client.RunMessages, error) {
-	var messages []client.RunMessage
-	for _, listed := range slices.Backward(runs) {
-		if listed.ReplacedBy != "" {
-			continue
-		}
-		r, err := q.api.GetRun(q.r.Context(), listed.ID)
-		if err != nil {
-			return nil, err
-		}
-		messages = append(messages, client.RunMessage{Role: "user", Content: inputText(r.Input)})
-		if r.Output != nil {
-			messages = append(messages, client.RunMessage{Role: "assistant", Content: r.Output.Text})
-		}
-	}
-	return &client.RunMessages{Messages: messages}, nil
-}

@@ -27,7 +27,7 @@ import (
 var functions = template.FuncMap{
 	"count": count, "size": size, "money": money, "took": took, "utc": utc, "stamp": stamp, "short": short, "clip": clip, "pretty": pretty, "line": line, "path": joinPath, "label": label,
 	"dollars": dollars, "price": price, "quote": shellQuote, "reached": reachedBy, "schema": schema, "peer": peerPath,
-	"unlisted": unlistedAgents, "markdown": renderMarkdown, "input": inputText, "results": resultFiles,
+	"unlisted": unlistedAgents, "markdown": renderMarkdown, "input": (*client.Text).LastText, "results": resultFiles,
 	"millis": func(ms int64) string { return took(time.Duration(ms) * time.Millisecond) },
 	"age":    func(t time.Time) string { return took(time.Since(t)) },
 }

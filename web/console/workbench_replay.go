@@ -93,7 +93,7 @@ func (q *request) showComparison() error {
 	if replay.ReplayOf == "" {
 		return errNoPage
 	}
-	c := replayRow{Result: runcompare.Result{SourceID: replay.ReplayOf, RunID: replay.ID}, Input: inputText(replay.Input)}
+	c := replayRow{Result: runcompare.Result{SourceID: replay.ReplayOf, RunID: replay.ID}, Input: replay.Input.LastText()}
 	if replay.Final() {
 		read := func(runID string) (*runcompare.Side, error) {
 			return runcompare.Read(q.api.Follow(ctx, runID, 0), func() (*client.Run, error) { return q.api.GetRun(ctx, runID) })
@@ -107,18 +107,4 @@ func (q *request) showComparison() error {
 		c.Compare(true)
 	}
 	return q.show("comparison.html", "Replay of "+short(c.SourceID), c)
-}
-
-// inputText returns the text of an input, or of its last message.
-func inputText(in *client.Text) string {
-	if in == nil {
-		return ""
-	}
-	texts := []string{in.Text}
-	if n := len(in.Messages); n > 0 {
-		for _, part := range in.Messages[n-1].Content {
-			texts = append(texts, part.Text)
-		}
-	}
-	return strings.Join(some(texts...), "\n")
 }

@@ -13,8 +13,15 @@ import (
 )
 
 func conversationsCommand(a *cli.App) *cobra.Command {
+	assembled := false // the messages come from several responses
 	conversations := cli.Resource[client.RunMessages]{
-		Argument: "one conversation id", ReadRole: cli.RoleUser, WriteRole: cli.RoleUser, Rows: contextRows,
+		Argument: "one conversation id", ReadRole: cli.RoleUser, WriteRole: cli.RoleUser,
+		Printer: func(_ context.Context, c *cli.Conn, m *client.RunMessages) error {
+			if assembled && a.Output == "json" {
+				return a.PrintJSON(map[string]*client.RunMessages{"context": m})
+			}
+			return a.PrintResponse(c, func(t *cli.Table) { contextRows(t, m) })
+		},
 	}
 	return cli.Group(
 		&cobra.Command{
@@ -31,7 +38,18 @@ func conversationsCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			return c.RunMessages(ctx, r.ID)
+			messages, err := c.RunMessages(ctx, r.ID)
+			if assembled = fault.Is(err, fault.Forbidden); !assembled {
+				return messages, err
+			}
+			var turns []client.Run // a tenant member gets only inputs and outputs
+			for turn, err := range c.Runs(client.RunFilter{ConversationID: id}).All(ctx) {
+				if err != nil {
+					return nil, err
+				}
+				turns = append(turns, turn)
+			}
+			return c.Dialogue(ctx, turns)
 		}),
 		conversations.Delete(a, &cobra.Command{
 			Use: "delete CONVERSATION", Short: "Delete a conversation's history; its runs are kept",
