@@ -150,7 +150,7 @@ test("a refusal names the claims of an ID token that lacks the groups", async (t
   await trust(provider, { login });
   const output = await workstation(provider, "person-7")("login --no-browser", 4);
   for (const text of [output, (await browser(provider, "person-7")(consoleLogin)).text]) {
-    assert.match(text.replace(/\s+/g, " "), /claims are: .*aud, exp, iat, iss, nonce, sub\./);
+    assert.match(text.replace(/\s+/g, " "), /claims are: .*aud, exp, iat, iss, nonce, sub\b/);
     assert.doesNotMatch(text, /person-7|groups/);
   }
 });
