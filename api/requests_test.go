@@ -81,7 +81,7 @@ func (w *world) check(q request, resp *http.Response) *answer {
 	if err := d.Decode(&a.body); err != nil {
 		w.t.Errorf("%s %s: %v in %s", q.method, q.path, err, a.raw)
 	}
-	if a.body["jsonrpc"] != nil || a.body["supportedInterfaces"] != nil {
+	if a.body["jsonrpc"] != nil || a.body["supportedInterfaces"] != nil || a.body["authorization_servers"] != nil {
 		return a // the format is that of the Agent2Agent protocol, or of MCP
 	}
 	if a.body["correlation_id"] != resp.Header.Get("X-Correlation-Id") {

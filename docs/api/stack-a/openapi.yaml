@@ -5596,6 +5596,11 @@ paths:
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            Access-Control-Allow-Origin: {description: Any page may read the metadata., schema: {type: string}}
+            Access-Control-Allow-Methods: {description: For CORS., schema: {type: string}}
+            Access-Control-Allow-Headers: {description: For CORS., schema: {type: string}}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/ResourceMetadata"}
