@@ -39,8 +39,8 @@ func TestDocumented(t *testing.T) {
 			"entra.4d1e", "tenant_admin", `{"sub":"pairwise","oid":"4d1e","tid":"3f1c7a52-0000-0000-0000-000000000000","roles":["agentos-admin"],"ver":"2.0"}`,
 			`{"sub":"pairwise","oid":"4d1e","tid":"3f1c7a52-0000-0000-0000-000000000000","_claim_names":{"groups":"src1"}}`,
 		},
-		"okta":   {"okta.00u1", "tenant_user", `{"sub":"00u1","groups":["Everyone","agentos-users"],"scp":["openid"]}`, `{"sub":"00u1","groups":["Everyone"]}`},
-		"google": {"google.1073", "tenant_user", `{"sub":"1073","hd":"example.com","email_verified":true}`, `{"sub":"1073","email_verified":true}`},
+		"okta":   {"okta.00u1", "tenant_member", `{"sub":"00u1","groups":["Everyone","agentos-users"],"scp":["openid"]}`, `{"sub":"00u1","groups":["Everyone"]}`},
+		"google": {"google.1073", "tenant_member", `{"sub":"1073","hd":"example.com","email_verified":true}`, `{"sub":"1073","email_verified":true}`},
 		"kubernetes": {
 			"kubernetes.system__serviceaccount__prod__ci", "tenant_service",
 			`{"sub":"system:serviceaccount:prod:ci","kubernetes.io":{"namespace":"prod","serviceaccount":{"name":"ci"}}}`,
