@@ -31,7 +31,7 @@ var _ = register(feature{
 		if o := w.orgs[0]; w.plan.has("members") {
 			readAsMembers(w)
 			export := "/v1/admin/tenants/" + busyTenantID + "/export"
-			w.checkFlow(sink{kind: readerSink, org: o, tenantID: busyTenantID, name: export}, readPath(w, o.admin, export))
+			w.checkFlow(sink{kind: readerSink, org: o, tenantID: busyTenantID, name: export}, readPath(w, o.operator, export))
 			checkOwnerIndex(w, o)
 		}
 	},
