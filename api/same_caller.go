@@ -3,6 +3,7 @@ package api
 import (
 	"net/http"
 
+	"github.com/nexixai/agentos/agent/agentmodel"
 	"github.com/nexixai/agentos/internal/inprocess"
 )
 
@@ -19,11 +20,14 @@ func (c *call) asCaller() http.RoundTripper {
 
 // RoundTrip implements http.RoundTripper.
 func (s *sameCaller) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
+	r = r.Clone(s.c.innerContext(r.Context()))
 	for _, name := range []string{"Authorization", "X-Api-Key", "X-Tenant-Id", "User-Agent", "Traceparent"} {
 		if values := s.c.r.Header.Values(name); len(values) > 0 {
 			r.Header[name] = values
 		}
+	}
+	if s.c.userID != "" {
+		r.Header.Set(agentmodel.UserHeader, s.c.userID)
 	}
 	r.Header.Set("X-Correlation-Id", s.c.correlationID)
 	return s.to.RoundTrip(r)

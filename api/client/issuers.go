@@ -16,6 +16,7 @@ type Issuer struct {
 	TokenFile     string       `json:"token_file,omitempty"`
 	Rules         []IssuerRule `json:"rules"` // the first one that fits a token counts
 	Login         *IssuerLogin `json:"login,omitempty"`
+	MCP           *IssuerMCP   `json:"mcp,omitempty"`
 	CreatedAt     time.Time    `json:"created_at,omitzero"`
 	UpdatedAt     time.Time    `json:"updated_at,omitzero"`
 }
@@ -26,6 +27,14 @@ type IssuerLogin struct {
 	Scopes   []string `json:"scopes,omitempty"` // beside openid and profile
 	// ConsoleURL is where browsers find the console; "" offers the issuer at the command line alone.
 	ConsoleURL string `json:"console_url,omitempty"`
+	// Prompt is sent when a browser signs in, such as "consent".
+	Prompt string `json:"prompt,omitempty"`
+}
+
+// IssuerMCP lets MCP clients sign in with an issuer.
+type IssuerMCP struct {
+	URL    string   `json:"url"` // where clients reach /mcp
+	Scopes []string `json:"scopes,omitempty"`
 }
 
 // IssuerRule says what tokens with certain claims may do.
@@ -39,6 +48,8 @@ type IssuerRule struct {
 	Roles          []string            `json:"roles"`
 	Scopes         []string            `json:"scopes,omitempty"`
 	PolicyContext  *PolicyContext      `json:"policy_context,omitempty"`
+	// AgentIDs are the agents that the role tenant_member may run.
+	AgentIDs []string `json:"agent_ids,omitempty"`
 }
 
 // TokenExplanation says what a token may do at a cluster, and why.
@@ -95,6 +106,8 @@ type Auth struct {
 	Scopes        []string      `json:"scopes"`
 	Roles         []string      `json:"roles"`
 	PolicyContext PolicyContext `json:"policy_context"`
+	// AgentIDs are the agents that the role tenant_member may run.
+	AgentIDs []string `json:"agent_ids,omitempty"`
 	// Login tells how an issuer's token proved the identity; nil for API keys.
 	Login *Login `json:"login"`
 }
@@ -124,6 +137,7 @@ type SignIn struct {
 	ClientID      string   `json:"client_id"`
 	Scopes        []string `json:"scopes"`
 	CACertificate string   `json:"ca_certificate"` // PEM
+	Prompt        string   `json:"prompt,omitempty"`
 }
 
 // SignIns returns the issuers with which people can sign in. No credential is needed.

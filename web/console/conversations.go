@@ -57,13 +57,18 @@ type talkView struct {
 	Context  *client.RunMessages
 	Once     string
 	Here     string
+	More     bool // there are earlier turns
 	Unsolved bool // the newest run waits for a call
 }
 
 // showTalk shows what was said in a conversation, and a form that goes on with it.
 func (q *request) showTalk() error {
 	ctx, conversationID := q.r.Context(), q.r.PathValue("conversation_id")
-	page, err := q.api.Runs(client.RunFilter{ConversationID: conversationID}).Page(ctx, "", 1)
+	turns := 1
+	if q.rights().Member() {
+		turns = memberTurns
+	}
+	page, err := q.api.Runs(client.RunFilter{ConversationID: conversationID}).Page(ctx, "", turns)
 	if err != nil {
 		return err
 	}
@@ -72,8 +77,17 @@ func (q *request) showTalk() error {
 	}
 	v := talkView{ID: conversationID, Last: q.runLine(&page.Items[0]), Once: id.New(id.Idempotency), Here: joinPath("conversations", conversationID)}
 	v.Unsolved = v.Last.State == "waiting"
-	if v.Context, err = q.api.RunMessages(ctx, v.Last.ID); err != nil {
+	if q.rights().Member() {
+		v.More = page.Next != ""
+		v.Context, err = q.api.Dialogue(ctx, page.Items)
+	} else {
+		v.Context, err = q.api.RunMessages(ctx, v.Last.ID)
+	}
+	if err != nil {
 		return err
 	}
 	return q.show("talk.html", "Conversation", v)
 }
+
+// memberTurns is how many of a conversation's newest runs a member is shown.
+const memberTurns = 50

@@ -5580,6 +5580,35 @@ paths:
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
 
+  /.well-known/oauth-protected-resource/mcp:
+    get:
+      operationId: mcpResourceMetadata
+      tags: [mcp]
+      summary: Tell MCP clients where to sign in
+      description: Protected resource metadata (RFC 9728). It is 404 unless an issuer has `mcp`.
+      security: []
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The metadata.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            Access-Control-Allow-Origin: {description: Any page may read the metadata., schema: {type: string}}
+            Access-Control-Allow-Methods: {description: For CORS., schema: {type: string}}
+            Access-Control-Allow-Headers: {description: For CORS., schema: {type: string}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ResourceMetadata"}
+              examples:
+                metadata: {externalValue: examples/mcp-resource-metadata.response.json}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+
   /.well-known/agent-card.json:
     get:
       operationId: agentCard
@@ -7470,7 +7499,7 @@ components:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept."
+          description: "For `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept. `prompt`: sent with a login; some servers issue a refresh token only with `consent`."
         max_data_classification: {type: string, nullable: true, description: "For `a2a`, where it is required: runs with a higher data classification can't call the tool. One of `public`, `internal`, `confidential` and `restricted`."}
         region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run that is bound to a region can call the tool only if it is this one."}
         allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: other hosts that the agent's card may name, each as `host` or `host:port`. They receive the `headers` too."}
@@ -7612,7 +7641,7 @@ components:
             state: {type: string, enum: [valid, required, failing]}
             reason: {type: string}
             ends_at: {type: string, format: date-time, description: When a login that can't be renewed ends.}
-        warnings: {type: array, items: {type: string}, description: "After a put: what may be wrong, such as parts of `input_schema` that inputs are not checked against."}
+        warnings: {type: array, items: {type: string}, description: "After a put or a login: what may be wrong, such as parts of `input_schema` that inputs are not checked against."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ToolList:
@@ -7703,6 +7732,7 @@ components:
         bytes: {type: integer, format: int64, minimum: 1}
         sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
         expires_at: {type: string, format: date-time, description: "30 days after its last use. It stays longer while an unfinished run names it."}
+        principal_id: {type: string, description: "The `tenant_member` that owns the file, if any."}
     FileAnswer:
       type: object
       required: [file, tenant_id, correlation_id]
@@ -8291,6 +8321,7 @@ components:
         principal_id: {$ref: "../common.yaml#/components/schemas/Name"}
         principal_type: {type: string, enum: [user, service], default: service}
         display_name: {type: string, maxLength: 256}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles:
           type: array
           nullable: true
@@ -8321,6 +8352,7 @@ components:
         principal_id: {$ref: "../common.yaml#/components/schemas/Name"}
         principal_type: {type: string, enum: [user, service]}
         display_name: {type: string}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
@@ -8336,6 +8368,7 @@ components:
         principal_id: {$ref: "../common.yaml#/components/schemas/Name"}
         principal_type: {type: string, enum: [user, service]}
         display_name: {type: string}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
@@ -8348,6 +8381,7 @@ components:
       required: [key, tenant_id, correlation_id]
       properties:
         key: {$ref: "#/components/schemas/IssuedKey"}
+        warnings: {type: array, items: {type: string}, description: "They name a member's agents that share their memory."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     KeyList:
@@ -8852,6 +8886,7 @@ components:
         tenant_claim: {type: string, description: "In the place of `tenant_id`: the claim that holds it."}
         principal_claim: {type: string, description: The claim that tells people apart.}
         principal_type: {type: string, enum: [user, service]}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}, description: They narrow what the roles give.}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
@@ -8874,6 +8909,13 @@ components:
             client_id: {type: string}
             scopes: {type: array, items: {type: string}}
             console_url: {type: string}
+            prompt: {type: string}
+        mcp:
+          type: object
+          required: [url]
+          properties:
+            url: {type: string}
+            scopes: {type: array, items: {type: string}}
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
     IssuerPut:
@@ -8915,6 +8957,22 @@ components:
                   maxItems: 20
                   items: {type: string, minLength: 1, maxLength: 1024}
                   description: Beside `openid` and `profile`. Many issuers refresh a sign-in only with `offline_access`.
+                prompt:
+                  type: string
+                  description: "`consent`, `login` or `select_account`, or several with spaces between them. Some issuers grant `offline_access` only with `consent`."
+            mcp:
+              type: object
+              nullable: true
+              description: Lets MCP clients sign in.
+              required: [url]
+              properties:
+                url: {type: string, maxLength: 1024, description: Where clients reach `/mcp`. A token with only this audience is valid only there.}
+                scopes:
+                  type: array
+                  nullable: true
+                  maxItems: 20
+                  items: {type: string, minLength: 1, maxLength: 256}
+                  description: The scopes that clients request.
             token_file: {type: string, description: "Absolute path of a file, on every node, with a bearer token for reading its documents."}
             rules:
               type: array
@@ -8935,6 +8993,7 @@ components:
                   tenant_claim: {type: string, maxLength: 1024, description: Not for platform admins.}
                   principal_claim: {type: string, maxLength: 1024, default: sub}
                   principal_type: {type: string, enum: [user, service], default: user}
+                  agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
                   roles: {type: array, minItems: 1, maxItems: 5, items: {$ref: "../common.yaml#/components/schemas/Role"}}
                   scopes: {type: array, nullable: true, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
                   policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
@@ -8954,6 +9013,14 @@ components:
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    ResourceMetadata:
+      type: object
+      required: [resource, authorization_servers, bearer_methods_supported]
+      properties:
+        resource: {type: string, description: The issuer's `mcp.url`.}
+        authorization_servers: {type: array, items: {type: string}}
+        scopes_supported: {type: array, items: {type: string}}
+        bearer_methods_supported: {type: array, items: {type: string}}
     SignInList:
       type: object
       required: [sign_ins, correlation_id]
@@ -8968,6 +9035,7 @@ components:
               url: {type: string, description: Its discovery document is below it.}
               client_id: {type: string}
               scopes: {type: array, items: {type: string}}
+              prompt: {type: string, description: To send with the authorization request.}
               ca_certificate: {type: string, description: PEM certificates of the authorities of its certificate.}
         correlation_id: {type: string}
     WhoamiAnswer:
