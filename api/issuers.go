@@ -64,5 +64,10 @@ func (c *call) whoAmI() error {
 	if end := c.auth.ExpiresAt; !end.IsZero() {
 		members = append(members, member{"expires_at", end.UTC()})
 	}
+	if own, err := c.ownBudgets(); err != nil {
+		return err
+	} else if len(own) > 0 {
+		members = append(members, member{"budgets", own})
+	}
 	return c.reply(http.StatusOK, members...)
 }

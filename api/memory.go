@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/budget"
 )
 
 func (c *call) getMemory() error {
@@ -100,7 +101,8 @@ func (c *call) searchMemory() error {
 	if err := c.body(&q); err != nil {
 		return err
 	}
-	found, index, err := c.s.o.Memory.Search(c.ctx(), read, c.auth, c.param("ns"), q)
+	ctx := budget.WithSpender(c.ctx(), budget.Spender{UserID: c.userID})
+	found, index, err := c.s.o.Memory.Search(ctx, read, c.auth, c.param("ns"), q)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 // caller returns on whose behalf this request calls a model.
 func (c *call) caller() (model.Caller, error) {
 	t, err := c.s.o.Tenants.Tenant(c.ctx(), c.auth.TenantID)
-	return model.Caller{Auth: c.auth, Tenant: t}, err
+	return model.Caller{Auth: c.auth, Tenant: t, UserID: c.userID}, err
 }
 
 func (c *call) checkPolicy() error {

@@ -134,7 +134,7 @@ func (c *call) lacksSetup(tenantID, agentID string) bool {
 	}
 	if a.OnlyTool == "" {
 		try := &model.ChatRequest{ModelRef: a.ModelRef, Messages: []model.Message{{Role: "user", Content: "?"}}}
-		_, err = o.Models.Explain(ctx, model.Caller{Auth: auth, Tenant: tenant, AgentID: agentID, PolicyID: a.PolicyID}, try)
+		_, err = o.Models.Explain(ctx, model.Caller{Auth: auth, Tenant: tenant, AgentID: agentID, PolicyID: a.PolicyID, Exempt: true}, try)
 	} else if _, _, err = o.Catalog.GetTool(ctx, storage.Read{}, tenantID, a.OnlyTool); err == nil && a.PolicyID != "" {
 		_, _, err = o.Rulesets.Get(ctx, storage.Read{}, tenantID, a.PolicyID)
 	}

@@ -151,6 +151,11 @@ var apiRoutes = []Route{
 	at("POST", "/v1/policy/rulesets/{policy_id}:plan", tenancy.TenantsAdmin, plan(rulesets)),
 	at("DELETE", "/v1/policy/rulesets/{policy_id}", tenancy.TenantsAdmin, remove(rulesets)),
 	at("GET", "/v1/usage", tenancy.TenantsAdmin, (*call).usage),
+	at("GET", "/v1/usage/budgets", tenancy.TenantsAdmin, (*call).listBudgetCounters),
+	at("GET", "/v1/budgets", tenancy.TenantsAdmin, list(budgets)),
+	at("GET", "/v1/budgets/{budget_id}", tenancy.TenantsAdmin, get(budgets)),
+	at("PUT", "/v1/budgets/{budget_id}", tenancy.TenantsAdmin, put(budgets)),
+	at("DELETE", "/v1/budgets/{budget_id}", tenancy.TenantsAdmin, remove(budgets)),
 
 	at("GET", "/v1/peer/info", tenancy.PeersRead, (*call).peerInfo),
 	at("GET", "/v1/federation/peer", tenancy.PeersRead, (*call).peerInfo),

@@ -43,6 +43,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/drill"
 	"github.com/nexixai/agentos/tenancy/oidc"
 	"github.com/nexixai/agentos/tenancy/ownership"
@@ -76,6 +77,8 @@ type Options struct {
 	Catalog    *agent.Catalog
 	// ToolLogins logs in to MCP servers that use OAuth.
 	ToolLogins *toolauth.Service
+	// Budgets stores the budgets of principals, users and agents.
+	Budgets *budget.Service
 	// Webhooks stores who is told of runs, and tells them.
 	Webhooks *webhook.Service
 	// Schedules stores when runs are to be created, and creates them.

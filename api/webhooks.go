@@ -26,17 +26,23 @@ func webhooks(c *call) resource[webhook.Webhook, webhook.Webhook] {
 	}
 }
 
-// webhookAgentWarnings names the agents of w that are neither here nor reachable by a route.
+// webhookAgentWarnings names the agents of w that are unknown.
 func (c *call) webhookAgentWarnings(w *webhook.Webhook) (out []string) {
 	for _, agentID := range w.AgentIDs {
-		if _, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, w.TenantID, agentID); !fault.Is(err, fault.NotFound) {
-			continue
-		}
-		if hosted, err := c.elsewhere(agentID); err == nil && hosted == nil {
+		if c.unknownAgent(agentID) {
 			out = append(out, "There is no agent "+agentID+"; the webhook receives no events for this agent until the agent is created.")
 		}
 	}
 	return out
+}
+
+// unknownAgent reports whether an agent is neither here nor reachable by a route.
+func (c *call) unknownAgent(agentID string) bool {
+	if _, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, c.auth.TenantID, agentID); !fault.Is(err, fault.NotFound) {
+		return false
+	}
+	hosted, err := c.elsewhere(agentID)
+	return err == nil && hosted == nil
 }
 
 func (c *call) listDeliveries() error {

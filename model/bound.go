@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math"
-
-	"github.com/nexixai/agentos/tenancy"
 )
 
 const (
@@ -40,13 +38,18 @@ func (m candidate) most() Usage {
 // room is what is left of a tenant's budget. Its numbers are math.MaxInt64 without a budget.
 type room struct{ tokens, nusd int64 }
 
-// left returns what is left of the budget of t. It is only a hint, by which an answer without a bound gets one that fits; the
+// left returns what is left of the caller's budgets. It is only a hint, by which an answer without a bound gets one that fits; the
 // reservation decides. So a failure to read it is none of the call.
-func (g *Gateway) left(ctx context.Context, t *tenancy.Tenant) room {
-	if b, ok := g.o.Budget.(Remaining); ok && t.Quotas.Models.TokenBudget != nil {
-		if left, ok := g.blocks.left(t); ok {
-			return left
+func (g *Gateway) left(ctx context.Context, caller Caller) room {
+	t := caller.Tenant
+	if left, ok := g.blocks.left(t); ok {
+		return left
+	}
+	if l, ok := g.o.Budget.(*Ledger); ok {
+		if tokens, nusd, err := l.remainingFor(ctx, t, caller.spender()); err == nil {
+			return room{tokens, nusd}
 		}
+	} else if b, ok := g.o.Budget.(Remaining); ok && t.Quotas.Models.TokenBudget != nil {
 		if tokens, nusd, err := b.Remaining(ctx, t); err == nil {
 			return room{tokens, nusd}
 		}

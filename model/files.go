@@ -75,14 +75,14 @@ const (
 // times as much.
 const loadedBytes = 32 << 20
 
-// budget is how much of a call's limits is left.
-type budget struct {
+// fileBudget is how much of a call's limits is left.
+type fileBudget struct {
 	files       int
 	bytes, text int64
 }
 
 // take reports whether f fits into the limits, and counts it.
-func (b *budget) take(f *File) bool {
+func (b *fileBudget) take(f *File) bool {
 	left := &b.text
 	if f.Input() != "" {
 		left = &b.bytes
@@ -106,7 +106,7 @@ func (g *Gateway) describeFiles(ctx context.Context, caller Caller, req *ChatReq
 	}
 	copied := *req
 	copied.Messages = slices.Clone(req.Messages)
-	left, latest := budget{MaxFiles, MaxFileBytes, MaxFileText}, true
+	left, latest := fileBudget{MaxFiles, MaxFileBytes, MaxFileText}, true
 	for i := len(copied.Messages) - 1; i >= 0; i-- {
 		m := &copied.Messages[i]
 		if len(m.Files) > 0 && !hasToolImages(*m) {
@@ -145,7 +145,7 @@ func (g *Gateway) loadFile(ctx context.Context, tenantID string, f File) ([]byte
 
 // describe completes the files of one message. Of the latest message, all are needed.
 func (g *Gateway) describe(
-	ctx context.Context, cache *memo.Memo, tenantID string, m *Message, left *budget, needed bool,
+	ctx context.Context, cache *memo.Memo, tenantID string, m *Message, left *fileBudget, needed bool,
 ) error {
 	var kept []File
 	var texts []string

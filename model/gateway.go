@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -35,12 +36,20 @@ type Caller struct {
 	Tenant *tenancy.Tenant
 	// AgentID and RunID are set for calls made by a run.
 	AgentID, RunID string
+	// UserID and Exempt are those of the budget.Spender.
+	UserID string
+	Exempt bool
 	// PolicyID overrides the tenant's default policy; "" means the default.
 	PolicyID string
 	// Limits bound the chat calls of a run that has limits; nil means none.
 	Limits *RunLimits
 	// History describes the messages of a run's call; it may be nil.
 	History *History
+}
+
+// spender returns whose budgets the caller spends.
+func (c Caller) spender() budget.Spender {
+	return budget.Spender{PrincipalID: c.Auth.Principal.ID, UserID: c.UserID, AgentID: c.AgentID, Exempt: c.Exempt}
 }
 
 func (c Caller) policyID() string {
@@ -306,7 +315,7 @@ func (g *Gateway) newReservation(ctx context.Context, caller Caller, candidates 
 	}
 	r := quota.Reservation{
 		ID: id.New(id.Reservation), Expires: end.Add(settleGrace).UTC(),
-		PrincipalID: caller.Auth.Principal.ID, AgentID: caller.AgentID,
+		PrincipalID: caller.Auth.Principal.ID, AgentID: caller.AgentID, UserID: budget.UserID(caller.UserID), Exempt: caller.Exempt,
 	}
 	if len(candidates) > 0 {
 		r.Model = candidates[0].ID

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -166,12 +167,24 @@ func (l *Ledger) Settle(ctx context.Context, tenantID, billingID string, s quota
 
 // Remaining implements Remaining, from this node's copy of the store.
 func (l *Ledger) Remaining(ctx context.Context, t *tenancy.Tenant) (tokens, nusd int64, err error) {
+	return l.remainingFor(ctx, t, budget.Spender{})
+}
+
+// remainingFor returns the least that is left of the tenant's budget and of the spender's.
+func (l *Ledger) remainingFor(ctx context.Context, t *tenancy.Tenant, by budget.Spender) (tokens, nusd int64, err error) {
 	tokens, nusd = math.MaxInt64, math.MaxInt64
 	err = l.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
+		own, err := budget.StatusOf(r, t.ID, by, time.Now())
+		if err != nil {
+			return err
+		}
+		for _, b := range own {
+			nusd = min(nusd, quota.NUSD(b.Remaining))
+		}
 		budgets, err := quota.Budgets(r, t, time.Now())
 		for _, b := range budgets {
 			if left := b.Limit - b.Spent - b.Reserved; b.Unit == "usd" {
-				nusd = quota.NUSD(left)
+				nusd = min(nusd, quota.NUSD(left))
 			} else {
 				tokens = max(int64(left), 0)
 			}

@@ -61,7 +61,7 @@ func (g *Gateway) newCall(ctx context.Context, caller Caller, req *ChatRequest, 
 		}
 		req = &copied
 	}
-	return &chatCall{g: g, caller: caller, req: req, rules: rules, in: outcome, left: g.left(ctx, caller.Tenant)}
+	return &chatCall{g: g, caller: caller, req: req, rules: rules, in: outcome, left: g.left(ctx, caller)}
 }
 
 func (c *chatCall) route(ctx context.Context, explain bool) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/budget"
 )
 
 // newAPI creates the server of the API and the admin calls.
@@ -42,6 +43,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Events:           w.hub,
 		Catalog:          w.catalog,
 		ToolLogins:       w.toolAuth,
+		Budgets:          budget.New(budget.Options{Store: w.store, Commands: w.commands.budget, Logger: n.log}),
 		Webhooks:         w.webhooks,
 		Schedules:        w.schedules,
 		Files:            w.files,

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/model/provider/builtin"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 )
 
 // memoryModel is the model that creates the vectors for searching memory.
@@ -74,6 +75,8 @@ func (e *connectedEmbedder) Embed(ctx context.Context, tenantID, principal, name
 		return nil, err
 	}
 	caller := model.Caller{Tenant: t, Auth: &tenancy.Auth{TenantID: tenantID, Principal: tenancy.Principal{ID: principal}}}
+	by := budget.SpenderFrom(ctx)
+	caller.UserID, caller.Exempt = by.UserID, by.Exempt
 	r, err := e.gateway.Embed(ctx, caller, &model.EmbedRequest{ModelRef: name, Texts: texts})
 	if err != nil {
 		return nil, err

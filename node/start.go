@@ -44,6 +44,7 @@ import (
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/oidc"
 	"github.com/nexixai/agentos/tenancy/session"
 	"github.com/nexixai/agentos/tenancy/sweep"
@@ -117,6 +118,7 @@ type commands struct {
 	queue    *queue.Commands
 	run      *wiring.Commands
 	toolAuth *toolauth.Commands
+	budget   *budget.Commands
 	webhook  *webhook.Commands
 	schedule *schedule.Commands
 	model    *model.Commands
@@ -154,6 +156,7 @@ func define() commands {
 	c.meter = meter.Define(reg)
 	c.backend = backend.Define(reg)
 	c.run = wiring.Define(reg, c.tenancy, c.agent)
+	c.budget = budget.Define(reg)
 	c.webhook = webhook.Define(reg)
 	c.schedule = schedule.Define(reg)
 	c.members = registry.Define(reg)

@@ -56,7 +56,10 @@ func DueIndexes() (all []leader.Index) {
 }
 
 // dueKinds lists the kinds of due entries, of this package and of others.
-var dueKinds = [...]string{dueIdempotency, dueSecret, DueReservation, DueFile, DueSession, DueResponse}
+var dueKinds = [...]string{dueIdempotency, dueSecret, DueReservation, DueFile, DueSession, DueResponse, DueBudgetCounter}
+
+// DueBudgetCounter is the kind of due entry for the counters of package budget.
+const DueBudgetCounter = "budget-counter"
 
 // DueReservation is the kind of due entry for the reservations of package quota.
 const DueReservation = "reservation"

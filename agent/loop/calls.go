@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/tenancy/budget"
 )
 
 // callTool starts a tool call. Its result comes with an await.
@@ -35,7 +36,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 			}
 			w.results <- result
 		}()
-		result = w.invoke(ctx, in)
+		result = w.invoke(budget.WithSpender(ctx, budget.Spender{UserID: caller.UserID, Exempt: caller.Exempt}), in)
 		if result.Err == nil && len(result.Output) > 0 { // before the journal has it, which a partner may read
 			if result.Err = deniedOutput(checkOutput, result.Output); result.Err != nil {
 				result.Output = nil

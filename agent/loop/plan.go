@@ -87,7 +87,10 @@ func (w *worker) plan() (*Plan, error) {
 		}
 		w.tenant, p.MayInvoke = tenant, w.original().Auth.Has(tenancy.ToolsInvoke)
 		w.memoryOwner = a.MemoryOwner
-		w.caller = model.Caller{Auth: &work.Auth, Tenant: tenant, AgentID: work.AgentID, RunID: work.RunID, PolicyID: a.PolicyID}
+		w.caller = model.Caller{
+			Auth: &work.Auth, Tenant: tenant, AgentID: work.AgentID, RunID: work.RunID, PolicyID: a.PolicyID,
+			UserID: work.Request.Context.UserID, Exempt: work.Origin != "",
+		}
 		p.ModelRef, p.Instructions, p.AgentRevision = a.ModelRef, a.Instructions, a.Revision
 		fixed := work.FixedSchema && len(a.OutputSchema) > 0
 		p.planSchemas(work.Request.OutputSchema, a.OutputSchema, fixed)

@@ -114,6 +114,8 @@ type Identity struct {
 	Auth      Auth       `json:"auth"`
 	KeyID     string     `json:"key_id"`     // of an API key
 	ExpiresAt *time.Time `json:"expires_at"` // nil if the credential doesn't expire
+	// Budgets are those of the principal, also as a user.
+	Budgets []BudgetCounter `json:"budgets,omitempty"`
 }
 
 // WhoAmI returns whose credential the client has.

@@ -31,7 +31,7 @@ func (l *Ledger) rebook(tx storage.Tx, line *receipt.Line, from, to receipt.Nano
 			if from == 0 {
 				u.Requests = 1
 			}
-			return quota.Rebook(tx, tenantID, at, &u)
+			return quota.Rebook(tx, tenantID, at, &u, facts.Spender(tx, tenantID, line.RunID))
 		}
 		sale := voidSaleOf(line)
 		sale.Amount = from

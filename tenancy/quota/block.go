@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 )
 
 // A block is one reservation that covers the calls which a node admits in a short period. See
@@ -84,9 +85,12 @@ type Block struct {
 	Left Amount `json:"left"`
 }
 
-// OpenBlock reserves a block. It returns nil if the tenant is near a limit, or if a window is about
-// to end: calls then have to reserve one by one.
+// OpenBlock reserves a block. It returns nil if the tenant is near a limit or has budgets of package
+// budget, or if a window is about to end: calls then have to reserve one by one.
 func OpenBlock(tx storage.Tx, t *tenancy.Tenant, blockID string, size Amount) (*Block, error) {
+	if some, err := budget.Any(tx, t.ID); some || err != nil {
+		return nil, err
+	}
 	b := &Block{ID: blockID, Size: size, Limits: LimitsOf(t)}
 	now := tx.Now()
 	if end := now.Add(BlockLife); !end.Before(windowAt(b.Limits.Window, now).end) || !end.Before(windowAt("day", now).end) {

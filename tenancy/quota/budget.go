@@ -1,13 +1,14 @@
 package quota
 
 import (
-	"math"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
+	"github.com/nexixai/agentos/tenancy/internal/spending"
 )
 
 // Reservation reserves part of a budget for one model call whose actual cost isn't known yet.
@@ -24,12 +25,18 @@ type Reservation struct {
 	// run with limits, and reserved there; the tenant's budget reserves only what is usual.
 	MaxTokens   int64 `json:"max_tokens,omitempty"`
 	MaxCostNUSD int64 `json:"max_cost_nusd,omitempty"`
+	// UserID and Exempt are those of the budget.Spender. They are not stored.
+	UserID string `json:"user_id,omitempty"`
+	Exempt bool   `json:"exempt,omitempty"`
+	// Holds is set in a stored reservation.
+	Holds budget.Holds `json:"holds,omitempty"`
 }
 
-// Reserve reserves r in the tenant's budget, or returns fault.QuotaExceeded with the details that the API contract specifies.
+// Reserve reserves r in the tenant's budget and in those of its principal, user and agent, or
+// returns fault.QuotaExceeded with the details that the API contract specifies.
 // Reserving the same id twice reserves it once. A reservation that arrives after its own expiry is refused with fault.Timeout, so
 // that a very late retry can't be held forever.
-func Reserve(tx storage.Tx, t *tenancy.Tenant, r Reservation) error {
+func Reserve(tx storage.Tx, t *tenancy.Tenant, r Reservation) (err error) {
 	if err := r.validate(); err != nil {
 		return err
 	}
@@ -45,18 +52,24 @@ func Reserve(tx storage.Tx, t *tenancy.Tenant, r Reservation) error {
 			"Timed out checking the tenant's budget; retry. If the error persists, check that the nodes' clocks are in sync.")
 	}
 	h := held{Reservation: r, made: now}
+	var s spend
 	if b := t.Quotas.Models.TokenBudget; b != nil {
 		w := windowAt(b.Window, now)
-		s, err := readSpend(tx, t.ID, w)
-		if err != nil {
+		if s, err = readSpend(tx, t.ID, w); err != nil {
 			return err
 		}
 		if err := s.fits(t.ID, b, r, w, now); err != nil {
 			return err
 		}
+		h.window = w.name
+	}
+	by := budget.Spender{PrincipalID: r.PrincipalID, UserID: r.UserID, AgentID: r.AgentID, Exempt: r.Exempt}
+	if h.Holds, err = budget.Reserve(tx, t.ID, by, r.CostNUSD); err != nil {
+		return err
+	}
+	if h.window != "" {
 		s.hold(&h)
 		s.write(tx)
-		h.window = w.name
 	}
 	h.write(tx, t.ID)
 	return nil
@@ -101,6 +114,14 @@ func (u *Usage) budgetTokens() int64 {
 		return 0
 	}
 	return add(u.InputTokens, u.OutputTokens)
+}
+
+// cost returns u's cost; nil has none.
+func (u *Usage) cost() int64 {
+	if u == nil {
+		return 0
+	}
+	return u.CostNUSD
 }
 
 // Settlement ends a reservation with the actual usage. A nil Usage releases it unspent.
@@ -154,6 +175,9 @@ func (u *Usage) Validate() error {
 func end(tx storage.Tx, tenantID string, h held, u *Usage) error {
 	tx.Delete(reservationKey(tenantID, h.ID))
 	tx.Delete(tenancy.DueKey(dueReservation, h.Expires, tenantID, h.ID))
+	if err := h.Holds.Settle(tx, tenantID, h.PrincipalID, h.CostNUSD, u.cost()); err != nil {
+		return err
+	}
 	return charge(tx, tenantID, h, u)
 }
 
@@ -312,27 +336,13 @@ func putAway(tx storage.Tx, tenantID string, w window) error {
 }
 
 // add adds two non-negative numbers and saturates at the largest int64.
-func add(a, b int64) int64 {
-	if a > math.MaxInt64-b {
-		return math.MaxInt64
-	}
-	return a + b
-}
+func add(a, b int64) int64 { return spending.Add(a, b) }
 
 // NUSD converts dollars to nano-dollars, rounded down and capped at the largest int64.
-func NUSD(usd float64) int64 {
-	n := math.Floor(usd*1e9 + 1e-3) // so that 0.1 USD is 100,000,000 despite binary fractions
-	switch {
-	case !(n > 0): // also NaN
-		return 0
-	case n >= math.MaxInt64:
-		return math.MaxInt64
-	}
-	return int64(n)
-}
+func NUSD(usd float64) int64 { return spending.NUSD(usd) }
 
 // USD converts nano-dollars to dollars; printed, the result has at most nine decimals.
-func USD(nusd int64) float64 { return float64(nusd) / 1e9 }
+func USD(nusd int64) float64 { return spending.USD(nusd) }
 
 // notice records in the tenant's audit log that a call has taken a budget beyond its limit. That is possible if an answer is longer than
 // what was reserved for it, so all other calls are spared the look at the tenant. s is the window after the call.
@@ -375,25 +385,11 @@ type window struct {
 
 // windowAt returns the window of the given kind that contains t. An unknown kind is treated as day.
 func windowAt(name string, t time.Time) window {
-	t = t.UTC()
-	y, mo, d := t.Date()
-	w := window{name: name}
-	switch name {
-	case "minute":
-		w.start = time.Date(y, mo, d, t.Hour(), t.Minute(), 0, 0, time.UTC)
-		w.end = w.start.Add(time.Minute)
-	case "hour":
-		w.start = time.Date(y, mo, d, t.Hour(), 0, 0, 0, time.UTC)
-		w.end = w.start.Add(time.Hour)
-	case "month":
-		w.start = time.Date(y, mo, 1, 0, 0, 0, 0, time.UTC)
-		w.end = w.start.AddDate(0, 1, 0)
-	default:
-		w.name = "day"
-		w.start = time.Date(y, mo, d, 0, 0, 0, 0, time.UTC)
-		w.end = w.start.AddDate(0, 0, 1)
+	if !ValidWindow(name) {
+		name = "day"
 	}
-	return w
+	start, end := spending.Bounds(name, t)
+	return window{name, start, end}
 }
 
 // label returns the window's name among those of its kind; labels sort by time.

@@ -9,6 +9,8 @@ import (
 
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 )
 
 // Charge is a settled reservation whose cost may turn out to be lower.
@@ -18,7 +20,8 @@ type Charge struct {
 	Made     time.Time `json:"made"`
 	Window   string    `json:"window,omitempty"`
 	// Booked is the time of the usage record. It is zero if that is Made.
-	Booked time.Time `json:"booked,omitzero"`
+	Booked time.Time    `json:"booked,omitzero"`
+	Holds  budget.Holds `json:"holds,omitempty"`
 }
 
 // maxSkew is how far the end of a bought run may lie outside of its reservation, by the seller's clock.
@@ -26,8 +29,8 @@ const maxSkew = 24 * time.Hour
 
 // SettleRun ends the reservation of a bought run, if that still exists, and records u on the day on
 // which the run ended, as the statement does. The budget counts it in the window that has reserved it.
-func SettleRun(tx storage.Tx, tenantID, reservationID string, u *Usage, ended time.Time) (*Charge, error) {
-	h, reserved, err := readHeld(tx, tenantID, reservationID)
+func SettleRun(tx storage.Tx, tenantID string, r Reservation, u *Usage, ended time.Time) (*Charge, error) {
+	h, reserved, err := readHeld(tx, tenantID, r.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -39,13 +42,14 @@ func SettleRun(tx storage.Tx, tenantID, reservationID string, u *Usage, ended ti
 	}
 	count := func(s *spend) { s.add(u) }
 	if reserved {
+		r.Holds = h.Holds
 		err = errors.Join(end(tx, tenantID, h, nil), h.change(tx, tenantID, count))
 	} else {
 		h.made = ended
 		err = h.refund(tx, tenantID, count)
 	}
-	charge := &Charge{TenantID: tenantID, Usage: *u, Made: h.made, Window: h.window, Booked: ended}
-	return charge, errors.Join(err, book(tx, tenantID, ended, u))
+	charge := &Charge{TenantID: tenantID, Usage: *u, Made: h.made, Window: h.window, Booked: ended, Holds: r.Holds}
+	return charge, errors.Join(err, book(tx, tenantID, ended, u), r.Holds.Settle(tx, tenantID, u.PrincipalID, 0, u.CostNUSD))
 }
 
 // Lower replaces the charge's cost by a lower one, in the usage records and in the budget, and counts
@@ -59,6 +63,9 @@ func (c *Charge) Lower(tx storage.Tx, costNUSD int64) error {
 	excess := max(c.Usage.CostNUSD-max(costNUSD, 0), 0)
 	row.remove(tally{cost: excess, estimated: tallyOf(&c.Usage).estimated})
 	row.write(tx, key)
+	if err := c.Holds.Settle(tx, c.TenantID, c.Usage.PrincipalID, 0, -excess); err != nil {
+		return err
+	}
 	h := held{made: c.Made, window: c.Window}
 	return h.refund(tx, c.TenantID, func(s *spend) { s.cost = max(s.cost-excess, 0) })
 }
@@ -80,11 +87,21 @@ func (h held) refund(tx storage.Tx, tenantID string, do func(*spend)) error {
 
 // Rebook changes the usage of the day that contains at, and the budget, by a cost for which there is
 // no reservation. A negative cost comes out of the day's records of u's agent, model and operation,
-// whatever their principal, and is limited to what those hold.
-func Rebook(tx storage.Tx, tenantID string, at time.Time, u *Usage) error {
+// whatever their principal, and is limited to what those hold. The counters of principals and
+// agents follow the records. buyer is the run's spender, or zero if the run is gone: its principal's
+// record is lowered first, and its user's counter changes too.
+func Rebook(tx storage.Tx, tenantID string, at time.Time, u *Usage, buyer budget.Spender) error {
 	h := held{made: at, window: "hour"}
+	by := tenancy.By{TenantID: tenantID, Principal: u.PrincipalID}
+	adjust := func(nusd int64) error {
+		if buyer.Exempt {
+			return nil
+		}
+		agent := budget.Subject{Per: budget.Agent, ID: u.AgentID}
+		return cmp.Or(agent.Adjust(tx, by, at, nusd), buyer.User().Adjust(tx, by, at, nusd))
+	}
 	if u.CostNUSD >= 0 {
-		return cmp.Or(book(tx, tenantID, at, u), h.refund(tx, tenantID, func(s *spend) { s.add(u) }))
+		return cmp.Or(book(tx, tenantID, at, u), h.refund(tx, tenantID, func(s *spend) { s.add(u) }), adjust(u.CostNUSD))
 	}
 	marked := *u
 	marked.PrincipalID = "*" // which no id contains
@@ -96,6 +113,10 @@ func Rebook(tx storage.Tx, tenantID string, at time.Time, u *Usage) error {
 		}
 		return true
 	})
+	marked.PrincipalID = buyer.PrincipalID
+	if i := slices.Index(keys, rowKey(tenantID, at, &marked)); i > 0 {
+		keys[0], keys[i] = keys[i], keys[0]
+	}
 	var taken int64
 	for _, key := range keys {
 		row, err := readTally(tx, key)
@@ -105,6 +126,10 @@ func Rebook(tx storage.Tx, tenantID string, at time.Time, u *Usage) error {
 		part := min(row.cost, -u.CostNUSD-taken)
 		row.cost, taken = row.cost-part, taken+part
 		row.write(tx, key)
+		principal := budget.Subject{Per: budget.Principal, ID: nameOf(strings.TrimSuffix(key[len(prefix):], suffix))}
+		if err := principal.Adjust(tx, by, at, -part); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(err, h.refund(tx, tenantID, func(s *spend) { s.cost = max(s.cost-taken, 0) }))
+	return cmp.Or(err, h.refund(tx, tenantID, func(s *spend) { s.cost = max(s.cost-taken, 0) }), adjust(-taken))
 }

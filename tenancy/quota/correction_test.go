@@ -17,7 +17,7 @@ func TestSettleRun(t *testing.T) {
 			must(t, quota.Reserve(tx, tenant, quota.Reservation{ID: id, CostNUSD: 5e8, Expires: june, Model: "peer/globex"}))
 		}
 		tx.SetNow(june.Add(time.Hour))
-		_, err := quota.SettleRun(tx, tenant.ID, "rsv_1", &quota.Usage{Operation: quota.BoughtRun, Requests: 1, CostNUSD: 7}, ended)
+		_, err := quota.SettleRun(tx, tenant.ID, quota.Reservation{ID: "rsv_1"}, &quota.Usage{Operation: quota.BoughtRun, Requests: 1, CostNUSD: 7}, ended)
 		must(t, err)
 		_, err = quota.Expire(tx, 10)
 		must(t, err)

@@ -2,13 +2,13 @@ package quota
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/internal/spending"
 )
 
 // GrantUsage is the number of a peer's runs that have a slot under one grant, with the limit that
@@ -71,9 +71,6 @@ const (
 // RunsPerBudget is the part of a grant's budget that one run may cost if nothing else says so.
 const RunsPerBudget = 100
 
-// windowNames are the kinds of budget windows.
-var windowNames = [...]string{"minute", "hour", "day", "month"}
-
 // GrantBudget limits what the runs of a peer's tenant may cost per calendar window, in UTC.
 type GrantBudget struct {
 	MaxCostUSD float64 `json:"max_cost_usd"`
@@ -81,56 +78,43 @@ type GrantBudget struct {
 }
 
 // ValidWindow reports whether name is a kind of budget window.
-func ValidWindow(name string) bool { return slices.Contains(windowNames[:], name) }
+func ValidWindow(name string) bool { return spending.Index(name) >= 0 }
 
-// GrantSpend is what a peer's runs have spent and reserved under one grant. It tracks the current
-// window of every kind, so that a budget can change its kind of window without starting at zero.
+// GrantSpend is what a peer's runs have spent and reserved under one grant.
 type GrantSpend struct {
-	key             string
-	at              time.Time // the windows are those that contain it
-	spent, reserved [len(windowNames)]int64
+	key string
+	c   spending.Counter
 }
 
 // ReadGrantSpend reads the spending of the grant under which peerTenantID acts as tenantID.
 func ReadGrantSpend(r storage.Reader, tenantID, peeringID, peerTenantID string, now time.Time) (*GrantSpend, error) {
 	s := &GrantSpend{key: tenancy.TenantKey(tenantID, "quota", "grant-budget", peeringID, peerTenantID)}
-	var atMS int64
-	numbers := []*int64{&atMS}
-	for i := range windowNames {
-		numbers = append(numbers, &s.spent[i], &s.reserved[i])
+	numbers := []*int64{&s.c.AtMS}
+	for i := range s.c.Spent {
+		numbers = append(numbers, &s.c.Spent[i], &s.c.Reserved[i])
 	}
 	if _, err := readNumbers(r, s.key, numbers...); err != nil {
 		return nil, err
 	}
-	s.at = time.UnixMilli(max(atMS, now.UnixMilli())) // a clock that steps back reopens no window
-	for i := range windowNames {
-		if !s.covers(i, time.UnixMilli(atMS)) {
-			s.spent[i], s.reserved[i] = 0, 0
-		}
-	}
+	s.c.Advance(now)
 	return s, nil
 }
 
-// covers reports whether t is in the current window of the i-th kind.
-func (s *GrantSpend) covers(i int, t time.Time) bool {
-	return !t.Before(windowAt(windowNames[i], s.at).start)
-}
-
 func (s *GrantSpend) save(tx storage.Tx) {
-	numbers := []int64{s.at.UnixMilli()}
-	for i := range windowNames {
-		numbers = append(numbers, s.spent[i], s.reserved[i])
+	numbers := []int64{s.c.AtMS}
+	for i := range s.c.Spent {
+		numbers = append(numbers, s.c.Spent[i], s.c.Reserved[i])
 	}
 	writeNumbers(tx, s.key, numbers...)
 }
 
 // Status returns the state of b in its current window.
 func (s *GrantSpend) Status(b GrantBudget) Budget {
-	w := windowAt(b.Window, s.at)
-	i := slices.Index(windowNames[:], w.name)
+	w := windowAt(b.Window, s.c.At())
+	i := spending.Index(w.name)
 	return Budget{
 		Level: "grant", Unit: "usd", Window: w.name, ResetsAt: w.end,
-		Limit: b.MaxCostUSD, Spent: USD(s.spent[i]), Reserved: USD(s.reserved[i]),
+		Limit: b.MaxCostUSD, Spent: USD(s.c.Spent[i]), Reserved: USD(s.c.Reserved[i]),
 	}
 }
 
@@ -138,16 +122,16 @@ func (s *GrantSpend) Status(b GrantBudget) Budget {
 // only the reservations of unfinished runs are in the way, and fault.QuotaExceeded otherwise. It is
 // for the peer, so it names the budget but not what was spent, which may be the host's own cost.
 func (s *GrantSpend) Check(b GrantBudget, nusd int64) error {
-	w := windowAt(b.Window, s.at)
-	i := slices.Index(windowNames[:], w.name)
-	left, resets := NUSD(b.MaxCostUSD)-s.spent[i], w.end.Format(time.RFC3339)
+	w := windowAt(b.Window, s.c.At())
+	i := spending.Index(w.name)
+	left, resets := NUSD(b.MaxCostUSD)-s.c.Spent[i], w.end.Format(time.RFC3339)
 	var refusal *fault.Error
 	switch {
 	case left <= 0 || nusd > left:
 		refusal = fault.New(fault.QuotaExceeded,
 			"Too little of the grant's budget of %s USD per %s is left for this run, which may cost %s USD; the budget resets at %s.",
-			FormatUSD(NUSD(b.MaxCostUSD)), w.name, FormatUSD(nusd), resets).After(max(w.end.Sub(s.at), time.Second))
-	case nusd > left-s.reserved[i]:
+			FormatUSD(NUSD(b.MaxCostUSD)), w.name, FormatUSD(nusd), resets).After(max(w.end.Sub(s.c.At()), time.Second))
+	case nusd > left-s.c.Reserved[i]:
 		refusal = fault.New(fault.RateLimited,
 			"Cannot start the run: active runs have reserved too much of the grant's budget (%s USD per %s); retry when they finish.",
 			FormatUSD(NUSD(b.MaxCostUSD)), w.name).After(time.Second)
@@ -159,21 +143,15 @@ func (s *GrantSpend) Check(b GrantBudget, nusd int64) error {
 
 // Reserve reserves nusd, and returns the time that Settle needs.
 func (s *GrantSpend) Reserve(tx storage.Tx, nusd int64) time.Time {
-	for i := range windowNames {
-		s.reserved[i] = add(s.reserved[i], nusd)
-	}
+	made := s.c.Reserve(nusd)
 	s.save(tx)
-	return s.at
+	return made
 }
 
 // Settle replaces a reservation by what was spent, in the windows in which it was made. A negative
 // spent corrects an earlier settlement.
 func (s *GrantSpend) Settle(tx storage.Tx, made time.Time, reserved, spent int64) {
-	for i := range windowNames {
-		if s.covers(i, made) {
-			s.reserved[i], s.spent[i] = max(s.reserved[i]-reserved, 0), max(add(s.spent[i], max(spent, 0))+min(spent, 0), 0)
-		}
-	}
+	s.c.Settle(made, reserved, spent)
 	s.save(tx)
 }
 
@@ -182,7 +160,7 @@ func (s *GrantSpend) Settle(tx storage.Tx, made time.Time, reserved, spent int64
 // tracked. Sales are recorded by day, so the shorter windows stay as they are.
 func (s *GrantSpend) CountSales(tx storage.Tx, tenantID, organization, peerTenantID string) error {
 	for _, window := range [...]string{"day", "month"} {
-		sales, err := Sales(tx, tenantID, s.at, s.at, window, false)
+		sales, err := Sales(tx, tenantID, s.c.At(), s.c.At(), window, false)
 		if err != nil {
 			return err
 		}
@@ -192,8 +170,8 @@ func (s *GrantSpend) CountSales(tx storage.Tx, tenantID, organization, peerTenan
 				sold = add(sold, sale.ChargedNUSD)
 			}
 		}
-		if i := slices.Index(windowNames[:], window); sold > s.spent[i] {
-			s.spent[i] = sold
+		if i := spending.Index(window); sold > s.c.Spent[i] {
+			s.c.Spent[i] = sold
 			s.save(tx)
 		}
 	}
@@ -201,7 +179,7 @@ func (s *GrantSpend) CountSales(tx storage.Tx, tenantID, organization, peerTenan
 }
 
 // MaxUSD is the largest amount that a limit on runs or a grant's budget may have.
-const MaxUSD = 1_000_000
+const MaxUSD = spending.MaxUSD
 
 // ValidateUSD refuses an amount that is negative or above MaxUSD.
 func ValidateUSD(field string, usd float64) error {

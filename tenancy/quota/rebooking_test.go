@@ -3,6 +3,7 @@ package quota_test
 import (
 	"testing"
 
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -14,7 +15,7 @@ func TestRebook(t *testing.T) {
 	}
 	rebook := func(principal, agent string, cost int64) {
 		u := quota.Usage{PrincipalID: principal, AgentID: agent, Model: "peer/globex", Operation: quota.BoughtRun, CostNUSD: cost}
-		must(t, quota.Rebook(tx, tenant.ID, noon, &u))
+		must(t, quota.Rebook(tx, tenant.ID, noon, &u, budget.Spender{}))
 	}
 	must(t, reserve("rsv_1", 1))
 	rebook("usr_a", "agt_x", 3e8)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 )
 
 const dueReservation = tenancy.DueReservation
@@ -36,7 +37,7 @@ func (h *held) append(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(len(s)))
 		b = append(b, s...)
 	}
-	return b
+	return append(b, h.Holds...)
 }
 
 // write stores a new reservation.
@@ -80,6 +81,7 @@ func (h *held) parse(b []byte) error {
 		}
 		*s, b = string(b[size:size+int(n)]), b[size+int(n):]
 	}
+	h.Holds = budget.Holds(b)
 	return nil
 }
 
@@ -157,6 +159,9 @@ func revise(tx storage.Tx, tenantID string, s Settlement) error {
 		w.add(s.Usage)
 	})
 	if err != nil {
+		return err
+	}
+	if err := h.Holds.Settle(tx, tenantID, h.PrincipalID, 0, s.Usage.cost()-charged.CostNUSD); err != nil {
 		return err
 	}
 	if err := unbook(tx, tenantID, h.made, charged); err != nil || s.Usage == nil {

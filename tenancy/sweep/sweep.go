@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -42,7 +43,7 @@ type Expire func(tx storage.Tx, limit int) (int, error)
 
 // Define registers this package's command with reg. more removes what belongs to other packages.
 func Define(reg *storage.Registry, more ...Expire) *Commands {
-	kinds := append([]Expire{storage.SweepAnswers, tenancy.Sweep, quota.Expire}, more...)
+	kinds := append([]Expire{storage.SweepAnswers, tenancy.Sweep, quota.Expire, budget.Expire}, more...)
 	return &Commands{sweep: storage.Define(reg, "tenancy.sweep", func(tx storage.Tx, _ struct{}) (outcome, error) { return evalSweep(tx, kinds) })}
 }
 

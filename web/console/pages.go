@@ -109,6 +109,7 @@ var pages = []page{
 
 	{pattern: "GET /usage", serve: (*request).showUsage},
 	{pattern: "GET /usage.csv", serve: (*request).saveUsage},
+	{pattern: "GET /usage/budgets", serve: (*request).showBudgets},
 
 	{pattern: "GET /audit", serve: (*request).showAudit},
 

@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -197,7 +198,7 @@ func SettlePurchase(tx storage.Tx, p *run.Purchase, o run.Owed) error {
 	if deleted, err := tenancy.Deleting(tx, p.TenantID); deleted || err != nil {
 		return err
 	}
-	if _, err := quota.SettleRun(tx, p.TenantID, p.Reservation.ID, p.Usage(o), o.CompletedAt); err != nil {
+	if _, err := quota.SettleRun(tx, p.TenantID, p.Reservation, p.Usage(o), o.CompletedAt); err != nil {
 		return err
 	}
 	err := state.Update(tx, state.KeysOf(p.TenantID, p.RunID), func(st *state.State) error { return st.SetCharge(tx, int64(o.Amount)) })
@@ -205,4 +206,12 @@ func SettlePurchase(tx storage.Tx, p *run.Purchase, o run.Owed) error {
 		return nil
 	}
 	return err
+}
+
+// Spender returns on whose behalf a run has spent. It is zero if the run is gone or unreadable.
+func Spender(r storage.Reader, tenantID, runID string) (by budget.Spender) {
+	if st, err := state.Read(r, state.KeysOf(tenantID, runID)); err == nil {
+		by, _ = st.Spender(r)
+	}
+	return by
 }

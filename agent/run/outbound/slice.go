@@ -8,7 +8,6 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -71,20 +70,12 @@ func newSlice(shares []state.Share, counters []*state.Counter, terms *negotiatio
 }
 
 // reservePrice reserves the slice of a priced run in the tenant's budget.
-func reservePrice(tx storage.Tx, st *state.State, s *state.Slice, organization, offerID string) error {
-	tenant, err := tenancy.GetTenant(tx, st.TenantID)
-	if err != nil {
-		return err
-	}
-	rec, err := state.ReadRecord(tx, st.Keys)
-	if err != nil {
-		return err
-	}
-	s.Reservation = &quota.Reservation{
+func reservePrice(tx storage.Tx, st *state.State, s *state.Slice, organization, offerID string) (err error) {
+	s.Reservation, err = st.ReservePrice(tx, quota.Reservation{
 		ID: id.Derive(id.Reservation, offerID, 0), CostNUSD: s.Limit[state.Cost], Expires: state.TimeOf(st.HardDeadline()).Add(service.ReservationGrace),
-		PrincipalID: rec.Auth.Principal.ID, AgentID: st.AgentID, Model: quota.PeerModels + organization,
-	}
-	return quota.Reserve(tx, tenant, *s.Reservation)
+		Model: quota.PeerModels + organization,
+	})
+	return err
 }
 
 // sliceRefused reports whether err, returned by reserveSlice, is a decision rather than a failure.

@@ -12,7 +12,6 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
-	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -203,25 +202,17 @@ func reserveCharge(tx storage.Tx, st *state.State, charge *Charge) error {
 	if err := st.WithCharge(tx, a, need, func() error { return st.Reserve(tx, a, counters, need) }); err != nil {
 		return err
 	}
-	tenant, err := tenancy.GetTenant(tx, st.TenantID)
-	if err != nil {
-		return err
-	}
-	rec, err := state.ReadRecord(tx, st.Keys)
-	if err != nil {
-		return err
-	}
-	r := quota.Reservation{
+	r, err := st.ReservePrice(tx, quota.Reservation{
 		ID: charge.ReservationID, CostNUSD: charge.CostNUSD, Expires: state.TimeOf(st.HardDeadline()).Add(ReservationGrace),
-		PrincipalID: rec.Auth.Principal.ID, AgentID: st.AgentID, Model: "a2a/" + charge.ToolID,
-	}
-	if err := quota.Reserve(tx, tenant, r); err != nil {
+		Model: "a2a/" + charge.ToolID,
+	})
+	if err != nil {
 		return err
 	}
 	held := state.Charges{}
 	if _, err := jsonkv.Get(tx, st.ChargesKey(), &held); err != nil {
 		return err
 	}
-	held[charge.CallID] = r
+	held[charge.CallID] = *r
 	return jsonkv.Set(tx, st.ChargesKey(), held)
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -176,7 +178,7 @@ func (st *State) bookPurchase(tx storage.Tx, a *Account, lost bool) error {
 	if usage.Estimated = lost; st.Status.Final() {
 		at = TimeOf(st.CompletedMS)
 	}
-	charge, err := quota.SettleRun(tx, st.TenantID, p.Reservation.ID, usage, at)
+	charge, err := quota.SettleRun(tx, st.TenantID, p.Reservation, usage, at)
 	if err != nil || !st.Remote.ReceiptOut() {
 		return err
 	}
@@ -193,4 +195,35 @@ func (st *State) bookPurchase(tx storage.Tx, a *Account, lost bool) error {
 		a.Bought.Estimate.WithoutFee = new(p.Charge(st.InputTokens, st.OutputTokens, false).Amount)
 	}
 	return nil
+}
+
+// Spender returns on whose behalf the run spends.
+func (st *State) Spender(r storage.Reader) (budget.Spender, error) {
+	rec, err := ReadRecord(r, st.Keys)
+	if err != nil {
+		return budget.Spender{}, err
+	}
+	req, err := rec.DecodeRequest()
+	return budget.Spender{
+		PrincipalID: rec.Auth.Principal.ID, UserID: req.Context.UserID, AgentID: st.AgentID,
+		Exempt: rec.Origin != "" || st.Remote.FromPeer(),
+	}, err
+}
+
+// ReservePrice reserves the price of something that the run buys in all budgets that apply, and
+// returns the stored reservation.
+func (st *State) ReservePrice(tx storage.Tx, r quota.Reservation) (*quota.Reservation, error) {
+	tenant, err := tenancy.GetTenant(tx, st.TenantID)
+	if err != nil {
+		return nil, err
+	}
+	by, err := st.Spender(tx)
+	if err != nil {
+		return nil, err
+	}
+	r.PrincipalID, r.UserID, r.AgentID, r.Exempt = by.PrincipalID, by.UserID, by.AgentID, by.Exempt
+	if err := quota.Reserve(tx, tenant, r); err != nil {
+		return nil, err
+	}
+	return quota.GetReservation(tx, st.TenantID, r.ID)
 }

@@ -66,7 +66,7 @@ func listHint(e *fault.Error) string {
 		return ""
 	}
 	switch kind := m[1]; kind {
-	case "agent", "tool", "run", "file", "call", "model", "route", "schedule", "webhook", "tenant":
+	case "agent", "tool", "run", "file", "call", "model", "route", "schedule", "webhook", "budget", "tenant":
 		return "agentos " + kind + "s list shows the available ids"
 	case "policy", "ruleset":
 		return "agentos rulesets list shows the available ids"

@@ -85,6 +85,7 @@ func arguments() map[string]completer {
 		"PEERING":  listed(RolePlatformAdmin, (*client.Client).Peerings, peeringName),
 		"TENANT":   listed(RolePlatformAdmin, (*client.Client).Tenants, func(v *client.Tenant) (string, string) { return v.ID, v.Name }),
 		"SCHEDULE": listed(RoleUser, (*client.Client).Schedules, func(v *client.Schedule) (string, string) { return v.ID, v.Cron }),
+		"BUDGET":   listed(RoleTenantAdmin, (*client.Client).Budgets, func(v *client.BudgetRule) (string, string) { return v.BudgetID, v.Per }),
 		"WEBHOOK":  listed(RoleTenantAdmin, (*client.Client).Webhooks, func(v *client.Webhook) (string, string) { return v.ID, v.URL }),
 		"FILE":     listed(RoleUser, (*client.Client).Files, func(v *client.File) (string, string) { return v.ID, v.Name }),
 		"RULESET":  listed(RoleTenantAdmin, (*client.Client).Rulesets, func(v *client.Ruleset) (string, string) { return v.ID, "" }),

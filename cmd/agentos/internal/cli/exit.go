@@ -232,7 +232,7 @@ func WithCommands(message string) string {
 		"GET /v1/agents", "'agentos agents list'", "GET /v1/models", "'agentos models list'",
 		"GET /v1/calls", "'agentos calls list'", "GET /v1/files", "'agentos files list'", "POST /v1/files", "'agentos files create'",
 		"GET /v1/tools", "'agentos tools list'", "GET /v1/federation/offers", "'agentos offers list --own'",
-		"GET /v1/federation/catalog", "'agentos offers list'",
+		"GET /v1/federation/catalog", "'agentos offers list'", "GET /v1/budgets", "'agentos budgets list'",
 		"GET /v1/schedules", "'agentos schedules list'", "GET /v1/webhooks", "'agentos webhooks list'",
 	).Replace(message)
 }
@@ -320,6 +320,9 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 	case fault.RateLimited, fault.QuotaExceeded:
 		if e.Details["peer"] != nil {
 			return ExitLimit, ""
+		}
+		if e.Details["budget_id"] != nil {
+			return ExitLimit, "agentos whoami shows your budgets; an administrator can change them with 'agentos budgets put'"
 		}
 		return ExitLimit, "agentos tenants quotas TENANT shows the limits; add --file to change them"
 	case fault.Unavailable, fault.Timeout:

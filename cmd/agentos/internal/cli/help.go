@@ -16,7 +16,7 @@ type section struct{ title, names string }
 var tasks = []section{
 	{"Get started", "up status contexts login logout whoami"},
 	{"Build agents", "agents tools models memory files rulesets apply diff export"},
-	{"Run agents", "runs conversations calls schedules webhooks usage"},
+	{"Run agents", "runs conversations calls schedules webhooks usage budgets"},
 	{"Work with other organisations", "peerings offers grants routes peers receipts"},
 	{"Manage access", "tenants keys issuers audit"},
 	{"Operate a cluster", "node cluster admin backup restore test-alert debug"},

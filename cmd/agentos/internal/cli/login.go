@@ -246,4 +246,8 @@ func identityRows(t *Table, i *client.Identity) {
 	if i.ExpiresAt != nil {
 		t.Row("expires", *i.ExpiresAt)
 	}
+	for _, b := range i.Budgets {
+		t.Row(b.Per+" budget", fmt.Sprintf("%s of %s USD left; resets %s",
+			FormatDollars(b.Remaining), FormatDollars(b.Limit), b.ResetsAt.Format(time.RFC3339)))
+	}
 }

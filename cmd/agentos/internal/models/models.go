@@ -13,7 +13,7 @@ import (
 
 // Commands returns the top-level commands of this group.
 func Commands(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{modelsCommand(a), policyCommand(a), usageCommand(a)}
+	return []*cobra.Command{modelsCommand(a), policyCommand(a), usageCommand(a), budgetsCommand(a)}
 }
 
 func modelsCommand(a *cli.App) *cobra.Command {

@@ -25,6 +25,7 @@ as the model peer/ORG. Unpriced runs count in that organisation's own usage. "--
 they were and who executed them: what partners have used here, and what was bought from them. "--output csv" prints the
 rows for a spreadsheet.`,
 		Example: `  agentos usage
+  agentos usage --budgets --per user
   agentos usage --group-by model,principal --window month --output json
   agentos usage --group-by organization --from 2026-12-01 --to 2026-12-31 --output csv`,
 		Args: cli.NoArgs,
@@ -58,6 +59,7 @@ rows for a spreadsheet.`,
 	cmd.Flags().StringVar(&to, "to", "", "only up to and including this day")
 	cli.AliasFlag(cmd.Flags(), "from", "since")
 	cli.AliasFlag(cmd.Flags(), "to", "until")
+	addCounterFlags(a, cmd)
 	return cmd
 }
 

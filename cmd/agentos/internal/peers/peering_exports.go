@@ -198,7 +198,7 @@ func (f *budgetFlags) apply(g *client.Grant) error {
 	}
 	var err error
 	if f.budget != "" {
-		if g.Quotas.Budget, err = parseBudget(f.budget); err != nil {
+		if g.Quotas.Budget, err = cli.ParseBudget(f.budget); err != nil {
 			return err
 		}
 	}
@@ -210,16 +210,6 @@ func (f *budgetFlags) apply(g *client.Grant) error {
 		g.Quotas.MaxRunCostUSD = &amount
 	}
 	return nil
-}
-
-// parseBudget parses the value of --budget, such as 500/month.
-func parseBudget(text string) (*client.GrantBudget, error) {
-	number, window, _ := strings.Cut(text, "/")
-	amount, ok := cli.ParseDollars(number)
-	if !ok || window != "minute" && window != "hour" && window != "day" && window != "month" {
-		return nil, cli.UsageError("invalid --budget %q: must be an amount in USD per minute, hour, day or month, such as 500/month"+cli.DollarsHint, text)
-	}
-	return &client.GrantBudget{MaxCostUSD: amount, Window: window}, nil
 }
 
 // budgetTerms describes a grant's limits on cost, as the flags that set them.

@@ -30,6 +30,7 @@ var exportFiles = [...]struct{ member, file string }{
 	{"response", "responses.jsonl"},
 	{"response_content", "response-contents.jsonl"},
 	{"schedule", "schedules.jsonl"},
+	{"budget", "budgets.jsonl"},
 	{"webhook", "webhooks.jsonl"},
 	{"delivery", "deliveries.jsonl"},
 	{"ruleset", "rulesets.jsonl"},

@@ -1,0 +1,53 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+func budgets(c *call) resource[budget.Budget, budget.Budget] {
+	s := c.s.o.Budgets
+	return resource[budget.Budget, budget.Budget]{
+		noun: "budget", plural: "budgets", param: "budget_id", get: s.Get, list: s.List, put: c.putBudget, delete: s.Delete,
+		updated: func(b *budget.Budget) time.Time { return b.UpdatedAt },
+		owner:   func(b *budget.Budget) (id, tenantID *string) { return &b.BudgetID, &b.TenantID },
+		warnings: func(b *budget.Budget) []string {
+			if b.Per != budget.Agent || b.ID == "" || !c.unknownAgent(b.ID) {
+				return nil
+			}
+			return []string{"There is no agent " + b.ID + "; the budget has no effect until the agent is created."}
+		},
+	}
+}
+
+// putBudget returns only when no call can begin in a block any more, where the budget would miss it.
+func (c *call) putBudget(ctx context.Context, by tenancy.Actor, b budget.Budget) (*budget.Budget, bool, uint64, error) {
+	stored, isNew, index, err := c.s.o.Budgets.Put(ctx, by, b)
+	if err == nil {
+		err = quota.AwaitBlocks(ctx, c.s.o.Store, storage.Read{MinIndex: index}, b.TenantID)
+	}
+	return stored, isNew, index, err
+}
+
+func (c *call) listBudgetCounters() error {
+	only := budget.Subject{Per: c.query.Get("per"), ID: c.query.Get("id")}
+	return listSome(c, "counters",
+		func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]budget.Status, string, uint64, error) {
+			return c.s.o.Budgets.Counters(ctx, r, tenantID, only, cursor, limit)
+		})
+}
+
+// ownBudgets returns the budgets of the caller's principal, also as a user. It reads this node's
+// copy, so that whoami needs no leader.
+func (c *call) ownBudgets() (own []budget.Status, err error) {
+	err = c.s.o.Store.View(c.ctx(), storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
+		own, err = budget.StatusOf(r, c.auth.TenantID, budget.Spender{PrincipalID: c.auth.Principal.ID}, time.Now())
+		return err
+	})
+	return own, err
+}

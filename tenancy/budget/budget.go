@@ -1,0 +1,164 @@
+package budget
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/internal/spending"
+)
+
+const maxBudgets = 100
+
+// Budget limits the cost per calendar window of one subject or, without an id, of each of its kind.
+type Budget struct {
+	BudgetID   string    `json:"budget_id"`
+	TenantID   string    `json:"tenant_id"`
+	Per        string    `json:"per"`
+	ID         string    `json:"id,omitempty"`
+	MaxCostUSD *float64  `json:"max_cost_usd"` // a missing amount must not pass for zero
+	Window     string    `json:"window"`
+	CreatedAt  time.Time `json:"created_at"`
+	UpdatedAt  time.Time `json:"updated_at"`
+}
+
+func (b *Budget) validate() error {
+	switch {
+	case !validPer(b.Per):
+		return fault.Invalid("budget.per", "budget.per must be principal, user or agent.")
+	case !printable(b.ID):
+		return fault.Invalid("budget.id", "budget.id must be printable text of at most %d bytes.", maxIDBytes)
+	case b.Per == Agent && b.ID != "" && !id.Valid(b.ID):
+		return fault.Invalid("budget.id", "budget.id must be an agent id: 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
+	case b.MaxCostUSD == nil || !(*b.MaxCostUSD >= 0 && *b.MaxCostUSD <= spending.MaxUSD):
+		return fault.Invalid("budget.max_cost_usd", "budget.max_cost_usd must be between 0 and %d.", spending.MaxUSD)
+	case spending.Index(b.Window) < 0:
+		return fault.Invalid("budget.window", "budget.window must be minute, hour, day or month.")
+	}
+	return nil
+}
+
+// Commands are the commands with which budgets change the store.
+type Commands struct {
+	table  *tenancy.Table[Budget]
+	put    storage.Call[putArgs, putResult]
+	delete storage.Call[deleteArgs, struct{}]
+}
+
+// Define registers the commands and the kinds of records with reg.
+func Define(reg *storage.Registry) *Commands {
+	c := &Commands{table: &tenancy.Table[Budget]{
+		Part: "budgets", Noun: "budget", Plural: "budgets", ListedBy: "GET /v1/budgets", Max: maxBudgets,
+		ID:    func(b *Budget) string { return b.BudgetID },
+		Dates: func(b *Budget) (created, updated *time.Time) { return &b.CreatedAt, &b.UpdatedAt },
+	}}
+	c.table.Declare(reg, "budget", tenancy.ExportJSON(tenancy.Whole[Budget]))
+	const t = "{tenant}"
+	tenancy.Derived.Declare(reg, limitsKey(t, "{subject}"), counterKey(t, "{subject}"), anyKey(t), countKey(t))
+	c.put = storage.Define(reg, "budget.put", c.evalPut)
+	c.delete = storage.Define(reg, "budget.delete", c.evalDelete)
+	return c
+}
+
+type putArgs struct {
+	By     tenancy.By `json:"by"`
+	Budget Budget     `json:"budget"`
+}
+
+type putResult struct {
+	Budget  *Budget `json:"budget"`
+	Created bool    `json:"created"`
+}
+
+func (c *Commands) evalPut(tx storage.Tx, a putArgs) (putResult, error) {
+	b := &a.Budget
+	if err := cmp.Or(b.validate(), feature.Budgets.Require(tx)); err != nil {
+		return putResult{}, err
+	}
+	details := map[string]any{"per": b.Per, "id": b.ID, "max_cost_usd": *b.MaxCostUSD, "window": b.Window}
+	created, err := c.table.Put(tx, a.By, b, details)
+	if err != nil {
+		return putResult{}, err
+	}
+	return putResult{b, created}, c.reindex(tx, a.By.TenantID)
+}
+
+type deleteArgs struct {
+	By       tenancy.By `json:"by"`
+	BudgetID string     `json:"budget_id"`
+}
+
+func (c *Commands) evalDelete(tx storage.Tx, a deleteArgs) (none struct{}, err error) {
+	if err := c.table.Delete(tx, a.By, a.BudgetID); err != nil {
+		return none, err
+	}
+	return none, c.reindex(tx, a.By.TenantID)
+}
+
+// limit is a budget in the index by subject.
+type limit struct {
+	BudgetID string `json:"budget_id"`
+	Window   string `json:"window"`
+	NUSD     int64  `json:"nusd"`
+}
+
+func (l limit) sameWindow(o limit) bool { return l.Window == o.Window }
+
+func limitsKey(tenantID, name string) string {
+	return tenancy.TenantKey(tenantID, "budget-limits", name)
+}
+func anyKey(tenantID string) string { return tenancy.TenantKey(tenantID, "quota", "budgets") }
+
+// reindex rebuilds the index by subject, and refuses duplicates.
+func (c *Commands) reindex(tx storage.Tx, tenantID string) error {
+	all, _, err := tenancy.Page(tx, c.table.Key(tenantID, ""), "", maxBudgets, func(name string, raw []byte) (*Budget, bool) {
+		b, err := c.table.Decode(c.table.Key(tenantID, name), raw)
+		return b, err == nil && b.validate() == nil // a damaged record must not block changes to the others
+	})
+	if err != nil {
+		return err
+	}
+	index := map[string][]limit{}
+	for _, b := range all {
+		name, l := Subject{b.Per, b.ID}.name(), limit{b.BudgetID, b.Window, spending.NUSD(*b.MaxCostUSD)}
+		if i := slices.IndexFunc(index[name], l.sameWindow); i >= 0 {
+			return fault.Invalid("budget", "The budgets %s and %s must differ in per, id or window.",
+				index[name][i].BudgetID, b.BudgetID)
+		}
+		index[name] = append(index[name], l)
+	}
+	tx.DeleteRange(storage.Prefix(limitsKey(tenantID, "")))
+	if len(index) == 0 {
+		tx.Delete(anyKey(tenantID))
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(index)) {
+		err = cmp.Or(err, jsonkv.Set(tx, limitsKey(tenantID, name), index[name]))
+	}
+	return cmp.Or(err, jsonkv.Set(tx, anyKey(tenantID), true))
+}
+
+// Any reports whether the tenant has a budget of this package.
+func Any(r storage.Reader, tenantID string) (bool, error) {
+	raw, err := r.Get(anyKey(tenantID))
+	return raw != nil, err
+}
+
+// limitsOf returns the budgets that apply to s, longest window first, and whether one has its id.
+func limitsOf(r storage.Reader, tenantID string, s Subject) (limits []limit, named bool, err error) {
+	var defaults []limit
+	if _, err := jsonkv.Get(r, limitsKey(tenantID, Subject{Per: s.Per}.name()), &defaults); err != nil {
+		return nil, false, err
+	}
+	named, err = jsonkv.Get(r, limitsKey(tenantID, s.name()), &limits)
+	limits = append(limits, defaults...)
+	slices.SortStableFunc(limits, func(a, b limit) int { return spending.Index(b.Window) - spending.Index(a.Window) })
+	return slices.CompactFunc(limits, limit.sameWindow), named, err
+}
