@@ -17,7 +17,7 @@ func budgets(c *call) resource[budget.Budget, budget.Budget] {
 		updated: func(b *budget.Budget) time.Time { return b.UpdatedAt },
 		owner:   func(b *budget.Budget) (id, tenantID *string) { return &b.BudgetID, &b.TenantID },
 		warnings: func(b *budget.Budget) []string {
-			if b.Per != budget.Agent || b.ID == "" || !c.unknownAgent(b.ID) {
+			if b.Per != budget.Agent || b.ID == "" || !c.agentMissing(b.ID) {
 				return nil
 			}
 			return []string{"There is no agent " + b.ID + "; the budget has no effect until the agent is created."}

@@ -39,7 +39,7 @@ type A2AConfig struct {
 
 // A2AConfigOf returns the config of an outside agent, which is empty for any other tool, and for nil.
 func A2AConfigOf(t *agent.Tool) (c A2AConfig) {
-	if t == nil || t.Card == nil || json.Unmarshal(t.Config, &c) != nil {
+	if t == nil || t.Card == nil || strictjson.Decode(t.Config, &c) != nil {
 		return A2AConfig{}
 	}
 	return c
@@ -82,8 +82,13 @@ func (k *A2A) Check(t *agent.Tool) error {
 // options returns how the agent that t stands for is reached.
 func (k *A2A) options(t *agent.Tool) (o a2a.Options, err error) {
 	var c A2AConfig
-	if err := json.Unmarshal(t.Config, &c); err != nil {
+	if err := strictjson.Decode(t.Config, &c); err != nil {
 		return o, fault.New(fault.Internal, "invalid config for %s", t.ID).Because(err)
+	}
+	var anyCase A2AConfig // releases took Card_Key too, and a signature must not go unchecked
+	_ = json.Unmarshal(t.Config, &anyCase)
+	if len(c.CardKey) == 0 {
+		c.CardKey = anyCase.CardKey
 	}
 	quote := func(text []byte) string {
 		secrets := strings.Fields(strings.Join(slices.Collect(maps.Values(c.Headers)), " "))
