@@ -33,6 +33,7 @@ func TestServer_Preconditions(t *testing.T) {
 		"/v1/tools/tool.x":               `{"tool":{"kind":"http","config":{"url":"https://example.com/"}}}`,
 		"/v1/policy/rulesets/pol_x":      `{"ruleset":{"redact":["email"]}}`,
 		"/v1/federation/routes/rte_x":    `{"route":{"match":{},"targets":[{"local":true}]}}`,
+		"/v1/budgets/daily":              `{"budget":{"per":"user","max_cost_usd":5,"window":"day"}}`,
 		"/v1/webhooks/whk_x":             `{"webhook":{"url":"https://example.com/"}}`,
 		"/v1/schedules/sch_x":            `{"schedule":{"cron":"0 7 * * *","timezone":"UTC","run_request":{"agent_id":"agt_a","input":{"type":"text","text":"x"}}}}`,
 		"/v1/memory/notes/x":             `{"value":1}`,

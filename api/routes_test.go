@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/oidc"
 	"github.com/nexixai/agentos/tests/ports"
 	"github.com/nexixai/agentos/tests/s3server"
@@ -200,16 +201,22 @@ var samples = map[string]sample{
 	"GET /v1/responses/{response_id}":    {status: 200, foreign: "response_id"},
 	"DELETE /v1/responses/{response_id}": {status: 200, foreign: "response_id"},
 
-	"POST /v1/files":                           {status: 400}, // without a name
-	"GET /v1/files":                            {status: 200},
-	"GET /v1/files/{file_id}":                  {status: 200, foreign: "file_id"},
-	"GET /v1/files/{file_id}/content":          {status: 200, foreign: "file_id"},
-	"DELETE /v1/files/{file_id}":               {status: 204, foreign: "file_id"},
-	"GET /v1/webhooks":                         {status: 200},
-	"GET /v1/webhooks/{webhook_id}":            {status: 200, foreign: "webhook_id"},
-	"PUT /v1/webhooks/{webhook_id}":            {status: 200, body: `{"webhook":{"url":"https://example.com/hook"}}`},
-	"DELETE /v1/webhooks/{webhook_id}":         {status: 204, foreign: "webhook_id"},
-	"GET /v1/webhooks/{webhook_id}/deliveries": {status: 200, foreign: "webhook_id"},
+	"POST /v1/files":                  {status: 400}, // without a name
+	"GET /v1/files":                   {status: 200},
+	"GET /v1/files/{file_id}":         {status: 200, foreign: "file_id"},
+	"GET /v1/files/{file_id}/content": {status: 200, foreign: "file_id"},
+	"DELETE /v1/files/{file_id}":      {status: 204, foreign: "file_id"},
+	"GET /v1/usage/budgets":           {status: 200},
+	"GET /v1/budgets":                 {status: 200},
+	"GET /v1/budgets/{budget_id}":     {status: 200, foreign: "budget_id"},
+	"PUT /v1/budgets/{budget_id}":     {status: 200, body: `{"budget":{"per":"user","max_cost_usd":5,"window":"day"}}`},
+	"DELETE /v1/budgets/{budget_id}":  {status: 204, foreign: "budget_id"},
+
+	"GET /v1/webhooks":                                                  {status: 200},
+	"GET /v1/webhooks/{webhook_id}":                                     {status: 200, foreign: "webhook_id"},
+	"PUT /v1/webhooks/{webhook_id}":                                     {status: 200, body: `{"webhook":{"url":"https://example.com/hook"}}`},
+	"DELETE /v1/webhooks/{webhook_id}":                                  {status: 204, foreign: "webhook_id"},
+	"GET /v1/webhooks/{webhook_id}/deliveries":                          {status: 200, foreign: "webhook_id"},
 	"POST /v1/webhooks/{webhook_id}/deliveries/{delivery_id}:redeliver": {status: 200, foreign: "delivery_id"},
 
 	"POST /v1/federation/offers":                                {status: 404, body: `{"offer":{"agent_id":"agt_a","organization":"globex"}}`}, // not paired
@@ -321,6 +328,12 @@ func eachRoute(t *testing.T, test func(t *testing.T, w *world, r api.Route, s sa
 			}
 			if strings.Contains(r.Template, "/responses/") {
 				values["response_id"] = w.storedResponse()
+			}
+			if strings.Contains(r.Template, "/budgets/") {
+				b := budget.Budget{BudgetID: "daily", TenantID: "tnt_a", Per: budget.User, MaxCostUSD: new(1.0), Window: "day"}
+				_, _, _, err := w.budgets.Put(t.Context(), actor("tnt_a"), b)
+				w.must(err)
+				values["budget_id"] = b.BudgetID
 			}
 			if strings.Contains(r.Template, "/webhooks/") {
 				values["webhook_id"], values["delivery_id"] = "whk_a", w.delivery()

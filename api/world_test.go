@@ -55,6 +55,7 @@ import (
 	"github.com/nexixai/agentos/storage/replica"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/oidc"
 	"github.com/nexixai/agentos/tests/s3server"
 )
@@ -71,6 +72,7 @@ type world struct {
 	tenants   *tenancy.Directory
 	runs      *wiring.Parts
 	periods   *audit.Retention
+	budgets   *budget.Service
 	webhooks  *webhook.Service
 	files     *file.Service
 	bucket    *bucket.Service
@@ -177,6 +179,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	}})
 	w.catalog = agent.New(agent.Options{Store: w.store, Commands: agentCommands, Builtins: tool.Builtins(), CheckTool: tools.Check, ToolWarnings: tools.Warnings})
 	toolLogins := toolauth.New(toolauth.Options{Store: w.store, Commands: toolauth.Define(reg, agentCommands)})
+	w.budgets = budget.New(budget.Options{Store: w.store, Commands: budget.Define(reg)})
 	w.webhooks = webhook.New(webhook.Options{Store: w.store, Commands: webhook.Define(reg), Client: noFetch{}, Seal: trust.NewSealKey()})
 	w.routes, w.others = placement.NewRoutes(placement.RoutesOptions{Store: w.store, Commands: routeCommands}), new(others)
 	placer := placement.New(placement.Options{
@@ -197,6 +200,8 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 			Store: w.store, Commands: forwardCommands, ClusterID: record.ID,
 			Runs: w.runs.Service, Queries: w.runs.Query, Inbound: w.runs.Inbound, Outbound: w.runs.Outbound,
 		}),
+		Budgets: w.budgets,
+
 		Store: w.store, Tenants: w.tenants, Issuers: w.issuers, Events: hub, Catalog: w.catalog, Webhooks: w.webhooks, Schedules: w.schedules, Files: w.files, Memory: w.memory, Models: gateway, Backends: w.backends, Backups: w.backups, Rulesets: w.sets, Prices: prices, AuditRetention: w.periods,
 		FileBucket: w.bucket,
 		Cluster:    nobody{}, Peers: acquaintances{}, Checks: noChecks{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,

@@ -49,7 +49,7 @@ func withToolImages(req *ChatRequest, limit int) *ChatRequest {
 }
 
 // takeToolImages returns req with the latest tool images that fit into what its other files leave of the limits.
-func (b *budget) takeToolImages(req *ChatRequest) *ChatRequest {
+func (b *fileBudget) takeToolImages(req *ChatRequest) *ChatRequest {
 	fit := 0
 	for _, m := range slices.Backward(req.Messages) {
 		for _, f := range slices.Backward(m.Files) {

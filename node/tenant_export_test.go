@@ -135,6 +135,7 @@ func (o *organisation) define() {
 			"tool_ids":["tool.ask","tool.crm","tool.stock"]}}`)
 	}
 	o.do("PUT", "/v1/agents/agt_parent", `{"agent":{"model_ref":"builtin/echo-1","tool_ids":["tool.child"]}}`)
+	o.do("PUT", "/v1/budgets/daily", `{"budget":{"per":"user","max_cost_usd":5,"window":"day"}}`)
 	secret := member(o.do("PUT", "/v1/webhooks/whk_a", `{"webhook":{"url":"`+hook.URL+`"}}`), "webhook", "secret").(string)
 	o.do("PUT", "/v1/schedules/sch_a", `{"schedule":{"cron":"0 7 1 1 *","run_request":{"agent_id":"agt_a",`+text("x")+`}}}`)
 	o.do("PUT", "/v1/policy/rulesets/pol_a", `{"ruleset":{"redact":["email"]}}`)
@@ -204,7 +205,7 @@ func TestExport_Complete(t *testing.T) {
 	for name, want := range map[string]int{
 		"tenant": 1, "key": 1, "agent": 2, "agent_revision": 3, "tool": 3, "run": 5, "call": 2, "conversation": 1, "memory": 1,
 		"file": 2, "schedule": 1, "webhook": 1, "ruleset": 1, "route": 1, "audit_retention": 1, "audit_head": 1,
-		"response": 1, "response_content": 3,
+		"budget": 1, "response": 1, "response_content": 3,
 	} {
 		if len(lines[name]) != want {
 			t.Errorf("%d lines of %s, want %d", len(lines[name]), name, want)

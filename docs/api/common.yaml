@@ -348,6 +348,20 @@ components:
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
 
   schemas:
+    BudgetCounter:
+      type: object
+      description: The state of one budget for one principal, user or agent in the current window, in USD.
+      required: [budget_id, per, id, window, limit, spent, reserved, remaining, resets_at]
+      properties:
+        budget_id: {type: string}
+        per: {type: string, enum: [principal, user, agent]}
+        id: {type: string}
+        window: {type: string, enum: [minute, hour, day, month]}
+        limit: {type: number, minimum: 0}
+        spent: {type: number, minimum: 0}
+        reserved: {type: number, minimum: 0}
+        remaining: {type: number, minimum: 0}
+        resets_at: {type: string, format: date-time}
     Name:
       type: string
       description: An identifier of your choice, made of letters, digits, `.`, `_` and `-`.

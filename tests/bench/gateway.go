@@ -45,6 +45,27 @@ func (b *bench) gateway() {
 	}
 }
 
+// budgets measures small chat calls under a budget per user, compared with the same calls without one.
+func (b *bench) budgets() {
+	s := b.subjects(1)[0]
+	var rates, cpu series
+	measure := func(i int) {
+		r, each := b.costing(b.chatOrder(s.tenant.Addr(), s.tenant.Key, "fake/"+chatModel, 1), s.pids()...)
+		rates[i], cpu[i] = append(rates[i], rate(r)), append(cpu[i], each)
+	}
+	for range b.rounds {
+		measure(0)
+		s.tenant.PutBudget(b.stage, "users", "user", "", 1_000_000)
+		measure(1)
+		s.tenant.Want(b.stage, 204, "DELETE", "/v1/budgets/users", nil)
+	}
+	const name = "chat call of 1 KB, c=16, "
+	b.table.add(name+"no user budget: calls", "1/s", rates[0], nil, "")
+	b.table.add(name+"user budget: calls", "1/s", rates[1], rates[0], "without")
+	b.table.add(name+"no user budget: CPU", "ms", cpu[0], nil, "")
+	b.table.add(name+"user budget: CPU", "ms", cpu[1], cpu[0], "without")
+}
+
 func (b *bench) chatOrder(addr, key, model string, kilobytes int) order {
 	return order{
 		Do: "chat", Addr: addr, Path: "/v1/chat/completions", Key: key, Body: chatBody(model, kilobytes*1000),

@@ -67,6 +67,7 @@ func desk(t *testing.T) (d *harness.Deployment, tenant *harness.Tenant, waits st
 	tenant.Complete(t, `/call tool.kv.put {"key":"order.4711","value":{"item":"blue cap","usd":49.9,"state":"delivered"}}`, nil)
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	t.Cleanup(receiver.Close)
+	tenant.PutBudget(t, "user-month", "user", "", 5)
 	tenant.Want(t, 201, "PUT", "/v1/webhooks/whk_shop", map[string]any{"webhook": map[string]any{"url": receiver.URL}})
 	tenant.Want(t, 201, "POST", "/v1/files?name=prices.txt", "lamp 12", "Content-Type", "-")
 	for _, text := range []string{"Where is my order 4711?", "/say It was delivered on Monday. Is anything wrong with it?"} {
@@ -121,6 +122,7 @@ func TestConsole_Pictures(t *testing.T) {
 		{"calls", "/console/calls", true},
 		{"peers", "/console/peers", true},
 		{"usage", "/console/usage", true},
+		{"budgets", "/console/usage/budgets", false},
 		{"conversations", "/console/conversations", false},
 		{"conversation", "/console/conversations/order-4711", false},
 		{"schedules", "/console/schedules", false},

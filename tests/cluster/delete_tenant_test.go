@@ -81,6 +81,7 @@ func fill(t *testing.T, tn *harness.Tenant) {
 	tn.Create(t, `/call tool.echo {"a":1}`, object{"tooling": object{"require_approval": []string{"tool.echo"}}})
 	tn.Want(t, 201, "POST", "/v1/files?name=notes.txt", "Two notes.", "Content-Type", "text/plain")
 	tn.Want(t, 201, "PUT", "/v1/memory/notes/one", object{"value": "a note"})
+	tn.PutBudget(t, "users", "user", "", 100)
 	tn.Want(t, 201, "PUT", "/v1/webhooks/whk_one", object{"webhook": object{"url": "https://127.0.0.1:1/hook"}})
 	tn.Want(t, 201, "PUT", "/v1/schedules/sch_one", object{"schedule": object{
 		"run_request": object{"agent_id": tn.Agent, "input": object{"type": "text", "text": "x"}}, "cron": "0 8 * * *", "timezone": "UTC",

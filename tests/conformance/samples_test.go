@@ -44,7 +44,7 @@ func expect(status int, s sample) sample {
 // samples returns a sample for every operation of the API, by method and path template. An operation without one fails the test.
 func samples() map[string]sample {
 	all := map[string]sample{}
-	for _, some := range []map[string]sample{runSamples(), catalogSamples(), toolLoginSamples(), a2aSamples(), webhookSamples(), fileSamples(), scheduleSamples(), modelSamples(), backendSamples(), issuerSamples(), backupSamples(), fileBucketSamples(), federationSamples(), offerSamples(), introductionSamples(), receiptSamples(), adminSamples()} {
+	for _, some := range []map[string]sample{runSamples(), catalogSamples(), toolLoginSamples(), a2aSamples(), webhookSamples(), budgetSamples(), fileSamples(), scheduleSamples(), modelSamples(), backendSamples(), issuerSamples(), backupSamples(), fileBucketSamples(), federationSamples(), offerSamples(), introductionSamples(), receiptSamples(), adminSamples()} {
 		for at, s := range some {
 			all[at] = s
 		}
@@ -250,6 +250,25 @@ func fileSamples() map[string]sample {
 	return map[string]sample{
 		"POST /v1/files": create, "GET /v1/files": nothing,
 		"GET /v1/files/{file_id}": one, "GET /v1/files/{file_id}/content": one, "DELETE /v1/files/{file_id}": one,
+	}
+}
+
+func budgetSamples() map[string]sample {
+	one := func(withBody bool) sample {
+		return func(w *world) request {
+			id := fresh("bdg")
+			body := object{"budget": object{"per": "user", "id": id, "max_cost_usd": 5, "window": "day"}}
+			w.need("PUT", "/v1/budgets/"+id, body)
+			r := request{params: map[string]string{"budget_id": id}}
+			if withBody {
+				r.body = body
+			}
+			return r
+		}
+	}
+	return map[string]sample{
+		"GET /v1/budgets": nothing, "GET /v1/usage/budgets": nothing,
+		"GET /v1/budgets/{budget_id}": one(false), "PUT /v1/budgets/{budget_id}": one(true), "DELETE /v1/budgets/{budget_id}": one(false),
 	}
 }
 

@@ -62,6 +62,8 @@ func hostile() *answers {
 			"rows":[{"state":"EVIL","month":"EVIL","origin_tenant":"EVIL","executor_tenant":"EVIL","agent_id":"EVIL"}]}}]}`,
 		"GET /v1/agents/EVIL/revisions": last("revisions", agent),
 		"GET /v1/federation/offers":     page("offers", offer),
+		"GET /v1/budgets":               page("budgets", `{"budget_id":"EVIL","per":"EVIL","id":"EVIL","window":"EVIL"}`),
+		"GET /v1/usage/budgets":         page("counters", `{"per":"EVIL","id":"EVIL","window":"EVIL","reserved":1}`),
 		"GET /readyz":                   `{"status":"EVIL","dependencies":{"EVIL":"EVIL"}}`,
 		"GET /v1/usage": `{"usage":{"rows":[{"group":{"window":"EVIL","model":"EVIL","agent":"EVIL","principal":"EVIL","organization":"EVIL","executor":"EVIL"},"requests":1},
 			{"group":{"window":"` + time.Now().UTC().Format(time.DateOnly) + `","model":"EVIL"},"requests":1}],"budgets":[{"level":"EVIL","unit":"EVIL","window":"EVIL"}]}}`,

@@ -210,7 +210,7 @@ func SettlePurchase(tx storage.Tx, p *run.Purchase, o run.Owed) error {
 
 // Spender returns on whose behalf a run has spent. It is zero if the run is gone or unreadable.
 func Spender(r storage.Reader, tenantID, runID string) (by budget.Spender) {
-	if st, err := state.Read(r, state.KeysOf(tenantID, runID)); err == nil {
+	if st, err := state.ReadState(r, state.KeysOf(tenantID, runID)); err == nil {
 		by, _ = st.Spender(r)
 	}
 	return by
