@@ -19,7 +19,7 @@ func checkDebugArchive(w *world, o *org) {
 	line := `{"level":"warn","logger":"model","msg":"call failed","error":"` + mark("request", 0) + `"}`
 	admin, err := client.New(client.Options{
 		BaseURL: "http://127.0.0.1", Key: o.operatorKey, Retries: -1,
-		HTTP: &http.Client{Transport: inprocess.Transport{Handler: o.running()[0].node.AdminHandler(), RemoteAddr: "127.0.0.1:1"}},
+		HTTP: &http.Client{Transport: &inprocess.Transport{Handler: o.running()[0].node.AdminHandler(), RemoteAddr: "127.0.0.1:1"}},
 	})
 	w.must(err)
 	var archive bytes.Buffer
