@@ -13,15 +13,17 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // world is a store with tenants, and a gateway whose direct calls are recorded there.
 type world struct {
-	store  *mem.Store
-	g      *model.Gateway
-	ledger *model.Ledger
-	tenant *tenancy.Tenant
+	store   *mem.Store
+	g       *model.Gateway
+	ledger  *model.Ledger
+	budgets *budget.Service
+	tenant  *tenancy.Tenant
 }
 
 // newWorld returns a world with these backends, or with the builtin one.
@@ -29,7 +31,7 @@ func newWorld(tb testing.TB, q tenancy.ModelQuotas, backends ...model.Provider) 
 	tb.Helper()
 	reg := storage.NewRegistry()
 	directory := tenancy.Define(reg)
-	commands := model.Define(reg)
+	commands, budgets := model.Define(reg), budget.Define(reg)
 	s := mem.New(mem.Options{Registry: reg})
 	s.Start()
 	tb.Cleanup(s.Close)
@@ -48,7 +50,10 @@ func newWorld(tb testing.TB, q tenancy.ModelQuotas, backends ...model.Provider) 
 		tb.Fatal(err)
 	}
 	ledger := model.NewLedger(s, commands)
-	return &world{store: s, tenant: t, ledger: ledger, g: modeltest.MustGateway(tb, model.Options{Providers: backends, Budget: ledger})}
+	return &world{
+		budgets: budget.New(budget.Options{Store: s, Commands: budgets}),
+		store:   s, tenant: t, ledger: ledger, g: modeltest.MustGateway(tb, model.Options{Providers: backends, Budget: ledger}),
+	}
 }
 
 func (h *world) caller() model.Caller {

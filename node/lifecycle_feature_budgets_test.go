@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"encoding/json"
+	"path"
 	"strings"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 )
 
 // Budgets of users and agents come and go while runs spend. That of each principal stays, so its
-// counter must equal its usage. No counter keeps a reservation, or belongs to a partner.
+// counter must equal its usage. No counter keeps an ended reservation, or belongs to a partner.
 var _ = register(feature{
 	name:     "budgets",
 	counters: []string{"budget counters"},
@@ -53,7 +54,7 @@ func checkBudgetCounters(w *world) {
 	const month = 3 // its position among a counter's windows
 	for _, o := range w.orgs {
 		o.read(func(s storage.Snapshot) error {
-			return s.Scan(storage.Prefix(tenancy.TenantKey(busyTenantID, "budget-counters", "")), func(_ string, value []byte) bool {
+			return s.Scan(storage.Prefix(tenancy.TenantKey(busyTenantID, "budget-counters", "")), func(key string, value []byte) bool {
 				var c struct {
 					Per, ID         string
 					AtMS            int64 `json:"at_ms"`
@@ -61,8 +62,8 @@ func checkBudgetCounters(w *world) {
 				}
 				w.must(json.Unmarshal(value, &c))
 				w.tally["budget counters"]++
-				if c.Reserved != [4]int64{} {
-					w.violate("slots and reservations return to zero", "%s has %s", o.name, value)
+				if want := stillReserved(w, s, path.Base(key)); c.Reserved[month] != want {
+					w.violate("slots and reservations return to zero", "%s has %s, want %d reserved", o.name, value, want)
 				}
 				if o.index > 0 && strings.HasSuffix(c.ID, "@"+w.orgs[o.index-1].record.TrustDomain) {
 					w.violate("partners' runs stay under their grants", "%s has %s", o.name, value)
@@ -79,4 +80,16 @@ func checkBudgetCounters(w *world) {
 			})
 		})
 	}
+}
+
+// stillReserved sums the reservations in a counter. At rest they are purchases that await their line.
+func stillReserved(w *world, s storage.Snapshot, counter string) (nusd int64) {
+	w.must(s.Scan(storage.Prefix(tenancy.TenantKey(busyTenantID, "reservation", "")), func(key string, _ []byte) bool {
+		r, err := quota.GetReservation(s, busyTenantID, path.Base(key))
+		if w.must(err); strings.Contains(string(r.Holds), counter+"@") {
+			nusd += r.CostNUSD
+		}
+		return true
+	}))
+	return nusd
 }

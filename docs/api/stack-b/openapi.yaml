@@ -1048,7 +1048,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/BudgetCounterList"}
               examples:
-                budgets: {externalValue: examples/budget-counters.response.json}
+                budgets: {externalValue: examples/budget-counters-list.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -1173,7 +1173,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/BudgetAnswer"}
               examples:
-                budget: {externalValue: examples/budgets-get.response.json}
+                budget: {externalValue: examples/budgets-put.response.json}
         "201":
           description: The budget, new.
           headers:
@@ -1187,7 +1187,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/BudgetAnswer"}
               examples:
-                budget: {externalValue: examples/budgets-get.response.json}
+                budget: {externalValue: examples/budgets-put.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
