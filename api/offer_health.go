@@ -40,7 +40,8 @@ func (c *call) cannotServe(tenantID, agentID string) bool {
 	case remote != nil: // an agent that a route passes on needs no model, ruleset or tool
 		return false
 	case a.OnlyTool == "":
-		return c.modelFails(model.Caller{Auth: auth, Tenant: tenant, AgentID: agentID, PolicyID: a.PolicyID}, a, recent.Model)
+		caller := model.Caller{Auth: auth, Tenant: tenant, AgentID: agentID, PolicyID: a.PolicyID, Exempt: true}
+		return c.modelFails(caller, a, recent.Model)
 	}
 	if _, _, err = o.Catalog.GetTool(ctx, storage.Read{}, tenantID, a.OnlyTool); err == nil && a.PolicyID != "" {
 		_, _, err = o.Rulesets.Get(ctx, storage.Read{}, tenantID, a.PolicyID)

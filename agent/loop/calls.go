@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/tenancy/budget"
 )
 
 // invocation returns a call with the identity and the rights of the run, or of a replay's source.
@@ -43,7 +44,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 			}
 			w.results <- result
 		}()
-		result = w.invoke(ctx, in)
+		result = w.invoke(budget.WithSpender(ctx, budget.Spender{UserID: caller.UserID, Exempt: caller.Exempt}), in)
 		if result.Err == nil && len(result.Output) > 0 { // before the journal has it, which a partner may read
 			if result.Err = deniedOutput(checkOutput, result.Output); result.Err != nil {
 				result.Output = nil

@@ -87,7 +87,10 @@ func (w *worker) plan() (*Plan, error) {
 		}
 		w.tenant, p.MayInvoke = tenant, w.original().Auth.Has(tenancy.ToolsInvoke)
 		w.memoryOwner = a.MemoryOwner
-		w.caller = model.Caller{Auth: &work.Auth, Tenant: tenant, AgentID: work.AgentID, RunID: work.RunID, PolicyID: a.PolicyID}
+		w.caller = model.Caller{
+			Auth: &work.Auth, Tenant: tenant, AgentID: work.AgentID, RunID: work.RunID, PolicyID: a.PolicyID,
+			UserID: work.Request.Context.UserID, Exempt: work.Origin != "",
+		}
 		p.ModelRef, p.Instructions, p.AgentRevision = a.ModelRef, a.Instructions, a.Revision
 		in := &work.Request.Input
 		p.PlainRequest = in.Parameters == nil && len(in.Tools)+len(in.FileIDs())+len(work.Request.OutputSchema) == 0
