@@ -48,6 +48,8 @@ func (c *call) agentProducer(
 	switch side := agentmodel.IsSideCall(c.r.Header, req); {
 	case err != nil && (side || !fault.Is(err, fault.NotFound)): // creating the run finds agents that are newer
 		return nil, nil, err
+	case !ownership.MayRun(c.auth, agentID): // it must not attach to the run of another of its keys
+		return nil, nil, notFound
 	case side:
 		return c.sideCall(caller, own, req), func(error) {}, nil
 	}

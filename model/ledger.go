@@ -59,7 +59,7 @@ func reserve(tx storage.Tx, a reserveArgs) (reserved, error) {
 	if err := quota.CountModelRequest(tx, t); err != nil {
 		return reserved{}, err
 	}
-	if a.BillingID != "" {
+	if billsOnce(tx, a.TenantID, a.BillingID) {
 		billed, err := tx.Get(billedKey(a.TenantID, a.BillingID))
 		if err != nil {
 			return reserved{}, err
@@ -74,7 +74,7 @@ func reserve(tx storage.Tx, a reserveArgs) (reserved, error) {
 // settle records the usage of a call. If two calls with the same billing id ran concurrently, the first to end is billed.
 func settle(tx storage.Tx, a settleArgs) (struct{}, error) {
 	s := a.Settlement
-	if a.BillingID != "" {
+	if billsOnce(tx, a.TenantID, a.BillingID) {
 		if err := sweepBilled(tx, a.TenantID); err != nil {
 			return struct{}{}, err
 		}
@@ -93,6 +93,16 @@ func settle(tx storage.Tx, a settleArgs) (struct{}, error) {
 		}
 	}
 	return struct{}{}, quota.Settle(tx, a.TenantID, s)
+}
+
+// billsOnce reports whether the repeats of a call are free. Each of them reaches the provider, so
+// they must count where budgets limit what one caller may spend.
+func billsOnce(r storage.Reader, tenantID, billingID string) bool {
+	if billingID == "" {
+		return false
+	}
+	budgeted, err := budget.Any(r, tenantID)
+	return !budgeted && err == nil
 }
 
 func billedKey(tenantID, billingID string) string {

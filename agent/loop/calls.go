@@ -44,7 +44,8 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 			}
 			w.results <- result
 		}()
-		result = w.invoke(budget.WithSpender(ctx, budget.Spender{UserID: caller.UserID, Exempt: caller.Exempt}), in)
+		spender := budget.Spender{UserID: caller.UserID, AgentID: caller.AgentID, Exempt: caller.Exempt}
+		result = w.invoke(budget.WithSpender(ctx, spender), in)
 		if result.Err == nil && len(result.Output) > 0 { // before the journal has it, which a partner may read
 			if result.Err = deniedOutput(checkOutput, result.Output); result.Err != nil {
 				result.Output = nil

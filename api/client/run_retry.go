@@ -1,5 +1,7 @@
 package client
 
+import "strings"
+
 // Request returns the request that creates another run like r, with the same restrictions on its tools,
 // cost and data. r has to come from GetRun, because lists leave these out.
 func (r *Run) Request() RunCreate {
@@ -26,6 +28,8 @@ func (r *Run) RetryObstacle() string {
 		return "it was a test run, and a retry would use the stored agent and call real tools"
 	case r.Placement.ForwardedFrom != "":
 		return "only the organisation that forwarded it can retry it"
+	case strings.HasPrefix(r.ConversationID, "tenant_member."):
+		return "only the member whose conversation it belongs to can retry it"
 	case r.ParentRunID != "":
 		return "it is a child run"
 	case r.ReplacedBy != "":

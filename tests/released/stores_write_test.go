@@ -465,6 +465,8 @@ func (w *fixtureWriter) version16() {
 
 func (w *fixtureWriter) version17() {
 	w.member()
+	w.put(w.tenant, "/v1/federation/routes/rte_receipts",
+		`{"route":{"match":{"agent_id":"agt_elsewhere"},"targets":[{"organization":"globex"}],"require_receipts":true}}`)
 	w.put(w.tenant, "/v1/budgets/users", `{"budget":{"per":"user","max_cost_usd":100,"window":"month"}}`)
 	// This leaves a counter, which is not among the reads because it resets with the month.
 	w.finish(createRun(w.t, w.tenant, "within a budget", map[string]any{"context": map[string]string{"user_id": "ann"}}))

@@ -235,6 +235,9 @@ func (f *Filter) find(r storage.Reader, tenantID, before string, limit int) (ent
 				return entries, before, nil
 			}
 			next, err := onAll(r, also, entry)
+			if err == nil && next != "" && next != entry && f.Owner != "" { // a cursor must not name a colleague's run
+				next, err = onAll(r, []list{walk}, next)
+			}
 			if err != nil || next == "" {
 				return entries, "", err
 			}
