@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/negotiation"
@@ -52,8 +53,9 @@ func (k *check) agreement(ctx context.Context) (steps []Step, usable bool) {
 		features = skipped("there is no common version", featuresStep)[0]
 	}
 	targets := k.targets()
-	routes := k.routes(ctx, targets, agreed.Features)
-	steps = slices.Concat([]Step{version, features}, routes, k.grants(ctx), k.terms(targets), k.ledgers(ctx))
+	unavailable, invalid := k.offers(ctx, targets)
+	routes := k.routes(targets, agreed.Features, unavailable)
+	steps = slices.Concat([]Step{version, features}, routes, k.grants(ctx), k.terms(targets, invalid), k.ledgers(ctx))
 	return steps, features.Status == OK
 }
 
@@ -102,22 +104,25 @@ func summarize(failures []Step, otherwise Step) []Step {
 	if len(failures) == 0 {
 		return []Step{otherwise}
 	}
-	if more := len(failures) - maxFindings; more > 0 {
+	slices.SortStableFunc(failures, func(a, b Step) int { return cmp.Compare(a.Status, b.Status) }) // warnings last
+	if more := len(failures) - maxFindings; more > 0 && failures[maxFindings].Warning {
+		return failures[:maxFindings]
+	} else if more > 0 {
 		return append(failures[:maxFindings], failed(otherwise.Name, "fix the failures above, then check again",
 			"%d more failures", more))
 	}
 	return failures
 }
 
-// routes tests that the peer would take the runs of each route that leads there.
-func (k *check) routes(ctx context.Context, targets []routeTarget, features []string) []Step {
+// routes tests that the peer would take the runs of each route that leads there. It adds its
+// findings to failures.
+func (k *check) routes(targets []routeTarget, features []string, failures []Step) []Step {
 	switch {
-	case len(targets) == 0:
+	case len(targets)+len(failures) == 0:
 		return skipped("no route targets the peer", routesStep)
 	case k.caps.Grants == nil:
 		return skipped("the peer does not report its grants", routesStep)
 	}
-	failures := k.unavailableOffers(ctx, targets)
 	for _, t := range targets {
 		if reason, remedy := k.obstacle(t, features); reason != "" {
 			failures = append(failures, failed(routesStep, remedy, "%v: %s", t, reason))
@@ -142,6 +147,7 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 	}
 	g := &k.caps.Grants[i]
 	hosted := func(a registry.AgentOffered) bool { return a.ID == match.AgentID }
+	offered := func(o registry.OfferSummary) bool { return o.TenantID == tenantID && o.AgentID == match.AgentID }
 	class, _ := tenancy.ClassRank(match.DataClassification)
 	most, _ := tenancy.ClassRank(g.MaxDataClassification)
 	switch {
@@ -149,10 +155,14 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 		return "the grant lacks the scope " + string(g.MissingScope()), k.scopeRemedy(g, g.MissingScope())
 	case match.AgentID != "" && !g.Allows(match.AgentID):
 		return "the grant does not include the agent " + match.AgentID, k.shareRemedy(match.AgentID, g.LocalTenantID, tenantID)
+	case t.target.Pinned != nil && (t.target.Terms.Priced() || g.Agents != nil) && !slices.ContainsFunc(k.caps.Offers, offered):
+		return "the offer of " + match.AgentID + " was withdrawn or is invalid, or its agent is inactive", k.withdrawnRemedy(t, g.LocalTenantID)
 	case match.AgentID != "" && g.ShowsAgents() && k.caps.Agents != nil && !slices.ContainsFunc(k.caps.Agents, hosted) &&
 		!k.caps.PassesOn(match.AgentID):
 		return "the peer does not host the agent " + match.AgentID,
 			k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)
+	case t.route.RequireReceipts && t.target.TermsAt(time.Now()).Priced() && !slices.Contains(features, receiptsFeature):
+		return "the route requires receipts, but the peer lacks that feature", upgradeRemedy
 	case g.MaxDataClassification != "" && class > most:
 		return "the highest data class that the grant allows is " + g.MaxDataClassification,
 			k.atPeer("agentos peerings exports %s --add --tenant %s --max-class %s",
@@ -196,7 +206,7 @@ func (k *check) grants(ctx context.Context) []Step {
 	}
 	const reason = "the grant from %s to %s lacks the scope tools:invoke, so all tool calls are denied"
 	us, them := k.o.Self.Organization, k.peering.Organization
-	failures := k.strayOffers(ctx)
+	failures := append(k.strayOffers(ctx), k.invalid(grantsStep, "Grants and peerings", k.omitted.Grants...)...)
 	for i := range k.caps.Grants {
 		if g := &k.caps.Grants[i]; toolless(g) {
 			failures = append(failures, failed(grantsStep, k.scopeRemedy(g, tenancy.ToolsInvoke), reason, them, us+"/"+g.TenantID))
