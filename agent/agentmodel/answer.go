@@ -336,7 +336,11 @@ func failureOf(r *run.Run) error {
 	if r.Summary.ToolCalls > 0 {
 		message += " Its tool calls may have taken effect."
 	}
-	return fault.New(fault.InvalidRequest, "%s", message).With("run_id", r.ID).With("reason", "run_ended").With("run_error", code)
+	err := fault.New(fault.InvalidRequest, "%s", message).With("run_id", r.ID).With("reason", "run_ended").With("run_error", code)
+	if r.Error != nil && r.Error.Details["budget_id"] != nil {
+		return err.With("budget_id", r.Error.Details["budget_id"]).With("resets_at", r.Error.Details["resets_at"])
+	}
+	return err
 }
 
 // count takes in the usage of a model call. Clients take the usage for the size of their context, so

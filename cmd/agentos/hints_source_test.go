@@ -21,7 +21,7 @@ var (
 	endOfClause = regexp.MustCompile(`[;\n|)` + "`" + `]|[,.:] |['"](?:[ ,.:]|$)| -- `)
 	commandWord = regexp.MustCompile(`^[a-z][a-z-]*$`)
 	// prose matches what follows the program's name in a sentence, and the versioned labels of signatures.
-	prose    = regexp.MustCompile(`^((runs nodes|has|command|reads|checks|that) |join$|[a-z ]+ 1($|[:\n]))`)
+	prose    = regexp.MustCompile(`^((runs nodes|has|command|reads|checks|that) |join$|[a-z ]+ 1($|[:\n"]))`)
 	flagWord = regexp.MustCompile(`^--([a-z][a-z0-9-]*)`)
 )
 

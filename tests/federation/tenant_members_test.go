@@ -166,7 +166,8 @@ func (b *bazaar) memberLosesAgent(t *testing.T) {
 
 // memberConsole follows every link of a member's console. Each must work, and show no colleague's text.
 func (b *bazaar) memberConsole(t *testing.T) {
-	mia, tom := b.seller.Member(t, "usr_mia", "agt_desk"), b.seller.Member(t, "usr_tom", "agt_desk")
+	b.seller.Want(t, 201, "PUT", "/v1/agents/agt_asks", `{"agent":{"tool_ids":["tool.ask"]}}`)
+	mia, tom := b.seller.Member(t, "usr_mia", "agt_desk"), b.seller.Member(t, "usr_tom", "agt_desk", "agt_asks")
 	const chat = `"conversation":{"id":"workbench-1"}`
 	hers := mia.Ask(t, "agt_desk", "CONFIDENTIAL", chat)
 	await(t, mia.Client, hers, status("completed"))
@@ -183,6 +184,9 @@ func (b *bazaar) memberConsole(t *testing.T) {
 	await(t, tom.Client, tom.Want(t, 200, "GET", "/v1/runs?agent_id=agt_desk", nil).Str("runs.0.run_id"), status("completed"))
 	mentions(t, get("/console/conversations/workbench-1"), "his own words")
 	browser.Want(t, 404, "GET", "/console/runs/"+hers, nil, "Cookie", cookie)
+	asking := tom.Ask(t, "agt_asks", `/call tool.ask {"question":"Colour?"}`)
+	await(t, tom.Client, asking, func(a harness.Answer) bool { return a.At("run.waiting.calls.0") != nil })
+	mentions(t, get("/console/runs/"+asking), `name="answer"`)
 
 	links, seen := regexp.MustCompile(`<a [^>]*href="(/console/[^"#]+)`), map[string]bool{}
 	for next := []string{"/console/agents/agt_desk?chat=workbench-1"}; len(next) > 0; next = next[1:] {

@@ -322,7 +322,7 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 			return ExitLimit, ""
 		}
 		if e.Details["budget_id"] != nil {
-			return ExitLimit, "agentos whoami shows your budgets; an administrator can change them with 'agentos budgets put'"
+			return ExitLimit, "agentos whoami shows your budgets; the tenant's administrator can change them"
 		}
 		return ExitLimit, "agentos tenants quotas TENANT shows the limits; add --file to change them"
 	case fault.Unavailable, fault.Timeout:

@@ -255,7 +255,7 @@ func identityRows(t *Table, i *client.Identity) {
 		t.Row("expires", *i.ExpiresAt)
 	}
 	for _, b := range i.Budgets {
-		t.Row(b.Per+" budget", fmt.Sprintf("%s of %s USD left; resets %s",
-			FormatDollars(b.Remaining), FormatDollars(b.Limit), b.ResetsAt.Format(time.RFC3339)))
+		t.Row(b.Per+" budget", fmt.Sprintf("%s of %s USD left; resets %s (%s)",
+			FormatDollars(b.Remaining), FormatDollars(b.Limit), b.ResetsAt.Format(time.RFC3339), b.BudgetID))
 	}
 }

@@ -70,7 +70,7 @@ Without BUDGET, the budget with the same --per, --id and window is replaced, or 
 				return c.PutBudget(cmd.Context(), name, b)
 			})
 			if err == nil {
-				a.Say("Counting starts when a budget first applies; earlier spending is not included.")
+				a.Say("Counting starts when a budget first applies; spending under no budget is not included.")
 			}
 			return err
 		},

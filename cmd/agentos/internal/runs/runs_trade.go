@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
 )
 
 // A seller that withholds its journal sends these placeholders for names.
@@ -43,6 +44,9 @@ func withheldDetail(kind string, p *payload, summary string) string {
 func chargeRows(ctx context.Context, a *cli.App, t *cli.Table, c *cli.Conn, r *client.Run) {
 	row := func(role, partner string) {
 		receipt, err := c.Concurrent(nil).GetReceipt(ctx, r.ID, client.ReceiptQuery{Role: role})
+		if fault.Is(err, fault.Forbidden) { // a member reads no receipts
+			return
+		}
 		if err != nil {
 			t.Row("charge", "unknown: "+a.DescribeError(err))
 			return
