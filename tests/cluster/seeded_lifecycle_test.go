@@ -32,7 +32,7 @@ var lifecycleBugs = []struct {
 		"agent/run/reconcile/reconciler.go", "const deadlinesPerTenant = 8", "const deadlinesPerTenant = state.BatchSize",
 	}}},
 	{"a turn is not bound like its history", "data class|region", "forwarding,conversations,policy", []edit{
-		{"agent/run/service/create.go", "req.ConversationID(), &meta.Constraints)", "req.ConversationID(), new(run.Constraints))"},
+		{"agent/run/service/create.go", "conversationID, &meta.Constraints)", "conversationID, new(run.Constraints))"},
 		{"agent/run/service/conversation.go", "c.Policy != nil && !a.PolicyContext.Covers(*c.Policy)", "false"},
 		{"agent/run/history/history.go", " || !policy.Covers(t.policy)", ""},
 	}},

@@ -149,6 +149,21 @@ func TestBrokenSales(t *testing.T) {
 	t.Run("metrics", s.checkMetrics)
 	t.Run("burst", s.checkBurst)
 	t.Run("summary", s.checkSummary)
+	t.Run("the model repeats a tool's error", func(t *testing.T) {
+		s.sell(t, tool)
+		s.toolStatus.Store(503)
+		if got := s.ask(t, "agt_s", "/call tool.hidden {}").Str("run.output.text"); !strings.Contains(got, "The tool failed") ||
+			strings.Contains(got, "127.0.0.1") {
+			t.Errorf("got %q, want a failure without the tool's address", got)
+		}
+	})
+	t.Run("a budget with room only for another offer", func(t *testing.T) {
+		s.sell(t, model)
+		s.add(t, true, "--model", "tier:fast", "--per-run", "0.01")
+		s.add(t, true, "agt_s", "--per-run", "0.5", "--budget", "0.5/month")
+		s.offers(t, true, "use", "globex/agt_s")
+		mentions(t, printed(t, s.acme.Nodes[0], s.acme.AdminKey(t), "peers check globex")(), "FAILED", unavailable)
+	})
 }
 
 // checkMetrics expects the two completed runs of "dead tool", and none of the checks.

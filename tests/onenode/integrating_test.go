@@ -116,6 +116,7 @@ func runDocument(t *testing.T, document string, leastCommands, leastPrograms int
 				printed(t, b, out.Stdout)
 			})
 		case "js": // TestClients_JavaScript
+		case "ts": // TestTypeScriptClients in tests/tools
 		case "bash": // TestCoding in tests/clients
 		default:
 			t.Errorf("docs/%s:%d: nothing runs a block of %s", document, b.line, b.language)
