@@ -169,7 +169,7 @@ func (n *Node) backendOutcomes(ctx context.Context) []map[string]route.Outcome {
 	all := make([]map[string]route.Outcome, len(names))
 	var wg sync.WaitGroup
 	for i, name := range names {
-		if m, _ := n.cluster.members.Load().Member(name); name != n.dir.id.StackID {
+		if m, _ := n.cluster.members.Load().Member(name); name != n.dir.id.StackID && n.cluster.transport != nil {
 			wg.Go(func() {
 				if a, err := n.cluster.transport.Call(ctx, m.ClusterAddr, name, cluster.Request{BackendOutcomes: &struct{}{}}); err == nil {
 					_ = json.Unmarshal(a.Probed, &all[i]) // an earlier release reports nothing
