@@ -117,6 +117,11 @@ const (
 	RequiredReceipts Feature = 17 // routes that send priced runs only to peers with receipts
 	TenantMembers    Feature = 17 // the role tenant_member, and the owners of runs and files
 	UnknownEvents    Feature = 17 // an executor's events of unknown types are stored
+
+	Customers   Feature = 18 // offers to tenants of the same cluster, with a ledger for each
+	RESTTools   Feature = 18 // the tool kind rest, and token_url in a tool's OAuth settings
+	ResumedRuns Feature = 18 // runs that continue after the last completed step of another
+	ToolRetries Feature = 18 // a tool's retry_for_ms
 )
 
 // The keys that a gate reads. Package peer/registry writes them.
