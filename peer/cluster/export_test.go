@@ -27,3 +27,13 @@ const (
 
 // Warn adds the warnings for a cluster with this number of voters.
 func (d *Description) Warn(voters int) { d.addWarnings(voters, false) }
+
+// CanSpare reports whether the last of these voters may be removed, after an entry with this index.
+func CanSpare(index uint64, voters ...Status) bool {
+	seen := survey{states: states{}, index: index}
+	for _, v := range voters {
+		seen.servers = append(seen.servers, replica.Server{ID: v.ServerID, Voter: true})
+		seen.states[StackOf(v.ServerID)] = &v
+	}
+	return seen.canSpare(voters[len(voters)-1].ServerID)
+}

@@ -59,16 +59,6 @@ func (m *Membership) HasRoom(serverID string) bool {
 	return time.Since(h.at) < heardFor && !h.diskFull
 }
 
-// diskFull reports whether a server's last answer said that its disk is below the floor.
-func (m *Membership) diskFull(serverID string) bool {
-	if own := m.o.Status(); own.ServerID == serverID {
-		return own.DiskFull
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.probed[StackOf(serverID)].diskFull
-}
-
 // Health returns how this node sees the members, itself included, by what the leader has asked them lately. It sends nothing. On another
 // node than the leader, all others may seem silent.
 func (m *Membership) Health() []Health {

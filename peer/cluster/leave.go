@@ -115,16 +115,17 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 			"Cannot remove node %s: only one voter would be left. Wait until the non-voters have caught up, or remove them first.",
 			member.StackID)
 	}
-	servers, healthy, err := m.awaitHealthy(ctx, member.ServerID)
+	seen, err := m.awaitHealthy(ctx, member.ServerID)
 	if err != nil {
 		return err
 	}
+	servers, healthy := seen.servers, seen.healthy
 	if !HasQuorumWithout(servers, "", healthy) {
 		return fault.New(fault.Conflict,
 			"Cannot remove the node: the cluster has no quorum. Restart the voters that are down. If they are permanently "+
 				"lost, run 'agentos cluster recover' on a surviving node.")
 	}
-	if !canWriteWithout(servers, member.ServerID, func(id string) health { return health{healthy: healthy(id), full: m.diskFull(id)} }) {
+	if !seen.canSpare(member.ServerID) {
 		return fault.New(fault.Conflict,
 			"Cannot remove node %s: the cluster would lose quorum. First restart or remove the voters that are down, "+
 				"or free their disks.",
@@ -153,23 +154,40 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 	return nil
 }
 
-// awaitHealthy returns the servers, and which of them respond and apply a new entry. It waits for that
-// until the others are a quorum without leaving, at most for requestTimeout.
-func (m *Membership) awaitHealthy(
-	ctx context.Context, leaving string,
-) (servers []replica.Server, healthy func(serverID string) bool, err error) {
-	var index uint64
+// survey is what the servers answered when they were asked whether they have applied an entry.
+type survey struct {
+	servers []replica.Server
+	states  states
+	index   uint64
+}
+
+func (s *survey) healthy(serverID string) bool {
+	st := s.states.of(serverID)
+	return st != nil && st.Applied >= s.index
+}
+
+// canSpare reports whether the cluster can write without a server. The disk space of a server that
+// is still applying the entry counts: otherwise the cluster would seem to have nothing to lose.
+func (s *survey) canSpare(serverID string) bool {
+	return HasQuorumWithout(s.servers, serverID, s.healthy) && canWriteWithout(s.servers, serverID, func(id string) health {
+		st := s.states.of(id)
+		return health{healthy: st != nil, full: st != nil && st.DiskFull}
+	})
+}
+
+// awaitHealthy finds out which servers respond and apply a new entry. It waits for that until the
+// others are a quorum without leaving, at most for requestTimeout.
+func (m *Membership) awaitHealthy(ctx context.Context, leaving string) (seen survey, err error) {
 	enough := func() bool {
-		states, applied := m.probeAll(ctx, describeTimeout), index
-		servers = m.o.Log.Configuration()
-		healthy = func(id string) bool { return states.of(id) != nil && states.of(id).Applied >= applied }
-		return HasQuorumWithout(servers, "", healthy) && HasQuorumWithout(servers, leaving, healthy)
+		seen.states = m.probeAll(ctx, describeTimeout)
+		seen.servers = m.o.Log.Configuration()
+		return HasQuorumWithout(seen.servers, "", seen.healthy) && HasQuorumWithout(seen.servers, leaving, seen.healthy)
 	}
 	if !enough() {
-		return servers, healthy, nil
+		return seen, nil
 	}
 	err = m.o.Store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(s storage.Snapshot) error { // appends an entry
-		index = s.Index()
+		seen.index = s.Index()
 		return nil
 	})
 	if err == nil {
@@ -177,7 +195,7 @@ func (m *Membership) awaitHealthy(
 		defer cancel()
 		_ = retry.Poll(wait, 50*time.Millisecond, enough)
 	}
-	return servers, healthy, err
+	return seen, err
 }
 
 // demote drains a voter that the quorum depends on, such as one of two, and waits until it has lost its

@@ -39,3 +39,24 @@ func TestHasQuorumWithout(t *testing.T) {
 		}
 	}
 }
+
+// Beside a full voter, a removal must be refused even if the leaving voter is an entry behind.
+func TestRemoval_DiskSpace(t *testing.T) {
+	t.Parallel()
+	type status = cluster.Status
+	for name, c := range map[string]struct {
+		stays, leaves status
+		want          bool
+	}{
+		"all have space":                 {status{Applied: 9}, status{Applied: 8}, true},
+		"the other is full":              {status{Applied: 9, DiskFull: true}, status{Applied: 9}, false},
+		"the other is full, this behind": {status{Applied: 9, DiskFull: true}, status{Applied: 8}, false},
+		"the other is behind":            {status{Applied: 8}, status{Applied: 9}, false},
+		"both are full":                  {status{Applied: 9, DiskFull: true}, status{Applied: 9, DiskFull: true}, true},
+	} {
+		c.stays.ServerID, c.leaves.ServerID = "b", "c"
+		if got := cluster.CanSpare(9, status{ServerID: "a", Applied: 9}, c.stays, c.leaves); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
