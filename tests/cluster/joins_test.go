@@ -211,7 +211,7 @@ func TestJoin_FullDisk(t *testing.T) {
 	third.AwaitReady(t)
 	g.AwaitVoters(t, 3)
 
-	for _, free := range []int64{120 << 20, 24 << 20} { // it takes only essential commands, and then none
+	for _, free := range []int64{80 << 20, 24 << 20} { // it takes only essential commands, and then none
 		disk.FillTo(t, free)
 		g.awaitStatus(t, "Free disk space on stk_n2 is below the minimum")
 		if a := g.Admin(t, 0).Do(t, "DELETE", "/v1/admin/cluster/members/stk_n3", nil); a.Status != 409 {
