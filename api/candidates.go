@@ -9,7 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/replay"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy"
 )
 
 // tryAgent creates a run with its own definition. That isn't a member of an ordinary create, which a
@@ -67,12 +66,9 @@ func (c *call) candidate(agentID string, raw json.RawMessage) (*agent.Agent, err
 
 // replayRun creates a replay of a run.
 func (c *call) replayRun() error {
-	runID, err := c.ident("run_id")
+	runID, err := c.sourceRunID()
 	if err != nil {
 		return err
-	}
-	if !c.auth.Has(tenancy.RunsRead) {
-		return fault.New(fault.Forbidden, "The credential lacks the scope runs:read.").With("scope", string(tenancy.RunsRead))
 	}
 	var body struct {
 		Replay struct {

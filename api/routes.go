@@ -73,6 +73,7 @@ var apiRoutes = []Route{
 	at("GET", "/v1/run-stats", tenancy.RunsRead, (*call).runStats),
 	at("POST", "/v1/runs/{run_id}:cancel", tenancy.RunsCancel, (*call).cancelRun).members(ownership.Run),
 	at("POST", "/v1/runs/{run_id}:replay", tenancy.RunsCreate, (*call).replayRun),
+	at("POST", "/v1/runs/{run_id}:resume", tenancy.RunsCreate, (*call).resumeRun).members(ownership.Run),
 	at("GET", "/v1/runs/{run_id}/events", tenancy.RunsRead, (*call).runEvents).members(ownership.Run),
 	at("GET", "/v1/runs/{run_id}/receipt", tenancy.RunsRead, (*call).runReceipt),
 	at("GET", "/v1/runs/{run_id}/context", tenancy.RunsRead, (*call).runContext),

@@ -121,6 +121,7 @@ var samples = map[string]sample{
 	"GET /v1/agents/{agent_id}/revisions":               {status: 200, foreign: "agent_id"},
 	"POST /v1/agents/{agent_id}:plan":                   {status: 200, body: `{"agent":{"name":"n"}}`},
 	"POST /v1/agents/{agent_id}:try":                    {status: 201, body: `{"agent":{},"run_request":{"input":{"type":"text","text":"x"}}}`},
+	"POST /v1/runs/{run_id}:resume":                     {status: 409, foreign: "run_id"}, // it has not ended
 	"POST /v1/runs/{run_id}:replay":                     {status: 409, foreign: "run_id"}, // it has not ended
 	"POST /v1/tools/{tool_id}:plan":                     {status: 200, body: `{"tool":{"kind":"http","config":{"url":"https://example.com/"}}}`},
 	"POST /v1/policy/rulesets/{policy_id}:plan":         {status: 200, body: `{"ruleset":{"redact":["email"]}}`},

@@ -22,6 +22,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/replay"
+	"github.com/nexixai/agentos/agent/run/resume"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/agent/schedule"
@@ -75,6 +76,7 @@ type Options struct {
 	ToolQueue  *toolqueue.Service
 	Chats      *chat.Service
 	Replays    *replay.Service
+	Resumes    *resume.Service
 	Events     *event.Hub
 	Catalog    *agent.Catalog
 	// ToolLogins logs in to MCP servers that use OAuth.

@@ -182,6 +182,7 @@ func memberAttempts() map[string][]attempt {
 	}
 	for _, route := range []string{
 		"GET /v1/runs/{run_id}", "POST /v1/runs/{run_id}:cancel", "DELETE /v1/conversations/{conversation_id}",
+		"POST /v1/runs/{run_id}:resume",
 		"GET /v1/files/{file_id}", "GET /v1/files/{file_id}/content", "DELETE /v1/files/{file_id}",
 		"GET /v1/responses/{response_id}", "DELETE /v1/responses/{response_id}", "GET /a2a/{agent_id}/.well-known/agent-card.json",
 	} {

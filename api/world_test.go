@@ -207,6 +207,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		Cluster:    nobody{}, Peers: acquaintances{}, Checks: noChecks{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,
 		Runs: w.runs.Service, RunQueries: w.runs.Query, History: w.runs.History, ToolQueue: w.runs.ToolQueue, Chats: w.runs.Chat,
 		Replays:    w.runs.Replay,
+		Resumes:    w.runs.Resume,
 		MCP:        mcp.Protocol{},
 		ToolLogins: toolLogins,
 		Ledger:     ledgers,

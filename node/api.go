@@ -40,6 +40,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		ToolQueue:        w.runs.ToolQueue,
 		Chats:            w.runs.Chat,
 		Replays:          w.runs.Replay,
+		Resumes:          w.runs.Resume,
 		Events:           w.hub,
 		Catalog:          w.catalog,
 		ToolLogins:       w.toolAuth,

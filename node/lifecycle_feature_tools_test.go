@@ -86,7 +86,7 @@ type effectKey struct {
 type effectsSeen struct{ byKey map[effectKey]effect }
 
 func checkNotRepeated(w *world, e effect) {
-	seen, key := stateOf[effectsSeen](w), effectKey{e.run.root(), e.tag}
+	seen, key := stateOf[effectsSeen](w), effectKey{e.run.root().first(), e.tag}
 	if first, ok := seen.byKey[key]; ok {
 		w.violate("no effect is repeated", "%v repeats %v", e, first)
 	}

@@ -30,9 +30,10 @@ type lineage struct {
 	id       string
 	request  *request // nil for runs of other tenants
 	parent   *lineage
-	callID   string // of the parent's call that created it
-	follows  string // the run of its conversation that it had to wait for
-	creator  *user  // nil unless a user's own call created it
+	source   *lineage // the run that it resumes
+	callID   string   // of the parent's call that created it
+	follows  string   // the run of its conversation that it had to wait for
+	creator  *user    // nil unless a user's own call created it
 	created  tick
 	answered []tick // when its questions were answered at the origin
 }

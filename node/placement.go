@@ -22,6 +22,7 @@ func gatedFeatures() map[string]feature.Feature {
 		"output_schema":  feature.RemoteSchemas,
 		"receipts":       feature.Receipts,
 		"run_limits":     feature.RunLimits,
+		"run_resume":     feature.ResumedRuns,
 		"settlement":     feature.Settlement,
 		"subcontracting": feature.Subcontracting,
 		"unknown_events": feature.UnknownEvents,

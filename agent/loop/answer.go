@@ -61,7 +61,7 @@ func (s *State) reopenAnswer() {
 // correct tells the model why its answer can't be used, or fails the run.
 func (s *State) correct(why string) {
 	if s.misfits = append(s.misfits, why); len(s.misfits) == maxMisfits {
-		different := slices.Compact(s.misfits) // the last answer may have been about the correction, and not say what went wrong
+		different := slices.Compact(slices.Clone(s.misfits)) // the last answer may have been about the correction, and not say what went wrong
 		failure := payload.ErrorOf(fault.New(fault.Internal,
 			"The model's answer still doesn't match the run's output_schema after retries: %s",
 			strings.Join(different, " Then: ")).With("reason", "output_schema"))

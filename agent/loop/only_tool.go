@@ -40,7 +40,7 @@ func (w *worker) planInput(p *Plan, a *agent.Agent) error {
 	}
 	// No journal event plans this call, so every worker has to derive the same id. Partners choose
 	// the ids of their runs, hence the tenant.
-	sum := sha256.Sum256([]byte(w.work.TenantID + "/" + w.work.RunID))
+	sum := sha256.Sum256([]byte(w.work.TenantID + "/" + w.work.FirstRun().RunID))
 	p.OnlyCall = &payload.ToolCall{CallID: fmt.Sprintf("%s%X", id.ToolCall, sum[:13]), ToolID: a.OnlyTool}
 	p.OnlyCall.Arguments, p.OnlyCall.Unfit = arguments(input, MaxOutput)
 	return nil

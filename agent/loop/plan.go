@@ -1,6 +1,7 @@
 package loop
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -38,6 +39,8 @@ func (w *worker) load() (Action, error) {
 	}
 	w.state = NewState(plan)
 	w.state.RestoreTurns(w.work.Turns)
+	planErr = cmp.Or(planErr, w.state.Inherit(w.work.Inherited))
+	w.work.Inherited = nil
 	if err := w.fold(); err != nil {
 		planErr = err
 	}

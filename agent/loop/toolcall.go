@@ -28,8 +28,10 @@ type toolCall struct {
 	unbound   error            // why its bound arguments can't be filled in
 	question
 	edit
-	answer *model.Message // the outcome as the model reads it
-	status string         // of the step
+	inheritance
+	outcome *payload.ToolCallCompleted
+	answer  *model.Message // the outcome as the model reads it
+	status  string         // of the step
 }
 
 // open reports whether the call has begun and has no outcome yet.
@@ -70,7 +72,7 @@ func (s *State) foldOutput(body *payload.ToolCallCompleted) {
 	if s.plan.Recording != nil {
 		s.plan.Recording.Take(s.recorded(c))
 	}
-	c.running, c.outside, c.status = false, nil, StatusOK
+	c.running, c.outside, c.status, c.outcome = false, nil, StatusOK, body
 	if body.Status != StatusOK {
 		c.status = StatusError
 	}
@@ -121,6 +123,10 @@ func (s *State) startable() *toolCall {
 func (s *State) start(now time.Time, c *toolCall) (Action, bool) {
 	if s.plan.Recording != nil {
 		return s.replayCall(now, c)
+	}
+	if c.uncertain && !s.mayRestart(c, s.allowed(c.ToolID)) {
+		s.leaveUnknown(now, c)
+		return Action{}, false
 	}
 	open, refusal := s.admit(now, c)
 	if refusal != nil {

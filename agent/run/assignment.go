@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -37,9 +38,22 @@ type Assignment struct {
 	Candidate  bool
 	// Replay is set if the run is one.
 	Replay *Replay
+	// First is set for the worker of a resumed run; see FirstRun.
+	First First
 
 	StartedRemotely bool
 	Chain           *HopChain
+}
+
+// First identifies the run with which a chain of resumed runs began.
+type First struct {
+	RunID     string
+	CreatedMS int64
+}
+
+// FirstRun returns the run from which ids are derived that must not change when it is resumed.
+func (a *Assignment) FirstRun() First {
+	return cmp.Or(a.First, First{a.RunID, a.CreatedAt.UnixMilli()})
 }
 
 // Turn is what a model's vendor wants back, unchanged, when the run continues after one of the model's answers. It isn't part of the

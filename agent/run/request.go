@@ -79,16 +79,21 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	}
 	r.Input = body.Input.Input
 	r.Given, r.Options = 0, RunOptions{DryRun: body.Options.DryRun}
-	o := &body.Options
-	r.Options.MaxHops = o.MaxHops
+	r.SetOptions(&body.Options.RunDefaults)
+	return nil
+}
+
+// SetOptions sets the options that o has, and leaves the others.
+func (r *Request) SetOptions(o *agent.RunDefaults) {
+	r.Options.MaxHops = cmp.Or(o.MaxHops, r.Options.MaxHops)
 	setOption(r, GivenPriority, &r.Options.Priority, o.Priority)
 	setOption(r, GivenTimeout, &r.Options.TimeoutMS, o.TimeoutMS)
 	setOption(r, GivenSteps, &r.Options.MaxSteps, o.MaxSteps)
 	setOption(r, GivenStream, &r.Options.StreamEvents, o.StreamEvents)
 	setOption(r, GivenWait, &r.Options.MaxWaitMS, o.MaxWaitMS)
-	r.Options.MaxCostUSD, r.Options.MaxTokens = o.MaxCostUSD, o.MaxTokens
+	r.Options.MaxCostUSD = cmp.Or(o.MaxCostUSD, r.Options.MaxCostUSD)
+	r.Options.MaxTokens = cmp.Or(o.MaxTokens, r.Options.MaxTokens)
 	setOption(r, GivenParallel, &r.Options.MaxParallelCalls, o.MaxParallelCalls)
-	return nil
 }
 
 // setOption sets an option of r if the body contained it.
@@ -343,6 +348,8 @@ type Meta struct {
 	// replay. Either keeps the run in this cluster. Neither is part of Request, which partners send.
 	Candidate *agent.Agent
 	Replay    *Replay
+	// ResumeOf is the run that the new one continues. Whoever sets it has checked that it is the caller's.
+	ResumeOf string
 }
 
 // Hash returns a hash that identifies equal requests: that of the decoded body with the platform's defaults filled in.

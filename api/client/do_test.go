@@ -23,6 +23,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/replay"
+	"github.com/nexixai/agentos/agent/run/resume"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/api"
@@ -125,8 +126,8 @@ func refuseAll(store storage.Store, err error) api.Options {
 	return api.Options{
 		Store: store, Tenants: refusing{err: err}, Runs: new(service.Service), Events: new(event.Hub), Catalog: new(agent.Catalog),
 		RunQueries: new(query.Service), History: new(history.Service), ToolQueue: new(toolqueue.Service), Chats: new(chat.Service),
-		Replays: new(replay.Service),
-		Memory:  new(memory.Store), Models: new(model.Gateway), Backends: new(backend.Backends), Rulesets: new(policy.Rulesets), Prices: new(meter.Prices), AuditRetention: new(audit.Retention),
+		Replays: new(replay.Service), Resumes: new(resume.Service),
+		Memory: new(memory.Store), Models: new(model.Gateway), Backends: new(backend.Backends), Rulesets: new(policy.Rulesets), Prices: new(meter.Prices), AuditRetention: new(audit.Retention),
 		Checks: struct{ api.Checks }{}, MCP: struct{ api.MCP }{}, Anthropic: struct{ api.Anthropic }{}, Responses: struct{ api.Responses }{},
 		Cluster: struct{ api.Cluster }{}, Peers: struct{ api.Peers }{}, Peerings: struct{ api.Peerings }{}, Routes: new(placement.Routes), Placement: new(placement.Placer), OpenAI: struct{ api.OpenAI }{}, A2A: struct{ api.A2A }{},
 	}

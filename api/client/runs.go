@@ -183,6 +183,9 @@ type Run struct {
 	// Candidate says that the run has its own definition, and ReplayOf names the run that it replays.
 	Candidate bool   `json:"candidate,omitempty"`
 	ReplayOf  string `json:"replay_of,omitempty"`
+	// ResumeOf is the run that this one continues, and ResumedBy the run that continues this one.
+	ResumeOf  string `json:"resume_of,omitempty"`
+	ResumedBy string `json:"resumed_by,omitempty"`
 }
 
 // ChildRun is a run that a call of an agent created.

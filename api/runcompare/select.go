@@ -33,7 +33,7 @@ func (s Selection) Runs(ctx context.Context, c *client.Client) (runs []client.Ru
 		if examined++; s.Within > 0 && examined > s.Within {
 			break
 		}
-		if r.ReplayOf != "" || r.Candidate && !s.Candidates || r.Labels[probeLabel] != "" || r.Labels[Label] != "" {
+		if r.ReplayOf+r.ResumeOf != "" || r.Candidate && !s.Candidates || r.Labels[probeLabel] != "" || r.Labels[Label] != "" {
 			continue
 		}
 		if !s.Partners {

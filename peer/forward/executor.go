@@ -157,7 +157,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 		meta.Limited = grant.Budget() != nil || grant.MaxRunCost() != nil
 	}
 	hops := by.Claims.Hops
-	meta.Hops, meta.MultiHopWaiting = &hops, o.MultiHopWaiting
+	meta.Hops, meta.MultiHopWaiting, meta.ResumeOf = &hops, o.MultiHopWaiting, o.ResumeOf
 	var via []string
 	for _, actor := range by.Claims.Actors {
 		meta.Via = append(meta.Via, run.Hop{Node: actor.Node, ClusterID: actor.ClusterID})

@@ -177,6 +177,7 @@ func (r *relay) request(peer *registry.Peer) ([]byte, error) {
 			MultiHopWaiting: it.Target().Waiting && it.Target().MultiHop,
 			CheckApprovals:  it.ExplicitTooling,
 			Conversation:    it.Turn,
+			ResumeOf:        it.ResumeOf,
 			FirstOrigin:     it.Brokering.FirstOrigin,
 			SeparateMemory:  it.Brokering.SeparateMemory,
 		},

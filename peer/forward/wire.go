@@ -71,6 +71,8 @@ type Sender struct {
 	CheckApprovals bool `json:"check_approvals,omitempty"`
 	// Conversation is set if the run is a turn of one.
 	Conversation *run.TurnOf `json:"conversation,omitempty"`
+	// ResumeOf is the ended run at the receiver that this one continues.
+	ResumeOf string `json:"resume_of,omitempty"`
 	// FirstOrigin and SeparateMemory are those of run.Brokering.
 	FirstOrigin    string `json:"first_origin,omitempty"`
 	SeparateMemory bool   `json:"separate_memory,omitempty"`

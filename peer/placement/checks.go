@@ -120,6 +120,9 @@ func (d *decision) checkRules(o *option) {
 		o.check("selector", false, "selector",
 			"The run continues work from another cluster and could repeat its side effects on this node.")
 		o.cause = "Client tool results must go to the cluster that made the tool calls; send a new message instead"
+		if slices.Contains(d.in.Asked.Features, "run_resume") {
+			o.cause = "A resumed run must go to the cluster that executed its source"
+		}
 	}
 	s := &d.selector
 	var off []string

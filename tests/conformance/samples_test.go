@@ -112,6 +112,11 @@ func runSamples() map[string]sample {
 		"POST /v1/runs/{run_id}:replay": func(w *world) request {
 			return request{params: done(w).params, body: object{"replay": object{"loose_tools": []string{"tool.echo"}, "max_cost_usd": 1}}}
 		},
+		"POST /v1/runs/{run_id}:resume": func(w *world) request {
+			runID := w.Create(w.t, "/error invalid_request", nil)
+			w.Journal(w.t, runID)
+			return request{params: map[string]string{"run_id": runID}, body: object{"run_options": object{"max_steps": 60}}}
+		},
 		"POST /v1/agents/{agent_id}:try": func(w *world) request {
 			body := object{"agent": object{"instructions": "Be brief."}, "run_request": harness.Body("hello", nil)}
 			return request{params: map[string]string{"agent_id": w.Agent}, body: body}

@@ -157,3 +157,20 @@ func TestRun_ReplayIsNotRunAgain(t *testing.T) {
 		t.Errorf("status %d", status)
 	}
 }
+
+func TestRun_Resume(t *testing.T) {
+	b, base := signedIn(t, of(map[string]string{
+		"GET /v1/runs/run_1/events": "event: x\n\n", "GET /v1/runs/run_2/events": "event: x\n\n",
+		"GET /v1/runs/run_1":         `{"run":{"run_id":"run_1","agent_id":"agt_a","status":"failed","resumed_by":"run_2"}}`,
+		"GET /v1/runs/run_2":         `{"run":{"run_id":"run_2","agent_id":"agt_a","status":"failed","resume_of":"run_1"}}`,
+		"POST /v1/runs/run_2:resume": `{"run":{"run_id":"run_3"}}`,
+	}))
+	if page := b.page(base + "/runs/run_1"); strings.Contains(page, "/resume") || !strings.Contains(page, "Resumed by") {
+		t.Errorf("got %s, want a link to the successor, and no button", page)
+	}
+	page := b.page(base + "/runs/run_2")
+	status, _ := b.do("POST", base+"/runs/run_2/resume", url.Values{"token": {token(t, page)}})
+	if !strings.Contains(page, "/runs/run_2/resume") || status != 303 {
+		t.Errorf("got %d after %s, want a button that redirects to the new run", status, page)
+	}
+}

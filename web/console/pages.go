@@ -41,6 +41,7 @@ var pages = []page{
 	{pattern: "GET /runs/{run_id}/events/{sequence}", serve: (*request).showEvent},
 	{pattern: "POST /runs/{run_id}/cancel", serve: (*request).cancelRun},
 	{pattern: "POST /runs/{run_id}/again", serve: (*request).runAgain},
+	{pattern: "POST /runs/{run_id}/resume", serve: (*request).resumeRun},
 	{pattern: "POST /runs/{run_id}/calls/{tool_call_id}", serve: (*request).resolveCall},
 
 	{pattern: "GET /calls", serve: (*request).listCalls},

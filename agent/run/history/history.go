@@ -157,8 +157,20 @@ func (l *historyLoader) read(runID string) (*state.State, *transcript, error) {
 	return one, t, t.read(l.r, one)
 }
 
-// findContext looks in the journal of one for the latest model call that was answered.
+// findContext looks in the journals of one and its sources for the latest model call that was answered.
 func (l *historyLoader) findContext(one *state.State) error {
+	sources, err := one.Sources(l.r)
+	if err == nil {
+		err = l.searchJournal(one, one == l.of)
+	}
+	for i := len(sources) - 1; i >= 0 && err == nil && l.context == nil; i-- {
+		err = l.searchJournal(sources[i], one == l.of)
+	}
+	return err
+}
+
+// searchJournal is findContext for one journal. own says that it belongs to the loader's turn.
+func (l *historyLoader) searchJournal(one *state.State, own bool) error {
 	if one.Summary.ModelCalls == 0 || one.Remote.ToPeer() { // a peer's positions are its own
 		return nil
 	}
@@ -175,10 +187,10 @@ func (l *historyLoader) findContext(one *state.State) error {
 			Context payload.Context `json:"context"`
 		}](&v)
 		c := &call.Context
-		if call.Status != "ok" || c.Temporary && one != l.of {
+		if call.Status != "ok" || c.Temporary && !own {
 			continue
 		}
-		if one != l.of {
+		if !own {
 			c.NewestBytes = 0
 		}
 		if one.AgentID != l.of.AgentID { // its model may take what the other one refused

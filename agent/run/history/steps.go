@@ -89,7 +89,7 @@ func (s stepReader) restore(messages []model.Message) ([]model.Message, error) {
 // read returns the calls of the agent's tools that a run has made, with their results.
 func (s stepReader) read(runID string, limit int) ([]model.Message, error) {
 	st, err := state.ReadState(s.r, state.KeysOf(s.tenantID, runID))
-	if err != nil || st.Status != run.Completed || st.AgentID != s.agentID || st.Summary.ToolCalls == 0 || st.Remote.ToPeer() {
+	if err != nil || st.Status != run.Completed || st.AgentID != s.agentID || !st.MayHaveToolCalls() || st.Remote.ToPeer() {
 		return nil, err
 	}
 	t := transcript{maxSteps: limit, ownOnly: true}

@@ -52,7 +52,8 @@ type transcript struct {
 	summary         string         // the latest
 	summaryRestored []model.Restored
 
-	calls    []payload.ToolCall // of the latest answer, until all have their outcomes
+	calls    []payload.ToolCall // of the latest answer
+	closed   bool               // their outcomes are the last messages
 	outcomes map[string]string  // by the calls' ids
 	begun    map[string]bool    // by the ids of calls that may have had their effect
 
@@ -81,12 +82,25 @@ func (t *transcript) read(r storage.Reader, st *state.State) error {
 	t.add(input...)
 	t.task, t.inputs = run.TaskOf(input), len(input)
 	first := uint64(1)
-	if t.dialogueOnly && st.Status == run.Completed && st.Summary.ToolCalls > 0 {
+	if t.dialogueOnly && st.Status == run.Completed && st.Summary.ToolCalls > 0 && st.ResumeOf == "" {
 		// model.completed, step.completed and run.completed. Only the first lists the restored values.
 		const finalEvents = 3
 		first, t.skippedCalls = max(st.Sequence, finalEvents)-finalEvents+1, st.Summary.ToolCalls
 	}
-	return st.ReadEvents(r, first, st.Sequence, func(v *event.View) error {
+	sources, err := st.Sources(r)
+	if err != nil {
+		return err
+	}
+	for _, source := range sources {
+		if err := t.foldEvents(r, source, 1, source.Sequence-1); err != nil { // without its end
+			return err
+		}
+	}
+	return t.foldEvents(r, st, first, st.Sequence)
+}
+
+func (t *transcript) foldEvents(r storage.Reader, st *state.State, from, to uint64) error {
+	return st.ReadEvents(r, from, to, func(v *event.View) error {
 		if err := t.fold(v); err != nil {
 			return state.ErrDamaged(fmt.Sprint("event ", v.Sequence), st.Keys, err)
 		}
@@ -144,11 +158,14 @@ func (t *transcript) fold(v *event.View) error {
 		if body.Error == nil && body.Output != nil {
 			t.accepted = len(t.messages)
 			t.add(t.answer(body.Output))
-			t.calls = body.Output.ToolCalls
+			t.calls, t.closed = body.Output.ToolCalls, false
+			clear(t.outcomes)
+			clear(t.edits)
 		} else if body.Summary != "" && !t.forwarded {
 			t.summary, t.summaryRestored = string(body.Summary), body.SummaryRestored
 		}
 	case *payload.ToolCallRequested:
+		t.reopen(body.CallID)
 		t.begun[body.CallID] = true
 	case *payload.ToolCallCompleted:
 		if t.outcomes[body.CallID] = body.ForModel(); !slices.ContainsFunc(t.calls, func(c payload.ToolCall) bool { return t.outcomes[c.CallID] == "" }) {
@@ -204,6 +221,9 @@ func (t *transcript) foldCorrection(requested *event.View) {
 // close adds the outcomes of the latest answer's calls, in the order of the calls. Those that never got one count as canceled: many models
 // refuse a conversation in which a call is open.
 func (t *transcript) close() {
+	if t.closed {
+		return
+	}
 	for _, c := range t.calls {
 		outcome := t.outcomes[c.CallID]
 		switch {
@@ -216,9 +236,19 @@ func (t *transcript) close() {
 		outcome = payload.WithEdit(t.edits[c.CallID], outcome)
 		t.add(model.Message{Role: "tool", ToolCallID: c.CallID, Name: string(c.Name), Content: outcome})
 	}
-	t.calls = nil
-	clear(t.outcomes)
-	clear(t.edits)
+	t.closed = true
+}
+
+// reopen takes back the outcome of a call that a resumed run makes again.
+func (t *transcript) reopen(callID string) {
+	if t.outcomes[callID] == "" || !slices.ContainsFunc(t.calls, func(c payload.ToolCall) bool { return c.CallID == callID }) {
+		return
+	}
+	if delete(t.outcomes, callID); t.closed {
+		n := len(t.messages) - len(t.calls)
+		t.steps -= model.Size(t.messages[max(n, t.elided):])
+		t.messages, t.elided, t.closed = t.messages[:n], min(t.elided, n), false
+	}
 }
 
 // end adds answer, unless the run has its answer: many models refuse two messages of the user in a row.
@@ -318,7 +348,7 @@ func CallArguments(r storage.Reader, st *state.State, callID string) (json.RawMe
 		}
 		var said payload.ModelCompleted
 		if err := json.Unmarshal(v.Payload, &said); err != nil || said.Output == nil {
-			break
+			continue
 		}
 		for _, c := range said.Output.ToolCalls {
 			if c.CallID == callID && len(c.Arguments) > 0 {
@@ -326,6 +356,13 @@ func CallArguments(r storage.Reader, st *state.State, callID string) (json.RawMe
 			}
 		}
 		break
+	}
+	if st.ResumeOf != "" {
+		source, err := state.ReadState(r, state.KeysOf(st.TenantID, st.ResumeOf))
+		if err != nil {
+			return nil, err
+		}
+		return CallArguments(r, source, callID)
 	}
 	return json.RawMessage("{}"), nil
 }

@@ -105,6 +105,8 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		return err
 	case tenant.Status != tenancy.Active:
 		return service.ErrTenantDisabled()
+	case in.Withheld && a.ResumeOf != "":
+		return state.ErrStepsWithheld()
 	}
 	options, err := c.runs.Admit(tx, a)
 	if err != nil {

@@ -180,6 +180,9 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	if err := s.takeMaxHops(ctx, a); err != nil {
 		return nil, err
 	}
+	if err := s.bindSource(ctx, a); err != nil {
+		return nil, err
+	}
 	args, err := s.runs.Prepare(a.By, a.AgentID, &a.Request, a.Meta)
 	if err != nil {
 		return nil, err

@@ -362,4 +362,4 @@ func recordEnding(f *run.Forwarding, st *state.State, why *run.Error) {
 // PeerRestored is the details.reason of a run that was open between two organisations when the
 // cluster of one of them was restored. The two journals may have diverged, and a run that the
 // backup shows as unsent may have been executed since, so none of them continues.
-const PeerRestored = "peer_restored"
+const PeerRestored = state.PeerRestored

@@ -110,6 +110,8 @@ type Forward struct {
 	Input run.Input
 	// Turn is set while a turn of a conversation is offered.
 	Turn *run.TurnOf
+	// ResumeOf is the run that the executor is to continue, or "".
+	ResumeOf string
 	// Brokering is set for a run that works for another organisation. It has what the executor is
 	// told, and the scopes that it must not get.
 	Brokering run.Brokering
@@ -165,6 +167,9 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 			if f.Turn, err = turnAt(r, st, f.Target()); err != nil {
 				return err
 			}
+		}
+		if f.ResumeOf, err = sourceAtPeer(r, st); err != nil {
+			return err
 		}
 		if f.Brokering, err = brokering(r, st, &f.Assignment); err != nil {
 			return err

@@ -46,3 +46,18 @@ func turnWentTo(r storage.Reader, k state.Keys, target *run.Target) (_ *state.St
 	f, err := state.ReadForwarding(r, k)
 	return st, err == nil && f.Phase == run.Accepted && f.Target().PeeringID == target.PeeringID, err
 }
+
+// sourceAtPeer returns the latest source of a resumed run that its executor may have taken, or "".
+func sourceAtPeer(r storage.Reader, st *state.State) (runID string, err error) {
+	sources, err := st.Sources(r)
+	for _, source := range sources {
+		f, err := state.ReadForwarding(r, source.Keys)
+		if err != nil {
+			return "", err
+		}
+		if f.Phase != run.Held {
+			runID = source.RunID
+		}
+	}
+	return runID, err
+}

@@ -110,6 +110,8 @@ func ReadRun(r storage.Reader, k state.Keys, withInput bool) (*run.Run, error) {
 		Replaces:         rec.Replaces,
 		Candidate:        st.Candidate,
 		ReplayOf:         st.ReplayOf,
+		ResumeOf:         st.ResumeOf,
+		ResumedBy:        st.ResumedBy,
 	}
 	if out.AgentRevisions, err = st.ReadRevisions(r); err != nil {
 		return nil, err

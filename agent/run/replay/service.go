@@ -144,8 +144,8 @@ func checkSource(r storage.Reader, st *state.State, input *run.Input, policy ten
 		return refusal("unfinished", "It has not ended.")
 	case st.Remote.ToPeer():
 		return refusal("executed_elsewhere", "It was executed by another organisation.")
-	case st.ReplayOf != "" || st.IsCheck():
-		return refusal("not_original", "It is itself a replay, or a peer's connectivity check.")
+	case st.ReplayOf != "" || st.ResumeOf != "" || st.IsCheck():
+		return refusal("not_original", "It is itself a replay, a resumed run, or a peer's connectivity check.")
 	}
 	replay := &state.State{Keys: st.Keys, AgentID: st.AgentID} // as it is before its first event
 	replay.ReplayOf = st.RunID

@@ -251,6 +251,9 @@ func (s *expirySearch) examine(r storage.Reader, entry string) (*service.Expired
 	if due, err := st.AwaitsLine(r); due || err != nil {
 		return nil, err
 	}
+	if needed, err := st.HasSuccessor(r); needed || err != nil {
+		return nil, err
+	}
 	if alive, err := relativeAlive(r, st); alive || err != nil {
 		return nil, err
 	}

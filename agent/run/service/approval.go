@@ -104,7 +104,8 @@ func (s *Service) screenEdit(ctx context.Context, k state.Keys, input json.RawMe
 }
 
 // checkApprover refuses a principal who has asked for the call: the creator of its run, whom all runs
-// of a tree share, or the author of the schedule that the creator has triggered.
+// of a tree share, or the author of the schedule that the creator has triggered. The same goes for
+// the sources of a resumed run.
 func checkApprover(r storage.Reader, st *state.State, principal string) error {
 	for {
 		rec, err := state.ReadRecord(r, st.Keys)
@@ -116,10 +117,11 @@ func checkApprover(r storage.Reader, st *state.State, principal string) error {
 				"%s requested this run and can't also approve its tool call; ask another person to approve it.", principal).
 				With("reason", SeparateApprover)
 		}
-		if st.ParentID == "" {
+		next := cmp.Or(st.ParentID, st.ResumeOf)
+		if next == "" {
 			return nil
 		}
-		if st, err = state.ReadState(r, state.KeysOf(st.TenantID, st.ParentID)); err != nil {
+		if st, err = state.ReadState(r, state.KeysOf(st.TenantID, next)); err != nil {
 			return err
 		}
 	}

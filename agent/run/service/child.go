@@ -37,6 +37,8 @@ type Child struct {
 	Options ChildOptions `json:"-"`
 	// Together is how many calls of agents in the same answer may be open at a time.
 	Together int `json:"-"`
+	// ResumeOf is the run that the same call created before its own run was resumed.
+	ResumeOf string `json:"-"`
 	// EventID is the id of the event that will end the call.
 	EventID string      `json:"event_id,omitempty"`
 	Create  *CreateArgs `json:"create,omitempty"`
@@ -60,6 +62,12 @@ func (s *Service) PrepareChild(ctx context.Context, by *run.Assignment, spanID s
 	}
 	if err := s.applyOptions(ctx, by, &c.Options, &req, &meta); err != nil {
 		return err
+	}
+	if c.ResumeOf != "" {
+		var err error
+		if meta.ResumeOf, err = s.latestResume(ctx, by.TenantID, c.ResumeOf); err != nil {
+			return err
+		}
 	}
 	auth := by.Auth
 	args, err := s.Prepare(tenancy.Actor{Auth: &auth, CorrelationID: by.CorrelationID}, c.AgentID, &req, meta)
@@ -105,7 +113,11 @@ func (s *Service) placeChild(ctx context.Context, a *CreateArgs, by *tenancy.Aut
 
 func (c *Child) refuse(err error) {
 	f := fault.Of(err)
-	c.Create, c.Refused = nil, &run.CallError{Code: string(f.Code), Message: f.Message}
+	c.Refused = &run.CallError{Code: string(f.Code), Message: f.Message}
+	if c.ResumeOf != "" || c.Create != nil && c.Create.ResumeOf != "" {
+		c.Refused = &run.CallError{Code: run.OutcomeUnknown, Message: "The agent's earlier run was not continued. " + f.Message}
+	}
+	c.Create = nil
 }
 
 // createChildren creates the runs of calls that have just been registered. A call whose run can't be created ends at once.
@@ -202,7 +214,8 @@ func (s *Service) applyOptions(ctx context.Context, parent *run.Assignment, o *C
 		meta.Selector = &run.Selector{Organization: o.Organization}
 	}
 	if o.HistoryOf != "" {
-		name := run.Hash(parent.RunID, strconv.FormatInt(parent.CreatedAt.UnixMilli(), 10), o.HistoryOf)
+		first := parent.FirstRun()
+		name := run.Hash(first.RunID, strconv.FormatInt(first.CreatedMS, 10), o.HistoryOf)
 		req.Conversation = &run.Conversation{ID: "tool-" + name[:32], IfBusy: run.Enqueue}
 	}
 	if len(o.FilesOf) == 0 {

@@ -138,6 +138,8 @@ func (t *turn) join(tx storage.Tx, a *CreateArgs, st *state.State) error {
 	st.ConversationID, t.Policy = a.Conversation.ID, new(boundOf(a.PolicyContext))
 	tx.Set(t.RunsPrefix(a.TenantID)+st.ListEntry(), nil)
 	switch {
+	case a.source != nil: // it takes the place of its source, whose messages it includes
+		st.Position, t.LastRunID = a.source.Position, st.RunID
 	case t.before == nil:
 		t.PassTurn(st)
 	case a.Conversation.IfBusy == run.CancelBusy:

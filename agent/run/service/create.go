@@ -138,7 +138,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 		Traceparent: meta.Traceparent, CorrelationID: meta.CorrelationID, StackID: s.stackID, Region: s.region,
 		HasMessages: req.Input.Type == run.MessagesInput, Files: req.Input.FileIDs(),
 	}
-	args.Limited = meta.Limited
+	args.Limited, args.ResumeOf = meta.Limited, meta.ResumeOf
 	if c := req.Conversation; c != nil {
 		args.Conversation = &run.Conversation{ID: ownership.Conversation(auth.Owner(), c.ID), IfBusy: c.IfBusy}
 		args.CancelID = id.New(id.Event)
@@ -146,6 +146,9 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 	if req.IdempotencyKey != "" {
 		if args.Hash, err = req.Hash(); err != nil {
 			return nil, err
+		}
+		if meta.ResumeOf != "" {
+			args.Hash = run.Hash(args.Hash, meta.ResumeOf)
 		}
 		args.Key = state.IdempotencyKey(auth.TenantID, auth.Principal.ID, agentID, req.IdempotencyKey)
 	}
@@ -182,7 +185,7 @@ func (s *Service) newRun(a *CreateArgs, d *created, req *run.Request) *run.Run {
 		CreatedAt: state.TimeOf(d.CreatedMS), Deadline: state.TimeOf(d.DeadlineMS), EventsURL: query.EventsURL(a.RunID),
 		Options: d.Options, Labels: req.Context.Labels, Input: &req.Input, Bounds: req.Bounds(a.PolicyContext),
 		Placement: place, ConversationName: req.ConversationID(), CorrelationID: a.CorrelationID,
-		Candidate: a.Candidate != nil, ReplayOf: a.ReplayOf,
+		Candidate: a.Candidate != nil, ReplayOf: a.ReplayOf, ResumeOf: a.ResumeOf,
 	}
 	if a.Conversation != nil {
 		r.ConversationID = a.Conversation.ID

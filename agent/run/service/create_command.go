@@ -67,7 +67,10 @@ type CreateArgs struct {
 	// Candidate is Meta.Candidate, and ReplayOf the source of a replay.
 	Candidate *agent.Agent `json:"candidate,omitempty"`
 	ReplayOf  string       `json:"replay_of,omitempty"`
+	// ResumeOf is Meta.ResumeOf.
+	ResumeOf string `json:"resume_of,omitempty"`
 
+	source  *state.State // of a resumed run, set by Admit
 	carried *agent.Agent // set by Admit if the run keeps its definition
 }
 
@@ -165,6 +168,11 @@ func (a *CreateArgs) Write(tx storage.Tx, st *state.State, o *run.RunOptions, pe
 	if err := a.WriteDefinition(tx, st); err != nil {
 		return err
 	}
+	if a.ResumeOf != "" {
+		if err := st.Continue(tx, a.ResumeOf); err != nil {
+			return err
+		}
+	}
 	entry := st.ListEntry()
 	tx.Set(state.ListPrefix(st.TenantID)+entry, nil)
 	tx.Set(state.AgentPrefix(st.TenantID, st.AgentID)+entry, nil)
@@ -222,7 +230,10 @@ func findByKey(tx storage.Reader, a *CreateArgs) (runID string, err error) {
 }
 
 // Admit checks that the agent exists and that the run can be executed here, and returns the complete options.
-func (c *Commands) Admit(r storage.Reader, a *CreateArgs) (run.RunOptions, error) {
+func (c *Commands) Admit(r storage.Reader, a *CreateArgs) (_ run.RunOptions, err error) {
+	if a.source, err = a.admitSource(r); err != nil {
+		return run.RunOptions{}, err
+	}
 	if a.Forwarding != nil { // the executor has its own defaults, but a local agent's limits bind the run anywhere
 		own, err := c.runDefaults(r, a)
 		return a.Given.Complete(a.Options, agent.RunDefaults{MaxCostUSD: own.MaxCostUSD, MaxTokens: own.MaxTokens}), err
@@ -298,7 +309,7 @@ func recordCreate(tx storage.Tx, a *CreateArgs) error {
 	}
 	p := &a.PolicyContext
 	for _, d := range [...]struct{ name, value string }{
-		{"data_classification", p.DataClassification}, {"region", p.Region}, {"purpose", p.Purpose}, {"replay_of", a.ReplayOf},
+		{"data_classification", p.DataClassification}, {"region", p.Region}, {"purpose", p.Purpose}, {"replay_of", a.ReplayOf}, {"resume_of", a.ResumeOf},
 	} {
 		if d.value != "" {
 			details[d.name] = d.value

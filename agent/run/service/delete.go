@@ -67,6 +67,9 @@ func (e *ExpiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 	if due, err := st.AwaitsLine(tx); due || err != nil {
 		return false, err
 	}
+	if needed, err := st.HasSuccessor(tx); needed || err != nil {
+		return false, err
+	}
 	if replays, err := st.Replays(tx, 1); len(replays) > 0 || err != nil { // they are deleted first
 		return false, err
 	}

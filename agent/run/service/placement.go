@@ -45,6 +45,13 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 	if err != nil {
 		return err
 	}
+	if a.ResumeOf != "" { // only the cluster that executed the source has its steps
+		f, err := s.sourceForwarding(ctx, a)
+		if err != nil || f == nil {
+			return err
+		}
+		stepsAt = &f.Target().PeeringID
+	}
 	asked := meta.Constrain(run.Placing{
 		Auth: &auth, AgentID: a.AgentID, Request: req, Selector: meta.Selector, Features: a.features(req),
 		NoResale: meta.NoResale, StepsAt: stepsAt,
@@ -64,6 +71,9 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 		return err
 	}
 	a.Forwarding.Given = a.Given
+	if a.ResumeOf != "" {
+		a.Forwarding.Failover = nil // a replacement would start over
+	}
 	if s.session != nil {
 		a.Session = s.session.ID() // a relay occupies no worker
 	}
@@ -92,6 +102,9 @@ func (a *CreateArgs) features(req *run.Request) (names []string) {
 	}
 	if len(req.Tooling.RequireApproval) > 0 {
 		names = append(names, runWaiting)
+	}
+	if a.ResumeOf != "" {
+		names = append(names, runResume)
 	}
 	if req.Tooling.ApproveAll {
 		names = append(names, "approve_all")
@@ -159,7 +172,7 @@ func (s *Service) stepsAt(ctx context.Context, a *CreateArgs, in *run.Input) (pe
 			switch st, err := state.ReadState(r, state.KeysOf(a.TenantID, runID)); {
 			case err != nil && !state.Unreadable(err):
 				return err
-			case err != nil || st.AgentID != a.AgentID || st.Summary.ToolCalls == 0:
+			case err != nil || st.AgentID != a.AgentID || !st.MayHaveToolCalls():
 			case !st.Remote.ToPeer():
 				peeringID = new("")
 				return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/reconcile"
 	"github.com/nexixai/agentos/agent/run/replay"
+	"github.com/nexixai/agentos/agent/run/resume"
 	"github.com/nexixai/agentos/agent/run/retention"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/run/toolqueue"
@@ -95,6 +96,7 @@ type Parts struct {
 	Retention  *retention.Service
 	Chat       *chat.Service
 	Replay     *replay.Service
+	Resume     *resume.Service
 	Reconciler *reconcile.Reconciler
 	Reviewer   *reconcile.Reviewer
 }
@@ -131,6 +133,7 @@ func New(o Options) *Parts {
 	})
 	p.Retention = retention.New(o.Store, c.retention, p.Service, p.Outbound, log)
 	p.Chat = chat.New(o.Store, c.chat, p.Service)
+	p.Resume = resume.New(o.Store, p.Service)
 	p.Replay = replay.New(o.Store, c.agents, p.Service)
 	p.Reconciler = reconcile.New(reconcile.Options{
 		Store: o.Store, Commands: c.Reconcile, QueueCommands: o.QueueCommands, Grace: o.Grace, Resumed: o.Resumed, Logger: log,

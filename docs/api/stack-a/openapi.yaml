@@ -325,6 +325,73 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/runs/{run_id}:resume:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+    post:
+      operationId: runsResume
+      tags: [runs]
+      summary: Continue a failed or canceled run
+      description: The new run continues after the last completed step of that run. It also needs `runs:read`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/Prefer"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RunResume"}
+            examples:
+              one: {externalValue: examples/runs-resume.request.json}
+      responses:
+        "201":
+          description: The run, queued, or as it is after the wait that `Prefer` asked for.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/runs-resume.response.json}
+        "200":
+          description: The run that this idempotency key made before, as it is now.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/runs-resume.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/runs/{run_id}:replay:
     parameters:
       - $ref: "#/components/parameters/RunId"
@@ -6113,6 +6180,8 @@ components:
         correlation_id: {type: string, description: Of the request that made it.}
         agent_revisions: {type: array, items: {type: integer, format: int64}, description: "All revisions by which it has worked, in order."}
         candidate: {type: boolean, description: It has its own definition in place of the agent's.}
+        resume_of: {type: string, description: The run that it continues.}
+        resumed_by: {type: string, description: The run that continues it.}
         replay_of: {type: string, description: The run that it replays.}
     ChildRun:
       type: object
@@ -7378,6 +7447,11 @@ components:
       properties:
         agent: {$ref: "#/components/schemas/Candidate"}
         run_request: {type: object, description: The body of a create request., additionalProperties: true}
+    RunResume:
+      type: object
+      description: "`run_options` replace those of the source, except `max_hops`. Limits count only new work."
+      properties:
+        run_options: {$ref: "#/components/schemas/RunDefaults"}
     RunReplay:
       type: object
       properties:

@@ -84,7 +84,7 @@ func (st *State) resolution(t event.Type, body []byte) run.Resolution {
 		}
 	case err == nil && t == event.RunFailed && o.Error != nil:
 		r.Error = &run.CallError{Code: o.Error.Code, Message: "The agent failed: " + o.Error.Message}
-		if o.Error.Details["outcome"] == "unknown" {
+		if o.Error.Details["outcome"] == "unknown" || st.ResumeOf != "" && st.StartedMS == 0 { // its source may have had effects
 			r.Error.Code = run.OutcomeUnknown
 		}
 	case t == event.RunCanceled:

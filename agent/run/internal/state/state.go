@@ -57,6 +57,7 @@ type State struct {
 	family
 	billing
 	variant
+	resumption
 
 	// KeepTurns tells Finish not to delete the run's turns. It isn't stored.
 	KeepTurns bool
@@ -107,7 +108,8 @@ func (st *State) encode() []byte {
 		b = field.Int(b, n)
 	}
 	b = field.Uint(b, uint64(st.Remote.flags))
-	varies := st.variant != (variant{})
+	resumes := st.resumption != (resumption{})
+	varies := st.variant != (variant{}) || resumes
 	if st.wait == (wait{}) && st.Position == (Position{}) && st.family == (family{}) && !st.HasAccount && !varies &&
 		!st.Slotless && !st.HasCalls && !st.hasFiles && st.AgentRevision == 0 && st.MemoryOfRun == "" {
 		return b // as nodes of the first release write it
@@ -132,6 +134,9 @@ func (st *State) encode() []byte {
 	}
 	if varies {
 		b = field.Bool(field.String(field.Bool(field.Bool(b, st.Pinned), st.Candidate), st.ReplayOf), st.HasReplays)
+	}
+	if resumes {
+		b = field.String(field.String(b, st.ResumeOf), st.ResumedBy)
 	}
 	return b
 }
@@ -162,6 +167,7 @@ func decodeState(k Keys, raw []byte) (*State, error) {
 	st.hasFiles, st.HasWaited, st.listed = in.Bool(), in.Bool(), st.Status
 	st.billing = billing{in.Bool(), in.Bool(), in.Int()}
 	st.variant = variant{in.Bool(), in.Bool(), in.String(), in.Bool()}
+	st.resumption = resumption{in.String(), in.String()}
 	if err := in.Err(); err != nil || st.Status == "" {
 		return nil, ErrDamaged("state", k, err)
 	}

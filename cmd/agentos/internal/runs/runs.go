@@ -37,6 +37,7 @@ func runsCommand(a *cli.App) *cobra.Command {
 			Example: "  agentos runs create --agent agt_sample_echo_v1 --text hello --watch\n  agentos runs list --status running",
 		},
 		runsCreateCommand(a), runsListCommand(a), runsWatchCommand(a), runsContextCommand(a), runsForgetCommand(a),
+		runsResumeCommand(a),
 		runsRetryCommand(a),
 		runs.Get(a, &cobra.Command{
 			Use: "get RUN", Short: "Show one run", Example: "  agentos runs get run_01J... --output json",
@@ -182,6 +183,12 @@ func definitionRows(t *cli.Table, r *client.Run) {
 		t.Row("agent revisions", strings.ReplaceAll(strings.Trim(fmt.Sprint(r.AgentRevisions), "[]"), " ", ", "))
 	case r.AgentRevision > 0:
 		t.Row("agent revision", r.AgentRevision)
+	}
+	if r.ResumeOf != "" {
+		t.Row("resumes", r.ResumeOf)
+	}
+	if r.ResumedBy != "" {
+		t.Row("resumed by", r.ResumedBy)
 	}
 	if r.ReplayOf != "" {
 		t.Row("replay of", r.ReplayOf)

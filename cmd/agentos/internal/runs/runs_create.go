@@ -74,14 +74,7 @@ generated, so that a repeated request creates no second run.`,
 	flags.StringVar(&f.agent, "agent", "", "agent to run")
 	flags.StringVar(&f.definition, "definition", "", "file or directory with a candidate for the agent, which only this run uses; its tools are live")
 	f.flags(cmd)
-	flags.BoolVar(&f.watch, "watch", false, "print the journal until the run ends, then its output")
-	patienceFlag(cmd, &f.patience)
-	flags.StringVar(&f.key, "idempotency-key", "", "requests with the same key create one run")
-	flags.StringVar(&f.priority, "priority", "", "low, normal or high")
-	flags.DurationVar(&f.timeout, "timeout", 0, "how long the run may take")
-	flags.DurationVar(&f.maxWait, "max-wait", 0, "how much longer it may take while it waits for approvals and answers, at most 720h")
-	flags.IntVar(&f.maxSteps, "max-steps", 0, "how many steps it may take")
-	f.limits.add(flags)
+	f.addOptions(cmd)
 	flags.IntVar(&f.parallel, "max-parallel-calls", 0, "how many tool calls of one model response may run concurrently, at most 16")
 	flags.Var(&f.maxHops, "max-hops", "how many organisations it may cross, 0 to 3; 2 or more lets a partner's agent subcontract")
 	flags.StringVar(&f.schema, "output-schema", "", "file with the JSON Schema that the answer must match")
@@ -98,6 +91,29 @@ generated, so that a repeated request creates no second run.`,
 		"have each call of this tool, or of all with '*', approved by a person first; may be repeated")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would happen, without creating a run")
 	return cmd
+}
+
+// addOptions adds the flags that runs create and runs resume share.
+func (f *runFlags) addOptions(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.BoolVar(&f.watch, "watch", false, "print the journal until the run ends, then its output")
+	patienceFlag(cmd, &f.patience)
+	flags.StringVar(&f.key, "idempotency-key", "", "requests with the same key create one run")
+	flags.StringVar(&f.priority, "priority", "", "low, normal or high")
+	flags.DurationVar(&f.timeout, "timeout", 0, "how long the run may take")
+	flags.DurationVar(&f.maxWait, "max-wait", 0, "how much longer it may take while it waits for approvals and answers, at most 720h")
+	flags.IntVar(&f.maxSteps, "max-steps", 0, "how many steps it may take")
+	f.limits.add(flags)
+}
+
+func (f *runFlags) checkOptions(cmd *cobra.Command) error {
+	if cmd.Flags().Changed("max-steps") && f.maxSteps < 1 {
+		return cli.UsageError("invalid --max-steps %d: must be at least 1", f.maxSteps)
+	}
+	if cmd.Flags().Changed("timeout") && f.timeout < time.Millisecond {
+		return cli.UsageError("invalid --timeout %v: must be at least 1ms", f.timeout)
+	}
+	return nil
 }
 
 // runRequest returns the request that the flags describe; whatever no flag sets is left to the node.
@@ -153,11 +169,8 @@ func runRequest(a *cli.App, f runFlags) (client.RunCreate, error) {
 }
 
 func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
-	if cmd.Flags().Changed("max-steps") && f.maxSteps < 1 {
-		return cli.UsageError("invalid --max-steps %d: must be at least 1", f.maxSteps)
-	}
-	if cmd.Flags().Changed("timeout") && f.timeout < time.Millisecond {
-		return cli.UsageError("invalid --timeout %v: must be at least 1ms", f.timeout)
+	if err := f.checkOptions(cmd); err != nil {
+		return err
 	}
 	req, err := runRequest(a, f)
 	if err != nil {
@@ -204,11 +217,16 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 		}
 		return hintAtOffer(cmd.Context(), c, f.agent, err)
 	}
+	return f.show(cmd.Context(), a, c, r)
+}
+
+// show prints or watches a run that has just been created.
+func (f *runFlags) show(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error {
 	if f.watch {
 		a.Say("run %s", r.ID)
-		return watch(cmd.Context(), a, c, r.ID)
+		return watch(ctx, a, c, r.ID)
 	}
-	return printRun(cmd.Context(), a, c, r)
+	return printRun(ctx, a, c, r)
 }
 
 func printDryRun(a *cli.App, c *cli.Conn, d *client.DryRun) error {

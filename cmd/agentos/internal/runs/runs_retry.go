@@ -19,6 +19,7 @@ func runsRetryCommand(a *cli.App) *cobra.Command {
 		Use: "retry RUN", Short: "Create a new run with the request of one that has ended",
 		Long: `Create a new run with the input, context, conversation, limits, tool restrictions, data class and region of
 one that has ended. It starts from the beginning with the agent's current definition, so it calls tools again.
+To continue a failed run instead, use runs resume.
 
 Candidates, replays, child runs and runs that a peer has sent can't be retried: their restrictions are not all in their request.`,
 		Example: "  agentos runs retry run_01J... --watch",
@@ -46,11 +47,7 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 			if err != nil {
 				return err
 			}
-			if f.watch {
-				a.Say("run %s", r.ID)
-				return watch(cmd.Context(), a, c, r.ID)
-			}
-			return printRun(cmd.Context(), a, c, r)
+			return f.show(cmd.Context(), a, c, r)
 		},
 	}
 	cmd.Flags().BoolVar(&f.watch, "watch", false, "print the journal until the run ends, then its output")

@@ -1,0 +1,136 @@
+package loop
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// inheritance is what a tool call keeps of its attempts in the sources of a resumed run.
+type inheritance struct {
+	// reopened is set if a source began the call, and uncertain if it may have had its effect there.
+	reopened, uncertain bool
+	// childRunID is the first child run of the call, which is resumed instead of started over.
+	childRunID string
+}
+
+// Inherit folds the journals of the runs that this one resumes. It must be called before Fold.
+func (s *State) Inherit(journals []event.Envelope) error {
+	for i := range journals {
+		e, err := Decode(&journals[i])
+		if body, ok := e.Body.(*payload.ToolCallRequested); ok && s.call(body.CallID) == nil {
+			err = fault.New(fault.Conflict, "The run can't be resumed: its agent must still have only_tool.")
+		}
+		if err != nil {
+			s.passEnd()
+			return err
+		}
+		if body, ok := e.Body.(*payload.ToolCallCompleted); ok {
+			body.Images = nil // they were deleted at the source's end
+		}
+		if s.fold(&e); s.final {
+			s.passEnd()
+		}
+	}
+	return nil
+}
+
+// passEnd keeps the messages and tool calls of a source, and forgets its end, its steps and its worker.
+// It depends only on the journal, so every later worker finds the same calls open.
+func (s *State) passEnd() {
+	misfits := s.misfits
+	*s = State{
+		plan: s.plan, messages: s.messages, context: s.context, turns: s.turns, calls: s.calls,
+		unreported: s.unreported, undecided: s.undecided, answer: s.answer,
+	}
+	s.context.summarizing, s.context.summaryFailed = false, false
+	if n := len(misfits); n == maxMisfits {
+		s.correct(misfits[n-1])
+	} else if n > 0 {
+		s.misfits = misfits[n-1:]
+	}
+	unanswered := func(c *toolCall) bool { return c.answer == nil }
+	wasAnswered := s.find(unanswered) == nil
+	for _, c := range s.calls {
+		if c.step = (openStep{}); c.unfinished() {
+			s.reopen(c)
+		} else if s.plan.OnlyCall != nil && s.answer == nil {
+			s.foldOnlyOutput(c.outcome)
+		}
+	}
+	if wasAnswered && s.find(unanswered) != nil {
+		s.messages = s.messages[:len(s.messages)-len(s.calls)]
+	}
+}
+
+// unfinished reports whether a call of a source's last answer is work that is left to do. A result,
+// a denial, a tool's own refusal and an unknown outcome stand.
+func (c *toolCall) unfinished() bool {
+	if c.outcome == nil {
+		return true
+	}
+	switch e := c.outcome.Error; {
+	case e == nil || c.outcome.Status == StatusDenied:
+		return false
+	case c.child() != "":
+		return true
+	default:
+		return !e.Uncertain() && (harmless(e) || e.Code == fault.Timeout || e.Code == fault.Conflict)
+	}
+}
+
+// harmless reports whether a failed call can be made again, with its effect id, whatever its tool.
+func harmless(e *payload.Error) bool {
+	return e.Retryable || e.Undelivered()
+}
+
+// child returns the id of the call's first child run, or "" if none was created.
+func (c *toolCall) child() string {
+	if c.requested == nil || c.outcome != nil && c.outcome.Error.Undelivered() && string(c.outcome.By) != c.requested.ChildRunID {
+		return c.childRunID
+	}
+	return cmp.Or(c.childRunID, c.requested.ChildRunID)
+}
+
+// reopen makes a call of a source one that has not begun. It keeps its id, its effect id and an
+// approver's edit. Approvals are stored with the run that got them, so it needs a new one.
+func (s *State) reopen(c *toolCall) {
+	if c.requested != nil {
+		c.reopened, c.childRunID = true, c.child()
+		c.uncertain = c.uncertain || c.childRunID != "" || c.outcome == nil || !harmless(c.outcome.Error)
+		if effect := effectOf(c.ToolID, c.requested.Input); s.undecided[effect] == c.effectID {
+			delete(s.undecided, effect)
+		}
+	}
+	if c.decided != nil && c.decided.By == tenancy.NodePrincipal { // it expired: nobody has denied it
+		c.decided = &payload.ToolCallDecided{Decision: run.Approve}
+	}
+	c.requested, c.outcome, c.answer, c.question = nil, nil, nil, question{}
+}
+
+// mayRestart reports whether a call that may have had its effect in a source can begin again.
+func (s *State) mayRestart(c *toolCall, t *agent.Tool) bool {
+	switch {
+	case t == nil:
+		return false
+	case c.childRunID != "" || tool.AgentOf(t) != "":
+		return c.childRunID != "" && tool.AgentOf(t) != ""
+	}
+	return t.ID == tool.Ask || t.ID == tool.Wait || s.plan.Repeatable(t, c.Arguments)
+}
+
+// leaveUnknown ends a call that a source began and that must not be made again.
+func (s *State) leaveUnknown(now time.Time, c *toolCall) {
+	for _, e := range s.announce(now, c, s.allowed(c.ToolID)) {
+		s.fact(e)
+	}
+	failure := unknownOutcome("The call began before the run was resumed, and was not repeated.")
+	s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: failure})
+}

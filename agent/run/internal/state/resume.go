@@ -1,0 +1,125 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+)
+
+// maxResumes limits a chain of resumed runs, all of whose journals a worker reads.
+const maxResumes = 16
+
+// PeerRestored is the reason in the error of a run that a restore has ended.
+const PeerRestored = "peer_restored"
+
+// resumption is the part of a state that only resumed runs and their sources have.
+type resumption struct {
+	// ResumeOf is the run that this one continues, and ResumedBy the run that continues this one.
+	ResumeOf, ResumedBy string
+}
+
+// ErrNotResumable returns the conflict for a run that can't be resumed.
+func ErrNotResumable(reason, why string) *fault.Error {
+	return fault.New(fault.Conflict, "The run can't be resumed: %s.", why).With("reason", reason)
+}
+
+// ErrStepsWithheld is ErrNotResumable for a run whose steps its origin may not see.
+func ErrStepsWithheld() error {
+	return ErrNotResumable("withheld", "the organisation that executed it withholds its steps")
+}
+
+// Sources returns the runs that st continues, the oldest first.
+func (st *State) Sources(r storage.Reader) (sources []*State, err error) {
+	for st.ResumeOf != "" && len(sources) < maxResumes {
+		if st, err = ReadState(r, KeysOf(st.TenantID, st.ResumeOf)); err != nil {
+			return nil, err
+		}
+		sources = append(sources, st)
+	}
+	slices.Reverse(sources)
+	return sources, nil
+}
+
+// MayHaveToolCalls reports whether the run's messages, with those of its sources, can have tool calls.
+func (st *State) MayHaveToolCalls() bool { return st.Summary.ToolCalls > 0 || st.ResumeOf != "" }
+
+// HasSuccessor reports whether a run exists that continues st, and so needs its journal.
+func (st *State) HasSuccessor(r storage.Reader) (bool, error) {
+	if st.ResumedBy == "" {
+		return false, nil
+	}
+	next, err := ReadState(r, KeysOf(st.TenantID, st.ResumedBy))
+	if Unreadable(err) {
+		return false, nil
+	}
+	return err == nil && next.ResumeOf == st.RunID, err
+}
+
+// Continue makes a new run the successor of a source that has passed CheckResumable.
+func (st *State) Continue(tx storage.Tx, sourceID string) error {
+	return Update(tx, KeysOf(st.TenantID, sourceID), func(source *State) error {
+		st.ResumeOf, source.ResumedBy = sourceID, st.RunID
+		return nil
+	})
+}
+
+// CheckResumable returns an error unless a new run may continue st, whoever asks.
+func (st *State) CheckResumable(r storage.Reader) error {
+	switch {
+	case !st.Status.Final():
+		return ErrNotResumable("unfinished", "it has not ended")
+	case st.Status == run.Completed:
+		return ErrNotResumable("completed", "it has completed")
+	case st.ResumedBy != "":
+		return ErrNotResumable("already_resumed", "it was already resumed as "+st.ResumedBy).With("run_id", st.ResumedBy)
+	case st.ReplayOf != "" || st.Candidate || st.IsCheck():
+		return ErrNotResumable("test_run", "it is a replay, a candidate's run or a peer's check")
+	}
+	if sources, err := st.Sources(r); err != nil {
+		return err
+	} else if len(sources) >= maxResumes {
+		return ErrNotResumable("too_many_resumes", "its work was resumed too often").With("max", maxResumes)
+	}
+	if err := st.checkCrossing(r); err != nil {
+		return err
+	}
+	children, err := st.ChildIDs(r, MaxScanned)
+	if err != nil {
+		return err
+	}
+	for _, runID := range children {
+		child, err := ReadState(r, KeysOf(st.TenantID, runID))
+		if err != nil && !Unreadable(err) {
+			return err
+		}
+		if err == nil && !child.Status.Final() {
+			return ErrNotResumable("unfinished", "a child run is still being canceled; retry shortly")
+		}
+	}
+	return nil
+}
+
+// checkCrossing is the part of CheckResumable for runs between organisations.
+func (st *State) checkCrossing(r storage.Reader) error {
+	if !st.Remote.Crosses() {
+		return nil
+	}
+	if runID, err := st.ReplacedBy(r); err != nil {
+		return err
+	} else if runID != "" {
+		return ErrNotResumable("replaced", "it was replaced by "+runID).With("run_id", runID)
+	}
+	last, err := st.LastEvent(r)
+	if err != nil {
+		return err
+	}
+	if string(JSONMember(last.Payload, "withheld")) == "true" {
+		return ErrStepsWithheld()
+	}
+	if o, _ := run.DecodeOutcome(last.Payload); o.Error != nil && o.Error.Details["reason"] == PeerRestored {
+		return ErrNotResumable("restored", "a restore from a backup may have lost some of its steps")
+	}
+	return nil
+}
