@@ -29,6 +29,8 @@ type world struct {
 	plan   loop.Plan
 	script []turn
 
+	inherited []event.Envelope // the journals of the sources
+
 	journal []event.Envelope
 	appends [][]event.Type // types of each append
 	ids     int
@@ -153,6 +155,9 @@ func (w *world) live(epoch uint64) (loop.Action, error) {
 	w.results = nil
 	s := loop.NewState(&plan)
 	s.RestoreTurns(slices.Collect(maps.Values(w.turns)))
+	if err := s.Inherit(w.inherited); err != nil {
+		w.tb.Fatal(err)
+	}
 	w.fold(s)
 	s.Resume(w.reserved)
 	in := loop.Outcome{Kind: loop.Loaded, Now: w.now}

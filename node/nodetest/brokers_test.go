@@ -23,11 +23,7 @@ type trader struct {
 // traderAt returns a tenant, and lifts its limits on rates, which the tests would reach.
 func traderAt(t *testing.T, c *nodetest.Cluster, organization, tenantID string) trader {
 	t.Helper()
-	var u client.TenantUpdate
-	u.Quotas.Runs.RunCreateQPS, u.Quotas.Runs.RunCreateBurst = client.Some(new(1000.0)), client.Some(new(int64(1000)))
-	u.Quotas.Tools.ToolCallsPerMinute = client.Some[*int64](nil)
-	u.Quotas.Models.MaxRequestsPerMinute = client.Some[*int64](nil)
-	result(c.Node(0).Client().UpdateTenant(t.Context(), tenantID, u))(t)
+	liftRateLimits(t, c.Node(0).Client(), tenantID)
 	return trader{c.Node(0).Client().With(client.Call{TenantID: tenantID}), organization, tenantID}
 }
 
@@ -241,4 +237,13 @@ func (b *brokers) bindCallers(t *testing.T) {
 	if len(origins) != 4 || len(principals) != 4 {
 		t.Errorf("got the origins %v and the principals %v, want 4 of each", origins, principals)
 	}
+}
+
+func liftRateLimits(t *testing.T, operator *client.Client, tenantID string) {
+	t.Helper()
+	var u client.TenantUpdate
+	u.Quotas.Runs.RunCreateQPS, u.Quotas.Runs.RunCreateBurst = client.Some(new(1000.0)), client.Some(new(int64(1000)))
+	u.Quotas.Tools.ToolCallsPerMinute = client.Some[*int64](nil)
+	u.Quotas.Models.MaxRequestsPerMinute = client.Some[*int64](nil)
+	result(operator.UpdateTenant(t.Context(), tenantID, u))(t)
 }

@@ -144,6 +144,8 @@ func TestResume(t *testing.T) {
 	b, seller, buyer := newBank(t, m.seller), resumer{m.seller}, resumer{m.buyer}
 	m.sell(t, client.NewOffer{AgentID: "agt_pay", Journal: "full"})
 	awaitRun(t, m.buyer, m.order(t, "agt_pay", input("hi")), ended)
+	liftRateLimits(t, m.seller, tenant)
+	liftRateLimits(t, m.buyer, tenant)
 	for name, c := range map[string]resumer{"local": seller, "forwarded": buyer} {
 		for test, run := range map[string]func(t *testing.T, b *bank, c, executor resumer){
 			"step limit": resumeAtStepLimit, "conversation": resumeTurn, "child run": resumeChild, "open call": resumeOpenCall,
@@ -232,7 +234,8 @@ func resumeApproval(t *testing.T, b *bank, c, executor resumer) {
 	source := c.create(t, req)
 	result(c.CancelRun(t.Context(), source.ID))(t)
 	resumed := c.resume(t, source.ID, nil)
-	call := c.openCall(t, "approval")
+	call := executor.openCall(t, "approval")
+	awaitRun(t, c.Client, resumed.ID, settled)
 	if call.RunID != resumed.ID || !strings.Contains(string(call.Input), t.Name()) || len(b.calls(t.Name())) > 0 {
 		t.Fatalf("got the call %+v and the payments %v, want the source's call, not yet made", call, b.calls(t.Name()))
 	}
