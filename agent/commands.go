@@ -79,6 +79,11 @@ func (c *Commands) Tool(r storage.Reader, tenantID, toolID string) (*Tool, error
 	return c.tools.Get(r, tenantID, toolID)
 }
 
+// StoredTools returns the tenant's own tools that an id in an agent's list stands for.
+func (c *Commands) StoredTools(r storage.Reader, tenantID, toolID string) ([]Tool, error) {
+	return c.find(r, tenantID, toolID, nil)
+}
+
 // PutAgent validates an agent and stores it in by's tenant, as part of another package's command.
 func (c *Commands) PutAgent(tx storage.Tx, by tenancy.By, a *Agent) error {
 	if err := a.normalize(); err != nil {

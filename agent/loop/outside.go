@@ -201,6 +201,9 @@ func (s *State) park(now time.Time, action Action) Action {
 			if len(w.Input) <= maxAsked {
 				waits.Input = w.Input
 			}
+			if c.inherited && c.edited == nil && (w.Needs == run.NeedsApproval || c.ToolID == tool.Ask) {
+				waits.Input = c.Arguments // those of one answer fit one event
+			}
 			if w.Needs == run.NeedsApproval {
 				s.describeApproval(c, &waits)
 			}

@@ -2,7 +2,6 @@ package loop
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
@@ -15,6 +14,8 @@ import (
 
 // inheritance is what a tool call keeps of its attempts in the sources of a resumed run.
 type inheritance struct {
+	// inherited is set if the call is from a source's answer, which the origin of a run may lack.
+	inherited bool
 	// reopened is set if a source began the call, and uncertain if it may have had its effect there.
 	reopened, uncertain bool
 	// childRunID is the first child run of the call, which is resumed instead of started over.
@@ -82,18 +83,18 @@ func (c *toolCall) unfinished() bool {
 	case c.child() != "":
 		return true
 	default:
-		return !e.Uncertain() && (harmless(e) || e.Code == fault.Timeout || e.Code == fault.Conflict)
+		return !e.Uncertain() && (e.Retryable || e.Undelivered() || e.Code == fault.Conflict)
 	}
 }
 
-// harmless reports whether a failed call can be made again, with its effect id, whatever its tool.
+// harmless reports whether a failed call has had no effect.
 func harmless(e *payload.Error) bool {
-	return e.Retryable || e.Undelivered()
+	return e.Undelivered() || e.Code == fault.RateLimited
 }
 
 // child returns the id of the call's first child run, or "" if none was created.
 func (c *toolCall) child() string {
-	if c.requested == nil || c.outcome != nil && c.outcome.Error.Undelivered() && string(c.outcome.By) != c.requested.ChildRunID {
+	if c.requested == nil || c.outcome != nil && c.outcome.Error.Undelivered() && c.outcome.By == tenancy.NodePrincipal {
 		return c.childRunID
 	}
 	return cmp.Or(c.childRunID, c.requested.ChildRunID)
@@ -102,7 +103,7 @@ func (c *toolCall) child() string {
 // reopen makes a call of a source one that has not begun. It keeps its id, its effect id and an
 // approver's edit. Approvals are stored with the run that got them, so it needs a new one.
 func (s *State) reopen(c *toolCall) {
-	if c.requested != nil {
+	if c.inherited = true; c.requested != nil {
 		c.reopened, c.childRunID = true, c.child()
 		c.uncertain = c.uncertain || c.childRunID != "" || c.outcome == nil || !harmless(c.outcome.Error)
 		if effect := effectOf(c.ToolID, c.requested.Input); s.undecided[effect] == c.effectID {
@@ -118,19 +119,10 @@ func (s *State) reopen(c *toolCall) {
 // mayRestart reports whether a call that may have had its effect in a source can begin again.
 func (s *State) mayRestart(c *toolCall, t *agent.Tool) bool {
 	switch {
-	case t == nil:
+	case t.Card != nil: // an outside agent would answer with the task that was canceled
 		return false
 	case c.childRunID != "" || tool.AgentOf(t) != "":
 		return c.childRunID != "" && tool.AgentOf(t) != ""
 	}
 	return t.ID == tool.Ask || t.ID == tool.Wait || s.plan.Repeatable(t, c.Arguments)
-}
-
-// leaveUnknown ends a call that a source began and that must not be made again.
-func (s *State) leaveUnknown(now time.Time, c *toolCall) {
-	for _, e := range s.announce(now, c, s.allowed(c.ToolID)) {
-		s.fact(e)
-	}
-	failure := unknownOutcome("The call began before the run was resumed, and was not repeated.")
-	s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: failure})
 }

@@ -124,10 +124,6 @@ func (s *State) start(now time.Time, c *toolCall) (Action, bool) {
 	if s.plan.Recording != nil {
 		return s.replayCall(now, c)
 	}
-	if c.uncertain && !s.mayRestart(c, s.allowed(c.ToolID)) {
-		s.leaveUnknown(now, c)
-		return Action{}, false
-	}
 	open, refusal := s.admit(now, c)
 	if refusal != nil {
 		s.refuse(now, c, refusal)
@@ -145,6 +141,9 @@ func (s *State) start(now time.Time, c *toolCall) (Action, bool) {
 func (s *State) admit(now time.Time, c *toolCall) (*service.OpenCall, error) {
 	if err := s.refusal(c); err != nil {
 		return nil, err
+	}
+	if c.uncertain && !s.mayRestart(c, s.allowed(c.ToolID)) {
+		return nil, fault.New(fault.Conflict, "That could repeat its effect.")
 	}
 	return s.leaveTo(now, c, s.allowed(c.ToolID))
 }
@@ -187,12 +186,16 @@ func (s *State) refusal(c *toolCall) error {
 
 // refuse records a call that isn't made, or doesn't go on.
 func (s *State) refuse(now time.Time, c *toolCall, why error) {
+	failure := rejection(why).With(payload.DetailUndelivered, true)
+	if c.uncertain {
+		failure = unknownOutcome("The call began before the run was resumed, and was not repeated. " + string(failure.Message))
+	}
 	if c.requested == nil {
 		for _, e := range s.announce(now, c, s.allowed(c.ToolID)) {
 			s.fact(e)
 		}
 	}
-	s.toolDone(now, c, statusOf(why), &payload.ToolCallCompleted{Error: rejection(why).With(payload.DetailUndelivered, true)})
+	s.toolDone(now, c, statusOf(why), &payload.ToolCallCompleted{Error: failure})
 }
 
 // toolReturned records the result of a tool call.

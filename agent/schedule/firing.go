@@ -188,8 +188,8 @@ func (s *Service) before(ctx context.Context, by tenancy.Actor, v *stored, at ti
 		return false, nil
 	}
 	last, _, err := s.o.Queries.Get(ctx, storage.Read{}, v.TenantID, v.LastRunID)
-	for err == nil && last.ReplacedBy != "" {
-		last, _, err = s.o.Queries.Get(ctx, storage.Read{}, v.TenantID, last.ReplacedBy)
+	for err == nil && last.ReplacedBy+last.ResumedBy != "" {
+		last, _, err = s.o.Queries.Get(ctx, storage.Read{}, v.TenantID, cmp.Or(last.ReplacedBy, last.ResumedBy))
 	}
 	if err != nil || last.Status.Final() {
 		if fault.Is(err, fault.NotFound) {

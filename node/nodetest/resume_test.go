@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/node/nodetest"
 )
 
 // bank is an HTTP tool that records payments. It never answers the first payment to "slow".
@@ -242,6 +243,28 @@ func resumeApproval(t *testing.T, b *bank, c, executor resumer) {
 	result(executor.ResolveCall(t.Context(), call.RunID, call.ID, client.Resolve{Decision: "approve"}))(t)
 	c.wantEnd(t, resumed, "completed")
 	b.wantPaidOnce(t, t.Name())
+}
+
+// A call that no worker has fetched is made by the resumed run, and for nobody but its creator.
+func TestResume_WorkerTool(t *testing.T) {
+	t.Parallel()
+	ctx, n := t.Context(), nodetest.New(t, 1).Node(0)
+	c := resumer{n.Client().With(client.Call{TenantID: tenant})}
+	result(c.PutTool(ctx, "tool.pay", client.Tool{Kind: "worker", Config: json.RawMessage(`{"queue":"pay"}`), SendCaller: true}))(t)
+	result(c.PutAgent(ctx, "agt_pay", client.Agent{OnlyTool: "tool.pay"}))(t)
+	source := c.create(t, input("{}"))
+	result(c.CancelRun(ctx, source.ID))(t)
+
+	key := result(c.IssueKey(ctx, tenant, client.KeyCreate{PrincipalID: "usr_other", PrincipalType: "user", Roles: []string{"tenant_user"}}))(t)
+	transport := &http.Transport{DialContext: n.Network().DialContext}
+	defer transport.CloseIdleConnections()
+	other := result(client.New(client.Options{BaseURL: n.URL(), Key: key.Secret, HTTP: &http.Client{Transport: transport}}))(t)
+	resumer{other}.wantConflict(t, source.ID, "other_principal")
+
+	resumed := awaitRun(t, c.Client, c.resume(t, source.ID, nil).ID, settled)
+	if want := source.Waiting.Calls[0].ID; ended(resumed) || resumed.Waiting.Calls[0].ID != want {
+		t.Errorf("got the error %+v and the wait %+v, want a wait for %s", resumed.Error, resumed.Waiting, want)
+	}
 }
 
 // A member or a peer of an earlier release would start the run over.

@@ -28,7 +28,12 @@ func (s *Service) bindSource(ctx context.Context, a *Arrival) error {
 		case in.Withheld:
 			return state.ErrStepsWithheld()
 		}
-		rec, err := state.ReadRecord(r, source)
+		latest, err := state.ReadLastAttempt(r, source, a.RunID)
+		if err != nil {
+			return err
+		}
+		a.Meta.ResumeOf = latest.RunID
+		rec, err := state.ReadRecord(r, latest.Keys)
 		if err == nil {
 			a.Meta.Policy, err = a.Meta.Policy.Join(rec.Auth.PolicyContext)
 		}

@@ -1,6 +1,8 @@
 package outbound
 
 import (
+	"cmp"
+
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
@@ -14,7 +16,7 @@ func turnAt(r storage.Reader, st *state.State, target *run.Target) (*run.TurnOf,
 		return nil, err
 	}
 	turn := new(run.TurnOf)
-	for i, runID := 0, st.Previous; i < run.MaxEarlierTurns; i++ {
+	for i, runID := 0, cmp.Or(st.ResumeOf, st.Previous); i < run.MaxEarlierTurns; i++ {
 		if passedOn != nil && i < len(passedOn.Earlier) {
 			runID = passedOn.Earlier[i]
 		}
@@ -32,7 +34,7 @@ func turnAt(r storage.Reader, st *state.State, target *run.Target) (*run.TurnOf,
 		if had {
 			turn.Earlier = append(turn.Earlier, runID)
 		}
-		runID = before.Previous
+		runID = cmp.Or(before.ResumeOf, before.Previous)
 	}
 	return turn, nil
 }
@@ -47,8 +49,9 @@ func turnWentTo(r storage.Reader, k state.Keys, target *run.Target) (_ *state.St
 	return st, err == nil && f.Phase == run.Accepted && f.Target().PeeringID == target.PeeringID, err
 }
 
-// sourceAtPeer returns the latest source of a resumed run that its executor may have taken, or "".
-func sourceAtPeer(r storage.Reader, st *state.State) (runID string, err error) {
+// sourceAtPeer returns the first source of a resumed run that its executor may have taken, or "". The
+// executor knows which of the later ones have arrived.
+func sourceAtPeer(r storage.Reader, st *state.State) (string, error) {
 	sources, err := st.Sources(r)
 	for _, source := range sources {
 		f, err := state.ReadForwarding(r, source.Keys)
@@ -56,8 +59,8 @@ func sourceAtPeer(r storage.Reader, st *state.State) (runID string, err error) {
 			return "", err
 		}
 		if f.Phase != run.Held {
-			runID = source.RunID
+			return source.RunID, nil
 		}
 	}
-	return runID, err
+	return "", err
 }

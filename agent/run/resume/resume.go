@@ -57,6 +57,9 @@ func (s *Service) Create(
 	}
 	req.Given = 0 // the record has zeros for the options that were left to the agent
 	r.Options.StreamEvents = cmp.Or(r.Options.StreamEvents, &rec.Options.StreamEvents)
+	if rec.Options.MaxWaitMS > 0 { // a new timeout would drop the agent's default
+		r.Options.MaxWaitMS = cmp.Or(r.Options.MaxWaitMS, &rec.Options.MaxWaitMS)
+	}
 	req.SetOptions(&r.Options)
 	req.IdempotencyKey, req.PolicyContext = r.IdempotencyKey, nil
 	meta.ResumeOf, meta.Policy = sourceID, rec.Auth.PolicyContext

@@ -44,12 +44,17 @@ type Child struct {
 	Create  *CreateArgs `json:"create,omitempty"`
 	// Refused says why there can be no such run. The call then ends with it.
 	Refused *run.CallError `json:"refused,omitempty"`
+	// Output ends the call instead if ResumeOf has completed after its parent's end.
+	Output json.RawMessage `json:"output,omitempty"`
 }
 
 // PrepareChild decides where the run of a call goes that the holder of by's lease is about to announce, and encodes it for the writer. An
 // error means that it should be tried again; a run that can't be created is marked as refused.
 func (s *Service) PrepareChild(ctx context.Context, by *run.Assignment, spanID string, c *Child) error {
 	c.EventID = id.New(id.Event)
+	if err := s.findSource(ctx, by.TenantID, c); err != nil || c.Output != nil || c.Refused != nil {
+		return err
+	}
 	req := run.Request{
 		Input: run.Input{Type: "text", Text: c.Text}, Context: by.Request.Context, Tooling: by.Request.Tooling,
 		Options: run.RunOptions{Priority: by.Request.Options.Priority},
@@ -58,16 +63,10 @@ func (s *Service) PrepareChild(ctx context.Context, by *run.Assignment, spanID s
 	req.SetStreamEvents(by.Request.Options.StreamEvents)
 	meta := run.Meta{
 		Traceparent: event.WithSpan(by.Traceparent, event.SpanOf(event.NewTraceparent())), ParentSpan: spanID,
-		CorrelationID: by.CorrelationID, Constraints: by.ChildConstraints(),
+		CorrelationID: by.CorrelationID, Constraints: by.ChildConstraints(), ResumeOf: c.ResumeOf,
 	}
 	if err := s.applyOptions(ctx, by, &c.Options, &req, &meta); err != nil {
 		return err
-	}
-	if c.ResumeOf != "" {
-		var err error
-		if meta.ResumeOf, err = s.latestResume(ctx, by.TenantID, c.ResumeOf); err != nil {
-			return err
-		}
 	}
 	auth := by.Auth
 	args, err := s.Prepare(tenancy.Actor{Auth: &auth, CorrelationID: by.CorrelationID}, c.AgentID, &req, meta)
@@ -142,7 +141,7 @@ func (c *Commands) createChildren(tx storage.Tx, st *state.State, calls []OpenCa
 			return err
 		}
 		call.ChildRunID = "" // there is none
-		if err := st.ResolveCall(tx, call, run.Resolution{Error: child.Refused}, call.EndID); err != nil {
+		if err := st.ResolveCall(tx, call, run.Resolution{Error: child.Refused, Output: child.Output}, call.EndID); err != nil {
 			return err
 		}
 	}

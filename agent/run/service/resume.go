@@ -2,10 +2,14 @@ package service
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -47,33 +51,76 @@ func (a *CreateArgs) admitSource(r storage.Reader) (*state.State, error) {
 	return source, err
 }
 
-// sourceForwarding returns where the source of a resumed run went, or nil if it ran in this cluster.
-func (s *Service) sourceForwarding(ctx context.Context, a *CreateArgs) (f *run.Forwarding, err error) {
+// checkSource checks the source of a resumed run before that is placed. It returns where the source
+// went, or nil if it ran in this cluster.
+func (s *Service) checkSource(ctx context.Context, a *CreateArgs, in *run.Input) (f *run.Forwarding, err error) {
 	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
 		source, err := a.admitSource(r)
-		if err == nil && source.Remote.ToPeer() {
-			f, err = state.ReadForwarding(r, source.Keys)
+		if err != nil {
+			return err
+		}
+		if !source.Remote.ToPeer() {
+			return s.checkCreator(r, a, source, in)
+		}
+		if f, err = state.ReadForwarding(r, source.Keys); err == nil && f.Late != nil && f.Late.Status == run.Completed {
+			err = state.ErrNotResumable("completed", "its executor completed it after it was given up")
 		}
 		return err
 	})
 	return f, err
 }
 
-// latestResume follows a child run to the last run that has resumed it.
-func (s *Service) latestResume(ctx context.Context, tenantID, runID string) (string, error) {
-	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		for {
-			st, err := state.ReadState(r, state.KeysOf(tenantID, runID))
-			if state.Unreadable(err) { // admitSource refuses it
-				return nil
-			}
-			if err != nil || st.ResumedBy == "" || st.ParentID == "" {
-				return err
-			}
-			runID = st.ResumedBy
+// checkCreator refuses another principal if the work depends on who the source's creator is: a tool
+// would act for somebody else, or the steps before a client's tool calls would be left out.
+func (s *Service) checkCreator(r storage.Reader, a *CreateArgs, source *state.State, in *run.Input) error {
+	rec, err := state.ReadRecord(r, source.Keys)
+	if err != nil || rec.Auth.Principal.ID == a.Principal {
+		return err
+	}
+	definition, err := s.commands.agents.Agent(r, a.TenantID, a.AgentID)
+	if err != nil {
+		return err
+	}
+	personal := in.HasToolCalls()
+	for _, toolID := range definition.ToolIDs {
+		tools, err := s.commands.agents.StoredTools(r, a.TenantID, toolID)
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return err
 		}
+		for i := range tools {
+			bound := slices.Collect(maps.Values(tools[i].Bind))
+			personal = personal || tools[i].SendCaller || slices.Contains(bound, caller.PrincipalID)
+		}
+	}
+	if personal {
+		return state.ErrNotResumable("other_principal", "its tool calls depend on its creator, who must resume it")
+	}
+	return nil
+}
+
+// findSource updates c.ResumeOf to the last run of the call, and sets c.Output if that has completed.
+func (s *Service) findSource(ctx context.Context, tenantID string, c *Child) error {
+	if c.ResumeOf == "" {
+		return nil
+	}
+	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		last, err := state.ReadLastAttempt(r, state.KeysOf(tenantID, c.ResumeOf), "")
+		if err != nil {
+			return err
+		}
+		if last.ParentID == "" { // the child run has expired, and a peer has chosen its id
+			return state.ErrNoRun()
+		}
+		if c.ResumeOf = last.RunID; last.Status == run.Completed {
+			c.Output, err = last.CallOutput(r)
+		}
+		return err
 	})
-	return runID, err
+	if state.Unreadable(err) {
+		c.refuse(state.ErrNoRun())
+		return nil
+	}
+	return err
 }
 
 // readInherited reads the journals of the runs that st continues.

@@ -1,8 +1,11 @@
 package state
 
 import (
+	"cmp"
+	"encoding/json"
 	"slices"
 
+	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
@@ -57,6 +60,30 @@ func (st *State) HasSuccessor(r storage.Reader) (bool, error) {
 	return err == nil && next.ResumeOf == st.RunID, err
 }
 
+// ReadLastAttempt follows a run to the last one that has resumed or replaced it, other than except. It
+// stops before one that has expired.
+func ReadLastAttempt(r storage.Reader, k Keys, except string) (*State, error) {
+	st, err := ReadState(r, k)
+	for err == nil {
+		k.RunID, err = st.ReplacedBy(r)
+		if k.RunID = cmp.Or(k.RunID, st.ResumedBy); k.RunID == "" || k.RunID == except {
+			break
+		}
+		next, failed := ReadState(r, k)
+		if Unreadable(failed) || failed == nil && st.ResumedBy != "" && next.ResumeOf != st.RunID { // peers choose ids
+			break
+		}
+		st, err = next, failed
+	}
+	return st, err
+}
+
+// CallOutput returns the result of a completed run as the output of a call.
+func (st *State) CallOutput(r storage.Reader) (json.RawMessage, error) {
+	last, err := st.LastEvent(r)
+	return st.resolution(event.RunCompleted, last.Payload).Output, err
+}
+
 // Continue makes a new run the successor of a source that has passed CheckResumable.
 func (st *State) Continue(tx storage.Tx, sourceID string) error {
 	return Update(tx, KeysOf(st.TenantID, sourceID), func(source *State) error {
@@ -85,20 +112,27 @@ func (st *State) CheckResumable(r storage.Reader) error {
 	if err := st.checkCrossing(r); err != nil {
 		return err
 	}
-	children, err := st.ChildIDs(r, MaxScanned)
-	if err != nil {
-		return err
-	}
-	for _, runID := range children {
-		child, err := ReadState(r, KeysOf(st.TenantID, runID))
-		if err != nil && !Unreadable(err) {
-			return err
-		}
-		if err == nil && !child.Status.Final() {
+	return st.checkDescendants(r)
+}
+
+// checkDescendants refuses a run whose child runs, or theirs, have not all ended: they are resumed too.
+func (st *State) checkDescendants(r storage.Reader) error {
+	found, err := st.ChildIDs(r, MaxScanned)
+	for i := 0; i < len(found) && err == nil; i++ {
+		child, failed := ReadState(r, KeysOf(st.TenantID, found[i]))
+		switch {
+		case Unreadable(failed):
+		case failed != nil:
+			return failed
+		case !child.Status.Final():
 			return ErrNotResumable("unfinished", "a child run is still being canceled; retry shortly")
+		case child.HasChildren && child.Status != run.Completed:
+			var more []string
+			more, err = child.ChildIDs(r, MaxScanned-len(found))
+			found = append(found, more...)
 		}
 	}
-	return nil
+	return err
 }
 
 // checkCrossing is the part of CheckResumable for runs between organisations.

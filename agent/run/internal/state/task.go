@@ -78,6 +78,9 @@ func (c *CallRecord) endedFirst() *payload.Error {
 	if c.Task != nil {
 		return run.TaskCanceled(fault.Conflict, c.Task.canceled())
 	}
+	if c.Needs == run.NeedsResult && c.WorkerID == "" && c.Elsewhere == "" && !c.Repeatable { // no worker has fetched it
+		return run.EndedFirst(c.Needs, true).With(payload.DetailUndelivered, true)
+	}
 	return run.EndedFirst(c.Needs, c.Repeatable)
 }
 
