@@ -12,7 +12,10 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
+
+const manyTenants = 200
 
 // runSizes caches the result of runStorage.
 type runSizes struct {
@@ -22,7 +25,7 @@ type runSizes struct {
 }
 
 // runStorage returns how much disk the runs of all tenants take on this node, or nil if that can't
-// be determined. With more than one page of tenants, a result is reused for a hundred times as long
+// be determined. With many tenants, a result is reused for a hundred times as long
 // as it took, like the tenants' metrics. It must not be modified.
 func (n *Node) runStorage(ctx context.Context) *cluster.RunStorage {
 	c := &n.runSizes
@@ -32,35 +35,36 @@ func (n *Node) runStorage(ctx context.Context) *cluster.RunStorage {
 	if began.Before(c.until) {
 		return c.last
 	}
-	s, paged := n.measureRuns(ctx)
-	if paged {
+	s, tenants, err := n.measureRuns(ctx)
+	if err != nil {
+		n.log.Warn("failed to measure disk space used by runs", zap.Error(err))
+		return nil
+	}
+	if tenants > manyTenants {
 		c.last, c.until = s, time.Now().Add(min(100*time.Since(began), time.Minute))
 	}
 	return s
 }
 
-// measureRuns sizes the runs of each tenant, and reports whether the tenants took several pages.
-func (n *Node) measureRuns(ctx context.Context) (s *cluster.RunStorage, paged bool) {
-	s = &cluster.RunStorage{KeptForEver: []cluster.TenantRuns{}}
-	for cursor := ""; ; {
-		tenants, next, _, err := n.w.directory.ListTenants(ctx, storage.Read{Consistency: storage.Stale}, cursor, 200)
-		for i := 0; i < len(tenants) && err == nil; i++ {
-			one := cluster.TenantRuns{TenantID: tenants[i].ID}
-			one.Bytes, err = n.w.replica.Size(run.KeyRange(one.TenantID))
-			if s.Bytes += one.Bytes; tenants[i].RunRetentionMS == nil {
-				s.KeptForEver = append(s.KeptForEver, one)
-			}
-		}
-		if err != nil {
-			n.log.Warn("failed to measure disk space used by runs", zap.Error(err))
-			return nil, false
-		}
-		if next == "" {
-			break
-		}
-		cursor, paged = next, true
+// measureRuns sizes the runs of each tenant.
+func (n *Node) measureRuns(ctx context.Context) (s *cluster.RunStorage, tenants int, err error) {
+	var ids []string
+	err = n.w.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
+		ids, err = tenancy.TenantIDs(r)
+		return err
+	})
+	s, sizes := &cluster.RunStorage{KeptForEver: []cluster.TenantRuns{}}, make([]cluster.TenantRuns, len(ids))
+	for i := 0; i < len(ids) && err == nil; i++ {
+		sizes[i].TenantID = ids[i]
+		sizes[i].Bytes, err = n.w.replica.Size(run.KeyRange(ids[i]))
+		s.Bytes += sizes[i].Bytes
 	}
-	slices.SortStableFunc(s.KeptForEver, func(a, b cluster.TenantRuns) int { return cmp.Compare(b.Bytes, a.Bytes) })
-	s.KeptForEver = s.KeptForEver[:min(len(s.KeptForEver), cluster.MaxKeptForEver)]
-	return s, paged
+	slices.SortStableFunc(sizes, func(a, b cluster.TenantRuns) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	for i := 0; i < len(sizes) && err == nil && len(s.KeptForEver) < cluster.MaxKeptForEver; i++ {
+		t, gone := n.w.directory.Tenant(ctx, sizes[i].TenantID)
+		if gone == nil && t.RunRetentionMS == nil {
+			s.KeptForEver = append(s.KeptForEver, sizes[i])
+		}
+	}
+	return s, len(ids), err
 }

@@ -284,9 +284,10 @@ func (g *Group) Each(visit func(Op) error) error {
 type mark struct{ undo, bytes int }
 
 // mark starts a new command: its size limit applies from here, and rollback returns to this point.
+// Earlier commands can no longer be rolled back.
 func (g *Group) mark() mark {
-	g.ceiling = g.bytes + MaxCommandBytes
-	return mark{undo: len(g.undo), bytes: g.bytes}
+	g.ceiling, g.undo = g.bytes+MaxCommandBytes, g.undo[:0]
+	return mark{bytes: g.bytes}
 }
 
 func errTooLarge() error {

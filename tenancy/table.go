@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -244,13 +245,14 @@ func (r *Records[T]) List(ctx context.Context, read storage.Read, tenantID, curs
 	if err != nil {
 		return nil, "", index, err
 	}
-	list = append([]T{}, list...)
+	if list == nil {
+		list = []T{}
+	}
 	for _, v := range builtins {
-		if t.ID(&v) > after {
-			list = append(list, v)
+		if name := t.ID(&v); name > after {
+			list = slices.Insert(list, sort.Search(len(list), func(i int) bool { return t.ID(&list[i]) > name }), v)
 		}
 	}
-	slices.SortFunc(list, func(a, b T) int { return strings.Compare(t.ID(&a), t.ID(&b)) })
 	if len(list) > limit {
 		list = list[:limit]
 		next = t.ID(&list[limit-1])

@@ -68,7 +68,14 @@ func (t *topic) makeRoom(h *Hub, n int) {
 	if len(t.buf) > 0 && (len(t.buf)+n > h.window || h.held.Load()+int64(n) > h.memory) {
 		t.drop(h)
 	}
+	if need := len(t.buf) + n; need > cap(t.buf) && need < shortJournal {
+		t.buf = append(make([]byte, 0, min(4*need, shortJournal)), t.buf...)
+	}
 }
+
+// shortJournal is the size up to which a window grows in large steps. With those of append, the frames
+// of a three-step run would be copied several times.
+const shortJournal = 12 << 10
 
 // keep holds a record for a later reader, in place of the older ones if there is no room. The caller
 // holds h.mu.

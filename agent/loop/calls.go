@@ -42,7 +42,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 			if p := recover(); p != nil {
 				w.log().Error("tool panicked", zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
 			}
-			w.results <- result
+			w.results <- &result
 		}()
 		spender := budget.Spender{UserID: caller.UserID, AgentID: caller.AgentID, Exempt: caller.Exempt}
 		result = w.invoke(budget.WithSpender(ctx, spender), in)
@@ -92,7 +92,7 @@ func (w *worker) await(action *Action) Outcome {
 	}
 	select {
 	case result := <-w.results:
-		return result
+		return *result
 	case <-more:
 		return Outcome{Kind: Overtaken}
 	case <-until:

@@ -47,7 +47,7 @@ type worker struct {
 	ended context.CancelFunc
 
 	calls   sync.WaitGroup // of tools
-	results chan Outcome
+	results chan *Outcome
 }
 
 var (
@@ -59,7 +59,7 @@ var (
 // work executes one leased run until it ends or this node has to give it up.
 func (r *Runtime) work(lease run.Lease, memory *capacity.Account) {
 	defer memory.Close()
-	w := &worker{r: r, lease: lease, memory: memory, results: make(chan Outcome, agent.MaxParallelCalls)}
+	w := &worker{r: r, lease: lease, memory: memory, results: make(chan *Outcome, agent.MaxParallelCalls)}
 	defer w.releaseSlot()
 	w.renew(time.Time{})
 	defer w.release()

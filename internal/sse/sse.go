@@ -48,7 +48,7 @@ func NewReader(r io.Reader, max int) *Reader {
 		max = DefaultMaxFrame
 	}
 	reader := &Reader{lines: bufio.NewScanner(r), max: max}
-	reader.lines.Buffer(nil, max+fieldName+len("\r\n"))
+	reader.lines.Buffer(make([]byte, min(max, 1<<10)), max+fieldName+len("\r\n"))
 	reader.lines.Split(reader.split)
 	return reader
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// The recently decoded records have at most 8 MiB of JSON.
+// The recently decoded records have at most 2 MiB of JSON.
 const (
-	recentSlots    = 2048
+	recentSlots    = 512
 	maxRecentBytes = 4 << 10
 )
 

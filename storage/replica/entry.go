@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -101,7 +102,8 @@ func decodeEntry(b []byte) (entry, error) {
 
 // changes returns the entry's changes for watchers. The keys are copies, the values are not.
 func (e entry) changes() ([]storage.Change, error) {
-	var out []storage.Change
+	header, _ := batchrepr.ReadHeader(e.repr)
+	out := slices.Grow([]storage.Change(nil), min(int(header.Count), len(e.repr)/2))
 	for r := batchrepr.Read(e.repr); ; {
 		kind, key, value, ok, err := r.Next()
 		if err != nil {

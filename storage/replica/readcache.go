@@ -10,9 +10,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 )
 
-// Limits of a readCache.
+// Limits of a readCache. The garbage collector lets the process grow to a multiple of what it holds.
 const (
-	readCacheBytes  = 8 << 20
+	readCacheBytes  = 2 << 20
 	maxWrittenValue = 4 << 10 // larger ones are rarely read back
 	maxCachedValue  = 64 << 10
 )

@@ -28,6 +28,9 @@ func (b *bench) growth() {
 	b.table.add("full store: an idle minute", "ms", []float64{ms(large)}, []float64{ms(small)}, "a hundredth")
 	for _, q := range questions() {
 		b.compare(q.name, both, func(g *grown) float64 { return g.cost(q, b.seconds/10) })
+		if q.writes {
+			both[1].settle(both[0])
+		}
 	}
 	b.compare("dispatch a queued run", both, (*grown).dispatch)
 	for _, g := range both {
@@ -87,13 +90,14 @@ type question struct {
 	name, method, path string
 	body               any
 	admin              bool // asked by the platform's administrator
+	writes             bool // its compactions must end before the next question, or they count as that one's
 }
 
 func questions() []question {
 	hello := map[string]any{"model": "tier:fast", "messages": []any{map[string]any{"role": "user", "content": "hello"}}}
 	placed := map[string]any{"run_request": harness.Body("hello", map[string]any{"agent_id": "{agent}"})}
 	return []question{
-		{name: "create a run", method: "POST", path: "/v1/agents/{agent}/runs", body: lasting()},
+		{name: "create a run", method: "POST", path: "/v1/agents/{agent}/runs", body: lasting(), writes: true},
 		{name: "get a run", method: "GET", path: "/v1/runs/{ended}"},
 		{name: "get its events", method: "GET", path: "/v1/runs/{ended}/events"},
 		{name: "list runs", method: "GET", path: "/v1/runs"},
@@ -104,7 +108,7 @@ func questions() []question {
 		{name: "list an agent's failed runs", method: "GET", path: "/v1/runs?status=failed&agent_id={agent}"},
 		{name: "get an agent", method: "GET", path: "/v1/agents/{agent}"},
 		{name: "list agents", method: "GET", path: "/v1/agents"},
-		{name: "chat", method: "POST", path: "/v1/chat/completions", body: hello},
+		{name: "chat", method: "POST", path: "/v1/chat/completions", body: hello, writes: true},
 		{name: "get the usage", method: "GET", path: "/v1/usage"},
 		{name: "explain a route", method: "POST", path: "/v1/federation/routes:explain", body: placed},
 		{name: "get the capabilities", method: "GET", path: "/v1/peer/capabilities"},

@@ -68,7 +68,7 @@ func ReadRecord(r storage.Reader, k Keys) (*Record, error) {
 // DecodeRequest returns the request that the run was created with, with defaults filled in.
 func (rec *Record) DecodeRequest() (run.Request, error) {
 	var req run.Request
-	if err := json.Unmarshal(rec.Request, &req); err != nil {
+	if err := req.UnmarshalJSON(rec.Request); err != nil {
 		return req, fmt.Errorf("run: failed to decode request: %w", err)
 	}
 	req.Options, req.Given = *rec.Options, 0
