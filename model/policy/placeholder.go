@@ -163,29 +163,3 @@ func (v *vault) conceal(s string, found []model.Redaction) (string, []model.Reda
 	out.WriteString(s[copied:])
 	return out.String(), all
 }
-
-// placeholderAt returns the value whose placeholder begins s, and the placeholder's length. Models
-// sometimes drop the brackets, so they are optional. more means that s is too short to decide.
-func (v *vault) placeholderAt(s string, final bool) (h *hidden, n int, more bool) {
-	name, bracket := strings.CutPrefix(s, "[")
-	for _, label := range v.labels {
-		size := len(label) + digestLen
-		if shared := min(len(name), len(label)); name[:shared] != label[:shared] {
-			continue
-		}
-		if !final && (len(name) < size || bracket && len(name) == size) {
-			return nil, 0, true
-		}
-		if len(name) < size {
-			continue
-		}
-		switch h := v.byName[name[:size]]; {
-		case h == nil:
-		case !bracket:
-			return h, size, false
-		case strings.HasPrefix(name[size:], "]"):
-			return h, size + len("[]"), false
-		}
-	}
-	return nil, 0, false
-}

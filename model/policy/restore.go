@@ -35,11 +35,11 @@ func (r *restorer) push(piece string, final bool) string {
 	var out strings.Builder
 	at, copied := 0, 0
 	for at < len(text) {
-		h, n, more := r.vault.placeholderAt(text[at:], final)
+		h, more := r.vault.placeholderAt(text[at:], final)
 		if more {
 			break
 		}
-		if h == nil || r.size > maxRestored {
+		if h.hidden == nil || r.size > maxRestored {
 			r.json.feed(text[at])
 			at++
 			continue
@@ -49,10 +49,13 @@ func (r *restorer) push(piece string, final bool) string {
 			value = h.escaped
 		}
 		out.WriteString(text[copied:at])
-		out.WriteString(value)
-		r.record(h)
+		out.WriteString(h.before + value + h.after)
+		r.record(h.hidden)
+		for i := range len(h.before) {
+			r.json.feed(h.before[i])
+		}
 		r.json.feed('x') // a value counts as a word, whatever it contains
-		at += n
+		at += h.size
 		copied = at
 	}
 	if r.held = text[at:]; final {
