@@ -46,6 +46,7 @@ type Provider struct {
 	o      Options
 	client *transport.Client
 	forms  quirks.Memory
+	plain  quirks.Plain
 	limits atomic.Pointer[map[string]int64] // the longest answers of the models, as far as they are known
 }
 
@@ -161,7 +162,7 @@ func (p *Provider) Embed(context.Context, string, *model.EmbedRequest) (*model.E
 
 // Chat implements model.Provider.
 func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
-	return toolnames.Rules{Properties: true}.Chat(ctx, name, req, sink, p.chat)
+	return toolnames.Rules{Properties: true}.Chat(ctx, name, req, sink, p.plain.Retry(p.chat))
 }
 
 func (p *Provider) chat(

@@ -44,6 +44,7 @@ type Provider struct {
 	client  *transport.Client
 	catalog *transport.Client // the lists of models are at another host
 	forms   quirks.Memory
+	plain   quirks.Plain
 }
 
 var _ model.Provider = (*Provider)(nil)
@@ -193,7 +194,7 @@ func mayNotList(err error) bool {
 func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
 	mayBeClaude := isClaude(name) || strings.Contains(name, "application-inference-profile/")
 	rules := toolnames.Rules{LetterFirst: !isClaude(name), Properties: mayBeClaude}
-	return rules.Chat(ctx, name, req, sink, p.chat)
+	return rules.Chat(ctx, name, req, sink, p.plain.Retry(p.chat))
 }
 
 func (p *Provider) chat(

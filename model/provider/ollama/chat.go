@@ -20,7 +20,7 @@ func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest
 	if err := p.client.RefusePDFs(name, req); err != nil {
 		return nil, err
 	}
-	return toolnames.Rules{}.Chat(ctx, name, req, sink, p.chat)
+	return toolnames.Rules{}.Chat(ctx, name, req, sink, p.plain.Retry(p.chat))
 }
 
 // lacks are the parameters that the format doesn't have.

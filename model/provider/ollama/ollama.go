@@ -35,6 +35,7 @@ type Options struct {
 
 // Provider calls one server. It is safe for concurrent use.
 type Provider struct {
+	plain  quirks.Plain
 	o      Options
 	client *transport.Client
 	forms  quirks.Memory

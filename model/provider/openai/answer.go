@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/quirks"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/provider/turns"
 )
@@ -149,7 +150,7 @@ type builder struct {
 	early    bool               // see model.ToolCallDelta
 	passed   *model.VendorState // the latest that the sink has got
 	text     strings.Builder
-	cut      *stopper
+	cut      *quirks.Stopper
 	thoughts strings.Builder
 	parts    []json.RawMessage
 	calls    []model.ToolCall
@@ -299,7 +300,7 @@ func (b *builder) response() (*model.ChatResponse, error) {
 		}
 	}
 	resp := b.whole()
-	if b.cut != nil && b.cut.done {
+	if b.cut != nil && b.cut.Done {
 		reason = "stop"
 	}
 	resp.FinishReason = turns.FinishReason(reason, len(b.calls) > 0)

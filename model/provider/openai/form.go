@@ -126,6 +126,9 @@ func (f form) learn(err error, body *chatRequest) (form, bool) {
 	if next, ok := f.learnUnsupported(said, body); ok {
 		return next, true
 	}
+	if body.StreamOptions != nil && said.any([]string{"stream_options", "include_usage"}) { // however it is worded
+		return f.omit("stream_options")
+	}
 	return f.learnOptional(err, said, body.tuned, body.lists)
 }
 

@@ -32,6 +32,7 @@ type Provider struct {
 	dialect atomic.Pointer[dialect]
 	probed  atomic.Pointer[embeddingProbe]
 	forms   quirks.Cache[form]
+	plain   quirks.Plain
 }
 
 var _ model.Provider = (*Provider)(nil)

@@ -11,9 +11,9 @@ import (
 
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/params"
+	"github.com/nexixai/agentos/model/provider/quirks"
 	"github.com/nexixai/agentos/model/provider/responses"
 	"github.com/nexixai/agentos/model/provider/transport"
-	"github.com/nexixai/agentos/model/provider/turns"
 )
 
 // The APIs through which a model can be called, for Options.APIs.
@@ -92,7 +92,7 @@ func (p *Provider) respond(
 		}
 		sent, dropped := p.forResponses(req, f)
 		dropped.Report(ctx, req)
-		resp, err := withStops(req.Stop, sink, func(sink func(model.Delta) error) (*model.ChatResponse, error) {
+		resp, err := quirks.WithStops(req.Stop, sink, func(sink func(model.Delta) error) (*model.ChatResponse, error) {
 			return adapter.Chat(ctx, name, sent, sink)
 		})
 		if err == nil {
@@ -182,37 +182,6 @@ func (p *Provider) explain(r *transport.Refusal) transport.Failure {
 		f.Field = "reasoning_effort"
 	}
 	return f
-}
-
-// withStops ends the text of a call before the first stop sequence, which the Responses API lacks.
-func withStops(
-	words []string, sink func(model.Delta) error, call func(func(model.Delta) error) (*model.ChatResponse, error),
-) (*model.ChatResponse, error) {
-	if len(words) == 0 {
-		return call(sink)
-	}
-	streamed, filtered := &stopper{words: words}, sink
-	if sink != nil {
-		filtered = func(d model.Delta) error {
-			if d.Text = streamed.push(d.Text); d == (model.Delta{}) {
-				return nil
-			}
-			return sink(d)
-		}
-	}
-	resp, err := call(filtered)
-	if resp == nil {
-		return nil, err
-	}
-	whole := &stopper{words: words}
-	if text := whole.push(resp.Message.Content); whole.done {
-		resp.Message.Content = text
-		resp.FinishReason = turns.FinishReason("stop", len(resp.Message.ToolCalls) > 0)
-	}
-	if rest := streamed.rest(); err == nil && rest != "" {
-		err = sink(model.Delta{Text: rest})
-	}
-	return resp, err
 }
 
 // apiOf returns the API to call first, and whether the operator has ruled out the other one.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/quirks"
 	"github.com/nexixai/agentos/model/provider/toolnames"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/provider/turns"
@@ -22,7 +23,7 @@ const maxTries = 12
 // may be through the Responses API.
 func (p *Provider) Chat(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
 	rules := toolnames.Rules{LetterFirst: p.dialect.Load().name == "gemini" || strings.Contains(name, "gemini"), Properties: isClaude(name)}
-	return rules.Chat(ctx, name, req, sink, p.negotiate)
+	return rules.Chat(ctx, name, req, sink, p.plain.Retry(p.negotiate))
 }
 
 // negotiate sends a request until it has a form that the model takes.
@@ -51,9 +52,9 @@ func (p *Provider) negotiate(
 			body.ReasoningEffort = "none"
 		}
 		body.dropped.Report(ctx, req)
-		var cut *stopper
+		var cut *quirks.Stopper
 		if body.Stop == nil && len(req.Stop) > 0 {
-			cut = &stopper{words: req.Stop}
+			cut = &quirks.Stopper{Words: req.Stop}
 		}
 		resp, err := p.chat(ctx, d, body, cut, sink)
 		body.countCache(resp)
@@ -78,7 +79,7 @@ func (p *Provider) negotiate(
 	}
 }
 
-func (p *Provider) chat(ctx context.Context, d *dialect, body *chatRequest, cut *stopper, sink func(model.Delta) error) (*model.ChatResponse, error) {
+func (p *Provider) chat(ctx context.Context, d *dialect, body *chatRequest, cut *quirks.Stopper, sink func(model.Delta) error) (*model.ChatResponse, error) {
 	resp, err := p.client.Do(ctx, transport.Request{Path: chatPath, Body: body, Memo: body.memo})
 	if err != nil {
 		return nil, err
@@ -91,7 +92,7 @@ func (p *Provider) chat(ctx context.Context, d *dialect, body *chatRequest, cut 
 	} else {
 		err = p.stream(resp, b, sink)
 	}
-	if rest := cut.rest(); err == nil && rest != "" {
+	if rest := cut.Rest(); err == nil && rest != "" {
 		err = b.say(rest, sink)
 	}
 	if err == nil && sink != nil && b.early && len(b.calls) > 0 {
@@ -184,7 +185,7 @@ func (b *builder) pass(m *message, whole bool, sink func(model.Delta) error) err
 			return err
 		}
 	}
-	if err := b.say(b.cut.push(m.Content.text+m.Refusal.text), sink); err != nil || sink == nil {
+	if err := b.say(b.cut.Push(m.Content.text+m.Refusal.text), sink); err != nil || sink == nil {
 		return err
 	}
 	for i := range pieces {
@@ -200,48 +201,4 @@ func (b *builder) pass(m *message, whole bool, sink func(model.Delta) error) err
 		}
 	}
 	return nil
-}
-
-// stopper ends a text before the first of some words, for models that refuse the parameter stop. What could be the beginning of a word is
-// held back until the next piece. A nil stopper lets everything pass.
-type stopper struct {
-	words []string
-	held  string
-	done  bool
-}
-
-// push takes the next piece and returns what is certain to stay.
-func (s *stopper) push(text string) string {
-	if s == nil {
-		return text
-	}
-	if s.done {
-		return ""
-	}
-	text = s.held + text
-	end, held := len(text), 0
-	for _, word := range s.words {
-		if at := strings.Index(text, word); at >= 0 && at < end {
-			end, s.done = at, true
-		}
-		for n := min(len(word)-1, len(text)); n > held; n-- {
-			if strings.HasSuffix(text, word[:n]) {
-				held = n
-			}
-		}
-	}
-	if s.done {
-		s.held = ""
-		return text[:end]
-	}
-	s.held = text[len(text)-held:]
-	return text[:len(text)-held]
-}
-
-// rest returns what is held back at the end.
-func (s *stopper) rest() string {
-	if s == nil {
-		return ""
-	}
-	return s.held
 }

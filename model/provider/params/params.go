@@ -37,6 +37,8 @@ const (
 	Penalties = FrequencyPenalty | PresencePenalty
 	// Hints are those that clients send unasked, and that a server may refuse without naming them.
 	Hints = Summary | Verbosity | CacheKey
+	// Optional are those that a refused request is tried without: all before ToolChoice.
+	Optional = ToolChoice - 1
 )
 
 // table has each parameter's name in model.Trace. Those that only tune an answer also have the
@@ -111,10 +113,26 @@ func omit[T any](s Set, value *T) {
 	}
 }
 
+type omittedKey struct{}
+
+// Omitted returns a context in which Report also names s, which the request has lost already.
+func (s Set) Omitted(ctx context.Context) context.Context {
+	return context.WithValue(ctx, omittedKey{}, s)
+}
+
+// Ignored returns what Report has named last.
+func Ignored(ctx context.Context) (s Set) {
+	for i := range table {
+		s |= Set(1 << i).If(slices.Contains(model.TraceOf(ctx).Ignored, table[i].name))
+	}
+	return s
+}
+
 // Report tells the gateway that the model gets req without s.
 func (s Set) Report(ctx context.Context, req *model.ChatRequest) {
 	var names []string
-	s &= Of(req)
+	omitted, _ := ctx.Value(omittedKey{}).(Set)
+	s = s&Of(req) | omitted
 	for i := range table {
 		if s&(1<<i) != 0 {
 			names = append(names, table[i].name)
