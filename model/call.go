@@ -114,7 +114,7 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m *candidate, sink func
 		}
 		defer release()
 		req = loaded
-		if t.answers, err = c.g.begin(c.caller, m.Info); err != nil {
+		if t.answers, err = c.begin(m); err != nil {
 			return t, err
 		}
 	}
@@ -141,6 +141,7 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m *candidate, sink func
 		// An adapter refuses what its format can't carry without asking the backend.
 		left := ctx.Err() != nil || t.out.err != nil || fault.Is(err, fault.UnsupportedCapability)
 		c.g.o.Routes.End(m.Backend, m.Model, Report{Err: err, Left: left, Latency: c.g.now().Sub(began), TenantID: c.caller.Tenant.ID})
+		c.admission.report(t.trace, err)
 		if err != nil && !left {
 			c.g.failing.tell(c.g.log, m.Backend, err, c.g.now())
 		}

@@ -161,7 +161,7 @@ func (g *Gateway) embedAt(ctx, callCtx context.Context, caller Caller, m Info, r
 		return nil, false, err
 	}
 	if !e.inProcess {
-		if _, err := g.begin(caller, m); err != nil {
+		if _, err := g.begin(caller, m, false); err != nil {
 			return nil, false, err
 		}
 	}

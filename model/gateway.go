@@ -324,11 +324,14 @@ func (g *Gateway) newReservation(ctx context.Context, caller Caller, candidates 
 }
 
 // begin asks the router whether a backend outside the node may be called now. answers is to be called when an answer begins.
-func (g *Gateway) begin(caller Caller, m Info) (answers func(), err error) {
+func (g *Gateway) begin(caller Caller, m Info, admitted bool) (answers func(), err error) {
 	r, ok := g.o.Routes.(ModelRouter)
 	if !ok {
 		return func() {}, g.o.Routes.Begin(m.Backend)
 	}
 	t := Target{TenantID: caller.Tenant.ID, Backend: m.Backend, Model: m.Model}
+	if paced, ok := r.(limitedRouter); ok && admitted {
+		return func() { r.Answers(t) }, paced.BeginAdmitted(t)
+	}
 	return func() { r.Answers(t) }, r.BeginModel(t)
 }

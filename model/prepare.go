@@ -20,7 +20,8 @@ type chatCall struct {
 	decision    Decision
 	candidates  []candidate
 	reservation quota.Reservation
-	left        room // of the tenant's budget
+	left        room       // of the tenant's budget
+	admission   *Admission // nil if the limiter doesn't apply
 }
 
 var _ Call = (*chatCall)(nil)

@@ -1,6 +1,9 @@
 package model
 
-import "context"
+import (
+	"context"
+	"net/http"
+)
 
 // Trace is what a provider tells the gateway about a chat call beside its result. The provider sets
 // the fields before it calls the sink or returns, from the goroutine that does so.
@@ -12,6 +15,8 @@ type Trace struct {
 	Input *Usage
 	// Partial is what had arrived of an answer if the call fails without returning a response.
 	Partial *ChatResponse
+	// Header is that of the latest HTTP response, for its rate limits. It may be nil.
+	Header http.Header
 }
 
 type traceKey struct{}

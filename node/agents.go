@@ -262,6 +262,7 @@ func (n *Node) openLoop() {
 		Agents:    w.catalog,
 		Tenants:   w.directory,
 		Gateway:   w.gateway,
+		Limiter:   n.modelLimiter(),
 		Tools:     w.tools,
 		Rulesets:  w.policy,
 		Deltas:    w.hub.Delta,
@@ -278,6 +279,7 @@ func (n *Node) openForwarding() {
 	w.forwarder = forward.New(forward.Options{
 		Runs:        w.runs.Outbound,
 		Holder:      w.runs.Service,
+		Limiter:     n.peerLimiter(),
 		Leases:      w.sessions,
 		Peers:       n.federation.peers,
 		Peerings:    n.cluster.peerings,

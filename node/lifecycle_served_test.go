@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -59,10 +60,13 @@ const (
 // loggingModel is the built-in model with a log. An answer that breaks off has no usage.
 type loggingModel struct {
 	*builtin.Provider
-	org *org
+	org  *org
+	busy *atomic.Int32 // calls in progress
 }
 
-func (o *org) models() []model.Provider { return []model.Provider{loggingModel{builtin.New(), o}} }
+func (o *org) models() []model.Provider {
+	return []model.Provider{loggingModel{builtin.New(), o, new(atomic.Int32)}}
+}
 
 func (m loggingModel) Chat(
 	ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error,
@@ -74,7 +78,7 @@ func (m loggingModel) Chat(
 			return sink(d)
 		}
 	}
-	resp, err := m.Provider.Chat(ctx, name, req, counting)
+	resp, err := m.limitedChat(ctx, name, req, counting)
 	a.complete, a.failed = err == nil, fault.Is(err, fault.Unavailable) || fault.Is(err, fault.RateLimited)
 	if resp != nil && a.failed {
 		resp.Usage, resp.FinishReason, a.output = nil, "", 0

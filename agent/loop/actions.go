@@ -111,6 +111,9 @@ func (w *worker) prepareModel(request *model.ChatRequest) Outcome {
 	if err != nil {
 		return Outcome{Kind: ModelPrepared, Err: err, Interrupted: w.ctx.Err() != nil}
 	}
+	if !w.admit(call) {
+		return Outcome{Kind: ModelLimited}
+	}
 	w.call = call
 	return Outcome{Kind: ModelPrepared, ModelRef: call.ModelRef(), Reservation: call.Reservation(), Cut: plannedCut(call)}
 }
@@ -123,9 +126,11 @@ func (w *worker) callModel() (Outcome, error) {
 	w.call = nil
 	began := time.Now()
 	result, err := call.Do(capacity.NewContext(w.ctx, w.memory), w.sink(call.ModelRef()))
+	w.returnTicket()
 	return Outcome{
 		Kind: ModelReturned, Result: result, Err: err, Took: time.Since(began),
 		Interrupted: err != nil && w.ctx.Err() != nil,
+		Advice:      w.admission.Advice, RetryAfter: w.admission.RetryAfter,
 	}, nil
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/capacity"
+	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/tenancy"
@@ -144,6 +145,8 @@ type Options struct {
 	Tools   Tools
 	// Rulesets may be nil; then no rules apply to only_tool runs, and tools' errors get no excerpts.
 	Rulesets *policy.Engine
+	// Limiter admits model calls. It may be nil.
+	Limiter *limiter.Set
 	// Waits may be nil; then nobody learns what a run is waiting for.
 	Waits Waits
 	// Deltas forwards fragments of answers to whoever follows the run; nil drops them.

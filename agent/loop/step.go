@@ -41,6 +41,8 @@ func (s *State) Step(in Outcome) Action {
 			return s.announceModelCall(in)
 		}
 		s.modelRefused(in, s.ref)
+	case ModelLimited:
+		return s.enqueue()
 	case ModelReturned:
 		s.modelReturned(in)
 	case ToolReturned:
@@ -217,8 +219,8 @@ func (s *State) appended(in Outcome) (Action, bool) {
 		if c.soon() {
 			s.lingerUntil = in.Now.Add(linger)
 		}
-	case CallModel:
-		return Action{Kind: CallModel}, true
+	case CallModel, Queue:
+		return Action{Kind: verb}, true
 	case CallTool:
 		return s.run(c), true
 	}
@@ -300,7 +302,7 @@ func (s *State) appendRefused(in Outcome) {
 	switch {
 	case err.Code == fault.PayloadTooLarge && len(s.facts) > 0 && len(intent) > 0:
 		s.factsFirst = true
-	case verb == Stop || verb == Park || verb == CallTool && len(intent) == 0:
+	case verb == Stop || verb == Park || verb == Queue || verb == CallTool && len(intent) == 0:
 		// The journal accepts neither what has happened nor an end of the run: try once more with a minimal end.
 		if s.fatal != nil && len(s.facts) == 0 {
 			s.final = true

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -38,6 +39,8 @@ const (
 	// Register and Park are only a State's intentions: a call, or the whole run, is left to others.
 	Register
 	Park
+	// Queue waits until the limiter admits the model call that was prepared last.
+	Queue
 )
 
 // Action is one action for the shell to execute.
@@ -115,6 +118,8 @@ const (
 	Overtaken
 	// WorkerFailed: the worker can't continue the run because of Outcome.Err.
 	WorkerFailed
+	// ModelLimited: the prepared call has to wait for the limiter.
+	ModelLimited
 )
 
 // Outcome describes what has happened since the last Action.
@@ -137,6 +142,11 @@ type Outcome struct {
 	Took        time.Duration
 	// Interrupted is set if the worker itself interrupted the action, because of a cancel, the deadline or a drain.
 	Interrupted bool
+	// Advice and RetryAfter are those of the model call's admission. Shed says that the call has left
+	// the limiter's queue without one.
+	Advice     limiter.Advice
+	RetryAfter time.Duration
+	Shed       bool
 
 	// Signals. Each stays in force once set, except that Signaled ends with the next Reloaded.
 	Signaled bool // the worker's effects are interrupted, and the journal says why

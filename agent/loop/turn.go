@@ -121,7 +121,7 @@ func (s *State) modelReturned(in Outcome) {
 	if in.Err == nil && s.context.summarizing {
 		body.Summary, body.SummaryRestored = s.summaryOf(in.Result)
 	} else if in.Err == nil {
-		s.modelBack = s.failures > s.faults
+		s.modelBack = in.Advice.Recall || s.failures > s.faults && !in.Advice.Limited
 		cut := in.Result.FinishReason == "length"
 		if body.Output, body.Truncated = s.output(&in.Result.Message, cut); !body.Truncated {
 			s.turns.record(completed.ID, s.firstCallID(body.Output), &in.Result.Message)
@@ -236,7 +236,7 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 		body.RetryInMS = new(int64)
 	case !err.Code.Retryable() || !unreachable(body.Error) && s.faults+1 >= maxAttempts:
 	default:
-		if pause := s.pause(in.Now, err.RetryAfter); in.Now.Add(pause).Before(s.plan.Deadline) {
+		if pause := s.retryIn(in, err); in.Now.Add(pause).Before(s.plan.Deadline) {
 			body.RetryInMS = new(pause.Milliseconds())
 		} else if reason := err.Details["reason"]; reason != "credit" && reason != "key" { // which time doesn't repair
 			body.Error.Message += payload.Text(fmt.Sprintf(" The run's timeout of %d ms leaves no time to retry; increase "+
@@ -261,7 +261,8 @@ func (s *State) pause(now time.Time, floor time.Duration) time.Duration {
 
 // mayWait reports whether the run waits so long for its model that it is to give up its worker. There is always something to journal then.
 func (s *State) mayWait(now time.Time) bool {
-	return s.plan.CanPark && s.waits == run.ForModel && s.waitUntil.Sub(now) >= parkedFrom && len(s.facts) > 0
+	return s.plan.CanPark && s.waits == run.ForModel && (s.waitUntil.Sub(now) >= parkedFrom || s.shed && s.waitUntil.After(now)) &&
+		len(s.facts) > 0
 }
 
 // lostAnswer returns the completion of a model call whose caller is gone. What the call spent is unknown, so the whole

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/internal/connlimit"
+	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -33,6 +34,8 @@ type worker struct {
 	state       *State
 	caller      model.Caller
 	call        model.Call // prepared but not sent yet
+	admission   model.Admission
+	models      []limiter.Key // that the latest call may wait for
 
 	memory       *capacity.Account // nil if the number of workers is fixed
 	slotReleased atomic.Bool
@@ -74,6 +77,7 @@ func (r *Runtime) work(lease run.Lease, memory *capacity.Account) {
 		}
 		_, err = w.guard(func() (Action, error) { return w.loop(action) })
 	}
+	w.returnTicket()
 	w.halt()
 	switch {
 	case err == nil || r.ctx.Err() != nil:
@@ -204,6 +208,9 @@ func (w *worker) loop(action Action) (Action, error) {
 		var in Outcome
 		var err error
 		w.prepareFor(&action)
+		if action.Kind != PrepareModel && action.Kind != Append && action.Kind != CallModel {
+			w.returnTicket()
+		}
 		switch action.Kind {
 		case Stop:
 			return action, w.end(action)
@@ -220,6 +227,8 @@ func (w *worker) loop(action Action) (Action, error) {
 				in = w.prepareModel(action.Request)
 				stop()
 			}
+		case Queue:
+			in, err = w.queue()
 		case CallModel:
 			in, err = w.callModel()
 		case CallTool:

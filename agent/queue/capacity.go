@@ -106,3 +106,10 @@ func (p Preferred) Free() int {
 	p.mu.Unlock()
 	return min(p.Sessions.Free(), room)
 }
+
+// Capacity returns the number of runs that this node works on concurrently at most.
+func (s *Sessions) Capacity() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.full
+}

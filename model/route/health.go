@@ -3,6 +3,7 @@ package route
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -94,7 +95,7 @@ func (h *health) reason(t model.Target) model.Reason {
 }
 
 // begin returns an error if the backend or the model is spared at the moment.
-func (h *health) begin(t model.Target) error {
+func (h *health) begin(t model.Target, admitted bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now, all := h.now(), subjects(t)
@@ -105,7 +106,7 @@ func (h *health) begin(t model.Target) error {
 		}
 		if wait := c.limited.Sub(now); wait > 0 && c.reason != "" {
 			return c.refusal(s, wait)
-		} else if wait > 0 {
+		} else if wait > 0 && (!admitted || c.binding.After(now)) {
 			return fault.New(fault.RateLimited, "The %s is rate limited; retry later or use another model.", s.name()).
 				With("service", s.backend).After(wait)
 		}
@@ -119,6 +120,19 @@ func (h *health) begin(t model.Target) error {
 		}
 	}
 	return nil
+}
+
+func (h *health) unusable(t model.Target, patience time.Duration) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.circuits) == 0 {
+		return false
+	}
+	now := h.now()
+	return slices.ContainsFunc(subjects(t), func(s subject) bool {
+		c := h.circuits[s.key]
+		return c != nil && (c.binding.After(now.Add(patience)) || c.wait(t.TenantID, now, h.cooldown) > 0)
+	})
 }
 
 // answers notes that an answer has begun: what it depends on works.
@@ -173,7 +187,7 @@ func (h *health) works(key string) {
 	}
 	delete(h.circuits, key)
 	if c.limited.After(h.now()) {
-		h.circuits[key] = &circuit{limited: c.limited}
+		h.circuits[key] = &circuit{limited: c.limited, binding: c.binding}
 	}
 }
 
@@ -189,6 +203,9 @@ func (h *health) failed(key, tenantID string, err error) {
 	}
 	if until := now.Add(min(fault.Of(err).RetryAfter, maxRetryAfter)); until.After(c.limited) {
 		c.limited = until
+		if !fault.Is(err, fault.RateLimited) || until.Sub(now) > time.Second {
+			c.binding = until
+		}
 	}
 	if fault.Is(err, fault.RateLimited) {
 		c.reason = ""
@@ -252,6 +269,7 @@ type circuit struct {
 	until    time.Time
 	trying   time.Time // start of the current trial call; zero if there is none
 	limited  time.Time // end of the pause that the backend has asked for
+	binding  time.Time // end of the part of it that also holds for calls that the limiter has admitted
 	tenantID string    // who has seen the failures, if it was one tenant
 	common   bool      // several have
 

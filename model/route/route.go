@@ -369,7 +369,9 @@ func (r *Router) Visible(t *tenancy.Tenant, backends []model.Backend) []model.In
 }
 
 // Begin implements model.Router.
-func (r *Router) Begin(backend string) error { return r.health.begin(model.Target{Backend: backend}) }
+func (r *Router) Begin(backend string) error {
+	return r.health.begin(model.Target{Backend: backend}, false)
+}
 
 // End implements model.Router.
 func (r *Router) End(backend, name string, rep model.Report) {
@@ -377,7 +379,16 @@ func (r *Router) End(backend, name string, rep model.Report) {
 }
 
 // BeginModel implements model.ModelRouter.
-func (r *Router) BeginModel(t model.Target) error { return r.health.begin(t) }
+func (r *Router) BeginModel(t model.Target) error { return r.health.begin(t, false) }
+
+// BeginAdmitted is BeginModel for a call that the limiter has admitted, to which the shortest pause
+// after a refusal doesn't apply.
+func (r *Router) BeginAdmitted(t model.Target) error { return r.health.begin(t, true) }
+
+// Unusable reports whether a model's circuit is open, or it is paused for longer than patience.
+func (r *Router) Unusable(t model.Target, patience time.Duration) bool {
+	return r.health.unusable(t, patience)
+}
 
 // Answers implements model.ModelRouter.
 func (r *Router) Answers(t model.Target) { r.health.answers(t) }

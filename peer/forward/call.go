@@ -40,6 +40,8 @@ type refusal struct {
 	reason string
 	// scope is the scope that the grant or the token lacks, if that is why.
 	scope string
+	// limit is the name of the quota that is exhausted, if that is why.
+	limit string
 	// received says how many bytes of each file the peer has, if the reason is filesMissing.
 	received []int64
 	// resetsAt is when an exhausted budget has room again, or nil.
@@ -86,6 +88,7 @@ func refusalOf(r *http.Response) *refusal {
 				NotTaken bool    `json:"not_taken"`
 				Reason   string  `json:"reason"`
 				Scope    string  `json:"scope"`
+				Limit    string  `json:"limit"`
 				Received []int64 `json:"received"`
 				ResetsAt string  `json:"resets_at"`
 			} `json:"details"`
@@ -103,7 +106,7 @@ func refusalOf(r *http.Response) *refusal {
 	no := &refusal{
 		status: r.StatusCode, code: e.Code, message: clip(e.Message),
 		attempt: e.Details.Attempt, notTaken: e.Details.NotTaken, reason: e.Details.Reason, scope: e.Details.Scope,
-		received: e.Details.Received,
+		received: e.Details.Received, limit: e.Details.Limit,
 	}
 	if at, err := time.Parse(time.RFC3339, e.Details.ResetsAt); err == nil {
 		no.resetsAt = new(at.UTC())

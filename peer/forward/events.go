@@ -98,6 +98,9 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 			more = false
 		}
 	}
+	if g.final != "" {
+		r.returnTicket()
+	}
 	if err := r.fetchResults(peer, g.files); err != nil {
 		return err
 	}

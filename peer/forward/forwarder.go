@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/retry"
 )
 
@@ -68,6 +69,8 @@ type Options struct {
 	Holder Holder
 	Leases Leases
 	Peers  Peers
+	// Limiter admits runs to busy peers; nil means a new one.
+	Limiter *limiter.Set
 	// Confirm brings what Peers knows about idle peerings up to date, and reports whether it had to.
 	// It may be nil.
 	Confirm func(ctx context.Context, peeringIDs ...string) bool
@@ -114,6 +117,7 @@ type Forwarder struct {
 // New returns a Forwarder, which does nothing until Start is called.
 func New(o Options) *Forwarder {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
+	o.Limiter = cmp.Or(o.Limiter, limiter.New(limiter.Options{}))
 	if o.Now == nil {
 		o.Now = time.Now
 	}

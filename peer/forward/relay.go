@@ -12,8 +12,8 @@ import (
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/retry"
-	"github.com/nexixai/agentos/peer/registry"
 )
 
 // Pauses between attempts.
@@ -58,6 +58,8 @@ type relay struct {
 	opened *http.Response
 	// sending has the calls whose outcomes are being sent to the executor.
 	sending map[string]bool
+	// ticket is held while the run is queued for a peer, or occupies it.
+	ticket *limiter.Ticket
 }
 
 // errDone ends a relay: there is nothing left to do for its run, or the run belongs to another node.
@@ -108,6 +110,7 @@ func (r *relay) advance() error {
 			err = r.follow()
 		}
 	}
+	r.returnTicket()
 	if r.finished {
 		ended := *r.it // other goroutines may still read that
 		ended.Ended, ended.CompletedAt = true, time.Now()
@@ -212,16 +215,20 @@ func (r *relay) again(most time.Duration) time.Duration {
 // offer chooses a target and records that in the store before a byte is sent.
 func (r *relay) offer() error {
 	if !r.inTime() {
+		r.returnTicket()
 		return r.idle(nil, longPause) // nobody has it, and the store ends it
 	}
 	changed := r.f.peersChanged()
-	target, peer, ok := r.choose()
-	if !ok && r.tries == 0 {
+	target, peer, busy := r.choose()
+	if target < 0 && r.tries == 0 {
 		if err := r.screen(); err != nil {
 			return err
 		}
 	}
-	if !ok {
+	if len(busy) > 0 {
+		return r.queue(changed, busy)
+	}
+	if target < 0 {
 		r.tries++
 		return r.idle(changed, longPause)
 	}
@@ -231,6 +238,7 @@ func (r *relay) offer() error {
 	offerID := id.New(id.Event)
 	err := r.store(func() error { return r.f.o.Runs.Offer(r.ctx, r.lease, target, peer.StackID, offerID) })
 	if fault.Is(err, fault.RateLimited) { // other runs have reserved the rest of its limit
+		r.returnTicket()
 		return r.idle(nil, run.LimitRetry)
 	}
 	if err != nil {
@@ -251,23 +259,6 @@ func (r *relay) screen() error {
 		return errDone
 	}
 	return err
-}
-
-// choose returns the next target that has a node that can be asked, starting with the current target.
-func (r *relay) choose() (target int, peer registry.Peer, ok bool) {
-	for i := range r.it.Targets {
-		target = (r.it.Next + i) % len(r.it.Targets)
-		if r.it.Refusals[target].Permanent {
-			continue
-		}
-		if r.it.Targets[target].Local { // offering it to this cluster queues it here
-			return target, registry.Peer{}, true
-		}
-		if peer, ok = r.f.node(&r.it.Targets[target], r.tries); ok {
-			return target, peer, true
-		}
-	}
-	return 0, registry.Peer{}, false
 }
 
 // tolerance returns for how long the route lets the peer be silent; 0 for as long as it likes.

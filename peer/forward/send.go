@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -14,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
@@ -49,6 +51,9 @@ func (r *relay) send() error {
 	if !r.inTime() {
 		return r.overdue(&peer)
 	}
+	if r.outstanding == 0 && !r.admit(target) { // it was offered when it was created
+		return r.recordRefusal(run.Refusal{StackID: peer.StackID, Code: fault.RateLimited, Message: busyMessage}, true)
+	}
 	body, err := r.request(&peer)
 	if fault.Is(err, fault.NotFound) { // a file of an earlier turn has just been deleted
 		return cmp.Or(r.idle(nil, firstPause), r.load())
@@ -75,10 +80,7 @@ func (r *relay) send() error {
 		return r.sendFiles(&peer, no.received)
 	case refused && (no.attempt >= r.it.Attempt || r.outstanding == 0 && no.sure()):
 		r.f.observe(target.Organization, "refused", began)
-		return r.recordRefusal(run.Refusal{
-			StackID: peer.StackID, Code: no.code, Message: no.message, ResetsAt: no.resetsAt, Reason: no.publicReason(),
-			Permanent: !no.code.Retryable() && no.code != fault.Unauthorized, // a peering may return
-		})
+		return r.refused(&peer, no)
 	case refused && no.reason == TenantDeleted: // it may have taken the run before
 		return r.giveUp(r.errDeleted())
 	case !refused && r.f.o.Wire.Unsent(err) && r.outstanding == 0:
@@ -94,13 +96,27 @@ func (r *relay) send() error {
 	return r.idle(nil, r.again(longPause))
 }
 
-// withdraw records that the run has definitely not been taken, so that it can go to another target.
-func (r *relay) withdraw(stackID string, code fault.Code, message string, permanent bool) error {
-	return r.recordRefusal(run.Refusal{StackID: stackID, Code: code, Message: message, Permanent: permanent})
+// refused records a peer's refusal, from which the limiter learns if the peer is busy.
+func (r *relay) refused(peer *registry.Peer, no *refusal) error {
+	var advice limiter.Advice
+	if no.code == fault.RateLimited {
+		advice = r.ticket.Done(limiter.Result{Outcome: limiter.Refused, Concurrent: strings.HasSuffix(no.limit, "max_concurrent_runs")})
+	}
+	return r.recordRefusal(run.Refusal{
+		StackID: peer.StackID, Code: no.code, Message: no.message, ResetsAt: no.resetsAt, Reason: no.publicReason(),
+		Permanent: !no.code.Retryable() && no.code != fault.Unauthorized, // a peering may return
+	}, advice.Limited && r.tries < maxRequeues)
 }
 
-// recordRefusal is withdraw for a refusal by the current target.
-func (r *relay) recordRefusal(why run.Refusal) error {
+// withdraw records that the run has definitely not been taken, so that it can go to another target.
+func (r *relay) withdraw(stackID string, code fault.Code, message string, permanent bool) error {
+	return r.recordRefusal(run.Refusal{StackID: stackID, Code: code, Message: message, Permanent: permanent}, false)
+}
+
+// recordRefusal is withdraw for a refusal by the current target. requeue says that the limiter
+// times the next attempt.
+func (r *relay) recordRefusal(why run.Refusal, requeue bool) error {
+	r.returnTicket()
 	why.Organization = r.it.Target().Organization
 	r.log().Info("failed to forward run to peer",
 		zap.String("organization", why.Organization), zap.String("peer_stack_id", why.StackID),
@@ -108,7 +124,9 @@ func (r *relay) recordRefusal(why run.Refusal) error {
 	if err := r.store(func() error { return r.f.o.Runs.Withdraw(r.ctx, r.lease, r.it.Attempt, why) }); err != nil {
 		return err
 	}
-	r.tries++
+	if r.tries++; requeue {
+		return r.load()
+	}
 	most := refusedPause
 	if !decides(why.Code) {
 		most = longPause // a temporary problem, such as an election

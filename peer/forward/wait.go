@@ -14,6 +14,7 @@ const (
 func (r *relay) setWaits(waits bool) {
 	if waits && !r.waits {
 		r.letGoAt = r.f.o.Now().Add(linger)
+		r.returnTicket() // a waiting run has no slot at its executor
 	}
 	r.waits = waits
 }

@@ -77,6 +77,7 @@ func (b *bench) measures() []measure {
 		{"formats", b.formats, false},
 		{"stored", b.storedResponses, false},
 		{"routed", b.routedRuns, false},
+		{"limits", b.limits, false},
 		{"distant", b.distant, false},
 		{"forward", b.forward, false},
 		{"tunnel", b.tunnel, false},

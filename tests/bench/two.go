@@ -18,6 +18,7 @@ import (
 type two struct {
 	acme, globex   *harness.Cluster
 	tenant, theirs *harness.Tenant
+	slots          *int // max_concurrent_runs of the grant, or nil
 }
 
 func (b *bench) organisations() *two {
@@ -66,7 +67,7 @@ func (t *two) pair(b *bench, url string) {
 	id := invited.Str("peering.peering_id")
 	theirs.Want(b.stage, 201, "POST", peerings, map[string]any{"token": invited.Str("token"), "expect_fingerprint": invited.Str("peering.fingerprints.ours")})
 	theirs.Want(b.stage, 200, "PUT", peerings+"/"+id+"/exports", map[string]any{"exports": []any{map[string]any{
-		"tenant_id": t.tenant.ID, "local_tenant_id": t.theirs.ID,
+		"tenant_id": t.tenant.ID, "local_tenant_id": t.theirs.ID, "quotas": map[string]*int{"max_concurrent_runs": t.slots},
 		"scopes": []string{"runs:create", "runs:read", "runs:cancel", "events:read", "tools:invoke", "models:invoke", "memory:read", "memory:write"},
 	}}})
 	t.tenant.Want(b.stage, 201, "PUT", "/v1/federation/routes/rte_bench", map[string]any{"route": map[string]any{

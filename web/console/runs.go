@@ -247,6 +247,9 @@ func waitsFor(w *client.Waiting) string {
 	case "quota":
 		return "Waiting for a slot: the quota " + w.Limit + " has been reached."
 	case "model":
+		if w.Limit != "" {
+			return "Waiting for its turn at a rate-limited model."
+		}
 		return "Waiting for the model, which is not responding."
 	case "peer":
 		return "Waiting for the organisation " + w.Peer + "."

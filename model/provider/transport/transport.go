@@ -224,6 +224,7 @@ func (c *Client) once(ctx context.Context, r Request, body jsonbody.Body, key st
 		return nil, nil, c.broken(ctx, err, true)
 	}
 	wait.pause()
+	model.TraceOf(ctx).Header = raw.Header
 	resp := &Response{Header: raw.Header, client: c, ctx: ctx, body: raw.Body, wait: wait, left: maxAnswer}
 	if raw.StatusCode == http.StatusOK {
 		resp.memory, resp.buffered = capacity.FromContext(ctx), 4<<10 // every call has a buffer

@@ -242,6 +242,9 @@ func waitsFor(r *client.Run) string {
 		what = "the tenant's quota " + w.Limit
 	case "model":
 		what = "a retry of the failed model call"
+		if w.Limit != "" {
+			what = "its turn at a rate-limited model"
+		}
 	case "conversation":
 		return "the earlier run " + w.RunID + " to finish"
 	}

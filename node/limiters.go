@@ -1,0 +1,39 @@
+package node
+
+import (
+	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/internal/metric"
+)
+
+// modelLimiter returns the limiter of the runs' model calls, and registers its metrics.
+func (n *Node) modelLimiter() *limiter.Set {
+	limits := limiter.New(limiter.Options{Workers: n.w.sessions.Capacity})
+	n.w.metrics.Registry.MustRegister(metric.Read(func(set metric.Set) {
+		for _, s := range limiterSeries(limits) {
+			labels := []string{"backend", s.Server, "model", s.Resource}
+			set("model_limiter_concurrency", "Learned limit on concurrent calls; 0 if none.", float64(s.Concurrency), labels...)
+			set("model_limiter_rate", "Learned limit on calls per second; 0 if none.", s.Rate, labels...)
+			set("model_limiter_queued", "Runs that wait for a limited model.", float64(s.Waiting), labels...)
+		}
+	}))
+	return limits
+}
+
+// peerLimiter returns the limiter of forwarded runs, and registers its metrics.
+func (n *Node) peerLimiter() *limiter.Set {
+	limits := limiter.New(limiter.Options{})
+	n.w.metrics.Registry.MustRegister(metric.Read(func(set metric.Set) {
+		for _, s := range limiterSeries(limits) {
+			labels := []string{"peering_id", s.Server, "tenant_id", s.Resource}
+			set("peer_limiter_concurrency", "Learned limit on concurrent runs; 0 if none.", float64(s.Concurrency), labels...)
+			set("peer_limiter_rate", "Learned limit on runs per second; 0 if none.", s.Rate, labels...)
+			set("peer_limiter_queued", "Runs that wait for a busy peer.", float64(s.Waiting), labels...)
+		}
+	}))
+	return limits
+}
+
+// limiterSeries adds a zero without labels, so that sums exist while nothing is limited.
+func limiterSeries(limits *limiter.Set) []limiter.Status {
+	return append(limits.List(), limiter.Status{})
+}

@@ -1,0 +1,81 @@
+package forward
+
+import (
+	"time"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/peer/registry"
+)
+
+// maxRequeues is how often a refused run returns to the queue without a backoff.
+const maxRequeues = 12
+
+const busyMessage = "The peer has reached its limit for this tenant's runs; retry later."
+
+// grantAt identifies the grant under which a target takes the run.
+func (r *relay) grantAt(t *run.Target) limiter.Key {
+	return limiter.Key{Server: t.PeeringID, Resource: r.lease.TenantID}
+}
+
+// admit reports whether the limiter lets the run be sent to a target now.
+func (r *relay) admit(t *run.Target) bool {
+	if r.ticket == nil {
+		r.ticket = r.f.o.Limiter.Try(r.grantAt(t))
+	}
+	return r.ticket.Admits(r.grantAt(t))
+}
+
+// returnTicket tells the limiter that the run doesn't occupy its peer any more.
+func (r *relay) returnTicket() {
+	var result limiter.Result
+	if r.ticket != nil && r.it.Phase == run.Accepted {
+		result.Outcome = limiter.Served
+	}
+	r.ticket.Done(result)
+	r.ticket = nil
+}
+
+// choose returns the next target that has room and a node that can be asked, starting with the
+// current target. If there is none, it returns -1 and the grants that only lack room.
+func (r *relay) choose() (target int, peer registry.Peer, busy []limiter.Key) {
+	for i := range r.it.Targets {
+		target = (r.it.Next + i) % len(r.it.Targets)
+		t := &r.it.Targets[target]
+		if r.it.Refusals[target].Permanent {
+			continue
+		}
+		if t.Local { // offering it to this cluster queues it here
+			return target, registry.Peer{}, nil
+		}
+		if peer, ok := r.f.node(t, r.tries); ok && r.admit(t) {
+			return target, peer, nil
+		} else if ok {
+			busy = append(busy, r.grantAt(t))
+		}
+	}
+	r.returnTicket()
+	return -1, registry.Peer{}, busy
+}
+
+// queue waits until one of the grants has room, or until the run or the peers change.
+func (r *relay) queue(changed <-chan struct{}, grants []limiter.Key) error {
+	r.ticket = r.f.o.Limiter.Enqueue(r.it.LimiterCaller(), grants...)
+	if len(grants) == len(r.it.Targets) { // no other target can appear
+		changed = nil
+	}
+	select {
+	case <-r.ticket.Ready():
+		if r.ticket.Admits(grants...) {
+			return nil
+		}
+		r.returnTicket() // the queue is full
+		return r.idle(nil, refusedPause)
+	case <-changed:
+	case <-r.wake:
+	case <-time.After(time.Until(r.it.Deadline)):
+	case <-r.ctx.Done():
+	}
+	r.returnTicket()
+	return r.load()
+}
