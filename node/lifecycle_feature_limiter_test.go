@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/provider/builtin"
 )
 
 // The model takes two calls of a node at a time, so that runs meet the other features while they are
@@ -21,14 +22,38 @@ var _ = register(feature{
 // InProcess makes the gateway treat a limited model like an outside one.
 func (m loggingModel) InProcess() bool { return !m.org.w.plan.has("limiter") }
 
+// unlimitedModel serves the quiet tenant, which the queue of another model must not delay.
+const unlimitedModel = "unlimited"
+
+func quietModel(w *world) string {
+	if w.plan.has("limiter") {
+		return builtin.Name + "/" + unlimitedModel
+	}
+	return "tier:fast"
+}
+
+func (m loggingModel) Models(ctx context.Context) ([]model.Info, error) {
+	list, err := m.Provider.Models(ctx)
+	if !m.InProcess() {
+		own := list[0]
+		own.ID, own.Model, own.Tiers = quietModel(m.org.w), unlimitedModel, nil
+		list = append(list, own)
+	}
+	return list, err
+}
+
 func (m loggingModel) limitedChat(
 	ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error,
 ) (*model.ChatResponse, error) {
+	if name == unlimitedModel {
+		return m.Provider.Chat(ctx, builtin.Echo, req, sink)
+	}
 	defer m.busy.Add(-1)
-	if m.busy.Add(1) > 2 && !m.InProcess() && model.TenantOf(ctx) == busyTenantID {
+	if m.busy.Add(1) > 2 && !m.InProcess() {
 		return nil, fault.New(fault.RateLimited, "The model is busy.").After(time.Second)
 	}
-	return m.Provider.Chat(ctx, name, req, sink)
+	resp, err := m.Provider.Chat(ctx, name, req, sink)
+	return resp, model.WithScope(err, model.ScopeRequest) // scripted failures open no circuit
 }
 
 func submitBatch(d *draw) step {

@@ -83,7 +83,7 @@ func addQuietTenant(w *world, o *org) {
 	q := &stateOf[quietTenants](w)[o.index]
 	q.client, q.nextFiring = o.addTenant(quietTenantID), time.Now().Truncate(time.Minute).Add(time.Minute)
 	for _, agentID := range []string{agentOf(o.index), scheduledAgent} {
-		_, err := q.client.PutAgent(w.ctx(), agentID, client.Agent{ModelRef: "tier:fast", ToolIDs: []string{"tool.wait"}})
+		_, err := q.client.PutAgent(w.ctx(), agentID, client.Agent{ModelRef: quietModel(w), ToolIDs: []string{"tool.wait"}})
 		w.must(err)
 	}
 	_, err := q.client.PutSchedule(w.ctx(), scheduleID(0), everyMinute(scheduledAgent, quietRun(o), "allow"))

@@ -1,13 +1,16 @@
 package node
 
 import (
+	"context"
+
 	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/metric"
+	"github.com/nexixai/agentos/peer/cluster"
 )
 
 // modelLimiter returns the limiter of the runs' model calls, and registers its metrics.
 func (n *Node) modelLimiter() *limiter.Set {
-	limits := limiter.New(limiter.Options{Workers: n.w.sessions.Capacity})
+	limits := n.newLimiter(n.w.sessions.Capacity)
 	n.w.metrics.Registry.MustRegister(metric.Read(func(set metric.Set) {
 		for _, s := range limiterSeries(limits) {
 			labels := []string{"backend", s.Server, "model", s.Resource}
@@ -21,7 +24,7 @@ func (n *Node) modelLimiter() *limiter.Set {
 
 // peerLimiter returns the limiter of forwarded runs, and registers its metrics.
 func (n *Node) peerLimiter() *limiter.Set {
-	limits := limiter.New(limiter.Options{})
+	limits := n.newLimiter(nil)
 	n.w.metrics.Registry.MustRegister(metric.Read(func(set metric.Set) {
 		for _, s := range limiterSeries(limits) {
 			labels := []string{"peering_id", s.Server, "tenant_id", s.Resource}
@@ -36,4 +39,27 @@ func (n *Node) peerLimiter() *limiter.Set {
 // limiterSeries adds a zero without labels, so that sums exist while nothing is limited.
 func limiterSeries(limits *limiter.Set) []limiter.Status {
 	return append(limits.List(), limiter.Status{})
+}
+
+// newLimiter returns a limiter that tells the other members when it leaves room for them.
+func (n *Node) newLimiter(workers func() int) *limiter.Set {
+	vacated := make(chan limiter.Key, 4)
+	n.down.background("limiter", func(ctx context.Context) {
+		for {
+			select {
+			case key := <-vacated:
+				n.callMembers(ctx, cluster.Request{LimiterVacated: &key})
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	limits := limiter.New(limiter.Options{Workers: workers, Vacated: func(key limiter.Key) {
+		select {
+		case vacated <- key:
+		default: // they probe by themselves, only later
+		}
+	}})
+	n.w.limiters = append(n.w.limiters, limits)
+	return limits
 }

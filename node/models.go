@@ -162,21 +162,31 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 }
 
 // backendOutcomes returns the outcomes of model calls at each member that reports them within a second.
-func (n *Node) backendOutcomes(ctx context.Context) []map[string]route.Outcome {
+func (n *Node) backendOutcomes(ctx context.Context) (all []map[string]route.Outcome) {
+	for _, answer := range n.callMembers(ctx, cluster.Request{BackendOutcomes: &struct{}{}}) {
+		var outcomes map[string]route.Outcome
+		_ = json.Unmarshal(answer, &outcomes) // an earlier release reports nothing
+		all = append(all, outcomes)
+	}
+	return append(all, n.w.router.Outcomes())
+}
+
+// callMembers sends q to the other members, and returns each Response.Probed that arrives within a second.
+func (n *Node) callMembers(ctx context.Context, q cluster.Request) []json.RawMessage {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	names := n.nodeNames()
-	all := make([]map[string]route.Outcome, len(names))
+	all := make([]json.RawMessage, len(names))
 	var wg sync.WaitGroup
 	for i, name := range names {
 		if m, _ := n.cluster.members.Load().Member(name); name != n.dir.id.StackID && n.cluster.transport != nil {
 			wg.Go(func() {
-				if a, err := n.cluster.transport.Call(ctx, m.ClusterAddr, name, cluster.Request{BackendOutcomes: &struct{}{}}); err == nil {
-					_ = json.Unmarshal(a.Probed, &all[i]) // an earlier release reports nothing
+				if a, err := n.cluster.transport.Call(ctx, m.ClusterAddr, name, q); err == nil {
+					all[i] = a.Probed
 				}
 			})
 		}
 	}
 	wg.Wait()
-	return append(all, n.w.router.Outcomes())
+	return all
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/capacity"
+	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/internal/running"
 	"github.com/nexixai/agentos/internal/safehttp"
@@ -80,6 +81,7 @@ type services struct {
 	runMemory      *capacity.Budget // nil if workers is set
 	backends       *backend.Backends
 	router         *route.Router
+	limiters       []*limiter.Set
 	gateway        *model.Gateway
 	rulesets       *policy.Rulesets
 	policy         *policy.Engine

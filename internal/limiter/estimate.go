@@ -62,6 +62,7 @@ type estimate struct {
 	window           int
 	served, grown    int // since the latest refusal: served calls, and slots added
 	probeAt, yieldTo time.Time
+	backoffTo        time.Time // applies while the node has no slot
 	probeWait        time.Duration
 	verdict          time.Duration // how long a refusal takes
 	freedAt          time.Time
@@ -96,6 +97,8 @@ func (e *estimate) due() time.Time {
 		return time.Time{}
 	case e.mode == byRate:
 		return later(e.pausedUntil, e.next)
+	case e.active == 0:
+		return later(e.pausedUntil, e.backoffTo)
 	case e.active >= e.window:
 		return later(e.pausedUntil, e.probeAt)
 	case e.active == e.window-1:
@@ -225,7 +228,7 @@ func (e *estimate) shrink(now time.Time, c call, fresh, certain bool) {
 	if e.doubt > maxDoubt {
 		e.begin(byRate)
 	} else if e.active == 0 {
-		e.pause(now, backoff(quickRetry, e.streak-quickRetries))
+		e.backoffTo = now.Add(backoff(quickRetry, e.streak-quickRetries))
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package limiter queues the calls to servers that refuse too many of them, and learns each server's
-// limit from its refusals. Nothing is stored or shared between nodes. DESIGN.md has the algorithm.
+// limit from its refusals. Nothing is stored. DESIGN.md has the algorithm.
 package limiter
 
 import (
@@ -13,8 +13,16 @@ import (
 // MaxQueue bounds the waiting calls of a Set.
 const MaxQueue = 4096
 
+const (
+	minBatch    = 8                      // queued calls
+	vacantAfter = 100 * time.Millisecond // enough for a run to ask for its next call
+)
+
 // Key names what has one limit: a backend and a model, or a peering and a tenant.
-type Key struct{ Server, Resource string }
+type Key struct {
+	Server   string `json:"server"`
+	Resource string `json:"resource"`
+}
 
 // Caller determines a call's place in the queue.
 type Caller struct {
@@ -28,6 +36,9 @@ type Options struct {
 	// Workers returns how many callers can exist at a time. Waiting calls take at most half of the
 	// workers that admitted calls leave. If it is nil, only MaxQueue applies.
 	Workers func() int
+	// Vacated is called when a batch has ended and leaves room that other nodes could Probe. It must
+	// not block, and may be nil.
+	Vacated func(Key)
 }
 
 // Set has a limiter for each key. It is safe for concurrent use.
@@ -47,6 +58,7 @@ type limiter struct {
 	waiting int
 	turns   map[string]uint64 // by tenant: the number of its latest admission from the queue
 	turn    uint64
+	spare   int // how often Vacated may be called for the latest batch
 	shedAt  time.Time
 	timer   *time.Timer
 }
@@ -141,7 +153,31 @@ func (t *Ticket) Done(r Result) Advice {
 	s.active--
 	l.finish(now, t.call, r)
 	s.dispatch(l, now)
+	if r.Outcome == Served && l.waiting == 0 && l.spare > 0 && s.o.Vacated != nil {
+		calls := l.calls
+		time.AfterFunc(vacantAfter, func() { s.vacate(l, calls) })
+	}
 	return Advice{Limited: l.mode != unlimited, Recall: now.Sub(l.shedAt) < memory && l.waiting <= s.bound()/2}
+}
+
+// vacate calls Vacated unless l has had another call.
+func (s *Set) vacate(l *limiter, calls int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l.calls == calls && l.waiting == 0 && l.spare > 0 {
+		l.spare--
+		s.o.Vacated(l.key)
+	}
+}
+
+// Probe makes a limiter with a queue try for more now, because another node has left room.
+func (s *Set) Probe(key Key) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l, now := s.limiters[key], time.Now(); l != nil && l.waiting > 0 {
+		l.probeAt, l.backoffTo, l.rate, l.doubt = now, now, 1.4*l.rate, 0
+		s.dispatch(l, now)
+	}
 }
 
 // Status describes a limiter. At most one of its limits is set; 0 means none.
@@ -219,6 +255,12 @@ func (s *Set) dispatch(l *limiter, now time.Time) {
 		for _, t := range s.queue {
 			if slices.Contains(t.wants, l) && (next == nil || compare(t, next, l.turns) < 0) {
 				next = t
+			}
+		}
+		if l.waiting >= minBatch {
+			l.spare = 1
+			if l.mode == byConcurrency {
+				l.spare = l.window
 			}
 		}
 		l.turn++

@@ -127,8 +127,15 @@ func simulate(t *testing.T, sc scenario, nodes int, seed uint64) (goodput, refus
 	synctest.Test(t, func(*testing.T) {
 		s := &server{scenario: sc, random: rand.New(rand.NewPCG(seed, 0)), began: time.Now()}
 		var runs sync.WaitGroup
-		for node := range nodes {
-			set := limiter.New(limiter.Options{})
+		sets := make([]*limiter.Set, nodes)
+		for i := range sets {
+			sets[i] = limiter.New(limiter.Options{Vacated: func(key limiter.Key) {
+				for _, other := range sets {
+					go other.Probe(key)
+				}
+			}})
+		}
+		for node, set := range sets {
 			for i := node; i < sc.runs; i += nodes {
 				runs.Go(func() {
 					random := rand.New(rand.NewPCG(seed, uint64(i+1)))

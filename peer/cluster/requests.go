@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/registry"
@@ -46,6 +47,8 @@ type Request struct {
 	ProbePeer json.RawMessage `json:"probe_peer,omitempty"`
 	// BackendOutcomes asks for the results of the other member's last model calls, in Response.Probed.
 	BackendOutcomes *struct{} `json:"backend_outcomes,omitempty"`
+	// LimiterVacated says that the caller has stopped using its share of a limited model or grant.
+	LimiterVacated *limiter.Key `json:"limiter_vacated,omitempty"`
 }
 
 // timeout limits the request. A probe or a claim has to outlast the other member's attempt to connect.
