@@ -64,7 +64,7 @@ type estimate struct {
 	probeAt, yieldTo time.Time
 	backoffTo        time.Time // applies while the node has no slot
 	probeWait        time.Duration
-	verdict          time.Duration // how long a refusal takes
+	verdict          time.Duration // how long recent refusals have taken at most
 	freedAt          time.Time
 	doubt            float64 // evidence that the limit is not on concurrency
 
@@ -123,6 +123,9 @@ func (e *estimate) admit(now time.Time, waited bool) call {
 	case e.mode == byConcurrency && e.active >= e.window:
 		step := 1 + e.grown/4
 		e.window, e.grown, e.probeAt = e.active+step, e.grown+step, now.Add(e.settling())
+		if e.grown == 1 { // most probes fail, and a late refusal must not cause more of them
+			e.probeAt = e.probeAt.Add(quickRetry)
+		}
 	default:
 		c.replaces = now.Equal(e.freedAt)
 	}
@@ -145,7 +148,7 @@ func (e *estimate) finish(now time.Time, c call, r Result) {
 		if e.served++; e.served == min(2+4*e.window, probeEvery) {
 			e.probeAt = now.Add(min(now.Sub(c.at)/2, yield)) // not while other nodes refill their slots
 		} else if e.served == probeEvery/4 && e.window > 2 {
-			e.yieldTo = now.Add(min(now.Sub(c.at)/4, yield) - probeEvery/2*e.verdict) // slow refills leave gaps anyway
+			e.yieldTo = now.Add(min(now.Sub(c.at)/4, yield) - 4*e.verdict) // slow refills leave gaps anyway
 		}
 	case r.Outcome == Served && e.mode == byRate:
 		if a := allowanceOf(r.Header, now); !a.known || a.left < 1.0/3 || c.number <= e.cut {
@@ -159,7 +162,7 @@ func (e *estimate) finish(now time.Time, c call, r Result) {
 func (e *estimate) refuse(now time.Time, c call, r Result) {
 	e.decay(now)
 	e.refused++
-	e.verdict = (e.verdict + min(now.Sub(c.at), time.Second)) / 2
+	e.verdict = max(e.verdict*3/4, min(now.Sub(c.at), 2*time.Second))
 	a := allowanceOf(r.Header, now)
 	exhausted := a.left < 0.1 || r.RetryAfter > time.Second && e.mode == unlimited
 	if e.pause(now, 0); r.RetryAfter > time.Second { // one second is the least that the header can say
