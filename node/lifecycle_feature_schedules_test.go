@@ -93,7 +93,8 @@ func pauseSchedule(d *draw) step {
 
 func checkFiredOnce(w *world, r *modelRun, e *journalEvent) {
 	s := stateOf[schedules](w)
-	if e.Type != event.RunCreated || s.puts[r.request] == 0 || r.parent != nil || r.org.index != r.request.origin {
+	if e.Type != event.RunCreated || s.puts[r.request] == 0 || r.parent != nil || r.source != nil ||
+		r.org.index != r.request.origin {
 		return
 	}
 	put(&s.runs, r.request, s.runs[r.request]+1)
