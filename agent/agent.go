@@ -116,6 +116,8 @@ type Tool struct {
 	// WaitMS is how long a call waits for its outcome from outside at most; 0 means as long as its run may.
 	WaitMS int64           `json:"wait_ms,omitempty"`
 	Config json.RawMessage `json:"config"`
+	// RetryForMS is how long a call is retried while the tool is down; nil means 30 s if it is idempotent, else 0.
+	RetryForMS *int64 `json:"retry_for_ms,omitempty"`
 	// SendCaller tells the tool whom each call is made for, and Bind fills in arguments with that.
 	SendCaller bool            `json:"send_caller,omitempty"`
 	Bind       caller.Bindings `json:"bind,omitempty"`

@@ -83,6 +83,7 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) erro
 		{t.waits(), feature.WaitingRuns},
 		{t.usesSeparateApprover(), feature.SeparateApprover},
 		{t.SendCaller || len(t.Bind) > 0, feature.ToolCallers},
+		{t.RetryForMS != nil, feature.ToolRetries},
 		{t.Bind.UsesOrigin(), feature.FirstOrigins},
 		{t.Kind == KindSearch && !slices.Contains(c.kinds, KindSearch), feature.SearchTools},
 	})

@@ -46,6 +46,7 @@ func gatedFields() []gatedField {
 		{"tool", "SeparateApprover", 7, `{"kind":"mcp","config":{"tools":{"a":{"approval":"always","separate_approver":true}}}}`},
 		{"tool", "ToolCallers", 12, `{"send_caller":true}`},
 		{"tool", "ToolCallers", 12, `{"bind":{"user":"user_id"},"input_schema":{"properties":{"user":{"type":"string"}}}}`},
+		{"tool", "ToolRetries", 18, `{"retry_for_ms":0}`},
 		{"tool", "FirstOrigins", 15, `{"bind":{"user":"origin"},"input_schema":{"properties":{"user":{"type":"string"}}}}`},
 		{"tool", "SearchTools", 12, `{"kind":"search"}`},
 	}

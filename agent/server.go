@@ -58,7 +58,7 @@ func (t *Tool) Offered() []Tool {
 		one := Tool{
 			ID: o.ToolID, TenantID: t.TenantID, Name: ToolName(o.ToolID), Kind: t.Kind, Description: o.Description, InputSchema: o.InputSchema,
 			Idempotent: t.Idempotent, Approval: t.Approval, WaitMS: t.WaitMS, Server: t.ID,
-			SeparateApprover: t.SeparateApprover, SendCaller: t.SendCaller,
+			SeparateApprover: t.SeparateApprover, SendCaller: t.SendCaller, RetryForMS: t.RetryForMS,
 		}
 		one.Bind, _ = t.Bind.Declared(o.InputSchema) // those that can't be bound were left out
 		own := config.Tools[o.Name]

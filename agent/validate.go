@@ -29,6 +29,7 @@ const (
 	MaxWaitMS = 30 * 24 * 60 * 60 * 1000
 	MaxSteps  = 1000
 
+	maxRetryForMS   = 10 * 60 * 1000
 	maxName         = 256
 	maxDescription  = 4 << 10
 	maxInstructions = 64 << 10
@@ -219,6 +220,8 @@ func (t *Tool) normalize(kinds []string) error {
 		return fault.Invalid("tool.approval", "approval must be \"never\" or \"always\".")
 	case t.WaitMS < 0 || t.WaitMS > MaxWaitMS:
 		return fault.Invalid("tool.wait_ms", "wait_ms must be between 1 and %d.", MaxWaitMS)
+	case t.RetryForMS != nil && (*t.RetryForMS < 0 || *t.RetryForMS > maxRetryForMS):
+		return fault.Invalid("tool.retry_for_ms", "retry_for_ms must be between 0 and %d.", maxRetryForMS)
 	case len(t.Description) > maxDescription || !utf8.ValidString(t.Description):
 		return fault.Invalid("tool.description", "description must be valid UTF-8 and at most %d bytes.", maxDescription)
 	case !isObject(t.InputSchema) || len(t.InputSchema) > maxSchema:

@@ -35,6 +35,8 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 	in.EffectID, in.Traceparent = action.EffectID, event.WithSpan(w.work.Traceparent, action.Span)
 	in.Question, in.Answer, in.Exchange = action.Question, action.Answer, new(action.Exchange)
 	in.Timeout, in.Screen = time.Duration(action.Requested.TimeoutMS)*time.Millisecond, w.screen(action.Restored)
+	leases, lease := w.r.o.Leases, w.lease
+	in.MayRetry = func() bool { return leases.Valid(lease) == nil } // or another node has the run
 	caller, checkOutput := w.caller, w.state.plan.CheckOutput
 	w.calls.Go(func() {
 		result := Outcome{Kind: WorkerFailed, CallID: callID, Err: errPanic}

@@ -140,7 +140,7 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 		err = unsent(err)
 	}
 	if in.Attachments != nil && k.o.Runs != nil {
-		in.Attachments.SessionLost = lost && k.o.Durable() == nil
+		in.Attachments.SessionLost = in.Attachments.SessionLost || lost && k.o.Durable() == nil // in any attempt
 		in.Attachments.Images = k.o.Runs().SaveToolImages(ctx, tenancy.Actor{Auth: in.Auth}, in.RunID, result.Images)
 	}
 	return result.Output, err

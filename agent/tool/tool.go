@@ -55,6 +55,9 @@ type Invocation struct {
 	// Screen returns what an embedding model may get of a JSON value under the run's ruleset, or nil for
 	// nothing. It may be nil.
 	Screen func(value json.RawMessage) json.RawMessage
+	// MayRetry, unless nil, lets Set.Invoke retry the call while its tool is down. It is asked before each
+	// further attempt. Timeout then applies to each attempt.
+	MayRetry func() bool
 }
 
 // User identifies whom a run is for.
@@ -106,6 +109,7 @@ type Set struct {
 	check   func(kind string) error
 	timeout time.Duration
 	schemas *schemas
+	outages outages
 	log     *zap.Logger
 }
 
@@ -193,13 +197,18 @@ func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage
 	if ctx.Err() != nil { // a kind may not notice that before it has sent its request
 		return nil, false, unsent(fmt.Errorf("tool: %s failed: %w", in.Tool.ID, context.Cause(ctx)))
 	}
+	return s.invokeWithRetries(ctx, kind, &in)
+}
+
+// attempt invokes the kind once.
+func (s *Set) attempt(ctx context.Context, kind Kind, in *Invocation) (output json.RawMessage, truncated bool, err error) {
 	timeout := in.Timeout
 	if timeout <= 0 {
 		timeout = s.Timeout(in.Tool)
 	}
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	output, err = s.guarded(bounded, kind, &in)
+	output, err = s.guarded(bounded, kind, in)
 	if question, ok := errors.AsType[*mcp.Question](err); ok {
 		return nil, false, question
 	}
@@ -212,10 +221,8 @@ func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage
 		return output, truncated, nil
 	case err == nil:
 		err = fault.New(fault.Internal, "tool %s returned invalid JSON", in.Tool.ID)
-	case ctx.Err() != nil && Unsent(err):
-		return nil, false, unsent(fmt.Errorf("tool: %s failed: %w", in.Tool.ID, context.Cause(ctx)))
 	case ctx.Err() != nil:
-		return nil, false, fmt.Errorf("tool: %s failed: %w", in.Tool.ID, context.Cause(ctx))
+		return nil, false, interrupted(ctx, in.Tool, err)
 	case bounded.Err() != nil && !fault.Is(err, fault.Timeout) || errors.Is(err, context.DeadlineExceeded):
 		err = fault.New(fault.Timeout, "The tool did not respond within %d ms.",
 			timeout.Milliseconds()).With("timeout_ms", timeout.Milliseconds()).Because(err)

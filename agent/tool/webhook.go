@@ -136,7 +136,7 @@ func webhookOutput(
 		return nil, fault.New(fault.Timeout, "%.200s reported a timeout.", host).With("status", status).Because(said())
 	case status >= 500:
 		return nil, fault.New(fault.Unavailable, "%.200s failed with status %d.", host, status).
-			With("service", host).With("status", status).Because(said())
+			With("service", host).With("status", status).After(safehttp.RetryAfter(response.Header)).Because(said())
 	case status < 200 || status >= 300:
 		refusal := fault.New(fault.InvalidRequest, "%.200s refused the tool call with status %d.", host, status)
 		if status >= 400 { // unredacted like an output, so that a model can correct its call

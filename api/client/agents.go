@@ -103,6 +103,8 @@ type Tool struct {
 	Config      json.RawMessage `json:"config,omitempty"`
 	// SeparateApprover says that the requester of a call may not approve it.
 	SeparateApprover bool `json:"separate_approver,omitempty"`
+	// RetryForMS is how long a call is retried while the tool is down; nil means 30 s if it is idempotent, else 0.
+	RetryForMS *int64 `json:"retry_for_ms,omitempty"`
 	// SendCaller tells the tool whom each call is made for. Bind fills in arguments with that: it maps
 	// their names to user_id, principal_id, partner or origin.
 	SendCaller bool              `json:"send_caller,omitempty"`

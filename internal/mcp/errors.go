@@ -18,6 +18,8 @@ var (
 	// ErrEnded is in the chain of an error if the server didn't accept a request because it has
 	// ended the session. It wraps ErrUnsent.
 	ErrEnded = fmt.Errorf("mcp: the server closed the MCP session: %w", ErrUnsent)
+	// ErrInterrupted is in the chain of an error if a request ended without a valid response.
+	ErrInterrupted = errors.New("mcp: no valid response")
 )
 
 // rejected is the code by which the SDK marks requests that failed before there was a response.
@@ -66,5 +68,6 @@ func (s *Session) explain(ctx context.Context, x *exchange, err error, what stri
 	if status := x.status.Load(); status >= 300 {
 		return unavailable("could not %s: it returned status %d and may not be an MCP server", what, status)
 	}
+	err = fmt.Errorf("%w: %w", ErrInterrupted, err)
 	return unavailable("could not %s: the connection was interrupted, or the response is not valid MCP", what)
 }

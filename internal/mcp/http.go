@@ -155,7 +155,7 @@ func refusal(req *http.Request, resp *http.Response) error {
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 2*excerpt.MaxBytes)) // as far as it goes
 		sent := cmp.Or(resp.Request, req)                                    // with its OAuth token
 		return fault.New(fault.Unavailable, "The request to %.200s failed with status %d.", host, status).
-			With("service", host).With("status", status).Because(excerpt.New(sent, body))
+			With("service", host).With("status", status).After(safehttp.RetryAfter(resp.Header)).Because(excerpt.New(sent, body))
 	}
 	return nil
 }

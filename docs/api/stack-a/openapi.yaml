@@ -7469,6 +7469,7 @@ components:
             approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it."}
             separate_approver: {type: boolean, nullable: true, description: "With `approval: always`: the principal that created the run may not approve its calls. Default: `false`."}
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. Then it ends with `timeout`, and the run continues. Default: until the run's deadline."}
+            retry_for_ms: {type: integer, format: int64, nullable: true, description: "For a tool with a `url`: how long a call is retried while the tool is down, from 0 to 600000. Unless the tool is idempotent, only a call that was never delivered is retried. Default: 30000 for an idempotent tool, otherwise 0."}
             config: {$ref: "#/components/schemas/ToolConfig"}
             send_caller: {type: boolean, nullable: true, description: "Each call carries the organisation, tenant, principal and user that it is made for. Not for `agent` and `search`. Default: `false`."}
             bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments that the node fills in, and the model doesn't see. Each name maps to `user_id`, `principal_id`, `partner` or `origin`."}
@@ -7531,6 +7532,7 @@ components:
         updated_at: {type: string, format: date-time, description: Absent if the tool isn't the tenant's own.}
         approval: {type: string, enum: [never, always]}
         separate_approver: {type: boolean}
+        retry_for_ms: {type: integer, format: int64, minimum: 0}
         send_caller: {type: boolean}
         bind: {type: object, additionalProperties: {type: string, enum: [user_id, principal_id, partner, origin]}}
         wait_ms: {type: integer, format: int64, minimum: 1}

@@ -60,6 +60,9 @@ func toolRows(t *cli.Table, v *client.Tool) {
 	t.Row("name", v.Name)
 	t.Row("kind", v.Kind)
 	t.Row("repeatable", cli.YesNo(v.Idempotent, "")) // whether it may be called again when the result of a call is unknown
+	if v.RetryForMS != nil {
+		t.Row("retried for", (time.Duration(*v.RetryForMS) * time.Millisecond).String())
+	}
 	if v.Approval != "" {
 		t.Row("approval", v.Approval)
 	}

@@ -69,7 +69,7 @@ func keepApprovals(v, before *client.Tool, separateNamed bool) error {
 		someApproved = false
 	}
 	v.Approval = cmp.Or(v.Approval, before.Approval)
-	v.WaitMS = before.WaitMS
+	v.WaitMS, v.RetryForMS = before.WaitMS, cmp.Or(v.RetryForMS, before.RetryForMS)
 	if !separateNamed && (v.Approval == "always" || someApproved) {
 		v.SeparateApprover = before.SeparateApprover
 	}
