@@ -38,8 +38,9 @@ func Define(reg *storage.Registry) *Commands {
 		},
 		tools: tenancy.Table[Tool]{
 			Part: "tools", Noun: "tool", Plural: "tools",
-			ID:    func(t *Tool) string { return t.ID },
-			Dates: func(t *Tool) (created, updated *time.Time) { return &t.CreatedAt, &t.UpdatedAt },
+			Upgrade: func(t *Tool) { t.NormalizeCase() },
+			ID:      func(t *Tool) string { return t.ID },
+			Dates:   func(t *Tool) (created, updated *time.Time) { return &t.CreatedAt, &t.UpdatedAt },
 		},
 	}
 	c.putAgent = storage.Define(reg, "agent.put", c.evalPutAgent)
@@ -61,7 +62,11 @@ func Define(reg *storage.Registry) *Commands {
 	c.agents.Declare(reg, "agent", tenancy.ExportJSON(tenancy.Whole[Agent]))
 	tenancy.DeclareExported(reg, "agent_revision", "tenant/{tenant}/agent-revisions/{agent}/{order}",
 		tenancy.ExportJSON(tenancy.Whole[Agent]))
-	c.tools.Declare(reg, "tool", tenancy.ExportJSON(func(t *Tool) *Tool { t.Config = RedactConfig(t.Config); return t }))
+	c.tools.Declare(reg, "tool", tenancy.ExportJSON(func(t *Tool) *Tool {
+		t.NormalizeCase()
+		t.Config = RedactConfig(t.Config)
+		return t
+	}))
 	tenancy.Derived.Declare(reg, "tenant/{tenant}/tool-names/{name}")
 	return c
 }

@@ -47,6 +47,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 		updated: func(v *agent.Tool) time.Time { return v.UpdatedAt },
 		owner:   func(t *agent.Tool) (id, tenantID *string) { return &t.ID, &t.TenantID },
 		check: func(t *agent.Tool) error {
+			c.bodyWarnings = append(c.bodyWarnings, t.NormalizeCase()...)
 			if err := checkIndentedApproval(t); err != nil {
 				return err
 			}

@@ -40,6 +40,8 @@ type Table[T any] struct {
 	Prefix string
 	// DeleteAction replaces "delete" in the audit log's action. Optional.
 	DeleteAction string
+	// Upgrade converts a record that was read to its current form. Optional.
+	Upgrade func(*T)
 
 	managedBy func(*T) *string // set by DefineManage
 	manage    storage.Call[manageArgs, struct{}]
@@ -98,6 +100,9 @@ func (t *Table[T]) Decode(key string, raw []byte) (*T, error) {
 		v := new(T)
 		if err := json.Unmarshal(raw, v); err != nil {
 			return nil, fmt.Errorf("tenancy: failed to decode %s: %w", t.Noun, err)
+		}
+		if t.Upgrade != nil {
+			t.Upgrade(v)
 		}
 		return v, nil
 	})

@@ -1,7 +1,7 @@
 package tool
 
 import (
-	"encoding/json"
+	"cmp"
 	"maps"
 	"net/url"
 	"slices"
@@ -70,9 +70,6 @@ func (k *A2A) Check(t *agent.Tool) error {
 	case c.TimeoutMS < 0 || c.TimeoutMS > MaxTimeout.Milliseconds():
 		return fault.Invalid("tool.config.timeout_ms", "config.timeout_ms must be between 0 and %d.", MaxTimeout.Milliseconds())
 	}
-	if err := quota.ValidateUSD("tool.config.per_call_usd", c.PerCallUSD); err != nil {
-		return err
-	}
 	if _, err := k.options(t); err != nil || k.Usable == nil {
 		return err
 	}
@@ -85,10 +82,9 @@ func (k *A2A) options(t *agent.Tool) (o a2a.Options, err error) {
 	if err := strictjson.Decode(t.Config, &c); err != nil {
 		return o, fault.New(fault.Internal, "invalid config for %s", t.ID).Because(err)
 	}
-	var anyCase A2AConfig // releases took Card_Key too, and a signature must not go unchecked
-	_ = json.Unmarshal(t.Config, &anyCase)
-	if len(c.CardKey) == 0 {
-		c.CardKey = anyCase.CardKey
+	// A release may have stored these unchecked; see agent.Tool.NormalizeCase.
+	if err := cmp.Or(checkRequest(c.URL, c.Headers), quota.ValidateUSD("tool.config.per_call_usd", c.PerCallUSD)); err != nil {
+		return o, err
 	}
 	quote := func(text []byte) string {
 		secrets := strings.Fields(strings.Join(slices.Collect(maps.Values(c.Headers)), " "))

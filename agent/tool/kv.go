@@ -95,6 +95,9 @@ func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
 
 // searchNamespace returns the namespace of a search, if the run may read it.
 func (in *Invocation) searchNamespace() (string, error) {
+	if err := (Search{}).Check(in.Tool); err != nil { // a release may have stored the config unchecked
+		return "", err
+	}
 	if named := searchConfigOf(in.Tool).Namespace; named != "" {
 		return named, in.checkGrant(tenancy.MemoryRead)
 	}

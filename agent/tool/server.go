@@ -94,6 +94,9 @@ func (k *Server) Close() { k.sweeper.close() }
 
 // options returns how the server that t is, or that offers t, is reached.
 func (k *Server) options(t *agent.Tool, c *ServerConfig) (mcp.Options, error) {
+	if err := checkRequest(c.URL, c.Headers); err != nil { // a release may have stored them unchecked
+		return mcp.Options{}, err
+	}
 	client, err := k.client(t, c)
 	return mcp.Options{
 		URL: c.URL, Client: client, Headers: c.Headers, Version: k.o.Version,
