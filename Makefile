@@ -69,7 +69,7 @@ nuke: build
 # The packages of the product. The suites in tests/ run the built binary.
 PRODUCT = $(shell $(GO) list ./... | grep -v /agentos/tests/)
 # The slowest suites, the longest first.
-SLOW    = cluster federation mcpconformance clients conformance deploy onenode faults released browser tools monitoring llamacpp bench
+SLOW    = cluster federation mcpconformance clients conformance deploy onenode faults released browser tools monitoring rest llamacpp bench
 SUITES  = $(filter-out $(SLOW:%=./tests/%/...),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
 # Packages that start processes or clusters, which `quick` leaves out.
 STARTERS = /(cmd/agentos|cmd/agentos/internal/fleet|node|node/nodetest|storage/replica|peer/cluster|peer/gossip)$$
@@ -161,7 +161,7 @@ coding-clients: build
 	AGENTOS_TEST_CODING=1 $(TEST_BINARY) $(GO) test -count=1 -v -run TestCoding ./tests/clients
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades cluster onenode federation suites kubernetes race race-packages macos
+PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades cluster onenode federation suites openapi kubernetes race race-packages macos
 
 # These measure delays, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting
@@ -187,6 +187,7 @@ part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|Test
 part.onenode      = ./tests/faults
 part.federation   = ./tests/federation
 part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk monitoring models browser bench)
+part.openapi      = ./tests/rest
 part.kubernetes   = -run TestKubernetes_ ./tests/deploy
 part.race         = -p 1 -run 'TestCluster_|TestKill_Leader|TestDesk|TestFaults_UnderWay|TestChat' $(addprefix ./tests/,cluster desk federation models)
 

@@ -121,7 +121,7 @@ type Tool struct {
 	// SendCaller tells the tool whom each call is made for, and Bind fills in arguments with that.
 	SendCaller bool            `json:"send_caller,omitempty"`
 	Bind       caller.Bindings `json:"bind,omitempty"`
-	// Offers are the tools of a server, which is a tool of kind mcp. LeftOut are those of its tools that can't be used, with the reasons.
+	// Offers are the tools of a server, which is a tool of kind mcp or rest. LeftOut are those of its tools that can't be used, with the reasons.
 	Offers  []Offer   `json:"offers,omitempty"`
 	LeftOut []LeftOut `json:"left_out,omitempty"`
 	// Card is the pinned card of an outside agent, and nil for any other tool.

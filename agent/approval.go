@@ -11,7 +11,7 @@ import (
 
 // serverSettings returns the per-tool settings of a server, and nothing for other kinds of tools.
 func (t *Tool) serverSettings() (config serverConfig) {
-	if t.Kind != mcp || json.Unmarshal(t.Config, &config) != nil {
+	if !t.IsServer() || json.Unmarshal(t.Config, &config) != nil {
 		return serverConfig{}
 	}
 	return config
@@ -73,9 +73,13 @@ func (t *Tool) checkApprovalNames() error {
 			for i, o := range t.Offers {
 				offered[i] = o.Name
 			}
+			server := "MCP server"
+			if t.Kind == KindREST {
+				server = "REST API"
+			}
 			return fault.Invalid("tool.config.tools",
-				"The MCP server has no tool %.100q; correct or remove its entry in config.tools. Available tools: %s.",
-				name, fault.Enumerate(offered))
+				"The %s has no tool %.100q; correct or remove its entry in config.tools. Available tools: %s.",
+				server, name, fault.Enumerate(offered))
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ const KindSearch = "search"
 func (t *Tool) ModelSchema() json.RawMessage { return t.Bind.Hide(t.InputSchema) }
 
 // checkCaller validates send_caller and bind. A server's tools are checked when they are pinned.
-func (t *Tool) checkCaller() error {
+func (t *Tool) checkCaller(kinds []string) error {
 	switch {
 	case t.SendCaller && (t.Kind == KindAgent || t.Kind == KindSearch):
 		return fault.Invalid("tool.send_caller", "send_caller is not supported for tools of kind %s.", t.Kind)
@@ -24,7 +24,7 @@ func (t *Tool) checkCaller() error {
 		return fault.Invalid("tool.bind",
 			"Tools of kind \"agent\" do not support the field \"bind\". Set \"bind\" on the called agent's own tools instead.")
 	}
-	if err := t.Bind.Validate(); err != nil || t.Kind == mcp {
+	if err := t.Bind.Validate(); err != nil || t.Kind == mcp || t.isREST(kinds) {
 		return err
 	}
 	declared, err := t.Bind.Declared(t.InputSchema)

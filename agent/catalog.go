@@ -212,7 +212,7 @@ func (c *Catalog) pin(ctx context.Context, t *Tool) error {
 	if err := c.pinCard(ctx, t); err != nil {
 		return err
 	}
-	if t.Kind == mcp && c.offers != nil {
+	if t.IsServer() && c.offers != nil {
 		var err error
 		if t.Offers, t.LeftOut, err = c.offers(ctx, t); err != nil {
 			return err

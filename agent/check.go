@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -60,7 +61,7 @@ func (c *Catalog) executable(ctx context.Context, needs []need) error {
 }
 
 // checkTool validates t and changes it to its stored form, except for what its server has to say.
-func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) error {
+func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err error) {
 	if err := by.CheckTenant("tenant_id", t.TenantID); err != nil {
 		return err
 	}
@@ -76,18 +77,25 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) erro
 			return err
 		}
 	}
-	if err := t.checkSeparateApprover(); err != nil {
+	t.Offers, t.LeftOut, t.Card, t.Server = nil, nil, nil, ""
+	if t.isREST(c.kinds) && c.offers != nil { // its tools follow from its config
+		if t.Offers, _, err = c.offers(ctx, t); err != nil {
+			return err
+		}
+	}
+	if err := cmp.Or(t.checkSeparateApprover(), t.checkApprovalNames()); err != nil {
 		return err
 	}
-	err := c.executable(ctx, []need{
+	err = c.executable(ctx, []need{
 		{t.waits(), feature.WaitingRuns},
 		{t.usesSeparateApprover(), feature.SeparateApprover},
 		{t.SendCaller || len(t.Bind) > 0, feature.ToolCallers},
+		{t.isREST(c.kinds), feature.RESTTools},
 		{t.RetryForMS != nil, feature.ToolRetries},
 		{t.Bind.UsesOrigin(), feature.FirstOrigins},
 		{t.Kind == KindSearch && !slices.Contains(c.kinds, KindSearch), feature.SearchTools},
 	})
-	if t.Offers, t.LeftOut, t.Card, t.Server = nil, nil, nil, ""; err != nil || c.prepare == nil {
+	if err != nil || c.prepare == nil {
 		return err
 	}
 	return c.prepare(ctx, t)

@@ -48,6 +48,7 @@ func gatedFields() []gatedField {
 		{"tool", "ToolCallers", 12, `{"bind":{"user":"user_id"},"input_schema":{"properties":{"user":{"type":"string"}}}}`},
 		{"tool", "ToolRetries", 18, `{"retry_for_ms":0}`},
 		{"tool", "FirstOrigins", 15, `{"bind":{"user":"origin"},"input_schema":{"properties":{"user":{"type":"string"}}}}`},
+		{"tool", "RESTTools", 18, `{"kind":"rest"}`},
 		{"tool", "SearchTools", 12, `{"kind":"search"}`},
 	}
 }
@@ -87,6 +88,16 @@ func TestGates_ownSearchKind(t *testing.T) {
 	setVersion("1")
 	if err := (gatedField{resource: "tool", definition: `{"kind":"search"}`}).put(t, c); err != nil {
 		t.Errorf("got %v, want no error", err)
+	}
+}
+
+// A program's own kind "rest" has no gate, and is a single tool.
+func TestGates_ownRESTKind(t *testing.T) {
+	c, setVersion := versionedCatalog(t, agent.KindREST)
+	setVersion("1")
+	stored, _, _, err := c.PutTool(t.Context(), by("tnt_a"), agent.Tool{ID: "tool.one", Kind: agent.KindREST})
+	if err != nil || stored.IsServer() {
+		t.Errorf("got %+v and %v, want a tool that is no server", stored, err)
 	}
 }
 

@@ -45,7 +45,7 @@ type serverConfig struct {
 }
 
 // Offered returns the tools that a server offers, as tools of their own. Their config is that of the server, with the server's name for the
-// tool as name.
+// tool as name, and only their own operation.
 func (t *Tool) Offered() []Tool {
 	var config serverConfig
 	var members map[string]json.RawMessage
@@ -53,6 +53,7 @@ func (t *Tool) Offered() []Tool {
 		return nil
 	}
 	delete(members, "tools")
+	operations := t.operations(members)
 	all := make([]Tool, 0, len(t.Offers))
 	for _, o := range t.Offers {
 		one := Tool{
@@ -61,6 +62,10 @@ func (t *Tool) Offered() []Tool {
 			SeparateApprover: t.SeparateApprover, SendCaller: t.SendCaller, RetryForMS: t.RetryForMS,
 		}
 		one.Bind, _ = t.Bind.Declared(o.InputSchema) // those that can't be bound were left out
+		if op, ok := operations[o.Name]; ok {
+			one.Idempotent = one.Idempotent || op.safe()
+			members["operations"], _ = json.Marshal([]operation{op}) // strings always encode
+		}
 		own := config.Tools[o.Name]
 		if own.Idempotent != nil {
 			one.Idempotent = *own.Idempotent
@@ -101,7 +106,7 @@ func (c *Commands) find(r storage.Reader, tenantID, toolID string, builtins []To
 		return c.findOffered(r, tenantID, toolID)
 	case err != nil:
 		return nil, err
-	case t.Kind == mcp:
+	case t.IsServer():
 		return t.Offered(), nil
 	}
 	return []Tool{*t}, nil

@@ -120,6 +120,9 @@ func (t *Tool) configLimit() int {
 	if t.Kind == "agent" {
 		return maxConfig + maxSchema
 	}
+	if t.Kind == KindREST {
+		return maxConfig + maxOperationsSize
+	}
 	return maxConfig
 }
 
@@ -193,6 +196,7 @@ func ToolName(toolID string) string {
 // normalize fills in defaults and validates t, which may be of one of the further kinds. Errors name the field.
 func (t *Tool) normalize(kinds []string) error {
 	t.Name = ToolName(t.ID)
+	t.NormalizeCase()
 	isSearch := t.Kind == KindSearch && !slices.Contains(kinds, KindSearch) // a program may have added its own
 	if len(t.InputSchema) == 0 || string(t.InputSchema) == "null" {
 		t.InputSchema = json.RawMessage(`{"type":"object"}`)
@@ -214,8 +218,8 @@ func (t *Tool) normalize(kinds []string) error {
 	case len(t.Name) > maxToolName:
 		return fault.Invalid("tool_id",
 			"The tool id is too long: the function name derived from it must be at most %d characters.", maxToolName)
-	case !slices.Contains([]string{"http", "agent", "mcp", "worker", KindA2A, KindSearch}, t.Kind) && !slices.Contains(kinds, t.Kind):
-		return fault.Invalid("tool.kind", "A tool's kind must be http, worker, mcp, a2a, agent or search.")
+	case !slices.Contains([]string{"http", "agent", "mcp", "worker", KindA2A, KindSearch, KindREST}, t.Kind) && !slices.Contains(kinds, t.Kind):
+		return fault.Invalid("tool.kind", "A tool's kind must be http, rest, worker, mcp, a2a, agent or search.")
 	case t.Approval != "" && t.Approval != "never" && t.Approval != Always:
 		return fault.Invalid("tool.approval", "approval must be \"never\" or \"always\".")
 	case t.WaitMS < 0 || t.WaitMS > MaxWaitMS:
@@ -229,7 +233,7 @@ func (t *Tool) normalize(kinds []string) error {
 	case len(t.Config) > 0 && !isObject(t.Config) || len(t.Config) > t.configLimit():
 		return fault.Invalid("tool.config", "config must be a JSON object of at most %d bytes.", t.configLimit())
 	}
-	return t.checkCaller()
+	return t.checkCaller(kinds)
 }
 
 // OutputSchema returns the output schema of an agent or a run, which is in the given field, as it is stored: on one line, and nil for null. check

@@ -46,7 +46,7 @@ func (c *call) checkMisplacedApproval() error {
 func errMisplacedApproval(path string) error {
 	return fault.Invalid(path,
 		"The field %q is not supported. To require approval, set \"approval\" on the tool, or tooling.require_approval on "+
-			"the run. For one tool of an MCP server, set config.tools.NAME.approval.", path)
+			"the run. For one tool of an MCP server or a REST API, set config.tools.NAME.approval.", path)
 }
 
 // checkIndentedApproval refuses a tool's approval that is indented too far, under a member that

@@ -76,7 +76,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 		},
 		warnings: func(t *agent.Tool) []string {
 			if c.planned != nil { // the others need the tool's server
-				return append(tool.Unchecked(t.InputSchema), c.agentToolWarnings(t)...)
+				return slices.Concat(tool.Unchecked(t.InputSchema), tool.WebhookWarnings(t), c.agentToolWarnings(t))
 			}
 			return append(c.s.o.Catalog.ToolWarnings(c.ctx(), t), c.agentToolWarnings(t)...)
 		},

@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/feature"
@@ -95,11 +96,12 @@ func (n *Node) openToolAuth() {
 
 func (n *Node) openTools() {
 	w := &n.w
+	withOAuth := func(t *agent.Tool) (tool.Doer, error) { return w.toolAuth.Client(t) }
 	servers := tool.NewServer(tool.ServerOptions{
 		Client:   w.serverClient,
 		Runs:     func() tool.ServerRuns { return w.runs.Service },
 		Durable:  n.gate(feature.ToolSessions),
-		OAuth:    func(t *agent.Tool) (tool.Doer, error) { return w.toolAuth.Client(t) },
+		OAuth:    withOAuth,
 		Usable:   n.gate(feature.ToolWorkers),
 		Waits:    n.gate(feature.ServerQuestions),
 		Reported: n.reportedTools,
@@ -114,6 +116,7 @@ func (n *Node) openTools() {
 			tool.KindAgent:   tool.Agents{OptionsUsable: n.gate(feature.ToolConversations), CheckSchema: n.checkOutputSchema},
 			tool.KindMCP:     servers,
 			tool.KindA2A:     n.openOutsideAgents(),
+			agent.KindREST:   &rest.Kind{Client: w.serverClient, OAuth: withOAuth},
 			agent.KindSearch: tool.Search{Memory: w.memory},
 		}),
 		CheckKind: n.checkToolKind,

@@ -15,15 +15,30 @@ import (
 
 // Limits on the definitions that are stored of a server.
 const (
-	maxOffers      = 128
-	maxOffersSize  = 256 << 10
+	MaxOffers      = 128
+	MaxOffersSize  = 256 << 10
 	maxLeftOutSize = 128 << 10
 	maxOfferText   = 4 << 10
 	maxNameOfModel = 64 // the model vendors' limit
 )
 
+// restKind is implemented by package rest, which imports this one.
+type restKind interface {
+	Operations(t *agent.Tool) []mcp.Tool
+	CheckArguments(t *agent.Tool, input json.RawMessage) error
+}
+
 // Offers asks a server for its tools, and divides them into those that can be used here and the others.
 func (s *Set) Offers(ctx context.Context, t *agent.Tool) ([]agent.Offer, []agent.LeftOut, error) {
+	if kind, ok := s.kinds[t.Kind].(restKind); ok { // the tenant has written these, and can correct them
+		offers, left := s.divide(t.ID, kind.Operations(t), nil)
+		if len(left) > 0 {
+			reason, _, _ := strings.Cut(left[0].Reason, "; tools listed in") // the priority doesn't help here
+			return nil, nil, fault.Invalid("tool.config.operations", "The operation %q is invalid: %s.",
+				left[0].Name, strings.TrimSuffix(reason, "."))
+		}
+		return offers, nil, nil
+	}
 	kind, ok := s.kinds[t.Kind].(*Server)
 	if !ok {
 		return nil, nil, nil
@@ -42,7 +57,7 @@ func (s *Set) divide(serverID string, tools []mcp.Tool, wanted []string) (offers
 	names := map[string]string{agent.ToolName(serverID): "the server itself"}
 	full := fmt.Sprintf("the server exceeds the limit of %d tools or %d bytes of definitions; tools listed in "+
 		"config.tools have priority",
-		maxOffers, maxOffersSize)
+		MaxOffers, MaxOffersSize)
 	isWanted := func(i int) bool { _, found := slices.BinarySearch(wanted, tools[i].Name); return found }
 	all, reasons := make([]agent.Offer, len(tools)), make([]string, len(tools))
 	count, size := 0, 0
@@ -53,7 +68,7 @@ func (s *Set) divide(serverID string, tools []mcp.Tool, wanted []string) (offers
 			}
 			o := offerOf(serverID, &tools[i])
 			own := len(o.Name) + len(o.Description) + len(o.InputSchema)
-			if reasons[i] = s.unfit(&o, names); reasons[i] == "" && (count == maxOffers || size+own > maxOffersSize) {
+			if reasons[i] = s.unfit(&o, names); reasons[i] == "" && (count == MaxOffers || size+own > MaxOffersSize) {
 				reasons[i] = full
 			}
 			if reasons[i] == "" {

@@ -21,7 +21,11 @@ func (s *Set) CheckInput(t *agent.Tool, input json.RawMessage) error {
 }
 
 func (s *Set) checkInput(t *agent.Tool, input json.RawMessage) error {
-	return s.schemas.check(t.InputSchema, input, "The input", "the tool's schema")
+	err := s.schemas.check(t.InputSchema, input, "The input", "the tool's schema")
+	if kind, ok := s.kinds[t.Kind].(restKind); ok && err == nil {
+		return kind.CheckArguments(t, input)
+	}
+	return err
 }
 
 // answerSchema returns the schema in a question, which is the input of Ask, or nil.

@@ -158,6 +158,14 @@ func (k *Server) Check(t *agent.Tool) error {
 	if err := strictjson.Decode(t.Config, &config); err != nil {
 		return strictjson.Within("tool.config", err)
 	}
+	if err := config.Check(); err != nil {
+		return err
+	}
+	return k.o.Usable()
+}
+
+// Check validates all but the OAuth settings. Its errors name the field.
+func (config *ServerConfig) Check() error {
 	switch {
 	case (config.URL == "") == (config.Queue == ""):
 		return fault.Invalid("tool.config", "A tool of kind mcp must have exactly one of config.url and config.queue.")
@@ -179,12 +187,10 @@ func (k *Server) Check(t *agent.Tool) error {
 			return fault.Invalid("tool.config.tools", "approval must be \"never\" or \"always\" for the tool %.100q.", name)
 		}
 	}
-	if config.URL != "" {
-		if err := checkRequest(config.URL, config.Headers); err != nil {
-			return err
-		}
+	if config.URL == "" {
+		return nil
 	}
-	return k.o.Usable()
+	return checkRequest(config.URL, config.Headers)
 }
 
 // checkRequest rejects an address or headers that can't be used for requests, and masks that stand for secrets.

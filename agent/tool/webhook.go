@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -74,8 +75,7 @@ func (w *Webhook) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 	if err != nil {
 		return nil, err
 	}
-	var sent sending.Trace
-	request, err := http.NewRequestWithContext(sent.Watch(ctx), http.MethodPost, config.URL, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, config.URL, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -86,12 +86,6 @@ func (w *Webhook) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("User-Agent", "agentos-webhook")
 	request.Header.Set(HeaderEffect, in.EffectID)
-	if in.CorrelationID != "" {
-		request.Header.Set("X-Correlation-Id", in.CorrelationID)
-	}
-	if in.Traceparent != "" {
-		request.Header.Set("Traceparent", in.Traceparent)
-	}
 	now := w.now()
 	timestamp := strconv.FormatInt(now.Unix(), 10)
 	request.Header.Set(HeaderTimestamp, timestamp)
@@ -99,12 +93,30 @@ func (w *Webhook) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 		request.Header.Set(HeaderSignature, Sign(config.SigningSecret, timestamp, body))
 		webhook.Sign(request.Header, webhook.Key(config.SigningSecret), in.EffectID, now, body)
 	}
-	response, err := w.client.Do(request)
+	response, err := in.Send(w.client, request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	return ReadOutput(ctx, request, response, config.SigningSecret)
+}
+
+// Send sends the call's HTTP request with its trace context. Unsent holds for the error if the request
+// never had a connection.
+func (in *Invocation) Send(client Doer, request *http.Request) (*http.Response, error) {
+	if in.CorrelationID != "" {
+		request.Header.Set("X-Correlation-Id", in.CorrelationID)
+	}
+	if in.Traceparent != "" {
+		request.Header.Set("Traceparent", in.Traceparent)
+	}
+	var sent sending.Trace
+	ctx := request.Context()
+	response, err := client.Do(request.WithContext(sent.Watch(ctx)))
 	if err != nil {
 		return nil, cause(&sent, unreachable(ctx, request.URL.Host, err))
 	}
-	defer response.Body.Close()
-	return webhookOutput(ctx, &config, request, response)
+	return response, nil
 }
 
 // Sign returns the signature of a webhook call.
@@ -116,9 +128,9 @@ func Sign(secret, timestamp string, body []byte) string {
 	return "v1=" + hex.EncodeToString(mac.Sum(nil))
 }
 
-func webhookOutput(
-	ctx context.Context, config *WebhookConfig, request *http.Request, response *http.Response,
-) (json.RawMessage, error) {
+// ReadOutput returns the output or the error that an HTTP response stands for, from at most 1 MiB of
+// its body. The request's credentials and any further secrets are masked in an error.
+func ReadOutput(ctx context.Context, request *http.Request, response *http.Response, secrets ...string) (json.RawMessage, error) {
 	const most = 4 * MaxOutput
 	host := request.URL.Host
 	body, err := io.ReadAll(io.LimitReader(response.Body, most))
@@ -126,7 +138,7 @@ func webhookOutput(
 		return nil, unreachable(ctx, host, err)
 	}
 	status := response.StatusCode
-	said := func() *excerpt.Body { return excerpt.New(request, body, config.SigningSecret) }
+	said := func() *excerpt.Body { return excerpt.New(request, body, secrets...) }
 	switch {
 	case status == http.StatusTooManyRequests:
 		return nil, fault.New(fault.RateLimited, "%.200s is rate limiting requests.",
@@ -187,8 +199,8 @@ type reacher interface {
 	Reach(ctx context.Context, target *url.URL) error
 }
 
-// reachable returns a warning if client refuses the address of a tool, and how the operator can change that.
-func reachable(ctx context.Context, client Doer, address string) []string {
+// Reachable returns a warning if client refuses the address of a tool, and how the operator can change that.
+func Reachable(ctx context.Context, client Doer, address string) []string {
 	target, err := url.Parse(address)
 	c, ok := client.(reacher)
 	if err != nil || !ok {
@@ -206,7 +218,27 @@ func (w *Webhook) Warnings(ctx context.Context, t *agent.Tool) []string {
 	if strictjson.Decode(t.Config, &config) != nil {
 		return nil
 	}
-	return reachable(ctx, w.client, config.URL)
+	return append(WebhookWarnings(t), Reachable(ctx, w.client, config.URL)...)
+}
+
+// pathVariable matches {id}, but not ${ID}, which has its own warning.
+var pathVariable = regexp.MustCompile(`[^${]\{[^{}]+\}`)
+
+// WebhookWarnings says what a tool of kind http sends if its config was written for a REST API.
+func WebhookWarnings(t *agent.Tool) (warnings []string) {
+	const remedy = " To call an existing REST API, use the kind rest ('agentos tools add NAME --openapi FILE --url BASE')."
+	var config struct{ URL, Method string }
+	if t.Kind != KindHTTP || json.Unmarshal(t.Config, &config) != nil {
+		return nil
+	}
+	if config.Method != "" {
+		warnings = append(warnings, "config.method has no effect: each call is a POST of "+
+			"{tenant_id, run_id, tool_id, tool_call_id, input}."+remedy)
+	}
+	if pathVariable.MatchString(config.URL) {
+		warnings = append(warnings, "Variables in config.url are not filled in: {id} in its path is sent as %7Bid%7D."+remedy)
+	}
+	return warnings
 }
 
 // Repeatable implements Kind: the tool's owner declares whether the tool is idempotent.

@@ -42,6 +42,8 @@ type Config struct {
 	Scopes []string `json:"scopes,omitempty"`
 	// Issuer, if set, is the only authorization server that is accepted.
 	Issuer string `json:"issuer,omitempty"`
+	// TokenURL is the token endpoint for ClientCredentials. Without it, an MCP server is asked for it.
+	TokenURL string `json:"token_url,omitempty"`
 	// Prompt is sent with a login. Some servers issue a refresh token only with "consent".
 	Prompt string `json:"prompt,omitempty"`
 }
@@ -53,10 +55,10 @@ type serverConfig struct {
 	OAuth   *Config           `json:"oauth"`
 }
 
-// configOf returns the config of an MCP server that uses OAuth, or nil for any other tool.
+// configOf returns the config of an MCP server or REST API that uses OAuth, or nil for any other tool.
 func configOf(t *agent.Tool) *serverConfig {
 	var c serverConfig
-	if t == nil || t.Kind != "mcp" || strictjson.Decode(t.Config, &c) != nil || c.OAuth == nil {
+	if t == nil || !t.IsServer() && t.Server == "" || strictjson.Decode(t.Config, &c) != nil || c.OAuth == nil {
 		return nil
 	}
 	return &c
@@ -66,13 +68,16 @@ func configOf(t *agent.Tool) *serverConfig {
 func (c *serverConfig) binding() string {
 	o := c.OAuth
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %t %q %q %q", c.URL, c.interactive(), o.ClientID, o.Issuer, o.Scopes))
+	if o.TokenURL != "" {
+		sum = sha256.Sum256(append(sum[:], o.TokenURL...))
+	}
 	return hex.EncodeToString(sum[:16])
 }
 
 // interactive reports whether a person has to log in.
 func (c *serverConfig) interactive() bool { return c.OAuth.Grant != ClientCredentials }
 
-func (c *serverConfig) validate() error {
+func (c *serverConfig) validate(kind string) error {
 	const field = "tool.config.oauth"
 	o, secret := c.OAuth, c.OAuth.ClientSecret+c.OAuth.PrivateKey
 	for name := range c.Headers {
@@ -86,6 +91,10 @@ func (c *serverConfig) validate() error {
 			"OAuth requires config.url. If the tool uses config.queue, configure credentials on its worker instead.")
 	case o.Grant != "" && o.Grant != AuthorizationCode && o.Grant != ClientCredentials:
 		return fault.Invalid(field+".grant", "oauth.grant must be %s or %s.", AuthorizationCode, ClientCredentials)
+	case c.interactive() && kind == agent.KindREST:
+		return fault.Invalid(field+".grant", "oauth.grant must be %s for a tool of kind rest.", ClientCredentials)
+	case (o.TokenURL != "" || kind == agent.KindREST) && !oauth.Secure(o.TokenURL):
+		return fault.Invalid(field+".token_url", "oauth.token_url must be the https URL of the token endpoint.")
 	case max(len(o.ClientID), len(secret)) > maxMember:
 		return fault.Invalid(field, "client_id, client_secret and private_key must each be at most %d bytes.", maxMember)
 	case o.ClientSecret != "" && o.PrivateKey != "":
@@ -118,12 +127,17 @@ func (s *Service) Prepare(ctx context.Context, t *agent.Tool) error {
 	if c == nil {
 		return nil
 	}
-	if err := c.validate(); err != nil {
+	if c.interactive() {
+		c.OAuth.TokenURL = "" // a login discovers it
+	}
+	if err := c.validate(t.Kind); err != nil {
 		return err
 	}
 	needed := feature.ToolOAuth
 	if c.OAuth.Prompt != "" {
 		needed = feature.IssuerOptions
+	} else if c.OAuth.TokenURL != "" {
+		needed = feature.RESTTools
 	}
 	if err := needed.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return err

@@ -1,4 +1,4 @@
-// Package toolauth authorizes a node's requests to MCP servers with OAuth. A tool has one set of
+// Package toolauth authorizes a node's requests to MCP servers and REST APIs with OAuth. A tool has one set of
 // tokens, which all runs of its tenant use. They are sealed in the store, and renewed on demand by
 // the node that first needs a new one; see package credential.
 package toolauth
@@ -107,7 +107,7 @@ func (f doerFunc) Do(req *http.Request) (*http.Response, error) { return f(req) 
 // guarded returns the client for discovery, registration and token requests.
 func (s *server) guarded() mcp.Doer {
 	return doerFunc(func(req *http.Request) (*http.Response, error) {
-		issuer, err := url.Parse(s.OAuth.Issuer)
+		issuer, err := url.Parse(cmp.Or(s.OAuth.TokenURL, s.OAuth.Issuer))
 		if oauth.SameHost(req.URL, s.url) || err == nil && oauth.SameHost(req.URL, issuer) {
 			return s.o.Client.Do(req)
 		}

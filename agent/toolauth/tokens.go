@@ -1,6 +1,7 @@
 package toolauth
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -169,6 +170,14 @@ func (s *server) grant(ctx context.Context, t *tokens) (oauth.Token, error) {
 	credentials, err := s.credentials()
 	if err != nil {
 		return oauth.Token{}, err
+	}
+	if t.Client.TokenURL == "" && s.OAuth.TokenURL != "" {
+		t.Scopes = oauth.Union(s.OAuth.Scopes, t.Scopes)
+		t.Client = oauth.Client{
+			Credentials: credentials, TokenURL: s.OAuth.TokenURL, Issuer: cmp.Or(s.OAuth.Issuer, s.OAuth.TokenURL),
+			Resource: s.url.Scheme + "://" + s.url.Host + s.url.EscapedPath(), OmitResource: true,
+		}
+		return t.Client.FirstToken(ctx, s.guarded(), t.Scopes)
 	}
 	if t.Client.TokenURL == "" {
 		p, scopes, err := s.discover(ctx, t.Scopes)

@@ -76,12 +76,15 @@ func References(kind string, definition json.RawMessage) (refs []Object) {
 // Providers maps what can be referred to to an object that provides it.
 type Providers map[Object]Object
 
+// IsServer reports whether tools of a kind offer other tools.
+func IsServer(kind string) bool { return kind == "mcp" || kind == "rest" }
+
 // Add records that an object provides itself, and what else it stands for: an MCP server its tools, and
 // a route the agent for which it leads only to partners.
 func (p Providers) Add(o Object, definition json.RawMessage) {
 	p[o] = o
 	switch {
-	case o.Kind == kindTool && decoded[client.Tool](definition).Kind == "mcp":
+	case o.Kind == kindTool && IsServer(decoded[client.Tool](definition).Kind):
 		p[Object{kindServer, o.ID}] = o
 	case o.Kind == kindRoute:
 		r := decoded[client.Route](definition)

@@ -101,6 +101,9 @@ func nodeOf(token jsontext.Token) *yaml.Node {
 	return n
 }
 
+// Node returns d as it was parsed, for readers that convert only parts of it.
+func (d Document) Node() *yaml.Node { return d.node }
+
 // Names returns the names of d's members, in their order.
 func (d Document) Names() (names []string) {
 	for i := 0; i < len(d.node.Content); i += 2 {

@@ -80,7 +80,7 @@ func New(o Options) *Client {
 	return &Client{max: o.MaxBody, permit: o.permit, http: &http.Client{
 		Transport: o.Connections.Limit(all), Timeout: o.Timeout,
 		CheckRedirect: func(req *http.Request, via []*http.Request) error {
-			if o.MaxRedirects < 0 {
+			if o.MaxRedirects < 0 || req.Context().Value(noRedirects{}) != nil {
 				return http.ErrUseLastResponse
 			}
 			if len(via) > o.MaxRedirects {
@@ -285,4 +285,11 @@ func CertificateTrouble(err error) string {
 		return ": " + why
 	}
 	return ""
+}
+
+type noRedirects struct{}
+
+// WithoutRedirects returns a context for requests to which a redirect is the answer.
+func WithoutRedirects(ctx context.Context) context.Context {
+	return context.WithValue(ctx, noRedirects{}, true)
 }

@@ -223,7 +223,7 @@ func (s *Seller) agentFor(ctx context.Context, req *Request) (*agent.Agent, erro
 	} else if err != nil {
 		return nil, err
 	}
-	if t.Kind == "mcp" && t.Server == "" {
+	if t.IsServer() {
 		return nil, fault.Invalid("offer.tool_id",
 			"Cannot offer the whole tool server %s; offer.tool_id must name a single tool on the server.", t.ID)
 	}

@@ -100,6 +100,22 @@ func (c *Client) Token(ctx context.Context, client mcp.Doer, scopes []string) (T
 	return c.request(ctx, client, form)
 }
 
+// FirstToken is Token for a server without metadata. It finds out how the server takes a client's
+// secret, and c remembers that.
+func (c *Client) FirstToken(ctx context.Context, client mcp.Doer, scopes []string) (Token, error) {
+	c.Method = methodBasic
+	token, err := c.Token(ctx, client, scopes)
+	if !errors.Is(err, ErrRefused) || c.Secret == "" {
+		return token, err
+	}
+	c.Method = methodPost
+	token, second := c.Token(ctx, client, scopes)
+	if second != nil && !strings.Contains(fault.Of(err).Message, "invalid_client") { // the first has the true reason
+		return token, err
+	}
+	return token, second
+}
+
 // Refresh redeems a refresh token. The result has the same one unless the server rotates them.
 func (c *Client) Refresh(ctx context.Context, client mcp.Doer, refreshToken string) (Token, error) {
 	return c.request(ctx, client, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {refreshToken}})

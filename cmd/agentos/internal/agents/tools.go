@@ -76,6 +76,9 @@ func toolRows(t *cli.Table, v *client.Tool) {
 		t.Row("bound", name+" = "+v.Bind[name])
 	}
 	t.Row("description", v.Description)
+	if restRows(t, v) {
+		return
+	}
 	if v.Kind != "mcp" || v.Server != "" {
 		t.Row("input schema", string(v.InputSchema))
 	}

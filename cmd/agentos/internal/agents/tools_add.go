@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/apply"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -22,103 +24,138 @@ type serverConfig struct {
 	OAuth     *toolauth.Config  `json:"oauth,omitempty"`
 }
 
+// addFlags are the flags of "tools add".
+type addFlags struct {
+	tool              client.Tool
+	server            serverConfig
+	headerFile        string
+	timeout, retryFor time.Duration
+	agent             agentToolFlags
+	oauth             oauthFlags
+	api               importFlags
+}
+
 func toolsAddCommand(a *cli.App) *cobra.Command {
-	var config serverConfig
-	var headerFile string
-	var timeout time.Duration
-	var agent agentToolFlags
-	var oauth oauthFlags
-	v := client.Tool{Kind: "mcp"}
+	var o addFlags
+	v, config := &o.tool, &o.server
 	cmd := &cobra.Command{
-		Use:   "add NAME (--mcp URL | --queue QUEUE | --agent AGENT)",
-		Short: "Add an MCP server with all its tools, or an agent as a tool",
+		Use:   "add NAME (--mcp URL | --queue QUEUE | --openapi FILE | --agent AGENT)",
+		Short: "Add the tools of an MCP server or a REST API, or an agent as a tool",
 		Long: `Add a server that speaks the Model Context Protocol, or replace its definition. NAME becomes the first part of its tools'
 ids: crm offers tool.crm.find. In an agent's tool_ids, and in every other list of tools, tool.crm stands for all of them.
 
 The node reads the server's tool definitions, shows them, and pins them until you run "agentos tools refresh". A server
 that only your own network reaches has a queue instead of a URL: see "agentos tools serve".
 
+With --openapi and --url, the operations of a REST API become the tools. The document is OpenAPI 2.0, 3.0 or 3.1, in JSON
+or YAML. Choose up to 128 operations with --operation and --tag. All but GET and HEAD need approval, unless you say
+--no-approval. Each operation that can't be imported is named with the reason.
+
 With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.
 
-If the tool exists, it keeps wait_ms, config.tools and its approval settings, unless you change those (--approval never,
+If the tool exists, it keeps wait_ms, retry_for_ms, config.tools and its approval settings, unless you change those (--approval never,
 --separate-approver=false). Everything else is replaced: give headers, OAuth and the other flags again. A warning names
 the settings that were removed.`,
 		Example: `  agentos tools add crm --mcp https://crm.example.com/mcp --header-file crm.headers
   agentos tools add files --mcp http://127.0.0.1:3001/mcp --approval always
   agentos tools add wiki --mcp https://wiki.example.com/mcp --oauth login
+  agentos tools add shop --openapi shop.yaml --url https://shop.example.com/v1 --tag orders
   agentos tools add office --queue office
   agentos tools add parts --agent agt_parts --organization initech --history --description "Finds spare parts."`,
 		Args: cli.ExactArgs(1, "a name for the server or tool"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("timeout") {
-				if timeout < time.Millisecond {
-					return cli.UsageError("--timeout must be at least 1ms")
-				}
-				if cmd.Flags().Changed("timeout-ms") {
-					return cli.UsageError("--timeout can't be used with --timeout-ms")
-				}
-				config.TimeoutMS = timeout.Milliseconds()
-			}
-			err := agent.check(cmd)
-			if err == nil {
-				config.OAuth, err = oauth.read()
-			}
-			switch {
-			case err != nil:
-			case agent.config.AgentID != "":
-				v.Kind = "agent"
-				v.Config, err = agentToolConfig(a, &agent)
-			default:
-				v.Config, err = config.encode(headerFile)
-			}
-			if err != nil {
-				return err
-			}
-			toolID := "tool." + strings.TrimPrefix(args[0], "tool.")
-			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
-				stored, err := replaceTool(a, cmd, c, toolID, v)
-				if f := fault.Of(err); err != nil && f.Details["service"] != nil && f.Details["service"] != "quorum" {
-					return cli.Fail(cli.ExitUnreachable, err,
-						"check that the MCP server is running and that the nodes can reach the --mcp URL")
-				}
-				if err != nil {
-					return suggestOAuth(err)
-				}
-				if err := a.PrintResponse(c, func(t *cli.Table) { toolRows(t, stored) }); err != nil {
-					return err
-				}
-				a.WarnOfApply(stored.ID, stored.ManagedBy)
-				warnOfEntitlement(cmd.Context(), a, c.Client, stored)
-				return nil
-			})
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(a, cmd, args[0]) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&config.URL, "mcp", "", "the server's URL (streamable HTTP)")
 	f.StringVar(&config.Queue, "queue", "", "instead of --mcp: the queue of the tool worker that reaches the server")
-	f.StringVar(&headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE per line; their values are never shown")
-	f.StringVar(&v.Description, "description", "", "description of the tool; models see it for an agent, but not for an MCP server")
+	f.StringVar(&o.headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE per line; their values are never shown")
+	f.StringVar(&v.Description, "description", "", "description of the tool; models see it for an agent, but not for a server")
 	f.StringVar(&v.Approval, "approval", "", "whether each call needs a person's approval: always or never")
 	f.BoolVar(&v.SeparateApprover, "separate-approver", false, "with --approval always: the requester of a call may not approve it")
 	f.BoolVar(&v.SendCaller, "send-caller", false, sendCallerUsage)
 	f.StringToStringVar(&v.Bind, "bind", nil, bindUsage)
 	f.BoolVar(&v.Idempotent, "idempotent", false, "calls may be repeated when their outcome is unknown")
-	f.DurationVar(&timeout, "timeout", 0, "how long a call may take; 30s when left out")
+	f.DurationVar(&o.timeout, "timeout", 0, "how long a call may take; 30s when left out")
 	f.Int64Var(&config.TimeoutMS, "timeout-ms", 0, "the same as --timeout, in milliseconds")
-	agent.register(cmd)
-	oauth.register(cmd)
+	f.DurationVar(&o.retryFor, "retry-for", 0, "how long a call is retried while the server is down; 30s for idempotent tools when left out")
+	o.agent.register(cmd)
+	o.oauth.register(cmd)
+	o.api.register(cmd)
 	return cmd
 }
 
-// encode returns the config with the headers in headerFile, which may be "".
-func (c serverConfig) encode(headerFile string) (_ json.RawMessage, err error) {
-	if (c.URL == "") == (c.Queue == "") {
-		return nil, cli.UsageError("specify exactly one of --mcp, --queue or --agent")
+func (o *addFlags) run(a *cli.App, cmd *cobra.Command, name string) error {
+	toolID := "tool." + strings.TrimPrefix(name, "tool.")
+	if err := o.read(cmd); err != nil {
+		return err
 	}
-	if c.Headers, err = cli.ReadHeaders(headerFile); err != nil {
-		return nil, err
+	v, err := o.define(a, toolID)
+	if err != nil {
+		return err
 	}
-	return json.Marshal(c)
+	if o.api.print {
+		if err := checkOffline(&v); err != nil {
+			return err
+		}
+		return apply.PrintTool(a, toolID, v)
+	}
+	return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
+		stored, err := replaceTool(a, cmd, c, toolID, v)
+		if f := fault.Of(err); err != nil && v.Kind == "mcp" && f.Details["service"] != nil && f.Details["service"] != "quorum" {
+			return cli.Fail(cli.ExitUnreachable, err,
+				"check that the MCP server is running and that the nodes can reach the --mcp URL")
+		}
+		if err != nil {
+			return suggestOAuth(err)
+		}
+		if err := a.PrintResponse(c, func(t *cli.Table) { toolRows(t, stored) }); err != nil {
+			return err
+		}
+		a.WarnOfApply(stored.ID, stored.ManagedBy)
+		warnOfEntitlement(cmd.Context(), a, c.Client, stored)
+		return nil
+	})
+}
+
+// read checks the flags, and reads the credentials that they name.
+func (o *addFlags) read(cmd *cobra.Command) (err error) {
+	if cmd.Flags().Changed("timeout") {
+		if o.timeout < time.Millisecond {
+			return cli.UsageError("--timeout must be at least 1ms")
+		}
+		if cmd.Flags().Changed("timeout-ms") {
+			return cli.UsageError("--timeout can't be used with --timeout-ms")
+		}
+		o.server.TimeoutMS = o.timeout.Milliseconds()
+	}
+	if cmd.Flags().Changed("retry-for") {
+		o.tool.RetryForMS = new(o.retryFor.Milliseconds())
+	}
+	if err := cmp.Or(o.api.check(cmd, &o.tool), o.agent.check(cmd)); err != nil {
+		return err
+	}
+	if o.server.OAuth, err = o.oauth.read(); err == nil {
+		o.server.Headers, err = cli.ReadHeaders(o.headerFile)
+	}
+	return err
+}
+
+// define returns the tool that the flags describe.
+func (o *addFlags) define(a *cli.App, toolID string) (v client.Tool, err error) {
+	switch v = o.tool; {
+	case o.api.file != "":
+		v.Kind = "rest"
+		v.Config, err = o.api.config(a, toolID, o.server)
+	case o.agent.config.AgentID != "":
+		v.Kind = "agent"
+		v.Config, err = agentToolConfig(a, &o.agent)
+	case (o.server.URL == "") == (o.server.Queue == ""):
+		err = cli.UsageError("specify exactly one of --mcp, --queue, --openapi or --agent")
+	default:
+		v.Kind = "mcp"
+		v.Config, err = json.Marshal(o.server)
+	}
+	return v, err
 }
 
 func toolsRefreshCommand(a *cli.App) *cobra.Command {
@@ -178,10 +215,15 @@ func (f *agentToolFlags) register(cmd *cobra.Command) {
 
 // check refuses flags that belong to the other kind of tool.
 func (f *agentToolFlags) check(cmd *cobra.Command) error {
-	names, problem := []string{"organization", "history", "no-files", "output-schema"}, "requires --agent"
-	if f.config.AgentID != "" {
-		names, problem = []string{"mcp", "queue", "header-file", "oauth", "timeout", "timeout-ms", "idempotent"}, "can't be used with --agent"
+	if f.config.AgentID == "" {
+		return refuseFlags(cmd, "requires --agent", "organization", "history", "no-files", "output-schema")
 	}
+	return refuseFlags(cmd, "can't be used with --agent",
+		"mcp", "queue", "header-file", "oauth", "timeout", "timeout-ms", "idempotent", "retry-for")
+}
+
+// refuseFlags returns a usage error if one of the flags is set.
+func refuseFlags(cmd *cobra.Command, problem string, names ...string) error {
 	for _, name := range names {
 		if cmd.Flags().Changed(name) {
 			return cli.UsageError("--%s %s", name, problem)

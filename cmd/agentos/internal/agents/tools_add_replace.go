@@ -47,12 +47,17 @@ func replaceTool(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v c
 }
 
 // keepApprovals copies the approval settings that the command doesn't name from before to v.
-func keepApprovals(v, before *client.Tool, separateNamed bool) error {
+func keepApprovals(v, before *client.Tool, separateNamed bool) (err error) {
 	perTool := configMembers(before)["tools"]
 	var settings map[string]struct {
 		Approval string `json:"approval"`
 	}
-	if before.Kind == "mcp" && perTool != nil {
+	if before.Kind == "rest" && v.Kind == "rest" {
+		if perTool, err = keptSettings(v, before); err != nil {
+			return err
+		}
+	}
+	if (before.Kind == "mcp" || before.Kind == "rest") && perTool != nil {
 		if err := json.Unmarshal(perTool, &settings); err != nil {
 			return err
 		}
@@ -61,7 +66,7 @@ func keepApprovals(v, before *client.Tool, separateNamed bool) error {
 	for _, s := range settings {
 		someApproved = someApproved || s.Approval == "always"
 	}
-	if someApproved && v.Kind != "mcp" {
+	if someApproved && v.Kind != before.Kind {
 		if v.Approval == "" && before.Approval != "always" {
 			return cli.UsageError("replacing %s would remove its approval settings; specify --approval always or --approval never",
 				before.ID)
@@ -73,12 +78,11 @@ func keepApprovals(v, before *client.Tool, separateNamed bool) error {
 	if !separateNamed && (v.Approval == "always" || someApproved) {
 		v.SeparateApprover = before.SeparateApprover
 	}
-	if v.Kind != "mcp" || len(settings) == 0 {
+	if v.Kind != before.Kind || len(settings) == 0 {
 		return nil
 	}
 	config := configMembers(v)
 	config["tools"] = perTool
-	var err error
 	v.Config, err = json.Marshal(config)
 	return err
 }
@@ -89,6 +93,11 @@ func removedSettings(before, after *client.Tool) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(was)) {
 		if is[name] == nil && !slices.Contains([]string{"url", "queue", "agent_id", "files"}, name) {
 			names = append(names, name)
+		}
+	}
+	for _, o := range before.Offers {
+		if before.Kind == "rest" && !slices.ContainsFunc(after.Offers, func(a client.OfferedTool) bool { return a.ID == o.ID }) {
+			names = append(names, o.ID)
 		}
 	}
 	if before.Kind == "agent" && string(was["files"]) != "true" && string(is["files"]) == "true" {

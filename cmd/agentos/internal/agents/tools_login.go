@@ -28,6 +28,7 @@ func (o *oauthFlags) register(cmd *cobra.Command) {
 	f.StringVar(&o.keyFile, "oauth-private-key-file", "", "instead of a secret: file with the client's key (PKCS #8 PEM)")
 	f.StringSliceVar(&o.config.Scopes, "oauth-scope", nil, "scopes to request, instead of those that the server asks for")
 	f.StringVar(&o.config.Issuer, "oauth-issuer", "", "URL of the only authorization server to accept")
+	f.StringVar(&o.config.TokenURL, "oauth-token-url", "", "with client-credentials: the token endpoint; required with --openapi")
 	f.StringVar(&o.config.Prompt, "oauth-prompt", "", "prompt to send with a login; some servers issue a refresh token only with consent")
 }
 
@@ -40,7 +41,7 @@ func (o *oauthFlags) read() (_ *toolauth.Config, err error) {
 	case "client-credentials":
 		c.Grant = toolauth.ClientCredentials
 	default:
-		if c.Grant+c.ClientID+c.Issuer+c.Prompt+o.secretFile+o.keyFile == "" && len(c.Scopes) == 0 {
+		if c.Grant+c.ClientID+c.Issuer+c.TokenURL+c.Prompt+o.secretFile+o.keyFile == "" && len(c.Scopes) == 0 {
 			return nil, nil
 		}
 		return nil, cli.UsageError("specify --oauth login or --oauth client-credentials")

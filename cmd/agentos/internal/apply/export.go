@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/objectfile"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/textfile"
 )
 
@@ -89,6 +90,7 @@ func (e *export) add(a *cli.App, o storedObject) error {
 			variable := e.unique(variableName(o.id + "_" + strings.NewReplacer("config.headers.", "", "config.", "").Replace(f.path)))
 			e.Variables = append(e.Variables, variable)
 			f.value, err = json.Marshal(source{FromEnv: variable})
+		case isOperationDescription(f.path): // links to an API's documentation look like tokens
 		case hasSecretURL(text), f.typ == urlField && strings.Contains(text, "?"):
 			a.Say("warning: %s: %s has a URL that may contain a secret; check it before you commit the file",
 				o.name, cli.Escape(f.path))
@@ -106,6 +108,10 @@ func (e *export) add(a *cli.App, o storedObject) error {
 	text, err := objectfile.YAML(members{{o.noun, definition.encode()}}.encode())
 	e.addFile(base+".yaml", text)
 	return err
+}
+
+func isOperationDescription(path string) bool {
+	return strings.HasPrefix(path, "config.operations[") && strings.HasSuffix(path, ".description")
 }
 
 func variableName(text string) string {
@@ -146,8 +152,31 @@ func (e *export) print(a *cli.App, objects int) error {
 		fmt.Fprintln(a.Out, cli.Escape(file))
 	}
 	a.Say("%d objects written to %s", objects, cli.Escape(e.dir))
+	e.nameVariables(a)
+	return nil
+}
+
+func (e *export) nameVariables(a *cli.App) {
 	if len(e.Variables) > 0 {
 		a.Say("before running diff or apply, set the secrets in these environment variables: %s", strings.Join(e.Variables, ", "))
 	}
-	return nil
+}
+
+// PrintTool prints the file that an export would write for a tool, with variables for its secrets.
+func PrintTool(a *cli.App, toolID string, t client.Tool) error {
+	t.ID = toolID
+	e := &export{taken: make(map[string]bool)}
+	if err := e.add(a, storedObject{name: name{nounTool, toolID}, all: parseMembers(rawjson.MustMarshal(t))}); err != nil {
+		return err
+	}
+	e.nameVariables(a)
+	if a.Output != "json" {
+		_, err := a.Out.Write(e.contents[0])
+		return err
+	}
+	var file json.RawMessage
+	if err := objectfile.Decode(e.contents[0], "", &file); err != nil {
+		return err
+	}
+	return a.PrintJSON(file)
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/dependents"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -69,7 +70,7 @@ func (s *session) plan(ctx context.Context, objects []*object) error {
 	for _, o := range objects {
 		input.add(o.name, o.definition)
 		if o.noun == nounTool {
-			s.releasing[o.id] = o.definition.text("kind") != "mcp"
+			s.releasing[o.id] = !dependents.IsServer(o.definition.text("kind"))
 		}
 	}
 	if s.prune {

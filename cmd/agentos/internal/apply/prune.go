@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/dependents"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -99,7 +100,7 @@ func (s *session) planDeletions(ctx context.Context, objects []*object) error {
 
 func deletion(o storedObject) *step {
 	one := &step{Kind: o.noun, ID: o.id, Action: remove, etag: `"` + o.all.text("updated_at") + `"`}
-	one.server = o.all.text("kind") == "mcp"
+	one.server = dependents.IsServer(o.all.text("kind"))
 	if o.noun == nounAgent {
 		one.Effects = []string{"Its revisions are deleted, and its unfinished runs fail."}
 		if o.all.find("run_retention_ms") != nil {

@@ -37,7 +37,7 @@ func (t fieldType) member(path, key string) fieldType {
 		return schemaNames
 	case inSchema, t == schemaNames:
 		return subschema
-	case in(path, "url", "config.url", "config.oauth.issuer"):
+	case in(path, "url", "config.url", "config.oauth.issuer", "config.oauth.token_url"):
 		return urlField
 	case in(path, "config.signing_secret", "config.oauth.client_secret", "config.oauth.private_key", "config.headers."+key):
 		return secretField

@@ -62,7 +62,7 @@ func (o *object) resolveField(a *cli.App, f *field) error {
 }
 
 // toolKinds are the kinds whose config is known. That of an extension may have any key.
-var toolKinds = []string{"http", "mcp", "a2a", "agent", "worker", "search"}
+var toolKinds = []string{"http", "mcp", "rest", "a2a", "agent", "worker", "search"}
 
 // load replaces the source f by its value.
 func (o *object) load(a *cli.App, f *field) error {

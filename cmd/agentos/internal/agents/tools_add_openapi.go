@@ -1,0 +1,169 @@
+package agents
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/agent/tool/rest"
+	"github.com/nexixai/agentos/agent/tool/rest/openapi"
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/rawjson"
+)
+
+// importFlags are the flags with which "tools add" imports an OpenAPI document.
+type importFlags struct {
+	file    string
+	options openapi.Options
+	print   bool
+}
+
+func (f *importFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.file, "openapi", "", "instead of --mcp: file with the OpenAPI document of a REST API; - reads standard input")
+	flags.StringVar(&f.options.URL, "url", "", "with --openapi: the API's base URL, including its path")
+	flags.StringArrayVar(&f.options.Operations, "operation", nil, "with --openapi: import the operation with this id; repeatable")
+	flags.StringArrayVar(&f.options.Tags, "tag", nil, "with --openapi: import the operations with this tag; repeatable")
+	flags.BoolVar(&f.options.NoApproval, "no-approval", false, "with --openapi: operations that change something need no approval")
+	flags.BoolVar(&f.print, "print", false, `with --openapi: print a file for "agentos apply" instead of adding the tool`)
+}
+
+// check refuses flags that belong to other kinds of tools, and reconciles --no-approval with v.
+func (f *importFlags) check(cmd *cobra.Command, v *client.Tool) error {
+	if f.file == "" {
+		return refuseFlags(cmd, "requires --openapi", "url", "operation", "tag", "no-approval", "print")
+	}
+	if f.options.NoApproval && v.Approval == agent.Always {
+		return cli.UsageError("--no-approval can't be used with --approval always")
+	} else if f.options.NoApproval || v.Approval == "never" {
+		f.options.NoApproval, v.Approval = true, "never"
+	}
+	return refuseFlags(cmd, "can't be used with --openapi", "mcp", "queue", "agent", "send-caller")
+}
+
+func (f *importFlags) parse(a *cli.App) (*openapi.Document, error) {
+	if urlScheme.MatchString(f.file) {
+		return nil, cli.UsageError("--openapi must be a file; download the document first")
+	}
+	text, err := a.ReadAtMost(f.file, openapi.MaxSize+1)
+	if err != nil {
+		return nil, cli.UsageError("%v", err)
+	}
+	neighbour := func(name string) ([]byte, error) {
+		name = filepath.Join(filepath.Dir(f.file), filepath.FromSlash(name))
+		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+			return nil, fmt.Errorf("%s is not a regular file", name)
+		}
+		return a.ReadAtMost(name, openapi.MaxSize+1)
+	}
+	if f.file == "-" {
+		neighbour = nil
+	}
+	doc, err := openapi.Parse(filepath.Base(f.file), text, neighbour)
+	if err != nil {
+		return nil, cli.UsageError("%s: %s", cli.SourceName(f.file), cli.Escape(err.Error()))
+	}
+	return doc, nil
+}
+
+var urlScheme = regexp.MustCompile(`(?i)^https?://`)
+
+// config imports the document, and returns the config with the credentials and the timeout of server.
+func (f *importFlags) config(a *cli.App, toolID string, server serverConfig) (json.RawMessage, error) {
+	o := f.options
+	if o.ToolID, o.Headers = toolID, slices.Collect(maps.Keys(server.Headers)); server.OAuth != nil {
+		o.Headers = append(o.Headers, "Authorization")
+	}
+	doc, err := f.parse(a)
+	switch {
+	case err != nil:
+		return nil, err
+	case !id.ValidTool(toolID):
+		return nil, cli.UsageError("the tool's name must contain only letters, digits, '.', '_' and '-'")
+	case !urlScheme.MatchString(o.URL) && doc.Server() != "":
+		return nil, cli.UsageError("--url must be the API's absolute base URL; the document names %.200q", doc.Server())
+	case !urlScheme.MatchString(o.URL):
+		return nil, cli.UsageError("--url must be the API's absolute base URL")
+	}
+	result, err := doc.Import(o)
+	if err != nil {
+		return nil, cli.UsageError("%s", cli.Escape(err.Error()))
+	}
+	for _, left := range result.LeftOut {
+		a.Say("warning: %s is left out: %s", cli.Escape(left.Name), cli.Escape(left.Reason))
+	}
+	for _, warning := range result.Warnings {
+		a.Say("warning: %s", cli.Escape(warning))
+	}
+	c := result.Config
+	if len(c.Operations) == 0 {
+		return nil, cli.UsageError("no operation of %s can be imported", cli.SourceName(f.file))
+	}
+	c.Headers, c.OAuth, c.TimeoutMS = server.Headers, server.OAuth, server.TimeoutMS
+	return rawjson.Marshal(c)
+}
+
+// checkOffline makes those checks of a REST tool that need no node.
+func checkOffline(v *client.Tool) error {
+	t := &agent.Tool{Config: v.Config, Bind: v.Bind}
+	if err := cmp.Or(t.Bind.Validate(), new(rest.Kind).Check(t)); err != nil {
+		return cli.UsageError("%s", cli.Escape(fault.Of(err).Message))
+	}
+	return nil
+}
+
+// keptSettings returns config.tools for an import that replaces before. The operations that remain keep
+// their settings, except for approvals that the command turns off.
+func keptSettings(v, before *client.Tool) (json.RawMessage, error) {
+	var was rest.Config
+	is := rest.Config{Tools: make(map[string]tool.ServerTool)}
+	if err := cmp.Or(json.Unmarshal(before.Config, &was), json.Unmarshal(v.Config, &is)); err != nil {
+		return nil, err
+	}
+	for _, o := range is.Operations {
+		own := was.Tools[o.Name]
+		if own.Approval = cmp.Or(own.Approval, is.Tools[o.Name].Approval); v.Approval == "never" {
+			own.Approval, own.SeparateApprover = "", nil
+		}
+		if own != (tool.ServerTool{}) {
+			is.Tools[o.Name] = own
+		}
+	}
+	return json.Marshal(is.Tools)
+}
+
+// restRows shows the operations of a REST tool, whose schemas would fill the screen. It returns false for any other tool.
+func restRows(t *cli.Table, v *client.Tool) bool {
+	var c rest.Config
+	if v.Kind != agent.KindREST || len(v.Offers) == 0 || json.Unmarshal(v.Config, &c) != nil {
+		return false
+	}
+	others := configMembers(v)
+	delete(others, "operations")
+	delete(others, "tools")
+	t.Row("config", string(rawjson.MustMarshal(others)))
+	for _, o := range c.Operations {
+		path, _, _ := strings.Cut(o.Path, "{?")
+		if cmp.Or(c.Tools[o.Name].Approval, v.Approval) == agent.Always {
+			path += "  (needs approval)"
+		}
+		if slices.ContainsFunc(v.Offers, func(offer client.OfferedTool) bool { return offer.Name == o.Name }) {
+			t.Row("offers", v.ID+"."+o.Name+"  "+o.Method+" "+path)
+		}
+	}
+	leftOutRows(t, v)
+	return true
+}
