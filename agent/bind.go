@@ -12,8 +12,9 @@ import (
 // KindSearch is the kind of tools that search a namespace of the memory.
 const KindSearch = "search"
 
-// ModelSchema returns the input schema without the arguments that the node fills in.
-func (t *Tool) ModelSchema() json.RawMessage { return t.Bind.Hide(t.InputSchema) }
+// ModelSchema returns the input schema without the arguments that the node fills in, and with aliases
+// for names that models can't use.
+func (t *Tool) ModelSchema() json.RawMessage { return t.withAliases(t.Bind.Hide(t.InputSchema)) }
 
 // checkCaller validates send_caller and bind. A server's tools are checked when they are pinned.
 func (t *Tool) checkCaller(kinds []string) error {

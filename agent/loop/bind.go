@@ -16,11 +16,14 @@ func (s *State) bind(c *toolCall) {
 
 func (s *State) fillBound(c *toolCall) {
 	i := slices.IndexFunc(s.plan.Tools, func(t agent.Tool) bool { return t.ID == c.ToolID })
-	if i < 0 || len(s.plan.Tools[i].Bind) == 0 {
+	if i < 0 || len(s.plan.Tools[i].Bind) == 0 && s.plan.Tools[i].Kind != agent.KindREST {
 		return
 	}
-	call := *c.ToolCall // the original belongs to the model's answer
-	if call.Arguments, c.unbound = s.plan.Tools[i].Bind.Fill(c.Arguments, s.plan.Caller); c.unbound == nil {
+	t, call := &s.plan.Tools[i], *c.ToolCall // the original belongs to the model's answer
+	if call.Arguments = t.ResolveAliases(c.Arguments); len(t.Bind) > 0 {
+		call.Arguments, c.unbound = t.Bind.Fill(call.Arguments, s.plan.Caller)
+	}
+	if c.unbound == nil {
 		c.ToolCall = &call
 	}
 }

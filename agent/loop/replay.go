@@ -44,6 +44,9 @@ func (s *State) recorded(c *toolCall) *replay.Call {
 		arguments = c.shown
 	}
 	// Of an only_tool agent's call, the journal has only the arguments with the bound ones filled in.
+	if t != nil && s.plan.OnlyCall != nil {
+		arguments = t.ResolveAliases(arguments)
+	}
 	loose := t != nil && (t.In(s.plan.LooseTools) || s.plan.OnlyCall != nil && len(t.Bind) > 0)
 	return s.plan.Recording.Find(c.ToolID, arguments, loose)
 }
