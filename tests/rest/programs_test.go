@@ -4,12 +4,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/agent/tool/rest/openapi"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -108,7 +108,7 @@ func TestGitHub(t *testing.T) {
 	w.write("tool.yaml", w.cli(0, add+" --tag issues --print"))
 	w.cli(0, "diff --file tool.yaml")
 	w.cli(2, "tools add all --openapi "+file+" --url "+url, "at most 128", "issues (")
-	w.importEach(must(openapi.Parse(file, []byte(text), nil)), url)
+	w.importAll(add, text)
 }
 
 // importTen measures an import of ten operations.
@@ -128,21 +128,29 @@ func (w *world) importTen(file string) {
 	}
 }
 
-// importEach checks that each operation has a reason, or becomes one that the node accepts.
-func (w *world) importEach(doc *openapi.Document, url string) {
+// importAll checks that each operation has a reason, or becomes a tool that the node accepts.
+func (w *world) importAll(add, document string) {
+	ids := regexp.MustCompile(`"operationId": "(.*)"`).FindAllStringSubmatch(document[:strings.Index(document, `"x-webhooks"`)], -1)
 	names, left := make(map[string]bool), 0
-	for _, o := range doc.Operations {
-		r := must(doc.Import(openapi.Options{ToolID: "tool.github", URL: url, Operations: []string{o.ID}}))
-		if len(r.LeftOut) == 1 && r.LeftOut[0].Reason != "" {
-			w.t.Logf("left out: %v", r.LeftOut[0])
-			left++
-			continue
+	for batch := range slices.Chunk(ids, 64) {
+		args := strings.Fields(add)
+		for _, id := range batch {
+			args = append(args, "--operation", id[1])
 		}
-		a := w.Want(w.t, 200, "PUT", "/v1/tools/tool.github", map[string]any{"tool": map[string]any{"kind": "rest", "config": r.Config}})
-		names[a.Str("tool.offers.0.name")] = true
+		out := w.d.CLI(w.t, args...)
+		if out.Code != 0 {
+			w.t.Fatalf("got %+v, want success", out)
+		}
+		for _, reason := range regexp.MustCompile(`warning: \S+ is left out: .+`).FindAllString(out.Stderr, -1) {
+			w.t.Log(reason)
+			left++
+		}
+		for _, name := range regexp.MustCompile(`tool\.github\.\S+`).FindAllString(out.Stdout, -1) {
+			names[name] = true
+		}
 	}
-	w.t.Logf("%d of %d operations were converted", len(names), len(doc.Operations))
-	if len(names)+left != len(doc.Operations) || len(names) < 1200 {
-		w.t.Errorf("got %d names and %d reasons, want %d in all, and at least 1200 names", len(names), left, len(doc.Operations))
+	w.t.Logf("%d of %d operations were converted", len(names), len(ids))
+	if len(names)+left != len(ids) || len(names) < 1200 {
+		w.t.Errorf("got %d names and %d reasons, want %d in all, and at least 1200 names", len(names), left, len(ids))
 	}
 }

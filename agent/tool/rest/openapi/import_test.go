@@ -71,6 +71,7 @@ func TestImport_variants(t *testing.T) {
 		"neighbouring file":     strings.ReplaceAll(head, ref, "my%20models/Order.yaml"),
 		"required readOnly":     with("[item]", "[id, item]"),
 		"flaws in unused parts": with("{description: The order.}", "{$ref: gone.yaml}", "{item: 1}", "[007, .inf]"),
+		"nulls":                 with("type: integer,", "type: Integer, enum: null, not: null,", "in: query,", "in: query, content: null,"),
 		"merge key":             with("servers:", "x-a: &a {in: path, required: yes}\nservers:", "in: path, required: true", "<<: *a"),
 		"3.1": with("3.0.3", "3.1.0", "string, nullable: true", `[string, "null"]`,
 			"minimum: 0, exclusiveMinimum: true", "exclusiveMinimum: 0"),

@@ -38,8 +38,10 @@ type node struct {
 	items   []*node
 }
 
+// get returns a member. Generators write null for an absent one, but a $ref that is null has lost its
+// value to a YAML comment.
 func (n *node) get(name string) *node {
-	if n == nil {
+	if n == nil || name != "$ref" && n.members[name].isNull() {
 		return nil
 	}
 	return n.members[name]
@@ -47,9 +49,11 @@ func (n *node) get(name string) *node {
 
 func (n *node) is(kind yaml.Kind) bool { return n != nil && n.Kind == kind }
 
+func (n *node) isNull() bool { return n.is(yaml.ScalarNode) && n.ShortTag() == "!!null" }
+
 // text returns a scalar as it was written, and "" for null and any other value.
 func (n *node) text() string {
-	if !n.is(yaml.ScalarNode) || n.ShortTag() == "!!null" {
+	if !n.is(yaml.ScalarNode) || n.isNull() {
 		return ""
 	}
 	return n.Value

@@ -155,7 +155,9 @@ func (c *copier) keywords(n *node, depth int, omit []string) (out object) {
 	for name, value := range n.all() {
 		if !c.spend(0, depth) {
 			break
-		} else if n.get("$ref") != nil && !c.siblings && name != "$ref" && name != "description" {
+		}
+		overridden := n.get("$ref") != nil && !c.siblings && name != "$ref" && name != "description"
+		if overridden || n.get(name) == nil && name != "const" {
 			continue
 		}
 		if name == "oneOf" && n.get("discriminator") != nil && n.get("anyOf") == nil {
@@ -221,7 +223,7 @@ func (c *copier) constraint(n *node, name string, value *node, depth int) json.R
 		if len(types) > 1 && !slices.ContainsFunc(types, func(t string) bool { return !c.spend(len(t), depth) }) {
 			return rawjson.MustMarshal(types)
 		} else if len(types) == 1 && c.spend(len(types[0]), depth) {
-			return rawjson.Quote(types[0])
+			return rawjson.Quote(strings.ToLower(types[0]))
 		}
 	case "description":
 		if text := prose(value.text()); text != "" && c.spend(len(text), depth) {
