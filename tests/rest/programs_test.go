@@ -1,6 +1,7 @@
 package rest_test
 
 import (
+	"encoding/json"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -130,12 +131,24 @@ func (w *world) importTen(file string) {
 
 // importAll checks that each operation has a reason, or becomes a tool that the node accepts.
 func (w *world) importAll(add, document string) {
-	ids := regexp.MustCompile(`"operationId": "(.*)"`).FindAllStringSubmatch(document[:strings.Index(document, `"x-webhooks"`)], -1)
+	var parsed struct {
+		Paths map[string]map[string]struct{ OperationID string }
+	}
+	if err := json.Unmarshal([]byte(document), &parsed); err != nil {
+		w.t.Fatal(err)
+	}
+	var ids []string
+	for _, item := range parsed.Paths {
+		for _, operation := range item {
+			ids = append(ids, operation.OperationID)
+		}
+	}
+	slices.Sort(ids)
 	names, left := make(map[string]bool), 0
 	for batch := range slices.Chunk(ids, 64) {
 		args := strings.Fields(add)
 		for _, id := range batch {
-			args = append(args, "--operation", id[1])
+			args = append(args, "--operation", id)
 		}
 		out := w.d.CLI(w.t, args...)
 		if out.Code != 0 {
