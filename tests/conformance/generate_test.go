@@ -67,6 +67,8 @@ func withKindFor(field, body string) string {
 		kind = "mcp"
 	case "max_data_classification", "region", "allowed_hosts", "card_key", "per_call_usd":
 		kind = "a2a"
+	case "operations":
+		kind = "rest"
 	case "namespace", "mode", "limit":
 		kind = "search"
 	default:
