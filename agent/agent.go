@@ -116,10 +116,12 @@ type Tool struct {
 	// WaitMS is how long a call waits for its outcome from outside at most; 0 means as long as its run may.
 	WaitMS int64           `json:"wait_ms,omitempty"`
 	Config json.RawMessage `json:"config"`
+	// RetryForMS is how long a call is retried while the tool is down; nil means 30 s if it is idempotent, else 0.
+	RetryForMS *int64 `json:"retry_for_ms,omitempty"`
 	// SendCaller tells the tool whom each call is made for, and Bind fills in arguments with that.
 	SendCaller bool            `json:"send_caller,omitempty"`
 	Bind       caller.Bindings `json:"bind,omitempty"`
-	// Offers are the tools of a server, which is a tool of kind mcp. LeftOut are those of its tools that can't be used, with the reasons.
+	// Offers are the tools of a server, which is a tool of kind mcp or rest. LeftOut are those of its tools that can't be used, with the reasons.
 	Offers  []Offer   `json:"offers,omitempty"`
 	LeftOut []LeftOut `json:"left_out,omitempty"`
 	// Card is the pinned card of an outside agent, and nil for any other tool.

@@ -47,6 +47,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 		updated: func(v *agent.Tool) time.Time { return v.UpdatedAt },
 		owner:   func(t *agent.Tool) (id, tenantID *string) { return &t.ID, &t.TenantID },
 		check: func(t *agent.Tool) error {
+			c.bodyWarnings = append(c.bodyWarnings, t.NormalizeCase()...)
 			if err := checkIndentedApproval(t); err != nil {
 				return err
 			}
@@ -75,7 +76,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 		},
 		warnings: func(t *agent.Tool) []string {
 			if c.planned != nil { // the others need the tool's server
-				return append(tool.Unchecked(t.InputSchema), c.agentToolWarnings(t)...)
+				return slices.Concat(tool.Unchecked(t.InputSchema), tool.WebhookWarnings(t), c.agentToolWarnings(t))
 			}
 			return append(c.s.o.Catalog.ToolWarnings(c.ctx(), t), c.agentToolWarnings(t)...)
 		},

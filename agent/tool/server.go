@@ -94,6 +94,9 @@ func (k *Server) Close() { k.sweeper.close() }
 
 // options returns how the server that t is, or that offers t, is reached.
 func (k *Server) options(t *agent.Tool, c *ServerConfig) (mcp.Options, error) {
+	if err := checkRequest(c.URL, c.Headers); err != nil { // a release may have stored them unchecked
+		return mcp.Options{}, err
+	}
 	client, err := k.client(t, c)
 	return mcp.Options{
 		URL: c.URL, Client: client, Headers: c.Headers, Version: k.o.Version,
@@ -140,7 +143,7 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 		err = unsent(err)
 	}
 	if in.Attachments != nil && k.o.Runs != nil {
-		in.Attachments.SessionLost = lost && k.o.Durable() == nil
+		in.Attachments.SessionLost = in.Attachments.SessionLost || lost && k.o.Durable() == nil // in any attempt
 		in.Attachments.Images = k.o.Runs().SaveToolImages(ctx, tenancy.Actor{Auth: in.Auth}, in.RunID, result.Images)
 	}
 	return result.Output, err
@@ -155,6 +158,14 @@ func (k *Server) Check(t *agent.Tool) error {
 	if err := strictjson.Decode(t.Config, &config); err != nil {
 		return strictjson.Within("tool.config", err)
 	}
+	if err := config.Check(); err != nil {
+		return err
+	}
+	return k.o.Usable()
+}
+
+// Check validates all but the OAuth settings. Its errors name the field.
+func (config *ServerConfig) Check() error {
 	switch {
 	case (config.URL == "") == (config.Queue == ""):
 		return fault.Invalid("tool.config", "A tool of kind mcp must have exactly one of config.url and config.queue.")
@@ -176,12 +187,10 @@ func (k *Server) Check(t *agent.Tool) error {
 			return fault.Invalid("tool.config.tools", "approval must be \"never\" or \"always\" for the tool %.100q.", name)
 		}
 	}
-	if config.URL != "" {
-		if err := checkRequest(config.URL, config.Headers); err != nil {
-			return err
-		}
+	if config.URL == "" {
+		return nil
 	}
-	return k.o.Usable()
+	return checkRequest(config.URL, config.Headers)
 }
 
 // checkRequest rejects an address or headers that can't be used for requests, and masks that stand for secrets.

@@ -60,6 +60,9 @@ func toolRows(t *cli.Table, v *client.Tool) {
 	t.Row("name", v.Name)
 	t.Row("kind", v.Kind)
 	t.Row("repeatable", cli.YesNo(v.Idempotent, "")) // whether it may be called again when the result of a call is unknown
+	if v.RetryForMS != nil {
+		t.Row("retried for", (time.Duration(*v.RetryForMS) * time.Millisecond).String())
+	}
 	if v.Approval != "" {
 		t.Row("approval", v.Approval)
 	}
@@ -73,6 +76,9 @@ func toolRows(t *cli.Table, v *client.Tool) {
 		t.Row("bound", name+" = "+v.Bind[name])
 	}
 	t.Row("description", v.Description)
+	if restRows(t, v) {
+		return
+	}
 	if v.Kind != "mcp" || v.Server != "" {
 		t.Row("input schema", string(v.InputSchema))
 	}
