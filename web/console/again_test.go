@@ -159,18 +159,23 @@ func TestRun_ReplayIsNotRunAgain(t *testing.T) {
 }
 
 func TestRun_Resume(t *testing.T) {
-	b, base := signedIn(t, of(map[string]string{
+	api := of(map[string]string{
 		"GET /v1/runs/run_1/events": "event: x\n\n", "GET /v1/runs/run_2/events": "event: x\n\n",
 		"GET /v1/runs/run_1":         `{"run":{"run_id":"run_1","agent_id":"agt_a","status":"failed","resumed_by":"run_2"}}`,
 		"GET /v1/runs/run_2":         `{"run":{"run_id":"run_2","agent_id":"agt_a","status":"failed","resume_of":"run_1"}}`,
 		"POST /v1/runs/run_2:resume": `{"run":{"run_id":"run_3"}}`,
-	}))
+		"GET /v1/runs/run_3":         `{"run":{"run_id":"run_3","status":"completed"}}`, "GET /v1/runs/run_3/events": "event: x\n\n",
+	})
+	b, base := signedIn(t, api)
 	if page := b.page(base + "/runs/run_1"); strings.Contains(page, "/resume") || !strings.Contains(page, "Resumed by") {
 		t.Errorf("got %s, want a link to the successor, and no button", page)
 	}
 	page := b.page(base + "/runs/run_2")
-	status, _ := b.do("POST", base+"/runs/run_2/resume", url.Values{"token": {token(t, page)}})
-	if !strings.Contains(page, "/runs/run_2/resume") || status != 303 {
+	status, next := b.do("POST", base+"/runs/run_2/resume", url.Values{"token": {token(t, page)}, "max_steps": {"60"}})
+	if got, want := strings.Join(api.asked, "\n"), `{"run_options":{"max_steps":60}}`; !strings.Contains(got, want) {
+		t.Errorf("got the requests %s, want one with %s", got, want)
+	}
+	if !strings.Contains(page, "/runs/run_2/resume") || status != 200 || !strings.Contains(next, "run_3") {
 		t.Errorf("got %d after %s, want a button that redirects to the new run", status, page)
 	}
 }

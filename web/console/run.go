@@ -275,13 +275,3 @@ func (q *request) runAgain() error {
 	}
 	return q.redirect(joinPath("runs", made.ID))
 }
-
-// resumeRun creates a run that continues a failed or canceled one.
-func (q *request) resumeRun() error {
-	runID := q.r.PathValue("run_id")
-	made, err := q.api.With(client.Call{IdempotencyKey: "resume-" + q.form("once")}).ResumeRun(q.r.Context(), runID, nil)
-	if err != nil {
-		return q.again(err, joinPath("runs", runID), (*request).showRun)
-	}
-	return q.redirect(joinPath("runs", made.ID))
-}

@@ -76,7 +76,7 @@ func checkCaller(r storage.Reader, k state.Keys, by *tenancy.Auth) (*run.Selecto
 	case source.Remote.FromPeer():
 		return nil, state.ErrNotResumable("received", "only the organisation that forwarded it can resume it")
 	case source.ParentID != "":
-		return nil, state.ErrNotResumable("child_run", "it is a child run; resume its parent, "+source.ParentID).
+		return nil, state.ErrNotResumable("child_run", "it is a child run, and continues only when its parent is resumed").
 			With("run_id", source.ParentID)
 	case !source.Remote.ToPeer():
 		return nil, nil

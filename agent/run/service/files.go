@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
@@ -32,6 +33,9 @@ func (s *Service) checkFiles(ctx context.Context, a *CreateArgs, in *run.Input) 
 	}
 	return CheckFiles(in, anyType, func(fileID string) (*file.File, error) {
 		f, _, err := s.files.Get(ctx, storage.Read{}, a.TenantID, fileID)
+		if a.ResumeOf != "" && fault.Is(err, fault.NotFound) {
+			err = state.ErrNotResumable("files_lost", "its file "+fileID+" has been deleted")
+		}
 		return f, err
 	})
 }

@@ -318,7 +318,7 @@ func judgeFault(e *fault.Error) (code int, hint string) {
 	case fault.ContextLengthExceeded, fault.StepLimit: // no quota sets these
 		return ExitLimit, ""
 	case fault.RateLimited, fault.QuotaExceeded:
-		if e.Details["peer"] != nil {
+		if e.Details["peer"] != nil || e.Details["service"] != nil { // not the tenant's limit
 			return ExitLimit, ""
 		}
 		if e.Details["budget_id"] != nil {

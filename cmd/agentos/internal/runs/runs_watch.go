@@ -97,8 +97,12 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 		err = printOutcome(a, r)
 	}
 	if err == nil && final != client.RunCompleted {
+		hint := "agentos runs get " + runID
+		if r.Resumable() && r.Summary.ToolCalls > 0 {
+			hint += "; to continue its work: agentos runs resume " + runID
+		}
 		err = cli.Fail(cli.ExitRunFailed, fmt.Errorf("run %s %s",
-			runID, strings.TrimPrefix(final, "agentos.run.")), "agentos runs get "+runID)
+			runID, strings.TrimPrefix(final, "agentos.run.")), hint)
 	}
 	return err
 }
