@@ -119,6 +119,11 @@ func (c *call) shownAgent(tenantID, agentID string, shown func(*agent.Agent) boo
 		return nil, 0, none
 	}
 	a, index, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, tenantID, agentID)
+	if c.auth != nil && (fault.Is(err, fault.NotFound) || err == nil && !shown(a)) { // tenantID is the caller's
+		if bought, err := c.boughtAgent(agentID); bought != nil || err != nil {
+			return bought, index, err
+		}
+	}
 	if fault.Is(err, fault.NotFound) || err == nil && (!shown(a) || a.Status == agent.Inactive) {
 		return nil, 0, none
 	}

@@ -69,6 +69,7 @@ func (c *call) agentProducer(
 	started, err := agentmodel.Start(c.ctx(), services, &agentmodel.Request{
 		AgentID: agentID, Chat: req, Header: c.r.Header, Actor: by, Meta: c.meta(), Origin: c.origin(), Chain: chain, UserID: c.userID,
 		HasSchema: len(details.OutputSchema) > 0, RetentionMS: retentionMS, Reauthorize: reauthorize, Stopping: c.s.draining.Load,
+		Organization: c.s.o.About.Organization,
 	})
 	if notFound != nil && fault.Is(err, fault.NotFound) {
 		return nil, nil, notFound

@@ -136,6 +136,9 @@ func (c *call) writeError(err error) int {
 	} else if b.Code == fault.QuotaExceeded {
 		h.Set("Retry-After", boundRetry)
 	}
+	if b.Code == fault.QuotaExceeded && b.Details["run_error"] != nil { // or SDKs wait for Retry-After
+		h.Set("X-Should-Retry", "false")
+	}
 	if b.Code == fault.Unauthorized {
 		h.Set("WWW-Authenticate", c.challenge())
 	}

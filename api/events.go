@@ -104,7 +104,7 @@ func (c *call) stream(cursor *event.Cursor) error {
 		cursor.Close()
 		return err
 	}
-	place, err := c.s.streams.begin(c.auth.TenantID)
+	place, err := c.s.streams.begin(c.streamOwner())
 	if err != nil {
 		cursor.Close()
 		c.wrote = false

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/introduction"
 	"github.com/nexixai/agentos/peer/ledger"
+	"github.com/nexixai/agentos/peer/local"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/registry"
@@ -122,12 +123,17 @@ type peer struct {
 	claims *trust.ForwardClaims
 	// scopes are those of the forward token.
 	scopes []tenancy.Scope
+	// local is set instead of a certificate and a token if the caller is a tenant of this cluster.
+	local *local.Caller
 }
 
 // admitPeer authenticates the node that calls the federation listener, and determines on whose behalf it acts.
 func (c *call) admitPeer() error {
 	if c.route != nil && c.route.Open {
 		return nil
+	}
+	if by := local.CallerOf(c.ctx()); by != nil {
+		return c.admitLocal(by)
 	}
 	if c.r.TLS == nil || len(c.r.TLS.PeerCertificates) == 0 || c.s.o.Federation == nil {
 		return fault.New(fault.Unauthorized, "This endpoint requires a TLS client certificate from a paired organisation.")
@@ -304,7 +310,12 @@ func (c *call) againWith(scope tenancy.Scope) (func(context.Context) error, erro
 		return func(ctx context.Context) error {
 			now := opened
 			var err error
-			if now.peering, err = s.o.Federation.Active(ctx, now.id.TrustDomain); err != nil {
+			if now.local != nil {
+				now.peering, err = now.local.Peering()
+			} else {
+				now.peering, err = s.o.Federation.Active(ctx, now.id.TrustDomain)
+			}
+			if err != nil {
 				return err
 			}
 			if now.peering.ID != opened.peering.ID || now.peering.ClusterID != opened.peering.ClusterID {

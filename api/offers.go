@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -36,6 +37,12 @@ func (c *call) addOffer() error {
 	}
 	c.edition(added.Offer.UpdatedAt)
 	members := append([]member{{"offer", added.Offer}}, warnings(slices.Concat(added.Warnings, c.offerWarnings(&added.Offer)))...)
+	if id.IsLocalPeering(added.Offer.PeeringID) {
+		_ = c.s.o.Offered.Sync(c.ctx()) // the offer is stored in any case
+	}
+	if req.CustomerID != "" {
+		members = append(members, member{"customer", c.customerAccess(added)})
+	}
 	return c.result(index, nil, created(added.Created), members...)
 }
 
@@ -143,7 +150,7 @@ func (c *call) listCatalog() error {
 	if err != nil {
 		return err
 	}
-	entries, next, invalid, err := c.s.o.Offered.List(c.ctx(), c.auth.TenantID, cursor, limit)
+	entries, next, invalid, err := c.s.o.Offered.List(c.ctx(), c.auth, cursor, limit)
 	return c.result(0, err, http.StatusOK, append([]member{listOf("entries", entries), cursorOf(next)}, warnings(invalid)...)...)
 }
 
@@ -160,7 +167,7 @@ func (c *call) getCatalogEntry() error {
 	if err != nil {
 		return err
 	}
-	entry, err := c.s.o.Offered.Get(c.ctx(), c.auth.TenantID, organization, agentID)
+	entry, err := c.s.o.Offered.Get(c.ctx(), c.auth, organization, agentID)
 	return c.result(0, err, http.StatusOK, member{"entry", entry})
 }
 
@@ -174,6 +181,9 @@ func (c *call) useOffer() error {
 	}
 	if err := c.optionalBody(&body); err != nil {
 		return err
+	}
+	if !body.Use.OnlyAccepts() && !c.auth.Has(tenancy.TenantsAdmin) {
+		return errScope(tenancy.TenantsAdmin)
 	}
 	if policyID := body.Use.PolicyID; policyID != "" {
 		if _, _, err := c.s.o.Rulesets.Get(c.ctx(), storage.Read{}, c.auth.TenantID, policyID); fault.Is(err, fault.NotFound) {

@@ -124,6 +124,9 @@ func (c *call) getPeering() error {
 // organisation's name. The read is linearizable, so that a change never goes to a former peering.
 func (c *call) peeringID() (string, error) {
 	name, err := c.ident("peering_id")
+	if err == nil {
+		err = c.refuseLocal(name)
+	}
 	if err != nil || registry.IsPeeringID(name) {
 		return name, err
 	}

@@ -75,12 +75,12 @@ func (c *call) run(rt *router) error {
 			return fault.Invalid("query", "Invalid query string: parameters must be percent-encoded and separated by '&'.").Because(broken)
 		}
 		if rt != c.s.federation {
-			if err := c.checkOwnership(); err != nil {
+			if err := cmp.Or(c.checkCustomer(), c.checkOwnership()); err != nil {
 				return err
 			}
 		}
 		if scope := c.route.Scope; scope != "" && !c.auth.Has(scope) && (c.route.Or == "" || !c.auth.Has(c.route.Or)) {
-			return fault.New(fault.Forbidden, "The credential lacks the required scope %s.", scope).With("scope", string(scope))
+			return errScope(scope)
 		}
 	}
 	if c.s.draining.Load() && !c.route.Open && c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/ledger"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // statementView is a ledger's statement for a month, with what this side knows about it.
@@ -26,6 +28,8 @@ type statementView struct {
 	Problems  []string                        `json:"problems"`
 	Statement json.RawMessage                 `json:"statement"`
 	Proposals []ledger.Proposal               `json:"proposals,omitempty"`
+	// SingleSigner says that the seller's organisation has made both signatures.
+	SingleSigner bool `json:"single_signer,omitempty"`
 }
 
 // ledgers returns the ledgers of the peering that the path names. An organisation's name stands for
@@ -40,13 +44,19 @@ func (c *call) ledgers() ([]ledger.Ledger, storage.Read, error) {
 		return nil, read, err
 	}
 	var all []ledger.Ledger
-	if name == "" || registry.IsPeeringID(name) {
+	if !c.auth.Has(tenancy.PlatformAdmin) {
+		all, err = c.ownLedgers(read, name)
+		return all, read, err
+	}
+	if name == "" || registry.IsPeeringID(name) && name != id.LocalPeerings {
 		all, err = c.s.o.Ledger.Ledgers(c.ctx(), read, name)
 	} else {
 		all, err = c.s.o.Ledger.Ledgers(c.ctx(), read, "")
-		all = slices.DeleteFunc(all, func(l ledger.Ledger) bool { return l.Organization != name })
+		all = namedLedgers(all, name)
 	}
-	if err == nil && len(all) == 0 && name != "" {
+	// The operator gets the seller's side of a local ledger.
+	all = slices.DeleteFunc(all, func(l ledger.Ledger) bool { return l.IsLocal() && l.Role == ledger.Origin })
+	if err == nil && len(all) == 0 && name != "" && name != id.LocalPeerings && c.s.o.Offered.Purchases(name) == nil {
 		_, _, err = c.s.o.Peerings.Get(c.ctx(), read, name)
 	}
 	// Both sides list them in the same order.
@@ -84,7 +94,7 @@ func viewOfStatement(s *ledger.Statement, now time.Time) statementView {
 	v := statementView{
 		PeeringID: s.Ledger.PeeringID, Role: s.Ledger.Role, State: standingOf(s).State, SHA256: s.Statement.Hash(),
 		Totals: map[receipt.State]receipt.Total{}, Problems: []string{}, Statement: json.RawMessage(s.Statement.Encode()),
-		Proposals: s.Ledger.Proposals,
+		Proposals: s.Ledger.Proposals, SingleSigner: s.Ledger.IsLocal(),
 	}
 	for _, state := range receipt.States() {
 		v.Totals[state] = s.Statement.Total(state)
@@ -180,7 +190,7 @@ func (c *call) ledger(ledgerID string) (*ledger.Ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(all, func(l ledger.Ledger) bool { return l.ID == ledgerID })
+	i := slices.IndexFunc(all, func(l ledger.Ledger) bool { return l.Parties().Ledger == ledgerID })
 	if i < 0 {
 		return nil, fault.New(fault.NotFound, "The peering has no ledger %s.", ledgerID)
 	}

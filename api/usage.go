@@ -67,7 +67,11 @@ func (c *call) usage() error {
 		if sales, err = quota.Sales(s, t.ID, from, to, window, slices.Contains(groupBy, "window")); err != nil {
 			return err
 		}
-		budgets, err = quota.Budgets(s, t, now)
+		if budgets, err = quota.Budgets(s, t, now); err != nil {
+			return err
+		}
+		granted, err := c.s.o.Offered.Budgets(s, t.ID, now)
+		budgets = append(budgets, granted...)
 		return err
 	})
 	if err != nil {

@@ -22,6 +22,8 @@ type Route struct {
 	Or tenancy.Scope
 	// Members says whether the role tenant_member may call the route, and what it must own. By default it may not.
 	Members ownership.Rule
+	// Customers opens a route to the role tenant_customer, which may also use those of members.
+	Customers bool
 	// Open routes need no credential.
 	Open bool
 	// Node routes of the federation listener need a peer's certificate, but no token.

@@ -22,6 +22,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/peer/forward"
+	"github.com/nexixai/agentos/peer/local"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/drill"
@@ -225,10 +226,11 @@ func (n *Node) openRuns() {
 
 func (n *Node) openDeleter() {
 	w := &n.w
+	closer := local.Closer{Store: w.store, Commands: w.commands.peerings, Ledgers: w.ledger, EndRuns: w.runs.Retention.EndAll}
 	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
 		Store:    w.store,
 		Commands: w.commands.tenancy,
-		EndRuns:  w.runs.Retention.EndAll,
+		EndRuns:  closer.End,
 		Purge:    w.bucket.Purge,
 		Logger:   n.log.Named("tenancy"),
 		AwaitsAudit: func(tenantID string, sequence uint64) bool {

@@ -59,7 +59,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Introductions:    n.startIntroductions(pairs, seller),
 		Routes:           w.routes,
 		Seller:           seller,
-		Offered:          n.newCatalog(),
+		Offered:          n.newCatalog(seller),
 		Ledger:           w.ledger,
 		Placement:        w.placer,
 		OpenAI:           openaiwire.Dialect{Vocabulary: w.meter.Text},
@@ -101,6 +101,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("api: %w", err)
 	}
+	n.federation.local.Serve(d.FederationHandler())
 	return d, nil
 }
 
@@ -118,10 +119,10 @@ func (n *Node) newExecutor() *forward.Executor {
 }
 
 // newCatalog returns the catalog of what other organisations offer.
-func (n *Node) newCatalog() *offer.Catalog {
+func (n *Node) newCatalog(seller *offer.Seller) *offer.Catalog {
 	return offer.NewCatalog(offer.CatalogOptions{
 		Store: n.w.store, Peers: n.federation.peers, Peerings: n.cluster.peerings, Routes: n.w.routes,
-		Agents: n.w.catalog, CheckSchema: n.w.tools.CheckSchema,
+		Agents: n.w.catalog, CheckSchema: n.w.tools.CheckSchema, Local: n.cluster.peerings, Seller: seller,
 	})
 }
 

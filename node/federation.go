@@ -24,6 +24,7 @@ import (
 	"github.com/nexixai/agentos/peer/introduction"
 	"github.com/nexixai/agentos/peer/link"
 	"github.com/nexixai/agentos/peer/listener"
+	"github.com/nexixai/agentos/peer/local"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/pairing"
 	"github.com/nexixai/agentos/peer/placement"
@@ -42,6 +43,7 @@ type federation struct {
 	carrier  *carrier.Dialer
 	tunnels  *tunnel.Server
 	links    *link.Links
+	local    *local.Link
 	peers    *directory.Directory
 	// checker is nil while the node starts; members may ask for it before.
 	checker atomic.Pointer[check.Checker]
@@ -93,16 +95,21 @@ func (n *Node) openPeers(context.Context) error {
 	n.down.close("routes", w.routes.Close)
 	f.tunnels = n.newTunnelServer()
 	n.down.close("tunnels of peers", f.tunnels.Close)
+	f.local = local.New(local.Options{
+		Peerings: n.cluster.peerings, StackID: n.dir.id.StackID, Offer: n.offer,
+		StoreVersion: func() int { return n.cluster.members.Load().StoreVersion() },
+	})
 	f.links = link.New(link.Options{
 		Credentials: n.cluster.credentials.tls, Peerings: n.cluster.peerings, ClusterID: n.dir.id.ClusterID, Logger: n.log.Named("link"),
 		Carrier: f.carrier, Tunnel: f.tunnels.Open, Connections: w.descriptors.outbound, InstanceID: n.instance.id,
+		Local: f.local.Do,
 	})
 	n.down.close("links", f.links.Close)
 	f.peers = directory.New(directory.Options{
 		Store: n.w.store, Commands: n.w.commands.reports, Peerings: n.cluster.peerings, Links: f.links, Offer: n.offer, Members: n.ownNodes,
 		Addresses: n.federationAddresses, Routed: w.routes.HasTarget, Resumed: w.running.Resumed, FollowsCAs: n.followsCAs, Logger: n.log.Named("peers"),
 		Self:       registry.Info{Organization: n.o.Organization, ClusterID: n.dir.id.ClusterID},
-		Duplicates: n.instance.duplicates, Refused: n.refusedByPartner(n.dir.id),
+		Duplicates: n.instance.duplicates, Refused: n.refusedByPartner(n.dir.id), Local: f.local.Nodes,
 		RestoredAt: func() time.Time { return n.cluster.members.Load().Cluster().RestoredAt },
 	})
 	n.down.close("peers", f.peers.Close)

@@ -96,6 +96,7 @@ func (n *Node) ledgerWarnings() (warnings []string) {
 		}
 	}
 	slices.Sort(warnings)
+	warnings = slices.Compact(warnings) // a local ledger has both sides here
 	if more := len(warnings) - maxLedgerWarnings; more > 0 {
 		return append(warnings[:maxLedgerWarnings], fmt.Sprintf("Ledgers have %d more problems.", more))
 	}

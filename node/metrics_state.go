@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/node/internal/metrics"
 	"github.com/nexixai/agentos/peer/gossip"
+	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 )
@@ -189,6 +190,9 @@ func taskWarnings(tasks []leader.Health) (warnings []string) {
 
 // organizationOf returns the label of the peer with a trust domain.
 func (n *Node) organizationOf(trustDomain string) string {
+	if registry.IsLocalDomain(trustDomain) {
+		return n.o.Organization
+	}
 	p, _ := n.cluster.peerings.ByTrustDomain(trustDomain)
 	return cmp.Or(p.Organization, "other")
 }

@@ -60,7 +60,7 @@ func (n *Node) newPlacer() *placement.Placer {
 		Unmet:   n.federation.peers.Unmet,
 		Confirm: n.federation.peers.Confirm,
 		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: n.features,
-		LedgerStopped: n.w.ledger.Stopped,
+		LedgerStopped: n.w.ledger.Stopped, Local: n.cluster.peerings, LocalNodes: n.federation.local.Nodes,
 	})
 }
 

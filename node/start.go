@@ -163,7 +163,7 @@ func define() commands {
 	c.peerings = registry.DefinePeerings(reg)
 	c.toolAuth = toolauth.Define(reg, c.agent)
 	c.routes = placement.Define(reg)
-	c.offers = offer.Define(reg, c.agent)
+	c.offers = offer.Define(reg, c.agent, c.routes)
 	c.reports = registry.DefineReports(reg)
 	c.forward = forward.Define(reg, c.run.Runs, c.run.Outbound, c.run.Inbound)
 	c.ledger = defineLedger(reg, c.forward)

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/feature"
@@ -172,6 +173,9 @@ func (d *Directory) IssueKey(ctx context.Context, by Actor, tenantID string, c K
 	key, err := c.key(tenantID, id.New(id.Key))
 	if err == nil {
 		err = key.withinRightsOf(by.Auth)
+	}
+	if err == nil && slices.Contains(key.Roles, RoleTenantCustomer) {
+		err = feature.Customers.Check(ctx, d.store, storage.Read{})
 	}
 	if err == nil && len(key.AgentIDs) > 0 {
 		err = feature.TenantMembers.Check(ctx, d.store, storage.Read{})

@@ -28,6 +28,7 @@ const (
 	EventsRead    Scope = "events:read"
 	EventsIngest  Scope = "events:ingest"
 	PeersRead     Scope = "peers:read"
+	OffersUse     Scope = "offers:use"
 	TenantsAdmin  Scope = "tenants:admin"
 	PlatformAdmin Scope = "platform:admin"
 )
@@ -37,12 +38,13 @@ type Role string
 
 // The roles of the API contract.
 const (
-	RolePlatformAdmin Role = "platform_admin"
-	RoleTenantAdmin   Role = "tenant_admin"
-	RoleTenantUser    Role = "tenant_user"
-	RoleTenantMember  Role = "tenant_member"
-	RoleTenantService Role = "tenant_service"
-	RoleTenantWorker  Role = "tenant_worker"
+	RolePlatformAdmin  Role = "platform_admin"
+	RoleTenantAdmin    Role = "tenant_admin"
+	RoleTenantUser     Role = "tenant_user"
+	RoleTenantMember   Role = "tenant_member"
+	RoleTenantService  Role = "tenant_service"
+	RoleTenantWorker   Role = "tenant_worker"
+	RoleTenantCustomer Role = "tenant_customer"
 )
 
 // PrincipalType distinguishes people from programs.
@@ -98,8 +100,10 @@ type Auth struct {
 	HomeTenantID string `json:"-"`
 }
 
-// Has reports whether a holds scope s.
-func (a *Auth) Has(s Scope) bool { return slices.Contains(a.Scopes, s) }
+// Has reports whether a holds scope s. TenantsAdmin includes OffersUse.
+func (a *Auth) Has(s Scope) bool {
+	return slices.Contains(a.Scopes, s) || s == OffersUse && slices.Contains(a.Scopes, TenantsAdmin)
+}
 
 // HasRole reports whether a holds role r.
 func (a *Auth) HasRole(r Role) bool { return slices.Contains(a.Roles, r) }

@@ -123,7 +123,11 @@ func (c *KeyCreate) key(tenantID, keyID string) (Key, error) {
 	}
 	if len(k.Roles) == 0 || len(k.Roles) > 5 || slices.ContainsFunc(k.Roles, func(r Role) bool { return !r.known() }) {
 		return k, fault.Invalid("roles",
-			"roles must be one or more of platform_admin, tenant_admin, tenant_user, tenant_member, tenant_service and tenant_worker.")
+			"roles must be one or more of platform_admin, tenant_admin, tenant_user, tenant_member, tenant_service, "+
+				"tenant_worker and tenant_customer.")
+	}
+	if len(k.Roles) > 1 && slices.Contains(k.Roles, RoleTenantCustomer) {
+		return k, fault.Invalid("roles", "roles must not combine tenant_customer with another role.")
 	}
 	if err := validMember(k.Roles, k.AgentIDs); err != nil {
 		return k, err

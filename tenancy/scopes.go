@@ -10,7 +10,7 @@ import (
 // allScopes lists the scopes in the order of the API contract.
 var allScopes = [...]Scope{
 	RunsCreate, RunsRead, RunsCancel, RunsForward, AgentsRead, AgentsWrite, ToolsInvoke, ToolsWrite, ToolsServe, CallsApprove, MemoryRead, MemoryWrite,
-	ModelsInvoke, ModelsList, PolicyCheck, EventsRead, EventsIngest, PeersRead, TenantsAdmin, PlatformAdmin,
+	ModelsInvoke, ModelsList, PolicyCheck, EventsRead, EventsIngest, PeersRead, OffersUse, TenantsAdmin, PlatformAdmin,
 }
 
 // ScopesOf returns every scope that at least one of the roles grants, in the order of the API contract. Unknown roles grant none.
@@ -25,6 +25,9 @@ func ScopesOf(roles []Role) []Scope {
 }
 
 func (r Role) gives(s Scope) bool {
+	if s == OffersUse { // see Auth.Has
+		return r == RoleTenantCustomer
+	}
 	switch r {
 	case RolePlatformAdmin:
 		return true
@@ -38,7 +41,7 @@ func (r Role) gives(s Scope) bool {
 			ModelsInvoke, ModelsList, PolicyCheck, EventsRead, PeersRead:
 			return true
 		}
-	case RoleTenantMember:
+	case RoleTenantMember, RoleTenantCustomer:
 		return slices.Contains([]Scope{RunsCreate, RunsRead, RunsCancel, AgentsRead, ToolsInvoke, ModelsInvoke, ModelsList}, s)
 	case RoleTenantWorker:
 		return s == ToolsServe
@@ -48,7 +51,8 @@ func (r Role) gives(s Scope) bool {
 
 func (r Role) known() bool {
 	switch r {
-	case RolePlatformAdmin, RoleTenantAdmin, RoleTenantUser, RoleTenantMember, RoleTenantService, RoleTenantWorker:
+	case RolePlatformAdmin, RoleTenantAdmin, RoleTenantUser, RoleTenantMember, RoleTenantService, RoleTenantWorker,
+		RoleTenantCustomer:
 		return true
 	}
 	return false

@@ -285,7 +285,7 @@ func (a *answer) end(ctx context.Context) (*run.Run, error) {
 	out := r.Output
 	switch {
 	case out == nil:
-		a.failure = failureOf(r)
+		a.failure = failureOf(r, a.r.Organization)
 		return r, nil
 	case out.Type != "json" || a.text.paragraph() == "": // else the model's spelling of the value was streamed
 		a.text.complete(out.Text)
@@ -328,7 +328,8 @@ func (a *answer) endedBefore(ctx context.Context) error {
 }
 
 // failureOf returns the error for a run that has ended without an output.
-func failureOf(r *run.Run) error {
+// organization is this cluster's.
+func failureOf(r *run.Run, organization string) error {
 	code, message := string(run.Canceled), "The run "+r.ID+" was canceled."
 	if r.Error != nil {
 		code, message = r.Error.Code, "The run "+r.ID+" failed: "+r.Error.Message
@@ -337,6 +338,12 @@ func failureOf(r *run.Run) error {
 		message += " Its tool calls may have taken effect."
 	}
 	err := fault.New(fault.InvalidRequest, "%s", message).With("run_id", r.ID).With("reason", "run_ended").With("run_error", code)
+	if e := r.Error; code == string(fault.QuotaExceeded) && e.Details["refusals"] != nil && e.Details["peer"] == organization {
+		// Another tenant has refused the run, so a retry would repeat nothing.
+		if err.Code = fault.QuotaExceeded; e.Details["resets_at"] != nil {
+			err = err.With("resets_at", e.Details["resets_at"])
+		}
+	}
 	if r.Error != nil && r.Error.Details["budget_id"] != nil {
 		return err.With("budget_id", r.Error.Details["budget_id"]).With("resets_at", r.Error.Details["resets_at"])
 	}

@@ -57,6 +57,8 @@ type Request struct {
 	Meta  run.Meta
 	// Origin is the scheme and host at which the client has reached this node, for links.
 	Origin string
+	// Organization is this cluster's.
+	Organization string
 	// HasSchema says that the agent is known to have an output schema.
 	HasSchema bool
 	// RetentionMS is the run_retention_ms that applies to the agent's runs, or nil.

@@ -1,8 +1,10 @@
 package event
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/hex"
+	"slices"
 	"strconv"
 	"time"
 
@@ -135,4 +137,16 @@ func appendDelta(b []byte, d *Delta, at time.Time) []byte {
 	b = append(b, "event: agentos.event\ndata: "...)
 	b = AppendEnvelope(b, &head, &Draft{Type: ModelDelta, StepID: d.StepID, SpanID: d.SpanID, Payload: text}, 0, at)
 	return append(b, "\n\n"...)
+}
+
+// RenameDelta returns a frame that appendDelta has written with another model_ref. ok is false for
+// any other frame. The two separators can't occur inside a JSON string, where quotes are escaped.
+func RenameDelta(frame []byte, modelRef string) (renamed []byte, ok bool) {
+	const begin, end = `{"model_ref":`, `,"text":`
+	head, rest, _ := bytes.Cut(frame, []byte(begin))
+	_, tail, ok := bytes.Cut(rest, []byte(end))
+	if !ok || !bytes.HasPrefix(frame, []byte("event: agentos.event\n")) {
+		return nil, false
+	}
+	return slices.Concat(head, payload.AppendString([]byte(begin), modelRef), []byte(end), tail), true
 }

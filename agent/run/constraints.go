@@ -1,6 +1,9 @@
 package run
 
-import "github.com/nexixai/agentos/tenancy"
+import (
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/tenancy"
+)
 
 // Constraints is what a request passes on to everything derived from it: later turns, children,
 // triggered runs of a schedule, and further hops. Every run is created through service.Service.Prepare,
@@ -124,7 +127,7 @@ func (f *Forwarding) Onward() (hops int, subcontracts bool) {
 	case t.Terms == nil:
 		return f.Hops, f.Subcontracts && t.MultiHop
 	case t.Terms.Subcontracts:
-		return f.Hops, (f.Subcontracts || len(f.Via) == 0) && t.MultiHop
+		return f.HopsBeyond(), (f.Subcontracts || len(f.Via) == 0) && t.MultiHop
 	}
 	return 0, false
 }
@@ -138,4 +141,22 @@ func (p *Placing) CalledFor(clusterID string) {
 	req := *p.Request
 	req.Options.MaxHops = nil
 	p.Request, p.Via, p.Subcontracted = &req, []string{clusterID}, true
+}
+
+// MaxLocalHops is how often a run and its descendants may pass from one tenant of a cluster to another.
+const MaxLocalHops = 3
+
+// WithinCluster reports whether the hop was between two tenants of this cluster. Its ClusterID is then
+// the id of their peering. It doesn't count against MaxHops, and peers aren't told of it.
+func (h Hop) WithinCluster() bool { return id.IsLocalPeering(h.ClusterID) }
+
+// WithinCluster reports whether the target is another tenant of this cluster.
+func (t *Target) WithinCluster() bool { return id.IsLocalPeering(t.PeeringID) }
+
+// HopsBeyond returns how many organisations the run has left once it is at its current target.
+func (f *Forwarding) HopsBeyond() int {
+	if f.Target().WithinCluster() {
+		return f.Hops + 1
+	}
+	return f.Hops
 }

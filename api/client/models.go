@@ -323,4 +323,6 @@ type Budget struct {
 	Spent    float64   `json:"spent"`
 	Reserved float64   `json:"reserved"`
 	ResetsAt time.Time `json:"resets_at"`
+	// SellerTenantID is the tenant of the same cluster that has set a grant's budget.
+	SellerTenantID string `json:"seller_tenant_id,omitempty"`
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"time"
 )
@@ -41,6 +42,8 @@ type Offer struct {
 	Listed bool `json:"listed,omitempty"`
 	// FixedSchema says that answers must also fit the agent's own output schema.
 	FixedSchema bool `json:"fixed_schema,omitempty"`
+	// Stream says that the text of answers is sent while it is generated, also if the journal is withheld.
+	Stream bool `json:"stream,omitempty"`
 	// Granted is false while the peering's grants don't let the partner run the agent.
 	Granted   bool      `json:"granted"`
 	CreatedAt time.Time `json:"created_at"`
@@ -85,12 +88,42 @@ type NewOffer struct {
 	Listed *bool `json:"listed,omitempty"`
 	// FixedSchema makes answers also fit the agent's own output schema; nil keeps what an existing offer says.
 	FixedSchema *bool `json:"fixed_schema,omitempty"`
+	// Stream sends the text of answers while it is generated; nil keeps what an existing offer says.
+	Stream *bool `json:"stream,omitempty"`
+	// CustomerID takes the place of Organization and PartnerTenantID; see AddCustomerOffer.
+	CustomerID string `json:"customer_id,omitempty"`
 }
 
 // AddOffer stores an offer, or changes the one for this agent and partner, and creates or extends
 // the partner's grant.
 func (c *Client) AddOffer(ctx context.Context, o NewOffer) (*Offer, error) {
 	return change[Offer](ctx, c, http.MethodPost, "offer", "/v1/federation/offers", map[string]NewOffer{"offer": o})
+}
+
+// CustomerAccess says how a customer calls an offered agent.
+type CustomerAccess struct {
+	TenantID string `json:"tenant_id"`
+	// KeyID and Secret are set only by the call that creates the customer.
+	KeyID     string `json:"key_id,omitempty"`
+	Secret    string `json:"secret,omitempty"`
+	OpenAIURL string `json:"openai_url"`
+	MCPURL    string `json:"mcp_url"`
+	A2AURL    string `json:"a2a_url"`
+}
+
+// AddCustomerOffer is AddOffer for an offer with a CustomerID. If that tenant doesn't exist, it is
+// created with a key.
+func (c *Client) AddCustomerOffer(ctx context.Context, o NewOffer) (*Offer, *CustomerAccess, error) {
+	r, err := at(http.MethodPost, "/v1/federation/offers", map[string]NewOffer{"offer": o})
+	if err != nil {
+		return nil, nil, err
+	}
+	a, err := c.Do(ctx, r)
+	if err != nil {
+		return nil, nil, err
+	}
+	offer, access := new(Offer), new(CustomerAccess)
+	return offer, access, errors.Join(a.member("offer", offer), a.member("customer", access))
 }
 
 // Offers lists the offers of the tenant, or those of all tenants for a platform administrator.

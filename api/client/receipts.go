@@ -40,6 +40,8 @@ type ReceiptSummary struct {
 	Dispute      string       `json:"dispute,omitempty"` // the reason
 	// Adjusted says that the cost is what both sides have agreed on after a dispute.
 	Adjusted bool `json:"adjusted,omitempty"`
+	// SingleSigner says that the seller's organisation has made both signatures.
+	SingleSigner bool `json:"single_signer,omitempty"`
 }
 
 // ReceiptUsage is the tokens of a receipt's run, and its charge.
@@ -135,6 +137,8 @@ type Statement struct {
 	Sums     StatementSums             `json:"statement"`
 	// Proposals are this side's adjustments in the ledger that wait for the partner, of any month.
 	Proposals []Proposal `json:"proposals,omitempty"`
+	// SingleSigner says that the seller's organisation has made both signatures.
+	SingleSigner bool `json:"single_signer,omitempty"`
 }
 
 // Adjustment is the place of a disputed line in its ledger, and the amount that ends the dispute.
@@ -180,6 +184,8 @@ type LedgerParty struct {
 	Organization string `json:"organization"`
 	TrustDomain  string `json:"trust_domain"`
 	ClusterID    string `json:"cluster_id"`
+	// TenantID is set if both parties are tenants of one cluster.
+	TenantID string `json:"tenant_id,omitempty"`
 }
 
 // StatementRow is one sum. It is a correction if its Month is before the statement's.

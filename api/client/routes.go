@@ -46,6 +46,8 @@ type RouteTarget struct {
 	Terms  *Terms        `json:"terms,omitempty"`
 	Pinned *OfferDetails `json:"pinned,omitempty"`
 	ToolID string        `json:"tool_id,omitempty"` // the tool that UseOffer keeps up to date
+	// SellerTenantID is set if the offer is that of another tenant of this cluster.
+	SellerTenantID string `json:"seller_tenant_id,omitempty"`
 	// Announced are terms that are accepted too, from their date on.
 	Announced *AnnouncedTerms `json:"announced,omitempty"`
 	// Redact, if set, replaces the route's ruleset for this target; "" is none.

@@ -61,6 +61,8 @@ type Options struct {
 	// was. Both are optional, and serve to explain a detachment.
 	Self       registry.Info
 	RestoredAt func() time.Time
+	// Local returns the nodes of a local peering, which is neither polled nor listed. Optional.
+	Local func(peeringID string) []registry.Peer
 	// Duplicates receives the nodes of which a second process is seen.
 	Duplicates *instance.Duplicates
 	// Refused is called when a peer says that another process holds this node's identity.

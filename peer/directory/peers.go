@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -148,6 +149,9 @@ func (d *Directory) replaced(p *registry.Peer) bool {
 // ByPeering lists the nodes of one peering, for a caller that has a call to make there. Its listeners are then polled at the normal
 // interval for a while.
 func (d *Directory) ByPeering(peeringID string) []registry.Peer {
+	if d.o.Local != nil && id.IsLocalPeering(peeringID) {
+		return d.o.Local(peeringID)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := d.relations[peeringID]
@@ -164,6 +168,9 @@ func (d *Directory) ByPeering(peeringID string) []registry.Peer {
 
 // Nodes is like ByPeering, but doesn't count as a use of the peering. The list must not be modified.
 func (d *Directory) Nodes(peeringID string) []registry.Peer {
+	if d.o.Local != nil && id.IsLocalPeering(peeringID) {
+		return d.o.Local(peeringID)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if r := d.relations[peeringID]; r != nil {

@@ -184,7 +184,9 @@ func (f *Forwarder) claims(it *outbound.Forward) trust.ForwardClaims {
 		PolicyContext: it.Auth.PolicyContext, Hops: hops,
 	}
 	for _, hop := range it.Via { // the signer adds itself
-		c.Actors = append(c.Actors, trust.ForwardActor{Node: hop.Node, ClusterID: hop.ClusterID})
+		if target.WithinCluster() || !hop.WithinCluster() {
+			c.Actors = append(c.Actors, trust.ForwardActor{Node: hop.Node, ClusterID: hop.ClusterID})
+		}
 	}
 	return c
 }

@@ -43,6 +43,12 @@ func (by *Caller) origin() run.Origin {
 	}
 }
 
+// inCluster reports whether the caller's token and its peering both name the cluster.
+func (by *Caller) inCluster(clusterID string) bool {
+	via := by.Claims.Via()
+	return by.Peering.IsLocal() || len(via) > 0 && clusterID == via[len(via)-1] && clusterID == by.Peering.ClusterID
+}
+
 // ExecutorOptions configure an Executor.
 type ExecutorOptions struct {
 	Store    storage.Store
@@ -136,8 +142,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 	switch {
 	case o == nil:
 		return nil, fault.Invalid("forward.origin", "forward.origin is required when a node forwards a run.")
-	case len(by.Claims.Actors) == 0 || o.ClusterID != by.Claims.Actors[len(by.Claims.Actors)-1].ClusterID || o.ClusterID != by.Peering.ClusterID || o.StackID != by.StackID,
-		by.TenantID != "" && o.TenantID != by.TenantID:
+	case !by.inCluster(o.ClusterID), o.StackID != by.StackID, by.TenantID != "" && o.TenantID != by.TenantID:
 		return nil, fault.New(fault.Forbidden,
 			"forward.origin must have the sender's cluster_id (%s), stack_id (%s) and tenant_id (the token's caller_tenant_id).",
 			by.Peering.ClusterID, by.StackID).With("field", "forward.origin")
@@ -160,6 +165,9 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 	meta.Hops, meta.MultiHopWaiting = &hops, o.MultiHopWaiting
 	var via []string
 	for _, actor := range by.Claims.Actors {
+		if id.IsLocalPeering(actor.ClusterID) && !by.Peering.IsLocal() {
+			return nil, fault.Invalid("forward.origin", "The token's act claim must name clusters, not local peerings.")
+		}
 		meta.Via = append(meta.Via, run.Hop{Node: actor.Node, ClusterID: actor.ClusterID})
 		domain, _, _ := strings.Cut(strings.TrimPrefix(actor.Node, "spiffe://"), "/")
 		via = append(via, domain)

@@ -40,7 +40,7 @@ func applyOffer(tx storage.Tx, grant *registry.Grant, in *inbound.Inbound) error
 	terms := offer.At(tx.Now()).Terms
 	if !terms.Priced() || accepted != nil && !terms.Exceeds(accepted) {
 		in.Terms, in.PrivateMemory = &terms, !offer.SharesAnyNamespace()
-		in.Offer = &partner.Offer{Terms: terms, FixedSchema: offer.FixedSchema}
+		in.Offer = &partner.Offer{Terms: terms, FixedSchema: offer.FixedSchema, Stream: offer.Stream}
 		in.Withheld = in.Withheld || offer.Journal == registry.JournalWithheld
 		return nil
 	}

@@ -109,7 +109,8 @@ func (s *Service) verify(l *Ledger, p *receipt.Page, certs *receipt.Certificates
 	if err := signer.VerifyHead(p.Head, p.Signature); err != nil {
 		return nil, signer, err
 	}
-	if peering, _ := s.o.Peerings.ByID(l.PeeringID); !signer.In(peering.Bundle) {
+	// The page of a local ledger comes from this process.
+	if peering, _ := s.o.Peerings.ByID(l.PeeringID); !l.IsLocal() && !signer.In(peering.Bundle) {
 		return nil, signer, errUnknownCA
 	}
 	c, err := p.Open()

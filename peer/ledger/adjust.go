@@ -51,6 +51,9 @@ func (s *Service) Propose(ctx context.Context, by tenancy.By, l *Ledger, a recei
 			l.Organization)
 	}
 	_, index, err := s.o.Commands.propose.Do(ctx, s.o.Store, "", proposeArgs{s.target(l), a, by})
+	if err == nil && l.IsLocal() { // the operator speaks for both sides
+		_, index, err = s.o.Commands.propose.Do(ctx, s.o.Store, "", proposeArgs{target{l.Name, Origin, s.now()}, a, by})
+	}
 	return index, err
 }
 

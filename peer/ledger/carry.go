@@ -26,7 +26,7 @@ func (l *Ledger) previous(r storage.Reader) (*Ledger, error) {
 	}
 	name := l.Name
 	name.Generation--
-	return jsonkv.Find[Ledger](r, ledgerKey(l.PeeringID, name.LedgerID()))
+	return jsonkv.Find[Ledger](r, ledgerKey(l.PeeringID, name.storedID(l.Role)))
 }
 
 // carryOver moves the own lines that a page answers to l, and updates l.

@@ -106,7 +106,7 @@ type target struct {
 }
 
 func (t target) ledger(tx storage.Tx) (*Ledger, error) {
-	l, err := Get(tx, t.Ledger.PeeringID, t.Ledger.LedgerID())
+	l, err := Get(tx, t.Ledger.PeeringID, t.Ledger.storedID(t.Role))
 	if !fault.Is(err, fault.NotFound) {
 		return l, err
 	}

@@ -62,6 +62,8 @@ type Ledger struct {
 	// Organization and TrustDomain are the peer's.
 	Organization string `json:"organization"`
 	TrustDomain  string `json:"trust_domain"`
+	// Local has the tenants of a local peering.
+	Local registry.LocalParties `json:"local,omitzero"`
 	// Self is this side, with the cluster id that it had when the runs crossed.
 	Self      receipt.Party `json:"self"`
 	CreatedAt time.Time     `json:"created_at"`
@@ -144,9 +146,9 @@ func Get(r storage.Reader, peeringID, ledgerID string) (*Ledger, error) {
 }
 
 // latest returns the last generation of the ledger between name's clusters, or nil.
-func latest(r storage.Reader, name Name) (last *Ledger, err error) {
+func latest(r storage.Reader, name Name, role Role) (last *Ledger, err error) {
 	for name.Generation = 0; ; name.Generation++ {
-		l, err := jsonkv.Find[Ledger](r, ledgerKey(name.PeeringID, name.LedgerID()))
+		l, err := jsonkv.Find[Ledger](r, ledgerKey(name.PeeringID, name.storedID(role)))
 		if l == nil {
 			return last, err
 		}
@@ -156,7 +158,7 @@ func latest(r storage.Reader, name Name) (last *Ledger, err error) {
 
 // newLedger returns an empty ledger, which is closed if its peering has been deleted.
 func newLedger(r storage.Reader, name Name, role Role, now time.Time) (*Ledger, error) {
-	l := &Ledger{ID: name.LedgerID(), Name: name, Role: role, CreatedAt: now, State: Open}
+	l := &Ledger{ID: name.storedID(role), Name: name, Role: role, CreatedAt: now, State: Open}
 	c, err := registry.GetCluster(r)
 	if err != nil {
 		return nil, err
@@ -167,13 +169,13 @@ func newLedger(r storage.Reader, name Name, role Role, now time.Time) (*Ledger, 
 	if fault.Is(err, fault.NotFound) {
 		l.State, l.Reason, err = Closed, "revoked", nil
 	}
-	l.Organization, l.TrustDomain = p.Organization, p.TrustDomain
+	l.Organization, l.TrustDomain, l.Local = p.Organization, p.TrustDomain, p.Local
 	return l, err
 }
 
 // latestOrNew is latest, but returns a new ledger instead of nil.
 func latestOrNew(r storage.Reader, name Name, role Role, now time.Time) (*Ledger, error) {
-	l, err := latest(r, name)
+	l, err := latest(r, name, role)
 	if l == nil && err == nil {
 		name.Generation = 0
 		return newLedger(r, name, role, now)
@@ -191,6 +193,9 @@ func (l *Ledger) clusters() (ours, theirs string) {
 
 // Parties returns what the ledger's heads and statements begin with.
 func (l *Ledger) Parties() receipt.Parties {
+	if l.IsLocal() {
+		return l.localParties()
+	}
 	_, theirs := l.clusters()
 	peer := receipt.Party{Organization: l.Organization, TrustDomain: l.TrustDomain, ClusterID: theirs}
 	if l.Role == Origin {
@@ -203,7 +208,7 @@ func (l *Ledger) Parties() receipt.Parties {
 // peering p. After a restore of either side it is not, and nothing is added to it.
 func (l *Ledger) joins(clusterID string, p *registry.Peering) bool {
 	ours, theirs := l.clusters()
-	return ours == clusterID && theirs == p.ClusterID && p.Live()
+	return (ours == clusterID || l.IsLocal()) && theirs == p.ClusterID && p.Live()
 }
 
 // The reasons for refusing priced runs.

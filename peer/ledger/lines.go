@@ -49,7 +49,7 @@ func (s *Service) linesPass(ctx context.Context) (time.Duration, error) {
 	}
 	began := time.Now()
 	var facts []facts.Facts
-	var batches map[Name]*batch
+	var batches map[side]*batch
 	err := s.view(ctx, func(r storage.Snapshot) (err error) {
 		if facts, s.afterTenant, err = s.o.Commands.runs.PendingFacts(r, s.afterTenant, maxMarkers); err == nil {
 			batches = s.sortFacts(r, facts)
@@ -61,7 +61,7 @@ func (s *Service) linesPass(ctx context.Context) (time.Duration, error) {
 	}
 	progress := false
 	for name, b := range batches {
-		progress = s.lines.Try(name.LedgerID(), func() error { return s.commitBatch(ctx, b) }) || progress
+		progress = s.lines.Try(name.storedID(name.role), func() error { return s.commitBatch(ctx, b) }) || progress
 	}
 	if len(facts) < receipt.MaxLines || !progress {
 		s.nextLines = began.Add(gather)
@@ -70,21 +70,21 @@ func (s *Service) linesPass(ctx context.Context) (time.Duration, error) {
 }
 
 // sortFacts groups lines by their ledger. Markers without a line are under the zero Name.
-func (s *Service) sortFacts(r storage.Reader, facts []facts.Facts) map[Name]*batch {
-	batches := map[Name]*batch{}
+func (s *Service) sortFacts(r storage.Reader, facts []facts.Facts) map[side]*batch {
+	batches := map[side]*batch{}
 	for i := range facts {
 		f := &facts[i]
 		line, err := lineOf(f)
 		if err != nil { // the marker must not keep its run and its tenant forever
 			s.log.Error("failed to create receipt for run", zap.String("tenant_id", f.TenantID), zap.String("run_id", f.RunID),
 				zap.Error(err))
-			b := cmp.Or(batches[Name{}], &batch{})
-			batches[Name{}], b.held = b, append(b.held, ownLine{Marker: &f.Marker})
+			b := cmp.Or(batches[side{}], &batch{})
+			batches[side{}], b.held = b, append(b.held, ownLine{Marker: &f.Marker})
 			continue
 		}
-		name := Name{PeeringID: f.PeeringID, OriginClusterID: f.OriginClusterID, ExecutorClusterID: f.ExecutorClusterID}
+		name := side{Name{PeeringID: f.PeeringID, OriginClusterID: f.OriginClusterID, ExecutorClusterID: f.ExecutorClusterID}, f.Side}
 		if batches[name] == nil {
-			batches[name] = s.newBatch(r, name, f.Side)
+			batches[name] = s.newBatch(r, name.Name, f.Side)
 		}
 		if b := batches[name]; b.ledger != nil {
 			b.err = cmp.Or(b.err, b.add(r, f, line))
@@ -102,7 +102,8 @@ func (s *Service) newBatch(r storage.Reader, name Name, role Role) *batch {
 	if err != nil {
 		return &batch{err: err}
 	}
-	return &batch{ledger: l, paging: joins && l.Self.ClusterID == s.o.ClusterID && role == Executor && l.State == Open}
+	ours := l.Self.ClusterID == s.o.ClusterID || l.IsLocal()
+	return &batch{ledger: l, paging: joins && ours && role == Executor && l.State == Open}
 }
 
 // add decides what becomes of a line. The origin holds all of its lines until their page comes, and

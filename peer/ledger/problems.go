@@ -58,6 +58,9 @@ func (l *Ledger) Problems(now time.Time) (all []Problem) {
 
 // Title names the ledger for people.
 func (l *Ledger) Title() string {
+	if l.IsLocal() {
+		return "ledger of runs that " + l.Local.BuyerID + " bought from " + l.Local.SellerID + " (" + l.PeeringID + ")"
+	}
 	if l.Role == Origin {
 		return "ledger of runs sent to " + l.Organization
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/peer/registry"
@@ -37,6 +38,9 @@ func (l *Ledger) recovers() bool {
 // Recovering reports from memory whether the budgets of a restored side may still lack runs that were
 // bought by a peering. The caller has a priced run for it, and a node of the peer that responds.
 func (s *Service) Recovering(peeringID string) bool {
+	if id.IsLocalPeering(peeringID) { // a backup has both of its sides
+		return false
+	}
 	t, _ := s.known.Get()
 	t.mu.RLock()
 	defer t.mu.RUnlock()

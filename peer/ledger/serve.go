@@ -84,7 +84,7 @@ func (s *Service) requested(r storage.Reader, p *registry.Peering, name Name) (*
 		return nil, err
 	}
 	l, err := Get(r, p.ID, name.LedgerID())
-	if fault.Is(err, fault.NotFound) && name == (Name{p.ID, p.ClusterID, s.o.ClusterID, 0}) {
+	if fault.Is(err, fault.NotFound) && (name == (Name{p.ID, p.ClusterID, s.o.ClusterID, 0}) || p.IsLocal()) {
 		l, err = newLedger(r, name, Executor, s.now())
 	} else if fault.Is(err, fault.NotFound) && name.PeeringID == p.ID && name.ExecutorClusterID != s.o.ClusterID {
 		// The backup may be older than the ledger. It is stored only with a page that this side has signed.
@@ -178,7 +178,8 @@ func (s *Service) checkAnswer(
 	}
 	ours, theirs := certs.Signer(c.Signature.Signer), certs.Signer(c.Countersignature.Signer)
 	err = errors.Join(ours.VerifyHead(page.Head, c.Signature), theirs.VerifyCountersignature(page.Head, c.Countersignature))
-	if err == nil && (!theirs.In(p.Bundle) || !slices.Contains(cluster.CAFingerprints(), authorityOf(ours))) {
+	own := func(s receipt.Signer) bool { return slices.Contains(cluster.CAFingerprints(), authorityOf(s)) }
+	if known := p.IsLocal() && own(theirs) || theirs.In(p.Bundle); err == nil && (!known || !own(ours)) {
 		err = errUnknownCA
 	}
 	if err != nil {

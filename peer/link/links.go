@@ -78,6 +78,8 @@ type Options struct {
 	Carrier *carrier.Dialer
 	// Tunnel opens a stream to a peer that only dials out; nil means that such peers are unreachable.
 	Tunnel func(ctx context.Context, peeringID string) (net.Conn, error)
+	// Local makes the calls of local peerings, whose errors must come from NotSent if nothing was sent. Optional.
+	Local func(ctx context.Context, peeringID string, r Request) (*http.Response, error)
 	// Connections bounds the calls and connections, together with those of other clients; nil means no limit.
 	Connections *connlimit.Outbound
 	Logger      *zap.Logger
@@ -143,6 +145,9 @@ func (l *Links) cut() {
 // Do makes one call and returns the answer, whatever its status. The caller must close the body; reading it fails if it exceeds
 // the limit. An error means that there is no answer; see Unsent.
 func (l *Links) Do(ctx context.Context, to Target, r Request) (*http.Response, error) {
+	if l.o.Local != nil && id.IsLocalPeering(to.PeeringID) {
+		return l.o.Local(ctx, to.PeeringID, r)
+	}
 	p, err := l.activePool(to)
 	if err != nil {
 		return nil, &callError{unsent: true, err: err}
@@ -233,6 +238,9 @@ type callError struct {
 
 func (f *callError) Error() string { return f.err.Error() }
 func (f *callError) Unwrap() error { return f.err }
+
+// NotSent marks err so that Unsent reports true for it.
+func NotSent(err error) error { return &callError{unsent: true, err: err} }
 
 // Unsent reports whether err, returned by Do, occurred before any byte of the request was written. The other side then definitely
 // doesn't know of the request. After any other error, it may or may not have been processed.

@@ -41,12 +41,15 @@ type Peerings interface {
 	ByID(peeringID string) (registry.Peering, bool)
 }
 
-// CatalogOptions configure a Catalog. All are required.
+// CatalogOptions configure a Catalog. All but Local and Seller are required.
 type CatalogOptions struct {
 	Store    storage.Store
 	Peers    Peers
 	Peerings Peerings
 	Routes   *placement.Routes
+	// Local and Seller have the offers between this cluster's tenants.
+	Local  LocalPeerings
+	Seller *Seller
 	// Agents has the tenants' own agents and tools.
 	Agents *agent.Catalog
 	// CheckSchema rejects a schema that values can't be checked against.
@@ -81,6 +84,8 @@ type Entry struct {
 	// RouteID and Accepted are set if the tenant uses the offer.
 	RouteID  string             `json:"route_id,omitempty"`
 	Accepted *negotiation.Terms `json:"accepted,omitempty"`
+
+	sellerID string // set if the seller is a tenant of this cluster
 }
 
 func newEntry(organization string, o *registry.OfferSummary, details *agent.Details, seen time.Time) Entry {
@@ -95,7 +100,7 @@ func (e *Entry) position() string { return e.Organization + " " + e.AgentID }
 
 // compare sets e's state by what route, which may be nil, has accepted.
 func (e *Entry) compare(route *placement.Route) {
-	i := targetOf(route, e.Organization)
+	i := e.targetIn(route)
 	if i < 0 || route.Targets[i].Terms == nil {
 		return
 	}
@@ -116,19 +121,22 @@ func (e *Entry) differs(digest string) bool {
 	return e.Digest != digest && (!e.Stale || len(e.Digest) == len(digest))
 }
 
-// targetOf returns the index of the route's target for an organisation, or -1. route may be nil.
-func targetOf(route *placement.Route, organization string) int {
+// targetIn returns the index of the route's target for e's seller, or -1. route may be nil.
+func (e *Entry) targetIn(route *placement.Route) int {
 	if route == nil {
 		return -1
 	}
-	return slices.IndexFunc(route.Targets, func(t placement.Target) bool { return t.Organization == organization })
+	return slices.IndexFunc(route.Targets, func(t placement.Target) bool {
+		return t.Organization == e.Organization && t.SellerTenantID == e.sellerID
+	})
 }
 
 // List returns one page of the partners' offers to a tenant, by organisation and agent. It asks the
 // partners, and shows the stored report of one that doesn't answer. warnings name invalid offers.
 func (c *Catalog) List(
-	ctx context.Context, tenantID, cursor string, limit int,
+	ctx context.Context, by *tenancy.Auth, cursor string, limit int,
 ) (list []Entry, next string, warnings []string, err error) {
+	tenantID := by.TenantID
 	after, err := tenancy.ParseCursor(cursor, tenantID, "catalog", "")
 	if err != nil {
 		return nil, "", nil, err
@@ -137,9 +145,20 @@ func (c *Catalog) List(
 	if err != nil {
 		return nil, "", nil, err
 	}
-	sellers := c.sellers(tenantID, after)
+	own, err := c.localEntries(ctx, tenantID)
+	if err != nil {
+		return nil, "", nil, err
+	}
+	for _, e := range own {
+		e.Details.InputSchema, e.Details.OutputSchema = nil, nil
+	}
+	var sellers []registry.Peering
+	if !c.IsCustomer(by) {
+		sellers = c.sellers(tenantID, after)
+	}
 	if len(sellers) > maxAsked {
 		sellers, next = sellers[:maxAsked], sellers[maxAsked].Organization
+		own = slices.DeleteFunc(own, func(e Entry) bool { return e.position() > next })
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
@@ -149,8 +168,8 @@ func (c *Catalog) List(
 		asking.Go(func() { found[i], invalid[i] = c.entries(ctx, &sellers[i], tenantID, routes) })
 	}
 	asking.Wait()
-	list = slices.DeleteFunc(slices.Concat(found...), func(e Entry) bool { return e.position() <= after })
-	slices.SortFunc(list, func(a, b Entry) int { return strings.Compare(a.position(), b.position()) })
+	list = slices.DeleteFunc(append(own, slices.Concat(found...)...), func(e Entry) bool { return e.position() <= after })
+	slices.SortStableFunc(list, func(a, b Entry) int { return strings.Compare(a.position(), b.position()) })
 	list = slices.CompactFunc(list, func(a, b Entry) bool { return a.position() == b.position() })
 	if len(list) > limit {
 		list, next = list[:limit], list[limit-1].position()
@@ -235,7 +254,21 @@ func (c *Catalog) reported(p *registry.Peering, tenantID string) (list []Entry) 
 }
 
 // Get returns one offer with its schemas or, if the seller doesn't answer, as it was last reported.
-func (c *Catalog) Get(ctx context.Context, tenantID, organization, agentID string) (*Entry, error) {
+func (c *Catalog) Get(ctx context.Context, by *tenancy.Auth, organization, agentID string) (*Entry, error) {
+	entry, err := c.localEntry(ctx, by, organization, agentID)
+	if entry == nil && err == nil {
+		entry, err = c.peerEntry(ctx, by.TenantID, organization, agentID)
+	}
+	if err != nil {
+		return nil, err
+	}
+	routes, err := c.o.Routes.ForAgents(ctx, by.TenantID)
+	entry.compare(routes[agentID])
+	return entry, err
+}
+
+// peerEntry returns an offer of another cluster.
+func (c *Catalog) peerEntry(ctx context.Context, tenantID, organization, agentID string) (*Entry, error) {
 	p, err := c.seller(ctx, organization)
 	if err != nil {
 		return nil, err
@@ -252,9 +285,7 @@ func (c *Catalog) Get(ctx context.Context, tenantID, organization, agentID strin
 		}
 		entry = stored[i]
 	}
-	routes, err := c.o.Routes.ForAgents(ctx, tenantID)
-	entry.compare(routes[agentID])
-	return &entry, err
+	return &entry, nil
 }
 
 // seller returns the active peering with an organisation.
@@ -262,6 +293,9 @@ func (c *Catalog) seller(ctx context.Context, organization string) (p *registry.
 	err = storage.Find(ctx, c.o.Store, storage.Read{}, func(r storage.Snapshot) error {
 		found, err := registry.FindPeering(r, organization)
 		p = &found
+		if found.IsLocal() { // its id would tell who buys from whom
+			return fault.New(fault.NotFound, "There is no peering %q.", organization)
+		}
 		return err
 	})
 	if err == nil && p.State != registry.PeeringActive {

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -16,13 +17,14 @@ import (
 // Commands are the store commands that change offers.
 type Commands struct {
 	agents *agent.Commands
+	routes *placement.Commands
 	add    storage.Call[addArgs, Added]
 	remove storage.Call[removeArgs, struct{}]
 }
 
-// Define adds the package's commands to reg. agents must belong to the same registry.
-func Define(reg *storage.Registry, agents *agent.Commands) *Commands {
-	c := &Commands{agents: agents}
+// Define adds the package's commands to reg. agents and routes must belong to the same registry.
+func Define(reg *storage.Registry, agents *agent.Commands, routes *placement.Commands) *Commands {
+	c := &Commands{agents: agents, routes: routes}
 	c.add = storage.Define(reg, "offer.add", c.evalAdd)
 	c.remove = storage.Define(reg, "offer.remove", evalRemove)
 	reg.Declare(agent.OnDelete(removeAll))
@@ -36,6 +38,8 @@ type addArgs struct {
 	Request   Request    `json:"request"`
 	// Agent is the agent to create for a tool or a model.
 	Agent *agent.Agent `json:"agent,omitempty"`
+	// Key is for a customer that doesn't exist yet.
+	Key *tenancy.CustomerKey `json:"key,omitempty"`
 }
 
 // Added is the result of Seller.Add.
@@ -43,6 +47,9 @@ type Added struct {
 	Offer    Listed   `json:"offer"`
 	Created  bool     `json:"created"`
 	Warnings []string `json:"warnings"`
+	// KeyID and Secret are set if the offer has created its customer.
+	KeyID  string `json:"key_id,omitempty"`
+	Secret string `json:"-"`
 }
 
 func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
@@ -50,7 +57,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if err := feature.Offers.Require(tx); err != nil {
 		return done, err
 	}
-	p, err := registry.GetPeering(tx, a.PeeringID)
+	p, err := a.peering(tx, &done)
 	if err != nil {
 		return done, err
 	}
@@ -88,6 +95,11 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if announced != nil && announced.Terms != *req.Terms {
 		done.Warnings = append(done.Warnings, fmt.Sprintf("This replaces the announced price of %s, which was to take effect at %s.",
 			announced.Terms.Price(), announced.From.Format(time.RFC3339)))
+	}
+	if p.Local.Customer {
+		if err := c.routeCustomer(tx, a.By, o, offered, &done); err != nil {
+			return done, err
+		}
 	}
 	done.Offer = listed(*o, &registry.Peering{Exports: []registry.Grant{g}}, tx.Now())
 	return done, registry.PutOffer(tx, a.By, &p, o, g)
@@ -136,6 +148,9 @@ func (r *Request) update(o *registry.Offer, p *registry.Peering, now time.Time, 
 	o.KeepGrant = o.KeepGrant || r.KeepGrant
 	if r.FixedSchema != nil {
 		o.FixedSchema = *r.FixedSchema
+	}
+	if r.Stream != nil {
+		o.Stream = *r.Stream
 	}
 	if r.Listed != nil {
 		o.Listed = *r.Listed

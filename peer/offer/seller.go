@@ -30,6 +30,8 @@ type Request struct {
 	// Organization is the partner's name, or the id of its peering.
 	Organization    string `json:"organization"`
 	PartnerTenantID string `json:"partner_tenant_id"`
+	// CustomerID takes the place of both. It is a tenant of this cluster, which is created if necessary.
+	CustomerID string `json:"customer_id,omitempty"`
 	// Terms are nil to keep the offer's. From announces them for a later time.
 	Terms   *negotiation.Terms `json:"terms"`
 	From    time.Time          `json:"from"`
@@ -41,9 +43,10 @@ type Request struct {
 	KeepGrant     bool     `json:"keep_grant"`
 	// EndSharing withdraws the consent of an earlier ShareMemory, whose false means to keep it.
 	EndSharing bool `json:"end_sharing,omitempty"`
-	// Listed and FixedSchema are nil to keep the offer's.
+	// Listed, FixedSchema and Stream are nil to keep the offer's.
 	Listed      *bool `json:"listed,omitempty"`
 	FixedSchema *bool `json:"fixed_schema,omitempty"`
+	Stream      *bool `json:"stream,omitempty"`
 }
 
 // Budget is a quota.GrantBudget in a request, where a missing amount must not pass for zero.
@@ -72,6 +75,9 @@ func (r *Request) validateCosts() error {
 
 // normalize fills in defaults and validates r. Errors name the field.
 func (r *Request) normalize() error {
+	if err := r.normalizeCustomer(); err != nil {
+		return err
+	}
 	r.PartnerTenantID = cmp.Or(r.PartnerTenantID, r.TenantID)
 	if source := cmp.Or(r.ToolID, r.ModelRef); r.AgentID == "" && source != "" {
 		r.AgentID = DerivedAgentID(source)
@@ -110,6 +116,8 @@ func (r *Request) normalize() error {
 // newestFeature returns the newest feature that r needs. A leader without it would drop a member of r.
 func (r *Request) newestFeature() feature.Feature {
 	switch {
+	case r.CustomerID != "", r.Stream != nil && *r.Stream:
+		return feature.Customers
 	case r.FixedSchema != nil && *r.FixedSchema:
 		return feature.FixedSchemas
 	case r.Listed != nil && *r.Listed:
@@ -178,11 +186,11 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 		} else if err != nil {
 			return err
 		}
-		p, err := registry.FindPeering(r, req.Organization)
-		if args.PeeringID = p.ID; err != nil {
+		peeringID, err := req.peeringID(r)
+		if args.PeeringID = peeringID; err != nil {
 			return err
 		}
-		return req.checkEndSharing(r, p.ID)
+		return req.checkEndSharing(r, peeringID)
 	})
 	if err == nil {
 		args.Agent, err = s.agentFor(ctx, &req)
@@ -190,9 +198,16 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 	if err != nil {
 		return nil, 0, err
 	}
+	var secret string
+	if req.CustomerID != "" {
+		args.Key, secret = tenancy.NewCustomerKey(by.Auth)
+	}
 	done, index, err := s.commands.add.Do(ctx, s.store, id.New(id.Command), args)
 	if err != nil {
 		return nil, index, err
+	}
+	if done.KeyID != "" {
+		done.Secret = secret
 	}
 	if done.Offer.Restrictive() { // the offer is stored, whether or not this can be found out
 		_ = s.store.View(ctx, storage.Read{MinIndex: index}, func(r storage.Snapshot) error {
@@ -314,12 +329,7 @@ func (s *Seller) Published(ctx context.Context, read storage.Read, p registry.Pe
 			if !o.Granted || noTenant != nil || tenant.Status != tenancy.Active || noAgent != nil || a.Status == agent.Inactive {
 				continue
 			}
-			details := a.Details()
-			if a.OnlyTool != "" {
-				if t, err := s.commands.agents.Tool(r, o.TenantID, a.OnlyTool); err == nil && t.Card != nil {
-					details.Outside = &agent.Outside{FileTypes: append([]string{}, t.Card.InputModes...)}
-				}
-			}
+			details := s.commands.details(r, o.TenantID, a)
 			list = append(list, Published{Details: details, OfferSummary: registry.OfferSummary{
 				TenantID: o.PartnerTenantID, AgentID: o.AgentID, Conditions: o.Conditions, Digest: details.Digest(),
 			}})
@@ -327,6 +337,17 @@ func (s *Seller) Published(ctx context.Context, read storage.Read, p registry.Pe
 		return err
 	})
 	return list, err
+}
+
+// details returns what buyers are told about a tenant's agent.
+func (c *Commands) details(r storage.Reader, tenantID string, a *agent.Agent) agent.Details {
+	details := a.Details()
+	if a.OnlyTool != "" {
+		if t, err := c.agents.Tool(r, tenantID, a.OnlyTool); err == nil && t.Card != nil {
+			details.Outside = &agent.Outside{FileTypes: append([]string{}, t.Card.InputModes...)}
+		}
+	}
+	return details
 }
 
 // Titles returns the sorted names of the agents that have a listed offer, for this organisation's card.

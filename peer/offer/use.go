@@ -77,7 +77,10 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 			return nil, 0, err
 		}
 	}
-	entry, err := c.current(ctx, by.Auth.TenantID, organization, agentID)
+	entry, err := c.localEntry(ctx, by.Auth, organization, agentID)
+	if entry == nil && err == nil {
+		entry, err = c.current(ctx, by.Auth.TenantID, organization, agentID)
+	}
 	if err != nil {
 		return nil, 0, err
 	}
@@ -89,7 +92,7 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 		return nil, 0, err
 	}
 	used := &Used{Entry: *entry}
-	if used.Tool, err = c.putTool(ctx, by, entry, &route.Targets[targetOf(route, entry.Organization)], &u); err != nil {
+	if used.Tool, err = c.putTool(ctx, by, entry, &route.Targets[entry.targetIn(route)], &u); err != nil {
 		return nil, 0, err
 	}
 	by.Editions = edition
@@ -97,6 +100,12 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	used.Route = stored
 	used.Entry.compare(stored)
 	return used, index, err
+}
+
+// OnlyAccepts reports whether u accepts terms, and changes nothing else about the tenant's routes and tools.
+func (u Use) OnlyAccepts() bool {
+	u.Announced, u.ExpectAnnounced, u.ExpectTerms, u.ExpectDigest = false, nil, nil, ""
+	return u == Use{}
 }
 
 // unchanged returns fault.Conflict if e is worse than u expects.
@@ -175,7 +184,7 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	} else if err == nil {
 		route.Targets = []placement.Target{{Local: true}}
 	}
-	i := targetOf(&route, e.Organization)
+	i := e.targetIn(&route)
 	if i < 0 {
 		if i = len(route.Targets); i > 0 && !u.Also {
 			return nil, "", fault.New(fault.Conflict,
@@ -183,7 +192,7 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 					"%s as another destination.",
 				e.AgentID, e.Organization).With("field", "use.also")
 		}
-		route.Targets = append(route.Targets, placement.Target{Organization: e.Organization})
+		route.Targets = append(route.Targets, placement.Target{Organization: e.Organization, SellerTenantID: e.sellerID})
 	}
 	t := &route.Targets[i]
 	switch {

@@ -78,7 +78,7 @@ func (d *decision) remote(p *Peer) *option {
 	d.checkGrant(o, p)
 	d.checkTerms(o, p)
 	d.checkLedger(o)
-	d.checkRegion(o, p.Region)
+	d.checkRegion(o, d.regionOf(o, p))
 	d.checkDistance(o)
 	d.checkSubcontracting(o)
 	d.checkLoad(o, p)
@@ -259,7 +259,9 @@ func (d *decision) checkDistance(o *option) {
 	} else {
 		o.check("hops", true, "", "The run may cross %d more organisations.", hops)
 	}
-	if slices.Contains(d.in.Asked.Via, o.target.ClusterID) {
+	if o.seller != "" {
+		d.checkLocalLoop(o)
+	} else if slices.Contains(d.in.Asked.Via, o.target.ClusterID) {
 		o.check("loop", false, "loop:"+o.target.ClusterID, "The run has already passed through the cluster %s.", o.target.ClusterID)
 	} else {
 		o.check("loop", true, "", "The run has not passed through the node's cluster.")

@@ -14,7 +14,7 @@ func (p *Placer) confirm(ctx context.Context, a *run.Placing, routes []*Route) b
 	plain := *a
 	plain.Explain = false // which would add peers that nothing leads to
 	peers, _ := p.peers(&plain, routes)
-	return p.confirmPeers(ctx, peers)
+	return p.confirmPeers(ctx, peers) || p.confirmLocal(ctx, routes)
 }
 
 func (p *Placer) confirmPeers(ctx context.Context, peers []Peer) bool {
@@ -42,7 +42,7 @@ func (p *Placer) RemoteAgent(ctx context.Context, by *tenancy.Auth, agentID stri
 		routes = slices.DeleteFunc(slices.Clone(routes), func(r *Route) bool {
 			return r.Match.AgentID != "" && r.Match.AgentID != agentID
 		})
-		if err != nil || !p.confirmPeers(ctx, p.related(p.o.Peers.ByName(targets(routes)))) {
+		if err != nil || !p.confirmPeers(ctx, p.related(p.o.Peers.ByName(targets(routes)))) && !p.confirmLocal(ctx, routes) {
 			return nil, err
 		}
 	}

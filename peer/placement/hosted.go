@@ -20,6 +20,8 @@ type RemoteAgent struct {
 	Hosts   []Host // ordered by organisation and node
 	// Pinned are the details of the offer that the tenant has accepted; nil if it uses no offer.
 	Pinned *agent.Details
+	// WithinCluster says that another tenant of this cluster sells it.
+	WithinCluster bool
 }
 
 // Host is a node that hosts an agent.
@@ -39,7 +41,7 @@ func (p *Placer) RemoteAgents(ctx context.Context, by *tenancy.Auth) ([]RemoteAg
 	if err != nil || len(routes) == 0 {
 		return nil, err
 	}
-	peers := p.related(p.o.Peers.ByName(targets(routes)))
+	peers := append(p.related(p.o.Peers.ByName(targets(routes))), p.sellers(routes)...)
 	leads := make([]lead, 0, len(routes))
 	names := make(map[string]bool)
 	pinned := make(map[string]*agent.Details)
@@ -69,6 +71,7 @@ func (p *Placer) RemoteAgents(ctx context.Context, by *tenancy.Auth) ([]RemoteAg
 		if len(h.Hosts) == 0 {
 			continue
 		}
+		h.WithinCluster = slices.ContainsFunc(routes, func(r *Route) bool { return r.Match.AgentID == agentID && r.buysLocally() })
 		h.Version = versions[[3]string{h.Hosts[0].Organization, h.Hosts[0].StackID, agentID}]
 		if list = append(list, h); len(list) == maxHosted {
 			break
@@ -104,7 +107,9 @@ func leadOf(by *tenancy.Auth, r *Route, peers []Peer) lead {
 		l.d.checkRules(o)
 		l.d.checkPeering(o, p)
 		l.d.checkAgreement(o, p)
-		l.d.checkRegion(o, p.Region)
+		if o.seller == "" { // any member may execute its runs
+			l.d.checkRegion(o, p.Region)
+		}
 		l.d.checkDistance(o)
 		if o.ok && l.d.route != nil {
 			l.nodes = append(l.nodes, *p)

@@ -24,6 +24,7 @@ type option struct {
 	local  bool
 	named  bool // the route or the caller names this node
 	target run.Target
+	seller string         // the other tenant of this cluster, if the place is one
 	pinned *agent.Details // of the offer that the route uses there
 
 	led    bool   // the rule leads here
@@ -72,6 +73,9 @@ func (d *decision) option(p *Peer) *option {
 	if p.Peering != nil && o.target.ClusterID == "" {
 		o.target.ClusterID = p.Peering.ClusterID
 	}
+	if p.Peering != nil {
+		o.seller = p.Peering.Local.SellerID
+	}
 	o.draw = d.draw("node/" + o.StackID)
 	if d.free { // otherwise the targets' scores differ
 		o.tie = d.draw("organization/" + o.Organization)
@@ -104,7 +108,7 @@ func (o *option) check(name string, ok bool, missing, format string, args ...any
 // does.
 func (d *decision) weigh(o *option) bool {
 	if d.route == nil {
-		return d.free || o.local
+		return d.free && o.seller == "" || o.local
 	}
 	led := false
 	for i := range d.route.Targets {
@@ -155,6 +159,8 @@ func (d *decision) namesake(o *option) bool {
 // leads reports whether t leads to o.
 func (t *Target) leads(o *option) bool {
 	switch {
+	case t.SellerTenantID != "" || o.seller != "":
+		return t.SellerTenantID == o.seller
 	case t.Local:
 		return o.local
 	case t.StackID != "":

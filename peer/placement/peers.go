@@ -18,13 +18,16 @@ func (p *Placer) peers(a *run.Placing, routes []*Route) (list []Peer, whole bool
 		}
 	}
 	organizations, stackIDs := targets(relevant)
+	if p.isCustomer(a.Auth) { // it learns only of the peers to which its own routes lead
+		return append(p.related(p.o.Peers.ByName(organizations, stackIDs)), p.sellers(relevant)...), true
+	}
 	if s := a.Selector; s != nil && !sure {
 		if s.Organization == "" && s.StackID == "" {
-			return p.related(p.o.Peers.Peers()), true
+			return append(p.related(p.o.Peers.Peers()), p.sellers(relevant)...), true
 		}
 		organizations, stackIDs = append(organizations, s.Organization), append(stackIDs, s.StackID)
 	}
-	list = p.related(p.o.Peers.ByName(organizations, stackIDs))
+	list = append(p.related(p.o.Peers.ByName(organizations, stackIDs)), p.sellers(relevant)...)
 	if a.Explain {
 		return p.withOthers(list, maxExplained), true
 	}
@@ -36,6 +39,7 @@ func targets(routes []*Route) (organizations, stackIDs []string) {
 	for _, r := range routes {
 		for i := range r.Targets {
 			switch t := &r.Targets[i]; {
+			case t.SellerTenantID != "":
 			case t.Organization != "":
 				organizations = append(organizations, t.Organization)
 			case t.StackID != "":

@@ -41,7 +41,7 @@ type Agents interface {
 
 var _ Agents = (*agent.Catalog)(nil)
 
-// Options configure a Placer. All fields but Unmet, LedgerStopped and Confirm are required.
+// Options configure a Placer. All fields but Unmet, LedgerStopped, Confirm, Local and LocalNodes are required.
 type Options struct {
 	Routes   *Routes
 	Agents   Agents
@@ -54,6 +54,9 @@ type Options struct {
 	LedgerStopped func(peeringID string) bool
 	// Confirm brings what Peers knows about idle peerings up to date, and reports whether it had to.
 	Confirm func(ctx context.Context, peeringIDs ...string) bool
+	// Local has the peerings between this cluster's tenants, and LocalNodes returns the nodes of one.
+	Local      LocalPeerings
+	LocalNodes func(peeringID string) []registry.Peer
 	// StackID is this node's id, Organization its organisation's name, and Supports its features.
 	StackID, Organization string
 	Supports              func() map[string]bool
@@ -94,7 +97,7 @@ func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Pla
 		return p.onlyRepeatable(&a, made.Placed)
 	case made.found():
 		return made.Placed, nil
-	case made.resale, !made.agent && made.RouteID == "" && a.Selector == nil:
+	case made.resale, p.isCustomer(a.Auth) && made.withdrawn(), !made.agent && made.RouteID == "" && a.Selector == nil:
 		return nil, fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for a list.")
 	case len(a.Via) > 0 && returns(made.Placed, a.Subcontracted):
 		return nil, made.errLoop(&a)

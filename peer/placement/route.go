@@ -78,6 +78,8 @@ type Target struct {
 	Weight *int `json:"weight"`
 	// Terms are the accepted terms of the organisation's offer; nil if none were accepted.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
+	// SellerTenantID is set if the offer is that of another tenant of this cluster.
+	SellerTenantID string `json:"seller_tenant_id,omitempty"`
 	// Announced are terms that are accepted too, from their date on.
 	Announced *registry.AnnouncedTerms `json:"announced,omitempty"`
 	// Redact, if set, replaces the route's ruleset for this target; "" is none.
@@ -121,6 +123,8 @@ func (t *Target) name() string {
 	switch {
 	case t.Local:
 		return "local"
+	case t.SellerTenantID != "":
+		return "tenant/" + t.SellerTenantID
 	case t.qualified():
 		return "stack/" + t.Organization + "/" + t.StackID
 	case t.StackID != "":

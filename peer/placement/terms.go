@@ -15,7 +15,7 @@ import (
 
 // usesOffer reports whether t has accepted an offer.
 func (t *Target) usesOffer() bool {
-	return t.Terms != nil || t.Announced != nil || t.Pinned != nil || t.ToolID != ""
+	return t.Terms != nil || t.Announced != nil || t.Pinned != nil || t.ToolID != "" || t.SellerTenantID != ""
 }
 
 // validateOffer checks what t has accepted of an offer. at is its position in the request body.
@@ -25,6 +25,8 @@ func (t *Target) validateOffer(at string) error {
 		return nil
 	case t.Terms == nil || t.Organization == "":
 		return fault.Invalid(at+".terms", "A route target for an offer must set the fields \"organization\" and \"terms\".")
+	case t.SellerTenantID != "" && (!id.Valid(t.SellerTenantID) || t.StackID != ""):
+		return fault.Invalid(at+".seller_tenant_id", "seller_tenant_id must be a tenant id, and stack_id must be omitted with it.")
 	case t.ToolID != "" && !id.ValidTool(t.ToolID):
 		return fault.Invalid(at+".tool_id", "tool_id must be a dot-separated name that starts with \"tool.\".")
 	}
@@ -44,6 +46,9 @@ func (t *Target) validateOffer(at string) error {
 
 // checkOffers refuses accepted terms and rulesets of targets while a member of the cluster would drop them.
 func (r *Routes) checkOffers(ctx context.Context, route *Route) error {
+	if route.buysLocally() {
+		return feature.Customers.Check(ctx, r.store, storage.Read{})
+	}
 	if route.RequireReceipts {
 		return feature.RequiredReceipts.Check(ctx, r.store, storage.Read{})
 	}

@@ -46,7 +46,7 @@ func (d *decision) unknown() {
 
 // unmet lists the paired organisations without a known node that the routes or the selector name.
 func (p *Placer) unmet(a *run.Placing, routes []*Route) (list []registry.Peer) {
-	if p.o.Unmet == nil {
+	if p.o.Unmet == nil || p.isCustomer(a.Auth) {
 		return nil
 	}
 	organizations, _ := targets(routes)

@@ -16,6 +16,8 @@ type Party struct {
 	Organization string `json:"organization"`
 	TrustDomain  string `json:"trust_domain"`
 	ClusterID    string `json:"cluster_id"`
+	// TenantID is set if both parties are tenants of one cluster.
+	TenantID string `json:"tenant_id,omitempty"`
 }
 
 func (p Party) valid() bool {
@@ -32,7 +34,16 @@ type Parties struct {
 	Executor Party  `json:"executor"`
 }
 
+// SingleSigner reports whether the parties are tenants of one cluster, whose organisation makes both
+// signatures. They then show what that organisation states, and not that the buyer agrees.
+func (p Parties) SingleSigner() bool { return p.Origin.TenantID != "" || p.Executor.TenantID != "" }
+
 func (p Parties) valid() bool {
+	if buyer, seller := p.Origin, p.Executor; p.SingleSigner() {
+		distinct := id.Valid(buyer.TenantID) && id.Valid(seller.TenantID) && buyer.TenantID != seller.TenantID
+		buyer.TenantID = seller.TenantID
+		return id.Valid(p.Ledger) && seller.valid() && distinct && buyer == seller
+	}
 	return id.Valid(p.Ledger) && p.Origin.valid() && p.Executor.valid() && p.Origin.TrustDomain != p.Executor.TrustDomain
 }
 

@@ -41,6 +41,8 @@ type Summary struct {
 	Dispute     string             `json:"dispute,omitempty"` // the reason
 	// Adjusted says that the cost is what both sides have agreed on after a dispute.
 	Adjusted bool `json:"adjusted,omitempty"`
+	// SingleSigner says that the seller's organisation has made both signatures.
+	SingleSigner bool `json:"single_signer,omitempty"`
 }
 
 // Usage is the tokens of a run, and its charge.
@@ -115,7 +117,7 @@ func (p Parties) Summarize(l *Line) Summary {
 	cost := negotiation.Amount(l.Amount)
 	return Summary{
 		ReceiptID: p.ReceiptID(l.RunID), RunID: l.RunID, TenantID: l.OriginTenant, AgentID: l.AgentID,
-		Origin: p.Origin.TrustDomain, Executor: p.Executor.TrustDomain,
+		Origin: p.Origin.TrustDomain, Executor: p.Executor.TrustDomain, SingleSigner: p.SingleSigner(),
 		Input: l.Input, Output: l.Output, Events: l.Events,
 		Usage: Usage{l.InputTokens, l.OutputTokens, l.InputTokens + l.OutputTokens, cost}, Cost: cost,
 		StartedAt: l.StartedAt, CompletedAt: l.CompletedAt, Status: l.Status, Adjusted: l.IsAdjustment(),

@@ -37,7 +37,12 @@ func makeRoom(tx storage.Tx) error {
 		return err
 	}
 	count := 0
-	err := tx.Scan(storage.Prefix(PeeringKeys), func(string, []byte) bool { count++; return true })
+	err := tx.Scan(storage.Prefix(PeeringKeys), func(_ string, raw []byte) bool {
+		if !isLocalRecord(raw) {
+			count++
+		}
+		return true
+	})
 	if err != nil || count < maxPeerings {
 		return err
 	}

@@ -77,6 +77,9 @@ func (o *Offer) audit(tx storage.Tx, by tenancy.By, action string) error {
 	if o.Listed {
 		details["listed"] = true
 	}
+	if o.Stream {
+		details["stream"] = true
+	}
 	if o.FixedSchema {
 		details["fixed_schema"] = true
 	}

@@ -33,6 +33,8 @@ type Offer struct {
 	Listed bool `json:"listed,omitempty"`
 	// FixedSchema makes answers fit the agent's output schema, also if a run has its own.
 	FixedSchema bool `json:"fixed_schema,omitempty"`
+	// Stream sends the text of answers while it is generated, also if the journal is withheld.
+	Stream bool `json:"stream,omitempty"`
 	// SharedNamespaces are those for which ShareMemory was given, sorted. They are nil before
 	// feature.SharedNamespaces, and the consent then covers any.
 	SharedNamespaces []string `json:"shared_namespaces,omitzero"`

@@ -54,6 +54,9 @@ func (n *NewInvitation) apply(tx storage.Tx) error {
 	if !id.Valid(n.PeeringID) || len(n.Key) == 0 {
 		return fault.Invalid("peering_id", "A peering id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	}
+	if err := checkNotLocal(n.PeeringID, ""); err != nil {
+		return err
+	}
 	if !n.ExpiresAt.After(tx.Now()) {
 		return fault.Invalid("expires_at", "The invitation's expires_at must be in the future.")
 	}
@@ -223,6 +226,9 @@ func canPair(r storage.Reader, peeringID string, other *trust.Party) (ours strin
 		return "", fault.New(fault.Conflict,
 			"Cannot pair: the organisation name %s is also used by the other cluster (trust domain %s). %s",
 			c.Organization, other.TrustDomain, cellAdvice(c.Organization))
+	}
+	if err := checkNotLocal(peeringID, other.TrustDomain); err != nil {
+		return "", err
 	}
 	some, err := searchPeerings(r, other.TrustDomain, other.Organization)
 	if err != nil {

@@ -54,6 +54,8 @@ type Peering struct {
 	Introduction *Introduction `json:"introduction,omitempty"`
 	// FormerClusters are the ids of their clusters that reattachments have replaced, the latest first.
 	FormerClusters []string `json:"former_cluster_ids,omitempty"`
+	// Local is set if both sides are tenants of this cluster.
+	Local LocalParties `json:"local,omitzero"`
 	// Detached is the text of a Detachment. It is not stored: each node sees its own.
 	Detached string `json:"detached,omitempty"`
 	// Budgets has the state of the exports' budgets. It is not stored: see ReadBudgets.
@@ -81,21 +83,29 @@ func GetPeering(r storage.Reader, peeringID string) (Peering, error) {
 	return find[Peering](r, PeeringKeys+peeringID, "There is no peering %q.", peeringID)
 }
 
-// ListPeerings lists all peerings, revoked ones too, ordered by id.
-func ListPeerings(r storage.Reader) ([]Peering, error) { return list[Peering](r, PeeringKeys, skip) }
+// ListPeerings lists all peerings with other clusters, revoked ones too, ordered by id.
+func ListPeerings(r storage.Reader) ([]Peering, error) {
+	all, err := list[Peering](r, PeeringKeys, skip)
+	return slices.DeleteFunc(all, func(p Peering) bool { return p.IsLocal() }), err
+}
 
 // PagePeerings is like ListPeerings, but returns at most limit peerings whose ids come after after. next is the id of the last one, or ""
 // if there are no others behind it.
 func PagePeerings(r storage.Reader, after string, limit int) (page []Peering, next string, err error) {
 	return tenancy.Page(r, PeeringKeys, after, limit, func(peeringID string, raw []byte) (p Peering, ok bool) {
 		ok = jsonkv.Decode(PeeringKeys+peeringID, raw, &p) == nil // otherwise the cache names it in the log
-		return p, ok
+		return p, ok && !p.IsLocal()
 	})
 }
 
 // searchPeerings lists the peerings that have one of the texts as a value. It decodes no others: with ten thousand peerings, decoding
 // all of them would stop the store's only writer for a fifth of a second.
-func searchPeerings(r storage.Reader, texts ...string) (found []Peering, err error) {
+func searchPeerings(r storage.Reader, texts ...string) ([]Peering, error) {
+	return searchRecords(r, false, texts...)
+}
+
+// searchRecords is searchPeerings for either the local peerings or the others.
+func searchRecords(r storage.Reader, local bool, texts ...string) (found []Peering, err error) {
 	quoted := make([][]byte, len(texts))
 	for i, text := range texts {
 		if quoted[i], err = json.Marshal(text); err != nil {
@@ -104,7 +114,8 @@ func searchPeerings(r storage.Reader, texts ...string) (found []Peering, err err
 	}
 	var bad error
 	err = r.Scan(storage.Prefix(PeeringKeys), func(key string, raw []byte) bool {
-		if !slices.ContainsFunc(quoted, func(text []byte) bool { return bytes.Contains(raw, text) }) {
+		if isLocalRecord(raw) != local ||
+			!slices.ContainsFunc(quoted, func(text []byte) bool { return bytes.Contains(raw, text) }) {
 			return true
 		}
 		var p Peering

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/cache"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -30,7 +31,8 @@ type peerings struct {
 	list     []Peering // ordered by id
 	byID     map[string]Peering
 	byDomain map[string]Peering
-	damaged  bool // there are others, which could never be read
+	byBuyer  map[string][]string // the ids of local peerings, which are otherwise only in byID
+	damaged  bool                // there are others, which could never be read
 }
 
 // NewPeeringCache begins to follow the peerings in store, which need not have been started yet. log may be nil.
@@ -58,7 +60,7 @@ func (p *PeeringCache) now() *peerings {
 	return all
 }
 
-// All lists the peerings in every state, ordered by id. The caller must not modify the slice.
+// All lists the peerings with other clusters in every state, ordered by id. The caller must not modify the slice.
 func (p *PeeringCache) All() []Peering { return p.now().list }
 
 // ByID returns one peering, according to this node's copy of the store.
@@ -119,6 +121,7 @@ func (r *peeringReader) read(s storage.Snapshot) (*peerings, error) {
 	defer r.mu.Unlock()
 	now := make(map[string]peeringRecord, len(r.last))
 	next := &peerings{list: make([]Peering, 0, len(r.last)), byID: make(map[string]Peering, len(r.last)), byDomain: make(map[string]Peering, len(r.last))}
+	next.byBuyer = make(map[string][]string)
 	err := s.Scan(storage.Prefix(PeeringKeys), func(key string, raw []byte) bool {
 		one, ok := r.last[key]
 		if !ok || !bytes.Equal(one.raw, raw) {
@@ -147,8 +150,15 @@ func (r *peeringReader) read(s storage.Snapshot) (*peerings, error) {
 }
 
 func (all *peerings) add(one Peering) {
-	all.list = append(all.list, one)
 	all.byID[one.ID] = one
+	if one.IsLocal() {
+		all.byBuyer[one.Local.BuyerID] = append(all.byBuyer[one.Local.BuyerID], one.ID)
+		return
+	}
+	if id.IsLocalPeering(one.ID) { // paired by an earlier release; its runs would be taken for local ones
+		return
+	}
+	all.list = append(all.list, one)
 	if one.TrustDomain == "" {
 		return
 	}

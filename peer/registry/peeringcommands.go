@@ -79,6 +79,11 @@ type PeeringResult struct {
 // putPeering stores a changed peering and appends the change to the platform's audit chain.
 func putPeering(tx storage.Tx, p *Peering, by tenancy.By, action string, details map[string]any) error {
 	p.UpdatedAt = tx.Now()
+	if p.IsLocal() {
+		if err := p.mirrorGrant(); err != nil {
+			return err
+		}
+	}
 	if err := limitGrants(tx, p); err != nil {
 		return err
 	}

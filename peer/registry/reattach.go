@@ -45,7 +45,7 @@ func (c *PeeringCommands) reattach(tx storage.Tx, a Reattachment) (PeeringResult
 			return err
 		}
 		former := p.ClusterID
-		changed := a.ClusterID != former
+		changed := a.ClusterID != former && !p.IsLocal() // a local one only gets a new ledger
 		if changed {
 			if err := p.replaceCluster(tx, a.ClusterID); err != nil {
 				return err
@@ -87,7 +87,7 @@ func (a *Reattachment) check(r storage.Reader) (Peering, error) {
 		return p, fault.Invalid("cluster_id", "A cluster id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
 	case !p.Live():
 		return p, fault.New(fault.Conflict, "Cannot reattach peering %s to a restored cluster: the peering is %s.", p.ID, p.State)
-	case a.ClusterID == own.ID:
+	case a.ClusterID == own.ID && !p.IsLocal():
 		return p, fault.Invalid("cluster_id",
 			"cluster_id must identify the peer's cluster, not your own (%s). If you restored your own cluster, ask peer %s to run: %s",
 			own.ID, p.Organization, ReattachCommand(own.Organization, own.ID))

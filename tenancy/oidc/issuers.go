@@ -176,6 +176,11 @@ func (s *Issuers) Put(ctx context.Context, by tenancy.Actor, i Issuer) (_ *Issue
 	if err := feature.Issuers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, false, 0, err
 	}
+	if slices.ContainsFunc(i.Rules, func(r Rule) bool { return slices.Contains(r.Roles, tenancy.RoleTenantCustomer) }) {
+		if err := feature.Customers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
+			return nil, false, 0, err
+		}
+	}
 	if slices.ContainsFunc(i.Rules, func(r Rule) bool { return len(r.AgentIDs) > 0 }) {
 		if err := feature.TenantMembers.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 			return nil, false, 0, err

@@ -92,6 +92,8 @@ type Budget struct {
 	Spent    float64   `json:"spent"`
 	Reserved float64   `json:"reserved"`
 	ResetsAt time.Time `json:"resets_at"`
+	// SellerTenantID is the tenant of this cluster that has set a grant's budget.
+	SellerTenantID string `json:"seller_tenant_id,omitempty"`
 }
 
 // Budgets returns the tenant's current budgets; the list is empty if there are none.

@@ -14,7 +14,18 @@ import (
 )
 
 // hopNumber returns which border the run crosses when it leaves this organisation, counted from 1.
-func hopNumber(f *run.Forwarding) int { return len(f.Via) + 1 }
+// For a target within the cluster, it is the last border that the run has crossed.
+func hopNumber(f *run.Forwarding) (n int) {
+	for _, hop := range f.Via {
+		if !hop.WithinCluster() {
+			n++
+		}
+	}
+	if f.Target().WithinCluster() {
+		return n
+	}
+	return n + 1
+}
 
 // forwardedEvent returns the payload of the run.forwarded event for the current target. The members
 // about the path are for the organisations that the run came from.

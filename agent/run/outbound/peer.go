@@ -55,7 +55,7 @@ func (Peer) Overdue(tx storage.Tx, st *state.State, eventID string, a service.Gr
 	if err != nil {
 		return err
 	}
-	late := max(st.EndMS(), a.ListeningMS) + service.GraceFor(a.GraceMS, f.Hops+1)
+	late := max(st.EndMS(), a.ListeningMS) + service.GraceFor(a.GraceMS, f.HopsBeyond()+1)
 	if st.CancelMS != 0 {
 		late = min(late, st.CancelMS+AckTimeout.Milliseconds())
 	}

@@ -49,6 +49,7 @@ func lower[T cmp.Ordered](option, most *T) {
 type Offer struct {
 	Terms       negotiation.Terms
 	FixedSchema bool
+	Stream      bool
 }
 
 // Host has the facts under which a run is accepted.

@@ -99,7 +99,11 @@ func (s *Service) OriginFilter(tenantID, runID string) event.Filter {
 	return func(ctx context.Context, frames []byte) ([]byte, error) {
 		// This node's copy is at least as new as the frames.
 		err := view.withhold(ctx, storage.Read{Consistency: storage.Stale}, func(w *withholding) (err error) {
-			frames, err = event.ReplacePayloads(frames, w.payload)
+			if view.inbound.Stream {
+				frames, err = w.withDeltas(frames)
+			} else {
+				frames, err = event.ReplacePayloads(frames, w.payload)
+			}
 			return err
 		})
 		if err != nil {

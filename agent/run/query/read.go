@@ -268,11 +268,18 @@ type Crossing struct {
 // OutboundCrossing returns the crossing of a run to its current target.
 func OutboundCrossing(f *run.Forwarding, runID string) Crossing {
 	t := f.Target()
-	return Crossing{run.AsOrigin, id.OfReceipt(f.ClusterID, t.ClusterID, runID), t.PeeringID, f.ClusterID, t.ClusterID}
+	here := f.ClusterID
+	if t.WithinCluster() { // a local peering keeps its cluster id through a restore
+		here = t.ClusterID
+	}
+	return Crossing{run.AsOrigin, id.OfReceipt(here, t.ClusterID, runID), t.PeeringID, here, t.ClusterID}
 }
 
 // InboundCrossing returns the crossing of a run from its origin.
 func InboundCrossing(in *state.InboundRecord, runID string) Crossing {
 	here := in.Receipt.ClusterID
+	if id.IsLocalPeering(in.PeeringID) {
+		here = in.ClusterID
+	}
 	return Crossing{run.AsExecutor, id.OfReceipt(in.ClusterID, here, runID), in.PeeringID, in.ClusterID, here}
 }

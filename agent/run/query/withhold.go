@@ -1,6 +1,7 @@
 package query
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -61,6 +62,21 @@ func (w *withholding) payload(v *event.View) (json.RawMessage, error) {
 		return json.RawMessage(`{"withheld":true}`), err
 	}
 	return append(raw[:len(raw)-1], `,"withheld":true}`...), nil
+}
+
+// withDeltas reduces frames, and keeps the text of their deltas.
+func (w *withholding) withDeltas(frames []byte) (out []byte, err error) {
+	for frame := range bytes.SplitAfterSeq(frames, []byte("\n\n")) {
+		if delta, ok := event.RenameDelta(frame, WithheldName); ok {
+			frame = delta
+		} else if len(frame) > 0 {
+			if frame, err = event.ReplacePayloads(frame, w.payload); err != nil {
+				return nil, err
+			}
+		}
+		out = append(out, frame...)
+	}
+	return out, nil
 }
 
 // progress reduces the events about attempts, steps and model calls.

@@ -35,7 +35,9 @@ func (rv *Reviewer) EndRestored(ctx context.Context) error {
 		var wg sync.WaitGroup
 		for i, k := range part {
 			args := reviewArgs{TenantID: k.TenantID, RunID: k.RunID, EventID: id.New(id.Event)}
-			args.Restored = &restoration{Origin: true, Executor: true}
+			if args.Restored = rv.brokenLinks(ctx, k); args.Restored == nil {
+				continue
+			}
 			wg.Go(func() { // concurrent commands share a synced write
 				if _, _, err := rv.commands.review.Do(ctx, rv.store, "", args); err != nil && !state.Unreadable(err) {
 					failures[i] = fmt.Errorf("run: failed to terminate run %s of tenant %s: %w", k.RunID, k.TenantID, err)
@@ -48,6 +50,32 @@ func (rv *Reviewer) EndRestored(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// brokenLinks returns which of a run's links this cluster's restore has broken, or nil. Those between
+// its own tenants hold, because the backup has both ends. A link that can't be read counts as broken.
+func (rv *Reviewer) brokenLinks(ctx context.Context, k state.Keys) *restoration {
+	broken := restoration{Origin: true, Executor: true}
+	_ = rv.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		st, err := state.ReadState(r, k)
+		if err != nil || !st.Remote.Crosses() {
+			return err
+		}
+		if broken.Origin = st.Remote.FromPeer(); broken.Origin {
+			in, err := state.ReadInbound(r, k)
+			broken.Origin = err != nil || !id.IsLocalPeering(in.PeeringID)
+		}
+		if broken.Executor = st.Remote.ToPeer(); broken.Executor {
+			f, err := state.ReadForwarding(r, k)
+			atPeer := func(t run.Target) bool { return !t.Local && !t.WithinCluster() }
+			broken.Executor = err != nil || atPeer(*f.Target()) || f.Phase != run.Accepted && slices.ContainsFunc(f.Targets, atPeer)
+		}
+		return nil
+	})
+	if !broken.Origin && !broken.Executor {
+		return nil
+	}
+	return &broken
 }
 
 // findRestoration returns which of a run's peers have been reattached to another cluster, or nil.

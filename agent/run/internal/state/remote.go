@@ -51,6 +51,8 @@ type InboundRecord struct {
 	// Withheld and PrivateMemory are those of Inbound.
 	Withheld      bool `json:"withheld,omitempty"`
 	PrivateMemory bool `json:"private_memory,omitempty"`
+	// Stream says that the origin gets the text of answers as it is generated, even if Withheld is set.
+	Stream bool `json:"stream,omitempty"`
 	// FixedSchema is that of the run's offer.
 	FixedSchema bool `json:"fixed_schema,omitempty"`
 	// InheritedTooling says that the origin didn't write the lists of tools for this run.

@@ -87,7 +87,11 @@ func printUsage(a *cli.App, u *client.Usage) error {
 	fmt.Fprintln(a.Out)
 	t = a.NewTable("budget", "limit", "spent", "reserved", "resets")
 	for _, b := range u.Budgets {
-		t.Row(b.Unit+" per "+b.Window, cli.FormatNumber(b.Limit), cli.FormatNumber(b.Spent), cli.FormatNumber(b.Reserved), b.ResetsAt)
+		name := b.Unit + " per " + b.Window
+		if b.SellerTenantID != "" {
+			name += " at " + b.SellerTenantID
+		}
+		t.Row(name, cli.FormatNumber(b.Limit), cli.FormatNumber(b.Spent), cli.FormatNumber(b.Reserved), b.ResetsAt)
 	}
 	return t.Flush()
 }

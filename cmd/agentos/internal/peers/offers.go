@@ -2,6 +2,7 @@ package peers
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ partners offer to you.`,
 				"  agentos offers list\n  agentos offers use globex/agt_summarizer",
 		},
 		offersAddCommand(a), offersListCommand(a), offersShowCommand(a), offersUseCommand(a), offersRemoveCommand(a),
+		offersStatementCommand(a),
 	)
 }
 
@@ -107,6 +109,9 @@ refused until you use the offer again. Personal data is redacted before it is se
 				case err == nil && u.RequireReceipts && !used.Route.RequireReceipts:
 					err = cli.ErrNoRequiredReceipts
 				case err != nil || used.Route.MaxClassFor(used.Entry.Organization) != "":
+				case slices.ContainsFunc(used.Route.Targets, func(t client.RouteTarget) bool {
+					return t.SellerTenantID != "" && t.Organization == used.Entry.Organization
+				}): // the data stays in this cluster
 				case u.MaxDataClassification != "":
 					err = cli.ErrNoMaxClass
 				default:
@@ -199,6 +204,9 @@ func offerRows(t *cli.Table, o *client.Offer) {
 	}
 	if o.FixedSchema {
 		t.Row("fixed schema", "yes: answers must also match the agent's output schema")
+	}
+	if o.Stream {
+		t.Row("stream", "yes: the buyer gets the model's text while it is generated")
 	}
 	if o.Listed {
 		t.Row("listed", "yes: its name is on your card")

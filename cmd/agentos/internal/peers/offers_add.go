@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/offer"
 )
@@ -21,9 +22,9 @@ import (
 // offerFlags are the flags of offers add.
 type offerFlags struct {
 	offer                        client.NewOffer
-	to, from                     string
+	to, from, keyOut             string
 	perRun, perIn, perOut, limit string
-	listed, fixedSchema          bool
+	listed, fixedSchema, stream  bool
 	subcontracts, repeatable     bool
 	budget                       budgetFlags
 }
@@ -31,14 +32,18 @@ type offerFlags struct {
 func offersAddCommand(a *cli.App) *cobra.Command {
 	var f offerFlags
 	cmd := &cobra.Command{
-		Use:     "put (AGENT | --tool TOOL | --model MODEL) --to ORGANISATION[/TENANT]",
+		Use:     "put (AGENT | --tool TOOL | --model MODEL) (--to ORGANISATION[/TENANT] | --to-customer ID)",
 		Aliases: []string{"add", "create"},
-		Short:   "Offer an agent, a tool or a model to a partner",
+		Short:   "Offer an agent, a tool or a model to a partner or a customer",
 		Long: `Offer an agent of --tenant, or of the context's tenant, to a tenant of a paired organisation, and grant
 that tenant what it needs to run it. Other grants stay as they are. --tool and --model create an agent that wraps the
 tool or the model; AGENT is then its id. Without a price the offer is free. Adding an offer again changes it: a price is
-replaced as a whole, and everything that you leave out stays.`,
+replaced as a whole, and everything that you leave out stays.
+
+--to-customer sells to somebody without a node. The first offer creates the customer's tenant and key. With your own
+organisation's name, --to offers to an existing tenant of this cluster.`,
 		Example: `  agentos offers put agt_summarizer --tenant tnt_partner --to acme/tnt_sales --per-run 0.02 --budget 500/month
+  agentos offers put agt_legal --to-customer tnt_smith --per-run 0.25 --budget 100/month --key-out smith.key
   agentos offers put --tool tool.crm.find --tenant tnt_partner --to acme/tnt_sales
   agentos offers put --model tier:fast --tenant tnt_partner --to acme/tnt_sales --per-million-in 3 --per-million-out 15`,
 		Args: cobra.ArbitraryArgs,
@@ -50,6 +55,9 @@ replaced as a whole, and everything that you leave out stays.`,
 				if f.offer.Terms, err = f.terms(cmd.Context(), cmd.Flags(), c); err != nil {
 					return err
 				}
+				if f.offer.CustomerID != "" {
+					return f.putForCustomer(cmd.Context(), a, c)
+				}
 				o, err := c.AddOffer(cmd.Context(), f.offer)
 				if err != nil {
 					return hintAtMissing(err, f.offer.TenantID)
@@ -60,6 +68,9 @@ replaced as a whole, and everything that you leave out stays.`,
 				if f.fixedSchema && !o.FixedSchema {
 					return errIgnored("--fixed-schema")
 				}
+				if f.stream && !o.Stream {
+					return errIgnored("--stream")
+				}
 				if f.offer.PartnerTenantID == "" {
 					a.Say("warning: only the tenant %s of %s sees this offer; if the buyer's tenant has another id, "+
 						"use --to %[2]s/TENANT", cli.Escape(o.PartnerTenantID), cli.Escape(f.offer.Organization))
@@ -67,14 +78,25 @@ replaced as a whole, and everything that you leave out stays.`,
 				limits := offerLimits(cmd.Context(), a, c, o)
 				return a.PrintResponse(c, func(t *cli.Table) {
 					offerRows(t, o)
-					if terms := budgetTerms(limits); len(terms) > 0 {
-						t.Row("grant's limits", strings.Join(terms, " "))
-					}
+					limitRows(t, limits)
 				})
 			})
 		},
 	}
-	flags := cmd.Flags()
+	f.add(cmd.Flags())
+	return cmd
+}
+
+func limitRows(t *cli.Table, limits *client.GrantQuotas) {
+	if terms := budgetTerms(limits); len(terms) > 0 {
+		t.Row("grant's limits", strings.Join(terms, " "))
+	}
+}
+
+func (f *offerFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&f.offer.CustomerID, "to-customer", "", "the customer's tenant id; a new customer is created with a key")
+	flags.StringVar(&f.keyOut, "key-out", "", "write a new customer's key to this file instead of printing it")
+	flags.BoolVar(&f.stream, "stream", false, "send the model's text while it is generated, also what it writes before a tool call")
 	flags.StringVar(&f.to, "to", "", "the partner, ORGANISATION/TENANT; without /TENANT, its tenant with the same id as yours")
 	flags.StringVar(&f.offer.ToolID, "tool", "", "offer this tool: each run calls it once, without a model")
 	flags.StringVar(&f.offer.ModelRef, "model", "", "offer this model or tier: text in, text out")
@@ -92,7 +114,6 @@ replaced as a whole, and everything that you leave out stays.`,
 	flags.BoolVar(&f.listed, "listed", false, "put the agent's name on your card, which introduced organisations see")
 	flags.BoolVar(&f.fixedSchema, "fixed-schema", false, "require that answers also fit the agent's output_schema if the buyer sends its own")
 	f.budget.add(flags)
-	return cmd
 }
 
 // complete fills in f.offer, except for its terms.
@@ -102,14 +123,21 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 	switch {
 	case len(args) > 1 || len(args) == 0 && o.ToolID == "" && o.ModelRef == "":
 		return cli.UsageError("%s requires exactly one of an agent id, --tool or --model", cmd.CommandPath())
-	case o.Organization == "":
-		return cli.UsageError("%s requires --to ORGANISATION/TENANT", cmd.CommandPath())
+	case o.CustomerID != "" && f.to != "":
+		return cli.UsageError("--to and --to-customer must not both be set")
+	case o.CustomerID == "" && f.keyOut != "":
+		return cli.UsageError("--key-out requires --to-customer")
+	case o.Organization == "" && o.CustomerID == "":
+		return cli.UsageError("%s requires --to ORGANISATION/TENANT or --to-customer ID", cmd.CommandPath())
 	case len(args) == 1:
 		o.AgentID = args[0]
 	}
 	o.EndSharing = cmd.Flags().Changed("share-memory") && !o.ShareMemory
 	if cmd.Flags().Changed("fixed-schema") {
 		o.FixedSchema = &f.fixedSchema
+	}
+	if cmd.Flags().Changed("stream") {
+		o.Stream = &f.stream
 	}
 	if cmd.Flags().Changed("listed") {
 		o.Listed = &f.listed
@@ -151,7 +179,7 @@ func hintAtMissing(err error, tenantID string) error {
 	}
 	list := "peerings list"
 	switch e.Details["field"] {
-	case "offer.tenant_id":
+	case "offer.tenant_id", "offer.partner_tenant_id":
 		list = "tenants list"
 	case "offer.agent_id":
 		list = "agents list --tenant " + cli.ShellQuote(tenantID)
@@ -188,7 +216,8 @@ func (f *offerFlags) terms(ctx context.Context, flags *pflag.FlagSet, c *cli.Con
 	}
 	o := &f.offer
 	agentID := cmp.Or(o.AgentID, offer.DerivedAgentID(cmp.Or(o.ToolID, o.ModelRef)))
-	existing, err := findOffers(ctx, c, o.TenantID, agentID, o.Organization+"/"+cmp.Or(o.PartnerTenantID, o.TenantID))
+	to := cmp.Or(o.Organization, id.LocalPeerings) + "/" + cmp.Or(o.CustomerID, o.PartnerTenantID, o.TenantID)
+	existing, err := findOffers(ctx, c, o.TenantID, agentID, to)
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +267,8 @@ func findOffers(ctx context.Context, c *cli.Conn, tenantID, agentID, to string) 
 			return nil, err
 		}
 		if o.AgentID == agentID && cmp.Or(tenantID, o.TenantID) == o.TenantID && cmp.Or(theirs, o.PartnerTenantID) == o.PartnerTenantID &&
-			slices.Contains([]string{"", o.Organization, o.PeeringID}, organization) {
+			(slices.Contains([]string{"", o.Organization, o.PeeringID}, organization) ||
+				organization == id.LocalPeerings && id.IsLocalPeering(o.PeeringID)) {
 			found = append(found, o)
 		}
 	}
@@ -246,7 +276,7 @@ func findOffers(ctx context.Context, c *cli.Conn, tenantID, agentID, to string) 
 }
 
 func offersRemoveCommand(a *cli.App) *cobra.Command {
-	var to, toolID, modelRef string
+	var to, customerID, toolID, modelRef string
 	cmd := &cobra.Command{
 		Use: "delete (AGENT | --tool TOOL | --model MODEL)", Aliases: []string{"remove"},
 		Short: "Withdraw an offer, and remove its agent from the partner's grant",
@@ -262,6 +292,9 @@ in progress keep their terms. If the agent is offered more than once, --to and -
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
 			if source := cmp.Or(toolID, modelRef); source != "" {
 				args = []string{offer.DerivedAgentID(source)}
+			}
+			if customerID != "" {
+				to = id.LocalPeerings + "/" + customerID
 			}
 			offerID := args[0]
 			if !isOfferID(offerID) {
@@ -284,6 +317,7 @@ in progress keep their terms. If the agent is offered more than once, --to and -
 		}),
 	}
 	cmd.Flags().StringVar(&to, "to", "", "the partner, ORGANISATION or ORGANISATION/TENANT")
+	cmd.Flags().StringVar(&customerID, "to-customer", "", "the customer's tenant id, instead of --to")
 	cmd.Flags().StringVar(&toolID, "tool", "", "the offered tool, unless its agent was given another id")
 	cmd.Flags().StringVar(&modelRef, "model", "", "the offered model or tier, unless its agent was given another id")
 	return cmd

@@ -21,13 +21,13 @@ import (
 
 func peeringStatementCommand(a *cli.App) *cobra.Command {
 	var o statementOptions
-	var csv string
 	var all bool
 	cmd := &cobra.Command{
 		Use: "statement PEERING|--all", Short: "Show the signed monthly statement with a partner",
 		Long: `Show a month's sums by tenant, agent and terms, for each direction in which runs were sent. Only agreed runs are owed.
 The sums are provisional until both sides sign them, on the second day after the month in UTC. From then on both hold the
-same bytes. An organisation's name also covers earlier peerings with it.
+same bytes. An organisation's name also covers earlier peerings with it. A customer's id selects its statement, and
+prg_local those of all buyers within this cluster.
 
 --lines shows the runs instead of their sums, also in the file of --csv. It covers the runs on signed pages; "agentos
 receipts list" also has the others.
@@ -42,34 +42,16 @@ receipts list" also has the others.
 			return cli.ExactArgs(1, "one organisation or peering id, or --all")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			month, dir := o.month, o.dir
-			if all && dir != "" {
+			if all && o.dir != "" {
 				return cli.UsageError("--export can't be used with --all; specify one organisation or peering id")
 			}
-			if cmd.Flags().Changed("month") && !receipt.Month(month).Valid() {
-				return cli.UsageError("invalid --month %q: must be a year and a month, such as 2026-12", month)
-			}
-			if _, err := os.Lstat(dir); dir != "" && err == nil {
-				return cli.UsageError("%s already exists; choose a new directory", dir)
-			}
-			if info, err := os.Stat(csv); err == nil && info.IsDir() {
-				return cli.UsageError("--csv must be a file, but %s is a directory", csv)
-			}
-			file, err := cli.OpenOut(csv)
-			if err != nil {
-				return err
-			}
-			defer file.Discard()
-			if o.csv = file; !all {
+			if !all {
 				o.peering = args[0]
 			}
-			return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error { return showStatement(cmd.Context(), a, c, o) })
+			return o.run(a, cmd, cli.RolePlatformAdmin)
 		},
 	}
-	cmd.Flags().StringVar(&o.month, "month", "", "the month in UTC, such as 2026-12; the current one when left out")
-	cmd.Flags().StringVar(&csv, "csv", "", "also write the rows to this file, in the columns of FOCUS 1.2")
-	cmd.Flags().StringVar(&o.dir, "export", "", "also write the statements and their pages into this new directory")
-	cmd.Flags().BoolVar(&o.lines, "lines", false, "list each run instead of the sums")
+	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "cover all partners")
 	return cmd
 }
@@ -77,8 +59,37 @@ receipts list" also has the others.
 // statementOptions are the arguments of "peerings statement". peering is "" for all partners.
 type statementOptions struct {
 	peering, month, dir string
+	csvName             string
 	csv                 *cli.OutFile
 	lines               bool
+}
+
+func (o *statementOptions) addFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&o.month, "month", "", "the month in UTC, such as 2026-12; the current one when left out")
+	cmd.Flags().StringVar(&o.csvName, "csv", "", "also write the rows to this file, in the columns of FOCUS 1.2")
+	cmd.Flags().StringVar(&o.dir, "export", "", "also write the statements and their pages into this new directory")
+	cmd.Flags().BoolVar(&o.lines, "lines", false, "list each run instead of the sums")
+}
+
+// run checks the flags, and shows the statements with a key of the role.
+func (o statementOptions) run(a *cli.App, cmd *cobra.Command, role string) error {
+	month, dir, csv := o.month, o.dir, o.csvName
+	if cmd.Flags().Changed("month") && !receipt.Month(month).Valid() {
+		return cli.UsageError("invalid --month %q: must be a year and a month, such as 2026-12", month)
+	}
+	if _, err := os.Lstat(dir); dir != "" && err == nil {
+		return cli.UsageError("%s already exists; choose a new directory", dir)
+	}
+	if info, err := os.Stat(csv); err == nil && info.IsDir() {
+		return cli.UsageError("--csv must be a file, but %s is a directory", csv)
+	}
+	file, err := cli.OpenOut(csv)
+	if err != nil {
+		return err
+	}
+	defer file.Discard()
+	o.csv = file
+	return a.WithConn(role, func(c *cli.Conn) error { return showStatement(cmd.Context(), a, c, o) })
 }
 
 // getStatements returns the statements that o selects, as received and decoded.
@@ -163,6 +174,10 @@ func showStatement(ctx context.Context, a *cli.App, c *cli.Conn, o statementOpti
 // It leaves out those about which the node can't be asked.
 func formerLedgers(ctx context.Context, c *cli.Conn, statements []client.Statement) map[string]bool {
 	former := map[string]bool{}
+	statements = slices.DeleteFunc(slices.Clone(statements), func(s client.Statement) bool { return s.SingleSigner })
+	if len(statements) == 0 {
+		return former
+	}
 	cluster, unknown := c.Cluster(ctx)
 	for _, s := range statements {
 		ours, theirs := s.Sums.Origin.ClusterID, s.Sums.Executor.ClusterID
@@ -178,6 +193,9 @@ func formerLedgers(ctx context.Context, c *cli.Conn, statements []client.Stateme
 
 // direction says whose runs a statement counts.
 func direction(s receipt.Standing) string {
+	if s.SingleSigner() {
+		return fmt.Sprintf("runs that %s bought from %s/%s", s.Origin.TenantID, s.Executor.Organization, s.Executor.TenantID)
+	}
 	return fmt.Sprintf("runs that %s sent to %s", s.Origin.Organization, s.Executor.Organization)
 }
 
@@ -273,12 +291,16 @@ func rowPrice(r receipt.Row) string {
 func statementRows(t *cli.Table, s receipt.Standing) {
 	origin, executor := s.Origin.Organization, s.Executor.Organization
 	t.Row("statement", fmt.Sprintf("%s, %s (%s)", s.Month, direction(s), s.Ledger))
-	t.Row("state", string(s.State)+": "+map[receipt.State]string{
+	meanings := map[receipt.State]string{
 		receipt.Provisional: "the totals can still change; signatures cover only the runs so far",
 		receipt.Unsettled:   "only " + executor + " has signed the totals",
 		receipt.Agreed:      "both sides have signed the totals",
 		receipt.Disputed:    origin + " has signed a dispute of the totals",
-	}[s.State])
+	}
+	if s.SingleSigner() {
+		meanings[receipt.Agreed] = "only " + executor + " has signed the totals; the buyer has no signing key"
+	}
+	t.Row("state", string(s.State)+": "+meanings[s.State])
 	t.Row("sha256", s.Hash())
 	totalRows(t, s)
 }

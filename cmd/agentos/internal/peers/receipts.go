@@ -60,7 +60,7 @@ holds no input or output, only their salted hashes, unless you add them with --c
 				if err != nil {
 					return err
 				}
-				if r.Summary.State == string(receipt.Unsettled) {
+				if r.Summary.State == string(receipt.Unsettled) && !r.Summary.SingleSigner {
 					a.Say("the origin has not countersigned the receipt yet; retry later to get both signatures")
 				}
 				return a.PrintResponse(c, func(t *cli.Table) { receiptRows(t, &r.Summary) })
@@ -108,6 +108,9 @@ func receiptRows(t *cli.Table, s *client.ReceiptSummary) {
 	t.Row("tokens", fmt.Sprintf("%d in, %d out", s.Usage.InputTokens, s.Usage.OutputTokens))
 	t.Row("cost", receiptCost(s))
 	t.Row("state", receiptState(s))
+	if s.SingleSigner {
+		t.Row("signers", "only "+s.Executor+" has signed; the buyer has no signing key")
+	}
 }
 
 func receiptsVerifyCommand(a *cli.App) *cobra.Command {

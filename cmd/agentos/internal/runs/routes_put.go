@@ -223,6 +223,7 @@ func keepTerms(v, stored *client.Route) (kept bool) {
 		if j >= 0 {
 			s := &stored.Targets[j]
 			t.Terms, t.Announced, t.Pinned, t.ToolID, kept = s.Terms, s.Announced, s.Pinned, s.ToolID, true
+			t.SellerTenantID = s.SellerTenantID
 		}
 	}
 	return kept

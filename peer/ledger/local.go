@@ -1,0 +1,71 @@
+package ledger
+
+import (
+	"context"
+	"time"
+
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/peer/receipt"
+	"github.com/nexixai/agentos/storage"
+)
+
+// This cluster keeps both sides of a local peering's ledger, and syncs them as it would with a peer.
+// The buyer's side checks each line, and settles the buyer's usage and reservations.
+
+// localLineWait is how long the deletion of a tenant waits for lines that are on no page.
+const localLineWait = time.Minute
+
+// side names one side of a ledger.
+type side struct {
+	Name
+	role Role
+}
+
+// storedID returns the id under which this cluster stores its side of the ledger.
+func (n Name) storedID(role Role) string {
+	if role == Origin && id.IsLocalPeering(n.PeeringID) {
+		return n.LedgerID() + "-buyer"
+	}
+	return n.LedgerID()
+}
+
+// IsLocal reports whether the ledger is between two tenants of this cluster.
+func (l *Ledger) IsLocal() bool { return l.Local.BuyerID != "" }
+
+// localParties is Parties for a local ledger.
+func (l *Ledger) localParties() receipt.Parties {
+	p := receipt.Parties{Ledger: l.LedgerID(), Origin: l.Self, Executor: l.Self}
+	p.Origin.TenantID, p.Executor.TenantID = l.Local.BuyerID, l.Local.SellerID
+	return p
+}
+
+// CloseLocal has the closing statement of a local peering signed, and reports whether that is done.
+// One of its tenants has been in deletion since the given time, and has no open runs.
+func (s *Service) CloseLocal(ctx context.Context, peeringID string, since time.Time) (done bool, err error) {
+	all, err := s.Ledgers(ctx, storage.Read{}, peeringID)
+	if err != nil {
+		return false, err
+	}
+	for i := range all {
+		l := &all[i]
+		if l.State != Open || l.Role != Origin {
+			continue
+		}
+		if l.OpenLines > 0 && time.Since(since) < localLineWait {
+			return false, nil
+		}
+		closing, cancel := context.WithTimeout(ctx, closingTime)
+		s.closeMonths(closing, l)
+		cancel()
+		var month receipt.Month
+		err := s.view(ctx, func(r storage.Snapshot) (err error) {
+			month, err = l.unstated(r)
+			return err
+		})
+		unsigned := month != "" && month <= receipt.MonthOf(s.now()) || l.Countersigned < l.Head
+		if err != nil || unsigned && l.Rejected == "" { // a ledger that is stuck must not keep the tenant's data
+			return false, err
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,95 @@
+package offer
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/quota"
+)
+
+// LocalPeerings knows which tenants of this cluster buy from others. *registry.PeeringCache implements it.
+type LocalPeerings interface {
+	Purchases(buyerID string) []registry.Peering
+	IsCustomer(a *tenancy.Auth) bool
+	Sync(ctx context.Context) error
+}
+
+// Purchases returns the local peerings in which a tenant buys, as this node knows them.
+func (c *Catalog) Purchases(tenantID string) []registry.Peering {
+	if c.o.Local == nil {
+		return nil
+	}
+	return c.o.Local.Purchases(tenantID)
+}
+
+// Sync returns once Purchases has the peerings that were just created.
+func (c *Catalog) Sync(ctx context.Context) error {
+	if c.o.Local == nil {
+		return nil
+	}
+	return c.o.Local.Sync(ctx)
+}
+
+// IsCustomer reports whether the caller must see only the offers of this cluster's tenants.
+func (c *Catalog) IsCustomer(a *tenancy.Auth) bool {
+	return c.o.Local != nil && c.o.Local.IsCustomer(a)
+}
+
+// localEntries returns what other tenants of this cluster offer to a tenant, with the schemas.
+func (c *Catalog) localEntries(ctx context.Context, tenantID string) (list []Entry, err error) {
+	if err := c.Sync(ctx); err != nil {
+		return nil, err
+	}
+	for _, p := range c.Purchases(tenantID) {
+		offers, err := c.o.Seller.Published(ctx, storage.Read{}, p, true)
+		if err != nil {
+			return nil, err
+		}
+		for i := range offers {
+			e := newEntry(p.Organization, &offers[i].OfferSummary, &offers[i].Details, time.Now())
+			e.sellerID = p.Local.SellerID
+			list = append(list, e)
+		}
+	}
+	return list, nil
+}
+
+// localEntry returns one of localEntries, or nil if the caller may look for it at a peer.
+func (c *Catalog) localEntry(ctx context.Context, by *tenancy.Auth, organization, agentID string) (*Entry, error) {
+	all, err := c.localEntries(ctx, by.TenantID)
+	if i := slices.IndexFunc(all, func(e Entry) bool { return e.Organization == organization && e.AgentID == agentID }); i >= 0 {
+		return &all[i], nil
+	}
+	if err == nil && c.IsCustomer(by) {
+		err = errNotOffered(&registry.Peering{Organization: organization}, by.TenantID, agentID)
+	}
+	return nil, err
+}
+
+// Budgets returns the budgets that other tenants of this cluster have set for a tenant's purchases. It
+// leaves out one under which an agent is free: those runs count with the seller's own cost.
+func (c *Catalog) Budgets(r storage.Reader, tenantID string, now time.Time) (list []quota.Budget, err error) {
+	for _, p := range c.Purchases(tenantID) {
+		offers, err := registry.ListOffers(r, p.ID)
+		if err != nil {
+			return nil, err
+		}
+		g, _ := p.Export(tenantID)
+		free := func(o registry.Offer) bool { return !new(o.At(now).Terms).Priced() }
+		if len(offers) == 0 || len(offers) != len(g.Agents) || slices.ContainsFunc(offers, free) {
+			continue
+		}
+		if err := p.ReadBudgets(r, now); err != nil {
+			return nil, err
+		}
+		for _, b := range p.Budgets {
+			b.SellerTenantID = p.Local.SellerID
+			list = append(list, b.Budget)
+		}
+	}
+	return list, nil
+}
