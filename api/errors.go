@@ -138,6 +138,9 @@ func (c *call) writeError(err error) int {
 	}
 	if b.Code == fault.QuotaExceeded && b.Details["run_error"] != nil { // or SDKs wait for Retry-After
 		h.Set("X-Should-Retry", "false")
+		if b.openAI != nil {
+			b.Type = "insufficient_quota" // by which frameworks tell it from a rate limit
+		}
 	}
 	if b.Code == fault.Unauthorized {
 		h.Set("WWW-Authenticate", c.challenge())

@@ -172,6 +172,9 @@ func (s storeWatcher) Applied(_ uint64, changes []storage.Change) {
 }
 
 func (w *world) onStored(c change) {
+	if storedInShop(w, c) {
+		return
+	}
 	for _, f := range features {
 		if f.onStored != nil {
 			f.onStored(w, c)

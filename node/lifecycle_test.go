@@ -40,6 +40,7 @@ var pinnedCases = []struct {
 	{"accounts,rulesets,credentials,readers,traces", 1},
 	{"approvals", 2},
 	{"conversations,revocation", 2},
+	{"customers,faults", 1},
 	{"forwarding,children", 4},
 	{"forwarding,conversations,policy", 4},
 	{"forwarding,notes,withheld", 5},

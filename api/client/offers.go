@@ -67,7 +67,7 @@ type NewOffer struct {
 	ToolID   string `json:"tool_id,omitempty"`
 	ModelRef string `json:"model_ref,omitempty"`
 	// Organization is the partner's name or the id of its peering.
-	Organization string `json:"organization"`
+	Organization string `json:"organization,omitempty"`
 	// PartnerTenantID is the partner's tenant; "" means the one with the same id as ours.
 	PartnerTenantID string `json:"partner_tenant_id,omitempty"`
 	// Terms are nil to keep those of an existing offer; a new one is then free.

@@ -32,6 +32,8 @@ type Peering struct {
 	Introduction *Introduction `json:"introduction,omitempty"`
 	// FormerClusterIDs are their clusters that ReattachPeering has replaced, the latest first.
 	FormerClusterIDs []string `json:"former_cluster_ids,omitempty"`
+	// Local is set if both sides are tenants of this cluster.
+	Local *LocalParties `json:"local,omitempty"`
 	// Detached says why the two sides don't accept each other's cluster, and what to do; "" if they do.
 	Detached string `json:"detached,omitempty"`
 	// Budgets says how much of the exports' budgets is in use. Only GetPeering sets it.
@@ -221,4 +223,12 @@ func (c *Client) CheckPeering(ctx context.Context, peering string, o CheckOption
 	}
 	r.Slow = true
 	return request[PeeringCheck](ctx, c, r, "check")
+}
+
+// LocalParties are the two tenants of a local peering.
+type LocalParties struct {
+	SellerTenantID string `json:"seller_tenant_id"`
+	BuyerTenantID  string `json:"buyer_tenant_id"`
+	// Customer says that an offer has created the buyer.
+	Customer bool `json:"customer,omitempty"`
 }

@@ -400,11 +400,12 @@ components:
         - events:read
         - events:ingest
         - peers:read
+        - offers:use
         - tenants:admin
         - platform:admin
     Role:
       type: string
-      enum: [platform_admin, tenant_admin, tenant_user, tenant_service, tenant_worker, tenant_member]
+      enum: [platform_admin, tenant_admin, tenant_user, tenant_service, tenant_worker, tenant_member, tenant_customer]
     DataClassification:
       type: string
       description: "From open to closed: public < internal < confidential < restricted."

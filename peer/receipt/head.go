@@ -49,6 +49,9 @@ func (p Parties) valid() bool {
 
 // ReceiptID returns the id of a run's receipt. Both sides derive the same one, and each hop its own.
 func (p Parties) ReceiptID(runID string) string {
+	if p.SingleSigner() {
+		return id.OfReceipt(id.OfLocalPeering(p.Executor.TenantID, p.Origin.TenantID), p.Executor.ClusterID, runID)
+	}
 	return id.OfReceipt(p.Origin.ClusterID, p.Executor.ClusterID, runID)
 }
 

@@ -64,6 +64,7 @@ func (b *bench) measures() []measure {
 		{"console", b.console, true},
 		{"conversation", b.conversation, false},
 		{"members", b.memberList, false},
+		{"customers", b.customers, false},
 		{"create3", b.createThree, true},
 		{"runs3", b.completeThree, true},
 		{"loop", b.toolLoop, false},

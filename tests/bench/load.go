@@ -22,7 +22,8 @@ type order struct {
 	Other       string   // for turns: path of the POST that alternates with Path
 	TLS         *proof   // mutual TLS; nil means none
 	Key         string
-	Headers     string // further header lines, each after a line break
+	Keys        []string // for runs: used in turn instead of Key
+	Headers     string   // further header lines, each after a line break
 	Body        string
 	Watch       string // path prefix of a run, for streams
 	Connections int
@@ -47,6 +48,8 @@ type loader struct {
 	order
 	mu  sync.Mutex
 	res result
+
+	turn atomic.Uint64 // of Keys
 }
 
 func loadProcess() error {
@@ -152,6 +155,11 @@ func (l *loader) alone(c *conn) (time.Duration, error) {
 
 // complete measures a complete run, from sending the create request to receiving the final event.
 func (l *loader) complete(c *conn) (time.Duration, error) {
+	if n := uint64(len(l.Keys)); n > 0 {
+		key := l.Keys[l.turn.Add(1)%n]
+		l = &loader{order: l.order}
+		l.Key = key
+	}
 	begun := time.Now()
 	id, _, err := l.create(c, l.Path)
 	if err == nil {

@@ -18,7 +18,7 @@ export async function connect(key, card, legacy = false) {
       cardResolver: new DefaultAgentCardResolver({ fetchImpl: legacy ? formerCard : withKey, legacyCompat }),
     }),
   );
-  return factory.createFromUrl(card, "");
+  return factory.createFromUrl(card, card.endsWith("/") ? undefined : "");
 }
 
 // say returns the request that sends a text.

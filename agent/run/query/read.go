@@ -268,18 +268,23 @@ type Crossing struct {
 // OutboundCrossing returns the crossing of a run to its current target.
 func OutboundCrossing(f *run.Forwarding, runID string) Crossing {
 	t := f.Target()
-	here := f.ClusterID
-	if t.WithinCluster() { // a local peering keeps its cluster id through a restore
-		here = t.ClusterID
+	if t.WithinCluster() {
+		return localCrossing(run.AsOrigin, t.PeeringID, t.ClusterID, runID)
 	}
-	return Crossing{run.AsOrigin, id.OfReceipt(here, t.ClusterID, runID), t.PeeringID, here, t.ClusterID}
+	return Crossing{run.AsOrigin, id.OfReceipt(f.ClusterID, t.ClusterID, runID), t.PeeringID, f.ClusterID, t.ClusterID}
+}
+
+// localCrossing returns a crossing between two tenants. Both sides have the cluster id of their peering,
+// which a restore doesn't change, so the peering's id tells the hops of a run apart.
+func localCrossing(side run.Side, peeringID, clusterID, runID string) Crossing {
+	return Crossing{side, id.OfReceipt(peeringID, clusterID, runID), peeringID, clusterID, clusterID}
 }
 
 // InboundCrossing returns the crossing of a run from its origin.
 func InboundCrossing(in *state.InboundRecord, runID string) Crossing {
 	here := in.Receipt.ClusterID
 	if id.IsLocalPeering(in.PeeringID) {
-		here = in.ClusterID
+		return localCrossing(run.AsExecutor, in.PeeringID, in.ClusterID, runID)
 	}
 	return Crossing{run.AsExecutor, id.OfReceipt(in.ClusterID, here, runID), in.PeeringID, in.ClusterID, here}
 }

@@ -2385,6 +2385,7 @@ paths:
       summary: List a month's statements with a partner
       description: >-
         One for each ledger that has runs in the month. An organisation's name stands for all peerings with it, also for revoked ones.
+        A buying tenant's id stands for its local peerings, and `prg_local` for all. With the scope `offers:use`, a tenant reads its own under `prg_local`.
       tags: [receipts]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: platform:admin
@@ -3682,6 +3683,14 @@ components:
         organization: {type: string, description: "The other side's, as are the three below; empty until the invitation is accepted."}
         trust_domain: {type: string}
         cluster_id: {type: string, description: Absent until then.}
+        local:
+          type: object
+          description: Set if both sides are tenants of this cluster.
+          required: [seller_tenant_id, buyer_tenant_id]
+          properties:
+            seller_tenant_id: {type: string}
+            buyer_tenant_id: {type: string}
+            customer: {type: boolean, description: An offer has created the buyer.}
         former_cluster_ids: {type: array, maxItems: 16, items: {type: string}, description: "Those that reattachments have replaced, the latest first."}
         detached: {type: string, description: "Only while the called node sees that the two sides don't accept each other's cluster: why, and the remedy."}
         addresses: {type: array, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress; `tunnel.invalid:1` if it only dials out."}
@@ -4007,6 +4016,7 @@ components:
         journal: {type: string, enum: [withheld, full]}
         share_memory: {type: boolean}
         shared_namespaces: {type: array, items: {type: string}, description: "The namespaces for which `share_memory` was given. The partner's runs share no others."}
+        stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
         fixed_schema: {type: boolean, description: Answers must also fit the agent's own output_schema.}
         keep_grant: {type: boolean}
         listed: {type: boolean, description: The agent's name is on this organisation's card.}
@@ -4019,8 +4029,7 @@ components:
       properties:
         offer:
           type: object
-          description: With `agent_id`, `tool_id` or `model_ref`. For an existing offer, what is left out stays.
-          required: [organization]
+          description: With `agent_id`, `tool_id` or `model_ref`, and with `organization` or `customer_id`. For an existing offer, what is left out stays.
           properties:
             tenant_id: {type: string, description: "Our tenant; when left out, the one that the call acts for."}
             agent_id: {type: string, description: "The agent; with `tool_id` or `model_ref`, the id of the agent that is created."}
@@ -4028,6 +4037,7 @@ components:
             model_ref: {type: string}
             organization: {$ref: "../common.yaml#/components/schemas/Name"}
             partner_tenant_id: {type: string, description: "The partner's tenant; when left out, the one with the id of ours."}
+            customer_id: {type: string, description: "Instead of `organization`: a tenant of this cluster, which is created with a key if it is new."}
             terms: {$ref: "../common.yaml#/components/schemas/Terms"}
             from: {type: string, format: date-time, description: Announces the terms for this time.}
             journal: {type: string, enum: [withheld, full], description: A new offer is withheld when it is left out.}
@@ -4041,6 +4051,7 @@ components:
             max_run_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Is set in the grant."}
             share_memory: {type: boolean, default: false, description: "Confirms that the partner's runs may use the namespaces that the agent now shares with other runs. `false` keeps an earlier consent."}
             end_sharing: {type: boolean, default: false, description: "Withdraws the consent that `share_memory` gave."}
+            stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
             fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for."}
             listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
             keep_grant: {type: boolean, default: false, description: Confirms that the partner keeps a grant for all agents.}
@@ -4048,11 +4059,23 @@ components:
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
         traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    CustomerAccess:
+      type: object
+      description: How a customer calls the agent. Only the call that creates the customer returns its key.
+      required: [tenant_id, openai_url, mcp_url, a2a_url]
+      properties:
+        tenant_id: {type: string}
+        key_id: {type: string}
+        secret: {type: string}
+        openai_url: {type: string}
+        mcp_url: {type: string}
+        a2a_url: {type: string}
     OfferAnswer:
       type: object
       required: [offer, tenant_id, correlation_id]
       properties:
         offer: {$ref: "#/components/schemas/Offer"}
+        customer: {$ref: "#/components/schemas/CustomerAccess"}
         warnings: {type: array, items: {type: string}}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -4196,6 +4219,7 @@ components:
         announced: {$ref: "#/components/schemas/AnnouncedTerms"}
         redact: {type: string, description: Replaces the route's ruleset for this target; the empty string is none.}
         max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+        seller_tenant_id: {type: string, description: The tenant of this cluster whose offer the target uses.}
         pinned: {$ref: "#/components/schemas/OfferDetails"}
         tool_id: {type: string, description: The tool that has the pinned details.}
     Route:
@@ -4243,6 +4267,7 @@ components:
                   weight: {type: integer, minimum: 0, maximum: 1000, default: 1}
                   terms: {$ref: "../common.yaml#/components/schemas/Terms"}
                   max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+                  seller_tenant_id: {type: string, description: The tenant of this cluster whose offer the target uses.}
                   pinned: {$ref: "#/components/schemas/OfferDetails"}
                   tool_id: {type: string, description: The tool that has the pinned details.}
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
@@ -4383,6 +4408,7 @@ components:
         status: {type: string, enum: [completed, failed, canceled]}
         state: {type: string, enum: [agreed, disputed, unsettled, void, missing], description: It is unsettled until the origin has countersigned. Only a line without a receipt can be missing.}
         dispute: {type: string, description: Why the origin disputes the line.}
+        single_signer: {type: boolean, description: The seller's organisation has made both signatures.}
         adjusted: {type: boolean, description: The cost is what both sides have agreed on after a dispute.}
         prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
     Adjustment:
@@ -4433,6 +4459,7 @@ components:
       properties:
         organization: {type: string}
         trust_domain: {type: string}
+        tenant_id: {type: string, description: Set if both parties are tenants of one cluster.}
         cluster_id: {type: string}
     StatementTotal:
       type: object
@@ -4505,6 +4532,7 @@ components:
                   missing: {$ref: "#/components/schemas/StatementTotal"}
                   unsettled: {$ref: "#/components/schemas/StatementTotal"}
                   void: {$ref: "#/components/schemas/StatementTotal"}
+              single_signer: {type: boolean, description: The seller's organisation has made both signatures.}
               problems: {type: array, items: {type: string}, description: What is wrong with the ledger now.}
               statement: {$ref: "#/components/schemas/Statement"}
               proposals:

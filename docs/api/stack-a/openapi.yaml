@@ -6587,6 +6587,7 @@ components:
             status: {type: string, enum: [completed, failed, canceled]}
             state: {type: string, enum: [agreed, disputed, unsettled, void], description: It is unsettled until the origin has countersigned.}
             dispute: {type: string, description: Why the origin disputes the line.}
+            single_signer: {type: boolean, description: The seller's organisation has made both signatures.}
             adjusted: {type: boolean, description: The cost is what both sides have agreed on after a dispute.}
             prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
         signatures:

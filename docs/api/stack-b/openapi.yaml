@@ -2638,7 +2638,8 @@ components:
       description: A budget in its current window. What is spent and what is reserved stand apart.
       required: [level, unit, window, limit, spent, reserved, resets_at]
       properties:
-        level: {type: string, enum: [tenant]}
+        level: {type: string, enum: [tenant, grant]}
+        seller_tenant_id: {type: string, description: The tenant of this cluster that has set a grant's budget.}
         unit: {type: string, enum: [tokens, usd]}
         window: {type: string, enum: [minute, hour, day, month]}
         limit: {type: number, minimum: 0}

@@ -240,7 +240,7 @@ func verifyExport(ctx context.Context, a *cli.App, dir string, expect receipt.Ex
 func printVerified(a *cli.App, result any, authorities []receipt.Authority, rows func(*cli.Table)) error {
 	if slices.ContainsFunc(authorities, func(ca receipt.Authority) bool { return !ca.Expected }) {
 		defer a.Say("warning: the signers' identities are not verified; compare the CA fingerprints, or use --expect for " +
-			"both organisations")
+			"each organisation")
 	}
 	return a.PrintResult(result, func(t *cli.Table) {
 		rows(t)

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// customers compares the CPU time of a sold run, including its receipt, at a node with one customer
+// and at one with 1,000. All of those have a ledger, and 50 are active. Both nodes have 50 callers.
+func (b *bench) customers() {
+	const active = 50
+	var nodes [2]*subject
+	var orders [2]order
+	for i, count := range []int{1, 1000} {
+		nodes[i] = b.newSubject("", 1)
+		defer nodes[i].Nodes[0].Kill(b.stage)
+		seller := harness.NewSeller(b.stage, nodes[i].Admin(b.stage, 0), nil)
+		orders[i] = runsOrder(seller, "runs", "hello", active, b.seconds)
+		for n := range count {
+			c := seller.Customer(b.stage, fmt.Sprint("tnt_", n), `"budget":{"max_cost_usd":1000000,"window":"month"}`)
+			if c.Complete(b.stage, "hello", nil); n < active {
+				c.Root.Want(b.stage, 200, "PUT", "/v1/admin/tenants/"+c.ID+"/quotas",
+					map[string]any{"quota_config": harness.UnlimitedQuotas()})
+				orders[i].Keys = append(orders[i].Keys, c.Key)
+			}
+		}
+		b.cpuAtRest(nodes[i].Nodes[0])
+	}
+	var costs series
+	for round := range b.rounds {
+		for turn := range nodes {
+			i := (turn + round) % 2
+			before := b.cpuAtRest(nodes[i].Nodes[0])
+			count := b.load(orders[i]).Count
+			costs[i] = append(costs[i], ms(b.cpuAtRest(nodes[i].Nodes[0])-before)/float64(count))
+		}
+	}
+	if b.profile != "" {
+		b.writeProfile(".customers", nodes[1].Nodes[0].AdminURL(), orders[1])
+	}
+	b.table.add("one customer: processor time per sold run", "ms", costs[0], nil, "")
+	b.table.add("1,000 customers, 50 active", "ms", costs[1], costs[0], "one customer")
+}
+
+// cpuAtRest returns a node's CPU time once it has been nearly idle for longer than its ledgers pause.
+func (b *bench) cpuAtRest(n *harness.Node) (used time.Duration) {
+	if !harness.Poll(3*time.Minute, receiptsSettle, func() bool {
+		now, err := harness.CPU(n.Pid())
+		b.check(err)
+		idle := used > 0 && now-used < receiptsSettle/20
+		used = now
+		return idle
+	}) {
+		b.stage.Fatal("the node does not come to rest")
+	}
+	return used
+}
