@@ -131,7 +131,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	modelCommands, policyCommands, meterCommands := model.Define(reg), policy.Define(reg), meter.Define(reg)
 	memberCommands, peeringCommands := registry.Define(reg), registry.DefinePeerings(reg)
 	runCommands, routeCommands := wiring.Define(reg, tenantCommands, agentCommands), placement.Define(reg)
-	offerCommands := offer.Define(reg, agentCommands)
+	offerCommands := offer.Define(reg, agentCommands, routeCommands)
 	forwardCommands := forward.Define(reg, runCommands.Runs, runCommands.Outbound, runCommands.Inbound)
 	w := &world{t: t, org: trusttest.New(t, organization+".test"), federation: "127.0.0.1:8421"}
 	w.cut = storage.Define(reg, "test.cut", func(tx storage.Tx, a cutArgs) (none struct{}, err error) {

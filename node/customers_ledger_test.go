@@ -78,7 +78,7 @@ func TestCustomers_Dispute(t *testing.T) {
 		o, runID := w.orgs[0], ""
 		buy(0, func(created string) {
 			runID = created
-			damageHash(o, tenancy.TenantKey(shopID, "runs", runID, "origin"), `input\w*`)
+			damageHash(o, tenancy.TenantKey(shopID, "runs", runID, "origin"), "sha256")
 		})
 		line, _ := o.line(shopID, runID, ledger.Executor)
 		_, err := o.operator.ProposeAdjustment(w.ctx(), customerID(0), line.Ledger.ID,

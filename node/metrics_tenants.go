@@ -75,6 +75,9 @@ func (t *tenantMetrics) collect(set metric.Set) {
 			set("month_purchases_usd", "What a peer has charged this month.", quota.USD(f.bought[name]), "organization", name)
 		}
 	}
+	if own := t.n.o.Organization; !seen[own] && f.sold[own] > 0 { // to customers and departments
+		set("month_sales_usd", "What a peer was charged this month.", quota.USD(f.sold[own]), "organization", own)
+	}
 	set("budgets_exhausted", "Tenants that have used 95 % or more of a budget for models.", float64(f.exhausted))
 }
 

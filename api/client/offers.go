@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net/http"
 	"time"
+
+	"github.com/nexixai/agentos/internal/id"
 )
 
 // Terms are the conditions of an offer, in US dollars. The zero value is a free offer.
@@ -57,6 +59,9 @@ type Offer struct {
 
 // SharesAnyNamespace reports whether the offer shares memory in a cluster that doesn't record namespaces yet.
 func (o Offer) SharesAnyNamespace() bool { return o.ShareMemory && o.SharedNamespaces == nil }
+
+// Local reports whether the offer is to another tenant of the same cluster.
+func (o Offer) Local() bool { return id.IsLocalPeering(o.PeeringID) }
 
 // NewOffer describes an offer for AddOffer.
 type NewOffer struct {

@@ -89,7 +89,7 @@ func (k *check) targets() (list []routeTarget) {
 	members := k.o.Members.Names()
 	leads := func(t placement.Target) bool {
 		byNode := t.Organization == "" && slices.Contains(k.caps.Nodes, t.StackID) && !slices.Contains(members, t.StackID)
-		return t.Organization == k.peering.Organization || t.StackID != "" && byNode
+		return t.Organization == k.peering.Organization && t.SellerTenantID == "" || t.StackID != "" && byNode
 	}
 	for _, r := range k.o.Routes() {
 		if i := slices.IndexFunc(r.Targets, leads); i >= 0 {

@@ -48,6 +48,10 @@ func (s *Service) linesPass(ctx context.Context) (time.Duration, error) {
 		return wait, nil
 	}
 	began := time.Now()
+	if wait := s.nextLocal.Sub(began); wait > 0 && s.onlyLocalLines(ctx) {
+		s.nextLines = began.Add(min(wait, gather))
+		return time.Until(s.nextLines), nil
+	}
 	var facts []facts.Facts
 	var batches map[side]*batch
 	err := s.view(ctx, func(r storage.Snapshot) (err error) {
@@ -59,6 +63,7 @@ func (s *Service) linesPass(ctx context.Context) (time.Duration, error) {
 	if err != nil || len(facts) == 0 {
 		return leader.Idle, err
 	}
+	s.nextLocal = began.Add(localGather(batches))
 	progress := false
 	for name, b := range batches {
 		progress = s.lines.Try(name.storedID(name.role), func() error { return s.commitBatch(ctx, b) }) || progress

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/nexixai/agentos/agent/run/facts"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
@@ -13,7 +14,11 @@ import (
 // The buyer's side checks each line, and settles the buyer's usage and reservations.
 
 // localLineWait is how long the deletion of a tenant waits for lines that are on no page.
-const localLineWait = time.Minute
+// localCloseWait is how long it waits for the statement: a ledger that is stuck must not keep its data.
+const (
+	localLineWait  = time.Minute
+	localCloseWait = time.Hour
+)
 
 // side names one side of a ledger.
 type side struct {
@@ -63,9 +68,30 @@ func (s *Service) CloseLocal(ctx context.Context, peeringID string, since time.T
 			return err
 		})
 		unsigned := month != "" && month <= receipt.MonthOf(s.now()) || l.Countersigned < l.Head
-		if err != nil || unsigned && l.Rejected == "" { // a ledger that is stuck must not keep the tenant's data
+		if err != nil || unsigned && time.Since(since) < localCloseWait {
 			return false, err
 		}
 	}
 	return true, nil
+}
+
+// localGather returns how long local lines are gathered after a pass with these batches. A page costs
+// about as much as a run, so the more customers are active, the less often each gets one.
+func localGather(batches map[side]*batch) (d time.Duration) {
+	const perLedger, longest = 100 * time.Millisecond, 10 * time.Second
+	for name := range batches {
+		if name.role == Executor && id.IsLocalPeering(name.PeeringID) {
+			d += perLedger
+		}
+	}
+	return min(d, longest)
+}
+
+// onlyLocalLines reports whether all lines that are due can wait: they fit into one pass, and no peer expects any.
+func (s *Service) onlyLocalLines(ctx context.Context) (only bool) {
+	err := s.view(ctx, func(r storage.Snapshot) (err error) {
+		only, err = facts.OnlyLocal(r, maxMarkers/2)
+		return err
+	})
+	return only && err == nil
 }

@@ -55,10 +55,14 @@ func (l *Ledger) waits() bool {
 // syncPass starts the turn of each ledger that is due. Turns run side by side, so a silent peer
 // delays no other.
 func (s *Service) syncPass(ctx context.Context) (time.Duration, error) {
-	wait, now := leader.Idle, s.now()
-	for _, l := range s.Known() {
+	known, _ := s.known.Get()
+	now := s.now()
+	list, until := s.agenda.next(known, now)
+	wait := min(leader.Idle, until.Sub(now))
+	for _, l := range list {
 		p, _ := s.o.Peerings.ByID(l.PeeringID)
 		if l.State == Closed || l.StopShared || !l.joins(s.o.ClusterID, &p) {
+			s.agenda.rest(known, l)
 			continue
 		}
 		if !s.syncs.Ready(l.ID) {
@@ -70,7 +74,9 @@ func (s *Service) syncPass(ctx context.Context) (time.Duration, error) {
 			s.timings[l.ID] = t
 		}
 		calls := l.Role == Origin && p.State == registry.PeeringActive
-		if due := t.due(l, calls, now); due > 0 {
+		if due := t.due(l, calls, now); due >= until.Sub(now) {
+			s.agenda.rest(known, l)
+		} else if due > 0 {
 			wait = min(wait, due)
 		} else {
 			s.syncs.Go(l.ID, func() error { return s.turn(ctx, *l, t, calls) })

@@ -66,11 +66,13 @@ type Service struct {
 	lines *leader.Task
 	// Only passes of lines use these.
 	nextLines   time.Time
+	nextLocal   time.Time
 	afterTenant string
 
 	syncs *leader.Task
 	// Only passes of syncs use this map.
 	timings map[string]*timing
+	agenda  agenda
 
 	upkeep *leader.Task
 	// awaited has, by ledger id, the time at which a run first waited for that ledger's recovery.
@@ -88,6 +90,7 @@ func New(o Options) *Service {
 	}
 	o.MaxSleep = cmp.Or(o.MaxSleep, leader.Idle)
 	s := &Service{o: o, log: cmp.Or(o.Logger, zap.NewNop()), pages: rate.NewLimiter(maxPageRate, 1)}
+	s.agenda.task = syncTask
 	s.known = cache.New(cache.Options[*table]{
 		Store: o.Store, Prefixes: []string{ledgerKeys, holdKeys}, What: "ledgers", Logger: s.log,
 		Read: readTable, Apply: (*table).apply, Empty: &table{},
@@ -96,10 +99,11 @@ func New(o Options) *Service {
 		Store: o.Store, Name: "receipt_lines", Pass: s.linesPass, Watch: []string{run.MarkerKeys}, Logger: s.log,
 	})
 	s.syncs = leader.Start(leader.Options{
-		Store: o.Store, Name: "ledgers", Pass: s.syncPass, Begin: func() { s.timings = map[string]*timing{} }, Logger: s.log,
+		Store: o.Store, Name: "ledgers", Pass: s.syncPass, Logger: s.log,
+		Begin: func() { s.timings = map[string]*timing{}; s.agenda.reset() },
 	})
 	s.known.Subscribe(s.syncs.Wake)
-	o.Peerings.Subscribe(s.syncs.Wake)
+	o.Peerings.Subscribe(func() { s.agenda.reset(); s.syncs.Wake() })
 	s.upkeep = s.startUpkeep()
 	return s
 }
@@ -176,6 +180,7 @@ type table struct {
 	mu      sync.RWMutex
 	ledgers map[string]*Ledger
 	holds   map[string]bool
+	awake   [taskCount]map[string]*Ledger // see agenda
 }
 
 func readTable(r storage.Snapshot) (*table, error) {
@@ -201,6 +206,7 @@ func (t *table) apply(changes []storage.Change) *table {
 		case jsonkv.Decode(c.Key, c.Value, l) == nil:
 			t.ledgers[strings.Clone(c.Key)] = l
 		}
+		t.wake(c.Key)
 	}
 	return t
 }

@@ -19,6 +19,7 @@ type upkeep struct {
 	s    *Service
 	task *leader.Task
 	// Only passes use these.
+	agenda   agenda
 	rounds   map[string]*round
 	searched bool // for ledgers that the backup lacks
 }
@@ -39,13 +40,13 @@ type round struct {
 func (r *round) mayRelease(l *Ledger) bool { return l.State != Open && l.OpenLines != r.released }
 
 func (s *Service) startUpkeep() *leader.Task {
-	u := &upkeep{s: s}
+	u := &upkeep{s: s, agenda: agenda{task: upkeepTask}}
 	u.task = leader.Start(leader.Options{
 		Store: s.o.Store, Name: "ledger_upkeep", Pass: u.pass, Logger: s.log,
-		Begin: func() { u.rounds, u.searched = map[string]*round{}, false },
+		Begin: func() { u.rounds, u.searched = map[string]*round{}, false; u.agenda.reset() },
 	})
 	s.known.Subscribe(u.task.Wake)
-	s.o.Peerings.Subscribe(u.task.Wake)
+	s.o.Peerings.Subscribe(func() { u.agenda.reset(); u.task.Wake() })
 	return u.task
 }
 
@@ -58,7 +59,9 @@ func (u *upkeep) pass(ctx context.Context) (wait time.Duration, err error) {
 			wait = min(wait, minPause)
 		}
 	}
-	for _, l := range s.Known() {
+	known, _ := s.known.Get()
+	list, _ := u.agenda.next(known, now) // a new day begins a new period
+	for _, l := range list {
 		if !u.task.Ready(l.ID) {
 			continue
 		}
@@ -80,6 +83,8 @@ func (u *upkeep) pass(ctx context.Context) (wait time.Duration, err error) {
 			u.task.Go(l.ID, func() error { return commit(ctx, s, s.o.Commands.close, closeArgs{s.target(l), s.o.ClusterID}) })
 		case r.day.Before(today) || r.mayRelease(l) || calls && (l.SyncedAt.IsZero() || !r.waitingSince.IsZero()):
 			u.task.Go(l.ID, func() error { return u.turn(ctx, *l, r, calls) })
+		default:
+			u.agenda.rest(known, l)
 		}
 	}
 	return wait, err

@@ -87,7 +87,6 @@ func (c *Catalog) Budgets(r storage.Reader, tenantID string, now time.Time) (lis
 			return nil, err
 		}
 		for _, b := range p.Budgets {
-			b.SellerTenantID = p.Local.SellerID
 			list = append(list, b.Budget)
 		}
 	}

@@ -88,7 +88,9 @@ func (p *Peering) ReadBudgets(r storage.Reader, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		p.Budgets = append(p.Budgets, BudgetStatus{TenantID: g.TenantID, Budget: spend.Status(*g.Budget())})
+		status := BudgetStatus{TenantID: g.TenantID, Budget: spend.Status(*g.Budget())}
+		status.SellerTenantID = p.Local.SellerID
+		p.Budgets = append(p.Budgets, status)
 	}
 	return nil
 }

@@ -316,3 +316,24 @@ func TestTutorial_SellToACustomer(t *testing.T) {
 	t.Parallel()
 	followTutorial(t, "sell-to-a-customer.md")
 }
+
+// Without it, a peering within the cluster's own trust domain and its local sales could exclude each other.
+func TestCustomers_PeerOfTheSameName(t *testing.T) {
+	t.Parallel()
+	ca := harness.NewAuthority(t, "acme.agentos.internal")
+	var cells [2]*cell
+	for i := range cells {
+		cells[i] = &cell{company: &company{harness.NewOrganization(t, suite.Binary(t), &starter, "acme"), "acme"}}
+		cells[i].AddNode(t, fmt.Sprint("stk_", i), "--ca-cert-file="+ca.CertFile, "--ca-key-file="+ca.KeyFile)
+		cells[i].AwaitVoters(t, 1)
+	}
+	s := openStorefront(t, cells[0].Cluster)
+	before := s.seller.Customer(t, "tnt_before")
+	if out := cells[0].pairWith(t, cells[1]); out.Code != 0 {
+		t.Fatalf("pairing: got %+v, want exit code 0", out)
+	}
+	buys(t, before, "hi", "echo: hi", `"stack_id":"stk_0"`)
+	buys(t, s.seller.Customer(t, "tnt_after"), "hi", "echo: hi", `"stack_id":"stk_0"`)
+	wantNoTexts(t, s.sell(t, 0, "--to", "acme/tnt_demo", "--output", "json"), "prg_local")
+	wantTexts(t, s.sell(t, 0, "--to", "prg_local/tnt_demo", "--output", "json"), "prg_local_")
+}

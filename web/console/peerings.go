@@ -57,6 +57,9 @@ func (q *request) showCheckedPeering(check *client.PeeringCheck) error {
 	if err != nil {
 		return err
 	}
+	if p.Local != nil { // no partner: its offers describe it
+		return q.redirect(Root + "offers")
+	}
 	v := peeringView{Peering: p, Check: check}
 	for _, g := range p.Exports {
 		card := grantCard{

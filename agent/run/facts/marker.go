@@ -2,10 +2,12 @@ package facts
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -125,6 +127,28 @@ func Pending(r storage.Reader, afterTenant string, limit int) (facts []Facts, ne
 		}
 	}
 	return facts, next, nil
+}
+
+// OnlyLocal reports whether there are fewer than limit markers, all of crossings between this cluster's
+// tenants. It reads no journal.
+func OnlyLocal(r storage.Reader, limit int) (bool, error) {
+	var keys []string
+	err := r.Scan(storage.Prefix(run.MarkerKeys), func(key string, _ []byte) bool {
+		keys = append(keys, strings.Clone(key[len(run.MarkerKeys):]))
+		return len(keys) < limit
+	})
+	if err != nil || len(keys) == limit {
+		return false, err
+	}
+	for _, key := range keys {
+		tenantID, rest, _ := strings.Cut(key, "/")
+		runID, _, _ := strings.Cut(rest, "/")
+		all, err := Crossings(r, tenantID, runID)
+		if err != nil || slices.ContainsFunc(all, func(c query.Crossing) bool { return !id.IsLocalPeering(c.PeeringID) }) {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // NoReceipt returns why a run has no receipt as fault.NotFound, or nil if it has or will soon have one.

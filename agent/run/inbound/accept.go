@@ -149,7 +149,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	from.InheritedTooling = in.Tooling != nil && !in.Tooling.Explicit && in.Settlement
 	from.FetchesResults = in.Settlement // which came with the same release
 	from.FixedSchema = in.Offer != nil && in.Offer.FixedSchema
-	from.Stream = in.streams()
+	from.Stream = in.Offer != nil && in.Offer.Stream
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.Save(tx, st.Keys); err != nil {
 		return err
@@ -166,13 +166,6 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		return err
 	}
 	return in.adoptFiles(tx, st)
-}
-
-// streams reports whether the run's offer lets its answer be streamed. An answer that breaks a schema
-// is withheld, which is known only at its end.
-func (in *Inbound) streams() bool {
-	return in.Offer != nil && in.Offer.Stream && !in.Offer.FixedSchema &&
-		state.JSONMember(state.JSONMember(in.Create.Record, "request"), "output_schema") == nil
 }
 
 // prefix applies the journal that came with the run to st.

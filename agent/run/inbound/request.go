@@ -49,6 +49,9 @@ func (c *Commands) applyRules(r storage.Reader, in *Inbound, o *run.RunOptions) 
 		return err
 	}
 	*o = partner.Options(*o, defaults, in.Terms != nil)
+	if in.Offer != nil && in.Offer.Stream { // an answer that breaks a schema is withheld, which is known only at its end
+		in.Offer.Stream = len(own.OutputSchema) == 0 && state.JSONMember(state.JSONMember(a.Record, "request"), "output_schema") == nil
+	}
 	host := partner.Host{Offer: in.Offer, OutputSchema: own.OutputSchema, PassesOn: a.Forwarding != nil}
 	switch t := in.Tooling; {
 	case t == nil:

@@ -3628,6 +3628,7 @@ components:
       properties:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         level: {type: string, enum: [grant]}
+        seller_tenant_id: {type: string, description: Set in a local peering.}
         unit: {type: string, enum: [usd]}
         window: {type: string, enum: [minute, hour, day, month]}
         limit: {type: number, minimum: 0}

@@ -268,7 +268,7 @@ func findOffers(ctx context.Context, c *cli.Conn, tenantID, agentID, to string) 
 		}
 		if o.AgentID == agentID && cmp.Or(tenantID, o.TenantID) == o.TenantID && cmp.Or(theirs, o.PartnerTenantID) == o.PartnerTenantID &&
 			(slices.Contains([]string{"", o.Organization, o.PeeringID}, organization) ||
-				organization == id.LocalPeerings && id.IsLocalPeering(o.PeeringID)) {
+				organization == id.LocalPeerings && o.Local()) {
 			found = append(found, o)
 		}
 	}
