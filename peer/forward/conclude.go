@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/inbound"
 	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -101,7 +102,11 @@ func late(it *outbound.Forward, c *inbound.Concluded) *run.LateResult {
 }
 
 // reportPause lets one call, with its signature and its commit, carry many reports.
-const reportPause = 100 * time.Millisecond
+// Customers are many and each has few runs, so their reports wait for localReportPause.
+const (
+	reportPause      = 100 * time.Millisecond
+	localReportPause = 750 * time.Millisecond
+)
 
 // endReport is the pending report of a run's end, and its answer.
 type endReport struct {
@@ -150,8 +155,12 @@ func (f *Forwarder) sendReports(line string) {
 			return
 		}
 		f.reportTogether(f.ctx, all[:n])
+		pause := reportPause
+		if id.IsLocalPeering(all[0].peer.PeeringID) {
+			pause = localReportPause
+		}
 		if n < MaxFinals {
-			retry.Wait(f.ctx, nil, reportPause)
+			retry.Wait(f.ctx, nil, pause)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func (s *Service) linesPass(ctx context.Context) (time.Duration, error) {
 	if err != nil || len(facts) == 0 {
 		return leader.Idle, err
 	}
-	s.nextLocal = began.Add(localGather(batches))
+	s.nextLocal, s.localMarkers = began.Add(localGather(batches)), map[string]bool{}
 	progress := false
 	for name, b := range batches {
 		progress = s.lines.Try(name.storedID(name.role), func() error { return s.commitBatch(ctx, b) }) || progress

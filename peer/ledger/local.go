@@ -78,7 +78,7 @@ func (s *Service) CloseLocal(ctx context.Context, peeringID string, since time.T
 // localGather returns how long local lines are gathered after a pass with these batches. A page costs
 // about as much as a run, so the more customers are active, the less often each gets one.
 func localGather(batches map[side]*batch) (d time.Duration) {
-	const perLedger, longest = 100 * time.Millisecond, 10 * time.Second
+	const perLedger, longest = 200 * time.Millisecond, 10 * time.Second
 	for name := range batches {
 		if name.role == Executor && id.IsLocalPeering(name.PeeringID) {
 			d += perLedger
@@ -90,7 +90,7 @@ func localGather(batches map[side]*batch) (d time.Duration) {
 // onlyLocalLines reports whether all lines that are due can wait: they fit into one pass, and no peer expects any.
 func (s *Service) onlyLocalLines(ctx context.Context) (only bool) {
 	err := s.view(ctx, func(r storage.Snapshot) (err error) {
-		only, err = facts.OnlyLocal(r, maxMarkers/2)
+		only, err = facts.OnlyLocal(r, maxMarkers, s.localMarkers)
 		return err
 	})
 	return only && err == nil

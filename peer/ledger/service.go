@@ -65,9 +65,10 @@ type Service struct {
 
 	lines *leader.Task
 	// Only passes of lines use these.
-	nextLines   time.Time
-	nextLocal   time.Time
-	afterTenant string
+	nextLines    time.Time
+	nextLocal    time.Time
+	localMarkers map[string]bool
+	afterTenant  string
 
 	syncs *leader.Task
 	// Only passes of syncs use this map.

@@ -27,6 +27,9 @@ func (b *bench) customers() {
 				orders[i].Keys, buyers[i] = append(orders[i].Keys, c.Key), c
 			}
 		}
+		for range 1000 - count { // both stores begin with the same number of runs
+			buyers[i].Complete(b.stage, "hello", nil)
+		}
 		b.cpuAtRest(nodes[i].Nodes[0], buyers[i])
 	}
 	var costs series

@@ -130,8 +130,8 @@ func Pending(r storage.Reader, afterTenant string, limit int) (facts []Facts, ne
 }
 
 // OnlyLocal reports whether there are fewer than limit markers, all of crossings between this cluster's
-// tenants. It reads no journal.
-func OnlyLocal(r storage.Reader, limit int) (bool, error) {
+// tenants. It reads no journal, skips the runs in known, and adds those that it has checked.
+func OnlyLocal(r storage.Reader, limit int, known map[string]bool) (bool, error) {
 	var keys []string
 	err := r.Scan(storage.Prefix(run.MarkerKeys), func(key string, _ []byte) bool {
 		keys = append(keys, strings.Clone(key[len(run.MarkerKeys):]))
@@ -143,10 +143,14 @@ func OnlyLocal(r storage.Reader, limit int) (bool, error) {
 	for _, key := range keys {
 		tenantID, rest, _ := strings.Cut(key, "/")
 		runID, _, _ := strings.Cut(rest, "/")
+		if known[key] {
+			continue
+		}
 		all, err := Crossings(r, tenantID, runID)
 		if err != nil || slices.ContainsFunc(all, func(c query.Crossing) bool { return !id.IsLocalPeering(c.PeeringID) }) {
 			return false, err
 		}
+		known[key] = true
 	}
 	return true, nil
 }
