@@ -27,8 +27,13 @@ func (r Route) customers() Route {
 	return r
 }
 
-// checkCustomer closes every route to the role tenant_customer that isn't open to it or to members.
+// checkCustomer closes every route to the role tenant_customer that isn't open to it or to members. Of
+// the peerings, the scope offers:use reaches only local ones.
 func (c *call) checkCustomer() error {
+	if name := c.params.ByName("peering_id"); c.route.Or == tenancy.OffersUse && name != "" &&
+		name != id.LocalPeerings && !id.IsLocalPeering(name) && !c.auth.Has(tenancy.PlatformAdmin) {
+		return errScope(tenancy.PlatformAdmin)
+	}
 	if c.route.Customers || c.route.Members != "" || !c.auth.HasRole(tenancy.RoleTenantCustomer) {
 		return nil
 	}
@@ -107,9 +112,6 @@ func (c *call) refuseLocal(name string) error {
 
 // ownLedgers returns the buyer's side of the local ledgers of the caller's tenant that name selects.
 func (c *call) ownLedgers(read storage.Read, name string) (all []ledger.Ledger, err error) {
-	if name != id.LocalPeerings && !id.IsLocalPeering(name) {
-		return nil, errScope(tenancy.PlatformAdmin)
-	}
 	own := slices.DeleteFunc(c.s.o.Offered.Purchases(c.auth.TenantID), func(p registry.Peering) bool {
 		return name != id.LocalPeerings && name != p.ID
 	})

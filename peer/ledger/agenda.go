@@ -60,3 +60,16 @@ func (t *table) wake(key string) {
 		}
 	}
 }
+
+// awaitsPage reports whether l is a local buyer's side that only waits for a page which doesn't exist yet.
+func (t *table) awaitsPage(l *Ledger) bool {
+	if !l.IsLocal() || l.Role != Origin || l.OpenLines == 0 {
+		return false
+	}
+	otherwise := *l
+	otherwise.OpenLines = 0
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	seller := t.ledgers[ledgerKey(l.PeeringID, l.LedgerID())]
+	return !otherwise.waits() && seller != nil && seller.HeadHash == l.HeadHash
+}

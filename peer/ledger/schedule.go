@@ -73,6 +73,10 @@ func (s *Service) syncPass(ctx context.Context) (time.Duration, error) {
 			t = &timing{}
 			s.timings[l.ID] = t
 		}
+		if now.Before(t.nextReview) && known.awaitsPage(l) { // the page wakes this task
+			wait = min(wait, t.nextReview.Sub(now))
+			continue
+		}
 		calls := l.Role == Origin && p.State == registry.PeeringActive
 		if due := t.due(l, calls, now); due >= until.Sub(now) {
 			s.agenda.rest(known, l)

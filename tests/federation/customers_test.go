@@ -162,6 +162,7 @@ func (s *storefront) badInput(t *testing.T) {
 			s.root.Want(t, 409, "POST", peerings+name+verb, harness.JSON("{}"))
 		}
 	}
+	wantTexts(t, string(s.root.Do(t, "POST", peerings, harness.JSON(`{"peering_id":"prg_local_%024d"}`, 0)).Body), "must not be")
 	s.root.Want(t, 400, "PUT", peerings+"/"+peeringID+"/exports",
 		harness.JSON(`{"exports":[{"tenant_id":"tnt_other","local_tenant_id":%q,"scopes":[]}]}`, s.seller.ID))
 	for _, model := range []string{"builtin/echo-1", "echo-1", "builtin/none", "none/none", "tier:fast", "agent/agt_none"} {
