@@ -75,7 +75,7 @@ func (c *call) run(rt *router) error {
 			return fault.Invalid("query", "Invalid query string: parameters must be percent-encoded and separated by '&'.").Because(broken)
 		}
 		if rt != c.s.federation {
-			if err := cmp.Or(c.checkCustomer(), c.checkOwnership()); err != nil {
+			if err := cmp.Or(c.checkOwnership(), c.checkCustomer()); err != nil {
 				return err
 			}
 		}
