@@ -34,8 +34,13 @@ func (c *call) checkCustomer() error {
 		name != id.LocalPeerings && !id.IsLocalPeering(name) && !c.auth.Has(tenancy.PlatformAdmin) {
 		return errScope(tenancy.PlatformAdmin)
 	}
-	if c.route.Customers || c.route.Members != "" || !c.auth.HasRole(tenancy.RoleTenantCustomer) {
+	switch {
+	case c.route.Scope == tenancy.PeersRead && !c.auth.Has(tenancy.PlatformAdmin) && c.s.o.Offered.IsCustomer(c.auth):
+		return fault.New(fault.Forbidden, "This operation is not available to a customer.")
+	case !c.auth.HasRole(tenancy.RoleTenantCustomer):
 		return nil
+	case c.route.Customers || c.route.Members != "":
+		return c.s.o.Offered.RequireCustomer(c.ctx(), c.auth.TenantID)
 	}
 	return fault.New(fault.Forbidden, "This operation is not available to the role tenant_customer.")
 }

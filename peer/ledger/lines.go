@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 const (
@@ -107,7 +108,14 @@ func (s *Service) newBatch(r storage.Reader, name Name, role Role) *batch {
 	if err != nil {
 		return &batch{err: err}
 	}
-	ours := l.Self.ClusterID == s.o.ClusterID || l.IsLocal()
+	ours := l.Self.ClusterID == s.o.ClusterID
+	if l.IsLocal() { // it continues after a restore, but a drill must not sign a fork of it
+		inDrill, err := drill.Active(r)
+		if err != nil {
+			return &batch{err: err}
+		}
+		ours = !inDrill
+	}
 	return &batch{ledger: l, paging: joins && ours && role == Executor && l.State == Open}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/receipt"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 // This cluster keeps both sides of a local peering's ledger, and syncs them as it would with a peer.
@@ -45,8 +46,17 @@ func (l *Ledger) localParties() receipt.Parties {
 }
 
 // CloseLocal has the closing statement of a local peering signed, and reports whether that is done.
-// One of its tenants has been in deletion since the given time, and has no open runs.
-func (s *Service) CloseLocal(ctx context.Context, peeringID string, since time.Time) (done bool, err error) {
+// One of its tenants is being deleted, and has no open runs. A drill signs nothing.
+func (s *Service) CloseLocal(ctx context.Context, peeringID string) (done bool, err error) {
+	err = s.view(ctx, func(r storage.Snapshot) (err error) {
+		done, err = drill.Active(r)
+		return err
+	})
+	if done || err != nil {
+		return done, err
+	}
+	first, _ := s.closingSince.LoadOrStore(peeringID, time.Now())
+	since := first.(time.Time)
 	all, err := s.Ledgers(ctx, storage.Read{}, peeringID)
 	if err != nil {
 		return false, err
@@ -72,6 +82,7 @@ func (s *Service) CloseLocal(ctx context.Context, peeringID string, since time.T
 			return false, err
 		}
 	}
+	s.closingSince.Delete(peeringID)
 	return true, nil
 }
 

@@ -68,6 +68,8 @@ type Service struct {
 	nextLines    time.Time
 	nextLocal    time.Time
 	localMarkers map[string]bool
+	// closingSince has the time of the first CloseLocal for each peering that is being closed.
+	closingSince sync.Map
 	afterTenant  string
 
 	syncs *leader.Task

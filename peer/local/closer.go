@@ -12,7 +12,7 @@ import (
 
 // Ledgers signs closing statements. *ledger.Service implements it.
 type Ledgers interface {
-	CloseLocal(ctx context.Context, peeringID string, since time.Time) (done bool, err error)
+	CloseLocal(ctx context.Context, peeringID string) (done bool, err error)
 }
 
 // Closer ends the local peerings of tenants that are being deleted. All fields are required.
@@ -35,12 +35,17 @@ func (c Closer) End(ctx context.Context, tenantID string, since time.Time) (left
 		all, err = registry.LocalPeeringsOf(r, tenantID)
 		return err
 	})
+	began := time.Now()
 	for i := 0; i < len(all) && err == nil; i++ {
 		if !all[i].Live() {
 			continue
 		}
+		if time.Since(began) > time.Second { // other tenants' deletions wait for this step
+			left++
+			continue
+		}
 		var done bool
-		if done, err = c.Ledgers.CloseLocal(ctx, all[i].ID, since); err != nil || !done {
+		if done, err = c.Ledgers.CloseLocal(ctx, all[i].ID); err != nil || !done {
 			left++
 			continue
 		}

@@ -68,7 +68,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if err != nil {
 		return done, err
 	}
-	g, err := grantFor(&p, req)
+	g, err := grantFor(tx, &p, req)
 	if err != nil {
 		return done, err
 	}

@@ -16,11 +16,18 @@ import (
 )
 
 // grantFor returns a copy of the partner's grant, or a new one without agents, with r's limits on cost.
-func grantFor(p *registry.Peering, r *Request) (registry.Grant, error) {
+func grantFor(store storage.Reader, p *registry.Peering, r *Request) (registry.Grant, error) {
 	g, ok := p.Export(r.PartnerTenantID)
 	switch {
 	case !ok:
 		g = registry.Grant{TenantID: r.PartnerTenantID, LocalTenantID: r.TenantID, Agents: []string{}}
+		if p.IsLocal() && p.Local.Customer { // unlike the customer's own quota, the grant's counts child runs
+			buyer, err := tenancy.GetTenant(store, r.PartnerTenantID)
+			if err != nil {
+				return g, err
+			}
+			g.Quotas = &registry.GrantQuotas{MaxConcurrentRuns: buyer.Quotas.Runs.MaxConcurrentRuns}
+		}
 	case g.LocalTenantID != r.TenantID:
 		return g, fault.New(fault.Conflict,
 			"Cannot offer this tenant's agent: buyer %s/%s already has a grant for local tenant %s. A buyer can have only one "+

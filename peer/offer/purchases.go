@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -37,6 +38,19 @@ func (c *Catalog) Sync(ctx context.Context) error {
 // IsCustomer reports whether the caller must see only the offers of this cluster's tenants.
 func (c *Catalog) IsCustomer(a *tenancy.Auth) bool {
 	return c.o.Local != nil && c.o.Local.IsCustomer(a)
+}
+
+// RequireCustomer returns an error unless the tenant is a customer. In any other, the role
+// tenant_customer would run and read the tenant's own agents.
+func (c *Catalog) RequireCustomer(ctx context.Context, tenantID string) error {
+	tenant := &tenancy.Auth{TenantID: tenantID}
+	if c.IsCustomer(tenant) {
+		return nil
+	}
+	if err := c.Sync(ctx); err != nil || c.IsCustomer(tenant) {
+		return err
+	}
+	return fault.New(fault.Forbidden, "A credential with the role tenant_customer must belong to a customer's tenant.")
 }
 
 // localEntries returns what other tenants of this cluster offer to a tenant, with the schemas.

@@ -26,6 +26,10 @@ func columns(s Standing, r Row) []column {
 	if service == "" { // the sum of the groups beyond MaxRows
 		account, service = "other", "other"
 	}
+	payer := s.Origin.Organization
+	if s.SingleSigner() { // a sale to a tenant is no cost of the organisation
+		payer += "/" + s.Origin.TenantID
+	}
 	kind := string(r.State)
 	if r.Basis != "" {
 		kind += ": " + string(r.Basis)
@@ -34,7 +38,7 @@ func columns(s Standing, r Row) []column {
 	return []column{
 		{"BilledCost", cost.USD()},
 		{"BillingAccountId", s.Origin.Organization + "/" + account},
-		{"BillingAccountName", s.Origin.Organization},
+		{"BillingAccountName", payer},
 		{"BillingCurrency", "USD"},
 		{"BillingPeriodEnd", s.Month.End().Format(time.RFC3339)},
 		{"BillingPeriodStart", s.Month.Start().Format(time.RFC3339)},

@@ -207,6 +207,9 @@ func (s *storefront) privacy(t *testing.T) {
 	wantNoTexts(t, events(), "builtin", "tier:fast", "tool.echo")
 	wantNoTexts(t, events(`"output_schema":{"type":"object"}`), "w1")
 
+	s.seller.Issue(t, "usr_stray", []string{"tenant_customer"}, nil).Want(t, 403, "GET", "/v1/agents/agt_legal", nil)
+	bob.Issue(t, "usr_boss", []string{"tenant_admin"}, nil).Want(t, 403, "GET", "/v1/federation/peers", nil)
+
 	// A customer's staff can be members, each with its own runs and budget.
 	mia := bob.Member(t, "usr_mia", bob.Agent)
 	bob.Issue(t, "usr_admin", []string{"tenant_admin"}, nil).PutBudget(t, "mia", "principal", "usr_mia", 0.3)
