@@ -128,6 +128,8 @@ type Tool struct {
 	Card *Card `json:"card,omitempty"`
 	// Server is the id of the server that offers this tool. Such tools aren't stored, but follow from what is stored of their server.
 	Server string `json:"server,omitempty"`
+	// Paths has, for an operation of a REST API, the path templates that the API has for its method.
+	Paths []string `json:"-"`
 	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
 	ManagedBy string `json:"managed_by,omitempty"`
 	// CreatedAt and UpdatedAt are zero for tools that aren't stored, and for those that an earlier release has stored.

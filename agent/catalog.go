@@ -103,9 +103,9 @@ func (c *Catalog) ToolsOf(ctx context.Context, a *Agent) (tools []Tool, err erro
 
 // readTools returns those of the tools that exist.
 func (c *Catalog) readTools(r storage.Reader, tenantID string, toolIDs []string) ([]Tool, error) {
-	tools, builtins := make([]Tool, 0, len(toolIDs)), c.builtinsOf(tenantID)
+	tools, builtins, cache := make([]Tool, 0, len(toolIDs)), c.builtinsOf(tenantID), offerCache{}
 	for _, toolID := range toolIDs {
-		found, err := c.commands.find(r, tenantID, toolID, builtins)
+		found, err := c.commands.find(r, tenantID, toolID, builtins, cache)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return nil, err
 		}
@@ -165,7 +165,7 @@ func (c *Catalog) GetTool(ctx context.Context, r storage.Read, tenantID, toolID 
 	}
 	err = storage.Find(ctx, c.store, r, func(s storage.Snapshot) error {
 		index = s.Index()
-		found, err := c.commands.findOffered(s, tenantID, toolID)
+		found, err := c.commands.findOffered(s, tenantID, toolID, offerCache{})
 		if err == nil {
 			t = &found[0]
 		}

@@ -86,7 +86,7 @@ func (c *Commands) Tool(r storage.Reader, tenantID, toolID string) (*Tool, error
 
 // StoredTools returns the tenant's own tools that an id in an agent's list stands for.
 func (c *Commands) StoredTools(r storage.Reader, tenantID, toolID string) ([]Tool, error) {
-	return c.find(r, tenantID, toolID, nil)
+	return c.find(r, tenantID, toolID, nil, offerCache{})
 }
 
 // PutAgent validates an agent and stores it in by's tenant, as part of another package's command.

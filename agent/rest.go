@@ -34,15 +34,17 @@ type operation struct {
 // safe reports whether the operation only reads (RFC 9110, section 9.2.1).
 func (o operation) safe() bool { return o.Method == http.MethodGet || o.Method == http.MethodHead }
 
-// operations returns the operations among the members of t's config, by name.
-func (t *Tool) operations(config map[string]json.RawMessage) map[string]operation {
+// operations returns the operations among the members of t's config, by name, and the paths that
+// each method can reach.
+func (t *Tool) operations(config map[string]json.RawMessage) (map[string]operation, map[string][]string) {
 	var list []operation // the kind refuses unknown fields, so none differs from these only in case
 	if t.Kind != KindREST || json.Unmarshal(config["operations"], &list) != nil {
-		return nil
+		return nil, nil
 	}
-	byName := make(map[string]operation, len(list))
+	byName, paths := make(map[string]operation, len(list)), make(map[string][]string)
 	for _, o := range list {
-		byName[o.Name] = o
+		byName[o.Name], paths[o.Method] = o, append(paths[o.Method], o.Path)
 	}
-	return byName
+	paths[http.MethodHead] = append(paths[http.MethodHead], paths[http.MethodGet]...)
+	return byName, paths
 }

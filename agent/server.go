@@ -53,7 +53,7 @@ func (t *Tool) Offered() []Tool {
 		return nil
 	}
 	delete(members, "tools")
-	operations := t.operations(members)
+	operations, paths := t.operations(members)
 	all := make([]Tool, 0, len(t.Offers))
 	for _, o := range t.Offers {
 		one := Tool{
@@ -63,7 +63,7 @@ func (t *Tool) Offered() []Tool {
 		}
 		one.Bind, _ = t.Bind.Declared(o.InputSchema) // those that can't be bound were left out
 		if op, ok := operations[o.Name]; ok {
-			one.Idempotent = one.Idempotent || op.safe()
+			one.Idempotent, one.Paths = one.Idempotent || op.safe(), paths[op.Method]
 			members["operations"], _ = json.Marshal([]operation{op}) // strings always encode
 		}
 		own := config.Tools[o.Name]
@@ -97,13 +97,16 @@ func (t *Tool) In(list []string) bool {
 	return slices.Contains(list, t.ID) || t.Server != "" && slices.Contains(list, t.Server)
 }
 
+// offerCache has the tools of the servers that one read has decoded, by the servers' ids.
+type offerCache map[string][]Tool
+
 // find returns the tools that an id in a list stands for: the tool with this id, the one that a server offers under it, or all that a server
 // offers. It returns fault.NotFound if there is none.
-func (c *Commands) find(r storage.Reader, tenantID, toolID string, builtins []Tool) ([]Tool, error) {
+func (c *Commands) find(r storage.Reader, tenantID, toolID string, builtins []Tool, cache offerCache) ([]Tool, error) {
 	t, err := c.tools.Get(r, tenantID, toolID, builtins...)
 	switch {
 	case fault.Is(err, fault.NotFound):
-		return c.findOffered(r, tenantID, toolID)
+		return c.findOffered(r, tenantID, toolID, cache)
 	case err != nil:
 		return nil, err
 	case t.IsServer():
@@ -113,7 +116,7 @@ func (c *Commands) find(r storage.Reader, tenantID, toolID string, builtins []To
 }
 
 // findOffered returns the tool that a server offers under an id, whose beginning is that of the server.
-func (c *Commands) findOffered(r storage.Reader, tenantID, toolID string) ([]Tool, error) {
+func (c *Commands) findOffered(r storage.Reader, tenantID, toolID string, cache offerCache) ([]Tool, error) {
 	for end := strings.LastIndexByte(toolID, '.'); end > len("tool"); end = strings.LastIndexByte(toolID[:end], '.') {
 		server, err := c.tools.Get(r, tenantID, toolID[:end])
 		if fault.Is(err, fault.NotFound) {
@@ -121,7 +124,10 @@ func (c *Commands) findOffered(r storage.Reader, tenantID, toolID string) ([]Too
 		} else if err != nil {
 			return nil, err
 		}
-		offered := server.Offered()
+		if cache[server.ID] == nil {
+			cache[server.ID] = server.Offered()
+		}
+		offered := cache[server.ID]
 		if i := slices.IndexFunc(offered, func(t Tool) bool { return t.ID == toolID }); i >= 0 {
 			return offered[i : i+1], nil
 		}

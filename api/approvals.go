@@ -57,12 +57,21 @@ func checkIndentedApproval(t *agent.Tool) error {
 	}
 	var schema setting
 	var config struct {
-		Headers setting `json:"headers"`
+		Headers    setting `json:"headers"`
+		Operations []struct {
+			Schema setting `json:"input_schema"`
+		} `json:"operations"`
+	}
+	_ = json.Unmarshal(t.Config, &config) // members of other types are skipped
+	for i, o := range config.Operations {
+		if t.Kind == agent.KindREST && o.Schema.Approval == agent.Always {
+			return errMisplacedApproval(fmt.Sprintf("tool.config.operations[%d].input_schema.approval", i))
+		}
 	}
 	switch {
 	case json.Unmarshal(t.InputSchema, &schema) == nil && schema.Approval == agent.Always:
 		return errMisplacedApproval("tool.input_schema.approval")
-	case json.Unmarshal(t.Config, &config) == nil && config.Headers.Approval == agent.Always:
+	case config.Headers.Approval == agent.Always:
 		return errMisplacedApproval("tool.config.headers.approval")
 	}
 	return nil

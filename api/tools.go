@@ -75,7 +75,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			return nil
 		},
 		warnings: func(t *agent.Tool) []string {
-			if c.planned != nil { // the others need the tool's server
+			if c.planned != nil && (t.Kind != agent.KindREST || !t.IsServer()) { // the others need the tool's server
 				return slices.Concat(tool.Unchecked(t.InputSchema), tool.WebhookWarnings(t), c.agentToolWarnings(t))
 			}
 			return append(c.s.o.Catalog.ToolWarnings(c.ctx(), t), c.agentToolWarnings(t)...)

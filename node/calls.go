@@ -27,7 +27,7 @@ func (n *Node) checkEditedInput(ctx context.Context, tenantID, toolID string, in
 	if err != nil {
 		return err
 	}
-	if input, err = t.Bind.Keep(input, original); err == nil {
+	if input, err = t.Bind.Keep(t.ResolveAliases(input), original); err == nil {
 		err = n.w.tools.CheckInput(t, input)
 	}
 	if err != nil {

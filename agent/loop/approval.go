@@ -31,12 +31,12 @@ func (s *State) foldDecision(body *payload.ToolCallDecided) {
 
 // describeApproval adds to a call in run.waiting what another organisation needs to approve it.
 func (s *State) describeApproval(c *toolCall, waits *payload.WaitingCall) {
-	bound := false
+	rewritten := false
 	if t := s.allowed(c.ToolID); t != nil {
-		waits.SeparateApprover, bound = t.SeparateApprover, len(t.Bind) > 0
+		waits.SeparateApprover, rewritten = t.SeparateApprover, rewritesInput(t)
 	}
 	// In these cases no answer of the model has the input.
-	if (c.edited != nil || s.plan.OnlyCall != nil || bound) && len(c.Arguments) <= maxAsked {
+	if (c.edited != nil || s.plan.OnlyCall != nil || rewritten) && len(c.Arguments) <= maxAsked {
 		waits.Input = c.Arguments
 	}
 }

@@ -14,9 +14,12 @@ func (s *State) bind(c *toolCall) {
 	}
 }
 
+// rewritesInput reports whether a call's input may differ from the model's arguments.
+func rewritesInput(t *agent.Tool) bool { return len(t.Bind) > 0 || t.Kind == agent.KindREST }
+
 func (s *State) fillBound(c *toolCall) {
 	i := slices.IndexFunc(s.plan.Tools, func(t agent.Tool) bool { return t.ID == c.ToolID })
-	if i < 0 || len(s.plan.Tools[i].Bind) == 0 && s.plan.Tools[i].Kind != agent.KindREST {
+	if i < 0 || !rewritesInput(&s.plan.Tools[i]) {
 		return
 	}
 	t, call := &s.plan.Tools[i], *c.ToolCall // the original belongs to the model's answer

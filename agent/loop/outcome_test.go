@@ -146,3 +146,25 @@ func TestState_Step_formerly(t *testing.T) {
 		t.Error(said)
 	}
 }
+
+// A call that is interrupted before it was ever sent has a known outcome.
+func TestState_Step_neverSent(t *testing.T) {
+	for _, cause := range []string{"cancel", "drain", "timeout"} {
+		w := newWorld(t, turn{calls: []model.ToolCall{call("tool.mail", `{}`)}}, turn{text: "done"})
+		w.during = func(w *world, verb loop.ActionKind, in *loop.Outcome) {
+			if verb == loop.CallTool {
+				in.Interrupted, in.Err = true, tool.MarkUnsent(fmt.Errorf("cut off"))
+				if in.Signaled, in.Leaving, in.Expired = cause == "cancel", cause == "drain", cause == "timeout"; in.Signaled {
+					w.outside(event.CancelRequested, `{"by":"usr_a"}`)
+				}
+			}
+		}
+		if _, err := w.live(1); err != nil {
+			t.Fatal(err)
+		}
+		got := fmt.Sprint(w.payload(event.ToolCallCompleted, 0))
+		if strings.Contains(got, "unknown") || !strings.Contains(got, payload.DetailUndelivered+":true") {
+			t.Errorf("%s: got %s, want an undelivered call with a known outcome", cause, got)
+		}
+	}
+}

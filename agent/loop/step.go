@@ -166,7 +166,7 @@ func (s *State) pauseUntil(until time.Time, calls bool) Action {
 
 // adopt continues a tool call whose tool has an answer or whose worker was lost, or records that its outcome is unknown.
 func (s *State) adopt(now time.Time, c *toolCall) (Action, bool) {
-	switch {
+	switch c.adopted = true; {
 	case c.workers == 1 && s.refusal(c) != nil: // the tool or the right to call it went while its question waited
 		s.refuse(now, c, s.refusal(c))
 		return Action{}, false

@@ -25,6 +25,7 @@ type toolCall struct {
 	decided   *payload.ToolCallDecided
 	outside   *run.WaitingCall // set while somebody else is to give the outcome
 	running   bool             // this worker is making the call
+	adopted   bool             // it began at another worker, or before a question
 	unbound   error            // why its bound arguments can't be filled in
 	question
 	edit
@@ -215,14 +216,19 @@ func (s *State) toolReturned(in Outcome) {
 	}
 	body.Output, body.Truncated, body.Error = nil, false, rejection(in.Err)
 	status := statusOf(in.Err)
-	switch {
-	case in.Interrupted && s.expired && s.repeatable(c):
+	switch neverSent := tool.Unsent(in.Err) && !c.adopted && !c.uncertain; {
+	case in.Interrupted && s.expired && (neverSent || s.repeatable(c)):
 		status, body.Error = StatusTimeout, timedOut(s.plan.TimeoutMS)
 	case in.Interrupted && s.expired:
 		status = StatusTimeout
 		body.Error = errorOf(fault.New(fault.Timeout, "The tool call was stopped because the run timed out after %d ms. %s",
 			s.plan.TimeoutMS, tool.CheckFirst).
 			With("timeout_ms", s.plan.TimeoutMS).Unknown())
+	case in.Interrupted && neverSent && (s.signaled || s.cancel != nil):
+		status, body.Error = StatusError, errorOf(fault.New(fault.Conflict, "The tool call was not sent: the run is being canceled."))
+	case in.Interrupted && neverSent && s.leaving && !s.repeatable(c): // the next worker couldn't know that
+		status, body.Error = StatusError, errorOf(fault.New(fault.Unavailable,
+			"The tool call was not sent before its node shut down; make it again.").With("service", c.ToolID))
 	case in.Interrupted && (s.signaled || s.cancel != nil):
 		status = StatusError
 		body.Error = errorOf(fault.New(fault.Conflict, "The tool call was stopped because the run is being canceled. %s",

@@ -57,6 +57,7 @@ func (s *Set) invokeWithRetries(ctx context.Context, kind Kind, in *Invocation) 
 	}
 	key := outageKey{in.Tool.TenantID, in.Tool.ID, xxhash.Sum64(in.Tool.Config)}
 	var failure error
+	var undecided *fault.Error // of an attempt that may have had its effect
 	for n, attempted := 0, began; ; n, attempted = n+1, time.Now() {
 		output, truncated, err := s.attempt(ctx, kind, in)
 		if failure == nil || Unsent(failure) || !Unsent(err) { // a call that was delivered once stays so
@@ -65,11 +66,23 @@ func (s *Set) invokeWithRetries(ctx context.Context, kind Kind, in *Invocation) 
 		if err == nil || fault.Is(err, fault.InvalidRequest) && !Unsent(err) { // the tool has answered
 			s.outages.end(key)
 		}
-		if err == nil || ctx.Err() != nil || !retryable(err, kind.Repeatable(in.Tool, in.Input)) {
+		f := fault.Of(err)
+		again := err != nil && retryable(err, kind.Repeatable(in.Tool, in.Input))
+		switch reader, ok := kind.(interface{ ReadsOnly(*agent.Tool) bool }); {
+		case err == nil || Unsent(err) || ok && reader.ReadsOnly(in.Tool):
+		case f.Code.Retryable() && f.Code != fault.RateLimited:
+			undecided = f
+		case undecided != nil: // the error stays retryable, so that a repetition has the same effect id
+			kept := *undecided
+			kept.Message += " That attempt may have had its effect. A retry was refused: " + f.Message
+			kept.Err, kept.RetryAfter = f.Err, f.RetryAfter
+			failure, again = &kept, again || f.Details["status"] == http.StatusConflict // the key is still in use
+		}
+		if !again || ctx.Err() != nil {
 			return output, truncated, failure
 		}
 		left := min(limit-time.Since(began), window-s.outages.extend(key, attempted, window))
-		asked := fault.Of(err).RetryAfter
+		asked := f.RetryAfter
 		if left <= 0 || asked > left {
 			return nil, false, failure
 		}

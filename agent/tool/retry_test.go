@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/tooltest"
+	"github.com/nexixai/agentos/internal/fault"
 )
 
 // What a restartingTool does instead of responding with a status.
@@ -72,6 +73,8 @@ func TestRetry(t *testing.T) {
 		took                  time.Duration // unless 0
 	}{
 		"idempotent":        {failures: []int{dropConnection, 429, 502, 503, 504, refuseConnection}, idempotent: true, succeeds: true},
+		"key in use":        {failures: []int{504, 409}, idempotent: true, succeeds: true},
+		"conflict":          {failures: []int{429, 409}, idempotent: true, attempts: 2},
 		"500":               {failures: []int{500}, idempotent: true, attempts: 1},
 		"404":               {failures: []int{404}, idempotent: true, attempts: 1},
 		"turned off":        {failures: []int{503}, idempotent: true, retryForMS: new(int64), attempts: 1},
@@ -122,6 +125,17 @@ func TestRetry_longOutage(t *testing.T) {
 			if _, _, err := set.Invoke(t.Context(), in); time.Since(began) != step.want {
 				t.Errorf("call %d took %v (%v), want %v", i, time.Since(began), err, step.want)
 			}
+		}
+	})
+}
+
+// A refusal doesn't hide that an earlier attempt may have had its effect.
+func TestRetry_refusedLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := &restartingTool{failures: []int{504, 429, refuseConnection, 404}, back: time.Now().Add(time.Hour)}
+		set, in := server.invocation(true, nil)
+		if _, _, err := set.Invoke(t.Context(), in); !fault.Is(err, fault.Timeout) || !strings.Contains(err.Error(), "status 404") {
+			t.Errorf("got %v, want the timeout, and the refusal in its message", err)
 		}
 	})
 }

@@ -253,6 +253,9 @@ var errUnsent = errors.New("tool: the call failed before the request was sent")
 // Unsent reports whether a call that has failed with err has not reached its tool.
 func Unsent(err error) bool { return errors.Is(err, errUnsent) }
 
+// MarkUnsent returns err as an error for which Unsent holds.
+func MarkUnsent(err error) error { return unsent(err) }
+
 func unsent(err error) error { return fmt.Errorf("%w: %w", errUnsent, err) }
 
 // uncertain marks the failure of a call that may have had its effect. Failures that prove the opposite are returned unchanged: a

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/excerpt"
@@ -102,7 +104,7 @@ func (w *Webhook) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 }
 
 // Send sends the call's HTTP request with its trace context. Unsent holds for the error if the request
-// never had a connection.
+// never had a connection or a valid token.
 func (in *Invocation) Send(client Doer, request *http.Request) (*http.Response, error) {
 	if in.CorrelationID != "" {
 		request.Header.Set("X-Correlation-Id", in.CorrelationID)
@@ -113,7 +115,9 @@ func (in *Invocation) Send(client Doer, request *http.Request) (*http.Response, 
 	var sent sending.Trace
 	ctx := request.Context()
 	response, err := client.Do(request.WithContext(sent.Watch(ctx)))
-	if err != nil {
+	if errors.Is(err, toolauth.ErrUnauthorized) {
+		return nil, unsent(err)
+	} else if err != nil {
 		return nil, cause(&sent, unreachable(ctx, request.URL.Host, err))
 	}
 	return response, nil

@@ -14,6 +14,8 @@ import (
 // MaxBytes is how much of a body is kept. It is more than is shown, so that policy sees whole values.
 const MaxBytes = 8 << 10
 
+const minSecret = 8 // shorter words, such as "Bearer", also occur in plain text
+
 // Body is the beginning of a response's body, without the request's credentials.
 type Body struct{ Text string }
 
@@ -23,7 +25,6 @@ func (*Body) Error() string { return "error response" }
 // New returns the excerpt of the response to a request, which may be nil. Servers quote credentials, so
 // the values of the request's headers and query, long parts of its path, and any further secrets, are masked.
 func New(request *http.Request, body []byte, secrets ...string) *Body {
-	const minSecret = 8 // shorter words, such as "Bearer", also occur in plain text
 	if request != nil {
 		for _, values := range []map[string][]string{request.Header, request.URL.Query()} {
 			for name, value := range values {
@@ -44,18 +45,22 @@ func New(request *http.Request, body []byte, secrets ...string) *Body {
 			secrets = append(secrets, password)
 		}
 	}
+	text := strings.TrimSpace(Mask(string(body), secrets))
+	return &Body{strings.ToValidUTF8(text[:min(len(text), MaxBytes)], "")}
+}
+
+// Mask replaces the secrets in text with asterisks.
+func Mask(text string, secrets []string) string {
 	secrets = slices.DeleteFunc(slices.Clone(secrets), func(s string) bool { return len(s) < minSecret })
 	for _, s := range secrets { // as URLs, HTML and JSON write them
 		secrets = append(secrets, url.QueryEscape(s), html.EscapeString(s), strings.ReplaceAll(s, "/", `\/`),
 			strings.ReplaceAll(s, "=", `\u003d`), strings.ReplaceAll(s, "+", `\u002B`))
 	}
 	slices.SortFunc(secrets, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // one may contain another
-	text := string(body)
 	for _, secret := range secrets {
 		text = strings.ReplaceAll(text, secret, "********")
 	}
-	text = strings.TrimSpace(text)
-	return &Body{strings.ToValidUTF8(text[:min(len(text), MaxBytes)], "")}
+	return text
 }
 
 // Line returns the first 512 bytes of text as one line.

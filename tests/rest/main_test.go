@@ -87,6 +87,17 @@ func (w *world) await(what string, done func() bool) {
 	}
 }
 
+// awaitEvent returns a run's first event of a type.
+func (w *world) awaitEvent(runID, eventType string) string {
+	stream := w.Follow(w.t, runID, "")
+	defer stream.Close()
+	for {
+		if data := must(stream.Next(bound)).Data; strings.Contains(data, `"`+eventType+`"`) {
+			return data
+		}
+	}
+}
+
 func (w *world) putAgent(toolIDs ...string) {
 	w.Want(w.t, 201, "PUT", "/v1/agents/agt_a", harness.JSON(`{"agent":{"tool_ids":["%s"]}}`, strings.Join(toolIDs, `","`)))
 }

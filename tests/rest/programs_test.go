@@ -119,13 +119,13 @@ func (w *world) importTen(file string) {
 		"pulls/merge repos/update repos/create-repo-ruleset search/code") {
 		argv = append(argv, "--operation", id)
 	}
-	cmd, began := exec.CommandContext(w.t.Context(), argv[0], argv[1:]...), time.Now()
+	cmd := exec.CommandContext(w.t.Context(), argv[0], argv[1:]...)
 	cmd.Dir = w.d.Dir
 	out, err := cmd.CombinedOutput()
-	took, mib := time.Since(began), cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10
+	took, mib := cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10
 	w.t.Logf("ten operations: %v, %d MiB", took, mib)
 	if err != nil || strings.Count(string(out), "tool.ten.") != 10 || took > 10*time.Second || mib > 1024 {
-		w.t.Errorf("got %v and %s, want ten tools within 10 s and 1 GiB", err, out)
+		w.t.Errorf("got %v and %s, want ten tools within 10 s of CPU time and 1 GiB", err, out)
 	}
 }
 

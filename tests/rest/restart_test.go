@@ -50,19 +50,22 @@ func TestRestart(t *testing.T) {
 		{"a2a", "", `,"max_data_classification":"restricted"`, ` {"text":"say hi"}`},
 		{"rest", "", `,"operations":[{"name":"op","method":"POST","path":"/op"}]`, ".op {}"},
 	} {
-		for name, setting := range map[string]string{"read": `"idempotent":true`, "write": `"retry_for_ms":60000`} {
+		for name, setting := range map[string]string{"read": `"idempotent":true`, "write": `"idempotent":false`} {
 			toolID := "tool." + c.kind + "_" + name
 			w.Want(t, 201, "PUT", "/v1/tools/"+toolID,
-				harness.JSON(`{"tool":{"kind":%q,%s,"config":{"url":"http://%s"%s}}}`, c.kind, setting, address+c.path, c.config))
+				harness.JSON(`{"tool":{"kind":%q,%s,"retry_for_ms":120000,"config":{"url":"http://%s"%s}}}`, c.kind, setting, address+c.path, c.config))
 			toolIDs, calls = append(toolIDs, toolID), append(calls, toolID+c.call)
 		}
 	}
 	w.putAgent(toolIDs...)
 	stop()
-	back := time.Now().Add(form.Pick(2*time.Second, 20*time.Second))
 	for _, call := range calls {
 		runIDs = append(runIDs, w.start(call))
 	}
+	for _, runID := range runIDs {
+		w.awaitEvent(runID, "agentos.tool.call.requested")
+	}
+	back := time.Now().Add(form.Pick(2*time.Second, 20*time.Second))
 	w.await("the end of the outage", func() bool { return time.Now().After(back) })
 	listen(t, address, mux)
 	for _, runID := range runIDs {

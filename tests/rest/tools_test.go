@@ -122,3 +122,50 @@ func TestSell(t *testing.T) {
 	w.putAgent("tool.orders")
 	w.outcome(w.start(`tool.orders {"customer-id":"c1","page_size":2}`), "GET /v1/customers/c1/orders?page%5Bsize%5D=2")
 }
+
+// TestAliases: an argument's alias works in a resumed run and in an approver's edit.
+func TestAliases(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	add, _ := w.shop()
+	w.cli(0, add)
+	w.putAgent("tool.shop")
+	w.Want(t, 201, "PUT", "/v1/agents/agt_b", harness.JSON(`{"agent":{"only_tool":"tool.shop.orders_list"}}`))
+	const input, approval = `{"customer-id":"a","page_size":2}`, `"tooling":{"require_approval":["tool.shop"]}`
+	resume := func(runID string) string {
+		w.Journal(t, runID)
+		return w.Want(t, 201, "POST", "/v1/runs/"+runID+":resume", nil).Str("run.run_id")
+	}
+	runID := w.start("tool.shop.orders_list "+input, approval)
+	w.contains(w.awaitEvent(runID, "agentos.run.waiting"), `"page[size]":2`)
+	w.cli(0, "runs cancel "+runID)
+	w.outcome(w.approve(resume(runID)), "?page%5Bsize%5D=2")
+
+	w.cli(0, add+" --retry-for 0 --url http://"+freeAddress()+"/v1")
+	runID = w.Ask(t, "agt_b", input, approval)
+	w.awaitEvent(runID, "agentos.run.waiting")
+	w.cli(0, "calls approve "+runID+` --input {"customer-id":"a","page_size":3}`)
+	w.outcome(runID, "could not be reached")
+	w.cli(0, add)
+	w.outcome(w.approve(resume(runID)), "?page%5Bsize%5D=3")
+}
+
+// TestDiff_restrictions: a restriction that wouldn't apply is reported before the tool is stored.
+func TestDiff_restrictions(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for schema, wants := range map[string][]string{
+		`{id: {type: string, pattern: '^(?!a)'}}`: {"pattern is not checked", "not restricted by caller", "contain a credential"},
+		`{id: {}, user: {type: integer}}`:         {"its type must be string"},
+		`{id: {}}, approval: always`:              {"operations[0].input_schema.approval"},
+	} {
+		path := "/{id}"
+		if strings.Contains(schema, "user") {
+			path += "{?user}"
+		}
+		w.write("a.yaml", `tool: {tool_id: tool.a, kind: rest, bind: {user: user_id}, config: {url: 'http://127.0.0.1:1?key=k', `+
+			`operations: [{name: a, method: GET, path: '`+path+`', input_schema: {properties: `+schema+`}}]}}`)
+		out := w.d.CLI(t, "diff", "--file", "a.yaml")
+		w.contains(strings.Join(strings.Fields(out.Stdout+out.Stderr), " "), wants...)
+	}
+}

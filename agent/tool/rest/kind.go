@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -32,6 +33,12 @@ var _ tool.Kind = (*Kind)(nil)
 // Repeatable implements tool.Kind. agent.Tool.Offered has considered the operation's method.
 func (*Kind) Repeatable(t *agent.Tool, _ json.RawMessage) bool { return t.Idempotent }
 
+// ReadsOnly reports whether a call of an offered tool has no effect.
+func (*Kind) ReadsOnly(t *agent.Tool) bool {
+	c, _ := configOf(t) // Check has accepted it
+	return len(c.Operations) == 1 && c.Operations[0].Safe()
+}
+
 // Operations returns the definitions of the tools that t offers.
 func (*Kind) Operations(t *agent.Tool) (tools []mcp.Tool) {
 	c, _ := configOf(t) // Check has accepted it
@@ -49,14 +56,22 @@ func (*Kind) CheckArguments(t *agent.Tool, input json.RawMessage) error {
 	return err
 }
 
-// Warnings names an address that this node doesn't connect to, and arguments that are never sent.
+// Warnings names an address that this node doesn't connect to, a readable credential, and arguments
+// that are never checked or sent.
 func (k *Kind) Warnings(ctx context.Context, t *agent.Tool) []string {
 	c, _ := configOf(t) // Check has accepted it
 	warnings := tool.Reachable(ctx, k.Client, c.URL)
 	if c.OAuth != nil && len(warnings) == 0 {
 		warnings = tool.Reachable(ctx, k.Client, c.OAuth.TokenURL)
 	}
+	if len(c.querySecrets()) > 0 {
+		warnings = append(warnings, "config.url seems to contain a credential. It is stored unencrypted, and shown to "+
+			"everyone who can read the tool; use a header if the API accepts one.")
+	}
 	for _, o := range c.Operations {
+		for _, note := range tool.Unchecked(o.InputSchema) {
+			warnings = append(warnings, "Operation "+o.Name+": "+note)
+		}
 		if unused := o.unused(); len(unused) > 0 {
 			warnings = append(warnings, fmt.Sprintf("The operation %s never sends %s; use each argument in path, or move it into body.",
 				o.Name, fault.Enumerate(unused)))
@@ -77,12 +92,12 @@ func (k *Kind) Invoke(ctx context.Context, in *tool.Invocation) (json.RawMessage
 	client := k.Client
 	if c.config.OAuth != nil {
 		if client, err = k.OAuth(in.Tool); err != nil {
-			return nil, err
+			return nil, tool.MarkUnsent(err)
 		}
 	}
 	request, err := c.request(safehttp.WithoutRedirects(ctx), in)
 	if err != nil {
-		return nil, err
+		return nil, tool.MarkUnsent(err)
 	}
 	response, err := in.Send(client, request)
 	if err != nil {
@@ -97,7 +112,13 @@ func (k *Kind) Invoke(ctx context.Context, in *tool.Invocation) (json.RawMessage
 	}
 	// The credentials are masked in an error, but not the arguments, which the model may have to correct.
 	sent := &http.Request{URL: c.base, Header: cmp.Or(response.Request, request).Header}
-	return tool.ReadOutput(ctx, sent, response)
+	output, err := tool.ReadOutput(ctx, sent, response)
+	if secrets := c.config.querySecrets(); err == nil && len(secrets) > 0 { // links to further pages repeat the query
+		if output = []byte(excerpt.Mask(string(output), secrets)); !rawjson.Valid(output) {
+			output = rawjson.Quote(string(output))
+		}
+	}
+	return output, err
 }
 
 func errRedirect(t *agent.Tool, host string, status int) error {

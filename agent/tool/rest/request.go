@@ -34,6 +34,7 @@ type call struct {
 	base             *url.URL
 	url, contentType string
 	body             []byte
+	fixed            []string // the names in the literal queries of base and operation
 }
 
 // newCall builds the request for an offered tool. Errors tell the model what to correct.
@@ -52,14 +53,33 @@ func newCall(t *agent.Tool, input json.RawMessage) (*call, error) {
 		if declared[name] == nil {
 			return nil, fault.Invalid("input", "The input must not have the argument %.100q, which the tool's schema lacks.", name)
 		}
+		if err := checkNames(name, nestedNames(args[name]), t.Bind.Names()); err != nil {
+			return nil, err
+		}
 	}
-	if err := c.setURL(args); err != nil {
+	if err := c.setURL(args, t.Paths); err != nil {
 		return nil, err
 	}
-	return c, c.setBody(args[Body], append(t.Bind.Names(), methodOverride))
+	reserved := slices.DeleteFunc(c.fixed, func(name string) bool { // such as a record's key, beside ?key=SECRET
+		return c.operation.Encoding != Form && caller.HasNested(t.InputSchema, Body, name)
+	})
+	return c, c.setBody(args[Body], append(reserved, methodOverride))
 }
 
-func (c *call) setURL(args arguments) error {
+// nestedNames returns the member names in a value at any depth, and the parts of a[b] and a.b.
+func nestedNames(value json.RawMessage) (names []rawjson.Member) {
+	for token := range rawjson.Tokens(value) {
+		if token.Name {
+			name := strictjson.Unquote(value[token.From:token.To])
+			for _, part := range append(strings.FieldsFunc(name, func(r rune) bool { return r == '[' || r == '.' }), name) {
+				names = append(names, rawjson.Member{Name: part})
+			}
+		}
+	}
+	return names
+}
+
+func (c *call) setURL(args arguments, others []string) error {
 	t, err := parseTemplate(c.operation.Path)
 	if err == nil {
 		c.base, err = url.Parse(c.config.URL)
@@ -68,10 +88,13 @@ func (c *call) setURL(args arguments) error {
 		return err
 	}
 	path, err := t.expandPath(args)
+	if err == nil {
+		err = t.checkRoute(path, others)
+	}
 	if err != nil {
 		return err
 	}
-	query, err := t.expandQuery(args, c.base.RawQuery)
+	query, err := c.expandQuery(&t, args)
 	if err != nil {
 		return err
 	}
@@ -108,19 +131,18 @@ func (t *template) expandPath(args arguments) (path string, err error) {
 }
 
 // expandQuery returns the query, which begins with that of the base URL.
-func (t *template) expandQuery(args arguments, base string) (string, error) {
-	pairs := strings.FieldsFunc(base+"&"+t.fixed, func(r rune) bool { return r == '&' })
-	reserved := append([]string{methodOverride}, t.names...)
+func (c *call) expandQuery(t *template, args arguments) (string, error) {
+	pairs := strings.FieldsFunc(c.base.RawQuery+"&"+t.fixed, func(r rune) bool { return r == '&' })
 	for _, pair := range pairs {
 		name, _, _ := strings.Cut(pair, "=")
 		decoded, _ := url.QueryUnescape(name)
-		reserved = append(reserved, decoded)
+		c.fixed = append(c.fixed, decoded)
 	}
 	for _, v := range t.query {
 		var more []string
 		var err error
 		if value := args[v.name]; v.explode && len(value) > 0 && value[0] == '{' {
-			others := slices.Clone(reserved)
+			others := slices.Concat(t.names, c.fixed, []string{methodOverride})
 			own := slices.Index(others, v.name)
 			more, err = formPairs(v.name, value, slices.Delete(others, own, own+1))
 		} else {
@@ -162,7 +184,7 @@ func checkNames(argument string, members []rawjson.Member, reserved []string) er
 		spellings := []string{m.Name, stem, underscores.Replace(stem), underscores.Replace(name)}
 		for _, r := range reserved {
 			if slices.ContainsFunc(spellings, func(s string) bool { return strings.EqualFold(s, r) }) {
-				return fault.Invalid("input."+argument, "The argument %s must not have the field %.100q.", argument, m.Name)
+				return fault.Invalid("input."+argument, "The argument %s must not have a field named %.100q.", argument, r)
 			}
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/agent/tool/tooltest"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -85,6 +86,8 @@ func serve(t *testing.T) (address string, client tool.Doer, dropped *atomic.Int3
 			http.Error(w, "unknown status "+r.FormValue("q")+" for "+r.Header.Get("Authorization"), 422)
 		case "/moved":
 			http.Redirect(w, r, "/works", http.StatusSeeOther)
+		case "/page":
+			fmt.Fprintf(w, `{"next":%q}`, r.URL.Query().Encode())
 		case "/pdf":
 			fmt.Fprint(w, "%PDF-1.4")
 		case "/drops":
@@ -169,8 +172,9 @@ func TestRequests_refused(t *testing.T) {
 		``, `"id":""`, `"id":"."`, `"id":".."`, `"id":null`, `"id":[]`, `"id":[".."]`, `"id":"a/../b"`, `"id":"%252E."`, `"id":"..;x"`,
 		`"id":"a\n"`, `"id":{}`, `"id":1,"id":2`, `"id":1,"headers":{}`, `"id":1,"tag":{"KEY":1}`, `"id":1,"tag":{"q[]":1}`,
 		`"id":1,"tag":{".method":"DELETE"}`, `"id":1,"body":{"Q":"bob"}`, `"id":"` + strings.Repeat("x", 20_000) + `"`,
+		`"id":1,"body":{"key":1}`, `"id":1,"body":[{"a":{"q":1}}]`, `"id":1,"body":{"a[q]":1}`, `"id":1,"tag":{"a.q":1}`,
 	} {
-		server := api(base, "POST /o/{id}{?q,tag*}", anySchema)
+		server := api(base, "POST /o/{id}{?q,tag*}", strings.Replace(anySchema, `"q":{}`, `"q":{"type":"string"}`, 1))
 		server.Bind = caller.Bindings{"q": caller.UserID}
 		if r, err := build(t, server, "{"+members+"}"); err == nil {
 			t.Errorf("%.100s: got a request to %.100s, want none", members, r.URL)
@@ -186,16 +190,18 @@ func TestRequests_stayWithinOperation(t *testing.T) {
 	value := rapid.OneOf(text.AsAny(), rapid.Float64().AsAny(), rapid.SliceOf(text).AsAny(), rapid.MapOf(text, text).AsAny())
 	sent := 0
 	rapid.Check(t, func(rt *rapid.T) {
+		encoding := rapid.SampledFrom([]string{rest.JSON, rest.Form}).Draw(rt, "encoding")
 		id, q := text.Draw(rt, "id"), text.Draw(rt, "q")
 		input := rawjson.MustMarshal(map[string]any{"id": id, "q": q, "tag": value.Draw(rt, "tag"), "body": value.Draw(rt, "body")})
-		r, err := build(t, api(base, "POST /orders/{id}/notes{?q,tag*}", anySchema), string(input))
+		r, err := build(t, api(base, "POST /orders/{id}/notes{?q,tag*} "+encoding, anySchema), string(input))
 		if err != nil {
 			return
 		}
 		sent++
+		_ = r.ParseForm()
 		u, _ := url.Parse(r.URL.String())
 		query, err := url.ParseQuery(u.RawQuery)
-		got := fmt.Sprintln(r.Method, u.Host, u.Path, strings.Count(u.EscapedPath(), "/"), query["key"], query["q"], len(r.Header), err)
+		got := fmt.Sprintln(r.Method, u.Host, u.Path, strings.Count(u.EscapedPath(), "/"), r.Form["key"], query["q"], len(r.Header), err)
 		want := fmt.Sprintln("POST 127.0.0.1:1", "/v1/orders/"+id+"/notes", 4, "[k]", []string{q}, 6, nil)
 		if clean := path.Clean(u.Path); got != want || !strings.HasPrefix(path.Dir(clean), "/v1/orders/") {
 			rt.Fatalf("got %s (%s), want %s", got, clean, want)
@@ -244,4 +250,64 @@ func FuzzRequest(f *testing.F) {
 			t.Errorf("got %s, want a URL below %s", r.URL, base)
 		}
 	})
+}
+
+func TestRequests_otherOperation(t *testing.T) {
+	for _, c := range [][4]string{ // the path, another operation, ids that are refused, and ids that are sent
+		{"/users/{id}", "GET /users/export", `export EXPORT export/ /export export;a export%2F`, "exports a/export * ?"},
+		{"/users/{id}", "POST /users/export", "", "export"},
+		{"/users/export", "GET /users/{id}", "", "a"},
+		{"/projects/{id}", "GET /projects/{id}/variables", `7/variables 7\variables`, "group/project variables"},
+		{"/p/a%2Fb/{id}", "GET /p/{id}/export", "export", "a"},
+		{"/contents/{id}", "GET /{q}/{id}", "", "a docs/a.md"},
+		{"/jobs/{id}", "GET /jobs/{id}:cancel{?q}", "7:cancel", "7:8"},
+	} {
+		method, other, _ := strings.Cut(c[1], " ")
+		server := api(base, "GET /", anySchema)
+		server.Config = rawjson.MustMarshal(rest.Config{URL: base, Operations: []rest.Operation{
+			{Name: "a", Method: "GET", Path: c[0], InputSchema: []byte(anySchema)},
+			{Name: "b", Method: method, Path: other, InputSchema: []byte(anySchema)},
+		}})
+		for sent, ids := range map[bool]string{false: c[2], true: c[3]} {
+			for id := range strings.FieldsSeq(ids) {
+				if _, err := build(t, server, fmt.Sprintf(`{"id":%q}`, id)); (err == nil) != sent {
+					t.Errorf("%s with %s beside %s: got %v, want sent=%t", c[0], id, c[1], err, sent)
+				}
+			}
+		}
+	}
+}
+
+// Only a JSON body whose schema says so may repeat a name of the literal query.
+func TestRequests_fixedQuery(t *testing.T) {
+	for encoding, sent := range map[string]bool{rest.JSON: true, rest.Form: false} {
+		server := api(base, "POST /?action=query "+encoding, `{"properties":{"body":{"properties":{"action":{}}}}}`)
+		if _, err := build(t, server, `{"body":{"action":"delete"}}`); (err == nil) != sent {
+			t.Errorf("%s: got %v, want sent=%t", encoding, err, sent)
+		}
+	}
+}
+
+func TestResponses_keyInQuery(t *testing.T) {
+	address, client, _ := serve(t)
+	in := callOf(t, api(address+"?api_key=the/secret&v=2024-01-01", "GET /page", anySchema), "{}").Invocation("tnt_a", "tcall_a")
+	const want = `{"next":"api_key=********&v=2024-01-01"}`
+	if got, _, err := newSet(client).Invoke(t.Context(), in); string(got) != want {
+		t.Errorf("got %s and %v, want %s", got, err, want)
+	}
+}
+
+type noToken struct{}
+
+func (noToken) Do(*http.Request) (*http.Response, error) { return nil, toolauth.ErrUnauthorized }
+
+func TestOAuth_undelivered(t *testing.T) {
+	for _, setup := range []error{nil, io.EOF} {
+		kind := &rest.Kind{OAuth: func(*agent.Tool) (tool.Doer, error) { return noToken{}, setup }}
+		in := callOf(t, api(base, "POST /", anySchema), "{}").Invocation("tnt_a", "tcall_a")
+		in.Tool.Config = append([]byte(`{"oauth":{},`), in.Tool.Config[1:]...)
+		if _, err := kind.Invoke(t.Context(), &in); !tool.Unsent(err) {
+			t.Errorf("got %v, want an undelivered call", err)
+		}
+	}
 }

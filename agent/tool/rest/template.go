@@ -2,6 +2,7 @@ package rest
 
 import (
 	"net/url"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -97,15 +98,54 @@ func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+"
 // separatorEscape matches the characters of dot segments, however often they were percent-encoded.
 var separatorEscape = regexp.MustCompile(`(?i)%(25)*(2e|2f|5c|3b)`)
 
-// hasDotSegment reports whether a server could find the segment . or .. in a path. Some decode a path
-// before they resolve it, even twice, take a backslash for a slash, or ignore what follows a semicolon.
-func hasDotSegment(path string) bool {
+// decodedSegments splits a path as a lenient server does. Some decode a path before they resolve it,
+// even twice, take a backslash for a slash, or ignore what follows a semicolon.
+func decodedSegments(path string) []string {
 	path = separatorEscape.ReplaceAllStringFunc(path, func(e string) string {
 		decoded, _ := url.PathUnescape("%" + e[len(e)-2:])
 		return decoded
 	})
-	return slices.ContainsFunc(strings.FieldsFunc(path, func(r rune) bool { return r == '/' || r == '\\' }), func(s string) bool {
-		s, _, _ = strings.Cut(s, ";")
-		return s == "." || s == ".."
-	})
+	segments := strings.FieldsFunc(path, func(r rune) bool { return r == '/' || r == '\\' })
+	for i := range segments {
+		segments[i], _, _ = strings.Cut(segments[i], ";")
+	}
+	return segments
+}
+
+// hasDotSegment reports whether a server could find the segment . or .. in a path.
+func hasDotSegment(path string) bool {
+	return slices.ContainsFunc(decodedSegments(path), func(s string) bool { return s == "." || s == ".." })
+}
+
+// route joins a path's segments in lower case and in one encoding, without the empty ones.
+func route(segments []string) string {
+	for i := range segments {
+		decoded, _ := url.PathUnescape(segments[i]) // literals are checked, and values are escaped
+		segments[i] = escape(strings.ToLower(decoded))
+	}
+	return path.Join(segments...)
+}
+
+// pattern returns the route of t, with wildcard in place of each variable.
+func (t *template) pattern(wildcard string) string {
+	var literals []string
+	for _, part := range t.path {
+		literals = append(literals, part.literal)
+	}
+	return strings.ReplaceAll(route(strings.Split(strings.Join(literals, "%00"), "/")), "%00", wildcard)
+}
+
+// checkRoute refuses an expansion of t that matches another template, as sent or decoded. Templates
+// that match every expansion of t are no more specific than t, and don't count.
+func (t *template) checkRoute(expanded string, others []string) error {
+	own, sent, decoded := t.pattern("*"), route(strings.Split(expanded, "/")), route(decodedSegments(expanded))
+	for _, text := range others {
+		other, _ := parseTemplate(text) // Check has accepted it
+		pattern := other.pattern("?*")
+		matches := func(route string) bool { ok, _ := path.Match(pattern, route); return ok }
+		if !matches(own) && (matches(sent) || matches(decoded)) {
+			return fault.Invalid("input", "The arguments must not form the path of another operation of the API.")
+		}
+	}
+	return nil
 }
