@@ -245,8 +245,8 @@ func (c *Catalog) RefreshTool(ctx context.Context, by tenancy.Actor, toolID stri
 		return nil, 0, err
 	}
 	if t.Kind != mcp && t.Card == nil {
-		return nil, 0, fault.New(fault.Conflict, "%s can't be refreshed: only MCP servers and A2A agents support refresh.",
-			toolID).With("field", "tool_id")
+		return nil, 0, fault.New(fault.Conflict, "%s can't be refreshed: only MCP servers and A2A agents support refresh. "+
+			"To update a REST API, import its document again.", toolID).With("field", "tool_id")
 	}
 	former, updated := t.Offers, t.UpdatedAt
 	if err := c.pin(ctx, t); err != nil {

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"syscall"
 
 	"golang.org/x/net/http/httpguts"
 
@@ -170,6 +171,10 @@ func unreachable(ctx context.Context, host string, err error) error {
 		Timeout() bool
 	}](err); ok && timeout.Timeout() {
 		return fault.New(fault.Timeout, "The request to %.200s timed out.", host).Because(err)
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) {
+		return fault.New(fault.Unavailable, "%.200s closed the connection without a complete response.", host).
+			With("service", host).Because(err)
 	}
 	return fault.New(fault.Unavailable, "%.200s could not be reached%s.", host, safehttp.CertificateTrouble(err)).
 		With("service", host).Because(err)

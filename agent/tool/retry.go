@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/toolauth"
@@ -84,7 +85,10 @@ func (s *Set) invokeWithRetries(ctx context.Context, kind Kind, in *Invocation) 
 		left := min(limit-time.Since(began), window-s.outages.extend(key, attempted, window))
 		asked := f.RetryAfter
 		if left <= 0 || asked > left {
-			return nil, false, failure
+			return nil, false, gaveUp(failure, n, limit < window)
+		} else if n == 0 {
+			s.log.Info("retrying a tool call", zap.String("tool_id", in.Tool.ID), zap.String("run_id", in.RunID),
+				zap.String("code", string(f.Code)), zap.Duration("limit", left))
 		}
 		if !retry.Wait(ctx, nil, min(asked+retry.Jitter(retry.Backoff(firstPause, maxPause, n)), left)) {
 			return nil, false, interrupted(ctx, in.Tool, failure)
@@ -93,6 +97,19 @@ func (s *Set) invokeWithRetries(ctx context.Context, kind Kind, in *Invocation) 
 			return nil, false, failure
 		}
 	}
+}
+
+// gaveUp adds to a call's failure how often it was retried, and what limited that.
+func gaveUp(failure error, retries int, byDeadline bool) error {
+	if retries == 0 {
+		return failure
+	}
+	f, limit := *fault.Of(failure), "the tool's retry_for_ms"
+	if byDeadline {
+		limit = "half of the run's remaining time"
+	}
+	f.Message += fmt.Sprintf(" %d attempts failed; retries are limited to %s.", retries+1, limit)
+	return f.Because(failure)
 }
 
 // interrupted returns the error of a call whose context has ended; last is that of its last attempt.

@@ -96,6 +96,9 @@ func TestRetry(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(c.deadline, time.Hour))
 			defer cancel()
 			_, _, err := set.Invoke(ctx, in)
+			if want := "limited to half of the run"; c.deadline > 0 && !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %v, want %q", name, err, want)
+			}
 			if took := time.Since(began); (err == nil) != c.succeeds || tool.Unsent(err) != c.unsent ||
 				server.attempts != cmp.Or(c.attempts, server.attempts) || took != cmp.Or(c.took, took) {
 				t.Errorf("%s: got %v after %d attempts and %v, want %+v", name, err, server.attempts, took, c)

@@ -9,11 +9,15 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"mime"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strconv"
 	"time"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/htmlindex"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
@@ -140,6 +144,12 @@ func ReadOutput(ctx context.Context, request *http.Request, response *http.Respo
 	body, err := io.ReadAll(io.LimitReader(response.Body, most))
 	if err != nil {
 		return nil, unreachable(ctx, host, err)
+	}
+	if !utf8.Valid(body) { // libraries declare Latin-1 by default, whatever they send
+		_, parameters, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
+		if encoding, err := htmlindex.Get(parameters["charset"]); err == nil {
+			body, _ = encoding.NewDecoder().Bytes(body) // invalid bytes are replaced
+		}
 	}
 	status := response.StatusCode
 	said := func() *excerpt.Body { return excerpt.New(request, body, secrets...) }

@@ -72,9 +72,12 @@ func TestImport(t *testing.T) {
 		w.outcome(w.Want(t, 201, "POST", "/v1/runs/"+runID+":replay", nil).Str("run.run_id"), "?page%5Bsize%5D=2")
 	}
 
-	w.cli(0, add+" --tag read", "were removed", "tool.shop.orders_create")
+	w.cli(0, add+" --tag read", "no longer offers", "tool.shop.orders_create")
 	w.cli(0, add, "(needs approval)")
 	w.cli(0, add+" --no-approval")
+	if got := w.cli(0, add, "repeatable GET and HEAD"); strings.Contains(got, "needs approval") {
+		t.Fatalf("got %s, want approvals to stay off", got)
+	}
 	w.outcome(w.start(`tool.shop.orders_create {"body":{"item":1}}`), "POST /v1/customers/ann/")
 	w.cli(2, add+" --operation orders/lists", `did you mean "orders/list"`)
 	w.cli(2, "tools add shop --openapi shop.yaml", "https://shop.example.com/v1")

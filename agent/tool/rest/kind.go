@@ -104,14 +104,15 @@ func (k *Kind) Invoke(ctx context.Context, in *tool.Invocation) (json.RawMessage
 		return nil, err
 	}
 	defer response.Body.Close()
+	// The credentials are masked in an error, but not the arguments, which the model may have to correct.
+	sent := &http.Request{URL: c.base, Header: cmp.Or(response.Request, request).Header}
 	switch binary := binaryMediaType.FindStringSubmatch(response.Header.Get("Content-Type")); {
 	case response.StatusCode/100 == 3:
-		return nil, errRedirect(in.Tool, request.URL.Host, response.StatusCode)
+		target, _, _ := strings.Cut(response.Header.Get("Location"), "?") // a query may be signed
+		return nil, errRedirect(in.Tool, request.URL.Host, excerpt.New(sent, []byte(target)).Text, response.StatusCode)
 	case response.StatusCode/100 == 2 && binary != nil:
 		return rawjson.Quote("The call succeeded. Its response (" + binary[1] + ") can't be shown as text."), nil
 	}
-	// The credentials are masked in an error, but not the arguments, which the model may have to correct.
-	sent := &http.Request{URL: c.base, Header: cmp.Or(response.Request, request).Header}
 	output, err := tool.ReadOutput(ctx, sent, response)
 	if secrets := c.config.querySecrets(); err == nil && len(secrets) > 0 { // links to further pages repeat the query
 		if output = []byte(excerpt.Mask(string(output), secrets)); !rawjson.Valid(output) {
@@ -121,9 +122,9 @@ func (k *Kind) Invoke(ctx context.Context, in *tool.Invocation) (json.RawMessage
 	return output, err
 }
 
-func errRedirect(t *agent.Tool, host string, status int) error {
-	err := fault.New(fault.InvalidRequest, "%.200s responded with a redirect (status %d), which is not followed.", host, status).
-		With("status", status)
+func errRedirect(t *agent.Tool, host, target string, status int) error {
+	err := fault.New(fault.InvalidRequest, "%.200s responded with a redirect to %.200q (status %d), which is not followed.",
+		host, target, status).With("status", status)
 	if t.Idempotent || status != http.StatusFound && status != http.StatusSeeOther {
 		return err
 	}

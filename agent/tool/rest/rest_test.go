@@ -88,6 +88,9 @@ func serve(t *testing.T) (address string, client tool.Doer, dropped *atomic.Int3
 			http.Redirect(w, r, "/works", http.StatusSeeOther)
 		case "/page":
 			fmt.Fprintf(w, `{"next":%q}`, r.URL.Query().Encode())
+		case "/latin":
+			w.Header().Set("Content-Type", "text/csv; charset=iso-8859-1")
+			fmt.Fprint(w, "M\xfcller")
 		case "/pdf":
 			fmt.Fprint(w, "%PDF-1.4")
 		case "/drops":
@@ -117,8 +120,10 @@ func TestResponses(t *testing.T) {
 	address, client, _ := serve(t)
 	for operation, want := range map[string]string{
 		"GET /fails{?q}": "status 422. Response: unknown status backordered for Bearer ********",
-		"GET /moved":     "(status 303), which is not followed.",
+		"GET /moved":     `to "/works" (status 303), which is not followed.`,
 		"POST /moved":    tool.CheckFirst,
+		"GET /latin":     "Müller",
+		"GET /drops":     "closed the connection",
 		"GET /pdf":       "(application/pdf) can't be shown",
 	} {
 		in := callOf(t, api(address, operation, anySchema), `{"q":"backordered"}`).Invocation("tnt_a", "tcall_a")

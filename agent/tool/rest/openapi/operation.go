@@ -56,6 +56,8 @@ type conversion struct {
 	warnings        []string
 }
 
+var misspelledField = regexp.MustCompile(`(?i)^((request.?)?body|param(eter)?s?)$`)
+
 // convert fills in c.result, or sets c.err to the reason why it can't.
 func (c *conversion) convert() {
 	o := c.source
@@ -64,6 +66,13 @@ func (c *conversion) convert() {
 		description = prose(o.Summary + "\n\n" + description)
 	}
 	c.result.Method, c.result.Description = o.Method, cmp.Or(description, prose(o.Method+" "+o.Path))
+	for key := range o.node.all() {
+		if !c.spend(0, 0) {
+			return
+		} else if key != "requestBody" && key != "parameters" && misspelledField.MatchString(key) {
+			c.fail("its field %s must be spelled requestBody or parameters", key)
+		}
+	}
 	c.checkServer()
 	c.checkSecurity()
 	parameters := c.parameters()
@@ -98,6 +107,9 @@ func (c *conversion) omit(part *node, name, why string) {
 func (c *conversion) parameters() (all []*node) {
 	position := make(map[[2]string]int)
 	for _, owner := range []*node{c.source.item, c.source.node} {
+		if list := owner.get("parameters"); list != nil && len(list.names) > 0 {
+			c.fail("its parameters must be a list")
+		}
 		for _, p := range owner.get("parameters").list() {
 			p = c.follow(p)
 			key := [2]string{p.get("in").text(), p.get("name").text()}
@@ -180,7 +192,13 @@ func (c *conversion) convertPath(parameters []*node) {
 // addParameter adds a parameter as an argument, or returns why it can't be sent.
 func (c *conversion) addParameter(p *node) (why string) {
 	switch name := p.get("name").text(); p.get("in").text() {
-	case openapi3.ParameterInPath, "body": // see convertPath and convertBody
+	case "body": // see convertBody
+	case openapi3.ParameterInPath: // see convertPath
+		if strings.Contains(c.result.Path+"/", "/:"+name+"/") {
+			c.fail("its path must have {%.100s} instead of :%.100s", name, name)
+		} else if !c.arguments.has(name) {
+			c.warnings = append(c.warnings, fmt.Sprintf("the parameter %.100s is left out: the path has no such variable", name))
+		}
 	case openapi3.ParameterInQuery:
 		return c.addQuery(p, name)
 	case openapi3.ParameterInCookie:
@@ -283,6 +301,9 @@ func (c *conversion) convertBody(parameters []*node) {
 		c.arguments.add(rest.Body, c.form.schema(), len(c.form.required) > 0)
 	}
 	required := body.get("required").isTrue()
+	if body != nil && len(content) == 0 {
+		c.omit(body, "request body", "has no media type under content")
+	}
 	if len(content) == 0 || c.result.Safe() && !required {
 		return
 	}

@@ -27,7 +27,7 @@ func toolsCommand(a *cli.App) *cobra.Command {
 		Heads:  []string{"tool", "name", "kind", "repeatable", "description", "approval"},
 		Layout: cli.Layout{Optional: []string{"repeatable", "name"}, Below: []string{"description"}, MaxLines: 3},
 		Row: func(t *cli.Table, v client.Tool) {
-			t.Row(v.ID, v.Name, v.Kind, cli.YesNo(v.Idempotent, ""), v.Description, v.Approval)
+			t.Row(v.ID, v.Name, v.Kind, repeatable(&v), v.Description, v.Approval)
 		},
 	}
 	return cli.Group(
@@ -55,11 +55,18 @@ fields are rejected.`,
 	)
 }
 
+func repeatable(v *client.Tool) string {
+	if v.Kind == "rest" && len(v.Offers) > 0 && !v.Idempotent {
+		return "GET and HEAD"
+	}
+	return cli.YesNo(v.Idempotent, "")
+}
+
 func toolRows(t *cli.Table, v *client.Tool) {
 	t.Row("tool", v.ID)
 	t.Row("name", v.Name)
 	t.Row("kind", v.Kind)
-	t.Row("repeatable", cli.YesNo(v.Idempotent, "")) // whether it may be called again when the result of a call is unknown
+	t.Row("repeatable", repeatable(v)) // whether it may be called again when the result of a call is unknown
 	if v.RetryForMS != nil {
 		t.Row("retried for", (time.Duration(*v.RetryForMS) * time.Millisecond).String())
 	}

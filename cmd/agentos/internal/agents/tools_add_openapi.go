@@ -135,6 +135,10 @@ func keptSettings(v, before *client.Tool) (json.RawMessage, error) {
 	}
 	for _, o := range is.Operations {
 		own := was.Tools[o.Name]
+		same := func(old rest.Operation) bool { return old.Name == o.Name && old.Method == o.Method }
+		if before.Approval == "never" && slices.ContainsFunc(was.Operations, same) {
+			delete(is.Tools, o.Name) // the import's default is only for new operations
+		}
 		if own.Approval = cmp.Or(own.Approval, is.Tools[o.Name].Approval); v.Approval == "never" {
 			own.Approval, own.SeparateApprover = "", nil
 		}

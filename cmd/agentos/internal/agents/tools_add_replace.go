@@ -39,7 +39,15 @@ func replaceTool(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v c
 	if err != nil {
 		return nil, err
 	}
-	if removed := removedSettings(before, after); len(removed) > 0 {
+	var removed []string
+	for _, name := range removedSettings(before, after) {
+		if after.Kind == "rest" && strings.HasPrefix(name, toolID+".") {
+			a.Say("warning: %s no longer offers %s, which this import lacks", toolID, cli.Escape(name))
+		} else {
+			removed = append(removed, name)
+		}
+	}
+	if len(removed) > 0 {
 		a.Say("warning: these settings were removed from %s because the command didn't specify them: %s",
 			toolID, cli.Escape(strings.Join(removed, ", ")))
 	}
@@ -78,11 +86,13 @@ func keepApprovals(v, before *client.Tool, separateNamed bool) (err error) {
 	if !separateNamed && (v.Approval == "always" || someApproved) {
 		v.SeparateApprover = before.SeparateApprover
 	}
-	if v.Kind != before.Kind || len(settings) == 0 {
+	if v.Kind != before.Kind || len(settings) == 0 && v.Kind != "rest" {
 		return nil
 	}
 	config := configMembers(v)
-	config["tools"] = perTool
+	if config["tools"] = perTool; len(settings) == 0 {
+		delete(config, "tools")
+	}
 	v.Config, err = json.Marshal(config)
 	return err
 }
