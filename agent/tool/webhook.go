@@ -7,15 +7,21 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"io"
+	"mime"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strconv"
 	"time"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/htmlindex"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/excerpt"
@@ -102,7 +108,7 @@ func (w *Webhook) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, 
 }
 
 // Send sends the call's HTTP request with its trace context. Unsent holds for the error if the request
-// never had a connection.
+// never had a connection or a valid token.
 func (in *Invocation) Send(client Doer, request *http.Request) (*http.Response, error) {
 	if in.CorrelationID != "" {
 		request.Header.Set("X-Correlation-Id", in.CorrelationID)
@@ -113,7 +119,9 @@ func (in *Invocation) Send(client Doer, request *http.Request) (*http.Response, 
 	var sent sending.Trace
 	ctx := request.Context()
 	response, err := client.Do(request.WithContext(sent.Watch(ctx)))
-	if err != nil {
+	if errors.Is(err, toolauth.ErrUnauthorized) {
+		return nil, unsent(err)
+	} else if err != nil {
 		return nil, cause(&sent, unreachable(ctx, request.URL.Host, err))
 	}
 	return response, nil
@@ -136,6 +144,12 @@ func ReadOutput(ctx context.Context, request *http.Request, response *http.Respo
 	body, err := io.ReadAll(io.LimitReader(response.Body, most))
 	if err != nil {
 		return nil, unreachable(ctx, host, err)
+	}
+	if !utf8.Valid(body) { // libraries declare Latin-1 by default, whatever they send
+		_, parameters, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
+		if encoding, err := htmlindex.Get(parameters["charset"]); err == nil {
+			body, _ = encoding.NewDecoder().Bytes(body) // invalid bytes are replaced
+		}
 	}
 	status := response.StatusCode
 	said := func() *excerpt.Body { return excerpt.New(request, body, secrets...) }
