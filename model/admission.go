@@ -1,6 +1,7 @@
 package model
 
 import (
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -25,6 +26,28 @@ type Admission struct {
 	// Advice and RetryAfter are set by Do, from the last backend that it has called.
 	limiter.Advice
 	RetryAfter time.Duration
+	// Only restricts the call to some of its models, unless it is empty.
+	Only []limiter.Key
+
+	denied []limiter.Key // models that had no room
+	failed bool          // a model has failed for another reason than a limit
+}
+
+// Untried returns the models that had no room for a call which another model has failed. The next
+// attempt must queue for these alone, or it would be admitted to the failing one again.
+func (a *Admission) Untried() []limiter.Key {
+	if !a.failed {
+		return nil
+	}
+	return a.denied
+}
+
+// restrict returns the candidates that Only allows. a may be nil.
+func (a *Admission) restrict(all []candidate) []candidate {
+	if a == nil || len(a.Only) == 0 {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(m candidate) bool { return !slices.Contains(a.Only, m.key()) })
 }
 
 // limitedRouter is implemented by routers that work with the limiter.
@@ -61,6 +84,7 @@ func (c *chatCall) begin(m *candidate) (answers func(), err error) {
 		ticket = a.Set.Try(m.key())
 	}
 	if ticket == nil && a.Ticket != nil {
+		a.denied = append(a.denied, m.key())
 		return nil, fault.New(fault.RateLimited, "The model %q is rate limited; retry later or use another model.", m.ID).
 			With("service", m.Backend).After(time.Second)
 	}
@@ -75,7 +99,11 @@ func (c *chatCall) begin(m *candidate) (answers func(), err error) {
 
 // report tells the limiter how an attempt has ended. a may be nil.
 func (a *Admission) report(trace *Trace, err error) {
-	if a == nil || fault.Is(err, fault.InvalidRequest) { // it keeps its ticket for a shorter request
+	if a == nil {
+		return
+	}
+	a.failed = err != nil && (a.failed || !fault.Is(err, fault.RateLimited))
+	if fault.Is(err, fault.InvalidRequest) { // it keeps its ticket for a shorter request
 		return
 	}
 	r := limiter.Result{Outcome: limiter.Failed, Header: trace.Header}

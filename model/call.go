@@ -31,7 +31,7 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 		Settlement:    quota.Settlement{ReservationID: c.reservation.ID},
 	}
 	var err error
-	for rest := c.candidates; len(rest) > 0; {
+	for rest := c.admission.restrict(c.candidates); len(rest) > 0; {
 		m := rest[0]
 		if rest = rest[1:]; !c.refit(&m, result.Usage) {
 			break

@@ -41,22 +41,22 @@ func limiterSeries(limits *limiter.Set) []limiter.Status {
 	return append(limits.List(), limiter.Status{})
 }
 
-// newLimiter returns a limiter that tells the other members when it leaves room for them.
+// newLimiter returns a limiter that exchanges notices with the other members.
 func (n *Node) newLimiter(workers func() int) *limiter.Set {
-	vacated := make(chan limiter.Key, 4)
+	notices := make(chan limiter.Notice, 4)
 	n.down.background("limiter", func(ctx context.Context) {
 		for {
 			select {
-			case key := <-vacated:
-				n.callMembers(ctx, cluster.Request{LimiterVacated: &key})
+			case notice := <-notices:
+				n.callMembers(ctx, cluster.Request{Limiter: &notice})
 			case <-ctx.Done():
 				return
 			}
 		}
 	})
-	limits := limiter.New(limiter.Options{Workers: workers, Vacated: func(key limiter.Key) {
+	limits := limiter.New(limiter.Options{Workers: workers, Notify: func(notice limiter.Notice) {
 		select {
-		case vacated <- key:
+		case notices <- notice:
 		default: // they probe by themselves, only later
 		}
 	}})

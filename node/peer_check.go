@@ -47,16 +47,16 @@ func (n *Node) latestPeering(ctx context.Context, peeringID string) (registry.Pe
 
 // handleRequest answers another member's request.
 func (n *Node) handleRequest(ctx context.Context, caller trust.ID, leaf *x509.Certificate, q cluster.Request) (*cluster.Response, error) {
-	if q.ProbePeer == nil && q.BackendOutcomes == nil && q.LimiterVacated == nil {
+	if q.ProbePeer == nil && q.BackendOutcomes == nil && q.Limiter == nil {
 		return n.cluster.membership.Handle(ctx, caller, leaf, q)
 	}
 	checker := n.federation.checker.Load()
 	if checker == nil {
 		return nil, fault.New(fault.Unavailable, "The node is still starting.")
 	}
-	if q.LimiterVacated != nil {
+	if q.Limiter != nil {
 		for _, limits := range n.w.limiters {
-			limits.Probe(*q.LimiterVacated)
+			limits.Receive(*q.Limiter)
 		}
 		return &cluster.Response{}, nil
 	}

@@ -14,6 +14,9 @@ import (
 // figures are meant for the sender.
 const FileQuota = "file_quota"
 
+// GrantSlots is the only details.limit of a rate limit that a peer is told: it is about its own runs.
+const GrantSlots = "grant.max_concurrent_runs"
+
 // ErrorForPeer is what another organisation may know of err: of one that a limit of ours has caused only that there is such a limit, whose it
 // is, and until when. The figures are those of a tenant that nobody there need have heard of. organization is ours.
 func ErrorForPeer(err *fault.Error, organization string) *fault.Error {
@@ -31,6 +34,9 @@ func ErrorForPeer(err *fault.Error, organization string) *fault.Error {
 		}
 	case err.Code == fault.RateLimited && err.Details["limit"] != nil:
 		out = fault.New(err.Code, "The organisation %s has reached its own rate or concurrency limit; retry later.", organization)
+		if err.Details["limit"] == GrantSlots {
+			out = out.With("limit", GrantSlots)
+		}
 	default:
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy"
@@ -112,7 +113,7 @@ func (w *worker) prepareModel(request *model.ChatRequest) Outcome {
 		return Outcome{Kind: ModelPrepared, Err: err, Interrupted: w.ctx.Err() != nil}
 	}
 	if !w.admit(call) {
-		return Outcome{Kind: ModelLimited}
+		return Outcome{Kind: ModelLimited, Err: w.errLimited(), ModelRef: call.ModelRef(), Cut: plannedCut(call)}
 	}
 	w.call = call
 	return Outcome{Kind: ModelPrepared, ModelRef: call.ModelRef(), Reservation: call.Reservation(), Cut: plannedCut(call)}
@@ -126,7 +127,8 @@ func (w *worker) callModel() (Outcome, error) {
 	w.call = nil
 	began := time.Now()
 	result, err := call.Do(capacity.NewContext(w.ctx, w.memory), w.sink(call.ModelRef()))
-	w.returnTicket()
+	w.admission.Ticket.Done(limiter.Result{Outcome: limiter.Failed}) // unless Do has ended it
+	w.admission.Only = w.admission.Untried()
 	return Outcome{
 		Kind: ModelReturned, Result: result, Err: err, Took: time.Since(began),
 		Interrupted: err != nil && w.ctx.Err() != nil,

@@ -2,6 +2,7 @@ package loop
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -19,6 +20,8 @@ const (
 	// maxRequeues is how often a refused call returns to the queue without a backoff. After that, the
 	// call itself may be what the server refuses, and it must not block others.
 	maxRequeues = 12
+	// rerouteEvery is how often a queued run checks whether its route has other models by now.
+	rerouteEvery = 10 * time.Second
 )
 
 // admit reports whether the limiter lets a prepared call begin. Otherwise the run has to queue.
@@ -28,12 +31,16 @@ func (w *worker) admit(call model.Call) bool {
 		return true
 	}
 	w.models = limited.LimiterKeys(min(parkedFrom, time.Until(w.work.Deadline)))
+	only := slices.DeleteFunc(w.admission.Only, func(k limiter.Key) bool { return !slices.Contains(w.models, k) })
+	if len(only) > 0 {
+		w.models = only
+	}
 	ticket := w.admission.Ticket
 	if !ticket.Admits(w.models...) {
 		w.returnTicket()
 		ticket = w.r.o.Limiter.Try(w.models...)
 	}
-	w.admission = model.Admission{Set: w.r.o.Limiter, Ticket: ticket}
+	w.admission = model.Admission{Set: w.r.o.Limiter, Ticket: ticket, Only: only}
 	limited.Limit(&w.admission)
 	return ticket != nil || len(w.models) == 0 // then the router says why
 }
@@ -47,7 +54,7 @@ func (w *worker) returnTicket() {
 // queue waits until one of the run's models has room. The call is then prepared again, since rights,
 // policy and budgets may have changed.
 func (w *worker) queue() (Outcome, error) {
-	ticket := w.r.o.Limiter.Enqueue(w.work.LimiterCaller(), w.models...)
+	ticket := w.r.o.Limiter.Enqueue(w.work.LimiterCaller(w.state.refusals(), w.state.latest), w.models...)
 	w.admission.Ticket = ticket
 	ctx, cancel := context.WithDeadline(w.ctx, w.work.Deadline.Add(-queueMargin))
 	defer cancel()
@@ -58,6 +65,8 @@ func (w *worker) queue() (Outcome, error) {
 			waitedLong = true
 			w.recordQueued(ctx)
 			continue
+		case <-time.After(rerouteEvery):
+			return w.reauthorize(Waited)
 		case <-ticket.Ready():
 		case <-ctx.Done():
 		case <-w.r.accepting.Done():
@@ -66,9 +75,7 @@ func (w *worker) queue() (Outcome, error) {
 		case w.ctx.Err() != nil || w.r.accepting.Err() != nil:
 		case !ticket.Admits(w.models...):
 			w.returnTicket()
-			backend := w.models[0].Server
-			err := fault.New(fault.RateLimited, "The model backend %q is rate limited; retry later or use another model.", backend)
-			return Outcome{Kind: ModelPrepared, Err: err.With("service", backend).After(time.Second), Shed: true}, nil
+			return Outcome{Kind: ModelPrepared, Err: w.errLimited(), Shed: true}, nil
 		case waitedLong:
 			return w.reauthorize(Waited)
 		}
@@ -76,10 +83,17 @@ func (w *worker) queue() (Outcome, error) {
 	}
 }
 
+func (w *worker) errLimited() error {
+	backend := w.models[0].Server
+	return fault.New(fault.RateLimited, "The model backend %q is rate limited; retry later or use another model.", backend).
+		With("service", backend).After(time.Second)
+}
+
 func (w *worker) recordQueued(ctx context.Context) {
-	if w.r.o.Waits == nil {
+	if w.r.o.Waits == nil || w.queuedAfter == w.state.Last() {
 		return
 	}
+	w.queuedAfter = w.state.Last()
 	ctx, cancel := context.WithTimeout(ctx, brief)
 	defer cancel()
 	wait := service.Wait{Lease: w.lease, After: w.state.Last(), For: run.ForModel, Limit: run.RateLimit}
@@ -88,9 +102,24 @@ func (w *worker) recordQueued(ctx context.Context) {
 	}
 }
 
-// enqueue journals what has happened, which settles the run's reservations, and then queues.
-func (s *State) enqueue() Action {
-	if len(s.facts) == 0 {
+// refusals returns how many attempts of the next model call have failed.
+func (s *State) refusals() int {
+	if s.step.id == "" {
+		return 0
+	}
+	return s.failures
+}
+
+// modelLimited journals what has happened, which settles the run's reservations, and then queues.
+func (s *State) modelLimited(in Outcome) Action {
+	switch {
+	case s.needsSummary(in.Cut):
+		return s.prepareSummary(in.Cut)
+	case s.plan.ForPartner && s.refusals() == 0: // the bill must show that the seller has used up the time
+		in.Advice.Limited = true
+		s.modelRefused(in, in.ModelRef)
+		return s.decide(in.Now)
+	case len(s.facts) == 0:
 		return Action{Kind: Queue}
 	}
 	s.next = Queue
@@ -105,6 +134,8 @@ func (s *State) retryIn(in Outcome, err *fault.Error) time.Duration {
 		return max(min(pause, s.plan.Deadline.Sub(in.Now)/2), lastPause)
 	case in.Advice.Limited && err.Code == fault.RateLimited && s.failures < maxRequeues:
 		return in.RetryAfter
+	case in.Advice.Limited && err.Code == fault.RateLimited:
+		return s.pause(in.Now, err.RetryAfter, s.failures-maxRequeues)
 	}
-	return s.pause(in.Now, err.RetryAfter)
+	return s.pause(in.Now, err.RetryAfter, s.failures)
 }

@@ -141,7 +141,7 @@ type State struct {
 	failures      int                     // failed model calls in the open step
 	faults        int                     // of those, the ones for which the model wasn't just away
 	lost          int                     // workers lost in the open step
-	shed          bool                    // the latest model call found the limiter's queue full
+	wakeable      bool                    // it was shed, or parked for an outage: a wake ends the wait
 	waitUntil     time.Time               // nothing new starts before this time
 	waits         run.WaitsFor            // the reason for waitUntil
 	limit         string                  // the quota limit that is waited for, if any
@@ -215,7 +215,7 @@ func (s *State) Fold(sequence uint64, e *Entry) {
 // Resume tells s that the journal has been read to its end and that anything open in it was started by another worker. reserved
 // is the reservation that worker left behind, or nil.
 func (s *State) Resume(reserved *quota.Reservation) {
-	if s.shed { // it may have been woken early
+	if s.wakeable { // it may have been woken early
 		s.waitUntil = time.Time{}
 	}
 	s.inherited = s.openModelCall != nil
@@ -305,7 +305,8 @@ func (s *State) foldAnswer(e *Entry, body *payload.ModelCompleted) {
 			}
 			s.waitUntil = e.At.Add(time.Duration(*body.RetryInMS) * time.Millisecond)
 			s.waits, s.limit = run.ForModel, ""
-			s.shed = body.Route == nil && body.Error != nil && body.Error.Code == fault.RateLimited
+			s.wakeable = body.Error != nil && (body.Error.Code == fault.RateLimited && body.Route == nil ||
+				body.Error.Code == fault.Unavailable && s.plan.CanPark && s.waitUntil.Sub(e.At) >= parkedFrom)
 		}
 		return
 	}

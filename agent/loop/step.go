@@ -42,7 +42,7 @@ func (s *State) Step(in Outcome) Action {
 		}
 		s.modelRefused(in, s.ref)
 	case ModelLimited:
-		return s.enqueue()
+		return s.modelLimited(in)
 	case ModelReturned:
 		s.modelReturned(in)
 	case ToolReturned:

@@ -250,8 +250,8 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 
 // pause returns how long to wait before the next attempt: exponential backoff with jitter, and at least as long as the backend
 // asked for. Half of the time that is left is kept for further attempts.
-func (s *State) pause(now time.Time, floor time.Duration) time.Duration {
-	base := retry.Backoff(firstPause, max(maxPause, min(now.Sub(s.step.since)/10, longPause)), s.failures)
+func (s *State) pause(now time.Time, floor time.Duration, failures int) time.Duration {
+	base := retry.Backoff(firstPause, max(maxPause, min(now.Sub(s.step.since)/10, longPause)), failures)
 	pause := max(base/2+time.Duration(s.plan.Source.Jitter()*float64(base)), floor)
 	if half := s.plan.Deadline.Sub(now) / 2; pause > half && half > max(floor, lastPause) {
 		pause = half
@@ -261,7 +261,7 @@ func (s *State) pause(now time.Time, floor time.Duration) time.Duration {
 
 // mayWait reports whether the run waits so long for its model that it is to give up its worker. There is always something to journal then.
 func (s *State) mayWait(now time.Time) bool {
-	return s.plan.CanPark && s.waits == run.ForModel && (s.waitUntil.Sub(now) >= parkedFrom || s.shed && s.waitUntil.After(now)) &&
+	return s.plan.CanPark && s.waits == run.ForModel && (s.waitUntil.Sub(now) >= parkedFrom || s.wakeable && s.waitUntil.After(now)) &&
 		len(s.facts) > 0
 }
 

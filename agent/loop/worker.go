@@ -35,6 +35,7 @@ type worker struct {
 	caller      model.Caller
 	call        model.Call // prepared but not sent yet
 	admission   model.Admission
+	queuedAfter uint64        // the journal's end when the run was last reported as queued
 	models      []limiter.Key // that the latest call may wait for
 
 	memory       *capacity.Account // nil if the number of workers is fixed

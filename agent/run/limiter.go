@@ -1,6 +1,8 @@
 package run
 
 import (
+	"time"
+
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/internal/limiter"
 )
@@ -9,10 +11,15 @@ import (
 const RateLimit = "backend.rate_limit"
 
 // LimiterCaller returns what determines the run's place in the queue of a limited backend or peer.
-func (a *Assignment) LimiterCaller() limiter.Caller {
+// A run that keeps being refused may itself be the cause, so its age then counts from refusedAt.
+func (a *Assignment) LimiterCaller(refusals int, refusedAt time.Time) limiter.Caller {
 	priority, ok := queue.ParsePriority(a.Request.Options.Priority)
 	if !ok {
 		priority = queue.Normal
 	}
-	return limiter.Caller{Priority: int(priority), TenantID: a.TenantID, Since: a.CreatedAt}
+	since := a.CreatedAt
+	if refusals >= 3 {
+		since = refusedAt
+	}
+	return limiter.Caller{Priority: int(priority), TenantID: a.TenantID, Since: since}
 }

@@ -22,17 +22,14 @@ const (
 
 	probeEvery     = 16 // served calls between two probes of a concurrency limit, at most
 	firstProbeWait = 500 * time.Millisecond
+	idleProbeWait  = 3 * time.Second
 	maxProbeWait   = 25 * time.Second
-	// A node without a slot tries quickRetries times, every quickRetry. The others leave a slot free
-	// for yield between two probes.
-	quickRetries = 8
-	quickRetry   = 200 * time.Millisecond
-	yield        = 250 * time.Millisecond
-	maxBackoff   = 8 * time.Second
+	quickRetries   = 4 // of a node without a slot, before it backs off
+	quickRetry     = 200 * time.Millisecond
+	maxBackoff     = 8 * time.Second
 
 	minRate    = 0.05
 	trialCalls = 20
-	maxDoubt   = 2.25
 
 	// These shares of the rate, like the other factors in this file, were fitted in the simulation.
 	increase    = 0.0024 // for a call, before acceleration
@@ -59,14 +56,15 @@ type estimate struct {
 	countedAt           time.Time
 	noise               float64 // share of refusals that slowing down has not prevented
 
-	window           int
-	served, grown    int // since the latest refusal: served calls, and slots added
-	probeAt, yieldTo time.Time
-	backoffTo        time.Time // applies while the node has no slot
-	probeWait        time.Duration
-	verdict          time.Duration // how long recent refusals have taken at most
-	freedAt          time.Time
-	doubt            float64 // evidence that the limit is not on concurrency
+	window        int
+	served, grown int // since the latest refusal: served calls, and slots added
+	probeAt       time.Time
+	backoffTo     time.Time // applies while the node has no slot
+	probeWait     time.Duration
+	verdict       time.Duration // how long recent refusals have taken at most
+	took          time.Duration // of the latest served call
+	freedAt       time.Time
+	doubt         float64 // evidence that the limit is not on concurrency
 
 	rate         float64
 	next         time.Time
@@ -101,8 +99,6 @@ func (e *estimate) due() time.Time {
 		return later(e.pausedUntil, e.backoffTo)
 	case e.active >= e.window:
 		return later(e.pausedUntil, e.probeAt)
-	case e.active == e.window-1:
-		return later(e.pausedUntil, e.yieldTo)
 	}
 	return e.pausedUntil
 }
@@ -144,11 +140,10 @@ func (e *estimate) finish(now time.Time, c call, r Result) {
 			e.next = now
 		}
 	case r.Outcome == Served && e.mode == byConcurrency:
-		e.freedAt, e.doubt = now, e.doubt*(1-0.07*min(now.Sub(c.at).Seconds()+0.2, 1))
-		if e.served++; e.served == min(2+4*e.window, probeEvery) {
-			e.probeAt = now.Add(min(now.Sub(c.at)/2, yield)) // not while other nodes refill their slots
-		} else if e.served == probeEvery/4 && e.window > 2 {
-			e.yieldTo = now.Add(min(now.Sub(c.at)/4, yield) - 4*e.verdict) // slow refills leave gaps anyway
+		e.took = now.Sub(c.at)
+		e.freedAt, e.doubt = now, e.doubt*(1-0.07*min(e.took.Seconds()+0.2, 1))
+		if e.served++; e.served == probeEvery {
+			e.probeAt = now.Add(min(e.took/2, quickRetry)) // not while other nodes refill their slots
 		}
 	case r.Outcome == Served && e.mode == byRate:
 		if a := allowanceOf(r.Header, now); !a.known || a.left < 1.0/3 || c.number <= e.cut {
@@ -216,9 +211,14 @@ func (e *estimate) begin(m mode) {
 
 // shrink lowers the concurrency to what the server has taken, or changes to a rate.
 func (e *estimate) shrink(now time.Time, c call, fresh, certain bool) {
-	if e.grown > 2 {
+	switch {
+	case e.grown > 2:
 		e.probeWait = firstProbeWait
-	} else if fresh {
+	case e.active == 0: // it may be an outage, which says nothing about the window
+		e.probeWait = min(4*e.probeWait, idleProbeWait)
+	case certain:
+		e.probeWait = maxProbeWait
+	case fresh:
 		e.probeWait = min(4*e.probeWait, maxProbeWait)
 	}
 	// A concurrency limit doesn't refuse a call that replaces another, and doesn't keep growing.
@@ -228,11 +228,21 @@ func (e *estimate) shrink(now time.Time, c call, fresh, certain bool) {
 		e.doubt += 0.25
 	}
 	e.window, e.served, e.grown, e.probeAt = max(e.active, 1), 0, 0, now.Add(e.probeWait)
-	if e.doubt > maxDoubt {
+	if e.doubt > e.maxDoubt() {
 		e.begin(byRate)
 	} else if e.active == 0 {
 		e.backoffTo = now.Add(backoff(quickRetry, e.streak-quickRetries))
 	}
+}
+
+// maxDoubt returns the evidence that it takes to change to a rate. A node that refills its slots slowly
+// loses some to other nodes, which looks the same. Short calls need pacing in either case.
+func (e *estimate) maxDoubt() float64 {
+	const least = 2.25
+	if e.took < time.Second/2 {
+		return least
+	}
+	return least + min(40*e.verdict.Seconds()/e.took.Seconds(), 6)
 }
 
 // accelerate raises the rate for one call, by more the longer nothing has been refused. At a low

@@ -13,11 +13,6 @@ import (
 // MaxQueue bounds the waiting calls of a Set.
 const MaxQueue = 4096
 
-const (
-	minBatch    = 8                      // queued calls
-	vacantAfter = 100 * time.Millisecond // enough for a run to ask for its next call
-)
-
 // Key names what has one limit: a backend and a model, or a peering and a tenant.
 type Key struct {
 	Server   string `json:"server"`
@@ -36,9 +31,8 @@ type Options struct {
 	// Workers returns how many callers can exist at a time. Waiting calls take at most half of the
 	// workers that admitted calls leave. If it is nil, only MaxQueue applies.
 	Workers func() int
-	// Vacated is called when a batch has ended and leaves room that other nodes could Probe. It must
-	// not block, and may be nil.
-	Vacated func(Key)
+	// Notify sends a notice to the other nodes. It must not block, and may be nil.
+	Notify func(Notice)
 }
 
 // Set has a limiter for each key. It is safe for concurrent use.
@@ -54,13 +48,16 @@ type Set struct {
 
 type limiter struct {
 	estimate
-	key     Key
-	waiting int
-	turns   map[string]uint64 // by tenant: the number of its latest admission from the queue
-	turn    uint64
-	spare   int // how often Vacated may be called for the latest batch
-	shedAt  time.Time
-	timer   *time.Timer
+	key      Key
+	waiting  int
+	denied   bool              // the latest Try
+	turns    map[string]uint64 // by tenant: the number of its latest admission from the queue
+	turn     uint64
+	spare    int       // how many slots may be announced as vacated
+	asked    bool      // another node wants a slot
+	raisedAt time.Time // when a notice last raised the rate
+	shedAt   time.Time
+	timer    *time.Timer
 }
 
 // New returns an empty Set.
@@ -83,9 +80,11 @@ func (s *Set) Try(keys ...Key) *Ticket {
 	now := time.Now()
 	s.sweep(now)
 	for _, key := range keys {
-		if l := s.limiter(key); l.waiting == 0 && !l.due().After(now) {
+		l := s.limiter(key)
+		wanted := l.denied // a call that went to its fallback is demand, like one that waits
+		if l.denied = l.waiting > 0 || l.due().After(now); !l.denied {
 			s.active++
-			return &Ticket{set: s, holds: l, call: l.admit(now, false)}
+			return &Ticket{set: s, holds: l, call: l.admit(now, wanted)}
 		}
 	}
 	return nil
@@ -152,32 +151,10 @@ func (t *Ticket) Done(r Result) Advice {
 	t.holds = nil
 	s.active--
 	l.finish(now, t.call, r)
+	s.share(l, now, r.Outcome)
 	s.dispatch(l, now)
-	if r.Outcome == Served && l.waiting == 0 && l.spare > 0 && s.o.Vacated != nil {
-		calls := l.calls
-		time.AfterFunc(vacantAfter, func() { s.vacate(l, calls) })
-	}
-	return Advice{Limited: l.mode != unlimited, Recall: now.Sub(l.shedAt) < memory && l.waiting <= s.bound()/2}
-}
-
-// vacate calls Vacated unless l has had another call.
-func (s *Set) vacate(l *limiter, calls int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if l.calls == calls && l.waiting == 0 && l.spare > 0 {
-		l.spare--
-		s.o.Vacated(l.key)
-	}
-}
-
-// Probe makes a limiter with a queue try for more now, because another node has left room.
-func (s *Set) Probe(key Key) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if l, now := s.limiters[key], time.Now(); l != nil && l.waiting > 0 {
-		l.probeAt, l.backoffTo, l.rate, l.doubt = now, now, 1.4*l.rate, 0
-		s.dispatch(l, now)
-	}
+	recall := now.Sub(l.shedAt) < memory && (l.waiting == 0 || len(s.queue) <= s.bound()/2)
+	return Advice{Limited: l.mode != unlimited, Recall: recall}
 }
 
 // Status describes a limiter. At most one of its limits is set; 0 means none.
@@ -221,7 +198,8 @@ func (s *Set) sweep(now time.Time) {
 	}
 	s.swept = now
 	maps.DeleteFunc(s.limiters, func(_ Key, l *limiter) bool {
-		if l.waiting > 0 || now.Sub(l.pausedUntil) < memory {
+		unused := l.mode == byRate && now.Sub(l.due()) > horizon
+		if l.waiting > 0 || now.Sub(l.pausedUntil) < memory && !unused {
 			return false
 		}
 		l.mode = unlimited
@@ -258,10 +236,7 @@ func (s *Set) dispatch(l *limiter, now time.Time) {
 			}
 		}
 		if l.waiting >= minBatch {
-			l.spare = 1
-			if l.mode == byConcurrency {
-				l.spare = l.window
-			}
+			l.spare = max(l.window, 1)
 		}
 		l.turn++
 		s.active++

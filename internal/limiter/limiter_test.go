@@ -64,3 +64,59 @@ func FuzzHeaders(f *testing.F) {
 		}
 	})
 }
+
+// TestRecovery checks that a brief refusal doesn't hold back a later burst.
+func TestRecovery(t *testing.T) {
+	for _, pause := range []time.Duration{0, 2 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			set := limiter.New(limiter.Options{})
+			for range 8 {
+				ticket := set.Enqueue(limiter.Caller{}, key)
+				<-ticket.Ready()
+				ticket.Done(limiter.Result{Outcome: limiter.Refused, RetryAfter: pause})
+			}
+			time.Sleep(7 * pause)
+			set.Try(key)
+			began := time.Now()
+			for range 30 {
+				<-set.Enqueue(limiter.Caller{}, key).Ready()
+			}
+			if got := time.Since(began); got > 5*time.Second {
+				t.Errorf("Retry-After %v: got 30 calls in %v, want at most 5s", pause, got)
+			}
+		})
+	}
+}
+
+// TestRecall checks that shed calls aren't recalled while several models fill the queue.
+func TestRecall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		set := limiter.New(limiter.Options{Workers: func() int { return 20 }})
+		running := set.Try(key)
+		for _, k := range []limiter.Key{key, {Server: "b"}, {Server: "c"}} {
+			set.Try(k).Done(limiter.Result{Outcome: limiter.Refused, RetryAfter: time.Minute})
+			for range 10 {
+				set.Enqueue(limiter.Caller{}, k)
+			}
+		}
+		if got := running.Done(limiter.Result{Outcome: limiter.Served}); got.Recall {
+			t.Errorf("got %+v, want no recall", got)
+		}
+	})
+}
+
+// TestNoticesDontCompound checks that the end of one batch raises another node's rate once.
+func TestNoticesDontCompound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		set := limiter.New(limiter.Options{})
+		set.Try(key).Done(limiter.Result{Outcome: limiter.Refused, RetryAfter: time.Minute})
+		set.Enqueue(limiter.Caller{}, key)
+		before := set.List()[0].Rate
+		for range 20 {
+			set.Receive(limiter.Notice{Key: key, Kind: "vacated"})
+		}
+		if got := set.List()[0].Rate / before; got <= 1 || got > 1.5 {
+			t.Errorf("got %.1f times the rate, want between 1 and 1.5", got)
+		}
+	})
+}

@@ -19,11 +19,12 @@ import (
 type scenario struct {
 	kind          string // bucket, tokens, fixed, sliding, slots or noise
 	limit, period float64
-	headers       string // "", retry, openai or anthropic
+	headers       string // "", retry, openai, anthropic, or peer, whose runs make one call
 	call          float64
 	mixed         bool // calls take 0.1 to 1.9 times as long
 	doubles       bool // the limit doubles after 20 s
 	runs          int
+	lag           float64 // of the journal, at most, beyond the usual
 }
 
 type server struct {
@@ -73,7 +74,9 @@ func (s *server) take(size float64) (limiter.Result, float64) {
 		took *= size
 	}
 	if s.kind == "noise" && s.random.Float64() < limit || s.kind != "noise" && s.used+cost > limit {
-		if r.Outcome, took = limiter.Refused, 0.003; s.headers != "" {
+		if r.Outcome, took = limiter.Refused, 0.003; s.headers == "peer" {
+			r.Concurrent = true
+		} else if s.headers != "" {
 			r.RetryAfter = seconds(max(math.Ceil(wait), 1))
 		}
 		if now > 1 {
@@ -102,7 +105,7 @@ func (s *server) complete(set *limiter.Set, c limiter.Caller, random *rand.Rand)
 			ticket = set.Enqueue(c, key)
 			<-ticket.Ready()
 		}
-		time.Sleep(seconds(0.003 + 0.015*random.Float64())) // the journal
+		time.Sleep(seconds(0.003 + (0.015+s.lag)*random.Float64())) // the journal
 		r, took := s.take(size)
 		time.Sleep(seconds(took))
 		if r.Outcome == limiter.Served && s.kind == "slots" {
@@ -122,16 +125,18 @@ func (s *server) complete(set *limiter.Set, c limiter.Caller, random *rand.Rand)
 	}
 }
 
-// simulate returns the goodput, and the refusals for each served call.
-func simulate(t *testing.T, sc scenario, nodes int, seed uint64) (goodput, refused float64) {
+// simulate returns the goodput, the refusals for each served call, and an urgent run's duration.
+func simulate(t *testing.T, sc scenario, nodes int, seed uint64) (goodput, refused, urgent float64) {
 	synctest.Test(t, func(*testing.T) {
 		s := &server{scenario: sc, random: rand.New(rand.NewPCG(seed, 0)), began: time.Now()}
 		var runs sync.WaitGroup
 		sets := make([]*limiter.Set, nodes)
 		for i := range sets {
-			sets[i] = limiter.New(limiter.Options{Vacated: func(key limiter.Key) {
-				for _, other := range sets {
-					go other.Probe(key)
+			sets[i] = limiter.New(limiter.Options{Notify: func(n limiter.Notice) {
+				for j, other := range sets {
+					if j != i {
+						time.AfterFunc(5*time.Millisecond, func() { other.Receive(n) })
+					}
 				}
 			}})
 		}
@@ -140,16 +145,23 @@ func simulate(t *testing.T, sc scenario, nodes int, seed uint64) (goodput, refus
 				runs.Go(func() {
 					random := rand.New(rand.NewPCG(seed, uint64(i+1)))
 					time.Sleep(seconds(0.4 * random.Float64()))
-					c := limiter.Caller{Since: time.Now()}
-					s.complete(set, c, random)
-					s.complete(set, c, random)
+					if i == 0 && sc.kind == "slots" {
+						time.Sleep(10 * time.Second)
+					}
+					c := limiter.Caller{Since: time.Now(), Priority: min(i, 1)}
+					if s.complete(set, c, random); sc.headers != "peer" {
+						s.complete(set, c, random)
+					}
+					if i == 0 {
+						urgent = time.Since(c.Since).Seconds()
+					}
 				})
 			}
 		}
 		runs.Wait()
 		goodput, refused = s.goodput(), float64(s.refused)/float64(len(s.starts))
 	})
-	return goodput, refused
+	return goodput, refused, urgent
 }
 
 func (s *server) goodput() float64 {
@@ -213,10 +225,26 @@ func TestSimulation(t *testing.T) {
 			nodes            int
 			goodput, refused float64
 		}{{1, 0.75, 0.25}, {3, 0.6, 0.45}} {
-			goodput, refused := simulate(t, sc, want.nodes, 1)
+			goodput, refused, _ := simulate(t, sc, want.nodes, 1)
 			t.Logf("%v on %d: goodput %.2f, refused %.2f", sc, want.nodes, goodput, refused)
 			if goodput < want.goodput || refused > want.refused && sc.kind != "noise" {
 				t.Errorf("%+v: got the goodput %.2f and %.2f refused, want %+v or better", sc, goodput, refused, want)
+			}
+		}
+	}
+}
+
+// TestSharedSlots checks that three nodes fill a few slots, and that none of them is left without.
+func TestSharedSlots(t *testing.T) {
+	for _, sc := range []scenario{
+		{kind: "slots", limit: 6, call: 1, runs: 150},
+		{kind: "slots", limit: 4, call: 1, runs: 160, headers: "peer"},
+		{kind: "slots", limit: 4, call: 1, runs: 160, headers: "peer", lag: 0.07},
+	} {
+		for seed := range uint64(5) {
+			if goodput, refused, urgent := simulate(t, sc, 3, seed); goodput < 0.9 || refused > 0.15 || urgent > 5 {
+				t.Errorf("%+v, seed %d: got the goodput %.2f, %.2f refused and %.1f s for an urgent run, want 0.9, 0.15 and 5 or better",
+					sc, seed, goodput, refused, urgent)
 			}
 		}
 	}

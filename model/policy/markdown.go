@@ -78,7 +78,7 @@ func (m *matcher) name(s string) (*hidden, string) {
 // parentheses or an index doesn't make one: a file that a model writes back must stay the same.
 func (m *matcher) continuesLink(s string) bool {
 	if rest, ok := m.cut(s, "(<", "("); ok {
-		_, ok = m.cut(rest, "mailto:", "tel:", "sms:", "http://", "https://", "#")
+		_, ok = m.cut(rest, "mailto:", "tel:", "sms:", "http://", "https://", "#", "/", "./", "../", "www.")
 		h, _ := m.name(rest)
 		return ok || h != nil
 	}

@@ -19,6 +19,8 @@ func TestPlaceholdersInMarkdown(t *testing.T) {
 		"[E](mailto:[E])":         "[E](mailto:E)",
 		"[[E]](mailto:%5BE%5D)":   "[E](mailto:E)",
 		"[X](https://x.example)":  "[E](https://x.example)",
+		"[E](/users/7) [E](../7)": "[E](/users/7) [E](../7)",
+		"[E](www.x.example)":      "[E](www.x.example)",
 		"[P](tel:P).":             "[P](<tel:P>).",
 		"[E][1]\n\n[1]: mailto:E": "E[1]\n\n[1]: mailto:E",
 		`\[X\], **[X]**, <E>`:     "E, **E**, <E>",

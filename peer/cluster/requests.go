@@ -47,8 +47,8 @@ type Request struct {
 	ProbePeer json.RawMessage `json:"probe_peer,omitempty"`
 	// BackendOutcomes asks for the results of the other member's last model calls, in Response.Probed.
 	BackendOutcomes *struct{} `json:"backend_outcomes,omitempty"`
-	// LimiterVacated says that the caller has stopped using its share of a limited model or grant.
-	LimiterVacated *limiter.Key `json:"limiter_vacated,omitempty"`
+	// Limiter says that the caller wants or leaves a share of a limited model or grant.
+	Limiter *limiter.Notice `json:"limiter,omitempty"`
 }
 
 // timeout limits the request. A probe or a claim has to outlast the other member's attempt to connect.

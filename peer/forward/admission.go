@@ -60,7 +60,7 @@ func (r *relay) choose() (target int, peer registry.Peer, busy []limiter.Key) {
 
 // queue waits until one of the grants has room, or until the run or the peers change.
 func (r *relay) queue(changed <-chan struct{}, grants []limiter.Key) error {
-	r.ticket = r.f.o.Limiter.Enqueue(r.it.LimiterCaller(), grants...)
+	r.ticket = r.f.o.Limiter.Enqueue(r.it.LimiterCaller(r.tries, r.lastSeen), grants...)
 	if len(grants) == len(r.it.Targets) { // no other target can appear
 		changed = nil
 	}

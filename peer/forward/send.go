@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/bucket"
+	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // send sends the run until it is known to have been accepted, or definitely has not been.
@@ -99,8 +100,8 @@ func (r *relay) send() error {
 // refused records a peer's refusal, from which the limiter learns if the peer is busy.
 func (r *relay) refused(peer *registry.Peer, no *refusal) error {
 	var advice limiter.Advice
-	if no.code == fault.RateLimited {
-		advice = r.ticket.Done(limiter.Result{Outcome: limiter.Refused, Concurrent: strings.HasSuffix(no.limit, "max_concurrent_runs")})
+	if no.code == fault.RateLimited && no.reason != quota.ReasonGrantBudget { // a cheaper run may fit the budget
+		advice = r.ticket.Done(limiter.Result{Outcome: limiter.Refused, Concurrent: no.limit == event.GrantSlots})
 	}
 	return r.recordRefusal(run.Refusal{
 		StackID: peer.StackID, Code: no.code, Message: no.message, ResetsAt: no.resetsAt, Reason: no.publicReason(),

@@ -18,6 +18,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/wiring"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/registry"
@@ -217,6 +218,7 @@ const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
 // pair consists of acme, whose runs go to globex, and globex, which has the agent.
 type pair struct {
+	limiter      *limiter.Set
 	files        forward.Files // of acme's runs; nil means none
 	acme, globex *cell
 	runs         *counted // acme's
@@ -251,7 +253,7 @@ func (p *pair) node(t *testing.T, name string) (stop func()) {
 	f := forward.New(forward.Options{
 		Runs: p.runs, Holder: p.acme.runs.Service,
 		Leases: sessions, Peers: p.peers, Peerings: p.peers, Wire: p.wire, ClusterID: "clu_acme", StackID: "stk_acme_1", Deltas: p.acme.hub.Delta, Now: p.now,
-		CheckOutput: p.acme.runs.Outbound.CheckOutput, Files: p.files, Confirm: p.confirm,
+		CheckOutput: p.acme.runs.Outbound.CheckOutput, Files: p.files, Confirm: p.confirm, Limiter: p.limiter,
 	})
 	p.acme.asked.at.Store(sessions)
 	sessions.Start()

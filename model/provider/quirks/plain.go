@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/params"
@@ -14,13 +15,16 @@ import (
 type ChatFunc = func(context.Context, string, *model.ChatRequest, func(model.Delta) error) (*model.ChatResponse, error)
 
 // Plain is the last resort after a refusal whose wording no adapter knows. The zero value is ready for use.
-type Plain struct{ needed Cache[bool] }
+type Plain struct{ until Cache[time.Time] }
+
+// plainFor is short, because the refusal may have been chance and the parameters change the answers.
+const plainFor = time.Minute
 
 // Retry returns chat with one more attempt, without the request's optional parameters. The node then
 // applies the stop sequences. Only a success is remembered.
 func (p *Plain) Retry(chat ChatFunc) ChatFunc {
 	return func(ctx context.Context, name string, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResponse, error) {
-		if p.needed.Of(ctx, name, req) {
+		if time.Now().Before(p.until.Of(ctx, name, req)) {
 			return sendPlain(ctx, chat, name, req, sink)
 		}
 		resp, first := chat(ctx, name, req, sink)
@@ -30,7 +34,7 @@ func (p *Plain) Retry(chat ChatFunc) ChatFunc {
 		}
 		resp, err := sendPlain(ctx, chat, name, req, sink)
 		if err == nil {
-			p.needed.Keep(ctx, name, req, true)
+			p.until.Keep(ctx, name, req, time.Now().Add(plainFor))
 		}
 		return resp, err
 	}

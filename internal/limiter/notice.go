@@ -1,0 +1,65 @@
+package limiter
+
+import "time"
+
+const (
+	minBatch    = 8                      // queued calls
+	vacantAfter = 100 * time.Millisecond // enough for a run to ask for its next call
+)
+
+// Notice is a hint to the other nodes that use a key. If it is lost, they find out later by probing.
+type Notice struct {
+	Key
+	Kind string `json:"kind"`
+}
+
+// The kinds of notices.
+const (
+	starved = "starved" // the sender has no slot
+	yielded = "yielded" // it leaves a slot free for a starved node
+	vacated = "vacated" // its batch has ended
+)
+
+// share tells the other nodes what the end of a call means for them.
+func (s *Set) share(l *limiter, now time.Time, outcome Outcome) {
+	switch {
+	case s.o.Notify == nil:
+	case outcome == Refused && l.mode == byConcurrency && l.active == 0:
+		s.o.Notify(Notice{l.key, starved})
+	case outcome != Served:
+	case l.asked && l.active > 0:
+		l.asked, l.window, l.probeAt = false, l.active, now.Add(l.settling())
+		s.o.Notify(Notice{l.key, yielded})
+	case l.waiting == 0 && l.spare > 0:
+		calls := l.calls
+		time.AfterFunc(vacantAfter, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if l.calls == calls && l.waiting == 0 && l.spare > 0 {
+				l.spare--
+				s.o.Notify(Notice{l.key, vacated})
+			}
+		})
+	}
+}
+
+// Receive applies another node's notice.
+func (s *Set) Receive(n Notice) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l, now := s.limiters[n.Key], time.Now()
+	if l == nil || l.waiting == 0 {
+		return
+	}
+	switch n.Kind {
+	case starved:
+		l.asked = l.mode == byConcurrency && l.active > 1
+	case yielded:
+		l.asked, l.backoffTo, l.spare = false, now, max(l.spare, 1)
+	case vacated:
+		if l.probeAt, l.backoffTo, l.doubt = now, now, 0; now.Sub(l.raisedAt) > time.Second {
+			l.rate, l.raisedAt = 1.4*l.rate, now
+		}
+	}
+	s.dispatch(l, now)
+}
