@@ -48,10 +48,10 @@ func (s *State) Inherit(journals []event.Envelope) error {
 func (s *State) passEnd() {
 	misfits := s.misfits
 	*s = State{
-		plan: s.plan, messages: s.messages, context: s.context, turns: s.turns, calls: s.calls,
+		plan: s.plan, messages: s.messages, turns: s.turns, calls: s.calls,
 		unreported: s.unreported, undecided: s.undecided, answer: s.answer,
+		context: contextState{Window: s.context.Window, start: s.context.start, summarized: s.context.summarized},
 	}
-	s.context.summarizing, s.context.summaryFailed = false, false
 	if n := len(misfits); n == maxMisfits {
 		s.correct(misfits[n-1])
 	} else if n > 0 {
