@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"maps"
-	"mime"
 	"slices"
 	"strconv"
 	"strings"
@@ -154,33 +153,13 @@ func (q *request) create(ctx context.Context, m *message) (taskID string, err er
 
 // input returns a message as the input of a run. Its files are uploaded.
 func (q *request) input(ctx context.Context, m *message) (client.Text, error) {
-	text := m.text()
-	var content []client.InputPart
+	var files []runwatch.File
 	for i, p := range m.Parts {
-		if len(p.Raw) == 0 {
-			continue
+		if name := cmp.Or(p.Filename, "file-"+strconv.Itoa(i+1)); len(p.Raw) > 0 {
+			files = append(files, runwatch.File{Name: name, MediaType: p.MediaType, Data: p.Raw})
 		}
-		name := p.Filename
-		if name == "" {
-			name = "file-" + strconv.Itoa(i+1)
-		}
-		declared := ""
-		if mediaType, parameters, _ := mime.ParseMediaType(p.MediaType); parameters["charset"] != "" {
-			declared = mime.FormatMediaType(mediaType, parameters)
-		}
-		f, err := q.api.CreateFileAs(ctx, name, declared, p.Raw)
-		if err != nil {
-			return client.Text{}, err
-		}
-		content = append(content, client.InputPart{Type: "file", FileID: f.ID})
 	}
-	if content == nil {
-		return client.Text{Type: "text", Text: text}, nil
-	}
-	if text != "" {
-		content = append(content, client.InputPart{Type: "text", Text: text})
-	}
-	return client.Text{Type: "messages", Messages: []client.InputMessage{{Role: "user", Content: content}}}, nil
+	return runwatch.Input(ctx, q.api, m.text(), files)
 }
 
 // text returns the texts and the data of a message, each from a new line.

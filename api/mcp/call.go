@@ -38,6 +38,9 @@ func (t *tools) callAgent(ctx context.Context, call *server.Call) (*server.Resul
 	if create.Input.Text, err = inputText(a.InputSchema, call.Arguments); err != nil {
 		return nil, err
 	}
+	if err := t.applyMeta(ctx, &create); err != nil {
+		return nil, err
+	}
 	if a.Organization != "" { // this cluster then checks the partner's answer
 		create.OutputSchema = a.OutputSchema
 	}

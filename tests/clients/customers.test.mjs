@@ -81,6 +81,16 @@ test("MCP", async (t) => {
   const runOf = (said) => said.match(/run_[0-9A-Z]{26}/)[0];
   assert.equal(await call(name, { text: "hello" }), "echo: hello");
 
+  await t.test("a file and a conversation", async () => {
+    const turn = async (text, files) => {
+      const _meta = { "agentos/conversation_id": "case-1", "agentos/files": files };
+      return (await client.callTool({ name, arguments: { text }, _meta })).content[0].text;
+    };
+    assert.match(await turn("What is the order?", [{ name: "order.txt", data: order.toString("base64") }]), /4711/);
+    assert.match(await turn("/history"), /What is the order/);
+    assert.match(await turn("Read", [{ data: "not base64" }]), /^invalid_request/);
+    assert.match(await turn("Read", [{ file_id: "fil_none" }]), /^not_found/);
+  });
   await t.test("a question", async () => {
     const asks = await call(name, { text: question });
     const [, question_id] = asks.match(/question_id\W+(\w+)/) ?? assert.fail(asks);
