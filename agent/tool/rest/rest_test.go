@@ -83,7 +83,7 @@ func serve(t *testing.T) (address string, client tool.Doer, dropped *atomic.Int3
 				fmt.Fprint(w, strings.Repeat("x", 1<<16))
 			}
 		case "/fails":
-			http.Error(w, "unknown status "+r.FormValue("q")+" for "+r.Header.Get("Authorization"), 422)
+			http.Error(w, "unknown status "+r.FormValue("q")+" for "+r.Header.Get("Authorization"), http.StatusUnprocessableEntity)
 		case "/moved":
 			http.Redirect(w, r, "/works", http.StatusSeeOther)
 		case "/page":
