@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/toolauth"
@@ -57,6 +58,7 @@ func (s *Set) invokeWithRetries(ctx context.Context, kind Kind, in *Invocation) 
 	}
 	key := outageKey{in.Tool.TenantID, in.Tool.ID, xxhash.Sum64(in.Tool.Config)}
 	var failure error
+	var undecided *fault.Error // of an attempt that may have had its effect
 	for n, attempted := 0, began; ; n, attempted = n+1, time.Now() {
 		output, truncated, err := s.attempt(ctx, kind, in)
 		if failure == nil || Unsent(failure) || !Unsent(err) { // a call that was delivered once stays so
@@ -65,13 +67,28 @@ func (s *Set) invokeWithRetries(ctx context.Context, kind Kind, in *Invocation) 
 		if err == nil || fault.Is(err, fault.InvalidRequest) && !Unsent(err) { // the tool has answered
 			s.outages.end(key)
 		}
-		if err == nil || ctx.Err() != nil || !retryable(err, kind.Repeatable(in.Tool, in.Input)) {
+		f := fault.Of(err)
+		again := err != nil && retryable(err, kind.Repeatable(in.Tool, in.Input))
+		switch reader, ok := kind.(interface{ ReadsOnly(*agent.Tool) bool }); {
+		case err == nil || Unsent(err) || ok && reader.ReadsOnly(in.Tool):
+		case f.Code.Retryable() && f.Code != fault.RateLimited:
+			undecided = f
+		case undecided != nil: // the error stays retryable, so that a repetition has the same effect id
+			kept := *undecided
+			kept.Message += " That attempt may have had its effect. A retry was refused: " + f.Message
+			kept.Err, kept.RetryAfter = f.Err, f.RetryAfter
+			failure, again = &kept, again || f.Details["status"] == http.StatusConflict // the key is still in use
+		}
+		if !again || ctx.Err() != nil {
 			return output, truncated, failure
 		}
 		left := min(limit-time.Since(began), window-s.outages.extend(key, attempted, window))
-		asked := fault.Of(err).RetryAfter
+		asked := f.RetryAfter
 		if left <= 0 || asked > left {
-			return nil, false, failure
+			return nil, false, gaveUp(failure, n, limit < window)
+		} else if n == 0 {
+			s.log.Info("retrying a tool call", zap.String("tool_id", in.Tool.ID), zap.String("run_id", in.RunID),
+				zap.String("code", string(f.Code)), zap.Duration("limit", left))
 		}
 		if !retry.Wait(ctx, nil, min(asked+retry.Jitter(retry.Backoff(firstPause, maxPause, n)), left)) {
 			return nil, false, interrupted(ctx, in.Tool, failure)
@@ -80,6 +97,19 @@ func (s *Set) invokeWithRetries(ctx context.Context, kind Kind, in *Invocation) 
 			return nil, false, failure
 		}
 	}
+}
+
+// gaveUp adds to a call's failure how often it was retried, and what limited that.
+func gaveUp(failure error, retries int, byDeadline bool) error {
+	if retries == 0 {
+		return failure
+	}
+	f, limit := *fault.Of(failure), "the tool's retry_for_ms"
+	if byDeadline {
+		limit = "half of the run's remaining time"
+	}
+	f.Message += fmt.Sprintf(" %d attempts failed; retries are limited to %s.", retries+1, limit)
+	return f.Because(failure)
 }
 
 // interrupted returns the error of a call whose context has ended; last is that of its last attempt.
