@@ -44,6 +44,9 @@ type Buyer struct {
 	Approvals bool `json:"approvals,omitempty"`
 	// Cancel says that the buyer has canceled the run.
 	Cancel bool `json:"cancel,omitempty"`
+	// Streamed says that the buyer gets the model's text as it is generated. Once there is any, no limit
+	// waives the fee: the buyer could ask for its answer, and then for work until the limit.
+	Streamed bool `json:"streamed,omitempty"`
 }
 
 // Bill is what a run that has ended costs its buyer.
@@ -59,6 +62,9 @@ type Bill struct {
 // unless the seller's fault or limit has ended the run.
 func Compute(j *Journal, p Price, b Buyer) Bill {
 	cause := j.cause(b)
+	if cause == sellerLimit && b.Streamed && j.OutputTokens+j.Estimated.Output > 0 {
+		cause = buyer
+	}
 	begun := j.begun() || j.end == event.RunCompleted
 	counted := Tokens{j.InputTokens, j.OutputTokens}
 	// The host pays for a call that was stopped, or whose usage is unknown. In a completed run with

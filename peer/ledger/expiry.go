@@ -14,6 +14,7 @@ import (
 
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/peer/receipt"
+	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy/drill"
@@ -172,7 +173,13 @@ func (s *Service) Archive(ctx context.Context, names []string, put func(name str
 		}
 	}
 	for _, l := range s.Known() {
-		prefix := fmt.Sprintf("agentos-%s-%s", l.ID, l.Role)
+		if l.IsLocal() && l.Role == Origin { // the seller's side has the same pages
+			continue
+		}
+		prefix, err := s.archivePrefix(ctx, l)
+		if err != nil {
+			return err
+		}
 		for after := max(copied[prefix], l.Expired); after < l.Countersigned; {
 			content, last, err := s.archiveFile(ctx, l, after)
 			if err != nil {
@@ -186,6 +193,20 @@ func (s *Service) Archive(ctx context.Context, names []string, put func(name str
 		}
 	}
 	return failed
+}
+
+// archivePrefix returns the beginning of the names of a ledger's files. A local ledger continues after a
+// restore or a recovery, with page numbers that the archive may already have.
+func (s *Service) archivePrefix(ctx context.Context, l *Ledger) (prefix string, err error) {
+	if prefix = fmt.Sprintf("agentos-%s-%s", l.ID, l.Role); !l.IsLocal() {
+		return prefix, nil
+	}
+	err = s.view(ctx, func(r storage.Snapshot) error {
+		c, err := registry.GetCluster(r)
+		prefix += "-" + c.ID + "-" + c.StoreEpoch
+		return err
+	})
+	return prefix, err
 }
 
 // archiveFile returns a file with some countersigned pages after a number, and its last page.

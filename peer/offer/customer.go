@@ -39,13 +39,13 @@ func (r *Request) buyerField() string {
 }
 
 // peeringID returns the id of the request's peering. A local one need not exist yet. This
-// organisation's name stands for another of its cells if one is paired, and else for this cluster.
+// organisation's name stands for another of its cells if one was paired, and else for this cluster.
 func (r *Request) peeringID(store storage.Reader) (string, error) {
 	if r.CustomerID == "" {
 		p, err := registry.FindPeering(store, r.Organization)
 		own, _ := registry.GetCluster(store) // without the record, no name is its own
 		named := r.Organization == id.LocalPeerings || r.Organization == own.Organization
-		if !p.IsLocal() && (!named || p.Live() || err != nil && !fault.Is(err, fault.NotFound)) {
+		if !p.IsLocal() && (!named || !fault.Is(err, fault.NotFound)) {
 			return p.ID, err
 		}
 	}
@@ -132,8 +132,11 @@ func (c *Commands) routeCustomer(tx storage.Tx, by tenancy.By, o *registry.Offer
 	if err != nil {
 		return err
 	}
-	const warning = "The customer's runs %s until it accepts the new terms with 'agentos offers use %s/%s'."
+	const warning = "The customer's runs %s until it accepts the new terms in the console, " +
+		"or with POST /v1/federation/catalog/%s/%s:use."
 	switch accepted := target.TermsAt(tx.Now()); {
+	case done.KeyID != "" && !o.Terms.Priced():
+		done.Warnings = append(done.Warnings, "The new customer "+o.PartnerTenantID+" pays nothing, because the offer has no price.")
 	case o.Terms.Exceeds(accepted):
 		done.Warnings = append(done.Warnings, fmt.Sprintf(warning, "are refused", o.Organization, a.ID))
 	case o.Terms.Subcontracts && !accepted.Subcontracts:

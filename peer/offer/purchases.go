@@ -85,16 +85,14 @@ func (c *Catalog) localEntry(ctx context.Context, by *tenancy.Auth, organization
 }
 
 // Budgets returns the budgets that other tenants of this cluster have set for a tenant's purchases. It
-// leaves out one under which an agent is free: those runs count with the seller's own cost.
+// leaves out one whose window has a free run: those count with the seller's own cost.
 func (c *Catalog) Budgets(r storage.Reader, tenantID string, now time.Time) (list []quota.Budget, err error) {
 	for _, p := range c.Purchases(tenantID) {
-		offers, err := registry.ListOffers(r, p.ID)
+		free, err := quota.ReadFreeRuns(r, p.Local.SellerID, p.ID, now)
 		if err != nil {
 			return nil, err
 		}
-		g, _ := p.Export(tenantID)
-		free := func(o registry.Offer) bool { return !new(o.At(now).Terms).Priced() }
-		if len(offers) == 0 || len(offers) != len(g.Agents) || slices.ContainsFunc(offers, free) {
+		if g, _ := p.Export(tenantID); g.Budget() == nil || free.Status(*g.Budget()).Spent > 0 {
 			continue
 		}
 		if err := p.ReadBudgets(r, now); err != nil {

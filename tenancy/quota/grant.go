@@ -100,6 +100,12 @@ func ReadGrantSpend(r storage.Reader, tenantID, peeringID, peerTenantID string, 
 	return s, nil
 }
 
+// ReadFreeRuns reads a counter with one nano-dollar for each free run in a local peering's budget. Those
+// count with the seller's own cost, which the buyer must not learn.
+func ReadFreeRuns(r storage.Reader, tenantID, peeringID string, now time.Time) (*GrantSpend, error) {
+	return ReadGrantSpend(r, tenantID, peeringID, "(free)", now) // no tenant can have this id
+}
+
 func (s *GrantSpend) save(tx storage.Tx) {
 	numbers := []int64{s.c.AtMS}
 	for i := range s.c.Spent {

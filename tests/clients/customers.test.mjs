@@ -35,8 +35,11 @@ test("OpenAI", async (t) => {
     assert.deepEqual((await openai.models.list()).data.map((m) => m.id), [model]);
   });
   await t.test("stream", async () => {
-    const got = await pieces(openai, '/call tool.echo {"a":"hidden"}\n/wait 500ms\n/tokens 5');
-    assert.equal(got.join(""), "w1 w2 w3 w4 w5");
+    let got = [];
+    for (let ms = 250; got.length < 2 && ms <= 16000; ms *= 4) { // deltas reach only those who already follow the run
+      got = await pieces(openai, `/call tool.echo {"a":"hidden"}\n/wait ${ms}ms\n/tokens 5`);
+      assert.equal(got.join(""), "w1 w2 w3 w4 w5");
+    }
     assert.ok(got.length > 1, `got ${got.length} piece, want several`);
   });
   await t.test("a file", async () => {

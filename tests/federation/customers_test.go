@@ -204,7 +204,10 @@ func (s *storefront) privacy(t *testing.T) {
 	events := func(members ...string) string {
 		return bodyAt(t, ann.Client, "/v1/runs/"+ann.Ask(t, ann.Agent, "/call tool.echo {}\n/wait 200ms\n/tokens 3", members...)+"/events")
 	}
-	wantNoTexts(t, events(), "builtin", "tier:fast", "tool.echo")
+	var streamed string // deltas reach only those who already follow the run
+	harness.Poll(time.Minute, time.Millisecond, func() bool { streamed = events(); return strings.Contains(streamed, "model.delta") })
+	wantTexts(t, streamed, "model.delta")
+	wantNoTexts(t, streamed, "builtin", "tier:fast", "tool.echo")
 	wantNoTexts(t, events(`"output_schema":{"type":"object"}`), "w1")
 
 	s.seller.Issue(t, "usr_stray", []string{"tenant_customer"}, nil).Want(t, 403, "GET", "/v1/agents/agt_legal", nil)
@@ -237,6 +240,21 @@ func (s *storefront) limits(t *testing.T) {
 		flood.Want(t, map[bool]int{true: 201, false: 429}[i < 2], "POST", "/v1/agents/agt_legal/runs", harness.Question("/wait 10m"))
 	}
 	buys(t, seller.Customer(t, "tnt_calm"), "hi", "echo: hi")
+	peering := "/v1/federation/peerings/" + seller.Want(t, 200, "GET", localOffers, nil).Str("offers.0.peering_id")
+	wantTexts(t, bodyAt(t, s.root, peering), `"max_concurrent_runs":2`) // the grant's limit counts child runs
+
+	// The seller's step limit waives the fee only if the customer got no text.
+	endless := strings.Repeat("/call tool.echo {}\n", 16)
+	buys(t, seller.Customer(t, "tnt_reader", `"stream":true`), endless, "step_limit", `"cost_usd":0.25`)
+	buys(t, seller.Customer(t, "tnt_blind"), endless, "step_limit", `"cost_usd":0}`)
+
+	// After a free run, the budget's spending would reveal the seller's cost.
+	trial := seller.Customer(t, "tnt_trial", `"budget":{"max_cost_usd":100,"window":"month"}`)
+	const offer = `{"offer":{"tenant_id":%q,"agent_id":"agt_legal","customer_id":"tnt_trial","terms":{"per_run_usd":%v}}}`
+	s.root.Want(t, 200, "POST", localOffers, harness.JSON(offer, seller.ID, 0))
+	buys(t, trial, "hi", "echo: hi")
+	s.root.Want(t, 200, "POST", localOffers, harness.JSON(offer, seller.ID, 0.25))
+	wantNoTexts(t, bodyAt(t, trial.Client, "/v1/usage"), `"grant"`)
 }
 
 // departments pass a run through three local hops with max_hops 1, and refuse a fourth and a loop.

@@ -68,7 +68,7 @@ func (q *request) showCatalogEntry() error {
 		return err
 	}
 	v := entryView{catalogEntry: catalogEntry{e}}
-	if e.Details != nil && q.rights().May("tenants:admin") {
+	if e.Details != nil && (q.rights().May("tenants:admin") || q.rights().Customer()) {
 		if err := q.prepareUse(&v); err != nil {
 			return err
 		}
@@ -83,6 +83,10 @@ func (q *request) prepareUse(v *entryView) error {
 	shown, err := json.Marshal(shownOffer{v.Terms, v.Announced, v.Digest})
 	if err != nil {
 		return err
+	}
+	if q.rights().Customer() { // it accepts the terms, and has no other choices
+		v.Shown, v.Use = string(shown), new(client.OfferUse)
+		return nil
 	}
 	rulesets, err := q.api.Rulesets().Page(ctx, "", client.MaxLimit)
 	if err != nil {

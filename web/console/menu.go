@@ -51,11 +51,19 @@ var memberMenu = []entry{
 	{Group: "Your work", Path: "files", Name: "Files", Scopes: "runs:read"},
 }
 
+// customerMenu is what customers have beside memberMenu.
+var customerMenu = []entry{
+	{Group: "Your work", Path: "catalog", Name: "Catalogue", Scopes: "agents:read"},
+	{Group: "Your work", Path: "usage", Name: "Usage", Scopes: "offers:use"},
+}
+
 // entries returns the menu of the reader.
 func (q *request) entries() []entry {
 	all := menu
 	if q.rights().Member() {
 		all = memberMenu
+	} else if q.rights().Customer() {
+		all = slices.Concat(memberMenu, customerMenu)
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(e entry) bool {
 		return e.Operators && !q.c.o.Operators || !slices.ContainsFunc(strings.Fields(e.Scopes), q.rights().May)

@@ -27,6 +27,9 @@ func (r rights) May(scope string) bool {
 // Member reports whether the reader is a tenant member, to whom most routes are closed whatever its scopes.
 func (r rights) Member() bool { return slices.Contains(r.Roles, "tenant_member") }
 
+// Customer is like Member, for a customer.
+func (r rights) Customer() bool { return slices.Contains(r.Roles, "tenant_customer") }
+
 // rights returns those of the reader.
 func (q *request) rights() rights {
 	if q.allowed == nil {

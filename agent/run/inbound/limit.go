@@ -4,6 +4,7 @@ import (
 	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/quota"
@@ -103,6 +104,13 @@ func (ad *admission) open(tx storage.Tx, st *state.State) error {
 	if ad.spend != nil {
 		ad.Grant.Made = ad.spend.Reserve(tx, ad.Grant.CostNUSD)
 	}
+	if ad.spend != nil && ad.Sale == nil && id.IsLocalPeering(ad.Grant.PeeringID) {
+		free, err := quota.ReadFreeRuns(tx, st.TenantID, ad.Grant.PeeringID, tx.Now())
+		if err != nil {
+			return err
+		}
+		free.Settle(tx, ad.Grant.Made, 0, 1)
+	}
 	if ad.counter.Limit == state.NoLimit() {
 		return st.SaveAccount(tx, &ad.Account)
 	}
@@ -128,6 +136,6 @@ func (c *Commands) buyersLimits(r storage.Reader, in *Inbound, options *run.RunO
 		Cost:   ad.Sale.Source == state.ByRequest,
 		Schema: !fixedSchema && state.JSONMember(state.JSONMember(asked.Record, "request"), "output_schema") != nil,
 
-		Approvals: in.MayApprove,
+		Approvals: in.MayApprove, Streamed: in.Offer != nil && in.Offer.Stream,
 	}, err
 }

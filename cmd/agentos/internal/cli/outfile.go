@@ -24,7 +24,7 @@ func OpenOut(name string) (*OutFile, error) {
 	}
 	info, err := os.Stat(name)
 	if os.IsPathSeparator(name[len(name)-1]) || err == nil && info.IsDir() {
-		return nil, UsageError("--out must be a file, but %s is a directory", name)
+		return nil, UsageError("the output must be a file, but %s is a directory", name)
 	}
 	if err == nil && !info.Mode().IsRegular() {
 		f, err := os.OpenFile(name, os.O_WRONLY, 0)
@@ -53,7 +53,7 @@ func OpenOut(name string) (*OutFile, error) {
 func OpenNewOut(name string) (*OutFile, error) {
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
 		return nil, Fail(ExitConflict, fmt.Errorf("refusing to overwrite %s: the file may contain a key",
-			name), "specify a new file with --out")
+			name), "specify a new file")
 	}
 	return OpenOut(name)
 }
@@ -68,7 +68,7 @@ func (o *OutFile) PutSecret(secret string) (shown string, err error) {
 		err = o.Commit()
 	}
 	if err != nil {
-		return secret, fmt.Errorf("failed to save the new secret to the --out file, so the secret is printed instead: %w", err)
+		return secret, fmt.Errorf("failed to save the new secret to its file, so the secret is printed instead: %w", err)
 	}
 	return "in " + o.name, nil
 }
