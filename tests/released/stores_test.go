@@ -27,6 +27,7 @@ import (
 var storeCommits = []string{
 	harness.FirstRelease, "17366f2", "ab6c66b", "27d159f", harness.SecondRelease, "476a9328", "8d4ab5c4", "848e1f21",
 	"37a82de0", "fc487da1", "8832a2ec", "69412261", "34b76c48", "1a0dfc2b", "0ec9ca6e", "e9ef616a", "b908835b",
+	"3dcad1ab",
 }
 
 const (
@@ -44,6 +45,7 @@ type manifest struct {
 	TenantKey     string `json:"tenant_key"`
 	WebhookSecret string `json:"webhook_secret,omitempty"`
 	MemberKey     string `json:"member_key,omitempty"`
+	CustomerKey   string `json:"customer_key,omitempty"`
 	// Interrupted is the run that was running when the node was killed.
 	Interrupted string `json:"interrupted"`
 	// Waiting are two runs that wait for an approval, from store version 3 on.
@@ -104,6 +106,9 @@ func openFixture(t *testing.T, version int, server *receiver) {
 	completes(t, tenant, m.Interrupted)
 	if version >= 17 {
 		checkMember(t, n.Client(m.MemberKey))
+	}
+	if version >= 18 {
+		checkCustomer(t, n.Client(m.CustomerKey))
 	}
 	if version >= 3 {
 		approve(t, tenant, m.Waiting[0])
@@ -288,5 +293,19 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// checkCustomer buys a run with a customer's key, and waits until its ledger has the receipt.
+func checkCustomer(t *testing.T, customer *harness.Client) {
+	t.Helper()
+	defer customer.Close()
+	receipt := "/v1/runs/" + customer.Ask(t, "agt_shop", "hello") + "/receipt"
+	var last harness.Answer
+	if !harness.Poll(time.Minute, 50*time.Millisecond, func() bool {
+		last = customer.Do(t, "GET", receipt, nil)
+		return last.Str("receipt.state") == "agreed"
+	}) {
+		t.Errorf("got the receipt %s, want an agreed one", last.Body)
 	}
 }

@@ -50,6 +50,7 @@ func writeFixture(t *testing.T, versionText string) {
 	fills := []func(){
 		w.version1, w.version2, w.version3, w.version4, w.version5, w.version6, w.version7, w.version8, w.version9,
 		w.version10, w.version11, w.version12, w.version13, w.version14, w.version15, w.version16, w.version17,
+		w.version18,
 	}
 	for _, fill := range fills[:version] {
 		fill()
@@ -470,4 +471,18 @@ func (w *fixtureWriter) version17() {
 	w.put(w.tenant, "/v1/budgets/users", `{"budget":{"per":"user","max_cost_usd":100,"window":"month"}}`)
 	// This leaves a counter, which is not among the reads because it resets with the month.
 	w.finish(createRun(w.t, w.tenant, "within a budget", map[string]any{"context": map[string]string{"user_id": "ann"}}))
+}
+
+// version18 adds a REST tool with retries, a resumed run, and a customer that has bought a run.
+func (w *fixtureWriter) version18() {
+	w.put(w.tenant, "/v1/tools/tool.shop", `{"tool":{"kind":"rest","retry_for_ms":5000,"config":{"url":"http://`+fixtureServer+`",
+		"operations":[{"name":"list","description":"Lists orders.","method":"GET","path":"/orders"}]}}}`)
+	w.put(w.tenant, "/v1/agents/agt_shop", `{"agent":{"tool_ids":["tool.echo"]}}`)
+	question := harness.Question(`/call tool.echo {"order":1}`, `"run_options":{"max_steps":2}`)
+	source := w.finish(w.send(w.tenant, "POST", "/v1/agents/agt_shop/runs", question).Str("run.run_id"))
+	w.finish(w.send(w.tenant, "POST", "/v1/runs/"+source+":resume", `{}`).Str("run.run_id"))
+	seller := harness.Tenant{Client: w.tenant, ID: "tnt_fixture", Agent: "agt_shop", Root: w.admin}
+	customer := seller.Customer(w.t, "tnt_customer")
+	w.CustomerKey = customer.Key
+	checkCustomer(w.t, customer.Client)
 }
