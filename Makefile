@@ -92,7 +92,7 @@ test: build
 
 # The packages whose goroutines share the most state. The part `race-packages` of `faults` has the others.
 CONCURRENT = $(addprefix ./,storage/... agent/event agent/loop agent/queue model peer/cluster peer/gossip peer/link peer/tunnel \
-	peer/forward api node/nodetest)
+	peer/forward api node/nodetest internal/limiter)
 
 # The race detector needs a C compiler, and compiles everything again. It slows clusters so much that few can run at once.
 race-tests = $(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS) -p 2 -parallel 2 $(1) || code=1)
