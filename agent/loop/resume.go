@@ -105,7 +105,7 @@ func (c *toolCall) child() string {
 func (s *State) reopen(c *toolCall) {
 	if c.inherited = true; c.requested != nil {
 		c.reopened, c.childRunID = true, c.child()
-		c.uncertain = c.uncertain || c.childRunID != "" || c.outcome == nil || !harmless(c.outcome.Error)
+		c.uncertain = c.uncertain || c.childRunID != "" || c.reply != nil || c.outcome == nil || !harmless(c.outcome.Error)
 		if effect := effectOf(c.ToolID, c.requested.Input); s.undecided[effect] == c.effectID {
 			delete(s.undecided, effect)
 		}
