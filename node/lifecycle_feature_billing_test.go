@@ -145,7 +145,7 @@ func expectedFee(w *world, r *modelRun, done work, model modelWork) (owed, waive
 	switch {
 	case r.final == event.RunCompleted:
 		return true, false
-	case model.calls == 0 && sold == notReceived:
+	case model.calls == 0 && sold == notReceived && (r.source == nil || len(r.requested) == 0): // or it resumed a call
 		return false, true
 	case failed && done.calm && (sold == serverFailed || model.exact && model.lastFailed && !done.byLimit):
 		w.tally["lines of failed sellers"]++

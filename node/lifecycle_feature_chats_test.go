@@ -116,7 +116,7 @@ func checkChats(w *world) {
 	for _, c := range stateOf[chatCalls](w).all {
 		var effective []*modelRun
 		for _, r := range w.runs {
-			if r.request != c.request || r.parent != nil || r.org.index != c.request.origin {
+			if r.request != c.request || r.parent != nil || r.source != nil || r.org.index != c.request.origin {
 				continue
 			}
 			if r.final != event.RunCanceled || len(r.requested) > 0 {
