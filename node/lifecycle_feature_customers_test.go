@@ -91,7 +91,11 @@ func storedInShop(w *world, c change) bool {
 func openShop(w *world) {
 	s, o := stateOf[shop](w), w.orgs[0]
 	s.admin = o.addTenant(shopID)
-	_, err := s.admin.PutAgent(w.ctx(), shopAgent, client.Agent{
+	var builtinOnly client.TenantUpdate // a tenant without a backend may use any that isn't exclusive
+	builtinOnly.Entitlements.ModelBackendsAllowed = client.Some([]string{"builtin"})
+	_, err := o.operator.UpdateTenant(w.ctx(), shopID, builtinOnly)
+	w.must(err)
+	_, err = s.admin.PutAgent(w.ctx(), shopAgent, client.Agent{
 		Name: "Shop", ModelRef: "builtin/echo-1", Instructions: mark("recipe", 0), MemoryOwner: "partner",
 		ToolIDs: []string{"tool.ask", "tool.kv.put", "tool.kv.get"},
 	})
