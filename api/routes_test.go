@@ -40,6 +40,8 @@ var samples = map[string]sample{
 	"GET /v1/federation/health":                 {status: 200},
 	"GET /openapi/{name}.yaml":                  {status: 200},
 	"GET /docs/":                                {status: 200},
+	"GET /v1/run-trends":                        {status: 200},
+	"GET /v1/cluster-activity":                  {status: 200},
 	"GET /v1/run-stats":                         {status: 200},
 	"GET /v1/runs":                              {status: 200},
 	"GET /v1/agents":                            {status: 200},

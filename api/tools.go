@@ -39,6 +39,13 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			return tools, next, index, err
 		},
 		put: func(ctx context.Context, by tenancy.Actor, t agent.Tool) (*agent.Tool, bool, uint64, error) {
+			keep, err := c.flag("keep_secrets")
+			if keep {
+				err = c.s.o.Catalog.KeepSecrets(ctx, by.Auth.TenantID, &t)
+			}
+			if err != nil {
+				return nil, false, 0, err
+			}
 			stored, isNew, index, err := c.s.o.Catalog.PutTool(ctx, by, t)
 			return redacted(stored), isNew, index, err
 		},

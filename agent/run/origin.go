@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -17,6 +18,17 @@ type Origin struct {
 	// TenantID is the tenant's id at the origin.
 	TenantID string `json:"tenant_id"`
 }
+
+// Buyer returns the origin's name in lists and trends: its organisation, or LocalBuyer.
+func (o *Origin) Buyer() string {
+	if id.IsLocalPeering(o.PeeringID) {
+		return LocalBuyer(o.TenantID)
+	}
+	return o.Organization
+}
+
+// LocalBuyer returns the name of a buying tenant of this cluster.
+func LocalBuyer(tenantID string) string { return id.LocalPeerings + "/" + tenantID }
 
 // Brokering is what an executor knows of a run that its sender brokers for a third organisation.
 type Brokering struct {

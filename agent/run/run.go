@@ -135,6 +135,9 @@ type Run struct {
 	// ResumeOf is the run that this one continues, and ResumedBy the run that continues this one.
 	ResumeOf  string `json:"resume_of,omitempty"`
 	ResumedBy string `json:"resumed_by,omitempty"`
+	// Only lists have InputPreview and Buyer, which is an organisation or prg_local/TENANT.
+	InputPreview string `json:"input_preview,omitempty"`
+	Buyer        string `json:"buyer,omitempty"`
 	// ConversationName is the id in the request. For a tenant member, ConversationID is derived from it.
 	ConversationName string `json:"-"`
 }
@@ -318,3 +321,6 @@ func Hash(texts ...string) string {
 	var sum [sha256.Size]byte
 	return hex.EncodeToString(h.Sum(sum[:0]))
 }
+
+// ProbeLabel is on the runs with which "agentos validate" checks a deployment.
+const ProbeLabel = "agentos.validate"

@@ -186,6 +186,9 @@ type Run struct {
 	// ResumeOf is the run that this one continues, and ResumedBy the run that continues this one.
 	ResumeOf  string `json:"resume_of,omitempty"`
 	ResumedBy string `json:"resumed_by,omitempty"`
+	// Only lists have InputPreview and Buyer, which is an organisation or prg_local/TENANT.
+	InputPreview string `json:"input_preview,omitempty"`
+	Buyer        string `json:"buyer,omitempty"`
 }
 
 // ChildRun is a run that a call of an agent created.
@@ -369,6 +372,9 @@ type RunFilter struct {
 	FailedCalls bool
 	// ForwardedFrom selects the runs that this organisation has forwarded here. Earlier releases ignore it.
 	ForwardedFrom string
+	// Search selects the runs with all of its words, and Partner those of a buyer or at a seller. With
+	// either, a page may be empty although more follow. Earlier releases ignore both.
+	Search, Partner string
 }
 
 // Runs lists runs, newest first.
@@ -380,6 +386,8 @@ func (c *Client) Runs(f RunFilter) *List[Run] {
 	set(q, "conversation_id", f.ConversationID)
 	set(q, "parent_run_id", f.ParentRunID)
 	set(q, "forwarded_from", f.ForwardedFrom)
+	set(q, "search", f.Search)
+	set(q, "partner", f.Partner)
 	set(q, "from", stamp(f.From))
 	set(q, "to", stamp(f.To))
 	if f.FailedCalls {

@@ -17,7 +17,7 @@ type order struct {
 
 var orders = []order{
 	{"agent/run", []string{
-		".", "partner", "internal/state", "history", "query", "service", "toolqueue", "chat", "resume", "replay", // the local path
+		".", "partner", "trend", "internal/state", "history", "query", "service", "toolqueue", "chat", "resume", "replay", // the local path
 		"outbound", "inbound", "facts", "retention", "reconcile", "wiring",
 	}},
 	{"cmd/agentos", []string{

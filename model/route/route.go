@@ -110,6 +110,8 @@ func notFound(ref string) error {
 	hint := ""
 	if name := ref[strings.LastIndexAny(ref, "/:")+1:]; slices.Contains(model.Tiers(), name) && ref != TierPrefix+name {
 		hint = " Did you mean " + TierPrefix + name + "?"
+	} else if slices.Contains(model.Tiers(), name) {
+		hint = " A platform administrator must connect a model for this tenant."
 	}
 	return fault.New(fault.NotFound,
 		"There is no model %q that this tenant may use; see GET /v1/models for the available models.%s", ref, hint).

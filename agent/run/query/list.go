@@ -43,10 +43,12 @@ type Filter struct {
 	FailedCalls bool
 	// ForwardedFrom selects the runs that this organisation has forwarded here.
 	ForwardedFrom string
+	// Search selects the runs that contain each of its words, and Partner those of a buyer or at a seller.
+	Search, Partner string
 	// Owner selects the runs of this tenant member. ConversationID is then the member's own name for it.
 	Owner string
 
-	// searched counts the bytes of journals that find has read for FailedCalls.
+	// searched counts the bytes of journals that find has read for FailedCalls, and the cost of Search.
 	searched int
 }
 
@@ -62,6 +64,8 @@ func (f *Filter) validate() error {
 		return fault.Invalid("user_id", "user_id must be at most %d bytes, without control characters.", run.MaxContextText)
 	case f.ConversationID != "" && !id.Valid(f.ConversationID):
 		return fault.Invalid("conversation_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+	case len(f.Search) > maxSearchText:
+		return fault.Invalid("search", "search must be at most %d bytes.", maxSearchText)
 	case len(f.Labels) > run.MaxLabels:
 		return fault.Invalid("label", "The filter must have at most %d labels.", run.MaxLabels)
 	}
@@ -91,8 +95,13 @@ func (f *Filter) String() string {
 	if f.ForwardedFrom != "" {
 		b = append(b, "", "forwarded_from", f.ForwardedFrom)
 	}
+	if f.searches() {
+		b = append(b, "", "search", f.Search, f.Partner)
+	}
 	return run.Hash(b...)
 }
+
+func (f *Filter) searches() bool { return f.Search != "" || f.Partner != "" }
 
 // firstEntry returns what all entries of runs created at t or later have before them, and all earlier ones behind; "" if t is zero.
 func firstEntry(t time.Time) string {
@@ -178,7 +187,7 @@ func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f F
 		size := 0
 		for i, entry := range entries {
 			_, runID, _ := strings.Cut(entry, "/")
-			one, err := ReadRun(v, state.KeysOf(tenantID, runID), false)
+			one, _, _, err := readListed(v, state.KeysOf(tenantID, runID))
 			if state.Unreadable(err) {
 				s.log.Error("skipped unreadable record while listing runs", zap.Error(err))
 				continue
@@ -279,9 +288,10 @@ func (f *Filter) findAll(r storage.Reader, tenantID string, limit int) (entries 
 }
 
 // matches applies to the run of an entry what no index covers: whether it waits, whether its
-// user is one of this organisation, who has forwarded it, and whether a call has failed.
+// user is one of this organisation, who has forwarded it, its texts, and whether a call has failed.
 func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err error) {
-	if f.Status != run.StatusWaiting && f.UserID == "" && !f.FailedCalls && f.ForwardedFrom == "" && f.Owner == "" {
+	if f.Status != run.StatusWaiting && f.UserID == "" && !f.FailedCalls && f.ForwardedFrom == "" && f.Owner == "" &&
+		!f.searches() {
 		return true, nil
 	}
 	_, runID, _ := strings.Cut(entry, "/")
@@ -305,6 +315,9 @@ func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err
 	if ok = ok && (f.ForwardedFrom == "" || st.Remote.FromPeer()); ok && f.ForwardedFrom != "" {
 		in, unread := state.ReadInbound(r, st.Keys)
 		ok, err = unread == nil && in.Organization == f.ForwardedFrom, unread
+	}
+	if ok && f.searches() {
+		ok, err = f.matchesSearch(r, st.Keys)
 	}
 	if ok && f.FailedCalls {
 		ok, err = f.hasFailedCall(r, st)

@@ -83,18 +83,31 @@ func (s *Service) ErrorForPeer(err error) *fault.Error {
 
 // ReadRun assembles a run from its record, its state and its final event.
 func ReadRun(r storage.Reader, k state.Keys, withInput bool) (*run.Run, error) {
-	st, err := state.ReadState(r, k)
+	st, rec, req, err := readParts(r, k)
 	if err != nil {
 		return nil, err
+	}
+	return assemble(r, st, rec, req, withInput)
+}
+
+func readParts(r storage.Reader, k state.Keys) (*state.State, *state.Record, *run.Request, error) {
+	st, err := state.ReadState(r, k)
+	if err != nil {
+		return nil, nil, nil, err
 	}
 	rec, err := state.ReadRecord(r, k)
 	if err != nil {
-		return nil, err
+		return nil, nil, nil, err
 	}
 	req, err := rec.DecodeRequest()
 	if err != nil {
-		return nil, state.ErrDamaged("request", k, err)
+		return nil, nil, nil, state.ErrDamaged("request", k, err)
 	}
+	return st, rec, &req, nil
+}
+
+func assemble(r storage.Reader, st *state.State, rec *state.Record, req *run.Request, withInput bool) (_ *run.Run, err error) {
+	k := st.Keys
 	out := &run.Run{
 		TenantID: k.TenantID, AgentID: rec.AgentID, AgentRevision: st.AgentRevision, ID: k.RunID, Status: st.Status,
 		CreatedAt: state.TimeOf(rec.CreatedMS), StartedAt: TimeOrNil(st.StartedMS), CompletedAt: TimeOrNil(st.CompletedMS),

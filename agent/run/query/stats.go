@@ -39,9 +39,6 @@ const (
 	sampleBytes = 2 << 20 // of requests
 )
 
-// probeLabel is on the runs with which "agentos validate" checks a deployment.
-const probeLabel = "agentos.validate"
-
 // Stats returns the statistics of a tenant's runs. Its cost doesn't grow with the store.
 func (s *Service) Stats(ctx context.Context, r storage.Read, tenantID string, from time.Time) (*Stats, uint64, error) {
 	out := &Stats{From: from, CountLimit: countLimit}
@@ -110,7 +107,7 @@ func withoutTests(r storage.Reader, tenantID string, runIDs []string) (kept []*s
 	return kept, nil
 }
 
-// isProbe reports whether a run has probeLabel, and the size of its request.
+// isProbe reports whether a run has run.ProbeLabel, and the size of its request.
 func isProbe(r storage.Reader, k state.Keys) (probe bool, size int, err error) {
 	rec, err := state.ReadRecord(r, k)
 	if err != nil {
@@ -120,7 +117,7 @@ func isProbe(r storage.Reader, k state.Keys) (probe bool, size int, err error) {
 	if err != nil {
 		return false, 0, state.ErrDamaged("request", k, err)
 	}
-	return req.Context.Labels[probeLabel] != "", len(rec.Request), nil
+	return req.Context.Labels[run.ProbeLabel] != "", len(rec.Request), nil
 }
 
 // latencyOf computes the percentiles by the nearest-rank method.

@@ -155,6 +155,16 @@ paths:
           in: query
           description: Only runs that this organisation has forwarded here. A page may be empty and still have a cursor.
           schema: {type: string}
+        - name: search
+          in: query
+          description: >-
+            Only runs that contain each of these words in their ids, partner, labels, input, output or error. A page examines at most
+            2,000 runs, so it may be empty and still have a cursor.
+          schema: {type: string, maxLength: 256}
+        - name: partner
+          in: query
+          description: Only runs of this buyer, and those forwarded to this organisation. Pages are as with `search`.
+          schema: {type: string}
         - name: failed_calls
           in: query
           description: Only runs with a tool call that has failed, timed out or been denied. A page may be empty and still have a cursor.
@@ -235,6 +245,100 @@ paths:
               schema: {$ref: "#/components/schemas/RunStatsAnswer"}
               examples:
                 stats: {externalValue: examples/run-stats-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/run-trends:
+    get:
+      operationId: runTrendsGet
+      tags: [runs]
+      summary: Report the tenant's runs, latency, cost and revenue over time
+      description: Tests are not counted. Cost and revenue need the scope `tenants:admin`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - name: days
+          in: query
+          description: The number of UTC days up to today. One day is reported by hour.
+          schema: {type: integer, minimum: 1, maximum: 31, default: 7}
+        - name: agent_id
+          in: query
+          description: Only this agent.
+          schema: {type: string}
+        - name: buyer
+          in: query
+          description: Only this organisation, or `prg_local/TENANT` for a tenant of this cluster.
+          schema: {type: string}
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The report.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TrendsAnswer"}
+              examples:
+                report: {externalValue: examples/run-trends-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/cluster-activity:
+    get:
+      operationId: clusterActivityGet
+      tags: [runs]
+      summary: Report the totals of all tenants, and each node's load
+      description: It names no tenant, agent or buyer.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - name: days
+          in: query
+          description: The number of UTC days up to today. One day is reported by hour.
+          schema: {type: integer, minimum: 1, maximum: 31, default: 7}
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The report.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterActivityAnswer"}
+              examples:
+                report: {externalValue: examples/cluster-activity-get.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -1244,6 +1348,10 @@ paths:
         - apiKey: []
       x-agentos-scope: tools:write
       parameters:
+        - name: keep_secrets
+          in: query
+          description: Keep the secrets that the body has as `********`. The tool's URL and other connection settings must be unchanged.
+          schema: {type: boolean, default: false}
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -6181,6 +6289,8 @@ components:
         agent_revisions: {type: array, items: {type: integer, format: int64}, description: "All revisions by which it has worked, in order."}
         candidate: {type: boolean, description: It has its own definition in place of the agent's.}
         resume_of: {type: string, description: The run that it continues.}
+        input_preview: {type: string, description: "In lists: the first 200 bytes of the input's text."}
+        buyer: {type: string, description: "In lists: the organisation, or `prg_local/TENANT`, that has sent the run or its root run."}
         resumed_by: {type: string, description: The run that continues it.}
         replay_of: {type: string, description: The run that it replays.}
     ChildRun:
@@ -6553,6 +6663,61 @@ components:
                 runs: {type: integer, minimum: 0, description: How many runs were measured.}
                 p50_ms: {type: integer, format: int64, minimum: 0}
                 p95_ms: {type: integer, format: int64, minimum: 0}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    TrendSum:
+      type: object
+      description: The figures of a period, an agent or a buyer.
+      required: [completed, failed, canceled, p50_ms, p95_ms]
+      properties:
+        start: {type: string, format: date-time, description: The start of a period.}
+        id: {type: string, description: "An agent or a buyer. Absent for model calls without an agent, and for the tenant's own use."}
+        completed: {type: integer, format: int64, minimum: 0}
+        failed: {type: integer, format: int64, minimum: 0}
+        canceled: {type: integer, format: int64, minimum: 0}
+        p50_ms: {type: integer, format: int64, minimum: 0, description: "The median time from creation to completion, within 10 %."}
+        p95_ms: {type: integer, format: int64, minimum: 0}
+        cost_usd: {type: number, description: "Absent if zero, for hours, and without the scope `tenants:admin`."}
+        revenue_usd: {type: number, description: Absent like the cost.}
+    Trends:
+      type: object
+      description: Ended runs over time, and for the 20 largest agents and buyers.
+      required: [window, total, series, agents, buyers]
+      properties:
+        window: {type: string, enum: [hour, day]}
+        total: {$ref: "#/components/schemas/TrendSum"}
+        series: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
+        agents: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
+        buyers: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
+    TrendsAnswer:
+      type: object
+      required: [trends, tenant_id, correlation_id]
+      properties:
+        trends: {$ref: "#/components/schemas/Trends"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    NodeLoad:
+      type: object
+      required: [stack_id, workers, running, forwarded]
+      properties:
+        stack_id: {type: string}
+        workers: {type: integer, minimum: 0, description: How many runs it can execute at once.}
+        running: {type: integer, minimum: 0}
+        forwarded: {type: integer, minimum: 0, description: The runs that it follows at their sellers.}
+    ClusterActivity:
+      type: object
+      required: [trends, queued, nodes, has_agents, has_backends]
+      properties:
+        trends: {$ref: "#/components/schemas/Trends"}
+        queued: {type: integer, format: int64, minimum: 0, description: The runs that wait for a worker.}
+        nodes: {type: array, items: {$ref: "#/components/schemas/NodeLoad"}}
+        has_backends: {type: boolean, description: There is a model backend besides the built-in one.}
+        has_agents: {type: boolean, description: "False if there are at most 20 tenants, and none has an agent."}
+    ClusterActivityAnswer:
+      type: object
+      required: [activity, tenant_id, correlation_id]
+      properties:
+        activity: {$ref: "#/components/schemas/ClusterActivity"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     DryRunAnswer:

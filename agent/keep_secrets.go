@@ -1,0 +1,58 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"reflect"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/storage"
+)
+
+// KeepSecrets replaces the members of t's config that are as RedactConfig shows them by the stored
+// ones. The rest of the config must be unchanged, so that a caller who doesn't know a secret can't
+// have it sent to another server, or with other requests.
+func (c *Catalog) KeepSecrets(ctx context.Context, tenantID string, t *Tool) error {
+	found, _, err := c.GetTool(ctx, storage.Read{Consistency: storage.Linearizable}, tenantID, t.ID)
+	if fault.Is(err, fault.NotFound) {
+		return nil // the put refuses placeholders
+	} else if err != nil {
+		return err
+	}
+	before := *found
+	shown, sent := membersOf(RedactConfig(before.Config)), membersOf(t.Config)
+	if c.unseal != nil {
+		c.unseal(&before)
+	}
+	stored, config, kept := membersOf(before.Config), maps.Clone(sent), ""
+	for _, name := range []string{"oauth", "signing_secret", "headers"} {
+		if sent[name] != nil && equalJSON(sent[name], shown[name]) && !equalJSON(shown[name], stored[name]) {
+			config[name], kept = stored[name], name
+		}
+	}
+	if kept == "" {
+		return nil
+	}
+	for _, harmless := range []string{"signing_secret", "headers", "timeout_ms", "tools", "max_data_classification"} {
+		delete(sent, harmless)
+		delete(shown, harmless)
+	}
+	if t.Kind != before.Kind || !maps.EqualFunc(sent, shown, equalJSON) {
+		return fault.Invalid("config."+kept,
+			"config.%s must be entered again, because the tool's URL or other connection settings have changed.", kept)
+	}
+	t.Config, err = rawjson.Marshal(config)
+	return err
+}
+
+func membersOf(object json.RawMessage) (members map[string]json.RawMessage) {
+	_ = json.Unmarshal(object, &members) // other values have none
+	return members
+}
+
+func equalJSON(a, b json.RawMessage) bool {
+	var x, y any
+	return json.Unmarshal(a, &x) == nil && json.Unmarshal(b, &y) == nil && reflect.DeepEqual(x, y)
+}

@@ -1,0 +1,47 @@
+package onenode_test
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// Searches and trends cover the tenant's own runs. Trends leave tests out, and money needs its scope.
+func TestRunSearchAndTrends(t *testing.T) {
+	root := suite.Shared(t).Admin(t)
+	tn, other := harness.NewTenant(t, root, nil), harness.NewTenant(t, root, nil)
+	finish := func(text string, members ...string) string {
+		runID := tn.Ask(t, tn.Agent, text, members...)
+		tn.Journal(t, runID)
+		return runID
+	}
+	street := finish("Die Straße zum Café" + strings.Repeat(" und weiter", 50) + " agentos.validate")
+	failed := finish("/error policy_blocked", `"context":{"labels":{"shop":"Oslo"}}`)
+	for search, want := range map[string]string{
+		"cafe\u0301 STRASSE": street, "validate": street, "oslo blocked": failed, failed[20:]: failed, "oslo café": "",
+	} {
+		path := "/v1/runs?search=" + url.QueryEscape(search)
+		if got := tn.Want(t, 200, "GET", path, nil); got.Str("runs.0.run_id") != want || got.At("runs.1") != nil {
+			t.Errorf("%q: got %s, want only the run %q", search, got.Body, want)
+		}
+		if got := other.Want(t, 200, "GET", path, nil); got.At("runs.0") != nil {
+			t.Errorf("%q in another tenant: got %s, want no runs", search, got.Body)
+		}
+	}
+	tn.Want(t, 400, "GET", "/v1/runs?search="+strings.Repeat("a", 257), nil)
+	tn.Want(t, 400, "GET", "/v1/run-trends?days=32", nil)
+
+	finish("hello", `"context":{"labels":{"agentos.validate":"now"}}`)
+	tn.Journal(t, tn.Want(t, 201, "POST", "/v1/runs/"+failed+":replay", nil).Str("run.run_id"))
+	user := tn.Issue(t, "usr_a", []string{"tenant_user"}, nil)
+	for reader, want := range map[*harness.Client]string{tn.Client: "1 1 true", user: "1 1 false", other.Client: "0 0 false"} {
+		a := reader.Want(t, 200, "GET", "/v1/run-trends", nil)
+		got := fmt.Sprint(a.Int("trends.total.completed"), a.Int("trends.total.failed"), strings.Contains(string(a.Body), "_usd"))
+		if got != want {
+			t.Errorf("completed, failed and money: got %s, want %s: %s", got, want, a.Body)
+		}
+	}
+}
