@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/docload"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/documents"
 )
@@ -54,7 +55,7 @@ func memoryListCommand(a *cli.App) *cobra.Command {
 		Heads:  []string{"key", "source", "updated", "value"},
 		Layout: cli.Layout{Optional: []string{"updated"}, Below: []string{"value"}, MaxLines: 2},
 		Row: func(t *cli.Table, m client.Memory) {
-			t.Row(m.Key, documents.Source(m.Key, m.Metadata), m.UpdatedAt, cli.ReadableJSON(string(m.Value)))
+			t.Row(m.Key, docload.Source(m.Key, m.Metadata), m.UpdatedAt, cli.ReadableJSON(string(m.Value)))
 		},
 	}.Command(a, &cobra.Command{
 		Use: "list NAMESPACE", Short: "List the values of a namespace", Example: "  agentos memory list kv",
@@ -133,7 +134,7 @@ func memorySearchCommand(a *cli.App) *cobra.Command {
 			return a.PrintResponse(c, func(t *cli.Table) {
 				t.Layout = cli.Layout{Below: []string{"value"}, MaxLines: 3}
 				for _, r := range found {
-					t.Row(cmp.Or(documents.Source(r.Key, r.Metadata), r.Key), fmt.Sprintf("%.3f", r.Score), string(r.Value))
+					t.Row(cmp.Or(docload.Source(r.Key, r.Metadata), r.Key), fmt.Sprintf("%.3f", r.Score), string(r.Value))
 				}
 			}, "source", "score", "value")
 		}),

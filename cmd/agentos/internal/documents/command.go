@@ -2,15 +2,24 @@ package documents
 
 import (
 	"context"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
+	"github.com/nexixai/agentos/api/docload"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
+
+// load is one run of a command.
+type load struct {
+	docload.Load
+	charset string
+}
 
 // LoadCommand returns "memory load".
 func LoadCommand(a *cli.App) *cobra.Command {
@@ -35,7 +44,7 @@ Repeat the command after a change: it writes only the passages that differ, and 
 	}
 	cmd.Flags().StringArrayVar(&metadata, "metadata", nil, "`NAME=VALUE` for all passages, which searches can filter by; may be repeated")
 	cmd.Flags().StringVar(&l.charset, "charset", "", "encoding of the text files that aren't Unicode, such as windows-1251 or shift_jis")
-	cmd.Flags().BoolVar(&l.prune, "prune", false, "delete the passages of files that are gone, if they were loaded with the same metadata")
+	cmd.Flags().BoolVar(&l.Prune, "prune", false, "delete the passages of files that are gone, if they were loaded with the same metadata")
 	return cmd
 }
 
@@ -49,7 +58,8 @@ func UnloadCommand(a *cli.App) *cobra.Command {
 		Example: "  agentos memory unload contracts --metadata partner=acme.example/tnt_sales --yes-really",
 		Args:    cli.ExactArgs(1, "one namespace"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			l := &load{prune: true, report: report{Skipped: []skippedFile{}}}
+			l := new(load)
+			l.Prune, l.Skipped = true, []docload.SkippedFile{}
 			if err := l.setScope(args[0], metadata); err != nil {
 				return err
 			}
@@ -69,18 +79,18 @@ func (l *load) setScope(namespace string, metadata []string) error {
 	if !memory.ValidName(namespace) {
 		return cli.UsageError("the namespace must be 1 to %d letters, digits, '.', '_' or '-'", memory.MaxName)
 	}
-	l.namespace, l.metadata, l.outdated = namespace, make(map[string]string), make(map[string]bool)
+	l.Namespace, l.Metadata = namespace, make(map[string]string)
 	for _, pair := range metadata {
 		name, value, ok := strings.Cut(pair, "=")
-		switch _, twice := l.metadata[name]; {
+		switch _, twice := l.Metadata[name]; {
 		case !ok || name == "":
 			return cli.UsageError("invalid --metadata %q: must be NAME=VALUE", pair)
 		case twice:
 			return cli.UsageError("invalid --metadata %q: duplicate name %q", pair, name)
-		case name == sourceMember || name == titleMember:
+		case docload.Reserved(name):
 			return cli.UsageError("invalid --metadata %q: the name %q is reserved", pair, name)
 		}
-		l.metadata[name] = value
+		l.Metadata[name] = value
 	}
 	return nil
 }
@@ -99,18 +109,18 @@ func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
 	if err != nil {
 		return cli.UsageError("%s", cli.Escape(err.Error()))
 	}
-	l.Files, l.Skipped = len(documents), append([]skippedFile{}, skipped...)
+	l.Files, l.Skipped = len(documents), append([]docload.SkippedFile{}, skipped...)
 	for _, f := range skipped {
 		a.Say("warning: skipped %s: %s", cli.Escape(f.Source), cli.Escape(f.Reason))
 	}
-	if !hasText(documents) && (l.prune || len(documents) == 0) {
+	if !hasText(documents) && (l.Prune || len(documents) == 0) {
 		return cli.UsageError("no text documents found in %s; nothing was changed", cli.Escape(dir))
 	}
 	return l.apply(ctx, a, documents)
 }
 
 // apply stores the documents, and prints the report.
-func (l *load) apply(ctx context.Context, a *cli.App, documents []sourceFile) error {
+func (l *load) apply(ctx context.Context, a *cli.App, documents []docload.File) error {
 	return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
 		if len(documents) > 0 {
 			l.sayModel(ctx, a, c)
@@ -121,14 +131,32 @@ func (l *load) apply(ctx context.Context, a *cli.App, documents []sourceFile) er
 			}
 			return err
 		}
-		return a.PrintResult(l.report, func(t *cli.Table) { t.Row(l.Files, len(l.Skipped), l.Written, l.Unchanged, l.Deleted) },
+		return a.PrintResult(l.Report, func(t *cli.Table) { t.Row(l.Files, len(l.Skipped), l.Written, l.Unchanged, l.Deleted) },
 			"files", "skipped", "passages written", "unchanged", "deleted")
 	})
 }
 
+// store stores the documents, with warnings and a progress bar.
+func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []docload.File) error {
+	bar := a.NewProgress(0)
+	defer func() { bar.Clear() }()
+	l.Progress = func(done int, what string) { bar.Show(done, cli.Escape(what)) }
+	l.Planned = func(changes int) {
+		for _, source := range slices.Sorted(maps.Keys(l.Outdated)) {
+			a.Say("warning: searches still return the previously loaded content of %s", cli.Escape(source))
+		}
+		for _, source := range l.Replaced {
+			a.Say("warning: %s replaces a loaded file of the same name; if that came from another directory, "+
+				"load each with its own --metadata", cli.Escape(source))
+		}
+		bar = a.NewProgress(changes)
+	}
+	return l.Store(ctx, c, documents)
+}
+
 // sayModel says which model is going to get the passages.
 func (l *load) sayModel(ctx context.Context, a *cli.App, c *cli.Conn) {
-	page, err := c.Memories(l.namespace).Page(ctx, "", 1)
+	page, err := c.Memories(l.Namespace).Page(ctx, "", 1)
 	if err != nil {
 		return // the load reports it
 	}
@@ -137,9 +165,9 @@ func (l *load) sayModel(ctx context.Context, a *cli.App, c *cli.Conn) {
 	a.Say("passages are embedded by %s", cli.Escape(name))
 }
 
-func hasText(documents []sourceFile) bool {
+func hasText(documents []docload.File) bool {
 	for _, d := range documents {
-		if len(d.passages) > 0 {
+		if len(d.Passages) > 0 {
 			return true
 		}
 	}

@@ -15,25 +15,12 @@ import (
 
 	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/api/docload"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
 // backup matches the names of the copies that editors and merges leave, which have outdated facts.
 var backup = regexp.MustCompile(`(?i)~$|^#.*#$|^~\$|\.(bak|orig|rej|old|swp|tmp)$`)
-
-// sourceFile is a document in the directory.
-type sourceFile struct {
-	source   string // its path relative to the directory, with slashes
-	passages []document.Passage
-}
-
-// skippedFile is a file that can't be loaded.
-type skippedFile struct {
-	Source string `json:"source"`
-	Reason string `json:"reason"`
-
-	credentials bool // its stored passages are deleted
-}
 
 // unloadable is why a file is skipped. Any other error ends the load, or --prune would delete the
 // passages of a file that is merely unreadable.
@@ -58,7 +45,7 @@ func listFiles(dir string) (names []string, err error) {
 }
 
 // readDirectory converts the files of listFiles.
-func (l *load) readDirectory(ctx context.Context, a *cli.App, dir string) (documents []sourceFile, skipped []skippedFile, err error) {
+func (l *load) readDirectory(ctx context.Context, a *cli.App, dir string) (documents []docload.File, skipped []docload.SkippedFile, err error) {
 	if dir, err = filepath.Abs(dir); err == nil {
 		dir, err = filepath.EvalSymlinks(dir)
 	}
@@ -72,26 +59,28 @@ func (l *load) readDirectory(ctx context.Context, a *cli.App, dir string) (docum
 	bar, seen := a.NewProgress(len(names)), make(map[string]bool)
 	defer bar.Clear()
 	for i := 0; i < len(names) && ctx.Err() == nil; i++ {
-		relative, _ := filepath.Rel(dir, names[i])                           // it is below dir
-		d := sourceFile{source: norm.NFC.String(filepath.ToSlash(relative))} // macOS decomposes names
-		bar.Show(i, "reading "+d.source)
+		relative, _ := filepath.Rel(dir, names[i])                             // it is below dir
+		d := docload.File{Source: norm.NFC.String(filepath.ToSlash(relative))} // macOS decomposes names
+		bar.Show(i, "reading "+d.Source)
 		content, err := readFile(dir, names[i])
 		switch _, skip := errors.AsType[unloadable](err); {
 		case skip:
 		case err != nil:
 			return nil, nil, err
-		case seen[d.source] || !utf8.ValidString(d.source):
+		case seen[d.Source] || !utf8.ValidString(d.Source):
 			err = unloadable("the file name is not valid UTF-8, or conflicts with another file name")
 		default:
-			d.passages, err = document.Split(ctx, d.source, content, l.charset)
+			d.Passages, err = document.Split(ctx, d.Source, content, l.charset)
 		}
 		if errors.Is(err, file.ErrCharset) {
 			err = fmt.Errorf("%w; add --charset, such as --charset windows-1251", err)
 		}
 		if err != nil {
-			skipped = append(skipped, skippedFile{d.source, err.Error(), errors.Is(err, document.ErrCredentials)})
+			skipped = append(skipped, docload.SkippedFile{
+				Source: d.Source, Reason: err.Error(), Credentials: errors.Is(err, document.ErrCredentials),
+			})
 		} else {
-			documents, seen[d.source] = append(documents, d), true
+			documents, seen[d.Source] = append(documents, d), true
 		}
 	}
 	return documents, skipped, nil

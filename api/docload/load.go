@@ -1,4 +1,6 @@
-package documents
+// Package docload stores converted documents in a namespace of the memory, for the command line and the
+// console. docs/reference/documents.md has the rules.
+package docload
 
 import (
 	"context"
@@ -13,7 +15,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 )
@@ -25,29 +26,58 @@ const (
 	sectionMember = "section" // unless --metadata sets it
 )
 
-// load is one run of the command.
-type load struct {
-	namespace string
-	metadata  map[string]string
-	prune     bool
-	charset   string
-	replaced  []string        // the files that seem to replace those of another directory
-	outdated  map[string]bool // the skipped files of which an earlier load has left passages
-	report
+// API returns clients that act for the tenant of a load.
+type API interface {
+	With(client.Call) *client.Client
 }
 
-// report is the output as JSON. All but Files and Skipped count passages.
-type report struct {
+// Load is one load of documents.
+type Load struct {
+	Namespace string
+	// Metadata is added to all passages, and keeps them apart from those of other loads. It must not be nil.
+	Metadata map[string]string
+	// Prune deletes the passages of the files that aren't part of this load.
+	Prune bool
+	// Planned, if set, is called before the first change with their number, and Progress before each.
+	Planned  func(changes int)
+	Progress func(done int, what string)
+
+	// Replaced are the files that seem to replace those of another directory.
+	Replaced []string
+	// Outdated are the skipped files of which an earlier load has left passages.
+	Outdated map[string]bool
+	Report
+}
+
+// Report is the result of a load. All but Files and Skipped count passages.
+type Report struct {
 	Files     int           `json:"files"`
 	Written   int           `json:"written"`
 	Unchanged int           `json:"unchanged"`
 	Deleted   int           `json:"deleted"`
-	Skipped   []skippedFile `json:"skipped"`
+	Skipped   []SkippedFile `json:"skipped"`
 }
 
+// File is a document. Storing one without passages deletes it.
+type File struct {
+	Source   string // its relative path, with slashes
+	Passages []document.Passage
+}
+
+// SkippedFile is a file that can't be loaded.
+type SkippedFile struct {
+	Source string `json:"source"`
+	Reason string `json:"reason"`
+	// Credentials says that Prune deletes its stored passages.
+	Credentials bool `json:"-"`
+}
+
+// Reserved reports whether Load.Metadata must not have a name.
+func Reserved(name string) bool { return name == sourceMember || name == titleMember }
+
 // keyPrefix returns what the keys of a file's passages begin with.
-func (l *load) keyPrefix(source string) string {
-	sum := sha256.Sum256(append(rawjson.Quote(source), rawjson.MustMarshal(l.metadata)...))
+func (l *Load) keyPrefix(source string) string {
+	sum := sha256.Sum256(append(rawjson.Quote(source), rawjson.MustMarshal(l.Metadata)...))
 	return fmt.Sprintf("%x.", sum[:16])
 }
 
@@ -70,19 +100,19 @@ type item struct {
 
 // items gives a file's passages keys that don't depend on their position. A section with one passage
 // is identified by its path, so that an edit replaces it in one write. Other passages add their text.
-func (l *load) items(d sourceFile) (items []item) {
-	prefix, parts, repeats := l.keyPrefix(d.source), make(map[string]int), make(map[uint64]uint64)
-	for _, p := range d.passages {
+func (l *Load) items(d File) (items []item) {
+	prefix, parts, repeats := l.keyPrefix(d.Source), make(map[string]int), make(map[uint64]uint64)
+	for _, p := range d.Passages {
 		parts[p.Section]++
 	}
-	for _, p := range d.passages {
+	for _, p := range d.Passages {
 		identity := p.Section
 		if parts[p.Section] > 1 {
 			identity += "\n" + p.Text
 		}
 		sum := sha256.Sum256([]byte(identity))
 		n := binary.BigEndian.Uint64(sum[:]) >> 11 // 16 digits
-		items = append(items, item{fmt.Sprintf("%s%016d", prefix, n+repeats[n]), d.source, p})
+		items = append(items, item{fmt.Sprintf("%s%016d", prefix, n+repeats[n]), d.Source, p})
 		repeats[n]++
 	}
 	return items
@@ -90,22 +120,22 @@ func (l *load) items(d sourceFile) (items []item) {
 
 // changes compares the documents with the namespace. It returns the passages to write, those of
 // loaded files first, and the passages to delete.
-func (l *load) changes(ctx context.Context, c *cli.Conn, documents []sourceFile) (write, surplus []item, err error) {
+func (l *Load) changes(ctx context.Context, api API, documents []File) (write, surplus []item, err error) {
 	wanted, present, texts := make(map[string]document.Passage), make(map[string]bool), make(map[[2]string]bool)
 	titles, retitled, loaded := make(map[[2]string]bool), make(map[string]bool), make(map[string]int)
 	for _, d := range documents {
-		present[d.source] = true
+		present[d.Source] = true
 		for _, one := range l.items(d) {
-			wanted[one.key], write, texts[[2]string{d.source, one.Text}] = one.Passage, append(write, one), true
-			titles[[2]string{d.source, documentTitle(one.Section)}] = true
+			wanted[one.key], write, texts[[2]string{d.Source, one.Text}] = one.Passage, append(write, one), true
+			titles[[2]string{d.Source, documentTitle(one.Section)}] = true
 		}
 	}
-	skipped := make(map[string]skippedFile)
+	skipped := make(map[string]SkippedFile)
 	for _, f := range l.Skipped {
 		skipped[f.Source] = f
 	}
 	replaced, anyKept, anyAbsent := make(map[string]bool), false, false
-	for stored, err := range c.With(client.Call{Consistency: client.Linearizable}).Memories(l.namespace).All(ctx) {
+	for stored, err := range api.With(client.Call{Consistency: client.Linearizable}).Memories(l.Namespace).All(ctx) {
 		if err != nil {
 			return nil, nil, err
 		}
@@ -119,7 +149,7 @@ func (l *load) changes(ctx context.Context, c *cli.Conn, documents []sourceFile)
 		} else if present[source] {
 			section, _ := stored.Metadata[sectionMember].(string)
 			replaced[source] = true
-			if section != l.metadata[sectionMember] && !titles[[2]string{source, documentTitle(section)}] {
+			if section != l.Metadata[sectionMember] && !titles[[2]string{source, documentTitle(section)}] {
 				retitled[source] = true
 			}
 		}
@@ -130,9 +160,9 @@ func (l *load) changes(ctx context.Context, c *cli.Conn, documents []sourceFile)
 			delete(wanted, stored.Key)
 			l.Unchanged++
 		case ok: // overwritten
-		case isSkipped && (!skip.credentials || !l.prune) && !present[source]:
-			l.outdated[source] = true
-		case present[source] || l.prune:
+		case isSkipped && (!skip.Credentials || !l.Prune) && !present[source]:
+			l.Outdated[source] = true
+		case present[source] || l.Prune:
 			surplus = append(surplus, item{key: stored.Key, source: source})
 		default:
 			anyAbsent = true
@@ -142,8 +172,8 @@ func (l *load) changes(ctx context.Context, c *cli.Conn, documents []sourceFile)
 	if anyKept && !anyAbsent {
 		replaced = retitled
 	}
-	if !l.prune {
-		l.replaced = slices.Sorted(maps.Keys(replaced))
+	if !l.Prune {
+		l.Replaced = slices.Sorted(maps.Keys(replaced))
 	}
 	slices.SortStableFunc(write, func(a, b item) int { return loaded[b.source] - loaded[a.source] })
 	return slices.DeleteFunc(write, func(one item) bool { return wanted[one.key].Text == "" }), surplus, nil
@@ -155,31 +185,32 @@ func documentTitle(section string) string {
 }
 
 // metadataOf returns a passage's metadata in the client's type. All values are strings.
-func (l *load) metadataOf(source string, p document.Passage) map[string]any {
+func (l *Load) metadataOf(source string, p document.Passage) map[string]any {
 	all := map[string]any{sourceMember: source, titleMember: p.Title, sectionMember: p.Section}
-	for name, value := range l.metadata {
+	for name, value := range l.Metadata {
 		all[name] = value
 	}
 	return all
 }
 
-// store makes the namespace hold the documents. Deletions come last, so that a search never misses a
+// Store makes the namespace hold the documents. Deletions come last, so that a search never misses a
 // document, unless the quota is full: then the files that have been written, or are being
 // written, make room.
-func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []sourceFile) error {
-	write, surplus, err := l.changes(ctx, c, documents)
+func (l *Load) Store(ctx context.Context, api API, documents []File) error {
+	c := api.With(client.Call{})
+	l.Outdated = make(map[string]bool)
+	write, surplus, err := l.changes(ctx, api, documents)
 	if err != nil {
 		return err
 	}
-	for _, source := range slices.Sorted(maps.Keys(l.outdated)) {
-		a.Say("warning: searches still return the previously loaded content of %s", cli.Escape(source))
+	if l.Planned != nil {
+		l.Planned(len(write) + len(surplus))
 	}
-	for _, source := range l.replaced {
-		a.Say("warning: %s replaces a loaded file of the same name; if that came from another directory, "+
-			"load each with its own --metadata", cli.Escape(source))
+	progress := func(what string) {
+		if l.Progress != nil {
+			l.Progress(l.Written+l.Deleted, what)
+		}
 	}
-	bar := a.NewProgress(len(write) + len(surplus))
-	defer bar.Clear()
 	waiting := make(map[string]bool) // the files whose turn has not come
 	for _, one := range write {
 		waiting[one.source] = true
@@ -190,8 +221,8 @@ func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []s
 			if !deletable(old) {
 				continue
 			}
-			bar.Show(l.Written+l.Deleted, "deleting")
-			if err := c.DeleteMemory(ctx, l.namespace, old.key); err != nil && !fault.Is(err, fault.NotFound) {
+			progress("deleting")
+			if err := c.DeleteMemory(ctx, l.Namespace, old.key); err != nil && !fault.Is(err, fault.NotFound) {
 				return err
 			}
 			l.Deleted++
@@ -202,8 +233,8 @@ func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []s
 	for l.Written < len(write) {
 		one := write[l.Written]
 		delete(waiting, one.source)
-		bar.Show(l.Written+l.Deleted, cli.Escape(one.source))
-		_, err := c.PutMemory(ctx, l.namespace, one.key, rawjson.Quote(one.Text), l.metadataOf(one.source, one.Passage))
+		progress(one.source)
+		_, err := c.PutMemory(ctx, l.Namespace, one.key, rawjson.Quote(one.Text), l.metadataOf(one.source, one.Passage))
 		if err == nil {
 			l.Written++
 		} else if fault.Is(err, fault.QuotaExceeded) && slices.ContainsFunc(surplus, deletable) {
