@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,18 +30,44 @@ func (b *bench) console() {
 
 // timePage measures how long a page takes for the holder of a client's key. The first load counts too.
 func (b *bench) timePage(name string, c *harness.Client, path string) {
+	b.table.add(name, "ms", b.pageTimes(c, path, b.rounds), nil, "")
+}
+
+// comparePages measures the overview and searches on both stores. A round is the median of five loads.
+func (b *bench) comparePages(both pair) {
+	for _, page := range []struct {
+		name, path string
+		operator   bool
+	}{
+		{"the overview of a tenant's administrator", "/console/", false},
+		{"the overview of an operator", "/console/", true},
+		{"a search that fills its page", "/console/runs?search=hello", false},
+		{"a page of a search without a match", "/console/runs?search=goodbye", false},
+		{"the same, of completed runs", "/console/runs?search=goodbye&status=completed", false},
+	} {
+		b.compare(page.name, both, func(g *grown) float64 {
+			reader := g.tenant.Client
+			if page.operator {
+				reader = g.admin
+			}
+			return slices.Sorted(slices.Values(b.pageTimes(reader, page.path, 5)))[2]
+		})
+	}
+}
+
+func (b *bench) pageTimes(c *harness.Client, path string, loads int) []float64 {
 	browser := harness.NewClient(c.Base, "")
 	defer browser.Close()
 	in := browser.Do(b.stage, "POST", "/console/sign-in", url.Values{"key": {c.Key}}.Encode(),
 		"Content-Type", "-", "Content-Type", "application/x-www-form-urlencoded")
 	cookie, _, _ := strings.Cut(in.Header.Get("Set-Cookie"), ";")
 	var took []float64
-	for range b.rounds {
+	for range loads {
 		begun := time.Now()
 		b.wantPage(browser.Do(b.stage, "GET", path, nil, "Cookie", cookie))
 		took = append(took, ms(time.Since(begun)))
 	}
-	b.table.add(name, "ms", took, nil, "")
+	return took
 }
 
 func (b *bench) wantPage(a harness.Answer) {

@@ -21,9 +21,7 @@ func (b *bench) growth() {
 		defer c.Nodes[0].Kill(b.stage)
 	}
 	both[1].settle(both[0])
-	b.timePage("full store: the overview of a tenant's administrator", both[1].tenant.Client, "/console/")
-	b.timePage("full store: the overview of an operator", both[1].admin, "/console/")
-	b.table.flush(os.Stdout)
+	b.comparePages(both)
 	small, large := both[0].idle(time.Minute), both[1].idle(time.Minute)
 	b.table.add("full store: an idle minute", "ms", []float64{ms(large)}, []float64{ms(small)}, "a hundredth")
 	for _, q := range questions() {

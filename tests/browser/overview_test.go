@@ -33,11 +33,11 @@ func TestConsole_Overview(t *testing.T) {
 		{"user", d.Key(t, "tnt_demo", "tenant_user"), runs + "cluster partners"},
 		{"reader of runs", other.Issue(t, "usr_a", []string{"tenant_user"}, []string{"runs:read"}).Key, runs + "cluster"},
 		{"accountant", other.Issue(t, "usr_b", []string{"tenant_admin"}, []string{"tenants:admin"}).Key, "spend cluster"},
-		{"administrator", other.Key, runs + "spend cluster partners"},
+		{"administrator", other.Key, "first-steps ended failed latency revenue running waiting spend cluster partners"},
 	} {
 		c.switchTo(reader.key)
 		c.lacks("#overview", "Not available", "members")
-		got := eval[string](c.tab, `[...document.querySelectorAll("#overview .card")].map(e => e.id).join(" ")`)
+		got := eval[string](c.tab, `[...document.querySelectorAll("#overview .card[id]")].map(e => e.id).join(" ")`)
 		if got != reader.panels {
 			t.Errorf("the %s sees %q, want %q", reader.name, got, reader.panels)
 		}
@@ -45,6 +45,8 @@ func TestConsole_Overview(t *testing.T) {
 	c.lacks("#overview", "agt_support")
 	c.has("#ended", "0 completed")
 	c.switchTo(d.Admin(t).Key)
+	c.has("#failed strong", "2")
+	c.lacks("#overview", "Support", "agt_support")
 	c.has("#cluster", "1 of 1", "healthy")
 	c.check(c.base)
 }

@@ -180,7 +180,12 @@ func (p *partners) usage(t *testing.T, c *console) {
 }
 
 func (p *partners) looks(t *testing.T, c *console) {
+	c.open("")
+	c.follow("Hide")
 	c.visit([]view{
+		{"overview", "/console/", true},
+		{"tenant-partner", "/console/partners/globex", false},
+		{"partner-runs", "/console/runs", false},
 		{"catalog", "/console/catalog", true},
 		{"catalog-entry", "/console/catalog/globex/agt_estimate", true},
 		{"routes", "/console/routes", false},
@@ -200,6 +205,7 @@ func (p *partners) hostileOffer(t *testing.T, c *console) {
 	route := p.acme.Want(t, 200, "POST", "/v1/federation/catalog/initech/"+agentID+":use", harness.JSON(`{"use":{}}`))
 	pages := []view{
 		{"hostile-catalog", "/console/catalog", false},
+		{"hostile-partner", "/console/partners/initech", false},
 		{"hostile-entry", "/console/catalog/initech/" + agentID, false},
 		{"hostile-route", "/console/routes/" + route.Str("used.route.route_id"), false},
 	}
@@ -219,7 +225,9 @@ func (p *partners) otherTenant(t *testing.T, c *console) {
 	c.refused("403")
 	c.refused("404")
 	c.switchTo(harness.NewTenant(t, p.acme.Root, nil).Key)
-	for _, path := range []string{"catalog", "offers", "routes", "calls", "usage", "peers/globex", "peerings", "peerings/globex"} {
+	for _, path := range []string{
+		"", "catalog", "offers", "routes", "calls", "usage", "partners/globex", "peers/globex", "peerings", "peerings/globex",
+	} {
 		c.open(path)
 		c.lacks("main", "agt_estimate", "agt_refund", "tnt_claims", "tnt_repairs", "depot-2")
 	}
@@ -235,7 +243,7 @@ func (p *partners) otherTenant(t *testing.T, c *console) {
 
 	c.switchTo(p.acme.Key)
 	c.open("offers")
-	c.has("table", "agt_refund", "globex/tnt_repairs", "$0.05 per run")
+	c.has("table", "agt_refund", "globex", "tnt_repairs", "$0.05 per run")
 	c.lacks("table", "Remove")
 	c.open("routes")
 	c.click("a.row")
@@ -249,7 +257,10 @@ func (p *partners) otherTenant(t *testing.T, c *console) {
 func (p *partners) operate(t *testing.T, c *console) {
 	c.switchTo(p.acme.Root.Key)
 	c.visit([]view{
-		{"offers", "/console/offers", false}, {"peerings", "/console/peerings", false}, {"peering", "/console/peerings/globex", true},
+		{"partner", "/console/partners/globex", true},
+		{"offers", "/console/offers", false},
+		{"peerings", "/console/peerings", false},
+		{"peering", "/console/peerings/globex", true},
 	})
 	c.has("#exports", "globex/tnt_repairs", "acme/tnt_claims", "agt_refund", "results only", "$500.00 per month", "$0.05 spent")
 	c.has("#imports", "acme/tnt_claims", "globex/tnt_repairs", "agt_estimate")

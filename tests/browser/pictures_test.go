@@ -5,8 +5,11 @@ import (
 	"flag"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +17,7 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -104,12 +108,12 @@ type view struct {
 	documented bool // there is a picture of it
 }
 
-// TestConsole_Pictures checks that no page is wider than the screen of a phone. With -update it writes the pictures of the documents.
+// TestConsole_Pictures reviews the pages of the demo. With -update it writes the pictures of the documents.
 func TestConsole_Pictures(t *testing.T) {
 	d, tenant, waits := desk(t)
 	c := signedIn(t, tenant)
 	c.visit([]view{
-		{"overview", "/console/", true},
+		{"demo-overview", "/console/", false},
 		{"new-agent", "/console/agents/new", false},
 		{"hosted-agent", "/console/agents/agt_globex_summarizer_v1", false},
 		{"models", "/console/models", false},
@@ -131,12 +135,28 @@ func TestConsole_Pictures(t *testing.T) {
 		{"webhook", "/console/webhooks/whk_shop", false},
 		{"tool", "/console/tools/tool.kv.put", false},
 	})
+	if form.Long() {
+		for _, path := range []string{
+			"?days=1", "?days=30&agent=agt_support", "agents", "agents/agt_support", "agents/agt_support/revisions", "tools", "tools/new",
+			"tools/new?kind=mcp", "tools/new?kind=a2a", "tools/new?kind=agent", "tools/new?kind=search", "tools/new?kind=worker",
+			"tools/new?editor=json", "models/builtin%2Fecho", "policies", "policies/new", "schedules/new", "webhooks", "webhooks/new",
+			"routes/new", "budgets/new", "budgets/user-month", "audit", "partners", "peers/globex", "peers/compare?first=acme&second=globex",
+			"peers/explain?agent=agt_globex_summarizer_v1", "runs/" + waits + "/events/1", "runs?search=order",
+		} {
+			c.visit([]view{{"more-" + url.QueryEscape(strings.Replace(path, waits, "", 1)), "/console/" + path, false}})
+		}
+		c.click("form.who button")
+		c.text("#key")
+		c.review("sign-in", false)
+	}
 	d.Admin(t).Want(t, 201, "PUT", "/v1/admin/backup-targets/nightly", map[string]any{"backup_target": map[string]any{"directory": t.TempDir()}})
 	operator := signedIn(t, &harness.Tenant{Client: d.Admin(t)})
 	operator.visit([]view{
 		{"operator-overview", "/console/", false},
 		{"tenants", "/console/tenants", false},
 		{"tenant", "/console/tenants/tnt_demo", false},
+		{"quotas", "/console/tenants/tnt_demo/quotas", false},
+		{"issuers", "/console/issuers", false},
 		{"issuer", "/console/issuers/new", false},
 		{"backups", "/console/backups", false},
 		{"backup", "/console/backups/nightly", false},
@@ -157,13 +177,29 @@ var looks = []screen{{"", 1280, 800, "light"}, {"-phone", 390, 800, "dark"}}
 func (c *console) visit(pages []view) {
 	c.t.Helper()
 	for _, page := range pages {
-		for _, look := range looks {
-			c.look(look.width, look.height, look.colours)
-			c.goTo(c.base + page.path)
-			c.inspect(page.name, look, page.documented)
-		}
+		c.goTo(c.base + page.path)
+		c.review(page.name, page.documented)
 	}
 	c.check(c.base)
+}
+
+// review inspects the open page on both screens. The long form does so in both colour schemes, with
+// axe-core and the keyboard. The short form runs axe-core once, on the pages of the manual.
+func (b *tab) review(name string, documented bool) {
+	b.t.Helper()
+	defer b.freeze()()
+	others := []screen{{"-dark", 1280, 800, "dark"}, {"-phone-light", 390, 800, "light"}}
+	for i, look := range slices.Concat(looks, form.Pick(nil, others)) {
+		b.look(look.width, look.height, look.colours)
+		b.inspect(name, look, documented && i < len(looks))
+		if form.Long() || documented && i == 0 {
+			b.runAxe(name + look.suffix)
+		}
+		if i >= len(looks) {
+			b.tabThrough(name + look.suffix)
+		}
+	}
+	b.look(looks[0].width, looks[0].height, looks[0].colours)
 }
 
 // inspect checks that the open page fits the screen, and writes its picture if a flag asks for that.

@@ -12,6 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -110,6 +111,9 @@ func TestWorkbench(t *testing.T) {
 			c.awaitCount("#replays [data-status=same]", 1)
 			c.awaitCount("#replays [data-status=diverged]", 1) // the draft lacks tool.echo
 			c.inspect("workbench-replay", look, false)
+			if form.Long() {
+				c.runAxe("workbench-replay")
+			}
 			if got := stored(); got != "1 "+first || !c.warnsOnLeaving() {
 				t.Errorf("the draft was saved, or could be lost without a warning: %s", got)
 			}
@@ -135,7 +139,7 @@ func TestWorkbench(t *testing.T) {
 			c.keys("a.row", kb.Enter)
 			c.keys("a[href$=comparison]", kb.Enter)
 			c.has(".comparisons", "/call", "Answers")
-			c.inspect("comparison", look, false)
+			c.review("comparison", false)
 			c.check(c.base)
 		})
 	}
@@ -251,7 +255,7 @@ func TestConsole_Dependents(t *testing.T) {
 	c.confirm("button[value=delete]")
 	c.shows("Nothing is deleted yet")
 	c.has("main", "tool tool.delegate")
-	c.inspect("dependents", looks[0], false)
+	c.review("dependents", false)
 	c.Want(t, 200, "GET", "/v1/agents/"+c.Agent, nil)
 	c.click("button[value=delete]")
 	c.await(`location.pathname === "/console/agents"`)

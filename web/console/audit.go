@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 const (
@@ -40,7 +41,7 @@ func (l auditLine) Page() string {
 	if part == "" || id == "" || strings.Contains(id, "/") {
 		return ""
 	}
-	return joinPath(part, id)
+	return ui.Path(part, id)
 }
 
 // verdict is the result of verifying the tenant's chain of records.

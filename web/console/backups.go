@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // backups are the places to which the cluster writes backups.
@@ -29,7 +30,7 @@ var backups = &objects{
 	},
 	acts: map[string]action{"run": func(q *request, name string) (string, error) {
 		_, err := q.api.RunBackupTarget(q.r.Context(), name)
-		return joinPath("backups", name), err
+		return ui.Path("backups", name), err
 	}},
 }
 

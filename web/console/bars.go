@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // minBar is the width of the shortest bar, in percent. The script has the same.
@@ -23,8 +24,8 @@ func spanOf(from, to, total time.Duration, open bool) *span {
 	if open {
 		to = total
 	}
-	s.X = min(percent(float64(from), float64(total)), 100-minBar)
-	s.Width = min(max(percent(float64(to-from), float64(total)), minBar), 100-s.X)
+	s.X = min(ui.Percent(float64(from), float64(total)), 100-minBar)
+	s.Width = min(max(ui.Percent(float64(to-from), float64(total)), minBar), 100-s.X)
 	return s
 }
 

@@ -1,10 +1,27 @@
 package console
 
 import (
+	"encoding/json"
 	"net/url"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/web/console/internal/objectform"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
+
+// budgets are those of users, principals and agents. Their list is showBudgets.
+var budgets = &objects{
+	Title: "Budgets", One: "budget", Page: "budgets", writes: "tenants:admin",
+	kind: resourcekind.Kind{
+		Noun: "budget", Path: "/v1/budgets", IDField: "budget_id", ReadOnly: []string{"tenant_id", "created_at", "updated_at"},
+	},
+	empty: func() any { return new(client.BudgetRule) },
+	Blank: `{"per": "user", "window": "month"}`, fields: objectform.Budget,
+	line: func(raw json.RawMessage) (objectLine, bool) {
+		return objectLine{ID: decoded[client.BudgetRule](raw).BudgetID}, true
+	},
+}
 
 // budgetsView is the view of budgets.html.
 type budgetsView struct {
@@ -15,7 +32,7 @@ type budgetsView struct {
 
 type counterRow struct {
 	client.BudgetCounter
-	Bar budgetBar
+	Bar ui.Meter
 }
 
 // showBudgets shows the budgets of principals, users and agents, and a page of their counters.
@@ -31,7 +48,7 @@ func (q *request) showBudgets() error {
 	}
 	v := budgetsView{Budgets: budgets.Items}
 	for _, c := range counters.Items {
-		v.Counters = append(v.Counters, counterRow{c, budgetBar{Percent: 100 - percent(c.Remaining, c.Limit)}})
+		v.Counters = append(v.Counters, counterRow{c, ui.Meter{Percent: 100 - ui.Percent(c.Remaining, c.Limit)}})
 	}
 	if q.query("cursor") != "" {
 		v.First = path

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // callCard is a call that waits, with the buttons that resolve it.
@@ -42,7 +43,7 @@ type callCard struct {
 func (q *request) callCard(c *client.OpenCall, runID string) callCard {
 	card := callCard{OpenCall: c, rights: q.rights(), Need: need(c.Needs), Given: clip(pretty(c.Input)), Below: c.RunID != runID, Token: q.token(), Back: Root + "calls"}
 	if runID != "" {
-		card.Back = joinPath("runs", runID)
+		card.Back = ui.Path("runs", runID)
 	}
 	if c.Needs == "answer" {
 		var in struct {
@@ -138,7 +139,7 @@ func (q *request) resolveCall() error {
 		return q.again(err, back, show)
 	}
 	how := map[string]string{"approve": "approved", "deny": "denied", "answer": "answered"}[q.form("do")]
-	return q.after(done{fmt.Sprintf("The call of %s was %s.", c.ToolID, how), runID}, back, show)
+	return q.after(done{Text: fmt.Sprintf("The call of %s was %s.", c.ToolID, how), RunID: runID}, back, show)
 }
 
 func (q *request) resolve(runID, callID string) (*client.OpenCall, error) {

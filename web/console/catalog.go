@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // catalogView is the view of catalog.html.
@@ -24,7 +25,7 @@ func (e catalogEntry) Status() string { return words(e.State) }
 func (e catalogEntry) Differs() bool { return e.Accepted != nil && *e.Accepted != e.Terms }
 
 // Path returns the address of the entry's page.
-func (e catalogEntry) Path() string { return joinPath("catalog", e.Organization, e.AgentID) }
+func (e catalogEntry) Path() string { return ui.Path("catalog", e.Organization, e.AgentID) }
 
 // listCatalog shows what partners offer to the reader's tenant.
 func (q *request) listCatalog() error {
@@ -132,7 +133,7 @@ func (q *request) offerUse() client.OfferUse {
 // useOffer accepts an offer as its page has shown it.
 func (q *request) useOffer() error {
 	organization, agentID := q.r.PathValue("organization"), q.r.PathValue("agent_id")
-	address := joinPath("catalog", organization, agentID)
+	address := ui.Path("catalog", organization, agentID)
 	used, err := q.accept(organization, agentID)
 	if err != nil {
 		return q.again(err, address, (*request).showCatalogEntry)
@@ -156,27 +157,4 @@ func (q *request) accept(organization, agentID string) (*client.UsedOffer, error
 		u.ExpectAnnounced = &shown.Announced.Terms
 	}
 	return q.api.UseOffer(q.r.Context(), organization, agentID, u)
-}
-
-// offersView is the view of offers.html.
-type offersView struct {
-	Offers []client.Offer
-	Pages  paging
-}
-
-// listOffers shows what the reader's tenant offers to partners, or all tenants to an operator.
-func (q *request) listOffers() error {
-	page, err := q.api.Offers().Page(q.r.Context(), q.query("cursor"), 0)
-	if err != nil {
-		return err
-	}
-	return q.show("offers.html", "Offers", offersView{page.Items, q.paging("offers", page.Next)})
-}
-
-// removeOffer withdraws an offer.
-func (q *request) removeOffer() error {
-	if err := q.api.RemoveOffer(q.r.Context(), q.r.PathValue("offer_id")); err != nil {
-		return q.again(err, Root+"offers", (*request).listOffers)
-	}
-	return q.after(done{Text: "The offer was removed."}, Root+"offers", (*request).listOffers)
 }

@@ -61,7 +61,7 @@ func TestCluster_Menu(t *testing.T) {
 		}
 		s := httptest.NewServer(c)
 		t.Cleanup(s.Close)
-		if page := newBrowser(t).signIn(s.URL, "aos_ann"); strings.Contains(page, `href="/console/cluster"`) != operators || !strings.Contains(page, `href="/console/peers"`) {
+		if page := newBrowser(t).signIn(s.URL, "aos_ann"); strings.Contains(page, `href="/console/cluster"`) != operators || !strings.Contains(page, `href="/console/partners"`) {
 			t.Errorf("operators %t: the menu is\n%s", operators, page)
 		}
 	}

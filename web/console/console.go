@@ -21,10 +21,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // Root is the path below which all pages are, and the only one for which browsers send the session.
-const Root = "/console/"
+const Root = ui.Root
 
 // policy is the Content-Security-Policy of every response. Nothing is loaded from another host, and no script or style may stand in a
 // page itself, so that text which slipped through as markup could still not run.
@@ -76,7 +77,7 @@ func New(o Options) (*Console, error) {
 	c := &Console{o: o, log: o.Logger, mux: http.NewServeMux(), templates: sync.OnceValues(parseTemplates), origin: http.NewCrossOriginProtection()}
 	c.log = cmp.Or(c.log, zap.NewNop())
 	c.mux.Handle("GET "+Root+"static/", http.StripPrefix(Root+"static/", staticFiles()))
-	for _, p := range pages {
+	for _, p := range allPages() {
 		method, path, _ := strings.Cut(p.pattern, " ")
 		c.mux.HandleFunc(method+" "+Root+strings.TrimPrefix(path, "/"), c.handler(p))
 	}
@@ -118,9 +119,12 @@ func (c *Console) Beside(api http.Handler) http.Handler {
 // handler serves one page.
 func (c *Console) handler(p page) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		q := &request{c: c, w: w, r: r, page: p}
+		q, serve := &request{c: c, w: w, r: r, page: p}, (*request).run
+		if opener, ok := r.Context().Value(openedBy{}).(*request); ok { // its session has been checked
+			q, serve, opener.r, opener.page = opener, p.serve, r, p
+		}
 		w.Header().Set("Cache-Control", "no-store")
-		if err := q.run(); err != nil {
+		if err := serve(q); err != nil {
 			q.fail(err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // conversationsView is the view of conversations.html. The API knows conversations by their runs, so that a page of the list has those of
@@ -75,7 +76,7 @@ func (q *request) showTalk() error {
 	if len(page.Items) == 0 {
 		return errNoPage
 	}
-	v := talkView{ID: conversationID, Last: q.runLine(&page.Items[0]), Once: id.New(id.Idempotency), Here: joinPath("conversations", conversationID)}
+	v := talkView{ID: conversationID, Last: q.runLine(&page.Items[0]), Once: id.New(id.Idempotency), Here: ui.Path("conversations", conversationID)}
 	v.Unsolved = v.Last.State == "waiting"
 	if q.rights().Member() {
 		v.More = page.Next != ""

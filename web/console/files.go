@@ -1,7 +1,6 @@
 package console
 
 import (
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -87,21 +86,13 @@ func resultFiles(runID string, out *client.Text) []file.Description {
 
 // upload uploads the files of the form that was sent.
 func (q *request) upload() ([]*client.File, error) {
-	if q.r.MultipartForm == nil {
-		return nil, nil
+	uploads, err := q.ui().Uploads()
+	if err != nil {
+		return nil, err
 	}
 	var all []*client.File
-	for _, h := range q.r.MultipartForm.File["file"] {
-		f, err := h.Open()
-		if err != nil {
-			return nil, err
-		}
-		content, err := io.ReadAll(f)
-		_ = f.Close()
-		if err != nil {
-			return nil, err
-		}
-		made, err := q.api.CreateFile(q.r.Context(), h.Filename, content)
+	for _, u := range uploads {
+		made, err := q.api.CreateFile(q.r.Context(), u.Name, u.Content)
 		if err != nil {
 			return nil, err
 		}

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"html/template"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -21,12 +20,15 @@ import (
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/web/console/internal/markdown"
+	"github.com/nexixai/agentos/web/console/internal/partners"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // functions are those of the templates, beside the parts in parts.html.
 var functions = template.FuncMap{
-	"count": count, "size": size, "money": money, "took": took, "utc": utc, "stamp": stamp, "short": short, "clip": clip, "pretty": pretty, "line": line, "path": joinPath, "label": label,
+	"count": count, "size": size, "money": money, "took": took, "utc": utc, "stamp": stamp, "short": short, "clip": clip, "pretty": pretty, "line": line, "path": ui.Path, "label": label,
 	"dollars": dollars, "price": price, "quote": shellQuote, "reached": reachedBy, "schema": schema, "peer": peerPath,
+	"exact": exactDollars, "words": words, "partner": partners.Path, "partnerName": partners.Name,
 	"unlisted": unlistedAgents, "markdown": renderMarkdown, "input": (*client.Text).LastText, "results": resultFiles,
 	"millis": func(ms int64) string { return took(time.Duration(ms) * time.Millisecond) },
 	"age":    func(t time.Time) string { return took(time.Since(t)) },
@@ -173,15 +175,6 @@ func schema(raw json.RawMessage) string {
 		return text
 	}
 	return string(strictjson.Readable(raw))
-}
-
-// joinPath returns the address of a page, with its parts escaped.
-func joinPath(parts ...string) string {
-	escaped := make([]string, len(parts))
-	for i, p := range parts {
-		escaped[i] = url.PathEscape(p)
-	}
-	return Root + strings.Join(escaped, "/")
 }
 
 // visible replaces the characters of a text that would be invisible, or would change the order of those around them, by something that

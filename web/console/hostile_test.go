@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/web/console"
 )
 
@@ -14,7 +15,7 @@ import (
 func hostile() *answers {
 	const run = `{"run_id":"EVIL","agent_id":"EVIL","status":"running","conversation_id":"EVIL","parent_run_id":"EVIL","labels":{"EVIL":"EVIL"},"context":{"user_id":"EVIL"},"policy_context":{"data_classification":"EVIL"},"input":{"type":"messages","messages":[{"role":"EVIL","content":[{"type":"text","text":"EVIL"},{"type":"file","file_id":"EVIL"}]}]},"output":{"type":"text","text":"EVIL"},
 		"error":{"code":"EVIL","message":"EVIL"},"placement":{"organization":"EVIL","stack_id":"EVIL","forwarded_from":"EVIL"},"waiting":{"for":"call","calls":[{"tool_id":"EVIL","needs":"EVIL"}]},
-		"replay_of":"EVIL","children":[{"run_id":"EVIL","agent_id":"EVIL","status":"EVIL","organization":"EVIL"}]}`
+		"replay_of":"EVIL","buyer":"EVIL","input_preview":"EVIL","children":[{"run_id":"EVIL","agent_id":"EVIL","status":"EVIL","organization":"EVIL"}]}`
 	const event = "event: agentos.event\nid: 1\ndata: {\"event\":{\"sequence\":1,\"time\":\"2026-11-25T04:19:53Z\",\"type\":\"EVIL\",\"run_id\":\"EVIL\",\"payload\":{\"EVIL\":\"EVIL\"}}}\n\n"
 	const call = `{"tool_call_id":"EVIL","run_id":"EVIL","agent_id":"EVIL","tool_id":"EVIL","needs":"answer","requested_by":{"organization":"EVIL","principal_id":"EVIL","user_id":"EVIL"},"input":{"question":"EVIL","schema":{"EVIL":"EVIL"}}}`
 	const agent = `{"agent_id":"EVIL","name":"EVIL","description":"EVIL","status":"EVIL","model_ref":"EVIL","instructions":"EVIL","tool_ids":["EVIL"],"EVIL":"EVIL","hosted_by":[{"organization":"EVIL"}]}`
@@ -38,6 +39,8 @@ func hostile() *answers {
 	const grants = `[{"tenant_id":"EVIL","local_tenant_id":"EVIL","scopes":["EVIL"],"agents":["EVIL"],"max_data_classification":"EVIL","quotas":{"budget":{"window":"EVIL"}}}]`
 	const peering = `{"peering_id":"EVIL","organization":"EVIL","trust_domain":"EVIL","cluster_id":"EVIL","state":"active","addresses":["EVIL"],
 		"fingerprints":{"theirs":"EVIL"},"exports":` + grants + `,"imports":` + grants + `}`
+	local := `"peering_id":"` + id.OfLocalPeering("a", "b") + `"`
+	passage := `{"key":"` + strings.Repeat("0", 32) + `.00001","value":"EVIL","metadata":{"source":"EVIL","section":"EVIL"}}`
 	page := func(plural, one string) string { return `{"` + plural + `":[` + one + `],"next_cursor":"EVIL"}` }
 	last := func(plural, one string) string { return `{"` + plural + `":[` + one + `],"next_cursor":null}` }
 	api := of(map[string]string{
@@ -60,11 +63,19 @@ func hostile() *answers {
 		"GET /v1/federation/peerings/EVIL/statements": `{"month":"EVIL","statements":[{"role":"EVIL","state":"EVIL","sha256":"EVIL","problems":["EVIL"],
 			"totals":{"EVIL":{"runs":1}},"statement":{"ledger":"EVIL","origin":{"organization":"EVIL"},"executor":{"organization":"EVIL"},
 			"rows":[{"state":"EVIL","month":"EVIL","origin_tenant":"EVIL","executor_tenant":"EVIL","agent_id":"EVIL"}]}}]}`,
-		"GET /v1/agents/EVIL/revisions": last("revisions", agent),
-		"GET /v1/federation/offers":     page("offers", offer),
-		"GET /v1/budgets":               page("budgets", `{"budget_id":"EVIL","per":"EVIL","id":"EVIL","window":"EVIL"}`),
-		"GET /v1/usage/budgets":         page("counters", `{"per":"EVIL","id":"EVIL","window":"EVIL","reserved":1}`),
-		"GET /readyz":                   `{"status":"EVIL","dependencies":{"EVIL":"EVIL"}}`,
+		"GET /v1/agents/EVIL/revisions":  last("revisions", agent),
+		"GET /v1/federation/offers":      last("offers", offer+","+strings.Replace(offer, `"peering_id":"EVIL"`, local, 1)),
+		"GET /v1/federation/offers/EVIL": `{"offer":` + offer + `}`,
+		"GET /v1/budgets/EVIL":           `{"budget":{"budget_id":"EVIL","per":"EVIL","id":"EVIL"}}`,
+		"GET /v1/admin/backends":         page("backends", `{"name":"EVIL","kind":"EVIL","reason":"EVIL"}`),
+		"GET /v1/admin/backends/EVIL":    `{"backend":{"name":"EVIL","kind":"EVIL","url":"EVIL","tenants":["EVIL"]}}`,
+		"GET /v1/memory/EVIL":            last("memories", passage),
+		"POST /v1/memory/EVIL:search":    `{"results":[` + passage + `]}`,
+		"GET /v1/run-trends":             `{"trends":{"total":{"failed":1},"agents":[{"id":"EVIL"}],"buyers":[{"id":"EVIL"}]}}`,
+		"GET /v1/cluster-activity":       `{"activity":{"nodes":[{"stack_id":"EVIL"}]}}`,
+		"GET /v1/budgets":                page("budgets", `{"budget_id":"EVIL","per":"EVIL","id":"EVIL","window":"EVIL"}`),
+		"GET /v1/usage/budgets":          page("counters", `{"per":"EVIL","id":"EVIL","window":"EVIL","reserved":1}`),
+		"GET /readyz":                    `{"status":"EVIL","dependencies":{"EVIL":"EVIL"}}`,
 		"GET /v1/usage": `{"usage":{"rows":[{"group":{"window":"EVIL","model":"EVIL","agent":"EVIL","principal":"EVIL","organization":"EVIL","executor":"EVIL"},"requests":1},
 			{"group":{"window":"` + time.Now().UTC().Format(time.DateOnly) + `","model":"EVIL"},"requests":1}],"budgets":[{"level":"EVIL","unit":"EVIL","window":"EVIL"}]}}`,
 		"GET /v1/federation/peers":           `{"peers":[` + peer + `],"unreachable":[{"stack_id":"EVIL","organization":"EVIL","address":"EVIL","reason":"EVIL"}],"next_cursor":null}`,
@@ -82,7 +93,8 @@ func TestPages_HostileText(t *testing.T) {
 	for _, pattern := range console.Addresses() {
 		switch pattern {
 		case "/keys", "/sign-in", "/sign-in/with/{issuer}", "/signed-in", "/files/{file_id}", "/usage.csv",
-			"/peerings/{peering_id}/statements.csv": // they lead to others, or are no page
+			"/tools/import", "/pair/invite",
+			"/peerings/{peering_id}/statements.csv": // they lead to others, are no page, or show nobody's text
 			continue
 		}
 		address := part.ReplaceAllStringFunc(strings.TrimSuffix(pattern, "{$}"), func(name string) string {
@@ -92,7 +104,10 @@ func TestPages_HostileText(t *testing.T) {
 			return url.PathEscape(evil)
 		})
 		query := url.Values{}
-		for _, name := range []string{"agent", "text", "conversation", "action", "first", "second", "organization", "user", "like"} {
+		for _, name := range []string{
+			"agent", "text", "conversation", "action", "first", "second", "organization", "user", "like",
+			"namespace", "request", "checks",
+		} {
 			query.Set(name, evil)
 		}
 		query.Set("chat", "workbench-1")
@@ -103,6 +118,8 @@ func TestPages_HostileText(t *testing.T) {
 		}
 		checkText(t, pattern, page)
 	}
+	checkPage(t, b, base+"/?of=tenant")
+	checkPage(t, b, base+"/documents?search=a&namespace="+url.QueryEscape(evil))
 }
 
 // The same holds for what people send, and for the answers to it, also if it is refused.

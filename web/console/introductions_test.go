@@ -19,7 +19,7 @@ func TestPeers_Introduced(t *testing.T) {
 	for _, want := range []string{
 		"source gossip, by globex", "Conflict: It has a namesake.", "&lt;script&gt;alert(1)",
 		"peerings request initech --via globex --expect-fingerprint FINGERPRINT",
-		"peerings accept --request hooli --expect-fingerprint FINGERPRINT",
+		"/console/pair/accept?request=hooli",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the pages lack %q:\n%s", want, page)

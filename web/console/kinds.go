@@ -3,12 +3,14 @@ package console
 import (
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/web/console/internal/objectform"
 )
 
 // agents, tools, models and policies are the kinds of objects that have pages.
@@ -25,15 +27,15 @@ var (
 		Title: "Tools", One: "tool", Page: "tools", plural: "tools", writes: "tools:write",
 		kind:     resourcekind.Of("tool"),
 		empty:    func() any { return new(client.Tool) },
-		Explains: "Agents call tools: an HTTP service, an MCP server, or another agent.",
-		Blank: "{\n  \"kind\": \"http\",\n  \"description\": \"Returns the state of an order.\",\n  \"input_schema\": {\"type\": \"object\", \"properties\": {\"order\": {\"type\": \"string\"}}},\n" +
-			"  \"config\": {\"url\": \"https://shop.example/orders\"}\n}",
-		line: toolLine, beside: besideTool,
+		Explains: "Agents call tools: an HTTP service, a REST API, an MCP server, a search of documents, or another agent.",
+		Blank:    objectform.NewTool("http"), fields: objectform.Tool, putQuery: url.Values{"keep_secrets": {"true"}},
+		begin: func(q *request, _ string) string { return definition([]byte(objectform.NewTool(q.query("kind"))), nil) },
+		line:  toolLine, beside: besideTool,
 	}
 	models = &objects{
 		Title: "Models", One: "model", Page: "models", plural: "models", tries: "models:invoke",
 		kind:     resourcekind.Kind{Noun: "model", Path: "/v1/models", IDField: "model_id"},
-		Explains: "These are the models that you may use. An operator can add more with agentos models put.",
+		Explains: "These are the models that you may use. A platform administrator connects more.",
 		line:     modelLine, try: (*request).tryModel, Hint: "Enter a prompt",
 	}
 	policies = &objects{
@@ -41,8 +43,8 @@ var (
 		kind:     resourcekind.Of("ruleset"),
 		empty:    func() any { return new(client.Ruleset) },
 		Explains: "A policy defines which data is redacted and which text is blocked. Agents select a policy with policy_id.",
-		Blank:    "{\n  \"redact\": [\"email\", \"card\", \"secret\"],\n  \"deny\": [{\"name\": \"project\", \"pattern\": \"Project Falcon\"}]\n}",
-		line:     policyLine, try: (*request).tryPolicy, Hint: "Enter text to check",
+		Blank:    "{\n  \"redact\": [\"email\", \"card\", \"secret\"]\n}", fields: objectform.Ruleset,
+		line: policyLine, try: (*request).tryPolicy, Hint: "Enter text to check",
 	}
 )
 

@@ -3,6 +3,8 @@ package console
 import (
 	"slices"
 	"strings"
+
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // entry is an entry of the menu.
@@ -22,16 +24,17 @@ var menu = []entry{
 
 	{Group: "Build", Path: "agents", Name: "Agents", Scopes: "agents:read"},
 	{Group: "Build", Path: "tools", Name: "Tools", Scopes: "agents:read"},
+	{Group: "Build", Path: "documents", Name: "Documents", Scopes: "memory:read"},
 	{Group: "Build", Path: "models", Name: "Models", Scopes: "models:list"},
 	{Group: "Build", Path: "policies", Name: "Policies", Scopes: "tenants:admin"},
 	{Group: "Build", Path: "schedules", Name: "Schedules", Scopes: "runs:create"},
 	{Group: "Build", Path: "webhooks", Name: "Webhooks", Scopes: "tenants:admin"},
 
-	{Group: "Partners", Path: "catalog", Name: "Catalogue", Scopes: "agents:read"},
-	{Group: "Partners", Path: "offers", Name: "Offers", Scopes: "tenants:admin"},
-	{Group: "Partners", Path: "routes", Name: "Routes", Scopes: "tenants:admin"},
-	{Group: "Partners", Path: "peers", Name: "Peers", Scopes: "peers:read"},
-	{Group: "Partners", Path: "peerings", Name: "Peerings", Scopes: "platform:admin"},
+	{Group: "Trade", Path: "partners", Name: "Partners", Scopes: "peers:read"},
+	{Group: "Trade", Path: "customers", Name: "Customers", Scopes: "tenants:admin"},
+	{Group: "Trade", Path: "offers", Name: "Offers", Scopes: "tenants:admin"},
+	{Group: "Trade", Path: "catalog", Name: "Catalogue", Scopes: "agents:read"},
+	{Group: "Trade", Path: "routes", Name: "Routes", Scopes: "tenants:admin"},
 
 	{Group: "Manage", Path: "usage", Name: "Usage", Scopes: "tenants:admin"},
 	{Group: "Manage", Path: "keys", Name: "API keys", Scopes: "tenants:admin", Operators: true},
@@ -55,6 +58,7 @@ var memberMenu = []entry{
 var customerMenu = []entry{
 	{Group: "Your work", Path: "catalog", Name: "Catalogue", Scopes: "agents:read"},
 	{Group: "Your work", Path: "usage", Name: "Usage", Scopes: "offers:use"},
+	{Group: "Your work", Path: "peerings/prg_local/statements", Name: "Statements", Scopes: "offers:use"},
 }
 
 // entries returns the menu of the reader.
@@ -70,10 +74,10 @@ func (q *request) entries() []entry {
 	})
 }
 
-// menuGroup is a group of the menu. The one with the current page is open.
+// menuGroup is a group of the menu. Phones show the entries of the current one only.
 type menuGroup struct {
 	Name    string
-	Open    bool
+	Current bool
 	Entries []menuEntry
 }
 
@@ -85,6 +89,14 @@ type menuEntry struct {
 // menuAt returns the reader's menu on the page whose path below Root is here.
 func (q *request) menuAt(here string) (groups []*menuGroup) {
 	section, _, _ := strings.Cut(here, "/")
+	switch section {
+	case "peers", "peerings", "pair":
+		section = "partners"
+	case "backends":
+		section = "models"
+	case "budgets":
+		section = "usage"
+	}
 	if section == "tenants" && !q.rights().May("platform:admin") {
 		section = "keys"
 	}
@@ -93,12 +105,13 @@ func (q *request) menuAt(here string) (groups []*menuGroup) {
 			groups = append(groups, &menuGroup{Name: e.Group})
 		}
 		g := groups[len(groups)-1]
-		g.Entries, g.Open = append(g.Entries, menuEntry{e, section == e.Path}), g.Open || section == e.Path
+		current := section == e.Path || here == e.Path
+		g.Entries, g.Current = append(g.Entries, menuEntry{e, current}), g.Current || current
 	}
 	return groups
 }
 
 // showKeys leads to the keys of the reader's tenant.
 func (q *request) showKeys() error {
-	return q.redirect(joinPath("tenants", q.session.TenantID) + "#keys")
+	return q.redirect(ui.Path("tenants", q.session.TenantID) + "#keys")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // newRunView is the view of new-run.html.
@@ -36,7 +37,7 @@ func waits(chosen string) []choice {
 // showNewRun shows the form that starts a run. Its fields can be set in the address. Anybody can make up such a link, so that it must not hide
 // a part of the input from whoever sends the form.
 func (q *request) showNewRun() error {
-	if err := q.need("runs:create"); err != nil {
+	if err := q.ui().Need("runs:create"); err != nil {
 		return err
 	}
 	given := func(name string) (string, bool) {
@@ -173,7 +174,7 @@ func (q *request) createRun() error {
 	if back := q.form("back"); back != "" {
 		return q.redirect(ownPath(back))
 	}
-	return q.redirect(joinPath("runs", r.ID))
+	return q.redirect(ui.Path("runs", r.ID))
 }
 
 // input returns what the run is to work on: a text, and files if there are any. They stay attached if the form has to be sent again.

@@ -16,6 +16,8 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/web/console/internal/form"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // objects are one kind of what a tenant has: a list, and a page for each with its definition as JSON and a form to try it.
@@ -24,13 +26,16 @@ type objects struct {
 	Page       string // the path of its pages below Root
 	Explains   string // what they are, and how to get one
 	kind       resourcekind.Kind
-	plural     string // the field of the API's response that holds a list
+	plural     string     // the field of the API's response that holds a list
+	putQuery   url.Values // the parameters of a put
 	// writes and tries are the scopes that changing and trying one needs.
 	writes, tries string
 	// Blank is what a new one begins as; "" means that none can be made here.
 	Blank string
 	// begin returns Blank with what the reader's tenant has; nil means that it stays as it is.
 	begin func(q *request, blank string) string
+	// fields returns the form for a definition; nil means that it is edited only as JSON.
+	fields func(definition json.RawMessage) form.Fields
 	// empty returns a pointer to the client's type.
 	empty func() any
 	// line returns how the list shows one, and own whether it can be changed.
@@ -82,6 +87,11 @@ type objectView struct {
 	Wrong    *misfit
 	WrongID  string // why a new one can't have its id
 	Saved    bool
+	// Draft says that Text was sent, and isn't stored.
+	Draft bool
+	// Fields is nil while the definition is edited as JSON. Others are the fields that only that shows.
+	Fields *form.View
+	Others []string
 	// ManagedBy is the set of "agentos apply" that the object belongs to.
 	ManagedBy string
 	Overlap
@@ -137,6 +147,7 @@ func (o *objects) show(q *request, v *objectView) error {
 		return o.page(q, v)
 	}
 	v.Once = id.New(id.Idempotency)
+	o.addForm(q, v)
 	return q.show("object.html", cmp.Or(v.ID, "New "+o.One), v)
 }
 
@@ -185,7 +196,7 @@ func (o *objects) omitted() []string {
 
 // blank shows the form for a new object.
 func (o *objects) blank(q *request) error {
-	if err := q.need(o.writes); err != nil {
+	if err := q.ui().Need(o.writes); err != nil {
 		return err
 	}
 	text := o.Blank
@@ -199,7 +210,7 @@ func (o *objects) blank(q *request) error {
 func (o *objects) put(q *request) error {
 	objectID, made := q.r.PathValue("id"), false
 	if objectID == "" {
-		objectID, made = strings.TrimSpace(q.form("id")), true
+		objectID, made = strings.TrimSpace(q.form(o.IDInput())), true
 	}
 	if q.form("do") == "delete" {
 		return o.remove(q, objectID)
@@ -207,16 +218,19 @@ func (o *objects) put(q *request) error {
 	if act := o.acts[q.form("do")]; act != nil {
 		to, err := act(q, objectID)
 		if err != nil {
-			return q.again(err, joinPath(o.Page, objectID), o.get)
+			return q.again(err, ui.Path(o.Page, objectID), o.get)
 		}
 		return q.redirect(to)
 	}
-	text := strings.ReplaceAll(q.form("text"), "\r\n", "\n")
-	wrong, wrongID := unreadable(text, o.kind.Noun, o.empty()), ""
+	text, wrong := o.edited(q)
+	overlap, wrongID := Overlap{Seen: q.form("seen")}, ""
+	if do := q.form("do"); do == "form" || do == "json" {
+		q.status = http.StatusOK
+		return o.correct(q, &objectView{objectLine: objectLine{ID: objectID}, New: made, Text: text, Overlap: overlap, Wrong: wrong})
+	}
 	if made && !id.Valid(objectID) {
 		wrongID = fmt.Sprintf("The id must be 1 to %d letters, digits, '.', '_' or '-'.", id.MaxLen)
 	}
-	overlap := Overlap{Seen: q.form("seen")}
 	if wrong == nil && wrongID == "" {
 		var a *client.Answer
 		var err error
@@ -230,7 +244,7 @@ func (o *objects) put(q *request) error {
 			if err != nil {
 				return err
 			}
-			q.address, v.Saved = joinPath(o.Page, v.ID), true
+			q.address, v.Saved = ui.Path(o.Page, v.ID), true
 			return o.show(q, v)
 		}
 		if overlap.Happened {
@@ -251,8 +265,8 @@ func (o *objects) put(q *request) error {
 // correct shows the form again that could not be saved.
 func (o *objects) correct(q *request, v *objectView) error {
 	q.status = cmp.Or(q.status, http.StatusBadRequest)
-	q.address = joinPath(o.Page, cmp.Or(q.r.PathValue("id"), "new"))
-	v.objects, v.Own, v.ManagedBy = o, true, q.form("managed_by")
+	q.address = ui.Path(o.Page, cmp.Or(q.r.PathValue("id"), "new"))
+	v.objects, v.Own, v.Draft, v.ManagedBy = o, true, true, q.form("managed_by")
 	return o.show(q, v)
 }
 
@@ -288,7 +302,8 @@ func (o *objects) replace(q *request, objectID, text string, overlap *Overlap) (
 
 func (o *objects) store(q *request, objectID, text string, call client.Call) (*client.Answer, error) {
 	return q.api.With(call).Do(q.r.Context(), client.Request{
-		Method: http.MethodPut, Path: o.kind.Path + "/" + url.PathEscape(objectID), Body: map[string]json.RawMessage{o.kind.Noun: json.RawMessage(text)}, Slow: true,
+		Method: http.MethodPut, Query: o.putQuery,
+		Path: o.kind.Path + "/" + url.PathEscape(objectID), Body: map[string]json.RawMessage{o.kind.Noun: json.RawMessage(text)}, Slow: true,
 	})
 }
 
@@ -340,12 +355,12 @@ func (o *objects) tryOut(q *request) error {
 	if o.secret {
 		text = ""
 	}
-	q.address, v.Input, v.Result = joinPath(o.Page, objectID), text, result
+	q.address, v.Input, v.Result = ui.Path(o.Page, objectID), text, result
 	return o.show(q, v)
 }
 
 // Path is the address of an object's page.
-func (l objectLine) Path(page string) string { return joinPath(page, l.ID) }
+func (l objectLine) Path(page string) string { return ui.Path(page, l.ID) }
 
 // decoded returns a value of the API's type, as far as the JSON fits it.
 func decoded[T any](raw json.RawMessage) T {
@@ -361,7 +376,7 @@ func some(texts ...string) []string {
 
 // Example is an id for a new one.
 func (o *objects) Example() string {
-	return map[string]string{"agents": "agt_support", "tools": "tool.orders", "policies": "pol_strict", "schedules": "sch_morning", "webhooks": "whk_shop", "issuers": "keycloak", "backups": "nightly", "routes": "rte_summaries"}[o.Page]
+	return map[string]string{"agents": "agt_support", "tools": "tool.orders", "policies": "pol_strict", "schedules": "sch_morning", "webhooks": "whk_shop", "issuers": "keycloak", "backups": "nightly", "routes": "rte_summaries", "budgets": "per-user"}[o.Page]
 }
 
 // Rows is the height of the field with the definition, in lines.

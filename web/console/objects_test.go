@@ -49,7 +49,7 @@ func TestObjects_Managed(t *testing.T) {
 func TestObjects_ReadOnlyFields(t *testing.T) {
 	const tool = `{"tool":{"tool_id":"tool.a","name":"a","kind":"a2a","card":{"name":"Outside"}}}`
 	b, base := signedIn(t, of(map[string]string{"GET /v1/tools/tool.a": tool, "GET /v1/agents": `{"agents":[]}`}))
-	page := html.UnescapeString(b.page(base + "/tools/tool.a"))
+	page := html.UnescapeString(b.page(base + "/tools/tool.a?editor=json"))
 	if want := "\n{\n  \"kind\": \"a2a\"\n}</textarea>"; !strings.Contains(page, want) {
 		t.Errorf("got the page\n%s\nwant it to contain %q", page, want)
 	}

@@ -4,32 +4,41 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net/http"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/firststeps"
+	"github.com/nexixai/agentos/web/console/internal/partners"
+	"github.com/nexixai/agentos/web/console/internal/trends"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // The overview reads one page of each list, so that its cost doesn't grow with the store.
 const (
 	overviewRows  = 5 // shown in a panel
 	overviewCalls = 100
-	overviewPeers = 200
-	maxAway       = 100 // the API lists no more unreachable peers
 )
 
 // overviewView is the view of overview.html.
 type overviewView struct {
-	Since    string // the period, as the list of runs takes it
-	Spans    []choice
-	Runs     panel[runFigures]
+	client.TrendQuery
+	// Of is "cluster" for an operator's totals, or "tenant".
+	Of     string
+	Steps  []firststeps.Step
+	Trends panel[*trends.View]
+	// Load is nil unless the trends are the cluster's.
+	Load     *client.ClusterActivity
+	Runs     panel[*client.RunStats]
 	Failures panel[[]runLine]
 	Calls    panel[openCalls]
 	Spend    panel[spend]
 	Cluster  panel[clusterHealth]
-	Partners panel[partnerHealth]
+	Partners panel[partners.Directory]
 }
 
 // A panel is a part of the overview that fails by itself.
@@ -55,64 +64,97 @@ func (q *request) showOverview() error {
 	if all := q.entries(); len(all) > 0 && all[0].Path != "" {
 		return q.redirect(Root + all[0].Path)
 	}
-	v := overviewView{Since: "24h", Spans: []choice{
-		{Name: "last hour", Value: "1h"}, {Name: "last 24 hours", Value: "24h"}, {Name: "last 7 days", Value: "168h"},
-	}}
-	if since := q.query("since"); since == "1h" || since == "168h" {
-		v.Since = since
+	u := q.ui()
+	v := &overviewView{Of: "tenant", TrendQuery: client.TrendQuery{Days: 7, AgentID: u.Query("agent"), Buyer: u.Query("buyer")}}
+	if days, _ := strconv.Atoi(q.query("days")); days == 1 || days == 30 {
+		v.Days = days
 	}
-	v.Spans = choose(v.Spans, v.Since)
-	from, _ := moment("since", v.Since, time.Now()) // it is one of the above
 	var wg sync.WaitGroup
-	v.Runs.load(q, &wg, "runs:read", func(ctx context.Context) (runFigures, error) {
-		stats, err := q.api.RunStats(ctx, from)
-		return runFigures{stats}, err
-	})
-	v.Failures.load(q, &wg, "runs:read", func(ctx context.Context) ([]runLine, error) { return q.failures(ctx, from) })
-	v.Calls.load(q, &wg, "runs:read", q.openCalls)
-	v.Spend.load(q, &wg, "tenants:admin", q.spend)
+	if u.Operator() && q.query("of") != "tenant" {
+		v.Of, v.AgentID, v.Buyer = "cluster", "", ""
+		v.Trends.load(q, &wg, "", func(ctx context.Context) (_ *trends.View, err error) {
+			if v.Load, err = q.api.ClusterActivity(ctx, v.Days); err != nil {
+				return nil, err
+			}
+			slices.SortFunc(v.Load.Nodes, func(a, b client.NodeLoad) int { return cmp.Compare(a.StackID, b.StackID) })
+			return &trends.View{Trends: &v.Load.Trends, Money: true}, nil
+		})
+	} else {
+		v.loadTenant(q, &wg)
+	}
 	v.Cluster.load(q, &wg, "", q.clusterHealth)
-	v.Partners.load(q, &wg, "peers:read", q.partnerHealth)
+	v.Partners.load(q, &wg, "peers:read", func(context.Context) (partners.Directory, error) { return partners.ReadDirectory(u, 1) })
 	wg.Wait()
-	for _, f := range []*fault.Error{v.Runs.Problem, v.Spend.Problem, v.Cluster.Problem, v.Partners.Problem} {
+	for _, f := range []*fault.Error{v.Trends.Problem, v.Spend.Problem, v.Cluster.Problem, v.Partners.Problem} {
 		if f != nil && f.Code == fault.Unauthorized {
 			return f
 		}
 	}
+	if _, err := q.r.Cookie(q.firstStepsCookie()); err != nil && v.Trends.Problem == nil {
+		v.Steps = firststeps.Read(u, v.Load, v.Partners.Problem != nil || len(v.Partners.Data.Partners) > 0)
+	}
 	return q.show("overview.html", "Overview", v)
 }
 
-// runFigures formats the statistics of runs.
-type runFigures struct{ *client.RunStats }
-
-// Sum adds counts up, and marks the sum if one of them has reached its limit.
-func (f runFigures) Sum(counts ...int) string {
-	sum := 0
-	for _, n := range counts {
-		sum += n
+func (v *overviewView) loadTenant(q *request, wg *sync.WaitGroup) {
+	u := q.ui()
+	v.Trends.load(q, wg, "runs:read", func(ctx context.Context) (*trends.View, error) {
+		report, err := q.api.RunTrends(ctx, v.TrendQuery)
+		return &trends.View{Trends: report, TrendQuery: v.TrendQuery, Money: u.May("tenants:admin"), AgentName: u.AgentNames()}, err
+	})
+	v.Failures.load(q, wg, "runs:read", func(ctx context.Context) ([]runLine, error) {
+		return q.failures(ctx, client.RunFilter{Status: "failed", From: v.from(), AgentID: v.AgentID, Partner: v.Buyer})
+	})
+	if v.AgentID == "" && v.Buyer == "" { // these have no filters
+		v.Runs.load(q, wg, "runs:read", func(ctx context.Context) (*client.RunStats, error) { return q.api.RunStats(ctx, time.Now()) })
+		v.Calls.load(q, wg, "runs:read", q.openCalls)
+		v.Spend.load(q, wg, "tenants:admin", q.spend)
 	}
-	if slices.Contains(counts, f.CountLimit) {
-		return count(sum) + "+"
-	}
-	return count(sum)
 }
 
-// FailedPercent is the share of the ended runs that have failed, or 0 if they weren't all counted.
-func (f runFigures) FailedPercent() float64 {
-	if max(f.Completed, f.Failed, f.Canceled) >= f.CountLimit {
-		return 0
+func (v *overviewView) from() time.Time {
+	return time.Now().UTC().Truncate(day).AddDate(0, 0, 1-v.Days)
+}
+
+// Spans returns the periods to choose from.
+func (v *overviewView) Spans() []choice {
+	return choose([]choice{{Name: "today (UTC)", Value: "1"}, {Name: "7 days", Value: "7"}, {Name: "30 days", Value: "30"}}, strconv.Itoa(v.Days))
+}
+
+// RunsPath returns the address of the period's runs with a status, or "" for the cluster, which has no list.
+func (v *overviewView) RunsPath(status string) string {
+	if v.Of == "cluster" {
+		return ""
 	}
-	return percent(float64(f.Failed), float64(f.Completed+f.Failed+f.Canceled))
+	return runsFilter{Status: status, Since: v.from().Format(time.RFC3339), Agent: v.AgentID, Partner: v.Buyer}.path("")
+}
+
+// Busy returns the share of a node's workers that execute runs.
+func (*overviewView) Busy(n client.NodeLoad) ui.Meter {
+	return ui.Meter{Percent: ui.Percent(float64(n.Running), float64(n.Workers))}
+}
+
+func (q *request) firstStepsCookie() string {
+	return "steps_" + q.c.o.ClusterID + "_" + q.session.TenantID
+}
+
+// hideFirstSteps is for those who don't need every step, such as a company that only buys.
+func (q *request) hideFirstSteps() error {
+	http.SetCookie(q.w, &http.Cookie{
+		Name: q.firstStepsCookie(), Value: "hidden", Path: Root, MaxAge: int(400 * day / time.Second),
+		HttpOnly: true, SameSite: http.SameSiteLaxMode,
+	})
+	return q.redirect(Root)
 }
 
 // failures returns the newest failed runs that aren't tests.
-func (q *request) failures(ctx context.Context, from time.Time) (lines []runLine, err error) {
-	page, err := q.api.Runs(client.RunFilter{Status: "failed", From: from}).Page(ctx, "", runsPage)
+func (q *request) failures(ctx context.Context, filter client.RunFilter) (lines []runLine, err error) {
+	page, err := q.api.Runs(filter).Page(ctx, "", runsPage)
 	if err != nil {
 		return nil, err
 	}
 	for i := range page.Items {
-		if r := &page.Items[i]; r.Labels[checkLabel] == "" && r.ReplayOf == "" && !r.Candidate {
+		if r := &page.Items[i]; !isTest(r) && !r.Candidate {
 			lines = append(lines, q.runLine(r))
 		}
 	}
@@ -201,40 +243,5 @@ func (q *request) clusterHealth(ctx context.Context) (clusterHealth, error) {
 	}
 	h.Warnings = append(h.Warnings, c.Warnings...)
 	h.Warnings = h.Warnings[:min(len(h.Warnings), overviewRows)]
-	return h, nil
-}
-
-// partnerHealth counts the other organisations, and lists some, the unreachable ones first.
-type partnerHealth struct {
-	Known, Reachable int
-	More             bool // not all nodes were read
-	Lines            []partnerLine
-}
-
-type partnerLine struct{ Name, State string }
-
-func (q *request) partnerHealth(ctx context.Context) (h partnerHealth, err error) {
-	page, err := q.api.Peers().Page(ctx, "", overviewPeers)
-	if err != nil {
-		return h, err
-	}
-	var away []client.AwayPeer
-	if err := page.Beside("unreachable", &away); err != nil {
-		return h, err
-	}
-	h.More = page.Next != "" || len(away) >= maxAway
-	known := slices.DeleteFunc(page.Items, func(p client.KnownPeer) bool { return introduced(p) || p.State == "revoked" })
-	for _, o := range organizations(q.c.o.Organization, known, away)[1:] { // the first is our own
-		l := partnerLine{o.Name, "unreachable"}
-		if slices.ContainsFunc(o.Nodes, func(n peerLine) bool { return n.State == "admitted" && n.Reachable }) {
-			l.State = "reachable"
-			h.Reachable++
-		} else if len(o.Nodes) > 0 {
-			l.State = o.Nodes[0].Status
-		}
-		h.Lines = append(h.Lines, l)
-	}
-	slices.SortStableFunc(h.Lines, func(a, b partnerLine) int { return order(a.State == "reachable", b.State == "reachable") })
-	h.Known, h.Lines = len(h.Lines), h.Lines[:min(len(h.Lines), overviewRows)]
 	return h, nil
 }

@@ -8,9 +8,10 @@ import (
 	"html/template"
 	"io/fs"
 	"net/http"
-	"path"
 	"strings"
 	"sync"
+
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // page is one address of the console.
@@ -21,9 +22,10 @@ type page struct {
 	files   bool // its form may have files
 }
 
-// pages are all addresses of the console. One that changes something has the method POST.
+// pages are the addresses that this package serves. One that changes something has the method POST.
 var pages = []page{
 	{pattern: "GET /{$}", serve: (*request).showOverview},
+	{pattern: "POST /first-steps", serve: (*request).hideFirstSteps},
 	{pattern: "GET /sign-in", serve: (*request).showSignIn, open: true},
 	{pattern: "POST /sign-in", serve: (*request).signIn, open: true},
 	{pattern: "GET /sign-in/with/{issuer}", serve: (*request).askIssuer, open: true},
@@ -89,8 +91,6 @@ var pages = []page{
 	{pattern: "GET /catalog", serve: (*request).listCatalog},
 	{pattern: "GET /catalog/{organization}/{agent_id}", serve: (*request).showCatalogEntry},
 	{pattern: "POST /catalog/{organization}/{agent_id}", serve: (*request).useOffer},
-	{pattern: "GET /offers", serve: (*request).listOffers},
-	{pattern: "POST /offers/{offer_id}", serve: (*request).removeOffer},
 	{pattern: "GET /routes", serve: routes.list},
 	{pattern: "GET /routes/new", serve: routes.blank},
 	{pattern: "POST /routes/new", serve: routes.put},
@@ -111,6 +111,11 @@ var pages = []page{
 	{pattern: "GET /usage", serve: (*request).showUsage},
 	{pattern: "GET /usage.csv", serve: (*request).saveUsage},
 	{pattern: "GET /usage/budgets", serve: (*request).showBudgets},
+	{pattern: "GET /budgets", serve: (*request).showBudgets},
+	{pattern: "GET /budgets/new", serve: budgets.blank},
+	{pattern: "POST /budgets/new", serve: budgets.put},
+	{pattern: "GET /budgets/{id}", serve: budgets.get},
+	{pattern: "POST /budgets/{id}", serve: budgets.put},
 
 	{pattern: "GET /audit", serve: (*request).showAudit},
 
@@ -119,6 +124,8 @@ var pages = []page{
 	{pattern: "POST /tenants", serve: (*request).createTenant},
 	{pattern: "GET /tenants/{tenant_id}", serve: (*request).showTenant},
 	{pattern: "POST /tenants/{tenant_id}", serve: (*request).changeTenant},
+	{pattern: "GET /tenants/{tenant_id}/quotas", serve: (*request).editQuotas},
+	{pattern: "POST /tenants/{tenant_id}/quotas", serve: (*request).editQuotas},
 
 	{pattern: "GET /issuers", serve: issuers.list},
 	{pattern: "GET /issuers/new", serve: issuers.blank},
@@ -140,26 +147,33 @@ var pages = []page{
 //go:embed templates static
 var files embed.FS
 
-// parseTemplates returns the template of each page, by the name of its file. parts.html and layout.html belong to all.
+// parseTemplates returns the template of each page, by the name of its file. parts.html, layout.html
+// and *.part.html belong to all.
 func parseTemplates() (map[string]*template.Template, error) {
-	shared, err := template.New("").Funcs(functions).ParseFS(files, "templates/layout.html", "templates/parts.html")
-	if err != nil {
-		return nil, err
-	}
-	names, err := fs.Glob(files, "templates/*.html")
-	if err != nil {
-		return nil, err
+	own, _ := fs.Sub(files, "templates") // the name is valid
+	sources, shared := make(map[string]fs.FS), template.New("").Funcs(functions)
+	for _, g := range append(groups(), ui.Group{Templates: own}) {
+		if g.Templates == nil {
+			continue
+		}
+		names, _ := fs.Glob(g.Templates, "*.html") // the pattern is valid
+		for _, name := range names {
+			if sources[name] = g.Templates; name == "layout.html" || name == "parts.html" || strings.HasSuffix(name, ".part.html") {
+				if _, err := shared.ParseFS(g.Templates, name); err != nil {
+					return nil, err
+				}
+			}
+		}
 	}
 	all := make(map[string]*template.Template)
-	for _, name := range names {
+	for name, source := range sources {
 		t, err := shared.Clone()
 		if err == nil {
-			t, err = t.ParseFS(files, name)
+			all[name], err = t.ParseFS(source, name)
 		}
 		if err != nil {
 			return nil, err
 		}
-		all[path.Base(name)] = t
 	}
 	return all, nil
 }
@@ -181,6 +195,8 @@ type frame struct {
 	// Problem is why a form could not be applied; nil if none was sent. Address is then that of the page, since the form has its own.
 	Problem any
 	Address string
+	// Here is the address of a page that was read, and "" for the answer to a form.
+	Here string
 	// Done is what a form has changed; nil if none was sent.
 	Done *done
 	// View is what the page is about.
@@ -190,6 +206,9 @@ type frame struct {
 // show responds with the page in the template file name, which shows view.
 func (q *request) show(name, title string, view any) error {
 	f := frame{Title: title, Banner: q.c.o.Banner, Organization: q.c.o.Organization, Token: q.token(), Address: q.address, Done: q.done, View: view}
+	if q.r.Method == http.MethodGet {
+		f.Here = q.r.URL.RequestURI()
+	}
 	if q.problem != nil {
 		f.Problem = q.problem
 	}

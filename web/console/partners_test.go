@@ -135,10 +135,10 @@ func TestCatalog_NestedSchema(t *testing.T) {
 
 func TestPartners_Empty(t *testing.T) {
 	for path, c := range map[string]struct{ plural, want string }{
-		"catalog":  {"entries", "agentos offers put AGENT --to acme/tnt_red"},
+		"catalog":  {"entries", "<code>tnt_red</code>"},
 		"offers":   {"offers", "Nothing is offered yet."},
 		"routes":   {"routes", "Nothing has been created yet."},
-		"peerings": {"peerings", "agentos peerings create"},
+		"peerings": {"peerings", "/console/pair/invite"},
 	} {
 		b, base := signedIn(t, of(map[string]string{"GET /v1/federation/" + path: `{"` + c.plural + `":[],"next_cursor":null}`}))
 		contains(t, b.page(base+"/"+path), c.want)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // peerView is the view of peer.html.
@@ -16,15 +17,9 @@ type peerView struct {
 	peerLine
 	// Advice is the command that removes what is in the way, if there is one.
 	Advice string
-	// Supports are the features that either side has, and Limits what was agreed on.
-	Supports []feature
-	Limits   []pair
-}
-
-// feature is something that peers may support.
-type feature struct {
-	Name            string
-	Offered, Agreed bool
+	// Lacks are the features that the peer doesn't offer, and Limits what was agreed on.
+	Lacks  []string
+	Limits []pair
 }
 
 // pair is a name with its value.
@@ -41,7 +36,7 @@ func (q *request) showPeer() error {
 		return err
 	}
 	if introduced(*p) { // the list has all there is to show
-		return q.redirect(joinPath("peers") + "?organization=" + url.QueryEscape(p.Organization))
+		return q.redirect(ui.Path("peers") + "?organization=" + url.QueryEscape(p.Organization))
 	}
 	v := peerView{peerLine: lineOf(p)}
 	if p.PeeringID != "" && p.State == "suspended" {
@@ -53,7 +48,9 @@ func (q *request) showPeer() error {
 	}
 	if c := p.Capabilities; c != nil {
 		for _, name := range slices.Sorted(maps.Keys(c.Supports)) {
-			v.Supports = append(v.Supports, feature{name, c.Supports[name], slices.Contains(agreed.Features, name)})
+			if !c.Supports[name] && !slices.ContainsFunc(agreed.Missing, func(m client.Missing) bool { return m.Name == name }) {
+				v.Lacks = append(v.Lacks, name)
+			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(agreed.Limits)) {
@@ -84,7 +81,7 @@ func namesakes(err error) (names []string) {
 
 // peerPath returns the address of the peer with a name: ORG/NODE, ORG or NODE.
 func peerPath(name string) string {
-	return joinPath(append([]string{"peers"}, strings.SplitN(name, "/", 2)...)...)
+	return ui.Path(append([]string{"peers"}, strings.SplitN(name, "/", 2)...)...)
 }
 
 // Path returns the address of the peer's page.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // peeringsView is the view of peerings.html.
@@ -46,7 +48,7 @@ type grantCard struct {
 	// Exported says that this cluster gives the grant.
 	Exported bool
 	// Used is how much of its budget is used; nil if it has none, or is the other side's.
-	Used *budgetBar
+	Used *ui.Meter
 }
 
 func (q *request) showPeering() error { return q.showCheckedPeering(nil) }
@@ -57,18 +59,15 @@ func (q *request) showCheckedPeering(check *client.PeeringCheck) error {
 	if err != nil {
 		return err
 	}
-	if p.Local != nil { // no partner: its offers describe it
-		return q.redirect(Root + "offers")
+	if p.Local != nil {
+		return q.redirect(ui.Path("customers", p.Local.BuyerTenantID))
 	}
 	v := peeringView{Peering: p, Check: check}
 	for _, g := range p.Exports {
 		card := grantCard{
 			Grant: g, Caller: p.Organization + "/" + g.TenantID, Host: q.c.o.Organization + "/" + g.LocalTenantID, Exported: true,
 		}
-		if i := slices.IndexFunc(p.Budgets, func(b client.GrantBudgetStatus) bool { return b.TenantID == g.TenantID }); i >= 0 {
-			b := p.Budgets[i].Budget
-			card.Used = &budgetBar{b, percent(b.Spent+b.Reserved, b.Limit)}
-		}
+		card.Used = ui.GrantMeter(p, g.TenantID)
 		v.Theirs = append(v.Theirs, card)
 	}
 	for _, g := range p.Imports {
@@ -96,7 +95,7 @@ func (q *request) changePeering() (err error) {
 	case "check":
 		var check *client.PeeringCheck
 		if check, err = q.api.CheckPeering(ctx, peeringID, client.CheckOptions{}); err == nil {
-			q.address = joinPath("peerings", peeringID)
+			q.address = ui.Path("peerings", peeringID)
 			return q.showCheckedPeering(check)
 		}
 	case "suspend":
@@ -107,9 +106,9 @@ func (q *request) changePeering() (err error) {
 		err = fault.Invalid("do", "The peering action must be \"check\", \"suspend\" or \"resume\".")
 	}
 	if err != nil {
-		return q.again(err, joinPath("peerings", peeringID), (*request).showPeering)
+		return q.again(err, ui.Path("peerings", peeringID), (*request).showPeering)
 	}
-	return q.redirect(joinPath("peerings", peeringID))
+	return q.redirect(ui.Path("peerings", peeringID))
 }
 
 // reachedBy says how a connection gets to an address of a peer.
@@ -141,6 +140,21 @@ type statementsView struct {
 	*client.Statements
 }
 
+// Buyer returns the partner or the customer of the statements, or "" if there is no single one.
+func (v statementsView) Buyer() string {
+	if len(v.Statements.Statements) == 0 || v.Peering == id.LocalPeerings {
+		return ""
+	}
+	s := v.Statements.Statements[0]
+	switch {
+	case s.SingleSigner:
+		return id.LocalPeerings + "/" + s.Sums.Origin.TenantID
+	case s.Role == "origin":
+		return s.Sums.Executor.Organization
+	}
+	return s.Sums.Origin.Organization
+}
+
 // showStatements shows what a month's runs with a partner have cost.
 func (q *request) showStatements() error {
 	peering := q.r.PathValue("peering_id")
@@ -166,8 +180,8 @@ func (q *request) saveStatements() error {
 	return nil
 }
 
-// Dollars formats nano-dollars with all their digits. A sum can have more than a float64 holds.
-func (statementsView) Dollars(nusd int64) string {
+// exactDollars formats nano-dollars with all their digits. A sum can have more than a float64 holds.
+func exactDollars(nusd int64) string {
 	decimals := fmt.Sprintf("%09d", nusd%1e9)
 	return "$" + count(nusd/1e9) + "." + decimals[:2] + strings.TrimRight(decimals[2:], "0")
 }

@@ -58,7 +58,7 @@ func TestPeers_Peer(t *testing.T) {
 		"GET /v1/federation/peers/stk_m": `{"peer":` + peer("stk_m", "globex", `,"free_slots":8,"agreement":{"usable":false,"missing":[{"name":"runs_forward","reason":"It is too old."}]}`) + `}`,
 		"GET /v1/federation/peers":       peers(),
 	}))
-	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peerings resume prg_1") || !strings.Contains(page, "runs_forward") || !strings.Contains(page, "agt_x") {
+	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peerings resume prg_1") || strings.Contains(page, "runs_forward") || !strings.Contains(page, "agt_x") {
 		t.Errorf("the peer is\n%s", page)
 	}
 	if page := b.page(base + "/peers/stk_d"); strings.Contains(page, "Runs can be sent there") || !strings.Contains(page, "No runs can be sent there at the moment.") {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/dependents"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // dependentsView is the view of dependents.html, which asks before an object in use is deleted.
@@ -19,16 +20,16 @@ type dependentsView struct {
 func (dependentsView) PathOf(d dependents.Dependent) string {
 	switch d.Kind {
 	case "agent", "tool", "schedule", "route", "webhook":
-		return joinPath(d.Kind+"s", d.ID)
+		return ui.Path(d.Kind+"s", d.ID)
 	case "offer":
-		return joinPath("offers")
+		return ui.Path("offers")
 	}
 	return ""
 }
 
 // remove deletes an object. If others refer to it, it names them and asks first.
 func (o *objects) remove(q *request, objectID string) error {
-	ctx, here := q.r.Context(), joinPath(o.Page, objectID)
+	ctx, here := q.r.Context(), ui.Path(o.Page, objectID)
 	if q.form("anyway") == "" {
 		found, err := dependents.Find(ctx, q.api, o.kind.Noun, objectID)
 		if err != nil {

@@ -38,7 +38,10 @@ type request struct {
 }
 
 // done is what a form has changed, with the run that it was about, if any.
-type done struct{ Text, RunID string }
+type done struct {
+	Text, RunID string
+	Warnings    []string
+}
 
 // client returns a client of the node's API with this key.
 func (c *Console) client(r *http.Request, key string) *client.Client {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // resumeRun creates a run that continues a failed or canceled one.
@@ -16,9 +17,9 @@ func (q *request) resumeRun() error {
 		made, err = q.api.With(client.Call{IdempotencyKey: "resume-" + q.form("once")}).ResumeRun(q.r.Context(), runID, limits)
 	}
 	if err != nil {
-		return q.again(err, joinPath("runs", runID), (*request).showRun)
+		return q.again(err, ui.Path("runs", runID), (*request).showRun)
 	}
-	return q.redirect(joinPath("runs", made.ID))
+	return q.redirect(ui.Path("runs", made.ID))
 }
 
 // resumeLimits returns the limits that the form sets. The API checks their ranges.

@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/jsondiff"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // revisionsPage is the number of revisions on a page.
@@ -74,7 +75,7 @@ func differences(before, after *client.Agent) []jsondiff.Change {
 // revertAgent stores a former revision as the next one.
 func (q *request) revertAgent() error {
 	agentID := q.r.PathValue("id")
-	here := joinPath("agents", agentID, "revisions")
+	here := ui.Path("agents", agentID, "revisions")
 	to, err := number("revision", q.form("revision"))
 	if err != nil {
 		return err

@@ -2,8 +2,6 @@ package console
 
 import (
 	"slices"
-
-	"github.com/nexixai/agentos/internal/fault"
 )
 
 // Reader is whoever has signed in: a person or a program, with the roles and scopes of the key.
@@ -41,19 +39,18 @@ func (q *request) rights() rights {
 	return *q.allowed
 }
 
-// need returns an error if the reader lacks a scope, so that nobody fills in a form that can't be sent.
-func (q *request) need(scope string) error {
-	if q.rights().May(scope) {
-		return nil
-	}
-	return fault.New(fault.Forbidden, "Your key lacks the required scope %s.", scope)
-}
-
 // tabsView is the view of the template peer-tabs.
 type tabsView struct {
 	rights
-	Current string
+	Current   string
+	Operators bool
 }
 
 // Tabs returns the view of a page's tabs, for the tab that is current.
-func (f frame) Tabs(current string) tabsView { return tabsView{f.rights, current} }
+func (f frame) Tabs(current string) tabsView { return tabsView{f.rights, current, f.Operators} }
+
+// switchView is the view of the template switch.
+type switchView struct{ Token, Label, Next string }
+
+// Switch returns the view of a button that signs out, and leads to next after the following sign-in.
+func (f frame) Switch(label, next string) switchView { return switchView{f.Token, label, next} }

@@ -40,7 +40,7 @@ func TestRights(t *testing.T) {
 		}
 	}
 	offers := map[string]map[string]string{ // what each scope adds to a page
-		"/runs":         {"runs:create": "New run", "tenants:admin": `href="/console/usage"`, "platform:admin": `href="/console/cluster"`, "peers:read": `href="/console/peers"`},
+		"/runs":         {"runs:create": "New run", "tenants:admin": `href="/console/usage"`, "platform:admin": `href="/console/cluster"`, "peers:read": `href="/console/partners"`},
 		"/calls":        {"calls:approve": "Approve"},
 		"/runs/run_a":   {"runs:cancel": "Cancel run"},
 		"/agents":       {"agents:write": "New agent"},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/web/console/internal/objectform"
 )
 
 // routes are the tenant's rules for where runs are placed.
@@ -17,11 +18,12 @@ var routes = &objects{
 	empty:    func() any { return new(client.Route) },
 	Explains: "A route sends runs to another organisation. Accepting an offer in the catalogue creates a route.",
 	Blank: `{
-  "match": {"agent_id": "agt_summarizer"},
-  "targets": [{"organization": "globex"}],
-  "redact": "pol_default"
+  "match": {},
+  "targets": [{"organization": "", "max_data_classification": "internal"}],
+  "redact": "pol_default",
+  "on_lost": "fail"
 }`,
-	line: routeLine,
+	line: routeLine, fields: objectform.Route,
 	beside: func(_ *request, v *objectView, raw json.RawMessage) error {
 		v.Route = &routeCard{decoded[client.Route](raw)}
 		return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // window is how many items of a timeline a page shows. Older ones are on pages of their own.
@@ -104,7 +105,7 @@ func (q *request) showRun() error {
 		return err
 	}
 	v.Items = itemsView{runID, t.newest(), head.Took}
-	here := joinPath("runs", runID)
+	here := ui.Path("runs", runID)
 	if t.cut {
 		v.Earlier = fmt.Sprintf("%s?before=%d", here, v.Items.Items[0].First)
 	}
@@ -254,9 +255,9 @@ type conversationView struct {
 func (q *request) cancelRun() error {
 	runID := q.r.PathValue("run_id")
 	if _, err := q.api.CancelRun(q.r.Context(), runID); err != nil {
-		return q.again(err, joinPath("runs", runID), (*request).showRun)
+		return q.again(err, ui.Path("runs", runID), (*request).showRun)
 	}
-	return q.redirect(joinPath("runs", runID))
+	return q.redirect(ui.Path("runs", runID))
 }
 
 // runAgain creates a run like an earlier one.
@@ -271,7 +272,7 @@ func (q *request) runAgain() error {
 	}
 	made, err := q.api.With(client.Call{IdempotencyKey: q.form("once")}).CreateRun(ctx, r.AgentID, r.Request())
 	if err != nil {
-		return q.again(err, joinPath("runs", runID), (*request).showRun)
+		return q.again(err, ui.Path("runs", runID), (*request).showRun)
 	}
-	return q.redirect(joinPath("runs", made.ID))
+	return q.redirect(ui.Path("runs", made.ID))
 }

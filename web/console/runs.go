@@ -8,9 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/duration"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // runsPage is the number of runs on a page.
@@ -22,7 +25,9 @@ type runsView struct {
 	Statuses []choice
 	Spans    []choice
 	Runs     []runLine
-	// Checks is how many runs of "agentos validate" are left out, and WithChecks leads to the list with them.
+	// AgentName returns the name of an agent.
+	AgentName func(agentID string) string
+	// Checks is how many replays and checks are left out, and WithChecks leads to the list with them.
 	Checks     int
 	WithChecks string
 	// Newest and Older lead to the first and to the next page; "" where there is none.
@@ -30,7 +35,9 @@ type runsView struct {
 }
 
 // runsFilter is the filter in the address of the list.
-type runsFilter struct{ Status, Agent, User, Conversation, Label, Since, Until, Checks string }
+type runsFilter struct {
+	Search, Status, Agent, Partner, User, Conversation, Label, Since, Until, Checks string
+}
 
 // checkLabel is on the runs by which "agentos up" and "agentos validate" check a deployment.
 const checkLabel = "agentos.validate"
@@ -38,10 +45,18 @@ const checkLabel = "agentos.validate"
 // checkAgent is what the ids of the agents begin with that exist only for these runs.
 const checkAgent = "agt_check_"
 
-// More reports whether any field beyond the status is set.
+// More reports whether any field beyond the search and the status is set.
 func (f runsFilter) More() bool {
-	f.Status, f.Checks = "", ""
+	f.Search, f.Status, f.Checks = "", "", ""
 	return f != runsFilter{}
+}
+
+// Scans reports whether no index covers the filter, so that each page has a high cost.
+func (f runsFilter) Scans() bool { return f.Search != "" || f.Partner != "" }
+
+// isTest reports whether a run is a replay, or the check of a deployment or a peering.
+func isTest(r *client.Run) bool {
+	return r.ReplayOf != "" || r.Labels[checkLabel] != "" && r.Buyer == "" || r.AgentID == run.CheckAgent
 }
 
 // choice is one of several values of a filter.
@@ -64,10 +79,16 @@ type runLine struct {
 
 func (q *request) listRuns() error {
 	f := runsFilter{
+		Search: strings.TrimSpace(q.query("search")), Partner: strings.TrimSpace(q.query("partner")),
 		Status: q.query("status"), Agent: strings.TrimSpace(q.query("agent")), User: strings.TrimSpace(q.query("user")),
 		Conversation: strings.TrimSpace(q.query("conversation")), Label: strings.TrimSpace(q.query("label")), Since: q.query("since"), Until: q.query("until"), Checks: q.query("checks"),
 	}
-	v := runsView{Filter: f}
+	if strings.HasPrefix(f.Search, string(id.Run)) && id.Valid(f.Search) { // however old it is
+		if _, err := q.api.GetRun(q.r.Context(), f.Search); err == nil {
+			return q.redirect(ui.Path("runs", f.Search))
+		}
+	}
+	v := runsView{Filter: f, AgentName: q.ui().AgentNames()}
 	for _, s := range []string{"", "waiting", "queued", "running", "completed", "failed", "canceled"} {
 		g := f
 		g.Status = s
@@ -126,13 +147,13 @@ func (q *request) readRuns(v *runsView, filter client.RunFilter, cursor string) 
 			return "", err
 		}
 		for i := range page.Items {
-			if r := &page.Items[i]; checks || r.Labels[checkLabel] == "" {
+			if r := &page.Items[i]; checks || !isTest(r) {
 				v.Runs = append(v.Runs, q.runLine(r))
 			} else {
 				v.Checks++
 			}
 		}
-		if next = page.Next; next == "" || len(v.Runs) > 0 {
+		if next = page.Next; next == "" || len(v.Runs) > 0 || v.Filter.Scans() {
 			break
 		}
 	}
@@ -149,7 +170,7 @@ func (q *request) countWaiting(v *runsView, filter client.RunFilter) error {
 	}
 	n := 0
 	for _, r := range page.Items {
-		if v.Filter.Checks != "" || r.Labels[checkLabel] == "" {
+		if v.Filter.Checks != "" || !isTest(&r) {
 			n++
 		}
 	}
@@ -172,6 +193,7 @@ func (q *request) badFilter(v runsView, err error) error {
 func (f runsFilter) path(cursor string) string {
 	query := url.Values{}
 	for name, value := range map[string]string{
+		"search": f.Search, "partner": f.Partner,
 		"status": f.Status, "agent": f.Agent, "user": f.User, "conversation": f.Conversation, "label": f.Label, "since": f.Since, "until": f.Until, "checks": f.Checks, "cursor": cursor,
 	} {
 		if value != "" {
@@ -187,6 +209,8 @@ func (f runsFilter) path(cursor string) string {
 // of returns the filter for the API. Since and until are times, or durations before now.
 func (f runsFilter) of(now time.Time) (client.RunFilter, error) {
 	out := client.RunFilter{AgentID: f.Agent, Status: f.Status, UserID: f.User, ConversationID: f.Conversation}
+	// Lists abbreviate ids with an ellipsis.
+	out.Search, out.Partner = strings.ReplaceAll(f.Search, "…", " "), f.Partner
 	var err error
 	if out.Labels, err = labelsOf(f.Label); err != nil {
 		return out, err

@@ -9,6 +9,8 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/web/console/internal/objectform"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // schedules are runs that are created by the clock.
@@ -18,8 +20,8 @@ var schedules = &objects{
 	empty:    func() any { return new(client.Schedule) },
 	Explains: "A schedule creates runs at set times.",
 	Blank: "{\n  \"run_request\": {\n    \"agent_id\": \"agt_support\",\n    \"input\": {\"type\": \"text\", \"text\": \"Summarize what is open.\"}\n  },\n" +
-		"  \"cron\": \"0 8 * * 1-5\",\n  \"timezone\": \"Europe/Berlin\"\n}",
-	begin: scheduleAnAgent, line: scheduleLine,
+		"  \"cron\": \"0 8 * * 1-5\",\n  \"timezone\": \"UTC\",\n  \"overlap\": \"skip\"\n}",
+	begin: scheduleAnAgent, line: scheduleLine, fields: objectform.Schedule,
 	beside: func(_ *request, v *objectView, raw json.RawMessage) error {
 		s := decoded[client.Schedule](raw)
 		slices.Reverse(s.Skips) // the newest first
@@ -29,18 +31,18 @@ var schedules = &objects{
 	acts: map[string]action{
 		"pause": func(q *request, scheduleID string) (string, error) {
 			_, err := q.api.PauseSchedule(q.r.Context(), scheduleID)
-			return joinPath("schedules", scheduleID), err
+			return ui.Path("schedules", scheduleID), err
 		},
 		"resume": func(q *request, scheduleID string) (string, error) {
 			_, err := q.api.ResumeSchedule(q.r.Context(), scheduleID)
-			return joinPath("schedules", scheduleID), err
+			return ui.Path("schedules", scheduleID), err
 		},
 		"trigger": func(q *request, scheduleID string) (string, error) {
 			r, err := q.api.With(client.Call{IdempotencyKey: q.form("once")}).TriggerSchedule(q.r.Context(), scheduleID)
 			if err != nil {
 				return "", err
 			}
-			return joinPath("runs", r.ID), nil
+			return ui.Path("runs", r.ID), nil
 		},
 	},
 }

@@ -158,6 +158,8 @@ func (q *request) signOut(ended bool) {
 	query := url.Values{}
 	if q.r.Method == http.MethodGet && q.r.URL.Path != Root {
 		query.Set("next", q.r.URL.RequestURI())
+	} else if next := q.form("next"); next != "" {
+		query.Set("next", ownPath(next))
 	}
 	if ended {
 		query.Set("ended", "key")

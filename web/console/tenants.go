@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 const day = 24 * time.Hour
@@ -110,7 +112,7 @@ func (q *request) createTenant() error {
 	if err != nil {
 		return q.again(err, Root+"tenants", (*request).listTenants)
 	}
-	return q.redirect(joinPath("tenants", t.ID))
+	return q.redirect(ui.Path("tenants", t.ID))
 }
 
 // tenantView is the view of tenant.html.
@@ -137,6 +139,9 @@ func (q *request) tenant(refused *partForm, issued *client.Key) error {
 	_, of := q.runStorage()
 	v := tenantView{tenantLine: tenantLine{*t, of[t.ID]}, Issued: issued, Once: id.New(id.Idempotency)}
 	v.Roles = []string{"tenant_user", "tenant_member", "tenant_admin", "tenant_service", "tenant_worker"}
+	if slices.Contains(t.Metadata.Tags, "customer") {
+		v.Roles = slices.Insert(v.Roles, 0, "tenant_customer")
+	}
 	keys, err := q.api.Keys(tenantID).Page(ctx, "", client.MaxLimit)
 	if err != nil {
 		return err
@@ -151,7 +156,7 @@ func (q *request) tenant(refused *partForm, issued *client.Key) error {
 // changeTenant enables or disables a tenant, sets its quotas, its entitlements or how long runs are kept, or issues or revokes a key.
 func (q *request) changeTenant() error {
 	ctx, tenantID := q.r.Context(), q.r.PathValue("tenant_id")
-	here := joinPath("tenants", tenantID)
+	here := ui.Path("tenants", tenantID)
 	saved := ""
 	var err error
 	switch q.form("do") {

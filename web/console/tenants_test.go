@@ -56,7 +56,7 @@ func TestTenants(t *testing.T) {
 	}
 	api.fixed["POST /v1/admin/tenants"] = `{"tenant":` + red + `}`
 	form := url.Values{"token": {token(t, page)}, "id": {"tnt_red"}, "name": {"Red"}, "plan": {"standard"}}
-	if status, page := b.do("POST", base+"/tenants", form); status != 200 || !strings.Contains(page, "<h1>tnt_red") {
+	if status, page := b.do("POST", base+"/tenants", form); status != 200 || !strings.Contains(page, "<h1><bdi>Red") {
 		t.Errorf("a new tenant: %d\n%s", status, page)
 	}
 	want = []string{

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // timeline is a run's journal as people read it. All events of one call of a model or a tool are one item, which changes as they arrive.
@@ -360,7 +361,7 @@ func (t *timeline) newest() []*item {
 
 // followPath returns the address at which a page gets what happens after the timeline's last event.
 func (t *timeline) followPath(h *runHead) string {
-	return fmt.Sprintf("%s?from=%d&once=%s&after=%d", joinPath("runs", h.ID, "live"), t.oldestOpen(), h.Once, t.last)
+	return fmt.Sprintf("%s?from=%d&once=%s&after=%d", ui.Path("runs", h.ID, "live"), t.oldestOpen(), h.Once, t.last)
 }
 
 // oldestOpen returns the sequence from which the journal has to be read again to know all that is still open.

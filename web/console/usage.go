@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // usageView is the view of usage.html.
@@ -28,14 +28,11 @@ type usageView struct {
 }
 
 // budgetBar is a budget with how much of it is used.
-type budgetBar struct {
-	client.Budget
-	Percent float64 // of the bar, at most 100
-}
+type budgetBar struct{ ui.Meter }
 
 func budgetBars(budgets []client.Budget) (bars []budgetBar) {
 	for _, b := range budgets {
-		bars = append(bars, budgetBar{b, percent(b.Spent+b.Reserved, b.Limit)})
+		bars = append(bars, budgetBar{ui.MeterOf(b)})
 	}
 	return bars
 }
@@ -133,20 +130,12 @@ func ranked(rows []usageRow) []usageRow {
 	slices.SortStableFunc(rows, func(a, b usageRow) int { return cmp.Or(cmp.Compare(b.Cost, a.Cost), cmp.Compare(b.Tokens, a.Tokens)) })
 	for i := range rows {
 		if most := rows[0]; most.Cost > 0 {
-			rows[i].Percent = percent(rows[i].Cost, most.Cost)
+			rows[i].Percent = ui.Percent(rows[i].Cost, most.Cost)
 		} else {
-			rows[i].Percent = percent(float64(rows[i].Tokens), float64(most.Tokens))
+			rows[i].Percent = ui.Percent(float64(rows[i].Tokens), float64(most.Tokens))
 		}
 	}
 	return rows
-}
-
-// percent returns how much part is of whole, from 0 to 100.
-func percent(part, whole float64) float64 {
-	if whole <= 0 {
-		return 0
-	}
-	return math.Round(10*min(max(100*part/whole, 0), 100)) / 10
 }
 
 // add adds the budgets, and the days from the first on, including those without usage.
@@ -194,28 +183,17 @@ func (c *chart) limit(most, budget float64, text string) (top float64) {
 		return most
 	}
 	top = max(most, budget)
-	c.Limit, c.LimitText = 100-percent(budget, top)*0.98, text
+	c.Limit, c.LimitText = 100-ui.Percent(budget, top)*0.98, text
 	return top
 }
 
 // add adds the bar of a day.
 func (c *chart) add(i int, value, top float64, text string) {
-	height := percent(value, top)
+	height := ui.Percent(value, top)
 	if value > 0 {
 		height = max(height, 1.5) // so that it can be seen
 	}
 	c.Bars = append(c.Bars, bar{X: 10*i + 1, Y: 100 - height, Height: height, Text: text})
-}
-
-// Level says how much of a budget is used, for its colour.
-func (b budgetBar) State() string {
-	switch {
-	case b.Percent >= 100:
-		return "is-bad"
-	case b.Percent >= 80:
-		return "is-high"
-	}
-	return ""
 }
 
 // Amounts are what has been used, and the limit.

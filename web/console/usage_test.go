@@ -29,7 +29,7 @@ func TestUsage(t *testing.T) {
 		}
 	}
 	api.fixed["GET /v1/usage"] = `{"usage":{"rows":[],"budgets":[]}}`
-	if page := b.page(base + "/usage"); !strings.Contains(page, "No model calls") || !strings.Contains(page, "agentos tenants quotas") {
+	if page := b.page(base + "/usage"); !strings.Contains(page, "No model calls") || !strings.Contains(page, "/console/tenants/tnt_red/quotas") {
 		t.Errorf("without usage and budgets:\n%s", page)
 	}
 	api.fixed["GET /v1/usage"] = "!403 forbidden"

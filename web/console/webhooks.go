@@ -6,6 +6,8 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/web/console/internal/objectform"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // deliveriesPage is how many deliveries the page of a webhook shows at a time.
@@ -17,7 +19,7 @@ var webhooks = &objects{
 	kind:     resourcekind.Of("webhook"),
 	empty:    func() any { return new(client.Webhook) },
 	Explains: "A webhook is notified when a run finishes or waits for a person.",
-	Blank:    "{\n  \"url\": \"https://shop.example/hooks/agentos\",\n  \"events\": [\"agentos.run.completed\", \"agentos.run.failed\", \"agentos.run.canceled\", \"agentos.run.waiting\"],\n  \"agent_ids\": null,\n  \"labels\": {}\n}",
+	Blank:    "{\n  \"url\": \"\",\n  \"events\": [\"agentos.run.completed\", \"agentos.run.failed\", \"agentos.run.canceled\", \"agentos.run.waiting\"],\n  \"agent_ids\": null,\n  \"labels\": {}\n}",
 	line: func(raw json.RawMessage) (objectLine, bool) {
 		w := decoded[client.Webhook](raw)
 		l := objectLine{ID: w.ID, Gist: w.URL, Status: w.Status}
@@ -26,10 +28,10 @@ var webhooks = &objects{
 		}
 		return l, true
 	},
-	beside: besideWebhook,
+	beside: besideWebhook, fields: objectform.Webhook,
 	acts: map[string]action{"redeliver": func(q *request, webhookID string) (string, error) {
 		_, err := q.api.Redeliver(q.r.Context(), webhookID, q.form("delivery"))
-		return joinPath("webhooks", webhookID), err
+		return ui.Path("webhooks", webhookID), err
 	}},
 }
 

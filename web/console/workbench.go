@@ -11,7 +11,9 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
-	"github.com/nexixai/agentos/web/console/internal/agentform"
+	"github.com/nexixai/agentos/web/console/internal/form"
+	"github.com/nexixai/agentos/web/console/internal/objectform"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // workbenchView is the view of agent.html: an agent's draft beside a chat and replays that use it.
@@ -35,7 +37,7 @@ type agentForm struct {
 }
 
 // Limits returns the fields for the limits of a run.
-func (*agentForm) Limits() []agentform.Field { return agentform.Limits() }
+func (*agentForm) Limits() form.Fields { return objectform.RunLimits() }
 
 // Invalid reports whether the draft was refused because of a field.
 func (v *workbenchView) Invalid(field string) bool {
@@ -51,9 +53,9 @@ func (v *workbenchView) Hosted() bool { return len(v.Agent().HostedBy) > 0 }
 // Address is where the page's forms are sent.
 func (v *workbenchView) Address() string {
 	if v.New {
-		return joinPath(v.Page, "new")
+		return ui.Path(v.Page, "new")
 	}
-	return joinPath(v.Page, v.ID)
+	return ui.Path(v.Page, v.ID)
 }
 
 // showAgent shows the workbench of a stored or a new agent, or of one that could not be saved.
@@ -90,25 +92,28 @@ func (q *request) editor() string {
 // agentForm returns the form for a definition. If a list can't be read, the present choice is the only one.
 func (q *request) agentForm(definition json.RawMessage) *agentForm {
 	ctx := q.r.Context()
-	f := &agentForm{Values: agentform.Values(definition), Others: agentform.Others(definition)}
+	f := &agentForm{Values: objectform.Agent().Values(definition)}
+	f.Others = slices.DeleteFunc(objectform.Agent().Others(definition), func(name string) bool {
+		return name == "status" && form.GetText(definition, name) == "active"
+	})
 	f.Models = []choice{{Value: "tier:fast"}, {Value: "tier:balanced"}, {Value: "tier:premium"}}
 	f.Policies = []choice{{Name: "the tenant’s default"}}
 	for _, toolID := range f.Values["tool_ids"] { // first, so that they keep their order
 		f.Tools = append(f.Tools, choice{Value: toolID, Chosen: true})
 	}
 	if q.rights().May("models:list") {
-		for _, m := range itemsOf(q.api.Models().Page(ctx, "", client.MaxLimit)) {
+		for _, m := range ui.Items(q.api.Models().Page(ctx, "", client.MaxLimit)) {
 			if slices.Contains(m.Capabilities, "chat") {
 				f.Models = append(f.Models, choice{Value: m.ID})
 			}
 		}
 	}
 	if q.rights().May("tenants:admin") {
-		for _, p := range itemsOf(q.api.Rulesets().Page(ctx, "", client.MaxLimit)) {
+		for _, p := range ui.Items(q.api.Rulesets().Page(ctx, "", client.MaxLimit)) {
 			f.Policies = append(f.Policies, choice{Value: p.ID})
 		}
 	}
-	for _, t := range itemsOf(q.api.Tools().Page(ctx, "", client.MaxLimit)) {
+	for _, t := range ui.Items(q.api.Tools().Page(ctx, "", client.MaxLimit)) {
 		about := t.Description
 		if t.Approval == "always" {
 			about = "Needs approval. " + about
@@ -121,14 +126,6 @@ func (q *request) agentForm(definition json.RawMessage) *agentForm {
 	}
 	f.Models, f.Policies = choose(f.Models, f.Get("model_ref")), choose(f.Policies, f.Get("policy_id"))
 	return f
-}
-
-// itemsOf returns the items of a page, or none if it could not be read.
-func itemsOf[T any](page *client.Page[T], err error) []T {
-	if err != nil {
-		return nil
-	}
-	return page.Items
 }
 
 // choose marks the choice with a value, which it adds if it is missing.
@@ -144,7 +141,8 @@ func choose(list []choice, value string) []choice {
 // postAgent handles the buttons of the workbench. Each sends the whole draft, which no node stores.
 func (q *request) postAgent() error {
 	if text := json.RawMessage(q.form("text")); q.form("editor") == "form" && json.Valid(text) {
-		q.r.PostForm.Set("text", definition(agentform.Apply(text, q.r.PostForm), nil))
+		edited, _ := objectform.Agent().Apply(text, text, q.r.PostForm) // the node refuses what is invalid
+		q.r.PostForm.Set("text", definition(edited, nil))
 	}
 	do := q.form("do")
 	if !slices.Contains([]string{"form", "json", "chat", "new-chat", "replay"}, do) {

@@ -56,15 +56,15 @@ func TestWorkbench_Replay(t *testing.T) {
 // A panel that fails or is forbidden takes no other with it, and a count at its limit says so.
 func TestOverview_Panels(t *testing.T) {
 	b, base := signedIn(t, of(map[string]string{
-		"GET /v1/run-stats":        `{"run_stats":{"completed":1000,"failed":5,"count_limit":1000}}`,
+		"GET /v1/run-stats":        `{"run_stats":{"running":1000,"count_limit":1000}}`,
 		"GET /v1/usage":            "!403 forbidden",
 		"GET /v1/federation/peers": "!503 dependency_unavailable",
 		"GET /readyz":              `{"status":"ready"}`,
 		"GET /v1/admin/cluster":    `{"cluster":{"leader":"a","members":[{"status":"alive"},{"stack_id":"b","status":"dead"}]}}`,
 	}))
-	page := b.page(base + "/")
+	page := b.page(base + "/?of=tenant")
 	for text, want := range map[string]bool{
-		"1,005&#43;": true, "% of the ended": false, "Spend": false, "refused: dependency_unavailable": true,
+		"1,000+": true, "Runs ended": false, "Spend": false, "refused: dependency_unavailable": true,
 		"degraded": true, "b is dead.": true,
 	} {
 		if strings.Contains(page, text) != want {

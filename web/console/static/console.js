@@ -65,10 +65,12 @@
     if (answer.ok) renew(parse(await answer.text()));
   }
 
+  let nextRefresh;
   function refresh() {
+    clearTimeout(nextRefresh);
     const e = document.querySelector("[data-refresh]");
     if (!e) return;
-    setTimeout(async () => {
+    nextRefresh = setTimeout(async () => {
       if (!document.hidden) await load().catch(() => {}); // the node may be away for a moment
       refresh();
     }, 1000 * e.dataset.refresh);
@@ -198,7 +200,7 @@
     part.ariaBusy = "true";
     let problem = "";
     try {
-      const body = new URLSearchParams(new FormData(form, button));
+      const data = new FormData(form, button), body = form.enctype === "multipart/form-data" ? data : new URLSearchParams(data);
       const answer = await fetch(address, {method: "POST", body, headers: {Accept: "text/html"}});
       const page = settle(new DOMParser().parseFromString(await answer.text(), "text/html"));
       const token = page.querySelector("[name=token]")?.value;
@@ -237,6 +239,28 @@
     });
   }
 
+  // sendInPlace sends a form, and shows the answer in place of the page. If that has the form again, the
+  // chosen files and typed secrets move into it, because the node never sends those back.
+  function sendInPlace(form, button) {
+    post(form, button, form, (page, answer) => {
+      const again = page.querySelector("[data-edits=unsaved]"), address = page.body.dataset.address;
+      if (!page.getElementById("main") || !answer.ok && !again && !address) return false;
+      document.body.replaceWith(document.adoptNode(page.body));
+      for (const e of again?.querySelectorAll("[data-keep]") ?? []) {
+        const old = form.elements[e.name];
+        if (old?.files) e.files = old.files;
+        else if (old) e.value = old.value;
+      }
+      document.title = page.title;
+      if (address && !again) history.replaceState(null, "", address);
+      scrollTo(0, 0);
+      const wrong = document.querySelector("[aria-invalid=true]");
+      (wrong ?? document.getElementById("main")).focus({preventScroll: !wrong});
+      refresh();
+      return true;
+    });
+  }
+
   // checkSession sends an editor's form only if the node would take it. Its refusal would replace the edits.
   let checked = false;
   function checkSession(form, button) {
@@ -264,6 +288,8 @@
     for (const e of document.querySelectorAll("[data-unsaved]")) e.hidden = !edited(document.querySelector("[data-edits]"));
   });
 
+  document.addEventListener("focusin", e => e.target.matches(".copy") && e.target.select());
+
   document.addEventListener("keydown", e => {
     if (e.key !== "Enter" || e.shiftKey || e.isComposing || !e.target.dataset?.enter) return;
     e.preventDefault();
@@ -276,6 +302,10 @@
     if (e.submitter?.dataset.swap) {
       e.preventDefault();
       return swap(e.target, e.submitter);
+    }
+    if (e.target.matches("[data-in-place]")) {
+      e.preventDefault();
+      return sendInPlace(e.target, e.submitter);
     }
     const background = e.target.closest("[data-background]");
     if (background) { // the run's stream shows the effect
@@ -303,8 +333,10 @@
   // without the confirmations and warnings above.
   document.addEventListener("DOMContentLoaded", () => {
     if (document.body.dataset.address) history.replaceState(null, "", document.body.dataset.address); // a form's answer
-    // On phones the menu is one line.
-    document.querySelector(".side [aria-current]")?.scrollIntoView({block: "nearest", inline: "center"});
+    // The menu may scroll. scrollIntoView would also move the point at which the Tab key starts.
+    const current = document.querySelector(".side [aria-current]");
+    current?.closest("ul").scrollTo(current.offsetLeft - innerWidth / 3, 0);
+    current?.closest("nav").scrollTo(0, current.offsetTop - innerHeight / 2);
     settle(document);
     refresh();
     poll();

@@ -1,4 +1,4 @@
-package agentform_test
+package objectform_test
 
 import (
 	"encoding/json"
@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/nexixai/agentos/web/console/internal/agentform"
+	"github.com/nexixai/agentos/web/console/internal/objectform"
 )
 
 func TestApply(t *testing.T) {
@@ -33,16 +33,16 @@ func TestApply(t *testing.T) {
 		{"not finite", `{}`, url.Values{"run_defaults.max_steps": {"NaN"}}, `{"run_defaults":{"max_steps":"NaN"}}`},
 		{"a name of digits", `{}`, url.Values{"name": {"7"}}, `{"name":"7"}`},
 	} {
-		form := agentform.Values([]byte(c.definition))
+		form := objectform.Agent().Values([]byte(c.definition))
 		maps.Copy(form, c.edits)
-		if got := agentform.Apply([]byte(c.definition), form); string(got) != c.want {
+		if got, _ := objectform.Agent().Apply([]byte(c.definition), []byte(c.definition), form); string(got) != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
 		}
 	}
 }
 
 func TestOthers(t *testing.T) {
-	got := agentform.Others([]byte(`{"name":"a","version":"","only_tool":"t","run_defaults":{"max_steps":1,"max_hops":0}}`))
+	got := objectform.Agent().Others([]byte(`{"name":"a","version":"","only_tool":"t","run_defaults":{"max_steps":1,"max_hops":0}}`))
 	if want := []string{"only_tool", "run_defaults.max_hops"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
@@ -52,7 +52,7 @@ func FuzzApply(f *testing.F) {
 	f.Add(`{"run_defaults":7,"tool_ids":"x","name":[]}`, "1e308")
 	f.Fuzz(func(t *testing.T, definition, value string) {
 		form := url.Values{"name": {value}, "tool_ids": {value}, "run_defaults.timeout_ms": {value}}
-		if got := agentform.Apply([]byte(definition), form); json.Valid([]byte(definition)) && !json.Valid(got) {
+		if got, _ := objectform.Agent().Apply([]byte(definition), []byte(definition), form); json.Valid([]byte(definition)) && !json.Valid(got) {
 			t.Errorf("%s became %s", definition, got)
 		}
 	})

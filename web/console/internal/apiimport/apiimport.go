@@ -1,0 +1,143 @@
+// Package apiimport has the console's form that makes a tool from an OpenAPI file.
+//
+// The form is sent twice with the file: to list the operations, and to import the chosen ones. No node
+// stores the file in between.
+package apiimport
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/agent/tool/rest/openapi"
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/web/console/internal/form"
+	"github.com/nexixai/agentos/web/console/internal/objectform"
+	"github.com/nexixai/agentos/web/console/internal/ui"
+)
+
+const (
+	maxListed = 2000
+	// maxPreselected is the most operations that are all chosen at first.
+	maxPreselected = 20
+)
+
+// Group returns the page.
+func Group(converters *ui.Converters) ui.Group {
+	return ui.Group{Routes: []ui.Route{
+		{Pattern: "/tools/import", Uploads: true, Serve: func(q *ui.Request) error { return serve(q, converters) }},
+	}}
+}
+
+type settings struct {
+	ToolID     string            `json:"tool_id"`
+	URL        string            `json:"url"`
+	Headers    map[string]string `json:"headers,omitempty"`
+	Operations []string          `json:"operations"`
+	NoApproval bool              `json:"no_approval"`
+}
+
+func serve(q *ui.Request, converters *ui.Converters) error {
+	if err := q.Need("tools:write"); err != nil {
+		return err
+	}
+	p := &ui.FormPage{
+		Title: "Import a REST API", Button: "Continue", Parent: "New tool", ParentPath: ui.Path("tools", "new"),
+		Intro: "The operations that you choose become tools for your agents.",
+		Fields: form.Fields{{
+			Name: "file", Label: "OpenAPI file", Kind: form.File, Required: true,
+			Hint: "Version 2.0, 3.0 or 3.1, in JSON or YAML, up to 16 MiB.",
+		}},
+	}
+	if q.PostForm == nil {
+		return ui.Form(q, p, settings{}, nil)
+	}
+	_, err := q.API.Tools().Page(q.Context(), "", 1)
+	if err == nil {
+		err = converters.Run(q, func(_ context.Context, files []ui.Upload) error { return choose(q, p, files[0]) })
+	}
+	if err == nil {
+		return nil
+	}
+	if q.PostForm.Has("url") {
+		addFields(p, "", form.Options(q.PostForm["operations"]...))
+	}
+	return q.ShowForm(p, err)
+}
+
+// choose serves the second step.
+func choose(q *ui.Request, p *ui.FormPage, file ui.Upload) error {
+	doc, err := openapi.Parse(file.Name, file.Content, nil)
+	if err != nil {
+		return fault.Invalid("file", "%s: %v.", file.Name, err)
+	}
+	if n := len(doc.Operations); n == 0 || n > maxListed {
+		return fault.Invalid("file", "The file must have 1 to %d operations, but has %d.", maxListed, n)
+	}
+	var options []form.Option
+	for _, o := range doc.Operations {
+		options = append(options, form.Option{Value: o.ID, Label: fmt.Sprintf("%s %.200s %.200s", o.Method, o.Path, o.Summary)})
+	}
+	if addFields(p, doc.Server(), options); q.PostForm.Has("url") {
+		return ui.Form(q, p, settings{}, func(s settings) error { return save(q, doc, s) })
+	}
+	for i := 0; i < len(options) && len(options) <= maxPreselected; i++ {
+		q.PostForm.Add("operations", options[i].Value)
+	}
+	return q.ShowForm(p, nil)
+}
+
+// addFields only mentions the file's server, because a file must not decide where credentials are sent.
+func addFields(p *ui.FormPage, server string, operations []form.Option) {
+	if server != "" {
+		server = fmt.Sprintf("The file names %.200s", server)
+	}
+	p.Button, p.Fields = "Import", append(p.Fields, form.Fields{
+		{Name: "tool_id", Label: "Id", Placeholder: "tool.shop", Required: true},
+		{Name: "url", Label: "Base URL", Placeholder: "https://", Hint: server, Required: true},
+		objectform.Headers("headers"),
+		{Name: "operations", Label: "Operations", Kind: form.Checks, Options: operations, Hint: "Choose up to 128."},
+		{Name: "no_approval", Label: "Operations that change something need no approval", Kind: form.Flag},
+	}...)
+}
+
+func save(q *ui.Request, doc *openapi.Document, s settings) error {
+	toolID := "tool." + strings.TrimPrefix(s.ToolID, "tool.")
+	if !id.ValidTool(toolID) {
+		return fault.Invalid("tool_id", "The id must have only letters, digits, '.', '_' and '-'.")
+	}
+	if _, err := q.API.GetTool(q.Context(), toolID); err == nil {
+		return fault.New(fault.Conflict, "The id must be new; %s already exists.", toolID).With("field", "tool_id")
+	}
+	if len(s.Operations) == 0 {
+		return fault.Invalid("operations", "You must choose at least one operation.")
+	}
+	result, err := doc.Import(openapi.Options{
+		ToolID: toolID, URL: s.URL, Headers: slices.Collect(maps.Keys(s.Headers)), Operations: s.Operations, NoApproval: s.NoApproval,
+	})
+	if err != nil {
+		return fault.Invalid("operations", "The import failed: %v.", err)
+	}
+	notes := []string{fmt.Sprintf("Operations imported: %d.", len(result.Config.Operations))}
+	for _, left := range result.LeftOut {
+		notes = append(notes, left.Name+" is left out: "+left.Reason+".")
+	}
+	if len(result.Config.Operations) == 0 {
+		return fault.Invalid("operations", "%s", strings.Join(notes, " "))
+	}
+	result.Config.Headers = s.Headers
+	var answer client.Answer
+	t := client.Tool{Kind: "rest"}
+	if t.Config, err = rawjson.Marshal(result.Config); err == nil {
+		_, err = q.API.With(client.Call{IfNoneMatch: "*", Answer: &answer}).PutTool(q.Context(), toolID, t)
+	}
+	if err != nil {
+		return err
+	}
+	return q.Open(ui.Path("tools", toolID), slices.Concat(notes, result.Warnings, answer.Warnings())...)
+}

@@ -1,0 +1,162 @@
+// Package backends has the console's pages that connect model servers, and show their health.
+package backends
+
+import (
+	"cmp"
+	"embed"
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/model/backend"
+	"github.com/nexixai/agentos/web/console/internal/form"
+	"github.com/nexixai/agentos/web/console/internal/ui"
+)
+
+//go:embed *.html
+var templates embed.FS
+
+const listPath = ui.Root + "backends"
+
+// Group returns the pages.
+func Group() ui.Group {
+	return ui.Group{Templates: templates, Routes: []ui.Route{
+		{Pattern: "GET /backends", Serve: list},
+		{Pattern: "POST /backends", Serve: act},
+		{Pattern: "/backends/new", Serve: connect},
+		{Pattern: "/backends/{name}/edit", Serve: edit},
+	}}
+}
+
+func list(q *ui.Request) error {
+	if err := q.NeedAdminAPI("tenants:admin"); err != nil {
+		return err
+	}
+	page, err := q.API.Backends().Page(q.Context(), q.Query("cursor"), 0)
+	if err != nil {
+		return err
+	}
+	return q.Show(ui.Page{Template: "backends.html", Title: "Model backends", View: page})
+}
+
+// act tests or disconnects a backend.
+func act(q *ui.Request) error {
+	name := q.PostForm.Get("name")
+	if q.PostForm.Get("do") == "delete" {
+		if err := q.API.DeleteBackend(q.Context(), name); err != nil {
+			return err
+		}
+		return q.Open(listPath, name+" was disconnected.")
+	}
+	result, err := q.API.TestBackend(q.Context(), name, "")
+	if err != nil {
+		return err
+	}
+	if !result.Healthy {
+		return fault.New(fault.Unavailable, "The test call to %s failed: %s", name, result.Reason)
+	}
+	return q.Open(listPath, fmt.Sprintf("%s answered in %d ms.", result.Model, result.LatencyMS))
+}
+
+// settings is the value of both forms.
+type settings struct {
+	Name      string            `json:"name"`
+	Backend   client.BackendPut `json:"backend"`
+	Tenants   []string          `json:"tenants"`
+	Exclusive bool              `json:"exclusive"`
+}
+
+func page(title, button string, tenants []client.Tenant, stored *client.ConnectedBackend) *ui.FormPage {
+	var options []form.Option
+	for _, t := range tenants {
+		options = append(options, form.Option{Value: t.ID, Label: ui.Named(t.Name, t.ID)})
+	}
+	key := form.Field{Name: "backend.key", Label: "API key", Kind: form.Secret, Hint: "It is stored encrypted, and never shown again."}
+	if stored != nil && stored.Key != "none" {
+		key.Placeholder = "stored; leave empty to keep"
+	}
+	return &ui.FormPage{
+		Title: title, Button: button, Parent: "Model backends", ParentPath: listPath, Edits: stored != nil,
+		Intro: "The node asks the server for its models, and stores nothing if that fails.",
+		Fields: form.Fields{
+			{Name: "backend.kind", Label: "Provider", Kind: form.Select, Options: form.Options(backend.Kinds()...), Half: true},
+			{Name: "name", Label: "Name", Placeholder: "the provider’s", ReadOnly: stored != nil, Half: true},
+			key,
+			{Name: "backend.url", Label: "Base URL", Placeholder: "the provider’s usual one", Hint: "That of your own server usually ends in /v1."},
+			{Name: "tenants", Label: "For the tenants", Kind: form.Checks, Options: options},
+			{Name: "exclusive", Label: "No other tenant may use it", Kind: form.Flag},
+			{Name: "backend.region", Label: "The provider’s region", Advanced: true},
+		},
+	}
+}
+
+func connect(q *ui.Request) error {
+	if err := q.NeedAdminAPI("platform:admin"); err != nil {
+		return err
+	}
+	tenants, likely := q.Tenants()
+	blank := settings{Backend: client.BackendPut{Kind: "openai"}}
+	if likely != "" {
+		blank.Tenants = []string{likely}
+	}
+	return ui.Form(q, page("Connect a model", "Connect", tenants, nil), blank, func(s settings) error {
+		if s.Name = cmp.Or(s.Name, s.Backend.Kind); !id.Valid(s.Name) {
+			return fault.Invalid("name", "The name must have only letters, digits, '.', '_' and '-'.")
+		}
+		if len(s.Tenants) == 0 {
+			return fault.Invalid("tenants", "You must choose at least one tenant.")
+		}
+		if _, err := q.API.GetBackend(q.Context(), s.Name); err == nil {
+			return fault.New(fault.Conflict, "The name must be new; %s is already connected.", s.Name).With("field", "name")
+		}
+		if s.Exclusive {
+			s.Backend.Exclusive = &s.Exclusive
+		}
+		return put(q, s, client.Call{IfNoneMatch: "*"})
+	})
+}
+
+func edit(q *ui.Request) error {
+	if err := q.NeedAdminAPI("platform:admin"); err != nil {
+		return err
+	}
+	var read client.Answer
+	b, err := q.API.With(client.Call{Answer: &read}).GetBackend(q.Context(), q.PathValue("name"))
+	if err != nil {
+		return err
+	}
+	tenants, _ := q.Tenants()
+	stored := settings{Name: b.Name, Tenants: b.Tenants, Exclusive: b.Exclusive, Backend: client.BackendPut{
+		Kind: b.Kind, URL: b.URL, Region: b.Region, IdleTimeoutMS: b.IdleTimeoutMS, ModelSettings: b.ModelSettings,
+	}}
+	return ui.Form(q, page(b.Name, "Save", tenants, b), stored, func(s settings) error {
+		if s.Backend.Key == nil {
+			s.Backend.KeyFile, s.Backend.KeyCommand = b.KeyFile, b.KeyCommand
+		}
+		slices.Sort(s.Tenants)
+		switch {
+		case s.Exclusive == b.Exclusive && slices.Equal(s.Tenants, slices.Sorted(slices.Values(b.Tenants))):
+			s.Tenants = []string{} // adds none
+		case len(s.Tenants) == 0:
+			return fault.Invalid("tenants", "You must choose at least one tenant.")
+		default:
+			s.Backend.Exclusive = &s.Exclusive // the tenants then replace the stored ones
+		}
+		return put(q, s, client.Call{IfMatch: read.ETag()})
+	})
+}
+
+func put(q *ui.Request, s settings, call client.Call) error {
+	call.Answer = new(client.Answer)
+	b, err := q.API.With(call).PutBackend(q.Context(), s.Name, s.Backend, s.Tenants)
+	if err != nil {
+		return err
+	}
+	notes := append([]string{fmt.Sprintf("%s is connected. Models: %d.", b.Name, len(b.Models))}, call.Answer.Warnings()...)
+	if len(b.OtherTenants) > 0 {
+		notes = append(notes, "Other tenants can also use it: "+fault.Enumerate(b.OtherTenants)+".")
+	}
+	return q.Open(listPath, notes...)
+}

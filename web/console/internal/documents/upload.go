@@ -1,0 +1,106 @@
+package documents
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/nexixai/agentos/agent/document"
+	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/docload"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/web/console/internal/form"
+	"github.com/nexixai/agentos/web/console/internal/ui"
+)
+
+// maxPassages limits one upload, which is stored while the browser waits.
+const maxPassages = 10_000
+
+type settings struct {
+	Namespace string `json:"namespace"`
+	Charset   string `json:"charset"`
+}
+
+// upload is for administrators, because the node runs parsers on the files.
+func upload(q *ui.Request, converters *ui.Converters) error {
+	if err := cmp.Or(q.Need("memory:write"), q.Need("tools:write")); err != nil {
+		return err
+	}
+	blank := settings{Namespace: cmp.Or(q.Query("namespace"), defaultNamespace)}
+	p := &ui.FormPage{
+		Title: "Upload documents", Button: "Upload", Parent: "Documents", ParentPath: pathOf(blank.Namespace),
+		Intro: "A file replaces the document of the same name. A new namespace gets a search tool for your agents.",
+		Fields: form.Fields{
+			{Name: "file", Label: "Files", Kind: form.Files, Required: true, Hint: "PDF, DOCX, HTML, CSV, Markdown or text; up to 16 MiB together."},
+			{Name: "namespace", Label: "Namespace", Required: true, Hint: "The documents of a namespace are searched together."},
+			{Name: "charset", Label: "Encoding of text that isn’t Unicode", Placeholder: "such as windows-1251", Advanced: true},
+		},
+	}
+	return ui.Form(q, p, blank, func(s settings) error {
+		if s.Charset != "" && file.TextType("", s.Charset) == "" {
+			return fault.Invalid("charset", "The encoding must be one such as windows-1251 or shift_jis.")
+		}
+		_, err := q.API.Memories(s.Namespace).Page(q.Context(), "", 1)
+		var files []docload.File
+		if err == nil {
+			err = converters.Run(q, func(ctx context.Context, uploads []ui.Upload) (err error) {
+				files, err = convert(ctx, uploads, s.Charset)
+				return err
+			})
+		}
+		if err != nil {
+			return err
+		}
+		return store(q, s.Namespace, files)
+	})
+}
+
+// convert splits all uploads into passages, or names the first that can't be loaded.
+func convert(ctx context.Context, uploads []ui.Upload, charset string) (files []docload.File, err error) {
+	total := 0
+	for _, u := range uploads {
+		f := docload.File{Source: norm.NFC.String(strings.ToValidUTF8(u.Name, "\ufffd"))}
+		f.Passages, err = document.Split(ctx, f.Source, u.Content, charset)
+		switch total += len(f.Passages); {
+		case errors.Is(err, file.ErrCharset):
+			return nil, fault.Invalid("charset", "%s: %v. You must name its encoding.", f.Source, err)
+		case err != nil:
+			return nil, fault.Invalid("file", "%s: %v. Nothing was uploaded.", f.Source, err)
+		case len(f.Passages) == 0: // it would delete the stored document
+			return nil, fault.Invalid("file", "%s must contain text. Nothing was uploaded.", f.Source)
+		case slices.ContainsFunc(files, func(other docload.File) bool { return other.Source == f.Source }):
+			return nil, fault.Invalid("file", "The files must have different names; two are called %s.", f.Source)
+		case total > maxPassages:
+			return nil, fault.Invalid("file", "An upload must have at most %d passages; use agentos memory load.", maxPassages)
+		}
+		files = append(files, f)
+	}
+	return files, nil
+}
+
+func store(q *ui.Request, namespace string, files []docload.File) error {
+	l := docload.Load{Namespace: namespace, Metadata: map[string]string{}}
+	if err := l.Store(q.Context(), q.API, files); err != nil {
+		f := fault.Of(err)
+		return fault.New(f.Code, "%s Passages written so far: %d. Upload again to resume.", f.Message, l.Written).Because(err)
+	}
+	notes := []string{fmt.Sprintf("Uploaded. Passages: %d written, %d unchanged, %d deleted.", l.Written, l.Unchanged, l.Deleted)}
+	if tools, _ := searchTools(q); tools[namespace] == "" {
+		var answer client.Answer
+		_, err := q.API.With(client.Call{IfNoneMatch: "*", Answer: &answer}).PutTool(q.Context(), "tool.search_"+namespace, client.Tool{
+			Kind: "search", Description: "Searches the documents in “" + namespace + "”.",
+			Config: rawjson.MustMarshal(map[string]string{"namespace": namespace}),
+		})
+		if notes = append(notes, answer.Warnings()...); err != nil {
+			notes = append(notes, "No search tool was created: "+fault.Of(err).Message)
+		}
+	}
+	return q.Open(pathOf(namespace), notes...)
+}

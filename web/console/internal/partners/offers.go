@@ -1,0 +1,137 @@
+package partners
+
+import (
+	"slices"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/form"
+	"github.com/nexixai/agentos/web/console/internal/ui"
+)
+
+// offer is one of this cluster's offers.
+type offer struct {
+	client.Offer
+	// names is nil for the agents of other tenants than the reader's.
+	names func(agentID string) string
+}
+
+func offersOf(q *ui.Request, list []client.Offer) (all []offer) {
+	names := map[string]func(string) string{q.TenantID: q.AgentNames()}
+	for _, o := range list {
+		all = append(all, offer{o, names[o.TenantID]})
+	}
+	return all
+}
+
+// AgentName returns the agent's name, or its id.
+func (o offer) AgentName() string {
+	if o.names == nil {
+		return o.AgentID
+	}
+	return o.names(o.AgentID)
+}
+
+// Buyer returns the name by which runs and trends know the buyer.
+func (o offer) Buyer() string {
+	if o.Local() {
+		return localPrefix + o.PartnerTenantID
+	}
+	return o.Organization
+}
+
+// readOffers returns the matching offers of the reader's tenant, or of all tenants for an operator.
+func readOffers(q *ui.Request, matches func(offer) bool) ([]offer, error) {
+	var found []client.Offer
+	for o, err := range q.API.Offers().All(q.Context()) {
+		if err != nil {
+			return nil, err
+		}
+		if matches(offer{Offer: o}) {
+			found = append(found, o)
+		}
+	}
+	return offersOf(q, found), nil
+}
+
+// offersView is the view of offers.html.
+type offersView struct {
+	Sold []offer
+	Next string
+}
+
+func listOffers(q *ui.Request) error {
+	page, err := q.API.Offers().Page(q.Context(), q.Query("cursor"), 0)
+	if err != nil {
+		return err
+	}
+	return q.Show(ui.Page{Template: "offers.html", Title: "Offers", View: offersView{offersOf(q, page.Items), page.Next}})
+}
+
+func removeOffer(q *ui.Request) error {
+	if err := q.API.RemoveOffer(q.Context(), q.PathValue("offer_id")); err != nil {
+		return err
+	}
+	return q.Open(ui.Path("offers"), "The offer was removed.")
+}
+
+// budget is a client.GrantBudget in a form, where an empty amount means none.
+type budget struct {
+	MaxCostUSD *float64 `json:"max_cost_usd"`
+	Window     string   `json:"window"`
+}
+
+func (b budget) ofGrant() *client.GrantBudget {
+	if b.MaxCostUSD == nil {
+		return nil
+	}
+	return &client.GrantBudget{MaxCostUSD: *b.MaxCostUSD, Window: b.Window}
+}
+
+func amount(name, label, placeholder string) form.Field {
+	return form.Field{Name: name, Label: label, Placeholder: placeholder, Kind: form.Number, Half: true}
+}
+
+// limits is client.GrantQuotas in a form.
+type limits struct {
+	Budget            budget   `json:"budget"`
+	MaxRunCostUSD     *float64 `json:"max_run_cost_usd"`
+	MaxConcurrentRuns *int64   `json:"max_concurrent_runs"`
+}
+
+// editBudget changes the limits of one grant.
+func editBudget(q *ui.Request) error {
+	var read client.Answer
+	peering, err := q.API.With(client.Call{Answer: &read}).GetPeering(q.Context(), q.PathValue("peering_id"))
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(peering.Exports, func(g client.Grant) bool { return g.TenantID == q.PathValue("tenant_id") })
+	if i < 0 {
+		return fault.New(fault.NotFound, "This tenant has no grant; an offer creates one.")
+	}
+	grant, buyer, stored := &peering.Exports[i], peering.Organization, limits{Budget: budget{Window: "month"}}
+	if peering.Local != nil {
+		buyer = localPrefix + grant.TenantID
+	}
+	if was := grant.Quotas; was != nil {
+		if stored.MaxRunCostUSD, stored.MaxConcurrentRuns = was.MaxRunCostUSD, was.MaxConcurrentRuns; was.Budget != nil {
+			stored.Budget = budget{&was.Budget.MaxCostUSD, was.Budget.Window}
+		}
+	}
+	p := &ui.FormPage{
+		Title: "Budget of " + grant.TenantID, Button: "Save", Parent: Name(buyer), ParentPath: Path(buyer), Edits: true,
+		Intro: "It covers all agents of " + grant.LocalTenantID + " that this buyer runs. Periods begin in UTC.",
+		Fields: form.Fields{
+			amount("budget.max_cost_usd", "Budget (USD)", "no limit"), form.Window("budget.window"),
+			amount("max_run_cost_usd", "For one run (USD)", "the default"), amount("max_concurrent_runs", "Concurrent runs", "no limit"),
+		},
+	}
+	return ui.Form(q, p, stored, func(l limits) error {
+		grant.Quotas = &client.GrantQuotas{Budget: l.Budget.ofGrant(), MaxRunCostUSD: l.MaxRunCostUSD, MaxConcurrentRuns: l.MaxConcurrentRuns}
+		if _, err := q.API.With(client.Call{IfMatch: read.ETag()}).PutExports(q.Context(), peering.ID, peering.Exports); err != nil {
+			return err
+		}
+		return q.Open(Path(buyer), "The budget was saved.")
+	})
+}

@@ -1,0 +1,203 @@
+package partners
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/trends"
+	"github.com/nexixai/agentos/web/console/internal/ui"
+)
+
+const (
+	shownFailures = 5
+	trendDays     = 30
+	// catalogTime is how long the page waits for a partner to describe its offers.
+	catalogTime = 2 * time.Second
+)
+
+// partnerView is the view of partner.html, for a partner or a customer. It has what the reader may see.
+type partnerView struct {
+	// Buyer is the name in runs and trends.
+	Buyer, Title, Status string
+	Partner              *Partner // nil for a customer
+	Peerings             []*client.Peering
+	Sold                 []offer
+	Bought               []purchase
+	Budgets              []grantBudget
+	Statements           []client.Statement
+	Failures             []failure
+	Trends               *trends.View
+	// Problems say which parts could not be read.
+	Problems []string
+}
+
+// purchase is a partner's offer. Entry is set if it is to the reader's tenant, and the partner has answered.
+type purchase struct {
+	client.OfferSummary
+	Entry *client.CatalogEntry
+}
+
+type grantBudget struct {
+	PeeringID string
+	client.Grant
+	Used *ui.Meter // nil without a budget
+}
+
+// failure is a failed run. Message is "" for one of another tenant, which is known from its receipt.
+type failure struct {
+	RunID, AgentID, Message string
+	At                      time.Time
+}
+
+// ok notes an error, so that the other parts are still shown.
+func (v *partnerView) ok(part string, err error) bool {
+	if err != nil {
+		v.Problems = append(v.Problems, "Failed to read "+part+": "+fault.Of(err).Message)
+	}
+	return err == nil
+}
+
+func showPartner(q *ui.Request) error {
+	name := q.PathValue("organization")
+	d, err := ReadDirectory(q, directoryPages)
+	if err != nil {
+		return err
+	}
+	v := &partnerView{Buyer: name, Title: name, Partner: &Partner{Name: name}}
+	if i := slices.IndexFunc(d.Partners, func(p *Partner) bool { return p.Name == name }); i >= 0 {
+		v.Partner = d.Partners[i]
+	} else if n, err := q.API.GetPeer(q.Context(), name); err == nil && n.Organization == name && n.PeeringID != "" {
+		v.Partner.Nodes = []client.KnownPeer{*n}
+	}
+	var peerings []string
+	for _, n := range v.Partner.Nodes {
+		peerings = append(peerings, n.PeeringID)
+	}
+	for _, a := range v.Partner.Away {
+		peerings = append(peerings, a.PeeringID)
+	}
+	v.Status = v.Partner.Health()
+	if peerings == nil { // no node has answered yet, or the peering has ended
+		p, err := q.API.GetPeering(q.Context(), name)
+		if fault.Is(err, fault.Forbidden) || err == nil && p.Organization != name {
+			return fault.New(fault.NotFound, "There is no partner %.130q.", name)
+		} else if err != nil {
+			return err
+		}
+		if peerings = []string{p.ID}; p.State != "active" {
+			v.Status = p.State
+		}
+	}
+	if q.May("tenants:admin") {
+		v.Sold, err = readOffers(q, func(o offer) bool { return o.Buyer() == name })
+		v.ok("the offers", err)
+	}
+	v.readBought(q)
+	return v.show(q, peerings)
+}
+
+func showCustomer(q *ui.Request) (err error) {
+	c := readCustomer(q, q.PathValue("tenant_id"))
+	v := &partnerView{Buyer: localPrefix + c.ID, Title: c.Name, Status: c.Status}
+	if v.Sold, err = readOffers(q, func(o offer) bool { return o.Buyer() == v.Buyer }); err != nil {
+		return err
+	}
+	var peerings []string
+	for _, o := range v.Sold {
+		peerings = append(peerings, o.PeeringID)
+	}
+	return v.show(q, peerings)
+}
+
+func (v *partnerView) readBought(q *ui.Request) {
+	n := v.Partner.Best()
+	if n == nil || n.Capabilities == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(q.Context(), catalogTime)
+	defer cancel()
+	for i, o := range n.Capabilities.Offers {
+		p := purchase{OfferSummary: o}
+		if o.TenantID == q.TenantID && i < client.DefaultLimit && q.May("agents:read") {
+			p.Entry, _ = q.API.GetCatalogEntry(ctx, v.Buyer, o.AgentID) // the summary has the price
+		}
+		v.Bought = append(v.Bought, p)
+	}
+}
+
+// show reads what partners and customers have in common.
+func (v *partnerView) show(q *ui.Request, peerings []string) error {
+	ctx := q.Context()
+	if q.May("runs:read") {
+		query := client.TrendQuery{Days: trendDays, Buyer: v.Buyer}
+		if report, err := q.API.RunTrends(ctx, query); v.ok("the trends", err) && len(report.Agents) > 0 {
+			v.Trends = &trends.View{Trends: report, TrendQuery: query, Money: q.May("tenants:admin"), AgentName: q.AgentNames()}
+		}
+		page, err := q.API.Runs(client.RunFilter{Status: "failed", Partner: v.Buyer}).Page(ctx, "", shownFailures)
+		v.ok("the runs", err)
+		for _, r := range ui.Items(page, err) {
+			if r.Error != nil {
+				v.Failures = append(v.Failures, failure{r.ID, r.AgentID, r.Error.Message, r.CreatedAt})
+			}
+		}
+	}
+	if q.Operator() {
+		slices.Sort(peerings)
+		v.readLedgers(q, slices.Compact(peerings))
+	}
+	if v.Partner == nil && v.Status == "" && v.Trends == nil && len(v.Sold)+len(v.Statements) == 0 {
+		return fault.New(fault.NotFound, "There is no customer %.130q.", Name(v.Buyer))
+	}
+	slices.SortFunc(v.Failures, func(a, b failure) int { return b.At.Compare(a.At) })
+	v.Failures = v.Failures[:min(len(v.Failures), shownFailures)]
+	return q.Show(ui.Page{Template: "partner.html", Title: v.Title, View: v})
+}
+
+// readLedgers reads what only operators may: budgets, statements, and the receipts of other tenants.
+func (v *partnerView) readLedgers(q *ui.Request, peerings []string) {
+	for _, peeringID := range peerings {
+		p, err := q.API.GetPeering(q.Context(), peeringID)
+		if !v.ok("the peering", err) {
+			continue
+		}
+		v.Peerings = append(v.Peerings, p)
+		for _, g := range p.Exports {
+			v.Budgets = append(v.Budgets, grantBudget{p.ID, g, ui.GrantMeter(p, g.TenantID)})
+		}
+	}
+	found, err := q.API.GetStatements(q.Context(), Name(v.Buyer), client.StatementQuery{})
+	if fault.Is(err, fault.NotFound) || !v.ok("the statements", err) {
+		return
+	}
+	// An organisation and a customer may have the same name.
+	v.Statements = slices.DeleteFunc(found.Statements, func(s client.Statement) bool { return s.SingleSigner != (v.Partner == nil) })
+	const maxLists = 10
+	var read []client.ReceiptFilter
+	for _, s := range v.Statements {
+		for _, row := range s.Sums.Rows {
+			f, ours := client.ReceiptFilter{TenantID: row.ExecutorTenant, Organization: v.Buyer, Role: s.Role}, row.ExecutorTenant
+			if s.SingleSigner {
+				f = client.ReceiptFilter{TenantID: row.OriginTenant, Organization: q.Organization, Role: "origin"}
+			} else if s.Role == "origin" {
+				f.TenantID, ours = row.OriginTenant, row.OriginTenant
+			}
+			if ours != "" && ours != q.TenantID && len(read) < maxLists && !slices.Contains(read, f) {
+				read = append(read, f)
+				v.readFailedReceipts(q, f)
+			}
+		}
+	}
+}
+
+func (v *partnerView) readFailedReceipts(q *ui.Request, f client.ReceiptFilter) {
+	page, err := q.API.FindReceipts(f).Page(q.Context(), "", client.MaxLimit)
+	v.ok("the receipts", err)
+	for _, r := range ui.Items(page, err) {
+		if s := r.Summary; s.Status == "failed" {
+			v.Failures = append(v.Failures, failure{RunID: s.RunID, AgentID: s.AgentID, At: s.CompletedAt})
+		}
+	}
+}

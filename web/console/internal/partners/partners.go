@@ -1,0 +1,204 @@
+// Package partners has the console's pages for trade: one page for each partner and customer, and
+// the forms that pair, make offers and set their budgets.
+package partners
+
+import (
+	"cmp"
+	"embed"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/web/console/internal/ui"
+)
+
+//go:embed *.html
+var templates embed.FS
+
+// localPrefix begins the name of a buyer that is a tenant of this cluster.
+const localPrefix = id.LocalPeerings + "/"
+
+// Group returns the pages.
+func Group() ui.Group {
+	return ui.Group{Templates: templates, Routes: []ui.Route{
+		{Pattern: "GET /partners", Serve: listPartners},
+		{Pattern: "GET /partners/{organization}", Serve: showPartner},
+		{Pattern: "GET /customers", Serve: listCustomers},
+		{Pattern: "GET /customers/{tenant_id}", Serve: showCustomer},
+		{Pattern: "/pair/invite", Serve: invite},
+		{Pattern: "/pair/accept", Serve: accept},
+		{Pattern: "GET /offers", Serve: listOffers},
+		{Pattern: "POST /offers/{offer_id}", Serve: removeOffer},
+		{Pattern: "/offers/new", Serve: func(q *ui.Request) error { return newOffer(q, false) }},
+		{Pattern: "/offers/new-customer", Serve: func(q *ui.Request) error { return newOffer(q, true) }},
+		{Pattern: "/offers/{offer_id}/edit", Serve: editOffer},
+		{Pattern: "/peerings/{peering_id}/budgets/{tenant_id}", Serve: editBudget},
+	}}
+}
+
+// Name returns a buyer, as runs and trends name it, for people.
+func Name(buyer string) string { return strings.TrimPrefix(buyer, localPrefix) }
+
+// Path returns the address of a buyer's or a seller's page.
+func Path(buyer string) string {
+	if tenantID, ok := strings.CutPrefix(buyer, localPrefix); ok {
+		return ui.Path("customers", tenantID)
+	}
+	return ui.Path("partners", buyer)
+}
+
+// Partner is another organisation, with what this node knows of its nodes.
+type Partner struct {
+	Name  string
+	Nodes []client.KnownPeer
+	Away  []client.AwayPeer
+}
+
+func usable(n client.KnownPeer) bool {
+	return n.State == "admitted" && n.Reachable && n.Agreement != nil && n.Agreement.Usable
+}
+
+// Best returns the node that speaks for the partner, or nil.
+func (p *Partner) Best() *client.KnownPeer {
+	if len(p.Nodes) == 0 {
+		return nil
+	}
+	return &p.Nodes[max(slices.IndexFunc(p.Nodes, usable), 0)]
+}
+
+// Health is a word for a badge.
+func (p *Partner) Health() string {
+	switch n := p.Best(); {
+	case n == nil && len(p.Away) == 0:
+		return "pending"
+	case n != nil && n.State != "admitted":
+		return n.State
+	case n == nil || !n.Reachable:
+		return "unreachable"
+	case !usable(*n):
+		return "not usable"
+	}
+	return "reachable"
+}
+
+// Directory has the partners, those with a problem first.
+type Directory struct {
+	Partners  []*Partner
+	Reachable int
+	More      bool // not all nodes were read
+}
+
+// ReadDirectory reads the partners in the first pages of the list of nodes.
+func ReadDirectory(q *ui.Request, pages int) (d Directory, err error) {
+	byName := make(map[string]*Partner)
+	named := func(name string) *Partner {
+		byName[name] = cmp.Or(byName[name], &Partner{Name: name})
+		return byName[name]
+	}
+	var away []client.AwayPeer
+	for page, err := range q.API.Peers().Pages(q.Context()) {
+		if err == nil {
+			err = page.Beside("unreachable", &away)
+		}
+		if err != nil {
+			return d, err
+		}
+		for _, n := range page.Items {
+			if n.PeeringID != "" && n.Card == nil && n.State != "revoked" {
+				p := named(n.Organization)
+				p.Nodes = append(p.Nodes, n)
+			}
+		}
+		if pages--; pages == 0 {
+			d.More = page.Next != ""
+			break
+		}
+	}
+	for _, a := range away {
+		p := named(a.Organization)
+		p.Away = append(p.Away, a)
+	}
+	var healthy []*Partner
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		if p := byName[name]; p.Health() == "reachable" {
+			healthy = append(healthy, p)
+		} else {
+			d.Partners = append(d.Partners, p)
+		}
+	}
+	d.Partners, d.Reachable = append(d.Partners, healthy...), len(healthy)
+	return d, nil
+}
+
+// directoryPages is how many pages of nodes are read for the pages about partners.
+const directoryPages = 5
+
+// partnersView is the view of partners.html.
+type partnersView struct {
+	Directory
+	Invitations []client.Peering
+	Requests    []client.PeeringRequest
+}
+
+func listPartners(q *ui.Request) (err error) {
+	if name := q.Query("name"); name != "" {
+		return q.Open(Path(name))
+	}
+	var v partnersView
+	if v.Directory, err = ReadDirectory(q, directoryPages); err != nil {
+		return err
+	}
+	if q.Operator() {
+		page, err := q.API.Peerings().Page(q.Context(), "", client.MaxLimit)
+		if err != nil {
+			return err
+		}
+		_ = page.Beside("requests", &v.Requests) // the member is optional
+		v.Invitations = slices.DeleteFunc(page.Items, func(p client.Peering) bool { return p.State != "invited" })
+	}
+	return q.Show(ui.Page{Template: "partners.html", Title: "Partners", View: v})
+}
+
+// customersView is the view of customers.html.
+type customersView struct {
+	Customers []customer
+	Next      string
+}
+
+// customer is a buying tenant. Only an operator on the admin listener gets its name and status.
+type customer struct {
+	ID, Name, Status string
+	Offers           []offer
+}
+
+func readCustomer(q *ui.Request, tenantID string) customer {
+	if q.AdminAPI && q.Operator() {
+		if t, err := q.API.GetTenant(q.Context(), tenantID); err == nil {
+			return customer{ID: tenantID, Name: t.Name, Status: t.Status}
+		}
+	}
+	return customer{ID: tenantID, Name: tenantID}
+}
+
+func listCustomers(q *ui.Request) error {
+	offers, err := readOffers(q, func(o offer) bool { return o.Local() && o.PartnerTenantID > q.Query("cursor") })
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(offers, func(a, b offer) int { return strings.Compare(a.PartnerTenantID, b.PartnerTenantID) })
+	var v customersView
+	for _, o := range offers {
+		if n := len(v.Customers); n == 0 || v.Customers[n-1].ID != o.PartnerTenantID {
+			if n == client.MaxLimit {
+				v.Next = v.Customers[n-1].ID
+				break
+			}
+			v.Customers = append(v.Customers, readCustomer(q, o.PartnerTenantID))
+		}
+		c := &v.Customers[len(v.Customers)-1]
+		c.Offers = append(c.Offers, o)
+	}
+	return q.Show(ui.Page{Template: "customers.html", Title: "Customers", View: v})
+}

@@ -1,0 +1,114 @@
+// Package trends turns a report of trends into the charts and tables of trends.part.html.
+package trends
+
+import (
+	"embed"
+	"slices"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/web/console/internal/ui"
+)
+
+//go:embed *.html
+var templates embed.FS
+
+// Group returns the templates.
+func Group() ui.Group { return ui.Group{Templates: templates} }
+
+// View is the view of the templates.
+type View struct {
+	*client.Trends
+	client.TrendQuery
+	// Money says that the reader may see cost and revenue.
+	Money bool
+	// AgentName returns the name of an agent.
+	AgentName func(agentID string) string
+}
+
+// FailedPercent is the share of the ended runs that have failed.
+func (v *View) FailedPercent() float64 {
+	return ui.Percent(float64(v.Total.Failed), float64(v.Total.Ended()))
+}
+
+// Empty reports whether nothing has happened in the period.
+func (v *View) Empty() bool {
+	return v.Total.Ended() == 0 && v.Total.CostUSD == 0 && v.Total.RevenueUSD == 0
+}
+
+// HasBuyers reports whether anybody but the tenant itself has used its agents.
+func (v *View) HasBuyers() bool {
+	return slices.ContainsFunc(v.Buyers, func(s client.TrendSum) bool { return s.ID != "" })
+}
+
+// Label names the period of a sum.
+func (v *View) Label(s client.TrendSum) string {
+	if v.Window == "hour" {
+		return s.Start.UTC().Format("15:04 UTC")
+	}
+	return s.Start.UTC().Format("2 Jan")
+}
+
+// Chart has two series, whose bars stand side by side.
+type Chart struct {
+	Names       [2]string
+	Most        Figure
+	Columns     []Column
+	First, Last string
+	Width       int
+}
+
+// Figure is a number in a unit: runs, ms or usd.
+type Figure struct {
+	Unit  string
+	Value float64
+}
+
+// Whole returns the value as an integer.
+func (f Figure) Whole() int64 { return int64(f.Value) }
+
+// Column is one period of a chart. It is 10 units wide, and 100 high.
+type Column struct {
+	Label string
+	X     int
+	Bars  [2]Bar
+}
+
+// Bar is one value of a chart.
+type Bar struct {
+	Figure
+	X         int
+	Y, Height float64
+}
+
+// Charts returns the charts of the report.
+func (v *View) Charts() []Chart {
+	charts := []Chart{
+		v.chart("runs", "Runs", "Failed", func(s client.TrendSum) (a, b float64) { return float64(s.Ended()), float64(s.Failed) }),
+		v.chart("ms", "Median latency", "95 %", func(s client.TrendSum) (a, b float64) { return float64(s.P50MS), float64(s.P95MS) }),
+	}
+	if v.Money && v.Window == "day" {
+		charts = append(charts, v.chart("usd", "Revenue", "Cost", func(s client.TrendSum) (a, b float64) { return s.RevenueUSD, s.CostUSD }))
+	}
+	return charts
+}
+
+func (v *View) chart(unit, first, second string, values func(client.TrendSum) (a, b float64)) Chart {
+	c := Chart{Names: [2]string{first, second}, Most: Figure{Unit: unit}, Width: 10 * len(v.Series)}
+	for _, s := range v.Series {
+		a, b := values(s)
+		c.Most.Value = max(c.Most.Value, a, b)
+	}
+	bar := func(x int, value float64) Bar {
+		height := ui.Percent(value, c.Most.Value)
+		if value > 0 {
+			height = max(height, 2) // stays visible
+		}
+		return Bar{Figure{unit, value}, x, 100 - height, height}
+	}
+	for i, s := range v.Series {
+		a, b := values(s)
+		c.Columns = append(c.Columns, Column{v.Label(s), 10 * i, [2]Bar{bar(10*i+1, a), bar(10*i+5, b)}})
+		c.First, c.Last = c.Columns[0].Label, v.Label(s)
+	}
+	return c
+}

@@ -1,0 +1,174 @@
+// Package ui is what the console gives to the groups of pages that have their own packages: a request
+// whose session and form token have been checked, and a page for forms.
+package ui
+
+import (
+	"cmp"
+	"io"
+	"io/fs"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// Root is the path below which all pages are.
+const Root = "/console/"
+
+// Path returns the address of a page, with its parts escaped.
+func Path(parts ...string) string {
+	escaped := make([]string, len(parts))
+	for i, p := range parts {
+		escaped[i] = url.PathEscape(p)
+	}
+	return Root + strings.Join(escaped, "/")
+}
+
+// A Group is a set of pages. All pages can use what its templates named *.part.html define.
+type Group struct {
+	Routes    []Route
+	Templates fs.FS // may be nil
+}
+
+// A Route is an address. Its pattern is relative to Root; one without a method serves GET and POST.
+type Route struct {
+	Pattern string
+	Serve   func(*Request) error
+	Uploads bool
+}
+
+// Page is a response.
+type Page struct {
+	Template, Title string
+	View            any
+	// Refusal, if set, decides the status. The template shows it.
+	Refusal error
+}
+
+// Request is a request of somebody who has signed in.
+type Request struct {
+	*http.Request
+	// API calls the node with the reader's key.
+	API                    *client.Client
+	TenantID, Organization string
+	// AdminAPI says that this listener serves /v1/admin.
+	AdminAPI bool
+	// May reports whether calls that need a scope are worth offering. The API decides.
+	May  func(scope string) bool
+	Show func(Page) error
+	// Open responds with the page at an address, after a change that the notes describe.
+	Open func(address string, notes ...string) error
+}
+
+// Query returns a parameter of the address.
+func (q *Request) Query(name string) string { return strings.TrimSpace(q.URL.Query().Get(name)) }
+
+// Operator reports whether the reader is a platform administrator.
+func (q *Request) Operator() bool { return q.May("platform:admin") }
+
+// Need returns an error if the reader lacks a scope, so that nobody fills in a form that can't be sent.
+func (q *Request) Need(scope string) error {
+	switch {
+	case q.May(scope):
+		return nil
+	case scope == "platform:admin":
+		return fault.New(fault.Forbidden, "You must sign in as a platform administrator (scope %s) for this page.", scope)
+	}
+	return fault.New(fault.Forbidden, "Your key lacks the required scope %s.", scope)
+}
+
+// NeedAdminAPI is Need for pages that call /v1/admin.
+func (q *Request) NeedAdminAPI(scope string) error {
+	if !q.AdminAPI {
+		return fault.New(fault.NotFound, "This page must be opened on the node’s admin listener, by default at port 8424 "+
+			"of its loopback address. From a workstation, forward that port with ssh -L.")
+	}
+	return q.Need(scope)
+}
+
+// Tenants returns the first tenants that aren't customers, as far as the reader can list them, and
+// the one that an operator most likely means, or "".
+func (q *Request) Tenants() (all []client.Tenant, likely string) {
+	if q.AdminAPI {
+		all = slices.DeleteFunc(Items(q.API.Tenants().Page(q.Context(), "", client.MaxLimit)), func(t client.Tenant) bool {
+			return t.Status != "active" || slices.Contains(t.Metadata.Tags, "customer")
+		})
+	}
+	working := slices.DeleteFunc(slices.Clone(all), func(t client.Tenant) bool { return t.ID == PlatformTenant })
+	if q.TenantID != PlatformTenant || len(all) == 1 {
+		likely = q.TenantID
+	} else if len(working) == 1 {
+		likely = working[0].ID
+	}
+	return all, likely
+}
+
+// PlatformTenant is the home of a production cluster's first administrator.
+const PlatformTenant = "tnt_platform"
+
+// AgentNames returns the names of some of the tenant's agents. It asks for each once, and for at most 50.
+func (q *Request) AgentNames() func(agentID string) string {
+	names := make(map[string]string)
+	return func(agentID string) string {
+		if _, known := names[agentID]; !known && agentID != "" && len(names) < 50 && q.May("agents:read") {
+			names[agentID] = ""
+			if a, err := q.API.GetAgent(q.Context(), agentID); err == nil {
+				names[agentID] = a.Name
+			}
+		}
+		return cmp.Or(names[agentID], agentID)
+	}
+}
+
+// Upload is a file of a form.
+type Upload struct {
+	Name    string
+	Content []byte
+}
+
+// Uploads returns the files of the field "file".
+func (q *Request) Uploads() (all []Upload, err error) {
+	if q.MultipartForm == nil {
+		return nil, nil
+	}
+	for _, h := range q.MultipartForm.File["file"] {
+		f, err := h.Open()
+		if err != nil {
+			return nil, err
+		}
+		content, err := io.ReadAll(f)
+		if _ = f.Close(); err != nil {
+			return nil, err
+		}
+		all = append(all, Upload{h.Filename, content})
+	}
+	return all, nil
+}
+
+// Items returns the items of a page, or none if it could not be read.
+func Items[T any](page *client.Page[T], err error) []T {
+	if err != nil {
+		return nil
+	}
+	return page.Items
+}
+
+// Percent returns a share for a bar, from 0 to 100.
+func Percent(part, whole float64) float64 {
+	if whole <= 0 {
+		return 0
+	}
+	return math.Round(10*min(max(100*part/whole, 0), 100)) / 10
+}
+
+// Named returns a name with its id, or only the id.
+func Named(name, id string) string {
+	if name == "" || name == id {
+		return id
+	}
+	return name + " (" + id + ")"
+}
