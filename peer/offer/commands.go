@@ -86,8 +86,12 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if err := req.checkRoom(o, &g, offered); err != nil {
 		return done, err
 	}
+	withheld := g.Withholds()
 	if done.Warnings, err = c.extend(tx, &g, o, offered, req.consent(o, done.Created)); err != nil {
 		return done, err
+	}
+	if withheld && req.Journal != registry.JournalFull { // the operator may have restricted the grant since
+		g.Journal = registry.JournalWithheld
 	}
 	if o.FixedSchema && len(offered.OutputSchema) == 0 {
 		done.Warnings = append(done.Warnings, fmt.Sprintf("fixed_schema has no effect until %s has an output_schema.", offered.ID))
