@@ -101,7 +101,7 @@ var sections = []struct {
 	{"Tools", []Setting{
 		{
 			Name: "tool-networks",
-			Doc:  "Private networks that tools of the kinds http, mcp and a2a, and webhooks, may reach, separated by commas: 10.1.0.0/16, 10.1.2.3:8080 or [fd12::]/48:443. If it is left out or none, they reach no private network; agentos up allows the local machine. tool.http.fetch never reaches them, because models choose its addresses. All nodes of a cluster need the same value.",
+			Doc:  "Private networks that tools of the kinds http, rest, mcp and a2a, and webhooks, may reach, separated by commas: 10.1.0.0/16, 10.1.2.3:8080 or [fd12::]/48:443. If it is left out or none, they reach no private network; agentos up allows the local machine. tool.http.fetch never reaches them, because models choose its addresses. All nodes of a cluster need the same value.",
 		},
 		{
 			Name: "tool-proxy", Default: "off", oneOf: "off, address, name",

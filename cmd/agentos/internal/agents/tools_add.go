@@ -53,9 +53,9 @@ or YAML. Choose up to 128 operations with --operation and --tag. All but GET and
 
 With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.
 
-If the tool exists, it keeps wait_ms, retry_for_ms, config.tools and its approval settings, unless you change those (--approval never,
---separate-approver=false). Everything else is replaced: give headers, OAuth and the other flags again. A warning names
-the settings that were removed.`,
+If the tool exists, it keeps wait_ms, retry_for_ms, config.tools, bind, send_caller and its approval settings, unless you change
+those (--approval never, --separate-approver=false). Everything else is replaced: give headers, OAuth and the other flags again.
+A warning names the settings that were removed.`,
 		Example: `  agentos tools add crm --mcp https://crm.example.com/mcp --header-file crm.headers
   agentos tools add files --mcp http://127.0.0.1:3001/mcp --approval always
   agentos tools add wiki --mcp https://wiki.example.com/mcp --oauth login

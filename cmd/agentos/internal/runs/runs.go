@@ -285,7 +285,8 @@ func runsListCommand(a *cli.App) *cobra.Command {
 				if r.Error != nil {
 					result = cli.Untruncated(outcome(&r) + ": " + cli.WithCommands(r.Error.Message))
 				}
-				t.Row(r.ID, r.AgentID, r.Placement.ForwardedFrom, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
+				buyer := cmp.Or(r.Buyer, r.Placement.ForwardedFrom)
+				t.Row(r.ID, r.AgentID, buyer, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
 			},
 		},
 	}
