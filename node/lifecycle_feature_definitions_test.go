@@ -69,7 +69,9 @@ func recordRevision(w *world, c change) {
 
 func checkRevision(w *world, r *modelRun, e *journalEvent) {
 	all := stateOf[definitions](w)
-	candidate := r.parent == nil && slices.Contains(all.candidates, r.request)
+	record := stateOf[replacements](w).records[runKey{r.org, r.id}]
+	replacement := record != nil && record.Replaces != "" // of a child run, since a candidate isn't forwarded
+	candidate := r.parent == nil && !replacement && slices.Contains(all.candidates, r.request)
 	if candidate && (e.Type == event.RunForwarded || e.Payload.Revision != 0) {
 		w.violate("a candidate runs here, by its own definition", "%v has %s with revision %d", r, e.Type, e.Payload.Revision)
 	}
