@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -9,13 +11,15 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // KeepSecrets replaces the members of t's config that are as RedactConfig shows them by the stored
 // ones. The rest of the config must be unchanged, so that a caller who doesn't know a secret can't
-// have it sent to another server, or with other requests.
-func (c *Catalog) KeepSecrets(ctx context.Context, tenantID string, t *Tool) error {
-	found, _, err := c.GetTool(ctx, storage.Read{Consistency: storage.Linearizable}, tenantID, t.ID)
+// have it sent to another server, or with other requests. It gives by a precondition, so that the put
+// can't bring back a secret that is replaced meanwhile.
+func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) error {
+	found, _, err := c.GetTool(ctx, storage.Read{Consistency: storage.Linearizable}, by.Auth.TenantID, t.ID)
 	if fault.Is(err, fault.NotFound) {
 		return nil // the put refuses placeholders
 	} else if err != nil {
@@ -29,6 +33,9 @@ func (c *Catalog) KeepSecrets(ctx context.Context, tenantID string, t *Tool) err
 	stored, config, kept := membersOf(before.Config), maps.Clone(sent), ""
 	for _, name := range []string{"oauth", "signing_secret", "headers"} {
 		if sent[name] != nil && equalJSON(sent[name], shown[name]) && !equalJSON(shown[name], stored[name]) {
+			if name == "oauth" && bytes.Equal(before.Config, found.Config) {
+				return fault.Invalid("config.oauth", "The secret in config.oauth must be entered again, because this node can't decrypt it.")
+			}
 			config[name], kept = stored[name], name
 		}
 	}
@@ -43,6 +50,7 @@ func (c *Catalog) KeepSecrets(ctx context.Context, tenantID string, t *Tool) err
 		return fault.Invalid("config."+kept,
 			"config.%s must be entered again, because the tool's URL or other connection settings have changed.", kept)
 	}
+	by.Editions = cmp.Or(by.Editions, tenancy.Edition(found.UpdatedAt))
 	t.Config, err = rawjson.Marshal(config)
 	return err
 }

@@ -37,16 +37,21 @@ func (a listedAgent) MarshalJSON() ([]byte, error) {
 
 // hostedAgent is what is known about an agent hosted elsewhere.
 type hostedAgent struct {
-	ID       string           `json:"agent_id"`
-	TenantID string           `json:"tenant_id"`
-	Name     string           `json:"name"`
-	Version  string           `json:"version"`
-	Status   string           `json:"status"`
-	HostedBy []placement.Host `json:"hosted_by"`
+	ID        string           `json:"agent_id"`
+	TenantID  string           `json:"tenant_id"`
+	Name      string           `json:"name"`
+	Version   string           `json:"version"`
+	Status    string           `json:"status"`
+	HostedBy  []placement.Host `json:"hosted_by"`
+	OfferName string           `json:"offer_name,omitempty"`
 }
 
 func (c *call) hostedAgent(h *placement.RemoteAgent) *hostedAgent {
-	return &hostedAgent{ID: h.AgentID, TenantID: c.auth.TenantID, Name: h.AgentID, Version: h.Version, Status: agent.Active, HostedBy: h.Hosts}
+	a := &hostedAgent{ID: h.AgentID, TenantID: c.auth.TenantID, Name: h.AgentID, Version: h.Version, Status: agent.Active, HostedBy: h.Hosts}
+	if h.Pinned != nil {
+		a.OfferName = h.Pinned.Name
+	}
+	return a
 }
 
 // getAgent responds with an agent of this cluster, or else with what is known about one that runs can be routed to.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/offer"
@@ -75,7 +76,14 @@ func (c *call) tokenPriceWarnings(a *agent.Agent) (out []string) {
 
 func (c *call) listOffers() error {
 	return listAll(c, "offers", func(ctx context.Context, r storage.Read) ([]offer.Listed, uint64, error) {
-		return c.s.o.Seller.List(ctx, r, c.offerScope())
+		all, index, err := c.s.o.Seller.List(ctx, r, c.offerScope())
+		buyer := c.query.Get("buyer")
+		return slices.DeleteFunc(all, func(o offer.Listed) bool {
+			if id.IsLocalPeering(o.PeeringID) {
+				return !slices.Contains([]string{"", id.LocalPeerings, run.LocalBuyer(o.PartnerTenantID)}, buyer)
+			}
+			return buyer != "" && buyer != o.Organization
+		}), index, err
 	}, func(o offer.Listed) string { return o.Position() })
 }
 

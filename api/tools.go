@@ -41,7 +41,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 		put: func(ctx context.Context, by tenancy.Actor, t agent.Tool) (*agent.Tool, bool, uint64, error) {
 			keep, err := c.flag("keep_secrets")
 			if keep {
-				err = c.s.o.Catalog.KeepSecrets(ctx, by.Auth.TenantID, &t)
+				err = c.s.o.Catalog.KeepSecrets(ctx, &by, &t)
 			}
 			if err != nil {
 				return nil, false, 0, err

@@ -53,9 +53,18 @@ type Passage struct {
 // Split converts a file into passages. charset, which may be empty, is the encoding of a text that
 // isn't Unicode and declares none. An error tells the file's owner why it can't be loaded.
 func Split(ctx context.Context, name string, content []byte, charset string) ([]Passage, error) {
+	return split(ctx, name, content, charset, 1)
+}
+
+// SplitUpload is Split for a node, whose memory all tenants share: with a quarter of the elements and text.
+func SplitUpload(ctx context.Context, name string, content []byte, charset string) ([]Passage, error) {
+	return split(ctx, name, content, charset, 4)
+}
+
+func split(ctx context.Context, name string, content []byte, charset string, divisor int) ([]Passage, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the conversion must take at most %v", timeout))
 	defer cancel()
-	s := &splitter{name: path.Base(name), done: ctx.Done()}
+	s := &splitter{name: path.Base(name), done: ctx.Done(), maxElements: maxElements / divisor, maxOutput: maxOutput / divisor}
 	var err error
 	switch extension := strings.ToLower(path.Ext(name)); {
 	case credentialName.MatchString(s.name):
@@ -123,8 +132,8 @@ func (s *splitter) requireText(cause string) error {
 // spend counts elements and bytes of text against the limits, and reports whether to go on.
 func (s *splitter) spend(elements, size int) bool {
 	s.elements, s.size = s.elements+elements, s.size+size
-	if s.err == nil && (s.elements > maxElements || s.size > maxOutput) {
-		s.err = fmt.Errorf("the document must have at most %d elements and %d MiB of text", maxElements, maxOutput>>20)
+	if s.err == nil && (s.elements > s.maxElements || s.size > s.maxOutput) {
+		s.err = fmt.Errorf("the document must have at most %d elements and %d MiB of text", s.maxElements, s.maxOutput>>20)
 	}
 	select {
 	case <-s.done:

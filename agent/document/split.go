@@ -21,6 +21,8 @@ const (
 
 // splitter collects the text of a section, and cuts it into passages when the next one begins.
 type splitter struct {
+	maxElements, maxOutput int
+
 	name, title string // of the file, and of the document if it declares one
 	headings    []heading
 	text        []byte

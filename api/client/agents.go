@@ -50,6 +50,8 @@ type Agent struct {
 	Revision int64 `json:"revision,omitempty"`
 	// HostedBy lists who hosts an agent that isn't local; it is empty for local agents.
 	HostedBy []Host `json:"hosted_by,omitempty"`
+	// OfferName is the seller's name for a hosted agent whose offer was accepted. Escape it for display.
+	OfferName string `json:"offer_name,omitempty"`
 }
 
 // Host identifies a node that hosts an agent and that runs can be routed to.

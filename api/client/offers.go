@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/nexixai/agentos/internal/id"
@@ -134,6 +135,14 @@ func (c *Client) AddCustomerOffer(ctx context.Context, o NewOffer) (*Offer, *Cus
 // Offers lists the offers of the tenant, or those of all tenants for a platform administrator.
 func (c *Client) Offers() *List[Offer] {
 	return &List[Offer]{c: c, path: "/v1/federation/offers", plural: "offers"}
+}
+
+// OffersTo is Offers for one buyer: an organisation, prg_local/TENANT, or prg_local for all tenants of
+// the cluster. Earlier releases ignore the buyer.
+func (c *Client) OffersTo(buyer string) *List[Offer] {
+	list := c.Offers()
+	list.query = url.Values{"buyer": {buyer}}
+	return list
 }
 
 // GetOffer returns one of this cluster's offers.

@@ -46,6 +46,8 @@ type Load struct {
 	Replaced []string
 	// Outdated are the skipped files of which an earlier load has left passages.
 	Outdated map[string]bool
+	// Namesakes are the files that have also been loaded with other metadata.
+	Namesakes map[string]bool
 	Report
 }
 
@@ -141,6 +143,9 @@ func (l *Load) changes(ctx context.Context, api API, documents []File) (write, s
 		}
 		source, _ := stored.Metadata[sourceMember].(string)
 		if !strings.HasPrefix(stored.Key, l.keyPrefix(source)) {
+			if present[source] {
+				l.Namesakes[source] = true
+			}
 			continue // another load's
 		}
 		text := rawjson.TextOrRaw(stored.Value)
@@ -198,7 +203,7 @@ func (l *Load) metadataOf(source string, p document.Passage) map[string]any {
 // written, make room.
 func (l *Load) Store(ctx context.Context, api API, documents []File) error {
 	c := api.With(client.Call{})
-	l.Outdated = make(map[string]bool)
+	l.Outdated, l.Namesakes = make(map[string]bool), make(map[string]bool)
 	write, surplus, err := l.changes(ctx, api, documents)
 	if err != nil {
 		return err

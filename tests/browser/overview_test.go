@@ -1,6 +1,7 @@
 package browser_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/tests/harness"
@@ -49,4 +50,31 @@ func TestConsole_Overview(t *testing.T) {
 	c.lacks("#overview", "Support", "agt_support")
 	c.has("#cluster", "1 of 1", "healthy")
 	c.check(c.base)
+}
+
+// A search goes on by itself after a page without a match, and a tenant member finds only its own runs.
+//
+// Requirements: O7.
+func TestConsole_Search(t *testing.T) {
+	c := openConsole(t)
+	oldest := c.Create(t, "/say needle", nil)
+	for range 70 { // more bytes than one page reads
+		c.Create(t, "/say hay\n"+strings.Repeat("x", 250<<10), nil)
+	}
+	if a := c.Want(t, 200, "GET", "/v1/runs?search=needle", nil); a.At("runs.0") != nil || a.Str("next_cursor") == "" {
+		t.Errorf("got %.300s, want an empty page with a cursor", a.Body)
+	}
+	c.open("runs?search=needle")
+	c.has(".runs", "/say needle")
+	c.open("runs?search=" + oldest)
+	c.has("#head", oldest)
+
+	key := c.Want(t, 201, "POST", "/v1/admin/tenants/"+c.ID+"/keys", harness.JSON(`{"principal_id":"usr_m",
+		"principal_type":"user","roles":["tenant_member"],"agent_ids":["`+c.Agent+`"]}`))
+	c.click("form.who button")
+	c.continueAs(key.Str("key.secret"))
+	for _, search := range []string{"hay", oldest} {
+		c.open("runs?search=" + search)
+		c.has("#runs", "No runs match")
+	}
 }

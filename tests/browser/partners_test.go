@@ -207,7 +207,7 @@ func (p *partners) hostileOffer(t *testing.T, c *console) {
 		{"hostile-catalog", "/console/catalog", false},
 		{"hostile-partner", "/console/partners/initech", false},
 		{"hostile-entry", "/console/catalog/initech/" + agentID, false},
-		{"hostile-route", "/console/routes/" + route.Str("used.route.route_id"), false},
+		{"hostile-route", "/console/routes/" + route.Str("used.route.route_id") + "?editor=json", false},
 	}
 	for _, page := range pages {
 		c.visit([]view{page})

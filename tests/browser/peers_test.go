@@ -9,7 +9,8 @@ import (
 // Requirements: O7.
 func TestConsole_Explain(t *testing.T) {
 	c := openConsole(t)
-	c.click(`.side a[href="/console/peers"]`)
+	c.click(`.side a[href="/console/partners"]`)
+	c.follow("Map of nodes")
 	c.await(`document.querySelector("svg.map") !== null`)
 	c.click(`a[href="/console/peers/explain"]`)
 	c.fill("input[name=agent]", c.Agent)

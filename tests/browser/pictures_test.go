@@ -139,7 +139,7 @@ func TestConsole_Pictures(t *testing.T) {
 		for _, path := range []string{
 			"?days=1", "?days=30&agent=agt_support", "agents", "agents/agt_support", "agents/agt_support/revisions", "tools", "tools/new",
 			"tools/new?kind=mcp", "tools/new?kind=a2a", "tools/new?kind=agent", "tools/new?kind=search", "tools/new?kind=worker",
-			"tools/new?editor=json", "models/builtin%2Fecho", "policies", "policies/new", "schedules/new", "webhooks", "webhooks/new",
+			"tools/new?editor=json", "models/builtin%2Fecho-1", "policies", "policies/new", "schedules/new", "webhooks", "webhooks/new",
 			"routes/new", "budgets/new", "budgets/user-month", "audit", "partners", "peers/globex", "peers/compare?first=acme&second=globex",
 			"peers/explain?agent=agt_globex_summarizer_v1", "runs/" + waits + "/events/1", "runs?search=order",
 		} {

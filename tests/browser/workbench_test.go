@@ -73,8 +73,11 @@ func TestWorkbench(t *testing.T) {
 			}
 			const first = "[tool.echo] 600000 tier:balanced Help with orders."
 
-			c.keys(".side details:nth-child(2) summary", kb.Enter)
-			c.keys(".side a[href='/console/agents']", kb.Enter)
+			link := ".side li a"
+			if look.width < 800 {
+				link = ".side a.group"
+			}
+			c.keys(link+"[href='/console/agents']", kb.Enter)
 			c.keys("a.main[href='/console/agents/new']", kb.Enter)
 			c.keys("[name=id]", "agt_orders")
 			c.keys("[name=name]", "Orders"+kb.Enter) // which doesn't save
@@ -136,6 +139,8 @@ func TestWorkbench(t *testing.T) {
 				t.Errorf("reverted to %s", got)
 			}
 			c.open("runs")
+			c.lacks(".runs", "replay")
+			c.follow("Show them")
 			c.keys("a.row", kb.Enter)
 			c.keys("a[href$=comparison]", kb.Enter)
 			c.has(".comparisons", "/call", "Answers")

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -50,7 +51,7 @@ var (
 
 func agentLine(raw json.RawMessage) (objectLine, bool) {
 	a := decoded[client.Agent](raw)
-	l := objectLine{ID: a.ID, Name: a.Name, Gist: a.Description, Status: a.Status, Tags: some(a.ModelRef)}
+	l := objectLine{ID: a.ID, Name: cmp.Or(a.OfferName, a.Name), Gist: a.Description, Status: a.Status, Tags: some(a.ModelRef)}
 	for _, h := range a.HostedBy {
 		if at := "at " + h.Organization; !slices.Contains(l.Tags, at) {
 			l.Tags = append(l.Tags, at)
@@ -115,10 +116,10 @@ type callers struct {
 }
 
 func besideTool(q *request, v *objectView, raw json.RawMessage) error {
-	if !q.rights().May("runs:create") {
+	t := decoded[client.Tool](raw)
+	if v.Tool = &t; !q.rights().May("runs:create") {
 		return nil
 	}
-	t := decoded[client.Tool](raw)
 	page, err := q.api.Agents().Page(q.r.Context(), "", client.MaxLimit)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -96,6 +97,9 @@ func (q *request) menuAt(here string) (groups []*menuGroup) {
 		section = "models"
 	case "budgets":
 		section = "usage"
+	}
+	if here == "offers/new-customer" || strings.HasPrefix(here, "peerings/"+id.LocalPeerings) {
+		section = "customers"
 	}
 	if section == "tenants" && !q.rights().May("platform:admin") {
 		section = "keys"

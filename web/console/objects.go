@@ -105,6 +105,7 @@ type objectView struct {
 	Webhook  *webhookCard
 	Backup   *backupCard
 	Callers  *callers
+	Tool     *client.Tool
 	Route    *routeCard
 }
 

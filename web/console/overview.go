@@ -90,7 +90,7 @@ func (q *request) showOverview() error {
 			return f
 		}
 	}
-	if _, err := q.r.Cookie(q.firstStepsCookie()); err != nil && v.Trends.Problem == nil {
+	if _, err := q.r.Cookie(q.firstStepsCookie()); err != nil && v.Trends.Problem == nil && v.AgentID+v.Buyer == "" {
 		v.Steps = firststeps.Read(u, v.Load, v.Partners.Problem != nil || len(v.Partners.Data.Partners) > 0)
 	}
 	return q.show("overview.html", "Overview", v)

@@ -8,6 +8,7 @@ import (
 	"html/template"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
@@ -197,6 +198,8 @@ type frame struct {
 	Address string
 	// Here is the address of a page that was read, and "" for the answer to a form.
 	Here string
+	// PlatformOnly says that the page shows the platform's own tenant, where operators look in vain for others' work.
+	PlatformOnly bool
 	// Done is what a form has changed; nil if none was sent.
 	Done *done
 	// View is what the page is about.
@@ -216,6 +219,8 @@ func (q *request) show(name, title string, view any) error {
 		f.TenantID, f.LoginEnds = q.session.TenantID, q.session.loginEnds()
 		here, _, _ := strings.Cut(strings.TrimPrefix(cmp.Or(q.address, q.r.URL.Path), Root), "?")
 		f.rights, f.Menu, f.Operators = q.rights(), q.menuAt(here), q.c.o.Operators
+		f.PlatformOnly = f.TenantID == ui.PlatformTenant && f.Here != "" &&
+			slices.Contains([]string{"runs", "calls", "agents", "agents/new", "tools", "documents", "catalog", "usage"}, here)
 	}
 	page, err := q.c.render(name, "layout", f)
 	if err != nil {

@@ -42,9 +42,6 @@ type runsFilter struct {
 // checkLabel is on the runs by which "agentos up" and "agentos validate" check a deployment.
 const checkLabel = "agentos.validate"
 
-// checkAgent is what the ids of the agents begin with that exist only for these runs.
-const checkAgent = "agt_check_"
-
 // More reports whether any field beyond the search and the status is set.
 func (f runsFilter) More() bool {
 	f.Search, f.Status, f.Checks = "", "", ""

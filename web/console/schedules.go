@@ -60,7 +60,7 @@ func scheduleAnAgent(q *request, blank string) string {
 		return blank
 	}
 	for _, a := range page.Items {
-		if !strings.HasPrefix(a.ID, checkAgent) {
+		if !strings.HasPrefix(a.ID, ui.CheckAgent) {
 			return strings.Replace(blank, "agt_support", a.ID, 1)
 		}
 	}

@@ -70,6 +70,9 @@ func (t tenantLine) Limits() string {
 
 // runStorage returns how much disk runs take on this node, and those of each tenant as far as it is known.
 func (q *request) runStorage() (*client.RunStorage, map[string]int64) {
+	if !q.rights().May("platform:admin") {
+		return nil, nil
+	}
 	c, err := q.api.Cluster(q.r.Context())
 	if err != nil || c.RunStorage == nil { // the page is worth showing without it
 		return nil, nil

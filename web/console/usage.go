@@ -107,7 +107,7 @@ func usageRows(u *client.Usage, by string) []usageRow {
 	checks := usageRow{Name: "agentos validate"}
 	for _, r := range u.Rows {
 		row := usageRow{Name: r.Group[by], Requests: r.Requests, Tokens: r.TotalTokens, Cost: r.CostUSD}
-		if by == "agent" && strings.HasPrefix(row.Name, checkAgent) {
+		if by == "agent" && strings.HasPrefix(row.Name, ui.CheckAgent) {
 			checks.Requests, checks.Tokens, checks.Cost = checks.Requests+row.Requests, checks.Tokens+row.Tokens, checks.Cost+row.Cost
 			continue
 		}

@@ -68,6 +68,9 @@ func (q *request) showWorkbench(v *workbenchView) error {
 	v.Member = q.rights().Member()
 	if q.editor() == "form" && v.Own && unreadable(v.Text, v.kind.Noun, v.empty()) == nil {
 		v.Form = q.agentForm(json.RawMessage(v.Text))
+		if _, err := objectform.RunLimits().Apply(nil, nil, v.Form.Values); err != nil && v.Invalid("run_defaults") {
+			v.Wrong = misfitOf(fault.Of(err), v.Text, v.kind.Noun) // clearer than the node's type error
+		}
 	}
 	if v.Try {
 		q.readChat(&v.Chat)

@@ -1852,6 +1852,10 @@ paths:
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: tenants:admin
       parameters:
+        - name: buyer
+          in: query
+          description: Only offers to this organisation, to `prg_local/TENANT`, or with `prg_local` to any tenant of this cluster.
+          schema: {type: string}
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/Consistency"}
         - {$ref: "../common.yaml#/components/parameters/IndexHeader"}

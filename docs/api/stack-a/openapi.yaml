@@ -7649,6 +7649,7 @@ components:
         name: {type: string}
         version: {type: string}
         status: {type: string, enum: [active, inactive, deprecated]}
+        offer_name: {type: string, description: The seller's name for it in the accepted offer.}
         hosted_by:
           type: array
           items:

@@ -5,7 +5,7 @@
 
 (() => {
   const today = new Intl.DateTimeFormat(undefined, {hour: "2-digit", minute: "2-digit", second: "2-digit"});
-  const thisYear = new Intl.DateTimeFormat(undefined, {day: "numeric", month: "short", hour: "2-digit", minute: "2-digit"});
+  const near = new Intl.DateTimeFormat(undefined, {day: "numeric", month: "short", hour: "2-digit", minute: "2-digit"});
   const earlier = new Intl.DateTimeFormat(undefined, {dateStyle: "medium"});
   const full = new Intl.DateTimeFormat(undefined, {dateStyle: "full", timeStyle: "long"});
 
@@ -14,10 +14,12 @@
     const now = new Date();
     for (const e of root.querySelectorAll("time[datetime]")) {
       const at = new Date(e.dateTime);
-      const form = at.toDateString() === now.toDateString() ? today : at.getFullYear() === now.getFullYear() ? thisYear : earlier;
+      const form = at.toDateString() === now.toDateString() ? today : Math.abs(at - now) < 120 * 864e5 ? near : earlier;
       e.textContent = form.format(at);
       e.title = full.format(at);
     }
+    // Text that may scroll must be reachable by keyboard.
+    for (const e of root.querySelectorAll(".text, .diff")) if (/[^]{300}|(\n.*){10}/.test(e.textContent)) e.tabIndex = 0;
     return root;
   }
 
@@ -188,9 +190,10 @@
       const page = answer && parse(await answer.text());
       e = page?.getElementById(old.id);
       if (e) replace(old, e);
+      else if (answer && old.id === "runs") return location.assign(old.dataset.poll); // shows why a search has stopped
       else if (answer?.status === 404) old.remove(); // retention has deleted the run
     } catch {} // the node may be away for a moment
-    setTimeout(poll, e && !e.dataset.poll ? 0 : 700);
+    setTimeout(poll, e && e.dataset.poll !== old.dataset.poll ? 0 : 700);
   }
 
   // post sends a form without leaving the page, and passes the answer to use, which says whether it was
@@ -254,6 +257,7 @@
       document.title = page.title;
       if (address && !again) history.replaceState(null, "", address);
       scrollTo(0, 0);
+      revealCurrent();
       const wrong = document.querySelector("[aria-invalid=true]");
       (wrong ?? document.getElementById("main")).focus({preventScroll: !wrong});
       refresh();
@@ -329,14 +333,19 @@
     }
   });
 
+  // revealCurrent scrolls the menu. scrollIntoView would also move the point at which the Tab key starts.
+  function revealCurrent() {
+    const current = document.querySelector(".side [aria-current]");
+    current?.closest("ul").scrollTo(current.offsetLeft - innerWidth / 3, 0);
+    current?.closest("nav").scrollTo(0, current.offsetTop - innerHeight / 2);
+  }
+  addEventListener("resize", revealCurrent);
+
   // This script runs before the body is parsed. If it were deferred, a loading page could be used
   // without the confirmations and warnings above.
   document.addEventListener("DOMContentLoaded", () => {
     if (document.body.dataset.address) history.replaceState(null, "", document.body.dataset.address); // a form's answer
-    // The menu may scroll. scrollIntoView would also move the point at which the Tab key starts.
-    const current = document.querySelector(".side [aria-current]");
-    current?.closest("ul").scrollTo(current.offsetLeft - innerWidth / 3, 0);
-    current?.closest("nav").scrollTo(0, current.offsetTop - innerHeight / 2);
+    revealCurrent();
     settle(document);
     refresh();
     poll();

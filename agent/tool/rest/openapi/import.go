@@ -57,7 +57,16 @@ type Operation struct {
 // returns a file that it refers to, by a slash-separated path from the document's directory, which may
 // begin with "..". If readFile is nil, operations that need other files are left out.
 func Parse(name string, text []byte, readFile func(name string) ([]byte, error)) (*Document, error) {
-	l := &loader{read: readFile, anchors: make(map[*yaml.Node]*node)}
+	return parse(&loader{read: readFile, maxValues: maxValues}, name, text)
+}
+
+// ParseUpload is Parse for a node, whose memory all tenants share: one file, with a quarter of the values.
+func ParseUpload(name string, text []byte) (*Document, error) {
+	return parse(&loader{maxValues: maxValues / 4}, name, text)
+}
+
+func parse(l *loader, name string, text []byte) (*Document, error) {
+	l.anchors = make(map[*yaml.Node]*node)
 	root, err := l.parse(name, text)
 	if err != nil {
 		return nil, err

@@ -125,6 +125,7 @@ func (n *node) scalar() json.RawMessage {
 
 // loader parses a document's files, each when it is first referred to.
 type loader struct {
+	maxValues    int
 	read         func(name string) ([]byte, error)
 	files        map[string]loaded
 	anchors      map[*yaml.Node]*node
@@ -137,7 +138,9 @@ type loaded struct {
 	err  error
 }
 
-var errTooManyValues = fmt.Errorf("the document must have at most %d lines and values", maxValues)
+func (l *loader) errTooManyValues() error {
+	return fmt.Errorf("the document must have at most %d lines and values", l.maxValues)
+}
 
 func (l *loader) parse(file string, text []byte) (*node, error) {
 	if l.size += len(text); l.size > MaxSize {
@@ -146,8 +149,8 @@ func (l *loader) parse(file string, text []byte) (*node, error) {
 	for _, separator := range []string{",", "[", "{", "- ", "? ", "\n", "\r"} { // before the parser allocates them
 		l.values += bytes.Count(text, []byte(separator))
 	}
-	if l.values -= bytes.Count(text, []byte("\r\n")); l.values > maxValues {
-		return nil, errTooManyValues
+	if l.values -= bytes.Count(text, []byte("\r\n")); l.values > l.maxValues {
+		return nil, l.errTooManyValues()
 	}
 	documents, err := objectfile.Documents(text)
 	if err != nil {
@@ -193,8 +196,8 @@ func (l *loader) index(n *node) error {
 	for pair := range slices.Chunk(n.items, 2) {
 		key, value := pair[0], pair[1]
 		if key.ShortTag() == "!!merge" {
-			if l.values += len(value.items); l.values > maxValues {
-				return errTooManyValues
+			if l.values += len(value.items); l.values > l.maxValues {
+				return l.errTooManyValues()
 			}
 			merged = append(append(merged, value), value.items...)
 			continue
@@ -207,8 +210,8 @@ func (l *loader) index(n *node) error {
 	}
 	n.items = nil
 	for _, source := range merged {
-		if l.values += len(source.names); l.values > maxValues {
-			return errTooManyValues
+		if l.values += len(source.names); l.values > l.maxValues {
+			return l.errTooManyValues()
 		}
 		for name, value := range source.all() {
 			if n.members[name] == nil {

@@ -72,7 +72,7 @@ func serve(q *ui.Request, converters *ui.Converters) error {
 
 // choose serves the second step.
 func choose(q *ui.Request, p *ui.FormPage, file ui.Upload) error {
-	doc, err := openapi.Parse(file.Name, file.Content, nil)
+	doc, err := openapi.ParseUpload(file.Name, file.Content)
 	if err != nil {
 		return fault.Invalid("file", "%s: %v.", file.Name, err)
 	}
@@ -101,7 +101,7 @@ func addFields(p *ui.FormPage, server string, operations []form.Option) {
 		{Name: "tool_id", Label: "Id", Placeholder: "tool.shop", Required: true},
 		{Name: "url", Label: "Base URL", Placeholder: "https://", Hint: server, Required: true},
 		objectform.Headers("headers"),
-		{Name: "operations", Label: "Operations", Kind: form.Checks, Options: operations, Hint: "Choose up to 128."},
+		{Name: "operations", Label: "Operations", Kind: form.Checks, Options: operations, Required: true, Hint: "Choose up to 128."},
 		{Name: "no_approval", Label: "Operations that change something need no approval", Kind: form.Flag},
 	}...)
 }
@@ -113,9 +113,6 @@ func save(q *ui.Request, doc *openapi.Document, s settings) error {
 	}
 	if _, err := q.API.GetTool(q.Context(), toolID); err == nil {
 		return fault.New(fault.Conflict, "The id must be new; %s already exists.", toolID).With("field", "tool_id")
-	}
-	if len(s.Operations) == 0 {
-		return fault.Invalid("operations", "You must choose at least one operation.")
 	}
 	result, err := doc.Import(openapi.Options{
 		ToolID: toolID, URL: s.URL, Headers: slices.Collect(maps.Keys(s.Headers)), Operations: s.Operations, NoApproval: s.NoApproval,

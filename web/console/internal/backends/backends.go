@@ -85,7 +85,7 @@ func page(title, button string, tenants []client.Tenant, stored *client.Connecte
 			{Name: "name", Label: "Name", Placeholder: "the provider’s", ReadOnly: stored != nil, Half: true},
 			key,
 			{Name: "backend.url", Label: "Base URL", Placeholder: "the provider’s usual one", Hint: "That of your own server usually ends in /v1."},
-			{Name: "tenants", Label: "For the tenants", Kind: form.Checks, Options: options},
+			{Name: "tenants", Label: "For the tenants", Kind: form.Checks, Options: options, Required: stored == nil},
 			{Name: "exclusive", Label: "No other tenant may use it", Kind: form.Flag},
 			{Name: "backend.region", Label: "The provider’s region", Advanced: true},
 		},
@@ -104,9 +104,6 @@ func connect(q *ui.Request) error {
 	return ui.Form(q, page("Connect a model", "Connect", tenants, nil), blank, func(s settings) error {
 		if s.Name = cmp.Or(s.Name, s.Backend.Kind); !id.Valid(s.Name) {
 			return fault.Invalid("name", "The name must have only letters, digits, '.', '_' and '-'.")
-		}
-		if len(s.Tenants) == 0 {
-			return fault.Invalid("tenants", "You must choose at least one tenant.")
 		}
 		if _, err := q.API.GetBackend(q.Context(), s.Name); err == nil {
 			return fault.New(fault.Conflict, "The name must be new; %s is already connected.", s.Name).With("field", "name")
@@ -132,8 +129,11 @@ func edit(q *ui.Request) error {
 		Kind: b.Kind, URL: b.URL, Region: b.Region, IdleTimeoutMS: b.IdleTimeoutMS, ModelSettings: b.ModelSettings,
 	}}
 	return ui.Form(q, page(b.Name, "Save", tenants, b), stored, func(s settings) error {
-		if s.Backend.Key == nil {
-			s.Backend.KeyFile, s.Backend.KeyCommand = b.KeyFile, b.KeyCommand
+		if s.Backend.URL != b.URL && s.Backend.Key == nil && b.Key != "none" {
+			return fault.Invalid("backend.key", "The API key must be entered again for another URL.")
+		}
+		if s.Backend.URL != b.URL && (len(b.HeaderNames) > 0 || b.CAPEM != "") { // the node would drop them
+			return fault.Invalid("backend.url", "The URL of a backend with headers or a private CA must be changed with agentos models put.")
 		}
 		slices.Sort(s.Tenants)
 		switch {
@@ -155,7 +155,7 @@ func put(q *ui.Request, s settings, call client.Call) error {
 		return err
 	}
 	notes := append([]string{fmt.Sprintf("%s is connected. Models: %d.", b.Name, len(b.Models))}, call.Answer.Warnings()...)
-	if len(b.OtherTenants) > 0 {
+	if slices.ContainsFunc(b.OtherTenants, func(other string) bool { return other != ui.PlatformTenant }) {
 		notes = append(notes, "Other tenants can also use it: "+fault.Enumerate(b.OtherTenants)+".")
 	}
 	return q.Open(listPath, notes...)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -67,7 +68,7 @@ func convert(ctx context.Context, uploads []ui.Upload, charset string) (files []
 	total := 0
 	for _, u := range uploads {
 		f := docload.File{Source: norm.NFC.String(strings.ToValidUTF8(u.Name, "\ufffd"))}
-		f.Passages, err = document.Split(ctx, f.Source, u.Content, charset)
+		f.Passages, err = document.SplitUpload(ctx, f.Source, u.Content, charset)
 		switch total += len(f.Passages); {
 		case errors.Is(err, file.ErrCharset):
 			return nil, fault.Invalid("charset", "%s: %v. You must name its encoding.", f.Source, err)
@@ -92,6 +93,9 @@ func store(q *ui.Request, namespace string, files []docload.File) error {
 		return fault.New(f.Code, "%s Passages written so far: %d. Upload again to resume.", f.Message, l.Written).Because(err)
 	}
 	notes := []string{fmt.Sprintf("Uploaded. Passages: %d written, %d unchanged, %d deleted.", l.Written, l.Unchanged, l.Deleted)}
+	for _, source := range slices.Sorted(maps.Keys(l.Namesakes)) {
+		notes = append(notes, "Another "+source+" was loaded with metadata. It stays, and filtered searches find only that one.")
+	}
 	if tools, _ := searchTools(q); tools[namespace] == "" {
 		var answer client.Answer
 		_, err := q.API.With(client.Call{IfNoneMatch: "*", Answer: &answer}).PutTool(q.Context(), "tool.search_"+namespace, client.Tool{

@@ -33,6 +33,9 @@ func (fields Fields) Apply(shown, target json.RawMessage, form url.Values) (_ js
 		for i := range sent {
 			sent[i] = f.normalize(sent[i])
 		}
+		if f.Kind == Checks && f.Required && sent == nil && err == nil { // browsers can't check that
+			err = fault.Invalid(f.Name, "You must choose at least one.")
+		}
 		absent := sent == nil && f.Kind != Checks && f.Kind != Flag // browsers omit unchecked boxes
 		if absent || f.ReadOnly || slices.Equal(f.decode(Get(shown, f.Name)), sent) {
 			continue
@@ -168,6 +171,9 @@ func (fields Fields) View(definition json.RawMessage, sent url.Values, wrong, pr
 		}
 		if strings.HasPrefix(wrong, f.Name+".") || strings.HasPrefix(inner, f.Name+".") {
 			in.Problem, v.Problem = v.Problem, ""
+			if name, rule, ok := strings.Cut(in.Problem, " must "); ok && strings.HasSuffix("."+wrong, "."+name+".") {
+				in.Problem = f.Label + " must " + rule
+			}
 		}
 		if f.Advanced {
 			v.Advanced, v.Unfolded = append(v.Advanced, in), v.Unfolded || in.Problem != ""

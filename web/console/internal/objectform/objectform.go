@@ -64,7 +64,7 @@ func Webhook(json.RawMessage) form.Fields {
 	}
 	return form.Fields{
 		{Name: "url", Label: "URL", Required: true, Placeholder: "https://shop.example/hooks/agentos"},
-		{Name: "events", Label: "Notify it when a run is", Kind: form.Checks, Options: events},
+		{Name: "events", Label: "Notify it when a run is", Kind: form.Checks, Options: events, Required: true},
 		{Name: "agent_ids", Label: "Only for these agents", Kind: form.Words, Placeholder: "all agents"},
 	}
 }
@@ -89,7 +89,7 @@ func Ruleset(definition json.RawMessage) form.Fields {
 		more = form.Get(definition, rule) != nil
 		fields = append(fields,
 			form.Field{Name: rule + ".pattern", Label: "Block text that matches", Placeholder: "a regular expression", Anchor: true, Half: true},
-			form.Field{Name: rule + ".name", Label: "Name of this rule", Half: true})
+			form.Field{Name: rule + ".name", Label: "Name of this rule", Placeholder: "needed with a pattern", Half: true})
 	}
 	return append(fields, form.Field{Name: "report_only", Label: "Only report; redact and block nothing", Kind: form.Flag})
 }
@@ -126,7 +126,8 @@ func Route(definition json.RawMessage) form.Fields {
 		}
 	}
 	return append(fields, form.Fields{
-		{Name: "redact", Label: "Redact with the policy", Placeholder: "no redaction", Options: form.Options("pol_default"), Half: true},
+		{Name: "redact", Label: "Redact with the policy", Placeholder: "no redaction", Options: form.Options("pol_default")},
+		{Name: "lost_after_ms", Label: "A silent peer is lost after (seconds)", Kind: form.Number, Unit: 1000, Half: true},
 		{Name: "on_lost", Label: "If the peer is lost", Kind: form.Select, Half: true, Options: []form.Option{
 			{Value: "fail", Label: "fail the run"}, {Value: "replace", Label: "repeat it at the next target"},
 		}},

@@ -45,9 +45,12 @@ func Tool(definition json.RawMessage) form.Fields {
 		}
 	)
 	fields := form.Fields{{Name: "description", Label: "Description", Hint: "What the tool does, and when to call it."}}
-	never := "not needed"
+	never := form.Option{Label: "not needed"}
+	if form.GetText(definition, "approval") != "" {
+		never.Value = "never"
+	}
 	if form.Get(definition, "config.tools") != nil {
-		never = "as set for each operation"
+		never.Label = "as set for each operation"
 	}
 	switch kind := form.GetText(definition, "kind"); {
 	case kind == "http":
@@ -77,6 +80,6 @@ func Tool(definition json.RawMessage) form.Fields {
 		}...)
 	}
 	return append(fields, form.Field{Name: "approval", Label: "A person’s approval", Kind: form.Select, Options: []form.Option{
-		{Value: "never", Label: never}, {Value: "always", Label: "needed for each call"},
+		never, {Value: "always", Label: "needed for each call"},
 	}})
 }

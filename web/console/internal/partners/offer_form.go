@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/web/console/internal/form"
 	"github.com/nexixai/agentos/web/console/internal/ui"
@@ -28,6 +29,7 @@ type draft struct {
 	Stream          bool   `json:"stream"`
 	ShareMemory     bool   `json:"share_memory"`
 	KeepGrant       bool   `json:"keep_grant"`
+	Regrant         bool   `json:"regrant"`
 }
 
 // terms is client.Terms, with empty fields for zero.
@@ -50,16 +52,16 @@ func termsOf(t client.Terms) terms {
 	return terms(t)
 }
 
-func termsFields(isNew bool) form.Fields {
+func termsFields(needsPrice bool) form.Fields {
 	perRun := amount("terms.per_run_usd", "Price per run (USD)", "0")
-	if isNew {
+	if needsPrice { // an empty field must not make an offer free
 		perRun.Required, perRun.Placeholder = true, "such as 0.25; 0 for none"
 	}
 	flag := func(name, label string) form.Field {
 		return form.Field{Name: name, Label: label, Kind: form.Flag, Advanced: true}
 	}
 	return form.Fields{
-		perRun, amount("terms.cap_usd", "At most, for one run (USD)", "the price, plus 1 for tokens"),
+		perRun, amount("terms.cap_usd", "At most, for one run (USD)", "the price; 1 more with token prices"),
 		amount("terms.per_million_input_usd", "Per million input tokens (USD)", "0"),
 		amount("terms.per_million_output_usd", "Per million output tokens (USD)", "0"),
 		{Name: "journal", Label: "The buyer sees", Kind: form.Select, Advanced: true, Options: []form.Option{
@@ -120,7 +122,8 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 	blank := draft{TenantID: q.Query("tenant"), AgentID: q.Query("agent"), Journal: "withheld", Budget: budget{Window: "month"}}
 	p := &ui.FormPage{Title: "Make an offer", Button: "Offer", Parent: "Offers", ParentPath: ui.Path("offers")}
 	if !toCustomer {
-		blank.Organization, p.Intro = q.Query("to"), "The partner finds the offer in its catalogue, and accepts it there."
+		blank.Organization, blank.PartnerTenantID = q.Query("to"), q.Query("their_tenant")
+		p.Intro = "The partner finds the offer in its catalogue, and accepts it there."
 		p.Fields = partnerFields(q, &blank)
 	} else {
 		blank.CustomerID = q.Query("to")
@@ -132,22 +135,48 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 			p.Fields = append(p.Fields, form.Field{Name: "customer_name", Label: "Name", Half: true})
 		}
 	}
-	limit := amount("budget.max_cost_usd", "The buyer’s budget (USD)", "none, or as it is")
+	limit := amount("budget.max_cost_usd", "The buyer’s budget (USD)", "no new limit")
 	limit.Hint = "It covers all of this tenant’s offers to the buyer."
 	p.Fields = slices.Concat(p.Fields, sellerFields(q, &blank), termsFields(true), form.Fields{limit, form.Window("budget.window")})
 	return ui.Form(q, p, blank, func(d draft) error {
-		existing, err := readOffers(q, func(o offer) bool {
-			return o.TenantID == d.TenantID && o.AgentID == d.AgentID && o.PartnerTenantID == cmp.Or(d.CustomerID, d.PartnerTenantID) &&
-				(o.Organization == d.Organization || o.PeeringID == d.Organization || toCustomer && o.Local())
-		})
-		if err == nil && len(existing) > 0 {
-			err = fault.New(fault.Conflict, "This agent is already offered to this buyer; you must edit that offer.").With("field", "agent_id")
-		}
-		if err != nil {
+		if err := d.checkNew(q, blank.CustomerID); err != nil {
 			return err
 		}
 		return saveOffer(q, d.request(), d.CustomerName)
 	})
+}
+
+// checkNew refuses what the API would take for a change: a second offer of an agent, and the id of an
+// existing customer other than the chosen one.
+func (d *draft) checkNew(q *ui.Request, chosenCustomer string) error {
+	tenantID, buyers := cmp.Or(d.CustomerID, d.PartnerTenantID), []string{}
+	if d.CustomerID == "" {
+		buyers = append(buyers, d.Organization)
+	}
+	if d.CustomerID != "" || d.Organization == q.Organization {
+		buyers = append(buyers, localPrefix+tenantID)
+	}
+	for _, buyer := range buyers {
+		offers, err := readOffers(q, buyer)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(offers, func(o offer) bool {
+			return o.TenantID == d.TenantID && o.AgentID == d.AgentID && o.PartnerTenantID == tenantID
+		}) {
+			return fault.New(fault.Conflict, "This agent is already offered to this buyer; you must edit that offer.").With("field", "agent_id")
+		}
+	}
+	if d.CustomerID == chosenCustomer || !id.Valid(d.CustomerID) {
+		return nil
+	}
+	// Every buyer has statements, also without offers. Unlike tenants, both listeners serve them.
+	_, err := q.API.GetStatements(q.Context(), d.CustomerID, client.StatementQuery{})
+	if fault.Is(err, fault.NotFound) {
+		return nil
+	}
+	return cmp.Or[error](err, fault.New(fault.Conflict,
+		"The id must be new. To sell more to %s, choose “Make an offer” on its page.", d.CustomerID).With("field", "customer_id"))
 }
 
 func editOffer(q *ui.Request) error {
@@ -168,25 +197,38 @@ func editOffer(q *ui.Request) error {
 	} else {
 		stored.Organization, stored.PartnerTenantID = o.PeeringID, o.PartnerTenantID
 	}
+	intro := "After a price rise, runs fail until the buyer accepts it. Announce it for a later day to avoid that."
+	if a := o.Announced; a != nil {
+		stored.Terms, stored.From = termsOf(a.Terms), a.From.UTC().Format(time.DateOnly)
+		intro = "These are the announced terms. The present ones apply until their day."
+	}
 	buyer := offer{Offer: *o}.Buyer()
 	p := &ui.FormPage{
 		Title: "Offer of " + o.AgentID, Button: "Save", Parent: Name(buyer), ParentPath: Path(buyer), Edits: true,
-		Intro: "After a price rise, runs fail until the buyer accepts it. Announce it for a later day to avoid that.",
-		Fields: append(termsFields(false), form.Field{
+		Intro: intro,
+		Fields: append(termsFields(stored.Terms.PerRunUSD > 0), form.Field{
 			Name: "from", Label: "New terms apply from", Kind: form.Date, Half: true, Hint: "In UTC. Without a day, they apply now.",
 		}),
 	}
+	if !o.Granted {
+		p.Fields = append(p.Fields, form.Field{
+			Name: "regrant", Label: "Let the buyer run this agent again", Kind: form.Flag, Required: true,
+			Hint: "Saving restores its access. If its grant was deleted, the new one has no budget and no other limits.",
+		})
+	}
 	return ui.Form(q, p, stored, func(d draft) (err error) {
 		r := d.request()
-		if d.From != "" {
+		switch {
+		case !o.Granted && !d.Regrant:
+			return fault.Invalid("regrant", "The buyer’s access was withdrawn; you must confirm that it gets it back.")
+		case d.From == stored.From && d.Terms == stored.Terms:
+			r.Terms = nil
+		case d.From == stored.From && o.Announced != nil:
+			r.From = o.Announced.From
+		case d.From != "":
 			if r.From, err = time.Parse(time.DateOnly, d.From); err != nil {
 				return fault.Invalid("from", "The day must be such as 2027-01-31.")
 			}
-		} else if d.Terms == stored.Terms {
-			r.Terms = nil // keeps announced terms
-		}
-		if d.Journal == stored.Journal {
-			r.Journal = "" // the one that is shown may be the grant's
 		}
 		return saveOffer(q, r, "")
 	})
@@ -208,7 +250,10 @@ func saveOffer(q *ui.Request, r client.NewOffer, customerName string) (err error
 	} else {
 		o, access, err = api.AddCustomerOffer(q.Context(), r)
 	}
-	if err != nil {
+	if f := fault.Of(err); f != nil && f.Details["field"] == "offer.share_memory" && !r.ShareMemory {
+		return fault.Invalid("share_memory", "You must confirm this. The buyer can read all that the agent’s tools can find, "+
+			"and overwrite what they can write. To keep buyers apart, set the agent’s memory_owner and bind its search tools.")
+	} else if err != nil {
 		return err
 	}
 	notes := answer.Warnings()

@@ -40,16 +40,14 @@ func (o offer) Buyer() string {
 	return o.Organization
 }
 
-// readOffers returns the matching offers of the reader's tenant, or of all tenants for an operator.
-func readOffers(q *ui.Request, matches func(offer) bool) ([]offer, error) {
+// readOffers returns a buyer's offers from the reader's tenant, or from all for an operator.
+func readOffers(q *ui.Request, buyer string) ([]offer, error) {
 	var found []client.Offer
-	for o, err := range q.API.Offers().All(q.Context()) {
+	for o, err := range q.API.OffersTo(buyer).All(q.Context()) {
 		if err != nil {
 			return nil, err
 		}
-		if matches(offer{Offer: o}) {
-			found = append(found, o)
-		}
+		found = append(found, o)
 	}
 	return offersOf(q, found), nil
 }

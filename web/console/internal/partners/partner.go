@@ -2,9 +2,11 @@ package partners
 
 import (
 	"context"
+	"net/url"
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/trends"
@@ -13,6 +15,7 @@ import (
 
 const (
 	shownFailures = 5
+	maxReceipts   = 200
 	trendDays     = 30
 	// catalogTime is how long the page waits for a partner to describe its offers.
 	catalogTime = 2 * time.Second
@@ -48,8 +51,19 @@ type grantBudget struct {
 
 // failure is a failed run. Message is "" for one of another tenant, which is known from its receipt.
 type failure struct {
-	RunID, AgentID, Message string
-	At                      time.Time
+	RunID, Agent, Message string
+	At                    time.Time
+}
+
+// NewOfferPath returns the address of the form for an offer to this buyer.
+func (v *partnerView) NewOfferPath() string {
+	page, query := "new", url.Values{"to": {Name(v.Buyer)}}
+	if len(v.Peerings) > 0 && v.Peerings[0].Local != nil && !v.Peerings[0].Local.Customer { // a department
+		query = url.Values{"to": {v.Peerings[0].Organization}, "their_tenant": {Name(v.Buyer)}}
+	} else if v.Partner == nil {
+		page = "new-customer"
+	}
+	return ui.Path("offers", page) + "?" + query.Encode()
 }
 
 // ok notes an error, so that the other parts are still shown.
@@ -92,7 +106,7 @@ func showPartner(q *ui.Request) error {
 		}
 	}
 	if q.May("tenants:admin") {
-		v.Sold, err = readOffers(q, func(o offer) bool { return o.Buyer() == name })
+		v.Sold, err = readOffers(q, name)
 		v.ok("the offers", err)
 	}
 	v.readBought(q)
@@ -102,7 +116,7 @@ func showPartner(q *ui.Request) error {
 func showCustomer(q *ui.Request) (err error) {
 	c := readCustomer(q, q.PathValue("tenant_id"))
 	v := &partnerView{Buyer: localPrefix + c.ID, Title: c.Name, Status: c.Status}
-	if v.Sold, err = readOffers(q, func(o offer) bool { return o.Buyer() == v.Buyer }); err != nil {
+	if v.Sold, err = readOffers(q, v.Buyer); err != nil {
 		return err
 	}
 	var peerings []string
@@ -130,17 +144,17 @@ func (v *partnerView) readBought(q *ui.Request) {
 
 // show reads what partners and customers have in common.
 func (v *partnerView) show(q *ui.Request, peerings []string) error {
-	ctx := q.Context()
+	ctx, agentName := q.Context(), q.AgentNames()
 	if q.May("runs:read") {
 		query := client.TrendQuery{Days: trendDays, Buyer: v.Buyer}
 		if report, err := q.API.RunTrends(ctx, query); v.ok("the trends", err) && len(report.Agents) > 0 {
-			v.Trends = &trends.View{Trends: report, TrendQuery: query, Money: q.May("tenants:admin"), AgentName: q.AgentNames()}
+			v.Trends = &trends.View{Trends: report, TrendQuery: query, Money: q.May("tenants:admin"), AgentName: agentName}
 		}
 		page, err := q.API.Runs(client.RunFilter{Status: "failed", Partner: v.Buyer}).Page(ctx, "", shownFailures)
 		v.ok("the runs", err)
 		for _, r := range ui.Items(page, err) {
-			if r.Error != nil {
-				v.Failures = append(v.Failures, failure{r.ID, r.AgentID, r.Error.Message, r.CreatedAt})
+			if r.Error != nil && r.AgentID != run.CheckAgent {
+				v.Failures = append(v.Failures, failure{r.ID, agentName(r.AgentID), r.Error.Message, r.CreatedAt})
 			}
 		}
 	}
@@ -193,11 +207,11 @@ func (v *partnerView) readLedgers(q *ui.Request, peerings []string) {
 }
 
 func (v *partnerView) readFailedReceipts(q *ui.Request, f client.ReceiptFilter) {
-	page, err := q.API.FindReceipts(f).Page(q.Context(), "", client.MaxLimit)
+	page, err := q.API.FindReceipts(f).Page(q.Context(), "", maxReceipts)
 	v.ok("the receipts", err)
 	for _, r := range ui.Items(page, err) {
 		if s := r.Summary; s.Status == "failed" {
-			v.Failures = append(v.Failures, failure{RunID: s.RunID, AgentID: s.AgentID, At: s.CompletedAt})
+			v.Failures = append(v.Failures, failure{RunID: s.RunID, Agent: s.AgentID, At: s.CompletedAt})
 		}
 	}
 }

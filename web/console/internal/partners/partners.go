@@ -90,7 +90,7 @@ type Directory struct {
 	More      bool // not all nodes were read
 }
 
-// ReadDirectory reads the partners in the first pages of the list of nodes.
+// ReadDirectory reads the partners of the first nodes, which it gets in pages of directoryPage.
 func ReadDirectory(q *ui.Request, pages int) (d Directory, err error) {
 	byName := make(map[string]*Partner)
 	named := func(name string) *Partner {
@@ -98,7 +98,8 @@ func ReadDirectory(q *ui.Request, pages int) (d Directory, err error) {
 		return byName[name]
 	}
 	var away []client.AwayPeer
-	for page, err := range q.API.Peers().Pages(q.Context()) {
+	for cursor := ""; ; {
+		page, err := q.API.Peers().Page(q.Context(), cursor, directoryPage)
 		if err == nil {
 			err = page.Beside("unreachable", &away)
 		}
@@ -111,8 +112,8 @@ func ReadDirectory(q *ui.Request, pages int) (d Directory, err error) {
 				p.Nodes = append(p.Nodes, n)
 			}
 		}
-		if pages--; pages == 0 {
-			d.More = page.Next != ""
+		if pages, cursor = pages-1, page.Next; pages == 0 || cursor == "" {
+			d.More = cursor != ""
 			break
 		}
 	}
@@ -132,8 +133,8 @@ func ReadDirectory(q *ui.Request, pages int) (d Directory, err error) {
 	return d, nil
 }
 
-// directoryPages is how many pages of nodes are read for the pages about partners.
-const directoryPages = 5
+// The pages about partners read directoryPages of nodes, and the overview one.
+const directoryPages, directoryPage = 10, 100
 
 // partnersView is the view of partners.html.
 type partnersView struct {
@@ -183,10 +184,12 @@ func readCustomer(q *ui.Request, tenantID string) customer {
 }
 
 func listCustomers(q *ui.Request) error {
-	offers, err := readOffers(q, func(o offer) bool { return o.Local() && o.PartnerTenantID > q.Query("cursor") })
+	offers, err := readOffers(q, id.LocalPeerings)
 	if err != nil {
 		return err
 	}
+	after := q.Query("cursor")
+	offers = slices.DeleteFunc(offers, func(o offer) bool { return o.PartnerTenantID <= after })
 	slices.SortStableFunc(offers, func(a, b offer) int { return strings.Compare(a.PartnerTenantID, b.PartnerTenantID) })
 	var v customersView
 	for _, o := range offers {

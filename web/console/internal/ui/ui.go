@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
@@ -94,9 +95,14 @@ func (q *Request) NeedAdminAPI(scope string) error {
 // the one that an operator most likely means, or "".
 func (q *Request) Tenants() (all []client.Tenant, likely string) {
 	if q.AdminAPI {
-		all = slices.DeleteFunc(Items(q.API.Tenants().Page(q.Context(), "", client.MaxLimit)), func(t client.Tenant) bool {
-			return t.Status != "active" || slices.Contains(t.Metadata.Tags, "customer")
-		})
+		for t, err := range q.API.Tenants().All(q.Context()) {
+			if err != nil || len(all) == client.MaxLimit {
+				break
+			}
+			if t.Status == "active" && !slices.Contains(t.Metadata.Tags, "customer") {
+				all = append(all, t)
+			}
+		}
 	}
 	working := slices.DeleteFunc(slices.Clone(all), func(t client.Tenant) bool { return t.ID == PlatformTenant })
 	if q.TenantID != PlatformTenant || len(all) == 1 {
@@ -110,19 +116,28 @@ func (q *Request) Tenants() (all []client.Tenant, likely string) {
 // PlatformTenant is the home of a production cluster's first administrator.
 const PlatformTenant = "tnt_platform"
 
-// AgentNames returns the names of some of the tenant's agents. It asks for each once, and for at most 50.
+// AgentNames returns a function that names the tenant's first 200 agents, and returns the id of others.
+// It lists them, because each request for a deleted agent would leave a record in the audit log.
 func (q *Request) AgentNames() func(agentID string) string {
-	names := make(map[string]string)
-	return func(agentID string) string {
-		if _, known := names[agentID]; !known && agentID != "" && len(names) < 50 && q.May("agents:read") {
-			names[agentID] = ""
-			if a, err := q.API.GetAgent(q.Context(), agentID); err == nil {
-				names[agentID] = a.Name
-			}
+	agents := sync.OnceValue(func() []client.Agent {
+		if !q.May("agents:read") {
+			return nil
 		}
-		return cmp.Or(names[agentID], agentID)
+		return Items(q.API.Agents().Page(q.Context(), "", 200))
+	})
+	return func(agentID string) string {
+		if i := slices.IndexFunc(agents(), func(a client.Agent) bool { return a.ID == agentID }); i >= 0 {
+			return cmp.Or(agents()[i].OfferName, agents()[i].Name, agentID)
+		}
+		if strings.HasPrefix(agentID, CheckAgent) {
+			return "agentos validate"
+		}
+		return agentID
 	}
 }
+
+// CheckAgent begins the ids of the agents that exist only while "agentos validate" runs.
+const CheckAgent = "agt_check_"
 
 // Upload is a file of a form.
 type Upload struct {
