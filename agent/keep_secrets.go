@@ -34,7 +34,8 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 	for _, name := range []string{"oauth", "signing_secret", "headers"} {
 		if sent[name] != nil && equalJSON(sent[name], shown[name]) && !equalJSON(shown[name], stored[name]) {
 			if name == "oauth" && bytes.Equal(before.Config, found.Config) {
-				return fault.Invalid("config.oauth", "The secret in config.oauth must be entered again, because this node can't decrypt it.")
+				return fault.Invalid("config.oauth",
+					"The secret in config.oauth must be entered again, because this node can't decrypt it.")
 			}
 			config[name], kept = stored[name], name
 		}

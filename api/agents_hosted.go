@@ -47,7 +47,9 @@ type hostedAgent struct {
 }
 
 func (c *call) hostedAgent(h *placement.RemoteAgent) *hostedAgent {
-	a := &hostedAgent{ID: h.AgentID, TenantID: c.auth.TenantID, Name: h.AgentID, Version: h.Version, Status: agent.Active, HostedBy: h.Hosts}
+	a := &hostedAgent{
+		ID: h.AgentID, TenantID: c.auth.TenantID, Name: h.AgentID, Version: h.Version, Status: agent.Active, HostedBy: h.Hosts,
+	}
 	if h.Pinned != nil {
 		a.OfferName = h.Pinned.Name
 	}

@@ -1,7 +1,6 @@
 package browser_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -18,9 +17,9 @@ func TestConsole_Fields(t *testing.T) {
 	c.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_old", harness.JSON(`{"ruleset":{"limits":{"max_input_tokens":900},
 		"deny":[{"name":"a","pattern":"alpha"},{"name":"b","pattern":"beta","direction":"in"}]}}`))
 	server := mcpserver.Start(t, mcpserver.Sessions)
-	c.Want(t, 201, "PUT", "/v1/tools/tool.oauth", harness.JSON(fmt.Sprintf(`{"tool":{"kind":"mcp","config":{"url":%q,
+	c.Want(t, 201, "PUT", "/v1/tools/tool.oauth", harness.JSON(`{"tool":{"kind":"mcp","config":{"url":%q,
 		"oauth":{"grant":"client_credentials","client_id":%q,"client_secret":%q}}}}`,
-		mcpserver.Protect(t, server).URL, mcpserver.ClientID, mcpserver.ClientSecret)))
+		mcpserver.Protect(t, server).URL, mcpserver.ClientID, mcpserver.ClientSecret))
 	for _, form := range []struct{ page, fields, path, want string }{
 		{"tools/new", "id tool.h config.url http://127.0.0.1:1/ config.signing_secret a-long-signing-secret", "tools/tool.h", `"********"`},
 		{"tools/tool.h", "config.timeout_ms 2.5", "tools/tool.h", `"signing_secret":"********" "timeout_ms":2500`},
@@ -70,14 +69,14 @@ func TestConsole_OfferEdits(t *testing.T) {
 	seller, other := harness.NewTenant(t, root, nil), harness.NewTenant(t, root, nil)
 	customerID := seller.ID + "_buyer"
 	put := func(status int, members string) harness.Answer {
-		return root.Want(t, status, "POST", "/v1/federation/offers", harness.JSON(fmt.Sprintf(
-			`{"offer":{"tenant_id":%q,"agent_id":%q,"customer_id":%q,%s}}`, seller.ID, seller.Agent, customerID, members)))
+		return root.Want(t, status, "POST", "/v1/federation/offers", harness.JSON(
+			`{"offer":{"tenant_id":%q,"agent_id":%q,"customer_id":%q,%s}}`, seller.ID, seller.Agent, customerID, members))
 	}
 	made := put(201, `"share_memory":true,"journal":"full","terms":{"per_run_usd":1}`)
 	exports := "/v1/federation/peerings/" + made.Str("offer.peering_id") + "/exports"
-	root.Want(t, 200, "PUT", exports, harness.JSON(fmt.Sprintf(
+	root.Want(t, 200, "PUT", exports, harness.JSON(
 		`{"exports":[{"tenant_id":%q,"local_tenant_id":%q,"agents":[%q],"scopes":["runs:create"],"journal":"withheld"}]}`,
-		customerID, seller.ID, seller.Agent)))
+		customerID, seller.ID, seller.Agent))
 	if got := put(200, `"terms":{"per_run_usd":2},"from":"2090-01-01T00:00:00Z"`).Str("offer.journal"); got != "withheld" {
 		t.Errorf("after a change of the price: got the journal %s, want withheld", got)
 	}

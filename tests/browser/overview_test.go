@@ -70,7 +70,7 @@ func TestConsole_Search(t *testing.T) {
 	c.has("#head", oldest)
 
 	key := c.Want(t, 201, "POST", "/v1/admin/tenants/"+c.ID+"/keys", harness.JSON(`{"principal_id":"usr_m",
-		"principal_type":"user","roles":["tenant_member"],"agent_ids":["`+c.Agent+`"]}`))
+		"principal_type":"user","roles":["tenant_member"],"agent_ids":[%q]}`, c.Agent))
 	c.click("form.who button")
 	c.continueAs(key.Str("key.secret"))
 	for _, search := range []string{"hay", oldest} {

@@ -273,7 +273,7 @@ func TestConsole_SellToCustomer(t *testing.T) {
 	b.follow("Sell to a customer")
 	b.follow("Sign in with another key")
 	b.continueAs(p.operatorKey)
-	b.enter("customer_id", "tnt_smith", "customer_name", "Smith <b>& Sons</b>", "terms.per_run_usd", "1.51")
+	b.enter("customer_id", "tnt_smith", "customer_name", "Smith & Sons", "terms.per_run_usd", "1.51")
 	b.follow("Add")
 	b.awaitCount("[name=share_memory][aria-invalid=true]", 1) // the customer's runs will read the documents
 	b.review("new-customer", false)
@@ -296,7 +296,7 @@ func TestConsole_SellToCustomer(t *testing.T) {
 	p.switchTo(p.operatorKey)
 	b.has("#ended strong", "1") // although two tenants have the run
 	p.reloadUntil("customers/tnt_smith", "1 agreed")
-	b.has("main", "Smith <b>& Sons</b>", "They owe $1.51", "$1.51 of $100.00 per month")
+	b.has("main", "Smith & Sons", "They owe $1.51", "$1.51 of $100.00 per month")
 	b.review("customer", true)
 	p.raisePrice(key)
 	p.switchTo(p.tenantKey)

@@ -83,7 +83,9 @@ func (q *request) showOverview() error {
 		v.loadTenant(q, &wg)
 	}
 	v.Cluster.load(q, &wg, "", q.clusterHealth)
-	v.Partners.load(q, &wg, "peers:read", func(context.Context) (partners.Directory, error) { return partners.ReadDirectory(u, 1) })
+	v.Partners.load(q, &wg, "peers:read", func(context.Context) (partners.Directory, error) {
+		return partners.ReadDirectory(u, 1)
+	})
 	wg.Wait()
 	for _, f := range []*fault.Error{v.Trends.Problem, v.Spend.Problem, v.Cluster.Problem, v.Partners.Problem} {
 		if f != nil && f.Code == fault.Unauthorized {
@@ -106,7 +108,9 @@ func (v *overviewView) loadTenant(q *request, wg *sync.WaitGroup) {
 		return q.failures(ctx, client.RunFilter{Status: "failed", From: v.from(), AgentID: v.AgentID, Partner: v.Buyer})
 	})
 	if v.AgentID == "" && v.Buyer == "" { // these have no filters
-		v.Runs.load(q, wg, "runs:read", func(ctx context.Context) (*client.RunStats, error) { return q.api.RunStats(ctx, time.Now()) })
+		v.Runs.load(q, wg, "runs:read", func(ctx context.Context) (*client.RunStats, error) {
+			return q.api.RunStats(ctx, time.Now())
+		})
 		v.Calls.load(q, wg, "runs:read", q.openCalls)
 		v.Spend.load(q, wg, "tenants:admin", q.spend)
 	}
@@ -118,7 +122,9 @@ func (v *overviewView) from() time.Time {
 
 // Spans returns the periods to choose from.
 func (v *overviewView) Spans() []choice {
-	return choose([]choice{{Name: "today (UTC)", Value: "1"}, {Name: "7 days", Value: "7"}, {Name: "30 days", Value: "30"}}, strconv.Itoa(v.Days))
+	return choose([]choice{
+		{Name: "today (UTC)", Value: "1"}, {Name: "7 days", Value: "7"}, {Name: "30 days", Value: "30"},
+	}, strconv.Itoa(v.Days))
 }
 
 // RunsPath returns the address of the period's runs with a status, or "" for the cluster, which has no list.

@@ -45,7 +45,9 @@ func listFiles(dir string) (names []string, err error) {
 }
 
 // readDirectory converts the files of listFiles.
-func (l *load) readDirectory(ctx context.Context, a *cli.App, dir string) (documents []docload.File, skipped []docload.SkippedFile, err error) {
+func (l *load) readDirectory(
+	ctx context.Context, a *cli.App, dir string,
+) (documents []docload.File, skipped []docload.SkippedFile, err error) {
 	if dir, err = filepath.Abs(dir); err == nil {
 		dir, err = filepath.EvalSymlinks(dir)
 	}

@@ -57,12 +57,16 @@ func serve(q *ui.Request, converters *ui.Converters) error {
 	if q.PostForm == nil {
 		return ui.Form(q, p, settings{}, nil)
 	}
+	var doc *openapi.Document
 	_, err := q.API.Tools().Page(q.Context(), "", 1)
 	if err == nil {
-		err = converters.Run(q, func(_ context.Context, files []ui.Upload) error { return choose(q, p, files[0]) })
+		err = converters.Run(q, func(_ context.Context, files []ui.Upload) (err error) {
+			doc, err = parse(files[0])
+			return err
+		})
 	}
 	if err == nil {
-		return nil
+		return choose(q, p, doc)
 	}
 	if q.PostForm.Has("url") {
 		addFields(p, "", form.Options(q.PostForm["operations"]...))
@@ -70,15 +74,19 @@ func serve(q *ui.Request, converters *ui.Converters) error {
 	return q.ShowForm(p, err)
 }
 
-// choose serves the second step.
-func choose(q *ui.Request, p *ui.FormPage, file ui.Upload) error {
+func parse(file ui.Upload) (*openapi.Document, error) {
 	doc, err := openapi.ParseUpload(file.Name, file.Content)
 	if err != nil {
-		return fault.Invalid("file", "%s: %v.", file.Name, err)
+		return nil, fault.Invalid("file", "%s: %v.", file.Name, err)
 	}
 	if n := len(doc.Operations); n == 0 || n > maxListed {
-		return fault.Invalid("file", "The file must have 1 to %d operations, but has %d.", maxListed, n)
+		return nil, fault.Invalid("file", "The file must have 1 to %d operations, but has %d.", maxListed, n)
 	}
+	return doc, nil
+}
+
+// choose serves the second step.
+func choose(q *ui.Request, p *ui.FormPage, doc *openapi.Document) error {
 	var options []form.Option
 	for _, o := range doc.Operations {
 		options = append(options, form.Option{Value: o.ID, Label: fmt.Sprintf("%s %.200s %.200s", o.Method, o.Path, o.Summary)})
@@ -101,7 +109,10 @@ func addFields(p *ui.FormPage, server string, operations []form.Option) {
 		{Name: "tool_id", Label: "Id", Placeholder: "tool.shop", Required: true},
 		{Name: "url", Label: "Base URL", Placeholder: "https://", Hint: server, Required: true},
 		objectform.Headers("headers"),
-		{Name: "operations", Label: "Operations", Kind: form.Checks, Options: operations, Required: true, Hint: "Choose up to 128."},
+		{
+			Name: "operations", Label: "Operations", Kind: form.Checks, Options: operations, Required: true,
+			Hint: "Choose up to 128.",
+		},
 		{Name: "no_approval", Label: "Operations that change something need no approval", Kind: form.Flag},
 	}...)
 }

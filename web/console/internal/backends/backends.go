@@ -73,7 +73,10 @@ func page(title, button string, tenants []client.Tenant, stored *client.Connecte
 	for _, t := range tenants {
 		options = append(options, form.Option{Value: t.ID, Label: ui.Named(t.Name, t.ID)})
 	}
-	key := form.Field{Name: "backend.key", Label: "API key", Kind: form.Secret, Hint: "It is stored encrypted, and never shown again."}
+	key := form.Field{
+		Name: "backend.key", Label: "API key", Kind: form.Secret,
+		Hint: "It is stored encrypted, and never shown again.",
+	}
 	if stored != nil && stored.Key != "none" {
 		key.Placeholder = "stored; leave empty to keep"
 	}
@@ -84,7 +87,10 @@ func page(title, button string, tenants []client.Tenant, stored *client.Connecte
 			{Name: "backend.kind", Label: "Provider", Kind: form.Select, Options: form.Options(backend.Kinds()...), Half: true},
 			{Name: "name", Label: "Name", Placeholder: "the provider’s", ReadOnly: stored != nil, Half: true},
 			key,
-			{Name: "backend.url", Label: "Base URL", Placeholder: "the provider’s usual one", Hint: "That of your own server usually ends in /v1."},
+			{
+				Name: "backend.url", Label: "Base URL",
+				Placeholder: "the provider’s usual one", Hint: "That of your own server usually ends in /v1.",
+			},
 			{Name: "tenants", Label: "For the tenants", Kind: form.Checks, Options: options, Required: stored == nil},
 			{Name: "exclusive", Label: "No other tenant may use it", Kind: form.Flag},
 			{Name: "backend.region", Label: "The provider’s region", Advanced: true},
@@ -133,7 +139,8 @@ func edit(q *ui.Request) error {
 			return fault.Invalid("backend.key", "The API key must be entered again for another URL.")
 		}
 		if s.Backend.URL != b.URL && (len(b.HeaderNames) > 0 || b.CAPEM != "") { // the node would drop them
-			return fault.Invalid("backend.url", "The URL of a backend with headers or a private CA must be changed with agentos models put.")
+			return fault.Invalid("backend.url",
+				"The URL of a backend with headers or a private CA must be changed with agentos models put.")
 		}
 		slices.Sort(s.Tenants)
 		switch {

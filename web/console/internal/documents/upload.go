@@ -39,9 +39,18 @@ func upload(q *ui.Request, converters *ui.Converters) error {
 		Title: "Upload documents", Button: "Upload", Parent: "Documents", ParentPath: pathOf(blank.Namespace),
 		Intro: "A file replaces the document of the same name. A new namespace gets a search tool for your agents.",
 		Fields: form.Fields{
-			{Name: "file", Label: "Files", Kind: form.Files, Required: true, Hint: "PDF, DOCX, HTML, CSV, Markdown or text; up to 16 MiB together."},
-			{Name: "namespace", Label: "Namespace", Required: true, Hint: "The documents of a namespace are searched together."},
-			{Name: "charset", Label: "Encoding of text that isn’t Unicode", Placeholder: "such as windows-1251", Advanced: true},
+			{
+				Name: "file", Label: "Files", Kind: form.Files, Required: true,
+				Hint: "PDF, DOCX, HTML, CSV, Markdown or text; up to 16 MiB together.",
+			},
+			{
+				Name: "namespace", Label: "Namespace", Required: true,
+				Hint: "The documents of a namespace are searched together.",
+			},
+			{
+				Name: "charset", Label: "Encoding of text that isn’t Unicode",
+				Placeholder: "such as windows-1251", Advanced: true,
+			},
 		},
 	}
 	return ui.Form(q, p, blank, func(s settings) error {

@@ -5,6 +5,7 @@
 package form
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"math"
@@ -81,6 +82,7 @@ func (f Field) normalize(value string) string {
 // decode returns what a browser sends for the field if nobody edits it.
 func (f Field) decode(raw json.RawMessage) (values []string) {
 	var n float64
+	var indented bytes.Buffer
 	switch {
 	case f.Kind == Checks:
 		_ = json.Unmarshal(raw, &values) // the node refuses anything else
@@ -89,6 +91,8 @@ func (f Field) decode(raw json.RawMessage) (values []string) {
 		return nil
 	case raw == nil || string(raw) == "null" || f.secret():
 		return []string{""}
+	case f.Kind == JSON && !rawjson.Deeper(raw, 32) && json.Indent(&indented, raw, "", "  ") == nil:
+		return []string{indented.String()}
 	case f.Kind == Words && json.Unmarshal(raw, &values) == nil:
 		return []string{f.normalize(strings.Join(values, ", "))}
 	case f.Kind == Number && json.Unmarshal(raw, &n) == nil:

@@ -1,6 +1,7 @@
 package form
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"net/url"
@@ -155,7 +156,9 @@ func (in Input) Has(o Option) bool { return slices.Contains(in.Values, o.Value) 
 // View returns the form for a definition. After an error, sent has what was typed, and problem is
 // shown at the field that wrong names, with or without the request's envelope.
 func (fields Fields) View(definition json.RawMessage, sent url.Values, wrong, problem string) *View {
-	v := &View{Definition: string(definition), Problem: problem}
+	var compact bytes.Buffer // indented, a large definition would exceed the size of a form
+	_ = json.Compact(&compact, definition)
+	v := &View{Definition: compact.String(), Problem: problem}
 	wrong = strings.NewReplacer("[", ".", "]", "").Replace(wrong) + "."
 	_, inner, _ := strings.Cut(wrong, ".")
 	for _, f := range fields {

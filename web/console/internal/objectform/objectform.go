@@ -88,7 +88,10 @@ func Ruleset(definition json.RawMessage) form.Fields {
 		rule := fmt.Sprint("deny.", i)
 		more = form.Get(definition, rule) != nil
 		fields = append(fields,
-			form.Field{Name: rule + ".pattern", Label: "Block text that matches", Placeholder: "a regular expression", Anchor: true, Half: true},
+			form.Field{
+				Name: rule + ".pattern", Label: "Block text that matches",
+				Placeholder: "a regular expression", Anchor: true, Half: true,
+			},
 			form.Field{Name: rule + ".name", Label: "Name of this rule", Placeholder: "needed with a pattern", Half: true})
 	}
 	return append(fields, form.Field{Name: "report_only", Label: "Only report; redact and block nothing", Kind: form.Flag})
@@ -119,10 +122,15 @@ func Route(definition json.RawMessage) form.Fields {
 		}
 		fields[0].ReadOnly = fields[0].ReadOnly || accepted
 		fields = append(fields,
-			form.Field{Name: at + "organization", Label: "Go to the organisation", Required: true, ReadOnly: accepted, Half: true},
+			form.Field{
+				Name: at + "organization", Label: "Go to the organisation", Required: true, ReadOnly: accepted, Half: true,
+			},
 			dataClass(at+"max_data_classification"))
 		if form.Get(target, "redact") != nil {
-			fields = append(fields, form.Field{Name: at + "redact", Label: "Its own policy, in place of the route’s", Placeholder: "no redaction", ReadOnly: true})
+			fields = append(fields, form.Field{
+				Name: at + "redact", Label: "Its own policy, in place of the route’s",
+				Placeholder: "no redaction", ReadOnly: true,
+			})
 		}
 	}
 	return append(fields, form.Fields{
@@ -147,7 +155,10 @@ func Budget(json.RawMessage) form.Fields {
 // Quotas returns the fields of a tenant's quotas.
 func Quotas() form.Fields {
 	limit := func(name, label string, unit float64) form.Field {
-		return form.Field{Name: name, Label: label, Placeholder: "no limit", Kind: form.Number, Unit: unit, Null: true, Half: true}
+		return form.Field{
+			Name: name, Label: label,
+			Placeholder: "no limit", Kind: form.Number, Unit: unit, Null: true, Half: true,
+		}
 	}
 	return form.Fields{
 		limit("models.token_budget.max_cost_usd", "Budget (USD)", 1),

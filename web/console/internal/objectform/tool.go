@@ -36,10 +36,15 @@ func Tool(definition json.RawMessage) form.Fields {
 	}
 	var (
 		headers = Headers("config.headers")
-		queue   = form.Field{Name: "config.queue", Label: "Queue", Hint: "Your tool workers fetch the calls from it.", Required: true}
-		timeout = form.Field{Name: "config.timeout_ms", Label: "Timeout (seconds)", Kind: form.Number, Unit: 1000, Advanced: true}
-		repeat  = form.Field{Name: "idempotent", Label: "Calls are safe to repeat", Kind: form.Flag, Advanced: true}
-		schema  = form.Field{
+		queue   = form.Field{
+			Name: "config.queue", Label: "Queue",
+			Hint: "Your tool workers fetch the calls from it.", Required: true,
+		}
+		timeout = form.Field{
+			Name: "config.timeout_ms", Label: "Timeout (seconds)", Kind: form.Number, Unit: 1000, Advanced: true,
+		}
+		repeat = form.Field{Name: "idempotent", Label: "Calls are safe to repeat", Kind: form.Flag, Advanced: true}
+		schema = form.Field{
 			Name: "input_schema", Label: "Input schema", Kind: form.JSON, Hint: "The JSON Schema of the arguments.",
 			Placeholder: `{"type": "object", "properties": {"order": {"type": "string"}}}`,
 		}

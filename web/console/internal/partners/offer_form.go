@@ -127,7 +127,10 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 		p.Fields = partnerFields(q, &blank)
 	} else {
 		blank.CustomerID = q.Query("to")
-		p.Fields = form.Fields{{Name: "customer_id", Label: "Customer id", Placeholder: "tnt_smith", Required: true, Half: q.AdminAPI && blank.CustomerID == ""}}
+		p.Fields = form.Fields{{
+			Name: "customer_id", Label: "Customer id",
+			Placeholder: "tnt_smith", Required: true, Half: q.AdminAPI && blank.CustomerID == "",
+		}}
 	}
 	if toCustomer && blank.CustomerID == "" {
 		p.Title, p.Button, p.Parent, p.ParentPath = "Add a customer", "Add", "Customers", ui.Path("customers")
@@ -164,7 +167,8 @@ func (d *draft) checkNew(q *ui.Request, chosenCustomer string) error {
 		if slices.ContainsFunc(offers, func(o offer) bool {
 			return o.TenantID == d.TenantID && o.AgentID == d.AgentID && o.PartnerTenantID == tenantID
 		}) {
-			return fault.New(fault.Conflict, "This agent is already offered to this buyer; you must edit that offer.").With("field", "agent_id")
+			return fault.New(fault.Conflict,
+				"This agent is already offered to this buyer; you must edit that offer.").With("field", "agent_id")
 		}
 	}
 	if d.CustomerID == chosenCustomer || !id.Valid(d.CustomerID) {

@@ -126,7 +126,9 @@ func editBudget(q *ui.Request) error {
 		},
 	}
 	return ui.Form(q, p, stored, func(l limits) error {
-		grant.Quotas = &client.GrantQuotas{Budget: l.Budget.ofGrant(), MaxRunCostUSD: l.MaxRunCostUSD, MaxConcurrentRuns: l.MaxConcurrentRuns}
+		grant.Quotas = &client.GrantQuotas{
+			Budget: l.Budget.ofGrant(), MaxRunCostUSD: l.MaxRunCostUSD, MaxConcurrentRuns: l.MaxConcurrentRuns,
+		}
 		if _, err := q.API.With(client.Call{IfMatch: read.ETag()}).PutExports(q.Context(), peering.ID, peering.Exports); err != nil {
 			return err
 		}

@@ -22,8 +22,11 @@ func invite(q *ui.Request) error {
 	}
 	p := &ui.FormPage{
 		Title: "Invite a partner", Button: "Create an invitation", Parent: "Partners", ParentPath: ui.Path("partners"),
-		Intro:  "One organisation can accept the invitation, within a day. Pairing shares nothing until you make an offer.",
-		Fields: form.Fields{{Name: "url", Label: "URL of your ingress", Hint: "Only if partners can’t reach your nodes directly.", Advanced: true}},
+		Intro: "One organisation can accept the invitation, within a day. Pairing shares nothing until you make an offer.",
+		Fields: form.Fields{{
+			Name: "url", Label: "URL of your ingress",
+			Hint: "Only if partners can’t reach your nodes directly.", Advanced: true,
+		}},
 	}
 	return ui.Form(q, p, pairing{}, func(v pairing) error {
 		invitation, err := q.API.InvitePeerAt(q.Context(), "", 0, v.URL)
@@ -63,7 +66,8 @@ func accept(q *ui.Request) error {
 		case fingerprint == "":
 			return fault.Invalid("expect_fingerprint", "You must enter the partner’s fingerprint.")
 		case requester != "":
-			peering, err = q.API.AcceptPeeringRequest(q.Context(), requester, client.RequestAcceptance{ExpectFingerprint: fingerprint, URL: v.URL})
+			acceptance := client.RequestAcceptance{ExpectFingerprint: fingerprint, URL: v.URL}
+			peering, err = q.API.AcceptPeeringRequest(q.Context(), requester, acceptance)
 		case token == "":
 			return fault.Invalid("invitation", "You must enter the invitation.")
 		default:

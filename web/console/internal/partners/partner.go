@@ -187,7 +187,9 @@ func (v *partnerView) readLedgers(q *ui.Request, peerings []string) {
 		return
 	}
 	// An organisation and a customer may have the same name.
-	v.Statements = slices.DeleteFunc(found.Statements, func(s client.Statement) bool { return s.SingleSigner != (v.Partner == nil) })
+	v.Statements = slices.DeleteFunc(found.Statements, func(s client.Statement) bool {
+		return s.SingleSigner != (v.Partner == nil)
+	})
 	const maxLists = 10
 	var read []client.ReceiptFilter
 	for _, s := range v.Statements {

@@ -113,7 +113,8 @@ func ReadDirectory(q *ui.Request, pages int) (d Directory, err error) {
 			}
 		}
 		if pages, cursor = pages-1, page.Next; pages == 0 || cursor == "" {
-			d.More = cursor != ""
+			const maxAway = 100 // the API lists no more
+			d.More = cursor != "" || len(away) >= maxAway
 			break
 		}
 	}

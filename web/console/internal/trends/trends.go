@@ -83,11 +83,17 @@ type Bar struct {
 // Charts returns the charts of the report.
 func (v *View) Charts() []Chart {
 	charts := []Chart{
-		v.chart("runs", "Runs", "Failed", func(s client.TrendSum) (a, b float64) { return float64(s.Ended()), float64(s.Failed) }),
-		v.chart("ms", "Median latency", "95 %", func(s client.TrendSum) (a, b float64) { return float64(s.P50MS), float64(s.P95MS) }),
+		v.chart("runs", "Runs", "Failed", func(s client.TrendSum) (a, b float64) {
+			return float64(s.Ended()), float64(s.Failed)
+		}),
+		v.chart("ms", "Median latency", "95 %", func(s client.TrendSum) (a, b float64) {
+			return float64(s.P50MS), float64(s.P95MS)
+		}),
 	}
 	if v.Money && v.Window == "day" {
-		charts = append(charts, v.chart("usd", "Revenue", "Cost", func(s client.TrendSum) (a, b float64) { return s.RevenueUSD, s.CostUSD }))
+		charts = append(charts, v.chart("usd", "Revenue", "Cost", func(s client.TrendSum) (a, b float64) {
+			return s.RevenueUSD, s.CostUSD
+		}))
 	}
 	return charts
 }

@@ -22,7 +22,8 @@ type Converters struct {
 func NewConverters() *Converters { return &Converters{slots: make(chan struct{}, 2)} }
 
 // Run calls convert with the request's uploads, when it is their turn. A session outlives its key, so
-// the caller must have made a successful call of the API.
+// the caller must have made a successful call of the API. convert must not respond, or a slow reader
+// would hold up other tenants.
 func (c *Converters) Run(q *Request, convert func(context.Context, []Upload) error) error {
 	if _, busy := c.tenants.LoadOrStore(q.TenantID, true); busy {
 		return fault.New(fault.RateLimited, "Another upload of this tenant is being converted; try again in a moment.")
