@@ -2,15 +2,17 @@ package node_test
 
 import (
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/api/client"
 )
 
-// Trends count each ended run once, whatever crashes. The information-flow check reads
-// their keys and routes like all others.
+// Trends count no run twice, and miss none unless a leader stops. The information-flow check
+// reads their keys and routes like all others.
 var _ = register(feature{name: "trends", always: true, counters: []string{"runs in trends"}, atRest: checkTrends})
 
 func checkTrends(w *world) {
+	w.pass(time.Second)
 	for _, o := range w.orgs {
 		var answer client.Answer
 		trends, err := o.admin.With(client.Call{Answer: &answer}).RunTrends(w.ctx(), client.TrendQuery{Days: 31})
@@ -29,8 +31,10 @@ func checkTrends(w *world) {
 				want++
 			}
 		}
-		w.tally["runs in trends"] += int(want)
-		if got := trends.Total.Ended(); got < want || got > want+deleted {
+		if o.store.appointments.Load() == 1 {
+			w.tally["runs in trends"] += int(want)
+		}
+		if got := trends.Total.Ended(); got < want && o.store.appointments.Load() == 1 || got > want+deleted {
 			w.violate("trends count each run once", "%s: got %d runs, want %d to %d", o.name, got, want, want+deleted)
 		}
 		totals := string(readPath(w, o.operator, "/v1/cluster-activity"))

@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -19,6 +20,8 @@ const leaderWait = 5 * time.Second
 type sharedStore struct {
 	*mem.Store
 	commands *storage.Registry
+	// appointments counts the leaderships so far.
+	appointments atomic.Int32
 
 	mu      sync.Mutex
 	leader  *storeMember  // nil while there is none
@@ -42,6 +45,7 @@ func (s *sharedStore) currentLeader() (leader *storeMember, changed <-chan struc
 
 // appoint begins a new term of m, or a time without a leader if m is nil.
 func (s *sharedStore) appoint(m *storeMember) {
+	s.appointments.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leader = m

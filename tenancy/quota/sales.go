@@ -56,7 +56,7 @@ func BookSale(tx storage.Tx, tenantID string, at time.Time, s Sale) error {
 	if _, err := readNumbers(tx, key, &runs, &charged); err != nil {
 		return err
 	}
-	addTotal(tx, at, 0, s.ChargedNUSD)
+	AddTotal(tx, at, 0, s.ChargedNUSD)
 	writeNumbers(tx, key, add(runs, s.Runs), add(charged, s.ChargedNUSD))
 	return nil
 }
@@ -68,7 +68,7 @@ func UnbookSale(tx storage.Tx, tenantID string, at time.Time, s Sale) error {
 	if found, err := readNumbers(tx, key, &runs, &charged); !found || err != nil {
 		return err
 	}
-	addTotal(tx, at, 0, -s.ChargedNUSD)
+	AddTotal(tx, at, 0, -s.ChargedNUSD)
 	if runs <= s.Runs {
 		tx.Delete(key)
 	} else {

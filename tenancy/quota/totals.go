@@ -6,11 +6,12 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// totalKeys has one row for each day, with the cost and the revenue of all tenants. It is only shown.
+// totalKeys has one row for each day, with all tenants' revenue and the model cost of their runs.
+// It is only shown.
 const totalKeys = "usage-total/"
 
-// addTotal changes the cluster's totals. A damaged row starts again at zero, and stops no booking.
-func addTotal(tx storage.Tx, at time.Time, cost, revenue int64) {
+// AddTotal changes the cluster's totals. A damaged row starts again at zero, and stops no booking.
+func AddTotal(tx storage.Tx, at time.Time, cost, revenue int64) {
 	if cost == 0 && revenue == 0 {
 		return
 	}
@@ -18,14 +19,6 @@ func addTotal(tx storage.Tx, at time.Time, cost, revenue int64) {
 	key := totalKeys + at.UTC().Format(day)
 	_, _ = readNumbers(tx, key, &spent, &earned)
 	writeNumbers(tx, key, max(spent+cost, 0), max(earned+revenue, 0))
-}
-
-// ownCost returns the cost of u, unless it is a bought run: its seller may be in the same cluster.
-func ownCost(u *Usage) int64 {
-	if u.Operation == BoughtRun {
-		return 0
-	}
-	return u.CostNUSD
 }
 
 // EachTotal visits the cluster's totals, in nano-dollars, from the day of from to that of to.

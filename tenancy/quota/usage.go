@@ -64,7 +64,6 @@ func book(tx storage.Tx, tenantID string, at time.Time, u *Usage) error {
 	if err != nil {
 		return err
 	}
-	addTotal(tx, at, ownCost(u), 0)
 	t.add(tallyOf(u))
 	t.write(tx, key)
 	return nil
@@ -77,7 +76,6 @@ func unbook(tx storage.Tx, tenantID string, at time.Time, u *Usage) error {
 	if err != nil {
 		return err
 	}
-	addTotal(tx, at, -ownCost(u), 0)
 	if t.remove(tallyOf(u)); t == (tally{}) {
 		tx.Delete(key)
 		return nil

@@ -13,6 +13,7 @@ import (
 func TestConsole_Overview(t *testing.T) {
 	d, tenant, waits := desk(t)
 	c := signedIn(t, tenant)
+	c.reloadUntil("", "12 completed")
 	c.has("#failed strong", "2")
 	c.has("#waiting strong", "1")
 	c.has("#partners", "1 of 1", "globex")

@@ -196,7 +196,7 @@ func checkFirstSale(t *testing.T, acme, globex *production) {
 	if statements[0] != statements[1] {
 		t.Errorf("got different statements, want the same:\n%s\n%s", statements[0], statements[1])
 	}
-	globex.open("")
+	globex.reloadUntil("", "50 % of the runs")
 	b.has("#revenue", "$0.25")
 	b.has("#failed strong", "1")
 	b.has("#load", "stk_1")
@@ -294,6 +294,7 @@ func TestConsole_SellToCustomer(t *testing.T) {
 	b.shows("Shade 12 €")
 	p.reloadUntil("peerings/prg_local/statements", "1 agreed run")
 	p.switchTo(p.operatorKey)
+	p.reloadUntil("", "1 completed")
 	b.has("#ended strong", "1") // although two tenants have the run
 	p.reloadUntil("customers/tnt_smith", "1 agreed")
 	b.has("main", "Smith & Sons", "They owe $1.51", "$1.51 of $100.00 per month")

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -36,8 +37,16 @@ func TestRunSearchAndTrends(t *testing.T) {
 
 	finish("hello", `"context":{"labels":{"agentos.validate":"now"}}`)
 	tn.Journal(t, tn.Want(t, 201, "POST", "/v1/runs/"+failed+":replay", nil).Str("run.run_id"))
+	const marker = "/v1/run-trends?agent_id=agt_last" // runs are counted in the order of their ends
+	tn.Want(t, 201, "PUT", "/v1/agents/agt_last", harness.JSON(`{"agent":{"model_ref":"tier:fast"}}`))
+	tn.Ask(t, "agt_last", "hello")
+	if !harness.Poll(time.Minute, 20*time.Millisecond, func() bool {
+		return tn.Want(t, 200, "GET", marker, nil).Int("trends.total.completed") == 1
+	}) {
+		t.Fatal("got no run of agt_last in the trends, want 1")
+	}
 	user := tn.Issue(t, "usr_a", []string{"tenant_user"}, nil)
-	for reader, want := range map[*harness.Client]string{tn.Client: "1 1 true", user: "1 1 false", other.Client: "0 0 false"} {
+	for reader, want := range map[*harness.Client]string{tn.Client: "2 1 true", user: "2 1 false", other.Client: "0 0 false"} {
 		a := reader.Want(t, 200, "GET", "/v1/run-trends", nil)
 		got := fmt.Sprint(a.Int("trends.total.completed"), a.Int("trends.total.failed"), strings.Contains(string(a.Body), "_usd"))
 		if got != want {

@@ -8,7 +8,6 @@ import (
 	"github.com/nexixai/agentos/agent/internal/field"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy"
 )
 
 const (
@@ -39,12 +38,6 @@ func (w window) prefix(tenantID string) string {
 		return "run-trend/" + w.name + "/"
 	}
 	return "tenant/" + tenantID + "/run-trend/" + w.name + "/"
-}
-
-// DeclareKeys declares the keys of this package.
-func DeclareKeys(reg *storage.Registry) {
-	tenancy.Derived.Declare(reg, "tenant/{tenant}/run-trend/{window}/{start}/{agent}/{buyer...}")
-	tenancy.Platform.Declare(reg, "run-trend/{window}/{start}")
 }
 
 // Run is a run that has just ended.

@@ -23,6 +23,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/retention"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/run/toolqueue"
+	"github.com/nexixai/agentos/agent/run/trend"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -40,6 +41,7 @@ type Commands struct {
 	toolQueue *toolqueue.Commands
 	retention *retention.Commands
 	chat      *chat.Commands
+	trend     *trend.Commands
 }
 
 // Define adds the commands and the keys of runs to reg. tenants and agents must belong to the same registry.
@@ -57,6 +59,7 @@ func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Comm
 		toolQueue: toolqueue.Define(reg),
 		retention: retention.Define(reg, tenants, agents),
 		chat:      chat.Define(reg),
+		trend:     trend.Define(reg),
 	}
 }
 
@@ -99,6 +102,7 @@ type Parts struct {
 	Resume     *resume.Service
 	Reconciler *reconcile.Reconciler
 	Reviewer   *reconcile.Reviewer
+	Trends     *trend.Counter
 }
 
 // New connects the parts and registers their leader tasks with the store, which must not have been started.
@@ -139,6 +143,7 @@ func New(o Options) *Parts {
 		Store: o.Store, Commands: c.Reconcile, QueueCommands: o.QueueCommands, Grace: o.Grace, Resumed: o.Resumed, Logger: log,
 	})
 	p.Reviewer = reconcile.NewReviewer(o.Store, c.Reconcile, p.Service, o.Peerings, log)
+	p.Trends = trend.NewCounter(o.Store, c.trend, log)
 	return p
 }
 
@@ -148,4 +153,5 @@ func (p *Parts) Close() {
 	p.Reviewer.Close()
 	p.Retention.Close()
 	p.ToolQueue.Close()
+	p.Trends.Close()
 }

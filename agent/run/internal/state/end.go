@@ -113,9 +113,6 @@ func (st *State) Finish(tx storage.Tx) error {
 			return err
 		}
 	}
-	if err := st.countInTrends(tx); err != nil {
-		return err
-	}
 	st.unpin(tx)
 	st.markLines(tx)
 	st.SetCheckTime(tx, 0)

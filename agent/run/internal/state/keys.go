@@ -7,7 +7,6 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/agent/run/trend"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/tenancy"
@@ -116,7 +115,6 @@ func readCount(r storage.Reader, key string) (n int64, err error) {
 // time in milliseconds.
 func DeclareKeys(reg *storage.Registry) {
 	const t = "tenant/{tenant}/"
-	trend.DeclareKeys(reg)
 	tenancy.Derived.Declare(reg,
 		t+"runs/{run}/state",
 		t+"runs/{run}/waiting",       // what the run waits for, if its worker has to wait long
