@@ -92,6 +92,12 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	}
 	if withheld && req.Journal != registry.JournalFull { // the operator may have restricted the grant since
 		g.Journal = registry.JournalWithheld
+	} else if withheld && !g.Withholds() {
+		warnings, err := keepOthersWithheld(tx, &g, o)
+		if err != nil {
+			return done, err
+		}
+		done.Warnings = append(done.Warnings, warnings...)
 	}
 	if o.FixedSchema && len(offered.OutputSchema) == 0 {
 		done.Warnings = append(done.Warnings, fmt.Sprintf("fixed_schema has no effect until %s has an output_schema.", offered.ID))

@@ -106,6 +106,27 @@ func (c *Commands) extend(
 	return warnings, nil
 }
 
+// keepOthersWithheld moves the restriction that o lifts from g into the grant's other offers.
+func keepOthersWithheld(tx storage.Tx, g *registry.Grant, o *registry.Offer) (warnings []string, err error) {
+	offers, err := registry.ListOffers(tx, o.PeeringID)
+	if err != nil {
+		return nil, err
+	}
+	for _, other := range offers {
+		sameGrant := other.PartnerTenantID == g.TenantID && other.TenantID == g.LocalTenantID
+		if !sameGrant || other.AgentID == o.AgentID || other.Journal != registry.JournalFull {
+			continue
+		}
+		other.Journal, other.UpdatedAt = registry.JournalWithheld, tx.Now()
+		if err := other.Save(tx); err != nil {
+			return nil, err
+		}
+		warnings = append(warnings, fmt.Sprintf(
+			"The journal of %s stays withheld, except for runs that arrived while it was full.", other.AgentID))
+	}
+	return warnings, nil
+}
+
 // missingScopes returns the scopes that g lacks for runs of a. Memory is granted only if a uses it now,
 // so that a later change of the agent doesn't share any.
 func missingScopes(g *registry.Grant, a *agent.Agent, searches bool) []tenancy.Scope {

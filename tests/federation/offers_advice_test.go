@@ -46,6 +46,9 @@ func offerGrantChanges(t *testing.T, m *market) {
 		t.Errorf("the grant %+v became %+v", narrow, own)
 	}
 
+	mentions(t, m.add(t, true, "agt_x", "--journal", "full"), "agt_y stays withheld")
+	mentions(t, m.sell(t, true, "peering", "show", "acme"), "of agt_y: only results", "for other agents: tool calls and results")
+
 	own.Agents = nil
 	m.export(t, 200, all)
 	remove := []string{"offers", "remove", "agt_x", "--tenant", m.seller.ID}
