@@ -45,7 +45,7 @@ func arguments() map[string]completer {
 	peer := func(p *client.KnownPeer) (string, string) { return p.StackID, p.Organization + ", " + PeerState(p) }
 	return map[string]completer{
 		"RUN": listed(RoleUser, runs, func(r *client.Run) (string, string) {
-			if r.Labels[fleet.ProbeLabel] != "" {
+			if fleet.IsProbe(r) {
 				return "", ""
 			}
 			return r.ID, r.AgentID + ", " + r.Status + " " + Ago(r.CreatedAt, time.Now())

@@ -147,6 +147,12 @@ const (
 	probePatience = 30 * time.Second
 )
 
+// IsProbe reports whether validate has created a run. A buyer's label counts only for the demo's
+// agents, or buyers could hide their runs.
+func IsProbe(r *client.Run) bool {
+	return r.Labels[ProbeLabel] != "" && (r.Buyer == "" || r.AgentID == summarizerID || r.AgentID == node.SampleAgentID)
+}
+
 // createRun creates a run that is marked as created by validate.
 func (s *smoke) createRun(ctx context.Context, c *client.Client, agentID, text string) (run *client.Run, err error) {
 	err = s.patiently(ctx, s.org, func() (err error) {

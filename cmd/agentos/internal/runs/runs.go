@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/internal/id"
 )
 
 // Commands returns the top-level commands of this group.
@@ -269,11 +270,16 @@ func runsListCommand(a *cli.App) *cobra.Command {
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
 		Heads: []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer"},
 		Hide: func(r *client.Run) bool {
-			return r.ReplayOf != "" || r.Labels[fleet.ProbeLabel] != "" && f.Labels[fleet.ProbeLabel] == ""
+			return r.ReplayOf != "" || fleet.IsProbe(r) && f.Labels[fleet.ProbeLabel] == ""
 		},
 		Hidden: "replays and the test runs of up and validate",
 		// Nodes of earlier releases ignore the filter.
-		Keep: func(r *client.Run) bool { return f.ForwardedFrom == "" || r.Placement.ForwardedFrom == f.ForwardedFrom },
+		Keep: func(r *client.Run) bool {
+			if f.Partner != "" {
+				return r.Buyer == f.Partner
+			}
+			return f.ForwardedFrom == "" || r.Placement.ForwardedFrom == f.ForwardedFrom
+		},
 		Row: func(t *cli.Table, r client.Run) { // programs rely on these positions, and compare an error's code
 			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, outcome(&r), r.Placement.ForwardedFrom)
 		},
@@ -296,8 +302,10 @@ func runsListCommand(a *cli.App) *cobra.Command {
 you give --all or --label, and replays, unless you give --all. JSON output includes both.`,
 		Example: "  agentos runs list --agent agt_sample_echo_v1 --status completed --limit 10",
 		PreRunE: func(*cobra.Command, []string) (err error) {
-			if strings.Contains(f.ForwardedFrom, "/") {
-				return cli.UsageError("--buyer must be an organisation's name, without a tenant")
+			if strings.HasPrefix(f.ForwardedFrom, id.LocalPeerings+"/") {
+				f.Partner, f.ForwardedFrom = f.ForwardedFrom, ""
+			} else if strings.Contains(f.ForwardedFrom, "/") {
+				return cli.UsageError("--buyer must be an organisation's name, without a tenant, or prg_local/CUSTOMER")
 			}
 			f.Labels, err = labelFlags(labels)
 			return cmp.Or(err, cli.ParseTimeFlag("--since", since, &f.From), cli.ParseTimeFlag("--until", until, &f.To))
@@ -307,7 +315,7 @@ you give --all or --label, and replays, unless you give --all. JSON output inclu
 	cmd.Flags().StringVar(&f.Status, "status", "", "only runs that are queued, running, waiting (for a person, a quota, …), completed, failed or canceled")
 	cmd.Flags().StringVar(&f.ConversationID, "conversation", "", "only runs of this conversation")
 	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs of this user")
-	cmd.Flags().StringVar(&f.ForwardedFrom, "buyer", "", "only runs that this organisation has forwarded here")
+	cmd.Flags().StringVar(&f.ForwardedFrom, "buyer", "", "only runs that this organisation, or prg_local/CUSTOMER, has sent here")
 	cli.AliasFlag(cmd.Flags(), "buyer", "partner") // as in receipts list
 	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only child runs of this run")
 	cmd.Flags().StringVar(&since, "since", "", "only runs created since this time or for this long, such as 2026-01-31, 2h or 7d")
