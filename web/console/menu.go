@@ -12,6 +12,7 @@ import (
 type entry struct {
 	Group, Path, Name string
 	Scopes            string // its page needs one of them; separated by spaces
+	Unless            string // a scope with which another entry leads to the page
 	Operators         bool   // only where there are admin calls
 }
 
@@ -32,6 +33,7 @@ var menu = []entry{
 	{Group: "Build", Path: "webhooks", Name: "Webhooks", Scopes: "tenants:admin"},
 
 	{Group: "Trade", Path: "partners", Name: "Partners", Scopes: "peers:read"},
+	{Group: "Trade", Path: "peerings", Name: "Peerings", Scopes: "platform:admin", Unless: "peers:read"},
 	{Group: "Trade", Path: "customers", Name: "Customers", Scopes: "tenants:admin"},
 	{Group: "Trade", Path: "offers", Name: "Offers", Scopes: "tenants:admin"},
 	{Group: "Trade", Path: "catalog", Name: "Catalogue", Scopes: "agents:read"},
@@ -71,7 +73,8 @@ func (q *request) entries() []entry {
 		all = slices.Concat(memberMenu, customerMenu)
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(e entry) bool {
-		return e.Operators && !q.c.o.Operators || !slices.ContainsFunc(strings.Fields(e.Scopes), q.rights().May)
+		return e.Operators && !q.c.o.Operators || e.Unless != "" && q.rights().May(e.Unless) ||
+			!slices.ContainsFunc(strings.Fields(e.Scopes), q.rights().May)
 	})
 }
 

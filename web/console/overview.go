@@ -68,6 +68,8 @@ func (q *request) showOverview() error {
 	v := &overviewView{Of: "tenant", TrendQuery: client.TrendQuery{Days: 7, AgentID: u.Query("agent"), Buyer: u.Query("buyer")}}
 	if days, _ := strconv.Atoi(q.query("days")); days == 1 || days == 30 {
 		v.Days = days
+	} else if since := q.query("since"); since == "1h" || since == "24h" { // bookmarks of earlier releases
+		v.Days = 1
 	}
 	var wg sync.WaitGroup
 	if u.Operator() && q.query("of") != "tenant" {

@@ -69,6 +69,10 @@ func TestRights(t *testing.T) {
 	if page := b.page(base + "/calls"); !strings.Contains(page, "your key lacks the scope <code>calls:approve</code>") {
 		t.Errorf("nothing says why there are no buttons:\n%s", page)
 	}
+	scopes = []string{"runs:read", "platform:admin"}
+	if page := b.page(base + "/runs"); !strings.Contains(page, `href="/console/peerings"`) {
+		t.Errorf("an operator without peers:read: got %s, want a link to the peerings", page)
+	}
 	scopes = []string{"agents:read"}
 	if page := b.page(base + "/"); !strings.Contains(page, "<h1>Agents</h1>") {
 		t.Errorf("the console begins with a page that the reader may not see:\n%s", page)

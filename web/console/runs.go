@@ -160,6 +160,9 @@ func (q *request) readRuns(v *runsView, filter client.RunFilter, cursor string) 
 // countWaiting adds to the tab of the runs that wait how many they are, so that nobody has to look whether there are any.
 func (q *request) countWaiting(v *runsView, filter client.RunFilter) error {
 	const most = 99
+	if v.Filter.Scans() { // a second scan would cost as much as the page, and could miss runs
+		return nil
+	}
 	filter.Status = "waiting"
 	page, err := q.api.Runs(filter).Page(q.r.Context(), "", most+1)
 	if err != nil {
