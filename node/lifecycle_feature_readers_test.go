@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -21,7 +22,7 @@ import (
 // own objects and those of all others. So a new route is checked without a change here.
 var _ = register(feature{
 	name:     "readers",
-	counters: []string{seen("request", readerSink), seen("quiet", readerSink), debugArchives},
+	counters: []string{seen("request", readerSink), seen("quiet", readerSink), debugArchives, searchesWithResults},
 	atRest: func(w *world) {
 		if !w.plan.has("readers") {
 			return
@@ -43,8 +44,11 @@ var _ = register(feature{
 	},
 })
 
+const searchesWithResults = "searches of runs with results"
+
 var readablePaths = sync.OnceValues(func() ([]string, error) {
-	paths := map[string]bool{}
+	// Every marker has a tilde, so the search matches each run that the reader must not find.
+	paths := map[string]bool{"/v1/runs?search=~": true, "/v1/runs?partner={organization}": true}
 	for _, name := range []string{"stack-a", "stack-b", "federation"} {
 		var document struct {
 			Paths map[string]struct{ Get yaml.Node }
@@ -101,9 +105,15 @@ func expandPath(template string, values map[string][]string) (paths []string) {
 
 // readPath returns the response for a path, which may be a refusal. An archive is unpacked.
 func readPath(w *world, c *client.Client, path string) []byte {
-	answer, err := c.Do(w.ctx(), client.Request{Method: http.MethodGet, Path: path})
+	path, rawQuery, _ := strings.Cut(path, "?")
+	query, err := url.ParseQuery(rawQuery)
+	w.must(err)
+	answer, err := c.Do(w.ctx(), client.Request{Method: http.MethodGet, Path: path, Query: query})
 	if answer == nil {
 		return []byte(err.Error())
+	}
+	if query.Has("search") && markerPattern.Match(answer.Body) {
+		w.tally[searchesWithResults]++
 	}
 	return unzipped(w, answer.Body)
 }

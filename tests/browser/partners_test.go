@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -17,7 +18,7 @@ func TestConsole_Partners(t *testing.T) {
 	c := signedIn(t, p.acme.Tenant)
 	for _, step := range []func(*testing.T, *console){
 		p.useOffer, p.namesakes, p.approvals, p.waitingChild, p.usage, p.looks, p.hostileOffer, p.otherTenant, p.operate,
-		p.failover,
+		p.failover, p.ambiguousName,
 	} {
 		step(t, c)
 	}
@@ -281,4 +282,24 @@ func (p *partners) operate(t *testing.T, c *console) {
 		t.Errorf("of two offers, there remain %s", left.Body)
 	}
 	c.check(c.base)
+}
+
+// ambiguousName asks which partner's node is meant, at a company whose own node has another name.
+func (p *partners) ambiguousName(t *testing.T, _ *console) {
+	if !form.Long() {
+		return
+	}
+	cluster := harness.NewOrganization(t, suite.Binary(t), &starter, "hooli")
+	cluster.AddNode(t, "stk_hooli")
+	hooli := company{&harness.Tenant{Client: cluster.Admin(t, 0)}, "hooli"}
+	for _, other := range []company{p.globex, p.initech} {
+		invited := hooli.Want(t, 201, "POST", "/v1/federation/peerings", harness.JSON(`{"ttl_seconds":600}`))
+		other.Root.Want(t, 201, "POST", "/v1/federation/peerings", harness.JSON(`{"token":%q}`, invited.Str("token")))
+		hooli.await(t, "/v1/federation/peers/"+other.name, nodeName)
+	}
+	c := signedIn(t, hooli.Tenant)
+	c.refused("409")
+	c.open("peers/" + nodeName)
+	c.has("main", "Which "+nodeName, "globex/"+nodeName, "initech/"+nodeName)
+	c.review("namesakes", false)
 }

@@ -57,6 +57,7 @@ func TestRestore_NewCluster(t *testing.T) {
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	kept := tn.Create(t, "/say kept", nil)
 	tn.Journal(t, kept)
+	awaitTrend(t, c.Nodes[1].Client(tn.Key), 1)
 	before := c.Describe(t, 0)
 	file := filepath.Join(t.TempDir(), "acme.backup")
 	agentos(t, append([]string{"backup", "--out", file}, adminFlags(t, c, 1)...)...)
@@ -78,6 +79,10 @@ func TestRestore_NewCluster(t *testing.T) {
 	}
 	again := at.Want(t, 201, "POST", "/v1/agents/"+tn.Agent+"/runs", harness.Body("/say again", nil)).Str("run.run_id")
 	at.Journal(t, again)
+	awaitTrend(t, at, 2)
+	if a := at.Want(t, 200, "GET", "/v1/runs?search=say+kept", nil); a.Str("runs.0.run_id") != kept || a.At("runs.1") != nil {
+		t.Errorf("search: got %s, want only %s", a.Body, kept)
+	}
 	after := restored.Client(admin).Want(t, 200, "GET", "/v1/admin/cluster", nil)
 	for _, what := range []string{"cluster.cluster_id", "cluster.store_epoch"} {
 		if after.Str(what) == before.Str(what) || after.Str(what) == "" {
@@ -90,6 +95,19 @@ func TestRestore_NewCluster(t *testing.T) {
 	joined := c.AddNode(t, "stk_second")
 	joined.Client(tn.Key).Journal(t, kept)
 	c.AwaitVoters(t, 2)
+}
+
+// awaitTrend waits until a tenant's trends have this number of completed runs.
+func awaitTrend(t *testing.T, c *harness.Client, want int64) {
+	t.Helper()
+	var got int64
+	harness.Poll(bound, 20*time.Millisecond, func() bool {
+		got = c.Want(t, 200, "GET", "/v1/run-trends", nil).Int("trends.total.completed")
+		return got >= want
+	})
+	if got != want {
+		t.Fatalf("completed runs in the trends: got %d, want %d", got, want)
+	}
 }
 
 // refusedRestore runs a restore that must fail with the given exit code and message, and leave nothing behind.

@@ -53,4 +53,8 @@ func TestRunSearchAndTrends(t *testing.T) {
 			t.Errorf("completed, failed and money: got %s, want %s: %s", got, want, a.Body)
 		}
 	}
+	export := string(root.Want(t, 200, "GET", "/v1/admin/tenants/"+tn.ID+"/export", nil).Body)
+	if !strings.Contains(export, street) || strings.Contains(export, "trend") {
+		t.Errorf("got the export %s, want the runs without their trends", export)
+	}
 }
