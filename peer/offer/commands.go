@@ -93,7 +93,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if withheld && req.Journal != registry.JournalFull { // the operator may have restricted the grant since
 		g.Journal = registry.JournalWithheld
 	} else if withheld && !g.Withholds() {
-		warnings, err := keepOthersWithheld(tx, &g, o)
+		warnings, err := keepOthersWithheld(tx, a.By, o)
 		if err != nil {
 			return done, err
 		}

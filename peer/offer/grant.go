@@ -106,19 +106,18 @@ func (c *Commands) extend(
 	return warnings, nil
 }
 
-// keepOthersWithheld moves the restriction that o lifts from g into the grant's other offers.
-func keepOthersWithheld(tx storage.Tx, g *registry.Grant, o *registry.Offer) (warnings []string, err error) {
+// keepOthersWithheld moves the restriction that o lifts from its grant into the grant's other offers.
+func keepOthersWithheld(tx storage.Tx, by tenancy.By, o *registry.Offer) (warnings []string, err error) {
 	offers, err := registry.ListOffers(tx, o.PeeringID)
 	if err != nil {
 		return nil, err
 	}
 	for _, other := range offers {
-		sameGrant := other.PartnerTenantID == g.TenantID && other.TenantID == g.LocalTenantID
+		sameGrant := other.PartnerTenantID == o.PartnerTenantID && other.TenantID == o.TenantID
 		if !sameGrant || other.AgentID == o.AgentID || other.Journal != registry.JournalFull {
 			continue
 		}
-		other.Journal, other.UpdatedAt = registry.JournalWithheld, tx.Now()
-		if err := other.Save(tx); err != nil {
+		if err := other.Withhold(tx, by); err != nil {
 			return nil, err
 		}
 		warnings = append(warnings, fmt.Sprintf(

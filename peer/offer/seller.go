@@ -153,7 +153,7 @@ type Listed struct {
 func listed(o registry.Offer, p *registry.Peering, now time.Time) Listed {
 	l := Listed{Offer: o, Granted: o.GrantedBy(p)}
 	l.Conditions = o.At(now)
-	if g, _ := p.Export(o.PartnerTenantID); l.Granted && g.Withholds() {
+	if g, _ := p.Export(o.PartnerTenantID); g.LocalTenantID == o.TenantID && g.Withholds() {
 		l.Journal = registry.JournalWithheld
 	}
 	return l

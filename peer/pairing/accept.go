@@ -102,8 +102,9 @@ func (s *Service) accept(ctx context.Context, by tenancy.Actor, inv trust.Invita
 				"cluster instead, and ask the other organisation to accept it.")
 	}
 	if want := trust.PlainFingerprint(r.Fingerprint); want != "" && want != inv.CA {
+		// With the whole fingerprint, people could copy it from the error and skip the check.
 		return nil, false, 0, fault.New(fault.Forbidden,
-			"The invitation's CA fingerprint %s does not match the expected fingerprint %.64s: confirm the fingerprint with "+
+			"The invitation's CA fingerprint %.8s… does not match the expected fingerprint %.64s: confirm the fingerprint with "+
 				"the other organisation.", inv.CA, want)
 	}
 	self, err := s.Self()

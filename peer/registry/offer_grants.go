@@ -63,6 +63,15 @@ func putGrant(tx storage.Tx, by tenancy.By, p *Peering, g Grant) error {
 	return err
 }
 
+// Withhold changes a stored offer so that it withholds its journal. It must be part of a command.
+func (o *Offer) Withhold(tx storage.Tx, by tenancy.By) error {
+	o.Journal, o.UpdatedAt = JournalWithheld, tx.Now()
+	if err := o.Save(tx); err != nil {
+		return err
+	}
+	return o.audit(tx, by, "offer.put")
+}
+
 func (o *Offer) delete(tx storage.Tx, by tenancy.By) error {
 	tx.Delete(o.key())
 	tx.Delete(offerIndex + o.Position())

@@ -86,6 +86,16 @@ func TestConsole_OfferEdits(t *testing.T) {
 	c.follow("Save")
 	c.has("#sold", "$1.00 per run", "2091: $2.00 per run", "results only")
 
+	put(200, `"journal":"full"`)
+	root.Want(t, 200, "PUT", exports, harness.JSON(
+		`{"exports":[{"tenant_id":%q,"local_tenant_id":%q,"agents":[],"scopes":["runs:create"],"journal":"withheld"}]}`,
+		customerID, seller.ID))
+	c.open(edit)
+	c.click("[name=regrant]")
+	c.click("[name=share_memory]")
+	c.follow("Save")
+	c.has("#sold", "granted", "results only")
+
 	c.open(edit)
 	root.Want(t, 200, "PUT", exports, harness.JSON(`{"exports":[]}`))
 	c.follow("Save")
@@ -102,4 +112,10 @@ func TestConsole_OfferEdits(t *testing.T) {
 	c.enter("customer_id", other.ID+"_buyer")
 	c.follow("Add")
 	c.has("h1", "was added")
+
+	c.open(edit)
+	put(200, `"terms":{"per_run_usd":2},"from":"2092-01-01T00:00:00Z"`)
+	c.enter("terms.per_run_usd", "3")
+	c.follow("Save")
+	c.has("main", "announced terms have changed")
 }

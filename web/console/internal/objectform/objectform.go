@@ -135,7 +135,10 @@ func Route(definition json.RawMessage) form.Fields {
 	}
 	return append(fields, form.Fields{
 		{Name: "redact", Label: "Redact with the policy", Placeholder: "no redaction", Options: form.Options("pol_default")},
-		{Name: "lost_after_ms", Label: "A silent peer is lost after (seconds)", Kind: form.Number, Unit: 1000, Half: true},
+		{
+			Name: "lost_after_ms", Label: "A silent peer is lost after", Kind: form.Number, Unit: 1000, Half: true,
+			Hint: "In seconds. With 0, a run waits until its deadline.",
+		},
 		{Name: "on_lost", Label: "If the peer is lost", Kind: form.Select, Half: true, Options: []form.Option{
 			{Value: "fail", Label: "fail the run"}, {Value: "replace", Label: "repeat it at the next target"},
 		}},

@@ -2,6 +2,7 @@ package partners
 
 import (
 	"cmp"
+	"encoding/json"
 	"math"
 	"slices"
 	"time"
@@ -222,7 +223,13 @@ func editOffer(q *ui.Request) error {
 	}
 	return ui.Form(q, p, stored, func(d draft) (err error) {
 		r := d.request()
+		if d.Journal == "full" && stored.Journal == "full" { // only a deliberate choice may open the grant
+			r.Journal = ""
+		}
+		var shown draft
 		switch {
+		case json.Unmarshal(q.Shown(), &shown) != nil || shown.From != stored.From:
+			return fault.New(fault.Conflict, "The offer’s announced terms have changed meanwhile; you must open it again.")
 		case !o.Granted && !d.Regrant:
 			return fault.Invalid("regrant", "The buyer’s access was withdrawn; you must confirm that it gets it back.")
 		case d.From == stored.From && d.Terms == stored.Terms:

@@ -39,7 +39,7 @@ func Form[T any](q *Request, p *FormPage, value T, save func(T) error) error {
 	if q.Method != http.MethodPost {
 		return q.showForm(p, present, nil, nil)
 	}
-	shown := json.RawMessage(q.PostForm.Get("text"))
+	shown := q.Shown()
 	if !json.Valid(shown) {
 		return fault.Invalid("text", "The form is incomplete; reload the page.")
 	}
@@ -60,9 +60,12 @@ func Form[T any](q *Request, p *FormPage, value T, save func(T) error) error {
 	return q.ShowForm(p, err)
 }
 
+// Shown returns the value that a submitted form had when it was opened.
+func (q *Request) Shown() json.RawMessage { return json.RawMessage(q.PostForm.Get("text")) }
+
 // ShowForm shows the form that was sent once more, with its input. refusal may be nil.
 func (q *Request) ShowForm(p *FormPage, refusal error) error {
-	return q.showForm(p, json.RawMessage(q.PostForm.Get("text")), q.PostForm, refusal)
+	return q.showForm(p, q.Shown(), q.PostForm, refusal)
 }
 
 func (q *Request) showForm(p *FormPage, definition json.RawMessage, sent url.Values, refusal error) error {
