@@ -3,6 +3,7 @@
 package rest_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -37,6 +38,9 @@ func newWorld(t *testing.T, shape ...string) *world {
 	d := harness.NewDeployment(t, suite.Binary(t))
 	d.Shape = shape
 	d.Up(t)
+	// On an idle machine, the tests create runs faster than the demo's plan allows.
+	d.Admin(t).Want(t, 200, "PUT", "/v1/admin/tenants/tnt_demo/quotas",
+		harness.JSON(`{"quota_config":%s}`, must(json.Marshal(harness.UnlimitedQuotas()))))
 	return &world{d.Client(d.Key(t, "tnt_demo", "tenant_admin")), t, d}
 }
 
