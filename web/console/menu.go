@@ -95,7 +95,9 @@ func (q *request) menuAt(here string) (groups []*menuGroup) {
 	section, _, _ := strings.Cut(here, "/")
 	switch section {
 	case "peers", "peerings", "pair":
-		section = "partners"
+		if section = "partners"; !q.rights().May("peers:read") {
+			section = "peerings"
+		}
 	case "backends":
 		section = "models"
 	case "budgets":
