@@ -1,12 +1,17 @@
-# What people do with this tree. `up` and `test` need Go 1.26, git and make: tests that need more are left out, and listed at the end.
+# What people do with this tree. `up` and `test` need Go 1.26 and make: tests that need more, such as the git history,
+# are skipped, and listed at the end.
 # `faults` needs everything that .ci/run installs.
 
 GO      ?= go
 BIN     := bin/agentos
 VERSION ?= 1.02.0-dev
-SHA     := $(shell git rev-parse --short=12 HEAD 2>/dev/null)
-# The time of the commit, not of the build, so that two builds of one commit are the same bytes.
-STAMP   := $(shell TZ=UTC git log -1 --format=%cd --date=format-local:%Y-%m-%dT%H:%M:%SZ 2>/dev/null)
+# A source archive has no repository, and may have been unpacked inside another one.
+GIT     := git --git-dir=.git
+SHA     := $(shell $(GIT) rev-parse --short=12 HEAD 2>/dev/null)
+# The time of the commit, not of the build, so that two builds of one commit are the same bytes. The files of an archive
+# have that time.
+STAMP   := $(shell export TZ=UTC; $(GIT) log -1 --format=%cd --date=format-local:%Y-%m-%dT%H:%M:%SZ 2>/dev/null || \
+	date -r go.mod +%Y-%m-%dT%H:%M:%SZ)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.gitSHA=$(SHA) -X main.timestamp=$(STAMP)
 
 # One set of flags for everything but the race detector, so that no package is compiled twice. The binary and the tests are linked
@@ -22,10 +27,13 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 STRESS      := golang.org/x/tools/cmd/stress@v0.51.0
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.10.0
 
-# `go test` with a shorter report that ends with the slowest tests. `check` runs vet.
+# `go test` with a shorter report that ends with the slowest and the skipped tests. `check` runs vet.
 GOTEST = $(LESS_GC) $(GO) run ./tests/report -vet=off
-# The same for tests that measure memory or, with the race detector, need much of it.
-GOTEST_USUAL_GC = $(GOTEST) -exec 'env -u GOGC'
+# The same for tests that measure memory or, with the race detector, need much of it. CI sets MEASURE to a command that
+# starts and times each test binary.
+GOTEST_USUAL_GC = $(GOTEST) -exec "env -u GOGC $(MEASURE)"
+# A slow suite runs only the tests that -run selects (tests/harness/stage.go). A later -run replaces this one.
+ALL_TESTS = -run .
 # The binary that the suites run. The checkout's path may contain spaces.
 TEST_BINARY = AGENTOS_TEST_BINARY="$$PWD"/$(BIN)
 # Flags of every test run: no test may depend on another's order, and none may hang.
@@ -74,35 +82,31 @@ SUITES  = $(filter-out $(SLOW:%=./tests/%/...),$(patsubst %/,./%/...,$(sort $(di
 # Packages that start processes or clusters, which `quick` leaves out.
 STARTERS = /(cmd/agentos|cmd/agentos/internal/fleet|node|node/nodetest|storage/replica|peer/cluster|peer/gossip)$$
 
-# $(call run-tests,COMMANDS) runs them with the seed and the built binary. Tests whose tools are missing are left out
-# (tests/harness/needs.go), except in CI. go test doesn't show that, so they add a line to a file.
+# $(call run-tests,COMMANDS) runs them with the seed and the built binary.
 define run-tests
-@seed=$(or $(SEED),1); missing=$$(mktemp); code=0; \
-export $(SEEDS) AGENTOS_TEST_MISSING=$$missing $(TEST_BINARY); \
-$(1); \
-if [ -s $$missing ]; then echo 'Not tested, because this machine lacks'; sort -u $$missing; fi; rm -f $$missing; exit $$code
+@seed=$(or $(SEED),1); export $(SEEDS) $(TEST_BINARY); $(1)
 endef
 
 quick:
-	$(call run-tests,$(GOTEST) -shuffle=$$seed $$(printf '%s\n' $(PRODUCT) | grep -vE '$(STARTERS)') || code=1)
+	$(call run-tests,$(GOTEST) -shuffle=$$seed $$(printf '%s\n' $(PRODUCT) | grep -vE '$(STARTERS)'))
 
 # One package more than there are processors, because some mostly wait.
 test: build
-	$(call run-tests,$(GOTEST) $(TESTFLAGS) -p $$(($$(nproc) + 1)) $(SUITES) $(PRODUCT) || code=1)
+	$(call run-tests,$(GOTEST) $(TESTFLAGS) -p $$(($$(nproc) + 1)) $(SUITES) $(PRODUCT))
 
 # The packages whose goroutines share the most state. The part `race-packages` of `faults` has the others.
 CONCURRENT = $(addprefix ./,storage/... agent/event agent/loop agent/queue model peer/cluster peer/gossip peer/link peer/tunnel \
 	peer/forward api node/nodetest internal/limiter)
 
 # The race detector needs a C compiler, and compiles everything again. It slows clusters so much that few can run at once.
-race-tests = $(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS) -p 2 -parallel 2 $(1) || code=1)
+race-tests = $(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS) -p 2 -parallel 2 $(1))
 
 test-race: build
 	$(call race-tests,$(or $(PACKAGES),$(CONCURRENT)))
 
 # Two suites at a time, because more would starve those that watch the clock.
 test-slow: build
-	$(call run-tests,$(GOTEST_USUAL_GC) $(TESTFLAGS) -p 2 $(SLOW:%=./tests/%/...) || code=1)
+	$(call run-tests,$(GOTEST_USUAL_GC) $(TESTFLAGS) $(ALL_TESTS) -p 2 $(SLOW:%=./tests/%/...))
 
 # `repeat` and `stress` run the tests of the package PKG that match RUN. LONG=1 selects their long form. RACE=1 adds the
 # race detector, for a suite in tests/ also to the binary.
@@ -110,10 +114,10 @@ ONE_PKG     = ./$(PKG:./%=%)
 RACE_BINARY = $(and $(RACE),$(filter ./tests/%,$(ONE_PKG)),-race)
 ONE_ENV     = $(if $(PKG),,$(error PKG must name a package, such as PKG=./node))$(TEST_BINARY)$(RACE_BINARY) \
 	$(if $(RACE),CGO_ENABLED=1 GORACE=halt_on_error=1) $(if $(LONG),AGENTOS_FAULTS=full)
-ONE_FLAGS   = $(if $(RACE),-race) -count=1 -shuffle=$$seed -timeout 45m -run '$(subst ','\'',$(value RUN))'
+ONE_FLAGS   = $(if $(RACE),-race) -count=1 -shuffle=$$seed -timeout 45m -run '$(subst ','\'',$(or $(value RUN),.))'
 
 repeat: build$(RACE_BINARY)
-	$(call run-tests,$(ONE_ENV) $(GOTEST_USUAL_GC) $(ONE_FLAGS) -v $(ONE_PKG) || code=1)
+	$(call run-tests,$(ONE_ENV) $(GOTEST_USUAL_GC) $(ONE_FLAGS) -v $(ONE_PKG))
 
 # After one ordinary run, COUNT runs, COPIES at a time, while a busy loop competes for each processor.
 COUNT  ?= 50
@@ -126,7 +130,7 @@ stress: repeat bin/stress
 	$(call run-tests,load=; trap 'kill $$load' EXIT; trap 'exit 130' INT TERM; \
 	for cpu in $$(seq $$(nproc)); do yes >/dev/null & load="$$load $$!"; done; \
 	$(ONE_ENV) $(GO) test -vet=off $(ONE_FLAGS) -v \
-	-exec "'$$PWD/bin/stress' -p $(COPIES) -count $(COUNT) -timeout 46m" $(ONE_PKG) || code=1)
+	-exec "'$$PWD/bin/stress' -p $(COPIES) -count $(COUNT) -timeout 46m" $(ONE_PKG))
 
 check:
 	@unformatted="$$($(GO) run $(GOFUMPT) -l .)"; if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
@@ -161,7 +165,7 @@ coding-clients: build
 	AGENTOS_TEST_CODING=1 $(TEST_BINARY) $(GO) test -count=1 -v -run TestCoding ./tests/clients
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades cluster onenode federation suites openapi kubernetes race race-packages macos
+PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades releases cluster onenode federation suites openapi kubernetes race race-packages macos
 
 # These measure delays, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting
@@ -169,8 +173,11 @@ LIFECYCLE    = ^TestLifecycle
 LINEARIZABLE = TestLinear_|TestSeededBugs$$
 KILLS        = TestKill_|TestCluster_|TestSchedules_|TestWaiting_|TestWorkers_
 UPGRADES     = TestRolling_|TestRounds_|TestRetention
+# Only the long form builds the releases before the two latest, for tests with such a name (tests/harness/released.go).
+RELEASES     = Release
+GREP_TESTS   = grep -rE --include='*_test.go' --exclude-dir=node_modules
 # The packages of the product whose tests are randomized or have a long form.
-RANDOMIZED = $(patsubst %/,./%,$(sort $(dir $(shell git grep -lE '"(pgregory.net/rapid|.*/tests/(seed|form))"' -- '*_test.go' ':!tests'))))
+RANDOMIZED = $(patsubst %/,./%,$(sort $(dir $(shell $(GREP_TESTS) -l --exclude-dir=tests '"(pgregory.net/rapid|.*/tests/(seed|form))"' *))))
 
 part.alone        = -p 1 -run '$(ALONE)' ./tests/cluster ./tests/desk
 part.packages     = -skip '$(LIFECYCLE)' $(filter-out ./storage/replica,$(RANDOMIZED))
@@ -182,11 +189,12 @@ part.joins        = -parallel 1 -run TestJoin_ ./tests/cluster
 part.linearizable = -run '$(LINEARIZABLE)' ./tests/cluster
 part.kills        = -run '$(KILLS)' ./tests/cluster
 part.bucket       = -run TestFileBucket_ ./tests/cluster
-part.upgrades     = -run '$(UPGRADES)' ./tests/cluster
-part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|TestFileBucket_|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)' ./tests/cluster
+part.upgrades     = -run '$(UPGRADES)' -skip '$(RELEASES)' ./tests/cluster
+part.releases     = -p 1 -run '$(RELEASES)' $(addprefix ./tests/,cluster federation released)
+part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|TestFileBucket_|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)|$(RELEASES)' ./tests/cluster
 part.onenode      = ./tests/faults
-part.federation   = ./tests/federation
-part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk monitoring models browser bench)
+part.federation   = -skip '$(RELEASES)' ./tests/federation
+part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance clients desk monitoring models browser bench)
 part.openapi      = ./tests/rest
 part.kubernetes   = -run TestKubernetes_ ./tests/deploy
 part.race         = -p 1 -run 'TestCluster_|TestKill_Leader|TestDesk|TestFaults_UnderWay|TestChat' $(addprefix ./tests/,cluster desk federation models)
@@ -204,7 +212,7 @@ faults:
 	if [ -n "$$failed" ]; then echo "Failed with SEED=$$seed:$$failed"; exit 1; fi
 
 faults.%: build
-	@seed=$(SEED); $(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) -count=1 -v -timeout 45m $(part.$*)
+	@seed=$(SEED); $(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) -count=1 -v -timeout 45m $(ALL_TESTS) $(part.$*)
 
 # Short forms, on a binary with the race detector. A process that finds a race writes a file, whatever its test makes of it.
 faults.race: build-race
@@ -221,7 +229,7 @@ faults.race-packages: build
 FUZZTIME ?= 20000x
 
 faults.fuzz:
-	@found=$$(git grep --untracked -oE '^func Fuzz\w+' -- '*_test.go') || exit 1; failed=; \
+	@found=$$($(GREP_TESTS) -o '^func Fuzz\w+' *) || exit 1; failed=; \
 	for target in $$(echo "$$found" | sed -E 's,/[^/]*:func ,:,'); do \
 	echo "$$target"; $(GOTEST_USUAL_GC) -run '^$$' -fuzz "^$${target#*:}\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 200x \
 	"./$${target%:*}" || failed="$$failed $$target"; done; \
@@ -232,7 +240,7 @@ faults.macos:
 
 soak: build
 	@for round in $$(seq 20); do $(FRESH_SEED); \
-	$(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m -skip '$(ALONE)' ./tests/faults/... ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
+	$(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m $(ALL_TESTS) -skip '$(ALONE)' ./tests/faults/... ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
 
 clean:
 	rm -rf bin dist

@@ -44,9 +44,10 @@ const maxEffectCases = 200
 // TestLifecycle_Effects fails if an action never takes effect or a counter stays zero: the invariants
 // would then hold without having been tried. It has only a long form.
 func TestLifecycle_Effects(t *testing.T) {
+	form.RequireLong(t)
 	avoidRaceDetectorCrash(t)
 	first := seed.Get(t)
-	for _, f := range form.Pick(nil, features) {
+	for _, f := range features {
 		t.Run(f.name, func(t *testing.T) {
 			focus := append(parseFeatures(t, strings.Join(f.needs, ",")), f.name)
 			missing, cases := f.expectedEffects(focus), 0

@@ -96,12 +96,11 @@ func TestResold_Cancel(t *testing.T) {
 //
 // Requirements: P10, P11.
 func TestFailures_Deadlines(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
-	for name, check := range form.Pick(nil, map[string]func(*testing.T){
-		"timeout at a supplier": timeoutAtSupplier, "limit of a supplier": limitOfSupplier, "provoked call": provokedCall,
-	}) {
-		t.Run(name, check)
-	}
+	t.Run("timeout at a supplier", timeoutAtSupplier)
+	t.Run("limit of a supplier", limitOfSupplier)
+	t.Run("provoked call", provokedCall)
 }
 
 // Time that runs out at a supplier counts in the grant's budget. The broker's run and its child have the

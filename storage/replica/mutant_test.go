@@ -75,9 +75,7 @@ func TestMutants(t *testing.T) {
 			if n := strings.Count(string(raw), m.is); n != 1 {
 				t.Fatalf("%s holds %q %d times", m.file, m.is, n)
 			}
-			if !form.Long() {
-				return
-			}
+			form.RequireLong(t)
 			dir := t.TempDir()
 			changed, overlay := filepath.Join(dir, m.file), filepath.Join(dir, "overlay.json")
 			text, err := json.Marshal(map[string]any{"Replace": map[string]string{path: changed}})

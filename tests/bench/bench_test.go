@@ -18,7 +18,8 @@ import (
 // TestMain runs the program's child process roles if the process is one of them, and otherwise the tests.
 func TestMain(m *testing.M) {
 	if os.Getenv(envRole) == "" {
-		os.Exit(harness.Isolated(m.Run))
+		suite := harness.Suite{Target: "make test-slow"}
+		os.Exit(suite.Run(m))
 	}
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "bench: error:", err)

@@ -286,9 +286,7 @@ func (p *partners) operate(t *testing.T, c *console) {
 
 // ambiguousName asks which partner's node is meant, at a company whose own node has another name.
 func (p *partners) ambiguousName(t *testing.T, _ *console) {
-	if !form.Long() {
-		return
-	}
+	form.RequireLong(t)
 	cluster := harness.NewOrganization(t, suite.Binary(t), &starter, "hooli")
 	cluster.AddNode(t, "stk_hooli")
 	hooli := company{&harness.Tenant{Client: cluster.Admin(t, 0)}, "hooli"}

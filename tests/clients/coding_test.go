@@ -152,7 +152,7 @@ func (s *codingSite) eachModel(t *testing.T, name string, work func(t *testing.T
 // Requirements: B1, B4.
 func TestCoding_Programs(t *testing.T) {
 	if os.Getenv("AGENTOS_TEST_CODING") == "" {
-		t.Skip("only make coding-clients installs these programs")
+		t.Skip("needs the programs that make coding-clients installs")
 	}
 	if !harness.InNamespace(t, suite.Binary(t), 9*time.Minute) {
 		return

@@ -23,7 +23,7 @@ import (
 // Requirements: N7.
 func TestFileBucket_Backups(t *testing.T) {
 	t.Parallel()
-	released := harness.ReleasedBinary(t, harness.LatestRelease)
+	released := harness.ReleasedBinary(t, harness.FourthRelease)
 	harness.Needs(t, "weed")
 	if !harness.InNamespace(t, suite.Binary(t), 20*time.Minute) {
 		return
@@ -197,7 +197,7 @@ func backUpBesideImage(s *backupSite) {
 	s.admin(0, "backup targets run offsite")
 }
 
-// The site begins with the latest release. Each release reads the other's backups until the upgrade is final.
+// The site begins with the fourth release. Each release reads the other's backups until the upgrade is final.
 func backUpAcrossUpgrade(s *backupSite) {
 	for range form.Pick(1, 7) {
 		s.upload(16 << 20)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -71,7 +72,7 @@ func TestCluster_OneKeyOneRun(t *testing.T) {
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	clients := c.Clients(tn.Key)
-	for round := range rounds(2, 20) {
+	for round := range form.Pick(2, 20) {
 		leader := c.Leader(t)
 		ids := make([]string, 50)
 		var wg sync.WaitGroup
@@ -104,8 +105,8 @@ func TestCluster_OneKeyOneRun(t *testing.T) {
 		leader.AwaitReady(t)
 	}
 	a := c.Clients(tn.Key)[0].Want(t, 200, "GET", "/v1/runs?limit=500&consistency=linearizable", nil)
-	if runs, _ := a.At("runs").([]any); len(runs) != rounds(2, 20) {
-		t.Errorf("%d runs, want %d", len(runs), rounds(2, 20))
+	if runs, _ := a.At("runs").([]any); len(runs) != form.Pick(2, 20) {
+		t.Errorf("%d runs, want %d", len(runs), form.Pick(2, 20))
 	}
 	c.Equal(t)
 }

@@ -34,11 +34,11 @@ func TestFileBucket_Cases(t *testing.T) {
 		"image": (*bucketCase).image, "recovered": (*bucketCase).recovered, "versioned": (*bucketCase).versioned,
 		"abandon": (*bucketCase).abandon, "round trips": (*bucketCase).roundTrips, "hung object": (*bucketCase).hungObject,
 	} {
-		if name == "hung object" && !form.Long() { // it waits for a timeout
-			continue
-		}
 		own, spare := &harness.Network{Hosts: []*harness.Host{network.AddHost(t)}}, network.AddHost(t)
 		t.Run(name, func(t *testing.T) {
+			if name == "hung object" { // it waits for a timeout
+				form.RequireLong(t)
+			}
 			t.Parallel()
 			c := harness.NewClusterOn(t, suite.Binary(t), &starter, own)
 			x := &bucketCase{T: t, s3: &s3Server{server.Fork(t)}, at: c.Nodes[0], spare: spare, adminKey: c.AdminKey(t)}

@@ -11,7 +11,7 @@ import (
 // objects before the upgrade is final, and afterwards a tenant's deletion removes those without a key.
 func TestFileBucket_Upgrade(t *testing.T) {
 	t.Parallel()
-	s, c := newS3(t), harness.NewCluster(t, harness.ReleasedBinary(t, harness.LatestRelease), &starter, 3)
+	s, c := newS3(t), harness.NewCluster(t, harness.ReleasedBinary(t, harness.FourthRelease), &starter, 3)
 	c.AwaitVoters(t, 3)
 	tn, files := harness.NewTenant(t, c.Admin(t, 0), nil), storedFiles{}
 	folder := s.useForFiles(t, s.Endpoint, adminFlags(t, c, 0))

@@ -198,6 +198,7 @@ func waitsFor(t *testing.T, n *harness.Node, reason string) {
 //
 // Requirements: N3, N5.
 func TestFormation_EarlierRelease(t *testing.T) {
+	harness.NeedsRelease(t, harness.FirstRelease)
 	t.Parallel()
 	current := suite.Binary(t)
 	c := harness.NewCluster(t, compile(t, harness.Checkout(t, harness.FirstRelease), "1.01.9", 1), &starter, 1)

@@ -7,21 +7,16 @@ import (
 	"math"
 	"math/rand/v2"
 	"net"
-	"os"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
 // storm returns how long the gossip ports are attacked.
-func storm() time.Duration {
-	if os.Getenv("AGENTOS_FAULTS") == "full" {
-		return time.Minute
-	}
-	return 3 * time.Second
-}
+func storm() time.Duration { return form.Pick(3*time.Second, time.Minute) }
 
 // maxGrowth is the maximum by which a node's memory use may grow during an attack, in bytes, including what its other work takes.
 const maxGrowth = 256 << 20

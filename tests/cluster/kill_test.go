@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -61,7 +62,7 @@ func TestKill_Leader(t *testing.T) {
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	var worst time.Duration
-	for round := range rounds(3, 20) {
+	for round := range form.Pick(3, 20) {
 		l := newLoad(c, tn, fmt.Sprintf("leader%d", round), mixed)
 		var killed *harness.Node
 		var at time.Time
@@ -96,7 +97,7 @@ func TestKill_EachInTurn(t *testing.T) {
 	chance := seeded(t)
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
-	for round := range rounds(1, 7) {
+	for round := range form.Pick(1, 7) {
 		for i, n := range c.Nodes {
 			l := newLoad(c, tn, fmt.Sprintf("each%d-%d", round, i), mixed)
 			under(t, chance, l, 12, func() { n.Kill(t) })
@@ -129,13 +130,13 @@ func TestKill_FrozenLeader(t *testing.T) {
 	chance := seeded(t)
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
-	for round := range rounds(1, 10) {
+	for round := range form.Pick(1, 10) {
 		l := newLoad(c, tn, fmt.Sprintf("frozen%d", round), mixed)
 		// Requests to the frozen node time out like those of a real client.
 		under(t, chance, l, 9, func() {
 			leader := c.Leader(t)
 			leader.Signal(t, syscall.SIGSTOP)
-			timer := time.NewTimer(time.Duration(5+chance.IntN(rounds(1, 20))) * time.Second)
+			timer := time.NewTimer(time.Duration(5+chance.IntN(form.Pick(1, 20))) * time.Second)
 			<-timer.C
 			leader.Signal(t, syscall.SIGCONT)
 		})

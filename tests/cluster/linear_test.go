@@ -12,6 +12,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -181,9 +182,9 @@ func TestLinear_Registers(t *testing.T) {
 		}},
 		{"killed", func(n *harness.Node) { n.Kill(t); pause(time.Second); n.Launch(t); n.AwaitReady(t) }},
 	}
-	for round := range rounds(3, 24) {
+	for round := range form.Pick(3, 24) {
 		fault := faults[(round+int(chance.Uint32()))%len(faults)]
-		if rounds(0, 1) == 1 {
+		if form.Long() {
 			fault = faults[round%len(faults)]
 		}
 		h := &history{began: time.Now()}

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	suite   harness.Suite
+	suite   = harness.Suite{Target: "make test-slow"}
 	starter harness.Starter
 )
 
@@ -21,14 +21,6 @@ func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
 
 // bound is the timeout for anything that should happen immediately; it allows for a busy machine.
 const bound = 60 * time.Second
-
-// rounds returns how often to repeat a fault: few by default, or many with AGENTOS_FAULTS=full.
-func rounds(few, many int) int {
-	if os.Getenv("AGENTOS_FAULTS") == "full" {
-		return many
-	}
-	return few
-}
 
 // seeded returns a random source, and logs its seed.
 func seeded(t *testing.T) *rand.Rand {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -135,7 +136,7 @@ func (n noisy) askApprovals(t *testing.T, count int, expire time.Time) (runs []s
 //
 // Requirements: N6.
 func TestNoisyNeighbour(t *testing.T) {
-	full, allowed := rounds(0, 1) == 1, bound
+	full, allowed := form.Long(), bound
 	if full {
 		allowed = 2 * time.Second
 	} else {
@@ -161,13 +162,13 @@ func TestNoisyNeighbour(t *testing.T) {
 		peak = time.Now().Add(100 * time.Second).Truncate(time.Minute)
 	}
 	timers := map[string]time.Time{}
-	for i := range rounds(8, 120) {
+	for i := range form.Pick(8, 120) {
 		until := peak.Add(time.Duration(i) * 250 * time.Millisecond)
 		text := fmt.Sprintf(`/call tool.wait {"until":%q}`, until.Format(time.RFC3339Nano))
 		timers[quiet.Create(t, text, object{"run_options": object{"timeout_ms": 600_000}})] = until
 	}
-	approvals := loud.askApprovals(t, rounds(8, 100), peak)
-	loud.putSchedules(t, rounds(2, 100))
+	approvals := loud.askApprovals(t, form.Pick(8, 100), peak)
+	loud.putSchedules(t, form.Pick(2, 100))
 	if full && time.Now().After(peak) {
 		t.Fatal("the machine was too slow to fill the limits before the peak")
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -18,7 +19,7 @@ func TestRetention(t *testing.T) {
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3)
 	c.AwaitVoters(t, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
-	count := rounds(300, 100_000)
+	count := form.Pick(300, 100_000)
 	createMany(t, c, tn, count)
 	stays := tn.Create(t, "/wait 10m", nil)
 	took := func() int64 { return c.Describe(t, 0).Int("cluster.run_storage.bytes") }

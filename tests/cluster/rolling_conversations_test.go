@@ -7,11 +7,11 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestRolling_Conversations creates runs of a conversation while the cluster is upgraded from the first release, which knows none. They are
+// TestRolling_FirstReleaseConversations creates runs of a conversation while the cluster is upgraded from the first release, which knows none. They are
 // refused, and the message names the member that is behind, until the upgrade is final. Then the agent remembers.
 //
 // Requirements: N5.
-func TestRolling_Conversations(t *testing.T) {
+func TestRolling_FirstReleaseConversations(t *testing.T) {
 	t.Parallel()
 	old, current := released(t), suite.Binary(t)
 	c := harness.NewCluster(t, old, &starter, 2)

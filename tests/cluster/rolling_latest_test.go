@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -22,6 +23,12 @@ import (
 func TestRolling_LatestRelease(t *testing.T) {
 	t.Parallel()
 	rollWaitingRuns(t, harness.LatestRelease, harness.LatestStoreVersion)
+}
+
+// TestRolling_FourthRelease is the same for the release of store version 14.
+func TestRolling_FourthRelease(t *testing.T) {
+	t.Parallel()
+	rollWaitingRuns(t, harness.FourthRelease, 14)
 }
 
 // TestRolling_ThirdRelease is the same for the release of store version 9.
@@ -52,7 +59,7 @@ func rollWaitingRuns(t *testing.T, commit string, storeVersion int64) {
 	wg.Go(func() { l.run(ctx, t, 2) })
 	defer wg.Wait()
 	defer cancel()
-	for range rounds(1, 3) {
+	for range form.Pick(1, 3) {
 		for _, binary := range []string{current, old} {
 			for i, n := range c.Nodes {
 				n.Stop(t)

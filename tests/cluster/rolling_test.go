@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -37,12 +38,12 @@ func compile(t *testing.T, root, version string, storeVersion int) string {
 	return harness.Compile(t, root, "./cmd/agentos", "agentos-"+version, fmt.Sprintf("-X main.version=%s -X main.storeVersion=%d", version, storeVersion))
 }
 
-// TestRolling_Upgrade upgrades a cluster of the first release node by node under load, returns all nodes to that release, upgrades
+// TestRolling_FirstRelease upgrades a cluster of the first release node by node under load, returns all nodes to that release, upgrades
 // them again, and makes the upgrade final. Mixed versions must work together, and no acknowledged run may be lost or fail. Only
 // then is the first release refused.
 //
 // Requirements: N5.
-func TestRolling_Upgrade(t *testing.T) {
+func TestRolling_FirstRelease(t *testing.T) {
 	t.Parallel()
 	old, current := released(t), suite.Binary(t)
 	c := harness.NewCluster(t, old, &starter, 3)
@@ -51,7 +52,7 @@ func TestRolling_Upgrade(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { l.run(ctx, t, 6) })
-	for range rounds(1, 3) {
+	for range form.Pick(1, 3) {
 		roll(t, c, l, current)
 		announced(t, c, 0, newest, newest, newest, 1)
 		roll(t, c, l, old)

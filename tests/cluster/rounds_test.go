@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -43,7 +44,7 @@ func TestRounds_EverythingChanges(t *testing.T) {
 	clusterID := c.Describe(t, 0).Str("cluster.cluster_id")
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	kept := make(map[string]string)
-	for round := range rounds(3, 10) {
+	for round := range form.Pick(3, 10) {
 		emptied := c.Nodes[round%len(c.Nodes)]
 		l := newLoad(c, tn, fmt.Sprintf("round%d", round), mixed)
 		var down time.Time

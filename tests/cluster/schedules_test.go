@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -18,7 +19,7 @@ func TestSchedules_ChangeOfLeader(t *testing.T) {
 	tn.Want(t, 201, "PUT", "/v1/schedules/sch_minute", map[string]any{"schedule": map[string]any{
 		"run_request": map[string]any{"agent_id": tn.Agent, "input": map[string]any{"type": "text", "text": "x"}}, "cron": "* * * * *", "overlap": "allow",
 	}})
-	for range rounds(1, 6) { // each takes a minute
+	for range form.Pick(1, 6) { // each takes a minute
 		minute := time.Now().Add(time.Minute).Truncate(time.Minute)
 		leader := c.Leader(t)
 		timer := time.NewTimer(time.Until(minute) + time.Duration(chance.IntN(60)-20)*time.Millisecond)

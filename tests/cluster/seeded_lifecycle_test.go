@@ -107,9 +107,7 @@ func TestSeededBugs_Lifecycle(t *testing.T) {
 	for _, b := range lifecycleBugs {
 		t.Run(b.name, func(t *testing.T) {
 			edited := overlay(t, b.edits)
-			if !form.Long() {
-				return
-			}
+			form.RequireLong(t)
 			violation := regexp.MustCompile(`violated: .*(?:` + b.violates + `).*\n.*\n *seed: (\d+)`)
 			find := func(cases string, env ...string) (report []string, output string) {
 				env = append(env, "AGENTOS_FAULTS=", "AGENTOS_TEST_SEED=1", "AGENTOS_LIFECYCLE_SHRINK=0")

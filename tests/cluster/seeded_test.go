@@ -13,6 +13,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -89,9 +90,7 @@ func TestSeededBugs(t *testing.T) {
 			if !harness.InsideNamespace() {
 				overlay(t, append(b.rig[:len(b.rig):len(b.rig)], b.seed...)) // even if the bug isn't tested, the edits must still apply
 			}
-			if rounds(0, 1) == 0 {
-				return
-			}
+			form.RequireLong(t)
 			t.Run("sound", func(t *testing.T) { b.try(t, b.rig, false) })
 			t.Run("seeded", func(t *testing.T) { b.try(t, append(b.rig[:len(b.rig):len(b.rig)], b.seed...), true) })
 		})
@@ -107,7 +106,7 @@ func (b *bug) try(t *testing.T, edits []edit, wrong bool) {
 	x := &trial{t: t, network: harness.NewNetwork(t, 3)}
 	b.start(x, suite.Binary(t))
 	x.tn = harness.NewTenant(t, x.c.Admin(t, 0), nil)
-	tries := rounds(1, b.tries)
+	tries := form.Pick(1, b.tries)
 	if wrong {
 		tries = b.tries
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -59,7 +60,7 @@ func TestWaiting_Outages(t *testing.T) {
 	chance := seeded(t)
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
-	for range rounds(1, 20) {
+	for range form.Pick(1, 20) {
 		victim := c.Nodes[chance.IntN(3)]
 		at := c.Nodes[(slices.Index(c.Nodes, victim)+1)%3].Client(tn.Key)
 		var runs []string

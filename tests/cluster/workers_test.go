@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -67,7 +68,7 @@ func TestWorkers_Killed(t *testing.T) {
 		s.launch(t)
 		servants = append(servants, s)
 	}
-	for range rounds(1, 10) {
+	for range form.Pick(1, 10) {
 		var runs []string
 		at := chance.IntN(3)
 		victim := c.Nodes[at]

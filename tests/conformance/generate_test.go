@@ -4,13 +4,13 @@ import (
 	"encoding/json"
 	"math/rand/v2"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/nexixai/agentos/tests/conformance"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/seed"
 )
@@ -91,10 +91,7 @@ func calls(o *conformance.Operation) bool {
 // Requirements: Q1.
 func TestGenerated(t *testing.T) {
 	start := seed.Get(t)
-	rounds := 25
-	if os.Getenv("AGENTOS_FAULTS") == "full" {
-		rounds = 500
-	}
+	rounds := form.Pick(25, 500)
 	w := newWorld(t)
 	lenient := map[string]*conformance.Operation{}
 	docs, err := conformance.LoadAll(mustTree(t))

@@ -19,7 +19,7 @@ import (
 )
 
 // Two organisations with one node each, paired by `agentos up`.
-var suite = harness.Suite{Shape: []string{"--orgs", "2", "--nodes", "1"}}
+var suite = harness.Suite{Shape: []string{"--orgs", "2", "--nodes", "1"}, Target: "make test-slow"}
 
 func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
 

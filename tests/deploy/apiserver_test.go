@@ -113,9 +113,7 @@ func (k controlPlane) awaitNodes() {
 //
 // Requirements: N7, O8.
 func TestKubernetes_APIServer(t *testing.T) {
-	if !form.Long() {
-		return
-	}
+	form.RequireLong(t)
 	t.Parallel()
 	harness.Needs(t, "etcd", "kube-apiserver", "kube-controller-manager", "kubectl")
 	if !harness.InNamespace(t, suite.Binary(t), 10*time.Minute) {

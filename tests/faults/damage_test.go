@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -62,7 +63,7 @@ func TestDisk_FlippedBit(t *testing.T) {
 	l := &load{tenant: tn, texts: mixed, prefix: "flip"}
 	busy := make(chan struct{})
 	l.onAck = func(n int) {
-		if n == rounds(600, 3000) {
+		if n == form.Pick(600, 3000) {
 			close(busy)
 		}
 	}
@@ -93,7 +94,7 @@ func TestDisk_FlippedBit(t *testing.T) {
 	}
 	var starter harness.Starter
 	for kind, paths := range kinds {
-		for range rounds(1, 4) {
+		for range form.Pick(1, 4) {
 			path := paths[chance.IntN(len(paths))]
 			at := flip(t, path, chance.Int64N)
 			t.Logf("%s: bit flipped at %d of %s", kind, at, filepath.Base(path))

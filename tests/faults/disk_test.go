@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -27,7 +28,7 @@ type syncFault struct {
 }
 
 func syncFaults() []syncFault {
-	if !full() {
+	if !form.Long() {
 		return []syncFault{{"start", 4}, {"log", 2}, {"state", 1}}
 	}
 	var all []syncFault
@@ -176,11 +177,11 @@ func seconds(t *testing.T, s string) time.Time {
 // Requirements: Q3.
 func TestDisk_Full(t *testing.T) {
 	t.Parallel()
-	if !harness.InNamespace(t, suite.Binary(t), time.Duration(rounds(4, 12))*time.Minute) {
+	if !harness.InNamespace(t, suite.Binary(t), time.Duration(form.Pick(4, 12))*time.Minute) {
 		return
 	}
 	size, env := "256m", []string{"AGENTOS_DISK_FLOOR=64MiB"}
-	if full() {
+	if form.Long() {
 		size, env = "1g", nil
 	}
 	d := harness.NewDeployment(t, suite.Binary(t), env...)
@@ -189,7 +190,7 @@ func TestDisk_Full(t *testing.T) {
 	tn := harness.NewTenant(t, d.Admin(t), quotas())
 	done, _ := tn.Complete(t, "before", nil)
 	known := map[string]ended{}
-	for round := range rounds(1, 3) {
+	for round := range form.Pick(1, 3) {
 		l := &load{tenant: tn, texts: mixed, prefix: fmt.Sprintf("full%d", round)}
 		fullDisk(t, d, l, done.Str("run.run_id"))
 		l.settle(t)
@@ -234,7 +235,7 @@ func fullDisk(t *testing.T, d *harness.Deployment, l *load, run string) {
 		t.Errorf("details.service %q: %s", got, refusal.Body)
 	}
 	// Reads continue. The long form lasts long enough for the node's periodic tasks to run.
-	for begun := time.Now(); time.Since(begun) < time.Duration(rounds(1, 40))*time.Second; {
+	for begun := time.Now(); time.Since(begun) < time.Duration(form.Pick(1, 40))*time.Second; {
 		tn.Want(t, 200, "GET", "/v1/runs/"+run, nil)
 		tn.Want(t, 200, "GET", "/v1/runs", nil)
 		tn.Journal(t, run)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -46,7 +47,7 @@ func TestKill_Loop(t *testing.T) {
 	tn := harness.NewTenant(t, d.Admin(t), quotas())
 	known := map[string]ended{}
 	total := 0
-	for round := range rounds(4, 20) {
+	for round := range form.Pick(4, 20) {
 		ctx, cancel := context.WithCancel(context.Background())
 		l := &load{tenant: tn, texts: mixed, prefix: fmt.Sprintf("r%d", round)}
 		busy := make(chan struct{})
@@ -101,7 +102,7 @@ func TestKill_Loop(t *testing.T) {
 func TestKill_FirstStart(t *testing.T) {
 	t.Parallel()
 	chance := seeded(t)
-	for round := range rounds(2, 20) {
+	for round := range form.Pick(2, 20) {
 		d := harness.NewDeployment(t, suite.Binary(t))
 		var after []time.Duration
 		for range 1 + chance.IntN(3) {
@@ -170,7 +171,7 @@ func TestStop_Freeze(t *testing.T) {
 		l.run(ctx, t, 8)
 	}()
 	await(t, busy, "load")
-	freeze(t, d.Pid(), time.Duration(rounds(4, 15))*time.Second)
+	freeze(t, d.Pid(), time.Duration(form.Pick(4, 15))*time.Second)
 	cancel()
 	await(t, over, "the end of the load")
 	l.settle(t)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -103,7 +104,7 @@ func TestKill_CallsOnce(t *testing.T) {
 	tn := harness.NewTenant(t, d.Admin(t), quotas())
 	c.tools(t, tn)
 	done := map[string][]string{}
-	for round := range rounds(3, 20) {
+	for round := range form.Pick(3, 20) {
 		ctx, cancel := context.WithCancel(context.Background())
 		l := &load{tenant: tn, prefix: fmt.Sprintf("once%d", round), texts: func(w, i int) string {
 			return fmt.Sprintf(`/call tool.http.fetch {"url":"http://%s/%d/%d/%d","method":"POST","body":"{}"}`, harness.OutsideAddress, round, w, i) +

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -23,7 +24,7 @@ func TestPostgres_killed(t *testing.T) {
 	tn := harness.NewTenant(t, d.Admin(t), quotas())
 	awaitCopy(t, d, p)
 	var runs []string
-	for until := time.Now().Add(time.Duration(rounds(8, 60)) * time.Second); time.Now().Before(until); {
+	for until := time.Now().Add(time.Duration(form.Pick(8, 60)) * time.Second); time.Now().Before(until); {
 		for range 1 + chance.IntN(20) {
 			runs = append(runs, tn.Create(t, "/call tool.echo {\"odd\":\"\\u0000 \\ud800\"}\n/say done", nil))
 		}

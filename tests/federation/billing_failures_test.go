@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 
 	"github.com/nexixai/agentos/tests/a2aserver"
@@ -33,39 +34,56 @@ func (m *market) sellTool(t *testing.T, agentID, kind, config string) {
 // failureFees are the amounts that a release's rules give to the failures of billsFailures.
 type failureFees struct{ unauthorized, timedOut, canceled int64 }
 
-// TestBilling_BuyerFaults checks that today's nodes buy from and sell to every release. A seller's
-// failure is free only if both sides have the feature, and no release's rules cause a dispute. The
-// long form also checks that two nodes of a release charge the amounts that are expected here.
+// TestBilling_BuyerFaults checks that a seller's failure is free between today's nodes.
 //
 // Requirements: P8, P11.
 func TestBilling_BuyerFaults(t *testing.T) {
 	t.Parallel()
-	today := suite.Binary(t)
-	t.Run("both have it", func(t *testing.T) { t.Parallel(); billsFailures(t, pairUp(t, 1), failureFees{}) })
-	priced := map[string]failureFees{
+	billsFailures(t, pairUp(t, 1), failureFees{})
+}
+
+// TestBilling_FailuresWithReleases checks that today's nodes buy from and sell to every release. A
+// seller's failure is free only if both sides have the feature, and no release's rules cause a dispute.
+// The long form also checks that two nodes of a release charge the amounts that are expected here.
+//
+// Requirements: P8, P11.
+func TestBilling_FailuresWithReleases(t *testing.T) {
+	t.Parallel()
+	feesOf := map[string]failureFees{ // later releases charge none
 		harness.ThirdRelease:  {canceled: quarter},
-		harness.LatestRelease: {unauthorized: quarter, timedOut: quarter, canceled: quarter},
+		harness.FourthRelease: {unauthorized: quarter, timedOut: quarter, canceled: quarter},
 	}
 	for _, commit := range harness.Releases() {
-		released := harness.ReleasedBinary(t, commit)
-		pairs := map[string][2]string{"sells": {today, released}, "buys": {released, today}}
-		if form.Long() {
-			pairs["alone"] = [2]string{released, released}
-		}
-		for name, binaries := range pairs {
-			t.Run(commit+" "+name, func(t *testing.T) {
-				t.Parallel()
-				c := pairOf(t, binaries[0], binaries[1], 1)
-				completes(t, c.here, c.create(t, 0, "/say hello"), "hello")
-				fees, hasPrices := priced[commit]
-				if binaries[1] == today { // it reports dependency_unavailable, which no release bills
-					fees.unauthorized = 0
-				}
-				if hasPrices {
-					billsFailures(t, c, fees)
-				}
-			})
-		}
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			tradesFailures(t, commit, feesOf[commit])
+		})
+	}
+}
+
+// tradesFailures lets a release buy from today's node and sell to it.
+func tradesFailures(t *testing.T, commit string, releaseFees failureFees) {
+	today, released := suite.Binary(t), harness.ReleasedBinary(t, commit)
+	hasPrices := slices.Contains(harness.ReleasesSince(harness.ThirdRelease), commit)
+	pairs := map[string][2]string{"sells": {today, released}, "buys": {released, today}}
+	if form.Long() {
+		pairs["alone"] = [2]string{released, released}
+	}
+
+	for name, binaries := range pairs {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := pairOf(t, binaries[0], binaries[1], 1)
+			completes(t, c.here, c.create(t, 0, "/say hello"), "hello")
+
+			fees := releaseFees
+			if binaries[1] == today { // it reports dependency_unavailable, which no release bills
+				fees.unauthorized = 0
+			}
+			if hasPrices {
+				billsFailures(t, c, fees)
+			}
+		})
 	}
 }
 
@@ -121,11 +139,11 @@ func billsFailures(t *testing.T, c *couple, fees failureFees) {
 	}
 }
 
-// TestBilling_UnreportedTokens checks that the buyers of the releases with prices agree with a line
+// TestBilling_UnreportedTokensAtReleases checks that the buyers of the releases with prices agree with a line
 // that leaves out the tokens of a call that was stopped before any usage was reported.
-func TestBilling_UnreportedTokens(t *testing.T) {
+func TestBilling_UnreportedTokensAtReleases(t *testing.T) {
 	t.Parallel()
-	for _, commit := range harness.Releases()[2:] {
+	for _, commit := range harness.ReleasesSince(harness.ThirdRelease) {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			m := pairOf(t, harness.ReleasedBinary(t, commit), suite.Binary(t), 1).market(t)

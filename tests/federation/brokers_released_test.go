@@ -13,7 +13,7 @@ const (
 	keeperAgent = `{"agent":{"tool_ids":["tool.kv.get","tool.kv.put"],"memory_owner":"partner"}}`
 )
 
-// A broker of the latest release names no first origin, and its supplier still keeps companies apart.
+// A broker of the fourth release names no first origin, and its supplier still keeps companies apart.
 // A supplier of that release can't, so a broker gives it no memory scopes that the run lacks.
 //
 // Requirements: N5, P5.
@@ -21,7 +21,7 @@ func TestBrokers_Released(t *testing.T) {
 	t.Parallel()
 	today := suite.Binary(t)
 	acme, hooli, initech := newCompany(t, today, "acme"), newCompany(t, today, "hooli"), newCompany(t, today, "initech")
-	globex := newCompany(t, harness.ReleasedBinary(t, harness.LatestRelease), "globex")
+	globex := newCompany(t, harness.ReleasedBinary(t, harness.FourthRelease), "globex")
 	fromAcme, fromHooli, out := newBorder(t, acme, globex), newBorder(t, hooli, globex), newBorder(t, globex, initech)
 
 	c := newChain(t, fromAcme, out, nil, nil)

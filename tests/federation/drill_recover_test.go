@@ -11,12 +11,12 @@ import (
 )
 
 // TestDrill_RealRecovery recovers a seller or a buyer from data that lacks two receipts. A buyer of the
-// latest release keeps buying, and returns the pages once it is upgraded.
+// fourth release keeps buying, and returns the pages once it is upgraded.
 //
 // Requirements: N7, P8.
 func TestDrill_RealRecovery(t *testing.T) {
 	t.Parallel()
-	today, old := suite.Binary(t), harness.ReleasedBinary(t, harness.LatestRelease)
+	today, old := suite.Binary(t), harness.ReleasedBinary(t, harness.FourthRelease)
 	if !harness.InNamespace(t, today, 10*time.Minute) {
 		return
 	}
@@ -61,13 +61,13 @@ func TestDrill_RealRecovery(t *testing.T) {
 	}
 }
 
-// TestDrill_StaysOne makes a drill from the latest release's data. Neither that release, an interruption,
+// TestDrill_StaysOne makes a drill from the fourth release's data. Neither that release, an interruption,
 // a new member, a plain recovery nor a plain restore may turn it into production.
 //
 // Requirements: N7.
 func TestDrill_StaysOne(t *testing.T) {
 	t.Parallel()
-	today, old := suite.Binary(t), harness.ReleasedBinary(t, harness.LatestRelease)
+	today, old := suite.Binary(t), harness.ReleasedBinary(t, harness.FourthRelease)
 	if !harness.InNamespace(t, today, 10*time.Minute) {
 		return
 	}

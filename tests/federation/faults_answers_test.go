@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -19,7 +20,7 @@ func TestFaults_LostAnswers(t *testing.T) {
 	chance := seeded(t)
 	c := pairUp(t, 3)
 	const large = 8 << 10 // larger than any other request
-	count := rounds(20, 200)
+	count := form.Pick(20, 200)
 	text := "/say " + strings.Repeat("x", large)
 	runs := make(map[string]string) // by idempotency key
 	create := func(i int, key string) (id string) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -87,7 +88,7 @@ func TestFaults_UnderWay(t *testing.T) {
 	}
 
 	t.Run("the executor dies and returns", func(t *testing.T) {
-		for range rounds(1, 10) {
+		for range form.Pick(1, 10) {
 			id := c.create(t, 0, "/wait 1500ms\n/say done")
 			s, frames := watch(t, c.at(1), id, "model.requested")
 			c.globex.Nodes[0].Kill(t)
@@ -97,7 +98,7 @@ func TestFaults_UnderWay(t *testing.T) {
 	})
 
 	t.Run("the node that relays dies", func(t *testing.T) {
-		for i := range rounds(2, 10) {
+		for i := range form.Pick(2, 10) {
 			id := c.create(t, i%3, "/wait 2500ms\n/say done")
 			relay := c.relaying(t, id, nil)
 			s, frames := watch(t, c.at((relay+1)%3), id, "run.started")

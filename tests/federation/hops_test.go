@@ -19,15 +19,10 @@ func TestHops(t *testing.T) {
 	t.Parallel()
 	today := suite.Binary(t)
 	acme, globex, initech := newCompany(t, today, "acme"), newCompany(t, today, "globex"), newCompany(t, today, "initech")
-	hooli := newCompany(t, harness.ReleasedBinary(t, harness.SecondRelease), "hooli")
 	in, out := newBorder(t, acme, globex), newBorder(t, globex, initech)
-	toReleased, fromReleased := newBorder(t, globex, hooli), newBorder(t, hooli, initech)
-	releasedOrigin := toReleased.reversed() // once, since a border holds all grants of its direction
 
 	var subtests sync.WaitGroup // they mostly wait, so they aren't bound by -parallel
-	run := func(name string, test func(*testing.T, *chain), in, out *border, inScopes, outScopes []string) {
-		subtests.Go(func() { t.Run(name, func(t *testing.T) { test(t, newChain(t, in, out, inScopes, outScopes)) }) })
-	}
+	run := chainRunner(t, &subtests)
 	approve := []string{"calls:approve"}
 	run("consent", subcontractsWithConsent, in, out, nil, nil)
 	run("loop", subcontractsInLoop, in, out, nil, nil)
@@ -40,8 +35,6 @@ func TestHops(t *testing.T) {
 	run("decided in the middle", decidedInMiddle, in, out, approve, approve)
 	run("private edits", editsStayPrivate, in, out, approve, approve)
 	run("a separate approver", separateApproverAtOrigin, in, out, approve, approve)
-	run("edit for a released peer", editNotSentToReleased, toReleased, fromReleased, approve, approve)
-	run("approver at a released origin", separateApproverAtReleased, releasedOrigin, out, approve, approve)
 	run("the first grant can't approve", approvedFurtherOn, in, out, nil, approve)
 	run("the second grant can't approve", approvedFurtherOn, in, out, approve, nil)
 	run("cancel and deadline", endsThroughChain, in, out, nil, nil)
@@ -49,14 +42,46 @@ func TestHops(t *testing.T) {
 	run("withdrawn grant", keptWhileWithdrawn, in, out, nil, nil)
 	run("full grant", keptWhileFull, in, out, nil, nil)
 	run("terms", consentsByTerms, in, out, nil, nil)
-	run("released executor", omitsWaitingTools, in, toReleased, nil, nil)
-	run("released middle", omitsWaitingTools, toReleased, fromReleased, nil, nil)
-	run("released origin", omitsWaitingTools, releasedOrigin, out, nil, nil)
 	var last *chain
 	subtests.Go(func() { t.Run("set up", func(t *testing.T) { last = newChain(t, in, out, nil, nil) }) })
 	if subtests.Wait(); last != nil {
 		answeredAcrossRestart(t, last) // not a subtest: the node that it starts again goes on
 		endsWithRevocation(t, last)
+	}
+}
+
+// TestHops_Released puts a node of the second release at each place of a chain.
+//
+// Requirements: P5.
+func TestHops_Released(t *testing.T) {
+	t.Parallel()
+	hooli := newCompany(t, harness.ReleasedBinary(t, harness.SecondRelease), "hooli")
+	today := suite.Binary(t)
+	acme, globex, initech := newCompany(t, today, "acme"), newCompany(t, today, "globex"), newCompany(t, today, "initech")
+	in, out := newBorder(t, acme, globex), newBorder(t, globex, initech)
+	toReleased, fromReleased := newBorder(t, globex, hooli), newBorder(t, hooli, initech)
+	releasedOrigin := toReleased.reversed() // once, since a border holds all grants of its direction
+
+	var subtests sync.WaitGroup
+	run := chainRunner(t, &subtests)
+	approve := []string{"calls:approve"}
+	run("edit for a released peer", editNotSentToReleased, toReleased, fromReleased, approve, approve)
+	run("approver at a released origin", separateApproverAtReleased, releasedOrigin, out, approve, approve)
+	run("released executor", omitsWaitingTools, in, toReleased, nil, nil)
+	run("released middle", omitsWaitingTools, toReleased, fromReleased, nil, nil)
+	run("released origin", omitsWaitingTools, releasedOrigin, out, nil, nil)
+	subtests.Wait()
+}
+
+// chainTest checks a chain of three organisations.
+type chainTest func(*testing.T, *chain)
+
+// chainRunner returns a function that starts a subtest on a new chain over two borders.
+func chainRunner(t *testing.T, subtests *sync.WaitGroup) func(string, chainTest, *border, *border, []string, []string) {
+	return func(name string, test chainTest, in, out *border, inScopes, outScopes []string) {
+		subtests.Go(func() {
+			t.Run(name, func(t *testing.T) { test(t, newChain(t, in, out, inScopes, outScopes)) })
+		})
 	}
 }
 

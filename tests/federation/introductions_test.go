@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/ports"
 )
@@ -152,8 +153,8 @@ func TestDiscovery_Failover(t *testing.T) {
 // Requirements: P12.
 func TestDiscovery_Consent(t *testing.T) {
 	t.Parallel()
-	acme, initech := newFirm(t, "acme", 3), newFirm(t, "initech", rounds(1, 3))
-	globex := newFirm(t, "globex", rounds(1, 3), "--federation-advertise=none")
+	acme, initech := newFirm(t, "acme", 3), newFirm(t, "initech", form.Pick(1, 3))
+	globex := newFirm(t, "globex", form.Pick(1, 3), "--federation-advertise=none")
 	invite(t, acme.admin, globex.admin)
 	invite(t, acme.admin, initech.admin)
 	const request = "peering request initech --via acme"

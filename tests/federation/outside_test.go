@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -214,11 +215,11 @@ func (o *outsideTrade) fail(t *testing.T) {
 // wait lets the agent block, and work on tasks. Only the long form, which runs alone, measures the delay.
 func (o *outsideTrade) wait(t *testing.T) {
 	acme, seconds := o.buyers[0], []int{1}
-	if rounds(0, 1) == 1 {
+	if form.Long() {
 		seconds = []int{17, 35, 65, 300}
 	}
 	before := o.messages(t)
-	runIDs := []string{acme.Ask(t, "agt_old", fmt.Sprint("block ", rounds(3, 90)))}
+	runIDs := []string{acme.Ask(t, "agt_old", fmt.Sprint("block ", form.Pick(3, 90)))}
 	if !harness.Poll(bound, 10*time.Millisecond, func() bool { return o.messages(t) > before }) {
 		t.Fatal("the agent never gets the message")
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -16,14 +15,6 @@ import (
 
 // bound is the timeout for anything that should happen immediately; it allows for a busy machine.
 const bound = 60 * time.Second
-
-// rounds returns how often to repeat a fault: few by default, or many with AGENTOS_FAULTS=full.
-func rounds(few, many int) int {
-	if os.Getenv("AGENTOS_FAULTS") == "full" {
-		return many
-	}
-	return few
-}
 
 // seeded returns a random source, and logs its seed.
 func seeded(t *testing.T) *rand.Rand {

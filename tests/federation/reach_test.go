@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -24,7 +24,7 @@ type tenantSite struct {
 // start starts count nodes, which have the same names in every company, and creates the tenant.
 func (c *tenantSite) start(t *testing.T, count int, args ...string) {
 	t.Helper()
-	if os.Getenv("AGENTOS_FAULTS") == "full" { // with fast timing, the load of the full form makes sessions expire again and again
+	if form.Long() { // with fast timing, the load of the full form makes sessions expire again and again
 		args = append(args, "--timing=standard")
 	}
 	c.Start(t, []string{"agentos-0", "agentos-1", "agentos-2"}[:count], args...)
@@ -109,7 +109,7 @@ func (c *tenantSite) reaches(t *testing.T, to *tenantSite) {
 func TestReach(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "nginx", "haproxy", "tinyproxy")
-	if !harness.InNamespace(t, suite.Binary(t), time.Duration(rounds(5, 20))*time.Minute) {
+	if !harness.InNamespace(t, suite.Binary(t), time.Duration(form.Pick(5, 20))*time.Minute) {
 		return
 	}
 	internet := harness.NewInternet(t)
@@ -119,7 +119,7 @@ func TestReach(t *testing.T) {
 	insurer, repairer, garage, supplier := site("insurer"), site("repairer"), site("garage"), site("supplier")
 	dialOut := []string{"--federation-advertise=none", "--federation-proxy=" + harness.ProxyURL, "--session-ttl=10s"}
 	insurer.start(t, 3)
-	repairer.start(t, rounds(1, 3), dialOut...)
+	repairer.start(t, form.Pick(1, 3), dialOut...)
 	garage.start(t, 1, dialOut...)
 	supplier.start(t, 1, "--federation-advertise="+supplier.Domain+":443")
 	nginx, proxy := insurer.Nginx(t), repairer.Proxy(t)
@@ -201,11 +201,11 @@ func onceUnderFaults(t *testing.T, origin, executor *tenantSite, ingress, proxy 
 		work.Wait()
 		ids = append(ids, batch...)
 	}
-	for round := range rounds(3, 10) {
-		submit(rounds(5, 40))
+	for round := range form.Pick(3, 10) {
+		submit(form.Pick(5, 40))
 		await(t, nodes[0], ids[len(ids)-1], func(a harness.Answer) bool { return a.Str("run.status") != "queued" })
 		repair := faults[round%len(faults)]()
-		submit(rounds(3, 10))
+		submit(form.Pick(3, 10))
 		repair()
 	}
 	for _, id := range ids {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -38,19 +39,19 @@ type trade struct {
 // Requirements: P8.
 func TestFaults_Receipts(t *testing.T) {
 	t.Parallel()
-	runs := rounds(50, 1000)
+	runs := form.Pick(50, 1000)
 	harness.Poll(time.Hour, time.Second, func() bool { // all runs have to end in one month
 		now := time.Now().UTC()
-		return now.Month() == now.Add(time.Duration(rounds(5, 30))*time.Minute).Month()
+		return now.Month() == now.Add(time.Duration(form.Pick(5, 30))*time.Minute).Month()
 	})
-	tr, month := newTrade(t, rounds(1, 3)), thisMonth()
+	tr, month := newTrade(t, form.Pick(1, 3)), thisMonth()
 
 	ctx, stop := context.WithCancel(t.Context())
 	var callers sync.WaitGroup
 	defer callers.Wait()
 	defer stop()
 	var next atomic.Int64
-	for i := range rounds(8, 16) {
+	for i := range form.Pick(8, 16) {
 		buyer := []*harness.Tenant{tr.buyer, tr.buyer, tr.buyer, tr.doomed}[i%4]
 		callers.Go(func() {
 			for ctx.Err() == nil {
@@ -58,7 +59,7 @@ func TestFaults_Receipts(t *testing.T) {
 			}
 		})
 	}
-	faults := tr.faults(t, rounds(1, 6))
+	faults := tr.faults(t, form.Pick(1, 6))
 	for i, fault := range faults {
 		tr.awaitRuns(t, runs/(len(faults)+1))
 		t.Logf("fault %d after %d runs", i+1, tr.count())

@@ -50,7 +50,7 @@ func TestReleased(t *testing.T) {
 // that have them and today's nodes, in both directions, and while their members are upgraded.
 func TestReleased_Latest(t *testing.T) {
 	t.Parallel()
-	for _, commit := range harness.Releases()[2:] { // TestReleased has the first two
+	for _, commit := range harness.ReleasesSince(harness.ThirdRelease) { // TestReleased has the first two
 		t.Run(commit, func(t *testing.T) { t.Parallel(); tradesWithRelease(t, commit) })
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -86,7 +87,7 @@ func TestSkew_FinalAckUnsaid(t *testing.T) {
 	c := pairUp(t, 1)
 	f := forge(t, c.acme, c.globex)
 	f.tenant, f.origin, f.agent = c.there.ID, c.here.ID, c.there.Agent
-	send := func(finalAck any, remainingMS int) string {
+	send := func(t *testing.T, finalAck any, remainingMS int) string {
 		t.Helper()
 		id := newRun()
 		body := f.forwarded(id, "/say done")
@@ -114,12 +115,12 @@ func TestSkew_FinalAckUnsaid(t *testing.T) {
 		return a
 	}
 	for _, unsaid := range []any{nil, false} {
-		id := send(unsaid, 60_000)
+		id := send(t, unsaid, 60_000)
 		if a := c.there.Want(t, 200, "GET", "/v1/runs/"+id, nil); a.Str("run.status") != "completed" || a.At("run.placement.superseded") != nil {
 			t.Errorf("final_ack %v: %s", unsaid, a.Body)
 		}
 	}
-	id := send(true, 60_000)
+	id := send(t, true, 60_000)
 	if a := c.there.Want(t, 200, "GET", "/v1/runs/"+id, nil); a.Str("run.status") != "completed" || a.At("run.placement.superseded") != nil {
 		t.Errorf("before its origin has told: %s", a.Body)
 	}
@@ -142,9 +143,10 @@ func TestSkew_FinalAckUnsaid(t *testing.T) {
 	if a, err := f.call("POST", "/v1/federation/runs:forward", f.token(), late, "corr_late"); err != nil || a.Status != 409 {
 		t.Errorf("it comes late: %v %d %s", err, a.Status, a.Body)
 	}
-	for range rounds(0, 1) { // only with AGENTOS_FAULTS=full: the grace period takes 15 s
-		id := send(true, 2_000)
+	t.Run("the origin falls silent", func(t *testing.T) {
+		form.RequireLong(t) // the grace period takes 15 s
+		id := send(t, true, 2_000)
 		await(t, c.there.Client, id, func(a harness.Answer) bool { return a.At("run.placement.superseded") == true })
 		tell(t, c.there.Client, id)
-	}
+	})
 }

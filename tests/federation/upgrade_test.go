@@ -27,12 +27,12 @@ type library struct {
 }
 
 // TestUpgrade_Trade checks that the offers, memory, documents, vectors, backends and receipts which
-// the latest release has stored work after the upgrade of each side, and after it is final.
+// the fourth release has stored work after the upgrade of each side, and after it is final.
 //
 // Requirements: N5, P8, P11.
 func TestUpgrade_Trade(t *testing.T) {
 	t.Parallel()
-	released := harness.ReleasedBinary(t, harness.LatestRelease)
+	released := harness.ReleasedBinary(t, harness.FourthRelease)
 	m := pairOf(t, released, released, 1).market(t)
 	l := &library{backend: vendors.Start(t, "mistral"), settlement: &settlement{
 		market: m, dir: t.TempDir(), month: thisMonth(), expect: m.fingerprints(t),

@@ -2,7 +2,10 @@
 // form of every package that imports this one; all other targets run the short form.
 package form
 
-import "os"
+import (
+	"os"
+	"testing"
+)
 
 // Long reports whether the long form is asked for (AGENTOS_FAULTS=full).
 func Long() bool { return os.Getenv("AGENTOS_FAULTS") == "full" }
@@ -13,4 +16,13 @@ func Pick[T any](short, long T) T {
 		return long
 	}
 	return short
+}
+
+// RequireLong skips a test that has only a long form, so that the report lists it as not tested.
+// Such a test must not return early instead, because it would then pass without any check.
+func RequireLong(tb testing.TB) {
+	tb.Helper()
+	if !Long() {
+		tb.Skip("needs the long form, which make faults runs")
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -58,10 +59,46 @@ func InNamespace(tb testing.TB, binary string, bound time.Duration) bool {
 	}
 	if err != nil {
 		tb.Errorf("inside: %v\n%s", err, tail(string(text), 20000))
-	} else {
-		tb.Logf("inside:\n%s", tail(string(text), 4000))
+		return false
 	}
+	tb.Logf("inside:\n%s", tail(string(text), 4000))
+	repeatSkips(tb, string(text))
 	return false
+}
+
+// repeatSkips skips what the inner process has skipped according to its verbose output, so that the
+// report lists it: the test itself, or a subtest of the same name.
+func repeatSkips(tb testing.TB, output string) {
+	tb.Helper()
+	var current string
+	lastMessage := map[string]string{} // by test
+	for line := range strings.Lines(output) {
+		line = strings.TrimSpace(line)
+		fields := strings.Fields(line)
+
+		switch {
+		case len(fields) == 3 && fields[0] == "===":
+			current = fields[2]
+		case strings.HasPrefix(line, "--- SKIP: "):
+			repeatSkip(tb, fields[2], lastMessage[fields[2]])
+		default:
+			if _, message, found := strings.Cut(line, ": "); found && !strings.HasPrefix(line, "--- ") {
+				lastMessage[current] = message
+			}
+		}
+	}
+}
+
+func repeatSkip(tb testing.TB, name, reason string) {
+	tb.Helper()
+	if name == tb.Name() {
+		tb.Skip(reason)
+	}
+
+	subtest, isSubtest := strings.CutPrefix(name, tb.Name()+"/")
+	if t, ok := tb.(*testing.T); ok && isSubtest {
+		t.Run(subtest, func(t *testing.T) { t.Skip(reason) })
+	}
 }
 
 // InsideNamespace reports whether this process is the inner process of InNamespace.

@@ -1,6 +1,7 @@
 package harness_test
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -65,3 +66,26 @@ func TestSuite_Guard(t *testing.T) {
 		t.Errorf("left behind: %v, directory %s", harness.Holders(string(root)), root)
 	}
 }
+
+// A test that skips inside its namespace must not be reported as passed outside.
+func TestInNamespace_skips(t *testing.T) {
+	harness.Needs(t, "mount", "ip")
+	harness.NeedsRoot(t) // without it, InNamespace may itself have to skip
+	outer := &skipRecorder{TB: t}
+	if harness.InNamespace(outer, "/bin/true", time.Minute) {
+		t.Log("an earlier message")
+		t.Skip("needs something: a tool")
+	}
+
+	if want := "needs something: a tool"; outer.reason != want {
+		t.Errorf("got the reason %q, want %q", outer.reason, want)
+	}
+}
+
+// skipRecorder records the reason of a skip instead of skipping.
+type skipRecorder struct {
+	testing.TB
+	reason string
+}
+
+func (r *skipRecorder) Skip(args ...any) { r.reason = fmt.Sprint(args...) }

@@ -5,17 +5,16 @@ import (
 	"os"
 	"os/exec"
 	"testing"
-)
 
-// envMissing names a file to which each test that is left out adds a line. `make test` prints them, because go test doesn't show what a
-// package that passes has skipped.
-const envMissing = "AGENTOS_TEST_MISSING"
+	"github.com/nexixai/agentos/tests/form"
+)
 
 // envNeeds names a file to which each test that needs a tool adds its directory and name, for
 // .ci/check-skips.
 const envNeeds = "AGENTOS_TEST_NEEDS"
 
-// Needs leaves the test out if a command-line tool is missing. In CI and in full fault runs (AGENTOS_FAULTS=full), the test fails instead.
+// Needs skips the test if a command-line tool is missing, and the report lists it as not tested. In CI
+// and in the long form, the test fails instead.
 func Needs(tb testing.TB, tools ...string) {
 	tb.Helper()
 	dir, err := os.Getwd()
@@ -48,11 +47,10 @@ func NeedsRoot(tb testing.TB) {
 
 func missing(tb testing.TB, what string, err error) {
 	tb.Helper()
-	if os.Getenv("CI") != "" || os.Getenv("AGENTOS_FAULTS") == "full" {
+	if os.Getenv("CI") != "" || form.Long() {
 		tb.Fatalf("this test needs %s: %v", what, err)
 	}
-	appendLine(envMissing, what+": "+tb.Name())
-	tb.Skipf("this test needs %s: %v", what, err)
+	tb.Skip("needs " + what)
 }
 
 // appendLine appends a line to the file that an environment variable names, if the file exists.

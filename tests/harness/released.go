@@ -1,12 +1,17 @@
 package harness
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // The released commits, whose binaries, data and messages later versions have to work with
@@ -15,20 +20,52 @@ const (
 	FirstRelease  = "1402a29"
 	SecondRelease = "7bed3b09"
 	ThirdRelease  = "f8dd628b"
-	LatestRelease = "0e9302c6"
+	FourthRelease = "0e9302c6"
+	LatestRelease = "efe216b9"
 )
 
 // LatestStoreVersion is the store version of LatestRelease. TestRolling_LatestRelease compares it
 // with what that binary announces.
-const LatestStoreVersion = 14
+const LatestStoreVersion = 18
 
 // Releases returns all released commits, the oldest first.
-func Releases() []string { return []string{FirstRelease, SecondRelease, ThirdRelease, LatestRelease} }
+func Releases() []string {
+	return []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, LatestRelease}
+}
+
+// ReleasesSince returns a released commit and all later ones.
+func ReleasesSince(commit string) []string {
+	all := Releases()
+	return all[slices.Index(all, commit):]
+}
+
+// recentReleases is the number of releases that the short form tests. It bounds the time of CI.
+const recentReleases = 2
+
+// NeedsRelease skips the short form of a test that uses a release before the recent ones. The part
+// "releases" of `make faults` selects those tests by name, so any other name fails. ReleasedBinary
+// calls NeedsRelease itself.
+func NeedsRelease(tb testing.TB, commit string) {
+	tb.Helper()
+	all := Releases()
+	if !slices.Contains(all[:len(all)-recentReleases], commit) {
+		return
+	}
+
+	if test, _, _ := strings.Cut(tb.Name(), "/"); !strings.Contains(test, "Release") {
+		tb.Fatalf(`the name of %s must contain "Release", because it uses the older release %s`, test, commit)
+	}
+	if !form.Long() {
+		tb.Skip("needs an older release, which make faults PART=releases builds")
+	}
+}
 
 // ReleasedBinary returns the path of a release's binary. It is built once, for all tests and
 // suites, and kept in bin/releases.
 func ReleasedBinary(tb testing.TB, commit string) string {
 	tb.Helper()
+	NeedsRelease(tb, commit)
+	Needs(tb, "git") // also if the binary exists, so that the same tests need it in every run
 	must := func(err error) {
 		tb.Helper()
 		if err != nil {
@@ -50,20 +87,27 @@ func ReleasedBinary(tb testing.TB, commit string) string {
 	return path
 }
 
-// Checkout writes the source of a commit of the repository's history into a new directory.
+// Checkout writes the source of a commit of the repository's history into a new directory. A source
+// archive has no history, and a shallow clone lacks the commit: see Needs for what happens then.
 func Checkout(tb testing.TB, commit string) string {
 	tb.Helper()
+	Needs(tb, "git")
 	root, err := Root()
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if Command(tb, time.Minute, root, nil, "git", "cat-file", "-e", commit+"^{commit}").Code != 0 {
-		tb.Fatalf("the repository's history lacks the released commit %s. In a shallow clone, this adds it: git fetch --unshallow", commit)
+
+	env := []string{
+		"GIT_DIR=" + filepath.Join(root, ".git"),                 // never a repository in which an archive was unpacked
+		"GIT_INDEX_FILE=" + filepath.Join(tb.TempDir(), "index"), // leaves the repository's own alone
 	}
+	if Command(tb, time.Minute, root, env, "git", "cat-file", "-e", commit+"^{commit}").Code != 0 {
+		missing(tb, "a full git clone", fmt.Errorf("the commit %s is missing; `git fetch --unshallow` adds it to a shallow clone", commit))
+	}
+
 	dir := tb.TempDir()
-	index := []string{"GIT_INDEX_FILE=" + filepath.Join(tb.TempDir(), "index")} // leaves the repository's own alone
 	for _, argv := range [][]string{{"git", "read-tree", commit}, {"git", "checkout-index", "--all", "--prefix=" + dir + "/"}} {
-		if out := Command(tb, time.Minute, root, index, argv...); out.Code != 0 {
+		if out := Command(tb, time.Minute, root, env, argv...); out.Code != 0 {
 			tb.Fatalf("%v: %s", argv, out.Stderr)
 		}
 	}

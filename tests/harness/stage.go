@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -44,6 +45,9 @@ func (s *Stage) Fatalf(format string, args ...any) {
 // Fatal is like Fatalf without a format.
 func (s *Stage) Fatal(args ...any) { s.Fatalf("%s", fmt.Sprintln(args...)) }
 
+// Skip is like Fatal: what a stage provides can't be omitted.
+func (s *Stage) Skip(args ...any) { s.Fatal(args...) }
+
 // Failed reports whether Errorf, Fatalf or Fatal was called.
 func (s *Stage) Failed() bool {
 	s.mu.Lock()
@@ -84,19 +88,40 @@ type Suite struct {
 	Build Build
 	// Shape is the Shape of the deployment; nil means one organisation with one node.
 	Shape []string
-	stage Stage
-	once  sync.Once
-	up    *Deployment
+	// Target is the command that runs a slow suite, such as "make test-slow"; it is empty for a suite
+	// of `make test`. A slow suite runs only the tests that the flag -run selects, so that
+	// `go test ./...` skips it. A flag is part of the key of Go's test cache, which a variable that
+	// TestMain reads is not.
+	Target string
+	stage  Stage
+	once   sync.Once
+	up     *Deployment
 }
 
 // Run runs m's tests, stops everything that the suite started, and returns the code for os.Exit.
 func (s *Suite) Run(m *testing.M) int {
 	return Guarded(func() int {
+		s.skipUnlessSelected()
 		code := m.Run()
 		s.stage.Close()
 		s.Build.Close()
 		return code
 	})
+}
+
+// SuiteSkipped begins the line that a slow suite prints instead of running its tests.
+const SuiteSkipped = "SKIP: this suite is slow."
+
+// skipUnlessSelected deselects all tests of a slow suite that was started without -run.
+func (s *Suite) skipUnlessSelected() {
+	flag.Parse()
+	selection := flag.Lookup("test.run").Value
+	if s.Target == "" || selection.String() != "" {
+		return
+	}
+
+	fmt.Printf("%s Run it with `%s`, or select its tests with -run.\n", SuiteSkipped, s.Target)
+	_ = selection.Set("^$")
 }
 
 // Guarded runs do with a single temporary directory for all files that it creates, and starts a guard, a second copy of this

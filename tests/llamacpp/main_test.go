@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	suite   harness.Suite
+	suite   = harness.Suite{Target: "make test-slow"}
 	starter harness.Starter
 )
 

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -24,7 +25,7 @@ func TestAlertMail(t *testing.T) {
 	mails := newMailServer(t)
 	alertmanager, _ := newAlertmanager(t, mails, false)
 	stopped := c.Nodes[1]
-	newPrometheus(t, []string{c.Nodes[0].AdminURL(), stopped.AdminURL(), c.Nodes[2].AdminURL()}, strings.TrimPrefix(alertmanager.Base, "http://"), !full())
+	newPrometheus(t, []string{c.Nodes[0].AdminURL(), stopped.AdminURL(), c.Nodes[2].AdminURL()}, strings.TrimPrefix(alertmanager.Base, "http://"), !form.Long())
 
 	stopped.Signal(t, syscall.SIGTERM)
 	stopped.Wait(t)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/emersion/go-smtp"
+
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // letter is a mail that has arrived.
@@ -74,7 +76,7 @@ func (s session) Data(r io.Reader) error {
 func (m *mailServer) await(t *testing.T, subject string) letter {
 	t.Helper()
 	patience := bound
-	if full() {
+	if form.Long() {
 		patience = 5 * time.Minute
 	}
 	late := time.After(patience)

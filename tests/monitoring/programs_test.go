@@ -13,9 +13,6 @@ import (
 	"github.com/nexixai/agentos/tests/ports"
 )
 
-// full reports whether alerts have to last as long as in the rules before they fire. Otherwise they fire at once.
-func full() bool { return os.Getenv("AGENTOS_FAULTS") == "full" }
-
 var lasts = regexp.MustCompile(`(?m)^( +)for: .*`)
 
 // replaced returns a file of the project with other texts, each of which must be in it.
@@ -71,6 +68,7 @@ func newAlertmanager(t *testing.T, mails *mailServer, secure bool) (c *harness.C
 }
 
 // newPrometheus starts a Prometheus with the project's configuration and rules, which scrapes the admin listeners of nodes every second.
+// With atOnce, alerts fire at once instead of lasting as long as the rules say.
 func newPrometheus(t *testing.T, nodes []string, alertmanager string, atOnce bool) *harness.Client {
 	t.Helper()
 	dir := t.TempDir()

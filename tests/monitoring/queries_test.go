@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -108,7 +109,7 @@ func TestQueries(t *testing.T) {
 			nodes = append(nodes, n.AdminURL)
 		}
 	}
-	prometheus := newPrometheus(t, nodes, harness.Silent(t), !full())
+	prometheus := newPrometheus(t, nodes, harness.Silent(t), !form.Long())
 	var without []string
 	if !harness.Poll(2*bound, time.Second, func() bool {
 		if out := d.CLI(t, "validate"); out.Code != 0 {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -16,9 +17,8 @@ import (
 //
 // Requirements: M3.
 func TestReceivers_Alerts(t *testing.T) {
-	if !full() { // the database and the collector are tried again ever more rarely, so it takes minutes until each has failed twice
-		return
-	}
+	// The database and the collector are retried ever more rarely, so it takes minutes until each has failed twice.
+	form.RequireLong(t)
 	t.Parallel()
 	harness.Needs(t, "prometheus")
 	pit := harness.Silent(t)

@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	suite   harness.Suite
+	suite   = harness.Suite{Target: "make test-slow"}
 	starter harness.Starter
 )
 

@@ -12,7 +12,7 @@ import (
 // TestSearchAfterUpgrade finds the documents that a release has loaded, without loading them again.
 func TestSearchAfterUpgrade(t *testing.T) {
 	t.Parallel()
-	released, dir := harness.ReleasedBinary(t, harness.LatestRelease), t.TempDir()
+	released, dir := harness.ReleasedBinary(t, harness.FourthRelease), t.TempDir()
 	cluster := harness.NewCluster(t, released, &starter, 1)
 	node, tn := cluster.Nodes[0], harness.NewTenant(t, cluster.Admin(t, 0), nil)
 	for name, text := range map[string]string{

@@ -10,9 +10,9 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestStuckDeadlines lets approvals expire together that don't fit into one command. Commit 7bed3b09
+// TestReleased_StuckDeadlines lets approvals expire together that don't fit into one command. Commit 7bed3b09
 // then stops all timers, or postpones some runs by an hour. After an upgrade, all go on at once.
-func TestStuckDeadlines(t *testing.T) {
+func TestReleased_StuckDeadlines(t *testing.T) {
 	t.Parallel()
 	released := harness.ReleasedBinary(t, harness.SecondRelease)
 	for name, c := range map[string]struct {

@@ -19,7 +19,7 @@ func TestToolConfigCase(t *testing.T) {
 			return mcpserver.Text(fmt.Sprint("authorized: ", r.Header.Get("X-Key") == "s3cret"))
 		},
 	})
-	cluster := harness.NewCluster(t, harness.ReleasedBinary(t, harness.LatestRelease), &starter, 1, "--tool-networks", "127.0.0.0/8")
+	cluster := harness.NewCluster(t, harness.ReleasedBinary(t, harness.FourthRelease), &starter, 1, "--tool-networks", "127.0.0.0/8")
 	node, tn := cluster.Nodes[0], harness.NewTenant(t, cluster.Admin(t, 0), nil)
 	crm := harness.JSON(`{"tool":{"kind":"mcp","config":{"url":%q,"Headers":{"X-Key":"s3cret"}}}}`, server.URL)
 	reserved := harness.JSON(`{"tool":{"kind":"search","config":{"Namespace":"kv"}}}`)

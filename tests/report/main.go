@@ -1,6 +1,7 @@
 // Command report runs `go test` with its arguments. It prints a line for each package that has
-// tests (with -v, also their output), and a list of the slowest tests. It ends with the output of
-// each test or subtest that failed, and the command that repeats it.
+// tests (with -v, also their output), a list of the slowest tests, and the skipped tests with their
+// reasons. It ends with the output of each test or subtest that failed, and the command that repeats
+// it. It fails if a slow suite has skipped itself, because whoever names a suite wants it to run.
 //
 //	go run ./tests/report -shuffle=on ./agent/...
 package main
@@ -18,6 +19,8 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
+
+	"github.com/nexixai/agentos/tests/harness"
 )
 
 const (
@@ -45,11 +48,11 @@ func run(args []string) error {
 	}
 	// Ctrl-C ends go test, and the failures so far are still reported.
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
-	ranTests := summarize(events, os.Stdout, optionsOf(args, os.Getenv))
-	if err := cmd.Wait(); err != nil || ranTests {
+	notRun := summarize(events, os.Stdout, optionsOf(args, os.Getenv))
+	if err := cmd.Wait(); err != nil {
 		return err
 	}
-	return errors.New("no test matches")
+	return notRun
 }
 
 // event is a line of `go test -json`; see `go doc test2json`.
@@ -74,11 +77,15 @@ type report struct {
 	ended    []*test                     // the top-level tests
 	failed   []*test                     // without those that have a failed subtest
 	failures strings.Builder             // the output of all that failed
+	skipped  skips
+	// skippedSuites are the slow suites that have run none of their tests.
+	skippedSuites []string
 }
 
 // summarize reads events to their end, and writes the report. Failures come last, where people look.
-func summarize(in io.Reader, out io.Writer, o options) (ranTests bool) {
-	r := &report{out: out, verbose: o.verbose, packages: map[string]map[string]*test{}}
+// It returns an error if tests that were asked for didn't run, which go test counts as a success.
+func summarize(in io.Reader, out io.Writer, o options) error {
+	r := &report{out: out, verbose: o.verbose, packages: map[string]map[string]*test{}, skipped: skips{}}
 	for lines := bufio.NewReader(in); ; {
 		line, err := lines.ReadBytes('\n')
 		var e event
@@ -94,11 +101,19 @@ func summarize(in io.Reader, out io.Writer, o options) (ranTests bool) {
 		r.endPackage(pkg, false)
 	}
 	r.printSlowest()
+	r.skipped.print(out)
 	fmt.Fprint(out, r.failures.String())
 	for _, t := range r.failed {
 		fmt.Fprintf(out, "Failed: %s\n    %s\n", strings.TrimSpace(t.pkg+" "+t.name), o.repeatCommand(t.pkg, t.name))
 	}
-	return r.ranTests
+
+	if len(r.skippedSuites) > 0 {
+		return fmt.Errorf("-run must select the tests of the slow suites %s", strings.Join(r.skippedSuites, ", "))
+	}
+	if !r.ranTests {
+		return errors.New("no test matches")
+	}
+	return nil
 }
 
 func (r *report) add(e event) {
@@ -162,12 +177,20 @@ func (r *report) endPackage(pkg string, passed bool) {
 			failed = append(failed, t)
 			r.failures.WriteString(t.output.String())
 		}
-		if t.output.Reset(); !strings.Contains(name, "/") {
+		if t.state == "skip" {
+			r.skipped.add(t)
+		}
+
+		t.output.Reset()
+		if !strings.Contains(name, "/") {
 			r.ended = append(r.ended, t)
 		}
 	}
 	own := tests[""].output.String()
 	r.ranTests = r.ranTests || !strings.Contains(own, "[no tests to run]")
+	if strings.Contains(own, harness.SuiteSkipped) {
+		r.skippedSuites = append(r.skippedSuites, pkg)
+	}
 	if !passed {
 		r.failures.WriteString(own)
 		if r.failed = append(r.failed, failed...); len(failed) == 0 {

@@ -6,6 +6,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/tests/harness"
 )
 
 func summary(t *testing.T, verbose bool, events ...event) string {
@@ -16,7 +18,7 @@ func summary(t *testing.T, verbose bool, events ...event) string {
 			t.Fatal(err)
 		}
 	}
-	summarize(strings.NewReader(in.String()), &out, options{verbose: verbose})
+	_ = summarize(strings.NewReader(in.String()), &out, options{verbose: verbose})
 	return out.String()
 }
 
@@ -99,17 +101,51 @@ func TestRepeatCommand(t *testing.T) {
 	}
 }
 
-// A mistyped name must not look like a test that passes.
-func TestSummarize_NoTests(t *testing.T) {
-	for line, want := range map[string]bool{"ok a 0.1s [no tests to run]": false, "ok a 0.1s": true} {
+// Neither a mistyped name nor a slow suite that has skipped itself may look like tests that pass.
+func TestSummarize_NotRun(t *testing.T) {
+	for output, want := range map[string]string{
+		"ok a 0.1s":                   "<nil>",
+		"ok a 0.1s [no tests to run]": "no test matches",
+		harness.SuiteSkipped:          "-run must select the tests of the slow suites a",
+	} {
 		var in strings.Builder
-		for _, e := range []event{says("a", "", line), ends("a", "", "pass", 0)} {
+		for _, e := range []event{says("a", "", output), ends("a", "", "pass", 0)} {
 			if err := json.NewEncoder(&in).Encode(e); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if got := summarize(strings.NewReader(in.String()), io.Discard, options{}); got != want {
-			t.Errorf("%s: got ranTests %t, want %t", line, got, want)
+
+		if got := fmt.Sprint(summarize(strings.NewReader(in.String()), io.Discard, options{})); got != want {
+			t.Errorf("%s: got the error %s, want %s", output, got, want)
 		}
+	}
+}
+
+// A skipped test must not pass unnoticed, whatever has skipped it.
+func TestSummarize_Skipped(t *testing.T) {
+	var events []event
+	for name, reason := range map[string]string{
+		"TestPages": "needs chromium", "TestOne/long": "needs the long form",
+		"TestTwo/first": "needs the long form", "TestTwo/second": "needs the long form",
+	} {
+		events = append(events,
+			says("a", name, "    a_test.go:7: an earlier message"),
+			says("a", name, "    a_test.go:9: "+reason),
+			says("a", name, "--- SKIP: "+name+" (0.00s)"),
+			ends("a", name, "skip", 0))
+	}
+	events = append(events, ends("a", "TestSilent", "skip", 0), ends("a", "TestGood", "pass", 0), ends("a", "", "pass", 0))
+
+	_, got, _ := strings.Cut(summary(t, false, events...), "Not tested:\n")
+	const want = `  needs chromium
+    a TestPages
+  needs the long form
+    a TestOne/long
+    a TestTwo (2 subtests)
+  no reason given
+    a TestSilent
+`
+	if got != want {
+		t.Errorf("got the list\n%s\nwant\n%s", got, want)
 	}
 }

@@ -77,9 +77,7 @@ func TestOAuth(t *testing.T) {
 
 // TestGitHub follows the guide with GitHub's document. Only the long form has that.
 func TestGitHub(t *testing.T) {
-	if !form.Long() {
-		return
-	}
+	form.RequireLong(t)
 	harness.Needs(t, "node", "npm")
 	modules := harness.NodeModules(t, "../js/github")
 	if !harness.InNamespace(t, suite.Binary(t), 10*time.Minute) {

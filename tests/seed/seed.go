@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // Get returns the value of AGENTOS_TEST_SEED and logs it. Without that variable the seed is 1,
@@ -20,7 +22,7 @@ func Get(tb testing.TB) uint64 {
 		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
 			tb.Fatalf("AGENTOS_TEST_SEED: %v", err)
 		}
-	} else if os.Getenv("AGENTOS_FAULTS") == "full" {
+	} else if form.Long() {
 		seed = rand.Uint64()
 	}
 	tb.Logf("AGENTOS_TEST_SEED=%d", seed)

@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-var suite harness.Suite
+var suite = harness.Suite{Target: "make test-slow"}
 
 func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
 

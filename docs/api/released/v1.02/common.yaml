@@ -348,6 +348,20 @@ components:
         application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}
 
   schemas:
+    BudgetCounter:
+      type: object
+      description: The state of one budget for one principal, user or agent in the current window, in USD.
+      required: [budget_id, per, id, window, limit, spent, reserved, remaining, resets_at]
+      properties:
+        budget_id: {type: string}
+        per: {type: string, enum: [principal, user, agent]}
+        id: {type: string}
+        window: {type: string, enum: [minute, hour, day, month]}
+        limit: {type: number, minimum: 0}
+        spent: {type: number, minimum: 0}
+        reserved: {type: number, minimum: 0}
+        remaining: {type: number, minimum: 0}
+        resets_at: {type: string, format: date-time}
     Name:
       type: string
       description: An identifier of your choice, made of letters, digits, `.`, `_` and `-`.
@@ -386,11 +400,12 @@ components:
         - events:read
         - events:ingest
         - peers:read
+        - offers:use
         - tenants:admin
         - platform:admin
     Role:
       type: string
-      enum: [platform_admin, tenant_admin, tenant_user, tenant_service, tenant_worker]
+      enum: [platform_admin, tenant_admin, tenant_user, tenant_service, tenant_worker, tenant_member, tenant_customer]
     DataClassification:
       type: string
       description: "From open to closed: public < internal < confidential < restricted."
@@ -421,6 +436,7 @@ components:
         principal: {$ref: "#/components/schemas/Principal"}
         scopes: {type: array, items: {$ref: "#/components/schemas/Scope"}}
         roles: {type: array, items: {$ref: "#/components/schemas/Role"}}
+        agent_ids: {type: array, items: {$ref: "#/components/schemas/Name"}, description: The agents that a `tenant_member` may run.}
         session:
           type: object
           required: [session_id]
@@ -612,6 +628,7 @@ components:
         agents: {type: array, items: {type: string}}
         tools: {type: array, items: {type: string}}
         rulesets: {type: array, items: {type: string}}
+        replaced_tool: {type: string, description: A tool that is going to give up its function names first.}
     PlanAnswer:
       type: object
       required: [plan, tenant_id, correlation_id]

@@ -505,7 +505,8 @@ paths:
               one: {externalValue: examples/runs-forward.request.json}
       responses:
         "200":
-          description: The run was made, or is there already.
+          description: >-
+            The run was made, or is there already. The stream: for a node that asks for it: the run's events, as at `events_url`.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -519,8 +520,8 @@ paths:
               examples:
                 one: {externalValue: examples/runs-forward.response.json}
             text/event-stream:
+              schema: {$ref: "#/components/schemas/EventFrame"}
               x-agentos-event: EventFrame
-              schema: {type: string, description: "For a node that asks for it: the run's events, as at `events_url`."}
               examples:
                 one: {externalValue: examples/runs-forward.response.sse}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
@@ -601,7 +602,11 @@ paths:
         - {$ref: "../common.yaml#/components/parameters/Traceparent"}
       responses:
         "200":
-          description: The events after the sequence that the reader has.
+          description: >-
+            The events after the sequence that the reader has. The stream: first `retry: 1000`, then one frame for each event: `id:` its
+            sequence, `event: agentos.event`, `data:` the envelope on one line. A comment every 3 s keeps the connection. Deltas of a
+            model's answer have no `id:`, and are not kept. Where events were cut off: `event: agentos.gap`, without `id:`, with
+            `{"gap":{…}}` as its data. The stream ends after the final event.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -610,13 +615,8 @@ paths:
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
             text/event-stream:
+              schema: {$ref: "#/components/schemas/EventFrame"}
               x-agentos-event: EventFrame
-              schema:
-                type: string
-                description: >-
-                  First `retry: 1000`, then one frame for each event: `id:` its sequence, `event: agentos.event`, `data:` the envelope on one
-                  line. A comment every 15 s keeps the connection. Deltas of a model's answer have no `id:`, and are not kept. Where events
-                  were cut off: `event: agentos.gap`, without `id:`, with `{"gap":{…}}` as its data. The stream ends after the final event.
               examples:
                 one: {externalValue: examples/federation-runs-events.response.sse}
         "204":
@@ -957,6 +957,7 @@ paths:
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
@@ -1851,6 +1852,10 @@ paths:
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: tenants:admin
       parameters:
+        - name: buyer
+          in: query
+          description: Only offers to this organisation, to `prg_local/TENANT`, or with `prg_local` to any tenant of this cluster.
+          schema: {type: string}
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/Consistency"}
         - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
@@ -2384,6 +2389,7 @@ paths:
       summary: List a month's statements with a partner
       description: >-
         One for each ledger that has runs in the month. An organisation's name stands for all peerings with it, also for revoked ones.
+        A buying tenant's id stands for its local peerings, and `prg_local` for all. With the scope `offers:use`, a tenant reads its own under `prg_local`.
       tags: [receipts]
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: platform:admin
@@ -2958,9 +2964,8 @@ components:
     Supports:
       type: object
       description: >-
-        What the node can do, by name; a name that is missing is false. `runs_forward`, `events_stream`, `events_ingest`,
-        `tenant_isolation`, `tool_hosting`, `origin_run_ids`, `final_ack`, `forward_stream`, `run_waiting`, `subcontracting`, `edited_approvals`, `chat_input`, `input_messages` and `settlement` are the names so far. `events.stream` is the same as
-        `events_stream`.
+        What the node can do, by name; a name that is missing is false. The section "Features" of the Schemas Appendix defines all names,
+        and says which are required. `events.stream` is the same as `events_stream`.
       additionalProperties: {type: boolean}
     Limits:
       type: object
@@ -3222,10 +3227,10 @@ components:
         run_options:
           type: object
           properties:
-            priority: {type: string, enum: [low, normal, high], default: normal}
-            timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, default: 180000}
-            max_steps: {type: integer, minimum: 1, maximum: 1000, default: 30}
-            stream_events: {type: boolean, default: true}
+            priority: {type: string, enum: [low, normal, high], x-agentos-default: normal}
+            timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, x-agentos-default: 180000}
+            max_steps: {type: integer, minimum: 1, maximum: 1000, x-agentos-default: 30}
+            stream_events: {type: boolean, x-agentos-default: true}
             max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many further organisations the run may cross; it is the consent to subcontracting."}
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
             max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000}
@@ -3244,7 +3249,7 @@ components:
     Origin:
       type: object
       description: >-
-        Between nodes, where all of it has to be there; a principal's is ignored. The identity of the run where it comes from,
+        Between nodes, which must send the members that the Schemas Appendix requires; a principal's is ignored. The identity of the run where it comes from,
         and its journal so far.
       properties:
         cluster_id: {type: string}
@@ -3257,6 +3262,7 @@ components:
         final_ack: {type: boolean, default: false, description: "The origin will tell how the run ended there (`:conclude`)."}
         receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none, and a priced run is refused."}
         settlement: {type: boolean, default: false, description: The run is billed by the rules of the feature `settlement`.}
+        buyer_faults: {type: boolean, default: false, description: The run is billed by the rules of the feature `buyer_faults`.}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
         files:
           type: array
@@ -3264,7 +3270,10 @@ components:
           description: Each file that the input names, once.
           items: {$ref: "#/components/schemas/FileDescription"}
         multi_hop_waiting: {type: boolean, default: false, description: The run may also wait beyond its receiver.}
+        first_origin: {type: string, description: An opaque name for the tenant at which the chain of a brokered run began.}
+        separate_memory: {type: boolean, default: false, description: "The brokered run may use memory that is separate for its first origin, and search named namespaces, without memory scopes in the token."}
         conversation: {type: object, nullable: true, additionalProperties: true, description: "Set if the run is a turn of a conversation. Its `earlier_run_ids` are up to 8 previous turns that the receiver has had, the latest first."}
+        resume_of: {type: string, description: The ended run at the receiver that this one continues.}
         check_approvals: {type: boolean, nullable: true, description: "`true`: `tooling` was written for this run, which is refused if an entry can have no effect."}
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         journal:
@@ -3330,7 +3339,7 @@ components:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     CancelAnswer:
       type: object
-      description: One of `run` and `cancel`, by the listener.
+      description: "`run`, or `cancel` for a peer's run that has not arrived."
       required: [tenant_id, correlation_id]
       properties:
         run: {$ref: "../stack-a/openapi.yaml#/components/schemas/Run"}
@@ -3429,6 +3438,7 @@ components:
         took_ms: {type: number, minimum: 0}
         reason: {type: string, description: "Why it failed or was skipped, or what it found. It may quote the peer."}
         remedy: {type: string, description: How to fix a failure.}
+        warning: {type: boolean, description: "The step has passed, but found something to attend to."}
     ProbeAnswer:
       type: object
       required: [paths, correlation_id]
@@ -3623,6 +3633,7 @@ components:
       properties:
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         level: {type: string, enum: [grant]}
+        seller_tenant_id: {type: string, description: Set in a local peering.}
         unit: {type: string, enum: [usd]}
         window: {type: string, enum: [minute, hour, day, month]}
         limit: {type: number, minimum: 0}
@@ -3678,6 +3689,14 @@ components:
         organization: {type: string, description: "The other side's, as are the three below; empty until the invitation is accepted."}
         trust_domain: {type: string}
         cluster_id: {type: string, description: Absent until then.}
+        local:
+          type: object
+          description: Set if both sides are tenants of this cluster.
+          required: [seller_tenant_id, buyer_tenant_id]
+          properties:
+            seller_tenant_id: {type: string}
+            buyer_tenant_id: {type: string}
+            customer: {type: boolean, description: An offer has created the buyer.}
         former_cluster_ids: {type: array, maxItems: 16, items: {type: string}, description: "Those that reattachments have replaced, the latest first."}
         detached: {type: string, description: "Only while the called node sees that the two sides don't accept each other's cluster: why, and the remedy."}
         addresses: {type: array, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress; `tunnel.invalid:1` if it only dials out."}
@@ -3959,7 +3978,7 @@ components:
         bundle: {type: string, description: "Its CA certificate, PEM."}
         addresses: {type: array, minItems: 1, maxItems: 64, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress."}
         nonce: {type: string, minLength: 1, maxLength: 128}
-        proof: {type: string, description: "HMAC-SHA-256 in hex, with the invitation's key, over all of the above."}
+        proof: {type: string, description: "HMAC-SHA-256 in hex. The section Invitations of the Schemas Appendix defines its key and its input."}
         signature: {$ref: "#/components/schemas/NodeSignature"}
     PeeringJoinAnswer:
       type: object
@@ -4002,6 +4021,9 @@ components:
         announced: {$ref: "#/components/schemas/AnnouncedTerms"}
         journal: {type: string, enum: [withheld, full]}
         share_memory: {type: boolean}
+        shared_namespaces: {type: array, items: {type: string}, description: "The namespaces for which `share_memory` was given. The partner's runs share no others."}
+        stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
+        fixed_schema: {type: boolean, description: Answers must also fit the agent's own output_schema.}
         keep_grant: {type: boolean}
         listed: {type: boolean, description: The agent's name is on this organisation's card.}
         granted: {type: boolean, description: False while the peering's grants don't let the partner run the agent.}
@@ -4013,8 +4035,7 @@ components:
       properties:
         offer:
           type: object
-          description: With `agent_id`, `tool_id` or `model_ref`. For an existing offer, what is left out stays.
-          required: [organization]
+          description: With `agent_id`, `tool_id` or `model_ref`, and with `organization` or `customer_id`. For an existing offer, what is left out stays.
           properties:
             tenant_id: {type: string, description: "Our tenant; when left out, the one that the call acts for."}
             agent_id: {type: string, description: "The agent; with `tool_id` or `model_ref`, the id of the agent that is created."}
@@ -4022,6 +4043,7 @@ components:
             model_ref: {type: string}
             organization: {$ref: "../common.yaml#/components/schemas/Name"}
             partner_tenant_id: {type: string, description: "The partner's tenant; when left out, the one with the id of ours."}
+            customer_id: {type: string, description: "Instead of `organization`: a tenant of this cluster, which is created with a key if it is new."}
             terms: {$ref: "../common.yaml#/components/schemas/Terms"}
             from: {type: string, format: date-time, description: Announces the terms for this time.}
             journal: {type: string, enum: [withheld, full], description: A new offer is withheld when it is left out.}
@@ -4033,18 +4055,33 @@ components:
                 max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
                 window: {type: string, enum: [minute, hour, day, month]}
             max_run_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Is set in the grant."}
-            share_memory: {type: boolean, default: false, description: Confirms that the partner's runs may use memory that other runs use.}
+            share_memory: {type: boolean, default: false, description: "Confirms that the partner's runs may use the namespaces that the agent now shares with other runs. `false` keeps an earlier consent."}
+            end_sharing: {type: boolean, default: false, description: "Withdraws the consent that `share_memory` gave."}
+            stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
+            fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for."}
             listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
             keep_grant: {type: boolean, default: false, description: Confirms that the partner keeps a grant for all agents.}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
         traceparent: {$ref: "../common.yaml#/components/schemas/WantedTraceparent"}
+    CustomerAccess:
+      type: object
+      description: How a customer calls the agent. Only the call that creates the customer returns its key.
+      required: [tenant_id, openai_url, mcp_url, a2a_url]
+      properties:
+        tenant_id: {type: string}
+        key_id: {type: string}
+        secret: {type: string}
+        openai_url: {type: string}
+        mcp_url: {type: string}
+        a2a_url: {type: string}
     OfferAnswer:
       type: object
       required: [offer, tenant_id, correlation_id]
       properties:
         offer: {$ref: "#/components/schemas/Offer"}
+        customer: {$ref: "#/components/schemas/CustomerAccess"}
         warnings: {type: array, items: {type: string}}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -4084,7 +4121,7 @@ components:
         journal: {type: string, enum: [withheld, full]}
         digest: {type: string, description: Identifies the details.}
         details: {$ref: "#/components/schemas/OfferDetails"}
-        unavailable: {type: boolean, description: "The agent lacks its model, ruleset or only tool. Only in the response for one `agent_id`."}
+        unavailable: {type: boolean, description: "The agent's runs are known to fail. Only in the response for one `agent_id`."}
     PublishedOffersAnswer:
       type: object
       required: [offers, next_cursor, correlation_id]
@@ -4113,6 +4150,7 @@ components:
       type: object
       required: [entries, next_cursor, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: Invalid offers that were left out.}
         entries: {type: array, items: {$ref: "#/components/schemas/CatalogEntry"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         correlation_id: {type: string}
@@ -4136,7 +4174,9 @@ components:
             also: {type: boolean, default: false, description: Adds the partner to the places of an agent id that the tenant has already.}
             announced: {type: boolean, default: false, description: Also accepts the announced terms from their date on.}
             policy_id: {type: string, description: The ruleset that redacts what is sent to this partner; `pol_default` for a new route.}
+            require_receipts: {type: boolean, description: Sets that member of the route.}
             no_redact: {type: boolean, default: false}
+            max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
             expect_terms: {$ref: "../common.yaml#/components/schemas/Terms"}
             expect_announced: {$ref: "../common.yaml#/components/schemas/Terms"}
             expect_digest: {type: string}
@@ -4148,6 +4188,7 @@ components:
       type: object
       required: [used, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: Says if priced runs get no receipts.}
         used:
           type: object
           required: [entry, route]
@@ -4183,6 +4224,8 @@ components:
         terms: {$ref: "../common.yaml#/components/schemas/Terms"}
         announced: {$ref: "#/components/schemas/AnnouncedTerms"}
         redact: {type: string, description: Replaces the route's ruleset for this target; the empty string is none.}
+        max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+        seller_tenant_id: {type: string, description: The tenant of this cluster whose offer the target uses.}
         pinned: {$ref: "#/components/schemas/OfferDetails"}
         tool_id: {type: string, description: The tool that has the pinned details.}
     Route:
@@ -4200,6 +4243,7 @@ components:
           maximum: 86400000
           description: How long a peer may be silent before a run there is given up; 0 waits for the run's own deadline.
         on_lost: {type: string, enum: [fail, replace]}
+        require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
         redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -4228,9 +4272,12 @@ components:
                   local: {type: boolean}
                   weight: {type: integer, minimum: 0, maximum: 1000, default: 1}
                   terms: {$ref: "../common.yaml#/components/schemas/Terms"}
+                  max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
+                  seller_tenant_id: {type: string, description: The tenant of this cluster whose offer the target uses.}
                   pinned: {$ref: "#/components/schemas/OfferDetails"}
                   tool_id: {type: string, description: The tool that has the pinned details.}
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
+            require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
@@ -4367,6 +4414,7 @@ components:
         status: {type: string, enum: [completed, failed, canceled]}
         state: {type: string, enum: [agreed, disputed, unsettled, void, missing], description: It is unsettled until the origin has countersigned. Only a line without a receipt can be missing.}
         dispute: {type: string, description: Why the origin disputes the line.}
+        single_signer: {type: boolean, description: The seller's organisation has made both signatures.}
         adjusted: {type: boolean, description: The cost is what both sides have agreed on after a dispute.}
         prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
     Adjustment:
@@ -4417,6 +4465,7 @@ components:
       properties:
         organization: {type: string}
         trust_domain: {type: string}
+        tenant_id: {type: string, description: Set if both parties are tenants of one cluster.}
         cluster_id: {type: string}
     StatementTotal:
       type: object
@@ -4468,6 +4517,7 @@ components:
       type: object
       required: [month, statements, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: Sellers whose priced runs get no receipts.}
         month: {$ref: "#/components/schemas/StatementMonth"}
         statements:
           type: array
@@ -4488,6 +4538,7 @@ components:
                   missing: {$ref: "#/components/schemas/StatementTotal"}
                   unsettled: {$ref: "#/components/schemas/StatementTotal"}
                   void: {$ref: "#/components/schemas/StatementTotal"}
+              single_signer: {type: boolean, description: The seller's organisation has made both signatures.}
               problems: {type: array, items: {type: string}, description: What is wrong with the ledger now.}
               statement: {$ref: "#/components/schemas/Statement"}
               proposals:
@@ -4563,6 +4614,13 @@ components:
         gossip_keys: {type: array, items: {type: string, format: byte}, description: Secrets.}
         servers: {type: array, items: {type: string}, description: "HOST:PORT of the members' cluster listeners."}
         gossip_seeds: {type: array, items: {type: string}, description: "HOST:PORT of the members' gossip."}
+        drill:
+          type: object
+          description: Present if the cluster is a drill.
+          required: [allow]
+          properties:
+            allow: {type: array, items: {type: string}, description: "What the drill may use."}
+            original_addrs: {type: array, items: {type: string}, description: "HOST:PORT of the copied cluster's members."}
         seal_key: {type: string, format: byte, description: "A secret, and not sent in prod."}
         proof: {type: string, pattern: "^[0-9a-f]{64}$", description: "For a node that joins with a secret: the member's own proof."}
         correlation_id: {type: string}

@@ -151,6 +151,20 @@ paths:
             type: array
             maxItems: 32
             items: {type: string, pattern: "^[^:]{1,128}:.{0,256}$"}
+        - name: forwarded_from
+          in: query
+          description: Only runs that this organisation has forwarded here. A page may be empty and still have a cursor.
+          schema: {type: string}
+        - name: search
+          in: query
+          description: >-
+            Only runs that contain each of these words in their ids, partner, labels, input, output or error. A page examines at most
+            2,000 runs, so it may be empty and still have a cursor.
+          schema: {type: string, maxLength: 256}
+        - name: partner
+          in: query
+          description: Only runs of this buyer, and those forwarded to this organisation. Pages are as with `search`.
+          schema: {type: string}
         - name: failed_calls
           in: query
           description: Only runs with a tool call that has failed, timed out or been denied. A page may be empty and still have a cursor.
@@ -240,6 +254,100 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/run-trends:
+    get:
+      operationId: runTrendsGet
+      tags: [runs]
+      summary: Report the tenant's runs, latency, cost and revenue over time
+      description: Tests are not counted. Cost and revenue need the scope `tenants:admin`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - name: days
+          in: query
+          description: The number of UTC days up to today. One day is reported by hour.
+          schema: {type: integer, minimum: 1, maximum: 31, default: 7}
+        - name: agent_id
+          in: query
+          description: Only this agent.
+          schema: {type: string}
+        - name: buyer
+          in: query
+          description: Only this organisation, or `prg_local/TENANT` for a tenant of this cluster.
+          schema: {type: string}
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The report.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TrendsAnswer"}
+              examples:
+                report: {externalValue: examples/run-trends-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/cluster-activity:
+    get:
+      operationId: clusterActivityGet
+      tags: [runs]
+      summary: Report the totals of all tenants, and each node's load
+      description: It names no tenant, agent or buyer.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - name: days
+          in: query
+          description: The number of UTC days up to today. One day is reported by hour.
+          schema: {type: integer, minimum: 1, maximum: 31, default: 7}
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The report.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterActivityAnswer"}
+              examples:
+                report: {externalValue: examples/cluster-activity-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/runs/{run_id}:
     get:
       operationId: runsGet
@@ -316,6 +424,73 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/runs/{run_id}:resume:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+    post:
+      operationId: runsResume
+      tags: [runs]
+      summary: Continue a failed or canceled run
+      description: The new run continues after the last completed step of that run. It also needs `runs:read`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
+        - $ref: "../common.yaml#/components/parameters/Prefer"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RunResume"}
+            examples:
+              one: {externalValue: examples/runs-resume.request.json}
+      responses:
+        "201":
+          description: The run, queued, or as it is after the wait that `Prefer` asked for.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/runs-resume.response.json}
+        "200":
+          description: The run that this idempotency key made before, as it is now.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            Preference-Applied: {$ref: "../common.yaml#/components/headers/PreferenceApplied"}
+            Idempotent-Replayed: {$ref: "../common.yaml#/components/headers/Replayed"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RunAnswer"}
+              examples:
+                one: {externalValue: examples/runs-resume.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -662,7 +837,11 @@ paths:
         - $ref: "../common.yaml#/components/parameters/IndexHeader"
       responses:
         "200":
-          description: The stream.
+          description: >-
+            The stream. The stream: first `retry: 1000`. Then frames `id: <sequence>`, `event: agentos.event`, `data: <the envelope on
+            one line>`, each with an empty line after it. Pieces of a model's answer on its way are such frames without `id:`, of type
+            `agentos.model.delta`; they are best effort, and never replayed. Where events are no longer kept, a frame `event:
+            agentos.gap` without `id:` says which. A comment keeps a quiet stream open every 3 s.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -671,14 +850,8 @@ paths:
             X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
           content:
             text/event-stream:
-              schema:
-                type: string
-                description: >-
-                  First `retry: 1000`. Then frames `id: <sequence>`, `event: agentos.event`, `data: <the envelope on one line>`,
-                  each with an empty line after it. Pieces of a model's answer on its way are such frames without `id:`, of type
-                  `agentos.model.delta`; they are best effort, and never replayed. Where events are no longer kept, a frame
-                  `event: agentos.gap` without `id:` says which. A comment keeps a quiet stream open every 15 s.
-                x-agentos-event: EventFrame
+              schema: {$ref: "#/components/schemas/EventFrame"}
+              x-agentos-event: EventFrame
               examples:
                 stream: {externalValue: examples/runs-events.response.sse}
         "204":
@@ -1175,6 +1348,10 @@ paths:
         - apiKey: []
       x-agentos-scope: tools:write
       parameters:
+        - name: keep_secrets
+          in: query
+          description: Keep the secrets that the body has as `********`. The tool's URL and other connection settings must be unchanged.
+          schema: {type: boolean, default: false}
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
@@ -2137,6 +2314,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "#/components/parameters/KeepPaused"
         - $ref: "../common.yaml#/components/parameters/IfMatch"
         - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
       requestBody:
@@ -2237,6 +2415,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "#/components/parameters/KeepPaused"
       requestBody:
         required: true
         content:
@@ -2554,6 +2733,46 @@ paths:
               schema: {$ref: "#/components/schemas/MemoryList"}
               examples:
                 memories: {externalValue: examples/memory-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/memory/{ns}:status:
+    get:
+      operationId: memoryStatus
+      tags: [memory]
+      summary: Count the embedded, pending and refused values of a namespace
+      description: Without a connected embedding model, only `values` is counted.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: memory:read
+      parameters:
+        - $ref: "#/components/parameters/Namespace"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The status.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MemoryStatusAnswer"}
+              examples:
+                status: {externalValue: examples/memory-status.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -5155,6 +5374,10 @@ paths:
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
         - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - name: abandon
+          in: query
+          description: Leave the objects of deleted files and unfinished uploads in the bucket, which need not be reachable.
+          schema: {type: boolean, default: false}
       responses:
         "204":
           description: The members store new files again.
@@ -5211,6 +5434,52 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/admin/file-bucket:prune:
+    post:
+      operationId: fileBucketPrune
+      tags: [admin]
+      summary: Remove the objects of deleted files before their grace period ends
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/FileBucketPrune"}
+            examples:
+              one: {externalValue: examples/file-bucket-prune.request.json}
+      responses:
+        "200":
+          description: The bucket. Repeat the call while `more_to_prune` is true.
+          headers:
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/FileBucketAnswer"}
+              examples:
+                one: {externalValue: examples/file-bucket-prune.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/admin/backup:
     post:
       operationId: backupCreate
@@ -5226,6 +5495,10 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - name: allow_incomplete
+          in: query
+          description: Leave out the files that the file bucket doesn't serve, instead of failing. The backup names them.
+          schema: {type: boolean, default: false}
       responses:
         "200":
           description: The copy. One that broke off has fewer bytes than `Content-Length` says.
@@ -5401,7 +5674,10 @@ paths:
               send: {externalValue: examples/a2a-call.request.json}
       responses:
         "200":
-          description: The result or the error of the method, or the events of a task, each as such a response.
+          description: >-
+            The result or the error of the method, or the events of a task, each as such a response. The stream: frames of `data: <a
+            response on one line>`. Those with `id:` say up to where the client knows the run's journal; sent back as `Last-Event-ID`
+            with `SubscribeToTask`, the stream goes on there. A comment keeps a quiet stream open every 15 s.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -5414,12 +5690,8 @@ paths:
               examples:
                 task: {externalValue: examples/a2a-call.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: >-
-                  Frames of `data: <a response on one line>`. Those with `id:` say up to where the client knows the run's journal; sent
-                  back as `Last-Event-ID` with `SubscribeToTask`, the stream goes on there. A comment keeps a quiet stream open every 15 s.
-                x-agentos-event: A2AResponse
+              schema: {$ref: "#/components/schemas/A2AResponse"}
+              x-agentos-event: A2AResponse
               examples:
                 stream: {externalValue: examples/a2a-call.response.sse}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
@@ -5482,6 +5754,35 @@ paths:
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /.well-known/oauth-protected-resource/mcp:
+    get:
+      operationId: mcpResourceMetadata
+      tags: [mcp]
+      summary: Tell MCP clients where to sign in
+      description: Protected resource metadata (RFC 9728). It is 404 unless an issuer has `mcp`.
+      security: []
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The metadata.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            Access-Control-Allow-Origin: {description: Any page may read the metadata., schema: {type: string}}
+            Access-Control-Allow-Methods: {description: For CORS., schema: {type: string}}
+            Access-Control-Allow-Headers: {description: For CORS., schema: {type: string}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ResourceMetadata"}
+              examples:
+                metadata: {externalValue: examples/mcp-resource-metadata.response.json}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
 
   /.well-known/agent-card.json:
     get:
@@ -5606,7 +5907,9 @@ paths:
               call: {externalValue: examples/mcp-call.request.json}
       responses:
         "200":
-          description: The result or the error of the method. For a request with a progress token, a stream of notifications that ends with it.
+          description: >-
+            The result or the error of the method. For a request with a progress token, a stream of notifications that ends with it. The
+            stream: frames with one message each.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -5620,10 +5923,8 @@ paths:
               examples:
                 result: {externalValue: examples/mcp-call.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: Frames with one message each.
-                x-agentos-event: MCPMessage
+              schema: {$ref: "#/components/schemas/MCPMessage"}
+              x-agentos-event: MCPMessage
               examples:
                 stream: {externalValue: examples/mcp-call.response.sse}
         "202":
@@ -5712,6 +6013,11 @@ components:
       required: true
       schema: {$ref: "#/components/schemas/ToolId"}
       example: tool.echo
+    KeepPaused:
+      name: keep_paused
+      in: query
+      description: A paused schedule stays paused. Otherwise a put resumes it.
+      schema: {type: boolean, default: false}
     ScheduleId:
       name: schedule_id
       in: path
@@ -5837,16 +6143,16 @@ components:
             priority:
               type: string
               enum: [low, normal, high]
-              default: normal
-            timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, default: 180000, description: "Counts from `created_at`."}
-            max_steps: {type: integer, minimum: 1, maximum: 1000, default: 30}
-            stream_events: {type: boolean, default: true, description: "Whether pieces of a model's answer are streamed; without them, all else is."}
-            max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
-            max_parallel_calls: {type: integer, minimum: 1, maximum: 16, default: 1, description: How many tool calls of one answer may go on at a time.}
+              x-agentos-default: normal
+            timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, x-agentos-default: 180000, description: "Counts from `created_at`."}
+            max_steps: {type: integer, minimum: 1, maximum: 1000, x-agentos-default: 30}
+            stream_events: {type: boolean, x-agentos-default: true, description: "Whether pieces of a model's answer are streamed; without them, all else is."}
+            max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, x-agentos-default: 0, description: How much time waiting for calls may add to `timeout_ms`.}
+            max_parallel_calls: {type: integer, minimum: 1, maximum: 16, x-agentos-default: 1, description: How many tool calls of one answer may go on at a time.}
             max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations the run and the runs below it may cross. With 2 or more, a partner's agent may subcontract."}
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: What the run and all runs below it may cost.}
             max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: How many tokens they may use.}
-            dry_run: {type: boolean, default: false, description: Only tell what would happen.}
+            dry_run: {type: boolean, x-agentos-default: false, description: Only tell what would happen.}
         conversation:
           type: object
           description: Makes the run a turn of a conversation. Its model gets the messages of the runs before.
@@ -5917,6 +6223,10 @@ components:
           default: []
           maxItems: 128
           items: {$ref: "#/components/schemas/ToolId"}
+        approve_all:
+          type: boolean
+          default: false
+          description: Calls of all tools need an approval, also in child runs.
     Run:
       type: object
       required:
@@ -5978,6 +6288,10 @@ components:
         correlation_id: {type: string, description: Of the request that made it.}
         agent_revisions: {type: array, items: {type: integer, format: int64}, description: "All revisions by which it has worked, in order."}
         candidate: {type: boolean, description: It has its own definition in place of the agent's.}
+        resume_of: {type: string, description: The run that it continues.}
+        input_preview: {type: string, description: "In lists: the first 200 bytes of the input's text."}
+        buyer: {type: string, description: "In lists: the organisation, or `prg_local/TENANT`, that has sent the run or its root run."}
+        resumed_by: {type: string, description: The run that continues it.}
         replay_of: {type: string, description: The run that it replays.}
     ChildRun:
       type: object
@@ -6351,6 +6665,61 @@ components:
                 p95_ms: {type: integer, format: int64, minimum: 0}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    TrendSum:
+      type: object
+      description: The figures of a period, an agent or a buyer.
+      required: [completed, failed, canceled, p50_ms, p95_ms]
+      properties:
+        start: {type: string, format: date-time, description: The start of a period.}
+        id: {type: string, description: "An agent or a buyer. Absent for model calls without an agent, and for the tenant's own use."}
+        completed: {type: integer, format: int64, minimum: 0}
+        failed: {type: integer, format: int64, minimum: 0}
+        canceled: {type: integer, format: int64, minimum: 0}
+        p50_ms: {type: integer, format: int64, minimum: 0, description: "The median time from creation to completion, within 10 %."}
+        p95_ms: {type: integer, format: int64, minimum: 0}
+        cost_usd: {type: number, description: "Absent if zero, for hours, and without the scope `tenants:admin`."}
+        revenue_usd: {type: number, description: Absent like the cost.}
+    Trends:
+      type: object
+      description: Ended runs over time, and for the 20 largest agents and buyers.
+      required: [window, total, series, agents, buyers]
+      properties:
+        window: {type: string, enum: [hour, day]}
+        total: {$ref: "#/components/schemas/TrendSum"}
+        series: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
+        agents: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
+        buyers: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
+    TrendsAnswer:
+      type: object
+      required: [trends, tenant_id, correlation_id]
+      properties:
+        trends: {$ref: "#/components/schemas/Trends"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    NodeLoad:
+      type: object
+      required: [stack_id, workers, running, forwarded]
+      properties:
+        stack_id: {type: string}
+        workers: {type: integer, minimum: 0, description: How many runs it can execute at once.}
+        running: {type: integer, minimum: 0}
+        forwarded: {type: integer, minimum: 0, description: The runs that it follows at their sellers.}
+    ClusterActivity:
+      type: object
+      required: [trends, queued, nodes, has_agents, has_backends]
+      properties:
+        trends: {$ref: "#/components/schemas/Trends"}
+        queued: {type: integer, format: int64, minimum: 0, description: The runs that wait for a worker.}
+        nodes: {type: array, items: {$ref: "#/components/schemas/NodeLoad"}}
+        has_backends: {type: boolean, description: There is a model backend besides the built-in one.}
+        has_agents: {type: boolean, description: "False if there are at most 20 tenants, and none has an agent."}
+    ClusterActivityAnswer:
+      type: object
+      required: [activity, tenant_id, correlation_id]
+      properties:
+        activity: {$ref: "#/components/schemas/ClusterActivity"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
     DryRunAnswer:
       type: object
       x-agentos-example: examples/runs-create-dry-run.response.json
@@ -6452,6 +6821,7 @@ components:
             status: {type: string, enum: [completed, failed, canceled]}
             state: {type: string, enum: [agreed, disputed, unsettled, void], description: It is unsettled until the origin has countersigned.}
             dispute: {type: string, description: Why the origin disputes the line.}
+            single_signer: {type: boolean, description: The seller's organisation has made both signatures.}
             adjusted: {type: boolean, description: The cost is what both sides have agreed on after a dispute.}
             prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
         signatures:
@@ -7023,6 +7393,7 @@ components:
         status: {type: string, enum: [failed]}
         error: {$ref: "#/components/schemas/RunError"}
         fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
+        unreachable: {type: boolean, description: "Of a peer's run or a child run: it ended while nobody worked on a call that it waited for."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunCanceledPayload:
@@ -7033,6 +7404,7 @@ components:
         status: {type: string, enum: [canceled]}
         by: {type: string, nullable: true, description: Who asked.}
         fee_due: {type: boolean, description: "At the origin of a priced run: whether its charge includes the fee."}
+        unreachable: {type: boolean, description: "Of a peer's run or a child run: it ended while nobody worked on a call that it waited for."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
 
@@ -7241,6 +7613,11 @@ components:
       properties:
         agent: {$ref: "#/components/schemas/Candidate"}
         run_request: {type: object, description: The body of a create request., additionalProperties: true}
+    RunResume:
+      type: object
+      description: "`run_options` replace those of the source, except `max_hops`. Limits count only new work."
+      properties:
+        run_options: {$ref: "#/components/schemas/RunDefaults"}
     RunReplay:
       type: object
       properties:
@@ -7272,6 +7649,7 @@ components:
         name: {type: string}
         version: {type: string}
         status: {type: string, enum: [active, inactive, deprecated]}
+        offer_name: {type: string, description: The seller's name for it in the accepted offer.}
         hosted_by:
           type: array
           items:
@@ -7321,7 +7699,7 @@ components:
           type: object
           required: [kind, config]
           properties:
-            kind: {type: string, enum: [http, agent, worker, mcp, a2a, search], description: "`search`: a search of the memory. `http`: an endpoint that receives each call as a POST. `agent`: an agent, called as a child run. `worker`: a queue from which tool workers fetch the calls. `mcp`: an MCP server with all its tools. `a2a`: an external Agent2Agent agent. A program that embeds a node may add kinds."}
+            kind: {type: string, enum: [http, agent, worker, mcp, a2a, search, rest], description: "`rest`: the operations of a REST API. `search`: a search of the memory. `http`: an endpoint that receives each call as a POST. `agent`: an agent, called as a child run. `worker`: a queue from which tool workers fetch the calls. `mcp`: an MCP server with all its tools. `a2a`: an external Agent2Agent agent. A program that embeds a node may add kinds."}
             description: {type: string, maxLength: 4096, description: "What the tool does. The model reads this to decide when to call it. The tools of an MCP server have their own descriptions."}
             input_schema:
               type: object
@@ -7332,9 +7710,10 @@ components:
             approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it."}
             separate_approver: {type: boolean, nullable: true, description: "With `approval: always`: the principal that created the run may not approve its calls. Default: `false`."}
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. Then it ends with `timeout`, and the run continues. Default: until the run's deadline."}
+            retry_for_ms: {type: integer, format: int64, nullable: true, description: "For a tool with a `url`: how long a call is retried while the tool is down, from 0 to 600000. Unless the tool is idempotent, only a call that was never delivered is retried. Default: 30000 for an idempotent tool, otherwise 0."}
             config: {$ref: "#/components/schemas/ToolConfig"}
-            send_caller: {type: boolean, nullable: true, description: "Each call carries the organisation, tenant, principal and user that it is made for. Not for `agent` and `search`. Default: `false`."}
-            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments that the node fills in, and the model doesn't see. Each name maps to `user_id`, `principal_id` or `partner`."}
+            send_caller: {type: boolean, nullable: true, description: "Each call carries the organisation, tenant, principal and user that it is made for. Not for `agent`, `search` and `rest`. Default: `false`."}
+            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments that the node fills in, and the model doesn't see. Each name maps to `user_id`, `principal_id`, `partner` or `origin`."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ToolQueue:
@@ -7343,7 +7722,7 @@ components:
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. The fields of other kinds are ignored, whatever their values."
+      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. The fields of other kinds are ignored, whatever their values, but `rest` refuses them."
       properties:
         queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` behind a tool worker: the queue from which workers fetch the calls. It has 1 to 128 letters, digits, `.`, `_` and `-`."}
         agent_id: {type: string, nullable: true, description: "For `agent`: the agent to call. A route may forward its runs to another organisation."}
@@ -7351,7 +7730,7 @@ components:
         history: {type: boolean, nullable: true, description: "For `agent`: the tool's calls within one run form one conversation. Default: `false`."}
         organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the child run."}
         output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the child run's answer must match. It may have 64 KiB in addition to the rest of `config`."}
-        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `a2a`: the agent's base URL, or the URL of its card. It must not contain a user or password. A private address must be in the node setting `tool-networks`."}
+        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `rest`: the base URL. For `a2a`: the agent's base URL, or the URL of its card. It must not contain a user or password. A private address must be in the node setting `tool-networks`."}
         signing_secret: {type: string, description: "For `http`: the key of the HMAC-SHA256 signature of each request. Responses show it as `********`."}
         headers:
           type: object
@@ -7362,7 +7741,8 @@ components:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept."
+          description: "For `rest`, and `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept. `prompt`: sent with a login; some servers issue a refresh token only with `consent`. `token_url`: the token endpoint for `client_credentials`. `rest` requires both."
+        operations: {type: array, nullable: true, items: {type: object, additionalProperties: true}, description: "For `rest`: 1 to 128 operations, with 256 KiB in addition to the rest of `config`. Each has `name`, `method` and `path` (a URI template), and may have `description`, `input_schema` and `encoding`."}
         max_data_classification: {type: string, nullable: true, description: "For `a2a`, where it is required: runs with a higher data classification can't call the tool. One of `public`, `internal`, `confidential` and `restricted`."}
         region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run that is bound to a region can call the tool only if it is this one."}
         allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: other hosts that the agent's card may name, each as `host` or `host:port`. They receive the `headers` too."}
@@ -7375,7 +7755,7 @@ components:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `mcp`: overrides for single tools, keyed by the server's tool name. Each may set `idempotent`, `approval` and `separate_approver`."
+          description: "For `mcp` and `rest`: overrides for single tools, keyed by the server's tool name. Each may set `idempotent`, `approval` and `separate_approver`."
     Tool:
       type: object
       required: [tool_id, tenant_id, name, kind, description, input_schema, idempotent, config]
@@ -7383,7 +7763,7 @@ components:
         tool_id: {$ref: "#/components/schemas/ToolId"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         name: {type: string, description: "As models see it: the id without `tool.`, with `_` for dots."}
-        kind: {type: string, enum: [builtin, http, agent, mcp, worker, a2a, search]}
+        kind: {type: string, enum: [builtin, http, agent, mcp, worker, a2a, search, rest]}
         description: {type: string}
         input_schema:
           type: object
@@ -7394,8 +7774,9 @@ components:
         updated_at: {type: string, format: date-time, description: Absent if the tool isn't the tenant's own.}
         approval: {type: string, enum: [never, always]}
         separate_approver: {type: boolean}
+        retry_for_ms: {type: integer, format: int64, minimum: 0}
         send_caller: {type: boolean}
-        bind: {type: object, additionalProperties: {type: string, enum: [user_id, principal_id, partner]}}
+        bind: {type: object, additionalProperties: {type: string, enum: [user_id, principal_id, partner, origin]}}
         wait_ms: {type: integer, format: int64, minimum: 1}
         config:
           type: object
@@ -7403,7 +7784,7 @@ components:
           additionalProperties: true
         offers:
           type: array
-          description: The tools of an MCP server, by the definitions that are in use.
+          description: The tools of an MCP server or a REST API, by the definitions that are in use.
           items:
             type: object
             required: [tool_id, name, description]
@@ -7496,7 +7877,15 @@ components:
       required: [tool, tenant_id, correlation_id]
       properties:
         tool: {$ref: "#/components/schemas/Tool"}
-        warnings: {type: array, items: {type: string}, description: "After a put: what may be wrong, such as parts of `input_schema` that inputs are not checked against."}
+        login_status:
+          type: object
+          description: After a get of a tool that uses OAuth.
+          required: [state]
+          properties:
+            state: {type: string, enum: [valid, required, failing]}
+            reason: {type: string}
+            ends_at: {type: string, format: date-time, description: When a login that can't be renewed ends.}
+        warnings: {type: array, items: {type: string}, description: "After a put or a login: what may be wrong, such as parts of `input_schema` that inputs are not checked against."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ToolList:
@@ -7587,6 +7976,7 @@ components:
         bytes: {type: integer, format: int64, minimum: 1}
         sha256: {type: string, pattern: "^[0-9a-f]{64}$"}
         expires_at: {type: string, format: date-time, description: "30 days after its last use. It stays longer while an unfinished run names it."}
+        principal_id: {type: string, description: "The `tenant_member` that owns the file, if any."}
     FileAnswer:
       type: object
       required: [file, tenant_id, correlation_id]
@@ -7710,6 +8100,7 @@ components:
             worker_id: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}$", description: A new one for each start of the worker. It fetches once at a time.}
             start_id: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}$", description: "A random id of this start of the program. With it, any call that got lost on the way is given again; without it, only those of idempotent tools."}
             queue: {$ref: "#/components/schemas/ToolQueue"}
+            list_tools: {type: boolean, default: false, description: Asks for `tools` in the answer.}
             max: {type: integer, minimum: 0, maximum: 25, default: 1, description: How many calls to give at most.}
             wait_ms: {type: integer, format: int64, minimum: 0, maximum: 30000, default: 0, description: How long to wait for something to answer.}
             holding:
@@ -7759,12 +8150,21 @@ components:
             user_id: {type: string}
             agent_id: {type: string}
             via: {type: array, items: {type: string}}
+    QueueTool:
+      type: object
+      description: What a worker learns of a tool whose calls are in its queue.
+      required: [tool_id]
+      properties:
+        tool_id: {$ref: "#/components/schemas/ToolId"}
+        send_caller: {type: boolean, description: As in the tool.}
+        bind: {type: object, additionalProperties: {type: string}, description: As in the tool.}
     ToolsFetchAnswer:
       type: object
       required: [calls, canceled, tenant_id, correlation_id]
       properties:
         calls: {type: array, items: {$ref: "#/components/schemas/FetchedCall"}}
         canceled: {type: array, description: Which of `holding` nobody waits for any more., items: {$ref: "../common.yaml#/components/schemas/Id"}}
+        tools: {type: array, description: "The tools with this queue, if the fetch has `list_tools`.", items: {$ref: "#/components/schemas/QueueTool"}}
         ended: {type: array, description: Which of `sessions` have ended., items: {$ref: "../common.yaml#/components/schemas/Id"}}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
@@ -7803,7 +8203,31 @@ components:
       required: [memories, next_cursor, tenant_id, correlation_id]
       properties:
         memories: {type: array, items: {$ref: "#/components/schemas/Memory"}}
+        embedding_model: {type: string, description: The connected model that embeds the tenant's memory. Absent if only the built-in one does.}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    MemoryStatus:
+      type: object
+      required: [values, embedded, pending, refused]
+      properties:
+        values: {type: integer}
+        embedding_model: {type: string, description: The connected model. Absent if there is none.}
+        embedded: {type: integer, description: Values with a vector of that model.}
+        pending: {type: integer, description: Values that wait for one.}
+        refused: {type: integer, description: "Values with text that get none, because of the model, a ruleset or a quota."}
+        refused_values: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/RefusedValue"}}
+    RefusedValue:
+      type: object
+      required: [key]
+      properties:
+        key: {type: string}
+        source: {type: string, description: The `source` of its metadata.}
+    MemoryStatusAnswer:
+      type: object
+      required: [memory_status, tenant_id, correlation_id]
+      properties:
+        memory_status: {$ref: "#/components/schemas/MemoryStatus"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     MemorySearch:
@@ -7815,7 +8239,7 @@ components:
         filters:
           type: object
           nullable: true
-          description: Members that the metadata must have, with equal values.
+          description: Members that the metadata must have, with equal values. A number or a boolean equals its text.
           additionalProperties: true
         mode:
           type: string
@@ -8141,6 +8565,7 @@ components:
         principal_id: {$ref: "../common.yaml#/components/schemas/Name"}
         principal_type: {type: string, enum: [user, service], default: service}
         display_name: {type: string, maxLength: 256}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles:
           type: array
           nullable: true
@@ -8171,6 +8596,7 @@ components:
         principal_id: {$ref: "../common.yaml#/components/schemas/Name"}
         principal_type: {type: string, enum: [user, service]}
         display_name: {type: string}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
@@ -8186,6 +8612,7 @@ components:
         principal_id: {$ref: "../common.yaml#/components/schemas/Name"}
         principal_type: {type: string, enum: [user, service]}
         display_name: {type: string}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
@@ -8198,6 +8625,7 @@ components:
       required: [key, tenant_id, correlation_id]
       properties:
         key: {$ref: "#/components/schemas/IssuedKey"}
+        warnings: {type: array, items: {type: string}, description: "They name a member's agents that share their memory."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     KeyList:
@@ -8343,6 +8771,12 @@ components:
         warnings: {type: array, items: {type: string}, description: "About the cluster, the leader's background tasks, and the node that is asked."}
         upgrade: {$ref: "#/components/schemas/ClusterUpgrade"}
         run_storage: {$ref: "#/components/schemas/RunStorage"}
+        drill:
+          type: object
+          description: Present if the cluster was restored or recovered as a drill.
+          required: [allow]
+          properties:
+            allow: {type: array, items: {type: string}, description: "What the drill may use, such as `models`."}
         ca: {$ref: "#/components/schemas/ClusterCA"}
     ClusterCA:
       type: object
@@ -8572,6 +9006,13 @@ components:
         idle_timeout_ms: {type: integer, format: int64, minimum: 1}
         model_settings: {type: object, additionalProperties: {$ref: "#/components/schemas/ModelSettings"}}
         models: {type: array, items: {$ref: "#/components/schemas/BackendModel"}}
+        tenants: {type: array, items: {type: string}, description: The tenants to which it belongs. Absent if it is shared.}
+        exclusive: {type: boolean, description: No tenant but its `tenants` can use it.}
+        other_tenants: {type: array, items: {type: string}, description: Only in the answer to a put. The other tenants that can use it.}
+        embedding_models:
+          type: object
+          additionalProperties: {type: string}
+          description: Only in the answer to a put. For each of its tenants that has one, the connected model that embeds its memory.
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
     BackendModel:
@@ -8620,6 +9061,7 @@ components:
               additionalProperties: {type: string}
               description: "Sent with every request. The values are encrypted and never shown. Left out: the headers before it, if the server is the same; an empty object removes them."
             ca_pem: {type: string, nullable: true, description: "Certificates of authorities that are trusted for this backend beside the node's. Left out: those before it, if the server is the same; an empty text removes them."}
+            exclusive: {type: boolean, nullable: true, description: "Whether only the backend's tenants can use it. With it, `tenants` replace the previous ones. Left out: as before, and `tenants` are added."}
             idle_timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long the server may be silent during a call; 10 minutes when left out."}
             model_settings:
               type: object
@@ -8628,7 +9070,7 @@ components:
         tenants:
           type: array
           items: {type: string}
-          description: "Who may use the backend from then on. Left out: the caller's tenant. Others keep what they are entitled to."
+          description: "Who may use the backend from then on, and to whom it belongs. Left out: the caller's tenant may use it. Others keep what they are entitled to, unless it is `exclusive`."
     BackendAnswer:
       type: object
       required: [backend, tenant_id, correlation_id]
@@ -8688,6 +9130,7 @@ components:
         tenant_claim: {type: string, description: "In the place of `tenant_id`: the claim that holds it."}
         principal_claim: {type: string, description: The claim that tells people apart.}
         principal_type: {type: string, enum: [user, service]}
+        agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}, description: They narrow what the roles give.}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
@@ -8710,6 +9153,13 @@ components:
             client_id: {type: string}
             scopes: {type: array, items: {type: string}}
             console_url: {type: string}
+            prompt: {type: string}
+        mcp:
+          type: object
+          required: [url]
+          properties:
+            url: {type: string}
+            scopes: {type: array, items: {type: string}}
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
     IssuerPut:
@@ -8751,6 +9201,22 @@ components:
                   maxItems: 20
                   items: {type: string, minLength: 1, maxLength: 1024}
                   description: Beside `openid` and `profile`. Many issuers refresh a sign-in only with `offline_access`.
+                prompt:
+                  type: string
+                  description: "`consent`, `login` or `select_account`, or several with spaces between them. Some issuers grant `offline_access` only with `consent`."
+            mcp:
+              type: object
+              nullable: true
+              description: Lets MCP clients sign in.
+              required: [url]
+              properties:
+                url: {type: string, maxLength: 1024, description: Where clients reach `/mcp`. A token with only this audience is valid only there.}
+                scopes:
+                  type: array
+                  nullable: true
+                  maxItems: 20
+                  items: {type: string, minLength: 1, maxLength: 256}
+                  description: The scopes that clients request.
             token_file: {type: string, description: "Absolute path of a file, on every node, with a bearer token for reading its documents."}
             rules:
               type: array
@@ -8771,6 +9237,7 @@ components:
                   tenant_claim: {type: string, maxLength: 1024, description: Not for platform admins.}
                   principal_claim: {type: string, maxLength: 1024, default: sub}
                   principal_type: {type: string, enum: [user, service], default: user}
+                  agent_ids: {type: array, maxItems: 200, items: {$ref: "../common.yaml#/components/schemas/Name"}, description: "The agents that the role `tenant_member` may run. That role requires them, and no other takes them."}
                   roles: {type: array, minItems: 1, maxItems: 5, items: {$ref: "../common.yaml#/components/schemas/Role"}}
                   scopes: {type: array, nullable: true, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
                   policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
@@ -8790,6 +9257,14 @@ components:
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    ResourceMetadata:
+      type: object
+      required: [resource, authorization_servers, bearer_methods_supported]
+      properties:
+        resource: {type: string, description: The issuer's `mcp.url`.}
+        authorization_servers: {type: array, items: {type: string}}
+        scopes_supported: {type: array, items: {type: string}}
+        bearer_methods_supported: {type: array, items: {type: string}}
     SignInList:
       type: object
       required: [sign_ins, correlation_id]
@@ -8804,6 +9279,7 @@ components:
               url: {type: string, description: Its discovery document is below it.}
               client_id: {type: string}
               scopes: {type: array, items: {type: string}}
+              prompt: {type: string, description: To send with the authorization request.}
               ca_certificate: {type: string, description: PEM certificates of the authorities of its certificate.}
         correlation_id: {type: string}
     WhoamiAnswer:
@@ -8813,6 +9289,7 @@ components:
         auth: {$ref: "../common.yaml#/components/schemas/Auth"}
         key_id: {type: string, description: Of an API key.}
         expires_at: {type: string, format: date-time, description: Absent if the credential doesn't expire.}
+        budgets: {type: array, items: {$ref: "../common.yaml#/components/schemas/BudgetCounter"}, description: "Those of the principal, also as a user. Absent if none apply."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     TokenExplain:
@@ -8900,6 +9377,7 @@ components:
             at: {type: string, default: "00:00", description: The time of day in UTC from which the intervals are counted.}
             keep_last: {type: integer, minimum: 0, maximum: 10000, description: "How many backups are kept; 0 sets no limit. Without `keep_last` and `keep_days`, 14."}
             keep_days: {type: integer, minimum: 0, maximum: 10000, default: 0, description: For how many days they are kept; 0 sets no limit.}
+            incremental: {type: boolean, default: false, description: "Store each file of the file bucket once, beside the backups, instead of in each."}
     BackupTarget:
       type: object
       required: [name, every_seconds, at, keep_last, keep_days, created_at, updated_at, last_backup, last_failure]
@@ -8922,7 +9400,17 @@ components:
         at: {type: string}
         keep_last: {type: integer}
         keep_days: {type: integer}
-        paused: {type: boolean, description: "The cluster was restored from a backup, and writes none here until the target is put again, or a backup is asked for."}
+        incremental: {type: boolean}
+        paused: {type: boolean, description: "The cluster was restored from a backup, or has found `foreign_backup`. It writes nothing here until the target is put again, or a backup is asked for."}
+        foreign_backup: {type: string, description: "A backup that another copy of this cluster has written to the target. To resume, remove it and ask for a backup."}
+        progress:
+          type: object
+          description: How far a long backup has come in its current phase.
+          required: [phase, bytes, total_bytes]
+          properties:
+            phase: {type: string, description: "`preparing`, `copying_files`, `writing` or `verifying`; more may come."}
+            bytes: {type: integer, format: int64}
+            total_bytes: {type: integer, format: int64}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
         requested_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -8947,6 +9435,8 @@ components:
             time: {$ref: "../common.yaml#/components/schemas/Time"}
             reason: {type: string}
             attempts: {type: integer, description: How many have failed since the last good one.}
+            incomplete_backup: {type: string, description: "The backup that the attempt has written. It has the whole store, but lacks files."}
+            files_lost: {type: boolean, description: "The file bucket has lost those files, so the next attempt waits for the schedule."}
     BackupTargetAnswer:
       type: object
       required: [backup_target, tenant_id, correlation_id]
@@ -8985,6 +9475,12 @@ components:
                 credentials: {type: string, enum: [environment, web_identity], description: "Each member's own credentials, in place of an access key."}
                 encryption: {type: string, enum: [AES256, "aws:kms"], description: "Server-side encryption; the bucket's default when left out."}
                 kms_key_id: {type: string, maxLength: 1024, description: "The key for `aws:kms`."}
+            grace_period_seconds: {type: integer, format: int64, minimum: 1, maximum: 31536000, description: "How long the objects of deleted files stay. Unchanged when left out, and seven days at first."}
+    FileBucketPrune:
+      type: object
+      required: [older_than_seconds]
+      properties:
+        older_than_seconds: {type: integer, format: int64, minimum: 0, maximum: 31536000, description: Only files that were deleted at least this long ago.}
     FileBucket:
       type: object
       required: [s3, folder, files, bytes, embedded_files, unfinished_uploads, pending_deletions, created_at, updated_at]
@@ -9007,6 +9503,10 @@ components:
         embedded_files: {type: integer, description: Files that the members store.}
         unfinished_uploads: {type: integer, description: Uploads and moves that are in progress or were interrupted.}
         pending_deletions: {type: integer, description: Deleted files and uploads whose objects are still there.}
+        reclaimable_bytes: {type: integer, format: int64, description: "Their size. A broken upload counts with its announced size, or else 16 MiB."}
+        grace_period_seconds: {type: integer, format: int64, description: How long their objects stay.}
+        removal_suspended: {type: boolean, description: "Another copy of the cluster may use the bucket, so no object is removed until the next put."}
+        more_to_prune: {type: boolean, description: "Only in the response to a prune that has to be repeated."}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
     FileBucketAnswer:
@@ -9034,7 +9534,7 @@ components:
                 type: object
                 description: An entry without a price for input or output is refused, unless it is one of LiteLLM's list.
                 properties:
-                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, default: 0, description: Left out beside a price for output it is the same as that.}
+                  input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, x-agentos-default: 0, description: Left out beside a price for output it is the same as that.}
                   cached_input_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
                   cache_write_usd_per_million: {type: number, minimum: 0, maximum: 1000000, nullable: true, description: As other input when it is left out.}
                   output_usd_per_million: {type: number, minimum: 0, maximum: 1000000, default: 0}

@@ -62,7 +62,11 @@ paths:
               chat: {externalValue: examples/chat.request.json}
       responses:
         "200":
-          description: 'The answer; with `stream: true` its pieces.'
+          description: >-
+            The answer; with `stream: true` its pieces. The stream: frames `data: <JSON on one line>`, each with an empty line after it,
+            and without `event:` or `id:`. First a piece with `role: "assistant"`, then the pieces of the answer, then one with a
+            `finish_reason`, then with `stream_options.include_usage` one without choices that has the usage. The last frame is `data:
+            [DONE]`, or an error.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -78,13 +82,7 @@ paths:
               examples:
                 chat: {externalValue: examples/chat.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: >-
-                  Frames `data: <JSON on one line>`, each with an empty line after it, and without `event:` or `id:`. First a
-                  piece with `role: "assistant"`, then the pieces of the answer, then one with a `finish_reason`, then with
-                  `stream_options.include_usage` one without choices that has the usage. The last frame is `data: [DONE]`, or
-                  an error.
+              schema: {$ref: "#/components/schemas/ChatStreamEvent"}
               x-agentos-event: ChatStreamEvent
               examples:
                 chat: {externalValue: examples/chat.response.sse}
@@ -183,7 +181,9 @@ paths:
               message: {externalValue: examples/messages.request.json}
       responses:
         "200":
-          description: 'The answer; with `stream: true` its events.'
+          description: >-
+            The answer; with `stream: true` its events. The stream: frames with `event:`, which repeats the `type` of their JSON. The
+            last one is `message_stop` or `error`.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             Request-Id: {$ref: "../common.yaml#/components/headers/AnthropicRequestId"}
@@ -199,9 +199,7 @@ paths:
               examples:
                 message: {externalValue: examples/messages.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: Frames with `event:`, which repeats the `type` of their JSON. The last one is `message_stop` or `error`.
+              schema: {$ref: "#/components/schemas/MessageStreamEvent"}
               x-agentos-event: MessageStreamEvent
               examples:
                 message: {externalValue: examples/messages.response.sse}
@@ -295,7 +293,8 @@ paths:
               response: {externalValue: examples/responses-create.request.json}
       responses:
         "200":
-          description: 'The response; with `stream: true` its events.'
+          description: >-
+            The response; with `stream: true` its events. The stream: frames with `event: <type>` and `data: <JSON on one line>`.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
@@ -310,9 +309,7 @@ paths:
               examples:
                 response: {externalValue: examples/responses-create.response.json}
             text/event-stream:
-              schema:
-                type: string
-                description: 'Frames with `event: <type>` and `data: <JSON on one line>`.'
+              schema: {$ref: "#/components/schemas/ResponseEvent"}
               x-agentos-event: ResponseEvent
               examples:
                 response: {externalValue: examples/responses-create.response.sse}
@@ -1019,12 +1016,229 @@ paths:
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
 
+  /v1/usage/budgets:
+    get:
+      operationId: budgetCountersList
+      tags: [usage]
+      summary: List what principals, users and agents have spent of their budgets
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - {name: per, in: query, description: Only counters of this kind., schema: {type: string, enum: [principal, user, agent]}}
+        - {name: id, in: query, description: "Only this principal, user or agent. It requires `per`.", schema: {type: string}}
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of counters.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BudgetCounterList"}
+              examples:
+                budgets: {externalValue: examples/budget-counters-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/budgets:
+    get:
+      operationId: budgetsList
+      tags: [usage]
+      summary: List the budgets, by id
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of budgets.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BudgetList"}
+              examples:
+                budgets: {externalValue: examples/budgets-list.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/budgets/{budget_id}:
+    parameters:
+      - $ref: "#/components/parameters/BudgetId"
+    get:
+      operationId: budgetsGet
+      tags: [usage]
+      summary: Get one budget
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The budget.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BudgetAnswer"}
+              examples:
+                budget: {externalValue: examples/budgets-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    put:
+      operationId: budgetsPut
+      tags: [usage]
+      summary: Create a budget, or replace it
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/BudgetPut"}
+            examples:
+              budget: {externalValue: examples/budgets-put.request.json}
+      responses:
+        "200":
+          description: The budget, replaced.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BudgetAnswer"}
+              examples:
+                budget: {externalValue: examples/budgets-put.response.json}
+        "201":
+          description: The budget, new.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            ETag: {$ref: "../common.yaml#/components/headers/Edition"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BudgetAnswer"}
+              examples:
+                budget: {externalValue: examples/budgets-put.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+    delete:
+      operationId: budgetsDelete
+      tags: [usage]
+      summary: Delete a budget
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tenants:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IfMatch"
+      responses:
+        "204":
+          description: It is gone.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "412": {$ref: "../common.yaml#/components/responses/PreconditionFailed"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
 components:
   securitySchemes:
     bearer: {$ref: "../common.yaml#/components/securitySchemes/bearer"}
     apiKey: {$ref: "../common.yaml#/components/securitySchemes/apiKey"}
 
   parameters:
+    BudgetId: {name: budget_id, in: path, required: true, description: The budget's name., schema: {$ref: "../common.yaml#/components/schemas/Id"}}
     BillOnceKey:
       name: Idempotency-Key
       in: header
@@ -2370,12 +2584,62 @@ components:
         total_tokens: {type: integer, format: int64, minimum: 0}
         cost_usd: {type: number, minimum: 0, description: "At most 9 decimals."}
         estimated: {type: boolean, description: "Some of it was estimated."}
+    BudgetRule:
+      type: object
+      description: A budget for a principal, a user or an agent.
+      required: [budget_id, tenant_id, per, max_cost_usd, window, created_at, updated_at]
+      properties:
+        budget_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        per: {type: string, enum: [principal, user, agent]}
+        id: {type: string, maxLength: 256, description: "One principal, user or agent. Without it, each has this amount."}
+        max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: Zero refuses all paid calls.}
+        window: {type: string, enum: [minute, hour, day, month]}
+        created_at: {type: string, format: date-time}
+        updated_at: {type: string, format: date-time}
+    BudgetPut:
+      type: object
+      required: [budget]
+      properties:
+        budget:
+          type: object
+          required: [per, max_cost_usd, window]
+          properties:
+            per: {type: string, enum: [principal, user, agent]}
+            id: {type: string, maxLength: 256, description: "One principal, user or agent. Without it, each has this amount."}
+            max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: Zero refuses all paid calls.}
+            window: {type: string, enum: [minute, hour, day, month]}
+    BudgetAnswer:
+      type: object
+      required: [budget, tenant_id, correlation_id]
+      properties:
+        budget: {$ref: "#/components/schemas/BudgetRule"}
+        warnings: {type: array, items: {type: string}, description: "After a put: why the budget may have no effect."}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    BudgetList:
+      type: object
+      required: [budgets, next_cursor, tenant_id, correlation_id]
+      properties:
+        budgets: {type: array, items: {$ref: "#/components/schemas/BudgetRule"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    BudgetCounterList:
+      type: object
+      required: [counters, next_cursor, tenant_id, correlation_id]
+      properties:
+        counters: {type: array, items: {$ref: "../common.yaml#/components/schemas/BudgetCounter"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
     Budget:
       type: object
       description: A budget in its current window. What is spent and what is reserved stand apart.
       required: [level, unit, window, limit, spent, reserved, resets_at]
       properties:
-        level: {type: string, enum: [tenant]}
+        level: {type: string, enum: [tenant, grant]}
+        seller_tenant_id: {type: string, description: The tenant of this cluster that has set a grant's budget.}
         unit: {type: string, enum: [tokens, usd]}
         window: {type: string, enum: [minute, hour, day, month]}
         limit: {type: number, minimum: 0}
