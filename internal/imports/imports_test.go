@@ -48,7 +48,7 @@ var importers = []struct{ library, pkg, why string }{
 	{"github.com/rogpeppe/go-internal/diff", "internal/jsondiff", "the command line and the console show the same differences"},
 }
 
-// shared are the packages of tests that any test may use, since they import nothing of this module.
+// shared are the packages of tests that any test may use, since they import nothing of the product.
 var shared = []string{"tests/vendors", "tests/ports", "tests/seed", "tests/form", "tests/mcpserver", "tests/a2aserver", "tests/s3server", "tests/collector", "tests/issuer", "tests/harness"}
 
 func TestDirection(t *testing.T) {

@@ -27,6 +27,7 @@ type file struct {
 	lines   int
 	imports []string
 	ast     *ast.File
+	names   *token.FileSet // resolves the positions in ast
 }
 
 // parse returns all Go files of the module. The tests share them, and must not change them.
@@ -52,7 +53,7 @@ var parsed = sync.OnceValues(func() (files []file, err error) {
 		if err != nil {
 			return err
 		}
-		f := file{path: name, dir: path.Dir(name), test: strings.HasSuffix(name, "_test.go"), ast: tree}
+		f := file{path: name, dir: path.Dir(name), test: strings.HasSuffix(name, "_test.go"), ast: tree, names: names}
 		f.lines = names.File(tree.Pos()).LineCount()
 		for _, spec := range tree.Imports {
 			if imported, err := strconv.Unquote(spec.Path.Value); err == nil {
