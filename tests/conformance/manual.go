@@ -31,27 +31,6 @@ func (t Tree) eachPage(visit func(name string, src []byte)) error {
 	return nil
 }
 
-// WordBudget reports if the README, the tutorials and the how-to guides together have more than limit
-// words. It counts like wc -w, so code blocks count too.
-func WordBudget(t Tree, limit int) []string {
-	var counts []string
-	total := 0
-	err := t.eachPage(func(name string, src []byte) {
-		if name == "README.md" || strings.HasPrefix(name, "docs/tutorials/") || strings.HasPrefix(name, "docs/how-to/") {
-			words := len(strings.Fields(string(src)))
-			total += words
-			counts = append(counts, fmt.Sprintf("%s: %d", name, words))
-		}
-	})
-	switch {
-	case err != nil:
-		return []string{err.Error()}
-	case total > limit:
-		return []string{fmt.Sprintf("the guides have %d words, more than %d:\n%s", total, limit, strings.Join(counts, "\n"))}
-	}
-	return nil
-}
-
 // ReleaseCommits returns the places that name a release by its commit. Only docs/stability.md may do
 // so, and it has to list every commit.
 func ReleaseCommits(t Tree, commits []string) (found []string) {

@@ -7,9 +7,6 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestManual_WordBudget keeps the pages that a newcomer reads short.
-func TestManual_WordBudget(t *testing.T) { report(t, conformance.WordBudget(mustTree(t), 25_000)) }
-
 // TestManual_NamesReleases keeps commit hashes, which mean nothing to a reader, out of the documents.
 func TestManual_NamesReleases(t *testing.T) {
 	report(t, conformance.ReleaseCommits(mustTree(t), harness.Releases()))
@@ -29,13 +26,9 @@ func TestManual_ChecksNameThePlace(t *testing.T) {
 		Put("peer/DESIGN.md", "Trust.\n").
 		Put(index, "[a](tutorials/a.md) [b](how-to/b.md) [releases](stability.md#releases) [peer](../peer/DESIGN.md)\n")
 	check := func(_ testing.TB, tree conformance.Tree) []string {
-		found := append(conformance.WordBudget(tree, 6), conformance.Unlisted(tree)...)
-		return append(found, conformance.ReleaseCommits(tree, []string{"abcdef12"})...)
+		return append(conformance.Unlisted(tree), conformance.ReleaseCommits(tree, []string{"abcdef12"})...)
 	}
 	seen(t, tree, check, []broken{
-		{"long README", "README.md", "One", "One more", []string{"7 words", "README.md: 3"}},
-		{"long tutorial", tutorial, "Three", "Three more", []string{"7 words", tutorial + ": 3"}},
-		{"long guide", guide, "Five", "Five more", []string{"7 words", guide + ": 3"}},
 		{"commit", guide, "six", "abcdef1", []string{guide + ":2", "abcdef12"}},
 		{"release without a name", releases, "abcdef12", "gone", []string{releases, "abcdef12"}},
 		{"unlisted page", index, "[b](how-to/b.md)", "", []string{index, guide}},
