@@ -50,6 +50,13 @@ func newBusyNode(t *testing.T, h *world) *busyNode {
 	}
 	ledger := model.NewLedger(n, model.Define(n.registry))
 	n.g = modeltest.MustGateway(t, model.Options{Providers: []model.Provider{backend}, Budget: ledger})
+
+	// Load the model list before the first call. The bubble's clock stands still, so a list that one
+	// caller loads counts as older than the other's call, which then waits a second to query again.
+	if _, err := n.g.Models(t.Context(), h.tenant); err != nil {
+		t.Fatal(err)
+	}
+
 	return n
 }
 
@@ -126,14 +133,12 @@ func (n *busyNode) work(h *world, count int) (err error) {
 // warm makes calls until the node has a block.
 func (n *busyNode) warm(t *testing.T, h *world) {
 	t.Helper()
-	// Calls are counted by the second, so the end of one may split the first 130.
-	began, err := time.Now(), n.work(h, 130)
-	if err == nil && n.blocks.Load() == 0 {
-		err = n.work(h, 200)
-	}
-	if err != nil || n.blocks.Load() == 0 {
+
+	began := time.Now()
+	if err := n.work(h, 130); err != nil || n.blocks.Load() == 0 {
 		t.Fatalf("after %v: got %d commands for blocks and the error %v, want a block", time.Since(began), n.blocks.Load(), err)
 	}
+
 	for before := int64(-1); before != n.others.Load(); {
 		before = n.others.Load()
 		if err := n.call(h.caller(), "hi"); err != nil {
