@@ -29,8 +29,11 @@ func TestDiverged(t *testing.T) {
 	c.AwaitVoters(t, 2)
 	lost := tn.Create(t, "/say lost", nil)
 	tn.Journal(t, lost)
+
+	copied.Kill(t) // first, so that odd can win no further election
+	lostTerm := c.Describe(t, 0).Int("cluster.term")
 	odd.Kill(t)
-	copied.Kill(t)
+
 	if err := os.RemoveAll(copied.DataDir); err != nil {
 		t.Fatal(err)
 	}
@@ -39,6 +42,10 @@ func TestDiverged(t *testing.T) {
 	copied.Launch(t)
 	absent.AwaitReady(t)
 	copied.AwaitReady(t)
+
+	// Raft prefers the log that ends in the later term. After elections that the others have missed,
+	// which a busy machine causes, odd could become their leader, and they would diverge instead.
+	commitAfterTerm(t, c, absent, lostTerm)
 
 	for _, start := range []string{"first start", "restart"} {
 		odd.Launch(t)
@@ -76,6 +83,29 @@ func TestDiverged(t *testing.T) {
 	odd.Launch(t)
 	odd.AwaitReady(t)
 	tn.Journal(t, lost)
+}
+
+// commitAfterTerm transfers the leadership until n is in a later term than the given one, and then
+// commits an entry.
+func commitAfterTerm(t *testing.T, c *harness.Cluster, n *harness.Node, term int64) {
+	t.Helper()
+	admin := n.Client(c.AdminKey(t))
+	defer admin.Close()
+
+	var current int64
+	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
+		current = admin.Do(t, "GET", "/v1/admin/cluster", nil).Int("cluster.term")
+		if current > term {
+			return true
+		}
+
+		admin.Do(t, "POST", "/v1/admin/cluster:transfer-leader", nil)
+		return false
+	}) {
+		t.Fatalf("the term at %s: got %d, want more than %d", n.Name, current, term)
+	}
+
+	c.Token(t) // a write that waits for a leader
 }
 
 func copyTree(t *testing.T, from, to string) {
