@@ -25,14 +25,18 @@ func TestMachines_Life(t *testing.T) {
 	kept := tn.Create(t, "kept", nil)
 	tn.Journal(t, kept)
 
-	agentos := func(h *harness.Host, args ...string) harness.Outcome {
+	try := func(h *harness.Host, args ...string) harness.Outcome {
 		t.Helper()
 		key := filepath.Join(t.TempDir(), "key")
 		if err := os.WriteFile(key, []byte(c.AdminKey(t)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		argv := append([]string{suite.Binary(t)}, args...)
-		out := h.Run(t, 2*time.Minute, t.TempDir(), nil, append(argv, "--api-url", "http://127.0.0.1:8420", "--key-file", key)...)
+		return h.Run(t, 2*time.Minute, t.TempDir(), nil, append(argv, "--api-url", "http://127.0.0.1:8420", "--key-file", key)...)
+	}
+	agentos := func(h *harness.Host, args ...string) harness.Outcome {
+		t.Helper()
+		out := try(h, args...)
 		if out.Code != 0 {
 			t.Fatalf("agentos %v: exit code %d\n%s\n%s", args, out.Code, out.Stdout, out.Stderr)
 		}
@@ -69,7 +73,7 @@ func TestMachines_Life(t *testing.T) {
 	joined := c.AddNodeOn(t, network.AddHost(t), "stk_n4")
 	agentos(network.Hosts[1], "cluster", "remove", "stk_n1", "--yes-really")
 	writes("one replaced", joined)
-	agentos(network.Hosts[3], "cluster", "status")
+	statusWithLeader(t, func() harness.Outcome { return try(network.Hosts[3], "cluster", "status") })
 	c.AwaitVoters(t, 3)
 
 	// A removed node stays out, although it still has all its files and its certificate.

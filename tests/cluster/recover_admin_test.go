@@ -40,8 +40,8 @@ func TestAdmin_Recover(t *testing.T) {
 	if record.Str("records.0.principal") != "operator/"+at.Name || record.At("records.0.details.emergency") != true {
 		t.Errorf("the audit log of the platform doesn't tell of an emergency: %s", record.Body)
 	}
-	agentos(t, "admin", "status", "--data-dir", at.DataDir)
-	if out := agentos(t, "cluster", "status", "--data-dir", at.DataDir); !strings.Contains(out, at.Name) {
+	statusOutput(t, "admin", "--data-dir", at.DataDir)
+	if out := statusOutput(t, "cluster", "--data-dir", at.DataDir); !strings.Contains(out, at.Name) {
 		t.Errorf("cluster status through the data directory:\n%s", out)
 	}
 	t.Run("as another user", func(t *testing.T) { refusedToOthers(t, at.DataDir) })
