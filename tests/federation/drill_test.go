@@ -130,7 +130,10 @@ func newProduction(t *testing.T) *production {
 	server := &http.Server{Handler: &p.outside}
 	go func() { _ = server.Serve(ln) }()
 	t.Cleanup(func() { server.Close() })
-	p.args = []string{"--tool-networks=10.99.0.254", "--otlp-endpoint=" + switchURL}
+
+	// A node that loses its session between recording a tool call and sending it never makes that
+	// call. With the fast timing's TTL of 3 s, a short stall of a busy machine would be enough.
+	p.args = []string{"--tool-networks=10.99.0.254", "--otlp-endpoint=" + switchURL, "--session-ttl=1m"}
 	p.market = marketOn(t, p.network, suite.Binary(t), suite.Binary(t), 3, p.args...)
 	first, key := p.globex.Nodes[0], p.globex.AdminKey(t)
 	p.seller.Root.Want(t, 201, "PUT", "/v1/admin/backends/remote", harness.JSON(`{"backend":{"kind":"vllm","url":"%s/v1"}}`, switchURL))
@@ -311,9 +314,7 @@ func TestDrill_BesideProduction(t *testing.T) {
 	}
 	for runID, order := range orders {
 		run := await(t, p.seller.Client, runID, final)
-		// If the machine stalls between recording a call and sending it, the call is not repeated.
-		unknown := strings.Contains(run.Str("run.output.text"), `"outcome":"unknown"`)
-		if got := p.outside.with(" /pay ", order); len(got) > 1 || len(got) == 0 && !unknown {
+		if got := p.outside.with(" /pay ", order); len(got) != 1 {
 			t.Errorf("calls for the order %s: got %q, want one; output %v, error %v", order, got, run.At("run.output"), run.At("run.error"))
 		}
 	}
