@@ -94,7 +94,7 @@ only retention deletes runs.
 
 On a terminal, tables fit the screen, from 80 columns on. Empty columns are hidden, and so are less important ones if there is
 no room; long names and texts move below their row. In a pipe or a file, a table has all its columns in a fixed order,
-and nothing is shortened.
+and nothing is shortened. The exception is the summary of ` + "`peers get`" + `, which fits 80 columns unless you add ` + "`--all`" + `.
 
 By default, a command takes the node's URL and a key with the necessary role from the ` + "`access.json`" + ` that ` + "`agentos up`" + ` wrote to
 the state directory. ` + "`--api-url`" + `, ` + "`--key-file`" + ` and ` + "`--ca-file`" + ` name any other node, key and CA. Without a flag, the

@@ -76,7 +76,7 @@ func TestRuns_away(t *testing.T) {
 // Requirements: P3.
 func TestPeers_usable(t *testing.T) {
 	const peer = `{"stack_id":"stk_g","organization":"globex","source":"peering","peering_id":"prg_1","state":"%s","reachable":%s,"agreement":{"usable":true},
-		"capabilities":{"grants":[{"tenant_id":"tnt_a","local_tenant_id":"tnt_b","scopes":["runs:create"],"agents":["agt_x"],"quotas":{"max_concurrent_runs":5},"max_data_classification":"internal"}]}}`
+		"capabilities":{"grants":[{"tenant_id":"tnt_a","local_tenant_id":"tnt_b","scopes":["runs:create","runs:read"],"agents":["agt_x"],"quotas":{"max_concurrent_runs":5},"max_data_classification":"internal"}]}}`
 	for _, c := range []struct{ state, reachable, usable, ping string }{
 		{"admitted", "true", "yes", "No way"},
 		{"admitted", "false", "no", "No way"},
@@ -95,8 +95,9 @@ func TestPeers_usable(t *testing.T) {
 		if _, voice, code := told(t, node, "peers", "ping", "stk_g"); code != cli.ExitUnreachable || !strings.Contains(voice, c.ping) {
 			t.Errorf("%+v: exit code %d, %s", c, code, voice)
 		}
-		if out, _, _ = told(t, node, "peers", "show", "stk_g"); !strings.Contains(out, "to act as tnt_b: runs:create agents=agt_x max-runs=5 max-class=internal\n") {
-			t.Errorf("the grant is shown as\n%s", out)
+		const grant = "their tnt_b may run agt_x scopes runs:create, runs:read limits max-runs=5 max-class=internal"
+		if out, _, _ = told(t, node, "peers", "show", "stk_g"); !strings.Contains(squeeze(out), grant) {
+			t.Errorf("got\n%s\nwant %q", out, grant)
 		}
 	}
 }

@@ -210,8 +210,8 @@ func (s *shop) checkBurst(t *testing.T) {
 func (s *shop) checkSummary(t *testing.T) {
 	eventuallySays(t, "agt_s", printed(t, s.acme.Nodes[0], s.buyer.Key, "peers list"))
 	got := eventuallySays(t, "globex/agt_s", printed(t, s.acme.Nodes[0], s.buyer.Key, "peers get globex"))
-	if strings.Count(got, "\n") > 30 || !strings.HasPrefix(got, "usable") {
-		t.Errorf("got %s, want at most 30 lines, and health first", got)
+	if strings.Count(got, "\n") > 40 || !strings.HasPrefix(got, "organisation") {
+		t.Errorf("got %s, want at most 40 lines, and the name first", got)
 	}
 }
 

@@ -70,7 +70,7 @@ func TestPairing_DocumentToTheEnd(t *testing.T) {
 
 	// Look at the peers.
 	acme.prints([]string{"stk_globex globex local peering admitted true yes"}, sales, "peers", "list")
-	acme.prints([]string{"usable yes\n", "agreed contract 1.2\n", agreedFeatures, "\nagents " + summarizer, "supports runs_forward yes\n"}, sales, "peers", "show", "stk_globex", "--all")
+	acme.prints([]string{"usable yes\n", "agreed protocol contract 1.2, API v1\n", agreedFeatures, "\nagents " + summarizer}, sales, "peers", "show", "stk_globex", "--all")
 	acme.prints([]string{"differs"}, sales, "peers", "compare", "stk_acme", "stk_globex")
 	acme.prints([]string{"stk_globex of globex responded at TCP " + globex.host.Addr + ":8421"}, key, "peers", "ping", "stk_globex")
 

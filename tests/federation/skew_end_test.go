@@ -23,7 +23,7 @@ func TestSkew_FinalAck(t *testing.T) {
 		h.pair(s)
 	}
 	h.shows(knows, "\nagreed features events_ingest, events_stream, final_ack, origin_run_ids, runs_forward, tenant_isolation\n")
-	h.shows(plain, "\nusable yes", "\nfinal_ack not supported by the peer\n")
+	h.shows(plain, "\nusable yes", "\nmissing final_ack: not supported by the peer\n")
 	run := func(s *stub) (id, end string) {
 		t.Helper()
 		h.goesThrough(s)

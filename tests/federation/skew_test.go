@@ -167,7 +167,7 @@ func TestSkew_Versions(t *testing.T) {
 	}
 
 	s := stubs["newer"]
-	h.shows(s, "\nreachable yes", "\nusable yes", "\nagreed contract 1.2\n", "\nspeaks contract 1.2 to 1.3\n", "\nsupports time_travel yes\n", "\nlimit max_dreams 3\n")
+	h.shows(s, "\nreachable yes", "\nusable yes", "\nagreed protocol contract 1.2, API v1\n", "\nspeaks contract 1.2 to 1.3\n", "\nalso supports time_travel, tool_hosting\n", "\nlimit max_dreams 3\n")
 	h.explains(s, "target stk_newer\n", "stk_newer newer yes live The node is healthy")
 	for i, e := range h.goesThrough(s) {
 		if mood := e.Str("mood"); i >= 2 && mood != "good" {
@@ -178,7 +178,7 @@ func TestSkew_Versions(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"lean", "dotted"} {
-		h.shows(stubs[name], "\nusable yes", "\nagreed contract 1.2\n", "\nagreed features events_stream, origin_run_ids, runs_forward, tenant_isolation\n", "\nevents_ingest not supported by the peer\n")
+		h.shows(stubs[name], "\nusable yes", "\nagreed protocol contract 1.2, API v1\n", "\nagreed features events_stream, origin_run_ids, runs_forward, tenant_isolation\n", "\nmissing events_ingest: not supported by the peer\n")
 		h.explains(stubs[name], "target stk_"+name+"\n")
 		h.goesThrough(stubs[name])
 	}
@@ -189,7 +189,7 @@ func TestSkew_Versions(t *testing.T) {
 		{"apart", "no", "tenant_isolation", "agreement:stk_apart", "not supported by the peer", "agreement", "Negotiation with the peer failed: tenant_isolation (not supported by the peer)."},
 	} {
 		s := stubs[c.name]
-		h.shows(s, "\nreachable yes", "\nusable "+c.usable, "\n"+c.lacks+" "+c.why+"\n")
+		h.shows(s, "\nreachable yes", "\nusable "+c.usable, "\nmissing "+c.lacks+": "+c.why+"\n")
 		h.explains(s, "target none\n", "stk_"+c.name+" "+c.name+" no "+c.check+" "+c.detail)
 		h.refused(s, c.missing, c.detail)
 	}

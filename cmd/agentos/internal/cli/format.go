@@ -91,10 +91,30 @@ func PeerState(p *client.KnownPeer) string {
 		return "unknown"
 	case !p.Agreement.Usable:
 		return "not usable"
+	case LacksRunGrant(p):
+		return "no grant"
 	case p.Idle:
 		return "usable " + PeerAge(p)
 	}
 	return "usable"
+}
+
+// LacksRunGrant reports whether a peer has reported its grants, and none of them lets the caller run
+// an agent. Members of the caller's own cluster need no grant.
+func LacksRunGrant(p *client.KnownPeer) bool {
+	if p.Source == "member" || p.Capabilities == nil || p.Capabilities.Grants == nil {
+		return false
+	}
+
+	return !slices.ContainsFunc(p.Capabilities.Grants, func(g client.Grant) bool { return AllowsRuns(&g) })
+}
+
+// AllowsRuns reports whether a grant has the scopes that a forwarded run needs, and at least one agent.
+func AllowsRuns(g *client.Grant) bool {
+	hasScopes := slices.Contains(g.Scopes, "runs:create") && slices.Contains(g.Scopes, "runs:read")
+	hasAgents := g.Agents == nil || len(g.Agents) > 0
+
+	return hasScopes && hasAgents
 }
 
 // PeerAge returns how old the information about a peer is.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -55,6 +56,15 @@ func newTable(w io.Writer, heads ...string) *Table {
 	for _, h := range heads {
 		t.Heads = append(t.Heads, strings.ToUpper(h))
 	}
+	return t
+}
+
+// NewReportTable is like NewTable for a report that only people read: outside a terminal, it is laid
+// out for 80 columns.
+func (a *App) NewReportTable(heads ...string) *Table {
+	t := newTable(a.Out, heads...)
+	t.screen = cmp.Or(t.screen, 80)
+
 	return t
 }
 

@@ -293,6 +293,11 @@ func grantTerms(g *client.Grant) string {
 	if g.Agents != nil {
 		parts = append(parts, "agents="+cmp.Or(strings.Join(g.Agents, ","), "(none)"))
 	}
+	return strings.Join(append(parts, grantLimits(g)...), " ")
+}
+
+// grantLimits returns a grant's limits, named like the flags that set them.
+func grantLimits(g *client.Grant) (parts []string) {
 	if g.Quotas != nil && g.Quotas.MaxConcurrentRuns != nil {
 		parts = append(parts, fmt.Sprintf("max-runs=%d", *g.Quotas.MaxConcurrentRuns))
 	}
@@ -300,7 +305,7 @@ func grantTerms(g *client.Grant) string {
 	if g.MaxDataClassification != "" {
 		parts = append(parts, "max-class="+g.MaxDataClassification)
 	}
-	return strings.Join(parts, " ")
+	return parts
 }
 
 func peeringRevokeCommand(a *cli.App) *cobra.Command {

@@ -1,13 +1,9 @@
 package peers
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"math"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -32,7 +28,7 @@ node knows; ping and check contact the peer, and get asks it for the titles of i
 A peer is named ORG/NODE, ORG for that organisation's most available node, or NODE if no other organisation has a node of that name.`,
 			Example: "  agentos peers list\n  agentos peers get globex\n  agentos peers compare globex/agentos-0 initech/agentos-0",
 		},
-		peersListCommand(a), peersShowCommand(a), peersCompareCommand(a), peersPingCommand(a), peersCheckCommand(a),
+		peersListCommand(a), peersGetCommand(a), peersCompareCommand(a), peersPingCommand(a), peersCheckCommand(a),
 	)
 }
 
@@ -60,89 +56,11 @@ func peersListCommand(a *cli.App) *cobra.Command {
 	return list.Command(a, &cobra.Command{
 		Use: "list", Short: "List known nodes, and addresses that don't respond",
 		Long: `List the known nodes: those of this cluster and of paired organisations, with their states and
-capabilities. Runs can go to a node that is usable. Organisations that a partner introduces come last, in the state
-seen; "peerings request" asks one of them for a peering. Addresses that don't respond are named below.`,
+capabilities. Runs can go to a node that is usable: it responds, is compatible, and has granted you runs.
+Organisations that a partner introduces come last, in the state seen; "peerings request" asks one of them for a peering.
+Addresses that don't respond are named below.`,
 		Example: "  agentos peers list\n  agentos peers list --output json",
 	})
-}
-
-func peersShowCommand(a *cli.App) *cobra.Command {
-	var all bool
-	cmd := &cobra.Command{
-		Use:   "get PEER",
-		Short: "Show a peer's health and offers, and what it lacks",
-		Long: `Show whether a peer can take runs, its offers and grants, and the features that it lacks, as it last reported them.
-"peers check" tests whether its offers can be served. PEER is ORG, ORG/NODE or NODE. The exit code is 0 whatever it shows.`,
-		Example: "  agentos peers get globex\n  agentos peers get globex/stk_globex_node_01 --output json",
-		Args:    cli.ExactArgs(1, "one peer"),
-		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
-			p, err := getPeer(cmd.Context(), a, c, args[0])
-			if err != nil {
-				return err
-			}
-			if a.Output == "json" {
-				return a.PrintJSON(c.Body())
-			}
-			if !all && p.Card == nil {
-				return showSummary(cmd.Context(), a, c, p)
-			}
-			t := a.NewTable()
-			for _, f := range facts(p) {
-				t.Row(f.name, f.value)
-			}
-			if err := t.Flush(); err != nil {
-				return err
-			}
-			if err := showOffers(cmd.Context(), a, c, p, math.MaxInt); err != nil {
-				return err
-			}
-			return showMissing(a, p)
-		}),
-	}
-	cmd.Flags().BoolVar(&all, "all", false, "show every offer, grant, feature and limit")
-	return cmd
-}
-
-// showSummary prints a peer's health, its first offers and its main facts, in at most 30 lines.
-func showSummary(ctx context.Context, a *cli.App, c *cli.Conn, p *client.KnownPeer) error {
-	const maxOffers, maxGrants, maxValue = 8, 3, 120
-	list := facts(p)
-	if p.Agreement != nil {
-		var missing []string
-		for _, m := range p.Agreement.Missing {
-			missing = append(missing, m.Name)
-		}
-		list = append(list, fact{"missing", set(missing)})
-	}
-	section := func(limit int, names ...string) error {
-		t := a.NewTable()
-		for _, name := range names {
-			rows := slices.DeleteFunc(slices.Clone(list), func(f fact) bool { return f.value == "" || !strings.HasPrefix(f.name, name) })
-			for _, f := range rows[:min(len(rows), maxGrants)] {
-				t.Row(f.name, cli.Truncate(f.value, limit))
-			}
-			if len(rows) > maxGrants {
-				t.Row(name, fmt.Sprintf("%d more; see --all", len(rows)-maxGrants))
-			}
-		}
-		return t.Flush()
-	}
-	err := cmp.Or(section(4*maxValue, "usable", "reachable", "ready", "state", "last seen"), showOffers(ctx, a, c, p, maxOffers))
-	fmt.Fprintln(a.Out)
-	return cmp.Or(err, section(maxValue, "organisation", "stack", "version", "federation listener", "agents", "grants", "missing"))
-}
-
-// showMissing prints what a peer doesn't offer.
-func showMissing(a *cli.App, p *client.KnownPeer) error {
-	if p.Agreement == nil || len(p.Agreement.Missing) == 0 {
-		return nil
-	}
-	fmt.Fprintln(a.Out)
-	t := a.NewTable("missing", "reason")
-	for _, m := range p.Agreement.Missing {
-		t.Row(m.Name, m.Reason)
-	}
-	return t.Flush()
 }
 
 func peersPingCommand(a *cli.App) *cobra.Command {
@@ -205,37 +123,4 @@ func getPeer(ctx context.Context, a *cli.App, c *cli.Conn, name string) (*client
 			cli.Escape(name), cli.Escape(p.FullName()), cli.Escape(fault.Enumerate(p.Namesakes)))
 	}
 	return p, err
-}
-
-// titlesPatience limits how long "peers get" waits for the titles of offers.
-const titlesPatience = 3 * time.Second
-
-// showOffers prints the offers that a peer has reported. Reports have no titles, so it asks the
-// catalog of each tenant for them, and does without if the peer doesn't answer or the key may not.
-func showOffers(ctx context.Context, a *cli.App, c *cli.Conn, p *client.KnownPeer, limit int) error {
-	if p.Capabilities == nil || len(p.Capabilities.Offers) == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, titlesPatience)
-	defer cancel()
-	titles := make(map[[2]string]string) // by tenant and agent
-	var asked []string
-	fmt.Fprintln(a.Out)
-	t := a.NewTable("offer", "title", "price", "for tenant")
-	for i, o := range p.Capabilities.Offers {
-		if i == limit {
-			t.Row(fmt.Sprintf("%d more; see --all", len(p.Capabilities.Offers)-i), " ", " ", " ")
-			break
-		}
-		if p.Reachable && !slices.Contains(asked, o.TenantID) {
-			asked = append(asked, o.TenantID)
-			for e, err := range c.BaseClient().With(client.Call{TenantID: o.TenantID}).Catalog().All(ctx) {
-				if err == nil && e.Organization == p.Organization && e.Details != nil {
-					titles[[2]string{o.TenantID, e.AgentID}] = e.Details.Name
-				}
-			}
-		}
-		t.Row(p.Organization+"/"+o.AgentID, cli.Truncate(titles[[2]string{o.TenantID, o.AgentID}], 60), prices(o.Terms, o.Announced), o.TenantID)
-	}
-	return t.Flush()
 }

@@ -12,14 +12,15 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
-// usable says whether runs can go to a peer now: it is admitted and reachable, and the agreement with it suffices.
+// usable says whether runs can go to a peer now: it is admitted and reachable, the agreement with it
+// suffices, and it has granted runs.
 func usable(p *client.KnownPeer) string {
 	switch {
 	case p.State != "admitted" || !p.Reachable:
 		return "no"
 	case p.Agreement == nil:
 		return "unknown"
-	case p.Agreement.Usable:
+	case p.Agreement.Usable && !cli.LacksRunGrant(p):
 		return "yes"
 	}
 	return "no"

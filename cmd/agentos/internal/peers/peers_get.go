@@ -1,0 +1,216 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/peer/carrier"
+)
+
+// titlesTimeout limits how long "peers get" waits for the titles of offers.
+const titlesTimeout = 3 * time.Second
+
+func peersGetCommand(a *cli.App) *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "get PEER",
+		Short: "Show a peer's nodes, agreement, capabilities, offers and grants",
+		Long: `Show a peer as it last reported itself: its nodes, the protocol version and the features that were negotiated
+with it, its model tiers, agents and tools, and what it offers and grants to you. "peers check" tests whether its offers
+can be served. The exit code is 0 whatever it shows.
+
+PEER is ORG, ORG/NODE or NODE. For ORG, the table lists all nodes; the rest, and the JSON output, describe the most
+available one.`,
+		Example: "  agentos peers get globex\n  agentos peers get globex/stk_globex_node_01 --output json",
+		Args:    cli.ExactArgs(1, "one peer"),
+		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			p, err := getPeer(cmd.Context(), a, c, args[0])
+			if err != nil {
+				return err
+			}
+
+			if a.Output == "json" {
+				return a.PrintJSON(c.Body())
+			}
+
+			if p.Card != nil {
+				return printFacts(a.NewTable(), cardFacts(p))
+			}
+
+			r := &peerReport{app: a, conn: c, peer: p, all: all, nodes: []client.KnownPeer{*p}}
+			if args[0] == p.Organization {
+				if err := r.loadNodes(cmd.Context()); err != nil {
+					return err
+				}
+			}
+
+			return r.print(cmd.Context())
+		}),
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "also show identifiers and limits, and shorten no list")
+	return cmd
+}
+
+// peerReport prints what is known about another organisation, or about one node.
+type peerReport struct {
+	app  *cli.App
+	conn *cli.Conn
+	all  bool
+	// peer is the node whose agreement and capabilities are shown.
+	peer  *client.KnownPeer
+	nodes []client.KnownPeer
+	// silent lists the organisation's addresses that don't respond, and that no known node has.
+	silent []client.AwayPeer
+}
+
+// loadNodes finds the other nodes of the peer's cluster.
+func (r *peerReport) loadNodes(ctx context.Context) error {
+	var unreachable []client.AwayPeer
+	for page, err := range r.conn.Peers().Pages(ctx) {
+		if err != nil {
+			return err
+		}
+
+		if err := page.Beside("unreachable", &unreachable); err != nil {
+			return err
+		}
+
+		for _, n := range page.Items {
+			sameCluster := n.Source == r.peer.Source && n.PeeringID == r.peer.PeeringID
+			if sameCluster && n.StackID != r.peer.StackID {
+				r.nodes = append(r.nodes, n)
+			}
+		}
+	}
+
+	slices.SortFunc(r.nodes, func(a, b client.KnownPeer) int { return cmp.Compare(a.StackID, b.StackID) })
+
+	for _, away := range unreachable {
+		listed := slices.ContainsFunc(r.nodes, func(n client.KnownPeer) bool {
+			return n.StackID == away.StackID || n.Address == away.Address
+		})
+		if away.PeeringID == r.peer.PeeringID && !listed {
+			r.silent = append(r.silent, away)
+		}
+	}
+
+	return nil
+}
+
+// print prints the sections of the report, with empty lines between them.
+func (r *peerReport) print(ctx context.Context) error {
+	if err := printFacts(r.newTable(), r.identityFacts()); err != nil {
+		return err
+	}
+
+	if err := r.printNodes(); err != nil {
+		return err
+	}
+
+	if err := r.printSection(slices.Concat(r.agreementFacts(), r.capabilityFacts())); err != nil {
+		return err
+	}
+
+	return r.printSection(slices.Concat(r.offerFacts(ctx), r.grantFacts()))
+}
+
+// newTable returns a table that fits the screen. With --all, programs get each value on one line.
+func (r *peerReport) newTable(heads ...string) *cli.Table {
+	if r.all {
+		return r.app.NewTable(heads...)
+	}
+	return r.app.NewReportTable(heads...)
+}
+
+func (r *peerReport) printSection(list []fact) error {
+	if len(list) == 0 {
+		return nil
+	}
+
+	fmt.Fprintln(r.app.Out)
+	return printFacts(r.newTable(), list)
+}
+
+func printFacts(t *cli.Table, list []fact) error {
+	for _, f := range list {
+		t.Row(f.name, f.value)
+	}
+	return t.Flush()
+}
+
+func (r *peerReport) printNodes() error {
+	t := r.newTable("node", "state", "region", "version", "last seen", "address", "reason")
+	t.Layout = cli.Layout{Optional: []string{"version", "region"}, Below: []string{"reason"}}
+
+	for _, n := range r.nodes {
+		n.Idle = false // the age has its own column
+		state := cli.PeerState(&n)
+		if state == "usable" && !n.Ready {
+			state = "not ready"
+		}
+
+		if n.StackID == r.peer.StackID && !n.Reachable {
+			n.Reason = "" // it is shown above the table
+		}
+
+		t.Row(n.StackID, state, n.Region, n.Build.Version, cli.PeerAge(&n), n.Address, n.Reason)
+	}
+
+	for _, away := range r.silent {
+		t.Row(away.StackID, "unreachable", "", "", "", carrier.Describe(away.Address), away.Reason)
+	}
+
+	fmt.Fprintln(r.app.Out)
+	return t.Flush()
+}
+
+// offerKey identifies one of a peer's offers.
+type offerKey struct{ tenantID, agentID string }
+
+// offerTitles asks the catalog of each tenant for the titles of offers, which a peer's report lacks.
+// Titles are missing if the peer doesn't respond, or the key may not read the catalog.
+func (r *peerReport) offerTitles(ctx context.Context, offers []client.OfferSummary) map[offerKey]string {
+	if !r.peer.Reachable {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, titlesTimeout)
+	defer cancel()
+
+	titles := make(map[offerKey]string)
+	asked := make(map[string]bool)
+	for _, o := range offers {
+		if asked[o.TenantID] {
+			continue
+		}
+		asked[o.TenantID] = true
+
+		for e, err := range r.conn.BaseClient().With(client.Call{TenantID: o.TenantID}).Catalog().All(ctx) {
+			if err == nil && e.Organization == r.peer.Organization && e.Details != nil {
+				titles[offerKey{o.TenantID, e.AgentID}] = e.Details.Name
+			}
+		}
+	}
+
+	return titles
+}
+
+// names formats a set of names in sorted order. Without --all, it shows at most limit of them.
+func (r *peerReport) names(list []string, limit int) string {
+	list = slices.Compact(slices.Sorted(slices.Values(list)))
+	if r.all || len(list) <= limit {
+		return strings.Join(list, ", ")
+	}
+	return strings.Join(list[:limit], ", ") + " and " + more(len(list)-limit)
+}
+
+// more says how many items were omitted.
+func more(omitted int) string { return fmt.Sprintf("%d more; see --all", omitted) }
