@@ -133,7 +133,8 @@ func (a *App) standardCommands(root *cobra.Command) {
 			cmd.RunE = func(_ *cobra.Command, args []string) error {
 				about, rest, err := root.Find(args)
 				if err != nil || len(rest) > 0 {
-					return UsageError("agentos has no command %q", strings.Join(args, " "))
+					unknown := fmt.Errorf("agentos has no command %q", strings.Join(args, " "))
+					return Fail(ExitUsage, unknown, commandHint(root, args))
 				}
 				return about.Help()
 			}
@@ -155,15 +156,7 @@ func refuseStrangers(cmd *cobra.Command) {
 		if len(args) == 0 {
 			return UsageError("%s requires a subcommand", cmd.CommandPath())
 		}
-		err := &codedError{code: ExitUsage, err: fmt.Errorf("%s has no command %q", cmd.CommandPath(), args[0])}
-		near := synonyms(cmd, args[0])
-		for cmd.SuggestionsMinimumDistance = 1; len(near) == 0 && cmd.SuggestionsMinimumDistance <= 2; cmd.SuggestionsMinimumDistance++ {
-			near = cmd.SuggestionsFor(args[0])
-		}
-		if len(near) > 0 {
-			err.hint = "did you mean " + strings.Join(append([]string{cmd.CommandPath(), near[0]}, args[1:]...), " ") + "?"
-		}
-		return err
+		return unknownCommand(cmd, args)
 	}
 }
 

@@ -19,6 +19,8 @@ func ExactArgs(n int, what string) cobra.PositionalArgs {
 		switch {
 		case len(args) == n:
 			return nil
+		case n == 0 && cmd.HasSubCommands():
+			return unknownCommand(cmd, args)
 		case n == 0:
 			return UsageError("%s takes no arguments, but %q was given", cmd.CommandPath(), args[0])
 		case len(args) < n:
@@ -145,12 +147,23 @@ func (a *App) wrongFlag(cmd *cobra.Command, err error) error {
 	if m := wrongValue.FindStringSubmatch(err.Error()); m != nil {
 		return UsageError("%s must be %s, not %s", m[2], kindOfValue(m[3]+m[4]), m[1])
 	}
+
+	name, unknown := unknownFlag(err)
+	hint := ""
+	if unknown {
+		hint = a.flagHint(cmd, name)
+	}
+
 	if cmd.HasSubCommands() { // the flag may be that of a command whose name is misspelt
+		_, rest, _ := cmd.Root().Find(a.args)
+		// In "agentos --json runs list", the parser takes "runs" for the flag's value.
+		leading := hint != "" && len(rest) > 0 && namesFlag(rest[0], name)
+
 		flags := cmd.Flags()
 		flags.ParseErrorsAllowlist.UnknownFlags = true
-		if _, rest, _ := cmd.Root().Find(a.args); flags.Parse(rest) == nil && flags.NArg() > 0 {
-			return cmd.RunE(cmd, flags.Args())
+		if !leading && flags.Parse(rest) == nil && flags.NArg() > 0 {
+			return unknownCommand(cmd, flags.Args())
 		}
 	}
-	return UsageError("%w", err)
+	return Fail(ExitUsage, err, hint)
 }

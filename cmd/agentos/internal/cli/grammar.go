@@ -1,24 +1,11 @@
 package cli
 
 import (
-	"slices"
-
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/nexixai/agentos/internal/duration"
 )
-
-// synonyms returns the commands of group that store an object, if verb asks for that.
-func synonyms(group *cobra.Command, verb string) (names []string) {
-	storing := []string{"put", "create", "new"}
-	for _, cmd := range group.Commands() {
-		if name := cmd.Name(); slices.Contains(storing, name) && (verb == "add" || slices.Contains(storing, verb)) {
-			names = append(names, name)
-		}
-	}
-	return names
-}
 
 // applyGrammar lets every get below parent keep its former name, and every duration take days.
 func applyGrammar(parent *cobra.Command) {

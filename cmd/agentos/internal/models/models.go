@@ -27,12 +27,7 @@ func modelsCommand(a *cli.App) *cobra.Command {
 		list, modelsChatCommand(a), modelsPricesCommand(a), modelsTestCommand(a), modelsTierCommand(a),
 	)
 	cmd.AddCommand(backendCommands(a)...)
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 0 {
-			return cli.UsageError("%s has no command %q", cmd.CommandPath(), args[0])
-		}
-		return nil
-	}
+	cmd.Args = cli.NoArgs
 	return cmd
 }
 
