@@ -201,13 +201,21 @@ func refusedAt(addr string, err error) error {
 	return &f
 }
 
+// unusable returns the error for an address at which dialJoin has failed.
 func unusable(addr string, err error) error {
-	why := err
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
-		why = op.Err // which doesn't repeat the address
+	why := fmt.Sprintf(": %v.", err)
+
+	switch op, _ := errors.AsType[*net.OpError](err); {
+	case speaksOtherProtocol(err):
+		why = ". This is not a cluster port (default 8422); use the port of a member's --cluster-listen."
+	case handshakeUnanswered(err):
+		why = ": the server did not answer the TLS handshake. Check that this is a cluster port (default 8422)."
+	case op != nil && op.Op == "dial":
+		why = fmt.Sprintf(": %v.", op.Err) // which doesn't repeat the address
 	}
-	return fault.New(fault.Unavailable, "Failed to connect to the cluster listener at TCP %s: %v.",
-		addr, why).With("service", "cluster").Because(err)
+
+	return fault.New(fault.Unavailable, "Failed to connect to the cluster listener at TCP %s%s", addr, why).
+		With("service", "cluster").Because(err)
 }
 
 // refusedBy is the detail that marks an error as the answer of the node at an address, rather than a failure to reach it.

@@ -194,9 +194,7 @@ func (t *Transport) Close() error {
 
 // Join opens a connection for a node that has no certificate yet. It trusts only the CA that the token pins.
 func (d Dial) Join(ctx context.Context, addr, caFingerprint string) (*tls.Conn, error) {
-	conf := trust.PinnedClient(caFingerprint, nil)
-	conf.NextProtos = []string{string(Join)}
-	return d.dial(ctx, addr, conf)
+	return d.dialJoin(ctx, addr, trust.PinnedClient(caFingerprint, nil))
 }
 
 func (d Dial) dial(ctx context.Context, addr string, conf *tls.Config) (*tls.Conn, error) {

@@ -109,9 +109,7 @@ func (d Dial) Resolve(ctx context.Context, addr string) []string {
 
 // dialUnverified opens a connection of the join protocol to a node that still has to prove itself.
 func (d Dial) dialUnverified(ctx context.Context, addr string) (*tls.Conn, []byte, error) {
-	conf := trust.UnprovenClient()
-	conf.NextProtos = []string{string(Join)}
-	conn, err := d.dial(ctx, addr, conf)
+	conn, err := d.dialJoin(ctx, addr, trust.UnprovenClient())
 	if err != nil {
 		return nil, nil, unusable(addr, err)
 	}
