@@ -57,7 +57,7 @@ func (c *call) signIns() error {
 
 // whoAmI says whose credential the request has.
 func (c *call) whoAmI() error {
-	members := []member{{"auth", c.auth}}
+	members := []member{{"auth", c.auth}, {"organization", c.s.o.About.Organization}}
 	if c.auth.KeyID != "" {
 		members = append(members, member{"key_id", c.auth.KeyID})
 	}

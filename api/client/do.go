@@ -48,6 +48,8 @@ type Answer struct {
 	Header http.Header
 	// Body is the complete body, unchanged.
 	Body json.RawMessage
+	// URL is the URL that was requested, which tells which of a client's nodes has responded.
+	URL string
 }
 
 // Index returns the index in the node's log that the response reflects, for Call.MinIndex; 0 if the response has none.
@@ -280,6 +282,9 @@ func (c *Client) read(ctx context.Context, r Request, resp *http.Response) (*Ans
 		return nil, fmt.Errorf("%s %s: response interrupted: %w", r.Method, r.Path, withCause(ctx, err))
 	}
 	a := &Answer{Status: resp.StatusCode, Header: resp.Header, Body: raw}
+	if resp.Request != nil { // a custom transport need not set it
+		a.URL = resp.Request.URL.String()
+	}
 	if resp.StatusCode >= 300 {
 		a.Body = raw[:min(int64(len(raw)), limit)]
 		return a, failure(a)

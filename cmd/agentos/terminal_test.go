@@ -82,7 +82,7 @@ func TestTerminal(t *testing.T) {
 			{"status", []string{"stk_acme_node_01", "ready", "http://127.0.0.1:" + strconv.Itoa(port)}},
 			{"status --verbose", []string{"/metrics", "tnt_demo.tenant_user.key", "prg_", "keys rotate"}},
 			{"validate", []string{"passed"}},
-			{"runs list", []string{runID, summarizer, "completed", "wide 宽"}},
+			{"runs list", []string{"ORG", runID, summarizer, "globex", "completed", "wide 宽"}},
 			{"runs list --all", []string{runID, "echo: agentos validate"}},
 			{"runs get " + runID, []string{"stk_globex_node_01"}},
 			{"peers list", []string{"STATE", "stk_globex_node_01", "usable", summarizer}},

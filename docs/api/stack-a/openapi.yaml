@@ -9289,6 +9289,7 @@ components:
         auth: {$ref: "../common.yaml#/components/schemas/Auth"}
         key_id: {type: string, description: Of an API key.}
         expires_at: {type: string, format: date-time, description: Absent if the credential doesn't expire.}
+        organization: {type: string, description: That of the cluster that answers.}
         budgets: {type: array, items: {$ref: "../common.yaml#/components/schemas/BudgetCounter"}, description: "Those of the principal, also as a user. Absent if none apply."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}

@@ -227,13 +227,38 @@ func (a *App) logoutCommand() *cobra.Command {
 
 func (a *App) whoamiCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "whoami", Short: "Show the current identity, its roles and its expiry", Example: "  agentos whoami", Args: NoArgs,
+		Use: "whoami", Short: "Show who you are signed in as, and where", Example: "  agentos whoami", Args: NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.whoami(cmd) },
 	}
 }
 
 func (a *App) whoami(cmd *cobra.Command) error {
-	return Fetch(a, RoleUser, identityRows, func(c *Conn) (*client.Identity, error) { return c.WhoAmI(cmd.Context()) })
+	return a.WithConn(RoleUser, func(c *Conn) error {
+		me, err := c.WhoAmI(cmd.Context())
+		if err != nil {
+			return err
+		}
+
+		return a.PrintResponse(c, func(t *Table) {
+			t.Row("organisation", organizationOf(cmd.Context(), c.Concurrent(nil), me))
+			t.Row("node", strings.TrimSuffix(c.answer.URL, "/v1/whoami"))
+			identityRows(t, me)
+		})
+	})
+}
+
+// organizationOf returns the organisation in which me is signed in. Nodes of earlier releases tell it
+// only to keys with the scope peers:read; for others, it returns "".
+func organizationOf(ctx context.Context, c *client.Client, me *client.Identity) string {
+	if me.Organization != "" {
+		return me.Organization
+	}
+
+	info, err := c.PeerInfo(ctx)
+	if err != nil {
+		return ""
+	}
+	return info.Organization
 }
 
 func identityRows(t *Table, i *client.Identity) {

@@ -198,21 +198,37 @@ func definitionRows(t *cli.Table, r *client.Run) {
 
 // placementRows shows who executes a run and, if it is passed on, its whole path.
 func placementRows(t *cli.Table, p *client.Placement) {
-	executor := client.Stop{Organization: p.Organization, StackID: p.StackID}
+	at := executor(p)
+	t.Row("node", at.StackID)
+	t.Row("organisation", at.Organization)
+
+	if p.Path == nil || len(*p.Path) == 0 {
+		return
+	}
+
 	var path []string
-	if p.Path != nil {
-		for _, executor = range *p.Path {
-			if executor.Organization == withheldName {
-				executor = client.Stop{Organization: "a supplier"}
-			}
-			path = append(path, executor.Organization)
-		}
+	for _, stop := range *p.Path {
+		path = append(path, shownStop(stop).Organization)
 	}
-	t.Row("node", executor.StackID)
-	t.Row("organisation", executor.Organization)
-	if path != nil {
-		t.Row("path", strings.Join(path, " > "))
+	t.Row("path", strings.Join(path, " > "))
+}
+
+// executor returns who executes a run: the last stop of its path, if it is passed on.
+func executor(p *client.Placement) client.Stop {
+	if p.Path == nil || len(*p.Path) == 0 {
+		return client.Stop{Organization: p.Organization, StackID: p.StackID}
 	}
+
+	path := *p.Path
+	return shownStop(path[len(path)-1])
+}
+
+// shownStop replaces the placeholder for a supplier that a seller doesn't name.
+func shownStop(stop client.Stop) client.Stop {
+	if stop.Organization == withheldName {
+		return client.Stop{Organization: "a supplier"}
+	}
+	return stop
 }
 
 // childRows shows the tree of the runs below a run.
@@ -268,7 +284,7 @@ func runsListCommand(a *cli.App) *cobra.Command {
 	var since, until string
 	list := cli.Listing[client.Run]{
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
-		Heads: []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer"},
+		Heads: []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer", "organisation"},
 		Hide: func(r *client.Run) bool {
 			return r.ReplayOf != "" || fleet.IsProbe(r) && f.Labels[fleet.ProbeLabel] == ""
 		},
@@ -281,10 +297,11 @@ func runsListCommand(a *cli.App) *cobra.Command {
 			return f.ForwardedFrom == "" || r.Placement.ForwardedFrom == f.ForwardedFrom
 		},
 		Row: func(t *cli.Table, r client.Run) { // programs rely on these positions, and compare an error's code
-			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, outcome(&r), r.Placement.ForwardedFrom)
+			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, outcome(&r), r.Placement.ForwardedFrom,
+				executor(&r.Placement).Organization)
 		},
 		Terminal: &cli.View[client.Run]{
-			Heads:  []string{"run", "agent", "buyer", "status", "created", "duration", "tokens", "outcome"},
+			Heads:  []string{"run", "agent", "org", "buyer", "status", "created", "duration", "tokens", "outcome"},
 			Layout: cli.Layout{Optional: []string{"tokens", "duration", "created"}, Below: []string{"outcome"}, MaxLines: 1},
 			Row: func(t *cli.Table, r client.Run) {
 				var result any = outcome(&r)
@@ -292,14 +309,16 @@ func runsListCommand(a *cli.App) *cobra.Command {
 					result = cli.Untruncated(outcome(&r) + ": " + cli.WithCommands(r.Error.Message))
 				}
 				buyer := cmp.Or(r.Buyer, r.Placement.ForwardedFrom)
-				t.Row(r.ID, r.AgentID, buyer, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
+				organization := executor(&r.Placement).Organization
+				t.Row(r.ID, r.AgentID, organization, buyer, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
 			},
 		},
 	}
 	cmd := list.Command(a, &cobra.Command{
 		Use: "list", Short: "List runs, newest first",
-		Long: `List runs, newest first. The table hides the test runs of "agentos up" and "agentos validate", unless
-you give --all or --label, and replays, unless you give --all. JSON output includes both.`,
+		Long: `List runs, newest first, with the organisation that executes each.
+The table hides the test runs of "agentos up" and "agentos validate", unless you give --all or --label, and replays,
+unless you give --all. JSON output includes both.`,
 		Example: "  agentos runs list --agent agt_sample_echo_v1 --status completed --limit 10",
 		PreRunE: func(*cobra.Command, []string) (err error) {
 			if strings.HasPrefix(f.ForwardedFrom, id.LocalPeerings+"/") {
