@@ -94,6 +94,7 @@ func (p *providers) subscribe(t *testing.T) {
 	mentions(t, buy(put), "may be done twice", "$0.02 per run", "$0.03 per run", "pol_default")
 	mentions(t, buy("routes put "+route+" --lost-after 4s"), "4s", "may be done twice", "$0.03 per run", "initech (0)", "pol_default")
 	mentions(t, buy("routes explain --agent "+worker), "may be done twice")
+	mentions(t, squeezed(buy("routes explain --agent initech/"+worker)), "target stk_initech\n")
 }
 
 // replaced waits until a run has been replaced, and returns it and its replacement when that has ended.

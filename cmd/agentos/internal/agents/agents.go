@@ -41,7 +41,7 @@ func agentsCommand(a *cli.App) *cobra.Command {
 			Example: "  agentos agents list\n  agentos agents put agt_mine --file agent.yaml",
 		},
 		list.Command(a, &cobra.Command{Use: "list", Short: "List agents, including those of other organisations that runs can be routed to", Example: "  agentos agents list"}),
-		agents.Get(a, &cobra.Command{Use: "get AGENT", Short: "Show one agent", Example: "  agentos agents get agt_sample_echo_v1"}, (*client.Client).GetAgent),
+		agents.Get(a, &cobra.Command{Use: "get AGENT", Short: "Show one agent", Example: "  agentos agents get agt_sample_echo_v1"}, getAgent),
 		agents.Put(a, &cobra.Command{
 			Use: "put AGENT --file FILE", Short: "Create or replace an agent",
 			Long: `Create or replace an agent, from a JSON or YAML file with its fields (name, description, model_ref,
@@ -56,6 +56,15 @@ are rejected.`,
 		agentRevertCommand(a, agents),
 		agents.Delete(a, &cobra.Command{Use: "delete AGENT", Short: "Delete an agent; its runs are kept", Example: "  agentos agents delete agt_mine"}, (*client.Client).DeleteAgent),
 	)
+}
+
+// getAgent returns the agent that AGENT or ORG/AGENT names.
+func getAgent(c *client.Client, ctx context.Context, name string) (*client.Agent, error) {
+	agentID, err := cli.ResolveAgentID(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	return c.GetAgent(ctx, agentID)
 }
 
 func agentRows(t *cli.Table, v *client.Agent) {

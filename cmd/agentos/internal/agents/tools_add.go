@@ -100,6 +100,10 @@ func (o *addFlags) run(a *cli.App, cmd *cobra.Command, name string) error {
 		return apply.PrintTool(a, toolID, v)
 	}
 	return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
+		if _, err := cli.ResolveAgent(cmd.Context(), c.Client, o.agent.name); err != nil {
+			return err
+		}
+
 		stored, err := replaceTool(a, cmd, c, toolID, v)
 		if f := fault.Of(err); err != nil && v.Kind == "mcp" && f.Details["service"] != nil && f.Details["service"] != "quorum" {
 			return cli.Fail(cli.ExitUnreachable, err,
@@ -200,13 +204,14 @@ type agentConfig struct {
 // agentToolFlags are the flags with which "tools add" makes a tool of an agent.
 type agentToolFlags struct {
 	config  agentConfig
+	name    cli.AgentName // as given with --agent
 	noFiles bool
 	schema  string
 }
 
 func (f *agentToolFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.config.AgentID, "agent", "", "instead of --mcp: the agent that the tool calls, local or reached by a route")
+	flags.StringVar(&f.config.AgentID, "agent", "", "instead of --mcp: the agent that the tool calls, local or reached by a route; may be ORG/AGENT")
 	flags.StringVar(&f.config.Organization, "organization", "", "with --agent: the only organisation that may execute it")
 	flags.BoolVar(&f.config.History, "history", false, "with --agent: each call sees the earlier calls of the same run")
 	flags.BoolVar(&f.noFiles, "no-files", false, "with --agent: don't pass on the files of the calling run")
@@ -218,8 +223,27 @@ func (f *agentToolFlags) check(cmd *cobra.Command) error {
 	if f.config.AgentID == "" {
 		return refuseFlags(cmd, "requires --agent", "organization", "history", "no-files", "output-schema")
 	}
+	if err := f.splitName(); err != nil {
+		return err
+	}
 	return refuseFlags(cmd, "can't be used with --agent",
 		"mcp", "queue", "header-file", "oauth", "timeout", "timeout-ms", "idempotent", "retry-for")
+}
+
+// splitName treats --agent ORG/AGENT like --agent AGENT --organization ORG.
+func (f *agentToolFlags) splitName() (err error) {
+	f.name, err = cli.ParseAgentName(f.config.AgentID)
+	if err != nil || f.name.Organization == "" {
+		return err
+	}
+
+	if other := f.config.Organization; other != "" && other != f.name.Organization {
+		return cli.UsageError("invalid --organization %q: must be the organisation in --agent", other)
+	}
+
+	f.config.AgentID = f.name.ID
+	f.config.Organization = f.name.Organization
+	return nil
 }
 
 // refuseFlags returns a usage error if one of the flags is set.

@@ -28,6 +28,15 @@ The exit code is 1 if a step fails. Steps that the peer's release doesn't suppor
 		Example: "  agentos peers check globex\n  agentos peers check globex/agentos-0 --agent agt_globex_summarizer_v1",
 		Args:    cli.ExactArgs(1, "one peer"),
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			agent, err := cli.ParseAgentName(o.AgentID)
+			if err != nil {
+				return err
+			}
+			if err := requireAgentOf(cmd.Context(), c, args[0], agent); err != nil {
+				return err
+			}
+			o.AgentID = agent.ID
+
 			result, err := checkPeer(cmd.Context(), c, args[0], o)
 			if err != nil {
 				return err
@@ -46,6 +55,21 @@ The exit code is 1 if a step fails. Steps that the peer's release doesn't suppor
 	cmd.Flags().StringVar(&o.AgentID, "agent", "", "also run this agent of the peer, unless it has a price")
 	cmd.Flags().StringVar(&o.LocalTenantID, "for-tenant", "", "use the peer's grant for this tenant of ours; any grant when left out")
 	return cmd
+}
+
+// requireAgentOf refuses an agent whose name has another organisation than the peer's.
+func requireAgentOf(ctx context.Context, c *cli.Conn, peer string, agent cli.AgentName) error {
+	if owner, _, _ := strings.Cut(peer, "/"); agent.Organization == "" || agent.Organization == owner {
+		return nil
+	}
+
+	if p, err := c.GetPeering(ctx, peer); err == nil && p.Organization == agent.Organization {
+		return nil
+	}
+	if p, err := c.GetPeer(ctx, peer); err == nil && p.Organization == agent.Organization {
+		return nil
+	}
+	return cli.UsageError("invalid --agent %q: must be an agent of %s", agent, cli.Escape(peer))
 }
 
 // checkPeer checks the peering of an organisation or, if there is none of that name, of a node.

@@ -263,6 +263,7 @@ func receiptsListCommand(a *cli.App) *cobra.Command {
 unsigned_lines. A platform administrator can name any tenant with --tenant.`,
 		Example: "  agentos receipts list\n  agentos receipts list --partner globex --month 2026-12 --state disputed --all",
 		Args:    cli.NoArgs,
+		PreRunE: a.AgentFilter(&f.AgentID),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			err := listReceipts(cmd.Context(), a, cli.RoleTenantAdmin, f, p)
 			if f.TenantID = a.Tenant; err != nil && a.Tenant != "" { // there may be no key of that tenant

@@ -47,6 +47,7 @@ func callsCommand(a *cli.App) *cobra.Command {
 	}
 	list := calls.Command(a, &cobra.Command{
 		Use: "list", Short: "List the tool calls that wait for an approval, an answer or a time", Example: "  agentos calls list --needs approval",
+		PreRunE: a.AgentFilter(&f.AgentID),
 	})
 	list.Flags().StringVar(&f.Needs, "needs", "", "only calls that need this: approval, answer, result, run or timer")
 	list.Flags().StringVar(&f.RunID, "run", "", "only calls of this run")

@@ -100,6 +100,7 @@ func conversationsListCommand(a *cli.App) *cobra.Command {
 		Long:    fmt.Sprintf("List conversations with their latest run. Without --all, the newest %d runs are searched.", maxScannedRuns),
 		Example: "  agentos conversations list --agent agt_desk --user ann",
 		Args:    cli.NoArgs,
+		PreRunE: a.AgentFilter(&f.AgentID),
 		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, _ []string) error {
 			if limit < 1 {
 				return cli.UsageError("invalid --limit %d: must be at least 1", limit)

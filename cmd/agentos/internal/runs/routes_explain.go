@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -48,6 +49,10 @@ created. The first node is chosen; others that pass every check are tried after 
 				}
 			}
 			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
+				if err := f.resolveAgent(cmd.Context(), c, &ask); err != nil {
+					return err
+				}
+
 				e, err := c.ExplainRoute(cmd.Context(), ask)
 				if err != nil {
 					return err
@@ -58,7 +63,7 @@ created. The first node is chosen; others that pass every check are tried after 
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.agent, "agent", "", "agent to be run")
+	flags.StringVar(&f.agent, "agent", "", "agent to be run: AGENT or ORG/AGENT")
 	flags.StringArrayVar(&f.labels, "label", nil, "label of the run, KEY=VALUE; may be repeated")
 	flags.StringVar(&f.session, "session", "", "session of the run; routes keep a session in one place")
 	flags.StringVar(&f.user, "user", "", "user of the run, for runs without a session")
@@ -73,6 +78,30 @@ created. The first node is chosen; others that pass every check are tried after 
 	flags.StringArrayVar(&f.selector.RequiredCapabilities, "capability", nil, "capability that the node must have; may be repeated")
 	flags.StringVar(&f.selector.PreferredModelTier, "prefer-tier", "", "preferred model tier")
 	return cmd
+}
+
+// resolveAgent makes ask name the agent as runs create would.
+func (f *explainFlags) resolveAgent(ctx context.Context, c *cli.Conn, ask *client.RouteExplain) error {
+	name, err := cli.ParseAgentName(f.agent)
+	if err != nil {
+		return err
+	}
+
+	if other := f.selector.Organization; name.Organization != "" && other != "" && other != name.Organization {
+		return cli.UsageError("invalid --to-organization %q: must be the organisation in --agent", other)
+	}
+
+	target, err := cli.ResolveAgent(ctx, c.Client, name)
+	if err != nil {
+		return err
+	}
+
+	ask.AgentID = target.ID
+	if target.Organization != "" {
+		f.selector.Organization = target.Organization
+		ask.Selector = &f.selector
+	}
+	return nil
 }
 
 // printExplanation prints the decision, and then for each candidate the checks that failed, or that none did.

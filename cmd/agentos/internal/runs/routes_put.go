@@ -106,6 +106,9 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 		v.ID, v.TenantID, v.ManagedBy = "", "", "" // given by the argument, the key and apply
 		return v, err
 	}
+	if err := cli.RequireAgentIDs("--agent", f.agent); err != nil {
+		return v, cli.WithHint(err, "name the agent by its id, and its organisation with --to")
+	}
 	matching := []string{"agent", "label", "tier", "region", "class", "capability", "ruleset"}
 	changed := cmd.Flags().Changed
 	partial := []string{"lost-after", "on-lost", "max-class", "require-receipts"}

@@ -281,7 +281,8 @@ func waitsFor(r *client.Run) string {
 func runsListCommand(a *cli.App) *cobra.Command {
 	var f client.RunFilter
 	var labels []string
-	var since, until string
+	var since, until, agent string
+	var name cli.AgentName
 	list := cli.Listing[client.Run]{
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
 		Heads: []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer", "organisation"},
@@ -289,8 +290,12 @@ func runsListCommand(a *cli.App) *cobra.Command {
 			return r.ReplayOf != "" || fleet.IsProbe(r) && f.Labels[fleet.ProbeLabel] == ""
 		},
 		Hidden: "replays and the test runs of up and validate",
-		// Nodes of earlier releases ignore the filter.
 		Keep: func(r *client.Run) bool {
+			if name.Organization != "" && r.Placement.Organization != name.Organization {
+				return false
+			}
+
+			// Nodes of earlier releases ignore the filter by buyer.
 			if f.Partner != "" {
 				return r.Buyer == f.Partner
 			}
@@ -321,6 +326,11 @@ The table hides the test runs of "agentos up" and "agentos validate", unless you
 unless you give --all. JSON output includes both.`,
 		Example: "  agentos runs list --agent agt_sample_echo_v1 --status completed --limit 10",
 		PreRunE: func(*cobra.Command, []string) (err error) {
+			if name, err = cli.ParseAgentName(agent); err != nil {
+				return err
+			}
+			f.AgentID = name.ID
+
 			if strings.HasPrefix(f.ForwardedFrom, id.LocalPeerings+"/") {
 				f.Partner, f.ForwardedFrom = f.ForwardedFrom, ""
 			} else if strings.Contains(f.ForwardedFrom, "/") {
@@ -330,7 +340,7 @@ unless you give --all. JSON output includes both.`,
 			return cmp.Or(err, cli.ParseTimeFlag("--since", since, &f.From), cli.ParseTimeFlag("--until", until, &f.To))
 		},
 	})
-	cmd.Flags().StringVar(&f.AgentID, "agent", "", "only runs of this agent")
+	cmd.Flags().StringVar(&agent, "agent", "", "only runs of this agent: AGENT or ORG/AGENT")
 	cmd.Flags().StringVar(&f.Status, "status", "", "only runs that are queued, running, waiting (for a person, a quota, …), completed, failed or canceled")
 	cmd.Flags().StringVar(&f.ConversationID, "conversation", "", "only runs of this conversation")
 	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs of this user")

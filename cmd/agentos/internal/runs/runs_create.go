@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -71,7 +70,7 @@ generated, so that a repeated request creates no second run.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.agent, "agent", "", "agent to run")
+	flags.StringVar(&f.agent, "agent", "", "agent to run; ORG/AGENT runs only that organisation's")
 	flags.StringVar(&f.definition, "definition", "", "file or directory with a candidate for the agent, which only this run uses; its tools are live")
 	f.flags(cmd)
 	f.addOptions(cmd)
@@ -176,6 +175,13 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 	if err != nil {
 		return err
 	}
+	name, err := cli.ParseAgentName(f.agent)
+	if err != nil {
+		return err
+	}
+	if name.Organization != "" && f.definition != "" {
+		return cli.UsageError("invalid --agent %q: with --definition, it must be one of the tenant's own agents", f.agent)
+	}
 	role := cli.RoleUser
 	var candidate *apply.Candidate
 	if f.definition != "" {
@@ -193,23 +199,35 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 		return err
 	}
 	defer c.Close()
+
+	// The agent is resolved first, so that no file is uploaded for a run that can't be created.
+	var target cli.AgentName
+	if f.dryRun {
+		target.ID, err = cli.ResolveAgentID(cmd.Context(), c.Client, f.agent)
+	} else {
+		target, err = cli.ResolveAgent(cmd.Context(), c.Client, name)
+	}
+	if err != nil {
+		return err
+	}
+
 	candidate.WarnOfUntested(cmd.Context(), c)
 	if req.Input, err = in.send(cmd.Context(), c); err != nil {
 		return err
 	}
 	if f.dryRun {
-		d, err := c.DryRun(cmd.Context(), f.agent, req)
+		d, err := c.DryRun(cmd.Context(), target.ID, req)
 		if err != nil {
 			return hintAtOffer(cmd.Context(), c, f.agent, err)
 		}
 		return printDryRun(a, c, d)
 	}
 	var r *client.Run
-	if keyed := c.With(client.Call{IdempotencyKey: f.key}); candidate != nil {
-		r, err = keyed.TryAgent(cmd.Context(), f.agent, candidate.Agent, req)
+	if candidate != nil {
+		r, err = c.With(client.Call{IdempotencyKey: f.key}).TryAgent(cmd.Context(), f.agent, candidate.Agent, req)
 		err = candidate.Locate(err)
 	} else {
-		r, err = keyed.CreateRun(cmd.Context(), f.agent, req)
+		r, err = startRun(cmd.Context(), c, f.key, target, req)
 	}
 	if err != nil {
 		if len(f.files) > 0 {
@@ -218,6 +236,32 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 		return hintAtOffer(cmd.Context(), c, f.agent, err)
 	}
 	return f.show(cmd.Context(), a, c, r)
+}
+
+// startRun creates a run, which only target's organisation may execute if it names one.
+func startRun(ctx context.Context, c *cli.Conn, key string, target cli.AgentName, req client.RunCreate) (*client.Run, error) {
+	keyed := c.With(client.Call{IdempotencyKey: key})
+	if target.Organization == "" {
+		return keyed.CreateRun(ctx, target.ID, req)
+	}
+
+	runID, err := keyed.ForwardRun(ctx, target.Organization, target.ID, req)
+	if err != nil {
+		return nil, err
+	}
+
+	r, err := c.GetRun(ctx, runID)
+	if err != nil {
+		return nil, err
+	}
+
+	// The node takes a request with a used key for a repetition, whichever organisation it names.
+	if key != "" && r.Placement.Organization != target.Organization {
+		used := fmt.Errorf("the idempotency key belongs to run %s, which was not sent to %s",
+			cli.Escape(r.ID), cli.Escape(target.Organization))
+		return nil, cli.Fail(cli.ExitConflict, used, "use a new --idempotency-key")
+	}
+	return r, nil
 }
 
 // show prints or watches a run that has just been created.
@@ -260,17 +304,12 @@ func hintAtOffer(ctx context.Context, c *cli.Conn, agentID string, err error) er
 	if !fault.Is(err, fault.NotFound) {
 		return err
 	}
-	const hint = "a tenant administrator must first accept the offer: agentos offers use %s; then use --agent %s"
-	if _, bare, named := strings.Cut(agentID, "/"); named {
-		return cli.Fail(cli.ExitNotFound, fmt.Errorf("invalid --agent %q: must be an agent id without an organisation prefix",
-			agentID),
-			fmt.Sprintf(hint, cli.ShellQuote(agentID), cli.ShellQuote(bare)))
-	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	for e, failed := range c.Catalog().All(ctx) {
 		if failed == nil && e.AgentID == agentID && e.State == "available" {
-			return cli.Fail(cli.ExitNotFound, err, fmt.Sprintf(hint, cli.ShellQuote(e.Organization+"/"+agentID), cli.ShellQuote(agentID)))
+			offer := cli.AgentName{Organization: e.Organization, ID: agentID}
+			return cli.Fail(cli.ExitNotFound, err, offer.AcceptOfferHint())
 		}
 	}
 	return err

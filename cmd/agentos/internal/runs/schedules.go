@@ -80,7 +80,7 @@ you. A file has the fields that "schedules get --output yaml" prints.`,
 		PreRunE: cli.RequireFlags("agent", "text", "cron"),
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.agent, "agent", "", "agent to run")
+	flags.StringVar(&f.agent, "agent", "", "agent to run: AGENT or ORG/AGENT")
 	flags.StringVar(&f.text, "text", "", "input of each run; - reads standard input")
 	flags.StringArrayVar(&f.labels, "label", nil, "label of each run, KEY=VALUE; may be repeated")
 	flags.DurationVar(&f.timeout, "timeout", 0, "how long each run may take")
@@ -97,10 +97,19 @@ you. A file has the fields that "schedules get --output yaml" prints.`,
 		if req.Input.Text, err = a.ReadText(f.text); err != nil {
 			return nil, err
 		}
+
+		agentID, err := cli.ResolveAgentID(ctx, c, f.agent)
+		if err != nil {
+			return nil, err
+		}
+		if agentID != f.agent {
+			a.Say("the schedule stores only the id %s, so its runs follow later changes of the routes", cli.Escape(agentID))
+		}
+
 		if v.RunRequest, err = json.Marshal(struct {
 			AgentID string `json:"agent_id"`
 			client.RunCreate
-		}{f.agent, req}); err != nil {
+		}{agentID, req}); err != nil {
 			return nil, err
 		}
 		if cmd.Flags().Changed("catch-up") {

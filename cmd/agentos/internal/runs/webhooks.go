@@ -62,6 +62,9 @@ The signing secret is printed once, when the webhook is created. Requests are si
 	flags.StringArrayVar(&w.AgentIDs, "agent", nil, "send only events of this agent's runs; may be repeated")
 	flags.StringArrayVar(&labels, "label", nil, "send only events of runs with this label, KEY=VALUE; may be repeated")
 	return hooks.Change(a, cmd, func(c *client.Client, ctx context.Context, id string) (_ *client.Webhook, err error) {
+		if err := cli.RequireAgentIDs("--agent", w.AgentIDs...); err != nil {
+			return nil, err
+		}
 		if w.Labels, err = labelFlags(labels); err != nil {
 			return nil, err
 		}

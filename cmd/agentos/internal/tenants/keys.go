@@ -101,6 +101,9 @@ func keysIssueCommand(a *cli.App) *cobra.Command {
 		Args:    cli.NoArgs,
 		PreRunE: cli.RequireFlags("principal"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := cli.RequireAgentIDs("--agent", k.AgentIDs...); err != nil {
+				return err
+			}
 			if expires != 0 {
 				k.ExpiresAt = new(trust.Expiry(time.Now(), expires))
 			}
