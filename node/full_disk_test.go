@@ -18,6 +18,7 @@ func TestEssential(t *testing.T) {
 	for kind, want := range map[string]bool{
 		"file.delete": true, "memory.delete": true, "response.delete": true, "run.expire": true, "tenancy.key.revoke": true,
 		"backup.target.run": true, "cluster.join": true,
+		"bucket.key": true, "bucket.ownership": true, "bucket.prune": true, "bucket.abandon": true, "file.begin": false,
 		"run.review": true, "ledger.rewind": true, // the first start after a restore or a recovery
 		"run.create": false, "run.append": false, "file.write": false, "memory.put": false, "agent.put": false,
 		"response.write": false, "forward.take": false, "forward.ingest": false, "audit.refused": false,

@@ -92,8 +92,9 @@ func (n *Node) announceUpgrade() {
 var (
 	// essentialVerbs end the names of commands that delete data or take rights away.
 	essentialVerbs = []string{".delete", ".remove", ".drop", ".expire", ".revoke"}
-	// essentialGroups begin the names of commands for backups, and for moving to members with larger disks.
-	essentialGroups = []string{"backup.", "cluster."}
+	// essentialGroups begin the names of commands for backups, for the file bucket, and for moving to
+	// members with larger disks.
+	essentialGroups = []string{"backup.", "bucket.", "cluster."}
 
 	essentialCommands = []string{
 		// Retention, and what it waits for.
@@ -106,8 +107,8 @@ var (
 		"run.origin_told", "session.end", "forward.cancel", "run.count_trends",
 		// The results of calls that were in progress, which would otherwise be overcharged, repeated or lost.
 		"model.settle", "model.block", "run.settle", "webhook.record", "tool.tokens.swap",
-		// Moving files to a bucket, backing them up, and deleting them there.
-		"bucket.put", "file.move", "bucket.hold", "bucket.collected", "bucket.purge", "bucket.heartbeat",
+		// Moving files to a bucket.
+		"file.move",
 		// The first start after a recovery or a restore. A review adds only a run's last events.
 		"ledger.rewind", "run.review",
 		// The operator's access.

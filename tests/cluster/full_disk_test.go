@@ -127,6 +127,36 @@ func TestFullDisk_Deletion(t *testing.T) {
 	}
 }
 
+// TestFullDisk_MoveToBucket frees a full disk by connecting a file bucket and moving the files there.
+//
+// Requirements: Q3.
+func TestFullDisk_MoveToBucket(t *testing.T) {
+	t.Parallel()
+	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
+		return
+	}
+	server := newS3(t)
+	c, disks := clusterOnDisks(t, 1)
+	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
+	files := storedFiles{}
+	for range 3 {
+		files.upload(t, 8<<20, tn.Client)
+	}
+
+	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
+		disks[0].FillTo(t, smallFloor-2<<20) // again, if a compaction has freed space
+		return tn.Do(t, "PUT", "/v1/memory/notes/one", `{"value":1}`).Str("error.details.service") == "disk"
+	}) {
+		t.Fatal("got no refusal from the full disk, want one")
+	}
+
+	admin := adminFlags(t, c, 0)
+	server.useForFiles(t, server.Endpoint, admin)
+	agentos(t, append([]string{"cluster", "file-bucket", "move"}, admin...)...)
+	awaitCreate(t, tn, 201, "after the move")
+	files.verify(t, tn.Client)
+}
+
 // TestFullDisk_NoByteLeft lets another program take all space of all three members. Backups and deletions
 // must still work.
 //
