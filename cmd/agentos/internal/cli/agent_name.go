@@ -72,38 +72,32 @@ func (a *App) AgentFilter(agent *string) func(*cobra.Command, []string) error {
 	}
 }
 
-// ResolveAgent checks that the tenant may send runs to the agent that name stands for: it has accepted
-// the offer or, if there is none, a route leads there. It returns what a request must name to reach
-// that agent and no other: the id, and the organisation unless the id is enough.
+// ResolveAgent checks that the tenant has accepted the offer that ORG/AGENT names. It returns what a
+// request must name to reach that agent and no other: the id, and the organisation unless the id is
+// enough.
 func ResolveAgent(ctx context.Context, c *client.Client, name AgentName) (AgentName, error) {
 	if name.Organization == "" {
 		return name, nil
 	}
 
-	offer, err := acceptedOffer(ctx, c, name)
+	name, err := acceptedOffer(ctx, c, name)
 	if err != nil {
 		return AgentName{}, err
 	}
 
-	// Only an accepted offer has a route for every run. Without one, a run that names its
-	// organisation would leave unredacted.
-	if offer != nil {
-		name.Organization = offer.Organization
+	me, err := c.WhoAmI(ctx)
+	if err != nil {
+		return AgentName{}, err
+	}
+	own := organizationOf(ctx, c, me)
 
-		me, err := c.WhoAmI(ctx)
-		if err != nil {
-			return AgentName{}, err
-		}
-		own := organizationOf(ctx, c, me)
-
-		// This organisation's name doesn't tell a seller among its tenants from the buyer's own agent.
-		foreign := own != "" && own != name.Organization
-		if foreign && slices.Contains(me.Auth.Scopes, "runs:forward") {
-			return name, nil
-		}
+	// This organisation's name doesn't tell a seller among its tenants from the buyer's own agent.
+	foreign := own != "" && own != name.Organization
+	if foreign && slices.Contains(me.Auth.Scopes, "runs:forward") {
+		return name, nil
 	}
 
-	return AgentName{ID: name.ID}, requireOnlyHost(ctx, c, name, offer != nil)
+	return AgentName{ID: name.ID}, requireOnlyHost(ctx, c, name)
 }
 
 // ResolveAgentID is like ResolveAgent for a request that can't name an organisation. An id that
@@ -114,59 +108,47 @@ func ResolveAgentID(ctx context.Context, c *client.Client, text string) (string,
 		return name.ID, err
 	}
 
-	offer, err := acceptedOffer(ctx, c, name)
+	name, err = acceptedOffer(ctx, c, name)
 	if err != nil {
 		return "", err
 	}
 
-	if offer != nil {
-		name.Organization = offer.Organization
-	}
-	return name.ID, requireOnlyHost(ctx, c, name, offer != nil)
+	return name.ID, requireOnlyHost(ctx, c, name)
 }
 
-// acceptedOffer returns the offer with this name, or nil if none is known. One that the tenant has
-// not accepted is an error.
-func acceptedOffer(ctx context.Context, c *client.Client, name AgentName) (*client.CatalogEntry, error) {
+// acceptedOffer returns name as the catalog spells it, or an error unless the tenant has accepted that
+// offer. Only an accepted offer has a route for every run. Other routes may match only some runs, and
+// a run that names an organisation but matches no route would leave unredacted.
+func acceptedOffer(ctx context.Context, c *client.Client, name AgentName) (AgentName, error) {
 	offer, err := c.GetCatalogEntry(ctx, name.Organization, name.ID)
 
 	switch {
-	case fault.Is(err, fault.NotFound), fault.Is(err, fault.Unavailable):
-		return nil, nil
+	case fault.Is(err, fault.NotFound):
+		missing := fmt.Errorf("%s offers no agent %s to this tenant", Escape(name.Organization), Escape(name.ID))
+		return AgentName{}, Fail(ExitNotFound, missing,
+			"agentos offers list shows the offers; any other agent is named by its id alone, "+
+				"and runs in this cluster unless a route matches")
 	case fault.Is(err, fault.Forbidden):
-		return nil, WithHint(err, "this key can't see who runs an agent; use its id, "+ShellQuote(name.ID))
+		return AgentName{}, WithHint(err, "this key can't see who runs an agent; use its id, "+ShellQuote(name.ID))
 	case err != nil:
-		return nil, err
+		return AgentName{}, err
 	case offer.Accepted == nil:
-		return nil, Fail(ExitNotFound, fmt.Errorf("the offer %s has not been accepted", Escape(name.String())),
-			name.AcceptOfferHint())
+		unaccepted := fmt.Errorf("the offer %s has not been accepted", Escape(name.String()))
+		return AgentName{}, Fail(ExitNotFound, unaccepted, name.AcceptOfferHint())
 	}
-	return offer, nil
+	return AgentName{Organization: offer.Organization, ID: name.ID}, nil
 }
 
-// requireOnlyHost returns an error unless all runs of name's id go to its organisation.
-func requireOnlyHost(ctx context.Context, c *client.Client, name AgentName, offered bool) error {
-	var hosts []client.Host
+// requireOnlyHost returns an error if name's id also leads to an agent outside its organisation.
+func requireOnlyHost(ctx context.Context, c *client.Client, name AgentName) error {
 	agent, err := c.GetAgent(ctx, name.ID)
-	if err == nil {
-		hosts = agent.HostedBy
-	} else if !fault.Is(err, fault.NotFound) {
+	if err != nil {
 		return err
 	}
 
-	local := err == nil && len(hosts) == 0
-	isNamed := func(h client.Host) bool { return h.Organization == name.Organization }
-	hosted := slices.ContainsFunc(hosts, isNamed)
-	shared := slices.ContainsFunc(hosts, func(h client.Host) bool { return !isNamed(h) })
-
-	switch {
-	case local && !offered:
-		missing := fmt.Errorf("%s offers no agent %s to this tenant", Escape(name.Organization), Escape(name.ID))
-		return Fail(ExitNotFound, missing, "to name the tenant's own agent, use its id, "+ShellQuote(name.ID))
-	case !local && !hosted:
-		missing := fmt.Errorf("no offer or route leads to agent %s at %s", Escape(name.ID), Escape(name.Organization))
-		return Fail(ExitNotFound, missing, "agentos offers list and agentos agents list show what can be run")
-	case local || shared:
+	local := len(agent.HostedBy) == 0
+	shared := slices.ContainsFunc(agent.HostedBy, func(h client.Host) bool { return h.Organization != name.Organization })
+	if local || shared {
 		ambiguous := fmt.Errorf("can't restrict this request to %s: the id %s also leads to another agent",
 			Escape(name.String()), Escape(name.ID))
 		return Fail(ExitConflict, ambiguous, "to let the routes choose, use the id alone; agentos routes list shows them")

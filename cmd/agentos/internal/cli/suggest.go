@@ -153,7 +153,9 @@ func unknownFlag(err error) (name string, ok bool) {
 // flagHint suggests the flag of cmd that an unknown one probably stands for, or returns "".
 func (a *App) flagHint(cmd *cobra.Command, name string) string {
 	candidates := slices.Concat([]string{name}, flagGuesses[name])
-	if format := a.flagValue(name); name == "format" && (format == "yaml" || format == "table") {
+	format := a.flagValue(name)
+	isOutputFormat := format == "yaml" || format == "table"
+	if name == "format" && isOutputFormat {
 		candidates = []string{"output " + format}
 	}
 

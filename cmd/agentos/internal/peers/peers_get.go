@@ -28,7 +28,8 @@ with it, its model tiers, agents and tools, and what it offers and grants to you
 can be served. The exit code is 0 whatever it shows.
 
 PEER is ORG, ORG/NODE or NODE. For ORG, the table lists all nodes; the rest, and the JSON output, describe the most
-available one.`,
+available one. In the JSON output, agreement.usable is only the result of the negotiation; capabilities.grants says
+whether you may run agents there.`,
 		Example: "  agentos peers get globex\n  agentos peers get globex/stk_globex_node_01 --output json",
 		Args:    cli.ExactArgs(1, "one peer"),
 		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {

@@ -70,7 +70,7 @@ generated, so that a repeated request creates no second run.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.agent, "agent", "", "agent to run; ORG/AGENT runs only that organisation's")
+	flags.StringVar(&f.agent, "agent", "", "agent to run: AGENT, or ORG/AGENT for an accepted offer")
 	flags.StringVar(&f.definition, "definition", "", "file or directory with a candidate for the agent, which only this run uses; its tools are live")
 	f.flags(cmd)
 	f.addOptions(cmd)
@@ -222,12 +222,18 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 		}
 		return printDryRun(a, c, d)
 	}
+
 	var r *client.Run
-	if candidate != nil {
-		r, err = c.With(client.Call{IdempotencyKey: f.key}).TryAgent(cmd.Context(), f.agent, candidate.Agent, req)
+	var forwardedID string
+	keyed := c.With(client.Call{IdempotencyKey: f.key})
+	switch {
+	case candidate != nil:
+		r, err = keyed.TryAgent(cmd.Context(), f.agent, candidate.Agent, req)
 		err = candidate.Locate(err)
-	} else {
-		r, err = startRun(cmd.Context(), c, f.key, target, req)
+	case target.Organization != "":
+		forwardedID, err = keyed.ForwardRun(cmd.Context(), target.Organization, target.ID, req)
+	default:
+		r, err = keyed.CreateRun(cmd.Context(), target.ID, req)
 	}
 	if err != nil {
 		if len(f.files) > 0 {
@@ -235,30 +241,28 @@ func createRun(a *cli.App, cmd *cobra.Command, f runFlags) error {
 		}
 		return hintAtOffer(cmd.Context(), c, f.agent, err)
 	}
+
+	if target.Organization != "" {
+		r, err = f.getForwarded(cmd.Context(), a, c, forwardedID, target.Organization)
+		if err != nil {
+			return err
+		}
+	}
 	return f.show(cmd.Context(), a, c, r)
 }
 
-// startRun creates a run, which only target's organisation may execute if it names one.
-func startRun(ctx context.Context, c *cli.Conn, key string, target cli.AgentName, req client.RunCreate) (*client.Run, error) {
-	keyed := c.With(client.Call{IdempotencyKey: key})
-	if target.Organization == "" {
-		return keyed.CreateRun(ctx, target.ID, req)
-	}
-
-	runID, err := keyed.ForwardRun(ctx, target.Organization, target.ID, req)
-	if err != nil {
-		return nil, err
-	}
-
+// getForwarded returns a run that has just been created for one organisation.
+func (f *runFlags) getForwarded(ctx context.Context, a *cli.App, c *cli.Conn, runID, organization string) (*client.Run, error) {
 	r, err := c.GetRun(ctx, runID)
 	if err != nil {
-		return nil, err
+		unread := a.Annotate("run "+cli.Escape(runID)+" was created, but could not be read", err)
+		return nil, cli.WithHint(unread, "don't create it again; follow it with agentos runs watch "+cli.ShellQuote(runID))
 	}
 
 	// The node takes a request with a used key for a repetition, whichever organisation it names.
-	if key != "" && r.Placement.Organization != target.Organization {
+	if f.key != "" && r.Placement.Organization != organization {
 		used := fmt.Errorf("the idempotency key belongs to run %s, which was not sent to %s",
-			cli.Escape(r.ID), cli.Escape(target.Organization))
+			cli.Escape(r.ID), cli.Escape(organization))
 		return nil, cli.Fail(cli.ExitConflict, used, "use a new --idempotency-key")
 	}
 	return r, nil
