@@ -35,7 +35,7 @@ var (
 // Requirements: O1.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	harness.Needs(t, "mount", "ip", "make", "tar")
+	harness.Needs(t, "mount", "ip")
 	if !harness.InNamespace(t, suite.Binary(t), 15*time.Minute) {
 		return
 	}
@@ -98,10 +98,10 @@ func checkReadmeRuns(t *testing.T, outputs []string) {
 // A command that only reads is repeated, because a busy machine can delay an election or a poll.
 func wantShown(t *testing.T, dir, command, shown string) string {
 	t.Helper()
-	var out string
+	var out harness.Outcome
 	matches := func() bool {
-		out = shell(t, dir, command)
-		return maskOutput(out) == maskOutput(shown)
+		out = tryShell(t, dir, command)
+		return out.Code == 0 && maskOutput(out.Stdout) == maskOutput(shown)
 	}
 
 	var matched bool
@@ -112,9 +112,10 @@ func wantShown(t *testing.T, dir, command, shown string) string {
 	}
 
 	if !matched {
-		t.Errorf("%s: got\n%s\nwant, apart from ids and times,\n%s", command, out, shown)
+		t.Errorf("%s: got the exit code %d and\n%s\nwant 0 and, apart from ids and times,\n%s",
+			command, out.Code, out.Stdout, shown)
 	}
-	return out
+	return out.Stdout
 }
 
 // maskOutput removes ids, times and the widths of columns from a command's output.
@@ -163,11 +164,17 @@ func copySource(t *testing.T) string {
 	return dir
 }
 
-// shell runs a command line that has to succeed, and returns its output as a terminal would show it.
-func shell(t *testing.T, dir, line string) string {
+// tryShell runs a command line. Stdout has all of its output, as a terminal would show it.
+func tryShell(t *testing.T, dir, line string) harness.Outcome {
 	t.Helper()
 	env := []string{"XDG_CONFIG_HOME=" + t.TempDir(), "MAKEFLAGS="}
-	out := harness.Command(t, 10*time.Minute, dir, env, "sh", "-c", "exec 2>&1\n"+line)
+	return harness.Command(t, 10*time.Minute, dir, env, "sh", "-c", "exec 2>&1\n"+line)
+}
+
+// shell runs a command line that has to succeed, and returns its output.
+func shell(t *testing.T, dir, line string) string {
+	t.Helper()
+	out := tryShell(t, dir, line)
 	if out.Code != 0 {
 		t.Fatalf("%s: got the exit code %d, want 0\n%s", line, out.Code, out.Stdout)
 	}
