@@ -44,7 +44,7 @@ TESTFLAGS ?= -shuffle=$(or $(SEED),1) -timeout 20m
 FRESH_SEED = seed=$(or $(SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')); echo "SEED=$$seed"
 SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
 
-.PHONY: build build-race release image binaries up nuke quick test test-race test-slow repeat stress check govulncheck fmt release-contract bench coding-clients faults soak clean
+.PHONY: build build-race released-binaries release image binaries up nuke quick test test-race test-slow repeat stress check govulncheck fmt release-contract bench coding-clients faults soak clean
 
 build:
 	$(LESS_GC) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
@@ -76,9 +76,11 @@ nuke: build
 
 # The packages of the product. The suites in tests/ run the built binary.
 PRODUCT = $(shell $(GO) list ./... | grep -v /agentos/tests/)
-# The slowest suites, the longest first.
-SLOW    = cluster federation mcpconformance clients conformance deploy onenode faults released browser tools monitoring rest llamacpp bench
-SUITES  = $(filter-out $(SLOW:%=./tests/%/...),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
+# The slow suites of test-slow, the longest first.
+SLOW    = cluster federation browser onenode conformance released clients faults monitoring rest tools bench
+# Those that only the part `programs` of `faults` runs. They test outside programs, with code that rarely changes.
+PROGRAMS = deploy mcpconformance llamacpp
+SUITES  = $(filter-out $(patsubst %,./tests/%/...,$(SLOW) $(PROGRAMS)),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
 # Packages that start processes or clusters, which `quick` leaves out.
 STARTERS = /(cmd/agentos|cmd/agentos/internal/fleet|node|node/nodetest|storage/replica|peer/cluster|peer/gossip)$$
 
@@ -104,9 +106,14 @@ race-tests = $(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS
 test-race: build
 	$(call race-tests,$(or $(PACKAGES),$(CONCURRENT)))
 
-# Two suites at a time, because more would starve those that watch the clock.
-test-slow: build
-	$(call run-tests,$(GOTEST_USUAL_GC) $(TESTFLAGS) $(ALL_TESTS) -p 2 $(SLOW:%=./tests/%/...))
+# Builds the releases ahead of the suites, so that no cluster competes with the compiler.
+released-binaries: build
+	$(call run-tests,$(GOTEST) -count=1 -timeout 20m -run '^TestReleased_Binaries$$' ./tests/released)
+
+# Two suites at a time, because more would starve those that watch the clock. In each, one test more than there are
+# processors, because tests often wait.
+test-slow: released-binaries
+	$(call run-tests,$(GOTEST_USUAL_GC) $(TESTFLAGS) $(ALL_TESTS) -p 2 -parallel $$(($$(nproc) + 1)) $(SLOW:%=./tests/%/...))
 
 # `repeat` and `stress` run the tests of the package PKG that match RUN. LONG=1 selects their long form. RACE=1 adds the
 # race detector, for a suite in tests/ also to the binary.
@@ -165,7 +172,7 @@ coding-clients: build
 	AGENTOS_TEST_CODING=1 $(TEST_BINARY) $(GO) test -count=1 -v -run TestCoding ./tests/clients
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades releases cluster onenode federation suites openapi kubernetes race race-packages macos
+PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades releases cluster onenode federation suites programs openapi kubernetes race race-packages macos
 
 # These measure delays, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting
@@ -190,11 +197,12 @@ part.linearizable = -run '$(LINEARIZABLE)' ./tests/cluster
 part.kills        = -run '$(KILLS)' ./tests/cluster
 part.bucket       = -run TestFileBucket_ ./tests/cluster
 part.upgrades     = -run '$(UPGRADES)' -skip '$(RELEASES)' ./tests/cluster
-part.releases     = -p 1 -run '$(RELEASES)' $(addprefix ./tests/,cluster federation released)
+part.releases     = -run '$(RELEASES)' $(addprefix ./tests/,cluster federation released)
 part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|TestFileBucket_|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)|$(RELEASES)' ./tests/cluster
 part.onenode      = ./tests/faults
 part.federation   = -skip '$(RELEASES)' ./tests/federation
 part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance clients desk monitoring models browser bench)
+part.programs     = -skip TestKubernetes_APIServer $(PROGRAMS:%=./tests/%)
 part.openapi      = ./tests/rest
 part.kubernetes   = -run TestKubernetes_ ./tests/deploy
 part.race         = -p 1 -run 'TestCluster_|TestKill_Leader|TestDesk|TestFaults_UnderWay|TestChat' $(addprefix ./tests/,cluster desk federation models)
@@ -213,6 +221,9 @@ faults:
 
 faults.%: build
 	@seed=$(SEED); $(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) -count=1 -v -timeout 45m $(ALL_TESTS) $(part.$*)
+
+faults.releases: export AGENTOS_FAULTS = full
+faults.releases: released-binaries
 
 # Short forms, on a binary with the race detector. A process that finds a race writes a file, whatever its test makes of it.
 faults.race: build-race

@@ -17,7 +17,6 @@ import (
 // makePackages returns the directories of the packages in an expression of the Makefile.
 func makePackages(t *testing.T, expression string) []string {
 	t.Helper()
-	harness.Needs(t, "make")
 	out := harness.Command(t, time.Minute, root, []string{"MAKEFLAGS="},
 		"make", "--silent", "--eval", "expand: ; $(info "+expression+")", "expand")
 	if out.Code != 0 {

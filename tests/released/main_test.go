@@ -6,6 +6,7 @@ package released_test
 import (
 	"os"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -34,6 +35,19 @@ func TestReleased(t *testing.T) {
 					t.Parallel()
 					test(t, r)
 				})
+			}
+		})
+	}
+}
+
+// TestReleased_Binaries checks that each release still builds and starts. The Makefile runs it
+// before the suites, whose clusters would otherwise compete with the compiler for the processors.
+func TestReleased_Binaries(t *testing.T) {
+	for _, commit := range harness.Releases() {
+		t.Run(commit, func(t *testing.T) {
+			out := harness.Command(t, time.Minute, t.TempDir(), nil, harness.ReleasedBinary(t, commit), "version")
+			if out.Code != 0 {
+				t.Errorf("version: got the exit code %d, want 0\n%s", out.Code, out.Stderr)
 			}
 		})
 	}
