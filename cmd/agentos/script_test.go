@@ -31,8 +31,7 @@ func binary(tb testing.TB) string {
 		return given
 	}
 	out := filepath.Join(tb.TempDir(), "agentos")
-	cmd := exec.Command("go", "build", "-o", out, ".")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	cmd := exec.Command("go", "build", "-o", out, ".") // with the settings of go test, whose packages it reuses
 	if text, err := cmd.CombinedOutput(); err != nil {
 		tb.Fatalf("build agentos: %v\n%s", err, text)
 	}

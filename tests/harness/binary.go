@@ -23,6 +23,10 @@ const (
 
 // Build provides the binary under test. One value serves a whole test process.
 type Build struct {
+	// keepsCgo leaves CGO_ENABLED as go test has it, so that the build reuses the packages that go test
+	// has compiled. Otherwise the binary is static, like a released one, and most are compiled again.
+	keepsCgo bool
+
 	once sync.Once
 	dir  string
 	path string
@@ -69,10 +73,12 @@ func (b *Build) build() {
 	}
 	out := filepath.Join(b.dir, "agentos")
 	args := []string{"build", "-o", out}
-	env := append(os.Environ(), "CGO_ENABLED=0")
+	env := os.Environ()
 	if os.Getenv(EnvRace) != "" {
 		args = append(args, "-race")
-		env = append(os.Environ(), "CGO_ENABLED=1")
+		env = append(env, "CGO_ENABLED=1")
+	} else if !b.keepsCgo {
+		env = append(env, "CGO_ENABLED=0")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()

@@ -100,6 +100,8 @@ type Suite struct {
 
 // Run runs m's tests, stops everything that the suite started, and returns the code for os.Exit.
 func (s *Suite) Run(m *testing.M) int {
+	s.Build.keepsCgo = s.Target == "" // a second compilation would use up the timeout of `go test ./...`
+
 	return Guarded(func() int {
 		s.skipUnlessSelected()
 		code := m.Run()
