@@ -77,9 +77,9 @@ nuke: build
 # The packages of the product. The suites in tests/ run the built binary.
 PRODUCT = $(shell $(GO) list ./... | grep -v /agentos/tests/)
 # The slow suites of test-slow, the longest first.
-SLOW    = cluster federation browser onenode conformance released clients faults monitoring rest tools bench
-# Those that only the part `programs` of `faults` runs. They test outside programs, with code that rarely changes.
-PROGRAMS = deploy mcpconformance llamacpp
+SLOW    = cluster federation browser onenode conformance released clients faults
+# Those that only the part `programs` of `faults` runs: they test how the product works with outside programs.
+PROGRAMS = deploy mcpconformance llamacpp tools monitoring rest bench
 SUITES  = $(filter-out $(patsubst %,./tests/%/...,$(SLOW) $(PROGRAMS)),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
 # Packages that start processes or clusters, which `quick` leaves out.
 STARTERS = /(cmd/agentos|cmd/agentos/internal/fleet|node|node/nodetest|storage/replica|peer/cluster|peer/gossip)$$
@@ -96,9 +96,10 @@ quick:
 test: build
 	$(call run-tests,$(GOTEST) $(TESTFLAGS) -p $$(($$(nproc) + 1)) $(SUITES) $(PRODUCT))
 
-# The packages whose goroutines share the most state. The part `race-packages` of `faults` has the others.
-CONCURRENT = $(addprefix ./,storage/... agent/event agent/loop agent/queue model peer/cluster peer/gossip peer/link peer/tunnel \
-	peer/forward api node/nodetest internal/limiter)
+# The packages whose goroutines share the most state. The part `race-packages` of `faults` has the others. Those include
+# storage/replica, whose own tests take four minutes with the race detector; node/nodetest runs its code here.
+CONCURRENT = $(addprefix ./,storage storage/cache storage/jsonkv storage/leader storage/mem agent/event agent/loop agent/queue model \
+	peer/cluster peer/gossip peer/link peer/tunnel peer/forward api node/nodetest internal/limiter)
 
 # The race detector needs a C compiler, and compiles everything again. It slows clusters so much that few can run at once.
 race-tests = $(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS) -p 2 -parallel 2 $(1))
@@ -201,9 +202,9 @@ part.releases     = -run '$(RELEASES)' $(addprefix ./tests/,cluster federation r
 part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|TestFileBucket_|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)|$(RELEASES)' ./tests/cluster
 part.onenode      = ./tests/faults
 part.federation   = -skip '$(RELEASES)' ./tests/federation
-part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance clients desk monitoring models browser bench)
-part.programs     = -skip TestKubernetes_APIServer $(PROGRAMS:%=./tests/%)
-part.openapi      = ./tests/rest
+part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance clients desk models browser)
+part.programs     = -skip 'TestKubernetes_APIServer|TestGitHub' $(PROGRAMS:%=./tests/%)
+part.openapi      = -run TestGitHub ./tests/rest
 part.kubernetes   = -run TestKubernetes_ ./tests/deploy
 part.race         = -p 1 -run 'TestCluster_|TestKill_Leader|TestDesk|TestFaults_UnderWay|TestChat' $(addprefix ./tests/,cluster desk federation models)
 

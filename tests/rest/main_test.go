@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	suite   = harness.Suite{Target: "make test-slow"}
+	suite   = harness.Suite{Target: "make faults PART=programs"}
 	starter harness.Starter
 )
 
