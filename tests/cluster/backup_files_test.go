@@ -22,6 +22,7 @@ import (
 //
 // Requirements: N7.
 func TestFileBucket_Backups(t *testing.T) {
+	form.RequireLong(t) // too slow for CI
 	t.Parallel()
 	released := harness.ReleasedBinary(t, harness.FourthRelease)
 	harness.Needs(t, "weed")

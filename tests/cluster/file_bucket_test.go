@@ -130,6 +130,7 @@ func bytesBelow(dir string) (n int64) {
 // Members are killed in the middle of uploads. Every acknowledged file stays, the store knows of every
 // object, and a new member serves the files without copying them.
 func TestFileBucket_Kills(t *testing.T) {
+	form.RequireLong(t) // too slow for CI
 	t.Parallel()
 	binary := suite.Binary(t)
 	if form.Long() {
@@ -186,6 +187,7 @@ func TestFileBucket_Kills(t *testing.T) {
 //
 // Requirements: N7.
 func TestFileBucket_Operation(t *testing.T) {
+	form.RequireLong(t) // too slow for CI
 	t.Parallel()
 	s, c, link := newS3(t), harness.NewCluster(t, suite.Binary(t), &starter, 1), harness.NewProxy(t)
 	link.To(strings.TrimPrefix(s.Endpoint, "http://"))

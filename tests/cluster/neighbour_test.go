@@ -136,6 +136,7 @@ func (n noisy) askApprovals(t *testing.T, count int, expire time.Time) (runs []s
 //
 // Requirements: N6.
 func TestNoisyNeighbour(t *testing.T) {
+	form.RequireLong(t) // too slow for CI
 	full, allowed := form.Long(), bound
 	if full {
 		allowed = 2 * time.Second

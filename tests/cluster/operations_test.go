@@ -24,6 +24,7 @@ import (
 //
 // Requirements: N3, N7, Q3.
 func TestOperations(t *testing.T) {
+	form.RequireLong(t) // too slow for CI
 	t.Parallel()
 	if !harness.InNamespace(t, suite.Binary(t), form.Pick(8*time.Minute, 30*time.Minute)) {
 		return

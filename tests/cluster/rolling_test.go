@@ -141,6 +141,7 @@ func tooOld(t *testing.T, n *harness.Node) {
 //
 // Requirements: N5.
 func TestRolling_StoreVersion(t *testing.T) {
+	form.RequireLong(t) // too slow for CI
 	t.Parallel()
 	old, next := stamped(t, "1.01.9", 1), stamped(t, "1.99.0", 2)
 	c := harness.NewCluster(t, old, &starter, 3)

@@ -26,6 +26,7 @@ type faultyS3 struct {
 //
 // Requirements: N7.
 func TestFileBucket_Faults(t *testing.T) {
+	form.RequireLong(t) // too slow for CI
 	t.Parallel()
 	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
 		return

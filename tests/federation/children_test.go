@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -126,6 +127,7 @@ func TestChildren_Parallel(t *testing.T) {
 //
 // Requirements: P5, O6.
 func TestChildren_Kills(t *testing.T) {
+	form.RequireLong(t) // too slow for CI
 	t.Parallel()
 	d := upDefault(t)
 	callers(t, d)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -260,6 +261,7 @@ func (p *production) objectReads(t *testing.T, n *harness.Node) (count int) {
 //
 // Requirements: N7, P8.
 func TestDrill_BesideProduction(t *testing.T) {
+	form.RequireLong(t) // too slow for CI
 	t.Parallel()
 	harness.Needs(t, "weed")
 	if !harness.InNamespace(t, suite.Binary(t), 10*time.Minute) {

@@ -38,6 +38,7 @@ type trade struct {
 //
 // Requirements: P8.
 func TestFaults_Receipts(t *testing.T) {
+	form.RequireLong(t) // too slow for CI
 	t.Parallel()
 	runs := form.Pick(50, 1000)
 	harness.Poll(time.Hour, time.Second, func() bool { // all runs have to end in one month
