@@ -122,6 +122,8 @@ const (
 	RESTTools   Feature = 18 // the tool kind rest, and token_url in a tool's OAuth settings
 	ResumedRuns Feature = 18 // runs that continue after the last completed step of another
 	ToolRetries Feature = 18 // a tool's retry_for_ms
+
+	HoldLimits Feature = 19 // a route's max_hold_ms
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

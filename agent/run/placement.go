@@ -76,6 +76,9 @@ type Target struct {
 	EditedApprovals bool `json:"edited_approvals,omitempty"`
 	// LostAfterMS is how long the peer may be silent before the run is given up; 0 waits until the run's own deadline.
 	LostAfterMS int64 `json:"lost_after_ms,omitempty"`
+	// MaxHoldMS is how long the run is held while none of its targets can be reached; 0 holds it
+	// until its deadline.
+	MaxHoldMS int64 `json:"max_hold_ms,omitempty"`
 	// Terms are the terms that the route has accepted for the peer's offer; nil if there are none.
 	Terms *negotiation.Terms `json:"terms,omitempty"`
 	// Redact, if set, replaces the ruleset in Placed and Forwarding for this target; "" is none.

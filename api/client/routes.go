@@ -20,6 +20,9 @@ type Route struct {
 	Redact string `json:"redact,omitempty"`
 	// RequireReceipts keeps priced runs from peers that lack the feature receipts.
 	RequireReceipts bool `json:"require_receipts,omitempty"`
+	// MaxHoldMS is how long a run is held while no target can be reached; 0 holds it until its
+	// deadline.
+	MaxHoldMS int64 `json:"max_hold_ms,omitempty"`
 	// ManagedBy is as in Agent.
 	ManagedBy string `json:"managed_by,omitempty"`
 }

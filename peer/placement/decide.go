@@ -210,6 +210,7 @@ func (d *decision) placed() *run.Placed {
 		o.target.RouteID = p.RouteID
 		if d.route != nil {
 			o.target.LostAfterMS = d.route.LostAfterMS
+			o.target.MaxHoldMS = d.route.MaxHoldMS
 		}
 		if len(p.Targets) == 0 {
 			p.Redact = o.redact

@@ -27,6 +27,7 @@ const (
 	maxText         = 256
 	maxCapabilities = 32
 	minLostAfterMS  = 1000
+	minHoldMS       = 1000
 )
 
 // Values of Route.OnLost, which says what happens to a run whose peer is lost.
@@ -50,6 +51,9 @@ type Route struct {
 	UpdatedAt   time.Time `json:"updated_at"`
 	// RequireReceipts keeps priced runs from peers that lack the feature receipts.
 	RequireReceipts bool `json:"require_receipts,omitempty"`
+	// MaxHoldMS is how long a run is held while no target can be reached; 0 holds it until its
+	// deadline.
+	MaxHoldMS int64 `json:"max_hold_ms,omitempty"`
 	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
 	ManagedBy string `json:"managed_by,omitempty"`
 }
@@ -167,6 +171,8 @@ func (r *Route) normalize() error {
 			r.Targets[i].Weight = &one
 		}
 	}
+
+	holdInRange := r.MaxHoldMS >= minHoldMS && r.MaxHoldMS <= agent.MaxTimeoutMS
 	switch {
 	case !id.Valid(r.ID):
 		return fault.Invalid("route_id", "A route id must be 1 to %d characters of [A-Za-z0-9._-].", id.MaxLen)
@@ -177,6 +183,9 @@ func (r *Route) normalize() error {
 	case r.LostAfterMS != 0 && (r.LostAfterMS < minLostAfterMS || r.LostAfterMS > agent.MaxTimeoutMS):
 		return fault.Invalid("route.lost_after_ms",
 			"lost_after_ms must be between %d and %d, or 0 to wait until the run times out.", minLostAfterMS, agent.MaxTimeoutMS)
+	case r.MaxHoldMS != 0 && !holdInRange:
+		return fault.Invalid("route.max_hold_ms",
+			"max_hold_ms must be between %d and %d, or 0 to wait until the run times out.", minHoldMS, agent.MaxTimeoutMS)
 	case len(r.Targets) == 0 || len(r.Targets) > MaxTargets:
 		return fault.Invalid("route.targets", "route.targets must contain 1 to %d targets.", MaxTargets)
 	}

@@ -148,6 +148,11 @@ func (r *Routes) Check(ctx context.Context, by tenancy.Actor, route *Route) erro
 			return err
 		}
 	}
+	if route.MaxHoldMS != 0 {
+		if err := feature.HoldLimits.Check(ctx, r.store, storage.Read{}); err != nil {
+			return err
+		}
+	}
 	if err := r.checkClasses(ctx, route); err != nil {
 		return err
 	}
