@@ -239,6 +239,9 @@ type RunForwarded struct {
 	Hop int `json:"hop,omitempty"`
 	// ApprovalsElsewhere is set with Hop if the grant for this border lacks calls:approve.
 	ApprovalsElsewhere bool `json:"approvals_elsewhere,omitempty"`
+	// RedactedBy is the ruleset that redacted the request, or "" if it was sent unredacted. It is nil
+	// if that is withheld or wasn't recorded.
+	RedactedBy *string `json:"redacted_by,omitempty"`
 }
 
 // CancelRequested is the payload of run.cancel_requested.

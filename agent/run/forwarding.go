@@ -41,7 +41,7 @@ type Forwarding struct {
 	// FirstEpoch is the epoch of the lease under which the run was created and offered in one command, or 0 if it wasn't. The holder of
 	// that lease knows that nobody has sent the run before.
 	FirstEpoch uint64 `json:"born,omitempty"`
-	// LastOffered is the target named in the journal's last run.forwarded event.
+	// LastOffered is the target, and any ruleset, named in the journal's last run.forwarded event.
 	LastOffered string `json:"told,omitempty"`
 	// Pushed is the sequence number up to which the executor has pushed the journal by itself.
 	Pushed uint64 `json:"pushed,omitempty"`
@@ -107,10 +107,15 @@ func (f *Forwarding) Target() *Target { return &f.Targets[f.Next%len(f.Targets)]
 // Placement returns the run's placement at its current target.
 func (f *Forwarding) Placement() Placement {
 	t := f.Target()
-	return Placement{
+	p := Placement{
 		StackID: t.StackID, Organization: t.Organization, RouteID: f.RouteID, Phase: f.Phase, LastRefusal: f.LastRefusal, LateResult: f.Late,
 		Path: f.path(), Priced: t.Terms.Priced(),
 	}
+	if f.Phase == Offered || f.Phase == Accepted {
+		p.RedactedBy = new(f.RedactedBy())
+	}
+
+	return p
 }
 
 // Stop is one organisation on the path of a run that is passed on.
@@ -151,6 +156,15 @@ func (f *Forwarding) MaxWaitMS(o *RunOptions) int64 {
 type Redaction struct {
 	Ruleset      policy.Ruleset `json:"ruleset"`
 	PseudonymKey string         `json:"pseudonym_key"`
+}
+
+// RedactedBy returns the id of the ruleset that redacted the last offer. It is "" if there was none,
+// or if the ruleset had no rule that changes what is sent.
+func (f *Forwarding) RedactedBy() string {
+	if f.Redaction == nil || !f.Redaction.Ruleset.RedactsOutbound() {
+		return ""
+	}
+	return f.Redaction.Ruleset.ID
 }
 
 // RulesetFor returns the id of the ruleset that redacts what is sent to t, or "" for none.

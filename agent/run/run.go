@@ -206,6 +206,9 @@ type Placement struct {
 	// was asked last did not take the run.
 	Phase       Phase    `json:"phase,omitempty"`
 	LastRefusal *Refusal `json:"last_refusal,omitempty"`
+	// RedactedBy is the ruleset that redacted what the peer was sent, or "" if it was sent
+	// unredacted. It is nil unless the phase is offered or accepted.
+	RedactedBy *string `json:"redacted_by,omitempty"`
 	// Priced says that the run has an offer's price, which is then its cost.
 	Priced bool `json:"priced,omitempty"`
 	// LateResult is the peer's result for a run that was given up because the peer was lost. It does not count.

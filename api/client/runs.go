@@ -263,6 +263,9 @@ type Placement struct {
 	Priced bool `json:"priced"`
 	// Path is set for a run that a partner passes on. It is a pointer so that Placement stays comparable.
 	Path *Path `json:"path"`
+	// RedactedBy is the ruleset that redacted what the peer was sent, or "" if it was sent
+	// unredacted. It is nil unless the phase is offered or accepted.
+	RedactedBy *string `json:"redacted_by"`
 }
 
 // Path lists the organisations that a run passes through; the last one executes it.

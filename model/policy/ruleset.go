@@ -66,6 +66,14 @@ type Ruleset struct {
 	ManagedBy string `json:"managed_by,omitempty"`
 }
 
+// RedactsOutbound reports whether the ruleset can change what is sent to another organisation.
+func (r *Ruleset) RedactsOutbound() bool {
+	if r.ReportOnly {
+		return false
+	}
+	return len(r.Redact) > 0 || slices.ContainsFunc(r.Custom, func(e Expression) bool { return e.Direction != Out })
+}
+
 // Expression is a named regular expression in RE2 syntax. Its longest match must be bounded: \d{4,16}, not \d+.
 type Expression struct {
 	Name    string `json:"name"`

@@ -53,7 +53,12 @@ const maxOffers = MaxPrefix - 8
 // f is not saved.
 func recordOffer(tx storage.Tx, f *run.Forwarding, st *state.State, offerID string) error {
 	t := f.Target()
-	if to := t.Organization + "/" + t.StackID; f.LastOffered != to && st.Sequence < maxOffers {
+	to := t.Organization + "/" + t.StackID
+	if ruleset := f.RedactedBy(); ruleset != "" { // the ruleset may be edited between two offers
+		to += "/" + ruleset
+	}
+
+	if f.LastOffered != to && st.Sequence < maxOffers {
 		f.LastOffered = to
 		body, err := payload.Encode(forwardedEvent(f, st.RunID))
 		if err != nil {

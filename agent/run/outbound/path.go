@@ -32,6 +32,7 @@ func hopNumber(f *run.Forwarding) (n int) {
 func forwardedEvent(f *run.Forwarding, runID string) *payload.RunForwarded {
 	t := f.Target()
 	p := &payload.RunForwarded{StackID: t.StackID, Organization: t.Organization, RouteID: f.RouteID, RemoteRunID: runID}
+	p.RedactedBy = new(f.RedactedBy())
 	if len(f.Via) > 0 {
 		p.Hop, p.ApprovalsElsewhere = hopNumber(f), !t.Approving
 	}

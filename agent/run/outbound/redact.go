@@ -89,6 +89,7 @@ func forTarget(f *run.Forwarding, raw []byte) ([]byte, error) {
 	switch {
 	case p.Organization != t.Organization && max(p.Hop, 1) == hopNumber(f):
 		p.Organization, p.StackID, p.RouteID = query.WithheldName, query.WithheldName, ""
+		p.RedactedBy = nil
 	case p.Organization == t.Organization && t.Terms != nil && !strings.Contains(p.RouteID, t.Organization):
 		p.RouteID = ""
 	default:
