@@ -39,6 +39,9 @@ type Options struct {
 	HTTP *http.Client
 	// RootCAs are the CAs trusted for TLS if HTTP is nil; nil means the system's.
 	RootCAs *x509.CertPool
+	// ServerNames, if set and HTTP is nil, replace the URL's host when a node's certificate is verified:
+	// it must be valid for one of them. Use them to call a node through a forwarded port.
+	ServerNames []string
 	// UserAgent is the value of the User-Agent header.
 	UserAgent string
 	// Retries is how often a request that is safe to repeat is retried; negative means never.
@@ -129,18 +132,18 @@ func New(o Options) (*Client, error) {
 		given := *o.HTTP
 		c.http = &given
 	} else {
-		c.http, c.own = newHTTP(o.RootCAs), true
+		c.http, c.own = newHTTP(o.tlsConfig()), true
 	}
 	// A node never redirects, so whatever does is not a node and must not get the key.
 	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return c, nil
 }
 
-func newHTTP(roots *x509.CertPool) *http.Client {
+func newHTTP(config *tls.Config) *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		DialContext:           (&net.Dialer{Timeout: 5 * time.Second}).DialContext,
-		TLSClientConfig:       &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+		TLSClientConfig:       config,
 		TLSHandshakeTimeout:   5 * time.Second,
 		ForceAttemptHTTP2:     true,
 		MaxIdleConnsPerHost:   64,

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"crypto/tls"
 	"encoding/pem"
 	"io"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/tests/harness"
 )
 
 // TestDial_delayed: a command that gets no response says so while it waits.
@@ -62,6 +64,50 @@ func TestDial_otherName(t *testing.T) {
 	code := a.Run(t.Context(), []string{"runs", "list", "--api-url", node.URL, "--key-file", someKey(t), "--ca-file", ca})
 	if code != cli.ExitUnreachable || !strings.Contains(said.String(), "listed in the node's certificate") || strings.Contains(said.String(), "specify the trusted CA certificates") {
 		t.Errorf("exit code %d\n%s", code, said.String())
+	}
+}
+
+// TestDial_hostNameOnly: public CAs don't certify 127.0.0.1, where the admin listener is. A trusted
+// certificate for the cluster's host counts there, and no other.
+func TestDial_hostNameOnly(t *testing.T) {
+	t.Parallel()
+	config := t.TempDir()
+	ca, otherCA := harness.NewAuthority(t, "web.example"), harness.NewAuthority(t, "other.example")
+	certificate := ca.Issue(t, harness.Identity{Hosts: []string{"a.acme.example"}})
+	leafFile := filepath.Join(t.TempDir(), "api.crt")
+	leaf := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Certificate[0]})
+	if err := os.WriteFile(leafFile, leaf, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"tenants":[]}`)
+	}))
+	node.TLS = &tls.Config{Certificates: []tls.Certificate{*certificate}}
+	node.StartTLS()
+	defer node.Close()
+
+	for _, c := range []struct {
+		name, host, caFile string
+		want               int
+	}{
+		{"host of the context", "a.acme.example", ca.CertFile, 0},
+		{"name in the CA file", "127.0.0.1", leafFile, 0},
+		{"another host", "b.acme.example", ca.CertFile, cli.ExitUnreachable},
+		{"another CA", "a.acme.example", otherCA.CertFile, cli.ExitUnreachable},
+	} {
+		run := func(want int, args ...string) {
+			var said strings.Builder
+			a := testApp()
+			a.Err = &said
+			a.LookupEnv = func(name string) (string, bool) { return config, name == "XDG_CONFIG_HOME" }
+			if got := a.Run(t.Context(), args); got != want {
+				t.Errorf("%s: %v: got exit code %d, want %d\n%s", c.name, args, got, want, said.String())
+			}
+		}
+		run(0, "contexts", "put", "acme", "--api-url", "https://"+c.host, "--ca-file", c.caFile,
+			"--admin-url", node.URL, "--admin-key-file", someKey(t))
+		run(c.want, "tenants", "list", "--context", "acme")
 	}
 }
 

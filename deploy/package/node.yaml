@@ -16,7 +16,7 @@ data_dir: /var/lib/agentos
 #cluster_advertise: a.acme.internal:8422
 #gossip_advertise: a.acme.internal:8423
 
-# The API, for clients on other machines. The certificate must be valid for 127.0.0.1, too.
+# The API, for clients on other machines. The certificate must be valid for this machine's host name.
 #api_listen: :8420
 #api_advertise: a.acme.internal:8420
 #api_tls_cert_file: /etc/agentos/keys/api.crt

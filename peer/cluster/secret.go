@@ -231,6 +231,9 @@ func (m *Membership) Init(ctx context.Context, source, correlationID string, bod
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return nil, err
 	}
+	if err != nil {
+		return nil, taken.With(unknownSecret, true)
+	}
 	if m.o.Initialized == nil || r.Authorize(ctx, r.Secret.ID, key) != nil {
 		return nil, taken
 	}

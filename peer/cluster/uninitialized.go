@@ -221,6 +221,25 @@ func (a *InitResponse) Sign(ctx context.Context, key trust.JoinKey) {
 	a.Proof = key.Prove(trust.Founder, bindingOf(ctx), a.CAFingerprint, a.ClusterID)
 }
 
+// unknownSecret is the detail of a member's refusal to initialise if its cluster doesn't have the
+// caller's join secret.
+const unknownSecret = "unknown_secret"
+
+// OtherClusterAt returns the address at which RequestInit has reached a member of a cluster that
+// doesn't know the join secret, or "" if err is another error.
+func OtherClusterAt(err error) string {
+	if !fault.Is(err, fault.Conflict) {
+		return ""
+	}
+
+	details := fault.Of(err).Details
+	if details[unknownSecret] == nil {
+		return ""
+	}
+	address, _ := details[refusedBy].(string)
+	return address
+}
+
 // RequestInit asks the node at addr to create the cluster. Repeating it is safe.
 func (d Dial) RequestInit(ctx context.Context, addr string, secret trust.JoinSecret, req InitRequest) (*InitResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, initTimeout)

@@ -54,7 +54,7 @@ func arguments() map[string]completer {
 		"AGENT": listed(RoleUser, (*client.Client).Agents, func(v *client.Agent) (string, string) { return v.ID, v.Name }),
 		"TOOL":  listed(RoleUser, (*client.Client).Tools, func(v *client.Tool) (string, string) { return v.ID, Truncate(v.Description, 50) }),
 		"PEER":  peerNames(true, true),
-		"MEMBER": listed(RoleUser, (*client.Client).Peers, func(p *client.KnownPeer) (string, string) {
+		"MEMBER": listed(RoleAny, (*client.Client).Peers, func(p *client.KnownPeer) (string, string) {
 			if p.Source != "member" {
 				return "", ""
 			}
@@ -94,7 +94,7 @@ func arguments() map[string]completer {
 
 // peerNames returns a completer for the known organisations, their nodes as ORG/NODE, or both.
 func peerNames(organizations, nodes bool) completer {
-	all := listed(RoleUser, (*client.Client).Peers, func(p *client.KnownPeer) (string, string) { return p.FullName(), PeerState(p) })
+	all := listed(RoleAny, (*client.Client).Peers, func(p *client.KnownPeer) (string, string) { return p.FullName(), PeerState(p) })
 	return func(ctx context.Context, a *App, args []string) (found []string, err error) {
 		names, err := all(ctx, a, args)
 		slices.Sort(names)

@@ -114,7 +114,7 @@ func (a *App) AddContext(c NamedContext) (current bool, err error) {
 
 // DialAdmin returns a client for the admin listener of c, whatever flags and environment name.
 func (a *App) DialAdmin(c NamedContext) (*client.Client, error) {
-	o, err := a.clientOptions(target{apiURL: c.AdminURL, keyFile: c.AdminKeyFile, caFile: c.CAFile})
+	o, err := a.clientOptions(target{apiURL: c.AdminURL, keyFile: c.AdminKeyFile, caFile: c.CAFile, publicURL: c.APIURL})
 	if err != nil {
 		return nil, err
 	}
@@ -164,6 +164,7 @@ func (c *NamedContext) fill(at *target, role, as string) {
 	at.apiURL = cmp.Or(at.apiURL, apiURL)
 	at.keyFile = cmp.Or(at.keyFile, keyFile)
 	at.caFile = cmp.Or(at.caFile, c.CAFile)
+	at.publicURL = c.APIURL
 }
 
 // errNoKey is the error for a context that has no key for a command.

@@ -24,6 +24,10 @@ const (
 	RolePlatformAdmin = "platform_admin"
 )
 
+// RoleAny is RoleUser for commands that show the cluster rather than a tenant's work. If a context
+// has no other key, they use the platform administrator's.
+const RoleAny = "any"
+
 // Dial finds the node and a key of this role, unless flags or the environment name others. patience is
 // how long a stream waits for an unreachable node; 0 means without end.
 func (a *App) Dial(role string, patience time.Duration) (*Conn, error) {
@@ -58,11 +62,17 @@ func (a *App) Dial(role string, patience time.Duration) (*Conn, error) {
 type target struct {
 	apiURL, keyFile, caFile string
 	tenant                  string
+	publicURL               string    // the context's API URL, which names the cluster's hosts
 	signedIn                *signedIn // in the place of keyFile
 }
 
 // target finds in the context, or else in the deployment, what neither flags nor the environment name.
 func (a *App) target(role string) (target, error) {
+	anyKey := role == RoleAny
+	if anyKey {
+		role = RoleUser
+	}
+
 	at := target{apiURL: a.apiURL, keyFile: a.keyFile, caFile: a.caFile, tenant: a.Tenant}
 	named, err := a.selectedContext()
 	if err != nil {
@@ -79,6 +89,10 @@ func (a *App) target(role string) (target, error) {
 	if at.keyFile == "" && a.as == "" {
 		if at.signedIn, err = a.signedInAt(at.apiURL); err != nil {
 			return at, err
+		}
+		if anyKey && named != nil && at.signedIn == nil {
+			at.keyFile = named.AdminKeyFile
+			at.tenant = a.Tenant // the context's tenant belongs to its other key
 		}
 	}
 	if at.apiURL != "" && (at.keyFile != "" || at.signedIn != nil) {
@@ -134,11 +148,14 @@ func (a *App) anonymousOptions(at target) (*client.Options, error) {
 	if err != nil {
 		return nil, err
 	}
-	urls := readyFirst(splitURLs(at.apiURL), roots, cmp.Or(a.probeTimeout, defaultProbeTimeout))
-	return &client.Options{
-		BaseURL: urls[0], Fallbacks: urls[1:], RootCAs: roots, UserAgent: "agentos/" + a.Version,
+	o := client.Options{
+		RootCAs: roots, ServerNames: at.serverNames(), UserAgent: "agentos/" + a.Version,
 		Retries: 2, Timeout: 20 * time.Second,
-	}, nil
+	}
+
+	urls := readyFirst(splitURLs(at.apiURL), o, cmp.Or(a.probeTimeout, defaultProbeTimeout))
+	o.BaseURL, o.Fallbacks = urls[0], urls[1:]
+	return &o, nil
 }
 
 // clientOptions returns the options for calls that a person waits for.
@@ -219,6 +236,8 @@ func (a *App) DialAll(fallbacks []string) (nodes []*client.Client, done func(), 
 	urls := slices.Concat([]string{o.BaseURL}, fallbacks, o.Fallbacks)
 	o.Fallbacks = nil // a worker chooses the node itself
 	for _, o.BaseURL = range urls {
+		at.apiURL = o.BaseURL
+		o.ServerNames = at.serverNames()
 		c, err := client.New(*o)
 		if err != nil {
 			done()

@@ -233,7 +233,7 @@ func (a *App) whoamiCommand() *cobra.Command {
 }
 
 func (a *App) whoami(cmd *cobra.Command) error {
-	return a.WithConn(RoleUser, func(c *Conn) error {
+	return a.WithConn(RoleAny, func(c *Conn) error {
 		me, err := c.WhoAmI(cmd.Context())
 		if err != nil {
 			return err

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/x509"
 	"net/http"
 	"regexp"
 	"slices"
@@ -31,7 +30,7 @@ func splitURLs(list string) []string {
 
 // readyFirst moves the first member that is ready to the front, or else one that responds. A write
 // must not go to a member that hangs or has no quorum, because it couldn't be repeated at another.
-func readyFirst(urls []string, roots *x509.CertPool, timeout time.Duration) []string {
+func readyFirst(urls []string, o client.Options, timeout time.Duration) []string {
 	if len(urls) == 1 {
 		return urls
 	}
@@ -43,7 +42,7 @@ func readyFirst(urls []string, roots *x509.CertPool, timeout time.Duration) []st
 		failed := make(chan struct{})
 		wg.Go(func() {
 			defer close(failed)
-			c, err := client.New(client.Options{BaseURL: u, RootCAs: roots, Retries: -1})
+			c, err := client.New(client.Options{BaseURL: u, RootCAs: o.RootCAs, ServerNames: o.ServerNames, Retries: -1})
 			if err != nil {
 				return
 			}

@@ -96,6 +96,8 @@ func Init(ctx context.Context, secret trust.JoinSecret, join, without []string) 
 			return "", nil, err
 		case !cluster.IsResponse(err):
 			unreachable = errors.Join(unreachable, err)
+		case cluster.OtherClusterAt(err) != "": // explains why the other nodes refuse
+			reason = err
 		case reason == nil || fault.Is(err, fault.Conflict) && !fault.Is(reason, fault.Conflict):
 			reason = err
 		}

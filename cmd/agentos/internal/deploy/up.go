@@ -34,6 +34,7 @@ directory (.agentos.env), which the first up writes and later ones keep.
 With --mode prod it prepares a cluster of several machines instead, from a cluster file (--answers), and starts nothing.
 On a terminal it prompts for missing values. Run it again once the nodes are running, to create the cluster.
 On the first node's machine, --tenant then also creates that tenant, its administrator's key and a context.
+It also writes owner.key, a platform administrator's key in that tenant, which opens every page of the console.
 --organization and --host write the cluster file for a single node on this machine, and imply --tenant tnt_main.`,
 			fleet.DefaultBasePort, fleet.PortStep),
 		Example: "  agentos up\n  agentos up --orgs 1 --nodes 1\n" +

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/mattn/go-isatty"
@@ -20,6 +22,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/textfile"
+	membership "github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/trust"
 )
 
@@ -30,7 +33,9 @@ type prepared struct {
 	CAFingerprint string   `json:"ca_fingerprint,omitempty"` // once the cluster exists
 	Keep          []string `json:"keep,omitempty"`
 	Tenant        string   `json:"tenant_id,omitempty"`
-	Context       string   `json:"context,omitempty"` // once it is saved
+	Context       string   `json:"context,omitempty"`     // once it is saved
+	ConsoleURL    string   `json:"console_url,omitempty"` // on the first node's admin listener
+	OwnerKeyFile  string   `json:"owner_key_file,omitempty"`
 
 	access  cli.NamedContext
 	current bool // whether commands use that context
@@ -63,12 +68,8 @@ func upProduction(a *cli.App, cmd *cobra.Command, f productionFlags) error {
 	if err != nil {
 		return cli.Fail(cli.ExitUsage, err, "")
 	}
-	differing, err := production.Differing(dir, answers)
-	if err != nil {
+	if err := warnOfFiles(a, dir, answers, made); err != nil {
 		return err
-	}
-	for _, file := range differing {
-		a.Say("warning: %s differs from the cluster file; delete it to regenerate it", filepath.Join(dir, file))
 	}
 	r := prepared{Directory: dir, Created: append([]string{}, made...), local: f.host != ""}
 	if text, err := textfile.ReadKey(filepath.Join(dir, production.CAFingerprint)); err == nil {
@@ -92,6 +93,32 @@ func upProduction(a *cli.App, cmd *cobra.Command, f productionFlags) error {
 	return printPrepared(a, r, answers)
 }
 
+// warnOfFiles names the files in dir that don't fit the cluster file, or that clients will reject.
+func warnOfFiles(a *cli.App, dir string, answers production.Answers, made []string) error {
+	differing, err := production.Differing(dir, answers)
+	if err != nil {
+		return err
+	}
+	for _, file := range differing {
+		a.Say("warning: %s differs from the cluster file; delete it to regenerate it", filepath.Join(dir, file))
+	}
+
+	warning, err := production.CertificateWarning(dir, answers)
+	if err != nil {
+		return err
+	}
+	if warning != "" {
+		a.Say("warning: %s", warning)
+	}
+
+	// A new cluster gets its seal key together with its CA, and has no clients yet.
+	if slices.Contains(made, production.APICA) && !slices.Contains(made, production.SealKey) {
+		a.Say("warning: %s has a new CA: clients with an earlier copy reject it, and clients with this one reject "+
+			"nodes that don't have it yet; follow %s", filepath.Join(dir, production.APICertificate), production.ReplaceCAGuide)
+	}
+	return nil
+}
+
 // setUpAccess creates the first tenant and saves a context, if the flags ask for that.
 func (r *prepared) setUpAccess(ctx context.Context, a *cli.App, answers production.Answers) (err error) {
 	if r.Tenant = a.Tenant; r.local {
@@ -100,9 +127,18 @@ func (r *prepared) setUpAccess(ctx context.Context, a *cli.App, answers producti
 	if r.access, err = contextOf(r.Directory, answers, r.Tenant); err != nil || r.Tenant == "" {
 		return err
 	}
-	if err := createFirstTenant(ctx, a, r.access, r.Tenant); err != nil {
+
+	ownerFile := filepath.Join(r.Directory, production.OwnerKey)
+	if filepath.Base(r.access.KeyFile) == production.OwnerKey { // a tenant named "owner" keeps its key's file
+		ownerFile = ""
+	}
+	if err := createFirstTenant(ctx, a, r.access, r.Tenant, ownerFile); err != nil {
 		return err
 	}
+	if exists(ownerFile) {
+		r.OwnerKeyFile = ownerFile
+	}
+
 	if r.current, err = a.AddContext(r.access); err != nil {
 		a.Say("warning: failed to save the context: %v", err)
 		return nil
@@ -176,13 +212,7 @@ func createCluster(a *cli.App, cmd *cobra.Command, dir string, answers productio
 	defer fingerprint.Discard()
 	addr, made, err := cluster.Init(cmd.Context(), secret, answers.Addresses(), nil)
 	if err != nil {
-
-		hint := "start all nodes with the settings in " + dir + " first"
-		if fault.Is(err, fault.Conflict) {
-			hint = "a cluster that was restored or created by 'agentos cluster init' needs no further setup; if you lost its " +
-				"admin key, run agentos admin recover on a node's machine"
-		}
-		return "", cli.WithHint(err, hint)
+		return "", explainInit(err, dir)
 	}
 	if shown, err := key.PutSecret(made.AdminKey); err != nil {
 		fmt.Fprintln(a.Out, shown)
@@ -194,10 +224,33 @@ func createCluster(a *cli.App, cmd *cobra.Command, dir string, answers productio
 	return made.CAFingerprint, cluster.ConfirmInit(cmd.Context(), a, secret, addr)
 }
 
+// explainInit adds the remedy to the error of creating the cluster in dir.
+func explainInit(err error, dir string) error {
+	if address := membership.OtherClusterAt(err); address != "" {
+		host, port, _ := net.SplitHostPort(address)
+		return cli.Fail(cli.ExitConflict, fmt.Errorf("another cluster is using port %s of %s", port, host),
+			"stop that cluster (for the demo: agentos down), start your node again, and repeat this command; "+
+				"or set up in an empty directory, with HOST:PORT as the node's address")
+	}
+
+	if fault.Is(err, fault.Conflict) {
+		return cli.WithHint(err, "a cluster that was restored or created by 'agentos cluster init' needs no further "+
+			"setup; if you lost its admin key, run agentos admin recover on a node's machine")
+	}
+	return cli.WithHint(err, "start all nodes with the settings in "+dir+" first; if a node has exited, for example "+
+		"because its port is in use, see its log")
+}
+
 // printPrepared says what to do next or, when the cluster exists, what to keep elsewhere.
 func printPrepared(a *cli.App, r prepared, answers production.Answers) error {
+	apiCA := filepath.Join(r.Directory, production.APICA)
+	stackID, adminURL := answers.AdminURL()
 	if r.CAFingerprint != "" {
+		r.ConsoleURL = adminURL + "/console/"
 		r.Keep = []string{filepath.Join(r.Directory, production.SealKey), filepath.Join(r.Directory, production.AdminKey), r.CAFingerprint}
+		if exists(apiCA) {
+			r.Keep = append(r.Keep, apiCA)
+		}
 	}
 	if a.Output == "json" {
 		return a.PrintJSON(r)
@@ -213,7 +266,7 @@ func printPrepared(a *cli.App, r prepared, answers production.Answers) error {
 		t.Row("then", "run this command again to create the cluster")
 		return t.Flush()
 	}
-	t.Row("ready", "the cluster exists; store these three items in a safe place:")
+	t.Row("ready", "the cluster exists; store these items in a safe place:")
 	t.Row("seal key", r.Keep[0]+" (required to restore backups)")
 	if _, err := os.Stat(r.Keep[1]); errors.Is(err, fs.ErrNotExist) {
 		t.Row("admin key", r.Keep[1]+" not found; if you lost the key, run agentos admin recover on a node's machine")
@@ -221,9 +274,16 @@ func printPrepared(a *cli.App, r prepared, answers production.Answers) error {
 		t.Row("admin key", r.Keep[1]+" (grants full access)")
 	}
 	t.Row("CA fingerprint", r.CAFingerprint+" (identifies the organisation to peers)")
+	if exists(apiCA) {
+		t.Row("API CA", apiCA+" (required to add host names; no node needs it)")
+	}
+	if r.OwnerKeyFile != "" {
+		t.Row("owner key", r.OwnerKeyFile+" (grants full access; sign in to the console with it)")
+	}
 	if r.Tenant != "" {
 		t.Row("tenant", r.Tenant+", with its administrator's key in "+a.ShortPath(r.access.KeyFile))
 	}
+	t.Row("console", r.ConsoleURL+" (on the machine of "+stackID+")")
 	if err := t.Flush(); err != nil {
 		return err
 	}

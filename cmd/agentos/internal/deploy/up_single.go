@@ -86,36 +86,57 @@ func contextOf(dir string, answers production.Answers, tenantID string) (cli.Nam
 	return c, err
 }
 
-// createFirstTenant creates a tenant, and its administrator's key in the context's key file. It does
-// nothing if that file exists.
-func createFirstTenant(ctx context.Context, a *cli.App, at cli.NamedContext, tenantID string) error {
-	if _, err := os.Stat(at.KeyFile); err == nil {
+// createFirstTenant creates a tenant, its administrator's key in the context's key file, and the
+// owner's key unless ownerFile exists. It does nothing if the context's key file exists, so that an
+// owner's key that was moved to a safe place isn't issued again.
+func createFirstTenant(ctx context.Context, a *cli.App, at cli.NamedContext, tenantID, ownerFile string) error {
+	if exists(at.KeyFile) {
 		return nil
 	}
-	file, err := cli.OpenNewOut(at.KeyFile)
-	if err != nil {
-		return err
-	}
-	defer file.Discard()
+
 	c, err := a.DialAdmin(at)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+
 	tenant := client.TenantCreate{ID: tenantID}
-	tenant.Name, tenant.PlanTier = client.Some(at.Name), client.Some("standard")
+	tenant.Name = client.Some(at.Name)
+	tenant.PlanTier = client.Some("standard")
 	if _, err := c.CreateTenant(ctx, tenant); err != nil && !fault.Is(err, fault.Conflict) {
 		return cli.WithHint(err, "the cluster exists; to create its first tenant, run this command again on the first node's machine")
 	}
-	key, err := c.IssueKey(ctx, tenantID, client.KeyCreate{
-		PrincipalID: "usr_admin", PrincipalType: "user", Roles: []string{cli.RoleTenantAdmin},
-	})
+
+	if ownerFile != "" && !exists(ownerFile) {
+		if err := issueKey(ctx, c, tenantID, "usr_owner", cli.RolePlatformAdmin, ownerFile); err != nil {
+			return err
+		}
+	}
+	return issueKey(ctx, c, tenantID, "usr_admin", cli.RoleTenantAdmin, at.KeyFile)
+}
+
+// issueKey writes a new key of a user to a new file.
+func issueKey(ctx context.Context, c *client.Client, tenantID, principalID, role, name string) error {
+	file, err := cli.OpenNewOut(name)
+	if err != nil {
+		return err
+	}
+	defer file.Discard()
+
+	request := client.KeyCreate{PrincipalID: principalID, PrincipalType: "user", Roles: []string{role}}
+	key, err := c.IssueKey(ctx, tenantID, request)
 	if err != nil {
 		return err
 	}
 	if key.Secret == "" { // a replayed response doesn't contain it
 		return errors.New("failed to receive the tenant's new API key; run this command again")
 	}
+
 	_, err = file.PutSecret(key.Secret)
 	return err
+}
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
 }

@@ -35,7 +35,7 @@ A peer is named ORG/NODE, ORG for that organisation's most available node, or NO
 func peersListCommand(a *cli.App) *cobra.Command {
 	away := []client.AwayPeer{}
 	list := cli.Listing[client.KnownPeer]{
-		Role: cli.RoleUser, Plural: "peers", From: (*client.Client).Peers, Members: map[string]any{"unreachable": &away},
+		Role: cli.RoleAny, Plural: "peers", From: (*client.Client).Peers, Members: map[string]any{"unreachable": &away},
 		Heads: []string{"node", "organisation", "region", "source", "state", "reachable", "usable", "free", "last seen", "address", "capabilities"},
 		Row: func(t *cli.Table, k client.KnownPeer) {
 			t.Row(k.StackID, k.Organization, k.Region, k.Source, k.State, k.Reachable, usable(&k), k.FreeSlots, cli.PeerAge(&k), k.Address, abilities(&k))
@@ -73,7 +73,7 @@ peer doesn't respond, the error contains its address and the reason.`,
 		Args:    cli.ExactArgs(1, "one peer"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a.ExpectPeer(args[0])
-			return a.WithConn(cli.RoleUser, func(c *cli.Conn) error {
+			return a.WithConn(cli.RoleAny, func(c *cli.Conn) error {
 				pong, err := c.PingPeer(cmd.Context(), args[0])
 				if err != nil {
 					return notInForce(cmd.Context(), c, args[0], err)

@@ -119,7 +119,7 @@ func peersCompareCommand(a *cli.App) *cobra.Command {
 		Short:   "Show two peers side by side, with a mark where they differ",
 		Example: "  agentos peers compare globex initech\n  agentos peers compare globex/agentos-0 globex/agentos-1",
 		Args:    cli.ExactArgs(2, "two peers"),
-		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+		RunE: a.Connected(cli.RoleAny, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
 			var both [2]*client.KnownPeer
 			var err error
 			for i, name := range args {

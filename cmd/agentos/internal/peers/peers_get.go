@@ -32,7 +32,7 @@ available one. In the JSON output, agreement.usable is only the result of the ne
 whether you may run agents there.`,
 		Example: "  agentos peers get globex\n  agentos peers get globex/stk_globex_node_01 --output json",
 		Args:    cli.ExactArgs(1, "one peer"),
-		RunE: a.Connected(cli.RoleUser, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+		RunE: a.Connected(cli.RoleAny, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
 			p, err := getPeer(cmd.Context(), a, c, args[0])
 			if err != nil {
 				return err

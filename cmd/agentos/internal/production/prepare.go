@@ -1,19 +1,13 @@
 package production
 
 import (
-	"crypto"
 	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/base64"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +20,11 @@ const (
 	JoinSecret = "keys/join.secret"
 	SealKey    = "keys/seal.key"
 	AdminKey   = "admin.key"
-	// APICertificate is what clients have to trust.
+	// OwnerKey is a platform administrator's key in the first tenant, which suffices for everything.
+	OwnerKey = "owner.key"
+	// APICA holds the certificate and the key of the CA that signs APICertificate. No node gets it.
+	APICA = "api-ca.pem"
+	// APICertificate is what clients have to trust. A generated one includes its CA's certificate.
 	APICertificate = "keys/api.crt"
 	// CAFingerprint is there once the cluster exists.
 	CAFingerprint = "ca.fingerprint"
@@ -34,12 +32,6 @@ const (
 	gossipKey = "keys/gossip.key"
 	apiKey    = "keys/api.pem"
 )
-
-// ownName is the name in certificates that are made here.
-const ownName = "AgentOS API"
-
-// certificateLife is the validity of the API's certificate. It is long because nobody renews it but the operator, by another file.
-const certificateLife = 10 * 365 * 24 * time.Hour
 
 // Prepare creates what is missing in dir, and returns the names of the files that it has made. It fails if the join secret there doesn't
 // admit all nodes of the answers, because a node was added since, or if a key is missing that an existing cluster uses: a new one would be
@@ -80,14 +72,17 @@ func Prepare(dir string, a Answers) (made []string, err error) {
 		err = a.admitted(dir)
 	}
 	put(apiKey, newPrivateKey)
-	put(APICertificate, func() (string, error) { return a.certificate(filepath.Join(dir, apiKey), time.Now()) })
+	if _, statErr := os.Stat(filepath.Join(dir, APICertificate)); statErr != nil { // an existing one has its issuer
+		put(APICA, func() (string, error) { return a.newCA(time.Now()) })
+		put(APICertificate, func() (string, error) { return a.certificate(dir, time.Now()) })
+	}
 	for _, id := range a.ids() {
 		put(id+".yaml", func() (string, error) { return a.settings(id), nil })
 	}
 	return made, err
 }
 
-// Differing returns the names of the files in dir that say something else than the answers, because one or the other was changed.
+// Differing returns the names of the configuration files in dir that say something else than the answers, because one or the other was changed.
 func Differing(dir string, a Answers) (names []string, err error) {
 	for _, id := range a.ids() {
 		text, err := textfile.Read(filepath.Join(dir, id+".yaml"))
@@ -97,22 +92,6 @@ func Differing(dir string, a Answers) (names []string, err error) {
 		if string(text) != a.settings(id) {
 			names = append(names, id+".yaml")
 		}
-	}
-	text, err := textfile.Read(filepath.Join(dir, APICertificate))
-	if err != nil {
-		return nil, err
-	}
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return nil, fmt.Errorf("%s contains no certificate", filepath.Join(dir, APICertificate))
-	}
-	certificate, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, APICertificate), err)
-	}
-	lacks := func(name string) bool { return certificate.VerifyHostname(name) != nil }
-	if certificate.Subject.CommonName == ownName && slices.ContainsFunc(a.apiNames(), lacks) { // the operator's own may have other names
-		names = append(names, APICertificate)
 	}
 	return names, nil
 }
@@ -189,58 +168,4 @@ func (a Answers) settings(id string) string {
 	_, port, _ := net.SplitHostPort(a.address(id, metricsPort))
 	fmt.Fprintf(&b, "metrics_listen: %q # plain HTTP; \":%[2]s\" lets a Prometheus on another machine in\n", net.JoinHostPort("127.0.0.1", port), port)
 	return a.settingsOf(id).applyTo(b.String())
-}
-
-func newPrivateKey() (string, error) {
-	_, keyPEM, err := trust.NewKey()
-	return string(keyPEM), err
-}
-
-// apiNames returns the names and addresses by which clients call the API.
-func (a Answers) apiNames() []string {
-	names := append([]string{"127.0.0.1", "localhost"}, a.Names...)
-	for _, id := range a.ids() {
-		host, _, _ := net.SplitHostPort(a.address(id, apiPort))
-		names = append(names, host)
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-// certificate returns a certificate of the API for all nodes, signed by its own key, which is in a file.
-func (a Answers) certificate(keyFile string, now time.Time) (string, error) {
-	text, err := textfile.Read(keyFile)
-	if err != nil {
-		return "", err
-	}
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return "", fmt.Errorf("%s contains no key in PEM format", keyFile)
-	}
-	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", keyFile, err)
-	}
-	key, ok := parsed.(crypto.Signer)
-	if !ok {
-		return "", fmt.Errorf("failed to create a certificate: the private key in %s must be an RSA, ECDSA or Ed25519 key", keyFile)
-	}
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return "", err
-	}
-	template := &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: ownName, Organization: []string{a.Organization}},
-		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(certificateLife),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, BasicConstraintsValid: true,
-	}
-	for _, name := range a.apiNames() {
-		if ip := net.ParseIP(name); ip != nil {
-			template.IPAddresses = append(template.IPAddresses, ip)
-		} else {
-			template.DNSNames = append(template.DNSNames, name)
-		}
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), err
 }

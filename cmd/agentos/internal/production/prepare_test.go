@@ -27,7 +27,7 @@ func noEnv(string) (string, bool) { return "", false }
 func TestPrepare(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "acme")
 	made, err := production.Prepare(dir, answers)
-	if err != nil || len(made) != 7 {
+	if err != nil || len(made) != 8 {
 		t.Fatalf("made %v, %v", made, err)
 	}
 	for id, want := range map[string][3]string{
@@ -161,11 +161,9 @@ func TestDiffering(t *testing.T) {
 	if _, err := production.Prepare(dir, answers); err != nil {
 		t.Fatal(err)
 	}
-	changed := answers
-	changed.Names = []string{"other.acme.example"}
 	elsewhere := answers
 	elsewhere.DataDir = "/data"
-	for want, a := range map[string]production.Answers{"": answers, "keys/api.crt": changed, "stk_a.yaml stk_b.yaml": elsewhere} {
+	for want, a := range map[string]production.Answers{"": answers, "stk_a.yaml stk_b.yaml": elsewhere} {
 		if names, err := production.Differing(dir, a); err != nil || strings.Join(names, " ") != want {
 			t.Errorf("%v differ, %v; want %q", names, err, want)
 		}

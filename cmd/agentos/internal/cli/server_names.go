@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"net/url"
+	"slices"
+
+	"github.com/nexixai/agentos/internal/textfile"
+)
+
+// serverNames returns the names for which a node's certificate may be valid, or nil if only the host
+// of its URL counts. The admin listener is on loopback, for which public CAs issue no certificate, so
+// there the cluster's host names count too.
+func (at target) serverNames() []string {
+	called := hostsOf(at.apiURL)
+	for _, host := range called {
+		if host != "127.0.0.1" && host != "::1" && host != "localhost" {
+			return nil
+		}
+	}
+
+	return slices.Concat(called, hostsOf(at.publicURL), certifiedNames(at.caFile))
+}
+
+// hostsOf returns the hosts in a list of URLs.
+func hostsOf(list string) (hosts []string) {
+	for _, address := range splitURLs(list) {
+		if u, err := url.Parse(address); err == nil && u.Host != "" {
+			hosts = append(hosts, u.Hostname())
+		}
+	}
+	return hosts
+}
+
+// certifiedNames returns the host names of a file's first certificate, which in api.crt is the
+// node's own. Errors in the file are reported when it is read for its CAs.
+func certifiedNames(file string) []string {
+	text, err := textfile.Read(file)
+	if err != nil {
+		return nil
+	}
+
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return nil
+	}
+
+	certificate, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return nil
+	}
+	return certificate.DNSNames
+}
