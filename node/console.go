@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 
@@ -20,6 +21,7 @@ import (
 func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 	o := console.Options{
 		API: s.Handler(), Seal: n.cluster.credentials.seal, ClusterID: n.dir.id.ClusterID, Organization: n.o.Organization, Operators: n.o.Mode != Prod,
+		AdminURL:    n.adminConsoleBase(),
 		Banner:      n.drill().Notice(),
 		VerifyAudit: n.verifyAudit,
 		Reader:      n.reader,
@@ -48,6 +50,19 @@ func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 	}
 	n.down.close("console", func() { onAPI.Close(); onAdmin.Close() })
 	return onAPI.Beside(s.Handler()), onAdmin.Beside(s.AdminHandler()), nil
+}
+
+// adminConsoleBase returns the URL at which a browser on this machine reaches the admin listener.
+func (n *Node) adminConsoleBase() string {
+	host, port, _ := net.SplitHostPort(n.o.AdminListen) // Validate has checked it
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1"
+	}
+
+	if n.o.APITLSCertFile == "" {
+		return "http://" + net.JoinHostPort(host, port)
+	}
+	return "https://" + net.JoinHostPort(host, port)
 }
 
 // reader returns whose a key is. Nothing is known of one that isn't valid.

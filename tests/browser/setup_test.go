@@ -21,10 +21,11 @@ import (
 // production is a new production node, with the console of its admin listener.
 type production struct {
 	*console
-	public, operatorKey, tenantKey string
+	public, ownerKey, operatorKey, tenantKey string
 }
 
-// newProduction starts a node as docs/how-to/single-node.md does, and signs its operator in.
+// newProduction starts a node as docs/how-to/single-node.md does, and signs its owner in at the
+// address that up prints.
 func newProduction(t *testing.T, b *tab, name string) *production {
 	t.Helper()
 	port, err := ports.Free(6)
@@ -32,12 +33,13 @@ func newProduction(t *testing.T, b *tab, name string) *production {
 		t.Fatal(err)
 	}
 	dir, host := t.TempDir(), fmt.Sprint("127.0.0.1:", port)
-	up := func() {
+	up := func() string {
 		out := harness.Command(t, harness.UpBound, dir, []string{"XDG_CONFIG_HOME=" + dir},
 			suite.Binary(t), "up", "--mode", "prod", "--organization", name, "--host", host)
 		if out.Code != 0 {
 			t.Fatalf("up: got %+v, want exit code 0", out)
 		}
+		return out.Stdout
 	}
 	key := func(file string) string {
 		text, err := os.ReadFile(filepath.Join(dir, name, file))
@@ -50,11 +52,15 @@ func newProduction(t *testing.T, b *tab, name string) *production {
 	new(harness.Starter).Launch(t, dir, nil, []string{
 		suite.Binary(t), "node", "run", "--config", name + "/stk_1.yaml", "--tool-networks", "127.0.0.0/8",
 	})
-	up()
+	printed := up()
 	c := &console{tab: b, base: fmt.Sprint("https://127.0.0.1:", port+4)}
-	p := &production{c, "https://" + host, key("admin.key"), key("tnt_main.key")}
+	if want := c.base + "/console/"; !strings.Contains(printed, want) {
+		t.Fatalf("up: got %s, want the address %s", printed, want)
+	}
+
+	p := &production{c, "https://" + host, key("owner.key"), key("admin.key"), key("tnt_main.key")}
 	c.open("")
-	c.signIn(p.operatorKey)
+	c.signIn(p.ownerKey)
 	return p
 }
 
@@ -126,7 +132,7 @@ func (p *production) run(agentID, text, status string) {
 	p.await(fmt.Sprintf(`document.querySelector("#head .badge")?.dataset.status === %q`, status))
 }
 
-// Two new production nodes get from their first sign-in to a priced run and one statement.
+// Two new production nodes get to a priced run and one statement with one sign-in on each side.
 //
 // Requirements: O7.
 func TestConsole_FirstSale(t *testing.T) {
@@ -155,17 +161,14 @@ func TestConsole_FirstSale(t *testing.T) {
 	b.enter("expect_fingerprint", fingerprint)
 	b.follow("Pair")
 	b.has("h1", "globex")
+	b.has("main", "they need your tenant’s id: tnt_main")
 
 	globex.reloadUntil("", "1 of 1 reachable")
 	b.awaitCount("#first-steps .is-done", 2)
 	b.follow("New agent")
-	b.continueAs(globex.tenantKey)
 	b.enter("id", "agt_proof", "name", "Proofreader", "instructions", "Correct the text.")
 	b.follow("Save")
 	b.follow("Offer to a partner")
-	b.review("other-key", false)
-	b.follow("Sign in with another key")
-	b.continueAs(globex.operatorKey)
 	b.enter("partner_tenant_id", "tnt_main", "terms.per_run_usd", "0,25", "budget.max_cost_usd", "50")
 	b.follow("Offer")
 	b.has("main", "must be a number")
@@ -175,14 +178,13 @@ func TestConsole_FirstSale(t *testing.T) {
 	b.has("#budget", "of $50.00 per month")
 
 	acme.reloadUntil("partners/globex", "$0.25 per run")
-	b.follow("Open with a key of tnt_main")
-	b.continueAs(acme.tenantKey)
+	b.follow("Proofreader")
 	b.follow("Accept these terms")
 	acme.run("agt_proof", "Their here.", "completed")
 	provider.SetKey("revoked")
 	acme.run("agt_proof", "Its late.", "failed")
-	acme.switchTo(acme.operatorKey)
 	checkFirstSale(t, acme, globex)
+	checkOtherKeys(acme, globex)
 }
 
 func checkFirstSale(t *testing.T, acme, globex *production) {
@@ -197,6 +199,7 @@ func checkFirstSale(t *testing.T, acme, globex *production) {
 	if statements[0] != statements[1] {
 		t.Errorf("got different statements, want the same:\n%s\n%s", statements[0], statements[1])
 	}
+	globex.switchTo(globex.operatorKey)
 	globex.reloadUntil("", "50 % of the runs")
 	b.has("#revenue", "$0.25")
 	b.has("#failed strong", "1")
@@ -212,12 +215,35 @@ func checkFirstSale(t *testing.T, acme, globex *production) {
 	b.awaitCount(".runs tbody tr", 1)
 	b.has(".runs", "Their here.", "acme")
 
-	globex.switchTo(globex.operatorKey)
-	b.goTo(globex.public + "/console/backends/new")
-	b.has("main", "admin listener")
+	for _, page := range []string{"backends/new", "keys"} {
+		b.goTo(globex.public + "/console/" + page)
+		b.has("main", "admin listener", globex.base+"/console/")
+	}
 	acme.open("")
 	b.follow("Hide")
 	b.lacks("main", "First steps")
+}
+
+// checkOtherKeys checks that the keys of the tenant and of the platform each lead to the other where
+// they don't suffice. globex is signed in with its tenant's key.
+func checkOtherKeys(acme, globex *production) {
+	b := acme.tab
+	globex.open("agents/agt_proof")
+	b.follow("Offer to a partner")
+	b.review("other-key", false)
+	b.follow("Sign in with another key")
+	b.continueAs(globex.operatorKey)
+	b.has("main", "Their tenant")
+
+	acme.open("")
+	acme.switchTo(acme.operatorKey)
+	acme.open("catalog")
+	b.lacks(".empty", "tnt_platform")
+
+	acme.open("partners/globex")
+	b.follow("Open with a key of tnt_main")
+	b.continueAs(acme.tenantKey)
+	b.has("h1", "in use")
 }
 
 const shopAPI = `openapi: 3.0.3
@@ -247,8 +273,9 @@ func TestConsole_SellToCustomer(t *testing.T) {
 	b, provider := open(t, chromedp.IgnoreCertErrors), vendors.Start(t, "openai")
 	provider.Play(consultBoth)
 	p := newProduction(t, b, "acme")
+	b.goTo(p.public + "/console/") // whose first step leads to the admin listener
+	b.has("#first-steps", p.base+"/console/")
 	p.connectModel(provider)
-	p.switchTo(p.tenantKey)
 	p.importShop(t)
 
 	p.open("documents")
@@ -272,8 +299,6 @@ func TestConsole_SellToCustomer(t *testing.T) {
 	b.click("[value='tool.search_documents']")
 	b.follow("Save")
 	b.follow("Sell to a customer")
-	b.follow("Sign in with another key")
-	b.continueAs(p.operatorKey)
 	b.enter("customer_id", "tnt_smith", "customer_name", "Smith & Sons", "terms.per_run_usd", "1.51")
 	b.follow("Add")
 	b.awaitCount("[name=share_memory][aria-invalid=true]", 1) // the customer's runs will read the documents
@@ -281,6 +306,7 @@ func TestConsole_SellToCustomer(t *testing.T) {
 	b.click("[name=share_memory]")
 	b.follow("Add")
 	b.review("customer-key", false)
+	b.has("#certificate", "keys/api.crt")
 	key := b.value("#customer-key")
 	b.follow("Done")
 	b.follow("Set the budget")

@@ -46,6 +46,8 @@ type Options struct {
 	Banner string
 	// Operators says that API serves admin calls, so that there are pages for operators.
 	Operators bool
+	// AdminURL is the base URL of the admin listener, whose console has the pages for operators.
+	AdminURL string
 	// VerifyAudit checks audit records, one a line as JSON, up to the head of their chain. It returns how many there are, and how many were deleted
 	// at the beginning, as a node has signed. Without it, pages show records but verify none.
 	VerifyAudit func(records io.Reader, head json.RawMessage) (checked int, deleted uint64, err error)
@@ -159,6 +161,9 @@ func (q *request) run() error {
 // fail responds to a request that has failed. A page can show the reason itself, by setting problem and serving again.
 func (q *request) fail(err error) {
 	f := fault.Of(err)
+	if f.Details["listener"] == "admin" {
+		f = fault.Of(ui.AdminOnly(q.c.o.AdminURL))
+	}
 	if f.Code == fault.Internal {
 		q.c.log.Error("failed to serve console page",
 			zap.String("path", q.r.URL.Path), zap.String("correlation_id", f.CorrelationID), zap.Error(err))

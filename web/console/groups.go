@@ -47,7 +47,7 @@ func allPages() []page {
 func (q *request) ui() *ui.Request {
 	return &ui.Request{
 		Request: q.r, API: q.api, TenantID: q.session.TenantID, Organization: q.c.o.Organization,
-		AdminAPI: q.c.o.Operators, May: q.rights().May, Show: q.showPage, Open: q.open,
+		AdminAPI: q.c.o.Operators, AdminURL: q.c.o.AdminURL, May: q.rights().May, Show: q.showPage, Open: q.open,
 	}
 }
 

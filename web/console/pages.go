@@ -206,6 +206,9 @@ type frame struct {
 	View any
 }
 
+// InPlatformTenant reports whether the reader's tenant is the platform's own, which isn't meant for work.
+func (f frame) InPlatformTenant() bool { return f.TenantID == ui.PlatformTenant }
+
 // show responds with the page in the template file name, which shows view.
 func (q *request) show(name, title string, view any) error {
 	f := frame{Title: title, Banner: q.c.o.Banner, Organization: q.c.o.Organization, Token: q.token(), Address: q.address, Done: q.done, View: view}
@@ -219,7 +222,7 @@ func (q *request) show(name, title string, view any) error {
 		f.TenantID, f.LoginEnds = q.session.TenantID, q.session.loginEnds()
 		here, _, _ := strings.Cut(strings.TrimPrefix(cmp.Or(q.address, q.r.URL.Path), Root), "?")
 		f.rights, f.Menu, f.Operators = q.rights(), q.menuAt(here), q.c.o.Operators
-		f.PlatformOnly = f.TenantID == ui.PlatformTenant && f.Here != "" &&
+		f.PlatformOnly = f.InPlatformTenant() && f.Here != "" &&
 			slices.Contains([]string{"runs", "calls", "agents", "agents/new", "tools", "documents", "catalog", "usage"}, here)
 	}
 	page, err := q.c.render(name, "layout", f)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -51,6 +52,9 @@ func (f *offerFlags) putForCustomer(ctx context.Context, a *cli.App, c *cli.Conn
 		t.Row("openai model", "agent/"+o.AgentID)
 		t.Row("mcp url", access.MCPURL)
 		t.Row("a2a url", access.A2AURL)
+		if strings.HasPrefix(access.OpenAIURL, "https:") {
+			t.Row("certificate", "also send keys/api.crt, unless a public CA issued it; use it as in curl --cacert api.crt")
+		}
 	}))
 }
 

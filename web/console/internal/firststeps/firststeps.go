@@ -38,6 +38,10 @@ func Read(q *ui.Request, cluster *client.ClusterActivity, paired bool) []Step {
 		Title: "Connect a model", Text: "Use a provider’s API key, or your own server." + needs, Done: hasModel(q, cluster),
 		Links: []Link{{"Connect a model", ui.Path("backends", "new"), handOver && q.AdminAPI}},
 	}
+	if !q.AdminAPI {
+		model.Text += " The form is on " + ui.AdminDirections(q.AdminURL)
+		model.Links[0].Path = q.AdminURL + model.Links[0].Path
+	}
 	agent := Step{
 		Title: "Create an agent", Text: "Give it instructions and tools, and try it in a chat.",
 		Links: []Link{{"New agent", ui.Path("agents", "new"), false}},

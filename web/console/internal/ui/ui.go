@@ -58,6 +58,8 @@ type Request struct {
 	TenantID, Organization string
 	// AdminAPI says that this listener serves /v1/admin.
 	AdminAPI bool
+	// AdminURL is the base URL of the listener that always does.
+	AdminURL string
 	// May reports whether calls that need a scope are worth offering. The API decides.
 	May  func(scope string) bool
 	Show func(Page) error
@@ -85,10 +87,19 @@ func (q *Request) Need(scope string) error {
 // NeedAdminAPI is Need for pages that call /v1/admin.
 func (q *Request) NeedAdminAPI(scope string) error {
 	if !q.AdminAPI {
-		return fault.New(fault.NotFound, "This page must be opened on the node’s admin listener, by default at port 8424 "+
-			"of its loopback address. From a workstation, forward that port with ssh -L.")
+		return AdminOnly(q.AdminURL)
 	}
 	return q.Need(scope)
+}
+
+// AdminOnly is the error of a page that only the admin listener at adminURL serves.
+func AdminOnly(adminURL string) error {
+	return fault.New(fault.NotFound, "This page must be opened on %s", AdminDirections(adminURL))
+}
+
+// AdminDirections ends a sentence with where the admin listener's console is, and how to reach it.
+func AdminDirections(adminURL string) string {
+	return "the node’s admin listener, at " + adminURL + Root + ". From a workstation, forward that port with ssh -L."
 }
 
 // Tenants returns the first tenants that aren't customers, as far as the reader can list them, and
