@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/model/route"
+	"github.com/nexixai/agentos/peer/eligibility"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -26,6 +27,7 @@ func (c *call) backends() error {
 		return err
 	}
 	health, failures := c.s.o.Models.Health(c.ctx()), c.backendFailures()
+	gaps := c.backendGaps()
 	type listed struct {
 		Name    string `json:"name"`
 		Healthy bool   `json:"healthy"`
@@ -43,6 +45,8 @@ func (c *call) backends() error {
 		} else if last, ok := failures[name]; ok {
 			b.Healthy, b.Reason = false, fmt.Sprintf("The last call failed at %s: %s. After the repair, run 'agentos models test %s'.",
 				last.At.UTC().Format(time.RFC3339), last.Failure, name)
+		} else if gap, ok := gaps[name]; ok {
+			b.Healthy, b.Reason = gap.Excluded, gap.String()
 		}
 		out = append(out, b)
 	}
@@ -51,6 +55,21 @@ func (c *call) backends() error {
 		return err
 	}
 	return c.reply(http.StatusOK, listOf("backends", page), cursorOf(next))
+}
+
+// backendGaps returns, by backend, a member that can't use it. It prefers one at which runs fail.
+func (c *call) backendGaps() map[string]eligibility.Gap {
+	if c.s.o.BackendGaps == nil {
+		return nil
+	}
+
+	gaps := make(map[string]eligibility.Gap)
+	for _, gap := range c.s.o.BackendGaps(c.ctx()) {
+		if _, found := gaps[gap.Backend]; !found || !gap.Excluded {
+			gaps[gap.Backend] = gap
+		}
+	}
+	return gaps
 }
 
 // backendFailures returns the backends whose last call in the cluster has failed, unless they have

@@ -36,6 +36,7 @@ import (
 	"github.com/nexixai/agentos/model/meter"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/model/route"
+	"github.com/nexixai/agentos/peer/eligibility"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/introduction"
 	"github.com/nexixai/agentos/peer/ledger"
@@ -131,6 +132,8 @@ type Options struct {
 	MCP MCP
 	// BackendOutcomes returns the results of each member's last model calls. It may be nil.
 	BackendOutcomes func(context.Context) []map[string]route.Outcome
+	// BackendGaps returns the backends that some members can't use. It may be nil.
+	BackendGaps func(context.Context) []eligibility.Gap
 	// Received counts a peer's forward as accepted or refused. It may be nil.
 	Received func(organization, outcome string)
 	// Denials records refusals in the audit; nil means that they are not audited.

@@ -72,7 +72,7 @@ func (n *Node) openWebhooks() {
 	w := &n.w
 	o := webhook.Options{Store: w.store, Commands: w.commands.webhook, Client: w.webhookClient, Logger: n.log.Named("webhook")}
 	if seal := n.cluster.credentials.seal; seal != nil {
-		o.Seal = seal
+		o.Seal = n.guardSeal(seal)
 	}
 	w.webhooks = webhook.New(o)
 	n.down.close("webhooks", w.webhooks.Close)
@@ -89,7 +89,7 @@ func (n *Node) openToolAuth() {
 		Version:  n.o.Build.Version,
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
-		o.Seal = seal
+		o.Seal = n.guardSeal(seal)
 	}
 	w.toolAuth = toolauth.New(o)
 	n.down.close("tokens of tools", w.toolAuth.Close)

@@ -12,7 +12,6 @@ import (
 	openaiwire "github.com/nexixai/agentos/api/openai"
 	"github.com/nexixai/agentos/api/responses"
 	"github.com/nexixai/agentos/feature"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/responsestore"
 	"github.com/nexixai/agentos/peer/forward"
@@ -69,6 +68,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		A2A:              a2a.Protocol{},
 		MCP:              mcp.Protocol{Version: n.about().Version},
 		BackendOutcomes:  n.backendOutcomes,
+		BackendGaps:      n.backendGaps,
 		Received:         w.metrics.Received,
 		Denials:          w.denials,
 		AuditRetention:   w.auditRetention,
@@ -140,28 +140,6 @@ func (n *Node) about() api.About {
 		MaxConcurrentRuns: n.w.maxRuns, Backends: n.backendNames(), Tiers: model.Tiers(),
 		Capabilities: n.features, MaxEventStreams: n.w.descriptors.eventStreams(),
 	}
-}
-
-// dependencies returns the state of everything that readiness depends on. It reads from memory only: a request for
-// /readyz must not put load on what it checks.
-func (n *Node) dependencies(context.Context) map[string]error {
-	deps := map[string]error{"store": n.behind(), "session": n.w.sessions.Err(), "disk": n.w.store.CheckDisk(), "node": nil}
-	if n.w.store.Status().Leader == "" {
-		deps["store"] = fault.New(fault.Unavailable, "The cluster has no leader at the moment.").With("service", "quorum")
-	}
-	if !n.cluster.caughtUp.Load() {
-		deps["store"] = fault.New(fault.Unavailable, "This node has not caught up with its cluster yet.").With("service", "quorum")
-	}
-	if err := n.w.store.Diverged(); err != nil {
-		deps["store"] = err
-	}
-	if n.drained.Load() {
-		deps["node"] = fault.New(fault.Unavailable, "This node is drained and accepts no new runs.").With("service", "node").With("drained", true)
-	}
-	if n.draining.Load() {
-		deps["node"] = fault.New(fault.Unavailable, "This node is stopping.").With("service", "node")
-	}
-	return deps
 }
 
 // preconditions returns an error while a member of the cluster would ignore those of changes. Only the error needs the store.

@@ -46,7 +46,7 @@ func (n *Node) openBackups() {
 		},
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
-		o.Seal, o.SealKey = seal, fingerprint(seal)
+		o.Seal, o.SealKey = n.guardSeal(seal), fingerprint(seal)
 	}
 	n.w.backups = backup.New(o)
 	n.down.close("backup targets", n.w.backups.Close)

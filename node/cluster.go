@@ -119,6 +119,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 	c, store, log := &n.cluster, n.w.replica, n.log.Named("members")
 	c.changed = make(chan struct{}, 1)
 	c.capabilities.wake = make(chan struct{}, 1)
+	n.eligibility.wake = make(chan struct{}, 1)
 	members := registry.NewMemberCache(store, log)
 	c.members.Store(members)
 	n.down.close("member list", members.Close)
@@ -127,7 +128,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 	// The reconciler's tasks wait for a renewal like all others, but are not part of the node's task health.
 	gated := &monitoredStore{store, leader.Monitor{Admit: n.admitTask}}
 	c.membership = cluster.NewMembership(cluster.MembershipOptions{
-		Drill: n.drill(),
+		Drill: n.drill(), Registered: n.registered,
 		Store: gated, Commands: n.w.commands.members, Members: members, Transport: c.transport, Log: store, Seal: c.credentials.seal, ShareSeal: n.o.Mode != Prod,
 		Gossip: func() *gossip.Pool { return c.gossip }, Self: n.self, Life: n.o.CertificateLife, Status: n.status, RunStorage: n.runStorage, Backup: n.backup, Peerings: c.peerings.All, Initialized: n.initialized,
 		Warnings:      func() []string { return append(n.addressWarnings(), n.w.issuers.Troubles()...) }, // they are opened before anybody can ask
@@ -226,6 +227,8 @@ func (n *Node) status() cluster.Status {
 		DiskFloorBytes: n.w.replica.DiskFloor(), Copies: cluster.Copies(n.w.replica.Followers()),
 		Clock:    time.Now().UTC(),
 		Warnings: slices.Concat(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings(), n.caWarnings(), n.duplicateWarnings()),
+		Unmet:    n.unmetDependencies(),
+		Setup:    n.eligibility.judge.Current(),
 		Offer:    n.cluster.capabilities.own.Load(),
 	}
 }

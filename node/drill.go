@@ -83,6 +83,9 @@ func (n *Node) admitTask(ctx context.Context, task string) bool {
 			return false
 		}
 	}
+	if !n.awaitEligibility(ctx, task) {
+		return false
+	}
 	runs, _ := runsInDrill(n.drill(), task)
 	return runs || n.drill() == nil
 }

@@ -222,7 +222,8 @@ func (n *Node) connected() error {
 
 // load reports whether this node takes new runs, and how many it could start at once.
 func (n *Node) load() (ready bool, freeSlots int) {
-	if n.draining.Load() || n.drained.Load() || n.w.sessions.Err() != nil || n.w.store.CheckDisk() != nil {
+	withdrawn := n.draining.Load() || n.drained.Load() || !n.eligibility.eligible()
+	if withdrawn || n.w.sessions.Err() != nil || n.w.store.CheckDisk() != nil {
 		return false, 0
 	}
 	return true, max(n.w.sessions.Free(), 0)

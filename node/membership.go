@@ -59,11 +59,10 @@ func (n *Node) setDrained(drained bool) {
 	}
 	if drained {
 		n.log.Info("draining node at an operator's request")
-		n.w.sessions.Drain()
-		return
+	} else {
+		n.log.Info("node is no longer draining; accepting new runs")
 	}
-	n.log.Info("node is no longer draining; accepting new runs")
-	n.w.sessions.Resume()
+	n.updateIntake()
 }
 
 // startMembership starts the store and the background work that keeps the node a member. It waits until the store has caught up with

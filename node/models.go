@@ -125,6 +125,9 @@ func (n *Node) backendNames() (names []string) {
 	return names
 }
 
+// settingsBackend is the name of the backend that openai-base-url configures.
+const settingsBackend = "openai"
+
 // connectedBackends returns the backends in the store, and the one from the settings.
 func (n *Node) connectedBackends() (*backend.Backends, error) {
 	commands, err := n.o.keyCommands()
@@ -132,6 +135,7 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 		return nil, err
 	}
 	o := backend.Options{
+		Changed:     n.eligibility.changed,
 		Tested:      n.w.router.End,
 		KeyCommands: commands, KeyRead: n.auditKeyRead, RootCAs: n.w.outbound.RootCAs, Connections: n.w.descriptors.outbound,
 		Store: n.w.store, Commands: n.w.commands.backend, Taken: append(n.o.providerNames(), builtin.Name),
@@ -139,10 +143,10 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 		Wrap:    n.w.metrics.Count, Known: known.Info, Transport: n.w.transport, Logger: n.log.Named("model"),
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
-		o.Seal = seal
+		o.Seal = n.guardSeal(seal)
 	}
 	if n.o.OpenAIBaseURL != "" {
-		own := backend.Record{Name: "openai", Kind: "openai", URL: n.o.OpenAIBaseURL}
+		own := backend.Record{Name: settingsBackend, Kind: "openai", URL: n.o.OpenAIBaseURL}
 		if n.o.OpenAIKeyFile != "" {
 			source, err := n.secretOf("openai-key-file", n.o.OpenAIKeyFile)
 			if err != nil {

@@ -29,11 +29,14 @@ type Node struct {
 	down     teardowns
 	draining atomic.Bool // the node is stopping
 	drained  atomic.Bool // an operator has drained the node: it takes no new runs
+	serving  atomic.Bool // the parts that readiness depends on exist
 	failed   chan error
 	certs    *certificate       // nil without TLS
 	servers  map[string]*server // by name
 	secrets  *secretReads       // nil in a node that only restores or verifies
 	runSizes runSizes
+
+	eligibility eligibilityParts
 
 	// Set by Start only, before any callback can run.
 	w          services

@@ -178,20 +178,21 @@ func define() commands {
 // exists, so the node stops in reverse order.
 func (n *Node) parts() []func(context.Context) error {
 	return []func(context.Context) error{
-		n.findRenewal,     // of a restore or a recovery
-		n.prepare,         // what all parts use
-		n.openTransport,   // the cluster listener. A node without a cluster waits here until it has one
-		n.confineDrill,    // a node that joins has only now learnt whether its cluster is one
-		n.openStore,       // the replicated store, which doesn't take part in the cluster yet
-		n.openCluster,     // the other members: their list, gossip, requests, and the reconciler
-		n.openTenancy,     // tenants, permissions and audit
-		n.openModels,      // Stack B
-		n.openPeers,       // other organisations, whose nodes Stack A can place runs on
-		n.openOutside,     // the clients for tools and webhooks
-		n.openAgents,      // Stack A
-		n.startMembership, // from here on the node votes, leads and follows
-		n.seed,            // what a first start creates
-		n.serve,           // the workers, and the listeners for everybody else
+		n.findRenewal,      // of a restore or a recovery
+		n.prepare,          // what all parts use
+		n.openTransport,    // the cluster listener. A node without a cluster waits here until it has one
+		n.confineDrill,     // a node that joins has only now learnt whether its cluster is one
+		n.openStore,        // the replicated store, which doesn't take part in the cluster yet
+		n.openCluster,      // the other members: their list, gossip, requests, and the reconciler
+		n.openTenancy,      // tenants, permissions and audit
+		n.openModels,       // Stack B
+		n.openPeers,        // other organisations, whose nodes Stack A can place runs on
+		n.openOutside,      // the clients for tools and webhooks
+		n.openAgents,       // Stack A
+		n.startMembership,  // from here on the node votes, leads and follows
+		n.seed,             // what a first start creates
+		n.watchEligibility, // whether its configuration lets it take work
+		n.serve,            // the workers, and the listeners for everybody else
 	}
 }
 
@@ -255,6 +256,7 @@ func (n *Node) openTenancy(context.Context) error {
 func (n *Node) serve(ctx context.Context) error {
 	w := &n.w
 	w.sessions.Start()
+	n.serving.Store(true)
 	n.down.close("session", w.sessions.Close)
 	s, err := n.newAPI()
 	if err != nil {
@@ -288,7 +290,7 @@ func (n *Node) serve(ctx context.Context) error {
 	n.down.push("streams", func(ctx context.Context) error { s.Drain(ctx); return nil })
 	n.down.push("workers", func(ctx context.Context) error {
 		s.Refuse()
-		w.sessions.Drain()
+		n.updateIntake()
 		w.forwarder.Close() // other nodes take over its relays at once
 		bounded, cancel := context.WithTimeout(ctx, n.o.DrainTimeout/3)
 		defer cancel()

@@ -22,6 +22,8 @@ type Cluster struct {
 	Members      []Member `json:"members"`
 	Warnings     []string `json:"warnings"`
 	Upgrade      *Upgrade `json:"upgrade"` // nil if the node's release doesn't say
+	// ReportedLeader is the leader that other members follow while the node that answered follows none.
+	ReportedLeader string `json:"reported_leader,omitempty"`
 	// RunStorage is nil if the node doesn't know it.
 	RunStorage *RunStorage `json:"run_storage"`
 	CA         *ClusterCA  `json:"ca"` // nil if the node's release doesn't say
@@ -91,7 +93,9 @@ type Member struct {
 	StoreVersion  int    `json:"store_version"`   // the highest that its binary supports
 	LastContactMS *int64 `json:"last_contact_ms"` // nil for never
 	AppliedIndex  uint64 `json:"applied_index"`
-	Lag           uint64 `json:"lag"` // entries behind the node that answered
+	Lag           uint64 `json:"lag"` // entries behind the most advanced member
+	// Problem says why the member can't serve; "" if it can, or is drained.
+	Problem string `json:"problem,omitempty"`
 	// Diverged says that the member has stopped serving, because its data differs from the cluster's.
 	Diverged bool `json:"diverged"`
 	// DiskFreeBytes is the free space of the disk with its store, and CertificateExpiresAt the end of its certificate, which it renews long

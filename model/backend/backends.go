@@ -44,6 +44,8 @@ type Options struct {
 	// KeyRead is called when a backend's key file is first read, and whenever it has another key. It
 	// must return quickly, and may be nil.
 	KeyRead func(backend, path string)
+	// Changed is called when the backends may have changed. It must return quickly, and may be nil.
+	Changed func()
 	// Tested is told the result of each call that Test makes. It may be nil.
 	Tested func(backend, name string, rep model.Report)
 	// RootCAs are the authorities that are trusted for all backends; nil means those of the system.
@@ -171,6 +173,10 @@ func (b *Backends) use(stored cache.Records) {
 		next.Backends = append(next.Backends, o.ConnectedBackend)
 	}
 	b.current.Store(next)
+
+	if b.o.Changed != nil {
+		b.o.Changed()
+	}
 }
 
 // openStored opens a stored backend. The caller holds b.mu.

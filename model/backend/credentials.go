@@ -4,7 +4,11 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
+	"maps"
+	"os"
+	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -36,6 +40,43 @@ func (b *Backends) provider(r *Record) (model.Provider, error) {
 		p = b.o.Confine(p)
 	}
 	return p, err
+}
+
+// CheckCredentials returns the names of the backends whose credentials this node can get, and of the
+// others, both sorted. It calls no server, runs no key command, and reads no key file.
+func (b *Backends) CheckCredentials() (usable, unusable []string) {
+	b.mu.Lock()
+	open := maps.Clone(b.open)
+	b.mu.Unlock()
+
+	for _, name := range slices.Sorted(maps.Keys(open)) {
+		if b.hasCredentials(&open[name].Record) {
+			usable = append(usable, name)
+		} else {
+			unusable = append(unusable, name)
+		}
+	}
+	return usable, unusable
+}
+
+func (b *Backends) hasCredentials(r *Record) bool {
+	if _, err := b.key(r); err != nil {
+		return false
+	}
+	if _, err := b.openHeaders(r); err != nil {
+		return false
+	}
+	if r.KeyFile == "" || b.o.Keys[r.Name] != nil {
+		return true
+	}
+
+	f, err := os.OpenFile(r.KeyFile, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe must not block
+	if err != nil {
+		// Other errors, such as a lack of file descriptors, say nothing about the configuration.
+		return !os.IsNotExist(err) && !os.IsPermission(err)
+	}
+	_ = f.Close()
+	return true
 }
 
 // key returns the source of a backend's key.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/peer/eligibility"
 	"github.com/nexixai/agentos/peer/gossip"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
@@ -24,7 +25,7 @@ type Description struct {
 	// StoreVersion is the version of the store's layouts and commands that is in use.
 	StoreVersion int                `json:"store_version"`
 	Upgrade      UpgradeDescription `json:"upgrade"`
-	// Leader is a stack id, or nil while there is no leader.
+	// Leader is a stack id, or nil while this node follows no leader.
 	Leader       *string             `json:"leader"`
 	Term         uint64              `json:"term"`
 	AppliedIndex uint64              `json:"applied_index"`
@@ -33,6 +34,8 @@ type Description struct {
 	Members      []MemberDescription `json:"members"`
 	Warnings     []string            `json:"warnings"`
 	RunStorage   *RunStorage         `json:"run_storage,omitempty"`
+	// ReportedLeader is the leader that other members follow while Leader is nil.
+	ReportedLeader string `json:"reported_leader,omitempty"`
 	// CA is nil while this node doesn't have the cluster's record.
 	CA *CADescription `json:"ca,omitempty"`
 	// Drill is nil unless the cluster is one.
@@ -56,9 +59,11 @@ type MemberDescription struct {
 	// LastContactMS is the time since this node last reached the member, in milliseconds; nil for never.
 	LastContactMS *int64 `json:"last_contact_ms"`
 	AppliedIndex  uint64 `json:"applied_index"`
-	// Lag is how many log entries the member is behind this node.
+	// Lag is how many log entries the member is behind the most advanced one that responds.
 	Lag  uint64 `json:"lag"`
 	Hash uint64 `json:"hash,string"`
+	// Problem says why the member can't serve; "" if it can, or is drained.
+	Problem string `json:"problem,omitempty"`
 	// Diverged says that the member has stopped serving, because its state differs from the cluster's.
 	Diverged bool `json:"diverged,omitempty"`
 	// DiskFreeBytes and CertificateExpiresAt are left out if the member doesn't say.
@@ -68,8 +73,9 @@ type MemberDescription struct {
 	Transfer *replica.CopyProgress `json:"transfer,omitempty"`
 }
 
-// describeTimeout limits how long Describe waits for members that don't respond.
-const describeTimeout = time.Second
+// describeTimeout limits how long Describe waits for members that don't respond. It allows for
+// a lost first packet, which TCP repeats after a second, on a link between continents.
+const describeTimeout = 2 * time.Second
 
 // Describe asks all members for their state. Those that don't respond within describeTimeout are described by what is already known.
 // It works without a leader.
@@ -77,9 +83,17 @@ const describeTimeout = time.Second
 func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 	states := m.probeAll(ctx, describeTimeout)
 	own, c, upgrade := m.o.Status(), m.o.Members.Cluster(), m.o.Members.Upgrade()
+
+	// The probes may have taken seconds. Only the applied index has to be as old as the others' answers.
+	self := states[own.StackID]
+	self.Leader, self.Term = own.Leader, own.Term
+	self.Unmet = own.Unmet
+	self.Followers = m.followers()
+
+	wrongKey := own.Setup != nil && own.Setup.SealKey == eligibility.KeyDiffers
 	d := &Description{
 		ClusterID: c.ID, StoreEpoch: c.StoreEpoch, StoreVersion: upgrade.InUse, Upgrade: m.describeUpgrade(upgrade), Term: own.Term, AppliedIndex: own.Applied, Version: own.Version,
-		CanSign: m.o.Seal != nil, Members: []MemberDescription{}, Warnings: []string{}, CA: m.describeCA(&c, states),
+		CanSign: m.o.Seal != nil && !wrongKey, Members: []MemberDescription{}, Warnings: []string{}, CA: m.describeCA(&c, states),
 	}
 	if m.o.Drill != nil {
 		d.Drill, d.Warnings = &drill.State{Allow: m.o.Drill.Allow}, []string{m.o.Drill.Notice()}
@@ -114,16 +128,23 @@ func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 					d.Warnings = append(d.Warnings, w)
 				}
 			}
-			if own.Applied > st.Applied {
-				one.Lag = own.Applied - st.Applied
-			}
 		} else {
 			one.Status, one.LastContactMS = m.lastKnown(row.StackID)
 		}
 		d.Members = append(d.Members, one)
 		d.Warnings = append(d.Warnings, one.transferWarnings()...)
 	}
-	d.addWarnings(voters, own.Diverged)
+
+	found := diagnosis{self: own.StackID, states: states}
+	if m.o.Registered != nil && own.Leader != "" {
+		if registered, err := m.o.Registered(ctx); err == nil {
+			found.registered = registered
+		}
+	}
+	found.apply(d)
+	d.addWarnings(voters, own.Diverged, states)
+	d.Warnings = append(d.Warnings, eligibility.Warnings(m.setups(states))...)
+
 	if m.o.Warnings != nil {
 		d.Warnings = append(d.Warnings, m.o.Warnings()...)
 	}
@@ -173,14 +194,14 @@ func storeWarnings(st, own *Status) (warnings []string) {
 
 // addWarnings adds the warnings for the operator. After a divergence it doesn't advise a recovery, which
 // could keep the wrong data.
-func (d *Description) addWarnings(voters int, selfDiverged bool) {
+func (d *Description) addWarnings(voters int, selfDiverged bool, answers states) {
 	alive, diverged := 0, 0
 	for _, m := range d.Members {
 		switch {
 		case m.Role != "voter":
 		case m.Diverged:
 			diverged++
-		case m.Status == "alive":
+		case m.Status == "alive" || answers.isUp(m.StackID):
 			alive++
 		}
 	}
@@ -191,9 +212,14 @@ func (d *Description) addWarnings(voters int, selfDiverged bool) {
 				"members' data directories.")
 	case selfDiverged:
 		d.Warnings = append(d.Warnings, "This node has stopped replicating: query another member to find the leader.")
+	case d.ReportedLeader != "": // the cluster works, and this node can't tell which voters are down
+	case d.Leader == nil && 2*alive > voters:
+		d.Warnings = append(d.Warnings, "There is no leader, although a majority of voters responds. "+
+			"If no election succeeds within seconds, check the network between them in both directions.")
 	case d.Leader == nil:
 		d.Warnings = append(d.Warnings,
-			"There is no leader: writes fail until a majority of voters is up. If the voters are permanently lost, run "+
+			"There is no leader among the members that this node reaches: writes fail until a majority of voters is up. "+
+				"Ask the other members too, because this node may be cut off. If the voters are permanently lost, run "+
 				"'agentos cluster recover' on a surviving node.")
 	case voters > 1 && alive <= voters/2+1 && alive < voters:
 		d.Warnings = append(d.Warnings, fmt.Sprintf("%d of %d voters down; another failure will stop writes. "+
@@ -204,9 +230,6 @@ func (d *Description) addWarnings(voters int, selfDiverged bool) {
 	}
 	if voters == 1 && len(d.Members) > 1 {
 		d.Warnings = append(d.Warnings, "Only one member votes, so losing its disk loses acknowledged writes: "+d.nextVoter("second"))
-	}
-	if !d.CanSign {
-		d.Warnings = append(d.Warnings, "This node has no seal key, so it can't issue or renew node certificates.")
 	}
 }
 

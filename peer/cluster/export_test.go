@@ -26,7 +26,31 @@ const (
 )
 
 // Warn adds the warnings for a cluster with this number of voters.
-func (d *Description) Warn(voters int) { d.addWarnings(voters, false) }
+func (d *Description) Warn(voters int) { d.addWarnings(voters, false, nil) }
+
+// Diagnose describes the voters a, b and c by these answers, of which the first is the asked node's.
+func Diagnose(registered map[string]bool, answers ...Status) *Description {
+	found := diagnosis{self: answers[0].StackID, states: states{}, registered: registered}
+	for _, st := range answers {
+		found.states[st.StackID] = &st
+	}
+
+	d := new(Description)
+	if answers[0].Leader != "" {
+		d.Leader = &answers[0].Leader
+	}
+	for _, name := range []string{"a", "b", "c"} {
+		m := MemberDescription{StackID: name, Role: "voter", Status: "suspect", ClusterAddr: name + ":1"}
+		if found.states[name] != nil {
+			m.Status = "alive"
+		}
+		d.Members = append(d.Members, m)
+	}
+
+	found.apply(d)
+	d.addWarnings(len(d.Members), false, found.states)
+	return d
+}
 
 // CanSpare reports whether the last of these voters may be removed, after an entry with this index.
 func CanSpare(index uint64, voters ...Status) bool {

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"context"
 	"time"
 
+	"github.com/nexixai/agentos/peer/eligibility"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
@@ -19,6 +21,7 @@ type Health struct {
 
 	at       time.Time
 	diskFull bool
+	problem  string
 }
 
 // heardFor is how long an answer says that a member is alive. The leader asks each one at least every idleInterval.
@@ -27,7 +30,7 @@ const heardFor = 3 * idleInterval
 // recordHealth notes what the answer to a request says that was sent at began. A member of an older version doesn't say its time.
 func (m *Membership) recordHealth(stackID string, st *Status, began time.Time) {
 	now := time.Now()
-	h := Health{StackID: stackID, at: now, diskFull: st.DiskFull}
+	h := Health{StackID: stackID, at: now, diskFull: st.DiskFull, problem: st.problem(StackOf(st.Leader))}
 	if st.Diverged {
 		h.at = time.Time{} // it answers, but doesn't vote
 	}
@@ -79,4 +82,42 @@ func (m *Membership) Health() []Health {
 		all = append(all, h)
 	}
 	return all
+}
+
+// followers returns Status.Followers.
+func (m *Membership) followers() map[string]string {
+	replicating := m.o.Log.Followers()
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	problems := make(map[string]string)
+	for serverID, f := range replicating {
+		if f.KeptUp > 0 {
+			name := StackOf(serverID)
+			problems[name] = m.probed[name].problem
+		}
+	}
+	return problems
+}
+
+// Setups asks all members, this node included, for their configuration.
+func (m *Membership) Setups(ctx context.Context) []eligibility.Member {
+	return m.setups(m.probeAll(ctx, describeTimeout))
+}
+
+func (m *Membership) setups(answers states) (members []eligibility.Member) {
+	for _, row := range m.o.Members.Members() {
+		if row.State == registry.Removed {
+			continue
+		}
+
+		member := eligibility.Member{StackID: row.StackID}
+		if st := answers.of(row.ServerID); st != nil {
+			member.Setup = st.Setup
+			member.Serving = st.Ready && row.State == registry.Active && !st.Setup.Excluded()
+		}
+		members = append(members, member)
+	}
+	return members
 }

@@ -18,7 +18,7 @@ import (
 
 // Transfer asks the leader to transfer leadership to a member, or to the most up-to-date one if to is "".
 func (m *Membership) Transfer(ctx context.Context, by tenancy.Actor, to string) (replayed bool, index uint64, err error) {
-	if err := m.eligible(to); err != nil {
+	if err := m.eligible(ctx, to); err != nil {
 		return false, 0, err
 	}
 	request := registry.TransferRequest{ID: id.New(id.Command), To: to, By: by.ForPlatform(), Request: registry.NewRequest(by, to)}
@@ -27,7 +27,7 @@ func (m *Membership) Transfer(ctx context.Context, by tenancy.Actor, to string) 
 }
 
 // eligible refuses a transfer for which there is no suitable member, because the caller would wait for it in vain.
-func (m *Membership) eligible(to string) error {
+func (m *Membership) eligible(ctx context.Context, to string) error {
 	servers := m.o.Log.Configuration()
 	if to == "" {
 		if !slices.ContainsFunc(servers, func(s replica.Server) bool { return s.Voter && StackOf(s.ID) != StackOf(m.o.Status().Leader) }) {
@@ -39,7 +39,21 @@ func (m *Membership) eligible(to string) error {
 	if known && !slices.ContainsFunc(servers, func(s replica.Server) bool { return s.Voter && s.ID == member.ServerID }) {
 		return fault.New(fault.Conflict, "Cannot transfer Raft leadership to node %s: it is not a voter.", to)
 	}
-	return nil // an unknown member is refused by the command
+	if !known {
+		return nil // the command refuses it
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	defer cancel()
+
+	st := new(m.o.Status())
+	if to != st.StackID {
+		st, _ = m.Probe(ctx, member) // the leader decides about a member that doesn't respond
+	}
+	if st != nil && st.Setup.Excluded() {
+		return fault.New(fault.Conflict, "Cannot transfer Raft leadership to node %s. %s", to, st.Setup.Exclusion)
+	}
+	return nil
 }
 
 // SetState drains a member, reactivates it, or removes it permanently.

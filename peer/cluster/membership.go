@@ -58,6 +58,8 @@ type MembershipOptions struct {
 	Status func() Status
 	// RunStorage returns how much disk runs take on this node, or nil if that is unknown. Optional.
 	RunStorage func(ctx context.Context) *RunStorage
+	// Registered returns the members that have a session for runs. Optional.
+	Registered func(ctx context.Context) (map[string]bool, error)
 	// Warnings returns what else an operator should know of this node. Optional.
 	Warnings func() []string
 	// ReleaseNameAfter is how long a member has to be silent before another machine may join in its name with a join secret.
@@ -223,6 +225,7 @@ func (m *Membership) Handle(ctx context.Context, caller trust.ID, leaf *x509.Cer
 	switch {
 	case q.Status != nil:
 		st := m.o.Status()
+		st.Followers = m.followers()
 		if at := q.Status.Address; at != "" && len(at) <= maxAddress {
 			m.o.Transport.lastSeen.set(caller.Name, at)
 			st.Addresses = m.o.Transport.lastSeen.all()

@@ -31,6 +31,7 @@ type health struct {
 	stable  bool // it has been healthy for at least ReconcilerOptions.Stable, and has disk space
 	full    bool // its disk is below the floor
 	dead    bool // it has not been healthy for at least ReconcilerOptions.Dead
+	mayLead bool // it is ready, and its configuration doesn't exclude it from work
 }
 
 // view is everything on which the next change depends.
@@ -41,6 +42,8 @@ type view struct {
 	health  map[string]health
 	// lowOnRoom says that the disk of a member is near its floor, which the leader has to learn in time.
 	lowOnRoom bool
+	// excluded says that the leader's own configuration excludes it from work.
+	excluded bool
 }
 
 // WantedVoters returns how many of n members should vote: both of two, otherwise the largest odd number up to MaxVoters.
@@ -82,7 +85,32 @@ func (v *view) plan() change {
 			return change{changeAdd, m.ServerID, m.ClusterAddr}
 		}
 	}
+	if c := v.handover(); c.kind != changeNone {
+		return c
+	}
 	return v.votes()
+}
+
+// handover finds a successor for an excluded leader, which can't sign webhooks or write backups.
+// If only a non-voter qualifies, that one gets a vote first.
+func (v *view) handover() (c change) {
+	if !v.excluded {
+		return c
+	}
+
+	for _, s := range v.servers {
+		m, _ := v.member(s.ID)
+		h := v.health[s.ID]
+
+		switch {
+		case m.State != registry.Active || !h.stable || !h.mayLead:
+		case s.Voter:
+			return change{kind: changeStepDown, server: s.ID}
+		case v.canPromote(votersOf(v.servers)):
+			c = change{changeVote, s.ID, s.Address}
+		}
+	}
+	return c
 }
 
 // removal finds a server that no longer belongs to a member, because the member was removed or replaced by a later incarnation.

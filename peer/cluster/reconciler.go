@@ -95,7 +95,7 @@ func (r *Reconciler) step(ctx context.Context) (more bool, err error) {
 	v := r.view(ctx)
 	c := v.plan()
 	if c.kind == changeNone {
-		return v.waiting() || v.lowOnRoom, nil
+		return v.waiting() || v.lowOnRoom || v.excluded, nil
 	}
 	return true, r.apply(ctx, c)
 }
@@ -131,7 +131,7 @@ func (r *Reconciler) apply(ctx context.Context, c change) error {
 	case changeRemove:
 		return r.m.o.Log.Remove(ctx, c.server)
 	case changeStepDown:
-		return r.m.o.Log.Transfer(ctx, "")
+		return r.m.o.Log.Transfer(ctx, c.server)
 	}
 	return nil
 }
@@ -141,6 +141,7 @@ func (r *Reconciler) view(ctx context.Context) *view {
 	v := &view{self: r.m.o.Status().ServerID, members: r.m.o.Members.Members(), health: make(map[string]health)}
 	responses := r.m.probeAll(ctx, requestTimeout)
 	v.servers = r.m.o.Log.Configuration() // after the probes, which may take seconds
+	v.excluded = r.m.o.Status().Setup.Excluded()
 	followers, now := r.m.o.Log.Followers(), r.o.Now()
 	for _, s := range v.servers {
 		if s.ID == v.self {
@@ -154,6 +155,7 @@ func (r *Reconciler) view(ctx context.Context) *view {
 		}
 		v.health[s.ID] = health{
 			healthy: healthy,
+			mayLead: healthy && st.Ready && st.Unmet["node"] == "",
 			full:    healthy && st.DiskFull,
 			stable:  healthy && keptUp >= r.o.Stable && !st.DiskFull,
 			dead:    since(r.unhealthy, s.ID, !healthy, now) >= r.o.Dead,

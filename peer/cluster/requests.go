@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/negotiation"
+	"github.com/nexixai/agentos/peer/eligibility"
 	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust"
@@ -125,6 +126,13 @@ type Status struct {
 	Clock time.Time `json:"clock,omitzero"`
 	// Offer is what the member supports; nil while it starts, and in earlier releases.
 	Offer *negotiation.Offer `json:"offer,omitempty"`
+	// Unmet says what is wrong with each dependency of /readyz that fails. It is nil only in earlier releases.
+	Unmet map[string]string `json:"unmet"`
+	// Setup is the member's configuration; nil while it starts, and in earlier releases.
+	Setup *eligibility.Setup `json:"setup,omitempty"`
+	// Followers are the members that keep up with this one as the leader, by stack id, each with the
+	// problem that it last reported or "".
+	Followers map[string]string `json:"followers,omitempty"`
 	// Warnings concern the whole cluster, but only this member knows of them: the leader's stalled tasks.
 	Warnings []string `json:"warnings,omitempty"`
 }

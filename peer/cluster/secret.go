@@ -172,6 +172,9 @@ func (m *Membership) CreateSecret(ctx context.Context, by tenancy.Actor, nodes [
 	if err != nil {
 		return nil, false, 0, err
 	}
+	if err := m.o.Status().Setup.CheckSeal(); err != nil {
+		return nil, false, 0, err
+	}
 	record, err := SealSecret(m.o.Seal, made, by.ForPlatform())
 	if err != nil {
 		return nil, false, 0, err

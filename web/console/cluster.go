@@ -32,6 +32,9 @@ func (m memberLine) Status() string {
 	if m.Member.Status == "alive" && m.State == "draining" {
 		return "draining"
 	}
+	if m.Alive() && m.Problem != "" {
+		return "unhealthy"
+	}
 	return m.Member.Status
 }
 

@@ -240,13 +240,15 @@ func (q *request) clusterHealth(ctx context.Context) (clusterHealth, error) {
 	for _, m := range c.Members {
 		if h.Members++; m.Status == "alive" {
 			h.Alive++
-		} else {
+		} else if m.Problem == "" { // otherwise the cluster's warnings name it
 			h.Warnings = append(h.Warnings, m.StackID+" is "+m.Status+".")
 		}
 	}
+
+	impaired := slices.ContainsFunc(c.Members, func(m client.Member) bool { return m.Status != "alive" || m.Problem != "" })
 	if c.Leader == nil {
 		h.State = "unhealthy"
-	} else if h.Alive < h.Members && h.State == "healthy" {
+	} else if impaired && h.State == "healthy" {
 		h.State = "degraded"
 	}
 	h.Warnings = append(h.Warnings, c.Warnings...)

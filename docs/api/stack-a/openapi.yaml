@@ -8762,13 +8762,14 @@ components:
         cluster_id: {type: string}
         store_epoch: {type: string, description: Changes when the store is restored from a backup.}
         store_version: {type: integer, description: The version of the store's form that is in use.}
-        leader: {type: string, nullable: true, description: A stack_id; null while there is no leader.}
+        leader: {type: string, nullable: true, description: A stack_id; null while this node follows no leader.}
+        reported_leader: {type: string, description: The leader that other members follow while `leader` is null. Missing otherwise.}
         term: {type: integer, format: int64, minimum: 0}
         applied_index: {type: integer, format: int64, minimum: 0}
         version: {type: string, description: Of this node's binary.}
         can_sign: {type: boolean, description: This node can sign the certificates of those who join.}
         members: {type: array, items: {$ref: "#/components/schemas/ClusterMember"}}
-        warnings: {type: array, items: {type: string}, description: "About the cluster, the leader's background tasks, and the node that is asked."}
+        warnings: {type: array, items: {type: string}, description: "About the cluster, its members, the leader's background tasks, and the node that is asked."}
         upgrade: {$ref: "#/components/schemas/ClusterUpgrade"}
         run_storage: {$ref: "#/components/schemas/RunStorage"}
         drill:
@@ -8859,7 +8860,8 @@ components:
         store_version: {type: integer, description: The highest that its binary can do.}
         last_contact_ms: {type: integer, format: int64, minimum: 0, nullable: true, description: Since this node had contact with it; null is never.}
         applied_index: {type: integer, format: int64, minimum: 0}
-        lag: {type: integer, format: int64, minimum: 0, description: How many entries it is behind this node.}
+        lag: {type: integer, format: int64, minimum: 0, description: How many entries it is behind the most advanced member that responds.}
+        problem: {type: string, description: "Why it can't serve. Missing if it can, or is drained."}
         hash: {type: string, description: "Of its state, to compare with others' at the same `applied_index`."}
         diverged: {type: boolean, description: "True if it has stopped serving, because its data differs from the cluster's. Missing otherwise."}
         disk_free_bytes: {type: integer, format: int64, minimum: 1, description: Free space of the disk with its store. Missing if it isn't known.}

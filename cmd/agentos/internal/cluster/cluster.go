@@ -108,6 +108,8 @@ func printCluster(a *cli.App, c *client.Cluster) {
 	leader := "none"
 	if c.Leader != nil {
 		leader = *c.Leader
+	} else if c.ReportedLeader != "" {
+		leader = c.ReportedLeader + " (unreachable from this node)"
 	}
 	t := a.NewTable()
 	t.Row("cluster", c.ID)
@@ -182,6 +184,10 @@ func reportCluster(a *cli.App, c *cli.Conn, cluster *client.Cluster, table func(
 	}
 	for _, w := range cluster.Warnings {
 		a.Say("warning: %s", w)
+	}
+	if err == nil && cluster.ReportedLeader != "" {
+		return cli.Fail(cli.ExitUnreachable, fmt.Errorf("this node can't reach the leader %s", cluster.ReportedLeader),
+			"reads still work here; send writes to another member")
 	}
 	if err == nil && cluster.Leader == nil {
 		err = cli.Fail(cli.ExitUnreachable, errNoLeader,

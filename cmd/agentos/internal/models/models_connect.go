@@ -32,6 +32,8 @@ func backendCommands(a *cli.App) []*cobra.Command {
 			state := "healthy"
 			if !b.Healthy {
 				state = b.Reason
+			} else if b.Reason != "" {
+				state = "healthy. " + b.Reason
 			}
 			t.Row(b.Name, b.Kind, state)
 		},
