@@ -192,7 +192,7 @@ func checkFirstSale(t *testing.T, acme, globex *production) {
 	for side, other := range map[*production]string{acme: "globex", globex: "acme"} {
 		side.reloadUntil("partners/"+other, "2 agreed")
 		b.has("#statement", "$0.25")
-		b.has("#failures", "agt_proof")
+		b.has("#failures", "Proofreader")
 		b.follow("Full statements")
 		statements = append(statements, b.text(".statement table")+b.text(".statement .points"))
 	}
@@ -241,6 +241,7 @@ func checkOtherKeys(acme, globex *production) {
 	b.lacks(".empty", "tnt_platform")
 
 	acme.open("partners/globex")
+	b.has("#failures", "agt_proof")
 	b.follow("Open with a key of tnt_main")
 	b.continueAs(acme.tenantKey)
 	b.has("h1", "in use")
