@@ -61,7 +61,7 @@ func (r *relay) choose() (target int, peer registry.Peer, busy []limiter.Key) {
 // queue waits until one of the grants has room, or until the run or the peers change.
 func (r *relay) queue(changed <-chan struct{}, grants []limiter.Key) error {
 	r.ticket = r.f.o.Limiter.Enqueue(r.it.LimiterCaller(r.tries, r.lastSeen), grants...)
-	if len(grants) == len(r.it.Targets) { // no other target can appear
+	if len(grants) == len(r.it.Targets) && r.maxHold() == 0 { // no target can appear, and losing one ends nothing
 		changed = nil
 	}
 	select {

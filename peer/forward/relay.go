@@ -42,6 +42,9 @@ type relay struct {
 	absent    time.Time
 	recorded  bool
 	canceling bool // a cancel is being sent to the executor
+	// unreachableSince is since when no target of the held run has been reachable, by Options.Now;
+	// zero if one is.
+	unreachableSince time.Time
 	// finished says that this relay has appended the final event, and has all that the report of it needs.
 	finished bool
 	// waits is set while the run waits for calls at its executor. The relay lets go of it at letGoAt, by Options.Now.
@@ -225,12 +228,14 @@ func (r *relay) offer() error {
 			return err
 		}
 	}
+	if target < 0 && len(busy) == 0 {
+		r.tries++
+		return r.hold(changed)
+	}
+
+	r.unreachableSince = time.Time{}
 	if len(busy) > 0 {
 		return r.queue(changed, busy)
-	}
-	if target < 0 {
-		r.tries++
-		return r.idle(changed, longPause)
 	}
 	if err := r.valid(); err != nil {
 		return err

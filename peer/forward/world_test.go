@@ -100,6 +100,7 @@ func (o *origin) Do(ctx context.Context, c forward.Call) (*http.Response, error)
 // end, and waiting that runs may wait there.
 type toGlobex struct {
 	lostAfterMS    int64
+	maxHoldMS      int64
 	live, finalAck bool
 	waiting        bool
 	multiHop       bool          // globex may pass runs on, and acme may approve their calls
@@ -112,7 +113,7 @@ type toGlobex struct {
 func (a toGlobex) Place(context.Context, run.Placing, bool) (*run.Placed, error) {
 	return &run.Placed{RouteID: "rte_1", Live: a.live, Targets: append([]run.Target{{
 		PeeringID: "prg_1", Organization: "globex", ClusterID: "clu_globex", StackID: "stk_globex_1", TenantID: tenantID, LostAfterMS: a.lostAfterMS, FinalAck: a.finalAck, Waiting: a.waiting,
-		MultiHop: a.multiHop, Approving: a.multiHop, Receipts: a.receipts, Terms: a.terms,
+		MultiHop: a.multiHop, Approving: a.multiHop, Receipts: a.receipts, Terms: a.terms, MaxHoldMS: a.maxHoldMS,
 	}}, a.others...)}, nil
 }
 

@@ -175,6 +175,8 @@ func TestRoutes_Put_refuses(t *testing.T) {
 		"another on_lost":     {placement.Route{ID: "rte_x", Targets: to("globex"), OnLost: "shrug"}, "route.on_lost"},
 		"lost at once":        {placement.Route{ID: "rte_x", Targets: to("globex"), LostAfterMS: 999}, "route.lost_after_ms"},
 		"lost before":         {placement.Route{ID: "rte_x", Targets: to("globex"), LostAfterMS: -1}, "route.lost_after_ms"},
+		"held too briefly":    {placement.Route{ID: "rte_x", Targets: to("globex"), MaxHoldMS: 999}, "route.max_hold_ms"},
+		"held for ever":       {placement.Route{ID: "rte_x", Targets: to("globex"), MaxHoldMS: 1 << 40}, "route.max_hold_ms"},
 		"lost never":          {placement.Route{ID: "rte_x", Targets: to("globex"), LostAfterMS: 1 << 40}, "route.lost_after_ms"},
 		"no target":           {target(), "route.targets"},
 		"too many targets":    {target(many...), "route.targets"},
