@@ -18,11 +18,32 @@ import (
 func routes(c *call) resource[placement.Route, placement.Route] {
 	o := c.s.o.Routes
 	return resource[placement.Route, placement.Route]{
-		noun: "route", plural: "routes", param: "route_id", get: o.Get, list: o.List, put: o.Put, delete: o.Delete,
+		noun: "route", plural: "routes", param: "route_id", get: o.Get, put: o.Put, delete: o.Delete,
 		updated: func(v *placement.Route) time.Time { return v.UpdatedAt },
 		owner:   func(r *placement.Route) (id, tenantID *string) { return &r.ID, &r.TenantID },
-		check:   c.checkRedaction, plan: c.routePlanner(),
+		check:   c.checkRedaction, notices: c.routeWarnings, plan: c.routePlanner(),
 	}
+}
+
+// listRoutes responds with one page of the tenant's routes, and the warnings about their protection.
+func (c *call) listRoutes() error {
+	read, cursor, limit, err := c.page()
+	if err != nil {
+		return err
+	}
+
+	page, next, index, err := c.s.o.Routes.List(c.ctx(), read, c.auth.TenantID, cursor, limit)
+	if err != nil {
+		return err
+	}
+
+	listed := make([]*placement.Route, len(page))
+	for i := range page {
+		listed[i] = &page[i]
+	}
+
+	members := append([]member{listOf("routes", page), cursorOf(next)}, warnings(c.protectionWarnings(listed...))...)
+	return c.result(index, nil, http.StatusOK, members...)
 }
 
 // checkRedaction refuses a route that redacts with a ruleset that doesn't exist.
@@ -105,6 +126,7 @@ func (c *call) explainRoute() error {
 	members := []member{{"decision", decision}, {"candidates", placed.Candidates}}
 	if placed.Redact != "" {
 		members = append(members, member{"redact", placed.Redact})
+		members = append(members, warnings(c.redactionWarnings(placed.Redact))...)
 	}
 	if placed.Replace {
 		members = append(members, member{"on_lost", placement.OnLostReplace})

@@ -201,9 +201,17 @@ func (c *call) useOffer() error {
 		}
 	}
 	used, index, err := c.s.o.Offered.Use(c.ctx(), c.actor(), organization, agentID, body.Use)
-	members := []member{{"used", used}}
-	if err == nil && (used.Entry.Terms.Priced() || used.Entry.Announced != nil) {
-		members = append(members, warnings(c.s.o.Offered.ReceiptWarnings(used.Entry.Organization))...)
+	if err != nil {
+		return c.result(index, err, http.StatusOK)
 	}
-	return c.result(index, err, http.StatusOK, members...)
+
+	var found []string
+	if c.auth.Has(tenancy.TenantsAdmin) { // others may not read the tenant's routes
+		found = c.protectionWarnings(used.Route)
+	}
+	if used.Entry.Terms.Priced() || used.Entry.Announced != nil {
+		found = append(found, c.s.o.Offered.ReceiptWarnings(used.Entry.Organization)...)
+	}
+
+	return c.result(index, nil, http.StatusOK, append([]member{{"used", used}}, warnings(found)...)...)
 }

@@ -97,7 +97,12 @@ func plan[T, V any](of func(*call) resource[T, V]) func(*call) error {
 		if r.warnings != nil {
 			c.bodyWarnings = append(c.bodyWarnings, r.warnings(after)...)
 		}
-		return c.reply(http.StatusOK, append([]member{{"plan", p}}, warnings(c.bodyWarnings)...)...)
+
+		members := append([]member{{"plan", p}}, warnings(c.bodyWarnings)...)
+		if notices := r.noticesOf(after); len(notices) > 0 {
+			members = append(members, member{"notices", notices})
+		}
+		return c.reply(http.StatusOK, members...)
 	}
 }
 

@@ -37,6 +37,9 @@ type resource[T, V any] struct {
 	warnings func(*V) []string
 	// warnsOnGet is set if a get returns the warnings too. They must not need the network.
 	warnsOnGet bool
+	// notices, if set, returns warnings that depend on the tenant's routes. A put and a get add them to
+	// their warnings. A plan keeps them apart, because its warnings fail "apply --strict".
+	notices func(*V) []string
 	// status, if set, returns further members for the response to a get.
 	status func(*V) []member
 	// approvals is set where somebody may mean to ask for approvals: a misplaced setting is refused.
@@ -59,9 +62,12 @@ func get[T, V any](of func(*call) resource[T, V]) func(*call) error {
 			if r.status != nil {
 				members = append(members, r.status(v)...)
 			}
+
+			found := r.noticesOf(v)
 			if r.warnsOnGet {
-				members = append(members, warnings(r.warnings(v))...)
+				found = append(found, r.warnings(v)...)
 			}
+			members = append(members, warnings(found)...)
 		}
 		return c.result(index, err, http.StatusOK, members...)
 	}
@@ -86,12 +92,22 @@ func put[T, V any](of func(*call) resource[T, V]) func(*call) error {
 			return err
 		}
 		c.edition(r.updated(stored))
-		members := []member{{r.noun, stored}}
+
+		found := r.noticesOf(stored)
 		if r.warnings != nil {
-			members = append(members, warnings(append(c.bodyWarnings, r.warnings(stored)...))...)
+			found = slices.Concat(c.bodyWarnings, r.warnings(stored), found)
 		}
+
+		members := append([]member{{r.noun, stored}}, warnings(found)...)
 		return c.result(index, nil, created(isNew), members...)
 	}
+}
+
+func (r *resource[T, V]) noticesOf(v *V) []string {
+	if r.notices == nil {
+		return nil
+	}
+	return r.notices(v)
 }
 
 // decode reads the object in the body of a put or of its plan.

@@ -207,7 +207,7 @@ var apiRoutes = []Route{
 	at("GET", "/v1/federation/catalog/{organization}/{agent_id}", tenancy.AgentsRead, (*call).getCatalogEntry).customers(),
 	at("POST", "/v1/federation/catalog/{organization}/{agent_id}:use", tenancy.TenantsAdmin, (*call).useOffer).buyers(),
 
-	at("GET", "/v1/federation/routes", tenancy.TenantsAdmin, list(routes)),
+	at("GET", "/v1/federation/routes", tenancy.TenantsAdmin, (*call).listRoutes),
 	at("GET", "/v1/federation/routes/{route_id}", tenancy.TenantsAdmin, get(routes)),
 	at("PUT", "/v1/federation/routes/{route_id}", tenancy.TenantsAdmin, put(routes)),
 	at("POST", "/v1/federation/routes/{route_id}:plan", tenancy.TenantsAdmin, plan(routes)),

@@ -49,7 +49,9 @@ func (c *call) create(agentID string, req run.Request, meta run.Meta) error {
 		if err != nil {
 			return err
 		}
-		return c.reply(http.StatusOK, member{"dry_run", dry})
+
+		members := append([]member{{"dry_run", dry}}, warnings(c.redactionWarnings(dry.Redact))...)
+		return c.reply(http.StatusOK, members...)
 	}
 	r, replayed, index, err := c.s.o.Runs.Create(c.ctx(), by, agentID, req, meta)
 	if err != nil {

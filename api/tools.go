@@ -87,7 +87,8 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			}
 			return append(c.s.o.Catalog.ToolWarnings(c.ctx(), t), c.agentToolWarnings(t)...)
 		},
-		plan: c.toolPlanner(),
+		notices: c.unroutedToolWarnings,
+		plan:    c.toolPlanner(),
 	}
 }
 

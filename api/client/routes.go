@@ -136,6 +136,8 @@ type RouteExplanation struct {
 	Candidates []Candidate `json:"candidates"`
 	// OnLost is "replace" if the run would start again at the next target when its peer is lost.
 	OnLost string `json:"on_lost,omitempty"`
+	// Warnings say if the ruleset in Redact redacts nothing.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // ExplainRoute returns where a run would go, without creating one.

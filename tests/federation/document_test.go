@@ -75,15 +75,17 @@ func TestPairing_DocumentToTheEnd(t *testing.T) {
 	acme.prints([]string{"stk_globex of globex responded at TCP " + globex.host.Addr + ":8421"}, key, "peers", "ping", "stk_globex")
 
 	// Create routes, and a run that is forwarded.
-	acme.as(sales, 0, "routes", "put", "rte_summaries", "--agent", summarizer, "--to", "globex")
-	acme.as(sales, 0, "routes", "put", "rte_canary", "--label", "team=red", "--to", "local=95", "--to", "globex=5")
+	acme.as(sales, 0, "routes", "put", "rte_summaries", "--agent", summarizer, "--to", "globex",
+		"--ruleset", "pol_default", "--max-class", "internal")
+	acme.as(sales, 0, "routes", "put", "rte_canary", "--agent", "agt_triage", "--label", "team=red",
+		"--to", "local=95", "--to", "globex=5", "--ruleset", "pol_default", "--max-class", "internal")
 	acme.prints([]string{
 		"target stk_globex\n", "\nroute rte_summaries\n", "stk_globex globex yes route The route rte_summaries targets this node.", "stk_globex globex yes live The node is healthy and has capacity for ",
 		"stk_acme acme no route The route rte_summaries matches this run but does not target this node.", "stk_acme acme no agent The agent " + summarizer + " is not hosted here.",
 	}, sales, "routes", "explain", "--agent", summarizer)
 	acme.prints([]string{summarizer}, sales, "agents", "list")
 	out := acme.as(sales, 0, "runs", "create", "--agent", summarizer, "--text", "Summarize: two organisations", "--watch")
-	if !strings.Contains(out.Stdout, "run.forwarded") || !strings.HasSuffix(out.Stdout, "\necho: Summarize: two organisations\n") {
+	if !strings.Contains(out.Stdout, "by route rte_summaries, redacted by pol_default") || !strings.HasSuffix(out.Stdout, "\necho: Summarize: two organisations\n") {
 		t.Errorf("runs create --watch:\n%s", out.Stdout)
 	}
 	suspends(acme, globex, id, sales, partner)

@@ -43,6 +43,8 @@ func (q *request) listCatalog() error {
 // entryView is the view of catalog-entry.html.
 type entryView struct {
 	catalogEntry
+	// Warnings are those of the offer's route.
+	Warnings []string
 	// Use has the values of the form; nil if the reader can't use the offer.
 	Use      *client.OfferUse
 	Rulesets []client.Ruleset
@@ -102,10 +104,13 @@ func (q *request) prepareUse(v *entryView) error {
 	}
 	v.Classes = []string{"public", "internal", "confidential", "restricted", ""}
 	if v.RouteID != "" {
-		route, err := q.api.GetRoute(ctx, v.RouteID)
+		var answer client.Answer
+		route, err := q.api.With(client.Call{Answer: &answer}).GetRoute(ctx, v.RouteID)
 		if err != nil {
 			return err
 		}
+
+		v.Warnings = answer.Warnings()
 		v.Use.PolicyID = route.RedactionFor(v.Organization)
 		v.Use.NoRedact = v.Use.PolicyID == ""
 		if class := route.MaxClassFor(v.Organization); class != "" {

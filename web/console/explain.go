@@ -20,6 +20,8 @@ type explainView struct {
 	Redact string
 	Leaves bool
 	Groups []*candidates
+	// Warnings are those of the explanation.
+	Warnings []string
 }
 
 // More reports whether any field beyond the agent is set.
@@ -72,6 +74,7 @@ func (q *request) explain(v *explainView) error {
 		return err
 	}
 	v.Asked, v.Redact = true, e.Redact
+	v.Warnings = e.Warnings
 	if e.Decision.Target != nil {
 		v.Target = *e.Decision.Target
 	}

@@ -72,9 +72,10 @@ type tried struct {
 // objectsView is the view of objects.html.
 type objectsView struct {
 	*objects
-	Lines []objectLine
-	New   bool // the reader can make one
-	Pages paging
+	Lines    []objectLine
+	New      bool // the reader can make one
+	Pages    paging
+	Warnings []string
 }
 
 // objectView is the view of object.html.
@@ -127,6 +128,7 @@ func (o *objects) list(q *request) error {
 		return fmt.Errorf("failed to read the list of %s: %w", o.plural, err)
 	}
 	v := objectsView{objects: o, New: o.Blank != "" && q.rights().May(o.writes), Pages: q.paging(o.Page, next)}
+	v.Warnings = a.Warnings()
 	for _, raw := range all {
 		l, _ := o.line(raw)
 		v.Lines = append(v.Lines, l)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/resourcekind"
@@ -93,6 +94,9 @@ func (r routeCard) Matches() string {
 	return strings.Join(parts, ", ")
 }
 
+// MaxHold returns how long a run waits while no target is reachable; 0 means until its deadline.
+func (r routeCard) MaxHold() time.Duration { return time.Duration(r.MaxHoldMS) * time.Millisecond }
+
 // Place names a target.
 func (routeCard) Place(t client.RouteTarget) string {
 	if t.Local {
@@ -104,4 +108,12 @@ func (routeCard) Place(t client.RouteTarget) string {
 // Leaves reports whether the route may lead out of this cluster.
 func (r routeCard) Leaves() bool {
 	return slices.ContainsFunc(r.Targets, func(t client.RouteTarget) bool { return !t.Local })
+}
+
+// redaction says how a forwarded run was sent, given the ruleset that redacted it.
+func redaction(policyID string) string {
+	if policyID == "" {
+		return "unredacted"
+	}
+	return "redacted by " + policyID
 }

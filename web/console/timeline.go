@@ -71,6 +71,8 @@ type journalPayload struct {
 	Attempt        int    `json:"attempt"`
 	AgentRevision  int64  `json:"agent_revision"`
 	HistoryDropped int64  `json:"history_dropped"`
+	// RedactedBy is nil if the event doesn't say whether a forwarded run was redacted.
+	RedactedBy *string `json:"redacted_by"`
 	// Terms are those of a partner's offer. Withheld marks an event whose content its executor keeps to itself.
 	Terms        *client.Terms `json:"terms"`
 	Withheld     bool          `json:"withheld"`
@@ -311,6 +313,9 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 		i.Notes = append(i.Notes, p.StackID)
 		if p.RouteID != "" {
 			i.Notes = append(i.Notes, "by the route "+p.RouteID)
+		}
+		if p.RedactedBy != nil {
+			i.Notes = append(i.Notes, redaction(*p.RedactedBy))
 		}
 		t.at = p.Organization
 	case "run cancel_requested":

@@ -4243,6 +4243,7 @@ components:
           maximum: 86400000
           description: How long a peer may be silent before a run there is given up; 0 waits for the run's own deadline.
         on_lost: {type: string, enum: [fail, replace]}
+        max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable; absent if it waits for its deadline."}
         require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
         redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -4277,6 +4278,7 @@ components:
                   pinned: {$ref: "#/components/schemas/OfferDetails"}
                   tool_id: {type: string, description: The tool that has the pinned details.}
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
+            max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
@@ -4291,6 +4293,7 @@ components:
       required: [route, tenant_id, correlation_id]
       properties:
         route: {$ref: "#/components/schemas/Route"}
+        warnings: {type: array, items: {type: string}, description: "Overlaps with other routes, rulesets that redact nothing, and probable mistakes in the targets."}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     RoutesAnswer:
@@ -4299,6 +4302,7 @@ components:
       properties:
         routes: {type: array, items: {$ref: "#/components/schemas/Route"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        warnings: {type: array, items: {type: string}, description: "Overlaps of the listed routes, and rulesets that redact nothing."}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     ExplainRequest:
@@ -4359,6 +4363,7 @@ components:
         redact: {type: string, description: The ruleset that would redact what is sent to another organisation; absent if none.}
         on_lost: {type: string, enum: [replace], description: "Present if the run would be replaced when its peer is lost, so that its work may be done twice."}
         candidates: {type: array, items: {$ref: "#/components/schemas/Candidate"}}
+        warnings: {type: array, items: {type: string}, description: "Present if the ruleset in `redact` redacts nothing."}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
 

@@ -6591,6 +6591,7 @@ components:
       properties:
         stack_id: {type: string, description: The node that works on it; empty while a peer has yet to choose one.}
         organization: {type: string}
+        redacted_by: {type: string, description: "In the phases `offered` and `accepted`: the ruleset that redacted what the peer was sent; empty if it was sent unredacted."}
         priced: {type: boolean, description: "The run has the price of an offer, which is then its cost."}
         path:
           type: array
@@ -6727,6 +6728,7 @@ components:
       properties:
         dry_run: {$ref: "#/components/schemas/DryRun"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        warnings: {type: array, items: {type: string}, description: "Present if the ruleset in `redact` redacts nothing."}
         correlation_id: {type: string}
     DryRun:
       type: object
@@ -7368,6 +7370,7 @@ components:
         organization: {type: string}
         route_id: {type: string}
         remote_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        redacted_by: {type: string, description: "The ruleset that redacted the request; empty if it was sent unredacted, and absent if that is not recorded."}
         hop: {type: integer, minimum: 1, description: "Of a run that is passed on: which border it crosses."}
         approvals_elsewhere: {type: boolean, description: "With `hop`: the grant for this border lacks `calls:approve`."}
     CancelRequestedPayload:
@@ -7885,7 +7888,7 @@ components:
             state: {type: string, enum: [valid, required, failing]}
             reason: {type: string}
             ends_at: {type: string, format: date-time, description: When a login that can't be renewed ends.}
-        warnings: {type: array, items: {type: string}, description: "After a put or a login: what may be wrong, such as parts of `input_schema` that inputs are not checked against."}
+        warnings: {type: array, items: {type: string}, description: "Whether calls can leave without a route. After a put or a login, also what else may be wrong, such as parts of `input_schema` that inputs are not checked against."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ToolList:

@@ -212,7 +212,8 @@ type agentToolFlags struct {
 func (f *agentToolFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.config.AgentID, "agent", "", "instead of --mcp: the agent that the tool calls, local or reached by a route; may be ORG/AGENT")
-	flags.StringVar(&f.config.Organization, "organization", "", "with --agent: the only organisation that may execute it")
+	flags.StringVar(&f.config.Organization, "organization", "",
+		"with --agent: the only organisation that may execute it; calls that match no route go there unredacted")
 	flags.BoolVar(&f.config.History, "history", false, "with --agent: each call sees the earlier calls of the same run")
 	flags.BoolVar(&f.noFiles, "no-files", false, "with --agent: don't pass on the files of the calling run")
 	flags.StringVar(&f.schema, "output-schema", "", "with --agent: file with the JSON Schema that its answers must match")

@@ -24,11 +24,18 @@ func (s *session) apply(ctx context.Context) error {
 	total := len(s.steps) - s.count(unchanged)
 	for _, one := range s.steps {
 		if err := s.applyStep(ctx, one); err != nil {
+			s.refreshNotices(ctx)
+			s.printNotices()
+
 			done := slices.DeleteFunc(slices.Clone(s.steps), func(one *step) bool { return !one.Applied })
 			s.a.Say("applied %d of %d changes; run the command again to apply the rest", len(done), total)
 			return errors.Join(err, s.printJSON())
 		}
 	}
+
+	s.refreshNotices(ctx)
+	s.printNotices()
+
 	if warned {
 		s.a.Say("to stop at warnings before anything is changed, use --strict")
 	}
@@ -90,7 +97,9 @@ func (s *session) write(ctx context.Context, one *step) error {
 		}
 		return s.failure(one, err)
 	}
-	if one.Applied = true; one.Action != remove {
+
+	one.Applied = true
+	if one.Action != remove && !one.dependsOnRoutes() {
 		one.Warnings = append(one.object.redact(answer.Warnings()...), one.notes...)
 	}
 	if one.createsWebhook() {

@@ -36,6 +36,8 @@ type step struct {
 	Changes  []jsondiff.Change `json:"changes,omitempty"`
 	Effects  []string          `json:"effects,omitempty"`
 	Warnings []string          `json:"warnings,omitempty"`
+	// Notices are warnings about routing, which --strict doesn't treat as errors.
+	Notices []string `json:"notices,omitempty"`
 	// Applied says that the change has been made.
 	Applied bool `json:"applied"`
 
@@ -174,6 +176,7 @@ func (s *session) planObject(ctx context.Context, o *object, first planned) (*st
 			ETag      string            `json:"etag"`
 			ManagedBy string            `json:"managed_by"`
 		} `json:"plan"`
+		Notices []string `json:"notices"`
 	}
 	p := &got.Plan
 	if json.Unmarshal(answer.Body, &got) != nil || !slices.Contains([]string{create, update, unchanged}, p.Action) {
@@ -183,7 +186,7 @@ func (s *session) planObject(ctx context.Context, o *object, first planned) (*st
 	one := &step{
 		Kind: o.noun, ID: o.id, Action: p.Action, Changes: p.Changes, Effects: p.Effects,
 		Warnings: append(o.redact(answer.Warnings()...), o.warnings...), notes: slices.Clip(o.warnings),
-		object: o, etag: p.ETag, owner: p.ManagedBy,
+		Notices: o.redact(got.Notices...), object: o, etag: p.ETag, owner: p.ManagedBy,
 	}
 	return one, nil
 }

@@ -53,6 +53,7 @@ func (s *session) printDiff() error {
 			s.warn(one)
 		}
 	}
+	s.printNotices()
 	s.a.Say("%d to create, %d to update, %d to delete, %d unchanged", s.count(create), s.count(update), s.count(remove), s.count(unchanged))
 	return s.printJSON()
 }

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,10 +21,17 @@ func routesCommand(a *cli.App) *cobra.Command {
 	}
 	list := cli.Listing[client.Route]{
 		Role: cli.RoleTenantAdmin, Plural: "routes", From: (*client.Client).Routes,
-		Heads:  []string{"route", "matches", "targets", "lost after"},
+		Heads:  []string{"route", "matches", "targets", "lost after", "redaction", "max class"},
 		Layout: cli.Layout{Optional: []string{"lost after"}, Below: []string{"matches"}},
 		Row: func(t *cli.Table, v client.Route) {
-			t.Row(v.ID, cli.FormatMatch(v.Match), targets(v.Targets), lostAfter(v.LostAfterMS))
+			redaction := perPeer(&v, func(target client.RouteTarget) string {
+				return cmp.Or(*cmp.Or(target.Redact, &v.Redact), "none")
+			})
+			maxClass := perPeer(&v, func(target client.RouteTarget) string {
+				return cmp.Or(target.MaxDataClassification, "any")
+			})
+
+			t.Row(v.ID, cli.FormatMatch(v.Match), targets(v.Targets), waitLimit(v.LostAfterMS), redaction, maxClass)
 		},
 	}
 	return cli.Group(
@@ -31,7 +39,7 @@ func routesCommand(a *cli.App) *cobra.Command {
 			Use: "routes", Short: "Manage and explain where a tenant's runs are placed",
 			Long: `Manage where a tenant's runs are placed. A route splits runs by weight between this cluster, single
 nodes and peers. Of the routes that match a run, the most specific one applies. Without one, a run stays in this
-cluster.`,
+cluster, unless its request or its tool names an organisation: then it goes there unredacted.`,
 			Example: "  agentos routes list\n  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex\n  agentos routes explain --agent agt_globex_summarizer_v1",
 		},
 		list.Command(a, &cobra.Command{Use: "list", Short: "List routes", Example: "  agentos routes list"}),
@@ -67,10 +75,15 @@ func routeRows(t *cli.Table, v *client.Route) {
 	if leavesCluster(v) {
 		t.Row(peers, "input, history, answers and files, "+redactionExposure(v.Redact))
 	}
+	redacts := func(target client.RouteTarget) bool { return !target.Local && *cmp.Or(target.Redact, &v.Redact) != "" }
+	if slices.ContainsFunc(v.Targets, redacts) {
+		t.Row("never redacted", "images and PDFs")
+	}
 	if v.RequireReceipts {
 		t.Row("receipts", "required for priced runs")
 	}
-	t.Row("lost after", lostAfter(v.LostAfterMS))
+	t.Row("max hold", waitLimit(v.MaxHoldMS))
+	t.Row("lost after", waitLimit(v.LostAfterMS))
 	t.Row("on lost", onLost(v.OnLost))
 	t.Row("updated", v.UpdatedAt)
 }
@@ -96,7 +109,28 @@ func targets(list []client.RouteTarget) string {
 	return strings.Join(parts, ", ")
 }
 
-func lostAfter(ms int64) string {
+// perPeer describes a setting of the targets that aren't local: once if they agree, and otherwise
+// for each of them.
+func perPeer(route *client.Route, setting func(client.RouteTarget) string) string {
+	var values, named []string
+	for _, target := range route.Targets {
+		if target.Local {
+			continue
+		}
+
+		target.Weight = nil
+		values = append(values, setting(target))
+		named = append(named, targets([]client.RouteTarget{target})+": "+setting(target))
+	}
+
+	if len(slices.Compact(values)) == 1 {
+		return values[0]
+	}
+	return strings.Join(named, ", ")
+}
+
+// waitLimit describes how long a route lets a run wait.
+func waitLimit(ms int64) string {
 	if ms == 0 {
 		return "the run's deadline"
 	}

@@ -57,7 +57,7 @@ created. The first node is chosen; others that pass every check are tried after 
 				if err != nil {
 					return err
 				}
-				defer warnOfRedaction(cmd.Context(), a, c, e.Redact)
+				a.SayWarnings(c)
 				return printExplanation(a, c, e)
 			})
 		},

@@ -1,7 +1,6 @@
 package runs
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,7 +18,7 @@ type routeFlags struct {
 	file, agent, tier, region, class string
 	redact, onLost, maxClass         string
 	labels, capabilities, to         []string
-	lostAfter                        time.Duration
+	lostAfter, maxHold               time.Duration
 	requireReceipts                  bool
 }
 
@@ -35,11 +34,13 @@ lost_after_ms, …). They stand at the top level or under "route", as "routes ge
 its share of the runs (default 1). A target of weight 0 is only a fallback.
 
 If the route has accepted an offer from a target for the same agent, it keeps that offer and its redaction. With only
---max-class, --require-receipts, --lost-after or --on-lost, an existing route keeps everything else.
+--max-class, --require-receipts, --max-hold, --lost-after or --on-lost, an existing route keeps everything else.
+
+If several routes match a run, only the winner's ruleset and class limit apply. A warning names the winner.
 
 With --on-lost replace, a run whose peer is lost starts again at the next target, so its work may be done twice.`,
-		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex
-  agentos routes put rte_canary --label team=red --to local=95 --to globex=5
+		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex --ruleset pol_default
+  agentos routes put rte_canary --agent agt_triage --to local=95 --to globex=5 --ruleset pol_default
   agentos routes put rte_globex_agt_summarizer --lost-after 30s --on-lost replace
   agentos routes put rte_eu --file route.yaml`,
 		Args: cli.ExactArgs(1, "one route id"),
@@ -63,8 +64,6 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 				err = a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) })
 				if err == nil {
 					a.WarnOfApply(put.ID, put.ManagedBy)
-					warnOfRoute(cmd.Context(), a, c, put)
-					warnOfRedaction(cmd.Context(), a, c, put.Redact)
 				}
 				return err
 			})
@@ -85,6 +84,8 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 	flags.StringVar(&f.maxClass, "max-class", "", cli.MaxClassUsage)
 	flags.BoolVar(&f.requireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
 	flags.DurationVar(&f.lostAfter, "lost-after", 0, "how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
+	flags.DurationVar(&f.maxHold, "max-hold", 0,
+		"how long a run that no peer has accepted waits while no target is reachable; 0 waits for its deadline")
 	flags.StringVar(&f.onLost, "on-lost", "", "what happens to a run whose peer is lost: fail (the default) or replace")
 	return cmd
 }
@@ -95,7 +96,7 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	if f.file != "" {
 		for _, name := range []string{
 			"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset", "max-class",
-			"require-receipts",
+			"require-receipts", "max-hold",
 		} {
 			if cmd.Flags().Changed(name) {
 				return v, cli.UsageError("%s: --file can't be used with --%s; set the value in the file",
@@ -111,9 +112,12 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	}
 	matching := []string{"agent", "label", "tier", "region", "class", "capability", "ruleset"}
 	changed := cmd.Flags().Changed
-	partial := []string{"lost-after", "on-lost", "max-class", "require-receipts"}
+	partial := []string{"lost-after", "on-lost", "max-class", "require-receipts", "max-hold"}
 	if len(f.to) == 0 && (!slices.ContainsFunc(partial, changed) || slices.ContainsFunc(matching, changed)) {
 		return v, cli.UsageError("%s requires --to or --file", cmd.CommandPath())
+	}
+	if f.maxHold != 0 && f.maxHold < time.Second {
+		return v, cli.UsageError("invalid --max-hold %v: must be at least 1s, or 0 to wait for the deadline", f.maxHold)
 	}
 	labels, err := labelFlags(f.labels)
 	if err != nil {
@@ -123,6 +127,7 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 		AgentID: f.agent, Labels: labels, ModelTier: f.tier, Region: f.region, DataClassification: f.class, RequiredCapabilities: f.capabilities,
 	}
 	v.LostAfterMS = f.lostAfter.Milliseconds()
+	v.MaxHoldMS = f.maxHold.Milliseconds()
 	v.Redact, v.OnLost, v.RequireReceipts = f.redact, f.onLost, f.requireReceipts
 	for _, text := range f.to {
 		t, err := targetFlag(text)
@@ -194,6 +199,9 @@ func putRoute(a *cli.App, cmd *cobra.Command, c *cli.Conn, routeID string, v cli
 		if changed("lost-after") {
 			stored.LostAfterMS = v.LostAfterMS
 		}
+		if changed("max-hold") {
+			stored.MaxHoldMS = v.MaxHoldMS
+		}
 		if changed("on-lost") {
 			stored.OnLost = v.OnLost
 		}
@@ -230,71 +238,4 @@ func keepTerms(v, stored *client.Route) (kept bool) {
 		}
 	}
 	return kept
-}
-
-// warnOfRoute warns of probable mistakes in a route that was just put. They are only warnings, because a route may be created
-// before the peering and the agent that it is for.
-func warnOfRoute(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Route) {
-	if r.OnLost == onLostReplace && len(r.Targets) == 1 {
-		a.Say("warning: route %s has only one target, so lost runs can't be replaced; add a second target", cli.Escape(r.ID))
-	}
-	orgs, owners := map[string]bool{}, map[string][]string{} // owners are the organisations, by the names of their nodes
-	add := func(organization, stackID string) {
-		if orgs[organization] = true; !slices.Contains(owners[stackID], organization) {
-			owners[stackID] = append(owners[stackID], organization)
-		}
-	}
-	for page, err := range c.Peers().Pages(ctx) {
-		var away []client.AwayPeer
-		if err != nil || page.Beside("unreachable", &away) != nil {
-			return // nothing is known, so there is nothing to warn of
-		}
-		for _, p := range page.Items {
-			if p.State != "revoked" && p.State != "seen" {
-				add(p.Organization, p.StackID)
-			}
-		}
-		for _, p := range away {
-			add(p.Organization, p.StackID)
-		}
-	}
-	strange := false
-	for _, t := range r.Targets {
-		switch known := owners[t.StackID]; {
-		case t.StackID != "" && t.Organization == "" && len(known) > 1:
-			forms := strings.Join(known, "/"+t.StackID+", ") + "/" + t.StackID
-			a.Say("warning: node name %s is ambiguous, so route %s won't send runs to a peer's node with that name; use one of %s",
-				cli.Escape(t.StackID), cli.Escape(r.ID), cli.Escape(forms))
-		case t.StackID != "" && (len(known) == 0 || t.Organization != "" && !slices.Contains(known, t.Organization)):
-			strange = true
-			a.Say("warning: node %s not found, so route %s can't send runs to it yet (agentos peers list)",
-				cli.Escape(strings.TrimPrefix(t.Organization+"/"+t.StackID, "/")), cli.Escape(r.ID))
-		case t.StackID == "" && !t.Local && !orgs[t.Organization]:
-			strange = true
-			a.Say("warning: this cluster is not paired with %s, so route %s can't send runs there yet (agentos peers list)",
-				cli.Escape(t.Organization), cli.Escape(r.ID))
-		}
-	}
-	if strange || r.Match.AgentID == "" {
-		return
-	}
-	e, err := c.ExplainRoute(ctx, client.RouteExplain{
-		AgentID: r.Match.AgentID, Context: &client.RunContext{Labels: r.Match.Labels},
-		PolicyContext: &client.PolicyContext{Region: r.Match.Region, DataClassification: r.Match.DataClassification},
-	})
-	if err == nil && e.Decision.Target == nil {
-		a.Say("warning: no eligible node for runs of %s; agentos routes explain --agent %s shows why",
-			cli.Escape(r.Match.AgentID), cli.Escape(r.Match.AgentID))
-	}
-}
-
-// warnOfRedaction warns if the ruleset that a route redacts with doesn't redact anything.
-func warnOfRedaction(ctx context.Context, a *cli.App, c *cli.Conn, policyID string) {
-	if policyID == "" {
-		return
-	}
-	r, err := c.BaseClient().GetRuleset(ctx, policyID)
-	if err == nil && (r.ReportOnly || len(r.Redact)+len(r.Custom) == 0) {
-		a.Say("warning: ruleset %s redacts nothing, so all data is sent unredacted", cli.Escape(policyID))
-	}
 }

@@ -100,6 +100,9 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 		if r.Placement.RouteID != "" {
 			t.Row("route", r.Placement.RouteID)
 		}
+		if ruleset := r.Placement.RedactedBy; ruleset != nil {
+			t.Row("sent", redactionExposure(*ruleset))
+		}
 		if r.Placement.ForwardedFrom != "" {
 			t.Row("forwarded from", r.Placement.ForwardedFrom)
 		}

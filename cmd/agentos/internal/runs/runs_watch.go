@@ -212,6 +212,7 @@ type payload struct {
 	Output       json.RawMessage `json:"output"`
 	ModelRef     string          `json:"model_ref"`
 	Purpose      string          `json:"purpose"`
+	RedactedBy   *string         `json:"redacted_by"`
 	By           string          `json:"by"`
 	Summary      struct {
 		Messages int `json:"messages"`
@@ -255,6 +256,9 @@ func detail(kind string, raw json.RawMessage) string {
 		text = fmt.Sprintf("to %s of %s", p.StackID, p.Organization)
 		if p.RouteID != "" {
 			text += ", by route " + p.RouteID
+		}
+		if p.RedactedBy != nil { // earlier releases didn't record it
+			text += ", " + redactionExposure(*p.RedactedBy)
 		}
 	case "run.step.started":
 		text = strings.TrimSpace(fmt.Sprintf("%s %s %s", p.StepKind, p.Name, p.Message))

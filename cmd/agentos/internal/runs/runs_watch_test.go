@@ -20,3 +20,16 @@ func TestEventLine_narrow(*testing.T) {
 		_ = eventLine(&client.Event{Type: "agentos.run.failed", Payload: []byte(`{"error":{"code":"timeout","message":"a,b,c,d"}}`)}, columns)
 	}
 }
+
+// An event of an earlier release doesn't say whether the run was redacted, so its line must not either.
+func TestDetail_redaction(t *testing.T) {
+	for field, want := range map[string]string{
+		``:                       "to n of globex",
+		`,"redacted_by":""`:      "to n of globex, unredacted",
+		`,"redacted_by":"pol_a"`: "to n of globex, redacted by pol_a",
+	} {
+		if got := detail("run.forwarded", []byte(`{"stack_id":"n","organization":"globex"`+field+`}`)); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -142,6 +142,10 @@ func Route(definition json.RawMessage) form.Fields {
 		{Name: "on_lost", Label: "If the peer is lost", Kind: form.Select, Half: true, Options: []form.Option{
 			{Value: "fail", Label: "fail the run"}, {Value: "replace", Label: "repeat it at the next target"},
 		}},
+		{
+			Name: "max_hold_ms", Label: "If no target is reachable, fail a new run after", Kind: form.Number, Unit: 1000,
+			Hint: "In seconds. If this is empty, a run waits until its deadline.",
+		},
 	}...)
 }
 

@@ -1,0 +1,59 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/storage"
+)
+
+// routeWarnings returns everything that may be wrong with one route.
+func (c *call) routeWarnings(route *placement.Route) []string {
+	return append(c.protectionWarnings(route), c.s.o.Placement.TargetWarnings(c.ctx(), c.auth, route)...)
+}
+
+// protectionWarnings says where routes don't protect data as their definitions suggest. Every
+// response that shows a route to an administrator has them.
+func (c *call) protectionWarnings(routes ...*placement.Route) []string {
+	var rulesets []string
+	for _, route := range routes {
+		for i := range route.Targets {
+			if target := &route.Targets[i]; !target.Local {
+				rulesets = append(rulesets, route.RedactionOf(target))
+			}
+		}
+	}
+	slices.Sort(rulesets)
+
+	found := c.s.o.Placement.OverlapWarnings(c.ctx(), c.auth.TenantID, routes...)
+	for _, policyID := range slices.Compact(rulesets) {
+		found = append(found, c.redactionWarnings(policyID)...)
+	}
+	return found
+}
+
+// redactionWarnings warns if a route's ruleset changes nothing that is sent. A missing ruleset needs
+// no warning, because nothing is sent then.
+func (c *call) redactionWarnings(policyID string) []string {
+	if policyID == "" || c.planned.hasRuleset(policyID) {
+		return nil
+	}
+
+	ruleset, _, err := c.s.o.Rulesets.Get(c.ctx(), storage.Read{}, c.auth.TenantID, policyID)
+	if err != nil || ruleset.RedactsOutbound() {
+		return nil
+	}
+	return []string{fmt.Sprintf("Ruleset %s redacts nothing, so routes that use it send all data unredacted.", policyID)}
+}
+
+// unroutedToolWarnings warns of an agent tool whose calls can leave without a route.
+func (c *call) unroutedToolWarnings(t *agent.Tool) []string {
+	config := tool.AgentConfigOf(t)
+	if config.Organization == "" {
+		return nil
+	}
+	return c.s.o.Placement.UnroutedWarnings(c.ctx(), c.auth.TenantID, config.AgentID, config.Organization)
+}

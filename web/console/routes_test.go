@@ -1,0 +1,60 @@
+package console_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// The pages that call a route redacting also show the node's warnings, without anything being saved.
+func TestRoutes_Warnings(t *testing.T) {
+	const (
+		warning = "Route rte_b never applies."
+		route   = `{"route_id":"rte_b","redact":"pol_default","max_hold_ms":5000,"targets":[{"organization":"globex"}]}`
+		warned  = `,"warnings":["` + warning + `"]}`
+	)
+	b, base := signedIn(t, of(map[string]string{
+		"GET /v1/agents":                     `{"agents":[],"next_cursor":null}`,
+		"GET /v1/federation/routes":          `{"routes":[` + route + `],"next_cursor":null` + warned,
+		"GET /v1/federation/routes/rte_b":    `{"route":` + route + warned,
+		"POST /v1/federation/routes:explain": `{"decision":{},"candidates":[]` + warned,
+	}))
+
+	for _, c := range []struct{ path, want string }{
+		{"/routes", warning},
+		{"/routes/rte_b", warning},
+		{"/routes/rte_b", "a new run fails after 5s"},
+		{"/peers/explain?agent=agt_a", warning},
+	} {
+		if got := b.page(base + c.path); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got\n%s\nwant %q", c.path, got, c.want)
+		}
+	}
+}
+
+// A run's page says how it was sent. An event of an earlier release makes no claim.
+func TestRun_Redaction(t *testing.T) {
+	for _, c := range []struct {
+		ruleset, eventField, text string
+		want                      int
+	}{
+		{"", `,"redacted_by":""`, "unredacted", 2},
+		{"pol_a", `,"redacted_by":"pol_a"`, "redacted by pol_a", 2},
+		{"pol_a", "", "redacted", 1},
+	} {
+		api := newAPI()
+		placement := client.Placement{Organization: "globex", Phase: "accepted", RedactedBy: &c.ruleset}
+		api.add("tnt_red", "run_red", map[string]any{"placement": placement},
+			`run.forwarded {"organization":"globex"`+c.eventField+`}`, `run.completed {"status":"completed"}`)
+
+		server := serve(t, api, "k")
+		b := newBrowser(t)
+		b.signIn(server.URL, "aos_ann")
+
+		page := b.page(server.URL + "/console/runs/run_red")
+		if got := strings.Count(page, c.text); got != c.want {
+			t.Errorf("got %q %d times, want %d:\n%s", c.text, got, c.want, page)
+		}
+	}
+}
