@@ -15,8 +15,11 @@ func (s *step) dependsOnRoutes() bool {
 		return false
 	}
 
-	agentTool := s.Kind == nounTool && s.object.definition.text("kind") == "agent"
-	return agentTool || s.Kind == nounRoute
+	if s.Kind == nounTool && s.object.definition.text("kind") == "agent" {
+		tool := decoded[client.Tool](s.object.definition.encode())
+		return parseMembers(tool.Config).text("organization") != ""
+	}
+	return s.Kind == nounRoute
 }
 
 // refreshNotices replaces the notices of the plans by those that hold after the changes.
