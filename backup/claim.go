@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -46,6 +47,31 @@ func (c *claim) has(b claimed) bool {
 	})
 }
 
+// lost reports whether the newest backups at a place show that last has been deleted or replaced.
+func (c *claim) lost(last *Written, found []claimed) bool {
+	if last == nil || len(found) == 0 { // the place may not have been listed
+		return false
+	}
+
+	beyondList := len(found) == maxClaimed && last.Name < found[0].Name
+	isLast := func(b claimed) bool { return b.Name == last.Name && c.has(b) }
+	return !beyondList && !slices.ContainsFunc(found, isLast)
+}
+
+// pause records that a copy has written a backup, and whether the target's last one is lost.
+func (t *Target) pause(foreign string, lastLost bool, now time.Time) {
+	reason := "another copy of this cluster has written " + foreign
+	if lastLost {
+		t.LastBackup = nil
+		reason += ", and this cluster's last backup is no longer there"
+	}
+	reason += fmt.Sprintf("; stop the copy, move its backups elsewhere, and then run 'agentos backup targets run %s'", t.Name)
+
+	t.ForeignBackup = foreign
+	t.Progress = nil
+	t.LastFailure = &Failure{Time: now, Attempts: 1, Reason: reason}
+}
+
 type claimArgs struct {
 	Target string `json:"target"`
 	Place  string `json:"place"`
@@ -60,13 +86,21 @@ type claimArgs struct {
 // evalClaim records the next backup, or pauses the target. It reports whether the leader may write.
 func (c *Commands) evalClaim(tx storage.Tx, a claimArgs) (bool, error) {
 	t, err := c.getAt(tx, a.Target, a.Place)
-	if t == nil || t.ForeignBackup != "" {
+	if t == nil {
 		return false, err
 	}
 	old, err := jsonkv.Find[claim](tx, claimKeys+a.Target)
 	if err != nil {
 		return false, err
 	}
+	if t.ForeignBackup != "" {
+		if old == nil || !old.lost(t.LastBackup, a.Found) {
+			return false, nil
+		}
+		t.pause(t.ForeignBackup, true, tx.Now()) // a copy that runs an earlier release ignores the marker
+		return false, c.write(tx, t, tenancy.By{}, "", nil)
+	}
+
 	own := claim{Place: a.Place, Epoch: a.Epoch, Adopted: a.Next.Name, Backups: a.Found}
 	if a.Next.ID == "" { // a backup from before the upgrade was final may have begun in this second
 		own.Backups = append(slices.Clip(own.Backups), a.Next)
@@ -75,10 +109,7 @@ func (c *Commands) evalClaim(tx storage.Tx, a claimArgs) (bool, error) {
 		own = *old
 	}
 	if i := slices.IndexFunc(a.Found, func(b claimed) bool { return !own.has(b) }); i >= 0 {
-		t.ForeignBackup, t.Progress = a.Found[i].Name, nil
-		t.LastFailure = &Failure{Time: tx.Now(), Attempts: 1, Reason: fmt.Sprintf(
-			"another copy of this cluster has written %s; stop the copy, delete its backups, and then run "+
-				"'agentos backup targets run %s'", a.Found[i].Name, t.Name)}
+		t.pause(a.Found[i].Name, own.lost(t.LastBackup, a.Found), tx.Now())
 		return false, c.write(tx, t, tenancy.By{Principal: "node/" + a.StackID}, "paused", nil)
 	}
 	if a.Next.ID != "" {
@@ -129,10 +160,23 @@ func (j *job) claim(ctx context.Context, backupID string) error {
 		newest.ID = n.ID
 	}
 	mayWrite, _, err := j.o.Commands.claim.Do(ctx, j.o.Store, "", a)
-	if err == nil && !mayWrite {
-		j.o.Logger.Error("backup skipped: the backup target is paused or was just reconfigured; check the target's status",
-			zap.String("target", j.target.Name))
-		err = errNotClaimed
+	if err != nil {
+		return err
 	}
-	return err
+
+	log := j.o.Logger.With(zap.String("target", j.target.Name))
+	if mayWrite {
+		if err := j.clearConflict(ctx); err != nil { // the marker stays, which prevents no backup
+			log.Warn("failed to check or delete the conflict marker", zap.String("reason", j.reason(j.target, err)))
+		}
+		return nil
+	}
+
+	if j.target.ForeignBackup == "" {
+		log.Error("backup skipped: the backup target is paused or was just reconfigured; check the target's status")
+	}
+	if err := j.markConflict(ctx); err != nil {
+		return fmt.Errorf("failed to write the conflict marker: %w", err)
+	}
+	return errNotClaimed
 }

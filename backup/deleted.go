@@ -59,6 +59,25 @@ type writtenList struct {
 	at      time.Time
 }
 
+// recordDeleted claims the place, and writes the deletions to the list that the claim allows.
+func (j *job) recordDeleted(ctx context.Context, list []byte) error {
+	err := j.claim(ctx, "")
+	if j.conflict {
+		if errors.Is(err, errNotClaimed) {
+			err = nil
+		}
+		return errors.Join(err, j.addDisputed(ctx))
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := j.syncDeleted(ctx, list); err != nil {
+		return err
+	}
+	return j.dropDisputed(ctx)
+}
+
 // syncDeleted makes the file match list. Without deleted tenants, it creates none.
 func (j *job) syncDeleted(ctx context.Context, list []byte) error {
 	exists := slices.Contains(j.names, j.deletedName())

@@ -15,6 +15,10 @@ func (j *job) expire(ctx context.Context) (faults error) {
 	if j.listErr != nil {
 		return j.listErr
 	}
+	if err := j.checkNoConflict(ctx); err != nil {
+		return err
+	}
+
 	kept := []string{j.name}
 	complete, incomplete := 1, 0 // how many are newer
 	if j.missing != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 const day = 24 * time.Hour
@@ -25,7 +26,8 @@ const day = 24 * time.Hour
 type site struct {
 	*testing.T
 	*backup.Targets
-	dir string
+	dir          string
+	deleteTenant func(tenantID string)
 
 	mu      sync.Mutex
 	blobs   []string
@@ -36,7 +38,17 @@ type site struct {
 func newSite(t *testing.T, v backup.Target, takes time.Duration) *site {
 	reg := storage.NewRegistry()
 	s, commands := &site{T: t, dir: v.Directory, takes: takes}, backup.Define(reg)
+	remove := storage.Define(reg, "test.remove", func(tx storage.Tx, tenantID string) (struct{}, error) {
+		tx.Set(tenancy.DeletionKeys+tenantID, []byte(`{"tenant_id":"`+tenantID+`"}`))
+		return struct{}{}, nil
+	})
 	store := mem.New(mem.Options{Registry: reg})
+	s.deleteTenant = func(tenantID string) {
+		if _, _, err := remove.Do(t.Context(), store, "", tenantID); err != nil {
+			t.Fatal(err)
+		}
+		s.pass(time.Second, nil)
+	}
 	s.Targets = backup.New(backup.Options{Store: store, Commands: commands, ClusterID: "clu_a", Backup: s.backUp})
 	store.Start()
 	t.Cleanup(func() { s.Close(); store.Close() })

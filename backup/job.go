@@ -25,6 +25,8 @@ type job struct {
 	// to list, so listErr doesn't prevent a backup.
 	names   []string
 	listErr error
+	// conflict says that claim has found or written the conflict marker.
+	conflict bool
 
 	began   time.Time
 	name    string   // of the backup

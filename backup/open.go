@@ -39,6 +39,10 @@ type Backup struct {
 	ListErr error
 	// DeletedElsewhere are the ids of tenants that only clusters which were restored from this one's backups have deleted.
 	DeletedElsewhere []string
+	// Disputed are the ids of further tenants that the cluster or a copy of it deleted during a
+	// conflict. DisputedList is the name of the file beside the backup that lists them.
+	Disputed     []string
+	DisputedList string
 	// Missing is what an incomplete backup at a target lacks, or nil. LastComplete is then the full
 	// name of the cluster's newest complete backup there, or "".
 	Missing      *Missing
@@ -83,6 +87,9 @@ func Open(ctx context.Context, s Source) (*Backup, error) {
 	var names []string
 	if names, b.ListErr = at.list(ctx); b.ListErr == nil {
 		b.Deleted, b.DeletedElsewhere, b.ListErr = deletedBeside(ctx, at, names, n)
+	}
+	if b.ListErr == nil && slices.Contains(names, disputedName(n.ClusterID)) {
+		b.ListErr = b.readDisputed(ctx, at, n.ClusterID)
 	}
 	// The backup's own summary decides in the end. This only spares reading that far.
 	if m := new(Missing); slices.Contains(names, name+missingSuffix) && readJSON(ctx, at, name+missingSuffix, m) == nil {

@@ -220,7 +220,12 @@ func (s *S3) validate(at string) error {
 // pausedIn reports whether a cluster must not write to the target: because a copy has, or because the
 // cluster was restored from a backup of another one.
 func (t *Target) pausedIn(clusterID string) bool {
-	return t.ForeignBackup != "" || t.ClusterID != "" && t.ClusterID != clusterID
+	return t.ForeignBackup != "" || t.inheritedBy(clusterID)
+}
+
+// inheritedBy reports whether a restored cluster has the target only from its backup.
+func (t *Target) inheritedBy(clusterID string) bool {
+	return t.ClusterID != "" && t.ClusterID != clusterID
 }
 
 // shown returns t as a cluster shows it, without secrets.

@@ -39,8 +39,14 @@ func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
 		return 0, err
 	}
 	var first *Target
+	interval, otherwise := listInterval, leader.Idle // the longest waits with and without a backup to begin
 	for _, v := range t.known() {
-		if v.pausedIn(t.o.ClusterID) || !t.task.Ready(v.Name) {
+		if v.inheritedBy(t.o.ClusterID) || !t.task.Ready(v.Name) {
+			continue
+		}
+		if v.ForeignBackup != "" {
+			t.task.Try(v.Name+"/deleted tenants", func() error { return t.maintain(ctx, v) })
+			interval, otherwise = markInterval, markInterval
 			continue
 		}
 		if idle && !v.due().After(time.Now()) {
@@ -52,20 +58,21 @@ func (t *Targets) pass(ctx context.Context) (wait time.Duration, err error) {
 		}
 	}
 	if first == nil || !idle {
-		return leader.Idle, nil
+		return otherwise, nil
 	}
 	if wait = time.Until(first.due()); wait > 0 {
-		return min(wait, listInterval), nil
+		return min(wait, interval), nil
 	}
 	t.task.Go(first.Name, func() error {
 		t.write(ctx, first) // its record says whether it failed, and when the next one is due
 		return nil
 	})
-	return leader.Idle, nil
+	return otherwise, nil
 }
 
 // maintain keeps a target's list of deleted tenants current. Its claim also notices a copy's backups,
-// and adopts the existing ones once the upgrade is final and after a recovery.
+// and adopts the existing ones once the upgrade is final and after a recovery. For a paused target, it
+// renews the conflict marker.
 func (t *Targets) maintain(ctx context.Context, v *Target) error {
 	list, err := t.deleted()
 	_, enabled, current, claimErr := t.readClaim(ctx, v)
@@ -73,16 +80,16 @@ func (t *Targets) maintain(ctx context.Context, v *Target) error {
 	changed := list != nil && known.content != content
 	reachable := v.LastBackup != nil && (v.LastFailure == nil || v.LastFailure.IncompleteBackup != "")
 	due := enabled && reachable && (!current || time.Since(known.at) >= listInterval)
+	if v.ForeignBackup != "" {
+		due = time.Since(known.at) >= markInterval
+	}
 	if err = cmp.Or(err, claimErr); err != nil || !changed && !due {
 		return err
 	}
 	j, err := t.begin(ctx, v)
 	if err == nil {
 		defer j.close()
-		err = j.claim(ctx, "")
-	}
-	if err == nil {
-		err = j.syncDeleted(ctx, list)
+		err = j.recordDeleted(ctx, list)
 	}
 	if err == nil {
 		t.lists[v.Name] = writtenList{content, time.Now()}

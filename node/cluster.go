@@ -131,7 +131,9 @@ func (n *Node) openCluster(ctx context.Context) error {
 		Drill: n.drill(), Registered: n.registered,
 		Store: gated, Commands: n.w.commands.members, Members: members, Transport: c.transport, Log: store, Seal: c.credentials.seal, ShareSeal: n.o.Mode != Prod,
 		Gossip: func() *gossip.Pool { return c.gossip }, Self: n.self, Life: n.o.CertificateLife, Status: n.status, RunStorage: n.runStorage, Backup: n.backup, Peerings: c.peerings.All, Initialized: n.initialized,
-		Warnings:      func() []string { return append(n.addressWarnings(), n.w.issuers.Troubles()...) }, // they are opened before anybody can ask
+		Warnings: func() []string {
+			return slices.Concat(n.addressWarnings(), n.w.issuers.Troubles(), n.w.backups.Warnings())
+		}, // they are opened before anybody can ask
 		FinalizeAfter: n.o.FinalizeAfter, ReleaseNameAfter: n.timing(10*time.Second, 30*time.Second), Logger: log,
 	})
 	reconciler := cluster.NewReconciler(c.membership, cluster.ReconcilerOptions{

@@ -182,10 +182,15 @@ func backUpBesideImage(s *backupSite) {
 	s.wantText(s.runOn(image, 0, "backup targets list", flags...), "paused")
 	image.Client(s.key).Want(s, 200, "POST", "/v1/admin/tenants/"+tn.ID+":disable", "{}")
 	image.Client(s.key).Want(s, 202, "DELETE", "/v1/admin/tenants/"+tn.ID, nil)
+	s.wantText(s.runOn(image, 0, "cluster status", flags...), "backup target offsite is paused")
+	harness.Poll(bound, 50*time.Millisecond, func() bool { return len(s.stored("-disputed-tenants.json")) > 0 })
 	image.Stop(s)
-	if got := s.stored(""); !slices.Equal(got, want) {
-		s.Errorf("got the objects %q, want %q", got, want)
+
+	added := slices.Concat(s.stored("-conflict.json"), s.stored("-disputed-tenants.json"))
+	if got := s.stored(""); len(added) != 2 || len(got) != len(want)+2 || !slices.Contains(got, want[0]) {
+		s.Errorf("got the objects %q, want %q, a conflict marker and the disputed tenants", got, want)
 	}
+	s.wantText(s.restore(s.spare("stk_disputed"), 0, s.newest()...), "during a backup conflict", tn.ID)
 
 	// A recovery from data that lacks the last backup is no copy.
 	lagging := s.node.CloneOn(s, s.network.AddHost(s))

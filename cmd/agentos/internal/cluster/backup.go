@@ -121,6 +121,7 @@ Scheduled backups have the list of deleted tenants next to them. For other backu
 					"pass that cluster's deletion list (stored next to the backups) with --deletions",
 					fault.Enumerate(b.DeletedElsewhere))
 			}
+			warnOfDisputed(a, b, config.Options.Deletions)
 			restored, err := files.restore(cmd.Context(), a, config.Options, b)
 			if err != nil {
 				return err
@@ -246,4 +247,18 @@ func partnerRows(t *cli.Table, r *node.Restored) {
 	if len(r.PairAgain) > 0 {
 		t.Row("delete and pair again", fault.Enumerate(r.PairAgain)+" (their release doesn't support reattaching)")
 	}
+}
+
+// warnOfDisputed names the tenants that were deleted during a conflict, and that the restore keeps.
+func warnOfDisputed(a *cli.App, b *backup.Backup, deletions []tenancy.Deletion) {
+	kept := slices.DeleteFunc(slices.Clone(b.Disputed), func(tenantID string) bool {
+		return slices.ContainsFunc(deletions, func(d tenancy.Deletion) bool { return d.TenantID == tenantID })
+	})
+	if len(kept) == 0 {
+		return
+	}
+
+	a.Say("warning: tenants that this cluster or a copy of it deleted during a backup conflict will be restored: %s; "+
+		"to exclude them, check %s (stored next to the backups), and pass it with --deletions",
+		cli.Escape(fault.Enumerate(kept)), cli.Escape(b.DisputedList))
 }

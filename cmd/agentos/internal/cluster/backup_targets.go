@@ -126,11 +126,10 @@ func runBackup(ctx context.Context, a *cli.App, c *client.Client, name string) (
 }
 
 func pauseReason(v *client.BackupTarget) string {
-	why := "since the restore"
-	if v.ForeignBackup != "" {
-		why = "because another copy of this cluster has written " + v.ForeignBackup + " (stop the copy, and delete its backups)"
+	if v.ForeignBackup != "" && v.LastFailure != nil {
+		return "because " + v.LastFailure.Reason
 	}
-	return why + "; to resume: agentos backup targets run " + v.Name
+	return "since the restore; to resume: agentos backup targets run " + v.Name
 }
 
 func placeOf(v *client.BackupTarget) string {
@@ -172,7 +171,7 @@ func backupTargetRows(t *cli.Table, v *client.BackupTarget) {
 			t.Row("failure", "failed to delete old backups: "+b.ExpiryFailure)
 		}
 	}
-	if f := v.LastFailure; f != nil {
+	if f := v.LastFailure; f != nil && v.ForeignBackup == "" { // a conflict is in the row "paused"
 		t.Row("failure", f.Reason)
 		t.Row("attempts", f.Attempts)
 		if f.IncompleteBackup != "" {
