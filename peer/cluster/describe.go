@@ -74,8 +74,9 @@ type MemberDescription struct {
 }
 
 // describeTimeout limits how long Describe waits for members that don't respond. It allows for
-// a lost first packet, which TCP repeats after a second, on a link between continents.
-const describeTimeout = 2 * time.Second
+// a lost first packet, which TCP repeats after a second, on a link between continents. After two
+// seconds, the command line would report the asked node as slow.
+const describeTimeout = 1800 * time.Millisecond
 
 // Describe asks all members for their state. Those that don't respond within describeTimeout are described by what is already known.
 // It works without a leader.
