@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/nexixai/agentos/internal/dial"
 	"github.com/nexixai/agentos/internal/safehttp"
 )
 
@@ -25,10 +26,10 @@ const maxDocument = 8 << 20
 func newTransport(policy safehttp.Policy) *http.Transport {
 	t := policy.Transport()
 	t.MaxIdleConnsPerHost, t.DisableCompression = 16, true
-	t.DialContext = (&net.Dialer{Timeout: 10 * time.Second, Control: func(_, _ string, c syscall.RawConn) error {
+	t.DialContext = dial.AfterLookup(net.Dialer{Timeout: 10 * time.Second, Control: func(_, _ string, c syscall.RawConn) error {
 		// Otherwise the kernel accepts megabytes at once, and a slow upload looks stalled while they drain.
 		return c.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, 32<<10) })
-	}}).DialContext
+	}})
 	return t
 }
 

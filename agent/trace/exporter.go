@@ -24,6 +24,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/internal/dial"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/secret"
@@ -86,7 +87,7 @@ func New(o Options) (*Exporter, error) {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
 	transport := o.Transport
 	if transport == nil {
-		transport = o.Outbound.Transport()
+		transport = dial.DiscardIdle(o.Outbound.Transport())
 	}
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Exporter{o: o, target: target, client: &http.Client{Transport: transport, Timeout: answerIn, CheckRedirect: noRedirects}}, nil

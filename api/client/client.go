@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/nexixai/agentos/internal/dial"
 )
 
 // Defaults of Options.
@@ -140,16 +142,17 @@ func New(o Options) (*Client, error) {
 }
 
 func newHTTP(config *tls.Config) *http.Client {
-	return &http.Client{Transport: &http.Transport{
+	return &http.Client{Transport: dial.DiscardIdle(&http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
-		DialContext:           (&net.Dialer{Timeout: 5 * time.Second}).DialContext,
+		DialContext:           dial.AfterLookup(net.Dialer{Timeout: 5 * time.Second}),
 		TLSClientConfig:       config,
 		TLSHandshakeTimeout:   5 * time.Second,
 		ForceAttemptHTTP2:     true,
 		MaxIdleConnsPerHost:   64,
 		IdleConnTimeout:       90 * time.Second,
 		ExpectContinueTimeout: time.Second,
-	}}
+		HTTP2:                 dial.HTTP2(),
+	})}
 }
 
 // Close closes the idle connections that the client created. Calls in progress continue.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/connlimit"
+	"github.com/nexixai/agentos/internal/dial"
 )
 
 // Policy is what all outbound requests of a node have in common. The zero value follows the
@@ -39,13 +40,14 @@ func (p Policy) proxy(req *http.Request) (*url.URL, error) {
 func (p Policy) Transport() *http.Transport {
 	return &http.Transport{
 		Proxy:                  p.proxy,
-		DialContext:            connlimit.Dialer((&net.Dialer{Timeout: 10 * time.Second}).DialContext),
+		DialContext:            connlimit.Dialer(dial.AfterLookup(net.Dialer{Timeout: 10 * time.Second})),
 		TLSClientConfig:        &tls.Config{RootCAs: p.RootCAs, MinVersion: tls.VersionTLS12},
 		TLSHandshakeTimeout:    10 * time.Second,
 		MaxResponseHeaderBytes: 64 << 10,
 		MaxIdleConnsPerHost:    2,
 		MaxIdleConns:           32,
 		IdleConnTimeout:        30 * time.Second,
+		HTTP2:                  dial.HTTP2(),
 	}
 }
 

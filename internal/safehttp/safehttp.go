@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/connlimit"
+	"github.com/nexixai/agentos/internal/dial"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -78,7 +79,7 @@ func New(o Options) *Client {
 	all := &transports{o: &o, named: o.transport(true), others: o.transport(false), proxied: o.Policy.Transport()}
 	all.proxied.ResponseHeaderTimeout = o.Timeout
 	return &Client{max: o.MaxBody, permit: o.permit, http: &http.Client{
-		Transport: o.Connections.Limit(all), Timeout: o.Timeout,
+		Transport: o.Connections.Limit(dial.DiscardIdle(all)), Timeout: o.Timeout,
 		CheckRedirect: func(req *http.Request, via []*http.Request) error {
 			if o.MaxRedirects < 0 || req.Context().Value(noRedirects{}) != nil {
 				return http.ErrUseLastResponse
@@ -100,7 +101,7 @@ var harmless = []string{"Accept", "Accept-Language", "Content-Type", "Range", "U
 
 // transport returns a transport that connects to public addresses and, if privately is set, to the networks in Allow.
 func (o *Options) transport(privately bool) *http.Transport {
-	dialer := &net.Dialer{
+	dialer := net.Dialer{
 		Timeout:  10 * time.Second,
 		Resolver: o.Resolver,
 		// ControlContext gets the resolved address immediately before the connection is made, so a name that resolves
@@ -110,7 +111,7 @@ func (o *Options) transport(privately bool) *http.Transport {
 		},
 	}
 	t := o.Policy.Transport()
-	t.Proxy, t.DialContext = nil, connlimit.Dialer(dialer.DialContext) // see viaProxy
+	t.Proxy, t.DialContext = nil, connlimit.Dialer(dial.KeepAlive(dialer)) // see viaProxy
 	t.ForceAttemptHTTP2, t.ResponseHeaderTimeout = true, o.Timeout
 	return t
 }

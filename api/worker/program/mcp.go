@@ -17,10 +17,12 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/worker"
 	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/internal/dial"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/internal/safehttp"
 	"github.com/nexixai/agentos/internal/truncate"
 )
 
@@ -66,6 +68,7 @@ const (
 // With a command, that is a process of its own, and one spare process is kept ready for the next run.
 type Server struct {
 	o        Options
+	http     *http.Client
 	sessions *mcp.Pool
 	stateful atomic.Bool // the server has been seen to have sessions
 	tasks    sync.WaitGroup
@@ -89,7 +92,7 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	if o.Report == nil {
 		o.Report = func(error) {}
 	}
-	s := &Server{o: o, stale: make(chan *mcp.Session, 1), changed: make(chan struct{})}
+	s := &Server{o: o, http: newHTTPClient(), stale: make(chan *mcp.Session, 1), changed: make(chan struct{})}
 	first, err := s.connect(ctx, true)
 	if err != nil {
 		s.tasks.Wait()
@@ -113,6 +116,14 @@ func (s *Server) Close() {
 	s.stop()
 	s.sessions.Close()
 	s.tasks.Wait()
+	s.http.CloseIdleConnections()
+}
+
+// newHTTPClient returns a client that discards dead connections.
+func newHTTPClient() *http.Client {
+	transport := safehttp.Policy{}.Transport()
+	transport.ForceAttemptHTTP2 = true
+	return &http.Client{Transport: dial.DiscardIdle(transport), CheckRedirect: sameHost}
 }
 
 // keepSpare offers a started process on s.spare, and starts another when that is taken or has died.
@@ -207,7 +218,7 @@ func (s *Server) connect(ctx context.Context, list bool) (*mcp.Session, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
 	o := mcp.Options{
-		URL: s.o.URL, Headers: s.o.Headers, Version: s.o.Version, Client: &http.Client{CheckRedirect: sameHost}, ToolsChanged: s.toolsChanged,
+		URL: s.o.URL, Headers: s.o.Headers, Version: s.o.Version, Client: s.http, ToolsChanged: s.toolsChanged,
 	}
 	said := &tail{most: maxErrors}
 	if len(s.o.Command) > 0 {

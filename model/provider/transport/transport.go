@@ -16,6 +16,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/internal/connlimit"
+	"github.com/nexixai/agentos/internal/dial"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/jsonbody"
 	"github.com/nexixai/agentos/internal/memo"
@@ -97,16 +98,17 @@ func New(o Options) (*Client, error) {
 		o.Explain = (*Refusal).Failure
 	}
 	if o.Transport == nil {
-		o.Transport = o.Connections.Limit(&http.Transport{
+		o.Transport = o.Connections.Limit(dial.DiscardIdle(&http.Transport{
 			Proxy:                  http.ProxyFromEnvironment,
-			DialContext:            connlimit.Dialer((&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}).DialContext),
+			DialContext:            connlimit.Dialer(dial.AfterLookup(net.Dialer{Timeout: 10 * time.Second})),
 			TLSClientConfig:        &tls.Config{RootCAs: o.RootCAs, MinVersion: tls.VersionTLS12},
 			TLSHandshakeTimeout:    10 * time.Second,
 			MaxResponseHeaderBytes: 256 << 10,
 			MaxIdleConnsPerHost:    1024,
 			IdleConnTimeout:        90 * time.Second,
 			ForceAttemptHTTP2:      true,
-		})
+			HTTP2:                  dial.HTTP2(),
+		}))
 	}
 	base, err := url.Parse(o.BaseURL)
 	if err != nil {

@@ -1,0 +1,4 @@
+package dial
+
+// CloseWhenDead lets tests use a short timeout.
+var CloseWhenDead = closeWhenDead
