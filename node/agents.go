@@ -293,6 +293,8 @@ func (n *Node) openForwarding() {
 		Results:     w.files,
 		CheckOutput: w.runs.Outbound.CheckOutput,
 		Confirm:     n.federation.peers.Confirm,
+		Hurry:       n.federation.peers.Hurry,
+		OtherPath:   n.newHandoverFinder().Find,
 		Recovering:  w.ledger.Recovering,
 		ClusterID:   n.dir.id.ClusterID,
 		StackID:     n.dir.id.StackID,

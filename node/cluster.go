@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
+	"github.com/nexixai/agentos/internal/dial"
 	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/gossip"
 	"github.com/nexixai/agentos/peer/registry"
@@ -24,6 +25,7 @@ import (
 // clusterParts connect the node with the other members of its cluster.
 type clusterParts struct {
 	credentials  *credentials
+	resolver     *dial.Resolver // also for the nodes of peers
 	transport    *cluster.Transport
 	joins        handler // answers joining nodes
 	leader       *cluster.LeaderClient
@@ -55,7 +57,7 @@ func (n *Node) openTransport(ctx context.Context) error {
 	c.transport = cluster.NewTransport(cluster.TransportOptions{
 		Listener: ln, Advertise: boundAs(n.o.ClusterAdvertise, ln.Addr()), Credentials: c.credentials.tls, Admit: n.admit, Server: n.serverOf,
 		Key: n.keyOf, Claims: n.claims(), RetiredCAs: n.retiredCAs, Dial: n.dial(), Logger: n.log.Named("cluster"),
-		CheckAddress: n.checkMemberAddress,
+		CheckAddress: n.checkMemberAddress, Lookup: n.lookup(),
 	})
 	n.down.push("cluster listener", func(context.Context) error {
 		err := c.transport.Close()
@@ -81,14 +83,6 @@ func boundAs(advertise string, bound net.Addr) string {
 		return advertise
 	}
 	return net.JoinHostPort(host, port)
-}
-
-// dial returns the function for dialling other nodes; nil means the machine's network.
-func (n *Node) dial() cluster.Dial {
-	if n.o.Network == nil {
-		return nil
-	}
-	return n.o.Network.DialContext
 }
 
 // serveJoins answers joining nodes with h, instead of the handler before.
@@ -123,6 +117,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 	members := registry.NewMemberCache(store, log)
 	c.members.Store(members)
 	n.down.close("member list", members.Close)
+	n.resolveMembers(members)
 	c.peerings = registry.NewPeeringCache(store, n.log.Named("peerings"))
 	n.down.close("peerings", c.peerings.Close)
 	// The reconciler's tasks wait for a renewal like all others, but are not part of the node's task health.
@@ -132,7 +127,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 		Store: gated, Commands: n.w.commands.members, Members: members, Transport: c.transport, Log: store, Seal: c.credentials.seal, ShareSeal: n.o.Mode != Prod,
 		Gossip: func() *gossip.Pool { return c.gossip }, Self: n.self, Life: n.o.CertificateLife, Status: n.status, RunStorage: n.runStorage, Backup: n.backup, Peerings: c.peerings.All, Initialized: n.initialized,
 		Warnings: func() []string {
-			return slices.Concat(n.addressWarnings(), n.w.issuers.Troubles(), n.w.backups.Warnings())
+			return slices.Concat(n.addressWarnings(), n.nameWarnings(), n.w.issuers.Troubles(), n.w.backups.Warnings())
 		}, // they are opened before anybody can ask
 		FinalizeAfter: n.o.FinalizeAfter, ReleaseNameAfter: n.timing(10*time.Second, 30*time.Second), Logger: log,
 	})

@@ -117,10 +117,8 @@ func (n *Node) outboundForReads() safehttp.Policy {
 func (n *Node) dialPartner(ctx context.Context, network, address string) (net.Conn, error) {
 	if err := n.drill().Check(drill.Partners); err != nil {
 		return nil, err
-	} else if dial := n.dial(); dial != nil {
-		return dial(ctx, network, address)
 	}
-	return new(net.Dialer).DialContext(ctx, network, address)
+	return n.dial()(ctx, network, address)
 }
 
 // listsOriginal reports whether a drill's member list is still that of the copied cluster.

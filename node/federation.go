@@ -293,6 +293,7 @@ var _ forward.Wire = wire{}
 // Do implements forward.Wire.
 func (w wire) Do(ctx context.Context, c forward.Call) (*http.Response, error) {
 	r := link.Request{Method: c.Method, Path: c.Path, Header: c.Header, Body: c.Body, For: c.Claims, MaxResponse: c.MaxResponse}
+	r.NewConnection = c.NewConnection
 	if c.Header.Get("Accept") == "text/event-stream" {
 		r.MaxResponse = -1
 		if c.Claims != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -119,7 +118,7 @@ func (w *uninitialized) checkNoCluster(ctx context.Context, req *cluster.InitReq
 	responded, listed := map[string]bool{w.req.Member.StackID: true}, false
 	var asked []string
 	for _, configured := range slices.Compact(all) {
-		for _, addr := range w.n.dial().Resolve(ctx, configured) {
+		for _, addr := range cluster.Resolve(ctx, w.n.lookup(), configured) {
 			who, answered, err := w.checkUninitialized(ctx, addr)
 			spared := slices.Contains(req.Without, addr) || slices.Contains(req.Without, configured)
 			switch {
@@ -158,15 +157,15 @@ func (w *uninitialized) own(ctx context.Context, addr string) bool {
 	if err != nil || boundErr != nil || port != bound || w.n.o.Network != nil {
 		return false
 	}
-	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	found, err := w.n.cluster.resolver.LookupHost(ctx, host)
 	local, localErr := net.InterfaceAddrs()
 	if err != nil || localErr != nil {
 		return false
 	}
-	return slices.ContainsFunc(found, func(ip netip.Addr) bool {
+	return slices.ContainsFunc(found, func(ip string) bool {
 		return slices.ContainsFunc(local, func(a net.Addr) bool {
 			n, ok := a.(*net.IPNet)
-			return ok && n.IP.Equal(ip.Unmap().AsSlice())
+			return ok && n.IP.Equal(net.ParseIP(ip))
 		})
 	})
 }

@@ -47,12 +47,15 @@ func (n *Node) latestPeering(ctx context.Context, peeringID string) (registry.Pe
 
 // handleRequest answers another member's request.
 func (n *Node) handleRequest(ctx context.Context, caller trust.ID, leaf *x509.Certificate, q cluster.Request) (*cluster.Response, error) {
-	if q.ProbePeer == nil && q.BackendOutcomes == nil && q.Limiter == nil {
+	if q.ProbePeer == nil && q.BackendOutcomes == nil && q.Limiter == nil && q.RelayFor == "" {
 		return n.cluster.membership.Handle(ctx, caller, leaf, q)
 	}
 	checker := n.federation.checker.Load()
 	if checker == nil {
 		return nil, fault.New(fault.Unavailable, "The node is still starting.")
+	}
+	if q.RelayFor != "" {
+		return &cluster.Response{SessionID: n.relaySession(ctx, q.RelayFor)}, nil
 	}
 	if q.Limiter != nil {
 		for _, limits := range n.w.limiters {

@@ -211,6 +211,7 @@ func (n *Node) prepare(context.Context) error {
 			return fmt.Errorf("failed to set up metrics for third-party libraries: %w", err)
 		}
 	}
+	n.openResolver()
 	if err := n.loadCarrier(); err != nil {
 		return err
 	}

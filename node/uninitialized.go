@@ -139,7 +139,7 @@ func (w *uninitialized) round(ctx context.Context) (admission *cluster.JoinRespo
 func (w *uninitialized) requestAll(ctx context.Context) (*cluster.JoinResponse, []error) {
 	var faults []error
 	for _, configured := range w.n.o.Join {
-		for _, addr := range w.n.dial().Resolve(ctx, configured) {
+		for _, addr := range cluster.Resolve(ctx, w.n.lookup(), configured) {
 			a, err := w.request(ctx, addr)
 			if err == nil {
 				return a, nil

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -144,11 +143,11 @@ func (k *check) run(ctx context.Context, probe ProbeRequest, result *Result) {
 	}
 	path := k.probeAll(ctx, probe)
 	result.add(pathGroup, path...)
-	reached := slices.IndexFunc(path, func(s Step) bool { return s.Member == k.o.Self.StackID && s.reached() })
+	reached := k.chooseTarget(path)
 	if reached < 0 {
 		k.markDetached(result)
 		result.add(pathGroup, k.detachment(path)...)
-		skipRest(k.o.Self.StackID + " can't reach " + k.peering.Organization)
+		skipRest(k.unreachableReason(path))
 		return
 	}
 	k.target = link.Target{PeeringID: k.peering.ID, Address: path[reached].Address}

@@ -34,6 +34,30 @@ type ProbeRequest struct {
 // reached reports whether s proves that the peer's cluster answers at s.Address.
 func (s *Step) reached() bool { return s.Name == clusterStep && s.Status == OK }
 
+// chooseTarget returns the index of a step in which this node has reached the peer, or -1. Like a real
+// run, it prefers a node that is ready.
+func (k *check) chooseTarget(path []Step) int {
+	nodes := k.o.Nodes(k.peering.ID)
+	reached := func(s Step) bool { return s.Member == k.o.Self.StackID && s.reached() }
+	ready := func(s Step) bool {
+		return reached(s) && slices.ContainsFunc(nodes, func(n registry.Peer) bool { return n.Ready && n.Address == s.Address })
+	}
+
+	if i := slices.IndexFunc(path, ready); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(path, reached)
+}
+
+// unreachableReason says why a node without a path to the peer tests nothing else.
+func (k *check) unreachableReason(path []Step) string {
+	reason := k.o.Self.StackID + " can't reach " + k.peering.Organization
+	if i := slices.IndexFunc(path, func(s Step) bool { return s.reached() }); i >= 0 {
+		reason += fmt.Sprintf("; runs go through %s, so repeat the check there", path[i].Member)
+	}
+	return reason
+}
+
 // probeRequest selects the addresses to test: that of the node stackID, or else those of the peering
 // and those at which its nodes answer. The other addresses that a peer names are often internal.
 func (c *Checker) probeRequest(p *registry.Peering, stackID string) (ProbeRequest, error) {
@@ -169,7 +193,8 @@ func (k *check) pathRemedy(s carrier.Step) string {
 		return k.atPeer("agentos peerings resume %s; if the peer revoked the peering, pair again; if this cluster was "+
 			"restored with an earlier CA: agentos peerings trust %[1]s --ca FILE", k.o.Self.Organization)
 	case s.Remedy == carrier.OtherCARemedy:
-		return fmt.Sprintf("%s; if %s has a new CA, or was restored with an earlier one: agentos peerings trust %[2]s --ca FILE",
+		return fmt.Sprintf("%s; if %s has a new CA, or was restored with an earlier one: agentos peerings trust %[2]s --ca FILE; "+
+			"if it was reinstalled: agentos peerings delete %[2]s --yes-really, and pair again",
 			k.addressCommand(), k.peering.Organization)
 	case s.Remedy == carrier.TerminatedRemedy:
 		return k.atPeer("pass TCP through to the federation listeners; or start the nodes with --federation-web-listen "+

@@ -39,6 +39,7 @@ func (c *LeaderClient) Forward(ctx context.Context, stackID, address string, bat
 	answer, err := roundTrip(ctx, conn, batch)
 	if err != nil {
 		_ = conn.Close()
+		c.closeIdle(address)
 		return nil, fmt.Errorf("cluster: failed to forward writes to node %s at TCP %s: %w", stackID, address, err)
 	}
 	c.release(address, conn)
@@ -65,6 +66,17 @@ func (c *LeaderClient) release(address string, conn net.Conn) {
 		return
 	}
 	c.idle[address] = append(c.idle[address], conn)
+}
+
+// closeIdle closes the idle connections to a member, which are likely to be as dead as one that has failed.
+func (c *LeaderClient) closeIdle(address string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for _, conn := range c.idle[address] {
+		_ = conn.Close()
+	}
+	delete(c.idle, address)
 }
 
 // Close closes the idle connections.

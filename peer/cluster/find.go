@@ -88,7 +88,7 @@ func (m *Membership) resolve(ctx context.Context, addrs []string) []string {
 	defer cancel()
 	var out []string
 	for _, addr := range addrs {
-		out = append(out, m.o.Transport.o.Dial.Resolve(ctx, addr)...)
+		out = append(out, Resolve(ctx, m.o.Transport.o.Lookup, addr)...)
 	}
 	return out
 }

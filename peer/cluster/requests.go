@@ -50,6 +50,8 @@ type Request struct {
 	BackendOutcomes *struct{} `json:"backend_outcomes,omitempty"`
 	// Limiter says that the caller wants or leaves a share of a limited model or grant.
 	Limiter *limiter.Notice `json:"limiter,omitempty"`
+	// RelayFor asks whether the other member can relay runs to the peer of this peering; see package handover.
+	RelayFor string `json:"relay_for,omitempty"`
 }
 
 // timeout limits the request. A probe or a claim has to outlast the other member's attempt to connect.
@@ -81,6 +83,8 @@ type Response struct {
 	// Members is the member list as it was read from more than half of the voters.
 	Members []registry.Member `json:"members,omitempty"`
 	Probed  json.RawMessage   `json:"probed,omitempty"`
+	// SessionID answers RelayFor, and is "" if the member can't.
+	SessionID string `json:"session_id,omitempty"`
 	// Instance answers Identify. Holder refuses a request, and is the process that holds the caller's identity.
 	Instance *instance.Process `json:"instance,omitempty"`
 	Holder   *instance.Process `json:"holder,omitempty"`

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/internal/connlimit"
+	"github.com/nexixai/agentos/internal/dial"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/instance"
 	"github.com/nexixai/agentos/peer/listener"
@@ -70,7 +71,9 @@ type TransportOptions struct {
 	// Claims tells apart processes with the same identity; nil admits all of them.
 	Claims *Claims
 	// Dial opens connections to other nodes; nil dials over TCP.
-	Dial   Dial
+	Dial Dial
+	// Lookup finds the nodes behind a name; nil means that each name stands for one node.
+	Lookup dial.LookupFunc
 	Logger *zap.Logger
 }
 
@@ -198,15 +201,14 @@ func (d Dial) Join(ctx context.Context, addr, caFingerprint string) (*tls.Conn, 
 }
 
 func (d Dial) dial(ctx context.Context, addr string, conf *tls.Config) (*tls.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	if d == nil {
-		d = new(net.Dialer).DialContext
-	}
-	conn, err := connlimit.Dialer(d)(ctx, "tcp", addr) // counts streams of borrowed tunnels
+	conn, err := d.connect(ctx, addr)
 	if err != nil {
 		return nil, fmt.Errorf("cluster: failed to connect to TCP %s: %w", addr, err)
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+
 	conf.ServerName, _, _ = net.SplitHostPort(addr) // for load balancers that route by SNI
 	t := tls.Client(conn, conf)
 	if err := t.HandshakeContext(ctx); err != nil {
@@ -214,6 +216,19 @@ func (d Dial) dial(ctx context.Context, addr string, conf *tls.Config) (*tls.Con
 		return nil, fmt.Errorf("cluster: failed to connect to TCP %s: %w", addr, err)
 	}
 	return t, nil
+}
+
+// connect opens a TCP connection. A command, whose Dial is nil, has no earlier answer to use, and
+// so waits for a slow name server.
+func (d Dial) connect(ctx context.Context, addr string) (net.Conn, error) {
+	if d == nil {
+		return dial.AfterLookup(net.Dialer{Timeout: dialTimeout})(ctx, "tcp", addr)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+
+	return connlimit.Dialer(d)(ctx, "tcp", addr) // counts streams of borrowed tunnels
 }
 
 func admitAll(trust.ID, *x509.Certificate) error { return nil }

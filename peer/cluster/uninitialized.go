@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/nexixai/agentos/internal/dial"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/peer/trust"
@@ -87,21 +88,25 @@ func IsResponse(err error) bool {
 
 // Resolve returns what an address stands for: a name with several addresses is that of several nodes. Names of one address, and
 // those that can't be resolved, are returned as they are: dialling them says what is wrong.
-func (d Dial) Resolve(ctx context.Context, addr string) []string {
+// So are all names if lookup is nil.
+func Resolve(ctx context.Context, lookup dial.LookupFunc, addr string) []string {
 	host, port, err := net.SplitHostPort(addr)
-	if err != nil || net.ParseIP(host) != nil || d != nil {
+	if err != nil || net.ParseIP(host) != nil || lookup == nil {
 		return []string{addr}
 	}
-	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", host) // a node that has addresses of both kinds is asked once
-	if err != nil || len(found) == 0 {
-		found, err = net.DefaultResolver.LookupNetIP(ctx, "ip6", host)
+
+	found, err := lookup(ctx, host)
+	ipv4 := slices.DeleteFunc(slices.Clone(found), func(ip string) bool { return net.ParseIP(ip).To4() == nil })
+	if len(ipv4) > 0 { // a node that has addresses of both kinds is asked once
+		found = ipv4
 	}
 	if err != nil || len(found) < 2 {
 		return []string{addr}
 	}
+
 	out := make([]string, 0, len(found))
 	for _, ip := range found {
-		out = append(out, net.JoinHostPort(ip.Unmap().String(), port))
+		out = append(out, net.JoinHostPort(ip, port))
 	}
 	slices.Sort(out)
 	return slices.Compact(out)

@@ -33,7 +33,10 @@ const (
 	renameEvery = 10 * time.Second
 	// exchangeTimeout limits one exchange with a peer's listener.
 	exchangeTimeout = 5 * time.Second
-	maxAnswer       = registry.MaxReport
+	// recheckTimeout limits the exchange that tells a dead connection from a dead node. It is short,
+	// because runs are still sent to the node meanwhile.
+	recheckTimeout = 2 * time.Second
+	maxAnswer      = registry.MaxReport
 	// exchangeTries is how often an exchange begins anew because a load balancer has led its two requests to different nodes.
 	exchangeTries = 3
 	// searchesPerNode limits the connections that are opened to meet the other nodes behind a load balancer.
@@ -41,8 +44,8 @@ const (
 )
 
 // exchange asks which node answers and what it can do.
-func (p *poller) exchange(ctx context.Context) (*answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+func (p *poller) exchange(ctx context.Context, timeout time.Duration) (*answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for tries := 1; ; tries++ {
 		a, err := p.identify(ctx)

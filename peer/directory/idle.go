@@ -54,7 +54,7 @@ func (d *Directory) Confirm(ctx context.Context, peeringIDs ...string) bool {
 	if len(old) == 0 {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout+time.Second)
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout+recheckTimeout+time.Second)
 	defer cancel()
 	for _, l := range old {
 		select {

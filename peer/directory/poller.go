@@ -100,10 +100,7 @@ func (p *poller) run(ctx context.Context, first time.Duration) {
 		case <-timer.C:
 		}
 		last = time.Now()
-		a, err := p.exchange(ctx)
-		if err != nil && p.d.o.Resumed().After(last) { // this process was stopped meanwhile, which says nothing about the peer
-			a, err = p.exchange(ctx)
-		}
+		a, err := p.poll(ctx)
 		if ctx.Err() != nil {
 			return
 		}
@@ -121,6 +118,22 @@ func (p *poller) run(ctx context.Context, first time.Duration) {
 		next = p.publish(a, err)
 		timer.Reset(time.Until(next))
 	}
+}
+
+// poll makes an exchange, and repeats it if its failure says nothing about the peer.
+func (p *poller) poll(ctx context.Context) (*answer, error) {
+	began := time.Now()
+	a, err := p.exchange(ctx, exchangeTimeout)
+	wasReachable := p.answered && p.failures == 0
+
+	switch {
+	case err == nil:
+	case p.d.o.Resumed().After(began): // this process was stopped meanwhile
+		return p.exchange(ctx, exchangeTimeout)
+	case wasReachable && time.Since(began) >= exchangeTimeout: // the link now opens a new connection
+		return p.exchange(ctx, recheckTimeout)
+	}
+	return a, err
 }
 
 // hurry makes the poller poll again as soon as the normal interval allows it.

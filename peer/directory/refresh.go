@@ -37,6 +37,31 @@ func (d *Directory) Refresh(ctx context.Context, peeringID string, current func(
 	})
 }
 
+// Hurry polls the listeners of a peering at the normal interval, although they have failed.
+func (d *Directory) Hurry(peeringID string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	if r := d.relations[peeringID]; r != nil {
+		r.hurry()
+	}
+}
+
+// Reaches reports whether a peering has a reachable node, and responds to a request now. It blocks for
+// up to 2 s.
+func (d *Directory) Reaches(ctx context.Context, peeringID string) bool {
+	usable := func(p registry.Peer) bool { return p.Reachable && p.State == registry.PeerAdmitted }
+	if !slices.ContainsFunc(d.ByPeering(peeringID), usable) {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+
+	_, err := d.Fetch(ctx, &registry.Peering{ID: peeringID}, "/v1/peer/info", maxAnswer)
+	return err == nil
+}
+
 // Fetch makes a GET request to a node of a peering, and returns its response of at most limit bytes.
 // It begins with a listener that answered the last poll, and tries another one whenever one fails or
 // is slow.

@@ -194,12 +194,22 @@ func (f *Forwarder) claims(it *outbound.Forward) trust.ForwardClaims {
 	return c
 }
 
-// node returns a reachable node of the target's cluster. It prefers the node that the target names if that accepts runs, then
-// others that do. After failed attempts, it goes through the nodes in turn.
+// node returns one of the target's nodes. After failed attempts, it goes through them in turn.
 func (f *Forwarder) node(t *run.Target, tries int) (registry.Peer, bool) {
-	if f.replaced(t) {
+	nodes := f.nodes(t)
+	if len(nodes) == 0 {
 		return registry.Peer{}, false
 	}
+	return nodes[tries%len(nodes)], true
+}
+
+// nodes returns the reachable nodes of the target's cluster. It begins with the node that the target
+// names if that accepts runs, followed by the others that do.
+func (f *Forwarder) nodes(t *run.Target) []registry.Peer {
+	if f.replaced(t) {
+		return nil
+	}
+
 	var fit, busy []registry.Peer
 	for _, p := range f.o.Peers.ByPeering(t.PeeringID) {
 		switch {
@@ -212,10 +222,7 @@ func (f *Forwarder) node(t *run.Target, tries int) (registry.Peer, bool) {
 			fit = append(fit, p)
 		}
 	}
-	if fit = append(fit, busy...); len(fit) == 0 {
-		return registry.Peer{}, false
-	}
-	return fit[tries%len(fit)], true
+	return append(fit, busy...)
 }
 
 // replaced reports whether the target's cluster has been restored. The leader's review ends the

@@ -29,7 +29,7 @@ var _ Files = (*outbound.Service)(nil)
 // filesMissing is the reason with which an executor asks for the bytes of a run's files.
 const filesMissing = "files_missing"
 
-// pieceTime limits the call that sends one piece of a file.
+// pieceTime limits the call that sends one piece of a file. It doubles after a failure.
 const pieceTime = 30 * time.Second
 
 // maxFailedPieces is how many pieces in a row may fail before the run goes to its next target.
@@ -69,8 +69,8 @@ func (r *relay) describeFiles() (list []file.Description) {
 	return list
 }
 
-// errInterrupted says that the run needs the relay's attention before more of its files are sent.
-var errInterrupted = errors.New("forward: the file upload to the peer was interrupted")
+// errInterrupted says that the run needs the relay's attention before its upload goes on.
+var errInterrupted = errors.New("forward: the upload to the peer was interrupted")
 
 // sendFiles sends what a peer lacks of the run's files. Unless that keeps failing, the run is
 // forwarded again afterwards, and the answer says how to go on.
@@ -129,13 +129,24 @@ func (r *relay) sendPiece(peer *registry.Peer, f *outbound.OutgoingFile, offset 
 	if err := r.valid(); err != nil {
 		return err
 	}
+
 	piece, err := r.f.o.Files.ReadPiece(r.ctx, r.it.TenantID, f, offset)
 	if err != nil {
 		return err
 	}
+
+	r.turn = r.windows().files.Enqueue(r.it.TenantID, len(piece))
+	if err := r.awaitTurn(); err != nil {
+		return err
+	}
+
 	c := r.f.to(r.it, peer, http.MethodPut, fmt.Sprintf("%s%s/files/%s?offset=%d", runPath, r.it.RunID, f.ID, offset), piece)
 	c.Header = http.Header{"Content-Type": {"application/octet-stream"}}
-	if _, err = r.f.exchangeWithin(r.ctx, c, pieceTime); err != nil {
+	_, err = r.f.exchangeWithin(r.ctx, c, pieceTime<<min(r.failedPieces, maxDoublings))
+	r.endTurn(err)
+	r.recordResult(peer, err)
+
+	if err != nil {
 		r.failedPieces++
 		return err
 	}

@@ -57,6 +57,9 @@ func TestRelay_FailedUpload(t *testing.T) {
 				}
 				p.now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 				p.wire.before = func(call forward.Call) error {
+					if c.silent && pieces.Load() > 0 {
+						return errLost
+					}
 					if call.Method != http.MethodPut {
 						return nil
 					}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -23,10 +22,6 @@ import (
 	"github.com/nexixai/agentos/peer/registry"
 )
 
-// silence is how long a stream may be without any data before it is considered dead: executors send a heartbeat every 3 s,
-// and early releases every 15 s.
-const silence = 40 * time.Second
-
 // absence is how long a peer must be unreachable before the run is shown as waiting for it.
 const absence = time.Second
 
@@ -34,18 +29,29 @@ const absence = time.Second
 func (r *relay) follow() error {
 	defer r.closeOpened()
 	changed, pause := r.f.peersChanged(), longPause
-	if r.lost() {
+
+	lost := r.confirmLost()
+	peer, reachable := r.streamNode()
+	if lost || !reachable {
+		if err := r.unreachable(r.it.Target()); err != nil {
+			return err
+		}
+	}
+
+	if lost {
 		return r.giveUp(nil)
 	}
 	if r.revoked() {
 		return r.giveUp(r.errRevoked())
 	}
-	if peer, ok := r.f.node(r.it.Target(), r.tries); ok {
+	if reachable {
 		if err := r.valid(); err != nil {
 			return err
 		}
 		changed = nil
 		err := r.stream(&peer)
+		r.recordResult(&peer, err)
+
 		bad, disbelieved := errors.AsType[*event.Rejection](err)
 		no, refused := errors.AsType[*refusal](err)
 		switch {
@@ -82,6 +88,14 @@ func (r *relay) follow() error {
 	}
 	r.missing()
 	return r.idle(changed, r.again(pause))
+}
+
+// streamNode returns the node whose stream is already open, or else the node to ask for one.
+func (r *relay) streamNode() (registry.Peer, bool) {
+	if r.opened != nil {
+		return r.openedAt, true
+	}
+	return r.node()
 }
 
 // revoked reports whether the peering with the run's executor was revoked. Nothing can come back from there any more, even if the organisations pair
@@ -163,7 +177,7 @@ func (r *relay) stream(peer *registry.Peer) error {
 	reading.Go(func() { read(ctx, body, frames) })
 	watch := time.NewTicker(r.watchEvery())
 	defer watch.Stop()
-	probed := make(chan bool, 1)
+	probed := make(chan error, 1)
 	for probing := false; ; {
 		select {
 		case <-ctx.Done():
@@ -173,6 +187,10 @@ func (r *relay) stream(peer *registry.Peer) error {
 				return errors.Join(err, errDone)
 			}
 		case <-watch.C:
+			if len(frames) > 0 {
+				continue // the reader waits for this relay, not for the peer
+			}
+
 			r.seen(body.last())
 			if err := r.watch(r.f.o.Now().Sub(body.last())); err != nil {
 				return err
@@ -184,14 +202,18 @@ func (r *relay) stream(peer *registry.Peer) error {
 			if after := r.tolerance(); !probing && after > 0 && r.silent() > after/3 {
 				probing = true
 				it := r.it
-				r.f.relays.Go(func() {
-					_, err := r.f.call(ctx, it, peer, http.MethodGet, runPath+it.RunID, nil)
-					probed <- err == nil
-				})
+				timeout := r.probeTime()
+				r.f.relays.Go(func() { probed <- r.f.probe(ctx, it, peer, timeout, false) })
 			}
-		case alive := <-probed:
-			if probing = false; alive {
+		case err := <-probed:
+			probing = false
+			if err == nil {
 				r.seen(r.f.o.Now())
+			}
+
+			quiet := r.f.o.Now().Sub(body.last()) >= r.probeTime()
+			if quiet && errors.Is(err, context.DeadlineExceeded) {
+				return errSilent
 			}
 		case first := <-frames:
 			if err := r.appendFrames(peer, first, frames); err != nil {
@@ -205,10 +227,10 @@ func (r *relay) stream(peer *registry.Peer) error {
 // watch checks a stream on which nothing has come for this long.
 func (r *relay) watch(quiet time.Duration) error {
 	if r.lost() || quiet > silence {
-		return fmt.Errorf("forward: no data received from the peer for %v", quiet.Round(time.Millisecond))
+		return errSilent
 	}
 	if quiet > absence { // the connection may outlive the peer
-		if _, ok := r.f.node(r.it.Target(), 0); ok {
+		if _, ok := r.node(); ok {
 			r.back()
 		} else {
 			r.missing()
@@ -239,8 +261,18 @@ func (r *relay) open(ctx context.Context, peer *registry.Peer) (*http.Response, 
 	}
 	q := url.Values{"after_sequence": {strconv.FormatUint(r.it.Last, 10)}, "after_event_id": {r.it.LastID}}
 	c := r.f.to(r.it, peer, http.MethodGet, EventsPath(r.lease.RunID)+"?"+q.Encode(), nil)
-	c.Header = http.Header{"Accept": {"text/event-stream"}}
-	return r.f.o.Wire.Do(ctx, c)
+	c.NewConnection = r.timeouts > 0
+
+	response, timer, err := r.requestStream(ctx, c, r.doubled(r.probeTime()))
+	if err != nil {
+		return nil, err
+	}
+
+	r.recordResult(peer, nil)
+	if response.StatusCode == http.StatusOK {
+		timer.Stop()
+	}
+	return response, nil
 }
 
 // listening records when the last data arrived, by Options.Now.

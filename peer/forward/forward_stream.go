@@ -19,26 +19,53 @@ const streamFeature = "forward_stream"
 // r.opened and there is no body.
 func (r *relay) forward(peer *registry.Peer, body []byte) ([]byte, error) {
 	c := r.f.to(r.it, peer, http.MethodPost, forwardPath, body)
+	c.NewConnection = r.timeouts > 0
+	timeout := r.forwardTimeout(len(body))
+
 	agreed := peer.Agreement != nil && slices.Contains(peer.Agreement.Features, streamFeature)
 	if !agreed || r.it.Last != uint64(len(r.it.Prefix)) { // the stream begins after the prefix
-		return r.f.exchange(r.ctx, c)
+		return r.f.exchangeWithin(r.ctx, c, timeout)
 	}
-	c.Header = http.Header{"Accept": {"text/event-stream"}}
-	ctx, cancel := context.WithCancel(r.ctx)
-	limit := time.AfterFunc(callTime, cancel)
-	defer limit.Stop()
-	response, err := r.f.o.Wire.Do(ctx, c)
+
+	response, timer, err := r.requestStream(r.ctx, c, timeout)
 	if err != nil {
-		cancel()
 		return nil, err
 	}
-	response.Body = cancelingBody{response.Body, cancel}
+	defer timer.Stop()
+
 	mediaType, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
 	if response.StatusCode == http.StatusOK && mediaType == "text/event-stream" {
 		r.opened = response
+		r.openedAt = *peer
 		return nil, nil
 	}
 	return readAnswer(response)
+}
+
+// requestStream is callWithTimer for a call that asks for an event stream.
+func (r *relay) requestStream(ctx context.Context, c Call, timeout time.Duration) (*http.Response, *time.Timer, error) {
+	c.Header = http.Header{"Accept": {"text/event-stream"}}
+	return r.callWithTimer(ctx, c, timeout)
+}
+
+// callWithTimer makes a call that ends with errSilent when the returned timer fires. The caller may stop
+// or reset the timer, and must close the response's body.
+func (r *relay) callWithTimer(ctx context.Context, c Call, timeout time.Duration) (*http.Response, *time.Timer, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(timeout, func() { cancel(errSilent) })
+	end := func() {
+		timer.Stop()
+		cancel(nil)
+	}
+
+	response, err := r.f.o.Wire.Do(ctx, c)
+	if err != nil {
+		end()
+		return nil, nil, err
+	}
+
+	response.Body = cancelingBody{response.Body, end}
+	return response, timer, nil
 }
 
 // closeOpened closes a stream that follow had no use for.

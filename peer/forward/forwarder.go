@@ -40,6 +40,7 @@ var _ Runs = (*outbound.Service)(nil)
 type Holder interface {
 	RecordWait(ctx context.Context, w service.Wait) error
 	Release(ctx context.Context, leases ...run.Lease) error
+	HandOver(ctx context.Context, l run.Lease, sessionID string) error
 }
 
 // Leases provides the relays that are leased to this node.
@@ -74,6 +75,10 @@ type Options struct {
 	// Confirm brings what Peers knows about idle peerings up to date, and reports whether it had to.
 	// It may be nil.
 	Confirm func(ctx context.Context, peeringIDs ...string) bool
+	// Hurry has the nodes of a peering polled without a backoff, because a run waits for them. It may be nil.
+	Hurry func(peeringID string)
+	// OtherPath returns the session of a member that reaches a peer which this node doesn't, or "". It may be nil.
+	OtherPath func(ctx context.Context, peeringID string) (sessionID string)
 	// Recovering reports whether budgets may lack a peering's runs after a restore. It may be nil.
 	Recovering func(peeringID string) bool
 	// Peerings may be nil; then no peering is treated as revoked.
@@ -111,6 +116,7 @@ type Forwarder struct {
 	mu      sync.Mutex
 	at      map[string]*relay       // by tenant/run
 	reports map[string][]*endReport // pending reports, by call that can carry them; exists during a call
+	uploads map[string]windows      // by peering
 	changed chan struct{}           // closed when the peers have changed
 }
 
@@ -122,6 +128,7 @@ func New(o Options) *Forwarder {
 		o.Now = time.Now
 	}
 	f := &Forwarder{o: o, log: o.Logger, at: make(map[string]*relay), reports: make(map[string][]*endReport), changed: make(chan struct{})}
+	f.uploads = make(map[string]windows)
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	return f
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/peer/forward/internal/window"
+	"github.com/nexixai/agentos/peer/registry"
 )
 
 // Pauses between attempts.
@@ -58,7 +60,14 @@ type relay struct {
 	// input is the digest of the latest request's input, until it has been stored with the first events.
 	input *run.InputDigest
 	// opened is the event stream with which the executor has answered the forward, until follow reads it.
-	opened *http.Response
+	opened   *http.Response
+	openedAt registry.Peer
+	// silentNode is the node whose latest call or stream has timed out, or "". timeouts counts such
+	// calls in a row.
+	silentNode string
+	timeouts   int
+	// turn is held while an upload waits for room in the peer's window, or is in progress.
+	turn *window.Turn
 	// sending has the calls whose outcomes are being sent to the executor.
 	sending map[string]bool
 	// ticket is held while the run is queued for a peer, or occupies it.
@@ -68,8 +77,8 @@ type relay struct {
 // errDone ends a relay: there is nothing left to do for its run, or the run belongs to another node.
 var errDone = errors.New("forward: this node is no longer responsible for the forwarded run")
 
-// errLeft ends a relay whose run waits at its executor.
-var errLeft = errors.New("forward: stopped streaming events while the run waits at the peer")
+// errLeft ends a relay that has given up its lease: the run waits at its executor, or was handed over.
+var errLeft = errors.New("forward: this node has stopped relaying the run")
 
 func newRelay(f *Forwarder, l run.Lease) *relay {
 	r := &relay{f: f, lease: l, wake: make(chan struct{}, 1)}
@@ -192,6 +201,8 @@ func (r *relay) store(op func() error) error {
 
 // idle waits for a change of the peers, for a signal, or for about d.
 func (r *relay) idle(changed <-chan struct{}, d time.Duration) error {
+	r.returnTurn()
+
 	t := time.NewTimer(retry.Jitter(d))
 	defer t.Stop()
 	select {
@@ -230,6 +241,9 @@ func (r *relay) offer() error {
 	}
 	if target < 0 && len(busy) == 0 {
 		r.tries++
+		if err := r.targetsUnreachable(); err != nil {
+			return err
+		}
 		return r.hold(changed)
 	}
 

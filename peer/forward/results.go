@@ -22,6 +22,10 @@ type Results interface {
 	SaveResult(context.Context, file.Result) (*file.Description, error)
 }
 
+// downloadSilence is how long the download of a file may make no progress. The executor may have to
+// fetch the file from its bucket.
+const downloadSilence = 30 * time.Second
+
 // resultTime limits the download of one file.
 const resultTime = 5 * time.Minute
 
@@ -68,9 +72,10 @@ func (r *relay) fetchResults(peer *registry.Peer, files []file.Description) erro
 func (r *relay) download(peer *registry.Peer, d *file.Description) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, resultTime)
 	defer cancel()
+
 	c := r.f.to(r.it, peer, http.MethodGet, runPath+r.it.RunID+"/files/"+d.ID, nil)
 	c.MaxResponse = file.MaxResultBytes + 1 // so that a longer one is found to differ, and isn't fetched again
-	response, err := r.f.o.Wire.Do(ctx, c)
+	response, timer, err := r.callWithTimer(ctx, c, downloadSilence)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +83,7 @@ func (r *relay) download(peer *registry.Peer, d *file.Description) ([]byte, erro
 	if response.StatusCode != http.StatusOK {
 		return nil, refusalOf(response)
 	}
-	content, err := io.ReadAll(io.LimitReader(response.Body, d.Bytes+1))
+	content, err := io.ReadAll(io.LimitReader(progressReader{response.Body, timer}, d.Bytes+1))
 	if err != nil {
 		return nil, err
 	}
@@ -87,4 +92,16 @@ func (r *relay) download(peer *registry.Peer, d *file.Description) ([]byte, erro
 		return nil, &event.Rejection{Reason: event.Malformed, Detail: "an output file does not match its metadata"}
 	}
 	return content, nil
+}
+
+// progressReader restarts a download's timer at each read.
+type progressReader struct {
+	io.Reader
+	timer *time.Timer
+}
+
+// Read implements io.Reader.
+func (p progressReader) Read(into []byte) (int, error) {
+	p.timer.Reset(downloadSilence)
+	return p.Reader.Read(into)
 }

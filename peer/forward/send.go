@@ -19,24 +19,51 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/registry"
-	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // send sends the run until it is known to have been accepted, or definitely has not been.
 func (r *relay) send() error {
+	defer r.returnTurn()
+
+	var prepared content
+	err := r.trySend(&prepared)
+	if !errors.Is(err, errNoTurn) {
+		return err
+	}
+
+	if r.awaitTurn() != nil {
+		return r.load()
+	}
+	return r.trySend(&prepared) // the peer's nodes and the run's remaining time have changed meanwhile
+}
+
+// errNoTurn says that the run's upload has to wait for its turn.
+var errNoTurn = errors.New("forward: too many uploads to the peer are in progress")
+
+// trySend makes one attempt of send, or returns errNoTurn.
+func (r *relay) trySend(prepared *content) error {
 	changed := r.f.peersChanged()
 	target := r.it.Target()
-	peer, ok := r.f.node(target, r.tries)
+	lost := r.confirmLost()
+	peer, ok := r.node()
+
+	stranded := !ok && r.outstanding > 0 // no other target may get the run
+	if lost || stranded {
+		if err := r.unreachable(target); err != nil {
+			return err
+		}
+	}
+
 	switch {
-	case r.lost() && r.outstanding == 0 && len(r.files) > 0: // it takes no run before it has the files
+	case lost && r.outstanding == 0 && len(r.files) > 0: // it takes no run before it has the files
 		return r.withdraw(target.StackID, fault.Unavailable, "The peer stopped responding during the upload of the run's files.",
 			false)
-	case r.lost():
+	case lost:
 		return r.giveUp(nil)
 	case r.outstanding > 0 && r.revoked():
 		return r.giveUp(r.errRevoked())
-	case !ok && r.outstanding > 0:
+	case stranded:
 		r.tries++
 		return r.idle(changed, longPause)
 	case !ok:
@@ -55,7 +82,8 @@ func (r *relay) send() error {
 	if r.outstanding == 0 && !r.admit(target) { // it was offered when it was created
 		return r.recordRefusal(run.Refusal{StackID: peer.StackID, Code: fault.RateLimited, Message: busyMessage}, true)
 	}
-	body, err := r.request(&peer)
+
+	err := r.prepare(prepared)
 	if fault.Is(err, fault.NotFound) { // a file of an earlier turn has just been deleted
 		return cmp.Or(r.idle(nil, firstPause), r.load())
 	}
@@ -65,8 +93,24 @@ func (r *relay) send() error {
 	if err != nil {
 		return err
 	}
+
+	if r.turn == nil {
+		r.turn = r.windows().runs.Enqueue(r.it.TenantID, len(prepared.run))
+	}
+	if !r.turn.Admitted() {
+		return errNoTurn
+	}
+
+	body, err := r.request(&peer, prepared)
+	if err != nil {
+		return err
+	}
+
 	began := time.Now()
 	answer, err := r.forward(&peer, body)
+	r.endTurn(err)
+	r.recordResult(&peer, err)
+
 	no, refused := errors.AsType[*refusal](err)
 	if err == nil || refused {
 		r.lastSeen = r.f.o.Now()
@@ -155,52 +199,6 @@ func (r *relay) accepted(peer *registry.Peer, answer []byte) error {
 		zap.String("organization", target.Organization), zap.String("peer_stack_id", peer.StackID))
 	r.it.Phase = run.Accepted // the store is updated with the first event that comes back
 	return nil
-}
-
-// request returns the body with which the run is sent to a node.
-func (r *relay) request(peer *registry.Peer) ([]byte, error) {
-	it := r.it
-	out, err := it.Outbound()
-	if err == nil {
-		err = r.loadFiles(&out.Input)
-	}
-	if err != nil {
-		return nil, err
-	}
-	wanted, err := storage.Encode(RunRequest{
-		AgentID: it.AgentID, Input: out.Input, Context: out.Context, Tooling: it.Request.Tooling, Options: it.Options(),
-		OutputSchema: out.OutputSchema, IdempotencyKey: it.Request.IdempotencyKey,
-	})
-	if err != nil {
-		return nil, err
-	}
-	files := r.describeFiles()
-	var salt []byte
-	if salt, r.input, err = it.DigestInput(&out.Input, files); err != nil {
-		return nil, err
-	}
-	journal := make([]json.RawMessage, len(it.Prefix))
-	for i := range it.Prefix {
-		journal[i] = it.Prefix[i]
-	}
-	return storage.Encode(map[string]Request{"forward": {
-		Selector: run.Selector{StackID: peer.StackID}, Run: wanted, Traceparent: it.Traceparent,
-		Origin: &Sender{
-			ClusterID: r.f.o.ClusterID, StackID: r.f.o.StackID, TenantID: it.TenantID, RunID: it.RunID, Attempt: it.Attempt,
-			RemainingMS: max(time.Until(it.Deadline).Milliseconds(), 1), CorrelationID: it.CorrelationID, FinalAck: it.Target().FinalAck,
-			RunWaiting: it.Target().Waiting, Terms: it.Target().Terms, Journal: journal,
-			Files:           files,
-			ReceiptSalt:     salt,
-			Settlement:      it.Target().Settlement,
-			BuyerFaults:     it.Target().BuyerFaults,
-			MultiHopWaiting: it.Target().Waiting && it.Target().MultiHop,
-			CheckApprovals:  it.ExplicitTooling,
-			Conversation:    it.Turn,
-			ResumeOf:        it.ResumeOf,
-			FirstOrigin:     it.Brokering.FirstOrigin,
-			SeparateMemory:  it.Brokering.SeparateMemory,
-		},
-	}})
 }
 
 // sendCancel sends a cancel to the executor until that confirms it, or the relay ends. If the executor doesn't serve the run's origin any more, the

@@ -119,6 +119,8 @@ type Call struct {
 	Header http.Header
 	// MaxResponse limits the body of the answer, in bytes; 0 means the wire's default.
 	MaxResponse int64
+	// NewConnection says that the idle connections to the node may be dead, and must not be used.
+	NewConnection bool
 }
 
 // Wire sends calls. It sends each at most once, over a mutually authenticated connection.

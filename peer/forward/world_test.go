@@ -1,6 +1,7 @@
 package forward_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -224,6 +225,7 @@ type pair struct {
 	acme, globex *cell
 	runs         *counted // acme's
 	wire         *wire
+	network      forward.Wire // replaces wire, unless it is nil
 	peers        *peers
 	there        *places // globex's
 	now          func() time.Time
@@ -253,7 +255,7 @@ func (p *pair) node(t *testing.T, name string) (stop func()) {
 	})
 	f := forward.New(forward.Options{
 		Runs: p.runs, Holder: p.acme.runs.Service,
-		Leases: sessions, Peers: p.peers, Peerings: p.peers, Wire: p.wire, ClusterID: "clu_acme", StackID: "stk_acme_1", Deltas: p.acme.hub.Delta, Now: p.now,
+		Leases: sessions, Peers: p.peers, Peerings: p.peers, Wire: cmp.Or[forward.Wire](p.network, p.wire), ClusterID: "clu_acme", StackID: "stk_acme_1", Deltas: p.acme.hub.Delta, Now: p.now,
 		CheckOutput: p.acme.runs.Outbound.CheckOutput, Files: p.files, Confirm: p.confirm, Limiter: p.limiter,
 	})
 	p.acme.asked.at.Store(sessions)

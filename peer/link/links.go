@@ -53,6 +53,8 @@ type Request struct {
 	For *trust.ForwardClaims
 	// Close closes the connection after the answer, so that the next call opens another one.
 	Close bool
+	// NewConnection closes the idle connections first, because they may be dead.
+	NewConnection bool
 	// MaxResponse limits the answer's body in bytes; 0 means DefaultMaxResponse, and a negative value means no limit, as for a
 	// stream.
 	MaxResponse int64

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/connlimit"
+	"github.com/nexixai/agentos/internal/dial"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/carrier"
 	"github.com/nexixai/agentos/peer/instance"
@@ -87,12 +88,12 @@ func newPool(o *Options, to Target, peering *registry.Peering) (*pool, error) {
 		target: to, o: o, host: carrier.Host(to.Address), tls: conf, peering: *peering, signer: signer, used: time.Now(),
 		conns: make(map[*conn]struct{}), tokens: make(map[string]token),
 	}
-	p.transport = o.Connections.Limit(&http.Transport{
+	p.transport = o.Connections.Limit(dial.DiscardIdle(&http.Transport{
 		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return p.dial(ctx) },
 		TLSNextProto:   map[string]func(string, *tls.Conn) http.RoundTripper{}, // HTTP/1.1 only
 		MaxIdleConns:   keptIdle, MaxIdleConnsPerHost: keptIdle, IdleConnTimeout: idleFor, ResponseHeaderTimeout: headWait,
 		MaxResponseHeaderBytes: maxHeader, DisableCompression: true,
-	})
+	}))
 	return p, nil
 }
 
@@ -157,6 +158,11 @@ func (p *pool) do(ctx context.Context, r *Request, stackID string) (*http.Respon
 	if err != nil {
 		return nil, &callError{unsent: true, err: err}
 	}
+
+	if r.NewConnection {
+		p.transport.CloseIdleConnections()
+	}
+
 	s := writeTracker{want: stackID}
 	req = req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: s.gotConn}))
 	resp, err := p.transport.RoundTrip(req)

@@ -208,7 +208,11 @@ func place(addr string) string { return carrier.Describe(addr) + " (TLS 1.3)" }
 func (s *Service) requestAt(ctx context.Context, addr, fingerprint string, body []byte) (*JoinResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	conn, err := s.dial(ctx, addr, fingerprint)
+	if lookup, ok := errors.AsType[*net.DNSError](err); ok && lookup.IsTimeout {
+		conn, err = s.dial(ctx, addr, fingerprint) // the lookup goes on, at the next name server
+	}
 	if err != nil {
 		if fault.Is(err, fault.Unauthorized) { // the pinned fingerprint doesn't match
 			no := fault.New(fault.Forbidden, "Cannot pair: the server at %s does not belong to the inviting organisation: %s.",

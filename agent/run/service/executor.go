@@ -186,10 +186,26 @@ func Vacate(tx storage.Tx, st *state.State, eventID string, peer Executor) error
 	return err
 }
 
+// handOver moves the lease of a relay to a session, or to any other if that one has ended.
+func handOver(tx storage.Tx, st *state.State, sessionID string) error {
+	former := st.Session
+	if _, err := st.ReleaseLease(tx); err != nil {
+		return err
+	}
+	if err := st.LeaseRelay(tx, sessionID, former); err != nil {
+		return err
+	}
+
+	st.Save(tx)
+	return nil
+}
+
 type releaseArgs struct {
 	Leases []run.Lease `json:"leases"`
 	// EventIDs has one id for each lease.
 	EventIDs []string `json:"event_ids"`
+	// RelayTo is the session that should get the leases, which must be those of relays.
+	RelayTo string `json:"relay_to,omitempty"`
 }
 
 // evalRelease ends leases that a worker gives up. Leases that have changed hands in the meantime are skipped.
@@ -205,6 +221,14 @@ func (c *Commands) evalRelease(tx storage.Tx, a releaseArgs) (none struct{}, err
 		if st.Session != l.SessionID || st.Epoch != l.Epoch || i >= len(a.EventIDs) {
 			continue
 		}
+
+		if a.RelayTo != "" {
+			if err := handOver(tx, st, a.RelayTo); err != nil {
+				return none, err
+			}
+			continue
+		}
+
 		s, err := queue.GetSession(tx, l.SessionID)
 		if err != nil {
 			return none, err

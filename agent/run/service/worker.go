@@ -80,6 +80,13 @@ func (s *Service) Release(ctx context.Context, leases ...run.Lease) error {
 	return cmp.Or(err, out.Err())
 }
 
+// HandOver is Release for a relay that should continue at a certain session.
+func (s *Service) HandOver(ctx context.Context, l run.Lease, sessionID string) error {
+	args := releaseArgs{Leases: []run.Lease{l}, EventIDs: NewEventIDs(1), RelayTo: sessionID}
+	_, _, err := s.commands.release.Do(ctx, s.store, "", args)
+	return err
+}
+
 // maxEvents limits the number of events in one append.
 const maxEvents = event.MaxPacked
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -85,7 +86,7 @@ func Init(ctx context.Context, secret trust.JoinSecret, join, without []string) 
 	var reason, unreachable error
 	var all []string
 	for _, configured := range req.Addresses {
-		all = append(all, cluster.Dial(nil).Resolve(ctx, configured)...)
+		all = append(all, cluster.Resolve(ctx, net.DefaultResolver.LookupHost, configured)...)
 	}
 	for _, addr := range all {
 		made, err := cluster.Dial(nil).RequestInit(ctx, addr, secret, req)

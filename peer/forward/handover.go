@@ -1,0 +1,51 @@
+package forward
+
+import (
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/retry"
+)
+
+// handOverPause precedes a handover. A leader of an earlier release chooses the next holder itself, so
+// a run can go round among the members that are cut off, and must not do so in a tight loop.
+const handOverPause = 200 * time.Millisecond
+
+// unreachable handles a target that this node can't reach. If another member can, it hands the run
+// over and returns errLeft. Otherwise it makes sure that the target's return is noticed soon.
+func (r *relay) unreachable(t *run.Target) error {
+	if r.f.o.Hurry != nil && !r.it.Ended {
+		r.f.o.Hurry(t.PeeringID)
+	}
+	if r.f.o.OtherPath == nil || t.WithinCluster() || r.f.replaced(t) {
+		return nil
+	}
+
+	sessionID := r.f.o.OtherPath(r.ctx, t.PeeringID)
+	if sessionID == "" || !retry.Wait(r.ctx, nil, handOverPause) {
+		return nil
+	}
+
+	if err := r.store(func() error { return r.f.o.Holder.HandOver(r.ctx, r.lease, sessionID) }); err != nil {
+		return err
+	}
+
+	r.log().Info("handed forwarded run over to a member that reaches the peer", zap.String("organization", t.Organization))
+	return errLeft
+}
+
+// targetsUnreachable is unreachable for all targets that could still take a held run.
+func (r *relay) targetsUnreachable() error {
+	for i := range r.it.Targets {
+		if r.it.Refusals[i].Permanent {
+			continue
+		}
+
+		if err := r.unreachable(&r.it.Targets[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
