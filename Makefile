@@ -80,7 +80,7 @@ PRODUCT = $(shell $(GO) list ./... | grep -v /agentos/tests/)
 SLOW    = federation cluster onenode conformance faults released
 # Those that only a part of `faults` runs, because they drive outside programs: `programs`, `browser` and `clients`.
 PROGRAMS = deploy mcpconformance llamacpp tools monitoring rest bench
-SUITES  = $(filter-out $(patsubst %,./tests/%/...,$(SLOW) $(PROGRAMS) browser clients),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
+SUITES  = $(filter-out $(patsubst %,./tests/%/...,$(SLOW) $(PROGRAMS) browser clients network),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
 # Packages that start processes or clusters, which `quick` leaves out.
 STARTERS = /(cmd/agentos|cmd/agentos/internal/fleet|node|node/nodetest|storage/replica|peer/cluster|peer/gossip)$$
 
@@ -173,7 +173,7 @@ coding-clients: build
 	AGENTOS_TEST_CODING=1 $(TEST_BINARY) $(GO) test -count=1 -v -run TestCoding ./tests/clients
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades releases cluster onenode federation suites browser clients programs openapi kubernetes race race-packages macos
+PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades releases cluster onenode federation network suites browser clients programs openapi kubernetes race race-packages macos
 
 # These measure delays, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting
@@ -202,6 +202,7 @@ part.releases     = -run '$(RELEASES)' $(addprefix ./tests/,cluster federation r
 part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|TestFileBucket_|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)|$(RELEASES)' ./tests/cluster
 part.onenode      = ./tests/faults
 part.federation   = -skip '$(RELEASES)' ./tests/federation
+part.network      = ./tests/network
 part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk models)
 part.browser      = ./tests/browser
 part.clients      = ./tests/clients

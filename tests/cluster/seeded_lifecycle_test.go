@@ -106,7 +106,7 @@ func TestSeededBugs_Lifecycle(t *testing.T) {
 	}
 	for _, b := range lifecycleBugs {
 		t.Run(b.name, func(t *testing.T) {
-			edited := overlay(t, b.edits)
+			edited := harness.Overlay(t, b.edits)
 			form.RequireLong(t)
 			violation := regexp.MustCompile(`violated: .*(?:` + b.violates + `).*\n.*\n *seed: (\d+)`)
 			find := func(cases string, env ...string) (report []string, output string) {

@@ -2,10 +2,7 @@ package cluster_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -17,8 +14,8 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// edit replaces is by was at one place of a source file, where is must occur exactly once. Without is, it adds a file.
-type edit struct{ file, is, was string }
+// edit is a local name, so that the tables of bugs can omit the names of its fields.
+type edit harness.Edit
 
 // bug is a plausible programming error, and the fault that exposes it.
 type bug struct {
@@ -88,7 +85,7 @@ func TestSeededBugs(t *testing.T) {
 	for _, b := range bugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			if !harness.InsideNamespace() {
-				overlay(t, append(b.rig[:len(b.rig):len(b.rig)], b.seed...)) // even if the bug isn't tested, the edits must still apply
+				harness.Overlay(t, append(b.rig[:len(b.rig):len(b.rig)], b.seed...)) // even if the bug isn't tested, the edits must still apply
 			}
 			form.RequireLong(t)
 			t.Run("sound", func(t *testing.T) { b.try(t, b.rig, false) })
@@ -133,61 +130,7 @@ func build(t *testing.T, edits []edit) string {
 	if len(edits) == 0 || harness.InsideNamespace() {
 		return suite.Binary(t)
 	}
-	root, err := harness.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
-	binary := filepath.Join(t.TempDir(), "agentos")
-	out := harness.Command(t, 5*time.Minute, root, []string{"CGO_ENABLED=0"}, "go", "build", "-trimpath", "-overlay", overlay(t, edits), "-o", binary, "./cmd/agentos")
-	if out.Code != 0 {
-		t.Fatalf("the edits can't be built: %s", out.Stderr)
-	}
-	return binary
-}
-
-// overlay writes the overlay file that makes go build use the source with the given edits, and returns its path.
-func overlay(t *testing.T, edits []edit) string {
-	t.Helper()
-	root, err := harness.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
-	texts, replace := map[string]string{}, map[string]string{}
-	for _, e := range edits {
-		text, seen := texts[e.file]
-		if e.is == "" {
-			texts[e.file] = e.was
-			continue
-		}
-		if !seen {
-			raw, err := os.ReadFile(filepath.Join(root, e.file))
-			if err != nil {
-				t.Fatal(err)
-			}
-			text = string(raw)
-		}
-		if n := strings.Count(text, e.is); n != 1 {
-			t.Fatalf("%s holds %q %d times", e.file, e.is, n)
-		}
-		texts[e.file] = strings.Replace(text, e.is, e.was, 1)
-	}
-	dir := t.TempDir()
-	for file, text := range texts {
-		name := filepath.Join(dir, strings.ReplaceAll(file, "/", "_"))
-		replace[filepath.Join(root, file)] = name
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	raw, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		t.Fatal(err)
-	}
-	name := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(name, raw, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return name
+	return harness.BuildEdited(t, edits)
 }
 
 // trial is a cluster under a fault, and its history.

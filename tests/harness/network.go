@@ -2,8 +2,11 @@ package harness
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"runtime"
 	"syscall"
@@ -102,13 +105,9 @@ func (h *Host) Isolate() { h.n.ip("link", "set", "port"+h.Netns[1:], "down") }
 // Rejoin reverts Isolate.
 func (h *Host) Rejoin() { h.n.ip("link", "set", "port"+h.Netns[1:], "up") }
 
-// Dial opens a connection from h.
-func (h *Host) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	type dialled struct {
-		conn net.Conn
-		err  error
-	}
-	done := make(chan dialled, 1)
+// Enter calls do in h's network namespace. The sockets that do opens on its own goroutine belong to h.
+func (h *Host) Enter(do func() error) error {
+	done := make(chan error, 1)
 	go func() {
 		// The thread stays in the namespace, so it is never unlocked and ends with the goroutine.
 		runtime.LockOSThread()
@@ -118,14 +117,31 @@ func (h *Host) Dial(ctx context.Context, network, addr string) (net.Conn, error)
 			_ = ns.Close()
 		}
 		if err != nil {
-			done <- dialled{nil, fmt.Errorf("enter %s: %w", h.Netns, err)}
+			done <- fmt.Errorf("enter %s: %w", h.Netns, err)
 			return
 		}
-		conn, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, network, addr)
-		done <- dialled{conn, err}
+		done <- do()
 	}()
-	d := <-done
-	return d.conn, d.err
+	return <-done
+}
+
+// Dial opens a connection from h.
+func (h *Host) Dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+	err = h.Enter(func() (err error) {
+		conn, err = (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, network, addr)
+		return err
+	})
+	return conn, err
+}
+
+// TLSClient returns an API client that connects from h to the HOST:PORT that address returns. It
+// verifies the certificate for the host of base.
+func (h *Host) TLSClient(base, key string, roots *x509.CertPool, address func() string) *Client {
+	c := newClient(base, key, func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return h.Dial(ctx, network, address())
+	})
+	c.http.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots}
+	return c
 }
 
 // Client returns an API client that connects from h to a listener on h's own loopback.
