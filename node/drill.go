@@ -118,7 +118,14 @@ func (n *Node) dialPartner(ctx context.Context, network, address string) (net.Co
 	if err := n.drill().Check(drill.Partners); err != nil {
 		return nil, err
 	}
-	return n.dial()(ctx, network, address)
+
+	conn, err := n.dial()(ctx, network, address)
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		// Otherwise the kernel goes on sending what was given up. An upload would compete with its own
+		// repeat, and a request that arrives after a restart would look like a second process.
+		_ = tcp.SetLinger(0)
+	}
+	return conn, err
 }
 
 // listsOriginal reports whether a drill's member list is still that of the copied cluster.

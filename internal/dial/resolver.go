@@ -114,10 +114,19 @@ func (r *Resolver) LookupHost(ctx context.Context, host string) ([]string, error
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if len(n.ips) == 0 {
+	refusesStale := n.err != nil && ctx.Value(noStaleKey{}) != nil
+	if len(n.ips) == 0 || refusesStale {
 		return nil, n.err
 	}
 	return n.ips, nil
+}
+
+type noStaleKey struct{}
+
+// WithoutStale returns a context whose dials fail if the latest lookup has failed. It is for a caller
+// that sends a secret without authenticating the other side.
+func WithoutStale(ctx context.Context) context.Context {
+	return context.WithValue(ctx, noStaleKey{}, true)
 }
 
 // Stale returns the names in use that no longer resolve, and work only through a previous answer.

@@ -122,6 +122,11 @@ func TestResolver_afterPrefetch(t *testing.T) {
 				if got := n.Stale(); !slices.Equal(got, c.stale) {
 					t.Errorf("got the stale names %q, want %q", got, c.stale)
 				}
+
+				_, err := n.LookupHost(dial.WithoutStale(t.Context()), "member.test")
+				if want := c.stale != nil; (err != nil) != want {
+					t.Errorf("without stale answers: got the error %v, want one: %v", err, want)
+				}
 			})
 		})
 	}

@@ -111,7 +111,7 @@ func (o *Options) transport(privately bool) *http.Transport {
 		},
 	}
 	t := o.Policy.Transport()
-	t.Proxy, t.DialContext = nil, connlimit.Dialer(dial.KeepAlive(dialer)) // see viaProxy
+	t.Proxy, t.DialContext = nil, connlimit.Dialer(dial.AfterLookup(dialer)) // see viaProxy
 	t.ForceAttemptHTTP2, t.ResponseHeaderTimeout = true, o.Timeout
 	return t
 }

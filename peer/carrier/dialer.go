@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/connlimit"
+	"github.com/nexixai/agentos/internal/dial"
 	"github.com/nexixai/agentos/peer/trust"
 )
 
@@ -59,6 +60,9 @@ func (d *Dialer) Dial(ctx context.Context, address string) (*Conn, error) {
 		}
 	}
 	if proxy := d.o.Proxy(Host(address)); proxy != nil {
+		if proxy.User != nil && proxy.Scheme == "http" { // its password must not go to a former address
+			ctx = dial.WithoutStale(ctx)
+		}
 		c.raw, err = d.connect(ctx, &c.path, proxy, Host(address))
 	} else {
 		c.raw, err = d.tcp(ctx, &c.path, Host(address), "",

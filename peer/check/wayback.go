@@ -106,7 +106,6 @@ func (k *check) wayBack(ctx context.Context) (steps []Step) {
 	var body struct {
 		Paths []Path `json:"paths"`
 	}
-	began := time.Now()
 	_, err := k.call(ctx, k.target, link.Request{Method: http.MethodPost, Path: WayBackPath}, &body)
 	switch {
 	case tooOften(err):
@@ -115,7 +114,8 @@ func (k *check) wayBack(ctx context.Context) (steps []Step) {
 		return []Step{failed(wayBackStep, k.askPeer(), "%s", carrier.Reason(err))}
 	}
 	remedy := k.atPeer("'agentos peers check %s' shows the cause, and 'agentos peerings addresses %[1]s ADDRESS' "+
-		"corrects the address; if this cluster accepts no inbound connections, start its nodes with --federation-advertise none",
+		"corrects the address; if a member of this cluster is down, start it; "+
+		"if this cluster accepts no inbound connections, start its nodes with --federation-advertise none",
 		k.o.Self.Organization)
 	for _, p := range body.Paths[:min(len(body.Paths), maxPaths)] {
 		if !id.Valid(p.StackID) {
@@ -125,7 +125,7 @@ func (k *check) wayBack(ctx context.Context) (steps []Step) {
 		if !p.Reached {
 			step = failed(wayBackStep, remedy, "the peer can't reach this cluster at %s", carrier.Describe(p.Address))
 		}
-		step.Member, step.TookMS = k.peering.Organization+"/"+p.StackID, milliseconds(time.Since(began))
+		step.Member = k.peering.Organization + "/" + p.StackID // the peer reports no duration for each path
 		step.Protocol, step.Address = protocol(p.Address), carrier.Printable(p.Address)
 		steps = append(steps, step)
 	}

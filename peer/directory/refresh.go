@@ -47,10 +47,10 @@ func (d *Directory) Hurry(peeringID string) {
 	}
 }
 
-// Reaches reports whether a peering has a reachable node, and responds to a request now. It blocks for
+// Reaches reports whether a peering has a node that is ready, and responds to a request now. It blocks for
 // up to 2 s.
 func (d *Directory) Reaches(ctx context.Context, peeringID string) bool {
-	usable := func(p registry.Peer) bool { return p.Reachable && p.State == registry.PeerAdmitted }
+	usable := func(p registry.Peer) bool { return p.Reachable && p.Ready && p.State == registry.PeerAdmitted }
 	if !slices.ContainsFunc(d.ByPeering(peeringID), usable) {
 		return false
 	}

@@ -56,9 +56,14 @@ func (r *relay) conclude() error {
 				zap.String("peer_stack_id", peer.StackID), zap.Error(err))
 			changed = nil            // it answers, but with an error: no change of the peers to wait for
 			report = r.f.reportAlone // in case the error was caused by another run in the same call
-		} else if err := r.unreachable(target); err != nil {
-			return err
 		}
+
+		if r.f.onlyUnready(target, tries) {
+			if err := r.unreachable(target); err != nil {
+				return err
+			}
+		}
+
 		if err := r.idle(changed, retry.Backoff(firstPause, concludePause, tries)); err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ func (r *relay) follow() error {
 
 	lost := r.confirmLost()
 	peer, reachable := r.streamNode()
-	if lost || !reachable {
+	if lost || !reachable || r.f.onlyUnready(r.it.Target(), r.tries) {
 		if err := r.unreachable(r.it.Target()); err != nil {
 			return err
 		}

@@ -1,17 +1,25 @@
 package forward
 
 import (
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/peer/registry"
 )
 
 // handOverPause precedes a handover. A leader of an earlier release chooses the next holder itself, so
 // a run can go round among the members that are cut off, and must not do so in a tight loop.
 const handOverPause = 200 * time.Millisecond
+
+// onlyUnready reports whether attempts keep failing, and this node reaches no ready node of the target.
+// Those that it reaches may be cut off from their own cluster.
+func (f *Forwarder) onlyUnready(t *run.Target, tries int) bool {
+	return tries > 1 && !slices.ContainsFunc(f.nodes(t), func(p registry.Peer) bool { return p.Ready })
+}
 
 // unreachable handles a target that this node can't reach. If another member can, it hands the run
 // over and returns errLeft. Otherwise it makes sure that the target's return is noticed soon.

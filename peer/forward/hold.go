@@ -17,7 +17,8 @@ func (r *relay) maxHold() time.Duration {
 // hold waits briefly for one of the run's targets to become reachable. It fails the run if none ever
 // will, or if the route doesn't let it wait any longer.
 func (r *relay) hold(changed <-chan struct{}) error {
-	if organization, all := r.revokedTargets(); all {
+	// A new peering looks revoked until this node's cache has it, so the first look doesn't count.
+	if organization, all := r.revokedTargets(); all && r.tries > 1 {
 		why := fault.New(fault.Unavailable,
 			"The peering with %s was revoked before the run was accepted, and the run has no other target.", organization)
 		return r.failHeld(organization, why.With("reason", "peering_revoked"))

@@ -172,3 +172,18 @@ func TestRelay_LossyLink(t *testing.T) {
 		p.completeWithin(t, 3*time.Minute, 40, "hi")
 	})
 }
+
+// On a path that drops only large packets, probes are answered and no forward ever arrives.
+func TestRelay_OnlyProbesArrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, toGlobex{lostAfterMS: 5000})
+		p.network = &faultyWire{Wire: p.wire, silent: func(c forward.Call, _ time.Time) bool { return c.Body != nil }}
+		p.node(t, "stk_acme_1")
+
+		made := p.createWithin(t, "", 5*time.Minute)
+		time.Sleep(80 * time.Second)
+		if got := p.acme.get(t, made.ID); got.Error == nil || got.Error.Details["peer_lost"] != true {
+			t.Errorf("got a run that is %s with %+v, want it lost after three forwards", got.Status, got.Error)
+		}
+	})
+}

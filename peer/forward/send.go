@@ -49,7 +49,8 @@ func (r *relay) trySend(prepared *content) error {
 	peer, ok := r.node()
 
 	stranded := !ok && r.outstanding > 0 // no other target may get the run
-	if lost || stranded {
+	unserved := ok && r.f.onlyUnready(target, r.tries)
+	if lost || stranded || unserved {
 		if err := r.unreachable(target); err != nil {
 			return err
 		}

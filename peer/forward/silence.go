@@ -117,7 +117,11 @@ func (r *relay) confirmLost() bool {
 	var probes sync.WaitGroup
 	for _, peer := range r.f.nodes(r.it.Target()) {
 		probes.Go(func() {
-			if responded(r.f.probe(ctx, r.it, &peer, r.probeTime(), true)) {
+			err := r.f.probe(ctx, r.it, &peer, r.probeTime(), true)
+
+			// A refusal shows a path too, unless even the longest forward has timed out on it.
+			worthRetrying := responded(err) && r.timeouts <= maxDoublings
+			if err == nil || worthRetrying {
 				alive.Store(true)
 				cancel()
 			}

@@ -46,6 +46,7 @@ var scenarios = []scenario{
 	{"one-way", (*world).leaderUnreachable},
 	{"partial", (*world).followerLosesLeader},
 	{"one-path", (*world).onlyOneMemberReachesSeller},
+	{"dead-end", (*world).memberReachesOnlyIsolatedSeller},
 	{"outage", (*world).linkFails},
 	{"first-name-server", (*world).firstNameServerFails},
 	{"all-name-servers", (*world).allNameServersFail},

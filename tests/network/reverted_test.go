@@ -22,10 +22,10 @@ var revertedFixes = []struct {
 		{"peer/forward/follow.go", "if quiet && errors.Is(", "if false && quiet && errors.Is("},
 		{"peer/link/pool.go", "dial.DiscardIdle(", "dial.Transport("},
 		{"peer/link/pool.go", "if r.NewConnection {", "if false {"},
-		{"node/drill.go", "return n.dial()(ctx,", "return new(net.Dialer).DialContext(ctx,"},
+		{"node/drill.go", "n.dial()(ctx,", "new(net.Dialer).DialContext(ctx,"},
 	}},
 	{"uploads have a fixed time and no bound", "narrow", "did not complete|the backlog.*: got", []edit{
-		{"peer/forward/internal/window/window.go", "if total <= w.size {", "if true {"},
+		{"peer/forward/internal/window/window.go", "fits := w.inFlight+t.bytes <= w.size", "fits := true"},
 		{"peer/forward/forward_stream.go", "r.forwardTimeout(len(body))", "callTime"},
 	}},
 	{"each connection waits for a lookup", "first-name-server", "want three live voters|doesn't serve", []edit{

@@ -154,6 +154,20 @@ func (w *world) onlyOneMemberReachesSeller() {
 	}
 }
 
+// The only node of the seller that one of the buyer's members reaches has lost its own cluster.
+func (w *world) memberReachesOnlyIsolatedSeller() {
+	w.startLongRuns()
+	victim := pick(w, w.buyer.members())
+	isolated := pick(w, w.seller.members())
+	for _, m := range w.seller.others(isolated) {
+		disconnect(m, isolated)
+		disconnect(m, victim)
+	}
+
+	w.awaitWarning(w.seller.others(isolated), isolated, causeDown)
+	w.runsGetThrough(victim)
+}
+
 // There is no path at all, but for less than the route's 30 s.
 func (w *world) linkFails() {
 	w.startLongRuns()

@@ -15,6 +15,9 @@ const (
 	// initialSize and minSize are sizes of a window, in bytes.
 	initialSize = 256 << 10
 	minSize     = 128 << 10
+	// reserve is additional room for tenants that have no upload in progress, so that another
+	// tenant's uploads don't stall them by hanging.
+	reserve = 256 << 10
 	// overhead is added to the size of each body, for its headers and a TLS handshake.
 	overhead = 8 << 10
 	// restartAfter is how long a window stays above its initial size while nobody needs that. The
@@ -175,18 +178,10 @@ func (w *Window) next() *Turn {
 	for e := w.waiting.Front(); e != nil; e = e.Next() {
 		owner := e.Value.(*tenant)
 		t := owner.queue.Front().Value.(*Turn)
-		total := w.inFlight + t.bytes
 
-		// A tenant without any upload may exceed the window a little, so that another tenant's uploads
-		// don't stall it if they hang. Nobody overtakes it, or a large upload might never fit.
-		if owner.inFlight == 0 {
-			if w.inFlight == 0 || total <= w.size+minSize {
-				return t
-			}
-			return nil
-		}
-
-		if total <= w.size {
+		fits := w.inFlight+t.bytes <= w.size
+		usesReserve := owner.inFlight == 0 && w.inFlight < w.size+reserve
+		if fits || usesReserve {
 			return t
 		}
 	}

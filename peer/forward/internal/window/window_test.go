@@ -94,3 +94,14 @@ func TestWindow_tenantsTakeTurns(t *testing.T) {
 		t.Errorf("got the large upload admitted after upload %d of the backlog, want it among the first six", ended)
 	}
 }
+
+// The repeat of the largest input may hang in the smallest window.
+func TestWindow_hangingUpload(t *testing.T) {
+	w := window.New(timeout)
+	w.Enqueue("tnt_a", 256<<10).Done(window.TimedOut)
+	w.Enqueue("tnt_a", 256<<10)
+
+	if !w.Enqueue("tnt_b", size).Admitted() {
+		t.Error("got an upload that waits for another tenant's hanging one, want it admitted")
+	}
+}
