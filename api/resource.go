@@ -40,6 +40,8 @@ type resource[T, V any] struct {
 	// notices, if set, returns warnings that depend on the tenant's routes. A put and a get add them to
 	// their warnings. A plan keeps them apart, because its warnings fail "apply --strict".
 	notices func(*V) []string
+	// losses, if set, returns warnings about what a put has removed from the stored object.
+	losses func(before, after *V) []string
 	// status, if set, returns further members for the response to a get.
 	status func(*V) []member
 	// approvals is set where somebody may mean to ask for approvals: a misplaced setting is refused.
@@ -87,6 +89,16 @@ func put[T, V any](of func(*call) resource[T, V]) func(*call) error {
 		if err != nil {
 			return err
 		}
+
+		var before *V
+		if r.losses != nil {
+			name, _ := r.owner(&v)
+			before, _, err = r.get(c.ctx(), storage.Read{}, c.auth.TenantID, *name)
+			if err != nil { // it is new, or the put will report the failure
+				before = nil
+			}
+		}
+
 		stored, isNew, index, err := r.store(c, v)
 		if err != nil {
 			return err
@@ -94,6 +106,9 @@ func put[T, V any](of func(*call) resource[T, V]) func(*call) error {
 		c.edition(r.updated(stored))
 
 		found := r.noticesOf(stored)
+		if before != nil {
+			found = append(found, r.losses(before, stored)...)
+		}
 		if r.warnings != nil {
 			found = slices.Concat(c.bodyWarnings, r.warnings(stored), found)
 		}

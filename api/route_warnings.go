@@ -1,11 +1,11 @@
 package api
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/redaction"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/storage"
 )
@@ -46,7 +46,7 @@ func (c *call) redactionWarnings(policyID string) []string {
 	if err != nil || ruleset.RedactsOutbound() {
 		return nil
 	}
-	return []string{fmt.Sprintf("Ruleset %s redacts nothing, so routes that use it send all data unredacted.", policyID)}
+	return []string{redaction.IdleWarning(policyID)}
 }
 
 // unroutedToolWarnings warns of an agent tool whose calls can leave without a route.

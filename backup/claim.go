@@ -167,6 +167,7 @@ func (j *job) claim(ctx context.Context, backupID string) error {
 	log := j.o.Logger.With(zap.String("target", j.target.Name))
 	if mayWrite {
 		if err := j.clearConflict(ctx); err != nil { // the marker stays, which prevents no backup
+			j.markerErr = err
 			log.Warn("failed to check or delete the conflict marker", zap.String("reason", j.reason(j.target, err)))
 		}
 		return nil

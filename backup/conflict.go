@@ -101,6 +101,11 @@ func (j *job) checkNoConflict(ctx context.Context) error {
 		return nil
 	}
 
+	if j.markerErr != nil {
+		return fmt.Errorf("%s, and its marker can't be cleared; once only production runs, delete %s yourself "+
+			"and run 'agentos backup targets run %s': %w", conflictReason, j.markerName(), j.target.Name, j.markerErr)
+	}
+
 	return fmt.Errorf("%s in %s; stop the copy that isn't production, and after %.0f minutes run "+
 		"'agentos backup targets run %s'", conflictReason, j.markerName(), abandonedAfter.Minutes(), j.target.Name)
 }

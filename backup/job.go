@@ -27,6 +27,8 @@ type job struct {
 	listErr error
 	// conflict says that claim has found or written the conflict marker.
 	conflict bool
+	// markerErr says why claim could not read or delete the marker.
+	markerErr error
 
 	began   time.Time
 	name    string   // of the backup

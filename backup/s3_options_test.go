@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/backup"
 )
@@ -71,6 +72,32 @@ func TestTargets_DeleteRefused(t *testing.T) {
 	v := backedUp(t, backup.Target{S3: withKey(endpoint), KeepLast: new(1)})
 	if why := v.LastBackup.ExpiryFailure; !strings.Contains(why, "AccessDenied") || strings.Contains(why, "secret-of") {
 		t.Errorf("the target says %q", why)
+	}
+}
+
+// TestTargets_MarkerStays checks that a target says why the marker of a resolved conflict is still there.
+func TestTargets_MarkerStays(t *testing.T) {
+	const marker = "agentos-clu_a-conflict.json"
+	endpoint := guardedS3(t, func(w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case r.URL.Query().Has("list-type"):
+			fmt.Fprint(w, "<ListBucketResult><Contents><Key>"+marker+"</Key></Contents>"+
+				"<Contents><Key>agentos-clu_a-nightly-20200101T000000Z.backup</Key></Contents></ListBucketResult>")
+			return true
+		case r.Method != http.MethodDelete && strings.HasSuffix(r.URL.Path, marker):
+			w.Header().Set("ETag", `"1"`)
+			http.ServeContent(w, r, marker, time.Now(), strings.NewReader(`{"target":"nightly"}`))
+			return true
+		}
+		return r.Method == http.MethodDelete && refuse(w, 403, "AccessDenied", "No deletions.")
+	})
+
+	got := backedUp(t, backup.Target{S3: withKey(endpoint), KeepLast: new(1)}).LastBackup.ExpiryFailure
+
+	for _, want := range []string{"has reported a conflict", "delete " + marker + " yourself", "AccessDenied"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package run_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,6 +47,9 @@ func TestForward_Deadline(t *testing.T) {
 		got := w.get(t.Context(), t, lost.ID)
 		if got.Error.Code != string(fault.Unavailable) || got.Error.Details["peer_lost"] != true {
 			t.Errorf("it was lost: %+v", got.Error)
+		}
+		if want := "globex may have received the run"; !strings.Contains(got.Error.Message, want) {
+			t.Errorf("got %q, want %q", got.Error.Message, want)
 		}
 		if _, err := s.Relay(t.Context(), outbound.Relay{Lease: l, Attempt: 1, After: 2, Events: relayed(f, 2, draft(event.RunStarted, `{}`))}); !refusedAs(err, "final") {
 			t.Errorf("what comes late: %v", err)

@@ -34,3 +34,22 @@ func TestClusterStatus_disk(t *testing.T) {
 		}
 	}
 }
+
+// TestClusterStatus_problem checks that standard output names a live member that can't serve.
+func TestClusterStatus_problem(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"cluster": {"leader": "stk_a",
+			"members": [{"stack_id": "stk_b", "status": "alive", "problem": "The node has no seal key."}]}}`)
+	}))
+	defer node.Close()
+
+	a := testApp()
+	var out strings.Builder
+	a.Out, a.Err = &out, io.Discard
+	code := a.Run(t.Context(), []string{"cluster", "status", "--api-url", node.URL, "--key-file", someKey(t)})
+
+	const want = "not ready: stk_b. The node has no seal key."
+	if code != cli.ExitOK || !strings.Contains(out.String(), want) {
+		t.Errorf("got the exit code %d and\n%s\nwant 0 and %q", code, out.String(), want)
+	}
+}

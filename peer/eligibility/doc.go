@@ -5,5 +5,6 @@
 // takes no runs and hands over leadership.
 //
 // A member is excluded only in favour of one that is configured better. If all have the same
-// defect, they keep serving what they can, and the defect is only a warning.
+// defect, they keep serving what they can, and the defect is only a warning. So is a missing
+// backend, unless a majority of the members serves and has it.
 package eligibility

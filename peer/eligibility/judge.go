@@ -26,13 +26,22 @@ func (j *Judge) exclusion(own *Setup, others []Member) string {
 		return own.keyExclusion()
 	}
 
+	var gaps []string // one for each serving member that has the backends which this one lacks
 	for _, m := range others {
-		if m.Setup == nil || !m.Serving {
+		if m.Setup == nil || !m.Serving || m.Setup.worseThan(own) {
 			continue
 		}
-		if reason := own.yieldsTo(m.StackID, m.Setup); reason != "" {
+		if reason := own.modeExclusion(m.StackID, m.Setup); reason != "" {
 			return reason
 		}
+		if reason := own.backendExclusion(m.StackID, m.Setup); reason != "" {
+			gaps = append(gaps, reason)
+		}
+	}
+
+	// A backend that only a few members can use must not take the rest out of service.
+	if members := len(others) + 1; len(gaps) > members/2 {
+		return gaps[0]
 	}
 	return ""
 }

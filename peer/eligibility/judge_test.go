@@ -9,7 +9,10 @@ import (
 
 func serving(s *eligibility.Setup) func() []eligibility.Member {
 	return func() []eligibility.Member {
-		return []eligibility.Member{{StackID: "stk_b", Setup: s, Serving: s != nil}}
+		return []eligibility.Member{
+			{StackID: "stk_b", Setup: s, Serving: s != nil},
+			{StackID: "stk_c", Setup: s, Serving: s != nil},
+		}
 	}
 }
 
@@ -83,5 +86,52 @@ func TestWarnings(t *testing.T) {
 	const want = "stk_b can't use the model backend b"
 	if len(got) != 1 || !strings.Contains(got[0], want) {
 		t.Errorf("got %q, want only %q", got, want)
+	}
+}
+
+// TestJudge_BackendMajority checks that a missing backend excludes a member only in favour of a majority.
+func TestJudge_BackendMajority(t *testing.T) {
+	t.Parallel()
+	x := []string{"x"}
+	complete := &eligibility.Setup{SealKey: eligibility.KeyMatches, Usable: x, Local: x}
+	has, drained := eligibility.Member{Setup: complete, Serving: true}, eligibility.Member{Setup: complete}
+
+	for _, unusable := range [][]string{x, nil} {
+		own := eligibility.Setup{SealKey: eligibility.KeyMatches, Unusable: unusable}
+		lacks := eligibility.Member{Setup: &own, Serving: true}
+
+		for name, c := range map[string]struct {
+			others []eligibility.Member
+			want   bool
+		}{
+			"one of two":     {[]eligibility.Member{has}, false},
+			"one of three":   {[]eligibility.Member{has, lacks}, false},
+			"one is drained": {[]eligibility.Member{has, drained}, false},
+			"one is silent":  {[]eligibility.Member{has, {}}, false},
+			"two of four":    {[]eligibility.Member{has, has, lacks}, false},
+			"two of three":   {[]eligibility.Member{has, has}, true},
+		} {
+			var j eligibility.Judge
+			j.Review(own, func() []eligibility.Member { return c.others })
+
+			if got := j.Current().Excluded(); got != c.want {
+				t.Errorf("%s, unusable %q: got excluded %t, want %t", name, unusable, got, c.want)
+			}
+		}
+	}
+}
+
+// TestWarnings_NobodyServes drains the only member that has the seal key.
+func TestWarnings_NobodyServes(t *testing.T) {
+	t.Parallel()
+	holder := &eligibility.Setup{SealKey: eligibility.KeyMatches}
+	keyless := &eligibility.Setup{SealKey: eligibility.KeyMissing, Exclusion: "No key."}
+
+	for _, drained := range []bool{false, true} {
+		got := eligibility.Warnings([]eligibility.Member{{Setup: holder, Serving: !drained}, {Setup: keyless}})
+
+		if warned := strings.Contains(strings.Join(got, " "), "No member takes runs"); warned != drained {
+			t.Errorf("got %q, want a warning: %t", got, drained)
+		}
 	}
 }

@@ -76,18 +76,25 @@ func (s *Setup) keyExclusion() string {
 		s.keyDefect(), remedy)
 }
 
-// yieldsTo returns why the member must leave the runs to another one that is serving, or "".
-// It doesn't cover the seal key, for which silent members count too.
-func (s *Setup) yieldsTo(name string, other *Setup) string {
-	worseKey := s.SealKey == KeyMatches && other.SealKey != KeyMatches
-	worseMode := s.WrongMode == "" && other.WrongMode != ""
+// worseThan reports whether the member has a wrong seal key or mode where the other has the right one.
+func (s *Setup) worseThan(other *Setup) bool {
+	worseKey := s.SealKey != KeyMatches && other.SealKey == KeyMatches
+	worseMode := s.WrongMode != "" && other.WrongMode == ""
+	return worseKey || worseMode
+}
 
-	switch {
-	case worseKey || worseMode:
+// modeExclusion returns why the member's mode makes it leave the runs to the other one, or "".
+func (s *Setup) modeExclusion(name string, other *Setup) string {
+	if s.WrongMode == "" || other.WrongMode != "" {
 		return ""
-	case s.WrongMode != "" && other.WrongMode == "":
-		return fmt.Sprintf("The node runs in %s mode in a production cluster, so it takes no runs; "+
-			"restart it with --mode prod and the settings of %s.", s.WrongMode, name)
+	}
+	return fmt.Sprintf("The node runs in %s mode in a production cluster, so it takes no runs; "+
+		"restart it with --mode prod and the settings of %s.", s.WrongMode, name)
+}
+
+// backendExclusion returns which backend the member lacks and the other one has, as a reason, or "".
+func (s *Setup) backendExclusion(name string, other *Setup) string {
+	switch {
 	case len(other.Unusable) > 0:
 		return ""
 	case len(s.Unusable) > 0 && slices.Contains(other.Usable, s.Unusable[0]):
@@ -151,8 +158,16 @@ func Gaps(members []Member) (gaps []Gap) {
 	return gaps
 }
 
-// Warnings describes the defects of members that take runs nevertheless.
+// Warnings describes the defects of members that take runs nevertheless, and says if exclusions
+// leave nobody to take them.
 func Warnings(members []Member) (warnings []string) {
+	anyExcluded := slices.ContainsFunc(members, func(m Member) bool { return m.Setup.Excluded() })
+	anyServing := slices.ContainsFunc(members, func(m Member) bool { return m.Serving })
+	if anyExcluded && !anyServing {
+		warnings = append(warnings, "No member takes runs: all that respond are misconfigured, drained or not ready. "+
+			"Correct their settings, start a stopped member, or run 'agentos cluster drain NODE --undo'.")
+	}
+
 	for _, m := range members {
 		if s := m.Setup; s != nil && !s.Excluded() && s.SealKey != KeyMatches {
 			warnings = append(warnings, fmt.Sprintf("Member %s %s, so it can't decrypt secrets or issue certificates. "+

@@ -45,6 +45,25 @@ func (p *Placer) OverlapWarnings(ctx context.Context, tenantID string, given ...
 	return warnings
 }
 
+// LostRedactionWarnings names the targets that get unredacted runs since a route was replaced.
+func (p *Placer) LostRedactionWarnings(before, after *Route) (warnings []string) {
+	members := p.o.Nodes.Nodes()
+	earlier := before.remoteTargets(members)
+
+	for _, target := range after.remoteTargets(members) {
+		ruleset := before.Redact
+		if i := slices.IndexFunc(earlier, target.samePeer); i >= 0 {
+			ruleset = before.RedactionOf(earlier[i])
+		}
+
+		if ruleset != "" && after.RedactionOf(target) == "" {
+			warnings = append(warnings, fmt.Sprintf("Route %s no longer applies the ruleset %s: runs go to %s unredacted. "+
+				"To keep the redaction, put the route again with that ruleset.", after.ID, ruleset, target.place()))
+		}
+	}
+	return warnings
+}
+
 // UnroutedWarnings warns if a tool that names an organisation can send an agent's runs there without
 // a route, and therefore without any of a route's protection.
 func (p *Placer) UnroutedWarnings(ctx context.Context, tenantID, agentID, organization string) []string {

@@ -39,7 +39,7 @@ type objects struct {
 	// empty returns a pointer to the client's type.
 	empty func() any
 	// line returns how the list shows one, and own whether it can be changed.
-	line func(json.RawMessage) (l objectLine, own bool)
+	line func(raw json.RawMessage, warnings []string) (l objectLine, own bool)
 	// try tries one with a text, and returns what came of it. Hint says what the text is; "" means that there is nothing to try.
 	try  func(q *request, objectID, text string) (*tried, error)
 	Hint string
@@ -130,7 +130,7 @@ func (o *objects) list(q *request) error {
 	v := objectsView{objects: o, New: o.Blank != "" && q.rights().May(o.writes), Pages: q.paging(o.Page, next)}
 	v.Warnings = a.Warnings()
 	for _, raw := range all {
-		l, _ := o.line(raw)
+		l, _ := o.line(raw, v.Warnings)
 		v.Lines = append(v.Lines, l)
 	}
 	return q.show("objects.html", o.Title, v)
@@ -169,7 +169,7 @@ func (o *objects) view(q *request, a *client.Answer) (*objectView, error) {
 		return nil, fmt.Errorf("failed to read the %s: %w", o.kind.Noun, err)
 	}
 	v := &objectView{objects: o, Warnings: a.Warnings(), etag: a.ETag()}
-	v.objectLine, v.Own = o.line(body[o.kind.Noun])
+	v.objectLine, v.Own = o.line(body[o.kind.Noun], v.Warnings)
 	v.Own = v.Own && o.Blank != "" && q.rights().May(o.writes)
 	v.Try = o.Hint != "" && q.rights().May(o.tries)
 	for _, name := range a.Ignored() {
@@ -323,7 +323,7 @@ func (o *objects) free(q *request, objectID string) error {
 	if err := json.Unmarshal(a.Body, &body); err != nil {
 		return fmt.Errorf("failed to read the %s: %w", o.kind.Noun, err)
 	}
-	if _, own := o.line(body[o.kind.Noun]); !own { // an agent of another organisation may have the same id
+	if _, own := o.line(body[o.kind.Noun], nil); !own { // an agent of another organisation may have the same id
 		return nil
 	}
 	return o.taken(objectID)

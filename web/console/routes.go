@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/redaction"
 	"github.com/nexixai/agentos/internal/resourcekind"
 	"github.com/nexixai/agentos/web/console/internal/objectform"
 )
@@ -26,7 +27,7 @@ var routes = &objects{
 }`,
 	line: routeLine, fields: objectform.Route,
 	beside: func(_ *request, v *objectView, raw json.RawMessage) error {
-		v.Route = &routeCard{decoded[client.Route](raw)}
+		v.Route = newRouteCard(raw, v.Warnings)
 		return nil
 	},
 }
@@ -34,8 +35,21 @@ var routes = &objects{
 // routeCard describes a route in words.
 type routeCard struct{ client.Route }
 
-func routeLine(raw json.RawMessage) (objectLine, bool) {
-	r := routeCard{decoded[client.Route](raw)}
+// newRouteCard describes a route without the rulesets that, by the node's warnings, redact nothing.
+func newRouteCard(raw json.RawMessage, warnings []string) *routeCard {
+	route := decoded[client.Route](raw)
+
+	route.Redact = redaction.Effective(route.Redact, warnings)
+	for _, t := range route.Targets {
+		if t.Redact != nil {
+			*t.Redact = redaction.Effective(*t.Redact, warnings)
+		}
+	}
+	return &routeCard{route}
+}
+
+func routeLine(raw json.RawMessage, warnings []string) (objectLine, bool) {
+	r := newRouteCard(raw, warnings)
 	l := objectLine{ID: r.ID}
 	var places []string
 	for _, t := range r.Targets {
@@ -110,8 +124,8 @@ func (r routeCard) Leaves() bool {
 	return slices.ContainsFunc(r.Targets, func(t client.RouteTarget) bool { return !t.Local })
 }
 
-// redaction says how a forwarded run was sent, given the ruleset that redacted it.
-func redaction(policyID string) string {
+// describeRedaction says how a forwarded run was sent, given the ruleset that redacted it.
+func describeRedaction(policyID string) string {
 	if policyID == "" {
 		return "unredacted"
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/redaction"
 )
 
 // The pages that call a route redacting also show the node's warnings, without anything being saved.
@@ -55,6 +56,22 @@ func TestRun_Redaction(t *testing.T) {
 		page := b.page(server.URL + "/console/runs/run_red")
 		if got := strings.Count(page, c.text); got != c.want {
 			t.Errorf("got %q %d times, want %d:\n%s", c.text, got, c.want, page)
+		}
+	}
+}
+
+// No page says that a route redacts if its ruleset redacts nothing.
+func TestRoutes_IdleRuleset(t *testing.T) {
+	const route = `{"route_id":"rte_b","targets":[{"organization":"globex"}],"redact":"pol_idle"}`
+	warned := `,"warnings":["` + redaction.IdleWarning("pol_idle") + `"]}`
+	b, base := signedIn(t, of(map[string]string{
+		"GET /v1/federation/routes":       `{"routes":[` + route + `],"next_cursor":null` + warned,
+		"GET /v1/federation/routes/rte_b": `{"route":` + route + warned,
+	}))
+
+	for path, want := range map[string]string{"/routes": "doesn’t redact", "/routes/rte_b": "isn’t redacted"} {
+		if got := b.page(base + path); !strings.Contains(got, want) {
+			t.Errorf("%s: got\n%s\nwant %q", path, got, want)
 		}
 	}
 }

@@ -315,7 +315,7 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 			i.Notes = append(i.Notes, "by the route "+p.RouteID)
 		}
 		if p.RedactedBy != nil {
-			i.Notes = append(i.Notes, redaction(*p.RedactedBy))
+			i.Notes = append(i.Notes, describeRedaction(*p.RedactedBy))
 		}
 		t.at = p.Organization
 	case "run cancel_requested":

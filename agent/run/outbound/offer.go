@@ -366,12 +366,17 @@ func withRefusals(f *run.Forwarding, e *fault.Error) *fault.Error {
 	return e.With("refusals", list)
 }
 
-// errLost says that the peer that has the run did not respond in time.
+// errLost says that the peer that has the run, or may have it, did not respond in time.
 func errLost(f *run.Forwarding, st *state.State) *fault.Error {
 	t := f.Target()
+	known := "accepted"
+	if f.Phase == run.Offered {
+		known = "may have received"
+	}
+
 	e := fault.New(fault.Unavailable,
-		"The peer %s accepted the run but did not respond in time. Any later result will be ignored. Check whether the run "+
-			"had side effects before you retry.", t.Organization)
+		"The peer %s %s the run but did not respond in time. Any later result will be ignored. Check whether the run "+
+			"had side effects before you retry.", t.Organization, known)
 	return e.With("service", "peer").With("peer", t.Organization).With("peer_lost", true).With("last_sequence", st.Sequence).Unknown()
 }
 

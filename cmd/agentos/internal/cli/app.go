@@ -50,6 +50,9 @@ type App struct {
 	address []string       // flags for suggested commands, see addressed
 	// probeTimeout, unless zero, replaces defaultProbeTimeout.
 	probeTimeout time.Duration
+
+	// warned are the warnings that SayWarnings has printed.
+	warned []string
 }
 
 // Run executes one command line and returns its exit code.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/nexixai/agentos/internal/redaction"
 )
 
 // Gap stands between two columns.
@@ -24,7 +26,11 @@ type Table struct {
 	Heads  []string
 	rows   [][]entry
 	Layout Layout
+	warned []string // the node's warnings about what the table shows
 }
+
+// Redaction returns a route's ruleset, or "" if the node has warned that it redacts nothing.
+func (t *Table) Redaction(policyID string) string { return redaction.Effective(policyID, t.warned) }
 
 // entry is the text of one cell.
 type entry struct {
@@ -49,7 +55,11 @@ type Layout struct {
 const readable = 40
 
 // NewTable returns an empty table for standard output. Without heads, it has no header line.
-func (a *App) NewTable(heads ...string) *Table { return newTable(a.Out, heads...) }
+func (a *App) NewTable(heads ...string) *Table {
+	t := newTable(a.Out, heads...)
+	t.warned = a.warned
+	return t
+}
 
 func newTable(w io.Writer, heads ...string) *Table {
 	t := &Table{w: w, screen: TerminalWidth(w), now: time.Now()}

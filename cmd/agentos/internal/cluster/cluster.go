@@ -160,6 +160,9 @@ func printMembers(a *cli.App, c *client.Cluster) {
 	}
 	_ = t.Flush()
 	for _, m := range c.Members {
+		if m.Problem != "" {
+			fmt.Fprintf(a.Out, "\nnot ready: %s. %s\n", cli.Escape(m.StackID), cli.Escape(m.Problem))
+		}
 		if p := m.Transfer; p != nil && p.TotalBytes > 0 && m.Status == "alive" {
 			fmt.Fprintf(a.Out, "\nsnapshot transfer to %s: %s of %s sent (%d%%)\n",
 				m.StackID, fleet.Rounded(p.SentBytes), fleet.Rounded(p.TotalBytes), 100*p.SentBytes/p.TotalBytes)

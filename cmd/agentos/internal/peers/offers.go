@@ -138,7 +138,8 @@ refused until you use the offer again. Personal data is redacted before it is se
 
 func usedOfferRows(t *cli.Table, used *client.UsedOffer) {
 	entryRows(t, &used.Entry)
-	t.Row("redaction", cmp.Or(used.Route.RedactionFor(used.Entry.Organization), "none: inputs are sent unredacted"))
+	ruleset := t.Redaction(used.Route.RedactionFor(used.Entry.Organization))
+	t.Row("redaction", cmp.Or(ruleset, "none: inputs are sent unredacted"))
 	if class := used.Route.MaxClassFor(used.Entry.Organization); class != "" {
 		t.Row("max class", class)
 	}

@@ -25,7 +25,7 @@ func routesCommand(a *cli.App) *cobra.Command {
 		Layout: cli.Layout{Optional: []string{"lost after"}, Below: []string{"matches"}},
 		Row: func(t *cli.Table, v client.Route) {
 			redaction := perPeer(&v, func(target client.RouteTarget) string {
-				return cmp.Or(*cmp.Or(target.Redact, &v.Redact), "none")
+				return cmp.Or(t.Redaction(*cmp.Or(target.Redact, &v.Redact)), "none")
 			})
 			maxClass := perPeer(&v, func(target client.RouteTarget) string {
 				return cmp.Or(target.MaxDataClassification, "any")
@@ -68,14 +68,16 @@ func routeRows(t *cli.Table, v *client.Route) {
 			t.Row("max class", target.MaxDataClassification)
 		}
 		if target.Redact != nil {
-			t.Row("this peer gets", "everything "+redactionExposure(*target.Redact))
+			t.Row("this peer gets", "everything "+redactionExposure(t.Redaction(*target.Redact)))
 			peers = "other peers get"
 		}
 	}
 	if leavesCluster(v) {
-		t.Row(peers, "input, history, answers and files, "+redactionExposure(v.Redact))
+		t.Row(peers, "input, history, answers and files, "+redactionExposure(t.Redaction(v.Redact)))
 	}
-	redacts := func(target client.RouteTarget) bool { return !target.Local && *cmp.Or(target.Redact, &v.Redact) != "" }
+	redacts := func(target client.RouteTarget) bool {
+		return !target.Local && t.Redaction(*cmp.Or(target.Redact, &v.Redact)) != ""
+	}
 	if slices.ContainsFunc(v.Targets, redacts) {
 		t.Row("never redacted", "images and PDFs")
 	}

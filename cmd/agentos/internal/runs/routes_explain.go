@@ -221,7 +221,7 @@ func groupRows(t *cli.Table, candidates []client.Candidate) {
 func redactionRow(t *cli.Table, candidates []client.Candidate, policyID string) {
 	for _, c := range candidates {
 		if c.Chosen && slices.ContainsFunc(c.Reasons, func(r client.Reason) bool { return r.Check == "grant" }) {
-			t.Row("sent", redactionExposure(policyID))
+			t.Row("sent", redactionExposure(t.Redaction(policyID)))
 		}
 	}
 }

@@ -85,7 +85,7 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 	flags.BoolVar(&f.requireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
 	flags.DurationVar(&f.lostAfter, "lost-after", 0, "how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
 	flags.DurationVar(&f.maxHold, "max-hold", 0,
-		"how long a run that no peer has accepted waits while no target is reachable; 0 waits for its deadline")
+		"how long a run that no peer has accepted waits while no target is reachable, 1s to 24h; 0 waits for its deadline")
 	flags.StringVar(&f.onLost, "on-lost", "", "what happens to a run whose peer is lost: fail (the default) or replace")
 	return cmd
 }
