@@ -205,10 +205,7 @@ func (c *call) useOffer() error {
 		return c.result(index, err, http.StatusOK)
 	}
 
-	var found []string
-	if c.auth.Has(tenancy.TenantsAdmin) { // others may not read the tenant's routes
-		found = c.protectionWarnings(used.Route)
-	}
+	found := c.protectionWarnings(used.Route)
 	if used.Entry.Terms.Priced() || used.Entry.Announced != nil {
 		found = append(found, c.s.o.Offered.ReceiptWarnings(used.Entry.Organization)...)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/internal/redaction"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // routeWarnings returns everything that may be wrong with one route.
@@ -16,8 +17,14 @@ func (c *call) routeWarnings(route *placement.Route) []string {
 }
 
 // protectionWarnings says where routes don't protect data as their definitions suggest. Every
-// response that shows a route to an administrator has them.
+// response that shows a route has them.
 func (c *call) protectionWarnings(routes ...*placement.Route) []string {
+	found := c.s.o.Placement.OverlapWarnings(c.ctx(), c.auth.TenantID, routes...)
+	if len(found) > 0 && !c.auth.Has(tenancy.TenantsAdmin) { // others may not read the tenant's routes
+		found = []string{"Another route overlaps this one, so runs may leave without the redaction or the class limit " +
+			"that is shown. Ask an administrator to run 'agentos routes list'."}
+	}
+
 	var rulesets []string
 	for _, route := range routes {
 		for i := range route.Targets {
@@ -28,7 +35,6 @@ func (c *call) protectionWarnings(routes ...*placement.Route) []string {
 	}
 	slices.Sort(rulesets)
 
-	found := c.s.o.Placement.OverlapWarnings(c.ctx(), c.auth.TenantID, routes...)
 	for _, policyID := range slices.Compact(rulesets) {
 		found = append(found, c.redactionWarnings(policyID)...)
 	}
