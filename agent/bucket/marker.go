@@ -78,8 +78,21 @@ type marker struct {
 
 func markerName(n int) string { return fmt.Sprintf("marker-%d", n) }
 
-// newestMarker does an exponential search, and returns the zero value if there is no marker.
-func (s *Service) newestMarker(ctx context.Context) (m marker, err error) {
+// newestMarker returns the newest marker, or the zero value if there is none. If a copy replaces the
+// newest one during a search, the search can miss both, and a marker that follows its result would
+// never be read. So any other token than the expected one must be found twice in a row.
+func (s *Service) newestMarker(ctx context.Context, expected string) (marker, error) {
+	for {
+		m, err := s.searchMarkers(ctx)
+		if err != nil || m.token == expected {
+			return m, err
+		}
+		expected = m.token
+	}
+}
+
+// searchMarkers does one exponential search for the newest marker.
+func (s *Service) searchMarkers(ctx context.Context) (m marker, err error) {
 	advance := func(step int) bool {
 		before := m.n
 		err = s.request(ctx, func(ctx context.Context, c *client) error {
@@ -123,7 +136,7 @@ func (s *Service) checkOwner(ctx context.Context, mode checkMode) (v state, newe
 			v, err = s.state(ctx, storage.Read{Consistency: storage.Linearizable})
 		}
 		if err == nil {
-			newest, err = s.newestMarker(ctx)
+			newest, err = s.newestMarker(ctx, v.Last)
 		}
 		if v.Last != "" && mode != confirm { // revoked credentials are no sign of a copy
 			err = cmp.Or(err, newest.denied)
@@ -162,7 +175,7 @@ func (s *Service) writeMarker(ctx context.Context, v *state, newest marker) erro
 		if newest.token != o.Next {
 			n++
 			if err := c.Put(ctx, markerName(n), []byte(o.Next)); err != nil {
-				return fmt.Errorf("failed to read object %s: %w", markerName(n), err)
+				return fmt.Errorf("failed to write object %s: %w", markerName(n), err)
 			}
 		}
 		o.Last, o.Next = o.Next, ""

@@ -150,6 +150,26 @@ func TestBucket_ImageWithPendingMarker(t *testing.T) {
 	})
 }
 
+// A copy may write a marker, and remove the previous one, while its original searches for the newest.
+// The original must not then put its reply at a number that no search visits.
+func TestBucket_ImageWritesDuringSearch(t *testing.T) {
+	for second := 29; second < 37; second++ { // around the original's second search
+		t.Run(fmt.Sprint(second), func(t *testing.T) {
+			withBucket(t, func(w *world) {
+				fileID := w.uploadThree()
+				synctest.Wait()
+				restart := w.image()
+				w.store.Close()
+
+				original := restart(latency{afterGet: time.Second})
+				<-time.After(time.Duration(second)*time.Second + time.Second/2)
+				original.image()(latency{}).deleteFile(fileID)
+				w.wantObjects(2*afterGrace, 3)
+			})
+		})
+	}
+}
+
 // Restarts suspend nothing, rewrite nothing, and leave few markers.
 func TestBucket_Restarts(t *testing.T) {
 	withBucket(t, func(w *world) {
