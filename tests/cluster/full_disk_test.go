@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -157,6 +158,31 @@ func TestFullDisk_MoveToBucket(t *testing.T) {
 	files.verify(t, tn.Client)
 }
 
+// fillLeaderLast fills all disks without causing a change of leader. A full leader would hand over
+// to a follower of which it hasn't heard yet that it is full too.
+func fillLeaderLast(t *testing.T, c *harness.Cluster, disks []harness.Disk) {
+	t.Helper()
+	leader := slices.Index(c.Nodes, c.Leader(t))
+
+	for i, disk := range disks {
+		if i == leader {
+			continue
+		}
+		disk.FillTo(t, 0)
+
+		var got string
+		want := "Free disk space on " + c.Nodes[i].Name + " is below the minimum"
+		if !harness.Poll(bound, 100*time.Millisecond, func() bool {
+			got = string(c.Describe(t, leader).Body)
+			return strings.Contains(got, want)
+		}) {
+			t.Fatalf("got the status %s, want the warning %q", got, want)
+		}
+	}
+
+	disks[leader].FillTo(t, 0)
+}
+
 // TestFullDisk_NoByteLeft lets another program take all space of all three members. Backups and deletions
 // must still work.
 //
@@ -171,9 +197,7 @@ func TestFullDisk_NoByteLeft(t *testing.T) {
 	tn := harness.NewTenant(t, root, nil)
 	file := storeFiles(t, tn, 1)[0]
 	c.Equal(t)
-	for _, disk := range disks {
-		disk.FillTo(t, 0)
-	}
+	fillLeaderLast(t, c, disks)
 	awaitCreate(t, tn, 503, "on full disks")
 	saved := filepath.Join(t.TempDir(), "full.backup")
 	agentos(t, append([]string{"backup", "--out", saved}, adminFlags(t, c, 0)...)...)
