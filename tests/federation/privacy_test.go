@@ -67,6 +67,28 @@ func (e evidence) places(marker string) (found []string) {
 	return found
 }
 
+// withoutBlockHeaders joins the blocks of one of Pebble's write-ahead logs. Each begins with a header,
+// which may be in the middle of a marker.
+func withoutBlockHeaders(log []byte) (joined []byte) {
+	const (
+		blockBytes = 32 << 10
+		typeOffset = 6
+	)
+	headerBytes := []int{7, 11, 19} // for the chunk types 1 to 4, 5 to 8, and 9 to 12
+
+	for block := range slices.Chunk(log, blockBytes) {
+		if len(block) <= typeOffset {
+			break
+		}
+
+		if chunkType := block[typeOffset]; chunkType >= 1 && chunkType <= 12 {
+			header := min(headerBytes[(chunkType-1)/4], len(block))
+			joined = append(joined, block[header:]...)
+		}
+	}
+	return joined
+}
+
 // collect adds a node's log and files, and what its API says about a tenant and all of its runs.
 // The files of so young a node are its uncompressed write-ahead logs; the tests' controls prove
 // that markers are found in them.
@@ -87,6 +109,9 @@ func (e evidence) collect(t *testing.T, n *harness.Node, tenant *harness.Tenant)
 			var data []byte
 			data, err = os.ReadFile(path)
 			e.add("data directory", data)
+			if filepath.Ext(path) == ".log" {
+				e.add("data directory", withoutBlockHeaders(data))
+			}
 		}
 		if os.IsNotExist(err) { // the node has just deleted it
 			return nil
