@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -114,16 +115,22 @@ func TestSeededBugs_Lifecycle(t *testing.T) {
 			edited := harness.Overlay(t, b.edits)
 			form.RequireLong(t)
 			violation := regexp.MustCompile(`violated: .*(?:` + b.violates + `).*\n.*\n *seed: (\d+)`)
+			binary := compileLifecycle(t, root, edited)
 			find := func(cases string, env ...string) (report []string, output string) {
 				env = append(env, "AGENTOS_FAULTS=", "AGENTOS_TEST_SEED=1", "AGENTOS_LIFECYCLE_SHRINK=0")
-				out := harness.Command(t, 20*time.Minute, root, env, "go", "test", "-overlay", edited, "-vet=off",
-					"-tags=simulation", "-count=1", "-timeout=0", "-run", "^TestLifecycle$/^"+cases+"$", lifecyclePackage)
+				out := harness.Command(t, 20*time.Minute, filepath.Join(root, lifecyclePackage), env,
+					binary, "-test.run", "^TestLifecycle$/^"+cases+"$")
 				return violation.FindStringSubmatch(out.Stdout), out.Stdout + out.Stderr
 			}
-			if report, _ := find("pinned"); report != nil {
-				t.Log(strings.Join(strings.Fields(report[0]), " "))
-				return
+
+			// The pinned cases with the bug's own features are the most likely to find it.
+			for _, cases := range []string{"pinned$/^" + b.features + ",.*", "pinned"} {
+				if report, _ := find(cases); report != nil {
+					t.Log(strings.Join(strings.Fields(report[0]), " "))
+					return
+				}
 			}
+
 			report, output := find("random", "AGENTOS_LIFECYCLE_TIME=10m", "AGENTOS_LIFECYCLE_FEATURES="+b.features)
 			if report == nil {
 				t.Fatalf("neither the pinned cases nor random ones find the bug:\n%s", output)
@@ -131,4 +138,20 @@ func TestSeededBugs_Lifecycle(t *testing.T) {
 			t.Fatalf("no pinned case finds the bug; add {%q, %s} to pinnedCases in %s", b.features, report[1], lifecyclePackage)
 		})
 	}
+}
+
+// compileLifecycle builds the lifecycle test with an overlay, and returns the path of its binary.
+// Compiling takes far longer than a case, so this module's packages are not optimised.
+func compileLifecycle(t *testing.T, root, overlay string) string {
+	t.Helper()
+	binary := filepath.Join(t.TempDir(), "lifecycle.test")
+
+	built := harness.Command(t, 20*time.Minute, root, []string{"GOGC=400"}, "go", "test", "-c", "-o", binary,
+		"-overlay", overlay, "-vet=off", "-tags=simulation", "-gcflags=./...=-N -l -dwarf=false", "-ldflags=-s -w",
+		lifecyclePackage)
+	if built.Code != 0 {
+		t.Fatalf("build the lifecycle test: %s%s", built.Stdout, built.Stderr)
+	}
+
+	return binary
 }
