@@ -29,6 +29,7 @@ type splitter struct {
 	hasBody     bool // text has something that the path of headings doesn't
 	tables      []table
 	passages    []Passage
+	warnings    []string
 
 	elements, size int // see spend
 	done           <-chan struct{}
