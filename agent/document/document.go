@@ -50,18 +50,28 @@ type Passage struct {
 	Text    string
 }
 
-// Split converts a file into passages. charset, which may be empty, is the encoding of a text that
-// isn't Unicode and declares none. An error tells the file's owner why it can't be loaded.
-func Split(ctx context.Context, name string, content []byte, charset string) ([]Passage, error) {
-	return split(ctx, name, content, charset, 1)
+// Document is a converted file.
+type Document struct {
+	Passages []Passage
+	// Warnings tell the file's owner what the passages lack.
+	Warnings []string
 }
 
-// SplitUpload is Split for a node, whose memory all tenants share: with a quarter of the elements and text.
-func SplitUpload(ctx context.Context, name string, content []byte, charset string) ([]Passage, error) {
-	return split(ctx, name, content, charset, 4)
+// Options are the settings of a conversion.
+type Options struct {
+	// Charset is the encoding of a text that isn't Unicode and declares none.
+	Charset string
+	// Upload allows a quarter of the elements and text, for a node, whose memory all tenants share.
+	Upload bool
 }
 
-func split(ctx context.Context, name string, content []byte, charset string, divisor int) ([]Passage, error) {
+// Split converts a file into passages. An error tells the file's owner why it can't be loaded.
+func Split(ctx context.Context, name string, content []byte, o Options) (Document, error) {
+	divisor := 1
+	if o.Upload {
+		divisor = 4
+	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the conversion must take at most %v", timeout))
 	defer cancel()
 	s := &splitter{name: path.Base(name), done: ctx.Done(), maxElements: maxElements / divisor, maxOutput: maxOutput / divisor}
@@ -76,13 +86,13 @@ func split(ctx context.Context, name string, content []byte, charset string, div
 	case extension == ".docx", extension == ".docm", extension == ".dotx":
 		err = s.docx(content)
 	default:
-		err = s.textFile(extension, content, charset)
+		err = s.textFile(extension, content, o.Charset)
 	}
 	s.endSection()
 	if err = cmp.Or(context.Cause(ctx), s.err, err); err != nil {
-		return nil, err
+		return Document{}, err
 	}
-	return s.passages, nil
+	return Document{Passages: s.passages, Warnings: s.warnings}, nil
 }
 
 func (s *splitter) textFile(extension string, content []byte, charset string) error {

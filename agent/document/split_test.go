@@ -20,11 +20,11 @@ import (
 
 // split returns the passages with their sections, or the error. It packs the XML of a DOCX.
 func split(t *testing.T, name, content string) (all []string) {
-	passages, err := document.Split(t.Context(), name, pack(name, content), "")
+	converted, err := document.Split(t.Context(), name, pack(name, content), document.Options{})
 	if err != nil {
 		return []string{"error: " + err.Error()}
 	}
-	for _, p := range passages {
+	for _, p := range converted.Passages {
 		all = append(all, "@"+p.Section+"\n"+p.Text)
 	}
 	return all
@@ -110,8 +110,8 @@ func TestSplit_refuses(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if got, err := document.Split(ctx, "a.md", []byte("x"), ""); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %q and %v, want the context's error", got, err)
+	if got, err := document.Split(ctx, "a.md", []byte("x"), document.Options{}); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v and %v, want the context's error", got, err)
 	}
 }
 
@@ -172,7 +172,7 @@ func TestSplit_linear(t *testing.T) {
 				content := pack(name, numbered(part, n)+"x")
 				runtime.ReadMemStats(&before)
 				start := time.Now()
-				_, _ = document.Split(t.Context(), name, content, "")
+				_, _ = document.Split(t.Context(), name, content, document.Options{})
 				runtime.ReadMemStats(&after)
 				return after.TotalAlloc - before.TotalAlloc, time.Since(start)
 			}
@@ -193,9 +193,9 @@ func FuzzSplit(f *testing.F) {
 	f.Fuzz(func(t *testing.T, part string, times uint16) {
 		text := strings.Repeat(part[:min(len(part), 200)], int(times%1024))
 		for _, name := range []string{"a.txt", "a.md", "a.html", "a.csv", "xml.docx"} {
-			passages, err := document.Split(t.Context(), name, pack(name, text), "")
+			converted, err := document.Split(t.Context(), name, pack(name, text), document.Options{})
 			var all strings.Builder
-			for _, p := range passages {
+			for _, p := range converted.Passages {
 				if all.WriteString(p.Text); len(p.Text) > 2048 || p.Text == "" || !utf8.ValidString(p.Text+p.Section) {
 					t.Fatalf("%s: got %d bytes, want 1 to 2048 of UTF-8: %q", name, len(p.Text), p.Text)
 				}

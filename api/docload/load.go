@@ -51,19 +51,26 @@ type Load struct {
 	Report
 }
 
-// Report is the result of a load. All but Files and Skipped count passages.
+// Report is the result of a load. Written, Unchanged and Deleted count passages.
 type Report struct {
 	Files     int           `json:"files"`
 	Written   int           `json:"written"`
 	Unchanged int           `json:"unchanged"`
 	Deleted   int           `json:"deleted"`
 	Skipped   []SkippedFile `json:"skipped"`
+	Warnings  []Warning     `json:"warnings,omitempty"`
+}
+
+// Warning says what the passages of a loaded file lack.
+type Warning struct {
+	Source  string `json:"source"`
+	Message string `json:"message"`
 }
 
 // File is a document. Storing one without passages deletes it.
 type File struct {
-	Source   string // its relative path, with slashes
-	Passages []document.Passage
+	Source string // its relative path, with slashes
+	document.Document
 }
 
 // SkippedFile is a file that can't be loaded.
@@ -207,6 +214,11 @@ func (l *Load) Store(ctx context.Context, api API, documents []File) error {
 	write, surplus, err := l.changes(ctx, api, documents)
 	if err != nil {
 		return err
+	}
+	for _, d := range documents {
+		for _, message := range d.Warnings {
+			l.Warnings = append(l.Warnings, Warning{Source: d.Source, Message: message})
+		}
 	}
 	if l.Planned != nil {
 		l.Planned(len(write) + len(surplus))

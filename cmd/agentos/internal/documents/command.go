@@ -142,6 +142,9 @@ func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []d
 	defer func() { bar.Clear() }()
 	l.Progress = func(done int, what string) { bar.Show(done, cli.Escape(what)) }
 	l.Planned = func(changes int) {
+		for _, w := range l.Warnings {
+			a.Say("warning: %s: %s", cli.Escape(w.Source), cli.Escape(w.Message))
+		}
 		for _, source := range slices.Sorted(maps.Keys(l.Outdated)) {
 			a.Say("warning: searches still return the previously loaded content of %s", cli.Escape(source))
 		}

@@ -72,7 +72,7 @@ func (l *load) readDirectory(
 		case seen[d.Source] || !utf8.ValidString(d.Source):
 			err = unloadable("the file name is not valid UTF-8, or conflicts with another file name")
 		default:
-			d.Passages, err = document.Split(ctx, d.Source, content, l.charset)
+			d.Document, err = document.Split(ctx, d.Source, content, document.Options{Charset: l.charset})
 		}
 		if errors.Is(err, file.ErrCharset) {
 			err = fmt.Errorf("%w; add --charset, such as --charset windows-1251", err)

@@ -77,7 +77,7 @@ func convert(ctx context.Context, uploads []ui.Upload, charset string) (files []
 	total := 0
 	for _, u := range uploads {
 		f := docload.File{Source: norm.NFC.String(strings.ToValidUTF8(u.Name, "\ufffd"))}
-		f.Passages, err = document.SplitUpload(ctx, f.Source, u.Content, charset)
+		f.Document, err = document.Split(ctx, f.Source, u.Content, document.Options{Charset: charset, Upload: true})
 		switch total += len(f.Passages); {
 		case errors.Is(err, file.ErrCharset):
 			return nil, fault.Invalid("charset", "%s: %v. You must name its encoding.", f.Source, err)
@@ -102,6 +102,9 @@ func store(q *ui.Request, namespace string, files []docload.File) error {
 		return fault.New(f.Code, "%s Passages written so far: %d. Upload again to resume.", f.Message, l.Written).Because(err)
 	}
 	notes := []string{fmt.Sprintf("Uploaded. Passages: %d written, %d unchanged, %d deleted.", l.Written, l.Unchanged, l.Deleted)}
+	for _, w := range l.Warnings {
+		notes = append(notes, w.Source+": "+w.Message+".")
+	}
 	for _, source := range slices.Sorted(maps.Keys(l.Namesakes)) {
 		notes = append(notes, "Another "+source+" was loaded with metadata. It stays, and filtered searches find only that one.")
 	}
