@@ -177,7 +177,7 @@ coding-clients: build
 	AGENTOS_TEST_CODING=1 $(TEST_BINARY) $(GO) test -count=1 -v -run TestCoding ./tests/clients
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades releases cluster onenode federation network suites browser clients programs openapi kubernetes race race-packages macos
+PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades releases cluster onenode federation network suites browser clients programs openapi libreoffice kubernetes race race-packages macos
 
 # These measure delays, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting
@@ -192,7 +192,7 @@ GREP_TESTS   = grep -rE --include='*_test.go' --exclude-dir=node_modules
 RANDOMIZED = $(patsubst %/,./%,$(sort $(dir $(shell $(GREP_TESTS) -l --exclude-dir=tests '"(pgregory.net/rapid|.*/tests/(seed|form))"' *))))
 
 part.alone        = -p 1 -run '$(ALONE)' ./tests/cluster ./tests/desk
-part.packages     = -skip '$(LIFECYCLE)' $(filter-out ./storage/replica,$(RANDOMIZED))
+part.packages     = -skip '$(LIFECYCLE)|TestLibreOffice' $(filter-out ./storage/replica,$(RANDOMIZED))
 part.store        = -skip TestMutants ./storage/replica
 part.mutants      = -run TestMutants ./storage/replica
 part.lifecycle    = -p 1 -run '$(LIFECYCLE)|TestSeededBugs_Lifecycle' ./node/internal/lifecycle ./tests/cluster
@@ -211,6 +211,7 @@ part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk model
 part.browser      = ./tests/browser
 part.clients      = ./tests/clients
 part.programs     = -skip 'TestKubernetes_APIServer|TestGitHub' $(PROGRAMS:%=./tests/%)
+part.libreoffice  = -run TestLibreOffice ./agent/document
 part.openapi      = -run TestGitHub ./tests/rest
 part.kubernetes   = -run TestKubernetes_ ./tests/deploy
 part.race         = -p 1 -run 'TestCluster_|TestKill_Leader|TestDesk|TestFaults_UnderWay|TestChat' $(addprefix ./tests/,cluster desk federation models)

@@ -8,18 +8,72 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/net/html"
 )
 
-// wordReader translates WordprocessingML (ECMA-376, part 1) into a tree of HTML elements.
+// maxToken is the size of the largest XML token. Attributes take many times their size in memory.
+const maxToken = 4 << 20
+
+var (
+	// wordParts are the parts of a DOCX, each after those that it refers to. Word for the web calls the
+	// main part document2.xml.
+	wordParts = strings.Fields("docProps/core word/styles word/numbering word/footnotes word/endnotes word/document word/document2")
+	// unreadContent names the elements whose content is in another part or format.
+	unreadContent = map[string]string{
+		"pic": "pictures", "imagedata": "pictures", "chart": "charts", "relIds": "SmartArt diagrams",
+		"OLEObject": "embedded objects", "oleObj": "embedded objects", "control": "ActiveX controls",
+		"altChunk": "inserted documents", "subDoc": "inserted documents",
+	}
+	// drawnField matches the fields that Word displays without storing their result.
+	drawnField = regexp.MustCompile(`(?i)^\s*(EQ|SYMBOL|LISTNUM|AUTONUM(?:LGL|OUT)?)\b`)
+)
+
+// wordReader translates WordprocessingML and the text of DrawingML (ECMA-376, part 1) into a tree of
+// HTML elements.
 type wordReader struct {
-	s      *splitter
-	styles map[string]*html.Node // by ID; Data is the tag that the style gives a paragraph
-	notes  map[string]*html.Node // by the name and ID of their reference
+	s *splitter
+	// extend, if set, sees each element first. It returns the node for the element's content, or nil.
+	extend func(e xml.StartElement, n *html.Node) *html.Node
+
+	styles    map[string]*wordFormat // by ID
+	notes     map[string]string      // by the name and ID of their reference
+	numbering wordNumbering
+	field     formField
+}
+
+// wordScope is what applies within an open element.
+type wordScope struct {
+	name, id   string
+	node       *html.Node  // gets the content
+	row        *html.Node  // the enclosing row
+	format     *wordFormat // gets the properties
+	paragraph  *wordParagraph
+	inFormula  bool
+	isExcluded bool
+}
+
+type wordParagraph struct {
+	format, mark wordFormat // of the paragraph, and of the character that ends it
+	textBoxes    []*html.Node
+}
+
+// formField is a check box or a drop-down list of Word's legacy forms.
+type formField struct {
+	ticked  bool
+	skipped int // the entries before the selected entry
+}
+
+func newWordReader(s *splitter) *wordReader {
+	return &wordReader{
+		s:         s,
+		styles:    make(map[string]*wordFormat),
+		notes:     make(map[string]string),
+		numbering: newWordNumbering(s),
+	}
 }
 
 func (s *splitter) docx(content []byte) error {
@@ -30,131 +84,297 @@ func (s *splitter) docx(content []byte) error {
 	if err != nil {
 		return fmt.Errorf("the DOCX file is damaged: %w", err)
 	}
-	w, root := wordReader{s, make(map[string]*html.Node), make(map[string]*html.Node)}, new(html.Node)
-	// Word for the web calls the main part document2.xml.
-	for _, name := range []string{"docProps/core", "word/styles", "word/footnotes", "word/endnotes", "word/document", "word/document2"} {
+
+	w := newWordReader(s)
+	root := new(html.Node)
+	for _, name := range wordParts {
 		i := slices.IndexFunc(archive.File, func(f *zip.File) bool { return f.Name == name+".xml" })
 		if i < 0 {
 			continue
-		}
-		if archive.File[i].UncompressedSize64 > maxMarkup { // package zip reads no more than is declared
-			return fmt.Errorf("%s.xml must be at most %d MiB when decompressed", name, maxMarkup>>20)
 		}
 		if err := w.read(archive.File[i], root); err != nil {
 			return fmt.Errorf("the DOCX file is damaged: %s.xml: %w", name, err)
 		}
 	}
+
 	s.render(root)
 	return s.requireText("the DOCX file has no text; scanned pages need OCR first")
 }
 
-func (w wordReader) read(part *zip.File, root *html.Node) error {
+// read appends the paragraphs and tables of a part to root.
+func (w *wordReader) read(part *zip.File, root *html.Node) error {
+	if part.UncompressedSize64 > maxMarkup { // package zip reads no more than is declared
+		w.s.err = fmt.Errorf("%s must be at most %d MiB when decompressed", part.Name, maxMarkup>>20)
+		return w.s.err
+	}
 	content, err := part.Open()
 	if err != nil {
 		return err
 	}
 	defer content.Close()
+
+	w.numbering.restart()
 	limited := &io.LimitedReader{R: content}
-	decoder, open, inText := xml.NewDecoder(limited), []*html.Node{root}, false
+	decoder := xml.NewDecoder(limited)
+	open := []wordScope{{node: root, row: new(html.Node), format: new(wordFormat)}}
 	for w.s.spend(0, 0) {
-		limited.N = 4 << 20 // for each token: attributes take many times their size in memory
+		limited.N = maxToken
 		token, err := decoder.Token()
 		if errors.Is(err, io.EOF) && limited.N > 0 {
 			break
 		} else if err != nil {
 			return err
 		}
+
+		scope := open[len(open)-1]
 		switch t := token.(type) {
 		case xml.StartElement:
 			if len(open) > maxDepth || len(t.Attr) > maxDepth {
 				return fmt.Errorf("elements must be nested at most %d deep, with at most as many attributes", maxDepth)
 			}
-			open, inText = append(open, w.element(t, open[len(open)-1])), t.Name.Local == "t" || t.Name.Local == "title"
+			open = append(open, w.start(t, scope))
 		case xml.EndElement:
-			open, inText = open[:len(open)-1], false
+			open = open[:len(open)-1]
+			w.end(scope)
 		case xml.CharData:
-			if inText {
-				w.add(open[len(open)-1], html.TextNode, string(t))
+			if scope.name == "t" || scope.name == "title" {
+				w.addText(scope, string(t))
+			} else if scope.name == "instrText" {
+				w.checkField(string(t))
 			}
 		}
 	}
 	return nil
 }
 
-func (w wordReader) add(parent *html.Node, kind html.NodeType, data string) *html.Node {
+func (w *wordReader) add(parent *html.Node, kind html.NodeType, data string) *html.Node {
 	w.s.spend(1, len(data))
 	parent.AppendChild(&html.Node{Type: kind, Data: data})
 	return parent.LastChild
 }
 
-// element returns the node that gets the content of an element within n.
-func (w wordReader) element(e xml.StartElement, n *html.Node) *html.Node {
-	switch name := e.Name.Local; name {
-	case "p", "r", "tr", "title":
-		return w.add(n, html.ElementNode, name)
-	case "tbl":
-		return w.add(w.add(n, html.ElementNode, "table"), html.ElementNode, "tbody")
-	case "tc":
-		if n.PrevSibling == nil && n.FirstChild != nil { // several columns: not a frame around text
-			return w.add(n, html.ElementNode, "th")
-		}
-		return w.add(n, html.ElementNode, "td")
-	case "br", "cr":
-		w.add(n, html.ElementNode, "br")
-	case "tab", "ptab":
-		w.add(n, html.TextNode, " ")
-	case "noBreakHyphen":
-		w.add(n, html.TextNode, "-")
-	case "del", "moveFrom", "pPrChange", "rPrChange", "tcPrChange", "Fallback", "rt", "docDefaults":
-		return new(html.Node) // outside the tree
-	case "style":
-		n = w.add(&html.Node{Data: "style"}, html.ElementNode, "p")
-		w.styles[xmlAttribute(e, "styleId")] = n
-	case "footnote", "endnote":
-		n = w.add(new(html.Node), html.ElementNode, "p")
-		w.notes[name+"Reference"+xmlAttribute(e, "id")] = n
-	case "footnoteReference", "endnoteReference":
-		if id := name + xmlAttribute(e, "id"); w.notes[id] != nil {
-			w.add(n, html.TextNode, " ["+oneLine(string(appendText(nil, w.notes[id])))+"]")
-			delete(w.notes, id)
-		}
-	default:
-		w.property(n, name, xmlAttribute(e, "val"))
+// addText adds the text of a run as it is displayed.
+func (w *wordReader) addText(scope wordScope, text string) {
+	format := w.runFormat(scope)
+	if isOn(format.hidden) {
+		return
 	}
-	return n
+
+	text = w.s.inFont(format.fontOf(text), text)
+	n := w.add(scope.node, html.TextNode, text)
+	if m := format.marks(); m != "" {
+		setAttribute(n, marksKey, string(m))
+	}
 }
 
-// property applies a property to a style, a paragraph, a run or a cell. The names of built-in styles
-// are English in every language, unlike their IDs.
-func (w wordReader) property(n *html.Node, name, value string) {
-	lower, hidden := strings.ToLower(value), html.Attribute{Key: "hidden", Val: "1"}
-	isStyle := n.Parent != nil && n.Parent.Data == "style"
-	level, err := strconv.Atoi(strings.TrimPrefix(lower, "heading "))
+// start returns the scope of an element within outer. The scope has no name if its end needs no action.
+func (w *wordReader) start(e xml.StartElement, outer wordScope) wordScope {
+	scope := outer
+	scope.name = ""
+	if outer.isExcluded || isInvisible(outer.row) {
+		return scope
+	}
+	if w.extend != nil {
+		if n := w.extend(e, outer.node); n != nil {
+			scope.node = n
+			return scope
+		}
+	}
+
+	scope.name = e.Name.Local
+	scope.inFormula = scope.inFormula || scope.name == "oMath"
+	if tag := officeMath[scope.name]; scope.inFormula && tag != "" {
+		scope.node = w.add(outer.node, html.ElementNode, tag)
+		if sign, ok := officeMathDefaults[scope.name]; ok {
+			setAttribute(scope.node, sign.Key, sign.Val)
+		}
+		return scope
+	}
+
+	switch scope.name {
+	case "p":
+		scope.node = w.add(outer.node, html.ElementNode, "p")
+		scope.paragraph = new(wordParagraph)
+		scope.format = &scope.paragraph.format
+	case "r", "fld", "ctrlPr", "sdtPr", "sdtEndPr":
+		scope.format = new(wordFormat)
+	case "rPr":
+		if outer.name == "pPr" && scope.paragraph != nil {
+			scope.format = &scope.paragraph.mark
+		}
+		scope.format.set(e)
+	case "title":
+		scope.node = w.add(outer.node, html.ElementNode, "title")
+	case "tbl":
+		scope.node = w.add(w.add(outer.node, html.ElementNode, "table"), html.ElementNode, "tbody")
+	case "tr":
+		scope.node = w.add(outer.node, html.ElementNode, "tr")
+		scope.row = scope.node
+	case "tc":
+		scope.node = w.addCell(e, outer.node)
+	case "txbxContent":
+		scope.isExcluded = isOn(w.runFormat(outer).hidden)
+		if scope.paragraph != nil && w.s.spend(1, 0) { // its anchor can be within a word
+			scope.node = &html.Node{Type: html.ElementNode, Data: "div"}
+			scope.paragraph.textBoxes = append(scope.paragraph.textBoxes, scope.node)
+		}
+	case "del", "moveFrom":
+		scope.isExcluded = true
+		if outer.name == "trPr" {
+			setAttribute(scope.row, hiddenKey, "1")
+		} else if outer.name == "rPr" {
+			scope.format.hidden = "1"
+		}
+	case "pPrChange", "rPrChange", "tcPrChange", "trPrChange", "sectPr", "Fallback", "rt", "docDefaults", "lstStyle",
+		"endParaRPr", "tabs", "tabLst":
+		scope.isExcluded = true
+	case "style":
+		scope.format = new(wordFormat)
+		if id := xmlAttribute(e, "styleId"); id != "" && w.s.spend(2, len(id)) {
+			w.styles[id] = scope.format
+		}
+	case "footnote", "endnote":
+		scope.node = w.add(new(html.Node), html.ElementNode, "div")
+		scope.id = scope.name + "Reference" + xmlAttribute(e, "id")
+	default:
+		if scope.inFormula {
+			setMathProperty(scope.node, outer.name, scope.name, xmlAttribute(e, "val"))
+		}
+		scope.format.set(e)
+		w.numbering.define(e, outer.name)
+		w.setTableProperty(e, scope.node)
+		w.addInline(e, scope)
+	}
+	return scope
+}
+
+func (w *wordReader) end(scope wordScope) {
 	switch {
-	case len(n.Attr) > 2: // repeated properties
-	case name == "gridSpan":
-		n.Attr = append(n.Attr, html.Attribute{Key: "colspan", Val: strconv.Itoa(level)})
-	case name == "vMerge" && cmp.Or(value, "continue") == "continue":
-		n.Attr = append(n.Attr, html.Attribute{Key: name, Val: "1"})
-	case name == "vanish" && (is(n, "r") || isStyle) && value != "0" && value != "false" && value != "off",
-		(name == "rStyle" && is(n, "r") || name == "pStyle") && w.styles[value] != nil && slices.Contains(w.styles[value].Attr, hidden):
-		n.Attr = append(n.Attr, hidden)
-	case !is(n, "p", "li") && !isHeading(n):
-	case name == "name" && lower == "title":
-		n.Data = "h1"
-	case name == "name" && strings.HasPrefix(lower, "toc "):
-		n.Data = "nav"
-	case name == "name" && strings.HasPrefix(lower, "heading ") && level > 0:
-		n.Data = fmt.Sprint("h", min(level, 5)+1)
-	case name == "outlineLvl" && level == 9 && isHeading(n) && n.Data != "h1": // body text
-		n.Data = "p"
-	case name == "outlineLvl" && err == nil && level >= 0 && level < 9 && n.Data != "h1":
-		n.Data = fmt.Sprint("h", min(level+2, 6))
-	case n.Data != "p":
-	case w.styles[value] != nil && (name == "pStyle" || name == "basedOn" && w.styles[value].Data != "h1"):
-		n.Data = w.styles[value].Data
-	case name == "numId" && level > 0:
+	case scope.name == "p":
+		w.endParagraph(scope.paragraph, scope.node)
+	case scope.name == "footnote", scope.name == "endnote":
+		w.notes[scope.id] = oneLine(textOf(scope.node, ""))
+	case scope.name == "checkBox":
+		w.addText(scope, " "+checkbox(w.field.ticked)+" ")
+	case scope.inFormula && officeMath[scope.name] != "":
+		if scope.name == "rad" {
+			moveDegree(scope.node)
+		}
+		w.s.linearize(scope.node)
+	}
+}
+
+// endParagraph gives a paragraph its tag and its number, and puts its text boxes after it.
+func (w *wordReader) endParagraph(p *wordParagraph, n *html.Node) {
+	for _, box := range p.textBoxes {
+		n.Parent.AppendChild(box)
+	}
+
+	format := w.withStyles(p.format)
+	isEmpty := n.FirstChild == nil
+	if isEmpty && isOn(cmp.Or(p.mark.hidden, format.hidden)) { // a deleted or hidden paragraph isn't counted
+		return
+	}
+
+	marker := w.numbering.marker(format, isEmpty)
+	n.Data = cmp.Or(format.tag, "p")
+	if marker != "" && n.Data == "p" {
 		n.Data = "li"
+	}
+	if marker != "" && marker != bullet && w.s.spend(0, len(marker)) {
+		setAttribute(n, markerKey, marker)
+	}
+}
+
+// addInline adds what an element within a run stands for.
+func (w *wordReader) addInline(e xml.StartElement, scope wordScope) {
+	value := xmlAttribute(e, "val")
+	switch name := scope.name; name {
+	case "br", "cr":
+		w.add(scope.node, html.ElementNode, "br")
+	case "tab", "ptab":
+		w.addText(scope, " ")
+	case "noBreakHyphen":
+		w.addText(scope, "-")
+	case "sym":
+		w.addSymbol(e, scope)
+	case "textpath": // WordArt
+		w.addText(scope, " "+xmlAttribute(e, "string")+" ")
+	case "footnoteReference", "endnoteReference":
+		if note := w.notes[name+xmlAttribute(e, "id")]; note != "" {
+			format := *scope.format
+			format.script, format.position, format.font = "baseline", "0", "text"
+			scope.format = &format
+			w.addText(scope, " ["+note+"]")
+		}
+	case "fldSimple":
+		w.checkField(xmlAttribute(e, "instr"))
+	case "checkBox", "ddList":
+		w.field = formField{}
+	case "default", "checked":
+		w.field.ticked = isOn(cmp.Or(value, "1"))
+	case "result":
+		w.field.skipped = integerOr(value, 0)
+	case "listEntry":
+		if w.field.skipped == 0 {
+			w.addText(scope, " "+value+" ")
+		}
+		w.field.skipped--
+	default:
+		if what := unreadContent[name]; what != "" {
+			w.s.warn("%s are left out", what)
+			w.addText(scope, " ")
+		}
+	}
+}
+
+func (w *wordReader) addSymbol(e xml.StartElement, scope wordScope) {
+	var code rune
+	if _, err := fmt.Sscanf(xmlAttribute(e, "char"), "%x", &code); err != nil || code < ' ' {
+		return
+	}
+
+	format := *scope.format
+	format.font = xmlAttribute(e, "font")
+	scope.format = &format
+	w.addText(scope, string(code))
+}
+
+func (w *wordReader) checkField(instruction string) {
+	if field := drawnField.FindStringSubmatch(instruction); field != nil {
+		w.s.warn("%s fields are left out", strings.ToUpper(field[1]))
+	}
+}
+
+func (w *wordReader) addCell(e xml.StartElement, row *html.Node) *html.Node {
+	if isOn(xmlAttribute(e, "hMerge")) || isOn(xmlAttribute(e, "vMerge")) { // DrawingML also has the covered cells
+		return new(html.Node)
+	}
+
+	tag := "td"
+	if row.PrevSibling == nil && row.FirstChild != nil { // several columns: not a frame around text
+		tag = "th"
+	}
+
+	cell := w.add(row, html.ElementNode, tag)
+	if columns := xmlAttribute(e, "gridSpan"); columns != "" {
+		setAttribute(cell, "colspan", columns)
+	}
+	if rows := xmlAttribute(e, "rowSpan"); rows != "" {
+		setAttribute(cell, "rowspan", rows)
+	}
+	return cell
+}
+
+// setTableProperty applies a property to a row or a cell.
+func (w *wordReader) setTableProperty(e xml.StartElement, n *html.Node) {
+	switch name, value := e.Name.Local, xmlAttribute(e, "val"); {
+	case name == "gridSpan":
+		setAttribute(n, "colspan", value)
+	case name == "vMerge" && value != "restart":
+		setAttribute(n, mergedUpKey, "1")
+	case name == "gridBefore" && is(n, "tr") && integerOr(value, 0) > 0:
+		setAttribute(w.add(n, html.ElementNode, "td"), "colspan", value)
 	}
 }
 

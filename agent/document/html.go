@@ -3,20 +3,20 @@ package document
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+	"unicode"
 
 	"golang.org/x/net/html"
 )
 
+// inertPrefix turns a formatting tag into a tag that the parser doesn't know.
+const inertPrefix = "inert-"
+
 var (
 	formattingTags = strings.Fields("a b big code em font i nobr s small strike strong tt u")
-	invisibleTags  = strings.Fields("script style template noscript noembed noframes iframe svg nav select datalist rp title")
-	blockTags      = strings.Fields("address article aside blockquote caption center dd details div dl dt fieldset figcaption " +
-		"figure footer form h1 h2 h3 h4 h5 h6 header hr legend li main ol p pre section summary table td th tr ul")
-	hiddenStyle = regexp.MustCompile(`(?i)display\s*:\s*none|visibility\s*:\s*hidden`)
+	usedAttributes = strings.Fields("alt aria-checked checked class close colspan face hidden id linethickness open " +
+		"reversed rowspan selected separators start style type value")
 )
 
 // boundedReader ends its input once a limit is exceeded.
@@ -34,195 +34,166 @@ func (r boundedReader) Read(p []byte) (int, error) {
 }
 
 func (s *splitter) html(source string) error {
-	root, err := html.Parse(boundedReader{strings.NewReader(s.simplify(source)), s})
+	page := htmlPage{s: s, sheet: s.styleSheetOf(source)}
+	root, err := html.Parse(boundedReader{strings.NewReader(page.simplify(source)), s})
+	if err != nil { // misplaced end tags leave the kept formatting elements open
+		s.warn("the styles of formatting tags such as <font> are ignored, because the tags are nested wrongly")
+		page = htmlPage{s: s, sheet: page.sheet, dropsStyled: true}
+		root, err = html.Parse(boundedReader{strings.NewReader(page.simplify(source)), s})
+	}
 	if err != nil {
 		return fmt.Errorf("HTML must be nested at most %d elements deep", maxDepth)
 	}
+
+	page.displayChildren(root, inherited{})
 	s.render(root)
 	return nil
 }
 
-// simplify counts the elements of a page before its tree is built. It drops unused attributes, and
-// formatting tags: the parser copies each unclosed one into every later paragraph.
-func (s *splitter) simplify(source string) string {
-	var out strings.Builder
-	hiddenTag, tokens, inRawText := "", 0, false
-	for z := html.NewTokenizer(strings.NewReader(source)); z.Next() != html.ErrorToken && s.spend(1, 0); {
-		t := z.Token()
-		hidden := slices.ContainsFunc(t.Attr, func(a html.Attribute) bool {
-			return a.Key == "hidden" && a.Val != "until-found" || a.Key == "style" && hiddenStyle.MatchString(a.Val)
-		})
-		t.Attr = slices.DeleteFunc(t.Attr, func(a html.Attribute) bool {
-			return !slices.Contains([]string{"colspan", "rowspan", "start", "alt"}, a.Key)
-		})
-		if hidden {
-			t.Attr = []html.Attribute{{Key: "hidden", Val: "1"}}
+// htmlPage prepares a page for the renderer.
+type htmlPage struct {
+	s     *splitter
+	sheet *styleSheet
+
+	formatting  map[string][]bool // by tag, whether each open formatting element was kept
+	dropsStyled bool
+	strikes     int // open s and strike elements
+
+	path      [][]string // for styleSheet.styleOf
+	lastDigit *html.Node // the element of the preceding text, if that ends with a digit
+}
+
+// styleSheetOf reads the style elements of a page.
+func (s *splitter) styleSheetOf(source string) *styleSheet {
+	sheet := &styleSheet{s: s, rules: make(map[string][]*cssRule), names: make(map[string]bool)}
+	for z := html.NewTokenizer(strings.NewReader(source)); s.spend(0, 0); {
+		kind := z.Next()
+		if kind == html.ErrorToken {
+			break
+		} else if kind == html.SelfClosingTagToken {
+			z.NextIsNotRawText()
+		} else if kind != html.StartTagToken {
+			continue
 		}
+
+		switch n := elementOf(z.Token()); {
+		case n.Data == "script", hasAttribute(n, "onclick"):
+			sheet.isDynamic = true
+		case n.Data == "link" && strings.EqualFold(attribute(n, "rel"), "stylesheet"):
+			sheet.isDynamic = true
+			sheet.isLinked = true
+		case n.Data == "style" && z.Next() == html.TextToken:
+			sheet.parse(string(z.Text()), attribute(n, "media"))
+		}
+	}
+	return sheet
+}
+
+func elementOf(t html.Token) *html.Node {
+	return &html.Node{Type: html.ElementNode, Data: t.Data, Attr: t.Attr}
+}
+
+// simplify counts the elements of a page before its tree is built. It drops unused attributes, and
+// replaces formatting tags: the parser copies each unclosed one into every later paragraph.
+func (p *htmlPage) simplify(source string) string {
+	p.formatting = make(map[string][]bool)
+
+	var out strings.Builder
+	tokens := 0
+	inRawText := false
+	var afterDigit, atLink, isLink bool
+	for z := html.NewTokenizer(strings.NewReader(source)); z.Next() != html.ErrorToken && p.s.spend(1, 0); {
+		t := z.Token()
+		if t.Type == html.StartTagToken && t.Data == "a" {
+			isLink = hasAttribute(elementOf(t), "href") // unlike a bookmark
+		}
+		t.Attr = slices.DeleteFunc(t.Attr, func(a html.Attribute) bool {
+			return !slices.Contains(usedAttributes, a.Key) || a == html.Attribute{Key: hiddenKey, Val: "until-found"}
+		})
+		t.Attr = t.Attr[:min(len(t.Attr), len(usedAttributes))]
+
 		// The parser joins adjacent texts in quadratic time, so empty nodes separate them.
-		if tokens++; t.Type == html.TextToken && tokens > 64 && !inRawText {
-			if out.WriteString("<!---->"); strings.TrimSpace(t.Data) != "" {
-				out.WriteString("<wbr>")
+		tokens++
+		if t.Type == html.TextToken && tokens > 64 && !inRawText {
+			out.WriteString("<!---->")
+			if strings.TrimSpace(t.Data) != "" {
+				out.WriteString("<wbr/>")
 				tokens = 0
 			}
 		}
 		inRawText = t.Type == html.StartTagToken && slices.Contains([]string{"title", "textarea", "xmp", "plaintext"}, t.Data)
+
+		// A linked number, such as a footnote's, stands out from the digits beside it.
+		if t.Type == html.TextToken {
+			if afterDigit && atLink && isAlphanumeric(firstRune(t.Data)) {
+				out.WriteString("<wbr " + apartKey + "/>")
+			}
+			afterDigit = unicode.IsDigit(lastRune(t.Data))
+			atLink = false
+		} else if t.Data == "a" || inRawText {
+			atLink = isLink && !inRawText
+		}
+
 		switch {
 		case t.Type == html.CommentToken:
 		case t.Type == html.SelfClosingTagToken && slices.Contains(invisibleTags, t.Data): // XHTML
 			z.NextIsNotRawText()
 		case t.Type == html.TextToken || !slices.Contains(formattingTags, t.Data):
 			out.WriteString(t.String())
-		case hidden && hiddenTag == "" && t.Type == html.StartTagToken:
-			hiddenTag = t.Data
-			out.WriteString("<span hidden=1>")
-		case t.Type == html.EndTagToken && t.Data == hiddenTag:
-			hiddenTag = ""
-			out.WriteString("</span>")
+		case t.Type == html.StartTagToken:
+			out.WriteString(p.openFormatting(t))
+		case t.Type == html.EndTagToken:
+			out.WriteString(p.closeFormatting(t.Data))
 		}
 	}
 	return out.String()
 }
 
-func attribute(n *html.Node, key string) string {
-	if i := slices.IndexFunc(n.Attr, func(a html.Attribute) bool { return a.Key == key }); i >= 0 {
-		return n.Attr[i].Val
+// openFormatting returns what replaces the start tag of a formatting element. Only the outermost
+// strike remains a formatting element, so that it extends over paragraphs as it does in a browser.
+func (p *htmlPage) openFormatting(t html.Token) (markup string) {
+	if t.Data == "a" || len(p.formatting[t.Data]) == maxMarks { // the end tag is missing
+		markup = p.closeFormatting(t.Data)
 	}
-	return ""
-}
-
-// number returns a numeric attribute, whose default is 1.
-func number(n *html.Node, key string) int {
-	value, _ := strconv.Atoi(attribute(n, key))
-	return min(max(value, 1), 1<<16)
-}
-
-func is(n *html.Node, tags ...string) bool {
-	return n.Type == html.ElementNode && slices.Contains(tags, n.Data)
-}
-
-func isHeading(n *html.Node) bool { return is(n, "h1", "h2", "h3", "h4", "h5", "h6") }
-
-func isInvisible(n *html.Node) bool { return is(n, invisibleTags...) || attribute(n, "hidden") != "" }
-
-// appendText appends the visible text in and below n.
-func appendText(text []byte, n *html.Node) []byte {
-	switch {
-	case n.Type == html.TextNode:
-		return append(text, strings.ReplaceAll(n.Data, "\u00ad", "")...) // soft hyphens
-	case isInvisible(n):
-		return text
-	case is(n, "img"):
-		return append(text, " "+attribute(n, "alt")+" "...)
-	case is(n, "br"):
-		return append(text, '\n')
-	}
-	for child := range n.ChildNodes() {
-		if is(child, blockTags...) {
-			text = append(appendText(append(text, '\n'), child), '\n')
-		} else {
-			text = appendText(text, child)
+	if tagMarks[t.Data] == struck {
+		p.strikes++
+		if p.strikes == 1 {
+			markup += "<s>"
 		}
 	}
-	return text
+
+	n := elementOf(t)
+	style := parseStyle(attribute(n, "style"))
+	isStyled := style.hides() || style.separates() || style.marks("") != "" || len(p.sheet.namesOf(n)) > 0
+	mayBeStyled := p.sheet.isLinked && hasAttribute(n, "class")
+	keep := isStyled || mayBeStyled || isInvisible(n) || isSymbolFont(attribute(n, "face")+style.get("font"))
+	if p.dropsStyled {
+		keep = isInvisible(n) || style.hides()
+	}
+
+	p.formatting[t.Data] = append(p.formatting[t.Data], keep)
+	if keep {
+		t.Data = inertPrefix + t.Data
+		markup += t.String()
+	}
+	return markup
 }
 
-// render writes the tree of a page or a DOCX file.
-func (s *splitter) render(root *html.Node) {
-	var line []byte
-	marker := "" // of the list item that the line begins
-	flush := func(end string) {
-		if text := oneLine(string(line)); text != "" {
-			s.write(marker + text + end)
-			marker = ""
-		}
-		line = line[:0]
+func (p *htmlPage) closeFormatting(tag string) (markup string) {
+	open := p.formatting[tag]
+	if len(open) == 0 {
+		return ""
 	}
-	var walk func(*html.Node)
-	walk = func(parent *html.Node) {
-		item := number(parent, "start")
-		for n := range parent.ChildNodes() {
-			if is(n, blockTags...) {
-				flush("\n\n")
-			}
-			switch {
-			case is(n, "title") && n.FirstChild != nil && s.title == "":
-				s.title = n.FirstChild.Data
-			case isInvisible(n), !s.spend(0, 0):
-			case n.Type == html.TextNode, is(n, "img"):
-				line = appendText(line, n)
-			case is(n, "br"):
-				flush("\n")
-			case isHeading(n):
-				s.heading(int(n.Data[1]-'0'), strings.TrimRight(string(appendText(nil, n)), "¶ \n"))
-			case is(n, "pre"):
-				s.write("```\n" + strings.Trim(string(appendText(nil, n)), "\n") + "\n```\n\n")
-			case is(n, "table") && !isLayout(n):
-				s.htmlTable(n)
-			case is(n, "li"):
-				if marker = "- "; is(parent, "ol") {
-					marker, item = strconv.Itoa(item)+". ", item+1
-				}
-				walk(n)
-				flush("\n\n")
-				marker = ""
-			default:
-				if walk(n); is(n, blockTags...) {
-					flush("\n\n")
-				}
-			}
-		}
-	}
-	walk(root)
-	flush("\n\n")
-}
 
-// isLayout reports whether a table arranges a page: a heading or a table precedes any header cell.
-func isLayout(table *html.Node) bool {
-	for n := range table.Descendants() {
-		if isHeading(n) || is(n, "table", "th", "thead") {
-			return !is(n, "th", "thead")
+	p.formatting[tag] = open[:len(open)-1]
+	if open[len(open)-1] {
+		markup = "</" + inertPrefix + tag + ">"
+	}
+	if tagMarks[tag] == struck {
+		p.strikes--
+		if p.strikes == 0 {
+			markup += "</s>"
 		}
 	}
-	return false
-}
-
-// htmlTable writes a table. A cell that spans rows is repeated in each of them.
-func (s *splitter) htmlTable(table *html.Node) {
-	var rows [][]string
-	headerRows := 0
-	for group := range table.ChildNodes() {
-		if is(group, "caption") {
-			s.write(oneLine(string(appendText(nil, group))) + "\n")
-		}
-		spanEnd := make(map[int]int) // by column, the first row that the cell above doesn't cover
-		for tr := range group.ChildNodes() {
-			if !is(tr, "tr") || isInvisible(tr) || isInvisible(group) {
-				continue
-			}
-			var row []string
-			repeatSpans := func() {
-				for n := len(rows); spanEnd[len(row)] > n && len(row) < len(rows[n-1]) && s.spend(1, len(rows[n-1][len(row)])); {
-					row = append(row, rows[n-1][len(row)])
-				}
-			}
-			for cell := range tr.ChildNodes() {
-				if repeatSpans(); !is(cell, "td", "th") || isInvisible(cell) {
-					continue
-				}
-				text := string(appendText(nil, cell))
-				if n := len(rows); attribute(cell, "vMerge") != "" && n > 0 && len(row) < len(rows[n-1]) {
-					text = rows[n-1][len(row)]
-				}
-				for i := 0; i < number(cell, "colspan") && s.spend(1, len(text)); i++ {
-					spanEnd[len(row)] = len(rows) + number(cell, "rowspan")
-					row, text = append(row, text), ""
-				}
-			}
-			repeatSpans()
-			if rows = append(rows, row); is(group, "thead") {
-				headerRows++
-			}
-		}
-	}
-	s.rows(rows, headerRows)
+	return markup
 }

@@ -1,7 +1,6 @@
 package document
 
 import (
-	"html"
 	"regexp"
 	"strings"
 
@@ -15,12 +14,9 @@ var (
 	frontTitle   = regexp.MustCompile(`(?m)^title: *["']?(.+?)["']? *$`)
 	delimiterRow = regexp.MustCompile(`\n[ \t>]*(?:\|[ :]*-|:?-+[ :]*\|)[-|: \t]*\n`)
 	dataURL      = regexp.MustCompile(`data:\w+/[\w.+-]+(?:;[\w=-]+)*?(?:;base64,[\w+/=%]*(?:\n[\w+/=]{60,})*|,[^\s)"]{100,})`)
-	titleMarkup  = regexp.MustCompile("!?\\[([^][]*)\\]\\([^()]*\\)|\\*\\*|`|\\{#[\\w-]+\\}")
-	// inline matches code spans, escapes and HTML. An unclosed comment matches up to the end, so that
-	// the text is scanned once. Unknown tags are usually placeholders, such as <name>.
-	inline = regexp.MustCompile("(?s)``.+?``|`[^`]+`|" + `\\.|&#?\w+;|<!--.*?(?:-->|$)|` +
-		`<(?:script|style|svg)\b.*?(?:</(?:script|style|svg)>|$)|` +
-		`</?(?:a|abbr|b|br|code|div|em|font|i|img|kbd|mark|p|small|span|strong|sub|sup|u)(?:\s[^<>]*)?/?>`)
+	titleMarkup  = regexp.MustCompile("!?\\[([^][]*)\\]\\([^()]*\\)|\\B\\*\\*|\\*\\*\\B|`|\\{#[\\w-]+\\}")
+	// strikeTag matches a tag on a line of its own, which strikes the paragraphs up to its end tag.
+	strikeTag = regexp.MustCompile(`^\s*</?(?:del|s|strike)>\s*$`)
 )
 
 // boundedParser opens no blocks beyond a depth, where goldmark's time would be quadratic.
@@ -56,6 +52,7 @@ func (p boundedParser) Continue(node ast.Node, r text.Reader, c parser.Context) 
 // markdown copies the source without its invisible parts. It parses only blocks, since goldmark's
 // inline parsers take quadratic time for some texts.
 func (s *splitter) markdown(source string) error {
+	s.hasMarks = true
 	source = withoutDataURLs(source) + "\n"
 	front := frontMatter.FindString(source)
 	if named := frontTitle.FindStringSubmatch(front); named != nil {
@@ -91,6 +88,9 @@ func (s *splitter) markdown(source string) error {
 			}
 		case *ast.HTMLBlock:
 			end = max(end, n.ClosureLine.Stop)
+			if strikeTag.MatchString(source[start:end]) {
+				break
+			}
 			// A blank line ends the block, but not its table.
 			if block := source[start:end]; end <= lastTable && strings.LastIndex(block, "<table") > strings.LastIndex(block, "</table>") {
 				end = lineEnd(end + strings.Index(source[end:], "</table>"))
@@ -116,24 +116,6 @@ func (s *splitter) paragraph(text string) {
 	} else {
 		s.write(text)
 	}
-}
-
-// visible removes inline HTML, and decodes character references.
-func visible(text string) string {
-	if !strings.ContainsAny(text, "<&") {
-		return text
-	}
-	return inline.ReplaceAllStringFunc(text, func(match string) string {
-		switch {
-		case match[0] == '&':
-			return html.UnescapeString(match)
-		case match[0] != '<' || !strings.HasSuffix(match, ">"):
-			return match
-		case strings.HasPrefix(match, "<br"), match == "</p>", match == "</div>":
-			return " "
-		}
-		return ""
-	})
 }
 
 func withoutDataURLs(text string) string {

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"html"
-	"maps"
-	"math"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -24,7 +22,6 @@ var (
 	pdfTitle = regexp.MustCompile(`<title>(.*)</title>`)
 	// lostContent matches the errors after which pdftotext omits text, and still exits with 0.
 	lostContent = regexp.MustCompile(`flate stream|Illegal character|End of file inside|Unterminated|Weird page contents|Kid object`)
-	hyphenated  = regexp.MustCompile(`(\p{Ll})[-\x{ad}\x{2010}]\n(\p{Ll})`)
 )
 
 // limitedBuffer fails writes beyond maxMarkup, which ends the process that makes them.
@@ -74,14 +71,8 @@ func pdftotext(ctx context.Context, content []byte, flags string) (string, error
 	return output, nil
 }
 
-// pdfBlock is a line or a paragraph. Its size is the height of its lines, in points.
-type pdfBlock struct {
-	text                []byte
-	size, bottom, right float64
-}
-
-// pdf takes short paragraphs in larger type than the body's as headings. It reads words in the order
-// of the content stream (-raw), which keeps the cells of a table's row together.
+// pdf reads words in the order of the content stream (-raw), which keeps columns of text apart, and
+// finds rows, tables and headings by their positions and sizes.
 func (s *splitter) pdf(ctx context.Context, content []byte) error {
 	output, err := pdftotext(ctx, content, "-raw -bbox")
 	if err != nil {
@@ -90,72 +81,121 @@ func (s *splitter) pdf(ctx context.Context, content []byte) error {
 	if title := pdfTitle.FindStringSubmatch(output); title != nil {
 		s.title = html.UnescapeString(title[1])
 	}
-	if strings.ContainsFunc(output, func(r rune) bool { return r > 0x590 && unicode.In(r, unicode.Arabic, unicode.Hebrew) }) {
-		output, err = pdftotext(ctx, content, "-nopgbrk") // -bbox spells these scripts backwards
-		s.write(output)
+	if bytes.Contains(content, []byte("/StrikeOut")) {
+		s.warn("text that a reviewer has struck is stored like other text")
+	}
+
+	converted := make(map[string][]string) // pages by flags
+	err = s.pdfPages(output, func(page int, flags string) (string, error) {
+		if converted[flags] == nil {
+			text, err := pdftotext(ctx, content, flags)
+			if err != nil {
+				return "", err
+			}
+			converted[flags] = strings.Split(text, "\f")
+		}
+		return converted[flags][min(page, len(converted[flags]))-1], nil
+	})
+	if err != nil {
 		return err
-	}
-	lines := pdfLines(output)
-	bytesOfSize, body := make(map[float64]int), 0.0
-	for _, b := range lines {
-		if bytesOfSize[b.size] += len(b.text); bytesOfSize[b.size] > bytesOfSize[body] {
-			body = b.size
-		}
-	}
-	sizes := slices.Sorted(maps.Keys(bytesOfSize))
-	for _, b := range pdfBlocks(lines, body) {
-		text := hyphenated.ReplaceAllString(string(b.text), "$1$2")
-		if b.size > body && len(text) <= maxTitle && strings.ContainsFunc(text, unicode.IsLetter) {
-			rank, _ := slices.BinarySearch(sizes, b.size)
-			s.heading(min(len(sizes)-rank, 12), text)
-		} else {
-			s.write(text + "\n\n")
-		}
 	}
 	return s.requireText("the PDF has no text; scanned pages need OCR first")
 }
 
-// pdfLines joins the words of pdftotext's output, which isn't always well-formed XML, into lines.
-func pdfLines(output string) (lines []pdfBlock) {
-	votes := 0 // a line gets the size of most of its letters (Boyer-Moore majority vote)
-	for line := range strings.Lines(output) {
-		fields := strings.SplitN(strings.TrimSpace(line), `"`, 9)
-		if len(fields) < 9 || fields[0] != "<word xMin=" {
-			continue
+// pdfPages writes the output of "pdftotext -bbox". Since that spells Arabic and Hebrew backwards,
+// plainText has to convert such pages again.
+func (s *splitter) pdfPages(output string, plainText func(page int, flags string) (string, error)) error {
+	var (
+		tables                   pdfTables
+		lines                    []pdfBlock
+		empty, garbled, unmarked []int
+	)
+	for i, source := range strings.Split(output, "<page ")[1:] {
+		page := i + 1
+		words := upright(pdfWords(source))
+		hasOnlyNumber := len(words) == 1 && sectionNumber.MatchString(words[0].text)
+		if len(words) == 0 || hasOnlyNumber {
+			empty = append(empty, page)
 		}
-		at := func(i int) float64 { value, _ := strconv.ParseFloat(fields[i], 64); return value }
-		left, right, bottom, size := at(1), at(5), at(7), math.Round(2*(at(7)-at(3)))/2
-		if n := len(lines); n == 0 || left < lines[n-1].right-2*size ||
-			math.Abs(bottom-lines[n-1].bottom) > 0.6*max(size, lines[n-1].size) {
-			lines, votes = append(lines, pdfBlock{bottom: bottom, right: left}), 0
+		if strings.ContainsFunc(source, isUnknownGlyph) {
+			garbled = append(garbled, page)
 		}
-		l := &lines[len(lines)-1]
-		if math.Abs(left-l.right) > size/20 {
-			l.text = append(l.text, ' ')
+
+		blocks := tables.blocks(s, page, joinRows(pdfLines(words)))
+		if strings.ContainsFunc(source, isRightToLeft) {
+			flags := ""
+			if slices.ContainsFunc(blocks, func(b pdfBlock) bool { return b.header != "" }) {
+				flags = "-layout"
+			}
+			text, err := plainText(page, flags)
+			if err != nil {
+				return err
+			}
+
+			blocks = []pdfBlock{{text: strings.TrimSpace(text), page: page}}
+			unmarked = append(unmarked, page)
 		}
-		word := html.UnescapeString(strings.TrimSuffix(strings.TrimPrefix(fields[8], ">"), "</word>"))
-		if size == l.size {
-			votes += len(word)
-		} else if votes -= len(word); votes < 0 {
-			l.size, votes = size, -votes
-		}
-		l.text, l.right = append(l.text, word...), right
+		lines = append(lines, blocks...)
 	}
-	return lines
+
+	s.warnOfPages(empty, "no text on %s; scanned pages need OCR first")
+	s.warnOfPages(garbled, "some characters on %s can't be read, because their font doesn't say what they are")
+	s.warnOfPages(unmarked, "headings and raised text aren't recognised on %s, because of Arabic or Hebrew text")
+	s.writeBlocks(lines)
+	return nil
 }
 
-// pdfBlocks joins adjacent lines of similar size.
-func pdfBlocks(lines []pdfBlock, body float64) (blocks []pdfBlock) {
-	for i, l := range lines {
-		if l.size < 1.12*body {
-			l.size = body
-		}
-		if n := len(blocks) - 1; i > 0 && math.Abs(l.size-blocks[n].size) < l.size/10 &&
-			math.Abs(l.bottom-lines[i-1].bottom) < 1.6*l.size {
-			blocks[n].text = append(append(blocks[n].text, '\n'), l.text...)
-		} else {
-			blocks = append(blocks, l)
+func (s *splitter) writeBlocks(lines []pdfBlock) {
+	body := bodySize(lines)
+	blocks := pdfParagraphs(lines, body)
+	sizes := markHeadings(blocks, body)
+	for _, b := range blocks {
+		switch {
+		case b.isHeading:
+			rank, _ := slices.BinarySearch(sizes, b.size)
+			s.heading(min(len(sizes)-rank, 12), b.text)
+		case b.header != "":
+			s.table(b.header, b.text+"\n")
+		default:
+			s.write(strings.TrimSuffix(b.text, "\n") + "\n\n")
 		}
 	}
-	return blocks
+}
+
+func isRightToLeft(r rune) bool { return r > 0x590 && unicode.In(r, unicode.Arabic, unicode.Hebrew) }
+
+// isUnknownGlyph reports whether a character has no meaning outside its font. Word's bullets don't count.
+func isUnknownGlyph(r rune) bool {
+	isPrivate := r >= 0xe000 && r <= 0xf8ff && r != symbolArea+0xb7 && r != symbolArea+0xa7
+	isControl := r < ' ' && !unicode.IsSpace(r)
+	return isPrivate || isControl || r == unicode.ReplacementChar
+}
+
+// warnOfPages names pages in a warning, as in "pages 2-4, 7".
+func (s *splitter) warnOfPages(pages []int, format string) {
+	const maxRanges = 50
+
+	var ranges []string
+	for start, end := 0, 0; start < len(pages); start = end + 1 {
+		if len(ranges) == maxRanges {
+			ranges = append(ranges, fmt.Sprintf("and %d more", len(pages)-start))
+			break
+		}
+
+		end = start
+		for end+1 < len(pages) && pages[end+1] == pages[end]+1 {
+			end++
+		}
+		if end > start {
+			ranges = append(ranges, fmt.Sprintf("%d-%d", pages[start], pages[end]))
+		} else {
+			ranges = append(ranges, strconv.Itoa(pages[start]))
+		}
+	}
+
+	if len(pages) == 1 {
+		s.warn(format, "page "+ranges[0])
+	} else if len(pages) > 1 {
+		s.warn(format, "pages "+strings.Join(ranges, ", "))
+	}
 }

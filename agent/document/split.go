@@ -27,6 +27,7 @@ type splitter struct {
 	headings    []heading
 	text        []byte
 	hasBody     bool // text has something that the path of headings doesn't
+	hasMarks    bool // strikeOut encloses struck text
 	tables      []table
 	passages    []Passage
 	warnings    []string
@@ -92,21 +93,59 @@ func (s *splitter) endSection() {
 	}
 	title, section := path[len(path)-1], strings.Join(slices.Compact(path), " > ")
 	text := strings.TrimRight(string(s.text), " \t\n")
+	var line cutLine
 	for at := 0; at < len(text) && s.spend(1, len(section)); {
 		for len(s.tables) > 0 && s.tables[0].end <= at {
 			s.tables = s.tables[1:]
 		}
-		header := ""
+
+		before := ""
 		if len(s.tables) > 0 && s.tables[0].start <= at {
-			header = s.tables[0].header
+			before = s.tables[0].header + strings.Repeat("| ", min(line.bars, maxCutCells))
 		}
-		n := breakAt(text[at:], maxPassage-len(header))
+		if line.isStruck {
+			before += strikeOut
+		}
+
+		room := maxPassage - len(before)
+		hasStrikes := s.hasMarks && strings.Contains(text[at:min(at+room, len(text))], strikeOut)
+		if hasStrikes || line.isStruck {
+			room -= len(strikeOut)
+		}
+
+		n := breakAt(text[at:], room)
+		line.advance(text[at:at+n], hasStrikes)
 		if part := strings.TrimSpace(text[at : at+n]); part != "" {
-			s.passages = append(s.passages, Passage{title, section, header + part})
+			if line.isStruck && at+n < len(text) {
+				part += strikeOut
+			}
+			s.passages = append(s.passages, Passage{title, section, before + part})
 		}
 		at += n
 	}
 	s.text, s.tables, s.hasBody = s.text[:0], nil, false
+}
+
+// maxCutCells is the number of empty cells that fit between the largest header and some text.
+const maxCutCells = 200
+
+// cutLine describes the part of a line that is in earlier passages, so that the rest of the line can
+// keep its columns and its mark.
+type cutLine struct {
+	bars     int
+	isStruck bool
+}
+
+func (l *cutLine) advance(text string, hasStrikes bool) {
+	if end := strings.LastIndexByte(text, '\n'); end >= 0 {
+		*l = cutLine{}
+		text = text[end:]
+	}
+
+	l.bars += strings.Count(text, "|") - strings.Count(text, `\|`)
+	if hasStrikes && strings.Count(text, strikeOut)%2 == 1 {
+		l.isStruck = !l.isStruck
+	}
 }
 
 // breakAt returns how much of text goes into room bytes: up to the end of a paragraph, a line, a
@@ -135,6 +174,9 @@ func breakAt(text string, room int) int {
 	}
 	for !utf8.RuneStart(text[room]) {
 		room--
+	}
+	if beforeNumber := len(strings.TrimRight(text[:room], "0123456789.-")); beforeNumber > room/2 {
+		return beforeNumber
 	}
 	return room
 }

@@ -161,8 +161,8 @@ func TestSplit_tables(t *testing.T) {
 // leaves room for the steps in which slices grow.
 func TestSplit_linear(t *testing.T) {
 	for name, parts := range map[string][]string{
-		"a.md":     {"# H%d\n\nText.\n", "> ", "- ", "[a](<b", "*a_b", "a <!-- <b> ", "`` `a` <", "[%d]: x\n", "- a\n\n", "<p>a\n\n"},
-		"a.html":   {"<h1>%d</h1><p>Text.", "<p><b id=%d>x", "<div>", "<table>x", "x</q>"},
+		"a.md":     {"# H%d\n\nText.\n", "> ", "- ", "[a](<b", "*a_b", "a <!-- <b> ", "`` `a` <", "[%d]: x\n", "- a\n\n", "<p>a\n\n", "1<sup>2</sup>"},
+		"a.html":   {"<h1>%d</h1><p>Text.", "<p><b id=%d>x", "<div>", "<table>x", "x</q>", "<p><s hidden id=%d>x"},
 		"a.csv":    {"%d;b\n", `"a,`},
 		"xml.docx": {"<p><r><t>%d</t></r></p>"},
 	} {
@@ -189,6 +189,14 @@ func TestSplit_linear(t *testing.T) {
 func FuzzSplit(f *testing.F) {
 	for _, seed := range []string{"a", "# ", "word ", "字", "One. ", "# h\n", "p\n\n", "```\n", " ", "h\n==\n", "---\na\n", "a|b\n-|-\n", "<table><td rowspan=2>a<tr>", "<tbl><tr><tc><vMerge/><t>a</t></tc></tr></tbl>", "sep=;\n", "> - <p>\n"} {
 		f.Add(seed, uint16(1000))
+	}
+	for _, seed := range []string{
+		"<style>p > .a{top:1}</style><ol><li class=a>1<sup>2<s>3</s></sup><math><mfrac><mn>1",
+		`<abstractNum><lvl><lvlText val="%1"/></lvl></abstractNum><num numId="1"/><p><numId val="1"/><t>a</t></p>`,
+		`<p><buAutoNum type="romanUcPeriod"/><oMath><rad><deg/><e><sym char="F0"/></e></rad></oMath><txbxContent/></p>`,
+		"\"a\" b,\"c\n",
+	} {
+		f.Add(seed, uint16(2))
 	}
 	f.Fuzz(func(t *testing.T, part string, times uint16) {
 		text := strings.Repeat(part[:min(len(part), 200)], int(times%1024))

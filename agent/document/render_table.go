@@ -1,0 +1,174 @@
+package document
+
+import (
+	"strconv"
+	"strings"
+
+	"golang.org/x/net/html"
+)
+
+const (
+	maxSpan       = 1 << 16
+	maxHeaderRows = 4 // unless the table declares more
+
+	mergedUpKey = "vMerge" // the cell continues the cell above it
+)
+
+// span returns the number of rows or columns that a cell covers.
+func span(cell *html.Node, key string) int {
+	value, err := strconv.Atoi(strings.TrimSpace(attribute(cell, key)))
+	if err == nil && value == 0 && key == "rowspan" { // all remaining rows
+		return maxSpan
+	}
+	return min(max(value, 1), maxSpan)
+}
+
+// isLayout reports whether a table arranges a page: a heading or a table precedes any header cell.
+func isLayout(table *html.Node) bool {
+	for n := range table.Descendants() {
+		if isHeading(n) || is(n, "table", "th", "thead") {
+			return !is(n, "th", "thead") && !isGrid(table)
+		}
+	}
+	return false
+}
+
+// isGrid reports whether a table has several rows of several cells, and only short texts. Its
+// headings are then the labels of rows or columns.
+func isGrid(table *html.Node) bool {
+	var wideRows, cells, size int
+	for n := range table.Descendants() {
+		switch {
+		case is(n, "tr"):
+			cells = 0
+		case is(n, "td", "th"):
+			size = 0
+			cells++
+			if cells == 2 {
+				wideRows++
+			}
+		case n.Type == html.TextNode:
+			size += len(strings.TrimSpace(n.Data))
+		}
+
+		if size > maxTitle || is(n, "table") {
+			return false
+		}
+	}
+	return wideRows > 1
+}
+
+// gridCell is a position in a table.
+type gridCell struct {
+	text               string
+	rowsBelow          int  // that the cell also covers
+	mergedUp, mergedIn bool // it continues the cell above it, or the cell to its left
+}
+
+// htmlTable writes a table. A cell that spans rows is repeated in each of them, and a header that
+// spans columns is repeated above each of its subheaders.
+func (s *splitter) htmlTable(table *html.Node, outer marks) {
+	var grid [][]gridCell
+	headerRows := 0
+	for group := range table.ChildNodes() {
+		if is(group, "caption") {
+			s.write(oneLine(textOf(group, outer)) + "\n")
+		}
+
+		var above []gridCell
+		for tr := range group.ChildNodes() {
+			if !is(tr, "tr") || isInvisible(tr) || isInvisible(group) {
+				continue
+			}
+
+			row := s.gridRow(tr, above, outer.with(marksOf(group)).with(marksOf(tr)))
+			isImplied := len(grid) < maxHeaderRows && isSubheader(tr, row, above)
+			followsHeader := len(grid) <= max(headerRows, 1)
+			isHeader := is(group, "thead") || isImplied
+
+			grid = append(grid, row)
+			above = row
+			if isHeader && followsHeader {
+				headerRows = len(grid)
+			}
+		}
+	}
+
+	rows := make([][]string, len(grid))
+	for i, row := range grid {
+		for j, cell := range row {
+			if cell.mergedIn && i < headerRows-1 && s.spend(0, len(rows[i][j-1])) {
+				cell.text = rows[i][j-1]
+			}
+			rows[i] = append(rows[i], cell.text)
+		}
+	}
+	s.rows(rows, headerRows)
+}
+
+// isSubheader reports whether a row divides a cell of the row above, and has no label of its own.
+func isSubheader(tr *html.Node, row, above []gridCell) bool {
+	for i := range min(len(row), len(above)) {
+		if above[i].mergedIn && !row[i].mergedIn {
+			return row[0].mergedUp || hasOnlyHeaders(tr)
+		}
+	}
+	return false
+}
+
+func hasOnlyHeaders(tr *html.Node) bool {
+	for cell := range tr.ChildNodes() {
+		if is(cell, "td") && strings.TrimSpace(textOf(cell, "")) != "" {
+			return false
+		}
+	}
+	return true
+}
+
+// gridRow places the cells of a row between the cells that reach down from the row above.
+func (s *splitter) gridRow(tr *html.Node, above []gridCell, outer marks) (row []gridCell) {
+	// fill takes the columns before end, and the covered columns that follow, from the row above.
+	fill := func(end int) {
+		for len(row) < len(above) {
+			cell := above[len(row)]
+			if cell.rowsBelow > 0 {
+				cell.rowsBelow--
+				cell.mergedUp = true
+			} else if len(row) < end {
+				cell = gridCell{}
+			} else {
+				return
+			}
+
+			if !s.spend(1, len(cell.text)) {
+				return
+			}
+			row = append(row, cell)
+		}
+	}
+
+	for n := range tr.ChildNodes() {
+		if !is(n, "td", "th") || isInvisible(n) {
+			continue
+		}
+		fill(0)
+
+		cell := gridCell{text: textOf(n, outer), rowsBelow: span(n, "rowspan") - 1}
+		if hasAttribute(n, mergedUpKey) && len(row) < len(above) {
+			cell.text = above[len(row)].text
+			cell.mergedUp = true
+		}
+		for i := span(n, "colspan"); i > 0 && s.spend(1, len(cell.text)); i-- {
+			row = append(row, cell)
+			cell.text = ""
+			cell.mergedIn = true
+		}
+	}
+
+	end := len(above)
+	for end > 0 && above[end-1].rowsBelow == 0 {
+		end--
+	}
+	fill(end)
+	return row
+}
