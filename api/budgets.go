@@ -15,7 +15,7 @@ import (
 func budgets(c *call) resource[budget.Budget, budget.Budget] {
 	s := c.s.o.Budgets
 	return resource[budget.Budget, budget.Budget]{
-		noun: "budget", plural: "budgets", param: "budget_id", get: s.Get, list: s.List, put: c.putBudget, delete: s.Delete,
+		noun: "budget", plural: "budgets", param: "budget_id", get: s.Get, list: s.List, put: c.putBudget, delete: c.deleteBudget,
 		updated:  func(b *budget.Budget) time.Time { return b.UpdatedAt },
 		owner:    func(b *budget.Budget) (id, tenantID *string) { return &b.BudgetID, &b.TenantID },
 		warnings: c.budgetWarnings,
@@ -40,7 +40,7 @@ func (c *call) capWarnings(p *registry.Peering) (found []string) {
 	return found
 }
 
-// putBudget returns only when no call can begin in a block any more, where the budget would miss it.
+// putBudget returns only when no call can begin in an earlier block, where the budget would miss it.
 func (c *call) putBudget(ctx context.Context, by tenancy.Actor, b budget.Budget) (*budget.Budget, bool, uint64, error) {
 	stored, isNew, index, err := c.s.o.Budgets.Put(ctx, by, b)
 	if err == nil {
@@ -49,10 +49,24 @@ func (c *call) putBudget(ctx context.Context, by tenancy.Actor, b budget.Budget)
 	return stored, isNew, index, err
 }
 
+// deleteBudget waits like putBudget, because a lower default may take the budget's place.
+func (c *call) deleteBudget(ctx context.Context, by tenancy.Actor, budgetID string) (uint64, error) {
+	index, err := c.s.o.Budgets.Delete(ctx, by, budgetID)
+	if err == nil {
+		err = quota.AwaitBlocks(ctx, c.s.o.Store, storage.Read{MinIndex: index}, c.auth.TenantID)
+	}
+	return index, err
+}
+
 func (c *call) listBudgetCounters() error {
 	only := budget.Subject{Per: c.query.Get("per"), ID: c.query.Get("id")}
 	return listSome(c, "counters",
 		func(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]budget.Status, string, uint64, error) {
+			if r.Consistency != storage.Stale {
+				if err := quota.AwaitBlocks(ctx, c.s.o.Store, r, tenantID); err != nil {
+					return nil, "", 0, err
+				}
+			}
 			return c.s.o.Budgets.Counters(ctx, r, tenantID, only, cursor, limit)
 		})
 }

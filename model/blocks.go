@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -57,6 +58,7 @@ type account struct {
 	spent       map[quota.Usage]quota.Usage // sums, by usage without its numbers
 	settlements []quota.Settlement          // of calls that have a reservation of their own
 	deferred    quota.Amount                // the sum of those reservations
+	allowances  allowances
 }
 
 func newBlocks(b Budget, log *zap.Logger) *blocks {
@@ -88,15 +90,16 @@ func (a *account) usable(t *tenancy.Tenant) bool {
 	return a != nil && a.block != nil && a.block.Limits == quota.LimitsOf(t) && time.Now().Before(a.until)
 }
 
-// left returns what was left of t's budget when its current block was granted, if there is one.
-func (b *blocks) left(t *tenancy.Tenant) (room, bool) {
+// left returns what was left of a spender's budgets when the current block was granted, if it covers them.
+func (b *blocks) left(t *tenancy.Tenant, by budget.Spender) (room, bool) {
 	if b == nil {
 		return room{}, false
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if a := b.accounts[t.ID]; a.usable(t) {
-		return room{a.block.Left.Tokens, a.block.Left.CostNUSD}, true
+		free, known := a.allowances.free(by)
+		return room{a.block.Left.Tokens, min(a.block.Left.CostNUSD, free)}, known
 	}
 	return room{}, false
 }
@@ -129,7 +132,7 @@ func (b *blocks) reserve(ctx context.Context, t *tenancy.Tenant, r quota.Reserva
 	a := b.awaitRenewal(ctx, t.ID)
 	defer b.mu.Unlock()
 	if a == nil {
-		b.count(t.ID, call)
+		b.count(t.ID, r.Spender(), call)
 	}
 	if !a.usable(t) || a.used.Requests >= maxBlockItems {
 		return false
@@ -140,15 +143,19 @@ func (b *blocks) reserve(ctx context.Context, t *tenancy.Tenant, r quota.Reserva
 		Tokens:   max(a.demand.Tokens, used.Tokens),
 		CostNUSD: max(a.demand.CostNUSD, used.CostNUSD),
 	}
-	if !used.Within(a.block.Size) {
+
+	allowed := a.allowances.ask(&r, len(a.running))
+	if !allowed || !used.Within(a.block.Size) {
 		return false
 	}
+
+	a.allowances.reserve(&r)
 	a.used, a.running[r.ID] = used, r
 	return true
 }
 
 // count counts a call of a tenant without a block, and requests one if the tenant is busy.
-func (b *blocks) count(tenantID string, call quota.Amount) {
+func (b *blocks) count(tenantID string, by budget.Spender, call quota.Amount) {
 	if now := time.Now(); now.Sub(b.since) >= time.Second {
 		b.since = now
 		clear(b.counts)
@@ -160,7 +167,9 @@ func (b *blocks) count(tenantID string, call quota.Amount) {
 		tenantID: tenantID, blockID: id.New(quota.BlockPrefix), early: make(chan struct{}, 1), renewed: make(chan struct{}),
 	}
 	b.accounts[tenantID] = a
-	b.wg.Go(func() { b.own(a, double(double(double(call)))) })
+
+	size := double(double(double(call)))
+	b.wg.Go(func() { b.own(a, size, quota.Allowance{Spender: by, CostNUSD: size.CostNUSD}) })
 }
 
 func double(a quota.Amount) quota.Amount { return a.Plus(a) }
@@ -196,7 +205,7 @@ func (b *blocks) add(
 		return false, nil
 	case !a.settle(r, s):
 		return false, nil
-	case s.Usage == nil || amountOf(s.Usage).Within(a.block.Size):
+	case amountOf(s.Usage).Within(a.block.Size) && !a.allowances.overdrawn(&r):
 		return true, nil
 	}
 	// An answer that was far longer than reserved may have used up the budget.
@@ -205,6 +214,9 @@ func (b *blocks) add(
 }
 
 func amountOf(u *quota.Usage) quota.Amount {
+	if u == nil {
+		return quota.Amount{}
+	}
 	return quota.Amount{Tokens: satAdd(u.InputTokens, u.OutputTokens), CostNUSD: u.CostNUSD}
 }
 
@@ -219,10 +231,14 @@ func (a *account) settle(r quota.Reservation, s quota.Settlement) bool {
 		if len(a.settlements) >= maxBlockItems || !deferred.Within(a.block.Size) {
 			return false
 		}
+		if !a.allowances.postpone(&r, amountOf(s.Usage).CostNUSD, len(a.settlements)) {
+			return false
+		}
 		a.settlements, a.deferred = append(a.settlements, s), deferred
 		return true
 	}
 	delete(a.running, r.ID)
+	a.allowances.settle(&r, amountOf(s.Usage).CostNUSD)
 	a.used.Tokens -= r.Tokens
 	a.used.CostNUSD -= r.CostNUSD
 	if u := s.Usage; u != nil {
@@ -238,8 +254,8 @@ func (a *account) settle(r quota.Reservation, s quota.Settlement) bool {
 }
 
 // own opens a first block of the given size, and replaces it until the tenant is idle or near a limit.
-func (b *blocks) own(a *account, size quota.Amount) {
-	args := blockArgs{TenantID: a.tenantID, BlockID: a.blockID, Open: &size}
+func (b *blocks) own(a *account, size quota.Amount, first quota.Allowance) {
+	args := blockArgs{TenantID: a.tenantID, BlockID: a.blockID, Open: &size, Allowances: []quota.Allowance{first}}
 	for {
 		sent := time.Now()
 		block := b.send(args)
@@ -253,6 +269,7 @@ func (b *blocks) own(a *account, size quota.Amount) {
 		a.block, a.until, a.renewed = block, sent.Add(quota.BlockLife), make(chan struct{})
 		a.used, a.demand, a.deferred, a.settlements = quota.Amount{}, quota.Amount{}, quota.Amount{}, nil
 		a.running, a.spent = map[string]quota.Reservation{}, map[quota.Usage]quota.Usage{}
+		a.allowances = allowancesOf(block)
 		b.mu.Unlock()
 		select {
 		case <-time.After(quota.BlockPeriod):
@@ -273,6 +290,7 @@ func (b *blocks) report(a *account) blockArgs {
 	}}
 	if a.demand.Requests >= renewCalls && !b.closed {
 		args.Open = new(double(a.demand))
+		args.Allowances = a.allowances.wanted()
 	}
 	a.block, a.until = nil, time.Now().Add(quota.BlockLife)
 	return args
@@ -312,6 +330,7 @@ type blockArgs struct {
 	Close       *quota.BlockReport `json:"close,omitempty"`
 	Settlements []quota.Settlement `json:"settlements,omitempty"`
 	Open        *quota.Amount      `json:"open,omitempty"`
+	Allowances  []quota.Allowance  `json:"allowances,omitempty"` // wanted in the next block
 }
 
 type grantedBlock struct {
@@ -341,6 +360,6 @@ func renewBlock(tx storage.Tx, a blockArgs) (granted grantedBlock, err error) {
 	} else if err != nil {
 		return granted, err
 	}
-	granted.Block, err = quota.OpenBlock(tx, t, a.BlockID, *a.Open)
+	granted.Block, err = quota.OpenBlock(tx, t, a.BlockID, *a.Open, a.Allowances)
 	return granted, err
 }

@@ -28,7 +28,7 @@ func unreserved(left room) remainder { return remainder{preferred: left, unspent
 // bound gets one that fits; the reservation decides. So a failure to read it is none of the call.
 func (g *Gateway) left(ctx context.Context, caller Caller) remainder {
 	t := caller.Tenant
-	if left, ok := g.blocks.left(t); ok {
+	if left, ok := g.blocks.left(t, caller.spender()); ok && caller.RunID == "" { // a run must know what is only reserved
 		return unreserved(left)
 	}
 

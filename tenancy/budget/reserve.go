@@ -14,8 +14,36 @@ import (
 )
 
 // Holds names the counters that hold a reservation, each with its own time of it: "name@ms name@ms".
-// It is a string so that reservations stay comparable.
+// A counter that holds only a part is "name@ms=nusd". It is a string so that reservations stay comparable.
 type Holds string
+
+// hold is one counter of Holds.
+type hold struct {
+	name   string
+	madeMS int64
+	most   int64 // the counter's part, or math.MaxInt64
+}
+
+func (h Holds) each(do func(hold) error) (err error) {
+	for text := range strings.FieldsSeq(string(h)) {
+		name, rest, _ := strings.Cut(text, "@")
+		at, part, partial := strings.Cut(rest, "=")
+
+		one := hold{name: name, most: math.MaxInt64}
+		one.madeMS, err = strconv.ParseInt(at, 10, 64)
+		if err == nil && partial {
+			one.most, err = strconv.ParseInt(part, 10, 64)
+		}
+		if err != nil {
+			return err
+		}
+
+		if err := do(one); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // Set is the budgets that apply to one spender, with their counters.
 type Set struct {
@@ -115,17 +143,10 @@ func (s *Status) refusal(tenantID string, now time.Time) error {
 // Settle replaces a reservation by what was spent. With nothing reserved it corrects an earlier
 // settlement, and spent may be negative. principalID is for the audit log.
 func (h Holds) Settle(tx storage.Tx, tenantID, principalID string, reserved, spent int64) error {
-	for hold := range strings.FieldsSeq(string(h)) {
-		name, at, _ := strings.Cut(hold, "@")
-		madeMS, err := strconv.ParseInt(at, 10, 64)
-		if err != nil {
-			return err
-		}
-		if err := settle(tx, tenancy.By{TenantID: tenantID, Principal: principalID}, name, madeMS, reserved, spent); err != nil {
-			return err
-		}
-	}
-	return nil
+	by := tenancy.By{TenantID: tenantID, Principal: principalID}
+	return h.each(func(one hold) error {
+		return settle(tx, by, one.name, one.madeMS, min(reserved, one.most), min(spent, one.most))
+	})
 }
 
 // Adjust changes what s has spent at the given time, if it was being counted then.

@@ -62,11 +62,13 @@ func UserID(named string) string {
 
 // Spender is on whose behalf money is spent.
 type Spender struct {
-	PrincipalID, UserID, AgentID string
+	PrincipalID string `json:"principal_id,omitempty"`
+	UserID      string `json:"user_id,omitempty"`
+	AgentID     string `json:"agent_id,omitempty"`
 	// Exempt is set for a partner's run and for the node's own work, which don't count for those three.
-	Exempt bool
+	Exempt bool `json:"exempt,omitempty"`
 	// BuyerID is set for a partner's run, and for the runs below it.
-	BuyerID string
+	BuyerID string `json:"buyer_id,omitempty"`
 }
 
 // subjects returns those in whose budgets the spender counts. Some may have no id.

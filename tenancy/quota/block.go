@@ -83,14 +83,19 @@ type Block struct {
 	Limits Limits `json:"limits"`
 	// Left is what was left of the limits before it was granted.
 	Left Amount `json:"left"`
+	// Allowances are set if the tenant has budgets of package budget. Only their spenders may use the block.
+	Allowances []Allowance `json:"allowances,omitempty"`
 }
 
-// OpenBlock reserves a block. It returns nil if the tenant is near a limit or has budgets of package
-// budget, or if a window is about to end: calls then have to reserve one by one.
-func OpenBlock(tx storage.Tx, t *tenancy.Tenant, blockID string, size Amount) (*Block, error) {
-	if some, err := budget.Any(tx, t.ID); some || err != nil {
+// OpenBlock reserves a block. It returns nil if the tenant is near a limit, if a window is about to
+// end, or if the tenant has budgets of package budget and none of the wanted allowances can be
+// granted: calls then have to reserve one by one.
+func OpenBlock(tx storage.Tx, t *tenancy.Tenant, blockID string, size Amount, wanted []Allowance) (*Block, error) {
+	budgeted, err := budget.Any(tx, t.ID)
+	if err != nil {
 		return nil, err
 	}
+
 	b := &Block{ID: blockID, Size: size, Limits: LimitsOf(t)}
 	now := tx.Now()
 	if end := now.Add(BlockLife); !end.Before(windowAt(b.Limits.Window, now).end) || !end.Before(windowAt("day", now).end) {
@@ -121,12 +126,22 @@ func OpenBlock(tx storage.Tx, t *tenancy.Tenant, blockID string, size Amount) (*
 	if share.Tokens <= 0 || !size.Within(share) || limited && requests.head != now.Unix() {
 		return nil, nil
 	}
+
+	if budgeted {
+		if err := b.grantAllowances(tx, t.ID, wanted); err != nil || len(b.Allowances) == 0 {
+			return nil, err
+		}
+	}
+
 	if limited {
 		requests.add(0, size.Requests)
 		requests.write(tx, modelMinuteKey(t.ID))
 	}
 	r := Reservation{ID: blockID, Tokens: size.Tokens, CostNUSD: size.CostNUSD, Expires: now.Add(blockExpiry)}
-	return b, Reserve(tx, t, r)
+	if err := Reserve(tx, t, r); err != nil {
+		return nil, err
+	}
+	return b, b.attachAllowances(tx, t.ID)
 }
 
 func modelMinuteKey(tenantID string) string { return tenancy.TenantKey(tenantID, "quota", "models") }
@@ -149,6 +164,9 @@ func CloseBlock(tx storage.Tx, tenantID string, r *BlockReport) error {
 		return err
 	}
 	if err := end(tx, tenantID, block, nil); err != nil {
+		return err
+	}
+	if err := r.chargeAllowances(tx, tenantID); err != nil {
 		return err
 	}
 	for i := range r.Spent {

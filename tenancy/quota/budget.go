@@ -37,6 +37,11 @@ type Reservation struct {
 	Holds budget.Holds `json:"holds,omitempty"`
 }
 
+// Spender returns on whose behalf r is made.
+func (r *Reservation) Spender() budget.Spender {
+	return budget.Spender{PrincipalID: r.PrincipalID, UserID: r.UserID, AgentID: r.AgentID, Exempt: r.Exempt, BuyerID: r.BuyerID}
+}
+
 // Reserve reserves r in the tenant's budget and in those of its spender, or
 // refuses it: with fault.RateLimited if only reservations are in the way, else with fault.QuotaExceeded.
 // Reserving the same id twice reserves it once. A reservation that arrives after its own expiry is refused with fault.Timeout, so
@@ -66,8 +71,7 @@ func Reserve(tx storage.Tx, t *tenancy.Tenant, r Reservation) (err error) {
 		h.window = all.window.name
 	}
 
-	by := budget.Spender{PrincipalID: r.PrincipalID, UserID: r.UserID, AgentID: r.AgentID, Exempt: r.Exempt, BuyerID: r.BuyerID}
-	if all.own, err = budget.Read(tx, t.ID, by, now); err != nil {
+	if all.own, err = budget.Read(tx, t.ID, r.Spender(), now); err != nil {
 		return err
 	}
 	if err := all.admit(tx, &r); err != nil {
