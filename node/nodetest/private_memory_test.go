@@ -1,8 +1,10 @@
 package nodetest_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/feature"
@@ -34,6 +36,13 @@ func (s *shop) setScopes(t *testing.T, o *client.Offer, scopes ...string) {
 	grants := result(s.GetPeering(t.Context(), o.PeeringID))(t).Exports
 	grants[0].Scopes = append([]string{"runs:create", "runs:read", "tools:invoke"}, scopes...)
 	result(s.PutExports(t.Context(), o.PeeringID, grants))(t)
+}
+
+func (s *shop) removeOffers(t *testing.T) {
+	t.Helper()
+	for _, o := range result(s.Offers().Page(t.Context(), "", 100))(t).Items {
+		result(0, s.RemoveOffer(t.Context(), o.ID))(t)
+	}
 }
 
 // Private memory works in a called agent, whether it was there before the offer or is added later.
@@ -90,6 +99,11 @@ func TestPrivateMemory_NarrowedGrant(t *testing.T) {
 	wantMemory(t, customer, false)
 	customer.wantAnswer(t, "agt_clerk", getNote, "lacks the scope memory:read", true)
 
+	s.removeOffers(t)
+	s.addCustomer(t, "tnt_c1", "agt_clerk")
+	s.addCustomer(t, "tnt_c1", "agt_front")
+	customer.wantAnswer(t, "agt_clerk", getNote, "lacks the scope memory:read", true)
+
 	s.setScopes(t, offer, "runs:cancel", "memory:read", "memory:write")
 	wantMemory(t, customer, true)
 
@@ -97,12 +111,23 @@ func TestPrivateMemory_NarrowedGrant(t *testing.T) {
 	s.setScopes(t, s.offerAgain(t, other, "agt_front", false))
 	s.offerAgain(t, other, "agt_front", false)
 	wantMemory(t, other, false)
+
+	// While they have no offers, one grant is narrowed, and the other grant isn't.
+	intact := s.addCustomer(t, "tnt_c3", "agt_front")
+	s.removeOffers(t)
+	s.setScopes(t, offer, "runs:cancel")
+	s.offerAgain(t, customer, "agt_clerk", false)
+	s.offerAgain(t, intact, "agt_front", false)
+	customer.wantAnswer(t, "agt_clerk", getNote, "lacks the scope memory:read", true)
+	wantMemory(t, intact, true)
 }
 
 // An earlier leader would not record that a grant was narrowed, so the scopes decide until the upgrade.
+// That gives private memory to the customers whose grants were never changed.
 func TestPrivateMemory_OlderStore(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, func(o *node.Options) { o.StoreVersion = int(feature.PrivateMemory) - 1 })
+	version := int(feature.PrivateMemory) - 1
+	s := newShop(t, func(o *node.Options) { o.StoreVersion = version })
 	s.putFront(t, partnerMemory)
 	customer := s.addCustomer(t, "tnt_c1", "agt_front")
 	wantMemory(t, customer, false)
@@ -112,6 +137,18 @@ func TestPrivateMemory_OlderStore(t *testing.T) {
 
 	s.setScopes(t, offer, "runs:cancel")
 	s.offerAgain(t, customer, "agt_front", true)
+	wantMemory(t, customer, false)
+
+	untouched := s.addCustomer(t, "tnt_untouched", "agt_front")
+	s.offerAgain(t, untouched, "agt_front", false)
+
+	version++
+	s.node.Restart()
+	eventually(t, time.Minute, func(ctx context.Context) error {
+		_, err := s.node.Client().FinalizeUpgrade(ctx)
+		return err
+	})
+	wantMemory(t, untouched, true)
 	wantMemory(t, customer, false)
 }
 

@@ -86,7 +86,7 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if err := req.checkRoom(o, &g, offered); err != nil {
 		return done, err
 	}
-	if err := setPrivateMemory(tx, &p, o); err != nil {
+	if err := o.InheritPrivateMemory(tx, &p); err != nil {
 		return done, err
 	}
 	withheld := g.Withholds()

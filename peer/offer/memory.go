@@ -1,7 +1,6 @@
 package offer
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/nexixai/agentos/agent/reach"
@@ -57,26 +56,6 @@ func share(r storage.Reader, o *registry.Offer, used []string, consent consent) 
 	case consent == given || o.SharesAnyNamespace(): // the upgrade had no room for it
 		o.SharedNamespaces = used
 	}
-}
-
-// setPrivateMemory includes private memory in an offer that creates its grant in p. Any other offer
-// follows those that its grant already has, so that a narrowed grant gains nothing by a new one.
-func setPrivateMemory(r storage.Reader, p *registry.Peering, o *registry.Offer) error {
-	if !feature.PrivateMemory.Enabled(r) {
-		return nil
-	}
-	if _, exists := p.Export(o.PartnerTenantID); !exists {
-		o.PrivateMemory = new(true)
-		return nil
-	}
-
-	others, err := registry.ListOffers(r, p.ID)
-	for _, other := range others {
-		if other.PartnerTenantID == o.PartnerTenantID && other.TenantID == o.TenantID {
-			o.PrivateMemory = cmp.Or(o.PrivateMemory, other.PrivateMemory)
-		}
-	}
-	return err
 }
 
 // recordNamespaces limits each consent that names no namespaces to those that its agent shares now.

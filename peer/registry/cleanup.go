@@ -69,6 +69,7 @@ func makeRoom(tx storage.Tx) error {
 	})
 	for _, p := range ended[:surplus] {
 		tx.Delete(PeeringKeys + p.ID)
+		tx.Delete(grantMemoryKeys + p.ID)
 		tx.Delete(invitationKeys + p.ID)
 		if err := deleteReports(tx, p.ID); err != nil {
 			return err

@@ -39,9 +39,13 @@ func RemoveOffer(tx storage.Tx, by tenancy.By, o *Offer) error {
 		return err
 	}
 	g, ok := p.Export(o.PartnerTenantID)
-	if !ok || g.LocalTenantID != o.TenantID || g.Agents == nil {
+	if !ok || g.LocalTenantID != o.TenantID {
 		return nil
 	}
+	if err := o.keepPrivateMemory(tx); err != nil || g.Agents == nil {
+		return err
+	}
+
 	g.Agents = slices.DeleteFunc(slices.Clone(g.Agents), func(agentID string) bool { return agentID == o.AgentID })
 	return putGrant(tx, by, &p, g)
 }
@@ -103,6 +107,8 @@ func (o *Offer) audit(tx storage.Tx, by tenancy.By, action string) error {
 
 // deleteOffers deletes the offers of a peering that is revoked.
 func deleteOffers(tx storage.Tx, by tenancy.By, peeringID string) error {
+	tx.Delete(grantMemoryKeys + peeringID)
+
 	offers, err := ListOffers(tx, peeringID)
 	for i := 0; i < len(offers) && err == nil; i++ {
 		err = offers[i].delete(tx, by)

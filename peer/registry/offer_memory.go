@@ -1,10 +1,13 @@
 package registry
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -24,9 +27,113 @@ func (o *Offer) IncludesPrivateMemory() bool {
 // MemoryWithdrawn reports whether the operator has chosen the memory scopes of o's grant, and omitted one.
 func (o *Offer) MemoryWithdrawn() bool { return o.PrivateMemory != nil && !*o.PrivateMemory }
 
-// narrowOffers ends the private memory of the offers whose grants get other memory scopes from the
-// new exports, or lose one of the OfferScopes.
-func narrowOffers(tx storage.Tx, peeringID string, exports []Grant) error {
+// grantMemoryKeys is followed by the id of a peering.
+const grantMemoryKeys = "grant-memory/"
+
+// grantMemory is the Offer.PrivateMemory of a peering's grants, by the partner's tenant. It outlasts
+// their offers, and is stored apart from the exports, which their operator replaces as a whole.
+type grantMemory map[string]*bool
+
+func readGrantMemory(r storage.Reader, peeringID string) (grantMemory, error) {
+	m := grantMemory{}
+	_, err := jsonkv.Get(r, grantMemoryKeys+peeringID, &m)
+	return m, err
+}
+
+func (m grantMemory) save(tx storage.Tx, peeringID string) error {
+	maps.DeleteFunc(m, func(_ string, private *bool) bool { return private == nil })
+	if len(m) == 0 {
+		tx.Delete(grantMemoryKeys + peeringID)
+		return nil
+	}
+	return jsonkv.Set(tx, grantMemoryKeys+peeringID, m)
+}
+
+// InheritPrivateMemory includes private memory in an offer that creates its grant in p. Any other
+// offer follows its grant, so that a narrowed grant gains nothing by a new offer.
+func (o *Offer) InheritPrivateMemory(r storage.Reader, p *Peering) error {
+	if !feature.PrivateMemory.Enabled(r) {
+		return nil
+	}
+	if _, exists := p.Export(o.PartnerTenantID); !exists {
+		o.PrivateMemory = new(true)
+		return nil
+	}
+
+	others, err := ListOffers(r, p.ID)
+	if err != nil {
+		return err
+	}
+	for _, other := range others {
+		if other.PartnerTenantID == o.PartnerTenantID && other.TenantID == o.TenantID {
+			o.PrivateMemory = cmp.Or(o.PrivateMemory, other.PrivateMemory)
+		}
+	}
+
+	kept, err := readGrantMemory(r, p.ID)
+	o.PrivateMemory = cmp.Or(o.PrivateMemory, kept[o.PartnerTenantID])
+	return err
+}
+
+// keepPrivateMemory passes the state of an offer that is deleted on to its grant.
+func (o *Offer) keepPrivateMemory(tx storage.Tx) error {
+	if o.PrivateMemory == nil {
+		return nil
+	}
+
+	kept, err := readGrantMemory(tx, o.PeeringID)
+	if err != nil {
+		return err
+	}
+
+	kept[o.PartnerTenantID] = o.PrivateMemory
+	return kept.save(tx, o.PeeringID)
+}
+
+// grantChange is what a change of a grant means for private memory.
+type grantChange struct {
+	replaced      bool // the grant is new, is gone, or leads into another tenant
+	narrowed      bool // it was replaced, or one of the OfferScopes has changed
+	memoryChosen  bool // a memory scope has changed
+	memoryRemoved bool
+	allMemory     bool // it now has both memory scopes
+}
+
+// compareGrants compares two states of a grant, which are zero where it doesn't exist.
+func compareGrants(former, g Grant) grantChange {
+	if g.LocalTenantID == "" || g.LocalTenantID != former.LocalTenantID {
+		return grantChange{replaced: true, narrowed: true}
+	}
+
+	lacks := func(s tenancy.Scope) bool { return !slices.Contains(g.Scopes, s) }
+	changed := func(s tenancy.Scope) bool { return slices.Contains(former.Scopes, s) == lacks(s) }
+	removed := func(s tenancy.Scope) bool { return changed(s) && lacks(s) }
+	memory := []tenancy.Scope{tenancy.MemoryRead, tenancy.MemoryWrite}
+
+	return grantChange{
+		narrowed:      slices.ContainsFunc(OfferScopes(), changed),
+		memoryChosen:  slices.ContainsFunc(memory, changed),
+		memoryRemoved: slices.ContainsFunc(memory, removed),
+		allMemory:     !slices.ContainsFunc(memory, lacks),
+	}
+}
+
+// apply returns the Offer.PrivateMemory that follows from the change.
+func (c grantChange) apply(private *bool) *bool {
+	included := private != nil && *private
+
+	switch {
+	case c.memoryChosen && !c.allMemory:
+		return new(false)
+	case c.memoryChosen, included && c.narrowed:
+		return nil
+	}
+	return private
+}
+
+// narrowMemory ends the private memory of the grants that get other memory scopes from the new
+// exports, or lose one of the OfferScopes.
+func narrowMemory(tx storage.Tx, peeringID string, exports []Grant) error {
 	if !feature.PrivateMemory.Enabled(tx) {
 		return nil
 	}
@@ -35,9 +142,30 @@ func narrowOffers(tx storage.Tx, peeringID string, exports []Grant) error {
 	if err != nil {
 		return err
 	}
-	after := Peering{Exports: exports}
+	kept, err := readGrantMemory(tx, peeringID)
+	if err != nil {
+		return err
+	}
 
-	offers, err := ListOffers(tx, peeringID)
+	next := grantMemory{}
+	for _, g := range exports {
+		former, _ := before.Export(g.TenantID)
+		change := compareGrants(former, g)
+
+		tracked := kept[g.TenantID] != nil || change.memoryRemoved
+		if tracked && !change.replaced {
+			next[g.TenantID] = change.apply(kept[g.TenantID])
+		}
+	}
+	if err := next.save(tx, peeringID); err != nil {
+		return err
+	}
+
+	return narrowOffers(tx, &before, &Peering{Exports: exports})
+}
+
+func narrowOffers(tx storage.Tx, before, after *Peering) error {
+	offers, err := ListOffers(tx, before.ID)
 	if err != nil {
 		return err
 	}
@@ -45,21 +173,16 @@ func narrowOffers(tx storage.Tx, peeringID string, exports []Grant) error {
 	for _, o := range offers {
 		former, _ := before.Export(o.PartnerTenantID)
 		g, _ := after.Export(o.PartnerTenantID)
-		stays := former.LocalTenantID == o.TenantID && g.LocalTenantID == o.TenantID
-		changed := func(s tenancy.Scope) bool { return slices.Contains(former.Scopes, s) != slices.Contains(g.Scopes, s) }
-		narrowed := !stays || slices.ContainsFunc(OfferScopes(), changed)
-		memoryChosen := stays && (changed(tenancy.MemoryRead) || changed(tenancy.MemoryWrite))
-		allMemory := slices.Contains(g.Scopes, tenancy.MemoryRead) && slices.Contains(g.Scopes, tenancy.MemoryWrite)
+		if g.LocalTenantID != o.TenantID {
+			g = Grant{}
+		}
 
-		switch {
-		case memoryChosen && !allMemory:
-			o.PrivateMemory = new(false)
-		case memoryChosen, narrowed && o.IncludesPrivateMemory():
-			o.PrivateMemory = nil
-		default:
+		private := compareGrants(former, g).apply(o.PrivateMemory)
+		if private == o.PrivateMemory {
 			continue
 		}
 
+		o.PrivateMemory = private
 		if err := o.Save(tx); err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -161,4 +162,6 @@ func declareOffers(reg *storage.Registry) {
 	tenancy.DeclareExported(reg, "offer", "tenant/{tenant}/offers/{agent}/{peering}/{partner}",
 		tenancy.ExportJSON(tenancy.Whole[Offer]))
 	tenancy.Derived.Declare(reg, offerIndex+"{peering}/{partner}/{agent}/{tenant}")
+	tenancy.Platform.Declare(reg, grantMemoryKeys+"{peering}")
+	reg.Declare(Migration{Feature: feature.PrivateMemory, Apply: includePrivateMemory})
 }
