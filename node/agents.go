@@ -268,6 +268,7 @@ func (n *Node) openLoop() {
 		Tenants:   w.directory,
 		Gateway:   w.gateway,
 		Limiter:   n.w.modelLimiter,
+		Ended:     n.runEnded,
 		Tools:     w.tools,
 		Rulesets:  w.policy,
 		Deltas:    w.hub.Delta,

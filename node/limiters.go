@@ -3,9 +3,11 @@ package node
 import (
 	"context"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/peer/cluster"
+	"github.com/nexixai/agentos/storage"
 )
 
 // modelLimiter returns the limiter of model calls, and registers its metrics.
@@ -20,6 +22,15 @@ func (n *Node) modelLimiter() *limiter.Set {
 		}
 	}))
 	return limits
+}
+
+// runEnded reports whether a run has ended or is gone, according to this node's copy of the store.
+func (n *Node) runEnded(ctx context.Context, tenantID, runID string) bool {
+	r, _, err := n.w.runs.Query.Get(ctx, storage.Read{Consistency: storage.Stale}, tenantID, runID)
+	if err != nil {
+		return fault.Is(err, fault.NotFound)
+	}
+	return r.Status.Final()
 }
 
 // forgetBackend discards the pauses, limits and failures of a backend's former server or account.

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -23,6 +24,8 @@ const (
 	maxRequeues = 12
 	// rerouteEvery is how often a queued run checks whether its route has other models by now.
 	rerouteEvery = 10 * time.Second
+	// holdCheckEvery is how often a run that holds back other calls is looked up while it has no worker.
+	holdCheckEvery = 500 * time.Millisecond
 )
 
 // sized is implemented by calls that know what they count against a limit on tokens.
@@ -69,6 +72,22 @@ func (w *worker) releaseHolds(entries []Entry) {
 	if ends && w.r.o.Limiter != nil {
 		w.r.o.Limiter.Release(w.lease.RunID)
 	}
+}
+
+// watchHolds releases the holds of a run that has left its worker, if it then ends without one, as
+// after a cancel. A model has one hold at a time, so few runs are watched.
+func (r *Runtime) watchHolds(lease run.Lease) {
+	if r.o.Limiter == nil || r.o.Ended == nil || !r.o.Limiter.Holds(lease.RunID) {
+		return
+	}
+
+	r.workers.Go(func() {
+		for retry.Wait(r.accepting, nil, holdCheckEvery) && r.o.Limiter.Holds(lease.RunID) {
+			if r.o.Ended(r.accepting, lease.TenantID, lease.RunID) {
+				r.o.Limiter.Release(lease.RunID)
+			}
+		}
+	})
 }
 
 // queue waits until one of the run's models has room. The call is then prepared again, since rights,

@@ -147,6 +147,8 @@ type Options struct {
 	Rulesets *policy.Engine
 	// Limiter admits model calls. It may be nil.
 	Limiter *limiter.Set
+	// Ended reports whether a run is known to have ended. It may be nil.
+	Ended func(ctx context.Context, tenantID, runID string) bool
 	// Waits may be nil; then nobody learns what a run is waiting for.
 	Waits Waits
 	// Deltas forwards fragments of answers to whoever follows the run; nil drops them.

@@ -1,6 +1,7 @@
 package loop_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"math"
@@ -39,6 +40,7 @@ type hosted struct {
 	t       *testing.T
 	decide  func(tokens int) *denial // nil serves the call
 	refused atomic.Int64
+	ended   atomic.Bool // what the store says of runs that have no worker
 	nodes   []*fakeNode
 	gateway *model.Gateway // of the last node
 }
@@ -71,6 +73,7 @@ func newHosted(t *testing.T, nodes int, decide func(tokens int) *denial) *hosted
 			o.Gateway = h.gateway
 			o.Limiter = sets[i]
 			o.Workers = 200
+			o.Ended = func(context.Context, string, string) bool { return h.ended.Load() }
 		})
 		h.nodes = append(h.nodes, n)
 	}
@@ -204,6 +207,39 @@ func TestProviderLimits_longPause(t *testing.T) {
 		h.wantCompleted(time.Second, h.submit(1, 1)...)
 		if err := h.chat(1); err != nil || h.refused.Load() != 1 {
 			t.Errorf("got %v and %d refusals by the provider, want an answer and 1", err, h.refused.Load())
+		}
+	})
+}
+
+// A run that is canceled while it has no worker stops holding back smaller calls on all nodes.
+func TestProviderLimits_canceledWhileParked(t *testing.T) {
+	onOneAndThreeNodes(t, "cancel", func(t *testing.T, nodes int) {
+		var refusals atomic.Int64
+		h := newHosted(t, nodes, func(tokens int) *denial {
+			if tokens < 6000 {
+				return nil
+			}
+
+			no := &denial{429, 50, saying("Rate limit reached on tokens per min (TPM): Limit 10000, Requested 6000.")}
+			if refusals.Add(1) == 1 {
+				no.wait = 2
+			}
+			return no
+		})
+		if err := h.chat(2000); err != nil {
+			t.Fatal(err)
+		}
+
+		h.nodes[0].create(ofTokens(6000), run.RunOptions{MaxParallelCalls: 1, TimeoutMS: 600_000})
+		time.Sleep(10 * time.Second)
+		if err := h.chat(2000); !fault.Is(err, fault.RateLimited) {
+			t.Fatalf("got %v while the run waits, want rate_limited", err)
+		}
+
+		h.ended.Store(true)
+		time.Sleep(time.Second)
+		if err := h.chat(2000); err != nil {
+			t.Errorf("got %v after the run's end, want an answer", err)
 		}
 	})
 }

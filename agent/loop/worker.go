@@ -79,6 +79,7 @@ func (r *Runtime) work(lease run.Lease, memory *capacity.Account) {
 		_, err = w.guard(func() (Action, error) { return w.loop(action) })
 	}
 	w.returnTicket()
+	r.watchHolds(lease)
 	w.halt()
 	switch {
 	case err == nil || r.ctx.Err() != nil:

@@ -148,6 +148,24 @@ func (s *Set) passHold(l *limiter, now time.Time, c *Caller) {
 	}
 }
 
+// Holds reports whether a call is holding back others.
+func (s *Set) Holds(callID string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	now := time.Now()
+	if !s.heldTo.After(now) {
+		return false
+	}
+
+	for _, l := range s.limiters {
+		if l.hold.CallID == callID && l.hold.until.After(now) {
+			return true
+		}
+	}
+	return false
+}
+
 // Release ends the holds of a call that isn't going to return.
 func (s *Set) Release(callID string) {
 	s.mu.Lock()
