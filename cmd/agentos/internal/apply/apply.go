@@ -99,8 +99,8 @@ func (s *session) write(ctx context.Context, one *step) error {
 	}
 
 	one.Applied = true
-	if one.Action != remove && !one.dependsOnRoutes() {
-		one.Warnings = append(one.object.redact(answer.Warnings()...), one.notes...)
+	if one.Action != remove {
+		one.Warnings = s.warningsAfterPut(ctx, one, answer)
 	}
 	if one.createsWebhook() {
 		return s.saveSecret(one, answer)
