@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -107,9 +108,13 @@ func (c *Client) Do(ctx context.Context, r Request) (*Answer, error) {
 			return nil, fmt.Errorf("%s %s: %w", r.Method, r.Path, err)
 		}
 	}
+
+	var refusal atomic.Pointer[error] // the node's latest
+	refusal.Store(new(error))
+
 	late, noticed := time.Now().Add(Notice), func() {}
 	if c.o.Delayed != nil && !r.Slow && c.waitSeconds(r) == 0 {
-		noticed = notice(c.o.Delayed)
+		noticed = notice(func() { c.o.Delayed(*refusal.Load()) })
 		defer noticed()
 	}
 	for try := 0; ; try++ {
@@ -123,6 +128,9 @@ func (c *Client) Do(ctx context.Context, r Request) (*Answer, error) {
 		if err == nil || try >= c.o.Retries || !c.repeatable(r) || !passing(err) {
 			return a, err
 		}
+		if a != nil {
+			refusal.Store(new(err))
+		}
 		if c.o.Delayed != nil && !time.Now().Before(late) {
 			noticed()
 			c.o.Delayed(err)
@@ -133,11 +141,11 @@ func (c *Client) Do(ctx context.Context, r Request) (*Answer, error) {
 	}
 }
 
-// notice calls report(nil) once if a call is still without a response after Notice. end stops that; it waits for a call in
+// notice calls report once if a call is still unfinished after Notice. end stops that; it waits for a call in
 // progress, so that report is never called concurrently.
-func notice(report func(error)) (end func()) {
+func notice(report func()) (end func()) {
 	reported := make(chan struct{})
-	timer := time.AfterFunc(Notice, func() { defer close(reported); report(nil) })
+	timer := time.AfterFunc(Notice, func() { defer close(reported); report() })
 	return sync.OnceFunc(func() {
 		if !timer.Stop() {
 			<-reported

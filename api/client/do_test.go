@@ -391,6 +391,24 @@ func TestClient_delayed(t *testing.T) {
 	})
 }
 
+// A call that waits because the node has refused it reports the refusal, and not a missing response.
+func TestClient_delayedByRefusals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		told := make(chan error, 10)
+		options := client.Options{Retries: 1, Delayed: func(err error) { told <- err }}
+		c := mustClient(t, options, func(*http.Request) (*http.Response, error) {
+			response := reply(429, refusal("rate_limited"))
+			response.Header.Set("Retry-After", "3")
+			return response, nil
+		})
+
+		_, _ = c.GetRun(t.Context(), "run_1")
+		if got := <-told; !fault.Is(got, fault.RateLimited) {
+			t.Errorf("got the notice %v, want rate_limited", got)
+		}
+	})
+}
+
 // TestClient_Do_redirect: the key is sent to the node that it is for, and nowhere else.
 func TestClient_Do_redirect(t *testing.T) {
 	stolen := false
