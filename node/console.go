@@ -9,7 +9,9 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/peer/trust"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
 	"github.com/nexixai/agentos/tenancy/session"
@@ -28,6 +30,9 @@ func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 		Issuers:     n.w.issuers,
 		Sessions:    session.Sessions{Store: n.w.store, Commands: n.w.commands.session},
 		Logger:      n.log.Named("console"),
+		CanLowerCaps: func(ctx context.Context) bool {
+			return feature.BudgetWaits.Check(ctx, n.w.store, storage.Read{Consistency: storage.Stale}) == nil
+		},
 	}
 	if n.cluster.credentials.seal == nil { // sessions then count on this node only, until it stops
 		o.Seal = trust.NewSealKey()

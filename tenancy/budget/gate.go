@@ -7,7 +7,7 @@ import (
 )
 
 // RequireLowerCap refuses lower_cap while a member of the cluster would ignore it. The error names
-// the option, because the console selects it by default.
+// the option, because the rest of the budget would be accepted.
 func RequireLowerCap(r storage.Reader) error {
 	err := feature.BudgetWaits.Require(r)
 	if !fault.Is(err, fault.UnsupportedCapability) {

@@ -120,7 +120,7 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 	if err := q.Need("platform:admin"); err != nil {
 		return err
 	}
-	blank := draft{TenantID: q.Query("tenant"), AgentID: q.Query("agent"), Journal: "withheld", Budget: newBudget()}
+	blank := draft{TenantID: q.Query("tenant"), AgentID: q.Query("agent"), Journal: "withheld", Budget: newBudget(q)}
 	p := &ui.FormPage{Title: "Make an offer", Button: "Offer", Parent: "Offers", ParentPath: ui.Path("offers")}
 	if !toCustomer {
 		blank.Organization, blank.PartnerTenantID = q.Query("to"), q.Query("their_tenant")

@@ -80,7 +80,7 @@ type budget struct {
 	LowerCap   bool     `json:"lower_cap"`
 }
 
-func newBudget() budget { return budget{Window: "month", LowerCap: true} }
+func newBudget(q *ui.Request) budget { return budget{Window: "month", LowerCap: q.CanLowerCaps()} }
 
 func (b budget) ofGrant() *client.GrantBudget {
 	if b.MaxCostUSD == nil {
@@ -111,7 +111,7 @@ func editBudget(q *ui.Request) error {
 	if i < 0 {
 		return fault.New(fault.NotFound, "This tenant has no grant; an offer creates one.")
 	}
-	grant, buyer, stored := &peering.Exports[i], peering.Organization, limits{Budget: newBudget()}
+	grant, buyer, stored := &peering.Exports[i], peering.Organization, limits{Budget: newBudget(q)}
 	if peering.Local != nil {
 		buyer = localPrefix + grant.TenantID
 	}
