@@ -22,7 +22,7 @@ func routes(c *call) resource[placement.Route, placement.Route] {
 		updated: func(v *placement.Route) time.Time { return v.UpdatedAt },
 		owner:   func(r *placement.Route) (id, tenantID *string) { return &r.ID, &r.TenantID },
 		check:   c.checkRedaction, notices: c.routeWarnings, plan: c.routePlanner(),
-		consequences: c.s.o.Placement.LostRedactionWarnings,
+		consequences: c.routeImpact,
 	}
 }
 

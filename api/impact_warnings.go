@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/api/internal/impact"
+	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -51,6 +52,16 @@ func (c *call) toolImpact(before, after *agent.Tool) []string {
 		change.Schema = schemaReplaced(before.ModelSchema(), after.ModelSchema())
 	}
 	return c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfChange(change) })
+}
+
+// routeImpact is agentImpact for a route. It tells only callers who may read budgets and routes.
+func (c *call) routeImpact(before, after *placement.Route) []string {
+	if !c.auth.Has(tenancy.TenantsAdmin) {
+		return nil
+	}
+
+	found := c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfRoute(after) })
+	return append(c.s.o.Placement.LostRedactionWarnings(before, after), found...)
 }
 
 // schemaReplaced reports whether two schemas differ in more than their formatting.

@@ -210,7 +210,7 @@ func (c *call) useOffer() error {
 		return c.result(index, err, http.StatusOK)
 	}
 
-	found := c.protectionWarnings(used.Route)
+	found := append(c.protectionWarnings(used.Route), c.routeImpact(nil, used.Route)...)
 	if used.Entry.Terms.Priced() || used.Entry.Announced != nil {
 		found = append(found, c.s.o.Offered.ReceiptWarnings(used.Entry.Organization)...)
 	}

@@ -83,14 +83,18 @@ func TestImpact_SuppliersAndUsers(t *testing.T) {
 	s := newShop(t)
 	s.put(t, "tool.named", `"kind":"agent","config":{"agent_id":"agt_named","organization":"initech"}`)
 	s.put(t, "tool.routed", `"kind":"agent","config":{"agent_id":"agt_routed"}`)
-	result(s.PutRoute(t.Context(), "rte_far", client.Route{
+	far := client.Route{
 		Match: client.RouteMatch{AgentID: "agt_routed"}, Targets: []client.RouteTarget{{Organization: "initech"}},
-	}))(t)
+	}
+	result(s.PutRoute(t.Context(), "rte_far", far))(t)
 	s.putFront(t, `"tool_ids":["tool.named","tool.routed","tool.kv.get"],"memory_owner":"user"`)
 
 	customer := s.addCustomer(t, "tnt_c1", "agt_front")
 	s.wantWarning(t, "its calls of agt_named, agt_routed go to another organisation", true)
 	s.wantWarning(t, "fail in runs that name no user", true)
+
+	result(s.PutRoute(t.Context(), "rte_far", far))(t)
+	s.wantWarning(t, "go to another organisation", true)
 
 	result(0, s.offer(t, customer, "agt_front", subcontracts))(t)
 	s.wantWarning(t, "go to another organisation", false)

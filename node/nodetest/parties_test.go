@@ -104,6 +104,12 @@ func TestParties_ConcurrentRuns(t *testing.T) {
 	customer.wantCompleted(t, first, second)
 	ann.wantCompleted(t, anns...)
 	ann.wantCompleted(t, ann.start(t, 1, "hi")...)
+
+	s.putBudget(t, tenant, client.BudgetRule{Per: "principal", MaxConcurrentRuns: new(int64(0))})
+	err = ann.send(t, "POST", "/v1/agents/"+askedAgent+"/runs", `{"input":{"type":"text","text":"hi"}}`)
+	if err == nil || !strings.Contains(err.Error(), "no run can start until") {
+		t.Errorf("got %v at a limit of 0, want a refusal that doesn't advise to wait", err)
+	}
 }
 
 // With one worker, a member's run doesn't wait for a colleague's batch.

@@ -99,12 +99,17 @@ func (s *shop) sellAsked(t *testing.T, customerID string, terms client.Terms, b 
 // putBudget puts a budget in any tenant.
 func (s *shop) putBudget(t *testing.T, tenantID string, b client.BudgetRule) {
 	t.Helper()
+	result(s.adminOf(t, tenantID).PutBudget(t.Context(), b.Per+b.ID, b))(t)
+}
+
+// adminOf returns an administrator of any tenant, whose responses go to s.last.
+func (s *shop) adminOf(t *testing.T, tenantID string) *client.Client {
+	t.Helper()
 	key := result(s.IssueKey(t.Context(), tenantID, client.KeyCreate{
 		PrincipalID: "usr_finance", PrincipalType: "user", Roles: []string{"tenant_admin"},
 	}))(t)
 
-	admin := s.withKey(t, tenantID, key.Secret).With(client.Call{Answer: s.last})
-	result(admin.PutBudget(t.Context(), b.Per+b.ID, b))(t)
+	return s.withKey(t, tenantID, key.Secret).With(client.Call{Answer: s.last})
 }
 
 // start creates n runs of askedAgent.
@@ -263,6 +268,12 @@ func TestLowerCap_BuyersStaff(t *testing.T) {
 	s.wantWarning(t, "reserves its cap of $1.00", true)
 	wantRunError(t, ann.run(t, askedAgent, input("hi")), fault.QuotaExceeded, "its whole cap of 1 USD")
 
+	// The warning doesn't depend on whether the budget or the price comes last.
+	s.sellAsked(t, "tnt_c1", tokenPrice, nil)
+	s.wantWarning(t, "left of the customer's budget principal", true)
+	result(s.adminOf(t, "tnt_c1").UseOffer(t.Context(), "globex", askedAgent, client.OfferUse{}))(t)
+	s.wantWarning(t, "left of the budget principal", true)
+
 	staff.LowerCap = true
 	s.putBudget(t, "tnt_c1", staff)
 	s.wantWarning(t, "its cap", false)
@@ -285,4 +296,56 @@ func TestLowerCap_BuyersStaff(t *testing.T) {
 	staff.MaxCostUSD = 0.005
 	s.putBudget(t, "tnt_c1", staff)
 	wantRunError(t, ann.run(t, askedAgent, input("hi")), fault.QuotaExceeded, "wait until it resets")
+}
+
+// Two organisations agree on the bills of runs whose caps either of them has lowered, also of a run
+// that reaches its cap.
+func TestLowerCap_LedgersAgree(t *testing.T) {
+	t.Parallel()
+	const usd = 0.02
+	m := newMarket(t)
+	liftRateLimits(t, m.buyer, tenant)
+	liftRateLimits(t, m.seller, tenant)
+	terms := client.Terms{PerRunUSD: 0.001, PerMillionInputUSD: 6, PerMillionOutputUSD: 30}
+	offer := client.NewOffer{AgentID: "agt_sold", ModelRef: "builtin/echo-1", Terms: &terms}
+
+	var runIDs []string
+	var total int64
+	useUp := func(whose string) {
+		var spent int64
+		for _, text := range []string{"hi", "/tokens 2000"} { // the second answer would cost 0.06 USD
+			r := awaitRun(t, m.buyer, m.order(t, "agt_sold", input(text)), ended)
+			runIDs = append(runIDs, r.ID)
+			spent += nanoDollars(r.Usage.CostUSD)
+		}
+		if spent < nanoDollars(usd/2) || spent > nanoDollars(usd) {
+			t.Errorf("got runs for %d nano-dollars, want most of the %s budget of %v USD", spent, whose, usd)
+		}
+		total += spent
+	}
+
+	offer.Budget = &client.GrantBudget{MaxCostUSD: usd, Window: "month", LowerCap: true}
+	m.sell(t, offer)
+	useUp("grant's")
+
+	offer.Budget.MaxCostUSD = 100
+	m.sell(t, offer)
+	result(m.buyer.PutBudget(t.Context(), "staff", client.BudgetRule{Per: "principal", MaxCostUSD: usd, Window: "month", LowerCap: true}))(t)
+	useUp("buyer's")
+
+	for side, c := range map[string]*client.Client{"buyer": m.buyer, "seller": m.seller} {
+		eventually(t, time.Minute, func(ctx context.Context) error {
+			got, err := c.GetStatements(ctx, m.peeringID, client.StatementQuery{})
+			if err != nil {
+				return err
+			}
+
+			for _, statement := range got.Statements {
+				if agreed := statement.Totals["agreed"]; agreed.Runs == int64(len(runIDs)) && agreed.AmountNUSD == total {
+					return nil
+				}
+			}
+			return fmt.Errorf("got %+v at the %s, want %d agreed runs for %d nano-dollars", got, side, len(runIDs), total)
+		})
+	}
 }

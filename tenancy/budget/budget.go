@@ -167,12 +167,20 @@ func limitsKey(tenantID, name string) string {
 }
 func anyKey(tenantID string) string { return tenancy.TenantKey(tenantID, "quota", "budgets") }
 
+// List returns a tenant's budgets. It skips a damaged record, which must not block changes to the others.
+func List(r storage.Reader, tenantID string) ([]*Budget, error) {
+	prefix := tenancy.TenantKey(tenantID, "budgets", "")
+	all, _, err := tenancy.Page(r, prefix, "", maxBudgets, func(name string, raw []byte) (*Budget, bool) {
+		b := new(Budget)
+		err := jsonkv.Decode(prefix+name, raw, b)
+		return b, err == nil && b.validate() == nil
+	})
+	return all, err
+}
+
 // reindex rebuilds the index by subject, and refuses duplicates.
 func (c *Commands) reindex(tx storage.Tx, tenantID string) error {
-	all, _, err := tenancy.Page(tx, c.table.Key(tenantID, ""), "", maxBudgets, func(name string, raw []byte) (*Budget, bool) {
-		b, err := c.table.Decode(c.table.Key(tenantID, name), raw)
-		return b, err == nil && b.validate() == nil // a damaged record must not block changes to the others
-	})
+	all, err := List(tx, tenantID)
 	if err != nil {
 		return err
 	}

@@ -93,8 +93,13 @@ func CheckRun(r storage.Reader, tenantID string, party Subject) error {
 		return err
 	}
 
-	return fault.New(fault.RateLimited, "This %s has reached its limit of %d concurrent runs (budget %s); retry when one has ended.",
-		party.Per, s.limit.Max, s.limit.BudgetID).
+	remedy := "retry when a run has ended"
+	if s.limit.Max == 0 {
+		remedy = "no run can start until the tenant's administrator raises or deletes that budget"
+	}
+
+	return fault.New(fault.RateLimited, "This %s has reached its limit of %d concurrent runs (budget %s); %s.",
+		party.Per, s.limit.Max, s.limit.BudgetID, remedy).
 		With("limit", RunsLimit).With("max", s.limit.Max).
 		With("budget_id", s.limit.BudgetID).With("per", party.Per).With("id", party.ID).After(time.Second)
 }

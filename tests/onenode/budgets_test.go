@@ -215,11 +215,16 @@ func TestBudgets_RunLimitCommands(t *testing.T) {
 	v.contains(put(0, "principal --max-runs 5"), "principal-runs", "concurrent runs")
 	v.run("say a", "", `"completed"`)
 
-	put(0, "buyer --budget 2/day --lower-cap --max-runs 3")
-	v.contains(put(0, "buyer --max-runs 47"), "buyer-day", "2 USD per day", "lowered", "47")
+	put(0, "buyer both --budget 2/day --lower-cap --max-runs 3")
+	v.contains(put(0, "buyer --max-runs 47"), "both", "2 USD per day", "lowered", "47")
+	v.contains(v.cli(0, "budgets", "list"), "none", "47", "LOWER-CAP", "yes")
 	v.contains(put(0, "buyer --budget 4/day"), "4 USD per day", "47")
-	v.contains(v.cli(0, "budgets", "list"), "none", "47")
-	v.contains(put(0, "principal --budget 5/day --max-runs 6"), "principal-runs", "5 USD per day")
+
+	// Each limit goes to the same budget, whichever budgets exist already.
+	for _, window := range []string{"day", "day", "month"} {
+		v.contains(put(0, "principal --max-runs 6 --budget 5/"+window), "principal-"+window, "principal-runs now limits")
+	}
+	v.contains(put(0, "principal --max-runs 0"), "principal-runs", "lets no run start")
 
 	v.contains(put(2, "buyer"), "--budget or --max-runs")
 	v.contains(put(2, "buyer --max-runs 1 --lower-cap"), "must be used with --budget")

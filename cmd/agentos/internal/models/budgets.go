@@ -21,13 +21,18 @@ func budgetsCommand(a *cli.App) *cobra.Command {
 	}
 	list := cli.Listing[client.BudgetRule]{
 		Role: cli.RoleTenantAdmin, Plural: "budgets", From: (*client.Client).Budgets,
-		Heads: []string{"budget", "per", "id", "usd", "window", "runs"},
+		Heads: []string{"budget", "per", "id", "usd", "window", "runs", "lower-cap"},
 		Row: func(t *cli.Table, b client.BudgetRule) {
 			usd := cli.FormatDollars(b.MaxCostUSD)
 			if b.Window == client.NoWindow {
 				usd = ""
 			}
-			t.Row(b.BudgetID, b.Per, cmp.Or(b.ID, "(each)"), usd, b.Window, runLimit(&b))
+
+			lowerCap := ""
+			if b.LowerCap {
+				lowerCap = "yes"
+			}
+			t.Row(b.BudgetID, b.Per, cmp.Or(b.ID, "(each)"), usd, b.Window, runLimit(&b), lowerCap)
 		},
 	}
 	return cli.Group(
@@ -58,7 +63,7 @@ func (f *budgetFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.rule.ID, "id", "", "only this one; each of them when left out. A buyer is a customer's id, or ORG/TENANT")
 	flags.StringVar(&f.amount, "budget", "", "USD per minute, hour, day or month (UTC), such as 5/day; 0/day refuses all paid calls")
 	flags.BoolVar(&f.rule.LowerCap, "lower-cap", false, cli.LowerCapUsage)
-	flags.Int64Var(&f.maxRuns, "max-runs", 0, "maximum number of concurrent runs of a principal or a buyer")
+	flags.Int64Var(&f.maxRuns, "max-runs", 0, "maximum number of concurrent runs of a principal or a buyer; 0 lets no run start")
 }
 
 // budget returns the budget that the flags describe.
@@ -93,12 +98,14 @@ func (f *budgetFlags) budget(flags *pflag.FlagSet) (client.BudgetRule, error) {
 func budgetsPutCommand(a *cli.App) *cobra.Command {
 	var flags budgetFlags
 	cmd := &cobra.Command{
-		Use: "put [BUDGET] --per KIND", Short: "Create a budget, or replace it",
-		Long: `Create a budget, or replace it. It limits cost (--budget), concurrent runs (--max-runs), or both. Without --id, each
+		Use: "put [BUDGET] --per KIND", Short: "Create or change a budget",
+		Long: `Create or change a budget. It limits cost (--budget), concurrent runs (--max-runs), or both. Without --id, each
 principal, user, agent or buyer has these limits; a budget with --id takes its place for that window. A call needs room
 in all budgets that apply, and in the tenant's. A buyer's budget counts what its runs cost you, not what it pays.
 
-Without BUDGET, the budget with the same --per, --id and window is changed, or a new one is named after them.`,
+Without BUDGET, --budget and --lower-cap change the budget with the same --per, --id and window, and --max-runs changes
+the budget that limits their runs. A missing budget is created, and named after them. Other limits stay as they are.
+With BUDGET, that budget gets only the limits that you give. To lift a limit, delete its budget.`,
 		Example: `  agentos budgets put --per principal --budget 5/day
   agentos budgets put --per user --id ann@example.com --budget 200/month
   agentos budgets put --per buyer --budget 2/day
@@ -114,25 +121,46 @@ Without BUDGET, the budget with the same --per, --id and window is changed, or a
 				if len(args) > 0 {
 					return c.PutBudget(cmd.Context(), args[0], b)
 				}
-
-				named, err := matchBudget(cmd.Context(), c, b)
-				if err != nil {
-					return nil, err
-				}
-				return c.PutBudget(cmd.Context(), named.BudgetID, named)
+				return putLimits(cmd.Context(), a, c, b)
 			})
-			if err == nil {
-				a.Say("Counting starts when a budget first applies; earlier spending and runs are not included.")
+			if err != nil {
+				return err
 			}
-			return err
+
+			if b.MaxConcurrentRuns != nil && *b.MaxConcurrentRuns == 0 {
+				a.Say("warning: --max-runs 0 lets no run start; to lift the limit, delete its budget")
+			}
+			a.Say("Counting starts when a budget first applies; earlier spending and runs are not included.")
+			return nil
 		},
 	}
 	flags.add(cmd.Flags())
 	return cmd
 }
 
-// matchBudget returns the existing budget that b changes, or else b with a new name. A new amount
-// keeps the limit on runs, and the other way round.
+// putLimits puts a budget that has no name. Its limit on runs and its amount are put separately, so
+// that the result doesn't depend on which of them was set first.
+func putLimits(ctx context.Context, a *cli.App, c *cli.Conn, b client.BudgetRule) (*client.BudgetRule, error) {
+	if b.MaxConcurrentRuns != nil && b.Window != client.NoWindow {
+		onlyRuns := client.BudgetRule{Per: b.Per, ID: b.ID, Window: client.NoWindow, MaxConcurrentRuns: b.MaxConcurrentRuns}
+		stored, err := putLimits(ctx, a, c, onlyRuns)
+		if err != nil {
+			return nil, err
+		}
+
+		a.Say("The budget %s now limits concurrent runs to %s.", stored.BudgetID, runLimit(stored))
+		b.MaxConcurrentRuns = nil
+	}
+
+	named, err := matchBudget(ctx, c, b)
+	if err != nil {
+		return nil, err
+	}
+	return c.PutBudget(ctx, named.BudgetID, named)
+}
+
+// matchBudget returns the existing budget that b changes, or else b with a new name. b has either an
+// amount or a limit on runs, and a budget with both keeps the other.
 func matchBudget(ctx context.Context, c *cli.Conn, b client.BudgetRule) (client.BudgetRule, error) {
 	onlyRuns := b.Window == client.NoWindow
 	taken := map[string]bool{}
@@ -147,15 +175,10 @@ func matchBudget(ctx context.Context, c *cli.Conn, b client.BudgetRule) (client.
 			return other, nil
 		case sameSubject && other.Window == b.Window:
 			b.BudgetID = other.BudgetID
-			b.MaxConcurrentRuns = cmp.Or(b.MaxConcurrentRuns, other.MaxConcurrentRuns)
+			b.MaxConcurrentRuns = other.MaxConcurrentRuns
 			return b, nil
-		case sameSubject && other.Window == client.NoWindow && b.MaxConcurrentRuns != nil:
-			b.BudgetID = other.BudgetID // unless another one has the window
 		}
 		taken[other.BudgetID] = true
-	}
-	if b.BudgetID != "" {
-		return b, nil
 	}
 
 	b.BudgetID = b.Per + "-" + b.Window
