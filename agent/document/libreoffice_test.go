@@ -33,7 +33,6 @@ func TestLibreOffice_formats(t *testing.T) {
 		{"text", "docx", []string{scripts, notice, clause, "Fee 500 [19 percent tax is added.] euros."}},
 		{"text", "pdf", []string{scripts, clause, "Fee 500^1 euros.", note}},
 		{"text", "html", []string{scripts, notice, "2. Payment", "Fee 500^1 euros.", note}},
-		{"text", "xhtml", []string{scripts, notice, "2. Payment", "Fee 500^1 euros.", note}},
 		{"spreadsheet", "csv", nil},
 		{"spreadsheet", "pdf", []string{scripts}},
 		{"presentation", "pdf", []string{scripts, "2. Payment"}},

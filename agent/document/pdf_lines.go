@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	maxRowWords = 200 // in a line that other lines are merged into
-	maxDots     = 4   // in a line that is no entry of an index or a table of contents
-	lookahead   = 60  // lines that decide whether a column of text begins
+	maxRowWords  = 200 // in a line that other lines are merged into
+	maxDots      = 4   // in a line that is no entry of an index or a table of contents
+	maxCellLines = 15
+	lookahead    = 60 // lines that decide whether a column of text begins
 )
 
 // pdfLine is a sequence of words on one baseline.
@@ -130,6 +131,19 @@ func (b baselines) beginsColumn(lines []*pdfLine) bool {
 	return long > 0
 }
 
+// isBelowCell reports whether a line begins where a cell of a recent row of a table begins.
+func isBelowCell(l *pdfLine, earlier []*pdfLine) bool {
+	isAligned := func(cell pdfCell) bool { return near(cell[0].left, l.left(), 0.3) }
+	return slices.ContainsFunc(earlier[max(0, len(earlier)-maxCellLines):], func(other *pdfLine) bool {
+		if len(other.words) > maxRowWords || !other.isAbove(l) {
+			return false
+		}
+
+		cells := rowOf(other).cells
+		return len(cells) > 2 && slices.ContainsFunc(cells[1:], isAligned)
+	})
+}
+
 // absorb adds the words of another line, unless they cover the line's words.
 func (l *pdfLine) absorb(other *pdfLine) bool {
 	if len(l.words)+len(other.words) > maxRowWords {
@@ -154,7 +168,7 @@ func (l *pdfLine) absorb(other *pdfLine) bool {
 func joinRows(lines []*pdfLine) (rows []*pdfLine) {
 	earlier := make(baselines)
 	for i, l := range lines {
-		if i > 0 && l.isAbove(lines[i-1]) && earlier.beginsColumn(lines[i:]) {
+		if i > 0 && l.isAbove(lines[i-1]) && earlier.beginsColumn(lines[i:]) && !isBelowCell(l, rows) {
 			earlier = make(baselines)
 		}
 

@@ -23,7 +23,8 @@ const (
 )
 
 var (
-	itemMarker = regexp.MustCompile(`^(?:[•◦▪■●*\p{Co}]|\(?(?:\d{1,2}(?:\.\d)*|\pL|[ivx]+)[.)])$`)
+	itemMarker  = regexp.MustCompile(`^(?:[•◦▪■●*\p{Co}]|\(?(?:\d{1,2}(?:\.\d)*|\pL|[ivx]+)[.)])$`)
+	periodLabel = regexp.MustCompile(`^(?:[QH][1-4]|FY ?\d\d|(?:[QH][1-4] |FY ?)?(?:19|20)\d\d)$`)
 	// sectionNumber also matches amounts and short dates, so it needs further evidence.
 	sectionNumber = regexp.MustCompile(`^(?:\d+|[A-Z])(?:\.\d+)*\.?$`)
 )
@@ -38,6 +39,9 @@ func isAmount(text string) bool {
 	}
 	return letters <= 3 && strings.ContainsFunc(text, unicode.IsDigit)
 }
+
+// isValue reports whether a text is an amount, and not a period that could head a column.
+func isValue(text string) bool { return isAmount(text) && !periodLabel.MatchString(text) }
 
 // extent is a horizontal range of a page.
 type extent struct{ left, right float64 }
@@ -60,7 +64,7 @@ type pdfRow struct {
 
 // hasAmount reports whether a cell other than the first skipped cells is an amount.
 func (r pdfRow) hasAmount(skipped int) bool {
-	return slices.ContainsFunc(r.cells[skipped:], func(c pdfCell) bool { return isAmount(joinWords(c)) })
+	return slices.ContainsFunc(r.cells[skipped:], func(c pdfCell) bool { return isValue(joinWords(c)) })
 }
 
 // rowOf divides a line at its wide gaps.
@@ -126,7 +130,9 @@ func (r pdfRow) alignedWith(header pdfRow) pdfRow {
 			}
 			gap := cell[i].left - cell[i-1].right
 			besideAmount := isAmount(cell[i-1].text) || isAmount(cell[i].text)
-			if gap > 0.15*r.size && besideAmount && slices.ContainsFunc(header.cells[1:], isAligned) {
+			isWide := gap > tightGap*r.size
+			mayDivide := isWide || besideAmount
+			if gap > 0.15*r.size && mayDivide && slices.ContainsFunc(header.cells[1:], isAligned) {
 				cells = append(cells, cell[start:i])
 				start = i
 			}
@@ -222,7 +228,7 @@ func isHeaderOf(grid [][]string, header, values int) bool {
 	for _, row := range grid {
 		isLabel := row[header] != ""
 		isEarlyValue := row[values] != "" && labels == 0
-		if isEarlyValue || isAmount(row[header]) {
+		if isEarlyValue || isValue(row[header]) {
 			return false
 		}
 		if isLabel {
@@ -238,6 +244,10 @@ func tableLength(rows []pdfRow) int {
 	length := 1
 	for i := 1; i < len(rows); i++ {
 		row, above := rows[i], rows[i-1]
+		if len(rows[0].cells) > 2 && len(row.words) <= maxRowWords {
+			row = row.alignedWith(rows[0])
+		}
+
 		distance := row.bottom - above.bottom
 		if distance < -2*row.size || distance > rowGap*row.size || isTitleBeside(row, above) || isTitleBeside(above, row) {
 			break
@@ -317,7 +327,12 @@ func (t *pdfTables) blocks(s *splitter, page int, lines []*pdfLine) (blocks []pd
 func (t *pdfTables) grid(page int, rows []pdfRow) [][]string {
 	number := integerOr(rows[0].last().text, 0)
 	isPageNumber := len(rows) == 1 && len(rows[0].cells) == 2 && number > 0 && number <= page
-	if !isPageNumber && t.mayContinue(page, rows[0]) {
+	first := rows[0]
+	if len(first.cells) < t.columns { // not a header, but perhaps the end of a row of several lines
+		first = rows[max(0, slices.IndexFunc(rows, func(r pdfRow) bool { return r.hasAmount(1) }))]
+	}
+
+	if !isPageNumber && t.mayContinue(page, first) {
 		if grid := gridOf(slices.Concat(t.sample, rows)); len(grid[0]) == t.columns {
 			t.page = page
 			return slices.Delete(grid, 1, len(t.sample))
@@ -356,7 +371,7 @@ func (t *pdfTables) mayContinue(page int, row pdfRow) bool {
 	return row.hasAmount(1) && 2*aligned > len(row.cells)
 }
 
-func isHeaderRow(row []string) bool { return !slices.ContainsFunc(row, isAmount) }
+func isHeaderRow(row []string) bool { return !slices.ContainsFunc(row, isValue) }
 
 // formatGrid writes a table with aligned columns. It returns nothing for rows that are just as clear
 // as plain lines: a single row, or labels with their values.

@@ -100,6 +100,14 @@ func TestMeaning_pdfLayout(t *testing.T) {
 			"| Entry | Debit  | State |\n| Alpha | 120.00 | Paid  |",
 		},
 		{
+			"long cells side by side",
+			pdfOf(0, drawnRow(700, "Entry", "", "Note", "", "2024")+drawnRow(686, left[0]+" is")+drawnRow(674, left[1]+" is")+
+				drawnRow(686, "", "", right[0]+" as")+drawnRow(674, "", "", right[1]+" it")+drawn(10, 590, 686, "7")),
+			"| Entry                           | Note                             | 2024 |\n" +
+				"| The first column of the page is | The second column follows it, as | 7    |\n" +
+				"| has three lines of text that is | although its lines are beside it |      |",
+		},
+		{
 			"next page", pdfOf(0, header+debit, credit),
 			statementHeader + statementDebit + "| Entry | Debit | Credit |\n| Omega |       | 120.00 |",
 		},
