@@ -130,6 +130,8 @@ type Tool struct {
 	Server string `json:"server,omitempty"`
 	// Paths has, for an operation of a REST API, the path templates that the API has for its method.
 	Paths []string `json:"-"`
+	// BoundNames has all names that a REST operation's tool binds, also those that the operation lacks.
+	BoundNames []string `json:"-"`
 	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
 	ManagedBy string `json:"managed_by,omitempty"`
 	// CreatedAt and UpdatedAt are zero for tools that aren't stored, and for those that an earlier release has stored.

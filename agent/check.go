@@ -91,6 +91,7 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 		{t.usesSeparateApprover(), feature.SeparateApprover},
 		{t.SendCaller || len(t.Bind) > 0, feature.ToolCallers},
 		{t.isREST(c.kinds), feature.RESTTools},
+		{t.isREST(c.kinds) && t.usesRESTOptions(), feature.RESTOptions},
 		{t.RetryForMS != nil, feature.ToolRetries},
 		{t.Bind.UsesOrigin(), feature.FirstOrigins},
 		{t.Kind == KindSearch && !slices.Contains(c.kinds, KindSearch), feature.SearchTools},

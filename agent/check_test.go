@@ -49,6 +49,10 @@ func gatedFields() []gatedField {
 		{"tool", "ToolRetries", 18, `{"retry_for_ms":0}`},
 		{"tool", "FirstOrigins", 15, `{"bind":{"user":"origin"},"input_schema":{"properties":{"user":{"type":"string"}}}}`},
 		{"tool", "RESTTools", 18, `{"kind":"rest"}`},
+		{"tool", "RESTOptions", 19, `{"kind":"rest","config":{"unchecked_body":true}}`},
+		{"tool", "RESTOptions", 19, `{"kind":"rest","config":{"omit":["token"]}}`},
+		{"tool", "RESTOptions", 19, `{"kind":"rest","config":{"response_headers":["Link"]}}`},
+		{"tool", "RESTOptions", 19, `{"kind":"rest","config":{"operations":[{"arguments":{"a":{"deep":true}}}]}}`},
 		{"tool", "SearchTools", 12, `{"kind":"search"}`},
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+
+	"github.com/nexixai/agentos/internal/rawjson"
 )
 
 // KindREST is the kind of tools that offer the operations of a REST API.
@@ -25,10 +27,11 @@ func (t *Tool) isREST(kinds []string) bool {
 
 // operation is what an offered tool's config has of its operation. The rest is in the Offer.
 type operation struct {
-	Name     string `json:"name"`
-	Method   string `json:"method"`
-	Path     string `json:"path"`
-	Encoding string `json:"encoding,omitempty"`
+	Name      string          `json:"name"`
+	Method    string          `json:"method"`
+	Path      string          `json:"path"`
+	Encoding  string          `json:"encoding,omitempty"`
+	Arguments json.RawMessage `json:"arguments,omitempty"`
 }
 
 // safe reports whether the operation only reads (RFC 9110, section 9.2.1).
@@ -47,4 +50,68 @@ func (t *Tool) operations(config map[string]json.RawMessage) (map[string]operati
 	}
 	paths[http.MethodHead] = append(paths[http.MethodHead], paths[http.MethodGet]...)
 	return byName, paths
+}
+
+// usesRESTOptions reports whether t's config has a member that needs feature.RESTOptions.
+func (t *Tool) usesRESTOptions() bool {
+	var config map[string]json.RawMessage
+	_ = json.Unmarshal(t.Config, &config) // any other config has no members
+
+	operations, _ := t.operations(config)
+	for _, o := range operations {
+		if o.Arguments != nil {
+			return true
+		}
+	}
+	return config["unchecked_body"] != nil || config["omit"] != nil || config["response_headers"] != nil
+}
+
+// CheckedSchema returns the schema that a call's input must match. It is the input schema, except
+// that a REST operation with unchecked_body accepts any body.
+func (t *Tool) CheckedSchema() json.RawMessage { return t.withUncheckedBody(t.InputSchema) }
+
+// CallerSchema is CheckedSchema for the input of an agent that stands for t, which has the
+// arguments of ModelSchema.
+func (t *Tool) CallerSchema() json.RawMessage { return t.withUncheckedBody(t.ModelSchema()) }
+
+func (t *Tool) withUncheckedBody(schema json.RawMessage) json.RawMessage {
+	if t.Kind != KindREST || t.Server == "" {
+		return schema
+	}
+
+	var config struct {
+		UncheckedBody bool `json:"unchecked_body"`
+	}
+	if json.Unmarshal(t.Config, &config) != nil || !config.UncheckedBody {
+		return schema
+	}
+
+	return editProperty(schema, "body", func(body json.RawMessage) json.RawMessage {
+		const before, after = `{"anyOf":[`, `,{}]}` // a buyer's model still sees the fields
+		if len(schema)+len(before+after) > maxSchema {
+			return json.RawMessage("{}")
+		}
+		return json.RawMessage(before + string(body) + after)
+	})
+}
+
+// editProperty returns a schema in which edit has replaced the schema of a property, if it exists.
+func editProperty(schema json.RawMessage, name string, edit func(json.RawMessage) json.RawMessage) json.RawMessage {
+	return editMember(schema, "properties", func(properties json.RawMessage) json.RawMessage {
+		return editMember(properties, name, edit)
+	})
+}
+
+func editMember(object json.RawMessage, name string, edit func(json.RawMessage) json.RawMessage) json.RawMessage {
+	members, err := rawjson.Members(object)
+	if err != nil {
+		return object
+	}
+
+	for i, m := range members {
+		if m.Name == name {
+			members[i].Value = edit(m.Value)
+		}
+	}
+	return rawjson.Object(members)
 }

@@ -10,7 +10,8 @@ import (
 func TestAliases(t *testing.T) {
 	tool := agent.Tool{Kind: agent.KindREST, Server: "tool.a", InputSchema: []byte(
 		`{"properties":{"page[size]":{},"$top":{},"top":{},"a-b":{}},"required":["$top"]}`)}
-	want := `{"properties":{"page_size":{},"top_0":{},"top":{},"a-b":{}},"required":["top_0"]}`
+	want := `{"properties":{"page_size":{},"top_0":{"description":"` + agent.RealNameNote("$top") + `"},` +
+		`"top":{},"a-b":{}},"required":["top_0"]}`
 	if got := tool.ModelSchema(); string(got) != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -64,6 +64,7 @@ func (t *Tool) Offered() []Tool {
 		one.Bind, _ = t.Bind.Declared(o.InputSchema) // those that can't be bound were left out
 		if op, ok := operations[o.Name]; ok {
 			one.Idempotent, one.Paths = one.Idempotent || op.safe(), paths[op.Method]
+			one.BoundNames = t.Bind.Names()
 			members["operations"], _ = json.Marshal([]operation{op}) // strings always encode
 		}
 		own := config.Tools[o.Name]

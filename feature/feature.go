@@ -124,6 +124,7 @@ const (
 	ToolRetries Feature = 18 // a tool's retry_for_ms
 
 	ExtraBodies   Feature = 19 // extra_body in a backend's model settings
+	RESTOptions   Feature = 19 // a REST tool's unchecked_body, omit and response_headers, and an operation's arguments
 	HoldLimits    Feature = 19 // a route's max_hold_ms
 	Parties       Feature = 19 // budgets for buyers and on concurrent runs, and turns in the queue for workers
 	BudgetWaits   Feature = 19 // runs wait for reservations in all budgets, and a budget's lower_cap

@@ -20,7 +20,7 @@ import (
 func (w *worker) planInput(p *Plan, a *agent.Agent) error {
 	schema := a.InputSchema
 	if len(schema) == 0 && a.OnlyTool != "" && len(p.Tools) == 1 {
-		schema = p.Tools[0].ModelSchema()
+		schema = p.Tools[0].CallerSchema()
 	}
 	started := func(e event.Envelope) bool { return e.Type == event.RunStarted }
 	if a.OnlyTool == "" && (len(schema) == 0 || slices.ContainsFunc(w.work.Journal, started)) {

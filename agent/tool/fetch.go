@@ -51,7 +51,8 @@ var refusedHeaders = []string{
 	"Forwarded", "Via", "X-Real-Ip", "Metadata", "Metadata-Flavor", "X-Google-Metadata-Request",
 }
 
-func refusedHeader(name string) bool {
+// RefusedHeader reports whether neither a tool's config nor a model may set a request header.
+func RefusedHeader(name string) bool {
 	name = textproto.CanonicalMIMEHeaderKey(name)
 	return slices.Contains(refusedHeaders, name) || strings.HasPrefix(name, "Proxy-") ||
 		strings.HasPrefix(name, "X-Forwarded-") || strings.HasPrefix(name, "X-Aws-Ec2-") ||
@@ -115,7 +116,7 @@ func fetchRequest(ctx context.Context, input json.RawMessage) (*http.Request, er
 		return nil, fault.Invalid("input", "The input does not describe a valid HTTP request.").Because(err)
 	}
 	for name, value := range in.Headers {
-		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) || refusedHeader(name) {
+		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) || RefusedHeader(name) {
 			return nil, fault.Invalid("input.headers", "The header %.64q is invalid or not allowed.", name)
 		}
 		request.Header.Set(name, value)

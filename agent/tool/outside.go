@@ -21,7 +21,7 @@ func (s *Set) CheckInput(t *agent.Tool, input json.RawMessage) error {
 }
 
 func (s *Set) checkInput(t *agent.Tool, input json.RawMessage) error {
-	err := s.schemas.check(t.InputSchema, input, "The input", "the tool's schema")
+	err := s.schemas.check(t.CheckedSchema(), input, "The input", "the tool's schema")
 	if kind, ok := s.kinds[t.Kind].(restKind); ok && err == nil {
 		return kind.CheckArguments(t, input)
 	}

@@ -203,7 +203,7 @@ func checkRequest(address string, headers map[string]string) error {
 		return fault.Invalid("tool.config.url", "The port in url must be at most 65535.")
 	}
 	for name, value := range headers {
-		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) || refusedHeader(name) {
+		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) || RefusedHeader(name) {
 			name, _, _ = strings.Cut(name, ":") // what follows may be the value
 			return fault.Invalid("tool.config.headers", "The header %.64q is invalid or not allowed.", name)
 		}

@@ -249,7 +249,7 @@ func (s *Seller) agentFor(ctx context.Context, req *Request) (*agent.Agent, erro
 		return nil, fault.Invalid("offer.tool_id",
 			"Cannot offer the whole tool server %s; offer.tool_id must name a single tool on the server.", t.ID)
 	}
-	a.Name, a.Description, a.InputSchema, a.OnlyTool = t.Name, t.Description, t.ModelSchema(), t.ID
+	a.Name, a.Description, a.InputSchema, a.OnlyTool = t.Name, t.Description, t.CallerSchema(), t.ID
 	return a, nil
 }
 

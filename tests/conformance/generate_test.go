@@ -67,7 +67,7 @@ func withKindFor(field, body string) string {
 		kind = "mcp"
 	case "max_data_classification", "region", "allowed_hosts", "card_key", "per_call_usd":
 		kind = "a2a"
-	case "operations":
+	case "operations", "unchecked_body", "omit", "response_headers":
 		kind = "rest"
 	case "namespace", "mode", "limit":
 		kind = "search"

@@ -25,6 +25,12 @@ type Config struct {
 	Headers   map[string]string `json:"headers,omitempty"`
 	OAuth     *toolauth.Config  `json:"oauth,omitempty"`
 	TimeoutMS int64             `json:"timeout_ms,omitempty"`
+	// UncheckedBody leaves the validation of bodies to the API.
+	UncheckedBody bool `json:"unchecked_body,omitempty"`
+	// Omit has the parameters that an import has dropped. No field may stand in for them.
+	Omit []string `json:"omit,omitempty"`
+	// ResponseHeaders are the headers of a successful response that the model gets.
+	ResponseHeaders []string `json:"response_headers,omitempty"`
 	// Tools has what differs for single operations, by their names.
 	Tools      map[string]tool.ServerTool `json:"tools,omitempty"`
 	Operations []Operation                `json:"operations"`
@@ -40,6 +46,8 @@ type Operation struct {
 	// Encoding is that of the argument Body: JSON (the default), Form, or a JSON media type.
 	Encoding    string          `json:"encoding,omitempty"`
 	InputSchema json.RawMessage `json:"input_schema,omitempty"`
+	// Arguments has what Path can't say about the properties of InputSchema.
+	Arguments map[string]Argument `json:"arguments,omitempty"`
 }
 
 // Body is the argument that becomes a request's body.
@@ -86,21 +94,24 @@ func (o *Operation) Check() error {
 			return fault.Invalid("path", "The variable %.100q of path must be a property of input_schema.", name)
 		}
 	}
-	return nil
+	return o.checkArguments(&t, properties)
 }
 
 // unused returns the properties of a valid operation's schema that no request would contain.
 func (o *Operation) unused() []string {
 	t, _ := parseTemplate(o.Path)
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(caller.Properties(o.InputSchema))), func(name string) bool {
-		return name == Body || slices.Contains(t.names, name)
+		return name == Body || slices.Contains(t.names, name) || o.Arguments[name].Header
 	})
 }
 
-// checkBind refuses bindings that would not confine a valid operation to its caller.
-func (o *Operation) checkBind(bind caller.Bindings) error {
+// CheckBind refuses bindings that would not confine a valid operation to its caller.
+func (o *Operation) CheckBind(bind caller.Bindings) error {
 	for _, name := range bind.Names() {
-		switch {
+		switch rival := o.rivalOf(name); {
+		case rival != "":
+			return fault.Invalid("tool.bind."+name,
+				"The argument %.100q of the operation %.100q must not be sent under the bound name %s.", rival, o.Name, name)
 		case caller.HasNested(o.InputSchema, Body, name):
 			return fault.Invalid("tool.bind."+name,
 				"A bound argument must be a path or query parameter, but the operation %.100q has %s inside its body.", o.Name, name)
@@ -156,15 +167,35 @@ func (*Kind) Check(t *agent.Tool) error {
 	case t.SendCaller:
 		return fault.Invalid("tool.send_caller", "send_caller must not be set for a tool of kind rest; use bind.")
 	}
+	if err := c.CheckOptions(t.Bind); err != nil {
+		return err
+	}
+
 	for i, o := range c.Operations {
-		if err := o.Check(); err != nil {
+		if err := c.CheckOperation(&o); err != nil {
 			f := fault.Of(err)
 			field := fmt.Sprintf("tool.config.operations[%d].%s", i, f.Details["field"])
 			return fault.Invalid(field, "Operation %.100q: %s", o.Name, f.Message)
 		}
-		if err := o.checkBind(t.Bind); err != nil {
+		if err := o.CheckBind(t.Bind); err != nil {
 			return err
 		}
 	}
 	return (&tool.ServerConfig{URL: c.URL, Headers: c.Headers, TimeoutMS: c.TimeoutMS, Tools: c.Tools}).Check()
+}
+
+// maxNames limits the lists of names in a config.
+const maxNames = 32
+
+// CheckOptions checks Omit and ResponseHeaders.
+func (c *Config) CheckOptions(bind caller.Bindings) error {
+	if len(c.Omit) > maxNames || slices.Contains(c.Omit, "") {
+		return fault.Invalid("tool.config.omit", "config.omit must have at most %d names, and none may be empty.", maxNames)
+	}
+	for _, name := range c.Omit {
+		if Collides(name, bind.Names()) {
+			return fault.Invalid("tool.config.omit", "config.omit must not have %.100q, which is bound.", name)
+		}
+	}
+	return c.checkResponseHeaders()
 }

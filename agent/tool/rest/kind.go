@@ -7,8 +7,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
@@ -16,7 +16,6 @@ import (
 	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
-	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/safehttp"
 )
 
@@ -80,9 +79,6 @@ func (k *Kind) Warnings(ctx context.Context, t *agent.Tool) []string {
 	return warnings
 }
 
-// binaryMediaType matches the content that a model can't read as text.
-var binaryMediaType = regexp.MustCompile(`^((image|audio|video|font)/[\w.-]{1,40}|application/(pdf|zip|gzip))(;|$)`)
-
 // Invoke implements tool.Kind. in.Tool is one of the tools that an API offers.
 func (k *Kind) Invoke(ctx context.Context, in *tool.Invocation) (json.RawMessage, error) {
 	c, err := newCall(in.Tool, in.Input)
@@ -104,22 +100,22 @@ func (k *Kind) Invoke(ctx context.Context, in *tool.Invocation) (json.RawMessage
 		return nil, err
 	}
 	defer response.Body.Close()
+
 	// The credentials are masked in an error, but not the arguments, which the model may have to correct.
-	sent := &http.Request{URL: c.base, Header: cmp.Or(response.Request, request).Header}
-	switch binary := binaryMediaType.FindStringSubmatch(response.Header.Get("Content-Type")); {
-	case response.StatusCode/100 == 3:
+	sent := &http.Request{URL: c.base, Header: cmp.Or(response.Request, request).Header.Clone()}
+	for name := range c.header {
+		sent.Header.Del(name)
+	}
+	if response.StatusCode/100 == 3 {
 		target, _, _ := strings.Cut(response.Header.Get("Location"), "?") // a query may be signed
 		return nil, errRedirect(in.Tool, request.URL.Host, excerpt.New(sent, []byte(target)).Text, response.StatusCode)
-	case response.StatusCode/100 == 2 && binary != nil:
-		return rawjson.Quote("The call succeeded. Its response (" + binary[1] + ") can't be shown as text."), nil
 	}
-	output, err := tool.ReadOutput(ctx, sent, response)
-	if secrets := c.config.querySecrets(); err == nil && len(secrets) > 0 { // links to further pages repeat the query
-		if output = []byte(excerpt.Mask(string(output), secrets)); !rawjson.Valid(output) {
-			output = rawjson.Quote(string(output))
-		}
+
+	body, err := c.readBody(ctx, sent, response)
+	if err != nil || len(c.config.ResponseHeaders) == 0 {
+		return body, err
 	}
-	return output, err
+	return c.withHeaders(sent, response, body), nil
 }
 
 func errRedirect(t *agent.Tool, host, target string, status int) error {
@@ -140,6 +136,7 @@ func (c *call) request(ctx context.Context, in *tool.Invocation) (*http.Request,
 	header := request.Header
 	header.Set("Accept", "application/json, */*;q=0.8")
 	header.Set("User-Agent", "agentos")
+	maps.Copy(header, c.header)
 	for name, value := range c.config.Headers {
 		header.Set(name, value)
 	}

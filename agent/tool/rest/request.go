@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"math/big"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -13,7 +14,6 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 )
 
@@ -34,7 +34,10 @@ type call struct {
 	base             *url.URL
 	url, contentType string
 	body             []byte
-	fixed            []string // the names in the literal queries of base and operation
+	fixed            []string    // the names in the literal queries of base and operation
+	header           http.Header // the arguments that are headers
+	// bound has the names that this operation binds, and toolBound those that its tool binds anywhere.
+	bound, toolBound []string
 }
 
 // newCall builds the request for an offered tool. Errors tell the model what to correct.
@@ -44,6 +47,12 @@ func newCall(t *agent.Tool, input json.RawMessage) (*call, error) {
 		return nil, fault.New(fault.Internal, "invalid config for %s", t.ID).Because(err)
 	}
 	c := &call{config: config, operation: config.Operations[0]}
+	for _, name := range t.Bind.Names() {
+		c.bound = append(c.bound, name, c.operation.Parameter(name))
+	}
+	c.bound = slices.Compact(c.bound)
+	c.toolBound = slices.Concat(c.bound, t.BoundNames)
+
 	var args arguments
 	if strictjson.Decode(input, &args) != nil { // the API might read the duplicate that wasn't validated
 		return nil, fault.Invalid("input", "The input must be a JSON object without duplicate names.")
@@ -53,30 +62,29 @@ func newCall(t *agent.Tool, input json.RawMessage) (*call, error) {
 		if declared[name] == nil {
 			return nil, fault.Invalid("input", "The input must not have the argument %.100q, which the tool's schema lacks.", name)
 		}
-		if err := checkNames(name, nestedNames(args[name]), t.Bind.Names()); err != nil {
+		if err := c.checkBound(name, args[name]); err != nil {
 			return nil, err
 		}
 	}
-	if err := c.setURL(args, t.Paths); err != nil {
+	if err := cmp.Or(c.setURL(args, t.Paths), c.setHeaders(args)); err != nil {
 		return nil, err
 	}
-	reserved := slices.DeleteFunc(c.fixed, func(name string) bool { // such as a record's key, beside ?key=SECRET
+	fixed := slices.DeleteFunc(c.fixed, func(name string) bool { // such as a record's key, beside ?key=SECRET
 		return c.operation.Encoding != Form && caller.HasNested(t.InputSchema, Body, name)
 	})
-	return c, c.setBody(args[Body], append(reserved, methodOverride))
+	return c, c.setBody(args[Body], c.reserved(fixed))
 }
 
-// nestedNames returns the member names in a value at any depth, and the parts of a[b] and a.b.
-func nestedNames(value json.RawMessage) (names []rawjson.Member) {
-	for token := range rawjson.Tokens(value) {
-		if token.Name {
-			name := strictjson.Unquote(value[token.From:token.To])
-			for _, part := range append(strings.FieldsFunc(name, func(r rune) bool { return r == '[' || r == '.' }), name) {
-				names = append(names, rawjson.Member{Name: part})
-			}
-		}
+// checkBound refuses a value with a field, at any depth, that could replace a bound argument.
+func (c *call) checkBound(argument string, value json.RawMessage) error {
+	bound := c.bound
+	if argument == Body && c.config.UncheckedBody { // no schema keeps the tool's other bound names out
+		bound = c.toolBound
 	}
-	return names
+	if len(bound) == 0 {
+		return nil
+	}
+	return cmp.Or(checkNames(argument, nestedNames(value), bound), checkFields(argument, value, bound))
 }
 
 func (c *call) setURL(args arguments, others []string) error {
@@ -130,99 +138,95 @@ func (t *template) expandPath(args arguments) (path string, err error) {
 	return path, nil
 }
 
-// expandQuery returns the query, which begins with that of the base URL.
-func (c *call) expandQuery(t *template, args arguments) (string, error) {
-	pairs := strings.FieldsFunc(c.base.RawQuery+"&"+t.fixed, func(r rune) bool { return r == '&' })
+// fixedQuery returns the pairs in the literal queries of the base URL and t, and their decoded names.
+func (c *Config) fixedQuery(t *template) (pairs, names []string) {
+	_, query, _ := strings.Cut(c.URL, "?")
+	pairs = strings.FieldsFunc(query+"&"+t.fixed, func(r rune) bool { return r == '&' })
 	for _, pair := range pairs {
 		name, _, _ := strings.Cut(pair, "=")
 		decoded, _ := url.QueryUnescape(name)
-		c.fixed = append(c.fixed, decoded)
+		names = append(names, decoded)
 	}
+	return pairs, names
+}
+
+// expandQuery returns the query, which begins with that of the base URL.
+func (c *call) expandQuery(t *template, args arguments) (string, error) {
+	var pairs []string
+	pairs, c.fixed = c.config.fixedQuery(t)
+
 	for _, v := range t.query {
-		var more []string
-		var err error
-		if value := args[v.name]; v.explode && len(value) > 0 && value[0] == '{' {
-			others := slices.Concat(t.names, c.fixed, []string{methodOverride})
-			own := slices.Index(others, v.name)
-			more, err = formPairs(v.name, value, slices.Delete(others, own, own+1))
-		} else {
-			more, err = v.pairs(value)
-		}
-		if err != nil {
+		f := form{argument: v.name}
+		if err := c.expandVariable(&f, t, v, args[v.name]); err != nil {
 			return "", err
 		}
-		pairs = append(pairs, more...)
+		pairs = append(pairs, f.pairs...)
 	}
 	return strings.Join(pairs, "&"), nil
 }
 
-// setBody encodes the argument body, whose members must not have the reserved names.
+// expandVariable adds the value of one of t's query variables to f.
+func (c *call) expandVariable(f *form, t *template, v variable, value json.RawMessage) (err error) {
+	name := c.operation.Parameter(v.name)
+	deep := c.operation.Arguments[v.name].Deep
+	switch {
+	case absent(value):
+		return nil
+	case deep:
+		err = f.addDeep(name, value)
+	case v.explode && value[0] == '{':
+		err = f.addFields(value, nil)
+	default:
+		return f.addFlat(name, value, v.explode)
+	}
+	if err != nil {
+		return err
+	}
+
+	reserved := c.reserved(c.fixed)
+	for _, other := range t.names {
+		parameter := c.operation.Parameter(other)
+		namesake := deep && strings.EqualFold(parameter, name) // the model hasn't chosen that name
+		if other != v.name && !namesake {
+			reserved = append(reserved, parameter)
+		}
+	}
+	return cmp.Or(c.checkForm(f, value, reserved), checkParents(v.name, f.names, slices.Concat(c.fixed, c.bound)))
+}
+
+// reserved returns the names that no field may have, beside those of some fixed parameters.
+func (c *call) reserved(fixed []string) []string {
+	return slices.Concat(fixed, c.config.Omit, []string{methodOverride})
+}
+
+// checkForm checks the names under which f sends a value.
+func (c *call) checkForm(f *form, value json.RawMessage, reserved []string) error {
+	if f.nested {
+		if err := checkNames(f.argument, append(nestedNames(value), f.names...), c.toolBound); err != nil {
+			return err
+		}
+	}
+	return checkNames(f.argument, f.names, reserved)
+}
+
+// setBody encodes the argument body, whose fields must not have the reserved names.
 func (c *call) setBody(body json.RawMessage, reserved []string) error {
 	switch encoding := cmp.Or(c.operation.Encoding, JSON); {
 	case absent(body):
 		return nil
 	case encoding == Form:
-		pairs, err := formPairs(Body, body, reserved)
-		c.body, c.contentType = []byte(strings.Join(pairs, "&")), FormMediaType
-		return err
+		f := form{argument: Body}
+		if err := f.addFields(body, c.operation.Arguments[Body].DeepFields); err != nil {
+			return err
+		}
+		c.body, c.contentType = []byte(strings.Join(f.pairs, "&")), FormMediaType
+		return c.checkForm(&f, body, reserved)
 	case encoding == JSON:
 		c.body, c.contentType = body, "application/json"
 	default:
 		c.body, c.contentType = body, encoding
 	}
-	members, _ := rawjson.Members(body) // other values have none
-	return checkNames(Body, members, reserved)
-}
-
-// checkNames refuses members that a server could take for a reserved parameter. Frameworks merge the
-// path, the query and the body, ignore case, read a[] and [a] as a, and read a.b as a_b.
-func checkNames(argument string, members []rawjson.Member, reserved []string) error {
-	underscores := strings.NewReplacer(".", "_", " ", "_", "[", "_")
-	for _, m := range members {
-		name := strings.TrimLeft(m.Name, " []")
-		stem := name[:strings.IndexAny(name+"[", "[]\x00")]
-		spellings := []string{m.Name, stem, underscores.Replace(stem), underscores.Replace(name)}
-		for _, r := range reserved {
-			if slices.ContainsFunc(spellings, func(s string) bool { return strings.EqualFold(s, r) }) {
-				return fault.Invalid("input."+argument, "The argument %s must not have a field named %.100q.", argument, r)
-			}
-		}
-	}
-	return nil
-}
-
-// formPairs returns the members of a flat object as encoded pairs.
-func formPairs(argument string, object json.RawMessage, reserved []string) (pairs []string, err error) {
-	members, err := rawjson.Members(object)
-	if err != nil {
-		return nil, fault.Invalid("input."+argument, "The argument %s must be an object.", argument)
-	}
-	for _, m := range members {
-		if len(m.Name) > maxFieldName {
-			return nil, fault.Invalid("input."+argument, "The names in %s must be at most %d bytes.", argument, maxFieldName)
-		}
-		more, err := variable{m.Name, true}.pairs(m.Value)
-		if err != nil {
-			return nil, err
-		}
-		pairs = append(pairs, more...)
-	}
-	return pairs, checkNames(argument, members, reserved)
-}
-
-// maxFieldName limits a name that a model chooses, since it is repeated for each item of a list.
-const maxFieldName = 128
-
-// pairs returns a value as encoded pairs of the form name=value.
-func (v variable) pairs(value json.RawMessage) ([]string, error) {
-	values, err := texts(v.name, value)
-	if len(values) > 0 && !v.explode {
-		return []string{escape(v.name) + "=" + escapeList(values)}, nil
-	}
-	for i := range values {
-		values[i] = escape(v.name) + "=" + escape(values[i])
-	}
-	return values, err
+	return checkFields(Body, body, reserved)
 }
 
 func escapeList(values []string) string {

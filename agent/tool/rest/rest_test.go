@@ -245,6 +245,7 @@ func TestCheck(t *testing.T) {
 
 func FuzzRequest(f *testing.F) {
 	f.Add("/o/{id}{.q}?a=b{&tag*}", `{"id":"a","q":1e3,"tag":{"b":[1]},"body":{"a":1}}`)
+	f.Add("/o{?tag*}", `{"tag":{"a":{"b":[1]}},"body":{"a":[{"b":null},[2]]}}`)
 	f.Fuzz(func(t *testing.T, template, input string) {
 		server := api(base, "POST "+template+" form", anySchema)
 		if newSet(nil).Check(server) != nil || !json.Valid([]byte(input)) {
