@@ -28,8 +28,8 @@ clusters: [{name: test, cluster: {server: "https://127.0.0.1:6443", certificate-
 users: [{name: test, user: {token: test}}]
 `
 
-// newControlPlane starts a control plane. It must be called inside harness.InNamespace.
-func newControlPlane(t *testing.T) controlPlane {
+// newAPIServer starts a control plane without controllers. It must be called inside harness.InNamespace.
+func newAPIServer(t *testing.T) controlPlane {
 	t.Helper()
 	k := controlPlane{t, t.TempDir()}
 	if err := os.CopyFS(filepath.Join(k.dir, "deploy/kubernetes"), os.DirFS(files+"kubernetes")); err != nil {
@@ -52,6 +52,13 @@ func newControlPlane(t *testing.T) controlPlane {
 		" --service-account-issuer test --service-account-key-file acme/keys/api.crt --service-account-signing-key-file acme/keys/api.pem" +
 		" --service-cluster-ip-range 10.96.0.0/24")
 	k.await("kubectl get --raw /readyz", "ok")
+	return k
+}
+
+// newControlPlane is newAPIServer with the controllers.
+func newControlPlane(t *testing.T) controlPlane {
+	t.Helper()
+	k := newAPIServer(t)
 	k.launch("kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0" +
 		" --controllers statefulset,job,serviceaccount,garbagecollector,pvc-protection,disruption")
 	k.await("kubectl get serviceaccounts --output name", "serviceaccount/default")

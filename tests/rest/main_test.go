@@ -157,12 +157,15 @@ func (w *world) launch(address, readyPath string, argv ...string) {
 }
 
 // serveAPI starts api.mjs, and returns its URL.
-func (w *world) serveAPI(args ...string) string {
-	w.write("api.mjs", read("api.mjs"))
+func (w *world) serveAPI(args ...string) string { return w.serve("api.mjs", args...) }
+
+// serve starts a script whose first argument is its address, and returns its URL.
+func (w *world) serve(script string, args ...string) string {
+	w.write(script, read(script))
 	if err := os.Symlink(must(filepath.Abs("../js/node_modules")), filepath.Join(w.d.Dir, "node_modules")); err != nil {
 		w.t.Fatal(err)
 	}
 	address := freeAddress()
-	w.launch(address, "/ready", append([]string{"node", "api.mjs", address}, args...)...)
+	w.launch(address, "/ready", append([]string{"node", script, address}, args...)...)
 	return "http://" + address
 }

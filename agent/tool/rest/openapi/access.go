@@ -55,11 +55,15 @@ func (c *conversion) checkServer() {
 	}
 }
 
+func (d *Document) securitySchemes() *node {
+	return cmp.Or(d.root.get("components").get("securitySchemes"), d.root.get("securityDefinitions"))
+}
+
 // checkSecurity warns if the configured credentials meet none of the operation's alternative
 // requirements, and refuses it if all of them need a cookie.
 func (c *conversion) checkSecurity() {
 	root := c.doc.root
-	schemes := cmp.Or(root.get("components").get("securitySchemes"), root.get("securityDefinitions"))
+	schemes := c.doc.securitySchemes()
 	requirements := cmp.Or(c.source.node.get("security"), root.get("security")).list()
 	var warning string
 	for _, requirement := range requirements {

@@ -53,6 +53,8 @@ type Operation struct {
 	item, node *node
 }
 
+func (o *Operation) isNamed(id string) bool { return id == o.ID || id == o.Method+" "+o.Path }
+
 // Parse reads a document in JSON or YAML; name is that of its file, without a directory. readFile
 // returns a file that it refers to, by a slash-separated path from the document's directory, which may
 // begin with "..". If readFile is nil, operations that need other files are left out.
@@ -120,19 +122,6 @@ func (d *Document) addPath(path string, item *node) {
 	}
 }
 
-// Options says what to import, and for which tool.
-type Options struct {
-	// ToolID is that of the tool, such as tool.github. Its length decides which names are shortened.
-	ToolID string
-	// URL is the base URL, and Headers are the names of the headers that the tool sends.
-	URL     string
-	Headers []string
-	// Operations, by id or as in "GET /orders", and Tags choose operations. Without either, all are chosen.
-	Operations, Tags []string
-	// NoApproval lets operations that change something run without a person's approval.
-	NoApproval bool
-}
-
 // Result is the outcome of an import.
 type Result struct {
 	// Config lacks only the credentials. It has no operations if all were left out.
@@ -153,36 +142,92 @@ func (d *Document) Import(o Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Result{Config: rest.Config{URL: o.URL, Tools: make(map[string]tool.ServerTool)}, LeftOut: slices.Clone(d.unreadable)}
-	schemas, size, warned := tool.New(tool.Options{}), 0, make(map[string][]string)
-	for _, source := range chosen {
-		c := conversion{doc: d, options: &o, source: source, result: rest.Operation{Name: d.name(source, room)}}
-		c.loader, c.siblings = d.loader, strings.HasPrefix(d.root.get("openapi").text(), "3.1")
-		if c.convert(); c.err == nil {
-			if err := cmp.Or(c.result.Check(), schemas.CheckSchema(c.result.InputSchema)); err != nil {
-				c.fail("%s", fault.Of(err).Message)
-			}
-		}
+
+	im, err := newImporter(d, o)
+	if err != nil {
+		return nil, err
+	}
+	conversions, err := im.convertAll(chosen, room)
+	if err != nil {
+		return nil, err
+	}
+
+	r := &Result{Config: im.config, LeftOut: slices.Clone(d.unreadable)}
+	r.Config.Headers = nil
+	r.Config.Tools = make(map[string]tool.ServerTool)
+	warned := make(map[string][]string)
+	for _, c := range conversions {
 		if c.err != nil {
-			r.LeftOut = append(r.LeftOut, agent.LeftOut{Name: source.ID, Reason: c.err.Error()})
+			r.LeftOut = append(r.LeftOut, agent.LeftOut{Name: c.source.ID, Reason: c.err.Error()})
 			continue
 		}
-		if size += len(c.result.Name) + len(c.result.Description) + len(c.result.InputSchema); size > tool.MaxOffersSize {
-			return nil, fmt.Errorf("the definitions of a tool's operations must total at most %d KiB; choose fewer by id or tag%s",
-				tool.MaxOffersSize>>10, d.tagList())
-		}
-		if r.Config.Operations = append(r.Config.Operations, c.result); !c.result.Safe() && !o.NoApproval {
+
+		r.Config.Operations = append(r.Config.Operations, c.result)
+		if !c.result.Safe() && !o.NoApproval {
 			r.Config.Tools[c.result.Name] = tool.ServerTool{Approval: agent.Always}
 		}
 		for _, warning := range c.warnings {
-			warned[warning] = append(warned[warning], source.ID)
+			warned[warning] = append(warned[warning], c.source.ID)
 		}
 	}
-	r.Warnings = append(d.baseWarnings(o.URL), d.loader.warnings...)
+
+	r.Warnings = slices.Concat(d.baseWarnings(o.URL), d.loader.warnings, im.unmatched())
 	for _, warning := range slices.Sorted(maps.Keys(warned)) {
 		r.Warnings = append(r.Warnings, fault.Enumerate(slices.Compact(warned[warning]))+": "+warning)
 	}
 	return r, nil
+}
+
+// convertAll converts operations, whose names may have nameRoom bytes. Extended parts get the room
+// that the basic conversions leave, first in the operations that the tool already has.
+func (im *importer) convertAll(chosen []*Operation, nameRoom int) ([]*conversion, error) {
+	var plans []plan
+	var conversions []*conversion
+	size := 0
+	room := tool.MaxOffersSize
+	for _, source := range chosen {
+		p := plan{importer: im, source: source, name: im.doc.name(source, nameRoom), basic: true}
+		p.descriptionBytes = maxDescription
+		if !im.options.Basic {
+			p.stored = findStored(im.options.Stored, p.name)
+		}
+
+		c := p.convert()
+		c.check()
+		if c.err == nil {
+			size += len(c.result.Name) + len(c.result.Description) + len(c.result.InputSchema)
+		}
+		if size > tool.MaxOffersSize {
+			return nil, fmt.Errorf("the definitions of a tool's operations must total at most %d KiB; choose fewer by id or tag%s",
+				tool.MaxOffersSize>>10, im.doc.tagList())
+		}
+
+		room -= c.size()
+		plans = append(plans, p)
+		conversions = append(conversions, c.finished())
+	}
+	if im.options.Basic {
+		return conversions, nil
+	}
+
+	for _, stored := range []bool{true, false} {
+		for i, p := range plans {
+			if (p.stored != nil) == stored {
+				extended := p.extend(conversions[i], room)
+				room -= extended.size() - conversions[i].size()
+				conversions[i] = extended.finished()
+			}
+		}
+	}
+	return conversions, nil
+}
+
+// finished returns the outcome of a conversion without its working state, which may be large.
+func (c *conversion) finished() *conversion {
+	if c.err != nil {
+		return &conversion{source: c.source, copier: copier{err: c.err}}
+	}
+	return &conversion{source: c.source, result: c.result, warnings: c.warnings}
 }
 
 // baseWarnings warns of a base URL that lacks the path of the document's server.
@@ -201,7 +246,7 @@ func (d *Document) choose(o *Options) (chosen []*Operation, err error) {
 	for i := range d.Operations {
 		op, wanted := &d.Operations[i], len(o.Operations)+len(o.Tags) == 0
 		for _, id := range o.Operations {
-			if id == op.ID || id == op.Method+" "+op.Path {
+			if op.isNamed(id) {
 				foundIDs[id], wanted = true, true
 			}
 		}

@@ -99,20 +99,20 @@ func TestImport_operations(t *testing.T) {
 	for _, c := range [][2]string{
 		{body("multipart/form-data", "{}"), `"reason":"its body must be JSON or a form, not multipart/form-data"`},
 		{body("application/vnd.api+json", "{}"), `"encoding":"application/vnd.api+json"`},
-		{body(form, "{properties: {a: {}, b: {type: object}}}"), `"body":{"properties":{"a":{}}}`},
-		{body(form, "{required: [b], properties: {b: {type: object}}}"), "required form field b is not flat"},
+		{body(form, "{properties: {a: {}, b: {type: object}}}"), `"body":{"properties":{"a":{},"b":{"type":"object"}}}`},
+		{body(form, "{required: [b], properties: {b: {type: object}}}"), `"required":["b"]`},
 		{asJSON("{$ref: '" + remote.URL + "/a.json'}"), `"reason":"it has the remote reference`},
 		{asJSON("{$ref: gone.yaml}"), "can't be read"},
 		{asJSON("{$ref: '#/gone'}"), "has no target"},
 		{asJSON("{$ref: '#/x-loop'}"), "circular reference"},
 		{asJSON("{type: text}"), `"reason":"The schema is not a valid`},
 		{asJSON("{type: string, enum: [1.10, 007, no]}"), `"enum":["1.10","007","no"]`},
-		{asJSON("{allOf: [{properties: {a: {readOnly: true}}}, {required: [a]}]}"), `"allOf":[{"properties":{}},{}]`},
+		{asJSON("{allOf: [{properties: {a: {readOnly: true}, b: {}}}, {required: [a]}]}"), `"allOf":[{"properties":{"b":{}}},{}]`},
 		{parameter("a, in: cookie"), "required parameter a is a cookie"},
 		{parameter("a, in: header"), "required parameter a is a header that isn't configured"},
 		{parameter("x-key, in: header"), `"LeftOut":null`},
 		{"parameters: [{name: a, in: header}]", `"Warnings":["POST /a/{id}: the optional parameter a is left out`},
-		{parameter("id, in: query"), "the name of another argument"},
+		{parameter("id, in: query"), `"arguments":{"id_query":{"name":"id"}}`},
 		{parameter("'a b,c', in: query"), "{?a%20b%2Cc}"},
 		{parameter("f, in: query, style: deepObject, schema: {properties: {a: {}}}"), "{?f[a]*}"},
 		{parameter("a, in: query, type: array, collectionFormat: pipes"), `separated by \"|\"`},
@@ -183,6 +183,13 @@ func TestImport_limits(t *testing.T) {
 
 func FuzzImport(f *testing.F) {
 	f.Add(shop(f))
+	f.Add(vendors(f))
 	f.Add("swagger: 2\npaths: {'/{a}': {put: {parameters: [{in: formData, type: array}, {in: path, name: a}, null]}}}")
-	f.Fuzz(func(_ *testing.T, text string) { outcome(text, nil, openapi.Options{}) })
+	f.Fuzz(func(_ *testing.T, text string) {
+		o := openapi.Options{Omit: []string{"token"}, HeaderArguments: []string{"If-Match"}, Bind: bind("user")}
+		if first, err := convert(text, nil, openapi.Options{}); err == nil {
+			o.Stored = &first.Config
+		}
+		outcome(text, nil, o)
+	})
 }

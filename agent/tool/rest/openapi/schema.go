@@ -1,10 +1,10 @@
 package openapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -39,8 +39,11 @@ type copier struct {
 	*loader
 	// siblings says that keywords beside a $ref apply, as they do since OpenAPI 3.1.
 	siblings bool
-	defs     []*node // the targets of references
-	defNames []string
+	detail
+	// mayKeep reports whether an object may keep its read-only properties. If it is nil, none may.
+	mayKeep  func(*node) bool
+	onlyRead map[*node]bool // the results of allReadOnly
+	defs     []*definition
 	work     int
 	err      error
 }
@@ -55,7 +58,7 @@ func (c *copier) fail(format string, args ...any) {
 func (c *copier) spend(size, depth int) bool {
 	const perValue = 16
 	if c.work += size + perValue; c.work > maxWork {
-		c.fail("its schema is too large")
+		c.fail("%w", errTooLarge)
 	} else if depth > maxSchemaDepth {
 		c.fail("its schema is circular, or nested more than %d levels deep", maxSchemaDepth)
 	}
@@ -69,35 +72,6 @@ func (c *copier) follow(n *node) *node {
 		c.fail("%w", err)
 	}
 	return n
-}
-
-// reference returns the $ref to a copy of ref's target in $defs. Nothing is inlined, so schemas may be recursive.
-func (c *copier) reference(ref *node) json.RawMessage {
-	target, name, err := c.target(ref)
-	if err != nil {
-		c.fail("%w", err)
-	} else if len(target.names) == 1 { // it may only lead to another file
-		target = c.follow(target)
-	}
-	i := slices.Index(c.defs, target)
-	if i < 0 {
-		i, name = len(c.defs), identifier(name)
-		for name == "" || slices.Contains(c.defNames, name) {
-			name += "_" + strconv.Itoa(i)
-		}
-		c.defs, c.defNames = append(c.defs, target), append(c.defNames, name)
-	}
-	c.spend(len(ref.Value), 0)
-	return rawjson.Quote("#/$defs/" + c.defNames[i])
-}
-
-// definitions returns the content of $defs. It is called last.
-func (c *copier) definitions() (defs object) {
-	for i := 0; i < len(c.defs); i++ { // which grows
-		schema := c.schema(c.defs[i], 2, nil)
-		defs = append(defs, rawjson.Member{Name: c.defNames[i], Value: schema})
-	}
-	return defs
 }
 
 // parts returns n and the schemas that it includes through $ref and the given keywords, such as allOf.
@@ -124,84 +98,142 @@ func (c *copier) hasType(n *node, name string) bool {
 	})
 }
 
-// readOnly returns the names of n's properties that only responses have.
-func (c *copier) readOnly(n *node) (names []string) {
-	marked := func(n *node) bool { return n.get("readOnly").isTrue() }
-	for _, part := range c.parts(n, "allOf") {
-		for name, property := range part.get("properties").all() {
-			if c.spend(0, 0) && (marked(property) || slices.ContainsFunc(c.parts(property, "allOf"), marked)) {
-				names = append(names, name)
+// propertyNames returns the properties of n and of the schemas that it includes through keywords.
+func (c *copier) propertyNames(n *node, keywords ...string) (names []string) {
+	for _, part := range c.parts(n, keywords...) {
+		for name := range part.get("properties").all() {
+			if !c.spend(0, 0) {
+				return nil
 			}
+			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// schema converts n, without the properties in omit and its own read-only ones.
-func (c *copier) schema(n *node, depth int, omit []string) json.RawMessage {
+// fieldNames returns the names that n or one of its alternatives declares or requires.
+func (c *copier) fieldNames(n *node) []string {
+	names := c.propertyNames(n, "allOf", "anyOf", "oneOf")
+	for _, part := range c.parts(n, "allOf", "anyOf", "oneOf") {
+		if required := part.get("required"); c.spend(len(required.list()), 0) {
+			names = append(names, required.texts()...)
+		}
+	}
+	return names
+}
+
+// scope is what a schema inherits from the schemas around it that describe the same value.
+type scope struct {
+	// dropped are properties that the import leaves out.
+	dropped []string
+	// readOnly properties are never required, and are left out unless keep is set.
+	readOnly []string
+	// decided says that an enclosing schema has set keep.
+	decided, keep bool
+	// level is 1 for a body, 2 for its fields, and so on. It is 0 at any depth of a parameter.
+	level int
+}
+
+// inner returns the scope of a property or an item.
+func (s scope) inner() scope {
+	if s.level == 0 {
+		return scope{}
+	}
+	return scope{level: s.level + 1}
+}
+
+func (s scope) hides(property string) bool {
+	lost := !s.keep && slices.Contains(s.readOnly, property)
+	return lost || slices.Contains(s.dropped, property)
+}
+
+// schema converts n, without the properties that s hides and its own read-only properties.
+func (c *copier) schema(n *node, depth int, s scope) json.RawMessage {
 	if c.spend(0, depth); n.isTrue() || n.isFalse() {
 		return rawjson.MustMarshal(n.isTrue())
 	}
-	return rawjson.Object(c.keywords(n, depth, omit))
+	return rawjson.Object(c.keywords(n, depth, s))
 }
 
-func (c *copier) keywords(n *node, depth int, omit []string) (out object) {
+func (c *copier) keywords(n *node, depth int, s scope) (out object) {
 	if n.text() != "" || n.is(yaml.SequenceNode) {
 		c.fail("the schema on line %d of %s is not an object", n.Line, n.file)
 	}
-	if c.err == nil && (n.get("properties") != nil || n.get("allOf") != nil || n.get("required") != nil) {
-		omit = append(c.readOnly(n), omit...)
+	if c.err == nil && cmp.Or(n.get("properties"), n.get("allOf"), n.get("required")) != nil {
+		s = c.withReadOnly(n, s)
 	}
+
 	for name, value := range n.all() {
 		if !c.spend(0, depth) {
 			break
 		}
+
 		overridden := n.get("$ref") != nil && !c.siblings && name != "$ref" && name != "description"
-		if overridden || n.get(name) == nil && name != "const" {
+		unset := n.get(name) == nil && name != "const"
+		if overridden || unset || c.cuts(name, s) {
 			continue
 		}
-		if name == "oneOf" && n.get("discriminator") != nil && n.get("anyOf") == nil {
-			name = "anyOf" // the alternatives may differ only by the discriminator
+		if name == "oneOf" && n.get("anyOf") == nil && c.overlaps(n, s) {
+			name = "anyOf"
 		}
-		if converted := c.keyword(n, name, value, depth+1, omit); converted != nil {
+		if converted := c.keyword(n, name, value, depth+1, s); converted != nil {
 			out.set(name, converted)
 		}
 	}
+
 	if nullable(n) && len(out) > 0 && (n.get("type") == nil || n.get("$ref") != nil || n.get("allOf") != nil) {
 		return object{{Name: "anyOf", Value: fmt.Appendf(nil, `[%s,{"type":"null"}]`, rawjson.Object(out))}}
 	}
 	return out
 }
 
+// overlaps reports whether a correct value may match several alternatives of n's oneOf: they may
+// differ only by a discriminator, which n or they have or inherit, or in levels that are cut.
+func (c *copier) overlaps(n *node, s scope) bool {
+	discriminated := func(n *node) bool {
+		return slices.ContainsFunc(c.parts(n, "allOf"), func(part *node) bool { return part.get("discriminator") != nil })
+	}
+	if discriminated(n) || slices.ContainsFunc(n.get("oneOf").list(), discriminated) {
+		return true
+	}
+	if !c.cutting(s) {
+		return false
+	}
+	return c.hasType(n, "object") || c.hasType(n, "array")
+}
+
 func nullable(n *node) bool { return n.get("nullable").isTrue() || n.get("x-nullable").isTrue() }
 
 // keyword converts the value of a keyword of the schema n. It returns nil for one that is dropped.
-func (c *copier) keyword(n *node, name string, value *node, depth int, omit []string) json.RawMessage {
+func (c *copier) keyword(n *node, name string, value *node, depth int, s scope) json.RawMessage {
 	switch name {
 	case "$ref":
-		return c.reference(value)
+		return c.reference(value, s)
 	case "properties", "patternProperties", "dependentSchemas":
 		var members object
 		for key, member := range value.all() {
-			if c.spend(len(key), depth) && !slices.Contains(omit, key) {
-				members = append(members, rawjson.Member{Name: key, Value: c.schema(member, depth+1, nil)})
+			if c.spend(len(key), depth) && !s.hides(key) {
+				members = append(members, rawjson.Member{Name: key, Value: c.schema(member, depth+1, s.inner())})
 			}
 		}
 		return rawjson.Object(members)
 	case "allOf", "anyOf", "oneOf":
-		return c.array(value, func(item *node) json.RawMessage { return c.schema(item, depth+1, omit) })
+		return c.array(value, func(item *node) json.RawMessage { return c.schema(item, depth+1, s) })
+	case "not", "if": // further properties would change which values meet the condition
+		return c.schema(value, depth, scope{decided: true, level: s.level})
 	case "items", "prefixItems", "additionalProperties", "unevaluatedProperties", "unevaluatedItems", "propertyNames",
-		"contains", "not", "if", "then", "else":
+		"contains", "then", "else":
 		if value.is(yaml.SequenceNode) {
-			return c.array(value, func(item *node) json.RawMessage { return c.schema(item, depth+1, nil) })
+			return c.array(value, func(item *node) json.RawMessage { return c.schema(item, depth+1, s.inner()) })
 		}
-		return c.schema(value, depth, nil)
+		return c.schema(value, depth, s.inner())
 	case "required":
+		omit := slices.Concat(s.dropped, s.readOnly)
 		names := c.array(value, func(item *node) json.RawMessage {
 			if slices.Contains(omit, item.Value) {
 				return nil
 			}
-			omit = append(slices.Clip(omit), item.Value) // duplicates are invalid
+			omit = append(omit, item.Value) // duplicates are invalid
 			return rawjson.Quote(item.Value)
 		})
 		if string(names) == "[]" { // also for a parameter's boolean
@@ -226,7 +258,7 @@ func (c *copier) constraint(n *node, name string, value *node, depth int) json.R
 			return rawjson.Quote(strings.ToLower(types[0]))
 		}
 	case "description":
-		if text := prose(value.text()); text != "" && c.spend(len(text), depth) {
+		if text := c.description(value); text != "" && c.spend(len(text), depth) {
 			return rawjson.Quote(text)
 		}
 	case "format", "pattern":

@@ -49,7 +49,8 @@ that only your own network reaches has a queue instead of a URL: see "agentos to
 
 With --openapi and --url, the operations of a REST API become the tools. The document is OpenAPI 2.0, 3.0 or 3.1, in JSON
 or YAML. Choose up to 128 operations with --operation and --tag. All but GET and HEAD need approval, unless you say
---no-approval. Each operation that can't be imported is named with the reason.
+--no-approval. Each operation that can't be imported is named with the reason. A second import keeps the arguments' names,
+--omit and --header-argument. To add a plain HTTP endpoint instead, use "agentos tools put".
 
 With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.
 
@@ -94,17 +95,19 @@ func (o *addFlags) run(a *cli.App, cmd *cobra.Command, name string) error {
 		return err
 	}
 	if o.api.print {
-		if err := checkOffline(&v); err != nil {
-			return err
-		}
-		return apply.PrintTool(a, toolID, v)
+		return o.importTool(a, v, nil, func(v client.Tool) error {
+			if err := checkOffline(&v); err != nil {
+				return err
+			}
+			return apply.PrintTool(a, toolID, v)
+		})
 	}
 	return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
 		if _, err := cli.ResolveAgent(cmd.Context(), c.Client, o.agent.name); err != nil {
 			return err
 		}
 
-		stored, err := replaceTool(a, cmd, c, toolID, v)
+		stored, err := o.put(a, cmd, c, toolID, v)
 		if f := fault.Of(err); err != nil && v.Kind == "mcp" && f.Details["service"] != nil && f.Details["service"] != "quorum" {
 			return cli.Fail(cli.ExitUnreachable, err,
 				"check that the MCP server is running and that the nodes can reach the --mcp URL")
@@ -144,12 +147,12 @@ func (o *addFlags) read(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// define returns the tool that the flags describe.
+// define returns the tool that the flags describe. A REST tool gets its config from importTool.
 func (o *addFlags) define(a *cli.App, toolID string) (v client.Tool, err error) {
 	switch v = o.tool; {
 	case o.api.file != "":
 		v.Kind = "rest"
-		v.Config, err = o.api.config(a, toolID, o.server)
+		err = o.api.read(a, toolID, o.server)
 	case o.agent.config.AgentID != "":
 		v.Kind = "agent"
 		v.Config, err = agentToolConfig(a, &o.agent)

@@ -3,6 +3,7 @@ package agents
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -29,6 +30,7 @@ type importFlags struct {
 	file    string
 	options openapi.Options
 	print   bool
+	doc     *openapi.Document
 }
 
 func (f *importFlags) register(cmd *cobra.Command) {
@@ -38,20 +40,50 @@ func (f *importFlags) register(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.options.Operations, "operation", nil, "with --openapi: import the operation with this id; repeatable")
 	flags.StringArrayVar(&f.options.Tags, "tag", nil, "with --openapi: import the operations with this tag; repeatable")
 	flags.BoolVar(&f.options.NoApproval, "no-approval", false, "with --openapi: operations that change something need no approval")
+	flags.BoolVar(&f.options.UncheckedBody, "unchecked-body", false,
+		"with --openapi: leave the validation of request bodies to the API; the model still sees their schemas")
+	flags.StringArrayVar(&f.options.Omit, "omit", nil,
+		"with --openapi: drop the parameter or top-level body field with this `NAME` from all operations; repeatable")
+	flags.StringArrayVar(&f.options.HeaderArguments, "header-argument", nil,
+		"with --openapi: let the model set the header parameter with this `NAME`, such as If-Match; repeatable")
+	flags.StringArrayVar(&f.options.ResponseHeaders, "response-header", nil,
+		"with --openapi: show the model the response header with this `NAME`, such as Location; repeatable")
+	flags.BoolVar(&f.options.Extend, "extend", false,
+		"with --openapi: add nested, renamed and read-only arguments and shortened operations to an existing tool; "+
+			"a new tool gets them unless you say --extend=false")
 	flags.BoolVar(&f.print, "print", false, `with --openapi: print a file for "agentos apply" instead of adding the tool`)
 }
 
 // check refuses flags that belong to other kinds of tools, and reconciles --no-approval with v.
 func (f *importFlags) check(cmd *cobra.Command, v *client.Tool) error {
-	if f.file == "" {
-		return refuseFlags(cmd, "requires --openapi", "url", "operation", "tag", "no-approval", "print")
+	if f.file == "" && cmd.Flags().Changed("url") {
+		return errURLAlone(cmd.Flags().Arg(0))
 	}
+	if f.file == "" {
+		return refuseFlags(cmd, "requires --openapi", "operation", "tag", "no-approval", "print",
+			"unchecked-body", "omit", "header-argument", "response-header", "extend")
+	}
+
+	f.options.Basic = cmd.Flags().Changed("extend") && !f.options.Extend
 	if f.options.NoApproval && v.Approval == agent.Always {
 		return cli.UsageError("--no-approval can't be used with --approval always")
 	} else if f.options.NoApproval || v.Approval == "never" {
 		f.options.NoApproval, v.Approval = true, "never"
 	}
 	return refuseFlags(cmd, "can't be used with --openapi", "mcp", "queue", "agent", "send-caller")
+}
+
+// errURLAlone shows how to add a plain HTTP tool. It doesn't repeat the URL, which may contain a key.
+func errURLAlone(name string) error {
+	toolID := "tool." + strings.TrimPrefix(name, "tool.")
+	if !id.ValidTool(toolID) {
+		toolID = "tool.NAME"
+	}
+
+	return cli.Fail(cli.ExitUsage, errors.New("--url requires --openapi; for an MCP server, use --mcp URL"),
+		"to add a plain HTTP tool, which receives each call as a POST, run: "+
+			`echo '{kind: http, description: "WHAT IT DOES", input_schema: {type: object}, config: {url: "URL"}}' | `+
+			"agentos tools put "+toolID+" --file -")
 }
 
 func (f *importFlags) parse(a *cli.App) (*openapi.Document, error) {
@@ -81,39 +113,65 @@ func (f *importFlags) parse(a *cli.App) (*openapi.Document, error) {
 
 var urlScheme = regexp.MustCompile(`(?i)^https?://`)
 
-// config imports the document, and returns the config with the credentials and the timeout of server.
-func (f *importFlags) config(a *cli.App, toolID string, server serverConfig) (json.RawMessage, error) {
-	o := f.options
-	if o.ToolID, o.Headers = toolID, slices.Collect(maps.Keys(server.Headers)); server.OAuth != nil {
+// read parses the document, and completes the options.
+func (f *importFlags) read(a *cli.App, toolID string, server serverConfig) (err error) {
+	o := &f.options
+	o.ToolID = toolID
+	o.Headers = slices.Collect(maps.Keys(server.Headers))
+	if server.OAuth != nil {
 		o.Headers = append(o.Headers, "Authorization")
 	}
-	doc, err := f.parse(a)
+
+	f.doc, err = f.parse(a)
 	switch {
 	case err != nil:
-		return nil, err
+		return err
 	case !id.ValidTool(toolID):
-		return nil, cli.UsageError("the tool's name must contain only letters, digits, '.', '_' and '-'")
-	case !urlScheme.MatchString(o.URL) && doc.Server() != "":
-		return nil, cli.UsageError("--url must be the API's absolute base URL; the document names %.200q", doc.Server())
+		return cli.UsageError("the tool's name must contain only letters, digits, '.', '_' and '-'")
+	case !urlScheme.MatchString(o.URL) && f.doc.Server() != "":
+		return cli.UsageError("--url must be the API's absolute base URL; the document names %.200q", f.doc.Server())
 	case !urlScheme.MatchString(o.URL):
-		return nil, cli.UsageError("--url must be the API's absolute base URL")
+		return cli.UsageError("--url must be the API's absolute base URL")
 	}
-	result, err := doc.Import(o)
-	if err != nil {
-		return nil, cli.UsageError("%s", cli.Escape(err.Error()))
+	return nil
+}
+
+// importTool converts the document for a tool that replaces before, which may be nil, and passes
+// the tool to save. It does so a second time if the cluster accepts only a basic import.
+func (o *addFlags) importTool(a *cli.App, v client.Tool, before *client.Tool, save func(client.Tool) error) error {
+	options := o.api.options
+	options.Bind = v.Bind
+	if before != nil && before.Kind == agent.KindREST {
+		if err := json.Unmarshal(before.Config, &options.Stored); err != nil {
+			return err
+		}
+		if len(v.Bind) == 0 {
+			options.Bind = before.Bind
+		}
 	}
+
+	result, err := o.api.doc.ImportAndSave(options, func(c rest.Config) (err error) {
+		if len(c.Operations) == 0 {
+			return cli.UsageError("no operation of %s can be imported", cli.SourceName(o.api.file))
+		}
+
+		c.Headers, c.OAuth, c.TimeoutMS = o.server.Headers, o.server.OAuth, o.server.TimeoutMS
+		if v.Config, err = rawjson.Marshal(c); err != nil {
+			return err
+		}
+		return save(v)
+	})
+	if result == nil {
+		return cli.UsageError("%s", cli.Escape(err.Error()))
+	}
+
 	for _, left := range result.LeftOut {
 		a.Say("warning: %s is left out: %s", cli.Escape(left.Name), cli.Escape(left.Reason))
 	}
 	for _, warning := range result.Warnings {
 		a.Say("warning: %s", cli.Escape(warning))
 	}
-	c := result.Config
-	if len(c.Operations) == 0 {
-		return nil, cli.UsageError("no operation of %s can be imported", cli.SourceName(f.file))
-	}
-	c.Headers, c.OAuth, c.TimeoutMS = server.Headers, server.OAuth, server.TimeoutMS
-	return rawjson.Marshal(c)
+	return err
 }
 
 // checkOffline makes those checks of a REST tool that need no node.

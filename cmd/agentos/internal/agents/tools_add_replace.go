@@ -15,15 +15,55 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// replaceTool puts the tool that "tools add" describes. An existing tool keeps its approval
-// and caller settings, and the put fails if somebody else changes it in between.
-func replaceTool(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v client.Tool) (*client.Tool, error) {
+// toolSlot is a tool's id, and what was stored under the id when a command read it.
+type toolSlot struct {
+	toolID string
+	before *client.Tool // nil if the id was free
+	// client has a precondition, so that a put fails if somebody else has changed the tool since.
+	client *client.Client
+}
+
+func readSlot(cmd *cobra.Command, c *cli.Conn, toolID string) (toolSlot, error) {
 	before, err := c.GetTool(cmd.Context(), toolID)
-	switch {
-	case fault.Is(err, fault.NotFound):
-		return c.With(client.Call{IfNoneMatch: "*"}).PutTool(cmd.Context(), toolID, v)
-	case err != nil:
+	if fault.Is(err, fault.NotFound) {
+		return toolSlot{toolID: toolID, client: c.With(client.Call{IfNoneMatch: "*"})}, nil
+	}
+	return toolSlot{toolID: toolID, before: before, client: c.With(client.Call{IfMatch: c.ETag()})}, err
+}
+
+// replaceTool puts a tool whose definition doesn't depend on the stored tool.
+func replaceTool(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v client.Tool) (*client.Tool, error) {
+	slot, err := readSlot(cmd, c, toolID)
+	if err != nil {
 		return nil, err
+	}
+	return slot.put(a, cmd, v)
+}
+
+// put stores the tool that "tools add" describes.
+func (o *addFlags) put(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v client.Tool) (*client.Tool, error) {
+	if o.api.doc == nil {
+		return replaceTool(a, cmd, c, toolID, v)
+	}
+
+	slot, err := readSlot(cmd, c, toolID)
+	if err != nil {
+		return nil, err
+	}
+
+	var after *client.Tool
+	err = o.importTool(a, v, slot.before, func(v client.Tool) (err error) {
+		after, err = slot.put(a, cmd, v)
+		return err
+	})
+	return after, err
+}
+
+// put stores v. An existing tool keeps its approval and caller settings.
+func (s toolSlot) put(a *cli.App, cmd *cobra.Command, v client.Tool) (*client.Tool, error) {
+	toolID, before := s.toolID, s.before
+	if before == nil {
+		return s.client.PutTool(cmd.Context(), toolID, v)
 	}
 
 	if err := keepApprovals(&v, before, cmd.Flags().Changed("separate-approver")); err != nil {
@@ -35,7 +75,7 @@ func replaceTool(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v c
 			v.Bind = before.Bind
 		}
 	}
-	after, err := c.With(client.Call{IfMatch: c.ETag()}).PutTool(cmd.Context(), toolID, v)
+	after, err := s.client.PutTool(cmd.Context(), toolID, v)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/agent/tool/rest/openapi"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
@@ -40,6 +41,11 @@ type settings struct {
 	Headers    map[string]string `json:"headers,omitempty"`
 	Operations []string          `json:"operations"`
 	NoApproval bool              `json:"no_approval"`
+
+	UncheckedBody   bool     `json:"unchecked_body"`
+	Omit            []string `json:"omit,omitempty"`
+	HeaderArguments []string `json:"header_arguments,omitempty"`
+	ResponseHeaders []string `json:"response_headers,omitempty"`
 }
 
 func serve(q *ui.Request, converters *ui.Converters) error {
@@ -114,6 +120,16 @@ func addFields(p *ui.FormPage, server string, operations []form.Option) {
 			Hint: "Choose up to 128.",
 		},
 		{Name: "no_approval", Label: "Operations that change something need no approval", Kind: form.Flag},
+		objectform.UncheckedBody("unchecked_body"),
+		{
+			Name: "omit", Label: "Parameters to omit", Kind: form.Words, Advanced: true,
+			Hint: "Such as a token that the headers already carry. Warnings call this --omit.",
+		},
+		{
+			Name: "header_arguments", Label: "Headers that the model may set", Kind: form.Words, Advanced: true,
+			Hint: "Such as If-Match. Warnings call this --header-argument.",
+		},
+		objectform.ResponseHeaders("response_headers"),
 	}...)
 }
 
@@ -125,10 +141,25 @@ func save(q *ui.Request, doc *openapi.Document, s settings) error {
 	if _, err := q.API.GetTool(q.Context(), toolID); err == nil {
 		return fault.New(fault.Conflict, "The id must be new; %s already exists.", toolID).With("field", "tool_id")
 	}
-	result, err := doc.Import(openapi.Options{
+
+	options := openapi.Options{
 		ToolID: toolID, URL: s.URL, Headers: slices.Collect(maps.Keys(s.Headers)), Operations: s.Operations, NoApproval: s.NoApproval,
+		UncheckedBody: s.UncheckedBody, Omit: s.Omit, HeaderArguments: s.HeaderArguments, ResponseHeaders: s.ResponseHeaders,
+	}
+	var answer client.Answer
+	result, err := doc.ImportAndSave(options, func(config rest.Config) (err error) {
+		if len(config.Operations) == 0 {
+			return nil // it is refused below, with the reasons
+		}
+
+		config.Headers = s.Headers
+		t := client.Tool{Kind: "rest"}
+		if t.Config, err = rawjson.Marshal(config); err == nil {
+			_, err = q.API.With(client.Call{IfNoneMatch: "*", Answer: &answer}).PutTool(q.Context(), toolID, t)
+		}
+		return err
 	})
-	if err != nil {
+	if result == nil {
 		return fault.Invalid("operations", "The import failed: %v.", err)
 	}
 	notes := []string{fmt.Sprintf("Operations imported: %d.", len(result.Config.Operations))}
@@ -137,12 +168,6 @@ func save(q *ui.Request, doc *openapi.Document, s settings) error {
 	}
 	if len(result.Config.Operations) == 0 {
 		return fault.Invalid("operations", "%s", strings.Join(notes, " "))
-	}
-	result.Config.Headers = s.Headers
-	var answer client.Answer
-	t := client.Tool{Kind: "rest"}
-	if t.Config, err = rawjson.Marshal(result.Config); err == nil {
-		_, err = q.API.With(client.Call{IfNoneMatch: "*", Answer: &answer}).PutTool(q.Context(), toolID, t)
 	}
 	if err != nil {
 		return err

@@ -68,7 +68,8 @@ func Tool(definition json.RawMessage) form.Fields {
 	case kind == "mcp":
 		fields = append(fields, url("Server URL", "Saving reads the server’s tools, and pins them."), headers, timeout, repeat)
 	case kind == "rest":
-		fields = append(fields, url("Base URL", ""), headers, timeout)
+		fields = append(fields, url("Base URL", ""), headers, timeout,
+			UncheckedBody("config.unchecked_body"), ResponseHeaders("config.response_headers"))
 	case kind == "a2a":
 		fields = append(fields, url("Agent URL", "The base URL of an Agent2Agent agent, or that of its card."), headers,
 			dataClass("config.max_data_classification"), timeout)
@@ -87,4 +88,17 @@ func Tool(definition json.RawMessage) form.Fields {
 	return append(fields, form.Field{Name: "approval", Label: "A person’s approval", Kind: form.Select, Options: []form.Option{
 		never, {Value: "always", Label: "needed for each call"},
 	}})
+}
+
+// UncheckedBody returns the field for a REST tool's unchecked_body.
+func UncheckedBody(name string) form.Field {
+	return form.Field{Name: name, Label: "Leave the validation of request bodies to the API", Kind: form.Flag, Advanced: true}
+}
+
+// ResponseHeaders returns the field for a REST tool's response_headers.
+func ResponseHeaders(name string) form.Field {
+	return form.Field{
+		Name: name, Label: "Response headers that the model sees", Kind: form.Words, Advanced: true,
+		Hint: "Such as Location, ETag and Link.",
+	}
 }
