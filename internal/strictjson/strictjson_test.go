@@ -363,7 +363,8 @@ func TestDecodeKnown_names(t *testing.T) {
 		Size int    `json:"size"`
 	}
 	err := fault.Of(strictjson.Within("parts.a", strictjson.DecodeKnown([]byte(`{"nmae":"x"}`), &v)))
-	if got := fmt.Sprint(strictjson.IsUnknownField(err), err.Details["field"], err.Details["known"]); got != fmt.Sprint(true, "parts.a.nmae", []string{"name", "size"}) {
-		t.Error(got)
+	want := fmt.Sprint(true, "parts.a.nmae", []string{"name", "size"})
+	if got := fmt.Sprint(strictjson.IsUnknownField(err), err.Details["field"], err.Details["known"]); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -228,12 +228,16 @@ func TestRouter_Scopes(t *testing.T) {
 		from []string // the tenants whose calls fail
 		want string   // who may still call: tenant/model
 	}{
-		"bad requests":             {fail(fault.InvalidRequest, model.ScopeRequest), []string{"t1"}, "t1/m t1/n t2/m t2/n"},
-		"malformed answers":        {fail(fault.Unavailable, model.ScopeRequest), []string{"t1"}, "t1/m t1/n t2/m t2/n"},
-		"an unknown model":         {fail(fault.NotFound, model.ScopeModel), []string{"t1", "t2"}, "t1/m t1/n t2/m t2/n"},
-		"one tenant's failures":    {fail(fault.Unavailable, model.ScopeModel), []string{"t1"}, "t1/n t2/m t2/n"},
-		"a model that fails":       {fail(fault.Unavailable, model.ScopeModel), []string{"t1", "t2"}, "t1/n t2/n"},
-		"a limited model":          {model.WithScope(fault.New(fault.RateLimited, "x").After(time.Minute), model.ScopeModel), []string{"t1"}, "t1/m t1/n t2/m t2/n"},
+		"bad requests":          {fail(fault.InvalidRequest, model.ScopeRequest), []string{"t1"}, "t1/m t1/n t2/m t2/n"},
+		"malformed answers":     {fail(fault.Unavailable, model.ScopeRequest), []string{"t1"}, "t1/m t1/n t2/m t2/n"},
+		"an unknown model":      {fail(fault.NotFound, model.ScopeModel), []string{"t1", "t2"}, "t1/m t1/n t2/m t2/n"},
+		"one tenant's failures": {fail(fault.Unavailable, model.ScopeModel), []string{"t1"}, "t1/n t2/m t2/n"},
+		"a model that fails":    {fail(fault.Unavailable, model.ScopeModel), []string{"t1", "t2"}, "t1/n t2/n"},
+		"a limited model": {
+			model.WithScope(fault.New(fault.RateLimited, "x").After(time.Minute), model.ScopeModel),
+			[]string{"t1"},
+			"t1/m t1/n t2/m t2/n",
+		},
 		"no connection, no credit": {fail(fault.Unavailable, model.ScopeBackend), []string{"t1"}, ""},
 		"a refused key":            {fail(fault.Forbidden, model.ScopeBackend), []string{"t1"}, ""},
 		"not said: unavailable":    {fault.New(fault.Unavailable, "x"), []string{"t1"}, ""},

@@ -58,7 +58,8 @@ var byWords = []struct {
 		"invalid sequence as part of tooluse", // Bedrock
 	), Garbled},
 	{[]Kind{Invalid, Failed, Denied}, tooLongWords, TooLong},
-	{[]Kind{Limited}, anyOf("request too large"), TooLong},                                        // for the limit per minute, so waiting doesn't help
+	// The request exceeds the limit per minute, so waiting doesn't help.
+	{[]Kind{Limited}, anyOf("request too large"), TooLong},
 	{[]Kind{NoCredit}, anyOf(`^(you exceeded|allocated quota).*error-code#token-limit`), Limited}, // Alibaba
 	{[]Kind{Denied}, anyOf("prompt caching"), Invalid},
 	// These take a backend away from all callers. Later in a 400, the words may be a caller's that the server repeats.
