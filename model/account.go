@@ -89,7 +89,8 @@ func (m *candidate) unseen(d time.Duration) int64 {
 
 // charge adds what the call has spent at m to the result and its settlement.
 func (c *chatCall) charge(result *ChatResult, m Info, u Usage, b Billing) {
-	u = c.withinLimits(m, c.g.priced(m, u, b), result.Usage)
+	u = c.g.withinLimits(&c.funds, m, c.g.priced(m, u, b), result.Usage)
+	result.Releases = c.funds.releases
 	result.Usage, result.Settlement = c.g.booked(c.caller, m, OpChat, u, result.Usage, c.reservation.ID)
 }
 

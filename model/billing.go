@@ -1,7 +1,7 @@
 package model
 
 import (
-	"go.uber.org/zap"
+	"math"
 
 	"github.com/nexixai/agentos/internal/money"
 )
@@ -35,35 +35,21 @@ func (g *Gateway) priced(m Info, u Usage, b Billing) Usage {
 	return u
 }
 
-// withinLimits lowers the cost of an attempt where its response's price would break the caller's
-// limits, which have admitted it at the default price. spent is the usage of earlier attempts.
-func (c *chatCall) withinLimits(m Info, u, spent Usage) Usage {
-	allowed := c.left.free.nusd
+// maxCost returns the most that the run's limits and the request allow the call to cost.
+func (c *chatCall) maxCost() int64 {
+	allowed := int64(math.MaxInt64)
 	if c.caller.Limits != nil { // other runs may have reserved the rest
-		allowed = min(allowed, c.reservation.MaxCostNUSD)
+		allowed = c.reservation.MaxCostNUSD
 	}
-	if usd := c.req.Requirements.MaxCostUSD; usd > 0 {
-		allowed = min(allowed, money.Floor(usd))
+	return min(allowed, c.req.Requirements.maxCost())
+}
+
+// maxCost returns MaxCostUSD in nano-dollars, or math.MaxInt64 if it isn't set.
+func (r *Requirements) maxCost() int64 {
+	if r.MaxCostUSD > 0 {
+		return money.Floor(r.MaxCostUSD)
 	}
-
-	allowed -= spent.CostNUSD
-	if u.CostNUSD <= allowed {
-		return u
-	}
-
-	admitted, _ := c.g.o.Meter.Cost(m.Backend, m.Model, u)
-	if u.CostNUSD <= admitted {
-		return u
-	}
-
-	charged := max(allowed, admitted)
-	c.g.log.Warn("a model call cost more than its limits allowed; set the model's price with 'agentos models prices'",
-		zap.String("backend", m.Backend), zap.String("model", m.Model),
-		zap.Float64("cost_usd", money.USD(u.CostNUSD)), zap.Float64("charged_usd", money.USD(charged)))
-
-	u.CostNUSD = charged
-	u.Estimated = true
-	return u
+	return math.MaxInt64
 }
 
 // billing returns the Billing of a response, which may be nil.

@@ -213,6 +213,27 @@ func (b *blocks) add(
 	return true, a.renewed
 }
 
+// flush closes the tenant's open block, and waits until its settlements are stored.
+func (b *blocks) flush(ctx context.Context, tenantID string) {
+	if b == nil {
+		return
+	}
+
+	a := b.awaitRenewal(ctx, tenantID)
+	if a == nil {
+		b.mu.Unlock()
+		return
+	}
+	renewed := a.renewed
+	b.mu.Unlock()
+
+	retry.Signal(a.early)
+	select {
+	case <-renewed:
+	case <-ctx.Done():
+	}
+}
+
 func amountOf(u *quota.Usage) quota.Amount {
 	if u == nil {
 		return quota.Amount{}

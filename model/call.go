@@ -30,6 +30,8 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 		Route:         RouteTaken{Node: c.g.o.NodeID},
 		Settlement:    quota.Settlement{ReservationID: c.reservation.ID},
 	}
+	c.funds = funds{caller: c.caller, reservation: c.reservation, maxNUSD: c.maxCost()}
+
 	var err error
 	for rest := c.admission.restrict(c.candidates); len(rest) > 0; {
 		m := rest[0]

@@ -33,12 +33,15 @@ func (g *Gateway) Embed(ctx context.Context, caller Caller, asked *EmbedRequest)
 	if err != nil {
 		return nil, err
 	}
-	result, err := g.embed(ctx, caller, &c.req, c.decision.Candidates, c.reserve)
+
+	f := funds{caller: caller, reservation: c.reserve, maxNUSD: c.req.Requirements.maxCost()}
+	result, err := g.embed(ctx, caller, &c.req, c.decision.Candidates, &f)
 	result.PolicyOutcome = c.outcome
 	g.passed(caller, c.outcome)
 	if !free {
 		g.settle(ctx, caller, billedOnce(billing, err), c.reserve, result.Settlement)
 	}
+	g.releaseSurcharges(ctx, &f)
 	return result, err
 }
 
@@ -121,8 +124,9 @@ func (r *EmbedRequest) validate() error {
 
 // embed calls the candidates in order. The result is never nil.
 func (g *Gateway) embed(
-	ctx context.Context, caller Caller, req *EmbedRequest, candidates []Info, reserved quota.Reservation,
+	ctx context.Context, caller Caller, req *EmbedRequest, candidates []Info, f *funds,
 ) (*EmbedResult, error) {
+	reserved := f.reservation
 	began := g.now()
 	callCtx, cancel := context.WithTimeoutCause(ctx, g.o.Timeout, errOutOfTime)
 	defer cancel()
@@ -135,6 +139,7 @@ func (g *Gateway) embed(
 		resp, worked, err = g.embedAt(ctx, callCtx, caller, m, req, ratelimit.Size{Input: reserved.Tokens})
 		if worked {
 			used := g.priced(m, g.embedUsage(m, req, resp), resp.billing())
+			used = g.withinLimits(f, m, used, result.Usage)
 			result.Usage, result.Settlement = g.booked(caller, m, OpEmbed, used, result.Usage, reserved.ID)
 		}
 		if err == nil {

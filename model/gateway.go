@@ -88,6 +88,9 @@ type ChatResult struct {
 	// Settlement records what was spent; whoever holds the reservation must commit it. It is also set if there was an error:
 	// without usage it releases the reservation.
 	Settlement quota.Settlement
+	// Releases end the reservations that the call has added for a cost above the default price. They
+	// must be committed with Settlement.
+	Releases []quota.Settlement
 }
 
 // EmbedResult holds vectors, with the results of all stages of the gateway.
@@ -240,6 +243,7 @@ func (g *Gateway) direct(ctx context.Context, c *chatCall, billing string, sink 
 	if !free {
 		g.settle(ctx, c.caller, billedOnce(billing, err), c.reservation, result.Settlement)
 	}
+	g.releaseSurcharges(ctx, &c.funds)
 	return result, err
 }
 

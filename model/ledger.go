@@ -27,10 +27,14 @@ type reserveArgs struct {
 	TenantID    string            `json:"tenant_id"`
 	BillingID   string            `json:"billing_id,omitempty"`
 	Reservation quota.Reservation `json:"reservation"`
+	// Surcharge says that the reservation adds to a call that has been counted, and may be granted in part.
+	Surcharge bool `json:"surcharge,omitempty"`
 }
 
 type reserved struct {
 	Free bool `json:"free,omitempty"`
+	// ShortfallNUSD is the part of a surcharge that was not reserved.
+	ShortfallNUSD int64 `json:"shortfall_nusd,omitempty"`
 }
 
 type settleArgs struct {
@@ -55,6 +59,10 @@ func reserve(tx storage.Tx, a reserveArgs) (reserved, error) {
 	if err != nil {
 		return reserved{}, err
 	}
+	if a.Surcharge {
+		return reserveAvailable(tx, t, a.Reservation)
+	}
+
 	if err := quota.CountModelRequest(tx, t); err != nil {
 		return reserved{}, err
 	}

@@ -20,6 +20,7 @@ type chatCall struct {
 	decision    Decision
 	candidates  []candidate
 	reservation quota.Reservation
+	funds       funds // set by Do
 	left        remainder
 	admission   *Admission // nil if the call can't queue
 	permit      *permit    // of the latest attempt that was sent
