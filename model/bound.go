@@ -33,7 +33,7 @@ type candidate struct {
 	inProcess  bool
 	implied    int64               // the limit that the adapter sends if it is told none; 0 if it sends none
 	watched    bool                // the answer is streamed even without a sink, so that clip stops it in time
-	reductions *outputlimit.Memory // of the backend; nil if the limit must not be reduced
+	reductions *outputlimit.Memory // of the backend; nil if the backend is gone
 	reduction  outputlimit.Reduction
 	reduced    reducedLimit
 }
@@ -183,9 +183,9 @@ func (c *chatCall) looselyBound(b *candidate) bool {
 }
 
 // tells reports whether the backend is to be told the bound. Services refuse one that exceeds what the model can write, so it's only
-// sent if it is below the model's limit. If the limit isn't known, only a bound that the caller has named is sent, as the caller knows
-// the model; any other one is enforced here (clip).
-func (b *candidate) tells(named bool) bool {
+// sent if it is below the model's limit. If the limit isn't known, the bound is sent only if it is needed; otherwise
+// it is enforced here (clip).
+func (b *candidate) tells(needed bool) bool {
 	switch room := b.ContextWindowTokens - b.input; { // without any, the input was overestimated or will be refused
 	case b.bound == 0 || room > 0 && b.bound >= room:
 		return false
@@ -194,7 +194,7 @@ func (b *candidate) tells(named bool) bool {
 	case b.bound < b.implied:
 		return true
 	}
-	return named
+	return needed
 }
 
 // clipped returns the number of output tokens after which an answer is cut, or 0 if the backend sees to the bound.

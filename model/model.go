@@ -229,6 +229,8 @@ type Info struct {
 	Price *ListPrice `json:"price,omitempty"`
 	// Placeholder is set for models that only stand in for real ones. They serve a tier only for tenants who may use no real model of it.
 	Placeholder bool `json:"-"`
+	// ShowsReasoning says that a stream has all of the model's output, so that the node can count it.
+	ShowsReasoning bool `json:"-"`
 }
 
 // ListPrice is the price of a million tokens in US dollars, without cache or long context.

@@ -41,7 +41,7 @@ func (g *Gateway) Probe(ctx context.Context, caller Caller, backend, name string
 		}
 
 		switch {
-		case c.reduceAfter(&m, err), m.restoreLimit(err):
+		case c.reduceAfter(&m, err):
 		case err != nil:
 			return err
 		case resp == nil || strings.TrimSpace(resp.Message.Content) == "":

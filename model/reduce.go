@@ -3,7 +3,6 @@ package model
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -130,9 +129,13 @@ func (c *chatCall) attemptReduced(ctx, callCtx context.Context, m *candidate, si
 			return t, err
 		case c.reduceAfter(m, err):
 			refusal = err
-		case m.restoreLimit(err):
-			refusal = nil
+		case c.mayExceedMaximum(m, err):
+			return c.attemptUnbounded(ctx, callCtx, m, sink, more)
 		default:
+			if fitsSooner(err, refusal) { // the caller is told the wait of the reduced call, so its retry must be reduced
+				m.reductions.Put(m.ID, m.reduction, c.g.now())
+			}
+
 			pause := max(fault.Of(err).RetryAfter, time.Second, waited/4)
 			waited += pause
 			if more || waited > c.patience(m, err) || !retry.Wait(callCtx, nil, pause) {
@@ -149,6 +152,15 @@ func lasting(refusal error) bool {
 		return false
 	}
 	return l.Unit == ratelimit.Tokens || fault.Of(refusal).RetryAfter > time.Second
+}
+
+// fitsSooner reports whether the refusal of a reduced call names a clearly shorter wait than the
+// refusal of the full call, which may be nil. That shows that the provider counts the output limit.
+func fitsSooner(reduced, full error) bool {
+	after, _ := ratelimit.Of(reduced)
+	before, _ := ratelimit.Of(full)
+
+	return after.Wait > 0 && after.Wait+time.Second < before.Wait
 }
 
 // patience returns how long a call may wait in all after the refusal err. Direct calls can't queue,
@@ -168,18 +180,6 @@ func (c *chatCall) patience(m *candidate, err error) time.Duration {
 		return drainTime
 	}
 	return 0
-}
-
-// restoreLimit ends the reduction of a call that was rejected because of it, and reports whether it
-// did. A thinking budget in the operator's extra_body, which the gateway doesn't see, must be below the limit.
-func (m *candidate) restoreLimit(err error) bool {
-	if m.reduced.tokens == 0 || !fault.Is(err, fault.InvalidRequest) || !strings.Contains(fault.Of(err).Message, "budget_tokens") {
-		return false
-	}
-
-	m.reduced = reducedLimit{}
-	m.reductions = nil
-	return true
 }
 
 // discards reports whether a complete attempt's answer has reached a tentative limit.

@@ -21,10 +21,10 @@ import (
 // meteredAccount is a backend that reserves a call's output limit until the call ends.
 type meteredAccount struct {
 	sized
-	implied  int64 // the limit of a request without one
-	answer   int64 // tokens
-	refusal  ratelimit.Limit
-	thinking int64 // the budget that the limit must exceed
+	implied int64 // the limit of a request without one
+	answer  int64 // tokens
+	refusal ratelimit.Limit
+	refill  int64 // tokens per second, if refusals name a wait
 
 	mu      sync.Mutex
 	free    int64
@@ -83,11 +83,13 @@ func (a *meteredAccount) reserve(tokens int64) error {
 
 	a.limits = append(a.limits, tokens)
 	switch {
-	case tokens < a.thinking:
-		return fault.New(fault.InvalidRequest, "max_tokens must be greater than thinking.budget_tokens")
 	case tokens <= a.free:
 		a.free -= tokens
 		return nil
+	case a.refill > 0:
+		refusal := a.refusal
+		refusal.Wait = time.Duration(tokens-a.free) * time.Second / time.Duration(a.refill)
+		return refusal.Refusal(a.name, refusal.Wait)
 	case a.refusal.Oversized:
 		return ratelimit.Wrap(model.TooLong(fault.New(fault.InvalidRequest, "Request too large.")), a.refusal)
 	}
@@ -237,7 +239,7 @@ func TestGateway_RunLimitAtTokenLimit(t *testing.T) {
 		"it exceeds the account":   {run: 100_008, maxOutput: 128_000, answer: 3, limits: []int64{100_000, 2000}, finish: "stop"},
 		"it is only a few answers": {run: 9008, maxOutput: 128_000, answer: 3, limits: []int64{9000, 2000}, finish: "stop"},
 		"it fits the account":      {run: 5008, maxOutput: 128_000, answer: 9000, limits: []int64{5000}, finish: "length"},
-		"the maximum is not known": {run: 5008, answer: 9000, limits: []int64{0}, finish: "length"},
+		"the maximum is not known": {run: 5008, answer: 9000, limits: []int64{5000}, finish: "length"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -307,16 +309,27 @@ func TestGateway_RepetitionWaits(t *testing.T) {
 	}
 }
 
-// A reduction must not turn a rate limit into a rejection, which would end a run.
-func TestGateway_ReducedBelowThinkingBudget(t *testing.T) {
+// A caller that is told the wait of the reduced call must not return with the full limit.
+func TestGateway_ReductionOutlastsWait(t *testing.T) {
 	t.Parallel()
-	a := newMeteredAccount(50_000, 3)
-	a.thinking = 16_000
-	h := newWorld(t, tenancy.ModelQuotas{}, a)
+	synctest.Test(t, func(t *testing.T) {
+		a := newMeteredAccount(0, 3)
+		a.refusal.Tokens = 30_000
+		a.refill = 500
+		g := modeltest.MustGateway(t, model.Options{Providers: []model.Provider{a}})
 
-	if _, err := h.g.Chat(t.Context(), h.caller(), farGreeting(), nil); !fault.Is(err, fault.RateLimited) {
-		t.Errorf("got %v, want rate_limited", err)
-	}
+		_, err := g.Chat(t.Context(), limitedRun(15_008), farGreeting(), nil)
+		if !fault.Is(err, fault.RateLimited) {
+			t.Fatalf("got %v, want a rate limit", err)
+		}
+
+		<-time.After(fault.Of(err).RetryAfter)
+		a.free = 3750
+		if _, err := g.Chat(t.Context(), limitedRun(15_008), farGreeting(), nil); err != nil {
+			t.Errorf("after the announced wait: got %v, want an answer", err)
+		}
+		a.wantLimits(t, 15_000, 3750, 3750)
+	})
 }
 
 // Another key may be that of a larger account.

@@ -2,10 +2,12 @@ package model
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sort"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -42,9 +44,13 @@ func (a *Allowance) option() (name string) {
 // The bound may need more than is free. The reservation is then refused for now, and the run waits
 // for the runs that hold the rest instead of getting a needlessly short answer.
 func (c *chatCall) fitRun(b *candidate, open bool) error {
-	if open && c.looselyBound(b) {
-		if longest := c.worstCase(b, b.MaxOutputTokens); c.caller.Limits.spare(longest) {
+	maximum := cmp.Or(b.MaxOutputTokens, longestOutput)
+	looseAtUnknown := b.mayOverrun() && lowest(b.bound, maximum) > maximum/2
+	loose := looseAtUnknown || c.looselyBound(b)
+	if open && loose {
+		if longest := c.worstCase(b, maximum); c.caller.Limits.spare(longest) {
 			b.ceiling = longest
+			b.bound = lowest(b.bound, maximum)
 			b.sent = false
 			return nil
 		}
@@ -52,7 +58,7 @@ func (c *chatCall) fitRun(b *candidate, open bool) error {
 
 	wanted := b.reserve
 	if open {
-		wanted = lowest(b.bound, cmp.Or(b.MaxOutputTokens, longestOutput))
+		wanted = lowest(b.bound, maximum)
 	}
 	output := wanted
 	for _, a := range c.caller.Limits.Allowances {
@@ -73,9 +79,40 @@ func (c *chatCall) fitRun(b *candidate, open bool) error {
 		b.bound = lowest(b.bound, output)
 	}
 	b.reserve, b.ceiling = min(b.reserve, output), c.worstCase(b, output)
-	b.sent = b.tells(c.req.MaxOutputTokens != nil || b.bound <= usualOutput) // any model can write that much
+	b.sent = b.tells(c.req.MaxOutputTokens != nil || b.bound <= usualOutput || b.mayOverrun())
 	b.watched = output < wanted && b.clipped() > 0
 	return nil
+}
+
+// mayOverrun reports whether the model's maximum output is unknown, and its reasoning may be hidden.
+// A run's limit must be sent to such a model, because the node can't enforce it.
+func (b *candidate) mayOverrun() bool {
+	return b.MaxOutputTokens == 0 && b.implied == 0 && !b.inProcess && !b.ShowsReasoning
+}
+
+// mayExceedMaximum reports whether the backend may have rejected a call because the run's limit is
+// more than the model can write. Servers word that in too many ways to tell.
+func (c *chatCall) mayExceedMaximum(m *candidate, err error) bool {
+	_, limited := ratelimit.Of(err)
+	rejected := fault.Is(err, fault.InvalidRequest) && !limited
+	guessed := m.mayOverrun() && c.req.MaxOutputTokens == nil && m.outputLimit() > usualOutput
+
+	return rejected && guessed
+}
+
+// attemptUnbounded is attempt without an output limit. If it fails as well, the limit was not the
+// reason, and m keeps it for further attempts.
+func (c *chatCall) attemptUnbounded(ctx, callCtx context.Context, m *candidate, sink func(Delta) error, more bool) (*try, error) {
+	unbounded := *m
+	unbounded.sent = false
+	unbounded.reduced = reducedLimit{}
+	unbounded.watched = true
+
+	t, err := c.attempt(ctx, callCtx, &unbounded, sink, more)
+	if t.spent() {
+		*m = unbounded
+	}
+	return t, err
 }
 
 // spare reports whether every limit has room for u now, within the run's share.
@@ -109,7 +146,7 @@ func (c *chatCall) refit(m *candidate, spent Usage) bool {
 	}
 	if output < m.ceiling.OutputTokens {
 		m.bound, m.reserve = lowest(m.bound, output), min(m.reserve, output)
-		m.sent = m.tells(output <= usualOutput)
+		m.sent = m.tells(output <= usualOutput || m.mayOverrun())
 		m.watched = m.clipped() > 0
 		if m.reduced.tokens >= m.bound {
 			m.reduced = reducedLimit{}

@@ -1,10 +1,13 @@
 package model_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"testing"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/modeltest"
 )
@@ -46,9 +49,53 @@ func TestGateway_RunLimits(t *testing.T) {
 		if r := call.Reservation(); r.MaxTokens != c.want || r.Tokens != min(c.want, 4096+input) || r.MaxCostNUSD < r.CostNUSD {
 			t.Errorf("%s: reserved %+v, want at most %d tokens", name, r, c.want)
 		}
-		// A larger bound might exceed what the model can write, so the gateway enforces it itself.
-		if _, err := call.Do(t.Context(), nil); err != nil || c.want <= 4096+input && deref(asked) != c.want-input {
+		if _, err := call.Do(t.Context(), nil); err != nil || deref(asked) != c.want-input {
 			t.Errorf("%s: the backend was bounded to %v: %v", name, deref(asked), err)
+		}
+	}
+}
+
+// A model of unknown size that thinks for as long as it may stays within the run's limit, and one that
+// rejects the limit in unknown words still answers.
+//
+// Requirements: B6.
+func TestGateway_HiddenReasoning(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		run, maximum int64
+		invalid      bool
+		limits       []int64
+	}{
+		"the limit binds":        {run: 20_008, maximum: 128_000, limits: []int64{20_000}},
+		"it exceeds the maximum": {run: 20_008, maximum: 8192, limits: []int64{20_000, 0}},
+		"it can't bind":          {run: 1e6, maximum: 128_000, limits: []int64{0}},
+		"an invalid request":     {run: 20_008, maximum: 128_000, invalid: true, limits: []int64{20_000, 0}},
+	} {
+		var limits []int64
+		far := &fake{name: "far"}
+		far.chat = func(_ context.Context, req *model.ChatRequest, _ func(model.Delta) error) (*model.ChatResponse, error) {
+			sent := *cmp.Or(req.MaxOutputTokens, new(int64))
+			limits = append(limits, sent)
+			if sent > c.maximum || c.invalid {
+				return nil, fault.BackendRejected("far", "Out of range.")
+			}
+
+			usage := &model.Usage{InputTokens: 8, OutputTokens: cmp.Or(sent, c.maximum)}
+			return &model.ChatResponse{Message: model.Message{Content: "x"}, FinishReason: "length", Usage: usage}, nil
+		}
+		g := modeltest.MustGateway(t, model.Options{Providers: []model.Provider{far}})
+
+		call, err := g.Prepare(t.Context(), limitedRun(c.run), farGreeting())
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := call.Do(t.Context(), nil)
+
+		if (err != nil) != c.invalid || !slices.Equal(limits, c.limits) {
+			t.Errorf("%s: got %v after the limits %v, want %v and a failure: %v", name, err, limits, c.limits, c.invalid)
+		}
+		if most := min(c.run, call.Reservation().MaxTokens); got.Usage.TotalTokens > most {
+			t.Errorf("%s: got %d tokens, want at most %d", name, got.Usage.TotalTokens, most)
 		}
 	}
 }

@@ -33,6 +33,7 @@ func (r *Record) complete(listed []model.Info, known Known) []model.Info {
 	elsewhere := make(map[string]bool) // models that the service answers only in ways that no adapter has
 	for i := range list {
 		m := &list[i]
+		m.ShowsReasoning = r.Kind == "ollama" // where a large output limit would load the model with a larger context
 		if known != nil {
 			if k, ok := known(r.Kind, m.Model); ok {
 				fill(m, k)

@@ -47,6 +47,18 @@ func TestOutputLimit_CostLimit(t *testing.T) {
 	}
 }
 
+// TestOutputLimit_LimitedGreetings checks that a run's limit doesn't fail a greeting at any service,
+// whether or not the node knows the model's maximum output.
+//
+// Requirements: B6.
+func TestOutputLimit_LimitedGreetings(t *testing.T) {
+	t.Parallel()
+	each(t, func(vendors.Service) bool { return true }, func(t *testing.T, b *backend) {
+		b.agent(t)
+		b.wantCompleted(t, b.Create(t, "hello", map[string]any{"run_options": map[string]any{"max_cost_usd": 1}}))
+	})
+}
+
 // TestOutputLimit_LongAnswer checks that the limit which Claude needs at Bedrock is reduced, and that
 // this doesn't shorten an answer.
 //

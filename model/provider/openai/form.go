@@ -5,7 +5,9 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/nexixai/agentos/model"
@@ -84,6 +86,10 @@ var refusing = []string{
 
 // exceeding are the words by which services say that a bound is too large.
 var exceeding = []string{"too large", "at most", "must be below", "less than or equal", "cannot be greater", "exceed", "<="}
+
+// statedMaximum finds the model's maximum output in a refusal. A run's bound falls with each call,
+// and would otherwise be refused each time.
+var statedMaximum = regexp.MustCompile(`at most (\d{1,9}) completion tokens`)
 
 // signs are texts in refusals that show which vendor's rules hold for a model.
 var signs = []struct{ text, dialect string }{
@@ -194,6 +200,10 @@ func (f form) learnTooLarge(said refused, status int, sent int64) (form, bool) {
 		f.noBound = true
 	default:
 		f.tooMuch = sent
+		if stated := statedMaximum.FindStringSubmatch(said.text); stated != nil {
+			maximum, _ := strconv.ParseInt(stated[1], 10, 64) // it has at most nine digits
+			f.tooMuch = min(sent, maximum+1)
+		}
 	}
 	return f, true
 }
