@@ -73,6 +73,36 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 	return out
 }
 
+// maxFunctions is the most functions that OpenAI takes in a request.
+const maxFunctions = 128
+
+// functionWarnings warns of an agent that offers its model too many functions. It is not part of
+// agentWarnings, which fail 'apply --strict', because other providers take more.
+func (c *call) functionWarnings(a *agent.Agent) []string {
+	caller, err := c.caller()
+	if err != nil || a.OnlyTool != "" {
+		return nil
+	}
+	tools, err := c.s.o.Catalog.ToolsOf(c.ctx(), a)
+	if err != nil {
+		return nil
+	}
+
+	entitled := caller.Tenant.Entitlements.ToolIDsAllowed
+	functions := make(map[string]bool)
+	for i := range tools {
+		if entitled == nil || tools[i].In(entitled) {
+			functions[tools[i].ID] = true
+		}
+	}
+	if len(functions) <= maxFunctions {
+		return nil
+	}
+
+	return []string{fmt.Sprintf("The agent offers its model %d functions, but OpenAI and some other providers refuse "+
+		"more than %d. In tool_ids, name single operations instead of whole servers.", len(functions), maxFunctions)}
+}
+
 // agentMissing reports whether agentID, which may be "", is neither stored, planned nor routed.
 func (c *call) agentMissing(agentID string) bool {
 	if agentID == "" || c.planned.hasAgent(agentID) {

@@ -36,13 +36,15 @@ func (c *call) sharedMemoryWarnings(tenantID string, agentIDs []string) []string
 	return c.impactWarnings(tenantID, func(k *impact.Checker) []string { return k.OfMembers(agentIDs) })
 }
 
-// agentImpact warns of what a stored agent means for buyers and members. before may be nil.
+// agentImpact warns of what a stored agent means for buyers, members and its model. before may be nil.
 func (c *call) agentImpact(before, after *agent.Agent) []string {
 	change := impact.Change{AgentID: after.ID}
 	if before != nil {
 		change.Schema = schemaReplaced(before.InputSchema, after.InputSchema) || schemaReplaced(before.OutputSchema, after.OutputSchema)
 	}
-	return c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfChange(change) })
+
+	found := c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfChange(change) })
+	return append(found, c.functionWarnings(after)...)
 }
 
 // toolImpact is agentImpact for a tool.

@@ -1,6 +1,7 @@
 package nodetest_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -50,6 +51,31 @@ func TestImpact_Memory(t *testing.T) {
 	s.put(t, "agt_clerk", kvTools)
 	s.wantWarning(t, "agt_front to a buyer", true)
 	s.wantWarning(t, "tnt_c", false)
+}
+
+// The put of an agent with more functions than OpenAI takes warns. Its plan doesn't, so that
+// 'apply --strict' still succeeds.
+func TestImpact_Functions(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+
+	var operations []string
+	for i := range 64 {
+		operations = append(operations, fmt.Sprintf(`{"name":"op%d","method":"GET","path":"/%d"}`, i, i))
+	}
+	for _, toolID := range []string{"tool.a", "tool.b"} {
+		s.put(t, toolID, `"kind":"rest","config":{"url":"http://127.0.0.1","operations":[`+strings.Join(operations, ",")+`]}`)
+	}
+
+	s.put(t, "agt_wide", `"tool_ids":["tool.a","tool.b","tool.b.op1"]`)
+	s.wantWarning(t, "functions", false)
+
+	const tooMany = `"tool_ids":["tool.a","tool.b","tool.echo"]`
+	s.put(t, "agt_wide", tooMany)
+	s.wantWarning(t, "129 functions", true)
+
+	result(0, s.send(t, "POST", "/v1/agents/agt_wide:plan", `{"agent":{%s}}`, tooMany))(t)
+	s.wantWarning(t, "functions", false)
 }
 
 func TestImpact_Schema(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/jsonbody"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/provider/params"
+	"github.com/nexixai/agentos/model/provider/schema"
 )
 
 // dialect is how a service differs from the format that all share. Its zero fields are what most servers do.
@@ -45,10 +46,8 @@ type dialect struct {
 	signature string
 	// alternates means that a user's message must not follow a tool's result, and that an assistant's last message is marked.
 	alternates bool
-	// openSchemas means that the schemas of tools must not have additionalProperties: false.
-	openSchemas bool
-	// grammar means that it turns schemas into grammars with the code of llama.cpp.
-	grammar bool
+	// schemas says whose rules for JSON Schemas it has.
+	schemas schema.Vendor
 	// noNamedChoice means that tool_choice can't name a tool.
 	noNamedChoice bool
 	// oneSystem means that the templates of its models may allow only one system message, at the beginning.
@@ -101,15 +100,17 @@ func dialects() []dialect {
 		{
 			name: "openai", hosts: []string{"api.openai.com"}, bound: "max_completion_tokens", returns: []string{},
 			callID: shorterThan(40), documents: fileParts, lacks: params.TopK,
+			schemas: schema.OpenAI,
 		},
 		{
 			name: "azure", hosts: []string{"openai.azure.com", "cognitiveservices.azure.com", "services.ai.azure.com"}, bound: "max_completion_tokens",
 			returns: []string{}, callID: shorterThan(40), authorize: azureKey, documents: fileParts, lacks: params.TopK,
+			schemas: schema.OpenAI,
 		},
 		{
 			name: "gemini", hosts: []string{"generativelanguage.googleapis.com"}, without: []string{"parallel_tool_calls", "strict", "name"},
 			returns: []string{"extra_content"}, signature: "skip_thought_signature_validator", documents: imageParts,
-			lacks: hosted | params.Penalties, hoistsSystem: true,
+			lacks: hosted | params.Penalties, hoistsSystem: true, schemas: schema.Gemini,
 		},
 		{
 			name: "mistral", hosts: []string{"api.mistral.ai"}, owner: "mistralai", seed: "random_seed", without: []string{"stream_options", "name"},
@@ -122,7 +123,7 @@ func dialects() []dialect {
 		},
 		{
 			name: "xai", hosts: []string{"api.x.ai"}, owner: "xai", bound: "max_completion_tokens", thoughts: reasoningContent, returns: []string{reasoningContent},
-			openSchemas: true, thoughtsBeside: true, lacks: hosted,
+			schemas: schema.XAI, thoughtsBeside: true, lacks: hosted,
 		},
 		{name: "groq", hosts: []string{"api.groq.com"}, thoughts: reasoning, returns: []string{}, lacks: hosted, joinsTexts: true},
 		{
@@ -136,17 +137,17 @@ func dialects() []dialect {
 		{name: "vllm", owner: "vllm", thoughts: reasoning, returns: []string{reasoning}, oneSystem: true, lacks: openAIs},
 		{
 			name: "llamacpp", owner: llamaCppOwner, thoughts: reasoningContent, returns: []string{reasoningContent},
-			formats: []string{"json_schema"}, grammar: true, noNamedChoice: true, oneSystem: true, lacks: openAIs,
+			formats: []string{"json_schema"}, schemas: schema.LlamaCpp, noNamedChoice: true, oneSystem: true, lacks: openAIs,
 		},
 		{
 			name: "lmstudio", owner: "organization_owner", thoughts: reasoningContent, returns: []string{reasoningContent},
-			formats: []string{"json_schema"}, grammar: true, noNamedChoice: true, oneSystem: true, emptyIsTooLong: true,
+			formats: []string{"json_schema"}, schemas: schema.LlamaCpp, noNamedChoice: true, oneSystem: true, emptyIsTooLong: true,
 			lacks: openAIs, joinsTexts: true,
 		},
 		{name: "tgi", returns: []string{}, oneSystem: true, lacks: hosted, joinsTexts: true},
 		{
 			name: "ollama", owner: "library", thoughts: reasoning, returns: []string{reasoning},
-			grammar: true, noNamedChoice: true, oneSystem: true, lacks: hosted, joinsTexts: true,
+			schemas: schema.LlamaCpp, noNamedChoice: true, oneSystem: true, lacks: hosted, joinsTexts: true,
 		},
 	}
 }

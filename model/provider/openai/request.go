@@ -134,8 +134,8 @@ func (d *dialect) boundName(model string, f form) string {
 
 func (d *dialect) addTools(body *chatRequest, req *model.ChatRequest, plan turns.CachePlan, has func(string) bool) {
 	for i, t := range req.Tools {
-		f := function{Name: t.Name, Description: t.Description, Strict: t.Strict && has("strict") && !needsFlattening(t.InputSchema)}
-		f.Parameters = schemaForm{d.openSchemas, d.grammar}.of(req.Memo, t.InputSchema)
+		f := function{Name: t.Name, Description: t.Description, Strict: t.Strict && has("strict") && !schema.NeedsFlattening(t.InputSchema)}
+		f.Parameters = d.toolSchema(req.Memo, body.Model, t.InputSchema)
 		body.Tools = append(body.Tools, offeredTool{Type: "function", Function: f, Cache: turns.NewCacheControl(plan.Tool(i))})
 		body.dropped |= params.Strict.If(f.Strict != t.Strict)
 	}
@@ -175,7 +175,7 @@ func (d *dialect) addFormat(body *chatRequest, format json.RawMessage, f form) (
 	if len(format) == 0 || json.Unmarshal(format, &asked) != nil || asked.Type == "text" {
 		return ""
 	}
-	if d.grammar && len(asked.JSONSchema.Schema) > 0 {
+	if d.schemas == schema.LlamaCpp && len(asked.JSONSchema.Schema) > 0 {
 		sent := asked
 		sent.JSONSchema.Schema = schema.ForLlamaCpp(asked.JSONSchema.Schema)
 		body.ResponseFormat = encode(sent)

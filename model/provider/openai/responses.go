@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/model/provider/params"
 	"github.com/nexixai/agentos/model/provider/quirks"
 	"github.com/nexixai/agentos/model/provider/responses"
+	"github.com/nexixai/agentos/model/provider/schema"
 	"github.com/nexixai/agentos/model/provider/transport"
 )
 
@@ -90,7 +91,7 @@ func (p *Provider) respond(
 			Client: p.client, Explain: p.explain, ReportsCost: p.dialect.Load().reportsCost,
 			NoInclude: f.without["include"], NoStream: f.without["stream"], NoReasoning: f.noReasoning,
 		}
-		sent, dropped := p.forResponses(req, f)
+		sent, dropped := p.forResponses(name, req, f)
 		dropped.Report(ctx, req)
 		resp, err := quirks.WithStops(req.Stop, sink, func(sink func(model.Delta) error) (*model.ChatResponse, error) {
 			return adapter.Chat(ctx, name, sent, sink)
@@ -110,7 +111,7 @@ func (p *Provider) respond(
 }
 
 // forResponses returns a copy of a request in the given form, and the parameters that the model doesn't get.
-func (p *Provider) forResponses(req *model.ChatRequest, f form) (*model.ChatRequest, params.Set) {
+func (p *Provider) forResponses(name string, req *model.ChatRequest, f form) (*model.ChatRequest, params.Set) {
 	dropped := f.refused | params.TopK | params.Penalties | params.Seed | params.CacheControl
 	sent := *dropped.Omit(req)
 	if f.without["parallel_tool_calls"] {
@@ -134,10 +135,10 @@ func (p *Provider) forResponses(req *model.ChatRequest, f form) (*model.ChatRequ
 	sent.Tools = slices.Clone(req.Tools)
 	for i := range sent.Tools {
 		t := &sent.Tools[i]
-		if t.Strict && needsFlattening(t.InputSchema) {
+		if t.Strict && schema.NeedsFlattening(t.InputSchema) {
 			t.Strict, dropped = false, dropped|params.Strict
 		}
-		t.InputSchema = schemaForm{open: p.dialect.Load().openSchemas}.of(req.Memo, t.InputSchema)
+		t.InputSchema = p.dialect.Load().toolSchema(req.Memo, name, t.InputSchema)
 	}
 	return &sent, dropped
 }

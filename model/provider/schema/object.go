@@ -37,11 +37,21 @@ func (o object) get(name string) json.RawMessage {
 }
 
 // text returns a member that is a string, and "" for any other.
-func (o object) text(name string) (s string) {
-	if json.Unmarshal(o.get(name), &s) != nil {
+func (o object) text(name string) string { return textOf(o.get(name)) }
+
+func textOf(value json.RawMessage) (s string) {
+	if value == nil || json.Unmarshal(value, &s) != nil {
 		return ""
 	}
 	return s
+}
+
+// required returns the names of the required properties.
+func (o object) required() (names []string) {
+	if value := o.get("required"); value == nil || json.Unmarshal(value, &names) != nil {
+		return nil
+	}
+	return names
 }
 
 // members returns a member that is an object, and nil for any other.

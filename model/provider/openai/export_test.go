@@ -1,3 +1,0 @@
-package openai
-
-var Conforms, Adapted = conforms, adapted
