@@ -30,7 +30,11 @@ func keyOf(m Info) limiter.Key { return limiter.Key{Server: m.Backend, Resource:
 func directTicket(set *limiter.Set, c limiter.Caller, m Info) (*limiter.Ticket, error) {
 	ticket, wait := set.Direct(c, keyOf(m))
 	if ticket == nil {
-		_, limit := set.Paused(c, keyOf(m))
+		pause, limit := set.Paused(c, keyOf(m))
+		if pause > 0 { // all callers are told the provider's time, although the node tries again sooner
+			wait = max(wait, limit.Wait)
+		}
+
 		return nil, limit.Refusal(m.Backend, wait)
 	}
 

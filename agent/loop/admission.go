@@ -26,6 +26,8 @@ const (
 	rerouteEvery = 10 * time.Second
 	// holdCheckEvery is how often a run that holds back other calls is looked up while it has no worker.
 	holdCheckEvery = 500 * time.Millisecond
+	// recheckEvery is how often a run with a long wait at a provider's limit checks whether it still applies.
+	recheckEvery = time.Minute
 )
 
 // sized is implemented by calls that know what they count against a limit on tokens.
@@ -179,6 +181,16 @@ func (s *State) retryIn(in Outcome, err *fault.Error) time.Duration {
 		return s.pause(in.Now, err.RetryAfter, s.failures-maxRequeues)
 	}
 	return s.pause(in.Now, err.RetryAfter, s.failures)
+}
+
+// untilRecheck shortens a long wait at a provider's limit, because the operator may change the key,
+// the server or the tier. Otherwise the limiter's pause refuses the next attempt without sending it.
+func untilRecheck(pause time.Duration, err error) time.Duration {
+	_, limited := ratelimit.Of(err)
+	if limited && fault.Is(err, fault.RateLimited) && pause > 2*recheckEvery {
+		return recheckEvery
+	}
+	return pause
 }
 
 // passesSoon reports whether a longer timeout is likely to outlast the cause of a model's error.

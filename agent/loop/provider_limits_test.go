@@ -43,6 +43,7 @@ type hosted struct {
 	ended   atomic.Bool // what the store says of runs that have no worker
 	nodes   []*fakeNode
 	gateway *model.Gateway // of the last node
+	limiter *limiter.Set   // of the last node
 }
 
 func newHosted(t *testing.T, nodes int, decide func(tokens int) *denial) *hosted {
@@ -65,6 +66,7 @@ func newHosted(t *testing.T, nodes int, decide func(tokens int) *denial) *hosted
 				}
 			}
 		}})
+		h.limiter = sets[i]
 		h.gateway = modeltest.MustGateway(t, model.Options{Providers: []model.Provider{provider}, Limiter: sets[i]})
 
 		n := newFakeNode(t)
@@ -353,6 +355,38 @@ func TestProviderLimits_daily(t *testing.T) {
 			return &denial{status: 429, body: saying("Too many tokens per day, please wait before trying again.")}
 		})
 		h.wantFailed(61*time.Second, "daily limit on tokens", h.submit(40, 1)...)
+	})
+}
+
+// TestProviderLimits_newAccount checks that all callers are told the provider's wait, and that a waiting
+// run leaves the provider alone, but notices another account.
+func TestProviderLimits_newAccount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const wait = 23 * time.Hour
+		var replaced atomic.Bool
+		h := newHosted(t, 1, func(int) *denial {
+			if replaced.Load() {
+				return nil
+			}
+			return &denial{429, int(wait.Seconds()), saying("Rate limit reached on requests per day (RPD).")}
+		})
+
+		for range 2 {
+			if got := fault.Of(h.chat(1)).RetryAfter; got != wait {
+				t.Errorf("got a wait of %v, want %v", got, wait)
+			}
+		}
+
+		waiting := h.nodes[0].create("hello", run.RunOptions{TimeoutMS: 2 * wait.Milliseconds(), MaxSteps: 1})
+		<-time.After(25 * time.Minute)
+		if got := h.refused.Load(); got != 3 {
+			t.Errorf("got %d calls at the provider, want 3, which is one in ten minutes", got)
+		}
+
+		<-time.After(22 * time.Hour) // the checks use up neither steps nor attempts
+		replaced.Store(true)
+		h.limiter.Forget("far")
+		h.wantCompleted(22*time.Hour+27*time.Minute, waiting)
 	})
 }
 

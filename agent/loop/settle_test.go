@@ -131,3 +131,21 @@ func TestRuntime_commands(t *testing.T) {
 		}
 	})
 }
+
+// A reservation that the gateway has added to a call ends with the call, or it would be charged again.
+func TestRuntime_releasesSurcharge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newFakeNode(t)
+		h.model = func(context.Context, *model.ChatRequest, func(model.Delta) error) (*model.ChatResult, error) {
+			releases := []quota.Settlement{{ReservationID: "res_surcharge"}}
+			return &model.ChatResult{Message: model.Message{Role: "assistant", Content: "a"}, Releases: releases}, nil
+		}
+		h.start(t, func(*loop.Options) {})
+
+		rec := h.create("hi", run.RunOptions{})
+		<-rec.final
+		if got := rec.settled["res_surcharge"]; got != 1 {
+			t.Errorf("got %d settlements of the surcharge, want 1", got)
+		}
+	})
+}

@@ -106,6 +106,7 @@ func (s *State) modelReturned(in Outcome) {
 	switch {
 	case in.Result != nil && in.Result.Settlement.ReservationID != "":
 		s.settle = append(s.settle, in.Result.Settlement)
+		s.settle = append(s.settle, in.Result.Releases...)
 	case s.reservation.ID != "":
 		s.settle = append(s.settle, quota.Settlement{ReservationID: s.reservation.ID})
 	}
@@ -239,7 +240,7 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 	case !err.Code.Retryable() || !unreachable(body.Error) && s.faults+1 >= maxAttempts:
 	default:
 		if pause := s.retryIn(in, err); in.Now.Add(pause).Before(s.plan.Deadline) {
-			body.RetryInMS = new(pause.Milliseconds())
+			body.RetryInMS = new(untilRecheck(pause, in.Err).Milliseconds())
 		} else if passesSoon(in.Err) {
 			body.Error.Message += payload.Text(fmt.Sprintf(" The run's timeout of %d ms leaves no time to retry; increase "+
 				"run_options.timeout_ms.", s.plan.TimeoutMS))

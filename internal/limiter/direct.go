@@ -8,7 +8,8 @@ import (
 )
 
 // Paused returns how long the server has asked calls like c to wait, and the limit that is the reason.
-// Without a wait, the limit is that of the latest refusal.
+// The result is at most maxPause; the limit's Wait has all that remains. Without a wait, the limit is
+// that of the latest refusal.
 func (s *Set) Paused(c Caller, key Key) (time.Duration, ratelimit.Limit) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -29,7 +30,10 @@ func (l *limiter) paused(now time.Time, c *Caller) (time.Duration, ratelimit.Lim
 		return 0, l.limit
 	}
 
-	return until.Sub(now), limit
+	wait := until.Sub(now)
+	limit.Wait = wait + max(limit.Wait-maxPause, 0)
+
+	return wait, limit
 }
 
 // Direct admits a call that can't queue, or returns how long it has to wait. Only a hold, or a wait that

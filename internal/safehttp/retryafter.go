@@ -18,10 +18,13 @@ const (
 
 // RetryAfter returns how long a response asks its client to wait, or 0. It takes the first of
 // Retry-After-Ms, Retry-After (RFC 9110, section 10.2.3), and the reset of an exhausted rate limit.
-func RetryAfter(h http.Header) time.Duration {
+func RetryAfter(h http.Header) time.Duration { return RetryAfterUpTo(h, MaxRetryAfter) }
+
+// RetryAfterUpTo is RetryAfter with another maximum.
+func RetryAfterUpTo(h http.Header, most time.Duration) time.Duration {
 	for _, seconds := range waits(h) {
 		if seconds > 0 {
-			return time.Duration(min(seconds, MaxRetryAfter.Seconds()) * float64(time.Second))
+			return time.Duration(min(seconds, most.Seconds()) * float64(time.Second))
 		}
 	}
 	return 0

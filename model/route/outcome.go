@@ -34,7 +34,7 @@ func (o Outcome) Merge(other Outcome) Outcome {
 	return o
 }
 
-// limitMemory is how long a limit is reported after its last refusal, unless it is Exhausted.
+// limitMemory is the least time for which a limit is reported after its last refusal.
 const limitMemory = time.Minute
 
 // Limit is a limit of a backend's account that has refused a call.
@@ -43,6 +43,8 @@ type Limit struct {
 	Model string    `json:"model"`
 	// Name is a fixed phrase, such as "daily limit on tokens".
 	Name string `json:"name"`
+	// Until is the end of the wait that the provider has asked for, or zero.
+	Until time.Time `json:"until,omitzero"`
 	// Exhausted says that it is a daily limit, and that the model has served no call since.
 	Exhausted bool `json:"exhausted,omitempty"`
 }
@@ -61,6 +63,10 @@ func (h *health) limited(t model.Target, err error) {
 	limit, _ := ratelimit.Of(err)
 
 	hit := Limit{At: h.now(), Model: t.Model, Name: limit.String(), Exhausted: limit.Daily}
+	if limit.Wait > 0 {
+		hit.Until = hit.At.Add(limit.Wait)
+	}
+
 	if hit.supersedes(h.limits[t.Backend]) {
 		h.limits[t.Backend] = hit
 	}
@@ -81,11 +87,11 @@ func (r *Router) Outcomes() map[string]Outcome {
 	defer h.mu.Unlock()
 	maps.DeleteFunc(h.outcomes, func(_ string, o Outcome) bool { return h.now().Sub(o.At) > outcomeMemory })
 	maps.DeleteFunc(h.limits, func(_ string, l Limit) bool {
-		if l.Exhausted {
+		if l.Exhausted && l.Until.IsZero() {
 			return h.now().Sub(l.At) > outcomeMemory
 		}
 
-		return h.now().Sub(l.At) > limitMemory
+		return h.now().Sub(l.At) > limitMemory && h.now().After(l.Until)
 	})
 
 	outcomes := maps.Clone(h.outcomes)

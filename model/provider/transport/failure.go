@@ -50,6 +50,9 @@ const (
 // ErrFiltered is in the chain of the error for a Filtered failure.
 var ErrFiltered = errors.New("the model call was refused by a content filter")
 
+// maxLimitWait is the longest wait that is reported for a rate limit: the period of a daily limit.
+const maxLimitWait = 24 * time.Hour
+
 // Failure is why a call failed.
 type Failure struct {
 	Kind Kind
@@ -76,6 +79,11 @@ type Failure struct {
 // Error converts a failure into the error that the gateway expects, with its code, its scope and a message that names the backend.
 func (c *Client) Error(f Failure) error {
 	f = f.Classified()
+	f.Wait = min(f.Wait, maxLimitWait)
+	if f.Kind != Limited {
+		f.Wait = min(f.Wait, safehttp.MaxRetryAfter)
+	}
+
 	limit, limited := f.limit()
 	if limited && limit.Oversized {
 		f.Kind = TooLong
@@ -207,7 +215,7 @@ func (r *Refusal) Error() string { return "status " + strconv.Itoa(r.Status) }
 
 // Failure returns what the status alone says. Adapters refine it by the body.
 func (r *Refusal) Failure() Failure {
-	f := Failure{Kind: KindOf(r.Status), Status: r.Status, Header: r.Header, Wait: safehttp.RetryAfter(r.Header)}
+	f := Failure{Kind: KindOf(r.Status), Status: r.Status, Header: r.Header, Wait: safehttp.RetryAfterUpTo(r.Header, maxLimitWait)}
 	if r.Status >= 300 && r.Status < 400 {
 		f.Reason = "the server returned a redirect, which is not followed to protect the key"
 	}
