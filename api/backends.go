@@ -82,7 +82,15 @@ func (c *call) describeLimit(l route.Limit) string {
 		subject = fmt.Sprintf("The model %.200q", l.Model)
 	}
 
-	return fmt.Sprintf("%s reached its %s at %s.", subject, l.Name, l.At.UTC().Format(time.RFC3339))
+	text := fmt.Sprintf("%s reached its %s at %s.", subject, l.Name, l.At.UTC().Format(time.RFC3339))
+
+	switch {
+	case !l.Until.IsZero():
+		return text + " The provider asked to wait until " + l.Until.UTC().Format(time.RFC3339) + "."
+	case l.Exhausted:
+		return text + " The provider didn't say when the limit ends."
+	}
+	return text
 }
 
 // backendOutcomes returns each backend's last outcome in the cluster. A failure is left out if the backend
@@ -160,7 +168,7 @@ func (c *call) putBackend() error {
 		body.Tenants = done.Tenants
 	}
 	done.Models, done.EmbeddingModels = c.modelsAt(name), c.embeddingModels(body.Tenants)
-	done.Warnings = append(done.Warnings, c.unpricedWarning(done.Models)...)
+	done.Warnings = append(done.Warnings, c.unpricedWarning(done.Kind, done.Models)...)
 	done.Warnings = append(done.Warnings, variableWarnings("headers.", body.Backend.Headers, "use the literal value")...)
 	c.backendEdition(done.Description)
 	return c.result(index, nil, created(done.New), append([]member{{"backend", done.Description}}, warnings(done.Warnings)...)...)

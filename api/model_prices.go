@@ -22,7 +22,7 @@ func (c *call) withPrices(models []model.Info) []model.Info {
 }
 
 // unpricedWarning returns a warning that names the marked models, if there are any.
-func (c *call) unpricedWarning(models []model.Info) []string {
+func (c *call) unpricedWarning(kind string, models []model.Info) []string {
 	const maxNamed = 20
 	var names []string
 	for i := range models {
@@ -36,9 +36,15 @@ func (c *call) unpricedWarning(models []model.Info) []string {
 	if more := len(names) - maxNamed; more > 0 {
 		names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
 	}
+
+	basis := "the model"
+	if kind == "openrouter" {
+		basis = "the cost or the model"
+	}
+
 	price := c.s.o.Prices.Default()
-	return []string{fmt.Sprintf("No price is known for %s. Calls are charged by the cost or the model that their "+
+	return []string{fmt.Sprintf("No price is known for %s. Calls are charged by %s that their "+
 		"response names, or else the default price, %g USD per million input tokens and %g USD per million output "+
 		"tokens; 'agentos models prices' sets prices.",
-		strings.Join(names, ", "), money.USD(price.InputNUSD), money.USD(price.OutputNUSD))}
+		strings.Join(names, ", "), basis, money.USD(price.InputNUSD), money.USD(price.OutputNUSD))}
 }

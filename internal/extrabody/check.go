@@ -52,6 +52,7 @@ func Warnings(model string, extra json.RawMessage) (warnings []string) {
 		advice  string
 	}{
 		{path.isReserved, "Only the node sets such fields, so these values are never sent."},
+		{path.isWrapped, "Most servers ignore or refuse an extra_body within extra_body; move its fields up one level."},
 		{path.isShared, "Where a call has its own value, that one is sent instead."},
 		{path.isPriced, "This can change the provider's price; set the model's price with 'agentos models prices'."},
 		{path.isCredential, "This looks like a credential, but is stored unencrypted and shown to platform administrators."},
@@ -108,6 +109,11 @@ func (p path) forbidden() string {
 }
 
 func (p path) isReserved() bool { return len(p) == 1 && reserved.has(p.name()) }
+
+// isWrapped reports whether the member is in a second extra_body, which only Gemini's own fields need.
+func (p path) isWrapped() bool {
+	return len(p) == 2 && sameName(p[0], "extra_body") && p.name() != "google"
+}
 
 func (p path) isPriced() bool {
 	return priced.has(p.name()) || slices.Equal(p, path{"reasoning", "mode"})

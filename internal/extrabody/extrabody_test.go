@@ -52,6 +52,8 @@ func TestWarnings(t *testing.T) {
 		{`{"inference_geo":"us"}`, "price"},
 		{`{"additionalModelRequestFields":{"speed":"fast"}}`, "price"},
 		{`{"stream":true}`, "never sent"},
+		{`{"extra_body":{"min_p":0.1}}`, "up one level"},
+		{`{"extra_body":{"google":{"thinking_config":{}}}}`, ""},
 		{`{"inferenceConfig":{"topP":1}}`, `"inferenceConfig.topP". Where a call has its own value`},
 		{`{"mcp_servers":[{"authorization_token":"a"}]}`, "credential"},
 	} {

@@ -37,24 +37,27 @@ type Connection struct {
 
 // Connect asks the server for its models, and stores the backend if it answers. The tenants may use it from then on.
 func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string, r Request, tenants []string) (*Connection, uint64, error) {
-	rec, err := r.record(name)
-	if err != nil {
-		return nil, 0, err
-	}
 	if err := b.free(name); err != nil {
 		return nil, 0, err
 	}
-	var old *Record
-	var warnings, others []string
+	var rec, old *Record
+	var moved, warnings, others []string
 	owners := ownership{r.Owners, r.Exclusive}
-	err = b.o.Store.View(ctx, storage.Read{}, func(s storage.Snapshot) error {
+	err := b.o.Store.View(ctx, storage.Read{}, func(s storage.Snapshot) (err error) {
+		if old, err = b.o.Commands.get(s, name); err != nil {
+			return err
+		}
+		if moved, err = r.keepServer(old); err != nil {
+			return err
+		}
+		if rec, err = r.record(name); err != nil {
+			return err
+		}
+
 		if err := feature.ConnectedBackends.Require(s); err != nil {
 			return err
 		}
 		if err := rec.requireSettings(s); err != nil {
-			return err
-		}
-		if old, err = b.o.Commands.get(s, name); err != nil {
 			return err
 		}
 		if r.Owners == nil && old != nil && len(old.Tenants) > 0 { // the caller's tenant must not gain another's account
@@ -80,6 +83,7 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 	if err != nil {
 		return nil, 0, err
 	}
+	unlisted := b.unlistedWarnings(ctx, rec, models)
 	rec.First = firstOf(b.completer(rec)(models))
 	args := putArgs{By: actor.ForTenant(), Record: *rec, Tenants: tenants, Owners: owners}
 	done, index, err := b.o.Commands.put.Do(ctx, b.o.Store, id.New(id.Command), args)
@@ -89,8 +93,8 @@ func (b *Backends) Connect(ctx context.Context, actor tenancy.Actor, name string
 	b.reach(ctx, index)
 	d := describe(&done.Record)
 	d.OtherTenants = others
-	warnings = append(warnings, rec.extraBodyWarnings(old)...)
-	return &Connection{Description: d, Warnings: append(said, warnings...), New: done.New}, index, nil
+	warnings = slices.Concat(said, moved, warnings, unlisted, rec.extraBodyWarnings(old))
+	return &Connection{Description: d, Warnings: warnings, New: done.New}, index, nil
 }
 
 // free returns an error if a name belongs to a backend that isn't connected but part of this node.
@@ -311,59 +315,4 @@ func narrow(r storage.Reader, tenants []string) (list []string, err error) {
 		}
 	}
 	return list, nil
-}
-
-// testTimeout limits a test, in which the server may have to load the model first.
-const testTimeout = 2 * time.Minute
-
-// Trial is the result of a test.
-type Trial struct {
-	Name string `json:"name"`
-	// Healthy means that the model answered; otherwise Reason says why not.
-	Healthy bool   `json:"healthy"`
-	Reason  string `json:"reason,omitempty"`
-	// Model is the model that was asked, with its backend.
-	Model     string `json:"model,omitempty"`
-	LatencyMS int64  `json:"latency_ms"`
-}
-
-// Test asks one model of a backend for a word, which shows what a list of models doesn't: that the key is valid for calls, the account has
-// credit, and the model works. name may be empty, for the first model that can chat. probe makes the call.
-func (b *Backends) Test(ctx context.Context, backend, name string, probe func(ctx context.Context, name string) error) (*Trial, error) {
-	b.mu.Lock()
-	o := b.open[backend]
-	b.mu.Unlock()
-	if o == nil {
-		return nil, notConnected(backend)
-	}
-	ctx, cancel := context.WithTimeout(ctx, testTimeout)
-	defer cancel()
-	began := time.Now()
-	t := &Trial{Name: backend}
-	failed := func(err error) (*Trial, error) {
-		t.LatencyMS, t.Reason = time.Since(began).Milliseconds(), fault.Of(err).Message+reasonOf(err)
-		return t, nil
-	}
-	if name == "" {
-		listed, err := o.Provider.Models(ctx)
-		if err != nil && len(o.Models) == 0 {
-			return failed(err)
-		}
-		all := o.Complete(listed)
-		i := slices.IndexFunc(all, func(m model.Info) bool { return slices.Contains(m.Capabilities, model.OpChat) })
-		if i < 0 {
-			return failed(fault.New(fault.Unavailable, "The model server has no chat model."))
-		}
-		name = all[i].Model
-	}
-	t.Model = backend + "/" + name
-	err := probe(ctx, name)
-	if b.o.Tested != nil && (err == nil || model.ScopeOf(err) == model.ScopeBackend) {
-		b.o.Tested(backend, name, model.Report{Err: err, Left: ctx.Err() != nil, Latency: time.Since(began)})
-	}
-	if err != nil {
-		return failed(err)
-	}
-	t.Healthy, t.LatencyMS = true, time.Since(began).Milliseconds()
-	return t, nil
 }

@@ -34,7 +34,11 @@ func TestConnect_ExtraBody(t *testing.T) {
 
 		settings := make(map[string]backend.Settings)
 		for i := range step.models {
-			settings[fmt.Sprint("m", i)] = backend.Settings{ExtraBody: []byte(step.extra)}
+			name := s.Model
+			if i > 0 {
+				name = fmt.Sprint("m", i)
+			}
+			settings[name] = backend.Settings{ExtraBody: []byte(step.extra)}
 		}
 
 		var got string
@@ -46,6 +50,25 @@ func TestConnect_ExtraBody(t *testing.T) {
 
 		if !strings.Contains(got, step.want) || (got == "") != (step.want == "") {
 			t.Errorf("%.40s at version %s: got %q, want %q", step.extra, step.version, got, step.want)
+		}
+	}
+}
+
+// Settings under a wrong name would leave the intended model without its guardrail.
+func TestConnect_UnlistedSettings(t *testing.T) {
+	for _, kind := range []string{"vllm", "anthropic", "bedrock", "ollama"} {
+		n := newNode(t, nil)
+		s := vendors.Start(t, kind)
+
+		for name, want := range map[string]string{s.Model: "", s.Model + "x": "Check the spelling", "ours/" + s.Model: `Remove "ours/"`} {
+			settings := map[string]backend.Settings{name: {MaxOutputTokens: 100}}
+			c, err := n.connect("ours", backend.Request{Kind: kind, Region: "us-east-1", URL: s.URL, Key: &s.Key, Models: settings})
+			n.must(err)
+
+			got := strings.Join(c.Warnings, " ")
+			if !strings.Contains(got, want) || (got == "") != (want == "") {
+				t.Errorf("%s at %s: got %q, want %q", name, kind, got, want)
+			}
 		}
 	}
 }

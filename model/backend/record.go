@@ -71,7 +71,7 @@ type Settings struct {
 type Request struct {
 	// Kind is the service, or the software of the server; "" means the service called like the backend, or else "openai".
 	Kind string `json:"kind"`
-	// URL is the server's base URL; "" means that of the service.
+	// URL is the server's base URL; "" means the stored server or the kind's default (see keepServer).
 	URL    string `json:"url"`
 	Region string `json:"region"`
 	// Key is the API key. If none of Key, KeyFile and KeyCommand is set, the stored key is kept, unless it would be sent to another server.
@@ -118,15 +118,16 @@ func (r *Request) record(name string) (*Record, error) {
 			kind, strings.Join(Kinds(), ", "))
 	}
 	rec := &Record{
-		Name: name, Kind: kind, URL: strings.TrimRight(strings.TrimSpace(r.URL), "/"), Region: r.Region, KeyFile: r.KeyFile, IdleTimeoutMS: r.IdleTimeoutMS, Models: r.Models,
+		Name: name, Kind: kind, URL: r.baseURL(), Region: r.Region,
+		KeyFile: r.KeyFile, IdleTimeoutMS: r.IdleTimeoutMS, Models: r.Models,
 	}
 	if rec.URL == "" {
-		rec.URL = strings.ReplaceAll(k.url, "REGION", r.Region)
+		rec.URL = regionalURL(kind, r.Region)
 	}
 	switch {
 	case rec.URL == "":
 		return nil, fault.Invalid("backend.url", "The backend kind %s requires a URL, such as %s.", kind, k.example)
-	case strings.Contains(k.url, "REGION") && r.URL == "" && !id.Valid(r.Region):
+	case strings.Contains(k.url, "REGION") && r.baseURL() == "" && !id.Valid(r.Region):
 		return nil, fault.Invalid("backend.region", "The backend kind %s requires a URL or a region, such as eu-central-1.", kind)
 	}
 	if err := validURL(rec.URL); err != nil {

@@ -75,6 +75,11 @@ func TestExtraBody_Refused(t *testing.T) {
 		t.Errorf("got %q, want the provider's reason", got)
 	}
 
+	tested := suite.Shared(t).CLI(t, "models", "test", s.name, "--model", "m:latest").Stderr
+	if strings.Count(tested, "Unsupported parameter") != 1 || !strings.Contains(tested, "extra_body") {
+		t.Errorf("models test: got %q, want the provider's reason once, and a hint at extra_body", tested)
+	}
+
 	s.post(t, "/v1/chat/completions", "other", chat)
 	for name, a := range map[string]harness.Answer{
 		"the refusal":             refusal,

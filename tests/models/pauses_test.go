@@ -42,6 +42,7 @@ func TestBackends_dailyLimit(t *testing.T) {
 			return "Done."
 		}
 
+		w.Header().Set("Retry-After", "1")
 		http.Error(w, `{"message":"Too many tokens per day, please wait before trying again."}`, http.StatusTooManyRequests)
 		return ""
 	}, tenant)
@@ -63,6 +64,9 @@ func TestBackends_dailyLimit(t *testing.T) {
 	}
 	if got := listed(); !strings.Contains(got, limit) || strings.Contains(got, "healthy") {
 		t.Errorf("got the row %q, want only %q", got, limit)
+	}
+	if got := listed(); !strings.Contains(got, "unavailable.") || !strings.Contains(got, "wait until 2") {
+		t.Errorf("got the row %q, want the state and the end of the wait", got)
 	}
 
 	open.Store(true)

@@ -9065,8 +9065,8 @@ components:
         backend:
           type: object
           properties:
-            kind: {type: string, description: "Left out: the service that is called like the backend, or else `openai`, which fits every server that speaks OpenAI's format."}
-            url: {type: string, description: "The part before `/chat/completions`. Left out: the usual one of the kind."}
+            kind: {type: string, description: "Left out: the stored kind if `url` is left out too; otherwise the service that is called like the backend, or else `openai`, which fits every server that speaks OpenAI's format."}
+            url: {type: string, description: "The part before `/chat/completions`. Left out: the usual one of the kind. A stored private server stays if the put has credentials or no `kind`; credentials with another `kind` then need a `url`."}
             region: {type: string}
             key: {type: string, nullable: true, description: "Is encrypted and never shown. Left out: the key before it, if the server is the same; an empty text removes it."}
             key_file: {type: string, description: "In the place of `key`: the absolute path of a file with the key, on every node."}

@@ -49,8 +49,8 @@ func modelsListCommand(a *cli.App) *cobra.Command {
 		},
 		Footer: func() {
 			if len(unpriced) > 0 {
-				a.Say("warning: No price is known for %s. Calls are charged by the cost or the model that their "+
-					"response names, or else the default price.", strings.Join(unpriced, ", "))
+				a.Say("warning: No price is known for %s. Calls are charged by the model that their response names "+
+					"(at OpenRouter, by the reported cost), or else the default price.", strings.Join(unpriced, ", "))
 			}
 		},
 	}

@@ -31,7 +31,7 @@ func backendCommands(a *cli.App) []*cobra.Command {
 		Row: func(t *cli.Table, b client.Backend) {
 			state := "healthy"
 			if !b.Healthy {
-				state = b.Reason
+				state = "unavailable. " + b.Reason
 			} else if b.Reason != "" {
 				state = "healthy. " + b.Reason
 			}
@@ -116,35 +116,13 @@ Kinds: ` + strings.Join(backend.Kinds(), ", ") + `.`,
 	return cmd
 }
 
-// keepServer gives a put that names no server the stored one. Otherwise a new key would be sent to
-// the default server, which belongs to somebody else.
-func keepServer(ctx context.Context, c *cli.Conn, name string, b *client.BackendPut) error {
-	if b.Kind != "" || b.URL != "" || b.Region != "" {
-		return nil
-	}
-
-	stored, err := c.GetBackend(ctx, name)
-	if fault.Is(err, fault.NotFound) || fault.Is(err, fault.InvalidRequest) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-
-	b.Kind = stored.Kind
-	b.URL = stored.URL
-	b.Region = stored.Region
-	return nil
-}
-
 // putBackend stores a backend, and says who can use it and for what.
 func putBackend(a *cli.App, cmd *cobra.Command, c *cli.Conn, name string, b client.BackendPut, tenants []string) error {
-	if err := keepServer(cmd.Context(), c, name, &b); err != nil {
-		return err
-	}
-
 	got, err := c.PutBackend(cmd.Context(), name, b, tenants)
 	if fault.Is(err, fault.InvalidRequest) && b.Kind == "" && b.URL == "" && !slices.Contains(backend.Kinds(), name) {
+		if _, missing := c.GetBackend(cmd.Context(), name); missing == nil { // the node has used the stored server
+			return err
+		}
 		return cli.Fail(cli.ExitUsage, fmt.Errorf("%s is not a known provider; specify the model server with --url", name),
 			cmd.CommandPath()+" "+name+" --url http://127.0.0.1:8000/v1")
 	}

@@ -80,6 +80,12 @@ func page(title, button string, tenants []client.Tenant, stored *client.Connecte
 	if stored != nil && stored.Key != "none" {
 		key.Placeholder = "stored; leave empty to keep"
 	}
+
+	emptyURL := "the provider’s usual one"
+	if stored != nil {
+		emptyURL = ""
+	}
+
 	return &ui.FormPage{
 		Title: title, Button: button, Parent: "Model backends", ParentPath: listPath, Edits: stored != nil,
 		Intro: "The node asks the server for its models, and stores nothing if that fails.",
@@ -89,7 +95,7 @@ func page(title, button string, tenants []client.Tenant, stored *client.Connecte
 			key,
 			{
 				Name: "backend.url", Label: "Base URL",
-				Placeholder: "the provider’s usual one", Hint: "That of your own server usually ends in /v1.",
+				Placeholder: emptyURL, Hint: "That of your own server usually ends in /v1.",
 			},
 			{Name: "tenants", Label: "For the tenants", Kind: form.Checks, Options: options, Required: stored == nil},
 			{Name: "exclusive", Label: "No other tenant may use it", Kind: form.Flag},
