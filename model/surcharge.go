@@ -10,7 +10,6 @@ import (
 	"github.com/nexixai/agentos/internal/money"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -96,8 +95,7 @@ func (g *Gateway) reserveSurcharge(f *funds, nusd int64) int64 {
 
 // reserveAvailable reserves as much of r's cost as the budgets have free.
 func reserveAvailable(tx storage.Tx, t *tenancy.Tenant, r quota.Reservation) (reserved, error) {
-	by := budget.Spender{PrincipalID: r.PrincipalID, UserID: r.UserID, AgentID: r.AgentID, Exempt: r.Exempt, BuyerID: r.BuyerID}
-	left, err := quota.ReadLeft(tx, t, by, tx.Now())
+	left, err := quota.ReadLeft(tx, t, r.Spender(), tx.Now())
 	if err != nil {
 		return reserved{}, err
 	}
