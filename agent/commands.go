@@ -67,7 +67,7 @@ func Define(reg *storage.Registry) *Commands {
 		t.Config = RedactConfig(t.Config)
 		return t
 	}))
-	tenancy.Derived.Declare(reg, "tenant/{tenant}/tool-names/{name}")
+	tenancy.Derived.Declare(reg, "tenant/{tenant}/tool-names/{name}", followedKey("{tenant}", "{agent}"))
 	return c
 }
 
@@ -99,10 +99,15 @@ func (c *Commands) PutAgent(tx storage.Tx, by tenancy.By, a *Agent) error {
 }
 
 // RunRetention returns how long ended runs are kept, in milliseconds, of those agents of the tenant that have a period of their own.
+// It includes the bought agents whose period the tenant follows.
 func (c *Commands) RunRetention(r storage.Reader, tenantID string) (map[string]int64, error) {
-	periods := map[string]int64{}
+	periods, err := c.followedPeriods(r, tenantID)
+	if err != nil {
+		return nil, err
+	}
+
 	var damaged error
-	err := r.Scan(storage.Prefix(c.agents.Key(tenantID, "")), func(key string, raw []byte) bool {
+	err = r.Scan(storage.Prefix(c.agents.Key(tenantID, "")), func(key string, raw []byte) bool {
 		var a *Agent
 		if a, damaged = c.agents.Decode(key, raw); damaged == nil && a.RunRetentionMS != nil {
 			periods[a.ID] = *a.RunRetentionMS

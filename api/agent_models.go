@@ -62,9 +62,9 @@ func (c *call) agentProducer(
 	services := agentmodel.Services{
 		Runs: c.s.o.Runs, Queries: c.s.o.RunQueries, Chats: c.s.o.Chats, Events: c.s.o.Events, Files: c.s.o.Files,
 	}
-	retentionMS := caller.Tenant.RunRetentionMS
-	if own != nil {
-		retentionMS = cmp.Or(own.RunRetentionMS, retentionMS)
+	retentionMS, err := c.runRetention(caller.Tenant, agentID, own)
+	if err != nil {
+		return nil, nil, err
 	}
 	started, err := agentmodel.Start(c.ctx(), services, &agentmodel.Request{
 		AgentID: agentID, Chat: req, Header: c.r.Header, Actor: by, Meta: c.meta(), Origin: c.origin(), Chain: chain, UserID: c.userID,
@@ -190,4 +190,15 @@ func (c *call) modelsAndAgents(read storage.Read) ([]model.Info, error) {
 		}
 	}
 	return all, err
+}
+
+// runRetention returns how long a tenant keeps its runs of an agent, in milliseconds, or nil for ever.
+// own is nil if the agent is not the tenant's.
+func (c *call) runRetention(t *tenancy.Tenant, agentID string, own *agent.Agent) (*int64, error) {
+	if own != nil {
+		return cmp.Or(own.RunRetentionMS, t.RunRetentionMS), nil
+	}
+
+	followed, err := c.s.o.Catalog.FollowedRetention(c.ctx(), t.ID, agentID)
+	return cmp.Or(followed, t.RunRetentionMS), err
 }

@@ -19,6 +19,7 @@ type Tenants interface {
 	ReadTenant(ctx context.Context, r storage.Read, tenantID string) (*tenancy.Tenant, uint64, error)
 	ListTenants(ctx context.Context, r storage.Read, cursor string, limit int) ([]tenancy.Tenant, string, uint64, error)
 	Deleted(ctx context.Context, tenantID string) (bool, error)
+	EraseTenant(ctx context.Context, by tenancy.Actor, tenantID string) (*tenancy.Deletion, uint64, error)
 	DeleteTenant(ctx context.Context, by tenancy.Actor, tenantID string) (*tenancy.Deletion, uint64, error)
 	RecordExport(ctx context.Context, by tenancy.Actor, tenantID string) (uint64, error)
 	Export(ctx context.Context, r storage.Read, tenantID string, w io.Writer) error

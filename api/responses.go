@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -94,15 +93,19 @@ func (c *call) storingCaller(modelRef string) (model.Caller, error) {
 	}
 	caller.AgentID = agentID
 	own, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, c.auth.TenantID, agentID)
-	if fault.Is(err, fault.NotFound) { // a partner's, or none
-		return caller, nil
-	} else if err != nil {
+	switch {
+	case fault.Is(err, fault.NotFound): // a partner's, or none
+		own = nil
+	case err != nil:
 		return caller, err
+	default:
+		caller.PolicyID = own.PolicyID
 	}
+
 	tenant := *caller.Tenant
-	tenant.RunRetentionMS = cmp.Or(own.RunRetentionMS, tenant.RunRetentionMS)
-	caller.Tenant, caller.PolicyID = &tenant, own.PolicyID
-	return caller, nil
+	tenant.RunRetentionMS, err = c.runRetention(caller.Tenant, agentID, own)
+	caller.Tenant = &tenant
+	return caller, err
 }
 
 // saveResponse stores a response if it can. The answer has been paid for, and clients ask for

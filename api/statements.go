@@ -99,6 +99,9 @@ func viewOfStatement(s *ledger.Statement, now time.Time) statementView {
 	for _, state := range receipt.States() {
 		v.Totals[state] = s.Statement.Total(state)
 	}
+	if credited := s.Statement.Total(receipt.Credited); credited.Runs > 0 {
+		v.Totals[receipt.Credited] = credited
+	}
 	for _, p := range s.Ledger.Problems(now) {
 		v.Problems = append(v.Problems, "The "+s.Ledger.Title()+" "+p.Text+".")
 	}

@@ -120,7 +120,17 @@ func (c *call) deleteTenant() error {
 	if err != nil {
 		return err
 	}
-	d, index, err := c.s.o.Tenants.DeleteTenant(c.ctx(), c.actor(), tenantID)
+
+	erase, err := c.flag("erase")
+	if err != nil {
+		return err
+	}
+	begin := c.s.o.Tenants.DeleteTenant
+	if erase {
+		begin = c.s.o.Tenants.EraseTenant
+	}
+
+	d, index, err := begin(c.ctx(), c.actor(), tenantID)
 	return c.result(index, err, http.StatusAccepted, member{"tenant_deletion", d})
 }
 

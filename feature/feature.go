@@ -129,6 +129,10 @@ const (
 	Parties       Feature = 19 // budgets for buyers and on concurrent runs, and turns in the queue for workers
 	BudgetWaits   Feature = 19 // runs wait for reservations in all budgets, and a budget's lower_cap
 	PrivateMemory Feature = 19 // an offer's runs need no scopes for private memory
+
+	Erasure           Feature = 19 // a tenant's deletion erases what it has left at its sellers
+	Credits           Feature = 19 // adjustments of agreed lines in local ledgers
+	FollowedRetention Feature = 19 // an offer's follow_retention
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

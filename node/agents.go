@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/agent/run/erasure"
 	"github.com/nexixai/agentos/agent/run/reconcile"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/run/wiring"
@@ -24,6 +25,7 @@ import (
 	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/local"
+	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/drill"
@@ -230,11 +232,16 @@ func (n *Node) openRuns() {
 func (n *Node) openDeleter() {
 	w := &n.w
 	closer := local.Closer{Store: w.store, Commands: w.commands.peerings, Ledgers: w.ledger, EndRuns: w.runs.Retention.EndAll}
+	eraser := erasure.New(erasure.Options{
+		Store: w.store, Commands: w.commands.run.Erasure, Runs: w.runs.Service, Outbound: w.runs.Outbound,
+		Sellers: registry.LocalSellers,
+	})
 	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
 		Store:    w.store,
 		Commands: w.commands.tenancy,
 		EndRuns:  closer.End,
 		Purge:    w.bucket.Purge,
+		Erase:    eraser.Erase,
 		Logger:   n.log.Named("tenancy"),
 		AwaitsAudit: func(tenantID string, sequence uint64) bool {
 			return w.postgres != nil && n.drill().Allows(drill.Feeds) && w.postgres.AwaitsAudit(tenantID, sequence)

@@ -19,6 +19,7 @@ type Commands struct {
 	ensureTenant storage.Call[ensureTenant, bool]
 
 	deleteTenant  storage.Call[deleteTenant, *Deletion]
+	eraseTenant   storage.Call[deleteTenant, *Deletion]
 	removeTenant  storage.Call[string, *Deletion]
 	removeEntries storage.Call[removeEntries, struct{}]
 	deleteAgain   storage.Call[[]Deletion, int]
@@ -51,6 +52,7 @@ func Define(reg *storage.Registry) *Commands {
 		ensureTenant: storage.Define(reg, "tenancy.tenant.ensure", evalEnsureTenant),
 
 		deleteTenant:  storage.Define(reg, "tenancy.tenant.delete", evalDeleteTenant),
+		eraseTenant:   storage.Define(reg, "tenancy.tenant.erase", evalEraseTenant),
 		removeTenant:  storage.Define(reg, "tenancy.tenant.remove", evalRemoveTenant),
 		removeEntries: storage.Define(reg, "tenancy.tenant.entries", evalRemoveEntries),
 		deleteAgain:   storage.Define(reg, "tenancy.tenant.again", evalDeleteAgain),

@@ -25,7 +25,10 @@ type DeleterOptions struct {
 	AwaitsAudit func(tenantID string, sequence uint64) bool
 	// Purge, if set, begins to delete what a removed tenant has outside of the store, and reports
 	// whether all of it is gone. The deletion waits for that.
-	Purge  func(ctx context.Context, tenantID string) (done bool, err error)
+	Purge func(ctx context.Context, tenantID string) (done bool, err error)
+	// Erase, if set, continues to erase what a removed tenant has left at its sellers, and reports
+	// whether all of it is gone. A deletion with an erasure waits for that.
+	Erase  func(ctx context.Context, tenantID string) (done bool, err error)
 	Logger *zap.Logger
 }
 
@@ -103,16 +106,28 @@ func (d *Deleter) step(ctx context.Context, one *Deletion) error {
 			return err
 		}
 	}
-	if d.o.Purge != nil {
-		if done, err := d.o.Purge(ctx, one.TenantID); err != nil || !done {
-			return err
-		}
+	if done, err := d.removeElsewhere(ctx, one); err != nil || !done {
+		return err
 	}
 	if len(entries) > 0 || one.RemovedAt == nil || time.Since(*one.RemovedAt) < settled {
 		return nil
 	}
-	_, _, err = d.o.Commands.removeEntries.Do(ctx, d.o.Store, "", removeEntries{TenantID: one.TenantID})
+	_, _, err = d.o.Commands.removeEntries.Do(ctx, d.o.Store, "", removeEntries{TenantID: one.TenantID, Erased: one.Erase})
 	return err
+}
+
+// removeElsewhere continues Purge and Erase, neither of which waits for the other.
+func (d *Deleter) removeElsewhere(ctx context.Context, one *Deletion) (done bool, err error) {
+	done = true
+	if d.o.Purge != nil {
+		done, err = d.o.Purge(ctx, one.TenantID)
+	}
+	if !one.Erase || d.o.Erase == nil {
+		return done, err
+	}
+
+	erased, failed := d.o.Erase(ctx, one.TenantID)
+	return done && erased, cmp.Or(err, failed)
 }
 
 func (d *Deleter) awaitsAudit(ctx context.Context, one *Deletion) (bool, error) {

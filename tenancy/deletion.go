@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -36,6 +37,8 @@ type Deletion struct {
 	DeletedAt *time.Time `json:"deleted_at"`
 	// AuditHead is the last record of its audit log, with which an export can be compared. It is nil until its data is deleted.
 	AuditHead *AuditHead `json:"audit_head"`
+	// Erase says that the deletion includes what the tenant's runs have left at its sellers in this cluster.
+	Erase bool `json:"erase,omitempty"`
 	// WaitsFor are the runs that have not ended, by where they are. It is found out for each reader, and not stored.
 	WaitsFor []UnendedRuns `json:"waits_for,omitempty"`
 	// WaitsForAuditUntil is set while only the copy of its audit log is waited for. It isn't stored either.
@@ -56,6 +59,25 @@ func readDeletion(r storage.Reader, tenantID string) (*Deletion, error) {
 
 func (d *Deletion) write(tx storage.Tx) error {
 	return jsonkv.Set(tx, DeletionKeys+d.TenantID, d)
+}
+
+// addErasure extends a deletion to the tenant's sellers. A deletion that was complete goes on.
+func (d *Deletion) addErasure(tx storage.Tx, by By) error {
+	if d.Erase {
+		return nil
+	}
+
+	d.Erase = true
+	if d.Status == DeletionDone {
+		d.Status = DeletionRemoving
+		d.DeletedAt = nil
+		d.RemovedAt = cmp.Or(d.RemovedAt, new(tx.Now())) // a restored list of deletions may lack it
+	}
+
+	if err := d.write(tx); err != nil {
+		return err
+	}
+	return by.In("").Audit(tx, "tenant.erase", "tenant/"+d.TenantID, nil)
 }
 
 // Deleting reports whether the tenant was deleted, or is being deleted, which can't be undone.
@@ -118,6 +140,15 @@ func evalDeleteTenant(tx storage.Tx, c deleteTenant) (*Deletion, error) {
 	return d, c.By.In("").Audit(tx, "tenant.delete", "tenant/"+c.TenantID, nil)
 }
 
+// evalEraseTenant is evalDeleteTenant with an erasure, which it also adds to an earlier deletion.
+func evalEraseTenant(tx storage.Tx, c deleteTenant) (*Deletion, error) {
+	d, err := evalDeleteTenant(tx, c)
+	if err != nil {
+		return nil, err
+	}
+	return d, d.addErasure(tx, c.By.By)
+}
+
 // evalRemoveTenant deletes everything that only the tenant has. The platform's audit log keeps the end of the tenant's.
 func evalRemoveTenant(tx storage.Tx, tenantID string) (*Deletion, error) {
 	d, err := readDeletion(tx, tenantID)
@@ -142,6 +173,8 @@ type removeEntries struct {
 	TenantID string `json:"tenant_id"`
 	// Keys are entries of a removed tenant in indexes. If there are none any more, the deletion is complete.
 	Keys []string `json:"keys"`
+	// Erased says that an erasure has found nothing. It may have been requested after the sender's read.
+	Erased bool `json:"erased,omitempty"`
 }
 
 func evalRemoveEntries(tx storage.Tx, c removeEntries) (struct{}, error) {
@@ -152,7 +185,8 @@ func evalRemoveEntries(tx storage.Tx, c removeEntries) (struct{}, error) {
 	for _, key := range c.Keys {
 		tx.Delete(key)
 	}
-	if len(c.Keys) > 0 {
+	erasing := d.Erase && !c.Erased
+	if len(c.Keys) > 0 || erasing {
 		return struct{}{}, nil
 	}
 	d.Status, d.DeletedAt = DeletionDone, new(tx.Now())
@@ -168,6 +202,16 @@ func evalDeleteAgain(tx storage.Tx, all []Deletion) (int, error) {
 		if err != nil {
 			return n, err
 		}
+
+		if known != nil && d.Erase { // the backup may be from between the deletion and the erasure
+			if err := known.addErasure(tx, By{Principal: NodePrincipal}); err != nil {
+				return n, err
+			}
+		}
+		if known != nil {
+			d.Erase = known.Erase
+		}
+
 		t, err := GetTenant(tx, d.TenantID)
 		switch {
 		case fault.Is(err, fault.NotFound):
@@ -196,6 +240,18 @@ func evalDeleteAgain(tx storage.Tx, all []Deletion) (int, error) {
 
 // DeleteTenant begins to delete a disabled tenant with everything that it has. Only a platform admin may do so, and not with a key of that tenant.
 func (d *Directory) DeleteTenant(ctx context.Context, by Actor, tenantID string) (*Deletion, uint64, error) {
+	return d.beginDeletion(ctx, by, tenantID, feature.TenantDeletion, d.cmds.deleteTenant)
+}
+
+// EraseTenant is DeleteTenant, and also erases what the tenant's runs have left at its sellers in this
+// cluster. The tenant may have been deleted before.
+func (d *Directory) EraseTenant(ctx context.Context, by Actor, tenantID string) (*Deletion, uint64, error) {
+	return d.beginDeletion(ctx, by, tenantID, feature.Erasure, d.cmds.eraseTenant)
+}
+
+func (d *Directory) beginDeletion(
+	ctx context.Context, by Actor, tenantID string, needed feature.Feature, command storage.Call[deleteTenant, *Deletion],
+) (*Deletion, uint64, error) {
 	if err := by.Auth.platformFor(tenantID); err != nil {
 		return nil, 0, err
 	}
@@ -203,14 +259,14 @@ func (d *Directory) DeleteTenant(ctx context.Context, by Actor, tenantID string)
 		return nil, 0, fault.New(fault.Conflict,
 			"You can't delete your own tenant; authenticate as a platform administrator who belongs to another tenant.")
 	}
-	if err := feature.TenantDeletion.Check(ctx, d.store, storage.Read{}); err != nil {
+	if err := needed.Check(ctx, d.store, storage.Read{}); err != nil {
 		return nil, 0, err
 	}
 	a, err := by.act("tenant.delete", tenantID)
 	if err != nil {
 		return nil, 0, err
 	}
-	return d.cmds.deleteTenant.Do(ctx, d.store, id.New(id.Command), deleteTenant{By: a, TenantID: tenantID})
+	return command.Do(ctx, d.store, id.New(id.Command), deleteTenant{By: a, TenantID: tenantID})
 }
 
 type exported struct {

@@ -37,6 +37,7 @@ func newDeleting(t *testing.T) *deleting {
 	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
 		Store: c.store, Commands: c.cmds,
 		AwaitsAudit: func(tenantID string, _ uint64) bool { return tenantID == uncopiedTenant },
+		Erase:       func(context.Context, string) (bool, error) { return c.busy.Load() == 0, nil },
 		EndRuns: func(_ context.Context, tenantID string, _ time.Time) (int, error) {
 			if tenantID == stuckTenant {
 				return 0, fault.New(fault.Internal, "A run is damaged.")
@@ -170,6 +171,31 @@ func TestDirectory_DeleteAgain(t *testing.T) {
 		}
 		_, err = c.tenant("tnt_never")
 		c.refused(err, fault.Conflict)
+	})
+}
+
+// Without it, a backup from between a customer's deletion and its erasure would bring its data back.
+func TestDirectory_EraseAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newDeleting(t)
+		restore := func(erase bool, want tenancy.DeletionStatus) {
+			t.Helper()
+			_, err := c.dir.DeleteAgain(c.ctx, []tenancy.Deletion{{TenantID: "tnt_back", Status: tenancy.DeletionDone, Erase: erase}})
+			c.ok(err)
+
+			<-time.After(time.Minute)
+			if got := c.deletion("tnt_back").Status; got != want {
+				t.Errorf("got the status %s, want %s", got, want)
+			}
+		}
+
+		c.busy.Store(1)
+		restore(false, tenancy.DeletionDone)
+		restore(true, tenancy.DeletionRemoving)
+		restore(false, tenancy.DeletionRemoving)
+
+		c.busy.Store(0)
+		restore(true, tenancy.DeletionDone)
 	})
 }
 

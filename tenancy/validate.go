@@ -168,6 +168,14 @@ func CheckRetention(field, what string, ms int64) error {
 	return nil
 }
 
+// ShorterRetention reports whether the period a is shorter than b. A nil period is for ever.
+func ShorterRetention(a, b *int64) bool {
+	if a == nil {
+		return false
+	}
+	return b == nil || *a < *b
+}
+
 // RetentionKeys is the prefix of the list of tenants that delete ended runs, because the tenant or one of its agents has a period. Who has none
 // any more may stay on the list.
 const RetentionKeys = "run-retention/"

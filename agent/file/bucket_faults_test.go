@@ -225,7 +225,7 @@ func TestBucket_EndpointDuringTransfer(t *testing.T) {
 				w.must(w.putBucket("https://b.invalid", "files"))
 			}
 			_, _, err = w.do.Do(w.Context(), w.store, "", func(tx storage.Tx) error {
-				adopted, err := file.Adopt(tx, tenancy.By{TenantID: "tnt_b", Principal: tenancy.NodePrincipal}, in)
+				adopted, err := file.Adopt(tx, tenancy.By{TenantID: "tnt_b", Principal: tenancy.NodePrincipal}, "", in)
 				if adopted == changed {
 					w.Errorf("adopted: %v", adopted)
 				}

@@ -146,7 +146,7 @@ func (c *Commands) evalCommit(tx storage.Tx, a commitArgs) (committed, error) {
 	if f.Owner != "" {
 		tx.Set(ownerKey(f.TenantID, f.Owner, f.ID), nil)
 	}
-	_, err = c.table.Put(tx, a.By, f, map[string]any{"name": f.Name, "bytes": f.Bytes})
+	_, err = c.table.Put(tx, a.By, f, f.auditDetails(originOf(tx, a.TenantID, a.RunID)))
 	if err == nil && a.RunID != "" && feature.OutsideAgents.Enabled(tx) {
 		err = Attach(tx, a.TenantID, a.RunID, f.ID)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 const (
@@ -53,6 +54,16 @@ type stored struct {
 	Result bool `json:"result,omitempty"`
 	// KeepMS is Upload.Keep.
 	KeepMS int64 `json:"keep_ms,omitempty"`
+}
+
+// auditDetails describes a new file of a run with this origin, which may be "". The name of a local
+// buyer's file is left out, because nothing can be erased from the audit log.
+func (f *stored) auditDetails(origin string) map[string]any {
+	details := map[string]any{"bytes": f.Bytes}
+	if tenancy.LocalBuyerOf(origin, "").IsZero() {
+		details["name"] = f.Name
+	}
+	return details
 }
 
 // period returns how long the file stays after its last use.

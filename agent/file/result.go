@@ -70,6 +70,17 @@ func resultsKey(tenantID, runID string) string {
 	return tenancy.TenantKey(tenantID, "runs", runID, "results")
 }
 
+// originOf returns the origin in a run's record, or "" if it has none or can't be read.
+func originOf(r storage.Reader, tenantID, runID string) string {
+	var record struct {
+		Origin string `json:"origin"`
+	}
+	if runID != "" {
+		_, _ = jsonkv.Get(r, tenancy.TenantKey(tenantID, "runs", runID), &record)
+	}
+	return record.Origin
+}
+
 // Attached returns the ids of the results that go with a run.
 func Attached(r storage.Reader, tenantID, runID string) (fileIDs []string, err error) {
 	raw, err := r.Get(resultsKey(tenantID, runID))

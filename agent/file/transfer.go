@@ -234,8 +234,8 @@ func (s *Service) Verify(ctx context.Context, tenantID string, f *Incoming) (tex
 }
 
 // Adopt makes a verified upload a file, and reports whether there was one. The caller must Keep
-// the file for a run: it is deleted as soon as no unfinished run names it.
-func Adopt(tx storage.Tx, by tenancy.By, in *Incoming) (adopted bool, err error) {
+// the file for a run: it is deleted as soon as no unfinished run names it. origin is the run's.
+func Adopt(tx storage.Tx, by tenancy.By, origin string, in *Incoming) (adopted bool, err error) {
 	u, err := readUpload(tx, by.TenantID, in.ID)
 	if err != nil || u == nil || in.Verified == "" || u.Token != in.Verified {
 		return false, err
@@ -254,7 +254,7 @@ func Adopt(tx storage.Tx, by tenancy.By, in *Incoming) (adopted bool, err error)
 	}
 	f.expire(tx, tx.Now().Add(Kept))
 	table := newTable()
-	_, err = table.Put(tx, by, f, map[string]any{"name": f.Name, "bytes": f.Bytes})
+	_, err = table.Put(tx, by, f, f.auditDetails(origin))
 	return err == nil, err
 }
 

@@ -26,7 +26,7 @@ func Define(reg *storage.Registry) *Commands {
 		return decodeItem(e.TenantID, e.Parts[0], e.Parts[1], e.Value)
 	})
 	tenancy.Derived.Declare(reg, t+"memory_vectors/{namespace}/{key}", t+"memory_connected/{namespace}/{key}",
-		t+"memory_screened/{namespace}/{key}", t+"memory_model",
+		t+"memory_screened/{namespace}/{key}", t+"memory_model", t+"memory_buyers/{buyer}/{first origin}/{namespace}",
 		t+"quota/memory_bytes", t+"quota/memory_vector_bytes", t+"quota/memory_connected_bytes")
 	return &Commands{
 		put:    storage.Define(reg, "memory.put", put),
@@ -43,6 +43,9 @@ type putArgs struct {
 	Metadata  json.RawMessage `json:"metadata"`
 	Vector    []byte          `json:"vector,omitempty"`
 	Screening []byte          `json:"screening,omitempty"`
+
+	Buyer   tenancy.LocalBuyer `json:"buyer,omitzero"`
+	HideKey bool               `json:"hide_key,omitempty"`
 }
 
 type putDone struct {
@@ -191,7 +194,7 @@ func put(tx storage.Tx, a putArgs) (putDone, error) {
 	if err := setVector(tx, a.TenantID, a.Namespace, a.Key, a.Vector); err != nil {
 		return putDone{}, err
 	}
-	return putDone{Created: created, CreatedAt: r.created, UpdatedAt: r.updated}, a.Audit(tx, "memory.put", "memory/"+a.Namespace+"/"+a.Key, nil)
+	return putDone{Created: created, CreatedAt: r.created, UpdatedAt: r.updated}, a.recordPut(tx)
 }
 
 func remove(tx storage.Tx, a removeArgs) (struct{}, error) {
@@ -225,14 +228,16 @@ func remove(tx storage.Tx, a removeArgs) (struct{}, error) {
 // Clear deletes all values in a namespace, within another command.
 func Clear(tx storage.Tx, tenantID, namespace string) error {
 	used := int64(0)
+	empty := true
 	prefix := itemKey(tenantID, namespace, "")
 	err := tx.Scan(storage.Prefix(prefix), func(key string, value []byte) bool {
+		empty = false
 		if r, err := decode(value); err == nil {
 			used += size(namespace, key[len(prefix):], &r)
 		}
 		return true
 	})
-	if err != nil || used == 0 {
+	if err != nil || empty {
 		return err
 	}
 	tx.DeleteRange(storage.Prefix(prefix))

@@ -42,6 +42,10 @@ type Write struct {
 	EffectID string
 	// Screen limits what connected models get of the value, now and later. It may be nil.
 	Screen Screen
+	// Buyer is set if the namespace is that buyer's alone, and outlasts its runs.
+	Buyer tenancy.LocalBuyer
+	// HideKey keeps the key out of the audit log, from which nothing can be erased.
+	HideKey bool
 }
 
 // Embedder converts text into vectors.
@@ -157,7 +161,7 @@ func (s *Store) Put(ctx context.Context, by tenancy.Actor, w Write) (item *Item,
 	}
 	args := putArgs{
 		By: by.ForTenant(), Namespace: w.Namespace, Key: w.Key, Value: w.Value, Metadata: w.Metadata,
-		Screening: w.Screen.screening(w.Value),
+		Screening: w.Screen.screening(w.Value), Buyer: w.Buyer, HideKey: w.HideKey,
 	}
 	args.Vector, err = s.embed(ctx, by.Auth, w.Value)
 	if err != nil {

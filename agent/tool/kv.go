@@ -22,6 +22,35 @@ const kvNamespace = "kv"
 // RunNamespace returns the namespace with the memory of a run, which ends with the run.
 func RunNamespace(runID string) string { return kvNamespace + ".run." + runID }
 
+// The prefixes of the namespaces whose names are hashes of their owners.
+const (
+	partnerNamespaces = kvNamespace + ".partner-"
+	userNamespaces    = kvNamespace + ".user-"
+)
+
+// PartnerNamespace returns the namespace with the memory of the user's origin.
+func (u User) PartnerNamespace() string {
+	owner := u.Origin
+	if u.FirstOrigin != "" { // the partner chooses it, and so it only divides the partner's own part
+		owner += "\x00" + u.FirstOrigin
+	}
+	return fmt.Sprintf("%s%x", partnerNamespaces, sha256.Sum256([]byte(owner)))
+}
+
+// Namespace returns the namespace with the user's memory.
+func (u User) Namespace() string {
+	if u.Origin == "" && id.Valid(u.ID) {
+		return kvNamespace + ".user." + u.ID
+	}
+	return fmt.Sprintf("%s%x", userNamespaces, sha256.Sum256([]byte(u.Origin+"\x00"+u.ID)))
+}
+
+// IsBuyerNamespace reports whether a namespace to which a buyer's run has written is that buyer's
+// alone, and outlasts the run.
+func IsBuyerNamespace(namespace string) bool {
+	return strings.HasPrefix(namespace, partnerNamespaces) || strings.HasPrefix(namespace, userNamespaces)
+}
+
 // IsRunMemory reports whether runs write to a namespace.
 func IsRunMemory(namespace string) bool {
 	return namespace == kvNamespace || strings.HasPrefix(namespace, kvNamespace+".")
@@ -74,20 +103,12 @@ func (in *Invocation) namespace(scope tenancy.Scope) (string, error) {
 		if in.User.Origin == "" {
 			return kvNamespace, nil
 		}
-		owner := in.User.Origin
-		if in.User.FirstOrigin != "" { // the partner chooses it, and so it only divides the partner's own part
-			owner += "\x00" + in.User.FirstOrigin
-		}
-		return fmt.Sprintf("%s.partner-%x", kvNamespace, sha256.Sum256([]byte(owner))), nil
+		return in.User.PartnerNamespace(), nil
 	case agent.UserMemory:
-		switch u := in.User; {
-		case u.ID == "":
+		if in.User.ID == "" {
 			return "", fault.New(fault.Forbidden, "context.user_id is required, because the agent's memory is stored per user.")
-		case u.Origin == "" && id.Valid(u.ID):
-			return kvNamespace + ".user." + u.ID, nil
-		default:
-			return fmt.Sprintf("%s.user-%x", kvNamespace, sha256.Sum256([]byte(u.Origin+"\x00"+u.ID))), nil
 		}
+		return in.User.Namespace(), nil
 	}
 	return "", fault.New(fault.UnsupportedCapability, "This node does not support memory_owner %s.",
 		in.MemoryOwner).With("missing", []string{"memory:" + in.MemoryOwner})
@@ -115,8 +136,17 @@ func (m memoryKV) PutKV(ctx context.Context, in *Invocation, key string, value j
 	if err != nil {
 		return err
 	}
+
+	write := memory.Write{Namespace: namespace, Key: key, Value: value, EffectID: in.EffectID, Screen: in.Screen}
+	buyer := tenancy.LocalBuyerOf(in.User.Origin, in.User.FirstOrigin)
+	if IsBuyerNamespace(namespace) {
+		write.Buyer = buyer
+	}
+	private := IsBuyerNamespace(namespace) || in.MemoryOwner == agent.RunMemory
+	write.HideKey = private && !buyer.IsZero()
+
 	by := tenancy.Actor{Auth: in.Auth, CorrelationID: in.CorrelationID}
-	_, _, _, err = m.store.Put(ctx, by, memory.Write{Namespace: namespace, Key: key, Value: value, EffectID: in.EffectID, Screen: in.Screen})
+	_, _, _, err = m.store.Put(ctx, by, write)
 	return err
 }
 

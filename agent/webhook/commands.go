@@ -145,6 +145,7 @@ func Notify(tx storage.Tx, tenantID string, news func() (*News, error)) error {
 			return err
 		}
 		d := &storedDelivery{Delivery: Delivery{ID: n.EventID, WebhookID: w.ID, Type: n.Type, Status: Pending, Timestamp: n.Time, Data: data, Attempts: []Attempt{}}}
+		d.Buyer = n.Buyer
 		if err := d.save(tx, tenantID, tx.Now()); err != nil {
 			return err
 		}

@@ -28,6 +28,7 @@ func shareLabels(tx storage.Tx, tenantID string, n *News, deliveries int) (Data,
 		return data, err
 	}
 	shared := &storedDelivery{Delivery: Delivery{ID: n.EventID, WebhookID: n.EventID, Timestamp: n.Time, Data: data}}
+	shared.Buyer = n.Buyer
 	data.Labels = map[string]string{}
 	return data, shared.save(tx, tenantID, tx.Now().Add(kept+time.Hour))
 }

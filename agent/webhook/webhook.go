@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/safehttp"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // Limits of a tenant and of a webhook.
@@ -108,6 +109,8 @@ type News struct {
 	Type    string    `json:"type"`
 	Time    time.Time `json:"timestamp"`
 	Data    Data      `json:"data"`
+	// Buyer is the tenant of this cluster that the run works for, if any. Receivers are not told.
+	Buyer tenancy.LocalBuyer `json:"-"`
 }
 
 // Data says which run an event belongs to. The receiver reads the rest with its own rights.
@@ -171,4 +174,6 @@ type storedDelivery struct {
 	// Tries counts the attempts since it was last begun, DueMS is its entry among the due ones, in Unix milliseconds.
 	Tries int   `json:"tries"`
 	DueMS int64 `json:"due_ms"`
+	// Buyer is News.Buyer.
+	Buyer tenancy.LocalBuyer `json:"buyer,omitzero"`
 }

@@ -47,6 +47,8 @@ type Offer struct {
 	FixedSchema bool `json:"fixed_schema,omitempty"`
 	// Stream says that the text of answers is sent while it is generated, also if the journal is withheld.
 	Stream bool `json:"stream,omitempty"`
+	// FollowRetention says that a customer's runs of the agent expire no later than the seller's copies.
+	FollowRetention bool `json:"follow_retention,omitempty"`
 	// Granted is false while the peering's grants don't let the partner run the agent.
 	Granted   bool      `json:"granted"`
 	CreatedAt time.Time `json:"created_at"`
@@ -97,6 +99,9 @@ type NewOffer struct {
 	Listed *bool `json:"listed,omitempty"`
 	// FixedSchema makes answers also fit the agent's own output schema; nil keeps what an existing offer says.
 	FixedSchema *bool `json:"fixed_schema,omitempty"`
+	// FollowRetention lets a customer's runs of the agent expire no later than the seller's copies; nil
+	// keeps what an existing offer says.
+	FollowRetention *bool `json:"follow_retention,omitempty"`
 	// Stream sends the text of answers while it is generated; nil keeps what an existing offer says.
 	Stream *bool `json:"stream,omitempty"`
 	// CustomerID takes the place of Organization and PartnerTenantID; see AddCustomerOffer.

@@ -38,7 +38,7 @@ type ReceiptSummary struct {
 	Status       string       `json:"status"`
 	State        string       `json:"state"`             // agreed, disputed, void, missing or unsettled
 	Dispute      string       `json:"dispute,omitempty"` // the reason
-	// Adjusted says that the cost is what both sides have agreed on after a dispute.
+	// Adjusted says that the cost is what both sides have agreed on after a dispute or a credit.
 	Adjusted bool `json:"adjusted,omitempty"`
 	// SingleSigner says that the seller's organisation has made both signatures.
 	SingleSigner bool `json:"single_signer,omitempty"`
@@ -156,7 +156,8 @@ type Proposal struct {
 }
 
 // ProposeAdjustment states the amount that this side accepts for a disputed line. Both sides sign the
-// adjustment once the partner has proposed the same.
+// adjustment once the partner has proposed the same. With a buyer in the same cluster, it can also lower
+// an agreed line, and needs no second proposal.
 func (c *Client) ProposeAdjustment(ctx context.Context, peering, ledgerID string, a Adjustment) (*Adjustment, error) {
 	body := struct {
 		LedgerID string `json:"ledger_id"`

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
 )
 
 // Tenant is the unit of isolation. A nil list adds no restriction; an empty one allows nothing.
@@ -158,6 +160,8 @@ type TenantDeletion struct {
 	DeletedAt   *time.Time `json:"deleted_at"`
 	// AuditHead is the last record of its audit log, or nil until its data is deleted.
 	AuditHead *AuditHead `json:"audit_head"`
+	// Erase says that the deletion includes what the tenant's runs have left at its sellers.
+	Erase bool `json:"erase,omitempty"`
 	// WaitsFor are the runs that have not ended, by where they are.
 	WaitsFor []UnendedRuns `json:"waits_for"`
 	// WaitsForAuditUntil is set while it waits for the copy of its audit log in PostgreSQL.
@@ -190,6 +194,23 @@ func (u UnendedRuns) String() string {
 // DeleteTenant begins to delete a disabled tenant with everything that it has. It requires a platform admin, and can't be undone.
 func (c *Client) DeleteTenant(ctx context.Context, tenantID string) (*TenantDeletion, error) {
 	return change[TenantDeletion](ctx, c, http.MethodDelete, "tenant_deletion", "/v1/admin/tenants/{id}", nil, tenantID)
+}
+
+// EraseTenant is DeleteTenant, and also erases what the tenant's runs have left at the tenants of the
+// cluster that it bought from. Statements stay. The tenant may have been deleted before.
+func (c *Client) EraseTenant(ctx context.Context, tenantID string) (*TenantDeletion, error) {
+	r, err := at(http.MethodDelete, "/v1/admin/tenants/{id}", nil, tenantID)
+	if err != nil {
+		return nil, err
+	}
+	r.Query = url.Values{"erase": {"true"}}
+
+	d, err := request[TenantDeletion](ctx, c, r, "tenant_deletion")
+	if err == nil && !d.Erase {
+		return nil, fault.New(fault.UnsupportedCapability,
+			"The tenant is being deleted, but not erased; you must upgrade the node, and repeat the request.")
+	}
+	return d, err
 }
 
 // ExportTenant writes what a tenant has to w, one JSON object a line. The only member of each says what it is, such as tenant, run, memory or

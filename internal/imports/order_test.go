@@ -18,7 +18,7 @@ type order struct {
 var orders = []order{
 	{"agent/run", []string{
 		".", "partner", "internal/state", "history", "query", "service", "toolqueue", "chat", "resume", "replay", // the local path
-		"outbound", "inbound", "facts", "retention", "trend", "reconcile", "wiring",
+		"outbound", "inbound", "facts", "retention", "erasure", "trend", "reconcile", "wiring",
 	}},
 	{"cmd/agentos", []string{
 		"internal/fleet", "internal/production", "internal/cli", "internal/apply", "internal/replay", "internal/documents", "internal/runs",

@@ -39,7 +39,8 @@ type proposeArgs struct {
 }
 
 // Propose stores the amount that this side accepts for a disputed line of l, in place of an earlier
-// proposal for that line. It returns the index of the commit.
+// proposal for that line. In a local ledger it also lowers an agreed line, and waits briefly for the
+// signatures. It returns the index of the commit.
 func (s *Service) Propose(ctx context.Context, by tenancy.By, l *Ledger, a receipt.Adjustment) (uint64, error) {
 	if err := feature.Settlement.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return 0, err
@@ -54,11 +55,17 @@ func (s *Service) Propose(ctx context.Context, by tenancy.By, l *Ledger, a recei
 	if err == nil && l.IsLocal() { // the operator speaks for both sides
 		_, index, err = s.o.Commands.propose.Do(ctx, s.o.Store, "", proposeArgs{target{l.Name, Origin, s.now()}, a, by})
 	}
+	if err == nil && l.IsLocal() {
+		index = max(index, s.awaitAdjustment(ctx, *l, a))
+	}
 	return index, err
 }
 
 func evalPropose(tx storage.Tx, l *Ledger, a proposeArgs) error {
 	line, err := l.adjustment(tx, a.Adjustment)
+	if err == nil && line.Credit {
+		err = l.checkCredit(tx, line)
+	}
 	if err != nil {
 		return err
 	}
@@ -76,8 +83,12 @@ func evalPropose(tx storage.Tx, l *Ledger, a proposeArgs) error {
 }
 
 func (l *Ledger) describeAdjustment(line *receipt.Line) map[string]any {
+	former := "disputed_amount"
+	if line.Credit {
+		former = "agreed_amount"
+	}
 	return map[string]any{
-		"ledger_id": l.ID, "run_id": line.RunID, "amount": line.Amount.USD(), "disputed_amount": line.Adjusts.Amount.USD(),
+		"ledger_id": l.ID, "run_id": line.RunID, "amount": line.Amount.USD(), former: line.Adjusts.Amount.USD(),
 	}
 }
 
@@ -91,7 +102,7 @@ func adjustedKey(ledgerID string, a receipt.Adjustment) string {
 }
 
 // adjustment returns the line that a stands for. The error is fault.NotFound if there is no line at
-// a's place, and fault.Conflict if that line is not disputed.
+// a's place, and fault.Conflict unless that line is disputed, or agreed in a local ledger.
 func (l *Ledger) adjustment(r storage.Reader, a receipt.Adjustment) (*receipt.Line, error) {
 	page, err := loadPage(r, l.ID, a.Page)
 	if err != nil {
@@ -105,7 +116,13 @@ func (l *Ledger) adjustment(r storage.Reader, a receipt.Adjustment) (*receipt.Li
 		return nil, fault.New(fault.NotFound, "Ledger page %d has no run at position %d.", a.Page, a.Position)
 	}
 	line := c.Lines[a.Position]
-	if state, _ := page.Countersignature.State(a.Position); state != receipt.Disputed {
+	state, _ := page.Countersignature.State(a.Position)
+	credit := l.IsLocal() && state == receipt.Agreed
+	if l.IsLocal() && state == receipt.Unsettled {
+		return nil, fault.New(fault.Conflict,
+			"Cannot adjust the receipt for run %s: it must be signed first; retry in a few seconds.", line.RunID)
+	}
+	if state != receipt.Disputed && !credit {
 		return nil, fault.New(fault.Conflict,
 			"Cannot adjust the receipt for run %s: it is %s, and only disputed receipts can be adjusted.", line.RunID, state)
 	}
@@ -113,7 +130,10 @@ func (l *Ledger) adjustment(r storage.Reader, a receipt.Adjustment) (*receipt.Li
 	if done != nil {
 		err = fault.New(fault.Conflict, "The receipt for run %s has already been adjusted.", line.RunID)
 	}
-	return line.Adjust(a), err
+
+	adjusted := line.Adjust(a)
+	adjusted.Credit = credit
+	return adjusted, err
 }
 
 // proposed returns the line that a stands for if this side has proposed a, and otherwise nil.
@@ -171,14 +191,16 @@ func (l *Ledger) endDispute(tx storage.Tx, line *receipt.Line, page int64, verdi
 	if state, _ := verdict.State(0); state != receipt.Agreed {
 		return nil
 	}
-	l.DisputedLines--
+	if !line.Credit {
+		l.DisputedLines--
+	}
 	tx.Set(adjustedKey(l.ID, line.Adjusts), fmt.Append(nil, page))
 	booked := line.Adjusts.Amount
 	e, err := l.entry(tx, l.ref(line))
 	if e != nil && e.Page == line.Adjusts.Page && e.Position == line.Adjusts.Position {
 		if e.Unbooked != nil {
 			booked -= receipt.Nanos(*e.Unbooked)
-		} else if l.Role == Origin { // what usage holds is unknown, so it stays as it is
+		} else if l.Role == Origin && !line.Credit { // what usage holds is unknown, so it stays as it is
 			booked = line.Amount
 		}
 		err = l.putEntry(tx, l.ref(line), &entry{Page: page})

@@ -66,7 +66,8 @@ func (s *Service) CloseLocal(ctx context.Context, peeringID string) (done bool, 
 		if l.State != Open || l.Role != Origin {
 			continue
 		}
-		if l.OpenLines > 0 && time.Since(since) < localLineWait {
+		pending := l.OpenLines > 0 || len(l.Proposals) > 0
+		if pending && time.Since(since) < localLineWait {
 			return false, nil
 		}
 		closing, cancel := context.WithTimeout(ctx, closingTime)

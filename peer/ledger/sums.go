@@ -52,16 +52,23 @@ func (c changes) removeUnsettled(line *receipt.Line) {
 	c.note(unsettledSums, true, line, receipt.Unsettled)
 }
 
-// settle counts a countersigned line. An agreed adjustment replaces its disputed line, unless that is
-// in a signed statement already.
+// settle counts a countersigned line. An agreed adjustment replaces its original, unless that is
+// in a signed statement already. A credit then counts as a refund.
 func (c changes) settle(l *Ledger, line *receipt.Line, state receipt.State) {
 	if line.IsAdjustment() && state != receipt.Agreed {
 		return
 	}
 	month := receipt.MonthOf(line.CompletedAt)
-	c.note(after(l.Stated, month), false, line, state)
-	if line.IsAdjustment() && (month > l.Stated || line.Adjusts.Page > l.StatedPage) {
-		c.note(after(l.Stated, month), true, line.Original(), receipt.Disputed)
+	in := after(l.Stated, month)
+	originalStated := month <= l.Stated && line.Adjusts.Page <= l.StatedPage
+	if line.Credit && originalStated {
+		c.note(in, false, line.Refund(), receipt.Credited)
+		return
+	}
+
+	c.note(in, false, line, state)
+	if line.IsAdjustment() && !originalStated {
+		c.note(in, true, line.Original(), line.OriginalState())
 	}
 }
 

@@ -89,6 +89,9 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 	if err := o.InheritPrivateMemory(tx, &p); err != nil {
 		return done, err
 	}
+	if err := req.setRetention(tx, &p, o); err != nil {
+		return done, err
+	}
 	withheld := g.Withholds()
 	if done.Warnings, err = c.extend(tx, &g, o, req.consent(o, done.Created)); err != nil {
 		return done, err

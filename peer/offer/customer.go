@@ -113,6 +113,23 @@ func (r *Request) checkBuyer(store storage.Reader) (customer bool, err error) {
 	return customer, nil
 }
 
+// setRetention applies follow_retention to the offer, and to its customer.
+func (r *Request) setRetention(tx storage.Tx, p *registry.Peering, o *registry.Offer) error {
+	if r.FollowRetention != nil {
+		o.FollowRetention = *r.FollowRetention
+	}
+
+	switch {
+	case o.FollowRetention && !p.Local.Customer:
+		return fault.Invalid("offer.follow_retention", "follow_retention must be omitted unless the buyer is a customer.")
+	case o.FollowRetention:
+		agent.FollowRetention(tx, o.PartnerTenantID, o.AgentID, o.TenantID)
+	case p.Local.Customer:
+		agent.UnfollowRetention(tx, o.PartnerTenantID, o.AgentID)
+	}
+	return nil
+}
+
 // localOffer returns the offer of an agent in a local peering, or nil.
 func localOffer(r storage.Reader, p *registry.Peering, agentID string) (*registry.Offer, error) {
 	return registry.GetOffer(r, p.ID, &registry.Grant{TenantID: p.Local.BuyerID, LocalTenantID: p.Local.SellerID}, agentID)

@@ -44,6 +44,8 @@ type Request struct {
 	KeepGrant     bool     `json:"keep_grant"`
 	// EndSharing withdraws the consent of an earlier ShareMemory, whose false means to keep it.
 	EndSharing bool `json:"end_sharing,omitempty"`
+	// FollowRetention is nil to keep the offer's.
+	FollowRetention *bool `json:"follow_retention,omitempty"`
 	// Listed, FixedSchema and Stream are nil to keep the offer's.
 	Listed      *bool `json:"listed,omitempty"`
 	FixedSchema *bool `json:"fixed_schema,omitempty"`
@@ -118,6 +120,8 @@ func (r *Request) normalize() error {
 // newestFeature returns the newest feature that r needs. A leader without it would drop a member of r.
 func (r *Request) newestFeature() feature.Feature {
 	switch {
+	case r.FollowRetention != nil && *r.FollowRetention:
+		return feature.FollowedRetention
 	case r.CustomerID != "", r.Stream != nil && *r.Stream:
 		return feature.Customers
 	case r.FixedSchema != nil && *r.FixedSchema:

@@ -5,6 +5,7 @@ import (
 	"encoding/csv"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/csvtext"
@@ -13,11 +14,17 @@ import (
 type column struct{ name, value string }
 
 // columns returns a row's cells: the 21 mandatory columns of FOCUS 1.2, then this product's own.
-// Only agreed rows have a cost. VerifyExport compares with these cells, so they must not change.
+// Only agreed and credited rows have a cost. VerifyExport compares with these cells, so they must
+// not change.
 func columns(s Standing, r Row) []column {
 	cost, class := Nanos(0), ""
 	if r.State == Agreed {
 		cost = r.Amount
+	}
+	category := "Usage"
+	if r.State == Credited {
+		cost = -r.Amount
+		category = "Credit"
 	}
 	if r.Month < s.Month {
 		class = "Correction"
@@ -42,7 +49,7 @@ func columns(s Standing, r Row) []column {
 		{"BillingCurrency", "USD"},
 		{"BillingPeriodEnd", s.Month.End().Format(time.RFC3339)},
 		{"BillingPeriodStart", s.Month.Start().Format(time.RFC3339)},
-		{"ChargeCategory", "Usage"},
+		{"ChargeCategory", category},
 		{"ChargeClass", class},
 		{"ChargeDescription", fmt.Sprintf("Runs of %s (%s)", service, kind)},
 		{"ChargePeriodEnd", r.Month.End().Format(time.RFC3339)},
@@ -114,7 +121,10 @@ func encodeCSV(header []column, records func(write func([]column))) []byte {
 	_ = w.Write(record) // a buffer doesn't fail
 	records(func(cells []column) {
 		for i, c := range cells {
-			record[i] = csvtext.Cell(c.value)
+			record[i] = c.value
+			if !strings.HasSuffix(c.name, "Cost") { // a negative cost must stay a number
+				record[i] = csvtext.Cell(c.value)
+			}
 		}
 		_ = w.Write(record)
 	})

@@ -43,9 +43,26 @@ func (l Line) Adjust(a Adjustment) *Line {
 	return &l
 }
 
-// Original returns the disputed line that the adjustment l replaces.
+// Original returns the line that the adjustment l replaces.
 func (l Line) Original() *Line {
 	l.Amount, l.Adjusts = l.Adjusts.Amount, Adjustment{}
+	l.Credit = false
+	return &l
+}
+
+// OriginalState returns the state of the line that the adjustment l replaces.
+func (l Line) OriginalState() State {
+	if l.Credit {
+		return Agreed
+	}
+	return Disputed
+}
+
+// Refund returns what the credit l adds to a row in the state Credited: the amount that it takes off,
+// and no tokens.
+func (l Line) Refund() *Line {
+	l.Amount = l.Adjusts.Amount - l.Amount
+	l.InputTokens, l.OutputTokens = 0, 0
 	return &l
 }
 
@@ -70,17 +87,26 @@ type Item struct {
 // Row returns the row of this line alone.
 func (i Item) Row() Row { return Row{i.Group(i.State), i.Total()} }
 
-// Items returns the lines of an opened page that s covers. They include disputed lines that an
-// adjustment on a later page replaces.
+// Items returns the lines of an opened page that s covers. They include lines that an adjustment on
+// a later page replaces. A credit for a line of an earlier statement is returned as its Refund.
 func (s *Statement) Items(c *Contents, verdict *Countersignature) (items []Item) {
 	if c.Number > s.Countersigned {
 		verdict = nil
 	}
 	for i, l := range c.Lines {
 		state, reason := verdict.State(i)
-		if l != nil && s.Covers(c.Number, l) && (state == Agreed || !l.IsAdjustment()) {
-			items = append(items, Item{s.Ledger, c.Number, i, state, reason, l})
+		if l == nil || !s.Covers(c.Number, l) {
+			continue
 		}
+		if l.IsAdjustment() && state != Agreed {
+			continue
+		}
+
+		if l.Credit && MonthOf(l.CompletedAt) < s.Month && l.Adjusts.Page <= s.Previous {
+			state = Credited
+			l = l.Refund()
+		}
+		items = append(items, Item{s.Ledger, c.Number, i, state, reason, l})
 	}
 	return items
 }

@@ -73,6 +73,8 @@ type Line struct {
 	Capped bool `json:"capped,omitempty"`
 	// Adjusts is the place and the amount of the disputed line that this one replaces.
 	Adjusts Adjustment `json:"adjusts,omitzero"`
+	// Credit says that the replaced line was agreed instead, and that its seller has lowered it.
+	Credit bool `json:"credit,omitempty"`
 	// Input, Output and Events are hashed with the run's salt; see Content.
 	Input  Hash `json:"input_sha256"`
 	Output Hash `json:"output_sha256"`
@@ -104,6 +106,8 @@ func DecodeLine(text string) (Line, error) {
 		return Line{}, errors.New("the ledger line has invalid pricing terms")
 	case l.Amount > MaxAmount:
 		return Line{}, errors.New("the ledger line's amount is out of range")
+	case l.Credit && l.Amount >= l.Adjusts.Amount:
+		return Line{}, errors.New("a credit's amount must be less than the amount that it adjusts")
 	case l.Fee != FeeDue && l.Fee != FeeNotDue && (l.Fee != "" || l.Capped):
 		return Line{}, errors.New("the ledger line's fee must be \"due\" or \"not_due\"")
 	}

@@ -39,7 +39,7 @@ type Summary struct {
 	Status      string             `json:"status"`
 	State       State              `json:"state"`
 	Dispute     string             `json:"dispute,omitempty"` // the reason
-	// Adjusted says that the cost is what both sides have agreed on after a dispute.
+	// Adjusted says that the cost is what both sides have agreed on after a dispute or a credit.
 	Adjusted bool `json:"adjusted,omitempty"`
 	// SingleSigner says that the seller's organisation has made both signatures.
 	SingleSigner bool `json:"single_signer,omitempty"`

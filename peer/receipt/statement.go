@@ -20,7 +20,14 @@ const (
 	Void      State = "void"      // the origin has signed that it had lost the run; this is no dispute
 )
 
-// States returns all states, in the order of a statement's rows.
+// Credited is the state of a row, and never of a line. Its amount is owed to the buyer, for credits
+// on lines that an earlier statement has billed.
+const Credited State = "credited"
+
+// RowStates returns the states of a statement's rows, in their order.
+func RowStates() []State { return []State{Agreed, Credited, Disputed, Void, Missing, Unsettled} }
+
+// States returns all states of a line.
 func States() []State { return []State{Agreed, Disputed, Void, Missing, Unsettled} }
 
 // Total is the sum of some lines.
@@ -67,7 +74,7 @@ func (l Line) Group(state State) Group {
 
 func (g Group) compare(h Group) int {
 	return cmp.Or(
-		slices.Index(States(), g.State)-slices.Index(States(), h.State), cmp.Compare(g.Month, h.Month),
+		slices.Index(RowStates(), g.State)-slices.Index(RowStates(), h.State), cmp.Compare(g.Month, h.Month),
 		cmp.Compare(g.OriginTenant, h.OriginTenant), cmp.Compare(g.ExecutorTenant, h.ExecutorTenant),
 		cmp.Compare(g.AgentID, h.AgentID), cmp.Compare(g.Terms.Fee, h.Terms.Fee), cmp.Compare(g.Terms.Input, h.Terms.Input),
 		cmp.Compare(g.Terms.Output, h.Terms.Output), cmp.Compare(g.Terms.Cap, h.Terms.Cap), cmp.Compare(g.Basis, h.Basis),
@@ -82,7 +89,7 @@ type Row struct {
 
 // Valid reports whether a row, which may come from a peer, is well-formed.
 func (r Row) Valid() bool {
-	return slices.Contains(States(), r.State) && r.Month.Valid() && r.Terms.valid() &&
+	return slices.Contains(RowStates(), r.State) && r.Month.Valid() && r.Terms.valid() &&
 		slices.Contains([]Basis{"", BasisWithoutFee, BasisCapped, BasisAdjustment}, r.Basis) &&
 		optionalID(r.OriginTenant) && optionalID(r.ExecutorTenant) && optionalID(r.AgentID) &&
 		r.Runs > 0 && min(r.InputTokens, r.OutputTokens, int64(r.Amount)) >= 0
@@ -188,7 +195,7 @@ func DecodeStatement(text string) (*Statement, error) {
 		return nil, errors.New("the statement has an invalid organisation")
 	case !s.Month.Valid():
 		return nil, errors.New("the statement has an invalid month")
-	case s.Rows == nil || len(s.Rows) > MaxRows+len(States()):
+	case s.Rows == nil || len(s.Rows) > MaxRows+len(RowStates()):
 		return nil, errors.New("the statement has an invalid number of rows")
 	case s.FirstPage < 1 || s.LastPage > maxPageNumber || s.FirstPage > s.LastPage+1 ||
 		min(s.Previous, s.Countersigned) < 0 || max(s.Previous, s.Countersigned) > s.LastPage:
@@ -197,6 +204,9 @@ func DecodeStatement(text string) (*Statement, error) {
 	for i, r := range s.Rows {
 		if !r.Valid() || r.Month > s.Month {
 			return nil, fmt.Errorf("the statement's rows[%d] is malformed", i)
+		}
+		if r.State == Credited && !s.SingleSigner() {
+			return nil, fmt.Errorf("the statement's rows[%d] must not be a credit between two organisations", i)
 		}
 		if i > 0 && s.Rows[i-1].compare(r.Group) >= 0 {
 			return nil, errors.New("the statement's rows must be sorted and unique")

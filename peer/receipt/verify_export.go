@@ -155,7 +155,7 @@ func (x *exportCheck) pages(ctx context.Context, s Standing) error {
 				tally.Add(item.Group(item.State), item.Total())
 			}
 			if item.IsAdjustment() && s.Covers(item.Adjusts.Page, item.Line) {
-				tally.remove(item.Original().Group(Disputed), item.Original().Total())
+				tally.remove(item.Original().Group(item.OriginalState()), item.Original().Total())
 			}
 		}
 	}

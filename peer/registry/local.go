@@ -19,7 +19,7 @@ const (
 	// MaxBuyerID limits a buyer's id, so that its LocalDomain is a valid part of a principal.
 	MaxBuyerID = 100
 
-	localSuffix = ".local-tenant"
+	localSuffix = tenancy.LocalDomainSuffix
 )
 
 // LocalParties are the two tenants of a local peering. Such a peering is both sides in one record.
@@ -47,6 +47,17 @@ func LocalPeeringsOf(r storage.Reader, tenantID string) ([]Peering, error) {
 	return slices.DeleteFunc(found, func(p Peering) bool {
 		return p.Local.SellerID != tenantID && p.Local.BuyerID != tenantID
 	}), err
+}
+
+// LocalSellers returns the tenants that a tenant buys from, or has bought from.
+func LocalSellers(r storage.Reader, buyerID string) (sellerIDs []string, err error) {
+	all, err := LocalPeeringsOf(r, buyerID)
+	for _, p := range all {
+		if p.Local.BuyerID == buyerID {
+			sellerIDs = append(sellerIDs, p.Local.SellerID)
+		}
+	}
+	return sellerIDs, err
 }
 
 // EnsureLocalPeering returns the peering of two tenants, which it creates if necessary. It must be

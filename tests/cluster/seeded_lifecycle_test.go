@@ -69,12 +69,15 @@ var lifecycleBugs = []struct {
 		{"agent/bill/bill.go", "return limitOf(b.Time || j.waiting &&", "return limitOf(false &&"},
 	}},
 	{"a broker's customers share a memory", "party it is meant for", "forwarding,notes", []edit{{
-		"agent/tool/kv.go", `if in.User.FirstOrigin != "" {`, `if false {`,
+		"agent/tool/kv.go", `if u.FirstOrigin != "" {`, `if false {`,
 	}}},
 	{"consent to share memory covers any namespace", "party it is meant for", "forwarding,offers,documents", []edit{{
 		"agent/loop/plan.go", `slices.Contains(w.work.SharedNamespaces, tool.SharedNamespace(a, t))`,
 		`len(w.work.SharedNamespaces) > 0`,
 	}}},
+	{"an erasure misses the children of expired runs", "erased customer", "erasure,faults", []edit{
+		{"agent/run/internal/state/buyer.go", "return recorded, err", "return nobody, err"},
+	}},
 	{"a tenant gets another's model account", "party it is meant for", "accounts", []edit{{
 		"model/prepare.go", `l.backendsFor(caller.Tenant, ref)`, `l.backends`,
 	}}},

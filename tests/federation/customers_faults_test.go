@@ -3,6 +3,7 @@ package federation_test
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -86,7 +87,7 @@ func TestCustomers_Faults(t *testing.T) {
 	callID := ann.Want(t, 200, "GET", annsRun, nil).Str("run.waiting.calls.0.tool_call_id")
 	ann.Want(t, 200, "POST", annsRun+"/calls/"+callID+":resolve", harness.JSON(`{"resolve":{"output":"yes"}}`))
 	awaitTextAt(t, ann.Client, annsRun, `"status":"completed"`)
-	buys(t, ann, "hi", "echo: hi")
+	billed := buys(t, ann, "hi", "echo: hi")
 	s.booksAgree(t, n, ann, month, "provisional", runs+2)
 
 	n.ShiftLedgerClock(t, harness.UntilStatement())
@@ -97,6 +98,11 @@ func TestCustomers_Faults(t *testing.T) {
 	verified := operate(t, n, ann.Key, 0, "receipts", "verify", export)
 	wantTexts(t, verified, "agreed: only acme has signed")
 	wantNoTexts(t, verified, "both", bob.ID)
+
+	credit := operate(t, n, s.root.Key, 0, "peerings", "adjust", ann.ID, billed, "--amount", "0", "--month", month)
+	_, nextMonth, _ := strings.Cut(credit, "in statement ")
+	next := operate(t, n, ann.Key, 0, "offers", "statement", "--lines", "--month", strings.TrimSpace(nextMonth))
+	wantTexts(t, next, "credited $0.25 for 1 run", billed)
 	awaitProblems(t, n)
 }
 
@@ -137,6 +143,12 @@ func TestCustomers_Upgrade(t *testing.T) {
 				harness.JSON(`{"route":{"match":{},"targets":[{"organization":"acme","seller_tenant_id":"tnt_demo","terms":{}}]}}`)),
 		} {
 			wantTexts(t, string(a.Body), `"required_store_version":18`)
+		}
+		for _, a := range []harness.Answer{
+			s.root.Do(t, "POST", localOffers, harness.JSON(offer, s.seller.ID, `"customer_id":"tnt_ann","follow_retention":true`)),
+			s.root.Do(t, "DELETE", "/v1/admin/tenants/"+s.seller.ID+"?erase=true", nil),
+		} {
+			wantTexts(t, string(a.Body), `"required_store_version":19`)
 		}
 	}
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool {

@@ -320,12 +320,23 @@ func (s *storefront) deletion(t *testing.T) {
 	}
 	runID := buys(t, stays, "hi", "echo: hi")
 	awaitTextAt(t, gone.Client, "/v1/runs/"+gone.Ask(t, gone.Agent, askingText), `"needs":"answer"`)
-	buys(t, gone, "hi", "echo: hi")
+	credited := buys(t, gone, "hi", "echo: hi")
+	awaitReceipt(t, s.seller.Client, credited, "agreed")
+	wantTexts(t, s.cli(t, 0, "peerings", "adjust", gone.ID, credited, "--amount", "0.10"), "credited $0.15")
+	wantTexts(t, bodyAt(t, gone.Client, "/v1/runs/"+credited+"/receipt"), `"adjusted":true`)
+	wantTexts(t, s.sell(t, 0, "--to-customer", gone.ID, "--follow-retention"), "follow retention yes")
+
 	remove(gone.ID)
+	s.seller.Want(t, 200, "GET", "/v1/runs/"+credited, nil)
+	s.root.Want(t, 400, "DELETE", "/v1/admin/tenants/"+gone.ID+"?erase=yes", nil)
+	wantTexts(t, s.cli(t, 0, "tenants", "delete", gone.ID, "--erase", "--yes-really"), "with erasure")
+	awaitTextAt(t, s.seller.Client, "/v1/runs/"+credited, "not_found")
+	s.seller.Want(t, 200, "GET", "/v1/runs/"+runID, nil)
+
 	wantNoTexts(t, bodyAt(t, s.seller.Client, localOffers), gone.ID)
 	export := filepath.Join(t.TempDir(), "export")
 	s.cli(t, 0, "peerings", "statement", gone.ID, "--export", export)
-	wantTexts(t, s.cli(t, 0, "receipts", "verify", export), "agreed: only acme has signed", "agreed $0.50 for 2 runs")
+	wantTexts(t, s.cli(t, 0, "receipts", "verify", export), "agreed: only acme has signed", "agreed $0.35 for 2 runs")
 
 	awaitReceipt(t, s.seller.Client, runID, "agreed")
 	remove(s.seller.ID)

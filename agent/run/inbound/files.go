@@ -261,7 +261,7 @@ func (in *Inbound) adoptFiles(tx storage.Tx, st *state.State) error {
 	a := &in.Create
 	by := tenancy.By{TenantID: a.TenantID, Principal: a.Principal, CorrelationID: a.CorrelationID}
 	for i := range in.Files {
-		if adopted, err := file.Adopt(tx, by, &in.Files[i]); err != nil {
+		if adopted, err := file.Adopt(tx, by, in.Origin.Name(), &in.Files[i]); err != nil {
 			return err
 		} else if !adopted {
 			return errFilesMissing

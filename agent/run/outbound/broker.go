@@ -25,8 +25,14 @@ func brokering(r storage.Reader, st *state.State, a *run.Assignment) (b run.Brok
 	// that the local agents need.
 	allowed := in.PrivateMemory || a.Auth.Has(tenancy.MemoryRead) && a.Auth.Has(tenancy.MemoryWrite)
 	return run.Brokering{
-		FirstOrigin:    run.Hash(pseudonymKey(tenant), in.Name(), in.FirstOriginName())[:run.FirstOriginLen],
+		FirstOrigin:    FirstOrigin(tenant, in.Name(), in.FirstOriginName()),
 		SeparateMemory: allowed && (len(in.Via) == 0 || in.SeparateMemory),
 		AddedScopes:    in.AddedScopes,
 	}, nil
+}
+
+// FirstOrigin returns the opaque name under which a broker passes on the work of an origin. earlier
+// is the name that came with that work, if the origin is a broker too.
+func FirstOrigin(broker *tenancy.Tenant, origin, earlier string) string {
+	return run.Hash(pseudonymKey(broker), origin, earlier)[:run.FirstOriginLen]
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/chat"
+	"github.com/nexixai/agentos/agent/run/erasure"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/inbound"
 	"github.com/nexixai/agentos/agent/run/internal/state"
@@ -35,6 +36,7 @@ type Commands struct {
 	Outbound  *outbound.Commands
 	Inbound   *inbound.Commands
 	Reconcile *reconcile.Commands
+	Erasure   *erasure.Commands
 
 	tenants   *tenancy.Commands
 	agents    *agent.Commands
@@ -54,6 +56,7 @@ func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Comm
 		Outbound:  outbound.Define(reg, runs),
 		Inbound:   inbound.Define(reg, tenants, agents, runs),
 		Reconcile: reconcile.Define(reg, agents),
+		Erasure:   erasure.Define(reg),
 		tenants:   tenants,
 		agents:    agents,
 		toolQueue: toolqueue.Define(reg),

@@ -1,6 +1,7 @@
 package impact
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // offerWarnings returns one warning for each problem of an offered agent, with all buyers that have it.
@@ -60,6 +62,11 @@ func (c *Checker) problems(o *registry.Offer, p *registry.Peering, change Change
 		found = append(found, "the customer's members can read each other's entries through its memory; set memory_owner to user")
 	}
 
+	if p.Local.Customer && c.keepsRunsLonger(o) {
+		found = append(found, "the customer's tenant keeps inputs and answers after your copies expire; "+
+			"to delete them too, put the offer with --follow-retention")
+	}
+
 	if c.outdatesSchema(o, change) {
 		remedy := "put the offer again"
 		if !p.Local.Customer {
@@ -68,6 +75,22 @@ func (c *Checker) problems(o *registry.Offer, p *registry.Peering, change Change
 		found = append(found, "the buyer still has the previous schema, so its runs may be refused; "+remedy)
 	}
 	return found
+}
+
+// keepsRunsLonger reports whether the customer's runs outlast the agent's retention period. If the
+// agent has none, it reports whether they stay for ever although the seller's copies don't.
+func (c *Checker) keepsRunsLonger(o *registry.Offer) bool {
+	sold, noAgent := c.o.Definitions.Agent(c.o.Store, o.TenantID, o.AgentID)
+	seller, noSeller := tenancy.GetTenant(c.o.Store, o.TenantID)
+	customer, noCustomer := tenancy.GetTenant(c.o.Store, o.PartnerTenantID)
+	if o.FollowRetention || cmp.Or(noAgent, noSeller, noCustomer) != nil {
+		return false
+	}
+
+	if sold.RunRetentionMS == nil {
+		return seller.RunRetentionMS != nil && customer.RunRetentionMS == nil
+	}
+	return tenancy.ShorterRetention(sold.RunRetentionMS, customer.RunRetentionMS)
 }
 
 func memoryProblems(o *registry.Offer, g *registry.Grant, reached *reach.Set) (found []string) {

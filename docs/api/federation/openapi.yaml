@@ -2491,7 +2491,8 @@ paths:
       summary: Propose the amount that ends a line's dispute
       description: >-
         It replaces this side's earlier proposal for the line. Once the partner has proposed the same, both sign an adjustment line.
-        409 `conflict` if the line isn't disputed or has been adjusted, if the ledger isn't open, or if it has 100 proposals;
+        With a buyer in this cluster, it needs no second proposal, and can also lower an agreed line (store version 19).
+        409 `conflict` for any other line that isn't disputed, if the line has been adjusted, if the ledger isn't open, or if it has 100 proposals;
         409 `unsupported_capability` below store version 10, or without the feature `settlement`.
       tags: [receipts]
       security: [{bearer: []}, {apiKey: []}]
@@ -4024,6 +4025,7 @@ components:
         share_memory: {type: boolean}
         shared_namespaces: {type: array, items: {type: string}, description: "The namespaces for which `share_memory` was given. The partner's runs share no others."}
         private_memory: {type: boolean, description: "True while the partner's runs may use private memory without the grant's memory scopes. False once one of those was removed from the grant."}
+        follow_retention: {type: boolean, description: A customer's runs of the agent expire no later than the seller's copies.}
         stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
         fixed_schema: {type: boolean, description: Answers must also fit the agent's own output_schema.}
         keep_grant: {type: boolean}
@@ -4060,6 +4062,7 @@ components:
             max_run_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Is set in the grant."}
             share_memory: {type: boolean, default: false, description: "Confirms that the partner's runs may use the namespaces that the agent now shares with other runs. `false` keeps an earlier consent."}
             end_sharing: {type: boolean, default: false, description: "Withdraws the consent that `share_memory` gave."}
+            follow_retention: {type: boolean, description: A customer's runs of the agent expire no later than the seller's copies.}
             stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
             fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for."}
             listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
@@ -4427,7 +4430,7 @@ components:
         state: {type: string, enum: [agreed, disputed, unsettled, void, missing], description: It is unsettled until the origin has countersigned. Only a line without a receipt can be missing.}
         dispute: {type: string, description: Why the origin disputes the line.}
         single_signer: {type: boolean, description: The seller's organisation has made both signatures.}
-        adjusted: {type: boolean, description: The cost is what both sides have agreed on after a dispute.}
+        adjusted: {type: boolean, description: The cost is what both sides have agreed on after a dispute or a credit.}
         prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
     Adjustment:
       type: object
@@ -4489,10 +4492,10 @@ components:
         amount: {$ref: "#/components/schemas/NanoDollars"}
     StatementRow:
       type: object
-      description: A row of an earlier month than the statement's is a correction.
+      description: A row of an earlier month than the statement's is a correction. The amount of a `credited` row is owed to the buyer.
       required: [state, month, origin_tenant, executor_tenant, agent_id, runs, input_tokens, output_tokens, amount]
       properties:
-        state: {type: string, enum: [agreed, disputed, missing, unsettled, void]}
+        state: {type: string, enum: [agreed, disputed, missing, unsettled, void, credited]}
         month: {$ref: "#/components/schemas/StatementMonth"}
         origin_tenant: {type: string}
         executor_tenant: {type: string}
@@ -4550,6 +4553,7 @@ components:
                   missing: {$ref: "#/components/schemas/StatementTotal"}
                   unsettled: {$ref: "#/components/schemas/StatementTotal"}
                   void: {$ref: "#/components/schemas/StatementTotal"}
+                  credited: {$ref: "#/components/schemas/StatementTotal"}
               single_signer: {type: boolean, description: The seller's organisation has made both signatures.}
               problems: {type: array, items: {type: string}, description: What is wrong with the ledger now.}
               statement: {$ref: "#/components/schemas/Statement"}

@@ -3188,6 +3188,12 @@ paths:
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
         - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - name: erase
+          in: query
+          description: >-
+            Also erases what the tenant's runs have left at its sellers in this cluster, even if the tenant was deleted before.
+            Statements stay. 409 `unsupported_capability` below store version 19.
+          schema: {type: boolean, default: false}
       responses:
         "202":
           description: The deletion has begun.
@@ -8535,6 +8541,7 @@ components:
           properties:
             sequence: {type: integer, format: int64, minimum: 0}
             hash: {type: string, pattern: "^[0-9a-f]{64}$"}
+        erase: {type: boolean, description: The deletion includes what the tenant's runs have left at its sellers in this cluster.}
         waits_for:
           type: array
           description: While `ending_runs`, the runs that have not ended, by where they are.

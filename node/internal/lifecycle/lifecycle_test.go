@@ -43,6 +43,7 @@ var pinnedCases = []struct {
 	{"approvals", 2},
 	{"conversations,revocation", 2},
 	{"customers,faults", 1},
+	{"erasure,faults", 1},
 	{"forwarding,children", 4},
 	{"forwarding,conversations,policy", 4},
 	{"forwarding,notes,withheld", 5},

@@ -47,6 +47,26 @@ func NoteKey(o *run.Origin, runID string) string {
 	return inboundKeys + o.TrustDomain + "/" + o.ClusterID + "/" + runID
 }
 
+// NotePrefix returns the prefix of the keys of all notes about the runs from a trust domain.
+func NotePrefix(trustDomain string) string { return inboundKeys + trustDomain + "/" }
+
+// DeleteNote deletes a note with the uploads that it expects. Its origin must not exist any more.
+func DeleteNote(tx storage.Tx, key string) error {
+	k, err := FindRecord[InboundNote](tx, key)
+	if err != nil && !Unreadable(err) {
+		return err
+	}
+
+	tx.Delete(key)
+	tx.Delete(notesKey(key))
+	if !k.absent() {
+		return nil
+	}
+
+	tx.Delete(k.due(key))
+	return k.Expected.discardExcept(tx, nil)
+}
+
 // absent reports whether the run isn't here.
 func (k *InboundNote) absent() bool { return k != nil && k.TenantID == "" }
 

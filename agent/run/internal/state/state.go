@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/webhook"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
@@ -336,6 +337,9 @@ func (st *State) news(r storage.Reader, eventID string, t event.Type, at time.Ti
 	}
 	if err == nil {
 		n.Data.ReplacedBy, err = st.ReplacedBy(r)
+	}
+	if err == nil && feature.Erasure.Enabled(r) {
+		n.Buyer, err = st.LocalBuyer(r)
 	}
 	return n, err
 }

@@ -209,8 +209,11 @@ func deletionsFor(a *cli.App, b *backup.Backup, file string) ([]tenancy.Deletion
 	}
 	all, err := readDeletions(a, file)
 	for _, d := range b.Deleted {
-		if !slices.ContainsFunc(all, func(named tenancy.Deletion) bool { return named.TenantID == d.TenantID }) {
+		i := slices.IndexFunc(all, func(named tenancy.Deletion) bool { return named.TenantID == d.TenantID })
+		if i < 0 {
 			all = append(all, d)
+		} else if d.Erase { // the file may be older than the erasure
+			all[i].Erase = true
 		}
 	}
 	return all, err

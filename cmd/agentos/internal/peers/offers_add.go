@@ -26,6 +26,7 @@ type offerFlags struct {
 	perRun, perIn, perOut, limit string
 	listed, fixedSchema, stream  bool
 	subcontracts, repeatable     bool
+	followRetention              bool
 	budget                       budgetFlags
 }
 
@@ -67,6 +68,9 @@ organisation's name, --to offers to an existing tenant of this cluster.`,
 				}
 				if f.fixedSchema && !o.FixedSchema {
 					return errIgnored("--fixed-schema")
+				}
+				if f.followRetention && !o.FollowRetention {
+					return errIgnored("--follow-retention")
 				}
 				if f.stream && !o.Stream {
 					return errIgnored("--stream")
@@ -113,6 +117,8 @@ func (f *offerFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.offer.KeepGrant, "keep-grant", false, "confirm that the partner keeps its grant for all agents of the tenant")
 	flags.BoolVar(&f.listed, "listed", false, "put the agent's name on your card, which introduced organisations see")
 	flags.BoolVar(&f.fixedSchema, "fixed-schema", false, "require that answers also fit the agent's output_schema if the buyer sends its own")
+	flags.BoolVar(&f.followRetention, "follow-retention", false,
+		"delete a customer's runs of the agent, old runs included, when your copies expire; =false ends that")
 	f.budget.add(flags)
 }
 
@@ -138,6 +144,9 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 	}
 	if cmd.Flags().Changed("stream") {
 		o.Stream = &f.stream
+	}
+	if cmd.Flags().Changed("follow-retention") {
+		o.FollowRetention = &f.followRetention
 	}
 	if cmd.Flags().Changed("listed") {
 		o.Listed = &f.listed

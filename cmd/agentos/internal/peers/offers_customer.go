@@ -39,6 +39,9 @@ func (f *offerFlags) putForCustomer(ctx context.Context, a *cli.App, c *cli.Conn
 		a.Say("the customer keeps its keys; to add one: agentos keys create --tenant %s --role tenant_customer --principal NAME",
 			cli.Escape(access.TenantID))
 	}
+	if f.followRetention && !o.FollowRetention { // a new key is still shown
+		unsaved = errors.Join(unsaved, errIgnored("--follow-retention"))
+	}
 	result := struct {
 		Offer    *client.Offer          `json:"offer"`
 		Customer *client.CustomerAccess `json:"customer"`

@@ -72,11 +72,15 @@ func itemsTable(a *cli.App, items []receipt.Item) *cli.Table {
 func peeringAdjustCommand(a *cli.App) *cobra.Command {
 	var month, dollars string
 	cmd := &cobra.Command{
-		Use: "adjust PEERING RUN --amount USD", Short: "Settle a disputed run with an amount that both sides sign",
+		Use: "adjust PEERING RUN --amount USD", Short: "Settle a disputed run, or credit a customer's run",
 		Long: `Propose the amount that you and the partner have agreed on for a disputed run; it may be 0. Once the
 partner proposes the same amount, both sides sign an adjustment line, which replaces the disputed line and is final.
-Until then you can propose another amount. A proposal expires after 30 days.`,
-		Example: "  agentos peerings adjust globex run_01M88EWXW9Q029AP8RK462PMSR --amount 0.10 --month 2026-12",
+Until then you can propose another amount. A proposal expires after 30 days.
+
+With a customer's id, it also lowers the amount of an agreed run. Such a credit is signed at once, and is final. If the
+run's statement is already signed, the next statement shows the difference as credited.`,
+		Example: "  agentos peerings adjust globex run_01M88EWXW9Q029AP8RK462PMSR --amount 0.10 --month 2026-12\n" +
+			"  agentos peerings adjust tnt_smith run_01M88EWXW9Q029AP8RK462PMSR --amount 0",
 		Args:    cli.ExactArgs(2, "one organisation or peering id, and one run id"),
 		PreRunE: cli.RequireFlags("amount"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -90,7 +94,7 @@ Until then you can propose another amount. A proposal expires after 30 days.`,
 		},
 	}
 	cmd.Flags().StringVar(&dollars, "amount", "", "what is owed for the run, in USD")
-	cmd.Flags().StringVar(&month, "month", "", "the month whose statement has the disputed run; the current one when left out")
+	cmd.Flags().StringVar(&month, "month", "", "the month whose statement has the run; the current one when left out")
 	return cmd
 }
 
@@ -103,24 +107,87 @@ func adjust(ctx context.Context, a *cli.App, c *cli.Conn, o statementOptions, ru
 	if err != nil {
 		return err
 	}
-	for _, i := range withItems(found, items).Lines {
-		if i.RunID != runID || i.State != receipt.Disputed {
-			continue
+
+	local := map[string]bool{}
+	for _, s := range standings {
+		if s.SingleSigner() {
+			local[s.Ledger] = true
 		}
+	}
+
+	if i, ok := adjustable(withItems(found, items).Lines, runID, local); ok {
 		proposal := client.Adjustment{Page: i.Page, Position: i.Position, AmountNUSD: int64(amount)}
+		if i.IsAdjustment() { // the node says that its original has been adjusted
+			proposal.Page, proposal.Position = i.Adjusts.Page, i.Adjusts.Position
+		}
 		if _, err := c.ProposeAdjustment(ctx, o.peering, i.Ledger, proposal); err != nil {
 			return err
 		}
-		a.Say("both sides sign the adjustment a few minutes after the peer proposes the same amount")
+
+		if !local[i.Ledger] {
+			a.Say("both sides sign the adjustment a few minutes after the peer proposes the same amount")
+		}
 		return a.PrintResponse(c, func(t *cli.Table) {
 			t.Row("run", i.RunID)
+			if i.State != receipt.Disputed {
+				t.Row("credited", i.Amount-receipt.Nanos(amount))
+				t.Row("now owed", amount)
+				if month := creditedIn(ctx, c, o.peering, i); month != "" {
+					t.Row("in statement", month)
+				}
+				return
+			}
 			t.Row("disputed", fmt.Sprintf("%v (%s)", i.Amount, i.Dispute))
 			t.Row("proposed", amount)
 		})
 	}
+
+	if len(local) > 0 {
+		err = fmt.Errorf("can't adjust run %s: the statements for %s do not list it", cli.Escape(runID), cli.Escape(found.Month))
+		return cli.Fail(cli.ExitNotFound, err, "select another month with --month; a run is listed some seconds after its end")
+	}
 	err = fmt.Errorf("can't propose an adjustment: the statements for %s do not list run %s as disputed",
 		cli.Escape(found.Month), cli.Escape(runID))
 	return cli.Fail(cli.ExitNotFound, err, "select another month with --month")
+}
+
+// creditedIn returns the month of the later statement that has just got the credit for a line, or ""
+// if there is none. For a customer that has stopped buying, that month may have passed.
+func creditedIn(ctx context.Context, c *cli.Conn, peering string, line receipt.Item) (last receipt.Month) {
+	const adjustableMonths = 14 // pages expire after 400 days
+
+	billed := receipt.MonthOf(line.CompletedAt)
+	isCredit := func(r receipt.Row) bool { return r.State == receipt.Credited && r.Month == billed }
+
+	month := billed
+	for range adjustableMonths {
+		month = receipt.MonthOf(month.End())
+		_, standings, err := getStatements(ctx, c, statementOptions{peering: peering, month: string(month)})
+		if err != nil {
+			return ""
+		}
+
+		for _, s := range standings {
+			if s.Ledger == line.Ledger && slices.ContainsFunc(s.Rows, isCredit) {
+				last = month
+			}
+		}
+	}
+	return last
+}
+
+// adjustable returns the run's disputed line, or else its line in one of the local ledgers.
+func adjustable(lines []receipt.Item, runID string, local map[string]bool) (found receipt.Item, ok bool) {
+	for _, line := range lines {
+		switch {
+		case line.RunID != runID:
+		case line.State == receipt.Disputed:
+			return line, true
+		case local[line.Ledger] && !ok:
+			found, ok = line, true
+		}
+	}
+	return found, ok
 }
 
 // reportClosing says how far the last two months with a partner are signed, after a revocation.

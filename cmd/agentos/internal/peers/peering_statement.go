@@ -307,12 +307,15 @@ func statementRows(t *cli.Table, s receipt.Standing) {
 
 // totalRows adds up the statements' rows by state.
 func totalRows(t *cli.Table, standings ...receipt.Standing) {
-	for _, state := range receipt.States() {
+	for _, state := range receipt.RowStates() {
 		var total receipt.Total
 		for _, s := range standings {
 			total.Add(s.Total(state))
 		}
-		if total.Runs > 0 || state == receipt.Agreed {
+		if total.Runs > 0 && state == receipt.Credited {
+			t.Row(state, fmt.Sprintf("%v for %s of earlier statements; subtract it from the agreed amount",
+				total.Amount, cli.Pluralize(int(total.Runs), "run")))
+		} else if total.Runs > 0 || state == receipt.Agreed {
 			t.Row(state, fmt.Sprintf("%v for %s", total.Amount, cli.Pluralize(int(total.Runs), "run")))
 		}
 	}

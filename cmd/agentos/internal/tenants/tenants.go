@@ -190,13 +190,17 @@ func setRetention(cmd *cobra.Command, d time.Duration, u *client.TenantUpdate) {
 const aDay = 24 * time.Hour
 
 func tenantsDeleteCommand(a *cli.App) *cobra.Command {
-	var sure bool
+	var sure, erase bool
 	cmd := &cobra.Command{
 		Use: "delete TENANT --yes-really", Short: "Delete a disabled tenant and all its data",
 		Long: `Delete a disabled tenant with its agents, runs, files, memory, keys, usage and audit log. Its unfinished
 runs are canceled first. Deletion continues in the background; "agentos tenants deletions" shows the progress. It can't
-be undone, and the id can't be reused. Other organisations keep their copies of forwarded runs.`,
-		Example: "  agentos tenants disable tnt_mine\n  agentos tenants delete tnt_mine --yes-really",
+be undone, and the id can't be reused. Other organisations keep their copies of forwarded runs.
+
+For a customer, --erase also removes what its runs have left at the seller: runs, journals, files and private memory.
+Statements stay. It also works for a customer that you have already deleted.`,
+		Example: "  agentos tenants disable tnt_mine\n  agentos tenants delete tnt_mine --yes-really\n" +
+			"  agentos tenants delete tnt_smith --erase --yes-really",
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			if !sure {
 				return cli.UsageError("deleting %s can't be undone; add --yes-really to confirm", cli.Escape(args[0]))
@@ -205,12 +209,25 @@ be undone, and the id can't be reused. Other organisations keep their copies of 
 		},
 	}
 	cmd.Flags().BoolVar(&sure, "yes-really", false, "confirm")
+	cmd.Flags().BoolVar(&erase, "erase", false, "also erase what its runs have left at its sellers in this cluster")
 	rows := func(t *cli.Table, d *client.TenantDeletion) {
 		t.Row("tenant", d.TenantID)
-		t.Row("status", d.Status)
+		t.Row("status", deletionStatus(d))
 	}
 	deletions := cli.Resource[client.TenantDeletion]{Argument: "one tenant id", WriteRole: cli.RolePlatformAdmin, Rows: rows}
-	return deletions.Change(a, cmd, (*client.Client).DeleteTenant)
+	return deletions.Change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.TenantDeletion, error) {
+		if erase {
+			return c.EraseTenant(ctx, tenantID)
+		}
+		return c.DeleteTenant(ctx, tenantID)
+	})
+}
+
+func deletionStatus(d *client.TenantDeletion) string {
+	if d.Erase {
+		return d.Status + " (with erasure)"
+	}
+	return d.Status
 }
 
 func tenantsDeletionsCommand(a *cli.App) *cobra.Command {
@@ -229,13 +246,16 @@ func tenantsDeletionsCommand(a *cli.App) *cobra.Command {
 			for _, runs := range v.WaitsFor {
 				waits = append(waits, runs.String())
 			}
+			if v.Status == "removing" && v.Erase {
+				waits = append(waits, "the erasure at its sellers")
+			}
 			if v.Status == "removing" {
 				waits = append(waits, "the removal of index entries, and of objects in a file bucket")
 			}
 			if until := v.WaitsForAuditUntil; until != nil {
 				waits = append(waits, "the audit log export to PostgreSQL, until "+until.Format(time.RFC3339))
 			}
-			t.Row(v.TenantID, v.Status, v.RequestedAt.Format(time.RFC3339), deleted, strings.Join(waits, "; "), last)
+			t.Row(v.TenantID, deletionStatus(&v), v.RequestedAt.Format(time.RFC3339), deleted, strings.Join(waits, "; "), last)
 		},
 	}
 	return list.Command(a, &cobra.Command{

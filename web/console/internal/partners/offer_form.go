@@ -28,6 +28,7 @@ type draft struct {
 	Budget          budget `json:"budget"`
 	Journal         string `json:"journal"`
 	Stream          bool   `json:"stream"`
+	FollowRetention bool   `json:"follow_retention"`
 	ShareMemory     bool   `json:"share_memory"`
 	KeepGrant       bool   `json:"keep_grant"`
 	Regrant         bool   `json:"regrant"`
@@ -76,11 +77,19 @@ func termsFields(needsPrice bool) form.Fields {
 	}
 }
 
+// retentionField is only for offers to customers.
+func retentionField() form.Field {
+	return form.Field{
+		Name: "follow_retention", Label: "Delete the customer’s runs when our copies expire", Kind: form.Flag, Advanced: true,
+		Hint: "It also deletes existing runs that are older than the agent’s retention period.",
+	}
+}
+
 func (d *draft) request() client.NewOffer {
 	return client.NewOffer{
 		TenantID: d.TenantID, AgentID: d.AgentID, Organization: d.Organization, PartnerTenantID: d.PartnerTenantID,
 		CustomerID: d.CustomerID, Terms: new(client.Terms(d.Terms)), Budget: d.Budget.ofGrant(), Journal: d.Journal,
-		Stream: &d.Stream, ShareMemory: d.ShareMemory, KeepGrant: d.KeepGrant,
+		Stream: &d.Stream, ShareMemory: d.ShareMemory, KeepGrant: d.KeepGrant, FollowRetention: &d.FollowRetention,
 	}
 }
 
@@ -143,6 +152,9 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 	limit.Hint = "It covers all of this tenant’s offers to the buyer."
 	p.Fields = slices.Concat(p.Fields, sellerFields(q, &blank), termsFields(true),
 		form.Fields{limit, form.Window("budget.window"), form.LowerCap("budget.lower_cap")})
+	if toCustomer {
+		p.Fields = append(p.Fields, retentionField())
+	}
 	return ui.Form(q, p, blank, func(d draft) error {
 		if err := d.checkNew(q, blank.CustomerID); err != nil {
 			return err
@@ -200,6 +212,7 @@ func editOffer(q *ui.Request) error {
 	stored := draft{TenantID: o.TenantID, AgentID: o.AgentID, Terms: termsOf(o.Terms), Journal: o.Journal, Stream: o.Stream}
 	if peering.Local != nil && peering.Local.Customer {
 		stored.CustomerID = o.PartnerTenantID
+		stored.FollowRetention = o.FollowRetention
 	} else {
 		stored.Organization, stored.PartnerTenantID = o.PeeringID, o.PartnerTenantID
 	}
@@ -215,6 +228,9 @@ func editOffer(q *ui.Request) error {
 		Fields: append(termsFields(stored.Terms.PerRunUSD > 0), form.Field{
 			Name: "from", Label: "New terms apply from", Kind: form.Date, Half: true, Hint: "In UTC. Without a day, they apply now.",
 		}),
+	}
+	if stored.CustomerID != "" {
+		p.Fields = append(p.Fields, retentionField())
 	}
 	if !o.Granted {
 		p.Fields = append(p.Fields, form.Field{
