@@ -103,6 +103,9 @@ func (k Search) Invoke(ctx context.Context, in *Invocation) (_ json.RawMessage, 
 	if err != nil {
 		return nil, err
 	}
+	if len(found.Results) == 0 {
+		return k.explainEmpty(ctx, in, c.Namespace, q)
+	}
 	return encodeResults(found.Results)
 }
 

@@ -78,6 +78,7 @@ func TestSearch(t *testing.T) {
 			}
 		})
 	}
+	t.Run("excluding filters", func(t *testing.T) { checkExcludingFilters(t, r.Tenant) })
 	t.Run("empty namespace", func(t *testing.T) {
 		for namespace, want := range map[string]bool{"manaul": true, "kb": false, "": false} {
 			body := harness.JSON(`{"tool":{"kind":"search","config":{"namespace":%q}}}`, namespace)
@@ -88,6 +89,30 @@ func TestSearch(t *testing.T) {
 			}
 		}
 	})
+}
+
+// checkExcludingFilters checks that an empty result names the model's filters that caused it, and
+// reveals nothing about the values that a bound argument excludes.
+func checkExcludingFilters(t *testing.T, tn *harness.Tenant) {
+	search := searchTool(t, tn, `{"namespace":"kb"}`)
+	for _, c := range []struct{ mode, bind, input, want, note string }{
+		{"hybrid", `{}`, `{"query":"lamp","year":2025,"source":""}`, "[source]", "empty string"},
+		{"vector", `{}`, `{"query":"lamp","year":1999,"source":"Jade.md"}`, "[year]", "year"},
+		{"keyword", `{}`, `{"query":"lamp","title":"Opal lamp","source":"Jade.md"}`, "[source title]", "source, title"},
+		{"keyword", `{}`, `{"query":"zeppelin","source":""}`, "<nil>", ""},
+		{"keyword", `{"owner":"principal_id"}`, `{"query":"lamp","source":""}`, "<nil>", ""},
+		{"hybrid", `{"owner":"principal_id"}`, `{"query":"lamp"}`, "<nil>", ""},
+	} {
+		tn.Want(t, 200, "PUT", "/v1/tools/tool.find", harness.JSON(`{"tool":{"kind":"search","config":{"namespace":"kb","mode":%q},
+			"bind":%s,"input_schema":{"properties":{"query":{},"year":{},"source":{},"title":{},"owner":{"type":"string"}}}}}`,
+			c.mode, c.bind))
+
+		got := search(c.input)
+		isEmpty := fmt.Sprint(got.At("results")) == "[]"
+		if !isEmpty || fmt.Sprint(got.At("excluded_by")) != c.want || !strings.Contains(got.Str("note"), c.note) {
+			t.Errorf("%s: got %s, want no results, the filters %s and a note with %q", c.input, got.Body, c.want, c.note)
+		}
+	}
 }
 
 // TestSearch_Failover searches on all members while values and the leader change.
