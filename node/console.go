@@ -29,6 +29,7 @@ func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 		Reader:      n.reader,
 		Issuers:     n.w.issuers,
 		Sessions:    session.Sessions{Store: n.w.store, Commands: n.w.commands.session},
+		CellFormats: n.o.CellFormats,
 		Logger:      n.log.Named("console"),
 		CanLowerCaps: func(ctx context.Context) bool {
 			return feature.BudgetWaits.Check(ctx, n.w.store, storage.Read{Consistency: storage.Stale}) == nil

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/peer/registry"
@@ -115,6 +116,10 @@ type Options struct {
 	// those of the node. All nodes of a cluster need the same. They can't be configured.
 	Providers []model.Provider
 	ToolKinds map[string]tool.Kind
+
+	// CellFormats is cellformat.New, which lets the console read XLSX files. A program that leaves it
+	// nil doesn't link the library for them. It can't be configured.
+	CellFormats document.CellFormats
 
 	// OwnsProcess says that the node is the only one in its process, so that it may change process-wide state: the limit
 	// of open files, the garbage collector, and the log and the metrics sink of libraries. It can't be configured.

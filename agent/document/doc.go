@@ -1,5 +1,5 @@
-// Package document converts PDF, DOCX, HTML, CSV, Markdown and plain text into passages for search.
-// docs/reference/documents.md has the rules and limits.
+// Package document converts PDF, DOCX, XLSX, PPTX, mail, HTML, CSV, Markdown and plain text into
+// passages for search. docs/reference/documents.md has the rules and limits.
 //
 // Each format feeds headings, text and tables to one splitter. PDF is parsed by pdftotext in a child
 // process. The other parsers run in this one, with limits on nesting and on the number of elements

@@ -14,14 +14,14 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 )
 
-// MaxFile is the size of the largest PDF or DOCX file, in bytes.
+// MaxFile is the size of the largest PDF, DOCX, XLSX or PPTX file, in bytes.
 const MaxFile = 128 << 20
 
 // Limits for one file.
 const (
 	maxText     = 16 << 20  // bytes of a text file
 	maxOutput   = 64 << 20  // bytes of extracted text
-	maxMarkup   = 128 << 20 // bytes of a decompressed part of a DOCX, or of pdftotext's output
+	maxMarkup   = 128 << 20 // bytes of decompressed XML, or of pdftotext's output
 	maxElements = 2_000_000
 	maxDepth    = 512 // also the limit of package html
 	timeout     = 2 * time.Minute
@@ -29,6 +29,10 @@ const (
 
 // ErrCredentials is the error for a known kind of credential file.
 var ErrCredentials = errors.New("credential file")
+
+// ErrNoPDFReader is the error for a PDF file on a machine without pdftotext.
+var ErrNoPDFReader = errors.New("pdftotext must be installed to load PDF files; " +
+	"it is in the package poppler-utils (Homebrew: poppler)")
 
 var (
 	credentialName = regexp.MustCompile(`(?i)\.(env|p12|pfx|jks|keystore|kdbx|ppk|tfvars|tfvars\.json|tfstate(\.backup)?)$|` +
@@ -55,6 +59,9 @@ type Document struct {
 	Passages []Passage
 	// Warnings tell the file's owner what the passages lack.
 	Warnings []string
+	// Optional marks the formats that earlier releases skipped, such as XLSX. Such a file must not
+	// make a load fail on its quota.
+	Optional bool
 }
 
 // Options are the settings of a conversion.
@@ -63,6 +70,8 @@ type Options struct {
 	Charset string
 	// Upload allows a quarter of the elements and text, for a node, whose memory all tenants share.
 	Upload bool
+	// CellFormats is cellformat.New. Without it, workbooks are refused.
+	CellFormats CellFormats
 }
 
 // Split converts a file into passages. An error tells the file's owner why it can't be loaded.
@@ -75,36 +84,28 @@ func Split(ctx context.Context, name string, content []byte, o Options) (Documen
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the conversion must take at most %v", timeout))
 	defer cancel()
 	s := &splitter{name: path.Base(name), done: ctx.Done(), maxElements: maxElements / divisor, maxOutput: maxOutput / divisor}
-	var err error
-	switch extension := strings.ToLower(path.Ext(name)); {
-	case credentialName.MatchString(s.name):
-		err = ErrCredentials
-	case len(content) > MaxFile:
-		err = fmt.Errorf("the file must be at most %d MiB", MaxFile>>20)
-	case extension == ".pdf", bytes.HasPrefix(content, []byte("%PDF-")):
-		err = s.pdf(ctx, content)
-	case extension == ".docx", extension == ".docm", extension == ".dotx":
-		err = s.docx(content)
-	default:
-		err = s.textFile(extension, content, o.Charset)
-	}
+	err := s.read(ctx, content, o)
 	s.endSection()
 	if err = cmp.Or(context.Cause(ctx), s.err, err); err != nil {
 		return Document{}, err
 	}
-	return Document{Passages: s.passages, Warnings: s.warnings}, nil
+
+	s.warnOfOmissions()
+	return Document{Passages: s.passages, Warnings: s.warnings, Optional: s.optional}, nil
 }
 
 func (s *splitter) textFile(extension string, content []byte, charset string) error {
-	if len(content) > maxText {
-		return fmt.Errorf("a file other than PDF or DOCX must be at most %d MiB", maxText>>20)
-	}
 	head := content[:min(len(content), 4096)]
 	isHTML := extension == ".html" || extension == ".htm" || extension == ".xhtml" || htmlStart.Match(head)
 	if m := htmlCharset.FindSubmatch(head); isHTML && m != nil && !bytes.HasPrefix(bytes.ToLower(m[1]), []byte("utf")) {
 		charset = string(m[1])
 	}
 	content, err := file.DecodeText(content, charset)
+	isGarbled := bytes.Contains(head, []byte{0}) && hasControls(content) // it was mistaken for UTF-16
+	isUnreadable := err != nil || isGarbled
+	if isUnreadable && isBinary(head) {
+		return unsupported(extension, head)
+	}
 	if err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func (s *splitter) textFile(extension string, content []byte, charset string) er
 			return err
 		}
 		return s.requireText("the page has no visible text; scripts are not run")
-	case privateKey.MatchString(text), credentialText.Match(bytes.ReplaceAll(head, []byte("EXAMPLE"), []byte(" "))):
+	case privateKey.MatchString(text), hasCredentials(head):
 		return ErrCredentials
 	case extension == ".csv", extension == ".tsv", extension == ".tab":
 		s.csv(text)
@@ -129,6 +130,12 @@ func (s *splitter) textFile(extension string, content []byte, charset string) er
 		s.write(withoutDataURLs(text))
 	}
 	return nil
+}
+
+// hasCredentials reports whether a text begins with an AWS profile or a kubeconfig.
+func hasCredentials(text []byte) bool {
+	head := text[:min(len(text), 4096)]
+	return credentialText.Match(bytes.ReplaceAll(head, []byte("EXAMPLE"), []byte(" ")))
 }
 
 // requireText makes an empty conversion an error, so that it can't replace a stored document.

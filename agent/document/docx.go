@@ -7,16 +7,12 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/net/html"
 )
-
-// maxToken is the size of the largest XML token. Attributes take many times their size in memory.
-const maxToken = 4 << 20
 
 var (
 	// wordParts are the parts of a DOCX, each after those that it refers to. Word for the web calls the
@@ -107,44 +103,25 @@ func (w *wordReader) read(part *zip.File, root *html.Node) error {
 		w.s.err = fmt.Errorf("%s must be at most %d MiB when decompressed", part.Name, maxMarkup>>20)
 		return w.s.err
 	}
-	content, err := part.Open()
-	if err != nil {
-		return err
-	}
-	defer content.Close()
 
 	w.numbering.restart()
-	limited := &io.LimitedReader{R: content}
-	decoder := xml.NewDecoder(limited)
 	open := []wordScope{{node: root, row: new(html.Node), format: new(wordFormat)}}
-	for w.s.spend(0, 0) {
-		limited.N = maxToken
-		token, err := decoder.Token()
-		if errors.Is(err, io.EOF) && limited.N > 0 {
-			break
-		} else if err != nil {
-			return err
-		}
-
-		scope := open[len(open)-1]
-		switch t := token.(type) {
-		case xml.StartElement:
-			if len(open) > maxDepth || len(t.Attr) > maxDepth {
-				return fmt.Errorf("elements must be nested at most %d deep, with at most as many attributes", maxDepth)
+	return w.s.decodeXML(part, xmlVisitor{
+		start: func(_ string, e xml.StartElement) { open = append(open, w.start(e, open[len(open)-1])) },
+		text: func(_, _ string, text []byte) {
+			switch scope := open[len(open)-1]; scope.name {
+			case "t", "title":
+				w.addText(scope, string(text))
+			case "instrText":
+				w.checkField(string(text))
 			}
-			open = append(open, w.start(t, scope))
-		case xml.EndElement:
+		},
+		end: func(string) error {
+			w.end(open[len(open)-1])
 			open = open[:len(open)-1]
-			w.end(scope)
-		case xml.CharData:
-			if scope.name == "t" || scope.name == "title" {
-				w.addText(scope, string(t))
-			} else if scope.name == "instrText" {
-				w.checkField(string(t))
-			}
-		}
-	}
-	return nil
+			return nil
+		},
+	})
 }
 
 func (w *wordReader) add(parent *html.Node, kind html.NodeType, data string) *html.Node {

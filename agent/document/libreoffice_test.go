@@ -33,9 +33,11 @@ func TestLibreOffice_formats(t *testing.T) {
 		{"text", "docx", []string{scripts, notice, clause, "Fee 500 [19 percent tax is added.] euros."}},
 		{"text", "pdf", []string{scripts, clause, "Fee 500^1 euros.", note}},
 		{"text", "html", []string{scripts, notice, "2. Payment", "Fee 500^1 euros.", note}},
+		{"spreadsheet", "xlsx", []string{scripts, notice}},
 		{"spreadsheet", "csv", nil},
 		{"spreadsheet", "pdf", []string{scripts}},
 		{"presentation", "pdf", []string{scripts, "2. Payment"}},
+		{"presentation", "pptx", []string{scripts, notice, "2. Payment"}},
 	} {
 		t.Run(c.kind+" as "+c.format, func(t *testing.T) {
 			got := meaning(t, "terms."+c.format, saveTerms(t, home, c.kind, c.format))

@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent/document"
+	"github.com/nexixai/agentos/agent/document/cellformat"
 )
 
 // meaning returns the lines of a file's passages, without empty lines, and then its warnings after "! ".
 func meaning(t *testing.T, name, content string) string {
 	t.Helper()
-	converted, err := document.Split(t.Context(), name, pack(name, content), document.Options{})
+	converted, err := document.Split(t.Context(), name, pack(name, content), document.Options{CellFormats: cellformat.New})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,7 @@ func (b *limitedBuffer) Write(p []byte) (int, error) {
 func pdftotext(ctx context.Context, content []byte, flags string) (string, error) {
 	program, err := exec.LookPath("pdftotext")
 	if err != nil {
-		return "", errors.New("pdftotext must be installed to load PDF files; it is in the package poppler-utils (Homebrew: poppler)")
+		return "", ErrNoPDFReader
 	}
 	// Go can't set a child's resource limits. macOS refuses this one.
 	script := fmt.Sprintf(`ulimit -c 0; ulimit -v %d 2>/dev/null; exec "$0" -enc UTF-8 %s - -`, maxPDFMemory, flags)

@@ -32,6 +32,9 @@ type splitter struct {
 	passages    []Passage
 	warnings    []string
 
+	omissions []omission
+	optional  bool // see Document.Optional
+
 	elements, size int // see spend
 	done           <-chan struct{}
 	err            error

@@ -49,6 +49,8 @@ type Load struct {
 	// Namesakes are the files that have also been loaded with other metadata.
 	Namesakes map[string]bool
 	Report
+
+	skippable map[string]bool // the optional files that have no stored passages
 }
 
 // Report is the result of a load. Written, Unchanged and Deleted count passages.
@@ -128,7 +130,7 @@ func (l *Load) items(d File) (items []item) {
 }
 
 // changes compares the documents with the namespace. It returns the passages to write, those of
-// loaded files first, and the passages to delete.
+// loaded files first and those of skippable files last, and the passages to delete.
 func (l *Load) changes(ctx context.Context, api API, documents []File) (write, surplus []item, err error) {
 	wanted, present, texts := make(map[string]document.Passage), make(map[string]bool), make(map[[2]string]bool)
 	titles, retitled, loaded := make(map[[2]string]bool), make(map[string]bool), make(map[string]int)
@@ -187,6 +189,13 @@ func (l *Load) changes(ctx context.Context, api API, documents []File) (write, s
 	if !l.Prune {
 		l.Replaced = slices.Sorted(maps.Keys(replaced))
 	}
+	l.skippable = make(map[string]bool)
+	for _, d := range documents {
+		if d.Optional && loaded[d.Source] == 0 {
+			l.skippable[d.Source] = true
+			loaded[d.Source] = -1
+		}
+	}
 	slices.SortStableFunc(write, func(a, b item) int { return loaded[b.source] - loaded[a.source] })
 	return slices.DeleteFunc(write, func(one item) bool { return wanted[one.key].Text == "" }), surplus, nil
 }
@@ -207,9 +216,10 @@ func (l *Load) metadataOf(source string, p document.Passage) map[string]any {
 
 // Store makes the namespace hold the documents. Deletions come last, so that a search never misses a
 // document, unless the quota is full: then the files that have been written, or are being
-// written, make room.
+// written, make room. A new optional file that still doesn't fit is skipped, unless it is the only file.
 func (l *Load) Store(ctx context.Context, api API, documents []File) error {
 	c := api.With(client.Call{})
+	l.Files = len(documents)
 	l.Outdated, l.Namesakes = make(map[string]bool), make(map[string]bool)
 	write, surplus, err := l.changes(ctx, api, documents)
 	if err != nil {
@@ -252,14 +262,40 @@ func (l *Load) Store(ctx context.Context, api API, documents []File) error {
 		delete(waiting, one.source)
 		progress(one.source)
 		_, err := c.PutMemory(ctx, l.Namespace, one.key, rawjson.Quote(one.Text), l.metadataOf(one.source, one.Passage))
-		if err == nil {
+		switch isFull := fault.Is(err, fault.QuotaExceeded); {
+		case err == nil:
 			l.Written++
-		} else if fault.Is(err, fault.QuotaExceeded) && slices.ContainsFunc(surplus, deletable) {
+		case isFull && slices.ContainsFunc(surplus, deletable):
 			err = deleteSurplus()
+		case isFull && l.skippable[one.source]:
+			if err := l.withdraw(ctx, c, write); err != nil {
+				return err
+			}
+			write = slices.DeleteFunc(write, func(other item) bool { return other.source == one.source })
+			if l.Files > 0 {
+				continue
+			}
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return deleteSurplus()
+}
+
+// withdraw skips the file that is being written. It deletes the written part, which would keep the
+// quota full for every later load.
+func (l *Load) withdraw(ctx context.Context, c *client.Client, write []item) error {
+	source := write[l.Written].source
+	for l.Written > 0 && write[l.Written-1].source == source {
+		err := c.DeleteMemory(ctx, l.Namespace, write[l.Written-1].key)
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return err
+		}
+		l.Written--
+	}
+
+	l.Files--
+	l.Skipped = append(l.Skipped, SkippedFile{Source: source, Reason: "its passages must fit into the tenant's memory quota"})
+	return nil
 }

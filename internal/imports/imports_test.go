@@ -38,6 +38,7 @@ var importers = []struct{ library, pkg, why string }{
 	{"github.com/hashicorp/yamux", "peer/tunnel", "its streams differ from TCP in timeouts and closing, which is corrected in one place"},
 	{"github.com/julienschmidt/httprouter", "api", "routes are registered in one place, with their limits, authentication and audit"},
 	{"github.com/minio/minio-go/v7", "backup", "its defaults don't suit every server, so that its options are chosen in one place"},
+	{"github.com/xuri/excelize/v2", "agent/document/cellformat", "it reads files without bounds, so it gets only single values"},
 	{"github.com/spf13/cobra", "cmd/agentos", "flags belong to the command line; packages take Options"},
 	{"go.uber.org/zap/zapcore", "internal/zaplog", "loggers are built in one place, which redacts secrets; packages take a *zap.Logger"},
 	{"github.com/modelcontextprotocol/go-sdk", "internal/mcp", "a server is a stranger, and its answers are limited and translated in one place"},

@@ -73,6 +73,9 @@ var loadCases = map[string]func(r *repository){
 		r.write("kb/a.docx", content[:3000])
 		r.load("b.txt", "More.", "a.docx: the DOCX file is damaged", `"written": 1,`, `"deleted": 0,`)
 	},
+	"office":       loadOffice,
+	"office quota": loadOfficeAtQuota,
+	"upload":       uploadOffice,
 	"credentials": func(r *repository) {
 		r.putByPosition("prod.env", "PASSWORD=hunter2")
 		r.write("kb/prod.env", "PASSWORD=hunter2")

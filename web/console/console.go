@@ -20,6 +20,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
@@ -42,6 +43,8 @@ type Options struct {
 	ClusterID string
 	// Organization is whose node this is.
 	Organization string
+	// CellFormats displays the cells of uploaded workbooks. Without it, they are refused.
+	CellFormats document.CellFormats
 	// Banner, unless empty, is shown on every page.
 	Banner string
 	// Operators says that API serves admin calls, so that there are pages for operators.

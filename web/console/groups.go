@@ -49,6 +49,7 @@ func (q *request) ui() *ui.Request {
 		Request: q.r, API: q.api, TenantID: q.session.TenantID, Organization: q.c.o.Organization,
 		AdminAPI: q.c.o.Operators, AdminURL: q.c.o.AdminURL, May: q.rights().May, Show: q.showPage, Open: q.open,
 		CanLowerCaps: q.canLowerCaps,
+		CellFormats:  q.c.o.CellFormats,
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/nexixai/agentos/agent/document/cellformat"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/node"
 )
@@ -132,6 +133,7 @@ func runNode(a *cli.App, cmd *cobra.Command, config *node.Config) error {
 	// Child processes would inherit signal.Ignore.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	a.BecomeDaemon()
+	config.Options.CellFormats = cellformat.New
 	n, err := node.New(config.Options)
 	if err != nil {
 		return cli.Fail(cli.ExitUsage, err, "run agentos node config --check, and see docs/configuration.md")

@@ -27,9 +27,10 @@ func LoadCommand(a *cli.App) *cobra.Command {
 	l := new(load)
 	cmd := &cobra.Command{
 		Use: "load NAMESPACE DIR", Short: "Load a directory of documents, for agents to search",
-		Long: `Split the PDF, DOCX, HTML, CSV, Markdown and text files in and below DIR into passages of up to 2 KB, and store them
-with their source, title and section. PDF needs pdftotext (poppler-utils). Hidden files are ignored. Files that can't be
-converted, credential files, editors' backups and links that leave DIR are skipped and named.
+		Long: `Split the PDF, DOCX, XLSX, PPTX, mail, HTML, CSV, Markdown and text files in and below DIR into passages of up to 2 KB,
+and store them with their source, title and section. PDF needs pdftotext (poppler-utils). Hidden files are ignored. Files
+that can't be converted, credential files, editors' backups and links that leave DIR are skipped and named. A warning names
+what is left out of a loaded file, such as hidden sheets or attachments.
 
 Repeat the command after a change: it writes only the passages that differ, and resumes a load that was interrupted.`,
 		Example: `  agentos memory load manual ./docs --prune
@@ -109,10 +110,8 @@ func (l *load) run(ctx context.Context, a *cli.App, dir string) error {
 	if err != nil {
 		return cli.UsageError("%s", cli.Escape(err.Error()))
 	}
-	l.Files, l.Skipped = len(documents), append([]docload.SkippedFile{}, skipped...)
-	for _, f := range skipped {
-		a.Say("warning: skipped %s: %s", cli.Escape(f.Source), cli.Escape(f.Reason))
-	}
+	l.Skipped = append([]docload.SkippedFile{}, skipped...)
+	saySkipped(a, skipped)
 	if !hasText(documents) && (l.Prune || len(documents) == 0) {
 		return cli.UsageError("no text documents found in %s; nothing was changed", cli.Escape(dir))
 	}
@@ -139,7 +138,6 @@ func (l *load) apply(ctx context.Context, a *cli.App, documents []docload.File) 
 // store stores the documents, with warnings and a progress bar.
 func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []docload.File) error {
 	bar := a.NewProgress(0)
-	defer func() { bar.Clear() }()
 	l.Progress = func(done int, what string) { bar.Show(done, cli.Escape(what)) }
 	l.Planned = func(changes int) {
 		for _, w := range l.Warnings {
@@ -154,7 +152,18 @@ func (l *load) store(ctx context.Context, a *cli.App, c *cli.Conn, documents []d
 		}
 		bar = a.NewProgress(changes)
 	}
-	return l.Store(ctx, c, documents)
+
+	reported := len(l.Skipped)
+	err := l.Store(ctx, c, documents)
+	bar.Clear()
+	saySkipped(a, l.Skipped[reported:])
+	return err
+}
+
+func saySkipped(a *cli.App, files []docload.SkippedFile) {
+	for _, f := range files {
+		a.Say("warning: skipped %s: %s", cli.Escape(f.Source), cli.Escape(f.Reason))
+	}
 }
 
 // sayModel says which model is going to get the passages.

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/nexixai/agentos/agent/document"
+	"github.com/nexixai/agentos/agent/document/cellformat"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/api/docload"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
@@ -58,6 +59,7 @@ func (l *load) readDirectory(
 	if err != nil {
 		return nil, nil, err
 	}
+	options := document.Options{Charset: l.charset, CellFormats: cellformat.New}
 	bar, seen := a.NewProgress(len(names)), make(map[string]bool)
 	defer bar.Clear()
 	for i := 0; i < len(names) && ctx.Err() == nil; i++ {
@@ -72,7 +74,7 @@ func (l *load) readDirectory(
 		case seen[d.Source] || !utf8.ValidString(d.Source):
 			err = unloadable("the file name is not valid UTF-8, or conflicts with another file name")
 		default:
-			d.Document, err = document.Split(ctx, d.Source, content, document.Options{Charset: l.charset})
+			d.Document, err = document.Split(ctx, d.Source, content, options)
 		}
 		if errors.Is(err, file.ErrCharset) {
 			err = fmt.Errorf("%w; add --charset, such as --charset windows-1251", err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os/exec"
 	"slices"
 	"strings"
 
@@ -24,6 +25,18 @@ import (
 // maxPassages limits one upload, which is stored while the browser waits.
 const maxPassages = 10_000
 
+// withoutPDF is for somebody who may be unable to install anything on the node.
+const withoutPDF = "This node can’t read PDF files because it lacks pdftotext, as the container image does. " +
+	"Run “agentos memory load” on a computer that has pdftotext (from poppler-utils), or upload the document as DOCX or text."
+
+func filesHint() string {
+	const formats = "DOCX, XLSX, PPTX, mail, HTML, CSV, Markdown or text; up to 16 MiB together."
+	if _, err := exec.LookPath("pdftotext"); err != nil {
+		return formats + " " + withoutPDF
+	}
+	return "PDF, " + formats
+}
+
 type settings struct {
 	Namespace string `json:"namespace"`
 	Charset   string `json:"charset"`
@@ -41,7 +54,7 @@ func upload(q *ui.Request, converters *ui.Converters) error {
 		Fields: form.Fields{
 			{
 				Name: "file", Label: "Files", Kind: form.Files, Required: true,
-				Hint: "PDF, DOCX, HTML, CSV, Markdown or text; up to 16 MiB together.",
+				Hint: filesHint(),
 			},
 			{
 				Name: "namespace", Label: "Namespace", Required: true,
@@ -61,7 +74,7 @@ func upload(q *ui.Request, converters *ui.Converters) error {
 		var files []docload.File
 		if err == nil {
 			err = converters.Run(q, func(ctx context.Context, uploads []ui.Upload) (err error) {
-				files, err = convert(ctx, uploads, s.Charset)
+				files, err = convert(ctx, uploads, document.Options{Charset: s.Charset, Upload: true, CellFormats: q.CellFormats})
 				return err
 			})
 		}
@@ -73,14 +86,16 @@ func upload(q *ui.Request, converters *ui.Converters) error {
 }
 
 // convert splits all uploads into passages, or names the first that can't be loaded.
-func convert(ctx context.Context, uploads []ui.Upload, charset string) (files []docload.File, err error) {
+func convert(ctx context.Context, uploads []ui.Upload, o document.Options) (files []docload.File, err error) {
 	total := 0
 	for _, u := range uploads {
 		f := docload.File{Source: norm.NFC.String(strings.ToValidUTF8(u.Name, "\ufffd"))}
-		f.Document, err = document.Split(ctx, f.Source, u.Content, document.Options{Charset: charset, Upload: true})
+		f.Document, err = document.Split(ctx, f.Source, u.Content, o)
 		switch total += len(f.Passages); {
 		case errors.Is(err, file.ErrCharset):
 			return nil, fault.Invalid("charset", "%s: %v. You must name its encoding.", f.Source, err)
+		case errors.Is(err, document.ErrNoPDFReader):
+			return nil, fault.Invalid("file", "%s: %s Nothing was uploaded.", f.Source, withoutPDF)
 		case err != nil:
 			return nil, fault.Invalid("file", "%s: %v. Nothing was uploaded.", f.Source, err)
 		case len(f.Passages) == 0: // it would delete the stored document
@@ -102,6 +117,9 @@ func store(q *ui.Request, namespace string, files []docload.File) error {
 		return fault.New(f.Code, "%s Passages written so far: %d. Upload again to resume.", f.Message, l.Written).Because(err)
 	}
 	notes := []string{fmt.Sprintf("Uploaded. Passages: %d written, %d unchanged, %d deleted.", l.Written, l.Unchanged, l.Deleted)}
+	for _, f := range l.Skipped {
+		notes = append(notes, f.Source+" was skipped: "+f.Reason+".")
+	}
 	for _, w := range l.Warnings {
 		notes = append(notes, w.Source+": "+w.Message+".")
 	}

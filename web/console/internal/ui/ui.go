@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/nexixai/agentos/agent/document"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -67,6 +68,8 @@ type Request struct {
 	Show func(Page) error
 	// Open responds with the page at an address, after a change that the notes describe.
 	Open func(address string, notes ...string) error
+	// CellFormats displays the cells of uploaded workbooks. It may be nil.
+	CellFormats document.CellFormats
 }
 
 // Query returns a parameter of the address.
