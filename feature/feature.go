@@ -129,6 +129,7 @@ const (
 	Parties       Feature = 19 // budgets for buyers and on concurrent runs, and turns in the queue for workers
 	BudgetWaits   Feature = 19 // runs wait for reservations in all budgets, and a budget's lower_cap
 	PrivateMemory Feature = 19 // an offer's runs need no scopes for private memory
+	RefinedFees   Feature = 19 // a fee depends on released text, and on what a tool has refused
 
 	Erasure           Feature = 19 // a tenant's deletion erases what it has left at its sellers
 	Credits           Feature = 19 // adjustments of agreed lines in local ledgers

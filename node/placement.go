@@ -21,6 +21,7 @@ func gatedFeatures() map[string]feature.Feature {
 		"input_files":    feature.RemoteFiles,
 		"output_schema":  feature.RemoteSchemas,
 		"receipts":       feature.Receipts,
+		"refined_fees":   feature.RefinedFees,
 		"run_limits":     feature.RunLimits,
 		"run_resume":     feature.ResumedRuns,
 		"settlement":     feature.Settlement,

@@ -62,7 +62,7 @@ type Bill struct {
 // unless the seller's fault or limit has ended the run.
 func Compute(j *Journal, p Price, b Buyer) Bill {
 	cause := j.cause(b)
-	if cause == sellerLimit && b.Streamed && j.OutputTokens+j.Estimated.Output > 0 {
+	if cause == sellerLimit && b.Streamed && j.releasedText() {
 		cause = buyer
 	}
 	begun := j.begun() || j.end == event.RunCompleted

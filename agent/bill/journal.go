@@ -2,6 +2,7 @@ package bill
 
 import (
 	"encoding/json"
+	"strings"
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
@@ -13,6 +14,18 @@ type Tokens struct {
 	Input  int64 `json:"input"`
 	Output int64 `json:"output"`
 }
+
+// TextRule says what counts as text that the buyer of a streamed run has received.
+type TextRule int
+
+const (
+	// AnyOutput counts all output tokens. It is the rule without the feature refined_fees.
+	AnyOutput TextRule = iota
+	// StreamedText counts only the text of deltas. It is for a withheld journal.
+	StreamedText
+	// StreamedOrJournaledText also counts the text of the answers in a full journal.
+	StreamedOrJournaledText
+)
 
 // Journal is what a run's events say about its bill.
 type Journal struct {
@@ -27,6 +40,8 @@ type Journal struct {
 	ByCode bool
 	// Undecided says that the run has ended before a supplier could say whose fault that is.
 	Undecided bool
+	// TextRule applies if Buyer.Streamed is set.
+	TextRule TextRule
 
 	started bool
 	// worked says that a model was reached or a tool has answered, and delivered that a call which
@@ -39,6 +54,8 @@ type Journal struct {
 	childLimited bool
 	// answered says that the model has given its answer. If the run goes on, that doesn't fit the schema.
 	answered bool
+	// These say that a model's text was sent in deltas, and that an answer in the journal has text.
+	streamedText, journaledText bool
 	// interrupted says that an attempt has ended although the run didn't wait for a call.
 	interrupted bool
 	// waiting says that the run waits for calls, and the others what these need.
@@ -79,6 +96,10 @@ func (j *Journal) Add(t event.Type, body []byte) {
 			j.modelDown = c.Error != nil && c.Error.Code.Retryable()
 		}
 		j.answered = j.answered || c.Output != nil && len(c.Output.ToolCalls) == 0
+
+		hasText := c.Output != nil && strings.TrimSpace(string(c.Output.Message.Content)) != ""
+		j.journaledText = j.journaledText || hasText
+		j.streamedText = j.streamedText || c.StreamedText
 	case t == event.RunFailed || t == event.RunCanceled:
 		final := decode[struct {
 			Error       *payload.Error `json:"error"`
@@ -96,6 +117,17 @@ func (j *Journal) Add(t event.Type, body []byte) {
 
 // begun reports whether a model or a tool has received a call.
 func (j *Journal) begun() bool { return j.worked || j.delivered && !j.unreachable }
+
+// releasedText reports whether the buyer of a streamed run has received text.
+func (j *Journal) releasedText() bool {
+	switch j.TextRule {
+	case StreamedText:
+		return j.streamedText
+	case StreamedOrJournaledText:
+		return j.streamedText || j.journaledText
+	}
+	return j.OutputTokens+j.Estimated.Output > 0
+}
 
 // ModelDown reports whether the latest model call has failed, and could be tried again.
 func (j *Journal) ModelDown() bool { return j.modelDown }

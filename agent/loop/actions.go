@@ -3,6 +3,8 @@ package loop
 import (
 	"errors"
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -127,18 +129,20 @@ func (w *worker) callModel() (Outcome, error) {
 	call := w.call
 	w.call = nil
 	began := time.Now()
-	result, err := call.Do(capacity.NewContext(w.ctx, w.memory), w.sink(call.ModelRef()))
+	var streamed atomic.Bool
+	result, err := call.Do(capacity.NewContext(w.ctx, w.memory), w.sink(call.ModelRef(), &streamed))
 	w.admission.Ticket.Done(limiter.Result{Outcome: limiter.Failed}) // unless Do has ended it
 	w.admission.Only = w.admission.Untried()
 	return Outcome{
-		Kind: ModelReturned, Result: result, Err: err, Took: time.Since(began),
+		Kind: ModelReturned, Result: result, Err: err, Took: time.Since(began), StreamedText: streamed.Load(),
 		Interrupted: err != nil && w.ctx.Err() != nil,
 		Advice:      w.admission.Advice, RetryAfter: w.admission.RetryAfter,
 	}, nil
 }
 
 // sink returns a function that forwards fragments of an answer, or nil if the run isn't streamed.
-func (w *worker) sink(ref string) func(model.Delta) error {
+// The function sets streamed once it has forwarded more than white space.
+func (w *worker) sink(ref string, streamed *atomic.Bool) func(model.Delta) error {
 	deltas := w.r.o.Deltas
 	if deltas == nil || !w.work.Request.Options.StreamEvents {
 		return nil
@@ -155,6 +159,9 @@ func (w *worker) sink(ref string) func(model.Delta) error {
 		if piece.Text != "" {
 			d.Text = piece.Text
 			deltas(d)
+		}
+		if strings.TrimSpace(piece.Text) != "" {
+			streamed.Store(true)
 		}
 		return nil
 	}

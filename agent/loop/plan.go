@@ -64,9 +64,10 @@ func (w *worker) plan() (*Plan, error) {
 		TimeoutMS: work.Request.Options.TimeoutMS, Deadline: work.Deadline,
 		ToolTimeout: tools.Timeout, Repeatable: tools.Repeatable, CheckInput: tools.CheckInput, Source: w.r.src,
 		CanPark: work.CanPark, NoQuestions: work.NoQuestions, Withheld: work.Withheld, ForPartner: work.Origin != "",
-		Caller:    work.Caller,
-		Limited:   work.Limited || work.Priced,
-		Approvals: Approvals{Tools: work.Request.Tooling.RequireApproval, All: work.Request.Tooling.ApproveAll},
+		RefinedFees: work.RefinedFees,
+		Caller:      work.Caller,
+		Limited:     work.Limited || work.Priced,
+		Approvals:   Approvals{Tools: work.Request.Tooling.RequireApproval, All: work.Request.Tooling.ApproveAll},
 	}
 	if work.IsCheck() {
 		return p, nil

@@ -61,6 +61,8 @@ type Plan struct {
 	Withheld bool
 	// ForPartner says that the run came from another organisation, or is below one that did.
 	ForPartner bool
+	// RefinedFees says that the partner's run is billed under that feature.
+	RefinedFees bool
 	// Caller is whom the run works for, or nil if that is unknown.
 	Caller *caller.Caller
 	// Terms are those of the offer under which a partner's run was accepted, or nil.

@@ -267,7 +267,7 @@ func (s *State) fail(now time.Time, failure *payload.Error) Action {
 			c.answer == nil && c.requested != nil && (c.outside == nil || c.outside.Needs == run.NeedsResult) && !s.repeatable(c)
 	}
 	if s.plan.ForPartner {
-		failure = s.plan.forPartner(failure)
+		failure = s.plan.forPartner(s.markRefusal(failure))
 	}
 	if s.unreported || s.find(uncertain) != nil {
 		marked := *failure

@@ -140,6 +140,8 @@ type Outcome struct {
 	Attachments payload.Attachments
 	Exchange    tool.Exchange
 	Took        time.Duration
+	// StreamedText says that the model call has sent text to the run's readers.
+	StreamedText bool
 	// Interrupted is set if the worker itself interrupted the action, because of a cancel, the deadline or a drain.
 	Interrupted bool
 	// Advice and RetryAfter are those of the model call's admission. Shed says that the call has left

@@ -214,7 +214,7 @@ func (s *State) toolReturned(in Outcome) {
 		s.toolDone(in.Now, c, StatusOK, body)
 		return
 	}
-	body.Output, body.Truncated, body.Error = nil, false, rejection(in.Err)
+	body.Output, body.Truncated, body.Error = nil, false, s.plan.toolFailure(in.Err)
 	status := statusOf(in.Err)
 	switch neverSent := tool.Unsent(in.Err) && !c.adopted && !c.uncertain; {
 	case in.Interrupted && s.expired && (neverSent || s.repeatable(c)):

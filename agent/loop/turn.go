@@ -97,6 +97,7 @@ func (s *State) modelRefused(in Outcome, ref string) {
 func (s *State) modelReturned(in Outcome) {
 	s.budgetWaits = 0
 	body := &payload.ModelCompleted{ModelRef: s.openModelCall.ModelRef, Operation: chat, Status: StatusOK, LatencyMS: in.Took.Milliseconds()}
+	body.StreamedText = in.StreamedText && s.plan.ForPartner
 	if r := in.Result; r != nil {
 		body.Usage, body.PolicyOutcome, body.Route = s.journaled(r, s.brokeOff(in)), policyOutcome(&r.PolicyOutcome), route(r.Route)
 		if r.LatencyMS > 0 {

@@ -100,6 +100,8 @@ type ModelCompleted struct {
 	RetryInMS *int64 `json:"retry_in_ms,omitempty"`
 	// Lost is set if the worker that made the call is gone, so that the model's answer is unknown.
 	Lost bool `json:"lost,omitempty"`
+	// StreamedText is set in a partner's run if the call's deltas had more than white space.
+	StreamedText bool `json:"streamed_text,omitempty"`
 	// Context says what the model didn't get of the history; nil if it got everything.
 	Context *Context `json:"context,omitempty"`
 	// Summary replaces Output for a call with PurposeSummary.

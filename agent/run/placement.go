@@ -64,6 +64,8 @@ type Target struct {
 	Settlement bool `json:"settlement,omitempty"`
 	// BuyerFaults says that the peer has that feature.
 	BuyerFaults bool `json:"buyer_faults,omitempty"`
+	// RefinedFees says that the peer has that feature.
+	RefinedFees bool `json:"refined_fees,omitempty"`
 	// Waiting says that the run may wait for calls there.
 	Waiting bool `json:"run_waiting,omitempty"`
 	// Files says that the peer takes files.

@@ -180,8 +180,20 @@ func ReadOutput(ctx context.Context, request *http.Request, response *http.Respo
 	return payload.AppendString(nil, string(body)), nil
 }
 
-// rejectsInput reports whether a status below 500 is about the call, and not about the tool's address or credentials.
+// rejectsInput reports whether a status is about a call's arguments. Other statuses are about what
+// the tool's owner controls, such as the account's credit, the method or the media type.
 func rejectsInput(status int) bool {
+	switch status {
+	case http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusGone, http.StatusPreconditionFailed,
+		http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusRequestedRangeNotSatisfiable,
+		http.StatusUnprocessableEntity:
+		return true
+	}
+	return false
+}
+
+// RefusesCall reports whether a status below 500 is about the call, and not about the tool's address or credentials.
+func RefusesCall(status int) bool {
 	credentials := status == http.StatusUnauthorized || status == http.StatusForbidden || status == http.StatusProxyAuthRequired
 	return status >= 400 && !credentials
 }

@@ -178,6 +178,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 			Terms: o.Terms, Settlement: o.Settlement && len(o.ReceiptSalt) > 0, Via: via[:len(via)-1], Turn: o.Conversation,
 			Brokering:   run.Brokering{FirstOrigin: o.FirstOrigin, SeparateMemory: o.SeparateMemory && o.FirstOrigin != ""},
 			BuyerFaults: o.BuyerFaults,
+			RefinedFees: o.RefinedFees && o.BuyerFaults,
 		},
 		RunID: o.RunID, AgentID: agentID, By: tenancy.Actor{Auth: by.Auth, CorrelationID: meta.CorrelationID},
 		Request: create, Journal: o.Journal, Meta: meta,

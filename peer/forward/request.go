@@ -63,6 +63,7 @@ func (r *relay) request(peer *registry.Peer, c *content) ([]byte, error) {
 			ReceiptSalt:     c.salt,
 			Settlement:      it.Target().Settlement,
 			BuyerFaults:     it.Target().BuyerFaults,
+			RefinedFees:     it.Target().RefinedFees,
 			MultiHopWaiting: it.Target().Waiting && it.Target().MultiHop,
 			CheckApprovals:  it.ExplicitTooling,
 			Conversation:    it.Turn,

@@ -57,6 +57,8 @@ type Sender struct {
 	Settlement bool `json:"settlement,omitempty"`
 	// BuyerFaults says the same of the feature buyer_faults.
 	BuyerFaults bool `json:"buyer_faults,omitempty"`
+	// RefinedFees says the same of the feature refined_fees.
+	RefinedFees bool `json:"refined_fees,omitempty"`
 	// RunWaiting says that the origin knows runs that wait for calls at their executor.
 	RunWaiting bool `json:"run_waiting,omitempty"`
 	// Terms are the terms that the origin has accepted for the agent's offer.

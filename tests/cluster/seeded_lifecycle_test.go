@@ -85,7 +85,7 @@ var lifecycleBugs = []struct {
 		"agent/memory/screen.go", `if s != nil {`, `if false {`,
 	}}},
 	{"a refused credential is the buyer's failure", "seller's failure costs no fee", "forwarding,offers,seller_failures", []edit{
-		{"agent/tool/webhook.go", "return status >= 400 && !credentials", "return status >= 400 || credentials"},
+		{"agent/tool/webhook.go", "case http.StatusBadRequest,", "case http.StatusBadRequest, http.StatusUnauthorized,"},
 	}},
 	{"time without a worker is the buyer's", "seller's failure costs no fee", "forwarding,offers,seller_failures", []edit{
 		{"agent/run/internal/state/cause.go", `c.Needs == run.NeedsResult && c.WorkerID == "" || `, ""},

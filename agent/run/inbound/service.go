@@ -112,6 +112,8 @@ type Inbound struct {
 	Settlement bool `json:"settlement,omitempty"`
 	// BuyerFaults says the same of the feature buyer_faults.
 	BuyerFaults bool `json:"buyer_faults,omitempty"`
+	// RefinedFees says the same of the feature refined_fees.
+	RefinedFees bool `json:"refined_fees,omitempty"`
 	// Hops is how many more organisations the run may cross.
 	Hops int `json:"hops,omitempty"`
 	// Turn is set if the run is a turn of a conversation at its origin.

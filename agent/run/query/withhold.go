@@ -36,6 +36,7 @@ type withholding struct {
 	stackID      string // this node's, which stands for that of a supplier
 	origin       *run.Origin
 	approves     bool // the origin may approve calls
+	streams      bool // the origin gets the deltas
 }
 
 // payload returns the payload that the origin gets for an event.
@@ -114,6 +115,7 @@ func (w *withholding) modelCompleted(p payload.ModelCompleted) payload.ModelComp
 	out := payload.ModelCompleted{
 		ModelRef: WithheldName, Operation: p.Operation, Status: p.Status, Usage: *withoutCost(&p.Usage),
 		LatencyMS: p.LatencyMS, Error: w.error(p.Error), RetryInMS: p.RetryInMS, Lost: p.Lost,
+		StreamedText: p.StreamedText && w.streams,
 	}
 	if p.PolicyOutcome != nil { // readers expect these two of every call that was made
 		out.PolicyOutcome = &payload.PolicyOutcome{Decision: p.PolicyOutcome.Decision}
@@ -241,7 +243,9 @@ func (w *withholding) error(e *payload.Error) *payload.Error {
 	}
 	out.Message = payload.Text(w.organization + " reports the error " + string(out.Code) + " and withholds the details. " +
 		"To learn the cause, send the run id to the seller.")
-	if e.Code.Retryable() && e.Cause() == "" && e.Code != fault.Timeout {
+	refusedByTool := e.Code == fault.Unavailable && e.Cause() == payload.CauseLimit
+	sellersCause := e.Cause() == "" || refusedByTool
+	if e.Code.Retryable() && sellersCause && e.Code != fault.Timeout {
 		out.Message += " The failure is on the seller's side."
 	}
 	if e.Uncertain() {

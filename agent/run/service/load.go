@@ -35,6 +35,8 @@ type Work struct {
 	SharedNamespaces []string
 	// FixedSchema is set for a partner's run whose answer must also fit its agent's output schema.
 	FixedSchema bool
+	// RefinedFees is set for a partner's run that is billed under that feature, and for the runs below it.
+	RefinedFees bool
 	// FirstOrigin and AddedScopes are those of the partner's run that this one is, or is below.
 	FirstOrigin string
 	AddedScopes []tenancy.Scope
@@ -171,6 +173,7 @@ func (s *Service) readRestrictions(r storage.Reader, st *state.State, w *Work) (
 	case in != nil:
 		w.PrivateMemory, w.FirstOrigin, w.AddedScopes = in.PrivateMemory, in.FirstOriginName(), in.AddedScopes
 		w.FixedSchema = in.FixedSchema && st.ParentID == ""
+		w.RefinedFees = in.RefinedFees
 	case a.Origin != "": // an orphan, which is being canceled, gets nobody's memory
 		w.PrivateMemory, w.FirstOrigin = true, a.RunID
 	}

@@ -3264,6 +3264,7 @@ components:
         receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none, and a priced run is refused."}
         settlement: {type: boolean, default: false, description: The run is billed by the rules of the feature `settlement`.}
         buyer_faults: {type: boolean, default: false, description: The run is billed by the rules of the feature `buyer_faults`.}
+        refined_fees: {type: boolean, default: false, description: The run is billed by the rules of the feature `refined_fees`.}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
         files:
           type: array

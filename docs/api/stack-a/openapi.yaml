@@ -7365,6 +7365,7 @@ components:
         truncated: {type: boolean, description: "The answer was longer than 256 KiB, or reached its output limit; here is its beginning."}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         retry_in_ms: {type: integer, format: int64, minimum: 0, description: The model is asked again after so long.}
+        streamed_text: {type: boolean, description: "In a partner's run: the call's deltas had more than white space."}
         summary: {type: string, description: "The answer of a call with the purpose `summary`, which has no `output`."}
         summary_restored: {$ref: "#/components/schemas/RestoredValues"}
         context: {type: object, additionalProperties: true, description: Where the history was trimmed for this call. Its members are the node's own; read the run's context instead.}

@@ -53,6 +53,8 @@ type InboundRecord struct {
 	PrivateMemory bool `json:"private_memory,omitempty"`
 	// Stream says that the origin gets the text of answers as it is generated, even if Withheld is set.
 	Stream bool `json:"stream,omitempty"`
+	// RefinedFees says that the run is billed under that feature.
+	RefinedFees bool `json:"refined_fees,omitempty"`
 	// FixedSchema is that of the run's offer.
 	FixedSchema bool `json:"fixed_schema,omitempty"`
 	// InheritedTooling says that the origin didn't write the lists of tools for this run.

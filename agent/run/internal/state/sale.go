@@ -132,10 +132,34 @@ func (st *State) computeBill(r storage.Reader, s *Sale) (bill.Bill, error) {
 	if err == nil || Unreadable(err) {
 		j.Undecided, err = st.undecided(r)
 	}
+	if err == nil && s.Causes.Streamed && st.Status != run.Completed {
+		j.TextRule, err = st.textRule(r)
+	}
+
 	buyer := s.Causes
 	buyer.Cancel = st.canceledBy(s)
 	buyer.Cost = buyer.Cost && !st.Remote.ToPeer() // a supplier's limits on cost are about the seller's money
 	return bill.Compute(&j, s.price(), buyer), err
+}
+
+// textRule returns how the journal of a peer's run shows that its buyer has received text.
+func (st *State) textRule(r storage.Reader) (bill.TextRule, error) {
+	in, err := ReadInbound(r, st.Keys)
+	if err != nil || !in.RefinedFees {
+		return bill.AnyOutput, err
+	}
+
+	if st.Remote.ToPeer() { // the supplier has written the journal
+		f, err := ReadForwarding(r, st.Keys)
+		if err != nil || !f.Target().RefinedFees {
+			return bill.AnyOutput, err
+		}
+	}
+
+	if in.Withheld {
+		return bill.StreamedText, nil
+	}
+	return bill.StreamedOrJournaledText, nil
 }
 
 func (st *State) canceledBy(s *Sale) bool { return strings.HasSuffix(st.CancelBy, "@"+s.Buyer) }
