@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/model/meter"
 	"github.com/nexixai/agentos/model/policy"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -35,8 +36,31 @@ func (c *call) getPrices() error {
 	if err != nil {
 		return err
 	}
+
 	prices, index, err := c.s.o.Prices.Get(c.ctx(), read)
+	if err == nil && !c.auth.Has(tenancy.PlatformAdmin) && c.s.o.Offered.IsCustomer(c.auth) {
+		prices, err = c.usablePrices(read, *prices.AsOf)
+	}
 	return c.result(index, err, http.StatusOK, member{"prices", prices})
+}
+
+// usablePrices returns the prices of the models that the caller's tenant may use. The rest of the list
+// would tell a customer which models its seller buys, and for how much.
+func (c *call) usablePrices(read storage.Read, asOf time.Time) (*meter.PriceList, error) {
+	models, err := c.models(read)
+	if err != nil {
+		return nil, err
+	}
+
+	table := meter.Table{AsOf: asOf, Prices: make(map[string]meter.Price)}
+	for _, m := range models {
+		if price, known := c.s.o.Prices.Of(m.Backend, m.Model); known {
+			table.Prices[m.ID] = price
+		} else {
+			table.Default = price
+		}
+	}
+	return table.List(), nil
 }
 
 // pricesBody is the maximum size of a price list, in bytes. The public list has 2 million.

@@ -130,6 +130,7 @@ const (
 	BudgetWaits   Feature = 19 // runs wait for reservations in all budgets, and a budget's lower_cap
 	PrivateMemory Feature = 19 // an offer's runs need no scopes for private memory
 	RefinedFees   Feature = 19 // a fee depends on released text, and on what a tool has refused
+	Pseudonyms    Feature = 19 // suppliers get pseudonyms for a customer and its people
 
 	Erasure           Feature = 19 // a tenant's deletion erases what it has left at its sellers
 	Credits           Feature = 19 // adjustments of agreed lines in local ledgers

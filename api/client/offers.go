@@ -61,6 +61,8 @@ type Offer struct {
 	// PrivateMemory is true while the partner's runs may use private memory without the grant's memory
 	// scopes, and false once one of those was removed. With nil, the grant alone decides.
 	PrivateMemory *bool `json:"private_memory,omitempty"`
+	// Pseudonymous is that of the offer's peering.
+	Pseudonymous bool `json:"pseudonymous,omitempty"`
 }
 
 // SharesAnyNamespace reports whether the offer shares memory in a cluster that doesn't record namespaces yet.
@@ -104,6 +106,9 @@ type NewOffer struct {
 	FollowRetention *bool `json:"follow_retention,omitempty"`
 	// Stream sends the text of answers while it is generated; nil keeps what an existing offer says.
 	Stream *bool `json:"stream,omitempty"`
+	// Pseudonymous hides a buyer of this cluster from the seller's suppliers, under all of its offers. Nil
+	// keeps the setting, which is true for a new customer.
+	Pseudonymous *bool `json:"pseudonymous,omitempty"`
 	// CustomerID takes the place of Organization and PartnerTenantID; see AddCustomerOffer.
 	CustomerID string `json:"customer_id,omitempty"`
 }

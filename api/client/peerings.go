@@ -34,6 +34,8 @@ type Peering struct {
 	FormerClusterIDs []string `json:"former_cluster_ids,omitempty"`
 	// Local is set if both sides are tenants of this cluster.
 	Local *LocalParties `json:"local,omitempty"`
+	// Pseudonymous says that the seller's suppliers get pseudonyms for the buyer of a local peering.
+	Pseudonymous bool `json:"pseudonymous,omitempty"`
 	// Detached says why the two sides don't accept each other's cluster, and what to do; "" if they do.
 	Detached string `json:"detached,omitempty"`
 	// Budgets says how much of the exports' budgets is in use. Only GetPeering sets it.

@@ -183,11 +183,13 @@ func (f *Forwarder) claims(it *outbound.Forward) trust.ForwardClaims {
 	}
 	hops, _ := it.Onward()
 	c := trust.ForwardClaims{
-		Subject: it.Auth.Principal.ID, Audience: target.ClusterID, TenantID: target.TenantID, CallerTenantID: it.TenantID, Scopes: scopes,
+		Subject:  it.Pseudonyms.Principal(it.Auth.Principal.ID),
+		Audience: target.ClusterID, TenantID: target.TenantID, CallerTenantID: it.TenantID, Scopes: scopes,
 		PolicyContext: it.Auth.PolicyContext, Hops: hops,
 	}
 	for _, hop := range it.Via { // the signer adds itself
 		if target.WithinCluster() || !hop.WithinCluster() {
+			hop = it.Pseudonyms.Hop(hop)
 			c.Actors = append(c.Actors, trust.ForwardActor{Node: hop.Node, ClusterID: hop.ClusterID})
 		}
 	}

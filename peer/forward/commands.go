@@ -136,6 +136,7 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (inbound.Result, erro
 	in.MayApprove = slices.Contains(grant.Scopes, tenancy.CallsApprove)
 	in.Budget, in.MaxRunCostUSD = grant.Budget(), grant.MaxRunCost()
 	in.Withheld = grant.Withholds()
+	in.Pseudonymous = p.Pseudonymous
 	if err = applyOffer(tx, &grant, in); err == nil {
 		err = c.checkLedger(tx, in)
 	}

@@ -103,7 +103,7 @@ func (r *relay) sendOutcome(it *outbound.Forward, c *run.Call) {
 			return errNoNode
 		}
 		call := r.f.to(it, &peer, http.MethodPost, runPath+it.RunID+"/calls/"+c.ID+":resolve", body)
-		call.Claims.Subject = o.By
+		call.Claims.Subject = it.Pseudonyms.Principal(o.By)
 		if o.Decision != "" {
 			call.Claims.Scopes = append(call.Claims.Scopes, tenancy.CallsApprove)
 		}

@@ -117,7 +117,13 @@ func (c *Commands) evalAdd(tx storage.Tx, a addArgs) (done Added, err error) {
 			return done, err
 		}
 	}
-	done.Offer = listed(*o, &registry.Peering{Exports: []registry.Grant{g}}, tx.Now())
+	if err := a.setPseudonymous(tx, &p, o, &done); err != nil {
+		return done, err
+	}
+
+	granting := p
+	granting.Exports = []registry.Grant{g}
+	done.Offer = listed(*o, &granting, tx.Now())
 	return done, registry.PutOffer(tx, a.By, &p, o, g)
 }
 

@@ -113,6 +113,22 @@ func (r *Request) checkBuyer(store storage.Reader) (customer bool, err error) {
 	return customer, nil
 }
 
+// setPseudonymous applies the request's choice to the peering. Without a choice, it warns of an offer
+// under which suppliers learn a customer's id.
+func (a *addArgs) setPseudonymous(tx storage.Tx, p *registry.Peering, o *registry.Offer, done *Added) error {
+	switch choice := a.Request.Pseudonymous; {
+	case choice != nil && *choice && !p.IsLocal():
+		return fault.Invalid("offer.pseudonymous", "offer.pseudonymous must be omitted for a buyer in another cluster.")
+	case choice != nil:
+		return p.SetPseudonymous(tx, a.By, *choice)
+	case p.Local.Customer && !p.Pseudonymous && o.Terms.Subcontracts:
+		done.Warnings = append(done.Warnings, fmt.Sprintf(
+			"Your suppliers see the id of the customer %s. To hide it, set pseudonymous (--pseudonymous); its users then "+
+				"start with empty memory at the suppliers.", p.Local.BuyerID))
+	}
+	return nil
+}
+
 // setRetention applies follow_retention to the offer, and to its customer.
 func (r *Request) setRetention(tx storage.Tx, p *registry.Peering, o *registry.Offer) error {
 	if r.FollowRetention != nil {

@@ -50,6 +50,8 @@ type Request struct {
 	Listed      *bool `json:"listed,omitempty"`
 	FixedSchema *bool `json:"fixed_schema,omitempty"`
 	Stream      *bool `json:"stream,omitempty"`
+	// Pseudonymous is set in the local peering, unless it is nil.
+	Pseudonymous *bool `json:"pseudonymous,omitempty"`
 }
 
 // Budget is a quota.GrantBudget in a request, where a missing amount must not pass for zero.
@@ -120,6 +122,8 @@ func (r *Request) normalize() error {
 // newestFeature returns the newest feature that r needs. A leader without it would drop a member of r.
 func (r *Request) newestFeature() feature.Feature {
 	switch {
+	case r.Pseudonymous != nil && *r.Pseudonymous:
+		return feature.Pseudonyms
 	case r.FollowRetention != nil && *r.FollowRetention:
 		return feature.FollowedRetention
 	case r.CustomerID != "", r.Stream != nil && *r.Stream:
@@ -153,11 +157,13 @@ type Listed struct {
 	registry.Offer
 	// Granted is false while the peering's grants don't let the partner run the agent.
 	Granted bool `json:"granted"`
+	// Pseudonymous is that of the offer's peering.
+	Pseudonymous bool `json:"pseudonymous,omitempty"`
 }
 
 // listed returns o with the terms and the journal that are in effect under p.
 func listed(o registry.Offer, p *registry.Peering, now time.Time) Listed {
-	l := Listed{Offer: o, Granted: o.GrantedBy(p)}
+	l := Listed{Offer: o, Granted: o.GrantedBy(p), Pseudonymous: p.Pseudonymous}
 	l.Conditions = o.At(now)
 	if g, _ := p.Export(o.PartnerTenantID); g.LocalTenantID == o.TenantID && g.Withholds() {
 		l.Journal = registry.JournalWithheld

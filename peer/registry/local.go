@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -81,11 +82,27 @@ func EnsureLocalPeering(tx storage.Tx, by tenancy.By, parties LocalParties) (Pee
 		ID: peeringID, Local: parties, Organization: c.Organization, TrustDomain: domain, ClusterID: c.ID,
 		State: PeeringActive, Fingerprints: Fingerprints{Ours: ours, Theirs: ours},
 		Exports: []Grant{}, Addresses: []string{}, CreatedAt: tx.Now(),
+		Pseudonymous: parties.Customer && feature.Pseudonyms.Enabled(tx),
 	}
 	err = putPeering(tx, &p, by, "peering.local", map[string]any{
 		"seller_tenant_id": parties.SellerID, "buyer_tenant_id": parties.BuyerID,
 	})
 	return p, err
+}
+
+// SetPseudonymous stores p.Pseudonymous for the runs that arrive from now on. It must be part of a command.
+func (p *Peering) SetPseudonymous(tx storage.Tx, by tenancy.By, on bool) error {
+	if p.Pseudonymous == on {
+		return nil
+	}
+	if err := feature.Pseudonyms.Require(tx); err != nil {
+		return err
+	}
+
+	p.Pseudonymous = on
+	return putPeering(tx, p, by, "peering.local", map[string]any{
+		"seller_tenant_id": p.Local.SellerID, "buyer_tenant_id": p.Local.BuyerID, "pseudonymous": on,
+	})
 }
 
 func checkLocalRoom(r storage.Reader) error {

@@ -56,6 +56,8 @@ type Peering struct {
 	FormerClusters []string `json:"former_cluster_ids,omitempty"`
 	// Local is set if both sides are tenants of this cluster.
 	Local LocalParties `json:"local,omitzero"`
+	// Pseudonymous says that the seller's suppliers get pseudonyms for the buyer of a local peering.
+	Pseudonymous bool `json:"pseudonymous,omitempty"`
 	// Detached is the text of a Detachment. It is not stored: each node sees its own.
 	Detached string `json:"detached,omitempty"`
 	// Budgets has the state of the exports' budgets. It is not stored: see ReadBudgets.

@@ -42,13 +42,23 @@ func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
 		case a.After != st.Sequence:
 			return fault.New(fault.Conflict, "The run's journal was modified concurrently; reload it and retry.").With("last_sequence", st.Sequence)
 		}
+
+		events := make([][]byte, len(a.Events))
+		for i, raw := range a.Events {
+			restored, err := restorePrincipal(tx, st, raw)
+			if err != nil {
+				return err
+			}
+			events[i] = restored
+		}
+
 		packed := feature.PackedJournals.Enabled(tx)
 		if packed { // an error below discards them
-			for last, value := range event.Repack(a.Events, a.After) {
+			for last, value := range event.Repack(events, a.After) {
 				tx.Set(event.Key(st.TenantID, st.RunID, last), value)
 			}
 		}
-		for _, raw := range a.Events {
+		for _, raw := range events {
 			if err := copyEvent(tx, st, f, raw, packed); err != nil {
 				return err
 			}
@@ -165,7 +175,7 @@ func (a *Relay) inJournal(r storage.Reader, st *state.State) bool {
 	}
 	for i, raw := range a.Events {
 		have, err := event.Get(r, a.TenantID, a.RunID, a.After+1+uint64(i))
-		if err != nil || string(have) != string(raw) {
+		if err != nil || !sameEvent(have, raw) {
 			return false
 		}
 	}
@@ -281,6 +291,9 @@ func (in *ingest) one(p *Pushed) (Verdict, error) {
 	case p.Misfit:
 		return Verdict{Reason: event.TypeNotAllowed}, nil
 	}
+	if kept, err = restorePrincipal(in.tx, st, kept); err != nil {
+		return Verdict{}, err
+	}
 	if err := copyEvent(in.tx, st, r.fwd, kept, false); err != nil {
 		return Verdict{Reason: event.TypeNotAllowed}, nil //nolint:nilerr // the verdict is the answer
 	}
@@ -301,7 +314,7 @@ func (in *ingest) again(r *ingested, sequence uint64, kept []byte) (Verdict, err
 	switch {
 	case err != nil:
 		return Verdict{}, err
-	case string(have) != string(kept):
+	case !sameEvent(have, kept):
 		return Verdict{Reason: event.BodyChanged}, nil
 	case sequence <= r.fwd.Pushed:
 		return Verdict{Reason: event.Duplicate}, nil

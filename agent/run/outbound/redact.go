@@ -109,6 +109,7 @@ type Outbound struct {
 // Outbound returns the content to send, redacted if the run's route says so.
 func (f *Forward) Outbound() (*Outbound, error) {
 	out := &Outbound{Input: f.Input, Context: f.ForwardedContext(), OutputSchema: f.Request.OutputSchema}
+	out.Context.UserID = f.Pseudonyms.user(out.Context.UserID)
 	if f.Redaction == nil {
 		return out, nil
 	}

@@ -114,6 +114,8 @@ type Forward struct {
 	// Brokering is set for a run that works for another organisation. It has what the executor is
 	// told, and the scopes that it must not get.
 	Brokering run.Brokering
+	// Pseudonyms replace the names of the run's origin in all that is sent. They are nil if it has none.
+	Pseudonyms *Pseudonyms
 	// Prefix is the journal as it was when the run was offered; empty while the run is held.
 	Prefix [][]byte
 
@@ -171,6 +173,9 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 			return err
 		}
 		if f.Brokering, err = brokering(r, st, &f.Assignment); err != nil {
+			return err
+		}
+		if f.Pseudonyms, err = readPseudonyms(r, st, &f.Assignment); err != nil {
 			return err
 		}
 		f.Unsent = f.Phase == run.Offered && f.Attempt == 1 && f.FirstEpoch == l.Epoch

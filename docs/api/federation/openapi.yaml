@@ -3700,6 +3700,7 @@ components:
             seller_tenant_id: {type: string}
             buyer_tenant_id: {type: string}
             customer: {type: boolean, description: An offer has created the buyer.}
+        pseudonymous: {type: boolean, description: "Of a local peering: the seller's suppliers get pseudonyms for the buyer and its people."}
         former_cluster_ids: {type: array, maxItems: 16, items: {type: string}, description: "Those that reattachments have replaced, the latest first."}
         detached: {type: string, description: "Only while the called node sees that the two sides don't accept each other's cluster: why, and the remedy."}
         addresses: {type: array, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress; `tunnel.invalid:1` if it only dials out."}
@@ -4026,6 +4027,7 @@ components:
         share_memory: {type: boolean}
         shared_namespaces: {type: array, items: {type: string}, description: "The namespaces for which `share_memory` was given. The partner's runs share no others."}
         private_memory: {type: boolean, description: "True while the partner's runs may use private memory without the grant's memory scopes. False once one of those was removed from the grant."}
+        pseudonymous: {type: boolean, description: "The seller's suppliers get pseudonyms for the buyer and its people."}
         follow_retention: {type: boolean, description: A customer's runs of the agent expire no later than the seller's copies.}
         stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
         fixed_schema: {type: boolean, description: Answers must also fit the agent's own output_schema.}
@@ -4063,6 +4065,7 @@ components:
             max_run_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Is set in the grant."}
             share_memory: {type: boolean, default: false, description: "Confirms that the partner's runs may use the namespaces that the agent now shares with other runs. `false` keeps an earlier consent."}
             end_sharing: {type: boolean, default: false, description: "Withdraws the consent that `share_memory` gave."}
+            pseudonymous: {type: boolean, description: "Hides a buyer of this cluster from the seller's suppliers, under all of its offers. Left out, the setting stays; it is true for a new customer."}
             follow_retention: {type: boolean, description: A customer's runs of the agent expire no later than the seller's copies.}
             stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
             fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for."}

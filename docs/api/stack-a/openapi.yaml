@@ -4976,6 +4976,7 @@ paths:
       operationId: pricesGet
       tags: [admin]
       summary: Give the price list that calls are metered by
+      description: A customer gets only the models that it may use. Its default price is zero unless one of those has no price.
       security:
         - bearer: []
         - apiKey: []

@@ -209,6 +209,9 @@ func offerRows(t *cli.Table, o *client.Offer) {
 	if o.Stream {
 		t.Row("stream", "yes: the buyer gets the model's text while it is generated")
 	}
+	if o.Pseudonymous {
+		t.Row("pseudonymous", "yes: your suppliers don't see who the buyer is")
+	}
 	if o.FollowRetention {
 		t.Row("follow retention", "yes: the customer's runs expire no later than your copies")
 	}

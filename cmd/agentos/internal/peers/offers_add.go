@@ -26,6 +26,7 @@ type offerFlags struct {
 	perRun, perIn, perOut, limit string
 	listed, fixedSchema, stream  bool
 	subcontracts, repeatable     bool
+	pseudonymous                 bool
 	followRetention              bool
 	budget                       budgetFlags
 }
@@ -75,6 +76,9 @@ organisation's name, --to offers to an existing tenant of this cluster.`,
 				if f.stream && !o.Stream {
 					return errIgnored("--stream")
 				}
+				if f.pseudonymous && !o.Pseudonymous {
+					return errIgnored("--pseudonymous")
+				}
 				if f.offer.PartnerTenantID == "" {
 					a.Say("warning: only the tenant %s of %s sees this offer; if the buyer's tenant has another id, "+
 						"use --to %[2]s/TENANT", cli.Escape(o.PartnerTenantID), cli.Escape(f.offer.Organization))
@@ -101,6 +105,8 @@ func (f *offerFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.offer.CustomerID, "to-customer", "", "the customer's tenant id; a new customer is created with a key")
 	flags.StringVar(&f.keyOut, "key-out", "", "write a new customer's key to this file instead of printing it")
 	flags.BoolVar(&f.stream, "stream", false, "send the model's text while it is generated, also what it writes before a tool call")
+	flags.BoolVar(&f.pseudonymous, "pseudonymous", false,
+		"hide the ids of a customer and its users from your suppliers; the default for new customers")
 	flags.StringVar(&f.to, "to", "", "the partner, ORGANISATION/TENANT; without /TENANT, its tenant with the same id as yours")
 	flags.StringVar(&f.offer.ToolID, "tool", "", "offer this tool: each run calls it once, without a model")
 	flags.StringVar(&f.offer.ModelRef, "model", "", "offer this model or tier: text in, text out")
@@ -144,6 +150,9 @@ func (f *offerFlags) complete(a *cli.App, cmd *cobra.Command, args []string) err
 	}
 	if cmd.Flags().Changed("stream") {
 		o.Stream = &f.stream
+	}
+	if cmd.Flags().Changed("pseudonymous") {
+		o.Pseudonymous = &f.pseudonymous
 	}
 	if cmd.Flags().Changed("follow-retention") {
 		o.FollowRetention = &f.followRetention

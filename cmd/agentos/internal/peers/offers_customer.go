@@ -47,7 +47,12 @@ func (f *offerFlags) putForCustomer(ctx context.Context, a *cli.App, c *cli.Conn
 		Customer *client.CustomerAccess `json:"customer"`
 	}{o, access}
 	limits := offerLimits(ctx, a, c, o)
-	return errors.Join(unsaved, a.PrintResult(result, func(t *cli.Table) {
+
+	var ignored error // a new key must be printed all the same
+	if f.pseudonymous && !o.Pseudonymous {
+		ignored = errIgnored("--pseudonymous")
+	}
+	return errors.Join(unsaved, ignored, a.PrintResult(result, func(t *cli.Table) {
 		offerRows(t, o)
 		limitRows(t, limits)
 		t.Row("key", cmp.Or(shown, "unchanged"))
