@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/netscope"
@@ -112,7 +113,7 @@ func (c *call) listPeerings() error {
 
 func (c *call) getPeering() error {
 	return getOne(c, "peering", "peering_id", func(ctx context.Context, r storage.Read, _, peeringID string) (*registry.Peering, uint64, error) {
-		p, index, err := c.s.o.Peerings.Get(ctx, r, peeringID)
+		p, index, err := c.findPeering(ctx, r, peeringID)
 		if err == nil {
 			c.edition(p.UpdatedAt)
 		}
@@ -120,8 +121,41 @@ func (c *call) getPeering() error {
 	})
 }
 
-// peeringID returns the id of the peering that the path names, by its id or by the other
-// organisation's name. The read is linearizable, so that a change never goes to a former peering.
+// findPeering reads a peering by its id, by the other organisation's name, or else by the id of a
+// buying tenant of this cluster. If that buys from several tenants, the call must act for one of them.
+func (c *call) findPeering(ctx context.Context, read storage.Read, name string) (*registry.Peering, uint64, error) {
+	p, index, unknown := c.s.o.Peerings.Get(ctx, read, name)
+	if !fault.Is(unknown, fault.NotFound) {
+		return p, index, unknown
+	}
+
+	var purchases []registry.Peering
+	err := storage.Find(ctx, c.s.o.Store, read, func(r storage.Snapshot) (err error) {
+		purchases, err = registry.LocalPeeringsOf(r, name)
+		return err
+	})
+	if err != nil {
+		return nil, index, err
+	}
+
+	purchases = slices.DeleteFunc(purchases, func(p registry.Peering) bool { return p.Local.BuyerID != name })
+	var sellerIDs []string
+	for _, p := range purchases {
+		if len(purchases) == 1 || p.Local.SellerID == c.r.Header.Get("X-Tenant-Id") {
+			return c.s.o.Peerings.Get(ctx, read, p.ID)
+		}
+		sellerIDs = append(sellerIDs, p.Local.SellerID)
+	}
+
+	if len(sellerIDs) == 0 {
+		return nil, index, unknown
+	}
+	return nil, index, fault.New(fault.Conflict,
+		"The tenant %s buys from %s; X-Tenant-Id (--tenant) must name the seller.", name, fault.Enumerate(sellerIDs))
+}
+
+// peeringID returns the id of the peering that the path names; see findPeering.
+// The read is linearizable, so that a change never goes to a former peering.
 func (c *call) peeringID() (string, error) {
 	name, err := c.ident("peering_id")
 	if err == nil {
@@ -130,7 +164,10 @@ func (c *call) peeringID() (string, error) {
 	if err != nil || registry.IsPeeringID(name) {
 		return name, err
 	}
-	p, _, err := c.s.o.Peerings.Get(c.ctx(), storage.Read{Consistency: storage.Linearizable}, name)
+	p, _, err := c.findPeering(c.ctx(), storage.Read{Consistency: storage.Linearizable}, name)
+	if err == nil {
+		err = c.refuseLocal(p.ID)
+	}
 	if err != nil {
 		return "", err
 	}

@@ -61,6 +61,8 @@ type Offer struct {
 	// PrivateMemory is true while the partner's runs may use private memory without the grant's memory
 	// scopes, and false once one of those was removed. With nil, the grant alone decides.
 	PrivateMemory *bool `json:"private_memory,omitempty"`
+	// BoundPartner is the value of an argument that is bound to partner, in the buyer's runs.
+	BoundPartner string `json:"bound_partner,omitempty"`
 	// Pseudonymous is that of the offer's peering.
 	Pseudonymous bool `json:"pseudonymous,omitempty"`
 }

@@ -46,12 +46,15 @@ func ErrUnknown() error {
 	return fault.New(fault.Forbidden, "Cannot call the tool: failed to determine who started the run.")
 }
 
+// PartnerValue returns the value of the source Partner for the runs of a partner's tenant.
+func PartnerValue(trustDomain, tenantID string) string { return trustDomain + "/" + tenantID }
+
 // value returns the value of a source, or fault.Forbidden if the run has none. c may be nil.
 func (c *Caller) value(source string) (string, error) {
 	if c == nil {
 		return "", ErrUnknown()
 	}
-	partner := c.TrustDomain + "/" + c.TenantID
+	partner := PartnerValue(c.TrustDomain, c.TenantID)
 	switch own := c.TrustDomain == ""; {
 	case source == UserID && c.UserID == "":
 		return "", fault.New(fault.Forbidden, "Cannot call the tool: the run must set context.user_id.")

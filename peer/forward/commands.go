@@ -137,7 +137,7 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (inbound.Result, erro
 	in.Budget, in.MaxRunCostUSD = grant.Budget(), grant.MaxRunCost()
 	in.Withheld = grant.Withholds()
 	in.Pseudonymous = p.Pseudonymous
-	if err = applyOffer(tx, &grant, in); err == nil {
+	if err = applyOffer(tx, &p, &grant, in); err == nil {
 		err = c.checkLedger(tx, in)
 	}
 	if fault.Is(err, fault.Internal) {

@@ -2,6 +2,7 @@ package forward
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
@@ -21,7 +22,7 @@ const (
 
 // applyOffer replaces the terms that the origin has accepted by those of the agent's offer, or
 // returns the reason to refuse the run. An error of the store is fault.Internal.
-func applyOffer(tx storage.Tx, grant *registry.Grant, in *inbound.Inbound) error {
+func applyOffer(tx storage.Tx, p *registry.Peering, grant *registry.Grant, in *inbound.Inbound) error {
 	agentID, accepted := in.Create.AgentID, in.Terms
 	offer, err := registry.GetOffer(tx, in.Origin.PeeringID, grant, agentID)
 	if len(grant.Rights(in.AddedScopes)) < len(in.AddedScopes) { // they are an offer's, which may have just been deleted
@@ -50,15 +51,22 @@ func applyOffer(tx storage.Tx, grant *registry.Grant, in *inbound.Inbound) error
 	if err != nil {
 		return err
 	}
+
+	how := fmt.Sprintf("with 'agentos offers use %s/%s'", cluster.Organization, agentID)
+	if p.Local.Customer { // it has no command line
+		how = fmt.Sprintf("with POST /v1/federation/catalog/%s/%s:use, or on the console's page /console/catalog",
+			cluster.Organization, agentID)
+	}
+
 	// Released origins pass on only the message, so it has the reason too.
-	const remedy = " Nothing was charged; accept the price with 'agentos offers use %s/%s'."
+	const remedy = " Nothing was charged; accept the price %s."
 	if accepted == nil {
 		return fault.New(fault.Conflict, "Cannot start the run: the agent costs %s, and you have not accepted this price "+
 			"(terms_not_accepted)."+remedy,
-			terms.Price(), cluster.Organization, agentID).With("reason", termsNotAccepted)
+			terms.Price(), how).With("reason", termsNotAccepted)
 	}
 	return fault.New(fault.Conflict, "Cannot start the run: the agent now costs %s, but you accepted %s (price_changed)."+remedy,
-		terms.Price(), accepted.Price(), cluster.Organization, agentID).With("reason", priceChanged)
+		terms.Price(), accepted.Price(), how).With("reason", priceChanged)
 }
 
 // checkResale keeps a run from the offers that the hosting tenant uses, unless the grant names its

@@ -170,6 +170,9 @@ func (c *Commands) routeCustomer(tx storage.Tx, by tenancy.By, o *registry.Offer
 	switch accepted := target.TermsAt(tx.Now()); {
 	case done.KeyID != "" && !o.Terms.Priced():
 		done.Warnings = append(done.Warnings, "The new customer "+o.PartnerTenantID+" pays nothing, because the offer has no price.")
+	case done.Created && !o.Terms.Priced():
+		done.Warnings = append(done.Warnings,
+			fmt.Sprintf("For %s, the customer %s pays nothing, because the offer has no price.", a.ID, o.PartnerTenantID))
 	case o.Terms.Exceeds(accepted):
 		done.Warnings = append(done.Warnings, fmt.Sprintf(warning, "are refused", o.Organization, a.ID))
 	case o.Terms.Subcontracts && !accepted.Subcontracts:

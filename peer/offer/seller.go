@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
@@ -157,6 +158,8 @@ type Listed struct {
 	registry.Offer
 	// Granted is false while the peering's grants don't let the partner run the agent.
 	Granted bool `json:"granted"`
+	// BoundPartner is the value of an argument that is bound to partner, in the buyer's runs.
+	BoundPartner string `json:"bound_partner,omitempty"`
 	// Pseudonymous is that of the offer's peering.
 	Pseudonymous bool `json:"pseudonymous,omitempty"`
 }
@@ -165,6 +168,9 @@ type Listed struct {
 func listed(o registry.Offer, p *registry.Peering, now time.Time) Listed {
 	l := Listed{Offer: o, Granted: o.GrantedBy(p), Pseudonymous: p.Pseudonymous}
 	l.Conditions = o.At(now)
+	if p.TrustDomain != "" {
+		l.BoundPartner = caller.PartnerValue(p.TrustDomain, o.PartnerTenantID)
+	}
 	if g, _ := p.Export(o.PartnerTenantID); g.LocalTenantID == o.TenantID && g.Withholds() {
 		l.Journal = registry.JournalWithheld
 	}

@@ -4027,6 +4027,7 @@ components:
         share_memory: {type: boolean}
         shared_namespaces: {type: array, items: {type: string}, description: "The namespaces for which `share_memory` was given. The partner's runs share no others."}
         private_memory: {type: boolean, description: "True while the partner's runs may use private memory without the grant's memory scopes. False once one of those was removed from the grant."}
+        bound_partner: {type: string, description: "The value of an argument that is bound to `partner`, in the buyer's runs."}
         pseudonymous: {type: boolean, description: "The seller's suppliers get pseudonyms for the buyer and its people."}
         follow_retention: {type: boolean, description: A customer's runs of the agent expire no later than the seller's copies.}
         stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}

@@ -11,10 +11,11 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 )
 
 // grantArgument says how commands name a grant: by the peer, and by its tenant.
-const grantArgument = "one grant, as ORGANISATION/TENANT"
+const grantArgument = "one grant, as ORGANISATION/TENANT or a customer's id"
 
 // peerGrant is a grant with the peering that it belongs to.
 type peerGrant struct {
@@ -30,7 +31,8 @@ func grantsCommand(a *cli.App) *cobra.Command {
 		&cobra.Command{
 			Use: "grants", Short: "Manage what the tenants of peers may do here",
 			Long: `A grant lets a peer's tenant, named ORGANISATION/TENANT, act as one of yours. "agentos offers put" creates
-the grant that an offer needs. "agentos peerings exports" replaces all grants of a peer at once.`,
+the grant that an offer needs. "agentos peerings exports" replaces all grants of a peer at once.
+A customer's grant is named by the customer's id, or by prg_local/ID.`,
 			Example: "  agentos grants list\n  agentos grants put globex/tnt_sales --tenant tnt_partner --agents agt_quote",
 		},
 		grantsListCommand(a), grantsPutCommand(a),
@@ -62,17 +64,61 @@ func grantCommand(
 ) *cobra.Command {
 	cmd.Args = cli.ExactArgs(1, grantArgument)
 	cmd.RunE = a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
-		peer, theirs, _ := strings.Cut(args[0], "/")
-		if peer == "" || theirs == "" || strings.Contains(theirs, "=") {
-			return cli.UsageError("%s requires %s, not %q", cmd.CommandPath(), grantArgument, args[0])
-		}
-		p, err := c.GetPeering(cmd.Context(), peer)
+		p, theirs, err := findGrant(a, cmd, c, args[0])
 		if err != nil {
 			return err
 		}
 		return do(cmd.Context(), c, p, theirs)
 	})
 	return cmd
+}
+
+// findGrant returns the peering and the buying tenant that a command's argument names.
+func findGrant(a *cli.App, cmd *cobra.Command, c *cli.Conn, name string) (p *client.Peering, theirs string, err error) {
+	ctx := cmd.Context()
+	malformed := cli.UsageError("%s requires %s, not %q", cmd.CommandPath(), grantArgument, name)
+
+	if id.Valid(name) {
+		p, err = localPeering(ctx, a, c, name)
+		if fault.Is(err, fault.NotFound) {
+			err = malformed
+		}
+		return p, name, err
+	}
+
+	peer, theirs, _ := strings.Cut(name, "/")
+	if peer == "" || theirs == "" || strings.Contains(theirs, "=") {
+		return nil, "", malformed
+	}
+
+	p, unknown := c.GetPeering(ctx, peer)
+	if !fault.Is(unknown, fault.NotFound) {
+		return p, theirs, unknown
+	}
+
+	p, err = localPeering(ctx, a, c, theirs)
+	ownOrganization := err == nil && p.Organization == peer
+	if peer == id.LocalPeerings || ownOrganization {
+		return p, theirs, err
+	}
+	return nil, "", unknown
+}
+
+// localPeering returns the peering in which a tenant of this cluster buys. --tenant is the seller.
+func localPeering(ctx context.Context, a *cli.App, c *cli.Conn, buyerID string) (*client.Peering, error) {
+	name := buyerID
+	if a.Tenant != "" {
+		name = id.OfLocalPeering(a.Tenant, buyerID)
+	}
+
+	p, err := c.GetPeering(ctx, name)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return nil, err
+	}
+	if err != nil || p.Local == nil || p.Local.BuyerID != buyerID { // a peer may have the same name
+		return nil, fault.New(fault.NotFound, "There is no grant for the tenant %q; check its id, and name its seller with --tenant.", buyerID)
+	}
+	return p, nil
 }
 
 func showGrant(ctx context.Context, a *cli.App, c *cli.Conn, p *client.Peering, theirs string) error {

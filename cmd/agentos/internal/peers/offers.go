@@ -203,6 +203,9 @@ func offerRows(t *cli.Table, o *client.Offer) {
 	} else {
 		t.Row("shared memory", cmp.Or(strings.Join(o.SharedNamespaces, ", "), "none"))
 	}
+	if o.BoundPartner != "" {
+		t.Row("bound partner", o.BoundPartner)
+	}
 	if o.FixedSchema {
 		t.Row("fixed schema", "yes: answers must also match the agent's output schema")
 	}

@@ -265,8 +265,9 @@ func editOffer(q *ui.Request) error {
 // accessView is the view of access.html.
 type accessView struct {
 	*client.CustomerAccess
-	AgentID  string
-	Warnings []string
+	AgentID      string
+	BoundPartner string
+	Warnings     []string
 }
 
 func saveOffer(q *ui.Request, r client.NewOffer, customerName string) (err error) {
@@ -296,5 +297,5 @@ func saveOffer(q *ui.Request, r client.NewOffer, customerName string) (err error
 			notes = append(notes, "The name was not saved: "+fault.Of(err).Message)
 		}
 	}
-	return q.Show(ui.Page{Template: "access.html", Title: "Customer added", View: accessView{access, o.AgentID, notes}})
+	return q.Show(ui.Page{Template: "access.html", Title: "Customer added", View: accessView{access, o.AgentID, o.BoundPartner, notes}})
 }
