@@ -71,6 +71,9 @@ var lifecycleBugs = []struct {
 	{"a broker's customers share a memory", "party it is meant for", "forwarding,notes", []edit{{
 		"agent/tool/kv.go", `if u.FirstOrigin != "" {`, `if false {`,
 	}}},
+	{"an answer names its customer", "never reaches a supplier", "pseudonyms", []edit{
+		{"peer/forward/outcome.go", "it.Pseudonyms.Principal(o.By)", "o.By"},
+	}},
 	{"consent to share memory covers any namespace", "party it is meant for", "forwarding,offers,documents", []edit{{
 		"agent/loop/plan.go", `slices.Contains(w.work.SharedNamespaces, tool.SharedNamespace(a, t))`,
 		`len(w.work.SharedNamespaces) > 0`,

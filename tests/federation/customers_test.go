@@ -90,6 +90,7 @@ func TestCustomers(t *testing.T) {
 	for name, check := range map[string]func(*storefront, *testing.T){
 		"one command": (*storefront).oneCommand, "bad input": (*storefront).badInput, "privacy": (*storefront).privacy,
 		"limits": (*storefront).limits, "departments": (*storefront).departments, "deletion": (*storefront).deletion,
+		"ids":    (*storefront).customerIDs,
 		"resale": func(s *storefront, t *testing.T) { s.resale(t, m) },
 	} {
 		t.Run(name, func(t *testing.T) {

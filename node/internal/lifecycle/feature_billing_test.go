@@ -152,6 +152,9 @@ func expectedFee(w *world, r *modelRun, done work, model modelWork) (owed, waive
 	case failed && done.calm && (sold == serverFailed || model.exact && model.lastFailed && !done.byLimit):
 		w.tally["lines of failed sellers"]++
 		return false, true
+	case failed && done.calm && sold == refusedCall:
+		w.tally["lines of refused calls"]++
+		return false, true
 	case failed && done.calm && sold == rejectedInput:
 		w.tally["lines of rejected inputs"]++
 		return true, false

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -18,8 +19,8 @@ var _ = register(feature{
 	name:       "seller_failures",
 	needs:      []string{"forwarding", "offers"},
 	counters:   []string{"lines of failed sellers", "lines of rejected inputs"},
-	setup:      sellTools,
-	actions:    []action{{10, buySoldTool}, {4, buyBrokenAnswer}},
+	setup:      func(d *draw) step { return sellTools(d, soldTools()) },
+	actions:    []action{{10, func(d *draw) step { return buySoldTool(d, soldTools()) }}, {4, buyBrokenAnswer}},
 	onReceived: logSoldCall,
 })
 
@@ -37,21 +38,25 @@ func soldTools() []soldTool {
 		{"slow", "a2a", fmt.Sprintf(outside, "X-Lives")},
 	}
 	for _, status := range []int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusInternalServerError} {
-		tools = append(tools, soldTool{fmt.Sprint("status", status), "http", fmt.Sprintf(`{"url":%q}`, endpoint("/sold", status, 0))})
+		tools = append(tools, respondingWith(status))
 	}
 	return tools
 }
 
+func respondingWith(status int) soldTool {
+	return soldTool{fmt.Sprint("status", status), "http", fmt.Sprintf(`{"url":%q}`, endpoint("/sold", status, 0))}
+}
+
 func (t soldTool) agentID() string { return "agt_" + t.name }
 
-func sellTools(d *draw) step {
+func sellTools(d *draw, tools []soldTool) step {
 	if !sells(d) {
 		return newStep(func(*world) {}, "no tool is sold")
 	}
 	return newStep(func(w *world) {
 		buyer, seller := w.orgs[0], w.orgs[1]
 		terms := &client.Terms{PerRunUSD: offeredFee, CapUSD: offeredFee}
-		for _, t := range soldTools() {
+		for _, t := range tools {
 			_, err := seller.admin.PutTool(w.ctx(), "tool."+t.name, client.Tool{Kind: t.kind, Config: json.RawMessage(t.config)})
 			w.must(err)
 			_, err = seller.operator.AddOffer(w.ctx(), client.NewOffer{
@@ -81,11 +86,11 @@ func newPlainPurchase(d *draw, text string) *request {
 	return r
 }
 
-func buySoldTool(d *draw) step {
+func buySoldTool(d *draw, tools []soldTool) step {
 	if !sells(d) {
 		return instead(passTime(d))
 	}
-	t, r := oneOf(d, soldTools()...), newPlainPurchase(d, "work for ever")
+	t, r := oneOf(d, tools...), newPlainPurchase(d, "work for ever")
 	return newStep(func(w *world) {
 		if u, ok := w.user(0, 0); ok {
 			run, err := u.client.CreateRun(w.ctx(), t.agentID(), r.create)
@@ -113,6 +118,8 @@ func logSoldCall(w *world, r received) {
 	switch status, _ := strconv.Atoi(r.url.Query().Get("status")); {
 	case r.url.Path == "/sold" && status == http.StatusBadRequest:
 		v = rejectedInput
+	case r.url.Path == "/sold" && slices.Contains(refusalStatuses, status):
+		v = refusedCall
 	case r.url.Path == "/sold":
 		v = serverFailed
 	case r.header.Get(diesHeader) != "":

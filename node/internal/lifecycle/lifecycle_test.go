@@ -55,6 +55,7 @@ var pinnedCases = []struct {
 	{"limits,approvals,webhooks", 15},
 	{"limits,webhooks", 1},
 	{"members,forwarding,children,questions,retention", 1},
+	{"pseudonyms", 1},
 	{"reservations", 1},
 }
 

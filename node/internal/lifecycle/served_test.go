@@ -56,6 +56,7 @@ const (
 	notReceived verdict = iota
 	atWork              // or done
 	rejectedInput
+	refusedCall // for a reason of the seller
 	serverFailed
 	died // after it has taken a task
 )

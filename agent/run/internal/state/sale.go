@@ -151,6 +151,9 @@ func (st *State) textRule(r storage.Reader) (bill.TextRule, error) {
 
 	if st.Remote.ToPeer() { // the supplier has written the journal
 		f, err := ReadForwarding(r, st.Keys)
+		if Unreadable(err) { // a damaged run must still end
+			return bill.StreamedText, nil
+		}
 		if err != nil || !f.Target().RefinedFees {
 			return bill.AnyOutput, err
 		}
