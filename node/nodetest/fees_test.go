@@ -54,8 +54,7 @@ func newFailingShop(t *testing.T, configure ...func(*node.Options)) (*shop, *mcp
 	const looping = `"model_ref":"openai/gpt-4o","tool_ids":["tool.echo"],"run_defaults":{"max_steps":2}`
 	s.put(t, "agt_loops", looping)
 
-	result(s.CreateTenant(t.Context(), client.TenantCreate{ID: "tnt_lab"}))(t)
-	lab := trader{s.node.Client().With(client.Call{TenantID: "tnt_lab"}), s.organization, "tnt_lab"}
+	lab := s.addDepartment(t, "tnt_lab")
 	for agentID, stream := range map[string]bool{"agt_streamed": true, "agt_withheld": false} {
 		lab.put(t, agentID, looping)
 		s.put(t, agentID, "")

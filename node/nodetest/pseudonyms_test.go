@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // sellTo puts an offer to a new customer.
@@ -30,6 +31,18 @@ func (s *shop) addAdmin(t *testing.T, tenantID, principalID string) trader {
 	t.Helper()
 	create := client.KeyCreate{PrincipalID: principalID, PrincipalType: "user", Roles: []string{"tenant_admin"}}
 	return s.withKey(t, tenantID, result(s.IssueKey(t.Context(), tenantID, create))(t).Secret)
+}
+
+// addDepartment creates a tenant, and returns an operator who acts for it.
+func (s *shop) addDepartment(t *testing.T, tenantID string) trader {
+	t.Helper()
+	result(s.CreateTenant(t.Context(), client.TenantCreate{ID: tenantID}))(t)
+	liftRateLimits(t, s.node.Client(), tenantID)
+
+	operator := client.KeyCreate{PrincipalID: "svc_operator", PrincipalType: "service", Roles: []string{"platform_admin"}}
+	department := s.withKey(t, tenantID, result(s.IssueKey(t.Context(), tenant, operator))(t).Secret)
+	department.Client = department.With(client.Call{TenantID: tenantID})
+	return department
 }
 
 // wantStored checks whether the export of a tenant contains a text.
@@ -73,9 +86,8 @@ func TestPseudonyms(t *testing.T) {
 	pair(t, globex.Node(0), initech.Node(0))
 
 	s := &shop{trader: traderAt(t, globex, "globex", tenant), node: globex.Node(0)}
-	result(s.CreateTenant(t.Context(), client.TenantCreate{ID: "tnt_lab"}))(t)
 	remote := traderAt(t, initech, "initech", tenant)
-	local := traderAt(t, globex, "globex", "tnt_lab")
+	local := s.addDepartment(t, "tnt_lab")
 
 	const notebook = `"tool_ids":["tool.kv.get","tool.kv.put","tool.ask"],"memory_owner":"user"`
 	for name, supplier := range map[string]trader{"remote": remote, "local": local} {
@@ -110,7 +122,25 @@ func (s *shop) hidesCustomer(t *testing.T, supplier trader, agentID string) {
 	smith.wantNote(t, agentID, "bob", false)
 	jones.wantNote(t, agentID, ann, false)
 
-	asking := result(smith.CreateRun(t.Context(), agentID, fromUser(ann, `/call tool.ask {"question":"Which?"}`)))(t)
+	if form.Long() || strings.Contains(agentID, "passed") { // a child's question takes two seconds to appear
+		s.answersAsColleague(t, smith, agentID)
+		supplier.wantStored(t, `"by":"pseudonym-`, true)
+		s.wantStored(t, `"by":"usr_smith@`+smith.tenantID+".local-tenant@", true)
+	}
+
+	supplier.wantStored(t, "smith", false)
+	supplier.wantStored(t, id.OfLocalPeering(tenant, smith.tenantID), false)
+	s.wantStored(t, "pseudonym_key", false)
+
+	peering := result(s.Do(t.Context(), client.Request{Method: "GET", Path: "/v1/federation/peerings/" + smith.tenantID}))(t)
+	if bytes.Contains(peering.Body, []byte("pseudonym_key")) {
+		t.Errorf("got %s, want no key", peering.Body)
+	}
+}
+
+// answersAsColleague has a run ask a question, and another principal of the customer answer it.
+func (s *shop) answersAsColleague(t *testing.T, smith trader, agentID string) {
+	asking := result(smith.CreateRun(t.Context(), agentID, fromUser("ann", `/call tool.ask {"question":"Which?"}`)))(t)
 	var callID string
 	awaitRun(t, smith.Client, asking.ID, func(r *client.Run) bool {
 		for i := 0; r.Waiting != nil && i < len(r.Waiting.Calls); i++ {
@@ -123,11 +153,6 @@ func (s *shop) hidesCustomer(t *testing.T, supplier trader, agentID string) {
 	colleague := s.addAdmin(t, smith.tenantID, "usr_smith")
 	result(colleague.ResolveCall(t.Context(), asking.ID, callID, client.Resolve{Output: json.RawMessage(`"red"`)}))(t)
 	smith.wantCompleted(t, asking.ID)
-
-	supplier.wantStored(t, `"by":"pseudonym-`, true)
-	supplier.wantStored(t, "smith", false)
-	supplier.wantStored(t, id.OfLocalPeering(tenant, smith.tenantID), false)
-	s.wantStored(t, `"by":"usr_smith@`+smith.tenantID+".local-tenant@", true)
 }
 
 func (s *shop) optsIn(t *testing.T, supplier trader, agentID string) {

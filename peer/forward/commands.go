@@ -136,7 +136,9 @@ func (c *Commands) evalAccept(tx storage.Tx, a acceptArgs) (inbound.Result, erro
 	in.MayApprove = slices.Contains(grant.Scopes, tenancy.CallsApprove)
 	in.Budget, in.MaxRunCostUSD = grant.Budget(), grant.MaxRunCost()
 	in.Withheld = grant.Withholds()
-	in.Pseudonymous = p.Pseudonymous
+	if p.Pseudonymous {
+		in.PseudonymKey = p.PseudonymKey
+	}
 	if err = applyOffer(tx, &p, &grant, in); err == nil {
 		err = c.checkLedger(tx, in)
 	}

@@ -40,6 +40,8 @@ type addArgs struct {
 	Agent *agent.Agent `json:"agent,omitempty"`
 	// Key is for a customer that doesn't exist yet.
 	Key *tenancy.CustomerKey `json:"key,omitempty"`
+	// PseudonymKey is for a local peering that needs its first key.
+	PseudonymKey string `json:"pseudonym_key,omitempty"`
 }
 
 // Added is the result of Seller.Add.

@@ -84,7 +84,7 @@ func (a *addArgs) peering(tx storage.Tx, done *Added) (none registry.Peering, er
 	if err != nil {
 		return none, err
 	}
-	return registry.EnsureLocalPeering(tx, a.By, parties)
+	return registry.EnsureLocalPeering(tx, a.By, parties, a.PseudonymKey)
 }
 
 // checkBuyer checks that an existing tenant can get the offer, and reports whether it is a customer.
@@ -120,11 +120,11 @@ func (a *addArgs) setPseudonymous(tx storage.Tx, p *registry.Peering, o *registr
 	case choice != nil && *choice && !p.IsLocal():
 		return fault.Invalid("offer.pseudonymous", "offer.pseudonymous must be omitted for a buyer in another cluster.")
 	case choice != nil:
-		return p.SetPseudonymous(tx, a.By, *choice)
+		return p.SetPseudonymous(tx, a.By, *choice, a.PseudonymKey)
 	case p.Local.Customer && !p.Pseudonymous && o.Terms.Subcontracts:
 		done.Warnings = append(done.Warnings, fmt.Sprintf(
-			"Your suppliers see the id of the customer %s. To hide it, set pseudonymous (--pseudonymous); its users then "+
-				"start with empty memory at the suppliers.", p.Local.BuyerID))
+			"Your suppliers see the id of the customer %s. To hide it, set pseudonymous (--pseudonymous); it then "+
+				"starts with empty memory at the suppliers.", p.Local.BuyerID))
 	}
 	return nil
 }

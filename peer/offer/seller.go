@@ -3,6 +3,7 @@ package offer
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
@@ -197,7 +198,7 @@ func (s *Seller) Add(ctx context.Context, by tenancy.Actor, req Request) (*Added
 	if err := req.newestFeature().Check(ctx, s.store, storage.Read{}); err != nil {
 		return nil, 0, err
 	}
-	args := addArgs{By: by.ForPlatform(), Request: req}
+	args := addArgs{By: by.ForPlatform(), Request: req, PseudonymKey: rand.Text()}
 	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
 		if _, err := tenancy.GetTenant(r, req.TenantID); fault.Is(err, fault.NotFound) {
 			return fault.New(fault.NotFound, "There is no tenant %s.", req.TenantID).With("field", "offer.tenant_id")

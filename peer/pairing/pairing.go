@@ -155,6 +155,7 @@ func (s *Service) Self() (trust.Party, error) {
 // withoutBundle returns a peering as operators see it: without the CA certificate, which is identified by its fingerprint.
 func withoutBundle(p registry.Peering) *registry.Peering {
 	p.Bundle = nil
+	p.PseudonymKey = "" // a secret
 	return &p
 }
 

@@ -63,7 +63,7 @@ func LocalSellers(r storage.Reader, buyerID string) (sellerIDs []string, err err
 
 // EnsureLocalPeering returns the peering of two tenants, which it creates if necessary. It must be
 // part of a command. The peering keeps its cluster id through a restore, which rewinds both sides alike.
-func EnsureLocalPeering(tx storage.Tx, by tenancy.By, parties LocalParties) (Peering, error) {
+func EnsureLocalPeering(tx storage.Tx, by tenancy.By, parties LocalParties, pseudonymKey string) (Peering, error) {
 	peeringID := id.OfLocalPeering(parties.SellerID, parties.BuyerID)
 	p, err := GetPeering(tx, peeringID)
 	if err == nil && p.IsLocal() || err != nil && !fault.Is(err, fault.NotFound) {
@@ -82,8 +82,12 @@ func EnsureLocalPeering(tx storage.Tx, by tenancy.By, parties LocalParties) (Pee
 		ID: peeringID, Local: parties, Organization: c.Organization, TrustDomain: domain, ClusterID: c.ID,
 		State: PeeringActive, Fingerprints: Fingerprints{Ours: ours, Theirs: ours},
 		Exports: []Grant{}, Addresses: []string{}, CreatedAt: tx.Now(),
-		Pseudonymous: parties.Customer && feature.Pseudonyms.Enabled(tx),
 	}
+	if parties.Customer && feature.Pseudonyms.Enabled(tx) {
+		p.Pseudonymous = true
+		p.PseudonymKey = pseudonymKey
+	}
+
 	err = putPeering(tx, &p, by, "peering.local", map[string]any{
 		"seller_tenant_id": parties.SellerID, "buyer_tenant_id": parties.BuyerID,
 	})
@@ -91,7 +95,8 @@ func EnsureLocalPeering(tx storage.Tx, by tenancy.By, parties LocalParties) (Pee
 }
 
 // SetPseudonymous stores p.Pseudonymous for the runs that arrive from now on. It must be part of a command.
-func (p *Peering) SetPseudonymous(tx storage.Tx, by tenancy.By, on bool) error {
+// newKey is for a peering that has no PseudonymKey yet.
+func (p *Peering) SetPseudonymous(tx storage.Tx, by tenancy.By, on bool, newKey string) error {
 	if p.Pseudonymous == on {
 		return nil
 	}
@@ -100,6 +105,7 @@ func (p *Peering) SetPseudonymous(tx storage.Tx, by tenancy.By, on bool) error {
 	}
 
 	p.Pseudonymous = on
+	p.PseudonymKey = cmp.Or(p.PseudonymKey, newKey)
 	return putPeering(tx, p, by, "peering.local", map[string]any{
 		"seller_tenant_id": p.Local.SellerID, "buyer_tenant_id": p.Local.BuyerID, "pseudonymous": on,
 	})

@@ -58,6 +58,8 @@ type Peering struct {
 	Local LocalParties `json:"local,omitzero"`
 	// Pseudonymous says that the seller's suppliers get pseudonyms for the buyer of a local peering.
 	Pseudonymous bool `json:"pseudonymous,omitempty"`
+	// PseudonymKey is the random key of those pseudonyms. Once set, it never changes, and is never shown.
+	PseudonymKey string `json:"pseudonym_key,omitempty"`
 	// Detached is the text of a Detachment. It is not stored: each node sees its own.
 	Detached string `json:"detached,omitempty"`
 	// Budgets has the state of the exports' budgets. It is not stored: see ReadBudgets.

@@ -156,7 +156,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	from.FetchesResults = in.Settlement // which came with the same release
 	from.FixedSchema = in.Offer != nil && in.Offer.FixedSchema
 	from.Stream = in.Offer != nil && in.Offer.Stream
-	from.Pseudonymous = in.Pseudonymous
+	from.PseudonymKey = in.PseudonymKey
 	from.RefinedFees = in.RefinedFees && feature.RefinedFees.Enabled(tx)
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.Save(tx, st.Keys); err != nil {

@@ -104,8 +104,8 @@ type Inbound struct {
 	// PrivateMemory says that the run has an offer, and shares only the namespaces that this names.
 	// It is set before Accept is called.
 	PrivateMemory bool `json:"-"`
-	// Pseudonymous says that suppliers must not learn who the origin is. It is set before Accept is called.
-	Pseudonymous bool `json:"-"`
+	// PseudonymKey is set before Accept is called, if suppliers must not learn who the origin is.
+	PseudonymKey string `json:"-"`
 	// Offer is the run's offer, or nil. It is set before Accept is called.
 	Offer *partner.Offer `json:"-"`
 	// Receipt is set if the origin gets a receipt.

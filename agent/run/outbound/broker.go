@@ -1,6 +1,8 @@
 package outbound
 
 import (
+	"cmp"
+
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
@@ -24,7 +26,9 @@ func brokering(r storage.Reader, st *state.State, a *run.Assignment) (b run.Brok
 	// A grant without an offer denies memory by leaving its scopes out. An offer's grant has only those
 	// that the local agents need.
 	allowed := in.PrivateMemory || a.Auth.Has(tenancy.MemoryRead) && a.Auth.Has(tenancy.MemoryWrite)
+	key := cmp.Or(in.PseudonymKey, pseudonymKey(tenant))
 	return run.Brokering{
+		FirstOrigin:    run.Hash(key, in.Name(), in.FirstOriginName())[:run.FirstOriginLen],
 		FirstOrigin:    FirstOrigin(tenant, in.Name(), in.FirstOriginName()),
 		SeparateMemory: allowed && (len(in.Via) == 0 || in.SeparateMemory),
 		AddedScopes:    in.AddedScopes,

@@ -12,7 +12,6 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy"
 )
 
 const (
@@ -25,7 +24,7 @@ const (
 // nothing.
 type Pseudonyms struct {
 	key string
-	// origin is the customer. It is nil for a run whose root or tenant is gone, and which is being
+	// origin is the customer. It is nil for a run whose root is gone, and which is being
 	// canceled. All names are then replaced by the pseudonym of runID.
 	origin *run.Origin
 	runID  string
@@ -37,25 +36,16 @@ func readPseudonyms(r storage.Reader, st *state.State, a *run.Assignment) (*Pseu
 		return nil, nil
 	}
 
-	orphan := &Pseudonyms{runID: st.RunID}
 	_, in, err := st.InboundRoot(r)
 	switch {
 	case err != nil && !state.Unreadable(err):
 		return nil, err
 	case in == nil:
-		return orphan, nil
-	case !in.Pseudonymous:
+		return &Pseudonyms{runID: st.RunID}, nil
+	case in.PseudonymKey == "":
 		return nil, nil
 	}
-
-	tenant, err := tenancy.GetTenant(r, st.TenantID)
-	if state.Unreadable(err) {
-		return orphan, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return &Pseudonyms{key: pseudonymKey(tenant), origin: &in.Origin}, nil
+	return &Pseudonyms{key: in.PseudonymKey, origin: &in.Origin}, nil
 }
 
 // of returns the pseudonym for a name that includes the customer. The memory of suppliers depends on

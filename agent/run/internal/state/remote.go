@@ -53,9 +53,9 @@ type InboundRecord struct {
 	PrivateMemory bool `json:"private_memory,omitempty"`
 	// Stream says that the origin gets the text of answers as it is generated, even if Withheld is set.
 	Stream bool `json:"stream,omitempty"`
-	// Pseudonymous is that of Inbound. It never changes, because a supplier recognises a repeated
+	// PseudonymKey is that of Inbound. It never changes, because a supplier recognises a repeated
 	// forward by its principal and its context.
-	Pseudonymous bool `json:"pseudonymous,omitempty"`
+	PseudonymKey string `json:"pseudonym_key,omitempty"`
 	// RefinedFees says that the run is billed under that feature.
 	RefinedFees bool `json:"refined_fees,omitempty"`
 	// FixedSchema is that of the run's offer.
