@@ -122,7 +122,7 @@ func (c *call) getPeering() error {
 }
 
 // findPeering reads a peering by its id, by the other organisation's name, or else by the id of a
-// buying tenant of this cluster. If that buys from several tenants, the call must act for one of them.
+// buying tenant of this cluster that has one seller.
 func (c *call) findPeering(ctx context.Context, read storage.Read, name string) (*registry.Peering, uint64, error) {
 	p, index, unknown := c.s.o.Peerings.Get(ctx, read, name)
 	if !fault.Is(unknown, fault.NotFound) {
@@ -139,19 +139,19 @@ func (c *call) findPeering(ctx context.Context, read storage.Read, name string) 
 	}
 
 	purchases = slices.DeleteFunc(purchases, func(p registry.Peering) bool { return p.Local.BuyerID != name })
-	var sellerIDs []string
-	for _, p := range purchases {
-		if len(purchases) == 1 || p.Local.SellerID == c.r.Header.Get("X-Tenant-Id") {
-			return c.s.o.Peerings.Get(ctx, read, p.ID)
-		}
-		sellerIDs = append(sellerIDs, p.Local.SellerID)
+	switch len(purchases) {
+	case 0:
+		return nil, index, unknown
+	case 1:
+		return c.s.o.Peerings.Get(ctx, read, purchases[0].ID)
 	}
 
-	if len(sellerIDs) == 0 {
-		return nil, index, unknown
+	var candidates []string
+	for _, p := range purchases {
+		candidates = append(candidates, p.ID+" (with "+p.Local.SellerID+")")
 	}
 	return nil, index, fault.New(fault.Conflict,
-		"The tenant %s buys from %s; X-Tenant-Id (--tenant) must name the seller.", name, fault.Enumerate(sellerIDs))
+		"The tenant %s buys from several tenants; peering_id must name one of the peerings %s.", name, fault.Enumerate(candidates))
 }
 
 // peeringID returns the id of the peering that the path names; see findPeering.

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
@@ -95,13 +96,18 @@ func (s *shop) sellStreamed(t *testing.T, customerID, agentID, journal string) t
 	})
 }
 
-// A fee is due for released text and for a rejected input. A cluster keeps the former rules until it is finalised.
+// A fee is due for released text and for a rejected input. The long form also checks that a cluster
+// keeps the former rules until it is finalised.
 //
 // Requirements: P8, P11.
 func TestRefinedFees(t *testing.T) {
 	t.Parallel()
 	today, server := newFailingShop(t)
-	former, _ := newFailingShop(t, func(o *node.Options) { o.StoreVersion = int(feature.RefinedFees) - 1 })
+
+	var former *shop
+	if form.Long() {
+		former, _ = newFailingShop(t, func(o *node.Options) { o.StoreVersion = int(feature.RefinedFees) - 1 })
+	}
 
 	var free feeOutcome
 	owed := feeOutcome{owed: 0.25, counted: 0.25}
@@ -130,7 +136,12 @@ func TestRefinedFees(t *testing.T) {
 			req := input(c.text)
 			req.Options = &client.RunOptions{StreamEvents: new(!c.noDeltas)}
 
-			for s, want := range map[*shop]feeOutcome{today: c.want, former: c.formerly} {
+			wanted := map[*shop]feeOutcome{today: c.want}
+			if former != nil {
+				wanted[former] = c.formerly
+			}
+
+			for s, want := range wanted {
 				customer := s.sellStreamed(t, "tnt_"+name, c.agentID, c.journal)
 				r := customer.run(t, c.agentID, req)
 				budget := result(s.GetPeering(t.Context(), customer.tenantID))(t).Budgets[0]

@@ -22,5 +22,5 @@ func (s *storefront) customerIDs(t *testing.T) {
 	s.cli(t, 0, "offers", "put", "--model", "tier:fast", "--tenant", other.ID, "--to-customer", "tnt_named")
 	s.root.Want(t, 409, "GET", "/v1/federation/peerings/tnt_named", nil)
 	s.cli(t, 0, "grants", "put", "tnt_named", "--tenant", other.ID, "--max-runs", "7")
-	wantTexts(t, s.cli(t, 0, "peerings", "get", "tnt_named", "--tenant", s.seller.ID), "max-runs=80")
+	wantTexts(t, s.cli(t, 0, "grants", "get", "tnt_named", "--tenant", s.seller.ID), "max-runs=80")
 }

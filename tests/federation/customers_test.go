@@ -244,9 +244,9 @@ func (s *storefront) limits(t *testing.T) {
 	peering := "/v1/federation/peerings/" + seller.Want(t, 200, "GET", localOffers, nil).Str("offers.0.peering_id")
 	wantTexts(t, bodyAt(t, s.root, peering), `"max_concurrent_runs":2`) // the grant's limit counts child runs
 
-	// The seller's step limit waives the fee only if the customer got no text.
+	// The seller's step limit waives the fee if the customer got no text, streamed or not.
 	endless := strings.Repeat("/call tool.echo {}\n", 16)
-	buys(t, seller.Customer(t, "tnt_reader", `"stream":true`), endless, "step_limit", `"cost_usd":0.25`)
+	buys(t, seller.Customer(t, "tnt_reader", `"stream":true`), endless, "step_limit", `"cost_usd":0}`)
 	buys(t, seller.Customer(t, "tnt_blind"), endless, "step_limit", `"cost_usd":0}`)
 
 	// After a free run, the budget's spending would reveal the seller's cost.

@@ -16,7 +16,7 @@ import (
 // cancels. Nothing that the supplier stores may name the customer, its principal or its user.
 var _ = register(feature{
 	name:     "pseudonyms",
-	counters: []string{"records with pseudonyms"},
+	counters: []string{"events by pseudonyms"},
 	started:  openResale,
 	actions:  []action{{4, buyResoldRun}},
 	windDown: awaitResale,
@@ -81,7 +81,7 @@ func buyResoldRun(d *draw) step {
 			return
 		}
 
-		w.pass(time.Second)
+		w.pass(3 * time.Second) // by then, the child's question has reached the customer
 		w.prepared()
 		if how == "cancels" {
 			_, err = c.CancelRun(w.ctx(), run.ID)
@@ -118,8 +118,8 @@ func checkPseudonyms(w *world) {
 				}
 			}
 
-			if strings.Contains(record, "pseudonym-") {
-				w.tally["records with pseudonyms"]++
+			if strings.Contains(record, `"by":"pseudonym-`) {
+				w.tally["events by pseudonyms"]++
 			}
 			return true
 		})

@@ -115,7 +115,7 @@ func localPeering(ctx context.Context, a *cli.App, c *cli.Conn, buyerID string) 
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return nil, err
 	}
-	if err != nil || p.Local == nil || p.Local.BuyerID != buyerID { // a peer may have the same name
+	if err != nil || p.Local == nil || p.Local.BuyerTenantID != buyerID { // a peer may have the same name
 		return nil, fault.New(fault.NotFound, "There is no grant for the tenant %q; check its id, and name its seller with --tenant.", buyerID)
 	}
 	return p, nil
