@@ -234,7 +234,7 @@ func (n *Node) openDeleter() {
 	closer := local.Closer{Store: w.store, Commands: w.commands.peerings, Ledgers: w.ledger, EndRuns: w.runs.Retention.EndAll}
 	eraser := erasure.New(erasure.Options{
 		Store: w.store, Commands: w.commands.run.Erasure, Runs: w.runs.Service, Outbound: w.runs.Outbound,
-		Sellers: registry.LocalSellers,
+		Sellers: registry.LocalSellers, PseudonymKey: registry.PseudonymKey,
 	})
 	deleter := tenancy.NewDeleter(tenancy.DeleterOptions{
 		Store:    w.store,

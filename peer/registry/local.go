@@ -111,6 +111,12 @@ func (p *Peering) SetPseudonymous(tx storage.Tx, by tenancy.By, on bool, newKey 
 	})
 }
 
+// PseudonymKey returns the key of two tenants' peering, or "" if that has never been pseudonymous.
+func PseudonymKey(r storage.Reader, sellerID, buyerID string) (string, error) {
+	p, err := GetPeering(r, id.OfLocalPeering(sellerID, buyerID))
+	return p.PseudonymKey, err
+}
+
 func checkLocalRoom(r storage.Reader) error {
 	active := 0
 	err := r.Scan(storage.Prefix(PeeringKeys+id.LocalPeerings+"_"), func(_ string, raw []byte) bool {

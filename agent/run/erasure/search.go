@@ -81,14 +81,20 @@ func (s *Service) scopes(r storage.Reader, buyer tenancy.LocalBuyer, hops int) (
 			return nil, err
 		}
 
-		firstOrigin := outbound.FirstOrigin(seller, buyer.Origin(), buyer.FirstOrigin)
-		suppliers, err := s.scopes(r, tenancy.LocalBuyer{TenantID: sellerID, FirstOrigin: firstOrigin}, hops-1)
+		ownKey, err := s.o.PseudonymKey(r, sellerID, buyer.TenantID)
 		if err != nil {
 			return nil, err
 		}
 
 		all = append(all, scope{sellerID, buyer})
-		all = append(all, suppliers...)
+		for _, key := range slices.Compact([]string{"", ownKey}) { // the buyer may not always have been pseudonymous
+			firstOrigin := outbound.FirstOrigin(seller, key, buyer.Origin(), buyer.FirstOrigin)
+			suppliers, err := s.scopes(r, tenancy.LocalBuyer{TenantID: sellerID, FirstOrigin: firstOrigin}, hops-1)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, suppliers...)
+		}
 	}
 	return all, nil
 }

@@ -31,6 +31,8 @@ type Options struct {
 	Outbound *outbound.Service
 	// Sellers returns the tenants of this cluster that a tenant buys from, or has bought from.
 	Sellers func(r storage.Reader, buyerID string) ([]string, error)
+	// PseudonymKey returns the key with which a seller hides a buyer from its suppliers, or "".
+	PseudonymKey func(r storage.Reader, sellerID, buyerID string) (string, error)
 }
 
 // Service erases the data of deleted tenants. It is not safe for concurrent use.

@@ -26,17 +26,16 @@ func brokering(r storage.Reader, st *state.State, a *run.Assignment) (b run.Brok
 	// A grant without an offer denies memory by leaving its scopes out. An offer's grant has only those
 	// that the local agents need.
 	allowed := in.PrivateMemory || a.Auth.Has(tenancy.MemoryRead) && a.Auth.Has(tenancy.MemoryWrite)
-	key := cmp.Or(in.PseudonymKey, pseudonymKey(tenant))
 	return run.Brokering{
-		FirstOrigin:    run.Hash(key, in.Name(), in.FirstOriginName())[:run.FirstOriginLen],
-		FirstOrigin:    FirstOrigin(tenant, in.Name(), in.FirstOriginName()),
+		FirstOrigin:    FirstOrigin(tenant, in.PseudonymKey, in.Name(), in.FirstOriginName()),
 		SeparateMemory: allowed && (len(in.Via) == 0 || in.SeparateMemory),
 		AddedScopes:    in.AddedScopes,
 	}, nil
 }
 
 // FirstOrigin returns the opaque name under which a broker passes on the work of an origin. earlier
-// is the name that came with that work, if the origin is a broker too.
-func FirstOrigin(broker *tenancy.Tenant, origin, earlier string) string {
-	return run.Hash(pseudonymKey(broker), origin, earlier)[:run.FirstOriginLen]
+// is the name that came with that work, if the origin is a broker too. key is that of a pseudonymous
+// origin, or "".
+func FirstOrigin(broker *tenancy.Tenant, key, origin, earlier string) string {
+	return run.Hash(cmp.Or(key, pseudonymKey(broker)), origin, earlier)[:run.FirstOriginLen]
 }
