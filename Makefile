@@ -177,7 +177,7 @@ coding-clients: build
 	AGENTOS_TEST_CODING=1 $(TEST_BINARY) $(GO) test -count=1 -v -run TestCoding ./tests/clients
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket upgrades releases cluster onenode federation network suites browser clients programs openapi libreoffice kubernetes race race-packages macos
+PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket history backfill upgrades releases cluster onenode federation network suites browser clients programs openapi libreoffice kubernetes race race-packages macos
 
 # These measure delays, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting
@@ -201,9 +201,11 @@ part.joins        = -parallel 1 -run TestJoin_ ./tests/cluster
 part.linearizable = -run '$(LINEARIZABLE)' ./tests/cluster
 part.kills        = -run '$(KILLS)' ./tests/cluster
 part.bucket       = -run TestFileBucket_ ./tests/cluster
+part.history      = -run 'TestHistory_|TestHistoryLoad_LevelDisk' ./tests/cluster
+part.backfill     = -run TestHistoryLoad_Backfill ./tests/cluster
 part.upgrades     = -run '$(UPGRADES)' -skip '$(RELEASES)' ./tests/cluster
 part.releases     = -run '$(RELEASES)' $(addprefix ./tests/,cluster federation released)
-part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|TestFileBucket_|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)|$(RELEASES)' ./tests/cluster
+part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|TestFileBucket_|TestHistory|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)|$(RELEASES)' ./tests/cluster
 part.onenode      = ./tests/faults
 part.federation   = -skip '$(RELEASES)' ./tests/federation
 part.network      = ./tests/network

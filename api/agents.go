@@ -17,7 +17,11 @@ import (
 func agents(c *call) resource[agent.Agent, agent.Agent] {
 	return resource[agent.Agent, agent.Agent]{
 		noun: "agent", plural: "agents", param: "agent_id", approvals: true,
-		get: c.s.o.Catalog.GetAgent, list: c.s.o.Catalog.ListAgents, put: c.s.o.Catalog.PutAgent,
+		get: c.s.o.Catalog.GetAgent, list: c.s.o.Catalog.ListAgents,
+		put: func(ctx context.Context, by tenancy.Actor, a agent.Agent) (*agent.Agent, bool, uint64, error) {
+			c.bodyWarnings = append(c.bodyWarnings, c.agentRetentionWarnings(&a)...) // retention may delete the runs at once
+			return c.s.o.Catalog.PutAgent(ctx, by, a)
+		},
 		delete: func(ctx context.Context, by tenancy.Actor, agentID string) (uint64, error) {
 			index, err := c.s.o.Catalog.DeleteAgent(ctx, by, agentID)
 			return index, c.hostedBy(agentID, err)
@@ -31,6 +35,7 @@ func agents(c *call) resource[agent.Agent, agent.Agent] {
 			return c.part("agent.run_defaults", a.RunDefaults, new(agent.RunDefaults))
 		},
 		warnings: c.agentWarnings, warnsOnGet: true, consequences: c.agentImpact, plan: c.agentPlanner(),
+		notices: c.agentRetentionWarnings,
 	}
 }
 
@@ -146,5 +151,6 @@ func (c *call) revertAgent() error {
 	}
 
 	found := append(c.agentWarnings(a), c.agentImpact(before, a)...)
+	found = append(found, c.agentRetentionWarnings(a)...)
 	return c.result(index, nil, http.StatusOK, append([]member{{"agent", a}}, warnings(found)...)...)
 }

@@ -37,7 +37,7 @@ type resource[T, V any] struct {
 	warnings func(*V) []string
 	// warnsOnGet is set if a get returns the warnings too. They must not need the network.
 	warnsOnGet bool
-	// notices, if set, returns warnings that depend on the tenant's routes. A put and a get add them to
+	// notices, if set, returns warnings that depend on routes or the cluster. A put and a get add them to
 	// their warnings. A plan keeps them apart, because its warnings fail "apply --strict".
 	notices func(*V) []string
 	// consequences, if set, returns warnings about what a put has changed. before is nil for a new object.

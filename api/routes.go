@@ -248,6 +248,8 @@ var apiRoutes = []Route{
 	platform("DELETE", "/v1/admin/file-bucket", (*call).deleteFileBucket),
 	platform("POST", "/v1/admin/file-bucket:move", (*call).moveFiles),
 	platform("POST", "/v1/admin/file-bucket:prune", (*call).pruneFileBucket),
+	platform("POST", "/v1/admin/postgres-copy:retry", (*call).retryPostgresCopy),
+	platform("POST", "/v1/admin/postgres-copy:release", (*call).releasePostgresCopy),
 	platform("GET", "/v1/admin/cluster", (*call).getCluster),
 	platform("POST", "/v1/admin/cluster:transfer-leader", (*call).transferLeader),
 	platform("POST", "/v1/admin/cluster:rotate-gossip-key", (*call).rotateGossip),

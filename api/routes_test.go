@@ -85,6 +85,8 @@ var samples = map[string]sample{
 	"PUT /v1/admin/file-bucket":                         {status: 200, body: s3server.Settings("https://s3.invalid")},
 	"DELETE /v1/admin/file-bucket":                      {status: 204},
 	"POST /v1/admin/file-bucket:prune":                  {status: 200, body: `{"older_than_seconds":0}`},
+	"POST /v1/admin/postgres-copy:retry":                {status: 200},
+	"POST /v1/admin/postgres-copy:release":              {status: 200, body: `{"runs":"refused"}`},
 	"POST /v1/admin/file-bucket:move":                   {status: 200},
 	"GET /v1/admin/backup-targets":                      {status: 200},
 	"GET /v1/admin/backup-targets/{name}":               {status: 200},

@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/run/chat"
@@ -88,6 +89,8 @@ type Options struct {
 	Webhooks *webhook.Service
 	// Schedules stores when runs are to be created, and creates them.
 	Schedules *schedule.Service
+	// Feed knows which runs the PostgreSQL copy lacks.
+	Feed *feed.Service
 	// Files stores what messages refer to.
 	Files      *file.Service
 	FileBucket *bucket.Service

@@ -70,12 +70,15 @@ func (c *call) updateTenant() error {
 	if err := c.ownTenant("tenant_update.tenant_id", update.TenantID); err != nil {
 		return err
 	}
+
+	// The warning comes first, because retention may delete the runs at once.
+	found := c.retentionWarnings(tenantID, "", update.RunRetentionMS.Value)
 	t, index, err := c.s.o.Tenants.UpdateTenant(c.ctx(), c.actor(), tenantID, update.TenantUpdate)
 	if err != nil {
 		return err
 	}
 	c.edition(t.UpdatedAt)
-	return c.result(index, nil, http.StatusOK, member{"tenant", t})
+	return c.result(index, nil, http.StatusOK, append([]member{{"tenant", t}}, warnings(found)...)...)
 }
 
 // setTenantStatus returns a handler that sets a tenant's status.
@@ -131,7 +134,8 @@ func (c *call) deleteTenant() error {
 	}
 
 	d, index, err := begin(c.ctx(), c.actor(), tenantID)
-	return c.result(index, err, http.StatusAccepted, member{"tenant_deletion", d})
+	members := append([]member{{"tenant_deletion", d}}, warnings(c.copyRemainsWarnings())...)
+	return c.result(index, err, http.StatusAccepted, members...)
 }
 
 func (c *call) listTenantDeletions() error {

@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/memory"
@@ -204,6 +205,7 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 
 		Store: w.store, Tenants: w.tenants, Issuers: w.issuers, Events: hub, Catalog: w.catalog, Webhooks: w.webhooks, Schedules: w.schedules, Files: w.files, Memory: w.memory, Models: gateway, Backends: w.backends, Backups: w.backups, Rulesets: w.sets, Prices: prices, AuditRetention: w.periods,
 		FileBucket: w.bucket,
+		Feed:       feed.New(feed.Options{Store: w.store, Commands: feed.Define(reg)}),
 		Cluster:    nobody{}, Peers: acquaintances{}, Checks: noChecks{}, Peerings: w.peerings, Routes: w.routes, Placement: placer, OpenAI: openai.Dialect{}, A2A: a2a.Protocol{}, Denials: w, Observe: w.observe,
 		Runs: w.runs.Service, RunQueries: w.runs.Query, History: w.runs.History, ToolQueue: w.runs.ToolQueue, Chats: w.runs.Chat,
 		Replays:    w.runs.Replay,

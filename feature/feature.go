@@ -126,6 +126,7 @@ const (
 	ExtraBodies   Feature = 19 // extra_body in a backend's model settings
 	RESTOptions   Feature = 19 // a REST tool's unchecked_body, omit and response_headers, and an operation's arguments
 	HoldLimits    Feature = 19 // a route's max_hold_ms
+	Backfill      Feature = 19 // the record of which runs the PostgreSQL copy lacks
 	Parties       Feature = 19 // budgets for buyers and on concurrent runs, and turns in the queue for workers
 	BudgetWaits   Feature = 19 // runs wait for reservations in all budgets, and a budget's lower_cap
 	PrivateMemory Feature = 19 // an offer's runs need no scopes for private memory

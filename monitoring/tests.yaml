@@ -119,6 +119,13 @@ tests:
       - {eval_time: 15m, expr: 'count(ALERTS{alertname="AgentOSFileRemovalSuspended", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'agentos_postgres_refused_runs{job="agentos", instance="a"}', values: '0x10 1x30'}
+      - {series: 'agentos_postgres_held_runs{job="other", instance="b"}', values: '0x10 7x30'}
+    promql_expr_test:
+      - {eval_time: 15m, expr: 'count(ALERTS{alertname="AgentOSRunsNotCopied", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 25m, expr: 'count(ALERTS{alertname="AgentOSRunsNotCopied", alertstate="firing"})', exp_samples: [{labels: '{}', value: 2}]}
+  - interval: 1m
+    input_series:
       - {series: 'agentos_leader_task_stalled{job="agentos", instance="a", task="run_deadlines"}', values: '0x10 1x30'}
       - {series: 'agentos_leader_task_stalled{job="agentos", instance="a", task="feed_traces"}', values: '1x40'}
       - {series: 'agentos_leader_task_stalled{job="agentos", instance="a", task="postgres_records"}', values: '0x10 1x30'}

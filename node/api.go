@@ -54,6 +54,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Backends:         w.backends,
 		Backups:          w.backups,
 		FileBucket:       w.bucket,
+		Feed:             w.feed,
 		Cluster:          n.cluster.membership,
 		Peerings:         pairs,
 		Introductions:    n.startIntroductions(pairs, seller),

@@ -123,7 +123,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 	// The reconciler's tasks wait for a renewal like all others, but are not part of the node's task health.
 	gated := &monitoredStore{store, leader.Monitor{Admit: n.admitTask}}
 	c.membership = cluster.NewMembership(cluster.MembershipOptions{
-		Drill: n.drill(), Registered: n.registered,
+		Drill: n.drill(), Registered: n.registered, DescribeCopy: n.describePostgres,
 		Store: gated, Commands: n.w.commands.members, Members: members, Transport: c.transport, Log: store, Seal: c.credentials.seal, ShareSeal: n.o.Mode != Prod,
 		Gossip: func() *gossip.Pool { return c.gossip }, Self: n.self, Life: n.o.CertificateLife, Status: n.status, RunStorage: n.runStorage, Backup: n.backup, Peerings: c.peerings.All, Initialized: n.initialized,
 		Warnings: func() []string {
@@ -225,6 +225,7 @@ func (n *Node) status() cluster.Status {
 		Clock:    time.Now().UTC(),
 		Warnings: slices.Concat(taskWarnings(n.w.store.Tasks()), n.ledgerWarnings(), n.caWarnings(), n.duplicateWarnings()),
 		Unmet:    n.unmetDependencies(),
+		Postgres: n.postgresReport(),
 		Setup:    n.eligibility.judge.Current(),
 		Offer:    n.cluster.capabilities.own.Load(),
 	}

@@ -98,6 +98,9 @@ type Options struct {
 	OTLPHeadersFile string
 	OTLPContent     bool
 	PostgresURLFile string
+	// PostgresBackfill and PostgresContent require PostgresURLFile.
+	PostgresBackfill bool
+	PostgresContent  bool
 
 	// Timing is standard or fast; fast shortens the timeouts of raft, gossip and sessions to about a third.
 	Timing          string

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/nexixai/agentos/agent/feed"
-	"github.com/nexixai/agentos/agent/postgres"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/trace"
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/tenancy/drill"
@@ -37,13 +37,13 @@ func (n *Node) openReceivers() error {
 		targets["traces"] = feed.Target{Receiver: exporter, Max: maxTraces}
 	}
 	if n.o.PostgresURLFile != "" {
-		w.postgres = postgres.New(postgres.Options{
-			URLFile: n.o.PostgresURLFile, ClusterID: n.dir.id.ClusterID, Store: w.store, Runs: w.runs.Query, Tenants: everyTenant(w.directory), Logger: n.log.Named("postgres"),
-		})
-		targets["postgres"] = feed.Target{Holds: true, Receiver: w.postgres}
-		w.metrics.Deliveries.Add("postgres_records", w.postgres.RecordStats)
+		targets[postgresReceiver] = n.openPostgres()
 	}
-	w.feed = feed.New(feed.Options{Store: w.store, Commands: w.commands.feed, Targets: targets, Logger: n.log.Named("feed")})
+	w.feed = feed.New(feed.Options{
+		Store: w.store, Commands: w.commands.feed, Targets: targets, Logger: n.log.Named("feed"),
+		Scan: query.ScanStored, BackfillWanted: n.cluster.membership.BackfillWanted,
+	})
+	w.runs.Retention.AwaitArchive(w.feed.Unverified)
 	n.down.close("feed", w.feed.Close)
 	for name := range targets {
 		w.metrics.Deliveries.Add(name, func() metric.Delivery { return w.feed.Stats(name) })

@@ -118,6 +118,14 @@ var sections = []struct {
 	}},
 	{"Export to PostgreSQL", []Setting{
 		{Name: "postgres-url-file", Doc: "File with the connection string of a PostgreSQL database that gets a copy of runs, events, usage and audit log, such as postgres://USER:PASSWORD@HOST/DATABASE. The leader writes it, so all nodes of a cluster need the same value. None when left out."},
+		{
+			Name: "postgres-backfill",
+			Doc:  "Copy all stored runs to PostgreSQL, and keep each run beyond its retention until the database has it.",
+		},
+		{
+			Name: "postgres-content",
+			Doc:  "Also copy each run's input, output, principal, user, labels and charge, unredacted, to the table run_content.",
+		},
 	}},
 	{"Limits", []Setting{
 		{

@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/agent/postgres"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/safehttp"
@@ -46,6 +47,7 @@ type Simulation struct {
 	Transport  http.RoundTripper
 	Federation net.Listener
 	Bucket     bucket.Objects
+	Database   postgres.Server
 	// Models replace the built-in backend.
 	Models []model.Provider
 }
@@ -74,6 +76,7 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 		w.store = &monitoredStore{s.Store, leader.Monitor{Admit: n.admitTask}}
 		w.fetchClient, w.toolClient, w.webhookClient, w.serverClient = s.Outside, s.Outside, s.Outside, s.Outside
 		w.objects, w.transport = s.Bucket, s.Transport
+		w.database = s.Database
 		w.bootClock = func() time.Duration { return time.Since(booted) }
 		c.credentials, c.gossiping = &credentials{tls: s.Credentials, seal: s.Seal}, s.Gossip
 		c.membership = new(cluster.Membership) // the test makes no calls about the cluster

@@ -65,7 +65,8 @@ type services struct {
 	directory      *tenancy.Directory
 	denials        *audit.Denials
 	auditRetention *audit.Retention
-	postgres       *postgres.Sink // nil without a database
+	postgres       *postgres.Sink  // nil without a database
+	database       postgres.Server // nil means the server of the settings
 	backups        *backup.Targets
 	catalog        *agent.Catalog
 	toolAuth       *toolauth.Service

@@ -7,12 +7,14 @@ package feed
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
 	"github.com/nexixai/agentos/storage/leader"
@@ -42,7 +44,15 @@ type registered struct {
 	Name string `json:"name"`
 	// Holds says that runs aren't deleted before the receiver has them, for a limited time.
 	Holds bool `json:"holds,omitempty"`
+	Settings
 }
+
+func named(name string) func(registered) bool {
+	return func(o registered) bool { return o.Name == name }
+}
+
+// WholeJournal is the Sequence of an entry that stands for all events of its run.
+const WholeJournal = math.MaxUint64
 
 // Entry says that the journal of a run is to be delivered up to an event.
 type Entry struct {
@@ -72,6 +82,15 @@ func readReceivers(r storage.Reader) (list []registered, err error) {
 	return list, err
 }
 
+// readReceiver returns the zero value for a receiver that isn't registered.
+func readReceiver(r storage.Reader, name string) (registered, error) {
+	list, err := readReceivers(r)
+	if i := slices.IndexFunc(list, named(name)); i >= 0 {
+		return list[i], err
+	}
+	return registered{}, err
+}
+
 func saveReceivers(tx storage.Tx, list []registered) error {
 	if len(list) == 0 {
 		tx.Delete(receiversKey)
@@ -92,12 +111,51 @@ func Note(tx storage.Tx, tenantID, runID string, sequence uint64, ended bool) er
 		due = due.Add(ShortWait + margin)
 	}
 	for i := range list {
-		tx.Set(index(list[i].Name).Key(due.UnixMilli(), tenantID, runID, strconv.FormatUint(sequence, 10)), nil)
-		if err := count(tx, list[i].Name, 1); err != nil {
+		if err := list[i].add(tx, Entry{TenantID: tenantID, RunID: runID, Sequence: sequence, Due: due}, ended); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// NoteCharge has an archive copy an ended run again, because the run's charge has changed.
+func NoteCharge(tx storage.Tx, tenantID, runID string) error {
+	list, err := readReceivers(tx)
+	for i := 0; i < len(list) && err == nil; i++ {
+		if list[i].Backfill || list[i].Content {
+			err = list[i].addAgain(tx, tenantID, runID)
+		}
+	}
+	return err
+}
+
+func (o *registered) keyOf(e Entry) string {
+	return index(o.Name).Key(e.Due.UnixMilli(), e.TenantID, e.RunID, strconv.FormatUint(e.Sequence, 10))
+}
+
+// add stores an entry. Under a backfill, an ended run is kept until the entry is delivered.
+func (o *registered) add(tx storage.Tx, e Entry, ended bool) error {
+	key := o.keyOf(e)
+	tx.Set(key, nil)
+	if o.Backfill && ended {
+		tx.Set(pendingKey(e.TenantID, e.RunID), []byte(key))
+	}
+	return count(tx, o.Name, 1)
+}
+
+// addAgain stores a further entry for a run, under a key that no entry in flight has.
+func (o *registered) addAgain(tx storage.Tx, tenantID, runID string) error {
+	e := Entry{TenantID: tenantID, RunID: runID, Sequence: WholeJournal, Due: tx.Now()}
+	for {
+		taken, err := tx.Get(o.keyOf(e))
+		if err != nil {
+			return err
+		}
+		if taken == nil {
+			return o.add(tx, e, true)
+		}
+		e.Due = e.Due.Add(time.Millisecond)
+	}
 }
 
 // Count returns how many entries a receiver has yet to get.
@@ -133,7 +191,7 @@ func Oldest(r storage.Reader, receiver string) (due time.Time, err error) {
 func Held(r storage.Reader) (from time.Time, err error) {
 	list, err := readReceivers(r)
 	for i := range list {
-		if !list[i].Holds {
+		if !list[i].Holds || list[i].Backfill { // a Backfill decides for each run
 			continue
 		}
 		due, err := Oldest(r, list[i].Name)
@@ -149,9 +207,14 @@ func Held(r storage.Reader) (from time.Time, err error) {
 
 // Commands are the commands that change the feed.
 type Commands struct {
-	open  storage.Call[registered, struct{}]
+	open  storage.Call[openArgs, struct{}]
 	close storage.Call[closeArgs, struct{}]
 	done  storage.Call[doneArgs, struct{}]
+
+	configure storage.Call[configureArgs, struct{}]
+	restart   storage.Call[int64, struct{}]
+	copied    storage.Call[copiedArgs, struct{}]
+	resolve   storage.Call[resolveArgs, resolved]
 }
 
 // Define registers the commands with reg.
@@ -160,21 +223,47 @@ func Define(reg *storage.Registry) *Commands {
 	c.open = storage.Define(reg, "feed.open", evalOpen)
 	c.close = storage.Define(reg, "feed.close", evalClose)
 	c.done = storage.Define(reg, "feed.done", evalDone)
-	tenancy.Platform.Declare(reg, receiversKey, countKeys+"{receiver}")
+	c.configure = storage.Define(reg, "feed.configure", evalConfigure)
+	c.restart = storage.Define(reg, "feed.restart", evalRestart)
+	c.copied = storage.Define(reg, "feed.copied", evalCopied)
+	c.resolve = storage.Define(reg, "feed.resolve", evalResolve)
+
+	tenancy.Platform.Declare(reg, receiversKey, countKeys+"{receiver}", backfillKey, gapKey)
+	tenancy.Derived.Declare(reg, pendingKeys+"{tenant}/{run}", refusedKeys+"{tenant}/{run}")
 	tenancy.Transient.Declare(reg, entryKeys+"{receiver}/{ms}/{tenant}/{run}/{sequence}")
 	return c
 }
 
-func evalOpen(tx storage.Tx, a registered) (none struct{}, err error) {
+type openArgs struct {
+	Name  string `json:"name"`
+	Holds bool   `json:"holds,omitempty"`
+}
+
+func evalOpen(tx storage.Tx, a openArgs) (none struct{}, err error) {
 	if err := feature.Feed.Require(tx); err != nil {
 		return none, err
 	}
 	list, err := readReceivers(tx)
-	if err != nil || slices.Contains(list, a) {
+	same := func(o registered) bool { return o.Name == a.Name && o.Holds == a.Holds }
+	if err != nil || slices.ContainsFunc(list, same) {
 		return none, err
 	}
-	list = slices.DeleteFunc(list, func(o registered) bool { return o.Name == a.Name })
-	return none, saveReceivers(tx, append(list, a))
+
+	if a.Holds {
+		noteGap(tx)
+	}
+	list = slices.DeleteFunc(list, named(a.Name))
+	return none, saveReceivers(tx, append(list, registered{Name: a.Name, Holds: a.Holds}))
+}
+
+// refuseBackfill returns an error if a receiver has a backfill, whose entries only evalCopied may delete.
+// A former leader may not know of the backfill.
+func refuseBackfill(r storage.Reader, name string) error {
+	receiver, err := readReceiver(r, name)
+	if receiver.Backfill {
+		return fault.New(fault.Conflict, "The receiver %s has a backfill.", name)
+	}
+	return err
 }
 
 type closeArgs struct {
@@ -183,40 +272,55 @@ type closeArgs struct {
 
 // evalClose forgets a receiver and everything that it was to be told.
 func evalClose(tx storage.Tx, a closeArgs) (none struct{}, err error) {
+	if err := refuseBackfill(tx, a.Name); err != nil {
+		return none, err
+	}
 	list, err := readReceivers(tx)
 	if err != nil {
 		return none, err
 	}
 	tx.DeleteRange(storage.Prefix(entryPrefix(a.Name)))
 	tx.Delete(countKeys + a.Name)
-	return none, saveReceivers(tx, slices.DeleteFunc(list, func(o registered) bool { return o.Name == a.Name }))
+	return none, saveReceivers(tx, slices.DeleteFunc(list, named(a.Name)))
 }
 
 type doneArgs struct {
 	Name string `json:"name"`
 	// Keys are those of entries, in order.
 	Keys []string `json:"keys"`
+	// Gap says that an archive has refused some of the entries.
+	Gap bool `json:"gap,omitempty"`
 }
 
-// evalDone deletes entries. If no others lie between them, they go as one range: the engine keeps a marker for everything deleted, and many of
-// them would slow the search for the oldest entry.
 func evalDone(tx storage.Tx, a doneArgs) (none struct{}, err error) {
-	if len(a.Keys) == 0 {
-		return none, nil
+	if err := refuseBackfill(tx, a.Name); err != nil {
+		return none, err
+	}
+	if a.Gap {
+		noteGap(tx)
+	}
+	return none, deleteEntries(tx, a.Name, a.Keys)
+}
+
+// deleteEntries deletes entries. If no others lie between them, they go as one range: the engine keeps a marker for everything deleted, and many of
+// them would slow the search for the oldest entry.
+func deleteEntries(tx storage.Tx, receiver string, keys []string) error {
+	if len(keys) == 0 {
+		return nil
 	}
 	var there []string
 	alone := true
-	span := storage.Range{From: a.Keys[0], To: a.Keys[len(a.Keys)-1] + "\x00"}
-	err = tx.Scan(span, func(key string, _ []byte) bool {
-		if _, found := slices.BinarySearch(a.Keys, key); found {
+	span := storage.Range{From: keys[0], To: keys[len(keys)-1] + "\x00"}
+	err := tx.Scan(span, func(key string, _ []byte) bool {
+		if _, found := slices.BinarySearch(keys, key); found {
 			there = append(there, strings.Clone(key))
 		} else {
 			alone = false
 		}
-		return len(there) < len(a.Keys)
+		return len(there) < len(keys)
 	})
 	if err != nil || len(there) == 0 {
-		return none, err
+		return err
 	}
 	if alone {
 		tx.DeleteRange(span)
@@ -225,5 +329,5 @@ func evalDone(tx storage.Tx, a doneArgs) (none struct{}, err error) {
 			tx.Delete(key)
 		}
 	}
-	return none, count(tx, a.Name, -int64(len(there)))
+	return count(tx, receiver, -int64(len(there)))
 }

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
@@ -57,6 +58,9 @@ type Target struct {
 	Max int64
 	// Holds says that runs aren't deleted before the receiver has them, for a limited time.
 	Holds bool
+	// Archive is the receiver as an archive, which Settings.Backfill requires. At most one target has it.
+	Archive Archive
+	Settings
 }
 
 // Options configure a Service. Store and Commands are required.
@@ -65,7 +69,11 @@ type Options struct {
 	Commands *Commands
 	// Targets are this node's receivers by name. All nodes of a cluster need the same, because any may become the leader.
 	Targets map[string]Target
-	Logger  *zap.Logger
+	// Scan returns entries for the stored runs after a cursor, and the next cursor. An Archive requires it.
+	Scan func(r storage.Reader, at Cursor, limit int) ([]Entry, Cursor, error)
+	// BackfillWanted, if set, reports whether another member may have Settings.Backfill.
+	BackfillWanted func(context.Context) bool
+	Logger         *zap.Logger
 }
 
 // Service delivers the feed while this node leads.
@@ -84,7 +92,7 @@ func New(o Options) *Service {
 		s.deliveries[name] = d
 		d.task = leader.Start(leader.Options{
 			Store: o.Store, Name: "feed_" + name, Pass: d.pass, Indexes: []leader.Index{index(name)}, Gather: gather,
-			Begin: func() { d.opened = false }, MaxBackoff: maxBackoff, Logger: d.log,
+			End: d.reset, MaxBackoff: maxBackoff, Logger: d.log,
 		})
 	}
 	s.cleanup = leader.Start(leader.Options{Store: o.Store, Name: "feed_cleanup", Pass: s.forget, Logger: o.Logger})
@@ -102,16 +110,8 @@ func (s *Service) Close() {
 func (s *Service) Stats(receiver string) metric.Delivery {
 	d := s.deliveries[receiver]
 	n := metric.Delivery{Delivered: d.delivered.Load(), Failed: d.failures.Load(), Dropped: d.dropped.Load()}
-	err := s.o.Store.View(context.Background(), storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) error {
-		waiting, err := Count(r, receiver)
-		if err != nil || waiting == 0 {
-			return err
-		}
-		oldest, err := Oldest(r, receiver)
-		n.Backlog = waiting
-		if !oldest.IsZero() {
-			n.Oldest = max(time.Since(oldest), 0)
-		}
+	err := s.o.Store.View(context.Background(), storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
+		n.Backlog, n.Oldest, err = readBacklog(r, receiver)
 		return err
 	})
 	if err != nil {
@@ -120,7 +120,7 @@ func (s *Service) Stats(receiver string) metric.Delivery {
 	return n
 }
 
-// forget removes receivers that this node doesn't have, once it has led for a while.
+// forget removes receivers that this node doesn't have, and ends a backfill that no member wants, once it has led for a while.
 func (s *Service) forget(ctx context.Context) (time.Duration, error) {
 	if wait := closeAfter - time.Since(s.cleanup.Began()); wait > 0 {
 		return wait, nil
@@ -130,14 +130,26 @@ func (s *Service) forget(ctx context.Context) (time.Duration, error) {
 		list, err = readReceivers(r)
 		return err
 	})
+	wait := leader.Idle
 	for i := 0; i < len(list) && err == nil; i++ {
-		if _, has := s.o.Targets[list[i].Name]; !has {
+		target, has := s.o.Targets[list[i].Name]
+		if list[i].Backfill && !target.Backfill {
+			if s.o.BackfillWanted != nil && s.o.BackfillWanted(ctx) {
+				wait = closeAfter
+				continue
+			}
+			if _, _, err := s.o.Commands.configure.Do(ctx, s.o.Store, "", configureArgs{list[i].Name, target.Settings}); err != nil {
+				return 0, err
+			}
+			s.o.Logger.Info("ending the backfill: no member has the setting", zap.String("receiver", list[i].Name))
+		}
+		if !has {
 			_, _, err = s.o.Commands.close.Do(ctx, s.o.Store, "", closeArgs{list[i].Name})
 			s.o.Logger.Info("stopping run export: the destination is missing from the Raft leader's configuration",
 				zap.String("receiver", list[i].Name), zap.Error(err))
 		}
 	}
-	return leader.Idle, err
+	return wait, err
 }
 
 // delivery delivers the entries of one receiver.
@@ -149,20 +161,55 @@ type delivery struct {
 	task   *leader.Task
 	opened bool // whether the receiver was registered in this leadership
 
+	configured bool // whether the store has this node's settings
+	backfills  bool
+	lastEntry  time.Time // when entries were last due
+	nextScan   time.Time
+	verified   atomic.Bool // see Service.Unverified
+
+	lastFailure atomic.Pointer[Failure]
+
 	delivered, failures, dropped atomic.Int64
+}
+
+// reset forgets what belonged to a leadership.
+func (d *delivery) reset() {
+	d.opened = false
+	d.configured = false
+	d.backfills = false
+	d.verified.Store(false)
+	d.lastFailure.Store(nil)
 }
 
 // pass registers the receiver with the cluster, and delivers one batch.
 func (d *delivery) pass(ctx context.Context) (time.Duration, error) {
 	if !d.opened {
-		_, _, err := d.o.Commands.open.Do(ctx, d.o.Store, "", registered{d.name, d.target.Holds})
+		_, _, err := d.o.Commands.open.Do(ctx, d.o.Store, "", openArgs{d.name, d.target.Holds})
 		if err != nil && time.Since(d.task.Began()) < settling {
 			return settling / 20, nil
 		}
 		d.opened = err == nil
 		return 0, err
 	}
-	wait, err := d.deliver(ctx)
+	if !d.configured {
+		if err := d.configure(ctx); err != nil {
+			return 0, err
+		}
+	}
+
+	deliver := d.deliver
+	if d.backfills {
+		deliver = d.archive
+	}
+	wait, err := deliver(ctx)
+	d.recordOutcome(err)
+	if !d.configured { // the upgrade may be finalised at any moment
+		wait = min(wait, gather)
+	}
+	if fault.Is(err, fault.Conflict) { // a former leader has changed the settings
+		d.configured = false
+	}
+
 	if err != nil && ctx.Err() == nil {
 		d.failures.Add(1)
 		err = errors.Join(err, d.trim(ctx))
@@ -182,7 +229,7 @@ func (d *delivery) deliver(ctx context.Context) (wait time.Duration, err error) 
 	}
 	done, refused, err := d.target.Receiver.Deliver(ctx, entries)
 	if done > 0 {
-		if failed := d.remove(ctx, entries[:done]); failed != nil {
+		if failed := d.remove(ctx, entries[:done], refused > 0); failed != nil {
 			return 0, errors.Join(err, failed)
 		}
 		d.delivered.Add(int64(done - refused))
@@ -218,12 +265,18 @@ func (d *delivery) due(ctx context.Context, limit int) (entries []Entry, wait ti
 	return entries, wait, err
 }
 
-func (d *delivery) remove(ctx context.Context, entries []Entry) error {
+func keysOf(entries []Entry) []string {
 	keys := make([]string, len(entries))
 	for i := range entries {
 		keys[i] = entries[i].key
 	}
-	_, _, err := d.o.Commands.done.Do(ctx, d.o.Store, "", doneArgs{d.name, keys})
+	return keys
+}
+
+// remove deletes entries. dropped says that the receiver lacks some of them.
+func (d *delivery) remove(ctx context.Context, entries []Entry, dropped bool) error {
+	args := doneArgs{Name: d.name, Keys: keysOf(entries), Gap: dropped && d.target.Holds}
+	_, _, err := d.o.Commands.done.Do(ctx, d.o.Store, "", args)
 	return err
 }
 
@@ -242,7 +295,7 @@ func (d *delivery) trim(ctx context.Context) error {
 		if err != nil || len(oldest) == 0 {
 			return err
 		}
-		if err := d.remove(ctx, oldest); err != nil {
+		if err := d.remove(ctx, oldest, true); err != nil {
 			return err
 		}
 		d.dropped.Add(int64(len(oldest)))

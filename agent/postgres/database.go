@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -33,6 +34,20 @@ type row struct {
 	month  time.Time // of a table with partitions
 }
 
+// refusedRow is a row that the database has refused.
+type refusedRow struct {
+	row
+	sqlstate string
+}
+
+// Server stands for the database in a simulation, which can't use the network.
+type Server interface {
+	// Insert stores a row. A nil value stands for NULL.
+	Insert(table string, values []*string) error
+	// Query returns the rows of a query with these arguments.
+	Query(table string, args []any) ([][]string, error)
+}
+
 func text(s string) *string { return &s }
 
 // optional returns nil for an empty text.
@@ -56,10 +71,20 @@ func number(n int64) *string { return text(fmt.Sprint(n)) }
 type database struct {
 	urlFile   string
 	clusterID string
+	tables    []*table
+	server    Server // nil outside of simulations
 
 	mu     sync.Mutex
 	conn   *pgx.Conn
 	months map[string]bool // the partitions that exist
+}
+
+func newDatabase(o *Options) *database {
+	d := &database{urlFile: o.URLFile, clusterID: o.ClusterID, tables: tables, server: o.Server}
+	if o.Content != nil {
+		d.tables = append(slices.Clone(tables), contentTable)
+	}
+	return d
 }
 
 func (d *database) close() {
@@ -116,10 +141,10 @@ func (d *database) prepare(ctx context.Context) error {
 	if err == nil && !there { // not IF NOT EXISTS, which needs the right to create one that exists
 		_, err = d.conn.Exec(ctx, "CREATE SCHEMA agentos")
 	}
-	for i := 0; i < len(tables) && err == nil; i++ {
-		err = d.conn.QueryRow(ctx, "SELECT to_regclass('agentos."+tables[i].name+"') IS NOT NULL").Scan(&there)
+	for i := 0; i < len(d.tables) && err == nil; i++ {
+		err = d.conn.QueryRow(ctx, "SELECT to_regclass('agentos."+d.tables[i].name+"') IS NOT NULL").Scan(&there)
 		if err == nil && !there {
-			_, err = d.conn.Exec(ctx, tables[i].create())
+			_, err = d.conn.Exec(ctx, d.tables[i].create())
 		}
 	}
 	if err != nil {
@@ -160,16 +185,16 @@ func unfit(err error) (sqlstate string, ok bool) {
 	return "", false
 }
 
-// write inserts rows in their order, and returns how many the database refuses. They are in one transaction, unless some are refused: these are found by
+// write inserts rows in their order, and returns the rows that the database refuses. They are in one transaction, unless some are refused: these are found by
 // writing half as many at a time.
-func (d *database) write(ctx context.Context, rows []row) (refused int, err error) {
+func (d *database) write(ctx context.Context, rows []row) (refused []refusedRow, err error) {
 	if len(rows) == 0 {
-		return 0, nil
+		return nil, nil
 	}
 	err = d.insert(ctx, rows)
 	sqlstate, wrong := unfit(err)
 	if !wrong {
-		return 0, err
+		return nil, err
 	}
 	d.mu.Lock()
 	d.months = make(map[string]bool) // somebody may have dropped a partition
@@ -178,22 +203,22 @@ func (d *database) write(ctx context.Context, rows []row) (refused int, err erro
 		return d.putAside(ctx, &rows[0], sqlstate)
 	}
 	for _, half := range [][]row{rows[:len(rows)/2], rows[len(rows)/2:]} {
-		n, err := d.write(ctx, half)
+		more, err := d.write(ctx, half)
 		if err != nil {
 			return refused, err
 		}
-		refused += n
+		refused = append(refused, more...)
 	}
 	return refused, nil
 }
 
 // putAside notes a row that can't be written, after another try with a partition of its own.
-func (d *database) putAside(ctx context.Context, r *row, sqlstate string) (refused int, err error) {
+func (d *database) putAside(ctx context.Context, r *row, sqlstate string) (refused []refusedRow, err error) {
 	if err = d.insert(ctx, []row{*r}); err == nil {
-		return 0, nil
+		return nil, nil
 	}
 	if _, wrong := unfit(err); !wrong {
-		return 0, err
+		return nil, err
 	}
 	keys := make([]string, 0, r.table.keys)
 	for _, v := range r.values[1:r.table.keys] {
@@ -201,11 +226,20 @@ func (d *database) putAside(ctx context.Context, r *row, sqlstate string) (refus
 	}
 	now := time.Now()
 	note := row{table: refusedTable, values: []*string{&d.clusterID, &r.table.name, text(strings.Join(keys, "/")), &sqlstate, at(&now)}}
-	return 1, d.insert(ctx, []row{note})
+	return []refusedRow{{*r, sqlstate}}, d.insert(ctx, []row{note})
 }
 
 // insert inserts rows in one transaction.
 func (d *database) insert(ctx context.Context, rows []row) error {
+	if d.server != nil {
+		for _, r := range rows {
+			if err := d.server.Insert(r.table.name, r.values); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, answerIn)
@@ -265,6 +299,20 @@ func (d *database) insertInto(ctx context.Context, tx pgx.Tx, t *table, rows []r
 
 // positions returns how far the sources have been copied.
 func (d *database) positions(ctx context.Context) (map[string]uint64, error) {
+	found, err := d.query(ctx, positionsTable, "SELECT source, position::text FROM agentos.positions WHERE cluster_id = $1", d.clusterID)
+	all := make(map[string]uint64, len(found))
+	for i := 0; i < len(found) && err == nil; i++ {
+		all[found[i][0]], err = strconv.ParseUint(found[i][1], 10, 64)
+	}
+	return all, err
+}
+
+// query returns the rows of a query of a table. All selected columns must be texts.
+func (d *database) query(ctx context.Context, t *table, sql string, args ...any) ([][]string, error) {
+	if d.server != nil {
+		return d.server.Query(t.name, args)
+	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, answerIn)
@@ -272,16 +320,17 @@ func (d *database) positions(ctx context.Context) (map[string]uint64, error) {
 	if err := d.connect(ctx); err != nil {
 		return nil, err
 	}
-	all := make(map[string]uint64)
-	var source string
-	var position int64
-	rows, err := d.conn.Query(ctx, "SELECT source, position FROM agentos.positions WHERE cluster_id = $1", d.clusterID)
-	if err == nil {
-		_, err = pgx.ForEachRow(rows, []any{&source, &position}, func() error { all[source] = uint64(position); return nil })
-	}
+
+	rows, _ := d.conn.Query(ctx, sql, args...) // CollectRows returns the error
+	all, err := pgx.CollectRows(rows, func(r pgx.CollectableRow) (values []string, _ error) {
+		for _, raw := range r.RawValues() {
+			values = append(values, string(raw))
+		}
+		return values, nil
+	})
 	if err != nil {
 		d.disconnect()
-		return nil, explain("failed to read table agentos.positions", err)
+		return nil, explain("failed to read table agentos."+t.name, err)
 	}
 	return all, nil
 }

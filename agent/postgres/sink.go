@@ -12,11 +12,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/feed"
-	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/query"
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
@@ -27,6 +24,8 @@ import (
 const (
 	// maxBytes is the size of journals from which they are written, and maxRecords how many audit records are written at a time.
 	maxBytes, maxRecords = 4 << 20, 1000
+	// maxTransaction is the size of rows from which a transaction takes no more.
+	maxTransaction = 4 * maxBytes
 	// copyEvery is how often the audit log and usage are looked at.
 	copyEvery = 10 * time.Second
 	// oldestUsage is how many days of usage a new leader copies. Later only yesterday's and today's can change.
@@ -38,7 +37,7 @@ type Journals interface {
 	Journal(ctx context.Context, tenantID, runID string, last uint64) (*query.Journal, error)
 }
 
-// Options configure a Sink. All but Logger are required.
+// Options configure a Sink. Logger and the fields after it are optional.
 type Options struct {
 	// URLFile says where the connection string is, in a form of package secret. It is read for each connection.
 	URLFile   string
@@ -48,9 +47,16 @@ type Options struct {
 	// Tenants calls visit for each tenant until it returns an error.
 	Tenants func(ctx context.Context, visit func(tenantID string) error) error
 	Logger  *zap.Logger
+	// Content replaces Runs, and turns the table run_content on.
+	Content func(ctx context.Context, tenantID, runID string, last uint64) (*query.Journal, error)
+	// FormerClusterID returns the id that the cluster had before it was restored, or "". History that the
+	// database has under that id isn't written again.
+	FormerClusterID func(context.Context) (string, error)
+	// Server replaces the database in a simulation.
+	Server Server
 }
 
-// Sink copies to one database. It is a feed.Receiver.
+// Sink copies to one database. It is a feed.Receiver and a feed.Archive.
 type Sink struct {
 	o          Options
 	runs       *database
@@ -59,6 +65,8 @@ type Sink struct {
 	usageSince map[string]time.Time // from which day on usage has to be copied, by tenant
 
 	records, failures atomic.Int64 // of copying the audit log and usage
+
+	related atomic.Pointer[[]string] // see relatedClusters
 
 	mu     sync.Mutex
 	copied map[string]uint64 // the last audit record that the database has, by tenant
@@ -69,7 +77,7 @@ var _ feed.Receiver = (*Sink)(nil)
 // New returns a Sink, whose connections are open while this node leads. It must be called before the store starts.
 func New(o Options) *Sink {
 	o.Logger = cmp.Or(o.Logger, zap.NewNop())
-	s := &Sink{o: o, copied: make(map[string]uint64), runs: &database{urlFile: o.URLFile, clusterID: o.ClusterID}, other: &database{urlFile: o.URLFile, clusterID: o.ClusterID}}
+	s := &Sink{o: o, copied: make(map[string]uint64), runs: newDatabase(&o), other: newDatabase(&o)}
 	s.task = leader.Start(leader.Options{ // it watches nothing, so there is nothing to close
 		Store: o.Store, Name: "postgres_records", Pass: s.copyRecords, Logger: o.Logger,
 		Begin: func() { s.usageSince = map[string]time.Time{} },
@@ -79,69 +87,6 @@ func New(o Options) *Sink {
 		},
 	})
 	return s
-}
-
-// Deliver implements feed.Receiver.
-func (s *Sink) Deliver(ctx context.Context, entries []feed.Entry) (done, refused int, err error) {
-	latest := make(map[[2]string]uint64, len(entries)) // a run that has waited and ended is copied once
-	for i := range entries {
-		key := [2]string{entries[i].TenantID, entries[i].RunID}
-		latest[key] = max(latest[key], entries[i].Sequence)
-	}
-	var runs, events []row
-	size, lost := 0, 0
-	for i, e := range entries {
-		if latest[[2]string{e.TenantID, e.RunID}] == e.Sequence {
-			j, err := s.o.Runs.Journal(ctx, e.TenantID, e.RunID, e.Sequence)
-			switch {
-			case err == nil:
-				runs = append(runs, s.runRow(j.Run, e.Sequence))
-				for _, raw := range j.Events {
-					events = append(events, s.eventRow(j.Run, raw))
-					size += len(raw)
-				}
-			case ctx.Err() != nil || fault.Is(err, fault.Unavailable):
-				return done, refused, err
-			default: // deleted meanwhile, or damaged
-				lost++
-			}
-		}
-		if size < maxBytes && i < len(entries)-1 {
-			continue
-		}
-		n, err := s.runs.write(ctx, append(runs, events...))
-		if err != nil {
-			return done, refused, err
-		}
-		if n > 0 {
-			s.o.Logger.Warn("PostgreSQL rejected exported rows; see the table agentos.refused for details", zap.Int("rows", n))
-		}
-		done, refused = i+1, min(refused+lost+n, i+1)
-		runs, events, size, lost = nil, nil, 0, 0
-	}
-	return done, refused, nil
-}
-
-func (s *Sink) runRow(r *run.Run, last uint64) row {
-	var code *string
-	if r.Error != nil {
-		code = &r.Error.Code
-	}
-	return row{table: runsTable, values: []*string{
-		&s.o.ClusterID, &r.TenantID, &r.ID, &r.AgentID, text(string(r.Status)), at(&r.CreatedAt), at(r.StartedAt), at(r.CompletedAt),
-		&r.Placement.Organization, optional(r.ConversationID), optional(r.ParentRunID),
-		number(int64(r.Summary.Steps)), number(int64(r.Summary.ToolCalls)), number(int64(r.Summary.ModelCalls)),
-		number(r.Usage.InputTokens), number(r.Usage.OutputTokens), text(usd(r.Usage.CostUSD)), code, number(int64(last)),
-	}}
-}
-
-func usd(amount float64) string { return strconv.FormatFloat(amount, 'f', -1, 64) }
-
-func (s *Sink) eventRow(r *run.Run, raw []byte) row {
-	v, _ := event.ScanOwn(raw) // a damaged one is refused by the database
-	return row{table: eventsTable, month: r.CreatedAt, values: []*string{
-		&s.o.ClusterID, &r.TenantID, &r.ID, number(int64(v.Sequence)), at(&r.CreatedAt), text(string(v.Time)), text(string(v.Type)), text(string(raw)),
-	}}
 }
 
 // copyRecords gives the platform and each tenant a turn at copying the audit log and usage.
@@ -217,6 +162,11 @@ func (s *Sink) copyAudit(ctx context.Context, tenantID string, position uint64) 
 		if err != nil || len(records) == 0 {
 			return false, err
 		}
+		position = records[len(records)-1].Sequence
+		if records, err = s.withoutCopiedAudit(ctx, tenantID, records); err != nil {
+			return false, err
+		}
+
 		rows := make([]row, 0, len(records)+1)
 		for i := range records {
 			a := &records[i]
@@ -228,8 +178,7 @@ func (s *Sink) copyAudit(ctx context.Context, tenantID string, position uint64) 
 				&s.o.ClusterID, &tenantID, number(int64(a.Sequence)), at(&a.Time), &a.Principal, &a.Action, &a.Resource, &a.Outcome, text(string(raw)),
 			}})
 		}
-		position = records[len(records)-1].Sequence
-		rows = append(rows, row{table: positionsTable, values: []*string{&s.o.ClusterID, text("audit/" + tenantID), number(int64(position))}})
+		rows = append(rows, s.positionRow("audit/"+tenantID, int64(position)))
 		if _, err := s.other.write(ctx, rows); err != nil {
 			return false, err
 		}
@@ -258,6 +207,9 @@ func (s *Sink) copyUsage(ctx context.Context, tenantID string) error {
 			&s.o.ClusterID, &tenantID, group("window"), group("principal"), group("agent"), group("model"), group("operation"),
 			number(u.Requests), number(u.InputTokens), number(u.OutputTokens), text(usd(quota.USD(u.CostNUSD))), text(strconv.FormatBool(u.Estimated)),
 		}}
+	}
+	if rows, err = s.placeUsage(ctx, tenantID, since.UTC().Format(time.DateOnly), rows); err != nil {
+		return err
 	}
 	if _, err = s.other.write(ctx, rows); err == nil {
 		s.usageSince[tenantID] = began.AddDate(0, 0, -1)

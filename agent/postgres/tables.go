@@ -27,6 +27,11 @@ var (
 	eventsTable = &table{name: "events", keys: 5, monthly: true, columns: []string{
 		"cluster_id text", "tenant_id text", "run_id text", "sequence bigint", "run_created_at timestamptz", "time timestamptz", "type text", "event json",
 	}}
+	// contentTable exists only with Options.Content.
+	contentTable = &table{name: "run_content", keys: 3, replaced: "excluded.last_sequence >= agentos.run_content.last_sequence", columns: []string{
+		"cluster_id text", "tenant_id text", "run_id text", "principal_id text", "user_id text", "labels json", "input json", "output json",
+		"charge_usd numeric", "last_sequence bigint",
+	}}
 	// Usage is copied again and again, and an equal row that is written leaves work for the database.
 	usageTable = &table{name: "usage", keys: 7, replaced: "agentos.usage.* IS DISTINCT FROM excluded.*", columns: []string{
 		"cluster_id text", "tenant_id text", "day date", "principal_id text", "agent_id text", "model text", "operation text",

@@ -29,6 +29,8 @@ type Cluster struct {
 	CA         *ClusterCA  `json:"ca"` // nil if the node's release doesn't say
 	// Drill is nil unless the cluster is one.
 	Drill *Drill `json:"drill,omitempty"`
+	// PostgresCopy is nil without a database.
+	PostgresCopy *PostgresCopy `json:"postgres_copy,omitempty"`
 }
 
 // Drill describes a cluster that was restored or recovered as a rehearsal.

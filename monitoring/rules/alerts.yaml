@@ -139,6 +139,13 @@ groups:
         annotations:
           summary: "Another copy of the cluster may use its file bucket, so no objects are removed."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSFileRemovalSuspended'
+      - alert: AgentOSRunsNotCopied
+        expr: max by (job) (agentos_postgres_refused_runs) > 0 or max by (job) (agentos_postgres_held_runs) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Retention keeps runs that the PostgreSQL copy lacks."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSRunsNotCopied'
       - alert: AgentOSLeaderTaskStalled
         expr: max by (job, task) (agentos_leader_task_stalled{task!~"feed_traces|feed_postgres|postgres_records"}) == 1
         for: 2m

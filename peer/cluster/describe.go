@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/eligibility"
 	"github.com/nexixai/agentos/peer/gossip"
@@ -40,6 +41,8 @@ type Description struct {
 	CA *CADescription `json:"ca,omitempty"`
 	// Drill is nil unless the cluster is one.
 	Drill *drill.State `json:"drill,omitempty"`
+	// PostgresCopy is nil without a database.
+	PostgresCopy *feed.Status `json:"postgres_copy,omitempty"`
 }
 
 // MemberDescription describes one member of the cluster.
@@ -149,10 +152,25 @@ func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 	if m.o.Warnings != nil {
 		d.Warnings = append(d.Warnings, m.o.Warnings()...)
 	}
+	if m.o.DescribeCopy != nil {
+		m.o.DescribeCopy(ctx, d, states)
+	}
 	if m.o.RunStorage != nil && !brief {
 		d.RunStorage = m.o.RunStorage(ctx)
 	}
 	return d
+}
+
+// BackfillWanted reports whether another member has the setting postgres-backfill, or doesn't respond.
+func (m *Membership) BackfillWanted(ctx context.Context) bool {
+	states := m.probeAll(ctx, describeTimeout)
+	return slices.ContainsFunc(m.others(), func(other registry.Member) bool {
+		st := states[other.StackID]
+		if st == nil {
+			return true
+		}
+		return st.Postgres != nil && st.Postgres.Settings.Backfill
+	})
 }
 
 // lastKnown describes a member that doesn't respond: its status according to gossip, and the time since the last contact.

@@ -62,6 +62,8 @@ type MembershipOptions struct {
 	Registered func(ctx context.Context) (map[string]bool, error)
 	// Warnings returns what else an operator should know of this node. Optional.
 	Warnings func() []string
+	// DescribeCopy adds the PostgreSQL copy to a description, given the members that respond. Optional.
+	DescribeCopy func(ctx context.Context, d *Description, members map[string]*Status)
 	// ReleaseNameAfter is how long a member has to be silent before another machine may join in its name with a join secret.
 	ReleaseNameAfter time.Duration
 	// FinalizeAfter is that of ReconcilerOptions.

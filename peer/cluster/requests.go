@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/negotiation"
@@ -139,6 +140,8 @@ type Status struct {
 	Followers map[string]string `json:"followers,omitempty"`
 	// Warnings concern the whole cluster, but only this member knows of them: the leader's stalled tasks.
 	Warnings []string `json:"warnings,omitempty"`
+	// Postgres is nil if the member has no database.
+	Postgres *feed.Report `json:"postgres,omitempty"`
 }
 
 // Call sends one request to the member want at address. If want is "", any member may answer. The response is nil if there is none;

@@ -65,6 +65,7 @@ func (b *bench) measures() []measure {
 		{"conversation", b.conversation, false},
 		{"members", b.memberList, false},
 		{"customers", b.customers, false},
+		{"history", b.history, false},
 		{"create3", b.createThree, true},
 		{"runs3", b.completeThree, true},
 		{"loop", b.toolLoop, false},

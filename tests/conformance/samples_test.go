@@ -223,6 +223,8 @@ func catalogSamples() map[string]sample {
 		"POST /v1/admin/cluster:rotate-ca":         root(with(object{"force": true})),
 		"POST /v1/admin/cluster:retire-ca":         root(nothing),
 		"POST /v1/admin/cluster:finalize":          root(nothing),
+		"POST /v1/admin/postgres-copy:retry":       root(nothing),
+		"POST /v1/admin/postgres-copy:release":     root(with(object{"runs": "refused"})),
 		"GET /v1/federation/peer/capabilities":     nothing,
 	}
 }

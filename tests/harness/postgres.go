@@ -130,3 +130,18 @@ func (p *Postgres) ServeTLS(t testing.TB) {
 		t.Fatal("PostgreSQL doesn't serve TLS")
 	}
 }
+
+// Script runs SQL with psql, and returns one line for each row. variables have the form NAME=VALUE.
+func (p *Postgres) Script(t testing.TB, sql string, variables ...string) string {
+	t.Helper()
+	file := filepath.Join(p.dir, "script.sql")
+	if err := os.WriteFile(file, []byte(sql), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	args := []string{"-h", "127.0.0.1", "-p", strconv.Itoa(p.Port), "-U", "agentos", "-d", p.Database, "-qAt", "-f", file}
+	for _, variable := range append(variables, "ON_ERROR_STOP=1") {
+		args = append(args, "-v", variable)
+	}
+	return p.Command(t, "psql", args...)
+}

@@ -66,3 +66,17 @@ func TestCluster_Menu(t *testing.T) {
 		}
 	}
 }
+
+// The page shows how far the copy in PostgreSQL is, and what is wrong with it.
+func TestCluster_PostgresCopy(t *testing.T) {
+	const cluster = `{"cluster":{"postgres_copy":{"backfill":"running","backfilled_runs":800,"backlog":1234,"lag_ms":45000,
+"refused":[{"run_id":"run_bad"}],"last_error":{"message":"connection refused","time":"2026-12-24T01:00:00Z"}}}}`
+	b, base := signedIn(t, of(map[string]string{"GET /v1/admin/cluster": cluster, "GET /readyz": `{"status":"ready"}`}))
+
+	page := b.page(base + "/cluster")
+	for _, want := range []string{"running (runs: 800)", "1,234", "<dt>Lag</dt><dd>45", "run_bad", "connection refused"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("got %s\nwant it to contain %q", page, want)
+		}
+	}
+}

@@ -168,7 +168,9 @@ func (q *request) changeTenant() error {
 	case "disable":
 		_, err = q.api.DisableTenant(ctx, tenantID)
 	case "keep":
-		err, saved = q.keepRuns(tenantID), "Saved."
+		var answer client.Answer
+		err = q.keepRuns(tenantID, &answer)
+		saved = strings.Join(append([]string{"Saved."}, answer.Warnings()...), " ")
 	case "revoke":
 		err = q.api.RevokeKey(ctx, tenantID, q.form("key"))
 	case "issue":
@@ -219,7 +221,7 @@ func (q *request) issueKey(tenantID string) (*client.Key, error) {
 }
 
 // keepRuns sets how many days the tenant's runs are kept after they have ended.
-func (q *request) keepRuns(tenantID string) error {
+func (q *request) keepRuns(tenantID string, answer *client.Answer) error {
 	u := client.TenantUpdate{RunRetentionMS: client.Some[*int64](nil)}
 	if text := strings.TrimSpace(q.form("days")); text != "" {
 		days, err := strconv.ParseFloat(text, 64)
@@ -230,6 +232,6 @@ func (q *request) keepRuns(tenantID string) error {
 		ms := int64(days * float64(day/time.Millisecond))
 		u.RunRetentionMS = client.Some(&ms)
 	}
-	_, err := q.api.UpdateTenant(q.r.Context(), tenantID, u)
+	_, err := q.api.With(client.Call{Answer: answer}).UpdateTenant(q.r.Context(), tenantID, u)
 	return err
 }

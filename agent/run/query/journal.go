@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/internal/money"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -22,10 +23,40 @@ type Journal struct {
 	Elsewhere bool
 	// Events are the envelopes, each on one line.
 	Events [][]byte
+	// Sequence is that of the run's newest event, which Events may not reach.
+	Sequence uint64
+	// PrincipalID is who created the run.
+	PrincipalID string
+	// ChargeUSD is set by JournalWithCharge, for an ended run that was sold or bought at a price.
+	ChargeUSD *float64
 }
 
 // Journal reads a run and its journal up to an event. The error is fault.NotFound if the run has been deleted.
 func (s *Service) Journal(ctx context.Context, tenantID, runID string, last uint64) (*Journal, error) {
+	return s.journal(ctx, tenantID, runID, last, false)
+}
+
+// JournalWithCharge is like Journal, and also reads the run's charge.
+func (s *Service) JournalWithCharge(ctx context.Context, tenantID, runID string, last uint64) (*Journal, error) {
+	return s.journal(ctx, tenantID, runID, last, true)
+}
+
+// readCharge returns the amount for which an ended run was sold or, failing that, bought. It is nil without a price.
+func readCharge(r storage.Reader, st *state.State, bought bool) (*float64, error) {
+	account, err := st.ReadAccount(r)
+	switch {
+	case err != nil:
+		return nil, err
+	case account.Sale != nil:
+		charge, err := st.SaleCharge(r, account.Sale)
+		return new(money.USD(int64(charge.Amount))), err
+	case bought:
+		return new(money.USD(st.ChargeNUSD)), nil
+	}
+	return nil, nil
+}
+
+func (s *Service) journal(ctx context.Context, tenantID, runID string, last uint64, withCharge bool) (*Journal, error) {
 	k, j := state.KeysOf(tenantID, runID), new(Journal)
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		st, err := state.ReadState(r, k)
@@ -39,6 +70,14 @@ func (s *Service) Journal(ctx context.Context, tenantID, runID string, last uint
 		if j.Run, err = ReadRun(r, k, true); err != nil {
 			return err
 		}
+		if withCharge && st.Status.Final() {
+			if j.ChargeUSD, err = readCharge(r, st, j.Run.Placement.Priced); err != nil {
+				return err
+			}
+		}
+
+		j.Sequence = st.Sequence
+		j.PrincipalID = rec.Auth.Principal.ID
 		j.Traceparent, j.ParentSpan, j.Elsewhere = rec.Traceparent, rec.ParentSpan, st.Remote.ToPeer()
 		if j.ParentSpan == "" && st.ParentID != "" { // a run of an earlier release has the span of the call that created it
 			j.ParentSpan = event.SpanOf(rec.Traceparent)

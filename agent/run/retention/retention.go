@@ -105,12 +105,15 @@ func (r *Service) deleteExpiredRuns(ctx context.Context) (wait time.Duration, er
 		})
 	})
 	wait = leader.Idle
+	var held int64
 	for _, tenantID := range slices.Sorted(maps.Keys(r.searches)) {
 		s := r.searches[tenantID]
 		if r.task.Try(tenantID, func() error { return r.deleteExpiredOf(ctx, s) }) {
 			wait = min(wait, time.Until(s.again))
 		}
+		held += max(s.held, s.heldBefore)
 	}
+	r.held.Store(held)
 	return wait, err
 }
 
@@ -130,7 +133,7 @@ func (r *Service) deleteExpiredOf(ctx context.Context, s *expirySearch) error {
 		return err
 	}
 	if p.tenant != s.periods.tenant || !maps.Equal(p.agents, s.periods.agents) || s.done && !time.Now().Before(s.again) {
-		*s = expirySearch{tenantID: s.tenantID, periods: p, nowMS: time.Now().UnixMilli()}
+		*s = expirySearch{tenantID: s.tenantID, periods: p, nowMS: time.Now().UnixMilli(), heldBefore: s.held}
 	}
 	if s.done {
 		return nil
@@ -143,6 +146,7 @@ func (r *Service) deleteExpiredOf(ctx context.Context, s *expirySearch) error {
 	if !s.done {
 		return nil
 	}
+	s.heldBefore = 0
 	for _, runID := range s.gaps {
 		if _, _, err := r.commands.clear.Do(ctx, r.store, "", clearArgs{TenantID: s.tenantID, RunID: runID}); err != nil {
 			return err
@@ -152,17 +156,21 @@ func (r *Service) deleteExpiredOf(ctx context.Context, s *expirySearch) error {
 		r.log.Info("expired runs deleted", zap.String("tenant_id", s.tenantID), zap.Int("runs", s.deleted))
 	}
 	if s.failed == nil {
-		s.again = time.Now().Add(p.interval())
+		s.again = time.Now().Add(s.pause())
 	}
 	return s.failed
 }
 
 // deletePage deletes the next expired runs of a search. One that can't be deleted is left behind.
 func (r *Service) deletePage(ctx context.Context, s *expirySearch) error {
+	began := time.Now()
+	s.unverified = r.unverified != nil && r.unverified() // before the snapshot, which then has any restart of the backfill
 	if err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error { return s.look(v) }); err != nil {
 		*s = expirySearch{tenantID: s.tenantID}
 		return err
 	}
+	s.looked += time.Since(began)
+
 	replays, found := s.replays, s.found
 	s.replays, s.found = nil, nil
 	if err := r.expire(ctx, s, replays, true); err != nil {
@@ -196,6 +204,13 @@ type expirySearch struct {
 	// gaps has the first of the neighbours that were deleted, where there were many, and row counts those at the end of what was examined.
 	gaps []string
 	row  int
+
+	// backfill and unverified describe the archive during the current page.
+	backfill   *feed.Backfill
+	unverified bool
+	// held counts the expired runs that stay for the archive. heldBefore is the previous search's count, until this search is done.
+	held, heldBefore int64
+	looked           time.Duration // spent on reading
 }
 
 // wideGap is how many deleted neighbours are worth a command that lets the engine drop their files.
@@ -214,6 +229,9 @@ func (s *expirySearch) look(r storage.Reader) error {
 		return len(entries) < onePage
 	})
 	if err != nil {
+		return err
+	}
+	if s.backfill, err = feed.ReadBackfill(r); err != nil {
 		return err
 	}
 	s.done = len(entries) < onePage
@@ -246,6 +264,10 @@ func (s *expirySearch) examine(r storage.Reader, entry string) (*service.Expired
 	_, runID, _ := strings.Cut(entry, "/")
 	st, err := state.ReadState(r, state.KeysOf(s.tenantID, runID))
 	if err != nil || !st.Settled() || !s.periods.over(st, s.nowMS) {
+		return nil, err
+	}
+	if keep, err := archiveKeeps(r, s.backfill, st, s.unverified); keep || err != nil {
+		s.held++
 		return nil, err
 	}
 	if due, err := st.AwaitsLine(r); due || err != nil {

@@ -3,6 +3,7 @@ package retention
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -43,6 +44,9 @@ type Service struct {
 
 	task     *leader.Task
 	searches map[string]*expirySearch // by tenant
+
+	unverified func() bool // see AwaitArchive; may be nil
+	held       atomic.Int64
 }
 
 // New registers the leader's task with store, which must not have been started.
@@ -50,7 +54,11 @@ func New(store storage.Store, c *Commands, runs *service.Service, relays *outbou
 	r := &Service{store: store, commands: c, runs: runs, outbound: relays, log: log}
 	r.task = leader.Start(leader.Options{
 		Store: store, Name: "run_retention", Pass: r.deleteExpiredRuns, Watch: []string{tenancy.RetentionKeys},
-		MaxBackoff: time.Hour, End: func() { r.searches = nil }, Logger: log,
+		MaxBackoff: time.Hour, Logger: log,
+		End: func() {
+			r.searches = nil
+			r.held.Store(0)
+		},
 	})
 	return r
 }
@@ -77,12 +85,17 @@ func encodedSize(e *service.ExpiredRun) int {
 
 // evalExpire deletes ended runs, and returns how many there still were.
 func evalExpire(tx storage.Tx, a expireArgs) (int, error) {
+	expired, err := withoutKept(tx, a.TenantID, a.Runs)
+	if err != nil {
+		return 0, err
+	}
+
 	together := max(len(a.Runs), 1)
 	if a.Scattered {
 		together = 1
 	}
 	var gone []service.ExpiredRun
-	for runs := range slices.Chunk(a.Runs, together) {
+	for runs := range slices.Chunk(expired, together) {
 		deleted, err := service.DeleteRuns(tx, a.TenantID, runs)
 		if err != nil {
 			return 0, err

@@ -5488,6 +5488,88 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/admin/postgres-copy:retry:
+    post:
+      operationId: postgresCopyRetry
+      tags: [admin]
+      summary: Copy the runs that PostgreSQL refused again
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The number of refused runs that were selected.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PostgresResolution"}
+              examples:
+                one: {externalValue: examples/postgres-copy-retry.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/postgres-copy:release:
+    post:
+      operationId: postgresCopyRelease
+      tags: [admin]
+      summary: Let retention delete runs that PostgreSQL lacks
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PostgresRelease"}
+            examples:
+              one: {externalValue: examples/postgres-copy-release.request.json}
+      responses:
+        "200":
+          description: The number of refused runs that were selected.
+          headers:
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PostgresResolution"}
+              examples:
+                one: {externalValue: examples/postgres-copy-release.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/admin/backup:
     post:
       operationId: backupCreate
@@ -8512,6 +8594,7 @@ components:
       type: object
       required: [tenant, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: Present if an update sets a retention that deletes runs which the PostgreSQL copy may lack.}
         tenant: {$ref: "#/components/schemas/Tenant"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
@@ -8562,6 +8645,7 @@ components:
       type: object
       required: [tenant_deletion, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: Present if a copy in PostgreSQL remains.}
         tenant_deletion: {$ref: "#/components/schemas/TenantDeletion"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
@@ -8789,6 +8873,7 @@ components:
         warnings: {type: array, items: {type: string}, description: "About the cluster, its members, the leader's background tasks, and the node that is asked."}
         upgrade: {$ref: "#/components/schemas/ClusterUpgrade"}
         run_storage: {$ref: "#/components/schemas/RunStorage"}
+        postgres_copy: {$ref: "#/components/schemas/PostgresCopy"}
         drill:
           type: object
           description: Present if the cluster was restored or recovered as a drill.
@@ -9541,6 +9626,48 @@ components:
       required: [file_bucket, tenant_id, correlation_id]
       properties:
         file_bucket: {$ref: "#/components/schemas/FileBucket"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    PostgresCopy:
+      type: object
+      description: The copy of runs in PostgreSQL. Missing without a database.
+      required: [backfill, backfilled_runs, content, backlog, lag_ms, held_runs, refused_runs, refused]
+      properties:
+        backfill: {type: string, description: "`off`, `waiting`, `running` or `complete`."}
+        backfilled_runs: {type: integer, format: int64, description: The stored runs that the backfill has processed.}
+        content: {type: boolean, description: Inputs and outputs are copied too.}
+        backlog: {type: integer, format: int64, description: The new runs that wait to be copied.}
+        lag_ms: {type: integer, format: int64, description: How long the oldest run of the backlog has waited.}
+        held_runs: {type: integer, format: int64, description: The expired runs that retention keeps because the database may lack them.}
+        refused_runs: {type: integer, format: int64, description: "The runs that could not be copied in full, counted up to 10,000."}
+        refused: {type: array, items: {$ref: "#/components/schemas/PostgresRefusal"}, description: The first ten refused runs.}
+        last_error: {$ref: "#/components/schemas/PostgresError"}
+    PostgresRefusal:
+      type: object
+      required: [tenant_id, run_id, reason]
+      properties:
+        tenant_id: {type: string}
+        run_id: {type: string}
+        reason: {type: string}
+    PostgresError:
+      type: object
+      description: The current leader's last failure to copy runs.
+      required: [message, time, resolved]
+      properties:
+        message: {type: string}
+        time: {type: string, format: date-time}
+        resolved: {type: boolean, description: A later attempt has succeeded.}
+    PostgresRelease:
+      type: object
+      required: [runs]
+      properties:
+        runs: {type: string, enum: [refused, uncopied], description: "`uncopied` selects the refused runs and all other runs that have ended so far."}
+        run_id: {type: string, description: Selects one refused run. Only with `refused`.}
+    PostgresResolution:
+      type: object
+      required: [refused_runs, tenant_id, correlation_id]
+      properties:
+        refused_runs: {type: integer, format: int64}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     PricePut:

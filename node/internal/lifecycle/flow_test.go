@@ -38,6 +38,8 @@ const (
 	outsideSink   sinkKind = "outside agents"
 	webhookSink   sinkKind = "webhooks"
 	traceSink     sinkKind = "traces"
+	databaseSink  sinkKind = "databases"
+	contentSink   sinkKind = "the table run_content"
 	logSink       sinkKind = "logs"
 	debugSink     sinkKind = "debug archives"
 	readerSink    sinkKind = "readers of the API"

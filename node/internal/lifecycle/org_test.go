@@ -49,7 +49,8 @@ type org struct {
 	deleting bool   // the busy tenant may be deleted
 	deletion moment // when that was certainly accepted
 
-	bucket s3server.Bucket
+	bucket   s3server.Bucket
+	database database
 }
 
 // uplink is an organisation's connection to the others. Its context ends when it is cut.
@@ -131,6 +132,12 @@ func (o *org) assemble(i int) *process {
 		Gossip: o.gossip, Outside: p, Transport: p, Federation: p.listener, Bucket: &o.bucket,
 	}
 	simulation.Models = o.models()
+	if o.w.plan.has("history") {
+		simulation.Options.PostgresURLFile = "unused"
+		simulation.Options.PostgresBackfill = true
+		simulation.Options.PostgresContent = true
+		simulation.Database = databaseConn{p}
+	}
 	var err error
 	p.node, err = simulation.Assemble(o.w.ctx())
 	o.w.must(err)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/storage"
@@ -152,6 +153,12 @@ func ReleaseReservation(tx storage.Tx, p *run.Purchase) error {
 
 // SetCharge changes the cost of a priced run, also in the runs above it.
 func (st *State) SetCharge(tx storage.Tx, nusd int64) error {
+	if st.Status.Final() && st.Exported() && nusd != st.ChargeNUSD {
+		if err := feed.NoteCharge(tx, st.TenantID, st.RunID); err != nil {
+			return err
+		}
+	}
+
 	before := st.TotalSpend()
 	st.ChargeNUSD = nusd
 	return st.AddSpendToAncestors(tx, before)

@@ -308,7 +308,8 @@ func (st *State) Append(tx storage.Tx, d *event.Draft) error {
 
 // Notify tells the tenant's webhooks, and receivers outside, of the journal's latest event, if it's one that they may hear of.
 func (st *State) Notify(tx storage.Tx, eventID string, t event.Type, at time.Time) error {
-	if !t.Final() && t != event.RunWaiting || st.IsCheck() || st.ReplayOf != "" {
+	notable := t.Final() || t == event.RunWaiting
+	if !notable || !st.Exported() {
 		return nil
 	}
 	if err := feed.Note(tx, st.TenantID, st.RunID, st.Sequence, t.Final()); err != nil {
@@ -319,6 +320,9 @@ func (st *State) Notify(tx storage.Tx, eventID string, t event.Type, at time.Tim
 	}
 	return webhook.Notify(tx, st.TenantID, func() (*webhook.News, error) { return st.news(tx, eventID, t, at) })
 }
+
+// Exported reports whether receivers outside of the cluster are told of the run.
+func (st *State) Exported() bool { return !st.IsCheck() && st.ReplayOf == "" }
 
 // news returns what webhooks are told of an event.
 func (st *State) news(r storage.Reader, eventID string, t event.Type, at time.Time) (*webhook.News, error) {

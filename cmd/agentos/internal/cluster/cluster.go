@@ -47,6 +47,7 @@ old one. A member that is down receives it when it is back. An interrupted rotat
 		}, "rotated the gossip key of", (*client.Client).RotateGossipKey),
 		clusterRotateCACommand(a),
 		fileBucketCommand(a),
+		postgresCommand(a),
 		clusterChange(a, &cobra.Command{
 			Use:   "retire-ca",
 			Short: "Retire the old CA now, without waiting for members and peers",
@@ -122,6 +123,7 @@ func printCluster(a *cli.App, c *client.Cluster) {
 	t.Row("term", c.Term)
 	t.Row("applied", c.AppliedIndex)
 	t.Row("can sign certificates", c.CanSign)
+	postgresRows(t, c.PostgresCopy)
 	caRows(t, c.CA)
 	_ = t.Flush()
 	fmt.Fprintln(a.Out)

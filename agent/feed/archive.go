@@ -1,0 +1,181 @@
+package feed
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/storage"
+)
+
+const (
+	// scanBatch is how many stored runs the scan copies at a time.
+	scanBatch = 200
+	// verifyEvery is how often an idle leader checks that the archive still has what it was given.
+	verifyEvery = 5 * time.Second
+	// After a batch, the scan pauses for as long as the batch took. It pauses busyPause times as
+	// long if runs have ended within busyFor.
+	busyPause = 4
+	busyFor   = 2 * time.Second
+)
+
+// Archive is a receiver that can be trusted with the only copy of runs.
+type Archive interface {
+	// Copy stores the runs of all entries as they are now, and returns the runs that it could not
+	// store in full. It skips deleted runs.
+	Copy(ctx context.Context, entries []Entry) ([]Refusal, error)
+	// Checkpoint returns the highest value that PutCheckpoint has stored, or 0.
+	Checkpoint(ctx context.Context) (int64, error)
+	// PutCheckpoint stores next if the archive's checkpoint is at least previous, and fails otherwise.
+	PutCheckpoint(ctx context.Context, previous, next int64) error
+}
+
+// Unverified reports whether this node wants a backfill, but doesn't know that the archive has what
+// the store says. That is so until the node as the leader has reached the archive, and during an outage.
+func (s *Service) Unverified() bool {
+	for _, d := range s.deliveries {
+		if d.target.Backfill && !d.verified.Load() {
+			return true
+		}
+	}
+	return false
+}
+
+// configure stores this node's settings, and sets d.configured unless the store version is too low.
+// It leaves a backfill on, which only Service.forget ends.
+func (d *delivery) configure(ctx context.Context) error {
+	var stored registered
+	var supported bool
+	err := d.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		supported = feature.Backfill.Enabled(r)
+		stored, err = readReceiver(r, d.name)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	want := d.target.Settings
+	if stored.Backfill && d.target.Archive != nil {
+		want.Backfill = true
+	}
+	if want != stored.Settings {
+		if !supported {
+			return nil
+		}
+		if _, _, err := d.o.Commands.configure.Do(ctx, d.o.Store, "", configureArgs{d.name, want}); err != nil {
+			return err
+		}
+	}
+
+	d.configured = true
+	d.backfills = want.Backfill
+	return nil
+}
+
+// archive is deliver for a receiver with a backfill. It copies a batch of entries, and then a batch of the scan.
+func (d *delivery) archive(ctx context.Context) (time.Duration, error) {
+	var b *Backfill
+	err := d.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		b, err = ReadBackfill(r)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	if b == nil {
+		d.configured = false
+		return gather, nil
+	}
+
+	checkpoint, err := d.target.Archive.Checkpoint(ctx)
+	d.verified.Store(err == nil && checkpoint >= b.Checkpoint)
+	if err != nil {
+		return 0, err
+	}
+	if checkpoint < b.Checkpoint {
+		return 0, d.restart(ctx, b)
+	}
+
+	wait, err := d.copyEntries(ctx, b)
+	if !b.Cursor.Done {
+		err = cmp.Or(err, d.copyStored(ctx, b)) // a failing entry doesn't stall the scan
+		wait = min(wait, time.Until(d.nextScan))
+	}
+	return min(wait, verifyEvery), err
+}
+
+// restart begins the scan anew for an archive that is new or has lost data. The archive gets its
+// checkpoint in the next pass, when the store no longer counts any run as copied.
+func (d *delivery) restart(ctx context.Context, b *Backfill) error {
+	if b.Cursor == (Cursor{}) {
+		return d.target.Archive.PutCheckpoint(ctx, 0, b.Checkpoint)
+	}
+
+	d.log.Info("copying all stored runs again, because the database lacks this cluster's latest checkpoint")
+	_, _, err := d.o.Commands.restart.Do(ctx, d.o.Store, "", b.Checkpoint)
+	return err
+}
+
+// copyEntries copies the oldest entries, and returns how long there will be nothing to do.
+func (d *delivery) copyEntries(ctx context.Context, b *Backfill) (time.Duration, error) {
+	entries, wait, err := d.due(ctx, maxBatch)
+	if err != nil || len(entries) == 0 {
+		return wait, err
+	}
+	d.lastEntry = time.Now()
+
+	err = d.copyBatch(ctx, b, entries, copiedArgs{Keys: keysOf(entries)})
+	if len(entries) == maxBatch {
+		return 0, err
+	}
+	return gather, err
+}
+
+// copyStored copies the next batch of the scan, unless the scan is pausing.
+func (d *delivery) copyStored(ctx context.Context, b *Backfill) error {
+	began := time.Now()
+	if began.Before(d.nextScan) {
+		return nil
+	}
+
+	var entries []Entry
+	var next Cursor
+	err := d.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		entries, next, err = d.o.Scan(r, b.Cursor, scanBatch)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("failed to list stored runs: %w", err)
+	}
+	if err := d.copyBatch(ctx, b, entries, copiedArgs{Cursor: &next, Scanned: len(entries)}); err != nil {
+		return err
+	}
+
+	pause := time.Since(began)
+	if began.Sub(d.lastEntry) < busyFor {
+		pause *= busyPause
+	}
+	d.nextScan = time.Now().Add(pause)
+	return nil
+}
+
+// copyBatch gives entries to the archive, and then advances the checkpoint there, in the store and in b.
+func (d *delivery) copyBatch(ctx context.Context, b *Backfill, entries []Entry, batch copiedArgs) (err error) {
+	if batch.Refused, err = d.target.Archive.Copy(ctx, entries); err != nil {
+		return err
+	}
+	if err := d.target.Archive.PutCheckpoint(ctx, b.Checkpoint, b.Checkpoint+1); err != nil {
+		return err
+	}
+
+	batch.Checkpoint = b.Checkpoint
+	if _, _, err := d.o.Commands.copied.Do(ctx, d.o.Store, "", batch); err != nil {
+		return err
+	}
+	b.Checkpoint++
+	d.delivered.Add(int64(len(entries) - len(batch.Refused)))
+	return nil
+}

@@ -1,0 +1,64 @@
+package retention
+
+import (
+	"time"
+
+	"github.com/nexixai/agentos/agent/feed"
+	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/storage"
+)
+
+// AwaitArchive makes retention keep runs while unverified returns true; see feed.Service.Unverified.
+// It must be called before the store starts.
+func (r *Service) AwaitArchive(unverified func() bool) { r.unverified = unverified }
+
+// Held returns how many expired runs the latest searches have kept for the archive. It is 0 unless this node leads.
+func (r *Service) Held() int64 { return r.held.Load() }
+
+// archiveKeeps reports whether a run has to stay because the archive may lack it. b may be nil.
+func archiveKeeps(r storage.Reader, b *feed.Backfill, st *state.State, unverified bool) (bool, error) {
+	off := b == nil && !unverified
+	if off || !st.Exported() {
+		return false, nil
+	}
+	listKey := state.ListPrefix(st.TenantID) + st.ListEntry()
+	return b.Keeps(r, feed.EndedRun{TenantID: st.TenantID, RunID: st.RunID, ListKey: listKey, EndedMS: endedMS(st)}, unverified)
+}
+
+// withoutKept returns the runs that the archive doesn't keep. Since the search, a run's charge may have
+// changed, or the backfill may have restarted.
+func withoutKept(r storage.Reader, tenantID string, runs []service.ExpiredRun) ([]service.ExpiredRun, error) {
+	b, err := feed.ReadBackfill(r)
+	if err != nil || b == nil {
+		return runs, err
+	}
+
+	var free []service.ExpiredRun
+	for i := range runs {
+		st, err := state.ReadState(r, state.KeysOf(tenantID, runs[i].ID()))
+		if state.Unreadable(err) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		keep, err := archiveKeeps(r, b, st, false)
+		if err != nil {
+			return nil, err
+		}
+		if !keep {
+			free = append(free, runs[i])
+		}
+	}
+	return free, nil
+}
+
+// pause returns how long to wait after a search. Runs that were kept for the archive may become free
+// at any moment, so the next search comes early, but such searches take at most a twentieth of the time.
+func (s *expirySearch) pause() time.Duration {
+	if s.held == 0 {
+		return s.periods.interval()
+	}
+	return max(min(s.periods.interval(), 10*time.Second), min(20*s.looked, time.Hour))
+}
