@@ -37,6 +37,10 @@ func (c *call) addOffer() error {
 	if err != nil {
 		return err
 	}
+	if added.Offer.FollowRetention {
+		added.Warnings = append(added.Warnings, c.uncopiedWarnings(added.Offer.PartnerTenantID, added.Offer.AgentID)...)
+	}
+
 	c.edition(added.Offer.UpdatedAt)
 	members := append([]member{{"offer", added.Offer}}, warnings(slices.Concat(added.Warnings, c.offerWarnings(&added.Offer)))...)
 	if id.IsLocalPeering(added.Offer.PeeringID) {

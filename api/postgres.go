@@ -50,7 +50,11 @@ func (c *call) retentionWarnings(tenantID, agentID string, periodMS *int64) []st
 	if periodMS == nil {
 		return nil
 	}
+	return c.uncopiedWarnings(tenantID, agentID)
+}
 
+// uncopiedWarnings is retentionWarnings for runs that are known to get a period.
+func (c *call) uncopiedWarnings(tenantID, agentID string) []string {
 	var lacks bool
 	_ = c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) error { // a warning is no reason to fail
 		coverage, err := c.s.o.Feed.Coverage(r)

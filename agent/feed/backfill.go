@@ -230,10 +230,5 @@ func (b *Backfill) unmark(tx storage.Tx, entryKey string) error {
 		return err
 	}
 	tx.Delete(pendingKey(e.TenantID, e.RunID))
-
-	refusal, err := tx.Get(refusedKey(e.TenantID, e.RunID))
-	if refusal != nil {
-		tx.Delete(refusedKey(e.TenantID, e.RunID))
-	}
-	return err
+	return ForgetRefusal(tx, e.TenantID, e.RunID)
 }

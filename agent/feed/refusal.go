@@ -30,6 +30,15 @@ func listRefusals(r storage.Reader, span storage.Range, limit int) ([]Refusal, e
 	return list, err
 }
 
+// ForgetRefusal deletes the refusal of a run that was copied after all, or that is being erased.
+func ForgetRefusal(tx storage.Tx, tenantID, runID string) error {
+	refusal, err := tx.Get(refusedKey(tenantID, runID))
+	if refusal != nil {
+		tx.Delete(refusedKey(tenantID, runID))
+	}
+	return err
+}
+
 // Resolution is an operator's decision about runs that the archive lacks.
 type Resolution struct {
 	// Release lets retention delete the refused runs. Otherwise they are copied again.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/run/internal/state"
@@ -136,6 +137,9 @@ func (s scope) deleteRun(tx storage.Tx, st *state.State) (gone bool, err error) 
 		described.Note = true
 	}
 
+	if err := feed.ForgetRefusal(tx, s.SellerID, described.ID()); err != nil {
+		return false, err
+	}
 	deleted, err := service.DeleteRuns(tx, s.SellerID, []service.ExpiredRun{*described})
 	return len(deleted) > 0, err
 }
