@@ -18,6 +18,7 @@ func TestEssential(t *testing.T) {
 	for kind, want := range map[string]bool{
 		"file.delete": true, "memory.delete": true, "response.delete": true, "run.expire": true, "tenancy.key.revoke": true,
 		"backup.target.run": true, "cluster.join": true,
+		"tenancy.tenant.erase": true, "run.erase": true,
 		"feed.open": true, "feed.configure": true, "feed.restart": true, "feed.copied": true, "feed.resolve": true,
 		"bucket.key": true, "bucket.ownership": true, "bucket.prune": true, "bucket.abandon": true, "file.begin": false,
 		"run.review": true, "ledger.rewind": true, // the first start after a restore or a recovery

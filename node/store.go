@@ -91,7 +91,7 @@ func (n *Node) announceUpgrade() {
 // be able to store much with any of them.
 var (
 	// essentialVerbs end the names of commands that delete data or take rights away.
-	essentialVerbs = []string{".delete", ".remove", ".drop", ".expire", ".revoke"}
+	essentialVerbs = []string{".delete", ".remove", ".drop", ".erase", ".expire", ".revoke"}
 	// essentialGroups begin the names of commands for backups, for the file bucket, and for moving to
 	// members with larger disks.
 	essentialGroups = []string{"backup.", "bucket.", "cluster."}
