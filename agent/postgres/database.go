@@ -128,7 +128,8 @@ func (d *database) connect(ctx context.Context) error {
 	}
 	if d.conn, err = pgx.ConnectConfig(ctx, config); err != nil {
 		d.conn = nil
-		return explain(fmt.Sprintf("failed to connect to database %s at %s", config.Database, config.Host), err)
+		// Parts of a password that isn't escaped are parsed as the host and the database, so neither is named.
+		return explain("failed to connect to the database", err)
 	}
 	d.months = make(map[string]bool)
 	return d.prepare(ctx)

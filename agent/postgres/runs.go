@@ -168,7 +168,7 @@ func sizeOf(values []*string) (n int) {
 }
 
 // writeRuns writes the rows of runs, and returns the rows that the database refuses. A very long journal
-// takes several transactions, so that none times out. The row in runs comes last.
+// takes several transactions, so that none times out.
 func (s *Sink) writeRuns(ctx context.Context, batch []runCopy) (refused []refusedRow, err error) {
 	if err := s.placeRuns(ctx, batch); err != nil {
 		return nil, err
@@ -187,7 +187,7 @@ func (s *Sink) writeRuns(ctx context.Context, batch []runCopy) (refused []refuse
 		runs = append(runs, runRow(&c.clusterID, c.Run, c.last))
 	}
 
-	for rows := slices.Concat(events, contents, runs); len(rows) > 0; {
+	for rows := writeOrder(runs, slices.Concat(events, contents)); len(rows) > 0; {
 		n := 0
 		for size := 0; n < len(rows) && size < maxTransaction; n++ {
 			size += sizeOf(rows[n].values)
@@ -204,6 +204,20 @@ func (s *Sink) writeRuns(ctx context.Context, batch []runCopy) (refused []refuse
 		s.o.Logger.Warn("PostgreSQL rejected exported rows; see the table agentos.refused for details", zap.Int("rows", len(refused)))
 	}
 	return refused, nil
+}
+
+// writeOrder puts the rows of the table runs first, because an operator's foreign keys and triggers may
+// need them. If the rows take several transactions, the runs come last, so that no run appears before its events.
+func writeOrder(runs, details []row) []row {
+	rows := slices.Concat(runs, details)
+	size := 0
+	for _, r := range rows {
+		size += sizeOf(r.values)
+	}
+	if size < maxTransaction {
+		return rows
+	}
+	return slices.Concat(details, runs)
 }
 
 func runRow(clusterID *string, r *run.Run, last uint64) row {

@@ -6,6 +6,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -20,7 +22,7 @@ import (
 type journals struct{}
 
 func (journals) Journal(context.Context, string, string, uint64) (*query.Journal, error) {
-	return &query.Journal{Run: &run.Run{ID: "run_a"}}, nil
+	return &query.Journal{Run: &run.Run{ID: "run_a"}, Events: [][]byte{[]byte("{}")}}, nil
 }
 
 // What listens at the database's address may be something else, and announce a message of a gigabyte. It isn't read.
@@ -62,3 +64,47 @@ func TestSink_notPostgres(t *testing.T) {
 type endless struct{}
 
 func (endless) Read(p []byte) (int, error) { return len(p), nil }
+
+// The status shows the error, and a password with a slash ends up in the name of the database.
+func TestSink_unescapedPassword(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			_ = c.Close()
+		}
+	}()
+
+	address := l.Addr().String()
+	_, err = newSink(t, "postgres://agentos:a@"+address+"/hunter2@"+address+"/agentos?sslmode=disable").Checkpoint(t.Context())
+	if err == nil || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("got %v, want an error without a part of the password", err)
+	}
+}
+
+// insertLog is a database that records the table of each row.
+type insertLog struct {
+	postgres.Server
+	tables []string
+}
+
+func (l *insertLog) Insert(table string, _ []*string) error {
+	l.tables = append(l.tables, table)
+	return nil
+}
+
+// Otherwise an operator's foreign key from events to runs would refuse all events.
+func TestSink_runBeforeEvents(t *testing.T) {
+	store := mem.New(mem.Options{Registry: storage.NewRegistry()})
+	defer store.Close()
+	var got insertLog
+	s := postgres.New(postgres.Options{ClusterID: "clu_a", Store: store, Runs: journals{}, Server: &got})
+
+	_, _, err := s.Deliver(t.Context(), []feed.Entry{{TenantID: "tnt_a", RunID: "run_a", Sequence: 1}})
+	if want := []string{"runs", "events"}; err != nil || !slices.Equal(got.tables, want) {
+		t.Errorf("got rows of %v (%v), want %v", got.tables, err, want)
+	}
+}
