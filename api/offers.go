@@ -33,12 +33,15 @@ func (c *call) addOffer() error {
 		return err
 	}
 	req.TenantID = cmp.Or(req.TenantID, c.auth.TenantID)
+
+	// The warning comes first, because retention may delete the runs at once.
+	uncopied := c.uncopiedWarnings(cmp.Or(req.CustomerID, req.PartnerTenantID), req.AgentID)
 	added, index, err := c.s.o.Seller.Add(c.ctx(), c.actor(), req)
 	if err != nil {
 		return err
 	}
 	if added.Offer.FollowRetention {
-		added.Warnings = append(added.Warnings, c.uncopiedWarnings(added.Offer.PartnerTenantID, added.Offer.AgentID)...)
+		added.Warnings = append(added.Warnings, uncopied...)
 	}
 
 	c.edition(added.Offer.UpdatedAt)

@@ -78,7 +78,10 @@ func evalErase(tx storage.Tx, a eraseArgs) (erased int, err error) {
 func (s scope) erase(tx storage.Tx, f finding) (gone bool, err error) {
 	switch {
 	case f.Run != "":
-		return s.eraseRun(tx, f)
+		if gone, err := s.eraseRun(tx, f); !gone || err != nil {
+			return false, err
+		}
+		return true, feed.ForgetRefusal(tx, s.SellerID, f.runID())
 	case f.Delivery != "":
 		return true, webhook.EraseDelivery(tx, s.SellerID, f.Delivery)
 	case f.Note != "":
@@ -137,9 +140,6 @@ func (s scope) deleteRun(tx storage.Tx, st *state.State) (gone bool, err error) 
 		described.Note = true
 	}
 
-	if err := feed.ForgetRefusal(tx, s.SellerID, described.ID()); err != nil {
-		return false, err
-	}
 	deleted, err := service.DeleteRuns(tx, s.SellerID, []service.ExpiredRun{*described})
 	return len(deleted) > 0, err
 }

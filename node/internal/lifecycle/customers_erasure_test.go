@@ -50,7 +50,11 @@ func TestCustomers_ErasureAfterDeletion(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := inClinic(t, func(w *world) {
 				runID := leaveTraces(w)
-				editStore(w, func(tx storage.Tx) { edit(tx, runID) })
+				editStore(w, func(tx storage.Tx) {
+					edit(tx, runID)
+					// A refusal that outlived its run would keep an alert firing. The invariant finds it by its marker.
+					tx.Set("feed-refused/"+clinicID+"/"+runID, []byte(symptomName(leaving)))
+				})
 
 				deletePatient(w, true)
 				w.kill(w.orgs[0], 0, 2, time.Second)

@@ -132,10 +132,10 @@ func (o *org) assemble(i int) *process {
 		Gossip: o.gossip, Outside: p, Transport: p, Federation: p.listener, Bucket: &o.bucket,
 	}
 	simulation.Models = o.models()
-	if o.w.plan.has("history") {
+	if history := o.w.plan.has("history"); history || o.w.plan.plainCopy {
 		simulation.Options.PostgresURLFile = "unused"
-		simulation.Options.PostgresBackfill = true
-		simulation.Options.PostgresContent = true
+		simulation.Options.PostgresBackfill = history
+		simulation.Options.PostgresContent = history
 		simulation.Database = databaseConn{p}
 	}
 	var err error
