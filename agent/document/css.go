@@ -3,6 +3,7 @@ package document
 import (
 	"cmp"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -68,6 +69,19 @@ func (c cssStyle) length(key string) float64 {
 	return value
 }
 
+// minShifts has, by unit, the smallest shift of raised or lowered text. Pages use smaller shifts to
+// align a text with an icon or another font.
+var minShifts = map[string]float64{"px": 3, "pt": 2, "em": 0.15, "rem": 0.15, "ex": 0.3, "%": 15}
+
+// shift returns the length of a vertical shift, or 0 if it is too small to mean anything.
+func (c cssStyle) shift(key string) float64 {
+	unit := strings.TrimLeft(c.get(key), "+-.0123456789")
+	if length := c.length(key); math.Abs(length) >= minShifts[unit] {
+		return length
+	}
+	return 0
+}
+
 // separates reports whether an inline element is displayed apart from the text beside it.
 func (c cssStyle) separates() bool {
 	return cmp.Or(c.get("display"), "inline") != "inline" || cmp.Or(c.get("float"), "none") != "none" ||
@@ -81,9 +95,9 @@ func (c cssStyle) marks(tag string) marks {
 		return m
 	}
 
-	rise := c.length("align")
+	rise := c.shift("align")
 	if c.get("position") == "relative" {
-		rise += c.length("bottom") - c.length("top")
+		rise += c.shift("bottom") - c.shift("top")
 	}
 	if c.get("display") != "" { // a box that is nudged into place
 		rise = 0

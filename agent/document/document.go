@@ -38,7 +38,7 @@ var (
 	credentialName = regexp.MustCompile(`(?i)\.(env|p12|pfx|jks|keystore|kdbx|ppk|tfvars|tfvars\.json|tfstate(\.backup)?)$|` +
 		`(^|\.)env\.(local|dev|development|test|staging|prod|production)$|\.(key|secret|token)$|` +
 		`(^|[._])(netrc|pgpass|htpasswd|npmrc|pypirc|kubeconfig)(\.conf|\.ya?ml)?$|^id_(rsa|dsa|ecdsa|ed25519)$|` +
-		`(^|\.)(credentials|secrets?)(\.(json|ya?ml|toml|ini|csv|properties))?$|[_-]credentials\.json$|accesskeys\.csv$|` +
+		`(^|\.)(credentials|secrets?)(\.(json|ya?ml|toml|ini|csv|xlsx|properties))?$|[_-]credentials\.json$|accesskeys\.csv$|` +
 		`^client_secret.*\.json$`)
 	// privateKey needs key material, so that a manual can still show the format.
 	privateKey     = regexp.MustCompile(`PRIVATE KEY(?: BLOCK)?-----(?:\s|\\[rn]|[\w-]+: .*\n)*[A-Za-z0-9+/]{60}`)

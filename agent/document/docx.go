@@ -88,7 +88,12 @@ func (s *splitter) docx(content []byte) error {
 		if i < 0 {
 			continue
 		}
-		if err := w.read(archive.File[i], root); err != nil {
+
+		err := w.read(archive.File[i], root)
+		if err != nil && name == "word/numbering" {
+			s.warn("automatic numbers are left out, because their definitions can't be read")
+			w.numbering = newWordNumbering(s)
+		} else if err != nil {
 			return fmt.Errorf("the DOCX file is damaged: %s.xml: %w", name, err)
 		}
 	}

@@ -46,7 +46,14 @@ func (s *splitter) read(ctx context.Context, content []byte, o Options) error {
 	case len(content) > maxText:
 		return fmt.Errorf("a file other than PDF, DOCX, XLSX or PPTX must be at most %d MiB", maxText>>20)
 	case isMail(extension, content):
-		return s.mailFile(content, o.Charset)
+		err := s.mailFile(content, o.Charset)
+		mayQuoteMail := extension == ".txt" || extension == ".md"
+		if !mayQuoteMail || !errors.Is(err, errDamagedMail) {
+			return err
+		}
+
+		s.omissions = nil
+		s.warn("the text begins like a mail that can't be decoded, so it is stored as it is")
 	}
 	return s.textFile(extension, content, o.Charset)
 }

@@ -77,7 +77,7 @@ func (s *splitter) styleSheetOf(source string) *styleSheet {
 		}
 
 		switch n := elementOf(z.Token()); {
-		case n.Data == "script", hasAttribute(n, "onclick"):
+		case n.Data == "script", slices.ContainsFunc(n.Attr, isScript):
 			sheet.isDynamic = true
 		case n.Data == "link" && strings.EqualFold(attribute(n, "rel"), "stylesheet"):
 			sheet.isDynamic = true
@@ -87,6 +87,11 @@ func (s *splitter) styleSheetOf(source string) *styleSheet {
 		}
 	}
 	return sheet
+}
+
+// isScript reports whether an attribute is an event handler, or a link that runs a script.
+func isScript(a html.Attribute) bool {
+	return strings.HasPrefix(a.Key, "on") || strings.HasPrefix(a.Val, "javascript:")
 }
 
 func elementOf(t html.Token) *html.Node {
@@ -166,7 +171,9 @@ func (p *htmlPage) openFormatting(t html.Token) (markup string) {
 	style := parseStyle(attribute(n, "style"))
 	isStyled := style.hides() || style.separates() || style.marks("") != "" || len(p.sheet.namesOf(n)) > 0
 	mayBeStyled := p.sheet.isLinked && hasAttribute(n, "class")
-	keep := isStyled || mayBeStyled || isInvisible(n) || isSymbolFont(attribute(n, "face")+style.get("font"))
+	font := attribute(n, "face") + style.get("font")
+	mayEndSymbols := font != "" && slices.Contains(p.formatting["font"], true)
+	keep := isStyled || mayBeStyled || isInvisible(n) || isSymbolFont(font) || mayEndSymbols
 	if p.dropsStyled {
 		keep = isInvisible(n) || style.hides()
 	}

@@ -1,6 +1,7 @@
 package document_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -49,6 +50,7 @@ var inlineCases = []meaningCase{
 	{"styles", `A <b style="text-decoration: line-through">3</b>6<span style="vertical-align:super">1</span>`, "A ~~3~~6^1"},
 	{"hidden", `A 1<b hidden>2<b>3</b>4</b><span style="display:none">5</span>`, "A 1"},
 	{"boxes", "A <input type=checkbox checked> Alpha <input type=radio> Omega", "A [x] Alpha [ ] Omega"},
+	{"aligned text", `A 5 <span style="position:relative; top:-1px">10</span> <b style="vertical-align:-.1em">kg</b>`, "A 5 10 kg"},
 	{"one number", "A 1<b>2</b><span>3</span>", "A 123"},
 }
 
@@ -103,6 +105,11 @@ func TestMeaning_html(t *testing.T) {
 		},
 		{"linked number", "<a href=#n>1</a>19 percent in 20<a name=b></a>24", "1 19 percent in 2024"},
 		{"symbol font", "5 <font face=Symbol>m</font>g", "5 μg"},
+		{"font within symbols", "5 <font face=Symbol>m<font face=Arial>g</font></font>", "5 μg"},
+		{
+			"shown by a handler", "<style>body {display:none}</style><body onload=\"this.style.display='block'\">a",
+			"a\n! text that a style sheet hides is stored, because the page may show it on request",
+		},
 		{"list values", "<ol start=0><li>a<li value=7>b<li hidden>c<li>d</ol><ol reversed><li>e<li>f</ol>", "0. a\n7. b\n8. d\n2. e\n1. f"},
 		{
 			"list types", "<ol type=A start=28><li><ol style='list-style:lower-roman' start=4><li>a</ol></ol><ol style=list-style:none><li>b",
@@ -166,5 +173,29 @@ func TestMeaning_acrossPassages(t *testing.T) {
 
 	if got := strings.Count(meaning(t, "a.txt", strings.Repeat("123456,", 1000)), "123456"); got != 1000 {
 		t.Errorf("got %d whole numbers, want 1000", got)
+	}
+}
+
+func TestMeaning_wideTable(t *testing.T) {
+	table := meaning(t, "a.csv", numbered("name%d,", 400)+"\n"+numbered("%d,", 400))
+	lastRow := table[strings.LastIndexByte(table, '\n')+1:]
+
+	var column int
+	if _, err := fmt.Sscanf(lastRow, "[from column %d]", &column); err != nil {
+		t.Fatalf("got %q, want the number of a column", lastRow)
+	}
+	if got := column + strings.Count(lastRow, "|") - 1; got != 400 {
+		t.Errorf("got the last value in column %d, want 400", got)
+	}
+}
+
+// The time must not be the product of the two lengths.
+func TestMeaning_longFontName(t *testing.T) {
+	const symbols = 100_000
+
+	page := "<p face=" + strings.Repeat("A", 1<<20) + ">" + strings.Repeat("\uf041", symbols)
+	text, _, _ := strings.Cut(meaning(t, "a.html", page), "!")
+	if got := strings.Count(text, "\ufffd"); got != symbols {
+		t.Errorf("got %d unknown symbols, want %d", got, symbols)
 	}
 }

@@ -2,6 +2,7 @@ package document
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -104,7 +105,7 @@ func (s *splitter) endSection() {
 
 		before := ""
 		if len(s.tables) > 0 && s.tables[0].start <= at {
-			before = s.tables[0].header + strings.Repeat("| ", min(line.bars, maxCutCells))
+			before = s.tables[0].header + line.skippedCells(maxHeader-len(s.tables[0].header))
 		}
 		if line.isStruck {
 			before += strikeOut
@@ -129,14 +130,20 @@ func (s *splitter) endSection() {
 	s.text, s.tables, s.hasBody = s.text[:0], nil, false
 }
 
-// maxCutCells is the number of empty cells that fit between the largest header and some text.
-const maxCutCells = 200
-
 // cutLine describes the part of a line that is in earlier passages, so that the rest of the line can
 // keep its columns and its mark.
 type cutLine struct {
 	bars     int
 	isStruck bool
+}
+
+// skippedCells returns an empty cell for each earlier column. If these need more than room bytes, it
+// names the column instead, or a wide table would become many passages with almost no text.
+func (l *cutLine) skippedCells(room int) string {
+	if l.bars > 0 && 2*l.bars > room {
+		return fmt.Sprintf("[from column %d] ", l.bars)
+	}
+	return strings.Repeat("| ", l.bars)
 }
 
 func (l *cutLine) advance(text string, hasStrikes bool) {

@@ -48,6 +48,7 @@ func symbol(font string, r rune) string {
 
 // inFont returns the characters that a text shows in a font: in Symbol, the "m" of "5 mg" is a "μ".
 func (s *splitter) inFont(font, text string) string {
+	font = font[:min(len(font), 32)] // it is looked up for each character, and the known names are shorter
 	isSymbolic := isSymbolFont(font)
 	if !isSymbolic && !strings.ContainsFunc(text, inSymbolArea) {
 		return text

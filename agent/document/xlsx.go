@@ -130,7 +130,9 @@ func (b *workbook) checkSize(texts *zip.File) (err error) {
 		elements = countTags(texts, "</si>", buffer)
 	}
 	for _, entry := range b.sheets {
-		elements += countTags(entry.part, "</c>", buffer)
+		if b.s.spend(0, 0) { // all sheets can name one part that is small but slow to decompress
+			elements += countTags(entry.part, "</c>", buffer)
+		}
 	}
 
 	if elements > b.s.maxElements {

@@ -20,7 +20,7 @@ const module = "github.com/nexixai/agentos/"
 func Packages() []string {
 	return []string{
 		"agent/tool", "agent/tool/tooltest", "api/client", "api/worker", "fault", "model", "model/modeltest", "node",
-		"storage", "storage/storagetest",
+		"storage", "storage/storagetest", "agent/document/cellformat",
 	}
 }
 
