@@ -235,7 +235,9 @@ func takeOver(tx storage.Tx, st *state.State, lost *state.State, tenant *tenancy
 	if call == nil || parent.CancelMS != 0 {
 		return run.ObstacleCallEnded
 	}
-	st.LinkParent(tx, parent, lost.CallID)
+	if err := st.LinkParent(tx, parent, lost.CallID); err != nil {
+		return err
+	}
 	call.ChildRunID = st.RunID
 	return parent.SaveCall(tx, call)
 }

@@ -166,7 +166,9 @@ func (c *Commands) writeChild(tx storage.Tx, parent *state.State, callID string,
 		return err
 	}
 	st := a.NewState(tx, tenant, &options)
-	st.LinkParent(tx, parent, callID)
+	if err := st.LinkParent(tx, parent, callID); err != nil {
+		return err
+	}
 	if err := admitTurn(tx, parent, tenant, a, st); err != nil {
 		return err
 	}

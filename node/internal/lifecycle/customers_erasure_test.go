@@ -4,6 +4,7 @@ package lifecycle_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -102,6 +104,45 @@ func leaveTraces(w *world) (runID string) {
 		}
 	}
 	return run.ID
+}
+
+// Without it, a supplier would keep a customer's data in the children of its expired runs.
+func TestCustomers_ErasureOfOrphansAtSupplier(t *testing.T) {
+	inClinic(t, func(w *world) {
+		c := stateOf[clinic](w)
+		_, err := c.lab.PutAgent(w.ctx(), "agt_analyst", client.Agent{Name: "Analyst", ModelRef: "builtin/echo-1"})
+		w.must(err)
+		_, err = c.lab.PutTool(w.ctx(), "tool.analyst", client.Tool{
+			Kind: "agent", Config: json.RawMessage(`{"agent_id":"agt_analyst"}`),
+		})
+		w.must(err)
+		_, err = c.lab.PutAgent(w.ctx(), "agt_lab", client.Agent{
+			Name: "Lab", OnlyTool: "tool.analyst", RunRetentionMS: new(int64(1000)),
+		})
+		w.must(err)
+		_, err = w.orgs[0].operator.AddOffer(w.ctx(), client.NewOffer{
+			TenantID: labID, AgentID: "agt_lab", Organization: id.LocalPeerings, PartnerTenantID: clinicID,
+		})
+		w.must(err)
+
+		for _, patient := range []int{staying, leaving} {
+			text := fmt.Sprintf(`/call tool.lab {"text":%q}`, mark("symptom", patient))
+			_, err := c.patients[patient].CreateRun(w.ctx(), doctorAgent, client.RunCreate{
+				Input: client.Text{Type: "text", Text: text},
+			})
+			w.must(err)
+		}
+		w.pass(20 * time.Second)
+
+		var got []string
+		for run, err := range c.lab.Runs(client.RunFilter{}).All(w.ctx()) {
+			w.must(err)
+			got = append(got, run.AgentID)
+		}
+		if want := []string{"agt_analyst", "agt_analyst"}; !slices.Equal(got, want) {
+			w.t.Errorf("before the erasure: got the supplier's runs of %v, want %v", got, want)
+		}
+	})
 }
 
 // Without it, a customer's tenant would keep for ever what the seller has promised to delete, or lose

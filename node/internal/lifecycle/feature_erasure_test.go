@@ -53,6 +53,7 @@ func patientID(i int) string { return fmt.Sprint(shopID, "_patient", i) }
 
 type clinic struct {
 	admin    *client.Client
+	lab      *client.Client
 	patients map[int]*client.Client
 	// deleted is when the leaving patient's deletion was first tried, and kept has the keys of the other
 	// patient's lasting records at that time.
@@ -63,7 +64,7 @@ type clinic struct {
 func openClinic(w *world) {
 	c, o := stateOf[clinic](w), w.orgs[0]
 	c.admin = o.addTenant(clinicID)
-	lab := o.addTenant(labID)
+	c.lab = o.addTenant(labID)
 
 	var builtinOnly client.TenantUpdate
 	builtinOnly.Entitlements.ModelBackendsAllowed = client.Some([]string{"builtin"})
@@ -80,7 +81,7 @@ func openClinic(w *world) {
 		w.must(err)
 	}
 
-	putAgent(lab, "agt_lab", client.Agent{MemoryOwner: "partner"})
+	putAgent(c.lab, "agt_lab", client.Agent{MemoryOwner: "partner"})
 	_, err := o.operator.AddOffer(w.ctx(), client.NewOffer{
 		TenantID: labID, AgentID: "agt_lab", Organization: id.LocalPeerings, PartnerTenantID: clinicID,
 	})

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/json"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -33,11 +34,33 @@ func (st *State) LocalBuyer(r storage.Reader) (nobody tenancy.LocalBuyer, err er
 	return recorded, err
 }
 
-// RecordedBuyer is LocalBuyer according to the run's record alone, which has no first origin.
+// RecordedBuyer is LocalBuyer according to the run's own keys. They have the first origin only for a
+// child that was created under feature.Erasure.
 func (k Keys) RecordedBuyer(r storage.Reader) (tenancy.LocalBuyer, error) {
 	raw, err := r.Get(k.RecordKey())
 
 	var origin string
 	_ = json.Unmarshal(JSONMember(raw, "origin"), &origin) // the tenant's own runs have none
-	return tenancy.LocalBuyerOf(origin, ""), err
+	buyer := tenancy.LocalBuyerOf(origin, "")
+	if err != nil || buyer.IsZero() {
+		return buyer, err
+	}
+
+	firstOrigin, err := r.Get(k.firstOriginKey())
+	buyer.FirstOrigin = string(firstOrigin)
+	return buyer, err
+}
+
+// inheritFirstOrigin stores the first origin with a new child, so that an erasure finds the child
+// after the runs above it have expired.
+func (k Keys) inheritFirstOrigin(tx storage.Tx, parent *State) error {
+	buyer, err := parent.LocalBuyer(tx)
+	if err != nil {
+		return err
+	}
+
+	if buyer.FirstOrigin != "" && feature.Erasure.Enabled(tx) {
+		tx.Set(k.firstOriginKey(), []byte(buyer.FirstOrigin))
+	}
+	return nil
 }

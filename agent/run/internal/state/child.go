@@ -23,9 +23,10 @@ type family struct {
 }
 
 // LinkParent makes a new run the child of a call.
-func (st *State) LinkParent(tx storage.Tx, parent *State, callID string) {
+func (st *State) LinkParent(tx storage.Tx, parent *State, callID string) error {
 	st.ParentID, st.CallID, st.Generation = parent.RunID, callID, parent.Generation+1
 	tx.Set(ParentPrefix(st.TenantID, st.ParentID)+st.ListEntry(), nil)
+	return st.inheritFirstOrigin(tx, parent)
 }
 
 // endCall gives the call that created st its outcome: how st has ended. st's final event has been appended.

@@ -42,6 +42,8 @@ func (k Keys) ForwardKey() string { return k.join("/runs/", "/forward") }
 // OriginKey returns the key of the run's InboundRecord.
 func (k Keys) OriginKey() string { return k.join("/runs/", "/origin") }
 
+func (k Keys) firstOriginKey() string { return k.join("/runs/", "/first-origin") }
+
 func (k Keys) hiddenKey() string { return k.join("/runs/", "/veil") }
 
 // RelayWaitKey returns the key that is set while the run's relay waits for a session.
@@ -121,6 +123,7 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"runs/{run}/turns/{event}", // what a model's vendor wants back after an answer; see run.Turn
 		t+"runs/{run}/forward",       // where the run goes, if another organisation executes it
 		t+"runs/{run}/origin",        // where the run came from, if it is another organisation's
+		t+"runs/{run}/first-origin",  // of a child in the work that a tenant of this cluster has passed on
 		t+"runs/{run}/veil",          // written by nodes of the first release; see package inbound
 		t+"runs/{run}/limit",         // the counter of a run with limits
 		t+"runs/{run}/account",       // what the run has reserved in the counters above it, and its price
