@@ -113,6 +113,7 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m *candidate, sink func
 		return t, err
 	}
 	req := m.bounded()
+	t.trace.KeepLimit = c.caller.Limits != nil
 	if !e.inProcess {
 		loaded, release, err := c.g.loadFiles(callCtx, c.caller.Tenant.ID, toolImagesAsUser(req))
 		if err != nil {

@@ -129,7 +129,7 @@ func (c *chatCall) attemptReduced(ctx, callCtx context.Context, m *candidate, si
 			return t, err
 		case c.reduceAfter(m, err):
 			refusal = err
-		case c.mayExceedMaximum(m, err):
+		case t.trace.LimitRefused, c.mayExceedMaximum(m, err):
 			return c.attemptUnbounded(ctx, callCtx, m, sink, more)
 		default:
 			if fitsSooner(err, refusal) { // the caller is told the wait of the reduced call, so its retry must be reduced

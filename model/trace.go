@@ -19,6 +19,9 @@ type Trace struct {
 	Partial *ChatResponse
 	// Header is that of the latest HTTP response, for its rate limits. It may be nil.
 	Header http.Header
+	// KeepLimit is set by the gateway if the output limit enforces a run's limits. A provider that would
+	// leave it out to fit the account's rate limit sets LimitRefused instead, and returns the refusal.
+	KeepLimit, LimitRefused bool
 }
 
 type traceKey struct{}

@@ -47,6 +47,33 @@ func TestOutputLimit_CostLimit(t *testing.T) {
 	}
 }
 
+// TestOutputLimit_RunLimitAtGroq checks that a run's limit binds although the account refuses it with 413.
+//
+// Requirements: B6.
+func TestOutputLimit_RunLimitAtGroq(t *testing.T) {
+	t.Parallel()
+	const (
+		tokensPerMinute = 2000
+		maxTokens       = 3000
+		tolerance       = 30 // the node counts a stream that it stops
+	)
+
+	for name, input := range map[string]int{"a reduced limit fits": 820, "only the input fits": 1500} {
+		b := connect(t, "groq")
+		b.SetLimits(b.Model, vendors.Limits{TokensPerMinute: tokensPerMinute})
+		b.agent(t)
+
+		options := map[string]any{"run_options": map[string]any{"max_tokens": maxTokens}}
+		runID := b.Create(t, "/words 5000\n"+vendors.Text(input), options)
+		b.wantCompleted(t, runID)
+
+		got := b.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Int("run.usage.total_tokens")
+		if got > maxTokens+tolerance || b.Refusals() == 0 {
+			t.Errorf("%s: got %d tokens and %d refusals, want at most %d after a refusal", name, got, b.Refusals(), maxTokens)
+		}
+	}
+}
+
 // TestOutputLimit_LimitedGreetings checks that a run's limit doesn't fail a greeting at any service,
 // whether or not the node knows the model's maximum output.
 //

@@ -208,6 +208,16 @@ func (f form) learnTooLarge(said refused, status int, sent int64) (form, bool) {
 	return f, true
 }
 
+// defersToGateway reports whether f would drop a run's limit after Groq's 413, and notes that in the
+// trace. Unlike a full context, the account's rate limit doesn't bound an answer without a limit.
+func (f form) defersToGateway(ctx context.Context, err error) bool {
+	status, _ := refusalOf(err)
+	trace := model.TraceOf(ctx)
+
+	trace.LimitRefused = trace.KeepLimit && f.noBound && status == http.StatusRequestEntityTooLarge
+	return trace.LimitRefused
+}
+
 // refused is what a service says about a request.
 type refused struct{ text, param, code string }
 

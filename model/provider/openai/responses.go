@@ -103,7 +103,7 @@ func (p *Provider) respond(
 			return resp, err
 		}
 		var ok bool
-		if f, ok = f.learnResponses(err, sent); !ok {
+		if f, ok = f.learnResponses(err, sent); !ok || f.defersToGateway(ctx, err) {
 			return nil, err
 		}
 		f.learned = true

@@ -72,7 +72,7 @@ func (p *Provider) negotiate(
 			f.api = ChatAPI
 		}
 		var ok bool
-		if f, ok = f.learn(err, body); !ok {
+		if f, ok = f.learn(err, body); !ok || f.defersToGateway(ctx, err) {
 			return nil, err
 		}
 		f.learned = true
