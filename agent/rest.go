@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -86,6 +87,8 @@ func (t *Tool) withUncheckedBody(schema json.RawMessage) json.RawMessage {
 		return schema
 	}
 
+	// References into the body's schema follow it to its new place.
+	schema = bytes.ReplaceAll(schema, []byte(`"#/properties/body/`), []byte(`"#/properties/body/anyOf/0/`))
 	return editProperty(schema, "body", func(body json.RawMessage) json.RawMessage {
 		const before, after = `{"anyOf":[`, `,{}]}` // a buyer's model still sees the fields
 		if len(schema)+len(before+after) > maxSchema {

@@ -30,6 +30,7 @@ func TestForms(t *testing.T) {
 	w.write("tool.yaml", w.cli(0, add+" --omit token --header-argument If-Match --print"))
 	w.cli(0, "apply --file tool.yaml")
 	w.cli(0, add)
+	w.cli(0, add+" --extend=false")
 	w.cli(0, "diff --file tool.yaml")
 	w.cli(0, "export all")
 	w.cli(0, "diff --file all")
@@ -72,7 +73,8 @@ func TestURLAlone(t *testing.T) {
 func TestUpgrade(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
-	d := harness.Up(t, harness.ReleasedBinary(t, harness.LatestRelease))
+	const preview5 = "efe216b9" // the last release without extended imports
+	d := harness.Up(t, harness.ReleasedBinary(t, preview5))
 	w := &world{d.Client(d.Key(t, "tnt_demo", "tenant_admin")), t, d}
 	w.write("api.yaml", read(vendorsDocument))
 	const flags = " --openapi api.yaml --url http://127.0.0.1:1"

@@ -21,6 +21,7 @@ func (w *world) shop() (add string, requests *atomic.Int32) {
 		if requests.Add(1); strings.Contains(r.URL.Path, "/slow/") {
 			<-r.Context().Done()
 		} else if r.Header.Get("X-Key") == "s3cret" {
+			rw.Header().Set("Location", "/orders/7")
 			fmt.Fprintln(rw, r.Method, r.RequestURI, string(body))
 		}
 	}))
@@ -107,7 +108,7 @@ func TestKill(t *testing.T) {
 	}
 }
 
-// TestSell sells one operation to another organisation.
+// TestSell sells single operations to another organisation, also with an unchecked body and response headers.
 func TestSell(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "--orgs", "2", "--nodes", "1")
@@ -115,15 +116,25 @@ func TestSell(t *testing.T) {
 	const seller = " --org globex --tenant tnt_demo"
 	w.cli(0, add+seller)
 	w.cli(2, "offers put --tool tool.shop --to acme/tnt_demo --keep-grant"+seller, "a single tool")
-	offer := w.cli(0, "offers put --tool tool.shop.orders_list --to acme/tnt_demo --keep-grant --per-run 0.01"+seller)
-	agentID := regexp.MustCompile(`agt_[\w.-]+`).FindString(offer)
-	w.await("the offer", func() bool {
-		out := w.d.CLI(t, "offers", "use", "globex/"+agentID, "--as-tool", "tool.orders")
-		t.Log(out.Stderr)
-		return out.Code == 0
-	})
+
+	sell := func(operation, boughtID string) {
+		offer := w.cli(0, "offers put --tool tool.shop."+operation+" --to acme/tnt_demo --keep-grant --per-run 0.01"+seller)
+		agentID := regexp.MustCompile(`agt_[\w.-]+`).FindString(offer)
+		w.await("the offer", func() bool {
+			out := w.d.CLI(t, "offers", "use", "globex/"+agentID, "--as-tool", boughtID)
+			t.Log(out.Stderr)
+			return out.Code == 0
+		})
+	}
+	sell("orders_list", "tool.orders")
 	w.putAgent("tool.orders")
 	w.outcome(w.start(`tool.orders {"customer-id":"c1","page_size":2}`), "GET /v1/customers/c1/orders?page%5Bsize%5D=2")
+
+	w.cli(0, add+" --no-approval --unchecked-body --response-header Location"+seller)
+	sell("orders_create", "tool.create")
+	w.Want(t, 200, "PUT", "/v1/agents/agt_a", harness.JSON(`{"agent":{"tool_ids":["tool.create"]}}`))
+	w.outcome(w.start(`tool.create {"customer-id":"c1","body":{"item":"lamp"}}`), "POST /v1/customers/c1/", "lamp", "/orders/7")
+	w.outcome(w.start(`tool.create {"customer-id":1,"body":{}}`), "want string")
 }
 
 // TestAliases: an argument's alias works in a resumed run and in an approver's edit.

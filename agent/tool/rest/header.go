@@ -3,6 +3,7 @@ package rest
 import (
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
@@ -93,6 +94,11 @@ func (c *call) setHeaders(args arguments) error {
 		value := strings.Join(values, ",")
 		if len(value) > maxHeader || !httpguts.ValidHeaderFieldValue(value) {
 			return fault.Invalid("input."+name, "The argument %s is a header, so it must be one line of at most %d bytes.", name, maxHeader)
+		}
+
+		// HTTP drops the spaces around a value, so the API would take the caller "ann " for "ann".
+		if slices.Contains(c.bound, name) && value != strings.TrimSpace(value) {
+			return fault.Invalid("input."+name, "The bound header %s must not begin or end with a space.", name)
 		}
 		c.header.Set(c.operation.Parameter(name), value)
 	}

@@ -112,3 +112,27 @@ func TestCheck_arguments(t *testing.T) {
 		}
 	}
 }
+
+func TestBoundHeader_spaces(t *testing.T) {
+	server := &agent.Tool{ID: "tool.api", Kind: agent.KindREST, Bind: caller.Bindings{"X-User": caller.UserID}}
+	server.Config = []byte(`{"url":"` + base + `","operations":[{"name":"op","method":"GET","path":"/",
+		"input_schema":{"properties":{"X-User":{"type":"string"}}},"arguments":{"X-User":{"header":true}}}]}`)
+
+	for user, want := range map[string]string{"ann lee": "<nil>", "ann ": "with a space", " ann": "with a space"} {
+		if _, err := build(t, server, `{"X-User":"`+user+`"}`); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %s", user, err, want)
+		}
+	}
+}
+
+func TestUncheckedBody_references(t *testing.T) {
+	server := api(base, "POST /{?id}",
+		`{"properties":{"id":{"$ref":"#/properties/body/properties/id"},"body":{"properties":{"id":{"type":"integer"}}}}}`)
+	server.Config = append([]byte(`{"unchecked_body":true,`), server.Config[1:]...)
+
+	for input, want := range map[string]string{`{"id":1,"body":{"id":"x"}}`: "<nil>", `{"id":"x"}`: "want integer"} {
+		if _, err := build(t, server, input); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %s", input, err, want)
+		}
+	}
+}

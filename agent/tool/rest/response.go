@@ -40,8 +40,10 @@ func (c *call) readBody(ctx context.Context, sent *http.Request, response *http.
 // withHeaders returns the output of a tool with response headers. They precede the body, which may be cut.
 func (c *call) withHeaders(sent *http.Request, response *http.Response, body json.RawMessage) json.RawMessage {
 	secrets := append(c.config.querySecrets(), strings.Fields(sent.Header.Get("Authorization"))...)
-	for _, value := range c.config.Headers {
-		secrets = append(secrets, strings.Fields(value)...)
+	for name, value := range c.config.Headers {
+		if key := headerKey(name); key != "accept" && key != "content-type" {
+			secrets = append(secrets, strings.Fields(value)...)
+		}
 	}
 	if _, password, ok := sent.BasicAuth(); ok {
 		secrets = append(secrets, password)

@@ -4,6 +4,7 @@ package lifecycle_test
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
@@ -11,16 +12,19 @@ import (
 
 const restTool = "tool.shop"
 
-// Runs post to a REST API. Only that API gets its credential, and no request is repeated.
+// Runs post to a REST API. Only that API gets its credential, and no request is repeated. Header
+// arguments, unchecked bodies and response headers reach only those who serve their request.
 var _ = register(feature{
 	name:     "rest",
-	counters: []string{seen("restkey", toolSink)},
+	counters: []string{seen("restkey", toolSink), seen("ifmatch", toolSink), seen("etag", journalSink)},
 	setup: func(*draw) step {
 		return newStep(func(w *world) {
 			w.addTool(restTool, nil)
 			for _, o := range w.orgs {
-				config := fmt.Appendf(nil, `{"url":%q,"headers":{"Authorization":%q},"operations":[
-					{"name":"order","method":"POST","path":"/orders","input_schema":{"properties":{"body":{}}}}]}`,
+				config := fmt.Appendf(nil, `{"url":%q,"headers":{"Authorization":%q},
+					"unchecked_body":true,"omit":["token"],"response_headers":["ETag","Location"],"operations":[
+					{"name":"order","method":"POST","path":"/orders","arguments":{"If-Match":{"header":true}},
+					"input_schema":{"properties":{"If-Match":{},"body":{"required":["item"]}}}}]}`,
 					endpoint("/rest", 200, 0), mark("restkey", o.index))
 				_, err := o.admin.PutTool(w.ctx(), restTool, client.Tool{Kind: "rest", Config: config, RetryForMS: new(int64(5000))})
 				w.must(err)
@@ -28,7 +32,8 @@ var _ = register(feature{
 		}, "%s is a REST API", restTool)
 	},
 	directives: []directive{{2, func(d *draw) string {
-		return fmt.Sprintf(`/call %s.order {"body":{"marker":%q}}`, restTool, d.request.marker())
+		return fmt.Sprintf(`/call %s.order {"body":{"marker":%q},"If-Match":%q}`,
+			restTool, d.request.marker(), mark("ifmatch", d.request.number))
 	}}},
 	onReceived: func(w *world, r received) {
 		if r.url.Path != "/rest/orders" {
@@ -40,9 +45,27 @@ var _ = register(feature{
 		}
 		put(&posted.keys, key, true)
 	},
-	flows: map[string]flowRule{"restkey": func(_ *world, n []int, at sink) bool {
-		return at.org.index == n[0] && at.name == endpoint("/rest/orders", 200, 0)
-	}},
+	flows: map[string]flowRule{
+		"ifmatch": ofRequest,
+		"etag":    ofRequest,
+		"restkey": func(_ *world, n []int, at sink) bool {
+			return at.org.index == n[0] && at.name == endpoint("/rest/orders", 200, 0)
+		},
+	},
 })
 
 type restRequests struct{ keys map[string]bool }
+
+// restResponseHeader returns the headers with which the REST API answers, and nil for other endpoints.
+// Location repeats the credential. The cookie's marker has no rule, so it may appear nowhere.
+func restResponseHeader(r *http.Request) http.Header {
+	if r.URL.Path != "/rest/orders" {
+		return nil
+	}
+
+	return http.Header{
+		"Etag":       {strings.Replace(r.Header.Get("If-Match"), "ifmatch", "etag", 1)},
+		"Location":   {"/orders/7?key=" + r.Header.Get("Authorization")},
+		"Set-Cookie": {mark("restcookie", 0)},
+	}
+}

@@ -131,7 +131,8 @@ func (p *process) Do(r *http.Request) (*http.Response, error) {
 	delay, _ := time.ParseDuration(r.URL.Query().Get("delay"))
 	select {
 	case <-time.After(delay):
-		return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(p.org.resultFor(body)))}, nil
+		result := io.NopCloser(strings.NewReader(p.org.resultFor(body)))
+		return &http.Response{StatusCode: status, Header: restResponseHeader(r), Body: result}, nil
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	case <-p.alive.Done():

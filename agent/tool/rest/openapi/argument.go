@@ -178,18 +178,21 @@ func (c *conversion) addVariable(v queryVariable) (why string) {
 // A flat object does, and so does an object with a property that is bound or is an argument already.
 func (c *conversion) splits(name string, schema *node) bool {
 	properties := c.follow(schema).get("properties")
-	if properties == nil || c.stored.sends(name, name) {
+	if properties == nil {
 		return false
 	}
 
+	storedWhole := c.stored.sends(name, name)
+	mayExtend := !c.basic && (c.stored == nil || c.options.Extend || storedWhole)
 	for key := range properties.all() {
 		part := name + "[" + key + "]"
-		bound := !c.basic && c.stored == nil && c.options.Bind[part] != ""
-		if bound || c.stored.sends(part, part) {
+		bound := mayExtend && c.options.Bind[part] != ""
+		storedPart := !storedWhole && c.stored.sends(part, part)
+		if bound || storedPart {
 			return true
 		}
 	}
-	return c.isFlat(schema)
+	return !storedWhole && c.isFlat(schema)
 }
 
 func (c *conversion) addProperties(whole queryVariable) (why string) {

@@ -102,3 +102,29 @@ func TestSecondImport_keepsNames(t *testing.T) {
 	}
 	im.sends("op", `{"f_a_query":1,"f_b":{"c":2}}`, "?f_a=1&f[b][c]=2 ")
 }
+
+func TestSecondImport_warnsOfAdditions(t *testing.T) {
+	first := mustImport(t, post("/a", jsonBody("{properties: {a: {}}}"), ""), openapi.Options{})
+	changed := post("/a", "parameters: [{name: force, in: query}], "+jsonBody("{properties: {a: {}, admin: {}}}"), "") +
+		"  /b: {delete: {operationId: purge}}\n"
+
+	second := mustImport(t, changed, openapi.Options{Stored: &first.Config})
+	second.warns("purge: added to the existing tool")
+	second.warns("op: the model can now also set admin")
+	second.warns("force")
+
+	if got := mustImport(t, changed, openapi.Options{Stored: &second.Config}).Warnings; len(got) > 0 {
+		t.Errorf("got %q for an unchanged document, want no warnings", got)
+	}
+}
+
+func TestSecondImport_bindsPartOfObject(t *testing.T) {
+	document := post("/a", `parameters: [{name: filter, in: query, style: deepObject,
+    schema: {type: object, properties: {owner: {type: string}, size: {type: object}}}}]`, "")
+
+	for _, basic := range []bool{false, true} {
+		first := mustImport(t, document, openapi.Options{Basic: basic})
+		second := mustImport(t, document, openapi.Options{Stored: &first.Config, Extend: basic, Bind: bind("filter[owner]")})
+		second.sends("op", "{}", "?filter[owner]=ann ")
+	}
+}

@@ -166,7 +166,7 @@ func (d *Document) Import(o Options) (*Result, error) {
 		if !c.result.Safe() && !o.NoApproval {
 			r.Config.Tools[c.result.Name] = tool.ServerTool{Approval: agent.Always}
 		}
-		for _, warning := range c.warnings {
+		for _, warning := range slices.Concat(c.warnings, o.additions(c)) {
 			warned[warning] = append(warned[warning], c.source.ID)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 )
 
@@ -29,12 +30,49 @@ func findStored(config *rest.Config, name string) *storedOperation {
 
 	for _, o := range config.Operations {
 		if o.Name == name {
-			s := &storedOperation{Operation: o, properties: caller.Properties(o.InputSchema), aliases: o.Aliases()}
-			s.readFields()
-			return s
+			return newStored(o)
 		}
 	}
 	return nil
+}
+
+func newStored(o rest.Operation) *storedOperation {
+	s := &storedOperation{Operation: o, properties: caller.Properties(o.InputSchema), aliases: o.Aliases()}
+	s.readFields()
+	return s
+}
+
+// additions warns if a conversion adds an operation, arguments or fields to the stored tool, and no
+// option has named them.
+func (o *Options) additions(c *conversion) []string {
+	if o.Stored == nil || o.Extend {
+		return nil
+	}
+
+	before := findStored(o.Stored, c.result.Name)
+	switch {
+	case before == nil && slices.ContainsFunc(o.Operations, c.source.isNamed):
+		return nil
+	case before == nil:
+		return []string{"added to the existing tool; to prevent this, choose the operations with --operation"}
+	}
+
+	var added []string
+	after := newStored(c.result)
+	for name := range after.properties {
+		if before.properties[name] == nil && !after.Arguments[name].Header {
+			added = append(added, name)
+		}
+	}
+	for name := range after.fields {
+		if before.lacksField(name) {
+			added = append(added, name)
+		}
+	}
+	if len(added) == 0 {
+		return nil
+	}
+	return []string{"the model can now also set " + fault.Enumerate(nameSet(added)) + "; to prevent this, use --omit"}
 }
 
 func (s *storedOperation) readFields() {

@@ -148,6 +148,7 @@ func (o *addFlags) importTool(a *cli.App, v client.Tool, before *client.Tool, sa
 		if len(v.Bind) == 0 {
 			options.Bind = before.Bind
 		}
+		options.Basic = false // with --extend=false too, the tool keeps its arguments and their names
 	}
 
 	result, err := o.api.doc.ImportAndSave(options, func(c rest.Config) (err error) {
