@@ -26,8 +26,8 @@ func TestForms(t *testing.T) {
 
 	w := newWorld(t)
 	w.write("api.yaml", read(vendorsDocument))
-	add := "tools add api --openapi api.yaml --no-approval --unchecked-body --response-header ETag --url " + w.serve("forms.mjs")
-	w.write("tool.yaml", w.cli(0, add+" --omit token --header-argument If-Match --print"))
+	add := "tools add api --openapi api.yaml --no-approval --url " + w.serve("forms.mjs")
+	w.write("tool.yaml", w.cli(0, add+" --unchecked-body --response-header ETag --omit token --header-argument If-Match --print"))
 	w.cli(0, "apply --file tool.yaml")
 	w.cli(0, add)
 	w.cli(0, add+" --extend=false")

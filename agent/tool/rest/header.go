@@ -52,7 +52,7 @@ func (c *Config) CheckHeaderArgument(name string) error {
 	key := headerKey(name)
 	switch {
 	case !httpguts.ValidHeaderFieldName(name): // it isn't quoted, because it may include a value
-		return fault.Invalid("arguments", "A header argument must be a header's name, without a value.")
+		return fault.Invalid("arguments", "Each header argument must be a single header's name, without a value.")
 	case c.isCredential(name):
 		return fault.Invalid("arguments", "The header %.100q must not be an argument: it is configured, or carries a credential.", name)
 	case tool.RefusedHeader(key), routingHeader.MatchString(key), ownHeader.MatchString(key):
@@ -69,7 +69,7 @@ func (c *Config) checkResponseHeaders() error {
 
 	for _, name := range c.ResponseHeaders {
 		if !httpguts.ValidHeaderFieldName(name) {
-			return fault.Invalid(field, "Each entry of config.response_headers must be a header's name, without a value.")
+			return fault.Invalid(field, "Each entry of config.response_headers must be a single header's name, without a value.")
 		}
 		if c.isCredential(name) || headerKey(name) == "host" {
 			return fault.Invalid(field, "The response header %.100q must not be Host, be configured, or carry a credential.", name)

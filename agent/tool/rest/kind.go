@@ -106,7 +106,7 @@ func (k *Kind) Invoke(ctx context.Context, in *tool.Invocation) (json.RawMessage
 	for name := range c.header {
 		sent.Header.Del(name)
 	}
-	if response.StatusCode/100 == 3 {
+	if response.StatusCode/100 == 3 && !c.notModified(response) {
 		target, _, _ := strings.Cut(response.Header.Get("Location"), "?") // a query may be signed
 		return nil, errRedirect(in.Tool, request.URL.Host, excerpt.New(sent, []byte(target)).Text, response.StatusCode)
 	}

@@ -136,3 +136,25 @@ func TestUncheckedBody_references(t *testing.T) {
 		}
 	}
 }
+
+// unmodified answers each request with 304.
+type unmodified struct{}
+
+func (unmodified) Do(*http.Request) (*http.Response, error) {
+	header := http.Header{"Content-Type": {"application/json"}}
+	return &http.Response{StatusCode: http.StatusNotModified, Header: header, Body: http.NoBody}, nil
+}
+
+func TestResponses_notModified(t *testing.T) {
+	server := &agent.Tool{ID: "tool.api", Kind: agent.KindREST}
+	server.Config = []byte(`{"url":"` + base + `","headers":{"Accept":"application/json"},"response_headers":["Content-Type"],
+		"operations":[{"name":"op","method":"GET","path":"/",
+		"input_schema":{"properties":{"If-None-Match":{}}},"arguments":{"If-None-Match":{"header":true}}}]}`)
+	call := callOf(t, server, `{"If-None-Match":"v7"}`)
+
+	const want = `{"status":304,"headers":{"Content-Type":"application/json"},"body":"The resource has not been modified`
+	got, _, err := newSet(unmodified{}).Invoke(t.Context(), call.Invocation("tnt_a", "tcall_a"))
+	if err != nil || !strings.HasPrefix(string(got), want) {
+		t.Errorf("got %s and %v, want %s", got, err, want)
+	}
+}

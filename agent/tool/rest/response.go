@@ -16,8 +16,16 @@ import (
 	"github.com/nexixai/agentos/internal/rawjson"
 )
 
+// notModified reports whether a response is the 304 that a header argument has asked for.
+func (c *call) notModified(response *http.Response) bool {
+	return response.StatusCode == http.StatusNotModified && len(c.header) > 0
+}
+
 // readBody returns the output or the error that a response stands for.
 func (c *call) readBody(ctx context.Context, sent *http.Request, response *http.Response) (json.RawMessage, error) {
+	if c.notModified(response) {
+		return rawjson.Quote("The resource has not been modified (status 304)."), nil
+	}
 	if response.StatusCode/100 == 2 {
 		if mediaType := binaryType(response); mediaType != "" {
 			return rawjson.Quote("The call succeeded. Its response (" + mediaType + ") can't be shown as text."), nil

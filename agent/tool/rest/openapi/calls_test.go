@@ -289,3 +289,14 @@ func TestCollidingNames(t *testing.T) {
 	im.hides("op", "id_query_")
 	im.hides("op", "id_header")
 }
+
+func TestVendorExtensions(t *testing.T) {
+	members := "parameters: [{name: scope, in: path, x-ms-skip-url-encoding: true}], " +
+		jsonBody("{properties: {port: {type: string, format: int-or-string}}}")
+	im := mustImport(t, post("/{scope}", members, "")+"x-ms-paths: {/b: {get: {}}}\n", openapi.Options{})
+
+	im.warns("under x-ms-paths are left out")
+	im.warns("a slash in scope is sent as %2F")
+	im.sends("op", `{"scope":"a","body":{"port":80}}`, `"port":80`)
+	im.sends("op", `{"scope":"a","body":{"port":"http"}}`, `"port":"http"`)
+}

@@ -172,6 +172,9 @@ func (d *Document) Import(o Options) (*Result, error) {
 	}
 
 	r.Warnings = slices.Concat(d.baseWarnings(o.URL), d.loader.warnings, im.unmatched())
+	if more := d.root.get("x-ms-paths"); more != nil && len(more.names) > 0 {
+		r.Warnings = append(r.Warnings, "the operations under x-ms-paths are left out; to import them, move them to paths")
+	}
 	for _, warning := range slices.Sorted(maps.Keys(warned)) {
 		r.Warnings = append(r.Warnings, fault.Enumerate(slices.Compact(warned[warning]))+": "+warning)
 	}

@@ -194,6 +194,9 @@ func (c *conversion) convertPath(parameters []*node) {
 			if c.style(p, openapi3.ParameterInPath).Style != openapi3.SerializationSimple || c.hasType(schemaOf(p), "object") {
 				c.fail("its path parameter %.100s is not a simple value or a comma-separated list", name)
 			}
+			if p.get("x-ms-skip-url-encoding").isTrue() {
+				c.warn("a slash in %.100s is sent as %%2F despite x-ms-skip-url-encoding; write its segments into the path", name)
+			}
 			schema = c.described(schemaOf(p), p, scope{})
 		}
 		return "{" + rest.Variable(c.addPathVariable(name, schema)) + "}"

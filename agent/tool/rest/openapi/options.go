@@ -29,7 +29,8 @@ type Options struct {
 	// NoApproval lets operations that change something run without a person's approval.
 	NoApproval bool
 
-	// UncheckedBody and ResponseHeaders are copied to the config.
+	// UncheckedBody and ResponseHeaders are copied to the config. For ResponseHeaders, nil means the
+	// names that Stored has.
 	UncheckedBody   bool
 	ResponseHeaders []string
 	// Omit names parameters and fields of bodies to drop, and HeaderArguments the header parameters
@@ -62,6 +63,9 @@ func newImporter(d *Document, o Options) (*importer, error) {
 	}
 	if o.Stored != nil && o.HeaderArguments == nil {
 		o.HeaderArguments = slices.DeleteFunc(headerArguments(o.Stored), o.sendsHeader)
+	}
+	if o.Stored != nil && o.ResponseHeaders == nil {
+		o.ResponseHeaders = o.Stored.ResponseHeaders
 	}
 	o.Omit = nameSet(o.Omit)
 	o.HeaderArguments = nameSet(o.HeaderArguments)

@@ -249,6 +249,9 @@ func (c *copier) constraint(n *node, name string, value *node, depth int) json.R
 	switch name {
 	case "type":
 		types := value.texts()
+		if value.text() == "string" && n.get("format").text() == "int-or-string" { // Kubernetes' ports, in 2.0
+			types = append(types, "integer")
+		}
 		if nullable(n) && !slices.Contains(types, "null") {
 			types = append(types, "null")
 		}

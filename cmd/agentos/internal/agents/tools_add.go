@@ -50,7 +50,8 @@ that only your own network reaches has a queue instead of a URL: see "agentos to
 With --openapi and --url, the operations of a REST API become the tools. The document is OpenAPI 2.0, 3.0 or 3.1, in JSON
 or YAML. Choose up to 128 operations with --operation and --tag. All but GET and HEAD need approval, unless you say
 --no-approval. Each operation that can't be imported is named with the reason. A second import keeps the arguments' names,
---omit and --header-argument. To add a plain HTTP endpoint instead, use "agentos tools put".
+--unchecked-body, --omit, --header-argument and --response-header.
+To add a plain HTTP endpoint instead, use "agentos tools put".
 
 With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.
 

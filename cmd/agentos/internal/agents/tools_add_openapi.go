@@ -31,6 +31,8 @@ type importFlags struct {
 	options openapi.Options
 	print   bool
 	doc     *openapi.Document
+	// uncheckedNamed says that the command has --unchecked-body, with either value.
+	uncheckedNamed bool
 }
 
 func (f *importFlags) register(cmd *cobra.Command) {
@@ -64,6 +66,7 @@ func (f *importFlags) check(cmd *cobra.Command, v *client.Tool) error {
 			"unchecked-body", "omit", "header-argument", "response-header", "extend")
 	}
 
+	f.uncheckedNamed = cmd.Flags().Changed("unchecked-body")
 	f.options.Basic = cmd.Flags().Changed("extend") && !f.options.Extend
 	if f.options.NoApproval && v.Approval == agent.Always {
 		return cli.UsageError("--no-approval can't be used with --approval always")
@@ -147,6 +150,9 @@ func (o *addFlags) importTool(a *cli.App, v client.Tool, before *client.Tool, sa
 		}
 		if len(v.Bind) == 0 {
 			options.Bind = before.Bind
+		}
+		if options.Stored != nil && !o.api.uncheckedNamed {
+			options.UncheckedBody = options.Stored.UncheckedBody
 		}
 		options.Basic = false // with --extend=false too, the tool keeps its arguments and their names
 	}

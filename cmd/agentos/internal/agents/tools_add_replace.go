@@ -140,6 +140,12 @@ func keepApprovals(v, before *client.Tool, separateNamed bool) (err error) {
 // removedSettings names the settings that a tool had before a put, and doesn't have after it.
 func removedSettings(before, after *client.Tool) (names []string) {
 	was, is := configMembers(before), configMembers(after)
+	if before.Kind == "rest" && after.Kind == "rest" { // an import keeps these unless the command removes them
+		for _, name := range []string{"tools", "unchecked_body", "omit", "response_headers"} {
+			delete(was, name)
+		}
+	}
+
 	for _, name := range slices.Sorted(maps.Keys(was)) {
 		if is[name] == nil && !slices.Contains([]string{"url", "queue", "agent_id", "files"}, name) {
 			names = append(names, name)
