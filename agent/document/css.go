@@ -20,7 +20,9 @@ var (
 	// plainSelector matches selectors of tags, classes and IDs, with descendant and child combinators.
 	plainSelector = regexp.MustCompile(`^(?:[.#]?[\pL\d_-]+|[\s>])*[.#]?[\pL\d_-]$`)
 	selectorName  = regexp.MustCompile(`[.#]?[^.#]+`)
-	screenMedia   = regexp.MustCompile(`(?i)^(?:(?:@media\s+)?(?:only\s+)?(?:screen|all)\s*(?:,.*)?|@layer.*|)$`)
+	// insertedText matches generated content with a word, a number, a currency or a tick.
+	insertedText = regexp.MustCompile(`[{;\s]content\s*:\s*(?:attr\(|["'][^"'\\]*(?:[\pL\pN\p{Sc}%✓✔✗✘]|\\0*(?i:20ac|a3|a5|271[3478])))`)
+	screenMedia  = regexp.MustCompile(`(?i)^(?:(?:@media\s+)?(?:only\s+)?(?:screen|all)\s*(?:,.*)?|@layer.*|)$`)
 
 	// cssProperties has the properties that can change what a text means, and their keys in a cssStyle.
 	cssProperties = map[string]string{
@@ -147,6 +149,9 @@ func (c *styleSheet) parse(source, media string) {
 	source = cssComment.ReplaceAllString(source, " ")
 	c.hasCounters = c.hasCounters || strings.Contains(source, "counter(") || strings.Contains(source, "counters(")
 	c.isDynamic = c.isDynamic || strings.Contains(source, "@import")
+	if insertedText.MatchString(source) {
+		c.s.warn("text that a style sheet inserts, such as a currency sign, is left out")
+	}
 
 	type block struct {
 		prelude string

@@ -99,6 +99,8 @@ func (s *splitter) textFile(extension string, content []byte, charset string) er
 	isHTML := extension == ".html" || extension == ".htm" || extension == ".xhtml" || htmlStart.Match(head)
 	if m := htmlCharset.FindSubmatch(head); isHTML && m != nil && !bytes.HasPrefix(bytes.ToLower(m[1]), []byte("utf")) {
 		charset = string(m[1])
+	} else if charset != "" {
+		s.checkCharset(content, charset)
 	}
 	content, err := file.DecodeText(content, charset)
 	isGarbled := bytes.Contains(head, []byte{0}) && hasControls(content) // it was mistaken for UTF-16
@@ -130,6 +132,18 @@ func (s *splitter) textFile(extension string, content []byte, charset string) er
 		s.write(withoutDataURLs(text))
 	}
 	return nil
+}
+
+// checkCharset warns if a charset, which may be meant for other files, changes a text that is readable without it.
+func (s *splitter) checkCharset(content []byte, charset string) {
+	usual, err := file.DecodeText(content, "")
+	if err != nil {
+		return
+	}
+
+	if named, err := file.DecodeText(content, charset); err == nil && !bytes.Equal(named, usual) {
+		s.warn("the text is read as %s, but could also be Windows-1252; if so, save it as UTF-8", charset)
+	}
 }
 
 // hasCredentials reports whether a text begins with an AWS profile or a kubeconfig.

@@ -15,7 +15,7 @@ const inertPrefix = "inert-"
 
 var (
 	formattingTags = strings.Fields("a b big code em font i nobr s small strike strong tt u")
-	usedAttributes = strings.Fields("alt aria-checked checked class close colspan face hidden id linethickness open " +
+	usedAttributes = strings.Fields("alt aria-checked aria-label checked class close colspan face hidden id linethickness open " +
 		"reversed rowspan selected separators start style type value")
 )
 
@@ -173,7 +173,8 @@ func (p *htmlPage) openFormatting(t html.Token) (markup string) {
 	mayBeStyled := p.sheet.isLinked && hasAttribute(n, "class")
 	font := attribute(n, "face") + style.get("font")
 	mayEndSymbols := font != "" && slices.Contains(p.formatting["font"], true)
-	keep := isStyled || mayBeStyled || isInvisible(n) || isSymbolFont(font) || mayEndSymbols
+	isIcon := t.Data == "i" && (hasAttribute(n, "aria-label") || iconClass.MatchString(attribute(n, "class")))
+	keep := isStyled || isIcon || mayBeStyled || isInvisible(n) || isSymbolFont(font) || mayEndSymbols
 	if p.dropsStyled {
 		keep = isInvisible(n) || style.hides()
 	}

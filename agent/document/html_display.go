@@ -2,6 +2,7 @@ package document
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,9 @@ import (
 )
 
 const listStyleKey = "list-style"
+
+// iconClass matches the classes of common icon fonts.
+var iconClass = regexp.MustCompile(`icon|\b(?:fa|bi|mdi)-`)
 
 // listStyles has the number formats of the attribute type and of the property list-style-type.
 var listStyles = map[string]string{
@@ -23,6 +27,8 @@ var listStyles = map[string]string{
 // inherited is what an element's ancestors decide about its display.
 type inherited struct {
 	font      string
+	inPre     bool
+	inCell    bool
 	inBoxes   bool // the parent displays each child as a box of its own
 	collapsed bool // a style sheet hides an ancestor, perhaps only until the reader opens it
 }
@@ -50,6 +56,9 @@ func (p *htmlPage) displayChildren(parent *html.Node, from inherited) {
 
 func (p *htmlPage) displayText(n *html.Node, from inherited) {
 	n.Data = p.s.inFont(from.font, n.Data)
+	if from.inCell && !from.inPre { // a line of the source is no line of the cell
+		n.Data = strings.ReplaceAll(n.Data, "\n", " ")
+	}
 	if from.collapsed && strings.TrimSpace(n.Data) != "" {
 		p.s.warn("text that a style sheet hides is stored, because the page may show it on request")
 	}
@@ -81,6 +90,9 @@ func (p *htmlPage) displayElement(n *html.Node, from inherited) {
 		return
 	}
 
+	if from.inCell {
+		p.displayIcon(n)
+	}
 	p.displayControl(n)
 	if from.inBoxes || style.separates() || style.hides() || is(n, "button", "label", "textarea", "q", "svg", "mn") {
 		setAttribute(n, apartKey, "1")
@@ -106,6 +118,8 @@ func (p *htmlPage) displayElement(n *html.Node, from inherited) {
 	p.displayChildren(n, inherited{
 		font:      cmp.Or(style.get("font"), attribute(n, "face"), from.font),
 		inBoxes:   strings.HasSuffix(style.get("display"), "flex") || strings.HasSuffix(style.get("display"), "grid"),
+		inPre:     from.inPre || is(n, "pre"),
+		inCell:    from.inCell || is(n, "td", "th"),
 		collapsed: from.collapsed || style.hides(),
 	})
 	if endsNumber {
@@ -124,6 +138,21 @@ func (p *htmlPage) replaceContent(n *html.Node, text string) {
 	}
 	if p.s.spend(1, 0) {
 		n.AppendChild(&html.Node{Type: html.TextNode, Data: " " + text + " "})
+	}
+}
+
+// displayIcon gives an icon in a table its label, because the icon may be the cell's only value.
+func (p *htmlPage) displayIcon(n *html.Node) {
+	isEmpty := n.FirstChild == nil && is(n, "span", "div", inertPrefix+"i")
+	if !isEmpty && !is(n, "svg") {
+		return
+	}
+
+	if label := attribute(n, "aria-label"); label != "" {
+		n.Data = "span"
+		p.replaceContent(n, label)
+	} else if is(n, "svg") || iconClass.MatchString(attribute(n, "class")) {
+		p.s.warn("icons without a label are left out of tables")
 	}
 }
 

@@ -27,6 +27,7 @@ var (
 	tagMarks = map[string]marks{"sup": raised, "sub": lowered, "del": struck, "s": struck, "strike": struck}
 	// singleTerm matches what needs no parentheses as an exponent or in a fraction.
 	singleTerm    = regexp.MustCompile(`^(?:[-+−]?(?:\pN+(?:\.\pN+)?|\pL+)|\[[^][]*\]|\([^()]*\)|.)$`)
+	mixedFraction = regexp.MustCompile(`(\d) ?\^(\d+)[/⁄]_(\d+)`)
 	ordinalSuffix = regexp.MustCompile(`^(?:st|nd|rd|th|er|re|ère|ème)$`)
 )
 
@@ -101,6 +102,10 @@ func (t *markedText) take() string {
 	}
 
 	text := string(t.text)
+	if strings.Contains(text, "/_") || strings.Contains(text, "⁄_") {
+		text = mixedFraction.ReplaceAllString(text, "$1 $2/$3")
+	}
+
 	t.text = t.text[:0]
 	return text
 }

@@ -110,6 +110,18 @@ func TestMeaning_html(t *testing.T) {
 			"shown by a handler", "<style>body {display:none}</style><body onload=\"this.style.display='block'\">a",
 			"a\n! text that a style sheet hides is stored, because the page may show it on request",
 		},
+		{"lines of a cell", "<table><td>10<br>2<p>300<td>10\n200", "| 10; 2; 300 | 10 200 |"},
+		{"early footer", "<table><tfoot><td>Sum<tbody><td>a", "| a |\n| Sum |"},
+		{"mixed fraction", "1<sup>1</sup>/<sub>2</sub>", "1 1/2"},
+		{"quoted mail", "No.<blockquote type=cite>900</blockquote>Ann", "No.\n> 900\nAnn"},
+		{
+			"icons", "<table><td><i class='fa fa-check'></i><td><svg aria-label=no><path/></svg><td><i aria-label=yes></i>",
+			"|  | no | yes |\n! icons without a label are left out of tables",
+		},
+		{
+			"inserted text", "<style>p:before {content:'€'}</style><p>1",
+			"1\n! text that a style sheet inserts, such as a currency sign, is left out",
+		},
 		{"list values", "<ol start=0><li>a<li value=7>b<li hidden>c<li>d</ol><ol reversed><li>e<li>f</ol>", "0. a\n7. b\n8. d\n2. e\n1. f"},
 		{
 			"list types", "<ol type=A start=28><li><ol style='list-style:lower-roman' start=4><li>a</ol></ol><ol style=list-style:none><li>b",
@@ -197,5 +209,14 @@ func TestMeaning_longFontName(t *testing.T) {
 	text, _, _ := strings.Cut(meaning(t, "a.html", page), "!")
 	if got := strings.Count(text, "\ufffd"); got != symbols {
 		t.Errorf("got %d unknown symbols, want %d", got, symbols)
+	}
+}
+
+func TestMeaning_ambiguousCharset(t *testing.T) {
+	for content, want := range map[string]int{"Die T\xfcr ist offen.": 1, "Die Tür ist offen.": 0} {
+		got, err := document.Split(t.Context(), "a.txt", []byte(content), document.Options{Charset: "windows-1251"})
+		if err != nil || len(got.Warnings) != want {
+			t.Errorf("%q: got %q and %v, want %d warnings", content, got.Warnings, err, want)
+		}
 	}
 }

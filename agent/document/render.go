@@ -54,6 +54,11 @@ func isHeading(n *html.Node) bool { return is(n, "h1", "h2", "h3", "h4", "h5", "
 
 func isInvisible(n *html.Node) bool { return is(n, invisibleTags...) || hasAttribute(n, hiddenKey) }
 
+// isQuotedMail reports whether a node is an earlier message in a reply. Other block quotes often only indent.
+func isQuotedMail(n *html.Node) bool {
+	return is(n, "blockquote") && (attribute(n, "type") == "cite" || strings.Contains(attribute(n, "class"), "_quote"))
+}
+
 func marksOf(n *html.Node) marks {
 	if n.Type != html.ElementNode || hasAttribute(n, marksKey) {
 		return marks(attribute(n, marksKey))
@@ -110,6 +115,7 @@ type renderer struct {
 	s      *splitter
 	line   markedText
 	marker string // of the list items that the line begins
+	quotes int    // the quoted messages that enclose the line
 }
 
 // render writes the tree of a page or an Office file.
@@ -123,7 +129,7 @@ func (s *splitter) render(root *html.Node) {
 
 func (r *renderer) endLine(end string) {
 	if text := oneLine(r.line.take()); text != "" {
-		r.s.write(r.marker + text + end)
+		r.s.write(strings.Repeat("> ", min(r.quotes, maxMailDepth)) + r.marker + text + end)
 		r.marker = ""
 	}
 }
@@ -161,6 +167,11 @@ func (r *renderer) node(n *html.Node, outer marks) {
 		s.write("```\n" + strings.Trim(textOf(n, outer), "\n") + "\n```\n\n")
 	case is(n, "table") && !isLayout(n):
 		s.htmlTable(n, outer.with(marksOf(n)))
+	case isQuotedMail(n):
+		r.quotes++
+		r.children(n, outer)
+		r.endLine("\n\n")
+		r.quotes--
 	case is(n, "li"):
 		r.marker = strings.TrimSuffix(r.marker, bullet+" ") + cmp.Or(attribute(n, markerKey), bullet) + " "
 		r.children(n, outer)

@@ -70,7 +70,7 @@ type gridCell struct {
 func (s *splitter) htmlTable(table *html.Node, outer marks) {
 	var grid [][]gridCell
 	headerRows := 0
-	for group := range table.ChildNodes() {
+	for _, group := range rowGroups(table) {
 		if is(group, "caption") {
 			s.write(oneLine(textOf(group, outer)) + "\n")
 		}
@@ -104,6 +104,19 @@ func (s *splitter) htmlTable(table *html.Node, outer marks) {
 		}
 	}
 	s.rows(rows, headerRows)
+}
+
+// rowGroups returns the children of a table as they are displayed: HTML 4 has the footer before the body.
+func rowGroups(table *html.Node) []*html.Node {
+	var groups, footers []*html.Node
+	for group := range table.ChildNodes() {
+		if is(group, "tfoot") {
+			footers = append(footers, group)
+		} else {
+			groups = append(groups, group)
+		}
+	}
+	return append(groups, footers...)
 }
 
 // isSubheader reports whether a row divides a cell of the row above, and has no label of its own.

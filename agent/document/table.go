@@ -3,7 +3,27 @@ package document
 import (
 	"slices"
 	"strings"
+	"unicode"
 )
+
+// cellLine joins the lines of a cell. A semicolon separates numbers, since a space also groups thousands.
+func cellLine(cell string) string {
+	if !strings.Contains(cell, "\n") {
+		return oneLine(cell)
+	}
+
+	var joined strings.Builder
+	for line := range strings.Lines(cell) {
+		line = strings.TrimSpace(line)
+		if unicode.IsDigit(lastRune(joined.String())) && unicode.IsDigit(firstRune(line)) {
+			joined.WriteString(";")
+		}
+		if line != "" {
+			joined.WriteString(" " + line)
+		}
+	}
+	return oneLine(joined.String())
+}
 
 // rows writes a table. Its header has at least headerRows rows, and extends over titles to the
 // first row that fills most columns.
@@ -13,7 +33,7 @@ func (s *splitter) rows(rows [][]string, headerRows int) {
 	for _, row := range rows {
 		count, width := 0, 0
 		for i, cell := range row {
-			if row[i] = strings.ReplaceAll(oneLine(withoutDataURLs(cell)), "|", `\|`); row[i] != "" {
+			if row[i] = strings.ReplaceAll(cellLine(withoutDataURLs(cell)), "|", `\|`); row[i] != "" {
 				count, width = count+1, i+1
 			}
 		}
