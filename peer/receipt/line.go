@@ -136,6 +136,7 @@ func (l Line) Diff(theirs Line) string {
 		{"fee", l.Fee == theirs.Fee},
 		{"capped", l.Capped == theirs.Capped},
 		{"adjusts", l.Adjusts == theirs.Adjusts},
+		{"credit", l.Credit == theirs.Credit},
 		{"started_at", l.StartedAt.Equal(theirs.StartedAt)},
 		{"completed_at", l.CompletedAt.Equal(theirs.CompletedAt)},
 		{"input_sha256", l.Input == theirs.Input},

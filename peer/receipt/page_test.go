@@ -63,6 +63,7 @@ func TestDecodeLine_refuses(t *testing.T) {
 func TestLine_Diff(t *testing.T) {
 	own := line(1, "2025-12")
 	own.Fee, own.Capped, own.Adjusts.Page = receipt.FeeDue, true, 1
+	own.Credit = true
 	for _, f := range reflect.VisibleFields(reflect.TypeOf(own)) {
 		theirs := own
 		reflect.ValueOf(&theirs).Elem().FieldByIndex(f.Index).SetZero()
