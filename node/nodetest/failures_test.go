@@ -117,7 +117,7 @@ func TestFailures_Tools(t *testing.T) {
 	for _, c := range cases {
 		m.wantFailure(t, c.agent+" "+c.text, c.runID, c.code, c.usd)
 	}
-	m.wantSpent(t, 3*soldFee)
+	m.wantSpent(t, 4*soldFee) // the failed program costs no fee, but counts, because the input may be the cause
 }
 
 // An MCP server's error may be anybody's, so it is the seller's.
