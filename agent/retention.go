@@ -16,7 +16,7 @@ func followedKey(customerID, agentID string) string {
 	return tenancy.TenantKey(customerID, "followed-retention", agentID)
 }
 
-// FollowRetention lets a customer's runs of an agent expire no later than the seller's copies. It
+// FollowRetention lets a customer's runs of an agent get the seller's retention period. It
 // must be part of a command.
 func FollowRetention(tx storage.Tx, customerID, agentID, sellerID string) {
 	tx.Set(followedKey(customerID, agentID), []byte(sellerID))

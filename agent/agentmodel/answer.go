@@ -339,14 +339,19 @@ func failureOf(r *run.Run, organization string) error {
 		message += " Its tool calls may have taken effect."
 	}
 	err := fault.New(fault.InvalidRequest, "%s", message).With("run_id", r.ID).With("reason", "run_ended").With("run_error", code)
-	if e := r.Error; code == string(fault.QuotaExceeded) && e.Details["refusals"] != nil && e.Details["peer"] == organization {
-		// Another tenant has refused the run, so a retry would repeat nothing.
-		if err.Code = fault.QuotaExceeded; e.Details["resets_at"] != nil {
-			err = err.With("resets_at", e.Details["resets_at"])
-		}
+	if code != string(fault.QuotaExceeded) {
+		return err
 	}
-	if code == string(fault.QuotaExceeded) && r.Error.Details["budget_id"] != nil {
-		return err.With("budget_id", r.Error.Details["budget_id"]).With("resets_at", r.Error.Details["resets_at"])
+
+	details := r.Error.Details
+	if details["refusals"] != nil && details["peer"] == organization {
+		// Another tenant has refused the run, so a retry would repeat nothing.
+		err.Code = fault.QuotaExceeded
+	}
+	for _, name := range []string{"budget_id", "resets_at"} {
+		if details[name] != nil {
+			err = err.With(name, details[name])
+		}
 	}
 	return err
 }

@@ -47,7 +47,7 @@ type Offer struct {
 	FixedSchema bool `json:"fixed_schema,omitempty"`
 	// Stream says that the text of answers is sent while it is generated, also if the journal is withheld.
 	Stream bool `json:"stream,omitempty"`
-	// FollowRetention says that a customer's runs of the agent expire no later than the seller's copies.
+	// FollowRetention says that a customer's runs of the agent get the seller's retention period.
 	FollowRetention bool `json:"follow_retention,omitempty"`
 	// Granted is false while the peering's grants don't let the partner run the agent.
 	Granted   bool      `json:"granted"`
@@ -103,7 +103,7 @@ type NewOffer struct {
 	Listed *bool `json:"listed,omitempty"`
 	// FixedSchema makes answers also fit the agent's own output schema; nil keeps what an existing offer says.
 	FixedSchema *bool `json:"fixed_schema,omitempty"`
-	// FollowRetention lets a customer's runs of the agent expire no later than the seller's copies; nil
+	// FollowRetention lets a customer's runs of the agent get the seller's retention period; nil
 	// keeps what an existing offer says.
 	FollowRetention *bool `json:"follow_retention,omitempty"`
 	// Stream sends the text of answers while it is generated; nil keeps what an existing offer says.

@@ -53,7 +53,7 @@ func (s *Service) Receipts(ctx context.Context, read storage.Read, tenantID, run
 
 // Filter selects lines. A field that is "" selects all.
 type Filter struct {
-	// Organization is the partner.
+	// Organization is the partner, or a buying tenant of this cluster.
 	Organization, AgentID string
 	// Month is that in which the run completed.
 	Month receipt.Month
@@ -63,10 +63,21 @@ type Filter struct {
 
 func (f Filter) selects(r *Record) bool {
 	own := Filter{r.Ledger.Organization, r.Line.AgentID, receipt.MonthOf(r.Line.CompletedAt), r.State, r.Ledger.Role}
+	if r.Ledger.hasLocalBuyer(f.Organization) {
+		own.Organization = f.Organization
+	}
+
 	return own == Filter{
 		cmp.Or(f.Organization, own.Organization), cmp.Or(f.AgentID, own.AgentID), cmp.Or(f.Month, own.Month),
 		cmp.Or(f.State, own.State), cmp.Or(f.Role, own.Role),
 	}
+}
+
+// hasLocalBuyer reports whether the buyer is the tenant of this cluster that lists show under name.
+func (l *Ledger) hasLocalBuyer(name string) bool {
+	buyerID := l.Local.BuyerID
+	names := []string{buyerID, id.LocalPeerings + "/" + buyerID, l.Organization + "/" + buyerID}
+	return l.IsLocal() && slices.Contains(names, name)
 }
 
 // maxScanned limits the entries that one call of Lines looks at.

@@ -36,7 +36,7 @@ type Offer struct {
 	FixedSchema bool `json:"fixed_schema,omitempty"`
 	// Stream sends the text of answers while it is generated, also if the journal is withheld.
 	Stream bool `json:"stream,omitempty"`
-	// FollowRetention says that a customer's runs of the agent expire no later than the seller's copies.
+	// FollowRetention says that a customer's runs of the agent get the seller's retention period.
 	FollowRetention bool `json:"follow_retention,omitempty"`
 	// SharedNamespaces are those for which ShareMemory was given, sorted. They are nil before
 	// feature.SharedNamespaces, and the consent then covers any.

@@ -90,7 +90,8 @@ func TestCustomers(t *testing.T) {
 	for name, check := range map[string]func(*storefront, *testing.T){
 		"one command": (*storefront).oneCommand, "bad input": (*storefront).badInput, "privacy": (*storefront).privacy,
 		"limits": (*storefront).limits, "departments": (*storefront).departments, "deletion": (*storefront).deletion,
-		"ids":    (*storefront).customerIDs,
+		"ids":   (*storefront).customerIDs,
+		"lists": (*storefront).listsByCustomer, "advice": (*storefront).advice,
 		"resale": func(s *storefront, t *testing.T) { s.resale(t, m) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -310,6 +311,40 @@ func (s *storefront) resale(t *testing.T, m *couple) {
 	wantNoTexts(t, seen, "globex")
 	awaitReceipt(t, supplier.Client, runID, "agreed")
 	awaitReceipt(t, c, runID, "agreed")
+}
+
+func (s *storefront) listsByCustomer(t *testing.T) {
+	listed := buys(t, s.seller.Customer(t, "tnt_listed"), "hi")
+	other := buys(t, s.seller.Customer(t, "tnt_unlisted"), "hi")
+	awaitTextAt(t, s.seller.Client, "/v1/federation/receipts", listed)
+	awaitTextAt(t, s.seller.Client, "/v1/federation/receipts", other)
+
+	for _, noun := range []string{"runs", "receipts"} {
+		got := operate(t, s.Nodes[0], s.seller.Key, 0, noun, "list", "--partner", "tnt_listed")
+		wantTexts(t, got, listed, "tnt_listed")
+		wantNoTexts(t, got, other)
+	}
+}
+
+// advice checks that warnings and errors fit sales within the cluster.
+func (s *storefront) advice(t *testing.T) {
+	desk := harness.NewTenant(t, s.root, nil)
+	s.sell(t, 0, "--to", "acme/"+desk.ID)
+	desk.Want(t, 200, "POST", "/v1/federation/catalog/acme/agt_legal:use", harness.JSON(`{"use":{"as_tool":"tool.legal"}}`))
+	desk.Want(t, 201, "PUT", "/v1/agents/agt_desk",
+		harness.JSON(`{"agent":{"name":"Desk","model_ref":"tier:fast","tool_ids":["tool.legal"]}}`))
+	wantTexts(t, s.cli(t, 0, "offers", "put", "agt_desk", "--tenant", desk.ID, "--to-customer", "tnt_desk"), "--subcontracts")
+
+	c := s.seller.Customer(t, "tnt_advised")
+	failed := operate(t, s.Nodes[0], c.Key, 8, "runs", "create", "--agent", c.Agent, "--watch", "--max-steps", "2",
+		"--text", strings.Repeat(`/call tool.echo {"text":"hi"}`+"\n", 3))
+	wantNoTexts(t, failed, "runs resume")
+
+	put := operate(t, s.Nodes[0], s.seller.Key, 0, "budgets", "put", "--per", "buyer", "--id", "acme/"+c.ID, "--max-runs", "0")
+	wantNoTexts(t, put, "There is no buyer")
+
+	runID := c.Ask(t, c.Agent, "hi", `"run_options":{"timeout_ms":1000}`)
+	awaitTextAt(t, c.Client, "/v1/runs/"+runID, "The seller did not accept the run")
 }
 
 func (s *storefront) deletion(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
@@ -345,9 +346,14 @@ func errNotTaken(f *run.Forwarding, st *state.State) *fault.Error {
 	}
 
 	t := f.Target()
+	waited := time.Duration(st.DeadlineMS-st.CreatedMS) * time.Millisecond
 	e := fault.New(fault.Unavailable,
 		"No peer accepted the run within %v. The last peer tried was %s; run 'agentos peers check %[2]s' to find the cause.",
-		time.Duration(st.DeadlineMS-st.CreatedMS)*time.Millisecond, t.Organization)
+		waited, t.Organization)
+	if id.IsLocalPeering(t.PeeringID) {
+		e.Message = fmt.Sprintf("The seller did not accept the run within %v. Retry later, or ask the seller to check "+
+			"its limits on concurrent runs.", waited)
+	}
 	return withRefusals(f, e.With("service", "peer").With("peer", t.Organization))
 }
 

@@ -40,7 +40,7 @@ type Filter struct {
 	From, To time.Time
 	// FailedCalls selects the runs with a tool call that has failed, timed out or been denied.
 	FailedCalls bool
-	// ForwardedFrom selects the runs that this organisation has forwarded here.
+	// ForwardedFrom selects the runs that this organisation, or tenant of this cluster, has sent here.
 	ForwardedFrom string
 	// Search selects the runs that contain each of its words, and Partner those of a buyer or at a seller.
 	Search, Partner string
@@ -101,6 +101,10 @@ func (f *Filter) String() string {
 }
 
 func (f *Filter) searches() bool { return f.Search != "" || f.Partner != "" }
+
+func (f *Filter) namesOrigin(o *run.Origin) bool {
+	return o.Organization == f.ForwardedFrom || o.Buyer() == run.LocalBuyer(f.ForwardedFrom)
+}
 
 // firstEntry returns what all entries of runs created at t or later have before them, and all earlier ones behind; "" if t is zero.
 func firstEntry(t time.Time) string {
@@ -313,7 +317,7 @@ func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err
 	}
 	if ok = ok && (f.ForwardedFrom == "" || st.Remote.FromPeer()); ok && f.ForwardedFrom != "" {
 		in, unread := state.ReadInbound(r, st.Keys)
-		ok, err = unread == nil && in.Organization == f.ForwardedFrom, unread
+		ok, err = unread == nil && f.namesOrigin(&in.Origin), unread
 	}
 	if ok && f.searches() {
 		ok, err = f.matchesSearch(r, st.Keys)

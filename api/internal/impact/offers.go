@@ -53,7 +53,7 @@ func (c *Checker) problems(o *registry.Offer, p *registry.Peering, change Change
 	}
 
 	if supplied := c.suppliedAgents(o, reached); len(supplied) > 0 && !o.At(time.Now()).Terms.Subcontracts {
-		found = append(found, "its calls of "+fault.Enumerate(supplied)+" go to another organisation, and fail; "+
+		found = append(found, "its calls of "+fault.Enumerate(supplied)+" go to another organisation or tenant, and fail; "+
 			"put the offer with --subcontracts")
 	}
 
@@ -121,16 +121,15 @@ func consented(o *registry.Offer, m reach.Memory) bool {
 	return m.SharedNamespace == "" || o.SharesAnyNamespace() || slices.Contains(o.SharedNamespaces, m.SharedNamespace)
 }
 
-// suppliedAgents returns the called agents that only another organisation can execute.
+// suppliedAgents returns the called agents that only another organisation or tenant can execute.
 func (c *Checker) suppliedAgents(o *registry.Offer, reached *reach.Set) (agentIDs []string) {
 	foreign := func(organization string) bool { return organization != c.o.Organization }
-	withinCluster := func(t placement.Target) bool { return t.Local || t.SellerTenantID != "" }
 
 	for _, a := range reached.Agents {
 		route := c.o.Routes[a.ID]
 		routedAway := a.ID != o.AgentID && route != nil && !slices.ContainsFunc(route.Targets, func(t placement.Target) bool {
 			mayBeMember := t.StackID != "" && a.Defined
-			return withinCluster(t) || mayBeMember
+			return t.Local || mayBeMember
 		})
 
 		if routedAway || slices.ContainsFunc(a.Organizations, foreign) {

@@ -4029,7 +4029,7 @@ components:
         private_memory: {type: boolean, description: "True while the partner's runs may use private memory without the grant's memory scopes. False once one of those was removed from the grant."}
         bound_partner: {type: string, description: "The value of an argument that is bound to `partner`, in the buyer's runs."}
         pseudonymous: {type: boolean, description: "The seller's suppliers get pseudonyms for the buyer and its people."}
-        follow_retention: {type: boolean, description: A customer's runs of the agent expire no later than the seller's copies.}
+        follow_retention: {type: boolean, description: A customer's runs of the agent get the seller's retention period. Chat calls and runs with an idempotency key stay at least 24 hours.}
         stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
         fixed_schema: {type: boolean, description: Answers must also fit the agent's own output_schema.}
         keep_grant: {type: boolean}
@@ -4067,7 +4067,7 @@ components:
             share_memory: {type: boolean, default: false, description: "Confirms that the partner's runs may use the namespaces that the agent now shares with other runs. `false` keeps an earlier consent."}
             end_sharing: {type: boolean, default: false, description: "Withdraws the consent that `share_memory` gave."}
             pseudonymous: {type: boolean, description: "Hides a buyer of this cluster from the seller's suppliers, under all of its offers. Left out, the setting stays; it is true for a new customer."}
-            follow_retention: {type: boolean, description: A customer's runs of the agent expire no later than the seller's copies.}
+            follow_retention: {type: boolean, description: A customer's runs of the agent get the seller's retention period. Chat calls and runs with an idempotency key stay at least 24 hours.}
             stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
             fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for."}
             listed: {type: boolean, description: Puts the agent's name on this organisation's card.}

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -118,6 +119,9 @@ With BUDGET, that budget gets only the limits that you give. To lift a limit, de
 			}
 
 			err = cli.Fetch(a, cli.RoleTenantAdmin, budgetRows, func(c *cli.Conn) (*client.BudgetRule, error) {
+				if b.Per == "buyer" {
+					b.ID = buyerID(cmd.Context(), c, b.ID)
+				}
 				if len(args) > 0 {
 					return c.PutBudget(cmd.Context(), args[0], b)
 				}
@@ -136,6 +140,33 @@ With BUDGET, that budget gets only the limits that you give. To lift a limit, de
 	}
 	flags.add(cmd.Flags())
 	return cmd
+}
+
+// buyerID returns the id under which a buyer is counted. Lists show a tenant of this cluster as
+// ORG/TENANT or prg_local/TENANT, but its budgets have only the tenant's id.
+func buyerID(ctx context.Context, c *cli.Conn, name string) string {
+	organization, tenantID, _ := strings.Cut(name, "/")
+	if tenantID == "" {
+		return name
+	}
+	if organization == id.LocalPeerings {
+		return tenantID
+	}
+
+	found := name
+	for o, err := range c.Offers().All(ctx) {
+		if err != nil {
+			return name // the node warns of an unknown buyer
+		}
+		if o.Organization != organization || o.PartnerTenantID != tenantID {
+			continue
+		}
+		if !id.IsLocalPeering(o.PeeringID) { // a peer may have this organisation's name
+			return name
+		}
+		found = tenantID
+	}
+	return found
 }
 
 // putLimits puts a budget that has no name. Its limit on runs and its amount are put separately, so

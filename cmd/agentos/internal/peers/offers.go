@@ -216,7 +216,8 @@ func offerRows(t *cli.Table, o *client.Offer) {
 		t.Row("pseudonymous", "yes: your suppliers don't see who the buyer is")
 	}
 	if o.FollowRetention {
-		t.Row("follow retention", "yes: the customer's runs expire no later than your copies")
+		t.Row("follow retention", "yes: the customer's runs get your retention period, but stay at least 24 hours "+
+			"if they have an idempotency key, as chat calls and 'runs create' do")
 	}
 	if o.Listed {
 		t.Row("listed", "yes: its name is on your card")

@@ -124,7 +124,8 @@ func (f *offerFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.listed, "listed", false, "put the agent's name on your card, which introduced organisations see")
 	flags.BoolVar(&f.fixedSchema, "fixed-schema", false, "require that answers also fit the agent's output_schema if the buyer sends its own")
 	flags.BoolVar(&f.followRetention, "follow-retention", false,
-		"delete a customer's runs of the agent, old runs included, when your copies expire; =false ends that")
+		"apply your retention period to a customer's runs of the agent, old runs included (chat calls and runs with "+
+			"an idempotency key stay at least 24 hours); =false ends that")
 	f.budget.add(flags)
 }
 

@@ -275,7 +275,7 @@ unsigned_lines. A platform administrator can name any tenant with --tenant.`,
 		},
 	}
 	p.AddFlags(cmd)
-	cmd.Flags().StringVar(&f.Organization, "partner", "", "only runs sent to this organisation or received from it")
+	cmd.Flags().StringVar(&f.Organization, "partner", "", "only runs sent to this organisation or received from it, or bought by this customer")
 	cmd.Flags().StringVar(&f.AgentID, "agent", "", "only runs of this agent")
 	cmd.Flags().StringVar(&f.Month, "month", "", "only runs that ended in this month in UTC, such as 2026-12")
 	cmd.Flags().StringVar(&f.State, "state", "", "only agreed, disputed, void, missing or unsettled runs")
@@ -303,7 +303,11 @@ func listReceipts(ctx context.Context, a *cli.App, role string, f client.Receipt
 		Layout: cli.Layout{Optional: []string{"origin", "status", "executor", "completed"}},
 		Row: func(t *cli.Table, r client.Receipt) {
 			s := &r.Summary
-			t.Row(s.RunID, s.AgentID, s.Origin, s.Executor, s.Status, receiptCost(s), receiptState(s), s.CompletedAt)
+			origin := s.Origin
+			if s.SingleSigner { // both parties have the same trust domain
+				origin = s.TenantID
+			}
+			t.Row(s.RunID, s.AgentID, origin, s.Executor, s.Status, receiptCost(s), receiptState(s), s.CompletedAt)
 		},
 		Amend: func(all []client.Receipt) []client.Receipt {
 			for _, line := range unsigned {

@@ -302,10 +302,15 @@ func runsListCommand(a *cli.App) *cobra.Command {
 			if f.Partner != "" {
 				return r.Buyer == f.Partner
 			}
-			return f.ForwardedFrom == "" || r.Placement.ForwardedFrom == f.ForwardedFrom
+			fromCustomer := r.Buyer == id.LocalPeerings+"/"+f.ForwardedFrom
+			return f.ForwardedFrom == "" || r.Placement.ForwardedFrom == f.ForwardedFrom || fromCustomer
 		},
 		Row: func(t *cli.Table, r client.Run) { // programs rely on these positions, and compare an error's code
-			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, outcome(&r), r.Placement.ForwardedFrom,
+			buyer := r.Placement.ForwardedFrom
+			if buyer != "" {
+				buyer = cmp.Or(r.Buyer, buyer)
+			}
+			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, outcome(&r), buyer,
 				executor(&r.Placement).Organization)
 		},
 		Terminal: &cli.View[client.Run]{
@@ -337,7 +342,7 @@ unless you give --all. JSON output includes both.`,
 			if strings.HasPrefix(f.ForwardedFrom, id.LocalPeerings+"/") {
 				f.Partner, f.ForwardedFrom = f.ForwardedFrom, ""
 			} else if strings.Contains(f.ForwardedFrom, "/") {
-				return cli.UsageError("--buyer must be an organisation's name, without a tenant, or prg_local/CUSTOMER")
+				return cli.UsageError("--buyer must be an organisation's name, without a tenant, or a customer's id")
 			}
 			f.Labels, err = labelFlags(labels)
 			return cmp.Or(err, cli.ParseTimeFlag("--since", since, &f.From), cli.ParseTimeFlag("--until", until, &f.To))
@@ -347,7 +352,7 @@ unless you give --all. JSON output includes both.`,
 	cmd.Flags().StringVar(&f.Status, "status", "", "only runs that are queued, running, waiting (for a person, a quota, …), completed, failed or canceled")
 	cmd.Flags().StringVar(&f.ConversationID, "conversation", "", "only runs of this conversation")
 	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs of this user")
-	cmd.Flags().StringVar(&f.ForwardedFrom, "buyer", "", "only runs that this organisation, or prg_local/CUSTOMER, has sent here")
+	cmd.Flags().StringVar(&f.ForwardedFrom, "buyer", "", "only runs that this organisation or customer has sent here")
 	cli.AliasFlag(cmd.Flags(), "buyer", "partner") // as in receipts list
 	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only child runs of this run")
 	cmd.Flags().StringVar(&since, "since", "", "only runs created since this time or for this long, such as 2026-01-31, 2h or 7d")

@@ -52,6 +52,7 @@ func patienceFlag(cmd *cobra.Command, d *time.Duration) {
 // the last line.
 func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 	var final, replacement string
+	var withheld bool
 	received, stop := reportWaits(ctx, a, c, runID)
 	defer stop()
 	for f, err := range c.Follow(ctx, runID, 0) {
@@ -72,6 +73,7 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 		}
 		if f.Event.Final() {
 			final, replacement = f.Event.Type, f.Event.ReplacedBy()
+			withheld = stepsWithheld(f.Event.Payload)
 		}
 		if a.Output == "json" {
 			err = a.PrintJSONLines(json.RawMessage(f.Data))
@@ -98,13 +100,22 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 	}
 	if err == nil && final != client.RunCompleted {
 		hint := "agentos runs get " + runID
-		if r.Resumable() && r.Summary.ToolCalls > 0 {
+		if r.Resumable() && r.Summary.ToolCalls > 0 && !withheld {
 			hint += "; to continue its work: agentos runs resume " + runID
 		}
 		err = cli.Fail(cli.ExitRunFailed, fmt.Errorf("run %s %s",
 			runID, strings.TrimPrefix(final, "agentos.run.")), hint)
 	}
 	return err
+}
+
+// stepsWithheld reports whether the payload of a final event says that the seller withholds the
+// run's steps. Such a run can't be resumed.
+func stepsWithheld(payload json.RawMessage) bool {
+	var final struct {
+		Withheld bool `json:"withheld"`
+	}
+	return json.Unmarshal(payload, &final) == nil && final.Withheld
 }
 
 // quiet is how long a journal may be silent before the user is told what the run is waiting for.

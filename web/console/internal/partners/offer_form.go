@@ -80,8 +80,9 @@ func termsFields(needsPrice bool) form.Fields {
 // retentionField is only for offers to customers.
 func retentionField() form.Field {
 	return form.Field{
-		Name: "follow_retention", Label: "Delete the customer’s runs when our copies expire", Kind: form.Flag, Advanced: true,
-		Hint: "It also deletes existing runs that are older than the agent’s retention period.",
+		Name: "follow_retention", Label: "Apply our retention period to the customer’s runs", Kind: form.Flag, Advanced: true,
+		Hint: "It also deletes existing runs that are older than the agent’s retention period. " +
+			"Chat calls and runs with an idempotency key stay at least 24 hours.",
 	}
 }
 
