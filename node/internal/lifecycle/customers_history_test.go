@@ -5,9 +5,9 @@ package lifecycle_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/storage"
 )
 
 // Without it, an offer could silently make retention delete a customer's runs that the database lacks.
@@ -28,17 +28,12 @@ func TestCustomers_FollowRetentionWarnsOfUncopiedRuns(t *testing.T) {
 	p := drawPlan(1, []string{"erasure"})
 	p.plainCopy = true
 	p.steps = []step{newStep(func(w *world) {
-		db := &w.orgs[0].database
-		db.mu.Lock()
-		db.downUntil = time.Now().Add(30 * time.Second)
-		db.mu.Unlock()
-
-		visit(w, leaving, briefAgent, "/say done")
-		w.pass(25 * time.Second)
+		// An earlier release doesn't record when it connected the database, so any run may be missing.
+		editStore(w, func(tx storage.Tx) { tx.Delete("feed-gap") })
 
 		wantWarning(w, leaving, false, false)
 		wantWarning(w, leaving, true, true)
 		wantWarning(w, staying, true, false) // it has no runs
-	}, "offers are changed during an outage of the database")}
+	}, "offers are changed")}
 	runCase(t, p)
 }
