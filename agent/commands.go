@@ -64,7 +64,7 @@ func Define(reg *storage.Registry) *Commands {
 		tenancy.ExportJSON(tenancy.Whole[Agent]))
 	c.tools.Declare(reg, "tool", tenancy.ExportJSON(func(t *Tool) *Tool {
 		t.NormalizeCase()
-		t.Config = RedactConfig(t.Config)
+		t.Config = ShownConfig(t)
 		return t
 	}))
 	tenancy.Derived.Declare(reg, "tenant/{tenant}/tool-names/{name}", followedKey("{tenant}", "{agent}"))

@@ -26,7 +26,7 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 		return err
 	}
 	before := *found
-	shown, sent := membersOf(RedactConfig(before.Config)), membersOf(t.Config)
+	shown, sent := membersOf(ShownConfig(&before)), membersOf(t.Config)
 	if c.unseal != nil {
 		c.unseal(&before)
 	}

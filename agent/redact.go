@@ -1,6 +1,11 @@
 package agent
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/nexixai/agentos/internal/strictjson"
+)
 
 // ShownSecret is shown in place of secrets.
 const ShownSecret = "********"
@@ -34,4 +39,28 @@ func RedactConfig(config json.RawMessage) json.RawMessage {
 		return nil
 	}
 	return out
+}
+
+// ShownConfig is RedactConfig for a tool's config. It also masks the ignored members that resemble a
+// secret member, such as header for headers. Kinds from extensions may give such names a meaning.
+func ShownConfig(t *Tool) json.RawMessage {
+	shown := RedactConfig(t.Config)
+	if !slices.Contains([]string{"http", "mcp", KindA2A}, t.Kind) {
+		return shown
+	}
+
+	secrets := []string{"headers", "signing_secret", "oauth"}
+	members := membersOf(shown)
+	masked := false
+	for name := range members {
+		if !slices.Contains(secrets, name) && strictjson.Nearest(name, secrets) != "" {
+			members[name] = json.RawMessage(`"` + ShownSecret + `"`)
+			masked = true
+		}
+	}
+
+	if masked {
+		shown, _ = json.Marshal(members) // they were decoded from JSON
+	}
+	return shown
 }

@@ -63,6 +63,21 @@ func TestServer_IgnoredConfig(t *testing.T) {
 	}
 }
 
+// A credential under a misspelt name would be shown to everybody who may read the tool.
+func TestServer_MisspeltSecret(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	admin, _ := w.key("tnt_a", tenancy.RoleTenantAdmin)
+
+	w.want(201, request{method: "PUT", path: "/v1/tools/tool.b", key: admin, body: `{"tool":{"kind":"http","config":{
+		"url":"https://example.com/","header":{"Authorization":"s3cret"},"signing_secert":"s3cret","note":"kept"}}}`})
+
+	got := string(w.want(200, request{method: "GET", path: "/v1/tools/tool.b", key: admin}).raw)
+	if strings.Contains(got, "s3cret") || !strings.Contains(got, `"note":"kept"`) {
+		t.Errorf("got %s, want the note and no secret", got)
+	}
+}
+
 // manyUnknown returns n members that no body has.
 func manyUnknown(n int) string {
 	var b strings.Builder

@@ -119,7 +119,7 @@ func (c *call) refreshTool() error {
 // redacted removes the secrets from a tool, which may be nil, and returns it.
 func redacted(t *agent.Tool) *agent.Tool {
 	if t != nil {
-		t.Config = tool.Redact(t.Config)
+		t.Config = agent.ShownConfig(t)
 	}
 	return t
 }
