@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -35,6 +36,9 @@ func (n *Node) openPostgres() feed.Target {
 	}
 	if settings.Content {
 		o.Content = w.runs.Query.JournalWithCharge
+	} else if n.drill() == nil {
+		o.Content = w.runs.Query.JournalWithCharge
+		o.ContentOn = n.backfillsContent
 	}
 	if n.drill() == nil {
 		o.FormerClusterID = n.formerClusterID
@@ -47,6 +51,32 @@ func (n *Node) openPostgres() feed.Target {
 		target.Archive = w.postgres
 	}
 	return target
+}
+
+// backfillsContent implements postgres.Options.ContentOn for a node without the setting.
+func (n *Node) backfillsContent(ctx context.Context) (on bool, err error) {
+	err = n.w.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		on, err = feed.BackfillsContent(r, postgresReceiver)
+		return err
+	})
+	return on, err
+}
+
+// contentWanted reports whether another member has the setting postgres-content, or doesn't respond.
+func (n *Node) contentWanted(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+
+	return slices.ContainsFunc(n.cluster.members.Load().Members(), func(m registry.Member) bool {
+		if m.StackID == n.dir.id.StackID || m.State == registry.Removed {
+			return false
+		}
+		status, err := n.cluster.membership.Probe(ctx, m)
+		if err != nil {
+			return true
+		}
+		return status.Postgres != nil && status.Postgres.Settings.Content
+	})
 }
 
 // formerClusterID implements postgres.Options.FormerClusterID. It returns "" unless a backfill is on.
@@ -137,6 +167,7 @@ func (n *Node) describePostgres(ctx context.Context, d *cluster.Description, mem
 			strings.Join(noBackfill, ", "))
 	}
 	if len(noContent) > 0 && len(noContent) < len(members) {
-		warn("--postgres-content is not set on %s. No content is copied while such a member leads.", strings.Join(noContent, ", "))
+		warn("--postgres-content is not set on %s. Such a leader copies content only if a backfill with content is already on.",
+			strings.Join(noContent, ", "))
 	}
 }

@@ -41,7 +41,7 @@ func (n *Node) openReceivers() error {
 	}
 	w.feed = feed.New(feed.Options{
 		Store: w.store, Commands: w.commands.feed, Targets: targets, Logger: n.log.Named("feed"),
-		Scan: query.ScanStored, BackfillWanted: n.cluster.membership.BackfillWanted,
+		Scan: query.ScanStored, BackfillWanted: n.cluster.membership.BackfillWanted, ContentWanted: n.contentWanted,
 	})
 	w.runs.Retention.AwaitArchive(w.feed.Unverified)
 	n.down.close("feed", w.feed.Close)

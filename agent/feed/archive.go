@@ -24,27 +24,38 @@ const (
 // Archive is a receiver that can be trusted with the only copy of runs.
 type Archive interface {
 	// Copy stores the runs of all entries as they are now, and returns the runs that it could not
-	// store in full. It skips deleted runs.
-	Copy(ctx context.Context, entries []Entry) ([]Refusal, error)
-	// Checkpoint returns the highest value that PutCheckpoint has stored, or 0.
+	// store in full. It skips deleted runs. Copy takes at least one transaction. Each transaction
+	// raises the checkpoint, and fails if it finds a lower checkpoint than its predecessor left.
+	Copy(ctx context.Context, entries []Entry, checkpoint int64) (refused []Refusal, reached int64, err error)
+	// Checkpoint returns the archive's checkpoint, or 0.
 	Checkpoint(ctx context.Context) (int64, error)
-	// PutCheckpoint stores next if the archive's checkpoint is at least previous, and fails otherwise.
-	PutCheckpoint(ctx context.Context, previous, next int64) error
+	// PutCheckpoint raises the checkpoint of an archive that is new or has lost data.
+	PutCheckpoint(ctx context.Context, checkpoint int64) error
 }
 
-// Unverified reports whether this node wants a backfill, but doesn't know that the archive has what
-// the store says. That is so until the node as the leader has reached the archive, and during an outage.
+// Unverified reports whether a backfill is on or wanted by this node, but the node doesn't know that
+// the archive has what the store says. That is so until the node as the leader has reached the
+// archive, and during an outage.
 func (s *Service) Unverified() bool {
 	for _, d := range s.deliveries {
-		if d.target.Backfill && !d.verified.Load() {
+		if d.verified.Load() {
+			return false
+		}
+		if d.target.Backfill {
 			return true
 		}
 	}
-	return false
+
+	var b *Backfill
+	err := s.o.Store.View(context.Background(), storage.Read{Consistency: storage.Stale}, func(r storage.Snapshot) (err error) {
+		b, err = ReadBackfill(r)
+		return err
+	})
+	return err != nil || b != nil
 }
 
 // configure stores this node's settings, and sets d.configured unless the store version is too low.
-// It leaves a backfill on, which only Service.forget ends.
+// It leaves a backfill and its content on, which only Service.forget ends.
 func (d *delivery) configure(ctx context.Context) error {
 	var stored registered
 	var supported bool
@@ -60,6 +71,7 @@ func (d *delivery) configure(ctx context.Context) error {
 	want := d.target.Settings
 	if stored.Backfill && d.target.Archive != nil {
 		want.Backfill = true
+		want.Content = want.Content || stored.Content
 	}
 	if want != stored.Settings {
 		if !supported {
@@ -111,7 +123,7 @@ func (d *delivery) archive(ctx context.Context) (time.Duration, error) {
 // checkpoint in the next pass, when the store no longer counts any run as copied.
 func (d *delivery) restart(ctx context.Context, b *Backfill) error {
 	if b.Cursor == (Cursor{}) {
-		return d.target.Archive.PutCheckpoint(ctx, 0, b.Checkpoint)
+		return d.target.Archive.PutCheckpoint(ctx, b.Checkpoint)
 	}
 
 	d.log.Info("copying all stored runs again, because the database lacks this cluster's latest checkpoint")
@@ -162,12 +174,10 @@ func (d *delivery) copyStored(ctx context.Context, b *Backfill) error {
 	return nil
 }
 
-// copyBatch gives entries to the archive, and then advances the checkpoint there, in the store and in b.
+// copyBatch gives entries to the archive, and then records its new checkpoint in the store and in b.
 func (d *delivery) copyBatch(ctx context.Context, b *Backfill, entries []Entry, batch copiedArgs) (err error) {
-	if batch.Refused, err = d.target.Archive.Copy(ctx, entries); err != nil {
-		return err
-	}
-	if err := d.target.Archive.PutCheckpoint(ctx, b.Checkpoint, b.Checkpoint+1); err != nil {
+	batch.Refused, batch.Reached, err = d.target.Archive.Copy(ctx, entries, b.Checkpoint)
+	if err != nil {
 		return err
 	}
 
@@ -175,7 +185,7 @@ func (d *delivery) copyBatch(ctx context.Context, b *Backfill, entries []Entry, 
 	if _, _, err := d.o.Commands.copied.Do(ctx, d.o.Store, "", batch); err != nil {
 		return err
 	}
-	b.Checkpoint++
+	b.Checkpoint = batch.Reached
 	d.delivered.Add(int64(len(entries) - len(batch.Refused)))
 	return nil
 }

@@ -115,6 +115,12 @@ type Settings struct {
 	Content bool `json:"content,omitempty"`
 }
 
+// BackfillsContent reports whether a receiver has a backfill with content, which every leader has to honour.
+func BackfillsContent(r storage.Reader, receiver string) (bool, error) {
+	stored, err := readReceiver(r, receiver)
+	return stored.Backfill && stored.Content, err
+}
+
 type configureArgs struct {
 	Name     string   `json:"name"`
 	Settings Settings `json:"settings"`
@@ -178,6 +184,8 @@ func evalRestart(tx storage.Tx, checkpoint int64) (none struct{}, err error) {
 type copiedArgs struct {
 	// Checkpoint is the backfill's checkpoint before the batch.
 	Checkpoint int64 `json:"checkpoint"`
+	// Reached is the archive's checkpoint after the batch.
+	Reached int64 `json:"reached"`
 	// Keys are the keys of the batch's entries, in order. A batch of the scan has a Cursor instead.
 	Keys    []string  `json:"keys,omitempty"`
 	Cursor  *Cursor   `json:"cursor,omitempty"`
@@ -215,7 +223,7 @@ func evalCopied(tx storage.Tx, a copiedArgs) (none struct{}, err error) {
 		b.Cursor = *a.Cursor
 		b.Scanned += int64(a.Scanned)
 	}
-	b.Checkpoint++
+	b.Checkpoint = max(b.Checkpoint+1, a.Reached)
 	return none, jsonkv.Set(tx, backfillKey, b)
 }
 

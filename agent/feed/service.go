@@ -73,7 +73,9 @@ type Options struct {
 	Scan func(r storage.Reader, at Cursor, limit int) ([]Entry, Cursor, error)
 	// BackfillWanted, if set, reports whether another member may have Settings.Backfill.
 	BackfillWanted func(context.Context) bool
-	Logger         *zap.Logger
+	// ContentWanted does the same for Settings.Content.
+	ContentWanted func(context.Context) bool
+	Logger        *zap.Logger
 }
 
 // Service delivers the feed while this node leads.
@@ -120,7 +122,8 @@ func (s *Service) Stats(receiver string) metric.Delivery {
 	return n
 }
 
-// forget removes receivers that this node doesn't have, and ends a backfill that no member wants, once it has led for a while.
+// forget removes receivers that this node doesn't have, and ends a backfill or its content if no
+// member wants it, once it has led for a while.
 func (s *Service) forget(ctx context.Context) (time.Duration, error) {
 	if wait := closeAfter - time.Since(s.cleanup.Began()); wait > 0 {
 		return wait, nil
@@ -133,15 +136,15 @@ func (s *Service) forget(ctx context.Context) (time.Duration, error) {
 	wait := leader.Idle
 	for i := 0; i < len(list) && err == nil; i++ {
 		target, has := s.o.Targets[list[i].Name]
-		if list[i].Backfill && !target.Backfill {
-			if s.o.BackfillWanted != nil && s.o.BackfillWanted(ctx) {
+		if list[i].Backfill {
+			kept, err := s.endUnwanted(ctx, list[i], target.Settings)
+			if err != nil {
+				return 0, err
+			}
+			if kept != target.Settings {
 				wait = closeAfter
 				continue
 			}
-			if _, _, err := s.o.Commands.configure.Do(ctx, s.o.Store, "", configureArgs{list[i].Name, target.Settings}); err != nil {
-				return 0, err
-			}
-			s.o.Logger.Info("ending the backfill: no member has the setting", zap.String("receiver", list[i].Name))
 		}
 		if !has {
 			_, _, err = s.o.Commands.close.Do(ctx, s.o.Store, "", closeArgs{list[i].Name})
@@ -150,6 +153,28 @@ func (s *Service) forget(ctx context.Context) (time.Duration, error) {
 		}
 	}
 	return wait, err
+}
+
+// endUnwanted turns off the settings of a backfill that no member has, and returns the remaining settings.
+func (s *Service) endUnwanted(ctx context.Context, stored registered, own Settings) (Settings, error) {
+	kept := own
+	if !own.Backfill && s.o.BackfillWanted != nil {
+		kept.Backfill = s.o.BackfillWanted(ctx)
+	}
+	inheritsContent := kept.Backfill && stored.Content && !own.Content
+	if inheritsContent && s.o.ContentWanted != nil {
+		kept.Content = s.o.ContentWanted(ctx)
+	}
+	if kept == stored.Settings {
+		return kept, nil
+	}
+
+	if _, _, err := s.o.Commands.configure.Do(ctx, s.o.Store, "", configureArgs{stored.Name, kept}); err != nil {
+		return kept, err
+	}
+	s.o.Logger.Info("ending the backfill or its content: no member has the setting",
+		zap.String("receiver", stored.Name), zap.Bool("backfill", kept.Backfill), zap.Bool("content", kept.Content))
+	return kept, nil
 }
 
 // delivery delivers the entries of one receiver.

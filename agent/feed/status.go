@@ -62,7 +62,8 @@ func ReadStatus(r storage.Reader, receiver string, leader *Report) (*Status, err
 
 	s := &Status{Backfill: BackfillOff, Content: stored.Content, Refused: []Refusal{}}
 	if leader != nil {
-		s.Content = leader.Settings.Content
+		inherited := stored.Backfill && stored.Content
+		s.Content = leader.Settings.Content || inherited
 		s.HeldRuns = leader.HeldRuns
 		s.LastError = leader.LastError
 		if leader.Settings.Backfill {

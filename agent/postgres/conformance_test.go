@@ -59,6 +59,33 @@ func TestSink_conformance(t *testing.T) {
 		t.Errorf("the input is stored as %q, want %q", got, want)
 	}
 
+	t.Run("failover within a batch", func(t *testing.T) {
+		if err := s.PutCheckpoint(t.Context(), 10); err != nil {
+			t.Fatal(err)
+		}
+		if _, got, err := s.Copy(t.Context(), nil, 5); err != nil || got != 11 {
+			t.Fatalf("got checkpoint %d (%v), want 11", got, err)
+		}
+
+		// A refused row splits the batch. A later transaction finds the checkpoint from before the batch.
+		p.Query(t, `CREATE FUNCTION rewind() RETURNS trigger LANGUAGE plpgsql AS
+			'BEGIN UPDATE agentos.positions SET position = 11; RETURN NEW; END';
+			CREATE TRIGGER rewind BEFORE INSERT ON agentos.refused FOR EACH ROW EXECUTE FUNCTION rewind()`)
+		batch := []feed.Entry{first[0], {TenantID: "tnt_a", RunID: feedtest.Poisoned}}
+		if _, _, err := s.Copy(t.Context(), batch, 11); err == nil || !strings.Contains(err.Error(), "has lost runs") {
+			t.Errorf("got %v, want an error about lost runs", err)
+		}
+	})
+
+	t.Run("message of a trigger", func(t *testing.T) {
+		p.Query(t, `CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full USING MESSAGE = NEW::text; END';
+			CREATE TRIGGER tell BEFORE INSERT ON agentos.runs FOR EACH ROW EXECUTE FUNCTION tell()`)
+		_, _, err := s.Deliver(t.Context(), first)
+		if want := "failed to write to the database: see the database's log (SQLSTATE 53100)"; fmt.Sprint(err) != want {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	})
+
 	t.Run("certificates", func(t *testing.T) {
 		p.ServeTLS(t)
 		for query, want := range map[string]string{

@@ -74,6 +74,10 @@ type database struct {
 	tables    []*table
 	server    Server // nil outside of simulations
 
+	// checkpoint is the least checkpoint that the next transaction must find. It is 0 outside of
+	// Sink.Copy, whose calls don't overlap.
+	checkpoint int64
+
 	mu     sync.Mutex
 	conn   *pgx.Conn
 	months map[string]bool // the partitions that exist
@@ -81,10 +85,23 @@ type database struct {
 
 func newDatabase(o *Options) *database {
 	d := &database{urlFile: o.URLFile, clusterID: o.ClusterID, tables: tables, server: o.Server}
-	if o.Content != nil {
-		d.tables = append(slices.Clone(tables), contentTable)
-	}
+	d.useContent(o.Content != nil && o.ContentOn == nil)
 	return d
+}
+
+// useContent says whether the table run_content is needed. The next connection creates it.
+func (d *database) useContent(on bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if on == slices.Contains(d.tables, contentTable) {
+		return
+	}
+
+	d.tables = tables
+	if on {
+		d.tables = append(slices.Clone(tables), contentTable)
+		d.disconnect()
+	}
 }
 
 func (d *database) close() {
@@ -172,6 +189,15 @@ func explain(what string, err error) error {
 	return fmt.Errorf("%s: %s", what, cmp.Or(safehttp.Trouble(err), "connection lost"))
 }
 
+// withoutMessage reduces an error of the database to its SQLSTATE, because a trigger or a failed
+// conversion can put a run's content into the message.
+func withoutMessage(err error) error {
+	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return &pgconn.PgError{Severity: refused.Severity, Code: refused.Code, Message: "see the database's log"}
+	}
+	return err
+}
+
 // unfit reports whether an error is the fault of a row, which the database would refuse again: wrong data (class 22), a constraint (23), a limit (54), or
 // a trigger (P0).
 func unfit(err error) (sqlstate string, ok bool) {
@@ -238,7 +264,7 @@ func (d *database) insert(ctx context.Context, rows []row) error {
 				return err
 			}
 		}
-		return nil
+		return d.advanceSimulated()
 	}
 
 	d.mu.Lock()
@@ -248,7 +274,8 @@ func (d *database) insert(ctx context.Context, rows []row) error {
 	if err := d.connect(ctx); err != nil {
 		return err
 	}
-	err := pgx.BeginFunc(ctx, d.conn, func(tx pgx.Tx) error {
+	var reached int64
+	err := pgx.BeginFunc(ctx, d.conn, func(tx pgx.Tx) (err error) {
 		for len(rows) > 0 {
 			n := 1
 			for n < len(rows) && rows[n].table == rows[0].table {
@@ -259,12 +286,22 @@ func (d *database) insert(ctx context.Context, rows []row) error {
 			}
 			rows = rows[n:]
 		}
-		return nil
+		reached, err = d.advance(ctx, tx)
+		return err
 	})
-	if _, wrong := unfit(err); err == nil || wrong {
+	if err == nil {
+		d.checkpoint = reached
+		return nil
+	}
+
+	err = withoutMessage(err)
+	if _, wrong := unfit(err); wrong {
 		return err
 	}
 	d.disconnect()
+	if errors.Is(err, errLostRuns) {
+		return err
+	}
 	return explain("failed to write to the database", err)
 }
 
@@ -331,7 +368,7 @@ func (d *database) query(ctx context.Context, t *table, sql string, args ...any)
 	})
 	if err != nil {
 		d.disconnect()
-		return nil, explain("failed to read table agentos."+t.name, err)
+		return nil, explain("failed to read table agentos."+t.name, withoutMessage(err))
 	}
 	return all, nil
 }

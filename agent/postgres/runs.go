@@ -51,17 +51,31 @@ func (s *Sink) Deliver(ctx context.Context, entries []feed.Entry) (done, refused
 }
 
 // Copy implements feed.Archive.
-func (s *Sink) Copy(ctx context.Context, entries []feed.Entry) ([]feed.Refusal, error) {
+func (s *Sink) Copy(ctx context.Context, entries []feed.Entry, checkpoint int64) ([]feed.Refusal, int64, error) {
+	s.runs.checkpoint = checkpoint
+	defer func() { s.runs.checkpoint = 0 }()
+
 	entries = slices.Clone(entries)
 	for i := range entries {
 		entries[i].Sequence = feed.WholeJournal
 	}
 	out, err := s.copyRuns(ctx, entries)
-	return out.refused, err
+	if err == nil && s.runs.checkpoint == checkpoint { // there was nothing to write
+		err = s.runs.insert(ctx, nil)
+	}
+	return out.refused, s.runs.checkpoint, err
 }
 
 // copyRuns copies the runs of entries, and keeps about maxBytes of them in memory at a time.
 func (s *Sink) copyRuns(ctx context.Context, entries []feed.Entry) (out outcome, err error) {
+	content := s.o.Content != nil
+	if s.o.ContentOn != nil {
+		if content, err = s.o.ContentOn(ctx); err != nil {
+			return out, err
+		}
+		s.runs.useContent(content)
+	}
+
 	latest := make(map[runKey]int, len(entries)) // a run that has waited and ended is copied once
 	for i, e := range entries {
 		key := runKey{e.TenantID, e.RunID}
@@ -74,7 +88,7 @@ func (s *Sink) copyRuns(ctx context.Context, entries []feed.Entry) (out outcome,
 	size, lost := 0, 0
 	for i, e := range entries {
 		if latest[runKey{e.TenantID, e.RunID}] == i {
-			c, err := s.readRun(ctx, e)
+			c, err := s.readRun(ctx, e, content)
 			switch {
 			case err == nil:
 				batch = append(batch, c)
@@ -106,9 +120,9 @@ func (s *Sink) copyRuns(ctx context.Context, entries []feed.Entry) (out outcome,
 	return out, nil
 }
 
-func (s *Sink) readRun(ctx context.Context, e feed.Entry) (runCopy, error) {
+func (s *Sink) readRun(ctx context.Context, e feed.Entry, content bool) (runCopy, error) {
 	read := s.o.Runs.Journal
-	if s.o.Content != nil {
+	if content {
 		read = s.o.Content
 	}
 	j, err := read(ctx, e.TenantID, e.RunID, e.Sequence)
@@ -123,7 +137,7 @@ func (s *Sink) readRun(ctx context.Context, e feed.Entry) (runCopy, error) {
 			return c, fmt.Errorf("postgres: the journal has %d of %d events", len(j.Events), j.Sequence)
 		}
 	}
-	if s.o.Content != nil {
+	if content {
 		c.content, err = contentOf(j)
 	}
 	j.Run.Input = nil // it may be large, and doesn't count towards the size

@@ -49,6 +49,8 @@ type Options struct {
 	Logger  *zap.Logger
 	// Content replaces Runs, and turns the table run_content on.
 	Content func(ctx context.Context, tenantID, runID string, last uint64) (*query.Journal, error)
+	// ContentOn, if set, decides before each batch whether Content is used.
+	ContentOn func(context.Context) (bool, error)
 	// FormerClusterID returns the id that the cluster had before it was restored, or "". History that the
 	// database has under that id isn't written again.
 	FormerClusterID func(context.Context) (string, error)

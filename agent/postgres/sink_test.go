@@ -108,3 +108,22 @@ func TestSink_runBeforeEvents(t *testing.T) {
 		t.Errorf("got rows of %v (%v), want %v", got.tables, err, want)
 	}
 }
+
+func TestSink_contentOn(t *testing.T) {
+	store := mem.New(mem.Options{Registry: storage.NewRegistry()})
+	defer store.Close()
+	var log insertLog
+	var want bool
+	s := postgres.New(postgres.Options{
+		ClusterID: "clu_a", Store: store, Runs: journals{}, Server: &log,
+		Content: journals{}.Journal, ContentOn: func(context.Context) (bool, error) { return want, nil },
+	})
+
+	for _, want = range []bool{false, true, false} {
+		log.tables = nil
+		_, _, err := s.Deliver(t.Context(), []feed.Entry{{TenantID: "tnt_a", RunID: "run_a", Sequence: 1}})
+		if got := slices.Contains(log.tables, "run_content"); err != nil || got != want {
+			t.Errorf("content copied: got %t (%v), want %t", got, err, want)
+		}
+	}
+}

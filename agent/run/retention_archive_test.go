@@ -26,9 +26,9 @@ type archive struct {
 	runs                     sync.Map
 }
 
-func (a *archive) Copy(_ context.Context, entries []feed.Entry) (refused []feed.Refusal, err error) {
+func (a *archive) Copy(_ context.Context, entries []feed.Entry, _ int64) (refused []feed.Refusal, reached int64, err error) {
 	if a.readOnly.Load() {
-		return nil, errors.New("read-only")
+		return nil, 0, errors.New("read-only")
 	}
 	for _, e := range entries {
 		if a.refusing.Load() {
@@ -37,7 +37,7 @@ func (a *archive) Copy(_ context.Context, entries []feed.Entry) (refused []feed.
 			a.runs.Store(e.RunID, true)
 		}
 	}
-	return refused, nil
+	return refused, a.checkpoint.Add(1), nil
 }
 
 func (a *archive) Checkpoint(context.Context) (int64, error) {
@@ -47,7 +47,7 @@ func (a *archive) Checkpoint(context.Context) (int64, error) {
 	return a.checkpoint.Load(), nil
 }
 
-func (a *archive) PutCheckpoint(_ context.Context, _, next int64) error {
+func (a *archive) PutCheckpoint(_ context.Context, next int64) error {
 	a.checkpoint.Store(next)
 	return nil
 }
