@@ -56,10 +56,16 @@ func writeFixture(t *testing.T, versionText string) {
 		fill()
 	}
 	n.Stop(t) // the next start moves the records from the write-ahead log into tables
+	if version >= 19 { // only now, because the deletions above would wait for the database
+		n.Readdress(n.Host, append(args, unreachableDatabase(t, n)...)...)
+	}
 	n.Launch(t)
 	n.AwaitReady(t)
 	w.admin.Close()
 	w.tenant.Close()
+	if version >= 19 {
+		w.uncopiedRun()
+	}
 	w.recordReads()
 	w.startRuns(version)
 	n.Kill(t)
@@ -397,7 +403,8 @@ func (w *fixtureWriter) archive(dataDir, path string) {
 	z := zip.NewWriter(&out)
 	add := func(name string, content []byte) {
 		if bytes.Contains(content, []byte(os.TempDir())) {
-			w.t.Fatalf("%s contains a path of this machine", name)
+			at := bytes.Index(content, []byte(os.TempDir()))
+			w.t.Fatalf("%s contains a path of this machine: %.120q", name, content[max(at-60, 0):])
 		}
 		f, err := z.Create(name)
 		must(w.t, err)
@@ -485,9 +492,4 @@ func (w *fixtureWriter) version18() {
 	customer := seller.Customer(w.t, "tnt_customer")
 	w.CustomerKey = customer.Key
 	checkCustomer(w.t, customer.Client)
-}
-
-func (w *fixtureWriter) version19() {
-	w.put(w.tenant, "/v1/federation/routes/rte_hold", `{"route":{"match":{"labels":{"team":"impatient"}},
-		"targets":[{"organization":"hooli"}],"max_hold_ms":5000}}`)
 }
