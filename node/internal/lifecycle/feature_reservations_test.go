@@ -11,8 +11,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// A tenant asks more short questions at once than its budgets can reserve. A budget may refuse one only
-// if it is nearly spent, which takes lost calls.
+// A tenant asks more short questions at once than its budgets can reserve. A budget may refuse a
+// question only if it is nearly spent.
 var _ = register(feature{
 	name:     "reservations",
 	counters: []string{"waits for a budget"},
@@ -24,8 +24,9 @@ var _ = register(feature{
 const (
 	thriftyTenantID = "tnt_thrifty"
 	thriftyAgentID  = "agt_thrifty"
-	// shortCallUSD covers a short question and the shortest useful answer. A usual one reserves 0.004.
-	shortCallUSD = 0.001
+	// The built-in model reserves exactly what it is going to write, which costs less than shortCallUSD.
+	shortQuestion = "/wait 2s\n/tokens 90"
+	shortCallUSD  = 0.0001
 )
 
 type thriftyTenant struct{ admin *client.Client }
@@ -40,14 +41,14 @@ func addThriftyTenant(w *world) {
 
 	_, err = o.operator.Do(w.ctx(), client.Request{
 		Method: "PUT", Path: "/v1/admin/tenants/" + thriftyTenantID + "/quotas",
-		Body: json.RawMessage(`{"quota_config":{"models":{"token_budget":{"window":"minute","max_cost_usd":0.01}}}}`),
+		Body: json.RawMessage(`{"quota_config":{"models":{"token_budget":{"window":"minute","max_cost_usd":0.0003}}}}`),
 	})
 	w.must(err)
 }
 
 func askTogether(d *draw) step {
 	const questions = 4
-	b := client.BudgetRule{Per: oneOf(d, "principal", "user"), MaxCostUSD: oneOf(d, 0.003, 0.005, 1), Window: "minute"}
+	b := client.BudgetRule{Per: oneOf(d, "principal", "user"), MaxCostUSD: oneOf(d, 0.00015, 0.00025, 1), Window: "minute"}
 
 	return newStep(func(w *world) {
 		admin := stateOf[thriftyTenant](w).admin
@@ -55,7 +56,7 @@ func askTogether(d *draw) step {
 		w.accepted(err)
 
 		for range questions {
-			_, err := admin.CreateRun(w.ctx(), thriftyAgentID, client.RunCreate{Input: client.Text{Text: "/wait 2s\n/say ok"}})
+			_, err := admin.CreateRun(w.ctx(), thriftyAgentID, client.RunCreate{Input: client.Text{Text: shortQuestion}})
 			w.accepted(err)
 		}
 		w.pass(3 * time.Second)
