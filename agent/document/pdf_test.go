@@ -112,7 +112,8 @@ func TestMeaning_pdfLayout(t *testing.T) {
 			statementHeader + statementDebit + "| Entry | Debit | Credit |\n| Omega |       | 120.00 |",
 		},
 		{
-			"wrapped cell", pdfOf(0, header+drawnRow(686, "Alpha")+drawnRow(674, "Ltd")+drawnRow(686, "", "120.00")+drawnRow(660, "Omega", "", "120.00")),
+			"wrapped cell", pdfOf(0, header+drawnRow(686, "Alpha")+drawnRow(674, "Ltd")+
+				drawnRow(686, "", "120.00")+drawnRow(660, "Omega", "", "120.00")),
 			statementHeader + statementDebit + "| Ltd   |        |        |\n" + statementCredit,
 		},
 		{
@@ -124,7 +125,8 @@ func TestMeaning_pdfLayout(t *testing.T) {
 			strings.Join(left, "\n") + "\n" + strings.Join(right, "\n"),
 		},
 		{
-			"scripts", pdfOf(0, "BT 72 700 Td /F 7 Tf 4 Ts (1) Tj /F 10 Tf 0 Ts (2024: 101) Tj /F 7 Tf -2 Ts (2) Tj /F 10 Tf 0 Ts ( or 10) Tj 4 Ts (6) Tj ET"),
+			"scripts", pdfOf(0, "BT 72 700 Td /F 7 Tf 4 Ts (1) Tj /F 10 Tf 0 Ts (2024: 101) Tj "+
+				"/F 7 Tf -2 Ts (2) Tj /F 10 Tf 0 Ts ( or 10) Tj 4 Ts (6) Tj ET"),
 			"^1 2024: 101_2 or 10^6",
 		},
 		{"digits on different pages", pdfOf(0, drawn(10, 72, 700, "A 1"), drawn(10, 87, 700, "2 B")), "A 1\n2 B"},

@@ -111,7 +111,10 @@ func TestXLSX_headers(t *testing.T) {
 	lines := "Prices\n\nPart,Net,Gross\n" + lamps + "\nOutdoor\n" + lamps + "\nStock\nSite,2025,2026\n" + numbered("hall %d,3,4\n", 300)
 	got := outcome(t, "a.xlsx", workbookOf(textRows(lines), nil))
 
-	for row, want := range map[string]string{"lamp 199": "| Prices |\n| Part | Net | Gross |", "hall 299": "| Stock |\n| Site | 2025 | 2026 |"} {
+	for row, want := range map[string]string{
+		"lamp 199": "| Prices |\n| Part | Net | Gross |",
+		"hall 299": "| Stock |\n| Site | 2025 | 2026 |",
+	} {
 		above := got[:max(0, strings.LastIndex(got, row))]
 		header := above[max(0, strings.LastIndex(above, "| Prices"), strings.LastIndex(above, "| Stock")):]
 		if !strings.HasPrefix(header, want) || len(header) > 2048 {

@@ -22,7 +22,8 @@ var (
 	tokenHeader  = regexp.MustCompile(`token|key($|-)`)
 	markerHeader = regexp.MustCompile(`pag(e|ing|ination)|next|continu|cursor|sync|(^|-)lock|partition|idempoten`)
 	// routingHeader changes a request's method, its target, or the user for whom it acts.
-	routingHeader = regexp.MustCompile(`method|override|impersonat|on-behalf|(^|-)(host|sudo|run-as|as-user)$|^(x-)?(original|rewrite|remote)-`)
+	routingHeader = regexp.MustCompile(
+		`method|override|impersonat|on-behalf|(^|-)(host|sudo|run-as|as-user)$|^(x-)?(original|rewrite|remote)-`)
 	// ownHeader is set by the node, or decides how a body is read.
 	ownHeader = regexp.MustCompile(`^(content-type|(content|accept)-encoding|idempotency-key|traceparent|x-correlation-id)$`)
 )

@@ -153,7 +153,8 @@ func TestUncheckedBody(t *testing.T) {
 
 func TestNestedValues(t *testing.T) {
 	im := mustImport(t, vendors(t), openapi.Options{})
-	im.sends("subscribe", `{"body":{"customer":"c","items":[{"price":"p1"},{"price":"p2"}]}}`, " customer=c&items[0][price]=p1&items[1][price]=p2 ")
+	im.sends("subscribe", `{"body":{"customer":"c","items":[{"price":"p1"},{"price":"p2"}]}}`,
+		" customer=c&items[0][price]=p1&items[1][price]=p2 ")
 	im.sends("charges", `{"created":{"gte":5}}`, "?created[gte]=5 ")
 	im.sends("charges", `{"created":5}`, "?created=5 ")
 	im.refuses("charges", `{"created":{"a][b":5}}`, "brackets")

@@ -275,7 +275,8 @@ unsigned_lines. A platform administrator can name any tenant with --tenant.`,
 		},
 	}
 	p.AddFlags(cmd)
-	cmd.Flags().StringVar(&f.Organization, "partner", "", "only runs sent to this organisation or received from it, or bought by this customer")
+	cmd.Flags().StringVar(&f.Organization, "partner", "",
+		"only runs sent to this organisation or received from it, or bought by this customer")
 	cmd.Flags().StringVar(&f.AgentID, "agent", "", "only runs of this agent")
 	cmd.Flags().StringVar(&f.Month, "month", "", "only runs that ended in this month in UTC, such as 2026-12")
 	cmd.Flags().StringVar(&f.State, "state", "", "only agreed, disputed, void, missing or unsettled runs")
