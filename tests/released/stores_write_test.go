@@ -55,7 +55,7 @@ func writeFixture(t *testing.T, versionText string) {
 	for _, fill := range fills[:version] {
 		fill()
 	}
-	n.Stop(t) // the next start moves the records from the write-ahead log into tables
+	n.Stop(t)          // the next start moves the records from the write-ahead log into tables
 	if version >= 19 { // only now, because the deletions above would wait for the database
 		n.Readdress(n.Host, append(args, unreachableDatabase(t, n)...)...)
 	}
