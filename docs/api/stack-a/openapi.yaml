@@ -7509,12 +7509,12 @@ components:
       description: "Defaults for the `run_options` that a run request leaves out."
       properties:
         priority: {$ref: "#/components/schemas/Priority"}
-        timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, description: "How long a run may take, counted from its creation. Then it fails with `timeout`. Default: `180000`."}
-        max_steps: {type: integer, minimum: 1, maximum: 1000, description: "How many steps (model calls and tool calls) a run may take. Then it fails with `step_limit`. Default: `30`."}
+        timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, description: "How long a run may take, counted from its creation. A run that takes longer fails with `timeout`. Default: `180000`."}
+        max_steps: {type: integer, minimum: 1, maximum: 1000, description: "How many steps (model calls and tool calls) a run may take. A run that needs more steps fails with `step_limit`. Default: `30`."}
         stream_events: {type: boolean, description: "With `false`, the journal has no `model.delta` events. Default: `true`."}
-        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How much time a run may add to `timeout_ms` while it waits for calls, such as approvals and answers. It doesn't apply to a request that sets its own `timeout_ms`. Default: `0`."}
-        max_parallel_calls: {type: integer, minimum: 1, maximum: 16, description: "How many tool calls of one model response run concurrently. A forwarded run makes one at a time unless both organisations support `run_waiting`. Default: `1`."}
-        max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations a run and its child runs may cross. Setting it allows a partner's agent to subcontract within this limit. Without it a run may cross three, but a partner's agent may subcontract only if the accepted offer says so."}
+        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How long a run may wait for calls, such as approvals and answers, before the waiting counts against `timeout_ms`. This default doesn't apply to a request that sets its own `timeout_ms`. Default: `0`."}
+        max_parallel_calls: {type: integer, minimum: 1, maximum: 16, description: "How many tool calls of one model response run concurrently. A forwarded run makes one call at a time unless both organisations support the feature `run_waiting`. Default: `1`."}
+        max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many times in a row a run and its child runs may be forwarded to another organisation. Setting this field allows a partner's agent to subcontract within the limit. If the field is not set, the limit is three, but a partner's agent may subcontract only if the accepted offer says so."}
         max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Spending limit of a run and its child runs, in US dollars. A run that reaches it fails with `quota_exceeded`. Default: no limit."}
         max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: "Limit on the input and output tokens of a run and its child runs. A run that reaches it fails with `quota_exceeded`. Default: no limit."}
     AgentPut:
@@ -7531,7 +7531,7 @@ components:
               type: string
               enum: [active, inactive, deprecated]
               default: active
-              description: "An `inactive` agent accepts no runs. A `deprecated` agent still does."
+              description: "An `inactive` agent accepts no runs. A `deprecated` agent still accepts runs."
             model_ref:
               type: string
               maxLength: 256
@@ -7552,17 +7552,17 @@ components:
               type: object
               nullable: true
               additionalProperties: true
-              description: "A JSON Schema of at most 64 KiB. A run is refused unless its input text is JSON that matches, or matches when wrapped as `{\"text\": …}`."
-            only_tool: {type: string, description: "A tool that each run calls once with its input, without a model. The call's output or error ends the run. `tool_ids` must be left out or name only this tool."}
+              description: "A JSON Schema of at most 64 KiB. A run is refused unless its input text matches the schema, either when parsed as JSON or when wrapped as `{\"text\": …}`."
+            only_tool: {type: string, description: "Makes the agent work without a model: each run calls this tool once, with the run's input. The call's output or error ends the run. `tool_ids` must be left out or name only this tool."}
             output_schema:
               type: object
               nullable: true
               additionalProperties: true
               description: "A JSON Schema of at most 64 KiB that each run's answer must match. The model gets two chances to correct an answer; then the run fails. A run's own `output_schema` takes precedence."
-            temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: "The sampling temperature. A model that rejects it is called without it. Default: the model's."}
-            reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: "How much the model reasons before it answers. A model that rejects it is called without it. Default: the model's."}
+            temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: "The sampling temperature. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
+            reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: "How much the model reasons before it answers. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
             timezone: {type: string, description: "An IANA time zone, such as `Europe/Berlin`. If it is set, the current date in this zone is appended to the instructions."}
-            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: "Which runs share the memory of `tool.kv.get` and `tool.kv.put`. `run`: none, and it is deleted when the run ends. `user`: runs with the same `context.user_id`, which is then required. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: all runs."}
+            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: "Which runs share the memory of `tool.kv.get` and `tool.kv.put`. `run`: each run has its own memory, which is deleted when the run ends. `user`: runs with the same `context.user_id`, which is then required. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: all runs of the tenant."}
             summarize_context: {type: boolean, description: "When the history no longer fits the model's context window, the model summarises the part that is trimmed. Each summary counts as a step. Default: `false`."}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
@@ -7570,8 +7570,8 @@ components:
               enum: [none, tenant, public]
               default: none
               description: "Who can read the agent's Agent2Agent (A2A) card. With `none`, A2A clients can't use the agent. Sending a message always needs a credential of the tenant."
-            pin_runs: {type: boolean, description: "Each run keeps the revision with which it was created, also after a wait. Tools, rights and the ruleset are still the present ones."}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+            pin_runs: {type: boolean, description: "With `true`, each run keeps using the revision of the agent with which it was created, even if the agent changes while the run waits. Tool definitions, rights and the ruleset are not pinned, so changes to them still apply."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set of objects in which `agentos apply` manages this object. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     Agent:
       type: object
@@ -7615,7 +7615,7 @@ components:
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
         revision: {type: integer, format: int64, description: 'How many definitions the agent has had, if they are counted.'}
         pin_runs: {type: boolean, description: Each of its runs keeps the revision with which it was created.}
-        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
+        managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
     A2ARequest:
       type: object
       description: A request of JSON-RPC 2.0. The protocol describes its parameters.
@@ -7801,15 +7801,15 @@ components:
               nullable: true
               description: "A JSON Schema of at most 64 KiB that each call's input must match. Default: any object; `{text}` for `agent` and `a2a`; `{query}` for `search`, whose other properties filter by metadata."
               additionalProperties: true
-            idempotent: {type: boolean, default: false, description: "Repeating a call is safe, for example because the tool honours `Idempotency-Key`. Only then is a call with an unknown outcome retried."}
+            idempotent: {type: boolean, default: false, description: "Declares that a call is safe to repeat, for example because the tool honours `Idempotency-Key`. A call with an unknown outcome is retried only if this field is `true`."}
             approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it."}
             separate_approver: {type: boolean, nullable: true, description: "With `approval: always`: the principal that created the run may not approve its calls. Default: `false`."}
-            wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. Then it ends with `timeout`, and the run continues. Default: until the run's deadline."}
+            wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. After this time, the call ends with `timeout`, and the run continues. Default: until the run's deadline."}
             retry_for_ms: {type: integer, format: int64, nullable: true, description: "For a tool with a `url`: how long a call is retried while the tool is down, from 0 to 600000. Unless the tool is idempotent, only a call that was never delivered is retried. Default: 30000 for an idempotent tool, otherwise 0."}
             config: {$ref: "#/components/schemas/ToolConfig"}
-            send_caller: {type: boolean, nullable: true, description: "Each call carries the organisation, tenant, principal and user that it is made for. Not for `agent`, `search` and `rest`. Default: `false`."}
-            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments that the node fills in, and the model doesn't see. Each name maps to `user_id`, `principal_id`, `partner` or `origin`."}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+            send_caller: {type: boolean, nullable: true, description: "With `true`, each call tells the tool on whose behalf it is made: the organisation, tenant, principal and user. This option is not available for the kinds `agent`, `search` and `rest`. Default: `false`."}
+            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments of the tool that the node fills in and hides from the model. Each key is the name of an argument, and its value says what to fill in: `user_id`, `principal_id`, `partner` or `origin`."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set of objects in which `agentos apply` manages this object. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ToolQueue:
       type: string
@@ -7817,43 +7817,43 @@ components:
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. The fields of other kinds are ignored, whatever their values, but `rest` refuses them."
+      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. Fields that belong to other kinds of tool are ignored, whatever their values. The exception is a `rest` tool, which is refused if it has such fields."
       properties:
         queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` behind a tool worker: the queue from which workers fetch the calls. It has 1 to 128 letters, digits, `.`, `_` and `-`."}
         agent_id: {type: string, nullable: true, description: "For `agent`: the agent to call. A route may forward its runs to another organisation."}
         files: {type: boolean, nullable: true, description: "For `agent`: the child run gets the files of the calling run and its conversation. Default: `false`."}
         history: {type: boolean, nullable: true, description: "For `agent`: the tool's calls within one run form one conversation. Default: `false`."}
         organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the child run."}
-        output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the child run's answer must match. It may have 64 KiB in addition to the rest of `config`."}
+        output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the child run's answer must match. The schema may be up to 64 KiB, and doesn't count towards the size limit of `config`."}
         url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `rest`: the base URL. For `a2a`: the agent's base URL, or the URL of its card. It must not contain a user or password. A private address must be in the node setting `tool-networks`."}
         signing_secret: {type: string, description: "For `http`: the key of the HMAC-SHA256 signature of each request. Responses show it as `********`."}
         headers:
           type: object
           description: "For a tool with a `url`: HTTP headers to send with each request. Responses show their values as `********`."
           additionalProperties: {type: string}
-        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take; 0 means the default. With a `url` it is capped at 10 minutes. With a `queue` it counts from the worker's fetch. For `a2a` it limits the wait for the response to a message, by default only by the run's deadline."}
+        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take; 0 means the default. For a tool with a `url`, the maximum is 10 minutes. For a tool with a `queue`, the time starts when a worker fetches the call. For `a2a`, the timeout applies to the response to each message, not to the whole task; by default, only the run's deadline limits this wait."}
         oauth:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `rest`, and `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept. `prompt`: sent with a login; some servers issue a refresh token only with `consent`. `token_url`: the token endpoint for `client_credentials`. `rest` requires both."
-        operations: {type: array, nullable: true, items: {type: object, additionalProperties: true}, description: "For `rest`: 1 to 128 operations, with 256 KiB in addition to the rest of `config`. Each has `name`, `method` and `path` (a URI template), and may have `description`, `input_schema`, `encoding` and `arguments`."}
-        unchecked_body: {type: boolean, nullable: true, description: "For `rest`: the API validates request bodies, and the node doesn't. Parameters, `bind` and reserved names are still checked. Default: `false`."}
-        omit: {type: array, nullable: true, items: {type: string}, description: "For `rest`: up to 32 parameters that the import has dropped. A call is refused if its body, or an object in its query, has a top-level field with such a name."}
-        response_headers: {type: array, nullable: true, items: {type: string}, description: "For `rest`: up to 32 response headers that the model gets, none of them a credential. Each output is then an object with `status`, `headers` and `body`."}
+          description: "For `rest`, and `mcp` with a `url`: enables OAuth. For `mcp`, all fields of this object are optional. `grant` is `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). If `client_id` is not set, each login registers a client. The client authenticates with `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM), which responses show as `********`. `scopes` lists at most 100 scopes, and defaults to the scopes that the server asks for. `issuer` names the only authorization server to accept. `prompt` is sent with a login; some servers issue a refresh token only if its value is `consent`. `token_url` is the token endpoint for `client_credentials`. A `rest` tool must use the grant `client_credentials` and set `token_url`."
+        operations: {type: array, nullable: true, items: {type: object, additionalProperties: true}, description: "For `rest`: 1 to 128 operations. They may total 256 KiB, and don't count towards the size limit of `config`. Each operation has `name`, `method` and `path` (a URI template), and may have `description`, `input_schema`, `encoding` and `arguments`."}
+        unchecked_body: {type: boolean, nullable: true, description: "For `rest`: with `true`, the node leaves the validation of request bodies to the API. Parameters, `bind` and reserved names are still checked. Default: `false`."}
+        omit: {type: array, nullable: true, items: {type: string}, description: "For `rest`: the names of up to 32 parameters that the model must not set, and that are left out when an OpenAPI document is imported. A call is refused if its body, or an object in its query, has a top-level field with such a name."}
+        response_headers: {type: array, nullable: true, items: {type: string}, description: "For `rest`: up to 32 response headers to pass to the model. Headers that carry credentials are not allowed. If this field is set, the output of each call is an object with `status`, `headers` and `body`."}
         max_data_classification: {type: string, nullable: true, description: "For `a2a`, where it is required: runs with a higher data classification can't call the tool. One of `public`, `internal`, `confidential` and `restricted`."}
-        region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run that is bound to a region can call the tool only if it is this one."}
+        region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run that is bound to a region can call the tool only if the two regions are the same."}
         allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: other hosts that the agent's card may name, each as `host` or `host:port`. They receive the `headers` too."}
         card_key: {type: string, nullable: true, description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. One of them must have signed the agent's card."}
         per_call_usd: {type: number, nullable: true, description: "For `a2a`: the price of one call in US dollars. It counts against run limits and budgets."}
-        namespace: {type: string, nullable: true, description: "For `search`: the namespace, which can't be `kv` or below it. Without one, the run's memory is searched, by its agent's `memory_owner`."}
+        namespace: {type: string, nullable: true, description: "For `search`: the memory namespace to search. It must not be `kv` or begin with `kv.`. If no namespace is set, the tool searches the run's memory, which the agent's `memory_owner` determines."}
         mode: {type: string, nullable: true, description: "For `search`: `keyword`, `vector` or `hybrid`. Default: `hybrid`."}
-        limit: {type: integer, nullable: true, description: "For `search`: the most results, up to 50. Default: 5."}
+        limit: {type: integer, nullable: true, description: "For `search`: the maximum number of results, up to 50. Default: 5."}
         tools:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `mcp` and `rest`: overrides for single tools, keyed by the server's tool name. Each may set `idempotent`, `approval` and `separate_approver`."
+          description: "For `mcp` and `rest`: overrides for individual tools, keyed by the name of the MCP server's tool or of the REST operation. Each override may set `idempotent`, `approval` and `separate_approver`."
     Tool:
       type: object
       required: [tool_id, tenant_id, name, kind, description, input_schema, idempotent, config]
@@ -7918,7 +7918,7 @@ components:
             tenant: {type: string}
             input_modes: {type: array, maxItems: 32, items: {type: string}, description: The media types that the agent takes.}
         server: {$ref: "#/components/schemas/ToolId"}
-        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
+        managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
     ToolRefresh:
       type: object
       required: [tool, changes, tenant_id, correlation_id]
@@ -8022,7 +8022,7 @@ components:
               at: {type: string, format: date-time}
               reason: {type: string}
         next_at: {type: array, items: {type: string, format: date-time}, description: The next five times.}
-        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
+        managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
     Overlap:
       type: string
       enum: [skip, enqueue, cancel, allow]
@@ -8041,7 +8041,7 @@ components:
             timezone: {type: string, default: UTC, example: Europe/Berlin}
             overlap: {$ref: "#/components/schemas/Overlap"}
             catch_up_ms: {type: integer, format: int64, nullable: true, minimum: 0, maximum: 2592000000, default: 3600000, description: How late a run may be made after an outage.}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set of objects in which `agentos apply` manages this object. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ScheduleAnswer:
       type: object
@@ -8105,7 +8105,7 @@ components:
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
         secret: {type: string, description: "`whsec_` and the key in base64. Only a new webhook has it, once."}
-        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
+        managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
     WebhookPut:
       type: object
       required: [webhook]
@@ -8122,7 +8122,7 @@ components:
               description: Only runs that have these labels.
               maxProperties: 16
               additionalProperties: {type: string, maxLength: 256}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set of objects in which `agentos apply` manages this object. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     WebhookAnswer:
       type: object

@@ -2421,8 +2421,8 @@ components:
       type: object
       description: "A match to leave unchanged. Set either `text` or `pattern`."
       properties:
-        text: {type: string, minLength: 1, maxLength: 512, description: "A text that equals the match."}
-        pattern: {type: string, minLength: 1, maxLength: 1024, description: "A regular expression (RE2) that covers the whole match."}
+        text: {type: string, minLength: 1, maxLength: 512, description: "A match is left unchanged if it equals this text."}
+        pattern: {type: string, minLength: 1, maxLength: 1024, description: "A match is left unchanged if this regular expression (RE2) matches all of it."}
     Expression:
       type: object
       description: "A pattern with a name. The name appears in redaction marks and in the reasons of decisions."
@@ -2461,7 +2461,7 @@ components:
               type: array
               nullable: true
               maxItems: 32
-              description: "Your own patterns to replace with `[REDACTED:custom:<name>]`. `custom` and `deny` together have at most 32."
+              description: "Your own patterns to replace with `[REDACTED:custom:<name>]`. `custom` and `deny` together may have at most 32 patterns."
               items: {$ref: "#/components/schemas/Expression"}
             deny:
               type: array
@@ -2479,19 +2479,19 @@ components:
               type: boolean
               nullable: true
               default: false
-              description: "The model gets a stable placeholder for each redacted value. The values are restored in its answer and in the arguments of its tool calls."
+              description: "With `true`, the model gets a stable placeholder for each redacted value. The values are restored in its answer and in the arguments of its tool calls."
             report_only:
               type: boolean
               nullable: true
               default: false
-              description: "Nothing is redacted or blocked. The decision's reasons report what the rules found."
+              description: "With `true`, nothing is redacted or blocked. The reasons of the policy decision still report what the rules found."
             files:
               type: string
               nullable: true
               enum: [allow, refuse]
               description: "Whether models may receive images and PDFs, which rules can't inspect. Default: `refuse` if a `deny` rule applies to input, else `allow`."
             limits: {$ref: "#/components/schemas/Limits"}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set of objects in which `agentos apply` manages this object. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -2518,7 +2518,7 @@ components:
             max_output_tokens: {type: integer, format: int64, minimum: 1}
         created_at: {$ref: "#/components/schemas/MadeAt"}
         updated_at: {$ref: "#/components/schemas/MadeAt"}
-        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
+        managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
     MadeAt:
       type: string
       format: date-time
