@@ -58,7 +58,7 @@ func run() error {
 	flag.IntVar(&b.idle, "idle", 4000, "idle streams to hold")
 	flag.StringVar(&b.json, "json", "", "also write the figures to this file")
 	flag.StringVar(&b.profile, "profile", "", "write a CPU profile of the node under 64 callers to this file")
-	flag.StringVar(&b.only, "only", "", "take these measures only; docs/performance.md lists them")
+	flag.StringVar(&b.only, "only", "", "take these measures only; docs/benchmarks.md lists them")
 	flag.StringVar(&b.base, "base", "", "alternate the agent and gateway workloads with a build of this commit")
 	flag.BoolVar(&b.peers, "peers", false, "also measure Restate, DBOS and Portkey; needs root, npm and PostgreSQL")
 	flag.StringVar(&b.cranfield, "cranfield", "", "directory of the Cranfield collection, for the measure ranking")

@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	indexPage    = "docs/README.md"
-	releasesPage = "docs/stability.md"
+	userIndex        = "docs/README.md"
+	contributorIndex = "docs/contributors.md"
+	releasesPage     = "docs/stability.md"
 
 	// shortCommit is the length of the shortest abbreviation of a commit that git prints.
 	shortCommit = 7
@@ -52,21 +53,24 @@ func ReleaseCommits(t Tree, commits []string) (found []string) {
 	return found
 }
 
-// Unlisted returns the pages below docs, and the design notes of packages, that docs/README.md
-// doesn't link to.
+// Unlisted returns the pages below docs, and the design notes of packages, that neither the users'
+// index nor the contributors' index links to.
 func Unlisted(t Tree) (found []string) {
-	index, err := t.Read(indexPage)
-	if err != nil {
-		return []string{err.Error()}
+	listed := []string{userIndex}
+	for _, index := range []string{userIndex, contributorIndex} {
+		src, err := t.Read(index)
+		if err != nil {
+			return []string{err.Error()}
+		}
+		for _, l := range parse(src).links {
+			file, _, _ := strings.Cut(l.to, "#")
+			listed = append(listed, path.Join(path.Dir(index), file))
+		}
 	}
-	listed := []string{indexPage}
-	for _, l := range parse(index).links {
-		file, _, _ := strings.Cut(l.to, "#")
-		listed = append(listed, path.Join(path.Dir(indexPage), file))
-	}
-	err = t.eachPage(func(name string, _ []byte) {
+
+	err := t.eachPage(func(name string, _ []byte) {
 		if (strings.HasPrefix(name, "docs/") || path.Base(name) == "DESIGN.md") && !slices.Contains(listed, name) {
-			found = append(found, fmt.Sprintf("%s doesn't list %s", indexPage, name))
+			found = append(found, fmt.Sprintf("neither %s nor %s lists %s", userIndex, contributorIndex, name))
 		}
 	})
 	if err != nil {

@@ -12,19 +12,21 @@ func TestManual_NamesReleases(t *testing.T) {
 	report(t, conformance.ReleaseCommits(mustTree(t), harness.Releases()))
 }
 
-// TestManual_ListsEveryPage fails for a page that readers can't find from the index.
+// TestManual_ListsEveryPage fails for a page that readers can't find from either index.
 func TestManual_ListsEveryPage(t *testing.T) { report(t, conformance.Unlisted(mustTree(t))) }
 
 // TestManual_ChecksNameThePlace shows that each of these checks can fail.
 func TestManual_ChecksNameThePlace(t *testing.T) {
 	const index, tutorial, guide, releases = "docs/README.md", "docs/tutorials/a.md", "docs/how-to/b.md", "docs/stability.md"
+	const contributors = "docs/contributors.md"
 	tree := conformance.Tree{Root: t.TempDir()}.
 		Put("README.md", "One two.\n").
 		Put(tutorial, "Three four.\n").
 		Put(guide, "Five\nsix.\n").
 		Put(releases, "Preview 1 is abcdef12.\n").
 		Put("peer/DESIGN.md", "Trust.\n").
-		Put(index, "[a](tutorials/a.md) [b](how-to/b.md) [releases](stability.md#releases) [peer](../peer/DESIGN.md)\n")
+		Put(index, "[a](tutorials/a.md) [b](how-to/b.md) [releases](stability.md#releases) [more](contributors.md)\n").
+		Put(contributors, "[peer](../peer/DESIGN.md)\n")
 	check := func(_ testing.TB, tree conformance.Tree) []string {
 		return append(conformance.Unlisted(tree), conformance.ReleaseCommits(tree, []string{"abcdef12"})...)
 	}
@@ -32,6 +34,7 @@ func TestManual_ChecksNameThePlace(t *testing.T) {
 		{"commit", guide, "six", "abcdef1", []string{guide + ":2", "abcdef12"}},
 		{"release without a name", releases, "abcdef12", "gone", []string{releases, "abcdef12"}},
 		{"unlisted page", index, "[b](how-to/b.md)", "", []string{index, guide}},
-		{"unlisted design note", index, "[peer](../peer/DESIGN.md)", "", []string{index, "peer/DESIGN.md"}},
+		{"unlisted design note", contributors, "[peer](../peer/DESIGN.md)", "", []string{contributors, "peer/DESIGN.md"}},
+		{"unlisted index", index, "[more](contributors.md)", "", []string{"lists " + contributors}},
 	})
 }
