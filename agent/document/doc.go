@@ -1,13 +1,12 @@
 // Package document converts PDF, DOCX, XLSX, PPTX, mail, HTML, CSV, Markdown and plain text into
 // passages for search. docs/reference/documents.md has the rules and limits.
 //
-// Each format feeds headings, text and tables to one splitter. PDF is parsed by pdftotext in a child
-// process. The other parsers run in this one, with limits on nesting and on the number of elements
-// that keep their cost linear. HTML isn't converted to Markdown first: Markdown's tables can't hold
-// line breaks or merged cells, and its escapes would end up in the passages.
+// This package recognises a file's format, and passes the file to a reader in the directory
+// internal. Each reader feeds headings, text and tables to one passage.Splitter. PDF is parsed by
+// pdftotext in a child process. The other parsers run in this process, with limits on nesting and
+// on the number of elements that keep their cost linear.
 //
 // A passage must not state a fact that the document lacks. Readers therefore join text through
-// markedText, which has the one notation for raised, lowered and struck text, and call warn for what
-// they can't read. HTML and Office files become one kind of tree for the renderer. A PDF has only
-// words and their boxes, from which the files pdf_*.go infer lines, rows, tables and headings.
+// inline.Text, which has the one notation for raised, lowered and struck text, and call
+// Splitter.Warn for what they can't read.
 package document

@@ -37,7 +37,8 @@ func TestMeaning_docx(t *testing.T) {
 			"500 [Net.]",
 		},
 		{
-			"text box", "<p><t>12</t><r><strike/><txbxContent><p><t>Box</t></p></txbxContent><Fallback><t>Box</t></Fallback></r><t>3</t></p>",
+			"text box",
+			"<p><t>12</t><r><strike/><txbxContent><p><t>Box</t></p></txbxContent><Fallback><t>Box</t></Fallback></r><t>3</t></p>",
 			"123\nBox",
 		},
 		{

@@ -9,6 +9,12 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/nexixai/agentos/agent/document/internal/credential"
+	"github.com/nexixai/agentos/agent/document/internal/email"
+	"github.com/nexixai/agentos/agent/document/internal/office"
+	"github.com/nexixai/agentos/agent/document/internal/passage"
+	"github.com/nexixai/agentos/agent/document/internal/pdf"
 )
 
 // What files begin with. Office uses OLE compound files for its old formats, and for encryption.
@@ -22,64 +28,70 @@ var (
 	officeExtensions = strings.Fields(".xlsx .xlsm .xltx .xltm .pptx .pptm .ppsx .potx")
 )
 
+// conversion chooses the reader for one file.
+type conversion struct {
+	s        *passage.Splitter
+	optional bool // see Document.Optional
+}
+
 // read passes a file to the reader of its format. The content counts for more than the name: many
 // programs export HTML or CSV as ".xls".
-func (s *splitter) read(ctx context.Context, content []byte, o Options) error {
-	extension := strings.ToLower(path.Ext(s.name))
+func (c *conversion) read(ctx context.Context, content []byte, o Options) error {
+	extension := strings.ToLower(path.Ext(c.s.Name()))
 	switch {
-	case credentialName.MatchString(s.name):
+	case credential.IsFileName(c.s.Name()):
 		return ErrCredentials
 	case len(content) > MaxFile:
 		return fmt.Errorf("the file must be at most %d MiB", MaxFile>>20)
 	case extension == ".pdf", bytes.HasPrefix(content, []byte("%PDF-")):
-		return s.pdf(ctx, content)
+		return pdf.Read(ctx, c.s, content)
 	case slices.Contains(wordExtensions, extension):
-		return s.docx(content)
+		return office.ReadDOCX(c.s, content)
 	case bytes.HasPrefix(content, []byte(zipSignature)):
-		return s.zipFile(extension, content, o)
+		return c.zipFile(extension, content, o)
 	case bytes.HasPrefix(content, []byte(oleSignature)):
 		return unsupported(oleExtension(extension, content), content)
 	case len(content) == 0 && slices.Contains(officeExtensions, extension):
 		return errors.New("the file is empty")
-	case len(content) > maxText && isBinary(content):
+	case len(content) > passage.MaxText && isBinary(content):
 		return unsupported(extension, content)
-	case len(content) > maxText:
-		return fmt.Errorf("a file other than PDF, DOCX, XLSX or PPTX must be at most %d MiB", maxText>>20)
-	case isMail(extension, content):
-		err := s.mailFile(content, o.Charset)
+	case len(content) > passage.MaxText:
+		return fmt.Errorf("a file other than PDF, DOCX, XLSX or PPTX must be at most %d MiB", passage.MaxText>>20)
+	case email.Detect(extension, content):
+		err := email.Read(c.s, content, o.Charset)
 		mayQuoteMail := extension == ".txt" || extension == ".md"
-		if !mayQuoteMail || !errors.Is(err, errDamagedMail) {
+		if !mayQuoteMail || !errors.Is(err, email.ErrDamaged) {
 			return err
 		}
 
-		s.omissions = nil
-		s.warn("the text begins like a mail that can't be decoded, so it is stored as it is")
+		c.s.ClearOmissions()
+		c.s.Warn("the text begins like a mail that can't be decoded, so it is stored as it is")
 	}
-	return s.textFile(extension, content, o.Charset)
+	return readText(c.s, extension, content, o.Charset)
 }
 
 // zipFile reads a ZIP file according to its main part.
-func (s *splitter) zipFile(extension string, content []byte, o Options) error {
-	a, err := s.openArchive(content)
+func (c *conversion) zipFile(extension string, content []byte, o Options) error {
+	a, err := office.Open(c.s, content)
 	if err != nil {
 		return err
 	}
 
-	related, err := a.relationships("")
+	main, err := a.MainPart()
 	if err != nil {
 		return err
 	}
 
-	s.optional = true
-	switch main := partKey(related.byKind["officeDocument"]); {
+	c.optional = true
+	switch {
 	case strings.HasSuffix(main, "workbook.bin"):
 		return unsupported(".xlsb", content)
 	case strings.HasPrefix(main, "xl/"), path.Base(main) == "workbook.xml":
-		return s.xlsx(a, main, o.CellFormats)
+		return readWorkbook(a, main, o.CellFormats)
 	case strings.HasPrefix(main, "ppt/"):
-		return s.pptx(a, main)
+		return a.ReadPPTX(main)
 	case strings.HasPrefix(main, "word/"):
-		return s.docx(content)
+		return office.ReadDOCX(c.s, content)
 	}
 
 	// OpenDocument begins with its media type, uncompressed.

@@ -124,12 +124,16 @@ func TestMeaning_html(t *testing.T) {
 		},
 		{"list values", "<ol start=0><li>a<li value=7>b<li hidden>c<li>d</ol><ol reversed><li>e<li>f</ol>", "0. a\n7. b\n8. d\n2. e\n1. f"},
 		{
-			"list types", "<ol type=A start=28><li><ol style='list-style:lower-roman' start=4><li>a</ol></ol><ol style=list-style:none><li>b",
+			"list types",
+			"<ol type=A start=28><li><ol style='list-style:lower-roman' start=4><li>a</ol></ol><ol style=list-style:none><li>b",
 			"AB. iv. a\n- b",
 		},
 		{"list in a cell", "<table><td><ol start=3><li>a<li>b</ol>", "| 3. a 4. b |"},
 		{"invisible cell", "<table><td>a<td style=visibility:hidden>1<td>2", "| a |  | 2 |"},
-		{"span after a short row", "<table><tr><td>a<td>1<td rowspan=0>2<tr><td>b<tr><td>c<td>3", "| a | 1 | 2 |\n| b |  | 2 |\n| c | 3 | 2 |"},
+		{
+			"span after a short row", "<table><tr><td>a<td>1<td rowspan=0>2<tr><td>b<tr><td>c<td>3",
+			"| a | 1 | 2 |\n| b |  | 2 |\n| c | 3 | 2 |",
+		},
 		{
 			"subheaders", "<table><tr><th rowspan=2>Part<th colspan=2>2024<tr><th>Net<th>Gross<tr><td colspan=2>a<td>1",
 			"| Part | 2024 | 2024 |\n| Part | Net | Gross |\n| a |  | 1 |",

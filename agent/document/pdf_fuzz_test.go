@@ -1,10 +1,13 @@
-package document
+package document_test
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/agent/document/internal/passage"
+	"github.com/nexixai/agentos/agent/document/internal/pdf"
 )
 
 // Wherever the words of a PDF are, the passages have all of them.
@@ -26,13 +29,12 @@ func FuzzPDFLayout(f *testing.F) {
 			}
 		}
 
-		s := &splitter{maxElements: maxElements, maxOutput: maxOutput}
-		if err := s.pdfPages(output, nil); err != nil {
+		s := passage.New(passage.Options{})
+		if err := pdf.WritePages(s, output, nil); err != nil {
 			t.Fatal(err)
 		}
-		s.endSection()
 
-		got := fmt.Sprint(s.passages)
+		got := fmt.Sprint(s.Finish())
 		for _, word := range words {
 			if !strings.Contains(got, word) {
 				t.Fatalf("got %q, want the word %s", got, word)

@@ -86,7 +86,8 @@ func TestMeaning_pdfLayout(t *testing.T) {
 		{"turned left", pdfOf(270, header+debit+credit), statementTable},
 		{
 			"drawn by column",
-			pdfOf(0, drawnColumn(72, "Entry", "Alpha", "Omega")+drawnColumn(192, "Debit", "120.00")+drawnColumn(312, "Credit", "", "120.00")),
+			pdfOf(0, drawnColumn(72, "Entry", "Alpha", "Omega")+drawnColumn(192, "Debit", "120.00")+
+				drawnColumn(312, "Credit", "", "120.00")),
 			statementTable,
 		},
 		{
@@ -96,7 +97,8 @@ func TestMeaning_pdfLayout(t *testing.T) {
 		},
 		{
 			"amount close to the next cell",
-			pdfOf(0, drawnRow(700, "Entry", "Debit", "State")+drawnRow(686, "Alpha")+drawn(10, 277, 686, "120.00")+drawn(10, 312, 686, "Paid")),
+			pdfOf(0, drawnRow(700, "Entry", "Debit", "State")+drawnRow(686, "Alpha")+
+				drawn(10, 277, 686, "120.00")+drawn(10, 312, 686, "Paid")),
 			"| Entry | Debit  | State |\n| Alpha | 120.00 | Paid  |",
 		},
 		{

@@ -61,15 +61,26 @@ func numbered(format string, n int) string {
 func TestSplit(t *testing.T) {
 	intro, block := strings.Repeat("a", 500), strings.Repeat("line\n", 350)+"end"
 	for _, c := range [][3]string{
-		{"a.md", "Intro.\n\n# Shop\n\n## Returns ##\n30 days.\n\n    # code\n## C#\n\nYes.", "@a.md\nIntro.\n@Shop > Returns\n## Shop > Returns\n\n30 days.\n\n    # code\n@Shop > C#\n## Shop > C#\n\nYes."},
-		{"a.md", "---\ntitle: 'HR'\n# draft\n---\nSick\n**leave**\n---\nCall.", "@HR\n---\ntitle: 'HR'\n# draft\n---\n@HR > Sick leave\n## Sick leave\n\nCall."},
+		{
+			"a.md", "Intro.\n\n# Shop\n\n## Returns ##\n30 days.\n\n    # code\n## C#\n\nYes.",
+			"@a.md\nIntro.\n@Shop > Returns\n## Shop > Returns\n\n30 days.\n\n    # code\n@Shop > C#\n## Shop > C#\n\nYes.",
+		},
+		{
+			"a.md", "---\ntitle: 'HR'\n# draft\n---\nSick\n**leave**\n---\nCall.",
+			"@HR\n---\ntitle: 'HR'\n# draft\n---\n@HR > Sick leave\n## Sick leave\n\nCall.",
+		},
 		{"a.md", "<!--\n# no\n-->\nA<!-- b --> <b>&uuml;</b> `<b>` <name>\n\n<script>\nx\n</script>", "@a.md\nA ü `<b>` <name>"},
 		{"a.md", "<html>\n\n# H\nx", "@H\n# H\n\nx"},
 		{"a.txt", "# Shop\nx", "@a.txt\n# Shop\nx"},
-		{"a.html", "<title>T</title><script/><nav>n</nav><h2>H</h2><a hidden>x</a><p style='display: none'>y<ol start=3><li>a<b>b</b><li>c", "@T > H\n## H\n\n3. ab\n\n4. c"},
+		{
+			"a.html",
+			"<title>T</title><script/><nav>n</nav><h2>H</h2><a hidden>x</a><p style='display: none'>y<ol start=3><li>a<b>b</b><li>c",
+			"@T > H\n## H\n\n3. ab\n\n4. c",
+		},
 		{"a.html", "<meta charset=windows-1251>\xc4\xe0", "@a.html\nДа"},
 		{"a.html", "<table><tr><th>A<br>a<th>B<tr><td rowspan=2>1<td>2<tr><td>3", "@a.html\n| A a | B |\n| 1 | 2 |\n| 1 | 3 |"},
-		{"a.docx", fixture(t, "lamp.docx"), "@Garnet lamp > Warranty\n## Garnet lamp > Warranty\n\nThe warranty lasts five years. [Bulbs are excluded.]\n" +
+		{"a.docx", fixture(t, "lamp.docx"), "@Garnet lamp > Warranty\n## Garnet lamp > Warranty\n\n" +
+			"The warranty lasts five years. [Bulbs are excluded.]\n" +
 			"@Garnet lamp > Warranty > Claims\n### Garnet lamp > Warranty > Claims\n\n- Keep the receipt.\n\n- Write to Ms Müller.\n" +
 			"@Garnet lamp > Spare parts\n## Garnet lamp > Spare parts\n\n| Part | Price |\n| Shade | 12 € |\n| Cable | 12 € |"},
 		{"a.md", "<table>\n\n<tr><td>10</td><td>20</td></tr>\n\n</table>\n", "@a.md\n| 10 | 20 |"},
@@ -161,7 +172,10 @@ func TestSplit_tables(t *testing.T) {
 // leaves room for the steps in which slices grow.
 func TestSplit_linear(t *testing.T) {
 	for name, parts := range map[string][]string{
-		"a.md":     {"# H%d\n\nText.\n", "> ", "- ", "[a](<b", "*a_b", "a <!-- <b> ", "`` `a` <", "[%d]: x\n", "- a\n\n", "<p>a\n\n", "1<sup>2</sup>"},
+		"a.md": {
+			"# H%d\n\nText.\n", "> ", "- ", "[a](<b", "*a_b", "a <!-- <b> ", "`` `a` <",
+			"[%d]: x\n", "- a\n\n", "<p>a\n\n", "1<sup>2</sup>",
+		},
 		"a.html":   {"<h1>%d</h1><p>Text.", "<p><b id=%d>x", "<div>", "<table>x", "x</q>", "<p><s hidden id=%d>x"},
 		"a.csv":    {"%d;b\n", `"a,`},
 		"xml.docx": {"<p><r><t>%d</t></r></p>"},
@@ -178,7 +192,8 @@ func TestSplit_linear(t *testing.T) {
 			}
 			small, short := cost(2000)
 			large, long := cost(20_000)
-			if t.Logf("%s %q: %v and %v, %.1f times the allocation", name, part, short, long, float64(large)/float64(small)); large > 20*small {
+			t.Logf("%s %q: %v and %v, %.1f times the allocation", name, part, short, long, float64(large)/float64(small))
+			if large > 20*small {
 				t.Errorf("%s %q: allocated %d bytes, want at most 20 times %d", name, part, large, small)
 			}
 		}
@@ -187,7 +202,10 @@ func TestSplit_linear(t *testing.T) {
 
 // Passages are short and valid, and those of a plain text have everything but white space.
 func FuzzSplit(f *testing.F) {
-	for _, seed := range []string{"a", "# ", "word ", "字", "One. ", "# h\n", "p\n\n", "```\n", " ", "h\n==\n", "---\na\n", "a|b\n-|-\n", "<table><td rowspan=2>a<tr>", "<tbl><tr><tc><vMerge/><t>a</t></tc></tr></tbl>", "sep=;\n", "> - <p>\n"} {
+	for _, seed := range []string{
+		"a", "# ", "word ", "字", "One. ", "# h\n", "p\n\n", "```\n", " ", "h\n==\n", "---\na\n", "a|b\n-|-\n",
+		"<table><td rowspan=2>a<tr>", "<tbl><tr><tc><vMerge/><t>a</t></tc></tr></tbl>", "sep=;\n", "> - <p>\n",
+	} {
 		f.Add(seed, uint16(1000))
 	}
 	for _, seed := range []string{

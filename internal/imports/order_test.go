@@ -16,6 +16,11 @@ type order struct {
 }
 
 var orders = []order{
+	{"agent/document", []string{
+		"internal/inline", "internal/passage", "internal/symbol", "internal/tree", "internal/credential", // what formats share
+		"internal/csv", "internal/webpage", "internal/markdown", "internal/email", "internal/office", "internal/pdf",
+		".", "cellformat",
+	}},
 	{"agent/run", []string{
 		".", "partner", "internal/state", "history", "query", "service", "toolqueue", "chat", "resume", "replay", // the local path
 		"outbound", "inbound", "facts", "retention", "erasure", "trend", "reconcile", "wiring",

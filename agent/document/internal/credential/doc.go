@@ -1,0 +1,2 @@
+// Package credential recognises files and texts with credentials, which must not become passages.
+package credential
