@@ -204,6 +204,7 @@ func (h *historyCase) compareDigests(want map[string][sha256.Size]byte) {
 // TestHistoryLoad_LevelDisk keeps a steady load for ten retention periods. Compactions make the store's size
 // rise and fall, so the size after a period is the least size during the next period.
 func TestHistoryLoad_LevelDisk(t *testing.T) {
+	t.Parallel()
 	h := newHistoryCase(t, 1)
 	h.urlFile = h.db.PooledURLFile(t)
 	h.connect(backfillFlag, contentFlag)

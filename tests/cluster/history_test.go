@@ -56,6 +56,49 @@ func TestHistory_Settings(t *testing.T) {
 	h.awaitSQL(2, "SELECT count(*) FROM agentos.run_content")
 }
 
+// TestHistory_MixedSettings hands the leadership to members that lack some of the settings. A leader
+// without the database deletes no run, and a leader with only the database still copies the content,
+// also after the ten minutes after which it ends the settings that no member has.
+func TestHistory_MixedSettings(t *testing.T) {
+	t.Parallel()
+	h := newHistoryCase(t, 3)
+	h.connect(backfillFlag, contentFlag)
+	h.awaitStatus("backfill", "complete")
+	h.setRetention("1s")
+
+	lead := func(n *harness.Node, flags ...string) {
+		n.Kill(t)
+		n.Readdress(n.Host, flags...)
+		n.Launch(t)
+		n.AwaitReady(t)
+		h.AwaitVoters(t, 3)
+		if h.Leader(t) != n {
+			h.cli("cluster", "transfer", n.Name)
+		}
+	}
+	const copied = "SELECT count(*) FROM agentos.run_content WHERE output->>'text' = 'kept'"
+
+	lead(h.Nodes[1])
+	h.complete("/say kept")
+	pause(10 * time.Second) // several retention periods
+	h.awaitStoredRuns(1)
+	h.awaitSQL(0, copied)
+	h.wantOutput(h.cli("cluster", "status"), "--postgres-backfill is not set on "+h.Nodes[1].Name)
+
+	lead(h.Nodes[2], "--postgres-url-file="+h.urlFile)
+	h.awaitStoredRuns(0)
+	h.awaitSQL(1, copied)
+
+	pause(10*time.Minute + 15*time.Second)
+	if got, want := h.Leader(t).Name, h.Nodes[2].Name; got != want {
+		t.Fatalf("got the leader %s, want %s", got, want)
+	}
+	h.complete("/say kept")
+	h.awaitStoredRuns(0)
+	h.awaitSQL(2, copied)
+	h.awaitStatus("backfill", "complete")
+}
+
 // TestHistory_Refusals checks that refused and uncopied runs stay until an operator decides.
 func TestHistory_Refusals(t *testing.T) {
 	h := newHistoryCase(t, 1)
