@@ -41,9 +41,12 @@ func foreignModule(t *testing.T) string {
 	for _, name := range sources {
 		rewrite(filepath.Join(dir, name), filepath.Join(dir, name), own+"/docs/examples", foreign)
 	}
-	rewrite(filepath.Join(root, "go.sum"), filepath.Join(dir, "go.sum"), own, own)
-	rewrite(filepath.Join(root, "go.mod"), filepath.Join(dir, "go.mod"), "module "+own,
-		fmt.Sprintf("module %s\nrequire %s v0.0.0\nreplace %[2]s => %q", foreign, own, root))
+	rewrite(filepath.Join(root, "go.mod"), filepath.Join(dir, "go.mod"), "module "+own, "module "+foreign)
+
+	// A workspace reuses the compiled packages. With a replace directive, all would be compiled again.
+	if out := harness.Command(t, time.Minute, dir, nil, "go", "work", "init", ".", root); out.Code != 0 {
+		t.Fatalf("go work init: got exit code %d, want 0\n%s", out.Code, out.Stderr)
+	}
 	return dir
 }
 
