@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // An upgrade can be finalised although the namespaces of all offers don't fit into one command. An
@@ -17,6 +18,7 @@ import (
 //
 // Requirements: N5.
 func TestSharedMemory_UpgradeOfManyOffers(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	version := int(feature.SharedNamespaces) - 1
 	network := nodetest.NewNetwork(t)

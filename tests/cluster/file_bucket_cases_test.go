@@ -24,6 +24,7 @@ type bucketCase struct {
 }
 
 func TestFileBucket_Cases(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
 		return
@@ -36,9 +37,6 @@ func TestFileBucket_Cases(t *testing.T) {
 	} {
 		own, spare := &harness.Network{Hosts: []*harness.Host{network.AddHost(t)}}, network.AddHost(t)
 		t.Run(name, func(t *testing.T) {
-			if name == "hung object" { // it waits for a timeout
-				form.RequireLong(t)
-			}
 			t.Parallel()
 			c := harness.NewClusterOn(t, suite.Binary(t), &starter, own)
 			x := &bucketCase{T: t, s3: &s3Server{server.Fork(t)}, at: c.Nodes[0], spare: spare, adminKey: c.AdminKey(t)}
@@ -92,7 +90,7 @@ func (x *bucketCase) image() {
 	x.spare.Block(x.at.Machine)                                  // they share only the bucket
 	x.start(image)
 	image.Client(x.tn.Key).Want(x, 204, "DELETE", x.file, nil)
-	if harness.Poll(form.Pick(0, 50*time.Second), time.Second, x.emptied) {
+	if harness.Poll(50*time.Second, time.Second, x.emptied) {
 		x.Fatal("the image has removed its original's objects")
 	}
 	x.awaitMetric(image, "reclaimable_bytes 4")

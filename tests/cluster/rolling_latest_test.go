@@ -27,6 +27,7 @@ func TestRolling_LatestRelease(t *testing.T) {
 
 // TestRolling_FourthRelease is the same for the release of store version 14.
 func TestRolling_FourthRelease(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	rollWaitingRuns(t, harness.FourthRelease, 14)
 }

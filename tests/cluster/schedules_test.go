@@ -12,6 +12,7 @@ import (
 //
 // Requirements: N6.
 func TestSchedules_ChangeOfLeader(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	chance := seeded(t)
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3)
@@ -19,7 +20,7 @@ func TestSchedules_ChangeOfLeader(t *testing.T) {
 	tn.Want(t, 201, "PUT", "/v1/schedules/sch_minute", map[string]any{"schedule": map[string]any{
 		"run_request": map[string]any{"agent_id": tn.Agent, "input": map[string]any{"type": "text", "text": "x"}}, "cron": "* * * * *", "overlap": "allow",
 	}})
-	for range form.Pick(1, 6) { // each takes a minute
+	for range 6 { // each takes a minute
 		minute := time.Now().Add(time.Minute).Truncate(time.Minute)
 		leader := c.Leader(t)
 		timer := time.NewTimer(time.Until(minute) + time.Duration(chance.IntN(60)-20)*time.Millisecond)

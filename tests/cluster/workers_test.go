@@ -42,6 +42,7 @@ func (s *servant) count(t *testing.T) map[string]int {
 //
 // Requirements: A2, N3, Q3.
 func TestWorkers_Killed(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	chance := seeded(t)
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3)
@@ -68,7 +69,7 @@ func TestWorkers_Killed(t *testing.T) {
 		s.launch(t)
 		servants = append(servants, s)
 	}
-	for range form.Pick(1, 10) {
+	for range 10 {
 		var runs []string
 		at := chance.IntN(3)
 		victim := c.Nodes[at]
