@@ -13,6 +13,8 @@ import (
 // It must be called before the store starts.
 func (r *Service) AwaitArchive(unverified func() bool) { r.unverified = unverified }
 
+func (r *Service) archiveUnverified() bool { return r.unverified != nil && r.unverified() }
+
 // Held returns how many expired runs the latest searches have kept for the archive. It is 0 unless this node leads.
 func (r *Service) Held() int64 { return r.held.Load() }
 
@@ -54,11 +56,53 @@ func withoutKept(r storage.Reader, tenantID string, runs []service.ExpiredRun) (
 	return free, nil
 }
 
+// archiveRecheck is how often retention looks whether the archive still keeps the runs that it has kept.
+const archiveRecheck = 10 * time.Second
+
+// archiveState is the part of the archive's state that can free many runs at once.
+type archiveState struct {
+	// behind says that the archive is unverified, or that the backfill's scan is not done.
+	behind     bool
+	releasedMS int64
+}
+
+// archiveStateOf returns the state of the archive. b may be nil.
+func archiveStateOf(b *feed.Backfill, unverified bool) archiveState {
+	if b == nil {
+		return archiveState{behind: unverified}
+	}
+	return archiveState{behind: unverified || !b.Cursor.Done, releasedMS: b.ReleasedMS}
+}
+
+// hold counts an expired run that stays for the archive.
+func (s *expirySearch) hold() {
+	if s.held == 0 || !s.heldFor.behind {
+		s.heldFor = archiveStateOf(s.backfill, s.unverified)
+	}
+	s.held++
+}
+
+// archiveFreed reports whether the archive has caught up since a search kept runs for it, or whether
+// an operator has released those runs. The next search then begins without the rest of its pause.
+func (s *expirySearch) archiveFreed(r storage.Reader, unverified bool) (bool, error) {
+	if s.held == 0 {
+		return false, nil
+	}
+	b, err := feed.ReadBackfill(r)
+	if err != nil {
+		return false, err
+	}
+
+	now := archiveStateOf(b, unverified)
+	caughtUp := s.heldFor.behind && !now.behind
+	return caughtUp || now.releasedMS > s.heldFor.releasedMS, nil
+}
+
 // pause returns how long to wait after a search. Runs that were kept for the archive may become free
 // at any moment, so the next search comes early, but such searches take at most a twentieth of the time.
 func (s *expirySearch) pause() time.Duration {
 	if s.held == 0 {
 		return s.periods.interval()
 	}
-	return max(min(s.periods.interval(), 10*time.Second), min(20*s.looked, time.Hour))
+	return max(min(s.periods.interval(), archiveRecheck), min(20*s.looked, time.Hour))
 }

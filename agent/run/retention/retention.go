@@ -114,6 +114,9 @@ func (r *Service) deleteExpiredRuns(ctx context.Context) (wait time.Duration, er
 		held += max(s.held, s.heldBefore)
 	}
 	r.held.Store(held)
+	if held > 0 {
+		wait = min(wait, archiveRecheck)
+	}
 	return wait, err
 }
 
@@ -121,7 +124,12 @@ func (r *Service) deleteExpiredRuns(ctx context.Context) (wait time.Duration, er
 // changed. It deletes the expired runs that it finds, and sets s.again.
 func (r *Service) deleteExpiredOf(ctx context.Context, s *expirySearch) error {
 	var p periods
+	var freed bool
+	unverified := s.held > 0 && r.archiveUnverified()
 	err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) (err error) {
+		if freed, err = s.archiveFreed(v, unverified); err != nil {
+			return err
+		}
 		p, err = r.commands.periods(v, s.tenantID)
 		return err
 	})
@@ -132,7 +140,11 @@ func (r *Service) deleteExpiredOf(ctx context.Context, s *expirySearch) error {
 	if err != nil {
 		return err
 	}
-	if p.tenant != s.periods.tenant || !maps.Equal(p.agents, s.periods.agents) || s.done && !time.Now().Before(s.again) {
+
+	changed := p.tenant != s.periods.tenant || !maps.Equal(p.agents, s.periods.agents)
+	pauseOver := freed || !time.Now().Before(s.again)
+	due := s.done && pauseOver
+	if changed || due {
 		*s = expirySearch{tenantID: s.tenantID, periods: p, nowMS: time.Now().UnixMilli(), heldBefore: s.held}
 	}
 	if s.done {
@@ -164,7 +176,7 @@ func (r *Service) deleteExpiredOf(ctx context.Context, s *expirySearch) error {
 // deletePage deletes the next expired runs of a search. One that can't be deleted is left behind.
 func (r *Service) deletePage(ctx context.Context, s *expirySearch) error {
 	began := time.Now()
-	s.unverified = r.unverified != nil && r.unverified() // before the snapshot, which then has any restart of the backfill
+	s.unverified = r.archiveUnverified() // before the snapshot, which then has any restart of the backfill
 	if err := r.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(v storage.Snapshot) error { return s.look(v) }); err != nil {
 		*s = expirySearch{tenantID: s.tenantID}
 		return err
@@ -210,6 +222,7 @@ type expirySearch struct {
 	unverified bool
 	// held counts the expired runs that stay for the archive. heldBefore is the previous search's count, until this search is done.
 	held, heldBefore int64
+	heldFor          archiveState  // when those runs were examined
 	looked           time.Duration // spent on reading
 }
 
@@ -267,7 +280,7 @@ func (s *expirySearch) examine(r storage.Reader, entry string) (*service.Expired
 		return nil, err
 	}
 	if keep, err := archiveKeeps(r, s.backfill, st, s.unverified); keep || err != nil {
-		s.held++
+		s.hold()
 		return nil, err
 	}
 	if due, err := st.AwaitsLine(r); due || err != nil {
