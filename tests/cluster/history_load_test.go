@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -18,87 +19,103 @@ import (
 )
 
 var (
-	historyRuns   = flag.Int("history-runs", 100_000, "runs in the store of TestHistoryLoad_Backfill; at least 2000")
+	historyRuns   = flag.Int("history-runs", 100_000, "runs in the store of TestHistoryLoad_Backfill; at least 10000")
 	historyPeriod = flag.Duration("history-period", time.Minute, "retention period of TestHistoryLoad_LevelDisk")
 )
 
-// TestHistoryLoad_Backfill copies a store of the latest release through two kills of the leader and an
-// outage of the database, while retention is on.
+// TestHistoryLoad_Backfill copies a store of the latest release while retention is on. The leader is
+// killed twice and the database has an outage, first on a direct connection, and then again behind PgBouncer.
 //
 // Requirements: Q2, Q3.
 func TestHistoryLoad_Backfill(t *testing.T) {
 	form.RequireLong(t)
-	for _, path := range []string{"direct", "pgbouncer"} {
-		t.Run(path, func(t *testing.T) {
-			h := historyCaseOf(t, harness.NewCluster(t, harness.ReleasedBinary(t, releaseWithoutBackfill), &starter, 3))
-			if path == "pgbouncer" {
-				h.urlFile = h.db.PooledURLFile(t)
-			}
-			want := h.createDigested(*historyRuns)
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the client shares its processors with the nodes
 
-			h.connect(backfillFlag, contentFlag)
-			h.setRetention("1s")
-			h.awaitStatus("held_runs", len(want))
-			h.wantOutput(h.cli("cluster", "status"), "begins after 'agentos cluster finalize")
-			h.cli("cluster", "finalize")
+	h := historyCaseOf(t, harness.NewCluster(t, harness.ReleasedBinary(t, releaseWithoutBackfill), &starter, 3))
+	want := h.createDigested(*historyRuns)
 
-			h.backfillThroughFaults(int64(len(want)))
-			h.awaitStoredRuns(0)
-			h.compareDigests(want)
-			h.Equal(t)
-		})
+	h.connect(backfillFlag, contentFlag)
+	h.setRetention("1s")
+	h.awaitStatus("held_runs", len(want))
+	h.wantOutput(h.cli("cluster", "status"), "begins after 'agentos cluster finalize")
+	h.cli("cluster", "finalize")
+
+	began := time.Now()
+	b := &backfillCase{historyCase: h, runs: int64(len(want))}
+	b.injectFaults()
+	b.reach(b.runs / 4)
+
+	h.urlFile = h.db.PooledURLFile(t)
+	h.connect(backfillFlag, contentFlag)
+	b.injectFaults()
+
+	early := b.leastHeap(b.runs*5/10, b.runs*6/10)
+	late := b.leastHeap(b.runs*9/10, b.runs)
+	t.Logf("%d runs took %v; the leader's live heap was %d KiB early and %d KiB late",
+		b.runs, time.Since(began), early>>10, late>>10)
+	if limit := early + 8<<20; late > limit { // the store's write buffers come and go
+		t.Errorf("the leader's live heap: got %d bytes, want at most %d", late, limit)
 	}
+
+	h.compareDigests(want)
+	h.awaitStoredRuns(0)
+	h.Equal(t)
 }
 
 const releaseWithoutBackfill = "efe216b9"
 
-// backfillThroughFaults injects its faults early, and then compares the heap of one leader over the rest of the backfill.
-func (h *historyCase) backfillThroughFaults(runs int64) {
-	t, began := h.t, time.Now()
-	var copied int64
-	reach := func(count int64) {
-		if !harness.Poll(10*time.Minute, 50*time.Millisecond, func() bool {
-			got := h.Leader(t).Client(h.AdminKey(t)).Want(t, 200, "GET", "/v1/admin/cluster?brief=true", nil)
-			now := got.Int("cluster.postgres_copy.backfilled_runs")
-			if now < copied {
-				t.Fatalf("the backfill went back to %d runs, want it to resume at %d", now, copied)
-			}
-			copied = now
-			return copied >= count
-		}) {
-			t.Fatalf("got %d backfilled runs, want %d", copied, count)
-		}
-	}
+// backfillCase follows the progress of a backfill.
+type backfillCase struct {
+	*historyCase
+	runs, copied int64
+}
 
+// reach waits until count runs are copied. The backfill must never go back.
+func (b *backfillCase) reach(count int64) {
+	t := b.t
+	leader := b.Leader(t).Client(b.AdminKey(t))
+	defer leader.Close() // idle connections would count in the leader's heap
+
+	if !harness.Poll(10*time.Minute, 200*time.Millisecond, func() bool {
+		got := leader.Want(t, 200, "GET", "/v1/admin/cluster?brief=true", nil)
+		now := got.Int("cluster.postgres_copy.backfilled_runs")
+		if now < b.copied {
+			t.Fatalf("the backfill went back to %d runs, want it to resume at %d", now, b.copied)
+		}
+		b.copied = now
+		return now >= count
+	}) {
+		t.Fatalf("got %d backfilled runs, want %d", b.copied, count)
+	}
+}
+
+// injectFaults kills the leader twice, and then the database.
+func (b *backfillCase) injectFaults() {
+	t := b.t
 	for range 2 {
-		reach(copied + runs/20)
-		leader := h.Leader(t)
+		b.reach(b.copied + b.runs/20)
+		leader := b.Leader(t)
 		leader.Kill(t)
 		leader.Launch(t)
-		h.AwaitVoters(t, 3)
+		b.AwaitVoters(t, 3)
 	}
-	h.db.Kill(t)
-	h.awaitStatus("last_error.resolved", false)
-	pause(5 * time.Second) // several retention periods
-	h.awaitStatus("backfill", "running")
-	h.db.Start(t)
 
-	// The least heap of a stretch leaves out the batch that is in flight.
-	leastHeap := func(until int64) int64 {
-		least := int64(math.MaxInt64)
-		for i, from := int64(1), copied; i <= 10; i++ {
-			reach(from + (until-from)*i/10)
-			least = min(least, liveHeap(t, h.Leader(t)))
-		}
-		return least
+	b.db.Kill(t)
+	b.awaitStatus("last_error.resolved", false)
+	pause(5 * time.Second) // several retention periods
+	b.awaitStatus("backfill", "running")
+	b.db.Start(t)
+}
+
+// leastHeap returns the leader's smallest heap between two counts of copied runs, which leaves out the
+// batch that is in flight.
+func (b *backfillCase) leastHeap(from, until int64) int64 {
+	least := int64(math.MaxInt64)
+	for i := int64(1); i <= 10; i++ {
+		b.reach(from + (until-from)*i/10)
+		least = min(least, liveHeap(b.t, b.Leader(b.t)))
 	}
-	early := leastHeap(runs / 2)
-	reach(runs * 9 / 10)
-	late := leastHeap(runs)
-	t.Logf("%d runs took %v; the leader's live heap was %d KiB early and %d KiB late", runs, time.Since(began), early>>10, late>>10)
-	if limit := early + 32<<20; late > limit { // the store's cache and write buffers fill meanwhile
-		t.Errorf("the leader's live heap: got %d bytes, want at most %d", late, limit)
-	}
+	return least
 }
 
 // liveHeap returns the size of a node's heap after a garbage collection.
