@@ -133,7 +133,8 @@ func (n *Node) refusedRuns() float64 {
 // describePostgres implements cluster.MembershipOptions.DescribeCopy.
 func (n *Node) describePostgres(ctx context.Context, d *cluster.Description, members map[string]*cluster.Status) {
 	leader := n.postgresReport()
-	if d.Leader != nil && members[*d.Leader] != nil {
+	leaderResponds := d.Leader != nil && members[*d.Leader] != nil
+	if leaderResponds {
 		leader = members[*d.Leader].Postgres
 	}
 	s := n.postgresStatus(ctx, leader)
@@ -145,6 +146,12 @@ func (n *Node) describePostgres(ctx context.Context, d *cluster.Description, mem
 	warn := func(format string, args ...any) { d.Warnings = append(d.Warnings, fmt.Sprintf(format, args...)) }
 	if s.Backfill == feed.BackfillWaiting && !feature.Backfill.In(d.StoreVersion) {
 		warn("The backfill to PostgreSQL begins after 'agentos cluster finalize'. Until then, retention deletes no runs.")
+	}
+	if leader == nil && leaderResponds {
+		warn("The leader lacks --postgres-url-file, so nothing is copied to PostgreSQL.")
+	}
+	if s.LastError != nil && !s.LastError.Resolved {
+		warn("The copy to PostgreSQL is failing: %s.", s.LastError.Message)
 	}
 	if s.RefusedRuns > 0 {
 		warn("PostgreSQL has refused runs, which retention keeps. Remove the cause, then run 'agentos cluster postgres retry'; " +
@@ -163,7 +170,8 @@ func (n *Node) describePostgres(ctx context.Context, d *cluster.Description, mem
 	}
 	wanted := s.Backfill != feed.BackfillOff || len(noBackfill) < len(members)
 	if wanted && len(noBackfill) > 0 && n.drill() == nil {
-		warn("--postgres-backfill is not set on %s. The backfill begins when a leader has the setting, and ends when no member has it.",
+		warn("--postgres-backfill is not set on %s. The backfill begins when a leader has the setting. "+
+			"If no member has it, the backfill ends after ten minutes, and retention can then delete uncopied runs.",
 			strings.Join(noBackfill, ", "))
 	}
 	if len(noContent) > 0 && len(noContent) < len(members) {

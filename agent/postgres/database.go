@@ -132,7 +132,7 @@ func (d *database) connect(ctx context.Context) error {
 	if file, ok := errors.AsType[*fs.PathError](err); ok {
 		return fmt.Errorf("failed to read a file referenced by the connection string: %w", file)
 	}
-	if err != nil { // the error may repeat the password
+	if err != nil || isAssignment(url) { // the error may repeat the password
 		return errors.New("postgres-url-file must contain a connection string such as postgres://USER:PASSWORD@HOST/DATABASE")
 	}
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec
@@ -154,22 +154,42 @@ func (d *database) connect(ctx context.Context) error {
 
 // prepare creates what is missing of the schema.
 func (d *database) prepare(ctx context.Context) error {
-	var there bool
-	err := d.conn.QueryRow(ctx, "SELECT to_regnamespace('agentos') IS NOT NULL").Scan(&there)
-	if err == nil && !there { // not IF NOT EXISTS, which needs the right to create one that exists
-		_, err = d.conn.Exec(ctx, "CREATE SCHEMA agentos")
-	}
+	err := d.createMissing(ctx, "to_regnamespace('agentos')", "CREATE SCHEMA agentos")
 	for i := 0; i < len(d.tables) && err == nil; i++ {
-		err = d.conn.QueryRow(ctx, "SELECT to_regclass('agentos."+d.tables[i].name+"') IS NOT NULL").Scan(&there)
-		if err == nil && !there {
-			_, err = d.conn.Exec(ctx, d.tables[i].create())
-		}
+		err = d.createMissing(ctx, "to_regclass('agentos."+d.tables[i].name+"')", d.tables[i].create())
 	}
 	if err != nil {
 		d.disconnect()
 		return explain("failed to create tables in schema agentos", err)
 	}
 	return nil
+}
+
+// createMissing creates an object unless lookup finds it. IF NOT EXISTS would need the right to create
+// an object that exists, and still fails if another connection creates the object at the same time.
+func (d *database) createMissing(ctx context.Context, lookup, create string) error {
+	exists := func() (found bool, err error) {
+		err = d.conn.QueryRow(ctx, "SELECT "+lookup+" IS NOT NULL").Scan(&found)
+		return found, err
+	}
+	if found, err := exists(); found || err != nil {
+		return err
+	}
+
+	_, err := d.conn.Exec(ctx, create)
+	if found, _ := exists(); found {
+		return nil
+	}
+	return err
+}
+
+// isAssignment reports whether a connection string is a line such as DATABASE_URL=postgres://…, which
+// pgx takes for a parameter of a connection to the default socket.
+func isAssignment(connection string) bool {
+	name, value, _ := strings.Cut(connection, "=")
+	scheme, _, isURL := strings.Cut(strings.TrimLeft(value, `"' `), "://")
+	isPostgres := scheme == "postgres" || scheme == "postgresql"
+	return isURL && isPostgres && !strings.Contains(name, "://")
 }
 
 // explain returns an error without what differs each time, such as ports of this machine, and without what the database quotes.
@@ -192,10 +212,17 @@ func explain(what string, err error) error {
 // withoutMessage reduces an error of the database to its SQLSTATE, because a trigger or a failed
 // conversion can put a run's content into the message.
 func withoutMessage(err error) error {
-	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return &pgconn.PgError{Severity: refused.Severity, Code: refused.Code, Message: "see the database's log"}
+	refused, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok {
+		return err
 	}
-	return err
+
+	const insufficientPrivilege = "42501"
+	message := "see the database's log"
+	if refused.Code == insufficientPrivilege {
+		message = "permission denied; " + message
+	}
+	return &pgconn.PgError{Severity: refused.Severity, Code: refused.Code, Message: message}
 }
 
 // unfit reports whether an error is the fault of a row, which the database would refuse again: wrong data (class 22), a constraint (23), a limit (54), or

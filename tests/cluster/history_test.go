@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -48,6 +49,13 @@ func TestHistory_Settings(t *testing.T) {
 		AND principal_id LIKE 'usr%%' AND input->>'text' = '/say old' AND output->>'text' = 'old' AND charge_usd IS NULL`)
 	h.awaitSQL(1, "SELECT count(*) FROM agentos.run_content WHERE input->'messages'->>0 LIKE '%%first question%%'")
 
+	if err := os.WriteFile(h.urlFile, []byte("DATABASE_URL=postgres://agentos@127.0.0.1:1/agentos\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	h.connect(backfillFlag, contentFlag)
+	h.awaitStatus("last_error.resolved", false)
+	h.wantOutput(h.cli("cluster", "status"), "postgres-url-file must contain a connection string")
+
 	h.db.Query(t, "CREATE DATABASE empty")
 	h.db.Database = "empty"
 	h.urlFile = h.db.URLFile(t)
@@ -83,7 +91,8 @@ func TestHistory_MixedSettings(t *testing.T) {
 	pause(10 * time.Second) // several retention periods
 	h.awaitStoredRuns(1)
 	h.awaitSQL(0, copied)
-	h.wantOutput(h.cli("cluster", "status"), "--postgres-backfill is not set on "+h.Nodes[1].Name)
+	h.wantOutput(h.cli("cluster", "status"),
+		"--postgres-backfill is not set on "+h.Nodes[1].Name, "The leader lacks --postgres-url-file")
 
 	lead(h.Nodes[2], "--postgres-url-file="+h.urlFile)
 	h.awaitStoredRuns(0)
@@ -114,6 +123,7 @@ func TestHistory_Refusals(t *testing.T) {
 	h.wantOutput(h.cli("cluster", "status"), retried, "SQLSTATE 23514 in table events", "cluster postgres retry")
 	h.wantOutput(h.metrics(), "agentos_postgres_refused_runs 2\n", "agentos_postgres_held_runs 2\n")
 
+	h.wantOutput(h.cli("cluster", "postgres", "release", "--run", "run_typo", "--yes-really"), "not a refused run")
 	h.cli("cluster", "postgres", "release", "--run", released, "--yes-really")
 	h.awaitStoredRuns(1)
 	events := len(h.tenant.Journal(t, retried))
@@ -127,7 +137,7 @@ func TestHistory_Refusals(t *testing.T) {
 	h.awaitStatus("last_error.resolved", false)
 	h.complete("/say uncopied")
 	h.awaitStatus("held_runs", 1)
-	h.wantOutput(h.cli("cluster", "status"), "backlog 1", "connection refused")
+	h.wantOutput(h.cli("cluster", "status"), "backlog 1", "The copy to PostgreSQL is failing", "connection refused")
 	h.cli("cluster", "postgres", "release", "--uncopied", "--yes-really")
 	h.awaitStoredRuns(0)
 

@@ -63,6 +63,9 @@ func postgresReleaseCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if runs == 0 && *runID != "" {
+			a.Say("warning: %s is not a refused run; agentos cluster status lists the refused runs", cli.Escape(*runID))
+		}
 		return a.PrintResponse(c, func(t *cli.Table) {
 			t.Row("refused runs released", runs)
 			if *uncopied {
