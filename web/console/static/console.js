@@ -294,6 +294,28 @@
 
   document.addEventListener("focusin", e => e.target.matches(".copy") && e.target.select());
 
+  // copyText puts an element's text on the clipboard, and reports whether it could. A page on plain HTTP
+  // has no navigator.clipboard, so the text is selected and copied with the older command.
+  async function copyText(source) {
+    try {
+      await navigator.clipboard.writeText(source.textContent);
+      return true;
+    } catch {
+      getSelection().selectAllChildren(source);
+      return document.execCommand("copy");
+    }
+  }
+
+  document.addEventListener("click", async e => {
+    const button = e.target.closest("[data-copy]");
+    if (!button) return;
+
+    const status = button.nextElementSibling;
+    const copied = await copyText(button.previousElementSibling);
+    status.textContent = copied ? "Copied" : "Press Ctrl+C or ⌘C";
+    setTimeout(() => status.replaceChildren(), 2500);
+  });
+
   document.addEventListener("keydown", e => {
     if (e.key !== "Enter" || e.shiftKey || e.isComposing || !e.target.dataset?.enter) return;
     e.preventDefault();
