@@ -31,6 +31,7 @@ var functions = template.FuncMap{
 	"short": short, "clip": clip, "pretty": pretty, "line": line, "path": ui.Path, "label": label,
 	"dollars": dollars, "price": price, "quote": shellQuote, "reached": reachedBy, "schema": schema, "peer": peerPath,
 	"exact": exactDollars, "words": words, "partner": partners.Path, "partnerName": partners.Name,
+	"plural": ui.Plural, "noun": ui.Noun,
 	"unlisted": unlistedAgents, "markdown": renderMarkdown, "input": (*client.Text).LastText, "results": resultFiles,
 	"millis": func(ms int64) string { return took(time.Duration(ms) * time.Millisecond) },
 	"age":    func(t time.Time) string { return took(time.Since(t)) },
@@ -53,18 +54,7 @@ func etagOf(text []byte) string {
 }
 
 // count writes a number with separators: 1,234.
-func count(n any) string {
-	text := fmt.Sprint(n)
-	digits := strings.TrimPrefix(text, "-")
-	var b strings.Builder
-	for i, d := range digits {
-		if i > 0 && (len(digits)-i)%3 == 0 {
-			b.WriteByte(',')
-		}
-		b.WriteRune(d)
-	}
-	return text[:len(text)-len(digits)] + b.String()
-}
+func count(n any) string { return ui.Count(n) }
 
 // roundedDollars writes an amount in dollars, with as many digits as small amounts need: $12.50, $0.0031.
 func roundedDollars(usd float64) string {
