@@ -19,7 +19,7 @@ func (p *partners) failover(t *testing.T, c *console) {
 		"match":{"agent_id":"agt_slow"},"lost_after_ms":30000,"on_lost":"replace",
 		"targets":[{"organization":"initech","terms":{"repeatable":true}},{"local":true,"weight":0}]}}`))
 	c.open("routes/rte_initech_agt_slow")
-	c.has("#route", "repeatable", "may be done twice")
+	c.has("#route", "safe to repeat", "may be done twice")
 
 	runID := p.acme.Ask(t, "agt_slow", "/wait 100s\n/say done")
 	p.acme.await(t, "/v1/runs/"+runID, `"phase":"accepted"`)

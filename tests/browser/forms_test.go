@@ -58,7 +58,7 @@ func TestConsole_Fields(t *testing.T) {
 	c.open("tenants/" + c.ID + "/quotas")
 	c.enter("models.token_budget.max_cost_usd", "7")
 	c.follow("Save")
-	c.has("main", "Saved.", "$7.00 a month")
+	c.has("main", "Saved.", "$7.00 per month")
 	c.check(c.base)
 }
 
@@ -105,10 +105,10 @@ func TestConsole_OfferEdits(t *testing.T) {
 	c.has("#sold", "granted", "$2.00 per run")
 
 	c.open("offers/new-customer?tenant=" + other.ID + "&agent=" + other.Agent)
-	c.enter("customer_id", customerID, "terms.per_run_usd", "0")
+	c.enter("customer_name", "Buyer", "customer_id", customerID, "terms.per_run_usd", "0")
 	c.click("[name=share_memory]")
 	c.follow("Add")
-	c.has("main", "The id must be new")
+	c.has("main", "ID must be new")
 	c.enter("customer_id", other.ID+"_buyer")
 	c.follow("Add")
 	c.has("h1", "was added")

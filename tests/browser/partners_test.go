@@ -98,7 +98,7 @@ func (p *partners) useOffer(t *testing.T, c *console) {
 	}
 
 	c.click("#use button")
-	c.shows("Your agents can call it as tool.estimate")
+	c.shows("Your agents can call this agent with the tool tool.estimate")
 	c.has("h1", "in use")
 	c.click(`.head a[href^="/console/routes/"]`)
 	c.has("#route", "agent agt_estimate", "globex", "$0.25 per run", "is redacted with pol_default")
@@ -172,7 +172,7 @@ func (p *partners) usage(t *testing.T, c *console) {
 	c.open("usage")
 	c.click(`.tabs a[href*="month="]`)
 	c.await(`location.search.startsWith("?month=")`)
-	c.has("#organizations", "Runs of globex, here", "Our runs, bought from globex", "$0.25")
+	c.has("#organizations", "Runs of globex, executed on this cluster", "Our runs, bought from globex", "$0.25")
 	eval[bool](c.tab, `fetch(document.querySelector("a[download]").href).then(a => a.text()).then(csv => window.csv = csv) !== null`)
 	c.await(`window.csv !== undefined`)
 	if csv := eval[string](c.tab, `window.csv`); !strings.Contains(csv, "organization") || !strings.Contains(csv, "peer/globex") {

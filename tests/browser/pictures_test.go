@@ -208,6 +208,12 @@ func (b *tab) inspect(name string, look screen, documented bool) {
 	if wide := eval[int](b, `document.documentElement.scrollWidth`); wide > int(look.width) {
 		b.t.Errorf("%s is %d pixels wide on a screen of %d", name, wide, look.width)
 	}
+
+	const slips = `/withheld\/|tool\.withheld|\b(by|to|at) withheld|(?<!of |[\w.,-])1 (\w+ )?(run|call|token|tool|file|record)s\b/`
+	if got := eval[string](b, `document.body.innerText.match(`+slips+`)?.[0] ?? ""`); got != "" {
+		b.t.Errorf("%s: got %q, want no placeholder and no plural after 1", name, got)
+	}
+
 	name += look.suffix + ".png"
 	if *update && documented {
 		root, err := harness.Root()

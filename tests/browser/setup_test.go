@@ -168,7 +168,7 @@ func TestConsole_FirstSale(t *testing.T) {
 	b.follow("New agent")
 	b.enter("id", "agt_proof", "name", "Proofreader", "instructions", "Correct the text.")
 	b.follow("Save")
-	b.follow("Offer to a partner")
+	b.follow("Offer to a peer")
 	b.enter("partner_tenant_id", "tnt_main", "terms.per_run_usd", "0,25", "budget.max_cost_usd", "50")
 	b.follow("Offer")
 	b.has("main", "must be a number")
@@ -229,11 +229,11 @@ func checkFirstSale(t *testing.T, acme, globex *production) {
 func checkOtherKeys(acme, globex *production) {
 	b := acme.tab
 	globex.open("agents/agt_proof")
-	b.follow("Offer to a partner")
+	b.follow("Offer to a peer")
 	b.review("other-key", false)
 	b.follow("Sign in with another key")
 	b.continueAs(globex.operatorKey)
-	b.has("main", "Their tenant")
+	b.has("main", "Buying tenant")
 
 	acme.open("")
 	acme.switchTo(acme.operatorKey)
@@ -300,7 +300,8 @@ func TestConsole_SellToCustomer(t *testing.T) {
 	b.click("[value='tool.search_documents']")
 	b.follow("Save")
 	b.follow("Sell to a customer")
-	b.enter("customer_id", "tnt_smith", "customer_name", "Smith & Sons", "terms.per_run_usd", "1.51")
+	b.review("blank-customer", false)
+	b.enter("customer_name", "Smith & Sons", "terms.per_run_usd", "1.51")
 	b.follow("Add")
 	b.awaitCount("[name=share_memory][aria-invalid=true]", 1) // the customer's runs will read the documents
 	b.review("new-customer", false)
@@ -308,8 +309,10 @@ func TestConsole_SellToCustomer(t *testing.T) {
 	b.follow("Add")
 	b.review("customer-key", false)
 	b.has("#certificate", "keys/api.crt")
-	key := b.value("#customer-key")
+	key := b.text("#customer-key pre")
+	urls := b.text("main .points")
 	b.follow("Done")
+	b.has("#access", urls, "curl --cacert api.crt "+p.public+"/v1/chat/completions")
 	b.follow("Set the budget")
 	b.review("grant-budget", false)
 	b.enter("budget.max_cost_usd", "100")
@@ -324,16 +327,16 @@ func TestConsole_SellToCustomer(t *testing.T) {
 	p.switchTo(p.operatorKey)
 	p.reloadUntil("", "1 completed")
 	b.has("#ended strong", "1") // although two tenants have the run
-	p.reloadUntil("customers/tnt_smith", "1 agreed")
+	p.reloadUntil("customers/tnt_smith_sons", "1 agreed")
 	b.has("main", "Smith & Sons", "They owe $1.51", "$1.51 of $100.00 per month")
 	b.review("customer", true)
 	p.raisePrice(key)
 	p.switchTo(p.tenantKey)
-	b.has("#by-buyer", "tnt_smith", "$1.51")
+	b.has("#by-buyer", "tnt_smith_sons", "$1.51")
 	b.lacks("#by-buyer", "acme")
 	p.open("documents")
 	b.confirm("button.bad")
-	b.shows("No documents here yet")
+	b.shows("has no documents yet")
 }
 
 // importShop imports one of two operations, and edits the tool without entering its secret again.
@@ -360,7 +363,7 @@ func (p *production) importShop(t *testing.T) {
 	p.review("import", false)
 	p.enter("tool_id", "shop")
 	p.follow("Import")
-	p.has("main", "Operations imported: 1.")
+	p.has("main", "Imported 1 operation.")
 	p.enter("description", "The shop.", "config.url", shop.URL+"/elsewhere")
 	p.follow("Save")
 	p.has("main", "must be entered again")

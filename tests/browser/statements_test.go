@@ -19,7 +19,7 @@ func (p *partners) statements(t *testing.T, c *console) {
 	}
 	c.click(`.head a[href$="/statements"]`)
 	c.shows("Runs that we sent to globex")
-	c.has("main", "Runs that globex sent to us", "provisional", "agt_estimate", "$0.25 per run", "tnt_repairs as tnt_claims", "$0.05")
+	c.has("main", "Runs that globex sent to us", "provisional", "agt_estimate", "$0.25 per run", "tnt_repairs acting as tnt_claims", "$0.05")
 	csv := eval[string](c.tab, `(() => {
 		const request = new XMLHttpRequest();
 		request.open("GET", document.querySelector("a[download]").href, false);
@@ -31,6 +31,6 @@ func (p *partners) statements(t *testing.T, c *console) {
 	}
 	c.visit([]view{{"statements", "/console/peerings/globex/statements", true}})
 	c.open("peerings/globex/statements?month=2020-01")
-	c.shows("No runs with this partner")
+	c.shows("No runs with this buyer or seller")
 	c.open("peerings/globex")
 }

@@ -84,6 +84,7 @@ func TestWorkbench(t *testing.T) {
 			c.keys("[name=instructions]", "Help with orders.")
 			c.keys("[name=model_ref]", kb.ArrowDown)
 			c.keys("[value='tool.echo']", " ")
+			c.keys("#draft summary", kb.Enter)
 			c.keys("[name='run_defaults.timeout_ms']", "600")
 			c.keys("button[value=save]", kb.Enter)
 			c.shows("Saved.")
@@ -140,10 +141,10 @@ func TestWorkbench(t *testing.T) {
 			}
 			c.open("runs")
 			c.lacks(".runs", "replay")
-			c.follow("Show them")
+			c.follow("Show test runs")
 			c.keys("a.row", kb.Enter)
 			c.keys("a[href$=comparison]", kb.Enter)
-			c.has(".comparisons", "/call", "Answers")
+			c.has(".comparisons", "/call", "Compare the answers")
 			c.review("comparison", false)
 			c.check(c.base)
 		})
@@ -187,7 +188,7 @@ func TestWorkbench_Mishaps(t *testing.T) {
 	c.await(`document.querySelector("#text")?.value.includes("My draft")`)
 	c.fill("#text", `{"instructions":"From JSON","temperature":0.5}`)
 	c.click("button[value=form]")
-	c.shows("shown in the JSON: temperature")
+	c.shows("this form doesn’t show: temperature")
 	c.awaitCount(".turn", 2)
 	c.text("#send")
 	if !c.warnsOnLeaving() {
@@ -195,7 +196,7 @@ func TestWorkbench_Mishaps(t *testing.T) {
 	}
 	c.fill("[name=id]", "agt_drafted")
 	c.refused("403")
-	for _, elsewhere := range []struct{ path, message string }{{"sign-out", "session has ended"}, {"sign-in", "new session"}} {
+	for _, elsewhere := range []struct{ path, message string }{{"sign-out", "session has ended"}, {"sign-in", "signed in again after"}} {
 		eval[bool](c.tab, fmt.Sprintf(`window.done = !fetch("/console/%s", {method: "POST", body: new URLSearchParams(
 			{token: document.querySelector("[name=token]").value, key: %q})}).then(() => window.done = true)`, elsewhere.path, c.Key))
 		c.await(`window.done`)
@@ -265,4 +266,24 @@ func TestConsole_Dependents(t *testing.T) {
 	c.click("button[value=delete]")
 	c.await(`location.pathname === "/console/agents"`)
 	c.Want(t, 404, "GET", "/v1/agents/"+c.Agent, nil)
+}
+
+// Save can be clicked at both ends of a page that is higher than the window.
+func TestWorkbench_SaveInView(t *testing.T) {
+	c := openConsole(t)
+	c.open("agents/" + c.Agent)
+
+	for _, look := range looks {
+		c.look(look.width, 400, look.colours)
+		for _, y := range []int{0, 10_000} {
+			got := eval[string](c.tab, fmt.Sprintf(`(() => {
+				scrollTo(0, %d);
+				const box = document.querySelector("button[value=save]").getBoundingClientRect();
+				return document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2)?.textContent ?? "";
+			})()`, y))
+			if got != "Save" {
+				t.Errorf("width %d, scrolled to %d: got %q at the button's position, want Save", look.width, y, got)
+			}
+		}
+	}
 }

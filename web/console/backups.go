@@ -11,7 +11,7 @@ import (
 
 // backups are the places to which the cluster writes backups.
 var backups = &objects{
-	Title: "Backups", One: "target", Page: "backups", plural: "backup_targets", writes: "platform:admin",
+	Title: "Backups", One: "backup target", Page: "backups", plural: "backup_targets", writes: "platform:admin",
 	kind: resourcekind.Kind{
 		Noun: "backup_target", Path: "/v1/admin/backup-targets", IDField: "name",
 		ReadOnly: []string{
@@ -19,7 +19,7 @@ var backups = &objects{
 		},
 	},
 	empty:    func() any { return new(client.BackupTarget) },
-	Explains: "A target is a directory or S3 bucket to which the cluster writes scheduled backups.",
+	Explains: "A backup target is a directory or S3 bucket to which the cluster writes scheduled backups.",
 	Blank:    "{\n  \"directory\": \"/mnt/backups\",\n  \"every_seconds\": 86400,\n  \"at\": \"02:30\",\n  \"keep_last\": 30\n}",
 	line: func(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, bool) {
 		return backupLine(new(decoded[client.BackupTarget](raw))), true

@@ -104,7 +104,7 @@ func (q *request) listCalls() error {
 	for i := range calls {
 		v.Calls = append(v.Calls, q.callCard(&calls[i], ""))
 	}
-	return q.show("calls.html", "Waiting for you", v)
+	return q.show("calls.html", "Waiting calls", v)
 }
 
 // callsForPeople returns a page of approvals and one of questions, oldest first.

@@ -15,7 +15,7 @@ func TestCalls_Decided(t *testing.T) {
 	})
 	b, base := signedIn(t, api)
 	secret := token(t, b.page(base+"/calls"))
-	for back, title := range map[string]string{"/console/calls": "Waiting for you</h1>", "/console/runs/run_above": "<h1>agt_a"} {
+	for back, title := range map[string]string{"/console/calls": "Waiting calls</h1>", "/console/runs/run_above": "<h1>agt_a"} {
 		for do, want := range map[string]string{"approve": "The call of tool.pay was approved.", "deny": "The call of tool.pay was denied."} {
 			status, page := b.do("POST", base+"/runs/run_below/calls/tcall_1", url.Values{"token": {secret}, "do": {do}, "back": {back}})
 			if status != 200 || !strings.Contains(page, want) || !strings.Contains(page, `href="/console/runs/run_below"`) || !strings.Contains(page, title) || !strings.Contains(page, `data-address="`+back+`"`) {

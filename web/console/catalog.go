@@ -145,7 +145,7 @@ func (q *request) useOffer() error {
 	}
 	text := "Accepted. Runs of " + agentID + " now go to " + organization + "."
 	if used.Tool != nil {
-		text += " Your agents can call it as " + used.Tool.ID + "."
+		text += " Your agents can call this agent with the tool " + used.Tool.ID + "."
 	}
 	return q.after(done{Text: text}, address, (*request).showCatalogEntry)
 }

@@ -34,7 +34,7 @@ func hostile() *answers {
 	const terms = `"terms":{"per_run_usd":1},"announced":{"terms":{}},"journal":"EVIL"`
 	const details = `{"kind":"EVIL","name":"EVIL","description":"EVIL","input_schema":{"EVIL":"EVIL"},"output_schema":"EVIL"}`
 	const entry = `{"organization":"EVIL","agent_id":"EVIL","digest":"EVIL","state":"EVIL","route_id":"EVIL","details":` + details + `,` + terms + `}`
-	const offer = `{"offer_id":"EVIL","tenant_id":"EVIL","agent_id":"EVIL","peering_id":"EVIL","organization":"EVIL","partner_tenant_id":"EVIL",` + terms + `}`
+	const offer = `{"offer_id":"EVIL","tenant_id":"EVIL","agent_id":"EVIL","peering_id":"EVIL","organization":"EVIL","partner_tenant_id":"EVIL","granted":true,` + terms + `}`
 	const route = `{"route_id":"EVIL","redact":"EVIL","match":{"agent_id":"EVIL","labels":{"EVIL":"EVIL"}},"targets":[{"organization":"EVIL","pinned":` + details + `}]}`
 	const grants = `[{"tenant_id":"EVIL","local_tenant_id":"EVIL","scopes":["EVIL"],"agents":["EVIL"],"max_data_classification":"EVIL","quotas":{"budget":{"window":"EVIL"}}}]`
 	const peering = `{"peering_id":"EVIL","organization":"EVIL","trust_domain":"EVIL","cluster_id":"EVIL","state":"active","addresses":["EVIL"],
@@ -71,6 +71,7 @@ func hostile() *answers {
 		"GET /v1/admin/backends/EVIL":    `{"backend":{"name":"EVIL","kind":"EVIL","url":"EVIL","tenants":["EVIL"]}}`,
 		"GET /v1/memory/EVIL":            last("memories", passage),
 		"POST /v1/memory/EVIL:search":    `{"results":[` + passage + `]}`,
+		"GET /v1/peer/info":              `{"peer":{"endpoints":{"stack_a_base_url":"EVIL"}}}`,
 		"GET /v1/run-trends":             `{"trends":{"total":{"failed":1},"agents":[{"id":"EVIL"}],"buyers":[{"id":"EVIL"}]}}`,
 		"GET /v1/cluster-activity":       `{"activity":{"nodes":[{"stack_id":"EVIL"}]}}`,
 		"GET /v1/budgets":                page("budgets", `{"budget_id":"EVIL","per":"EVIL","id":"EVIL","window":"EVIL"}`),

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/resourcekind"
 	"github.com/nexixai/agentos/web/console/internal/objectform"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // agents, tools, models and policies are the kinds of objects that have pages.
@@ -28,7 +29,7 @@ var (
 		Title: "Tools", One: "tool", Page: "tools", plural: "tools", writes: "tools:write",
 		kind:     resourcekind.Of("tool"),
 		empty:    func() any { return new(client.Tool) },
-		Explains: "Agents call tools: an HTTP service, a REST API, an MCP server, a search of documents, or another agent.",
+		Explains: "A tool lets an agent call an HTTP service, a REST API, an MCP server or another agent, or search documents.",
 		Blank:    objectform.NewTool("http"), fields: objectform.Tool, putQuery: url.Values{"keep_secrets": {"true"}},
 		begin: func(q *request, _ string) string { return definition([]byte(objectform.NewTool(q.query("kind"))), nil) },
 		line:  toolLine, beside: besideTool,
@@ -36,14 +37,14 @@ var (
 	models = &objects{
 		Title: "Models", One: "model", Page: "models", plural: "models", tries: "models:invoke",
 		kind:     resourcekind.Kind{Noun: "model", Path: "/v1/models", IDField: "model_id"},
-		Explains: "These are the models that you may use. A platform administrator connects more.",
+		Explains: "These are the models that you may use. A platform administrator can connect more models.",
 		line:     modelLine, try: (*request).tryModel, Hint: "Enter a prompt",
 	}
 	policies = &objects{
-		Title: "Policies", One: "policy", Page: "policies", plural: "rulesets", writes: "tenants:admin", tries: "policy:check",
+		Title: "Rulesets", One: "ruleset", Page: "policies", plural: "rulesets", writes: "tenants:admin", tries: "policy:check",
 		kind:     resourcekind.Of("ruleset"),
 		empty:    func() any { return new(client.Ruleset) },
-		Explains: "A policy defines which data is redacted and which text is blocked. Agents select a policy with policy_id.",
+		Explains: "A ruleset defines which data is redacted and which text is blocked. You can choose a ruleset for each agent and route.",
 		Blank:    "{\n  \"redact\": [\"email\", \"card\", \"secret\"]\n}", fields: objectform.Ruleset,
 		line: policyLine, try: (*request).tryPolicy, Hint: "Enter text to check",
 	}
@@ -58,7 +59,7 @@ func agentLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, 
 		}
 	}
 	if n := len(a.ToolIDs); n > 0 {
-		l.Tags = append(l.Tags, fmt.Sprintf("tools: %d", n))
+		l.Tags = append(l.Tags, ui.Plural(n, "tool"))
 	}
 	return l, len(a.HostedBy) == 0
 }
@@ -70,7 +71,7 @@ func toolLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, b
 		l.Tags = append(l.Tags, "needs approval")
 	}
 	if n := len(t.Offers); n > 0 {
-		l.Tags = append(l.Tags, fmt.Sprintf("offers %d tools", n))
+		l.Tags = append(l.Tags, "provides "+ui.Plural(n, "tool"))
 	}
 	return l, t.Kind != "builtin" && t.Server == ""
 }
@@ -79,10 +80,10 @@ func modelLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, 
 	m := decoded[client.Model](raw)
 	l := objectLine{ID: m.ID, Tags: append(slices.Clone(m.Capabilities), m.Tiers...)}
 	if m.ContextWindowTokens > 0 {
-		l.Gist = "up to " + count(m.ContextWindowTokens) + " tokens"
+		l.Gist = "Context window: " + ui.Plural(m.ContextWindowTokens, "token")
 	}
 	if p := m.Price; p != nil {
-		l.Price = dollars(p.Input) + " in, " + dollars(p.Output) + " out per million tokens"
+		l.Price = dollars(p.Input) + " per million input tokens, " + dollars(p.Output) + " per million output tokens"
 	}
 	if m.Unpriced {
 		l.Tags = append(l.Tags, "no price known")
@@ -94,10 +95,10 @@ func policyLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine,
 	p := decoded[client.Ruleset](raw)
 	l := objectLine{ID: p.ID}
 	if len(p.Redact) > 0 {
-		l.Gist = "Replaces " + strings.Join(p.Redact, ", ") + "."
+		l.Gist = "Redacts " + strings.Join(p.Redact, ", ") + "."
 	}
 	if n := len(p.Deny); n > 0 {
-		l.Tags = append(l.Tags, fmt.Sprintf("blocks %d patterns", n))
+		l.Tags = append(l.Tags, "blocks "+ui.Plural(n, "pattern"))
 	}
 	if p.ReportOnly {
 		l.Tags = append(l.Tags, "report only")
@@ -146,7 +147,7 @@ func (q *request) tryModel(modelID, text string) (*tried, error) {
 		t.Text = a.Choices[0].Message.Content
 	}
 	if a.Usage != nil {
-		t.Notes = append(t.Notes, count(a.Usage.TotalTokens)+" tokens")
+		t.Notes = append(t.Notes, ui.Plural(a.Usage.TotalTokens, "token"))
 	}
 	t.Notes = append(t.Notes, took(time.Duration(a.LatencyMS)*time.Millisecond))
 	if a.PolicyOutcome != nil {
@@ -186,13 +187,14 @@ var issuers = &objects{
 		Noun: "issuer", Path: "/v1/admin/issuers", IDField: "issuer_id",
 		ReadOnly: []string{"created_at", "updated_at"},
 	},
-	empty:    func() any { return new(client.Issuer) },
-	Explains: "An issuer is an identity provider, such as Keycloak. People and programs use its tokens in place of API keys, and its rules say what each may do.",
+	empty: func() any { return new(client.Issuer) },
+	Explains: "An issuer is an identity provider, such as Keycloak. People and programs use its tokens in place of API keys. " +
+		"The issuer’s rules assign a tenant and roles to each token.",
 	Blank: "{\n  \"url\": \"https://keycloak.example.com/realms/work\",\n  \"audiences\": [\"agentos\"],\n  \"rules\": [\n" +
 		"    {\n      \"name\": \"staff\",\n      \"claims\": {\"/realm_access/roles\": [\"agentos-user\"]},\n      \"tenant_id\": \"tnt_mine\",\n      \"roles\": [\"tenant_member\"],\n      \"agent_ids\": [\"agt_mine\"]\n    }\n  ]\n}",
 	line: func(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, bool) {
 		i := decoded[client.Issuer](raw)
-		l := objectLine{ID: i.ID, Gist: i.URL, Tags: []string{fmt.Sprintf("rules: %d", len(i.Rules))}}
+		l := objectLine{ID: i.ID, Gist: i.URL, Tags: []string{ui.Plural(len(i.Rules), "rule")}}
 		if i.Login != nil && i.Login.ConsoleURL != "" {
 			l.Tags = append(l.Tags, "sign-in enabled")
 		}
@@ -209,15 +211,15 @@ func (q *request) tryToken(_, token string) (*tried, error) {
 	}
 	t := &tried{Status: "denied", Text: e.Reason, Notes: some(e.IssuerID)}
 	if e.Accepted && e.Auth != nil {
-		t.Status, t.Text = "ok", fmt.Sprintf("The token acts as %s in %s, with the roles %s.",
-			e.Auth.Principal.ID, e.Auth.TenantID, strings.Join(e.Auth.Roles, ", "))
+		t.Status, t.Text = "ok", fmt.Sprintf("The token acts as %s in %s, with the %s %s.",
+			e.Auth.Principal.ID, e.Auth.TenantID, ui.Noun(len(e.Auth.Roles), "role"), strings.Join(e.Auth.Roles, ", "))
 	}
 	for _, r := range e.Rules {
 		if r.Fits {
 			t.Notes = append(t.Notes, "rule "+r.Rule)
 			break
 		}
-		t.Text += "\nThe rule " + r.Rule + " doesn’t fit: " + r.Reason
+		t.Text += "\nThe rule " + r.Rule + " doesn’t match: " + r.Reason
 	}
 	return t, nil
 }

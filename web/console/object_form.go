@@ -95,7 +95,8 @@ func (q *request) editQuotas() error {
 	t.Quotas.Models.TokenBudget = cmp.Or(t.Quotas.Models.TokenBudget, &client.TokenBudget{Window: "month"})
 	p := &ui.FormPage{
 		Title: "Budget and quotas", Button: "Save", Parent: ui.Named(t.Name, t.ID), ParentPath: ui.Path("tenants", t.ID),
-		Intro: "An empty field means no limit, and 0 allows nothing.", Fields: objectform.Quotas(), Edits: true,
+		Intro:  "Leave a field empty for no limit. A limit of 0 blocks all use of the resource.",
+		Fields: objectform.Quotas(), Edits: true,
 	}
 	return ui.Form(u, p, t.Quotas, func(quotas client.Quotas) error {
 		if b := quotas.Models.TokenBudget; b != nil && b.MaxCostUSD == nil && b.MaxTokens == nil {

@@ -235,7 +235,7 @@ func (o *objects) put(q *request) error {
 		return o.correct(q, &objectView{objectLine: objectLine{ID: objectID}, New: made, Text: text, Overlap: overlap, Wrong: wrong})
 	}
 	if made && !id.Valid(objectID) {
-		wrongID = fmt.Sprintf("The id must be 1 to %d letters, digits, '.', '_' or '-'.", id.MaxLen)
+		wrongID = fmt.Sprintf("The ID must be 1 to %d letters, digits, '.', '_' or '-'.", id.MaxLen)
 	}
 	if wrong == nil && wrongID == "" {
 		var a *client.Answer
@@ -338,7 +338,7 @@ func (o *objects) taken(objectID string) error {
 	if o.One == "agent" {
 		article = "an"
 	}
-	return fault.New(fault.Conflict, "There is already %s %s with the id %s.",
+	return fault.New(fault.Conflict, "There is already %s %s with the ID %s.",
 		article, o.One, objectID).With("field", o.kind.IDField)
 }
 

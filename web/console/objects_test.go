@@ -21,8 +21,8 @@ func TestObjects_List(t *testing.T) {
 	b, base := signedIn(t, api)
 	for path, want := range map[string][]string{
 		"/agents": {"/console/agents/agt_a", "tier:fast", "at globex", "cursor=c2", "New agent"}, "/tools": {"needs approval"},
-		"/models":   {"/console/models/openai%2Fgpt", "128,000 tokens", "$0.40 in, $1.60 out", "Manage your keys"},
-		"/policies": {"Nothing has been created yet"},
+		"/models":   {"/console/models/openai%2Fgpt", "128,000 tokens", "$0.40 per million input tokens, $1.60 per million output", "Manage your keys"},
+		"/policies": {"There are no "},
 	} {
 		page := b.page(base + path)
 		for _, w := range want {
@@ -40,7 +40,7 @@ func TestObjects_List(t *testing.T) {
 func TestObjects_Managed(t *testing.T) {
 	b, base := signedIn(t, of(map[string]string{"GET /v1/agents/agt_a": `{"agent":{"agent_id":"agt_a","managed_by":"desk"}}`}))
 	page := b.page(base + "/agents/agt_a")
-	if !strings.Contains(page, "Managed by the set <code>desk</code>") || strings.Contains(page, "&#34;managed_by") {
+	if !strings.Contains(page, "configuration files named <code>desk</code>") || strings.Contains(page, "&#34;managed_by") {
 		t.Errorf("the set is missing, or is part of the definition:\n%s", page)
 	}
 }
@@ -91,7 +91,7 @@ func TestObjects_Edit(t *testing.T) {
 		t.Errorf("what isn't the tenant's: %d, want 404", status)
 	}
 	form.Set("do", "delete")
-	if status, page := b.do("POST", base+"/agents/agt_a", form); status != 200 || !strings.Contains(page, "Nothing has been created yet") {
+	if status, page := b.do("POST", base+"/agents/agt_a", form); status != 200 || !strings.Contains(page, "There are no agents yet.") {
 		t.Errorf("deleted: %d\n%s", status, page)
 	}
 	for _, path := range []string{"/agents/agt_blue", "/tools/x", "/models/a%2Fb", "/policies/x"} {
@@ -108,7 +108,7 @@ func TestObjects_Taken(t *testing.T) {
 	b, base := signedIn(t, api)
 	form := url.Values{"token": {token(t, b.page(base+"/policies/new"))}, "do": {"save"}, "id": {"pol_a"}, "text": {`{"redact":["typed"]}`}}
 	status, page := b.do("POST", base+"/policies/new", form)
-	if status != 409 || len(api.asked) != 0 || !strings.Contains(page, "There is already a policy with the id pol_a.") || !strings.Contains(page, "typed") || !strings.Contains(page, `value="pol_a"`) {
+	if status != 409 || len(api.asked) != 0 || !strings.Contains(page, "There is already a ruleset with the ID pol_a.") || !strings.Contains(page, "typed") || !strings.Contains(page, `value="pol_a"`) {
 		t.Errorf("an id that is taken: %d, asked %v\n%s", status, api.asked, page)
 	}
 	form.Set("id", "pol_b")

@@ -246,7 +246,7 @@ func TestConsole_Checks(t *testing.T) {
 	s := serve(t, api, "k")
 	b := newBrowser(t)
 	b.signIn(s.URL, "aos_ann")
-	if page := b.page(s.URL + "/console/runs"); strings.Contains(page, "run_probe") || !strings.Contains(page, "Hidden:") {
+	if page := b.page(s.URL + "/console/runs"); strings.Contains(page, "run_probe") || !strings.Contains(page, "This list hides") {
 		t.Errorf("the list is\n%s", page)
 	}
 	if page := b.page(s.URL + "/console/runs?checks=shown"); !strings.Contains(page, "run_probe") {
@@ -288,10 +288,10 @@ func TestConsole_RunFacts(t *testing.T) {
 	s := serve(t, api, "k")
 	b := newBrowser(t)
 	b.signIn(s.URL, "aos_ann")
-	if page := b.page(s.URL + "/console/runs/run_above"); !strings.Contains(page, `<a href="/console/runs?user=ann">ann</a>`) || !strings.Contains(page, `$0.75 <span class="quiet">with child runs</span>`) {
+	if page := b.page(s.URL + "/console/runs/run_above"); !strings.Contains(page, `<a href="/console/runs?user=ann">ann</a>`) || !strings.Contains(page, `$0.75 <span class="quiet">including child runs</span>`) {
 		t.Errorf("the page is\n%s", page)
 	}
-	if page := b.page(s.URL + "/console/runs/run_alone"); strings.Contains(page, "<dt>User") || strings.Contains(page, "with child runs") {
+	if page := b.page(s.URL + "/console/runs/run_alone"); strings.Contains(page, "<dt>User") || strings.Contains(page, "including child runs") {
 		t.Errorf("without a user and runs below, the page is\n%s", page)
 	}
 }

@@ -137,7 +137,7 @@ func TestPartners_Empty(t *testing.T) {
 	for path, c := range map[string]struct{ plural, want string }{
 		"catalog":  {"entries", "<code>tnt_red</code>"},
 		"offers":   {"offers", "Nothing is offered yet."},
-		"routes":   {"routes", "Nothing has been created yet."},
+		"routes":   {"routes", "There are no routes yet."},
 		"peerings": {"peerings", "/console/pair/invite"},
 	} {
 		b, base := signedIn(t, of(map[string]string{"GET /v1/federation/" + path: `{"` + c.plural + `":[],"next_cursor":null}`}))

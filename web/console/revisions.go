@@ -85,7 +85,7 @@ func (q *request) revertAgent() error {
 	if err != nil {
 		return q.again(err, here, (*request).listRevisions)
 	}
-	text := fmt.Sprintf("Reverted to revision %d, which is now revision %d.", to, a.Revision)
+	text := fmt.Sprintf("Reverted to revision %d. The restored definition was saved as revision %d.", to, a.Revision)
 	for _, warning := range answer.Warnings() {
 		text += " " + warning
 	}

@@ -44,7 +44,7 @@ func TestRights(t *testing.T) {
 		"/calls":        {"calls:approve": "Approve"},
 		"/runs/run_a":   {"runs:cancel": "Cancel run"},
 		"/agents":       {"agents:write": "New agent"},
-		"/agents/agt_a": {"agents:write": "Save", "runs:create": "Try it"},
+		"/agents/agt_a": {"agents:write": "Save", "runs:create": "Try this"},
 	}
 	if page := b.page(base + "/runs"); !strings.Contains(page, `title="usr_ann">Ann &lt;i&gt;</strong>`) || !strings.Contains(page, "tenant_user") {
 		t.Errorf("nothing says who is signed in:\n%s", page)

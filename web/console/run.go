@@ -79,12 +79,12 @@ func (h runHead) Limits() string {
 		limits = append(limits, dollars(*usd))
 	}
 	if tokens := h.Options.MaxTokens; tokens != nil {
-		limits = append(limits, count(*tokens)+" tokens")
+		limits = append(limits, ui.Plural(*tokens, "token"))
 	}
 	if hops := h.Options.MaxHops; hops != nil && *hops == 1 {
 		limits = append(limits, "1 hop")
 	} else if hops != nil {
-		limits = append(limits, count(*hops)+" hops")
+		limits = append(limits, ui.Plural(*hops, "hop"))
 	}
 	return strings.Join(limits, ", ")
 }
@@ -163,7 +163,7 @@ func waitsAtPeers(runs []client.ChildRun) (waits []string) {
 		if r.Waiting != nil {
 			for _, c := range r.Waiting.Calls {
 				if c.Peer != "" {
-					waits = append(waits, fmt.Sprintf("%s of %s %s at %s.", c.ToolID, r.AgentID, need(c.Needs), c.Peer))
+					waits = append(waits, fmt.Sprintf("%s of %s %s at %s.", toolName(c.ToolID), r.AgentID, need(c.Needs), c.Peer))
 				}
 			}
 		}

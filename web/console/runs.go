@@ -272,17 +272,17 @@ func waitsFor(w *client.Waiting) string {
 		return "Waiting for a slot: the quota " + w.Limit + " has been reached."
 	case "model":
 		if w.Limit != "" {
-			return "Waiting for its turn at a rate-limited model."
+			return "Waiting because the model’s rate limit has been reached."
 		}
 		return "Waiting for the model, which is not responding."
 	case "peer":
 		return "Waiting for the organisation " + w.Peer + "."
 	case "conversation":
-		return "Waiting for its turn in the conversation."
+		return "Waiting for an earlier run in the conversation to finish."
 	case "call":
 		needs := make([]string, 0, len(w.Calls))
 		for _, c := range w.Calls {
-			needs = append(needs, c.ToolID+" "+need(c.Needs))
+			needs = append(needs, toolName(c.ToolID)+" "+need(c.Needs))
 		}
 		return strings.Join(needs, ", ")
 	}

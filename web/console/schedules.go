@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -81,7 +80,7 @@ func scheduleLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLin
 	case s.PausedBecause != "":
 		l.Gist = "Paused: " + s.PausedBecause
 	case n > 0:
-		l.Tags = append(l.Tags, fmt.Sprintf("skipped: %d", n))
+		l.Tags = append(l.Tags, ui.Plural(n, "skipped run"))
 	}
 	if s.Status != "paused" && len(s.NextAt) > 0 {
 		l.Next = &s.NextAt[0]

@@ -23,14 +23,15 @@ type tenantPart struct {
 
 var tenantParts = []*tenantPart{
 	{
-		Name: "quotas", Title: "Quotas", Hint: "null means no limit", noun: "quota_config",
+		Name: "quotas", Title: "Quotas", Hint: "Set a quota to null for no limit.", noun: "quota_config",
 		empty: func() any { return new(client.Quotas) }, of: func(t *client.Tenant) any { return t.Quotas },
 		save: func(text json.RawMessage) client.Request {
 			return client.Request{Method: http.MethodPut, Path: "/quotas", Body: map[string]json.RawMessage{"quota_config": text}}
 		},
 	},
 	{
-		Name: "entitlements", Title: "Entitlements", Hint: "what the tenant may use; null means everything", noun: "tenant_update.entitlements",
+		Name: "entitlements", Title: "Entitlements", Hint: "These lists say what the tenant may use. Set a list to null to allow everything.",
+		noun:  "tenant_update.entitlements",
 		empty: func() any { return new(client.Entitlements) }, of: func(t *client.Tenant) any { return t.Entitlements },
 		save: func(text json.RawMessage) client.Request {
 			// An update leaves alone what isn't in it, and whoever has removed a line means no limit.

@@ -55,17 +55,17 @@ func (t tenantLine) Days() string {
 func (t tenantLine) Limits() string {
 	var all []string
 	if n := t.Quotas.Runs.MaxConcurrentRuns; n != nil {
-		all = append(all, count(*n)+" concurrent runs")
+		all = append(all, ui.Plural(*n, "concurrent run"))
 	}
 	if b := t.Quotas.Models.TokenBudget; b != nil {
 		if b.MaxTokens != nil {
-			all = append(all, count(*b.MaxTokens)+" tokens a "+b.Window)
+			all = append(all, ui.Plural(*b.MaxTokens, "token")+" per "+b.Window)
 		}
 		if b.MaxCostUSD != nil {
-			all = append(all, roundedDollars(*b.MaxCostUSD)+" a "+b.Window)
+			all = append(all, roundedDollars(*b.MaxCostUSD)+" per "+b.Window)
 		}
 	}
-	return cmp.Or(strings.Join(all, " · "), "no limit on runs, tokens and cost")
+	return cmp.Or(strings.Join(all, " · "), "no limit on runs, tokens or cost")
 }
 
 // runStorage returns how much disk runs take on this node, and those of each tenant as far as it is known.

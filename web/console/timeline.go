@@ -57,9 +57,6 @@ type item struct {
 	due  bool   // it has to be sent to the page
 }
 
-// withheldTool is the id that a partner reports for a tool whose name it withholds.
-const withheldTool = "tool.withheld"
-
 // ID returns the item's id in the page.
 func (i *item) ID() string { return fmt.Sprintf("%sevent-%d", i.chat, i.First) }
 
@@ -194,7 +191,7 @@ func (t *timeline) model(e *client.Event, p *journalPayload) []*item {
 	}
 	if e.Type == "agentos.model.requested" {
 		if p.Purpose == "summary" {
-			i.Notes = append(i.Notes, "summarises what no longer fits the context")
+			i.Notes = append(i.Notes, "summarises earlier messages that no longer fit the context window")
 		}
 		return []*item{i}
 	}
@@ -204,16 +201,16 @@ func (t *timeline) model(e *client.Event, p *journalPayload) []*item {
 		i.State = "retry"
 		i.Notes = append(i.Notes, "retry in "+took(time.Duration(*p.RetryInMS)*time.Millisecond))
 	}
-	if r := p.Route; r != nil && r.Backend != "" {
+	if r := p.Route; r != nil && r.Backend != "" && !p.Withheld {
 		if name := r.Backend + "/" + r.Model; name != p.ModelRef {
 			i.Notes = append(i.Notes, "answered by "+name)
 		}
 	}
 	if p.Policy != nil && p.Policy.Decision != "" && p.Policy.Decision != "allowed" {
-		i.Notes = append(i.Notes, "policy: "+p.Policy.Decision)
+		i.Notes = append(i.Notes, "ruleset decision: "+p.Policy.Decision)
 	}
 	if p.Policy != nil && slices.Contains(p.Policy.Reasons, "tool_call_redacted") {
-		i.Notes = append(i.Notes, "a tool call contains a redaction mark instead of a value")
+		i.Notes = append(i.Notes, "a tool call contains a redaction placeholder instead of the original value")
 	}
 	var answer struct {
 		Message struct {
@@ -248,7 +245,7 @@ func (t *timeline) tool(e *client.Event, p *journalPayload) []*item {
 	switch e.Type {
 	case "agentos.tool.call.decided":
 		i.State = map[string]string{"approve": "approved", "deny": "denied"}[p.Decision]
-		note := i.State + " by " + p.By
+		note := i.State + " by " + t.actor(p.By)
 		if len(p.Input) > 0 {
 			note += " with an edited input"
 		}
@@ -265,7 +262,7 @@ func (t *timeline) tool(e *client.Event, p *journalPayload) []*item {
 			i.Output = clip(pretty(p.Output))
 		}
 		if p.By != "" && p.By != i.Child {
-			i.Notes = append(i.Notes, "outcome given by "+p.By)
+			i.Notes = append(i.Notes, "result provided by "+t.actor(p.By))
 		}
 	}
 	return []*item{i}
@@ -295,21 +292,27 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 	case "run created":
 		i.Title = "Created"
 	case "run started":
-		i.Title = "Started at " + p.StackID
+		i.Title = "Started on " + p.StackID
 		if p.Attempt > 1 {
-			i.Title = "Resumed at " + p.StackID
+			i.Title = "Resumed on " + p.StackID
 		}
 		if p.Terms != nil {
 			i.Notes = append(i.Notes, price(*p.Terms))
 		}
 		if p.HistoryDropped > 0 {
-			i.Notes = append(i.Notes, fmt.Sprintf("the model doesn’t see the %d oldest runs of the conversation", p.HistoryDropped))
+			i.Notes = append(i.Notes, "the model’s context omits "+ui.Plural(p.HistoryDropped, "run")+" from the start of the conversation")
 		}
 		for _, o := range p.ToolsOmitted {
-			i.Notes = append(i.Notes, "without "+o.ToolID+": "+strings.ReplaceAll(o.Reason, "_", " "))
+			i.Notes = append(i.Notes, o.ToolID+" is unavailable: "+strings.ReplaceAll(o.Reason, "_", " "))
 		}
 	case "run forwarded":
-		i.Kind, i.Title = "hop", "Forwarded to "+p.Organization
+		i.Kind = "hop"
+		if p.Organization == withheldName {
+			i.Title = "Forwarded to an undisclosed organisation"
+			break
+		}
+
+		i.Title = "Forwarded to " + p.Organization
 		i.Notes = append(i.Notes, p.StackID)
 		if p.RouteID != "" {
 			i.Notes = append(i.Notes, "by the route "+p.RouteID)
@@ -320,14 +323,14 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 		t.at = p.Organization
 	case "run cancel_requested":
 		i.Title = "Cancel requested"
-		i.Notes = append(i.Notes, "by "+p.By)
+		i.Notes = append(i.Notes, "by "+t.actor(p.By))
 	case "run completed", "run failed", "run canceled":
 		i.Kind, i.State, i.Title, i.At = "end", p.Status, "Ended", ""
 		if t.at != "" {
 			i.Title = "Finished; result received from " + t.at
 		}
 		if p.By != "" {
-			i.Notes = append(i.Notes, "by "+p.By)
+			i.Notes = append(i.Notes, "by "+t.actor(p.By))
 		}
 	}
 	return i

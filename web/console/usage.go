@@ -167,7 +167,7 @@ func (v *usageView) add(u *client.Usage, rows []usageRow, from time.Time, days i
 	topTokens := tokens.limit(float64(mostTokens), perDay.tokens, count(int64(perDay.tokens)))
 	topCost := cost.limit(mostCost, perDay.cost, roundedDollars(perDay.cost))
 	for i, day := range v.Days {
-		tokens.add(i, float64(day.Tokens), topTokens, day.Name+": "+count(day.Tokens)+" tokens")
+		tokens.add(i, float64(day.Tokens), topTokens, day.Name+": "+ui.Plural(day.Tokens, "token"))
 		cost.add(i, day.Cost, topCost, day.Name+": "+roundedDollars(day.Cost))
 	}
 	for _, c := range []*chart{&cost, &tokens} {
@@ -215,7 +215,7 @@ func (q *request) usageByOrganization(p period) (usageGroup, error) {
 	if err != nil {
 		return usageGroup{}, err
 	}
-	const own = "Our runs, here"
+	const own = "Our runs, executed on this cluster"
 	var rows []usageRow
 	for _, r := range u.Rows {
 		row := usageRow{Name: own, Requests: r.Requests, Tokens: r.TotalTokens, Cost: r.CostUSD}
@@ -223,7 +223,7 @@ func (q *request) usageByOrganization(p period) (usageGroup, error) {
 		case caller != q.c.o.Organization && executor != q.c.o.Organization:
 			row.Name = "Runs of " + caller + ", bought from " + executor
 		case caller != q.c.o.Organization:
-			row.Name = "Runs of " + caller + ", here"
+			row.Name = "Runs of " + caller + ", executed on this cluster"
 		case executor != q.c.o.Organization:
 			row.Name = "Our runs, bought from " + executor
 		}

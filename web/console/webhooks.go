@@ -18,7 +18,7 @@ var webhooks = &objects{
 	Title: "Webhooks", One: "webhook", Page: "webhooks", plural: "webhooks", writes: "tenants:admin",
 	kind:     resourcekind.Of("webhook"),
 	empty:    func() any { return new(client.Webhook) },
-	Explains: "A webhook is notified when a run finishes or waits for a person.",
+	Explains: "A webhook sends an HTTP request to your URL when a run finishes, or when a run waits for an approval or an answer.",
 	Blank:    "{\n  \"url\": \"\",\n  \"events\": [\"agentos.run.completed\", \"agentos.run.failed\", \"agentos.run.canceled\", \"agentos.run.waiting\"],\n  \"agent_ids\": null,\n  \"labels\": {}\n}",
 	line: func(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, bool) {
 		w := decoded[client.Webhook](raw)

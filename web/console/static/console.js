@@ -211,7 +211,7 @@
         problem = "Your session has ended. Sign in again in another tab, then try once more here.";
       } else if (token && token !== body.get("token") && principal(page) === principal(document)) {
         for (const e of document.querySelectorAll("[name=token]")) e.value = token;
-        problem = "This page now belongs to your new session. Try once more.";
+        problem = "Nothing was submitted, because you signed in again after opening this page. Try once more.";
       } else if (!use(page, answer)) {
         problem = page.querySelector("[data-refusal]")?.textContent ?? `The node answered with status ${answer.status}.`;
       }
@@ -315,6 +315,9 @@
     status.textContent = copied ? "Copied" : "Press Ctrl+C or ⌘C";
     setTimeout(() => status.replaceChildren(), 2500);
   });
+
+  // A browser can't point at an invalid field in a collapsed section.
+  document.addEventListener("invalid", e => e.target.closest("details")?.setAttribute("open", ""), true);
 
   document.addEventListener("keydown", e => {
     if (e.key !== "Enter" || e.shiftKey || e.isComposing || !e.target.dataset?.enter) return;

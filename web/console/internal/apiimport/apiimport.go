@@ -109,25 +109,27 @@ func choose(q *ui.Request, p *ui.FormPage, doc *openapi.Document) error {
 // addFields only mentions the file's server, because a file must not decide where credentials are sent.
 func addFields(p *ui.FormPage, server string, operations []form.Option) {
 	if server != "" {
-		server = fmt.Sprintf("The file names %.200s", server)
+		server = fmt.Sprintf("The OpenAPI file suggests this URL: %.200s", server)
 	}
 	p.Button, p.Fields = "Import", append(p.Fields, form.Fields{
-		{Name: "tool_id", Label: "Id", Placeholder: "tool.shop", Required: true},
+		{Name: "tool_id", Label: "Tool ID", Placeholder: "tool.shop", Required: true},
 		{Name: "url", Label: "Base URL", Placeholder: "https://", Hint: server, Required: true},
 		objectform.Headers("headers"),
 		{
-			Name: "operations", Label: "Operations", Kind: form.Checks, Options: operations, Required: true,
-			Hint: "Choose up to 128.",
+			Name: "operations", Label: "Operations to import", Kind: form.Checks, Options: operations, Required: true,
+			Hint: "Choose up to 128 operations.",
 		},
-		{Name: "no_approval", Label: "Operations that change something need no approval", Kind: form.Flag},
+		{Name: "no_approval", Label: "Allow operations that change data to run without human approval", Kind: form.Flag},
 		objectform.UncheckedBody("unchecked_body"),
 		{
 			Name: "omit", Label: "Parameters to omit", Kind: form.Words, Advanced: true,
-			Hint: "Such as a token that the headers already carry. Warnings call this --omit.",
+			Hint: "These parameters are removed from every operation, for example a token that a header already supplies. " +
+				"Separate the names with commas. Import warnings refer to this setting as --omit.",
 		},
 		{
-			Name: "header_arguments", Label: "Headers that the model may set", Kind: form.Words, Advanced: true,
-			Hint: "Such as If-Match. Warnings call this --header-argument.",
+			Name: "header_arguments", Label: "Request headers that the model may set", Kind: form.Words, Advanced: true,
+			Hint: "Enter header names such as If-Match, separated by commas. " +
+				"Import warnings refer to this setting as --header-argument.",
 		},
 		objectform.ResponseHeaders("response_headers"),
 	}...)
@@ -136,10 +138,10 @@ func addFields(p *ui.FormPage, server string, operations []form.Option) {
 func save(q *ui.Request, doc *openapi.Document, s settings) error {
 	toolID := "tool." + strings.TrimPrefix(s.ToolID, "tool.")
 	if !id.ValidTool(toolID) {
-		return fault.Invalid("tool_id", "The id must have only letters, digits, '.', '_' and '-'.")
+		return fault.Invalid("tool_id", "The ID must have only letters, digits, '.', '_' and '-'.")
 	}
 	if _, err := q.API.GetTool(q.Context(), toolID); err == nil {
-		return fault.New(fault.Conflict, "The id must be new; %s already exists.", toolID).With("field", "tool_id")
+		return fault.New(fault.Conflict, "The ID must be new; %s already exists.", toolID).With("field", "tool_id")
 	}
 
 	options := openapi.Options{
@@ -162,9 +164,9 @@ func save(q *ui.Request, doc *openapi.Document, s settings) error {
 	if result == nil {
 		return fault.Invalid("operations", "The import failed: %v.", err)
 	}
-	notes := []string{fmt.Sprintf("Operations imported: %d.", len(result.Config.Operations))}
+	notes := []string{"Imported " + ui.Plural(len(result.Config.Operations), "operation") + "."}
 	for _, left := range result.LeftOut {
-		notes = append(notes, left.Name+" is left out: "+left.Reason+".")
+		notes = append(notes, left.Name+" was not imported: "+left.Reason+".")
 	}
 	if len(result.Config.Operations) == 0 {
 		return fault.Invalid("operations", "%s", strings.Join(notes, " "))

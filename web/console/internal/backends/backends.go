@@ -75,35 +75,36 @@ func page(title, button string, tenants []client.Tenant, stored *client.Connecte
 	}
 	key := form.Field{
 		Name: "backend.key", Label: "API key", Kind: form.Secret,
-		Hint: "It is stored encrypted, and never shown again.",
+		Hint: "The key is stored encrypted, and is never shown again.",
 	}
 	if stored != nil && stored.Key != "none" {
-		key.Placeholder = "stored; leave empty to keep"
+		key.Placeholder = "leave empty to keep the stored key"
 	}
 
-	emptyURL := "the provider’s usual one"
+	emptyURL := "default: the provider’s standard URL"
 	if stored != nil {
 		emptyURL = ""
 	}
 
 	return &ui.FormPage{
 		Title: title, Button: button, Parent: "Model backends", ParentPath: listPath, Edits: stored != nil,
-		Intro: "The node asks the server for its models, and stores nothing if that fails.",
+		Intro: "The node tests the connection by requesting the provider’s list of models. If the test fails, nothing is saved.",
 		Fields: form.Fields{
 			{Name: "backend.kind", Label: "Provider", Kind: form.Select, Options: form.Options(backend.Kinds()...), Half: true},
-			{Name: "name", Label: "Name", Placeholder: "the provider’s", ReadOnly: stored != nil, Half: true},
+			{Name: "name", Label: "Backend name", Placeholder: "default: the provider’s name", ReadOnly: stored != nil, Half: true},
 			key,
 			{
 				Name: "backend.url", Label: "Base URL",
-				Placeholder: emptyURL, Hint: "That of your own server usually ends in /v1.",
+				Placeholder: emptyURL, Hint: "For a self-hosted server, the URL usually ends in /v1.",
 			},
-			{Name: "tenants", Label: "For the tenants", Kind: form.Checks, Options: options, Required: stored == nil},
-			{Name: "exclusive", Label: "No other tenant may use it", Kind: form.Flag},
-			{Name: "backend.region", Label: "The provider’s region", Advanced: true},
+			{Name: "tenants", Label: "Tenants that use this backend", Kind: form.Checks, Options: options, Required: stored == nil},
+			{Name: "exclusive", Label: "Allow only the selected tenants to use this backend", Kind: form.Flag},
+			{Name: "backend.region", Label: "Provider region", Hint: "Set a region only if the provider has regions.", Advanced: true},
 			{
 				Name: "backend.model_settings", Label: "Model settings", Kind: form.JSON, Advanced: true,
 				Placeholder: `{"MODEL": {"extra_body": {"service_tier": "flex"}}}`,
-				Hint:        "Limits by model, and in extra_body the provider’s own request fields. They are stored unencrypted.",
+				Hint: "A JSON object with an entry for each model. An entry sets the model’s limits, and its extra_body adds " +
+					"provider-specific fields to each request. These settings are stored unencrypted.",
 			},
 		},
 	}
@@ -147,7 +148,7 @@ func edit(q *ui.Request) error {
 	}}
 	return ui.Form(q, page(b.Name, "Save", tenants, b), stored, func(s settings) error {
 		if s.Backend.URL != b.URL && s.Backend.Key == nil && b.Key != "none" {
-			return fault.Invalid("backend.key", "The API key must be entered again for another URL.")
+			return fault.Invalid("backend.key", "The API key must be entered again when you change the URL.")
 		}
 		if s.Backend.URL != b.URL && (len(b.HeaderNames) > 0 || b.CAPEM != "") { // the node would drop them
 			return fault.Invalid("backend.url",
@@ -172,9 +173,10 @@ func put(q *ui.Request, s settings, call client.Call) error {
 	if err != nil {
 		return err
 	}
-	notes := append([]string{fmt.Sprintf("%s is connected. Models: %d.", b.Name, len(b.Models))}, call.Answer.Warnings()...)
+	connected := fmt.Sprintf("%s is connected, and provides %s.", b.Name, ui.Plural(len(b.Models), "model"))
+	notes := append([]string{connected}, call.Answer.Warnings()...)
 	if slices.ContainsFunc(b.OtherTenants, func(other string) bool { return other != ui.PlatformTenant }) {
-		notes = append(notes, "Other tenants can also use it: "+fault.Enumerate(b.OtherTenants)+".")
+		notes = append(notes, "Other tenants can also use this backend: "+fault.Enumerate(b.OtherTenants)+".")
 	}
 	return q.Open(listPath, notes...)
 }

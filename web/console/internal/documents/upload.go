@@ -26,11 +26,11 @@ import (
 const maxPassages = 10_000
 
 // withoutPDF is for somebody who may be unable to install anything on the node.
-const withoutPDF = "This node can’t read PDF files because it lacks pdftotext, as the container image does. " +
+const withoutPDF = "This node can’t read PDF files because pdftotext isn’t installed. The container image doesn’t include it. " +
 	"Run “agentos memory load” on a computer that has pdftotext (from poppler-utils), or upload the document as DOCX or text."
 
 func filesHint() string {
-	const formats = "DOCX, XLSX, PPTX, mail, HTML, CSV, Markdown or text; up to 16 MiB together."
+	const formats = "DOCX, XLSX, PPTX, e-mail, HTML, CSV, Markdown or text files, up to 16 MiB in total."
 	if _, err := exec.LookPath("pdftotext"); err != nil {
 		return formats + " " + withoutPDF
 	}
@@ -50,7 +50,8 @@ func upload(q *ui.Request, converters *ui.Converters) error {
 	blank := settings{Namespace: cmp.Or(q.Query("namespace"), defaultNamespace)}
 	p := &ui.FormPage{
 		Title: "Upload documents", Button: "Upload", Parent: "Documents", ParentPath: pathOf(blank.Namespace),
-		Intro: "A file replaces the document of the same name. A new namespace gets a search tool for your agents.",
+		Intro: "An uploaded file replaces any document with the same name. " +
+			"If the namespace has no search tool yet, a search tool is created, which you can add to your agents.",
 		Fields: form.Fields{
 			{
 				Name: "file", Label: "Files", Kind: form.Files, Required: true,
@@ -58,17 +59,17 @@ func upload(q *ui.Request, converters *ui.Converters) error {
 			},
 			{
 				Name: "namespace", Label: "Namespace", Required: true,
-				Hint: "The documents of a namespace are searched together.",
+				Hint: "A namespace is a named collection of documents that are searched together.",
 			},
 			{
-				Name: "charset", Label: "Encoding of text that isn’t Unicode",
-				Placeholder: "such as windows-1251", Advanced: true,
+				Name: "charset", Label: "Character encoding of non-Unicode text files",
+				Placeholder: "for example, windows-1251", Advanced: true,
 			},
 		},
 	}
 	return ui.Form(q, p, blank, func(s settings) error {
 		if s.Charset != "" && file.TextType("", s.Charset) == "" {
-			return fault.Invalid("charset", "The encoding must be one such as windows-1251 or shift_jis.")
+			return fault.Invalid("charset", "The encoding must be a known character encoding, such as windows-1251 or shift_jis.")
 		}
 		_, err := q.API.Memories(s.Namespace).Page(q.Context(), "", 1)
 		var files []docload.File
@@ -124,7 +125,8 @@ func store(q *ui.Request, namespace string, files []docload.File) error {
 		notes = append(notes, w.Source+": "+w.Message+".")
 	}
 	for _, source := range slices.Sorted(maps.Keys(l.Namesakes)) {
-		notes = append(notes, "Another "+source+" was loaded with metadata. It stays, and filtered searches find only that one.")
+		notes = append(notes, "An earlier document named "+source+" has metadata, so it was not replaced. "+
+			"Searches that filter by metadata find only the earlier document.")
 	}
 	if tools, _ := searchTools(q); tools[namespace] == "" {
 		var answer client.Answer

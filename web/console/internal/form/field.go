@@ -50,6 +50,15 @@ type Field struct {
 	Null, Anchor bool
 	// Half fields share a row, and Advanced ones are folded away.
 	Half, Advanced bool
+	// Default is the preselected value of an advanced field. Any other value unfolds the advanced fields.
+	Default string
+}
+
+// Folded returns the field as an advanced field with the given Default.
+func (f Field) Folded(preselected string) Field {
+	f.Advanced = true
+	f.Default = preselected
+	return f
 }
 
 // Option is a choice. Without a label, its value is shown.
@@ -65,14 +74,18 @@ func Options(values ...string) (all []Option) {
 
 // Window returns the field for the period of a budget.
 func Window(name string) Field {
-	return Field{Name: name, Label: "Per", Kind: Select, Options: Options("month", "day", "hour", "minute"), Half: true}
+	return Field{
+		Name: name, Label: "Budget period", Kind: Select, Options: Options("month", "day", "hour", "minute"), Half: true,
+		Hint: "The budget resets at the start of each period, in UTC.",
+	}
 }
 
 // LowerCap returns the field for a budget's lower_cap.
 func LowerCap(name string) Field {
 	return Field{
-		Name: name, Label: "Lower a priced run’s cap to the rest of the budget", Kind: Flag,
-		Hint: "The last answer may be truncated. Otherwise a run is refused unless its whole cap is left.",
+		Name: name, Label: "Lower a run’s maximum charge to fit the remaining budget", Kind: Flag,
+		Hint: "A purchased run can then start when little budget remains, but its answer may be cut short. " +
+			"Without this option, the run is refused unless the remaining budget covers its maximum charge.",
 	}
 }
 

@@ -35,7 +35,7 @@ func (fields Fields) Apply(shown, target json.RawMessage, form url.Values) (_ js
 			sent[i] = f.normalize(sent[i])
 		}
 		if f.Kind == Checks && f.Required && sent == nil && err == nil { // browsers can't check that
-			err = fault.Invalid(f.Name, "You must choose at least one.")
+			err = fault.Invalid(f.Name, "You must choose at least one option.")
 		}
 		absent := sent == nil && f.Kind != Checks && f.Kind != Flag // browsers omit unchecked boxes
 		if absent || f.ReadOnly || slices.Equal(f.decode(Get(shown, f.Name)), sent) {
@@ -135,8 +135,9 @@ type View struct {
 	// Definition is what the form began with, and sends back as "text".
 	Definition     string
 	Main, Advanced []Input
-	// Problem is an error that belongs to no field. Unfolded says that it may be about an advanced one.
-	Problem  string
+	// Problem is an error that belongs to no field.
+	Problem string
+	// Unfolded says that an advanced field has a value or an error, or that Problem may be about it.
 	Unfolded bool
 }
 
@@ -168,7 +169,7 @@ func (fields Fields) View(definition json.RawMessage, sent url.Values, wrong, pr
 			in.addOptions()
 		}
 		if f.secret() && stored != nil {
-			in.Placeholder = "stored; leave empty to keep"
+			in.Placeholder = "leave empty to keep the stored value"
 		} else if sent != nil && !f.secret() && !f.ReadOnly {
 			in.Values = sent[f.Name]
 		}
@@ -179,7 +180,10 @@ func (fields Fields) View(definition json.RawMessage, sent url.Values, wrong, pr
 			}
 		}
 		if f.Advanced {
-			v.Advanced, v.Unfolded = append(v.Advanced, in), v.Unfolded || in.Problem != ""
+			hasValue := in.Value() != "" && in.Value() != f.Default
+			hasSecret := f.secret() && stored != nil
+			v.Unfolded = v.Unfolded || hasValue || hasSecret || in.Problem != ""
+			v.Advanced = append(v.Advanced, in)
 		} else {
 			v.Main = append(v.Main, in)
 		}

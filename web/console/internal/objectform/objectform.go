@@ -27,31 +27,32 @@ func RunLimits() form.Fields {
 		return form.Field{Name: "run_defaults." + name, Label: label, Placeholder: usual, Kind: form.Number, Unit: unit}
 	}
 	return form.Fields{
-		limit("max_steps", "Steps", "30", 1),
-		limit("timeout_ms", "Time (seconds)", "180", 1000),
-		limit("max_wait_ms", "Extra wait (minutes)", "0", 60_000),
-		limit("max_cost_usd", "Cost (USD)", "no limit", 1),
-		limit("max_tokens", "Tokens", "no limit", 1),
+		limit("max_steps", "Maximum steps", "30", 1),
+		limit("timeout_ms", "Timeout (seconds)", "180", 1000),
+		limit("max_wait_ms", "Extra time for approvals and answers (minutes)", "0", 60_000),
+		limit("max_cost_usd", "Maximum cost (USD)", "no limit", 1),
+		limit("max_tokens", "Maximum tokens", "no limit", 1),
 	}
 }
 
 // Schedule returns the fields of a schedule.
 func Schedule(definition json.RawMessage) form.Fields {
-	fields := form.Fields{{Name: "run_request.agent_id", Label: "Agent", Required: true}}
+	fields := form.Fields{{Name: "run_request.agent_id", Label: "Agent to run", Required: true}}
 	if form.Get(definition, "run_request.input.messages") == nil {
-		fields = append(fields, form.Field{Name: "run_request.input.text", Label: "Input", Kind: form.Text, Required: true})
+		fields = append(fields, form.Field{Name: "run_request.input.text", Label: "Input for each run", Kind: form.Text, Required: true})
 	}
 	return append(fields, form.Fields{
 		{
-			Name: "cron", Label: "When", Required: true, Half: true, Options: form.Options("@hourly", "@daily", "@weekly"),
-			Hint: "Minute, hour, day, month, weekday. 0 8 * * 1-5 is 08:00 from Monday to Friday.",
+			Name: "cron", Label: "Cron expression", Required: true, Half: true, Options: form.Options("@hourly", "@daily", "@weekly"),
+			Hint: "The five fields are minute, hour, day of the month, month and weekday. " +
+				"For example, 0 8 * * 1-5 means 08:00 from Monday to Friday.",
 		},
-		{Name: "timezone", Label: "Time zone", Placeholder: "UTC", Hint: "Such as Europe/Berlin.", Half: true},
+		{Name: "timezone", Label: "Time zone", Placeholder: "UTC", Hint: "For example, Europe/Berlin. Default: UTC.", Half: true},
 		{Name: "overlap", Label: "If the previous run hasn’t ended", Kind: form.Select, Options: []form.Option{
-			{Value: "skip", Label: "skip this run"},
-			{Value: "enqueue", Label: "wait for it"},
-			{Value: "cancel", Label: "cancel it"},
-			{Value: "allow", Label: "run both"},
+			{Value: "skip", Label: "skip the new run"},
+			{Value: "enqueue", Label: "start the new run when the previous run ends"},
+			{Value: "cancel", Label: "cancel the previous run"},
+			{Value: "allow", Label: "run both at the same time"},
 		}},
 	}...)
 }
@@ -63,9 +64,12 @@ func Webhook(json.RawMessage) form.Fields {
 		events = append(events, form.Option{Value: "agentos.run." + status, Label: status})
 	}
 	return form.Fields{
-		{Name: "url", Label: "URL", Required: true, Placeholder: "https://shop.example/hooks/agentos"},
-		{Name: "events", Label: "Notify it when a run is", Kind: form.Checks, Options: events, Required: true},
-		{Name: "agent_ids", Label: "Only for these agents", Kind: form.Words, Placeholder: "all agents"},
+		{Name: "url", Label: "Receiver’s URL", Required: true, Placeholder: "https://shop.example/hooks/agentos"},
+		{Name: "events", Label: "Run statuses that trigger a notification", Kind: form.Checks, Options: events, Required: true},
+		{
+			Name: "agent_ids", Label: "Agent filter", Kind: form.Words, Placeholder: "all agents",
+			Hint: "To be notified only about the runs of certain agents, enter the agents’ IDs, separated by commas.",
+		},
 	}
 }
 
@@ -73,7 +77,7 @@ func Webhook(json.RawMessage) form.Fields {
 func Ruleset(definition json.RawMessage) form.Fields {
 	const maxRules = 32
 	fields := form.Fields{
-		{Name: "redact", Label: "Redact", Kind: form.Checks, Options: []form.Option{
+		{Name: "redact", Label: "Data to redact", Kind: form.Checks, Options: []form.Option{
 			{Value: "email", Label: "e-mail addresses"},
 			{Value: "phone", Label: "phone numbers"},
 			{Value: "card", Label: "payment cards"},
@@ -82,24 +86,28 @@ func Ruleset(definition json.RawMessage) form.Fields {
 			{Value: "ip", Label: "IP addresses"},
 			{Value: "secret", Label: "keys and tokens"},
 		}},
-		{Name: "reversible", Label: "Restore the values in answers and tool calls", Kind: form.Flag},
+		{
+			Name: "reversible", Label: "Make redaction reversible", Kind: form.Flag,
+			Hint: "The model sees placeholders, and the original values are restored in the model’s answers and tool calls.",
+		},
 	}
 	for i, more := 0, true; more && i < maxRules; i++ {
 		rule := fmt.Sprint("deny.", i)
 		more = form.Get(definition, rule) != nil
 		fields = append(fields,
 			form.Field{
-				Name: rule + ".pattern", Label: "Block text that matches",
+				Name: rule + ".pattern", Label: "Pattern of text to block",
 				Placeholder: "a regular expression", Anchor: true, Half: true,
 			},
-			form.Field{Name: rule + ".name", Label: "Name of this rule", Placeholder: "needed with a pattern", Half: true})
+			form.Field{Name: rule + ".name", Label: "Name of the blocking rule", Placeholder: "required if you enter a pattern", Half: true})
 	}
-	return append(fields, form.Field{Name: "report_only", Label: "Only report; redact and block nothing", Kind: form.Flag})
+	return append(fields, form.Field{Name: "report_only", Label: "Only report matches, without redacting or blocking them", Kind: form.Flag})
 }
 
 func dataClass(name string) form.Field {
 	return form.Field{
-		Name: name, Label: "Highest data class sent", Kind: form.Select, Placeholder: "no limit", Half: true,
+		Name: name, Label: "Most sensitive data class to send", Kind: form.Select, Placeholder: "no limit", Half: true,
+		Hint:    "Data from runs with a more sensitive class is not sent to this destination.",
 		Options: form.Options("public", "internal", "confidential", "restricted"),
 	}
 }
@@ -108,7 +116,7 @@ func dataClass(name string) form.Field {
 // those can't be changed.
 func Route(definition json.RawMessage) form.Fields {
 	const maxTargets = 8
-	fields := form.Fields{{Name: "match.agent_id", Label: "Runs of the agent", Placeholder: "every agent"}}
+	fields := form.Fields{{Name: "match.agent_id", Label: "Agent whose runs are routed", Placeholder: "every agent"}}
 	for i := range maxTargets {
 		at := fmt.Sprint("targets.", i, ".")
 		target := form.Get(definition, at[:len(at)-1])
@@ -123,28 +131,39 @@ func Route(definition json.RawMessage) form.Fields {
 		fields[0].ReadOnly = fields[0].ReadOnly || accepted
 		fields = append(fields,
 			form.Field{
-				Name: at + "organization", Label: "Go to the organisation", Required: true, ReadOnly: accepted, Half: true,
+				Name: at + "organization", Label: "Target organisation", Required: true, ReadOnly: accepted, Half: true,
 			},
 			dataClass(at+"max_data_classification"))
 		if form.Get(target, "redact") != nil {
 			fields = append(fields, form.Field{
-				Name: at + "redact", Label: "Its own policy, in place of the route’s",
+				Name: at + "redact", Label: "Redaction ruleset for this target (overrides the route’s ruleset)",
 				Placeholder: "no redaction", ReadOnly: true,
 			})
 		}
 	}
 	return append(fields, form.Fields{
-		{Name: "redact", Label: "Redact with the policy", Placeholder: "no redaction", Options: form.Options("pol_default")},
 		{
-			Name: "lost_after_ms", Label: "A silent peer is lost after", Kind: form.Number, Unit: 1000, Half: true,
-			Hint: "In seconds. With 0, a run waits until its deadline.",
+			Name: "redact", Label: "Redaction ruleset", Placeholder: "no redaction", Options: form.Options("pol_default"),
+			Hint: "This ruleset removes sensitive data from a run before the run is sent to another organisation.",
 		},
-		{Name: "on_lost", Label: "If the peer is lost", Kind: form.Select, Half: true, Options: []form.Option{
-			{Value: "fail", Label: "fail the run"}, {Value: "replace", Label: "repeat it at the next target"},
-		}},
 		{
-			Name: "max_hold_ms", Label: "If no target is reachable, fail a new run after", Kind: form.Number, Unit: 1000,
-			Hint: "In seconds. If this is empty, a run waits until its deadline.",
+			Name: "lost_after_ms", Label: "Timeout for an unresponsive peer (seconds)", Kind: form.Number, Unit: 1000,
+			Half: true, Advanced: true, Default: "0",
+			Hint: "A forwarded run counts as lost if the peer doesn’t respond for this long. " +
+				"If this field is empty or 0, the run waits until its own deadline.",
+		},
+		{
+			Name: "on_lost", Label: "Action when a forwarded run is lost", Kind: form.Select,
+			Half: true, Advanced: true, Default: "fail",
+			Options: []form.Option{
+				{Value: "fail", Label: "fail the run"}, {Value: "replace", Label: "start the run again at the next target"},
+			},
+		},
+		{
+			Name: "max_hold_ms", Label: "Maximum wait for a reachable target (seconds)", Kind: form.Number, Unit: 1000,
+			Advanced: true, Default: "0",
+			Hint: "A new run fails if none of the route’s targets is reachable for this long. " +
+				"If this field is empty, the run waits until its own deadline.",
 		},
 	}...)
 }
@@ -155,14 +174,22 @@ func Budget(json.RawMessage) form.Fields {
 	window.Options = append(window.Options, form.Options("none")...) // of a budget that limits only runs
 
 	return form.Fields{
-		{Name: "per", Label: "Applies to", Kind: form.Select, Options: form.Options("user", "principal", "agent", "buyer"), Half: true},
-		{Name: "id", Label: "Only the one with this id", Placeholder: "each has this amount", Half: true},
-		{Name: "max_cost_usd", Label: "Amount (USD)", Kind: form.Number, Half: true},
-		window,
-		form.LowerCap("lower_cap"),
 		{
-			Name: "max_concurrent_runs", Label: "Concurrent runs", Placeholder: "no limit", Kind: form.Number,
-			Hint: "For principals and buyers. To limit only their runs, leave the amount empty and choose the period “none”.",
+			Name: "per", Label: "Whose spending to limit", Kind: form.Select, Half: true,
+			Options: form.Options("user", "principal", "agent", "buyer"),
+			Hint:    "A user is the end user named in a request. A principal is the person or service that holds an API key.",
+		},
+		{
+			Name: "id", Label: "ID of the user, principal, agent or buyer", Placeholder: "optional", Half: true,
+			Hint: "Leave the ID empty to give every user, principal, agent or buyer a separate budget of this amount.",
+		},
+		{Name: "max_cost_usd", Label: "Budget amount (USD)", Kind: form.Number, Half: true},
+		window,
+		form.LowerCap("lower_cap").Folded("true"),
+		{
+			Name: "max_concurrent_runs", Label: "Maximum concurrent runs", Placeholder: "no limit", Kind: form.Number, Advanced: true,
+			Hint: "This limit is available only for principals and buyers. " +
+				"To limit concurrent runs but not spending, leave the amount empty and choose the period “none”.",
 		},
 	}
 }
@@ -178,11 +205,11 @@ func Quotas() form.Fields {
 	return form.Fields{
 		limit("models.token_budget.max_cost_usd", "Budget (USD)", 1),
 		form.Window("models.token_budget.window"),
-		limit("models.token_budget.max_tokens", "Tokens in the same period", 1),
-		limit("models.max_requests_per_minute", "Model calls per minute", 1),
-		limit("runs.max_concurrent_runs", "Concurrent runs", 1),
-		limit("tools.tool_calls_per_minute", "Tool calls per minute", 1),
-		limit("storage.max_memory_bytes", "Documents and memory (MiB)", 1<<20),
-		limit("storage.max_file_bytes", "Files (MiB)", 1<<20),
+		limit("models.token_budget.max_tokens", "Maximum tokens per budget period", 1),
+		limit("models.max_requests_per_minute", "Maximum model calls per minute", 1),
+		limit("runs.max_concurrent_runs", "Maximum concurrent runs", 1),
+		limit("tools.tool_calls_per_minute", "Maximum tool calls per minute", 1),
+		limit("storage.max_memory_bytes", "Storage limit for documents and memory (MiB)", 1<<20),
+		limit("storage.max_file_bytes", "Storage limit for files (MiB)", 1<<20),
 	}
 }

@@ -24,8 +24,8 @@ func NewTool(kind string) string {
 // Headers returns the field for the headers that a tool sends.
 func Headers(name string) form.Field {
 	return form.Field{
-		Name: name, Label: "Headers", Kind: form.Headers, Placeholder: "Authorization: Bearer …",
-		Hint: "One per line. They replace all stored headers, and are never shown again.",
+		Name: name, Label: "HTTP request headers", Kind: form.Headers, Placeholder: "Authorization: Bearer …",
+		Hint: "Enter one header per line. The headers that you enter replace all stored headers, and are never shown again.",
 	}
 }
 
@@ -37,20 +37,24 @@ func Tool(definition json.RawMessage) form.Fields {
 	var (
 		headers = Headers("config.headers")
 		queue   = form.Field{
-			Name: "config.queue", Label: "Queue",
-			Hint: "Your tool workers fetch the calls from it.", Required: true,
+			Name: "config.queue", Label: "Queue name",
+			Hint: "Your tool workers fetch this tool’s calls from the queue with this name.", Required: true,
 		}
 		timeout = form.Field{
-			Name: "config.timeout_ms", Label: "Timeout (seconds)", Kind: form.Number, Unit: 1000, Advanced: true,
+			Name: "config.timeout_ms", Label: "Timeout per call (seconds)", Kind: form.Number, Unit: 1000,
+			Hint: "Default: 30 seconds.", Advanced: true, Default: "30",
 		}
-		repeat = form.Field{Name: "idempotent", Label: "Calls are safe to repeat", Kind: form.Flag, Advanced: true}
+		repeat = form.Field{
+			Name: "idempotent", Label: "Calls are safe to repeat (idempotent)", Kind: form.Flag, Advanced: true,
+			Hint: "A call whose outcome is unknown is retried only if you select this option.",
+		}
 		schema = form.Field{
-			Name: "input_schema", Label: "Input schema", Kind: form.JSON, Hint: "The JSON Schema of the arguments.",
+			Name: "input_schema", Label: "Input schema", Kind: form.JSON, Hint: "The JSON Schema of the tool’s arguments.",
 			Placeholder: `{"type": "object", "properties": {"order": {"type": "string"}}}`,
 		}
 	)
-	fields := form.Fields{{Name: "description", Label: "Description", Hint: "What the tool does, and when to call it."}}
-	never := form.Option{Label: "not needed"}
+	fields := form.Fields{{Name: "description", Label: "Description", Hint: "Tell the model what the tool does and when to call it."}}
+	never := form.Option{Label: "not required"}
 	if form.GetText(definition, "approval") != "" {
 		never.Value = "never"
 	}
@@ -59,46 +63,55 @@ func Tool(definition json.RawMessage) form.Fields {
 	}
 	switch kind := form.GetText(definition, "kind"); {
 	case kind == "http":
-		fields = append(fields, url("URL", "It receives each call as a POST."), schema, headers, timeout, repeat,
-			form.Field{Name: "config.signing_secret", Label: "Signing secret", Kind: form.Secret, Advanced: true})
+		fields = append(fields, url("URL", "Each tool call is sent to this URL as a POST request."), schema, headers, timeout, repeat,
+			form.Field{
+				Name: "config.signing_secret", Label: "Signing secret", Kind: form.Secret, Advanced: true,
+				Hint: "Each request is signed with this secret (HMAC-SHA256), so that your service can verify the sender.",
+			})
 	case kind == "worker":
 		fields = append(fields, queue, schema, timeout, repeat)
 	case kind == "mcp" && form.GetText(definition, "config.queue") != "":
 		fields = append(fields, queue, timeout, repeat)
 	case kind == "mcp":
-		fields = append(fields, url("Server URL", "Saving reads the server’s tools, and pins them."), headers, timeout, repeat)
+		const hint = "When you save, the node fetches the server’s tool definitions. Agents use this copy until you save again."
+		fields = append(fields, url("MCP server URL", hint), headers, timeout, repeat)
 	case kind == "rest":
 		fields = append(fields, url("Base URL", ""), headers, timeout,
 			UncheckedBody("config.unchecked_body"), ResponseHeaders("config.response_headers"))
 	case kind == "a2a":
-		fields = append(fields, url("Agent URL", "The base URL of an Agent2Agent agent, or that of its card."), headers,
+		timeout.Hint = "By default, only the run’s deadline limits a call."
+		timeout.Default = ""
+		fields = append(fields, url("Agent URL", "The base URL of an Agent2Agent (A2A) agent, or the URL of its agent card."), headers,
 			dataClass("config.max_data_classification"), timeout)
 	case kind == "agent":
 		fields = append(fields, form.Fields{
-			{Name: "config.agent_id", Label: "Agent", Hint: "Each call is a child run of it.", Required: true},
-			{Name: "config.files", Label: "It gets the files of the calling run", Kind: form.Flag},
-			{Name: "config.history", Label: "It sees the earlier calls of the same run", Kind: form.Flag},
+			{Name: "config.agent_id", Label: "Agent to call", Hint: "Each tool call starts a child run of this agent.", Required: true},
+			{Name: "config.files", Label: "Pass the calling run’s files to the called agent", Kind: form.Flag},
+			{Name: "config.history", Label: "Let the called agent remember earlier calls from the same run", Kind: form.Flag},
 		}...)
 	case kind == "search":
 		fields = append(fields, form.Fields{
-			{Name: "config.namespace", Label: "Namespace of the documents", Placeholder: "the run’s own memory", Half: true},
-			{Name: "config.limit", Label: "Results", Kind: form.Number, Placeholder: "5", Half: true},
+			{Name: "config.namespace", Label: "Document namespace to search", Placeholder: "default: the run’s own memory", Half: true},
+			{Name: "config.limit", Label: "Maximum results per search", Kind: form.Number, Placeholder: "5", Half: true},
 		}...)
 	}
-	return append(fields, form.Field{Name: "approval", Label: "A person’s approval", Kind: form.Select, Options: []form.Option{
-		never, {Value: "always", Label: "needed for each call"},
+	return append(fields, form.Field{Name: "approval", Label: "Human approval", Kind: form.Select, Options: []form.Option{
+		never, {Value: "always", Label: "required before each call"},
 	}})
 }
 
 // UncheckedBody returns the field for a REST tool's unchecked_body.
 func UncheckedBody(name string) form.Field {
-	return form.Field{Name: name, Label: "Leave the validation of request bodies to the API", Kind: form.Flag, Advanced: true}
+	return form.Field{
+		Name: name, Label: "Send request bodies without validating them", Kind: form.Flag, Advanced: true,
+		Hint: "By default, the node checks each request body against the OpenAPI schema before it calls the API.",
+	}
 }
 
 // ResponseHeaders returns the field for a REST tool's response_headers.
 func ResponseHeaders(name string) form.Field {
 	return form.Field{
 		Name: name, Label: "Response headers that the model sees", Kind: form.Words, Advanced: true,
-		Hint: "Such as Location, ETag and Link.",
+		Hint: "Enter header names, separated by commas. For example: Location, ETag, Link.",
 	}
 }

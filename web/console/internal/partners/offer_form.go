@@ -54,38 +54,6 @@ func termsOf(t client.Terms) terms {
 	return terms(t)
 }
 
-func termsFields(needsPrice bool) form.Fields {
-	perRun := amount("terms.per_run_usd", "Price per run (USD)", "0")
-	if needsPrice { // an empty field must not make an offer free
-		perRun.Required, perRun.Placeholder = true, "such as 0.25; 0 for none"
-	}
-	flag := func(name, label string) form.Field {
-		return form.Field{Name: name, Label: label, Kind: form.Flag, Advanced: true}
-	}
-	return form.Fields{
-		perRun, amount("terms.cap_usd", "At most, for one run (USD)", "the price; 1 more with token prices"),
-		amount("terms.per_million_input_usd", "Per million input tokens (USD)", "0"),
-		amount("terms.per_million_output_usd", "Per million output tokens (USD)", "0"),
-		{Name: "journal", Label: "The buyer sees", Kind: form.Select, Advanced: true, Options: []form.Option{
-			{Value: "withheld", Label: "results only"}, {Value: "full", Label: "the full journal, with tool calls and cost"},
-		}},
-		flag("stream", "Stream the model’s text, also what it writes before a tool call"),
-		flag("terms.subcontracts", "We may pass the work on to other organisations"),
-		flag("terms.repeatable", "Runs are safe to repeat"),
-		flag("share_memory", "Confirm that the buyer’s runs may use the memory and documents that the agent shares now"),
-		flag("keep_grant", "Confirm that the partner keeps its grant for all agents of the tenant"),
-	}
-}
-
-// retentionField is only for offers to customers.
-func retentionField() form.Field {
-	return form.Field{
-		Name: "follow_retention", Label: "Apply our retention period to the customer’s runs", Kind: form.Flag, Advanced: true,
-		Hint: "It also deletes existing runs that are older than the agent’s retention period. " +
-			"Chat calls and runs with an idempotency key stay at least 24 hours.",
-	}
-}
-
 func (d *draft) request() client.NewOffer {
 	return client.NewOffer{
 		TenantID: d.TenantID, AgentID: d.AgentID, Organization: d.Organization, PartnerTenantID: d.PartnerTenantID,
@@ -94,69 +62,42 @@ func (d *draft) request() client.NewOffer {
 	}
 }
 
-// sellerFields returns the fields that name the agent, and fills in the tenant that is most likely meant.
-func sellerFields(q *ui.Request, d *draft) form.Fields {
-	tenant := form.Field{Name: "tenant_id", Label: "Of your tenant", Required: true, Half: true}
-	agent := form.Field{Name: "agent_id", Label: "Agent", Placeholder: "its id", Required: true, Half: true}
-	tenants, likely := q.Tenants()
-	for _, t := range tenants {
-		tenant.Options = append(tenant.Options, form.Option{Value: t.ID, Label: t.Name})
-	}
-	if d.TenantID = cmp.Or(d.TenantID, likely); d.TenantID == q.TenantID { // an operator can't list the agents of others
-		for _, a := range ui.Items(q.API.Agents().Page(q.Context(), "", client.MaxLimit)) {
-			agent.Options = append(agent.Options, form.Option{Value: a.ID, Label: a.Name})
-		}
-	}
-	return form.Fields{agent, tenant}
-}
-
-func partnerFields(q *ui.Request, d *draft) form.Fields {
-	partner := form.Field{Name: "organization", Label: "Partner", Required: true, Half: true}
-	for _, p := range ui.Items(q.API.Peerings().Page(q.Context(), "", client.MaxLimit)) {
-		if p.State == "active" {
-			partner.Options = append(partner.Options, form.Option{Value: p.Organization})
-		}
-	}
-	if len(partner.Options) == 1 {
-		d.Organization = cmp.Or(d.Organization, partner.Options[0].Value)
-	}
-	return form.Fields{partner, {
-		Name: "partner_tenant_id", Label: "Their tenant", Placeholder: "such as tnt_main", Required: true, Half: true,
-		Hint: "Only this tenant sees the offer. Ask the partner for its id.",
-	}}
-}
-
 func newOffer(q *ui.Request, toCustomer bool) error {
 	if err := q.Need("platform:admin"); err != nil {
 		return err
 	}
 	blank := draft{TenantID: q.Query("tenant"), AgentID: q.Query("agent"), Journal: "withheld", Budget: newBudget(q)}
 	p := &ui.FormPage{Title: "Make an offer", Button: "Offer", Parent: "Offers", ParentPath: ui.Path("offers")}
-	if !toCustomer {
-		blank.Organization, blank.PartnerTenantID = q.Query("to"), q.Query("their_tenant")
-		p.Intro = "The partner finds the offer in its catalogue, and accepts it there."
-		p.Fields = partnerFields(q, &blank)
-	} else {
+	addsCustomer := toCustomer && q.Query("to") == ""
+
+	switch {
+	case addsCustomer:
+		p = &ui.FormPage{Title: "Add a customer", Button: "Add", Parent: "Customers", ParentPath: ui.Path("customers")}
+		p.Intro = "The customer gets an API key, and calls your agent with an OpenAI, MCP or A2A client."
+		p.Fields = newCustomerFields(q)
+	case toCustomer:
 		blank.CustomerID = q.Query("to")
-		p.Fields = form.Fields{{
-			Name: "customer_id", Label: "Customer id",
-			Placeholder: "tnt_smith", Required: true, Half: q.AdminAPI && blank.CustomerID == "",
-		}}
+		p.Fields = form.Fields{{Name: "customer_id", Label: "Customer ID", Required: true}}
+	default:
+		blank.Organization = q.Query("to")
+		blank.PartnerTenantID = q.Query("their_tenant")
+		p.Intro = "The offer appears in the peer’s catalogue, where the peer can accept it."
+		p.Fields = partnerFields(q, &blank)
 	}
-	if toCustomer && blank.CustomerID == "" {
-		p.Title, p.Button, p.Parent, p.ParentPath = "Add a customer", "Add", "Customers", ui.Path("customers")
-		if p.Intro = "The customer gets a key, and calls your agent with an OpenAI, MCP or A2A client."; q.AdminAPI {
-			p.Fields = append(p.Fields, form.Field{Name: "customer_name", Label: "Name", Half: true})
-		}
-	}
-	limit := amount("budget.max_cost_usd", "The buyer’s budget (USD)", "no new limit")
-	limit.Hint = "It covers all of this tenant’s offers to the buyer."
-	p.Fields = slices.Concat(p.Fields, sellerFields(q, &blank), termsFields(true),
-		form.Fields{limit, form.Window("budget.window"), form.LowerCap("budget.lower_cap")})
+
+	p.Fields = slices.Concat(p.Fields, sellerFields(q, &blank), termsFields(true), budgetFields())
 	if toCustomer {
 		p.Fields = append(p.Fields, retentionField())
 	}
+
 	return ui.Form(q, p, blank, func(d draft) error {
+		if addsCustomer && d.CustomerID == "" {
+			if d.CustomerName == "" {
+				return fault.Invalid("customer_name", "The customer name must not be empty.")
+			}
+			d.CustomerID = deriveCustomerID(d.CustomerName)
+		}
+
 		if err := d.checkNew(q, blank.CustomerID); err != nil {
 			return err
 		}
@@ -195,7 +136,8 @@ func (d *draft) checkNew(q *ui.Request, chosenCustomer string) error {
 		return nil
 	}
 	return cmp.Or[error](err, fault.New(fault.Conflict,
-		"The id must be new. To sell more to %s, choose “Make an offer” on its page.", d.CustomerID).With("field", "customer_id"))
+		"The customer ID must be new, but %s already exists. Enter another ID, or choose “Make an offer” on that customer’s page.",
+		d.CustomerID).With("field", "customer_id"))
 }
 
 func editOffer(q *ui.Request) error {
@@ -217,17 +159,19 @@ func editOffer(q *ui.Request) error {
 	} else {
 		stored.Organization, stored.PartnerTenantID = o.PeeringID, o.PartnerTenantID
 	}
-	intro := "After a price rise, runs fail until the buyer accepts it. Announce it for a later day to avoid that."
+	intro := "If you raise the price, the buyer’s runs fail until the buyer accepts the new price. " +
+		"To give the buyer time to accept, choose a later start date."
 	if a := o.Announced; a != nil {
 		stored.Terms, stored.From = termsOf(a.Terms), a.From.UTC().Format(time.DateOnly)
-		intro = "These are the announced terms. The present ones apply until their day."
+		intro = "This form shows the new terms that you have announced. The current terms apply until the start date."
 	}
 	buyer := offer{Offer: *o}.Buyer()
 	p := &ui.FormPage{
 		Title: "Offer of " + o.AgentID, Button: "Save", Parent: Name(buyer), ParentPath: Path(buyer), Edits: true,
 		Intro: intro,
 		Fields: append(termsFields(stored.Terms.PerRunUSD > 0), form.Field{
-			Name: "from", Label: "New terms apply from", Kind: form.Date, Half: true, Hint: "In UTC. Without a day, they apply now.",
+			Name: "from", Label: "Start date of the new terms", Kind: form.Date, Half: true,
+			Hint: "The terms change at 00:00 UTC on this date. Leave the date empty to change them now.",
 		}),
 	}
 	if stored.CustomerID != "" {
@@ -236,7 +180,8 @@ func editOffer(q *ui.Request) error {
 	if !o.Granted {
 		p.Fields = append(p.Fields, form.Field{
 			Name: "regrant", Label: "Let the buyer run this agent again", Kind: form.Flag, Required: true,
-			Hint: "Saving restores its access. If its grant was deleted, the new one has no budget and no other limits.",
+			Hint: "Saving this offer restores the buyer’s access. " +
+				"If the buyer’s grant was deleted, the new grant has no budget and no other limits.",
 		})
 	}
 	return ui.Form(q, p, stored, func(d draft) (err error) {
@@ -247,28 +192,20 @@ func editOffer(q *ui.Request) error {
 		var shown draft
 		switch {
 		case json.Unmarshal(q.Shown(), &shown) != nil || shown.From != stored.From:
-			return fault.New(fault.Conflict, "The offer’s announced terms have changed meanwhile; you must open it again.")
+			return fault.New(fault.Conflict, "The offer’s announced terms have changed while you were editing; you must reload this page.")
 		case !o.Granted && !d.Regrant:
-			return fault.Invalid("regrant", "The buyer’s access was withdrawn; you must confirm that it gets it back.")
+			return fault.Invalid("regrant", "The buyer’s access was withdrawn; you must confirm that you want to restore it.")
 		case d.From == stored.From && d.Terms == stored.Terms:
 			r.Terms = nil
 		case d.From == stored.From && o.Announced != nil:
 			r.From = o.Announced.From
 		case d.From != "":
 			if r.From, err = time.Parse(time.DateOnly, d.From); err != nil {
-				return fault.Invalid("from", "The day must be such as 2027-01-31.")
+				return fault.Invalid("from", "The start date must have the form 2027-01-31.")
 			}
 		}
 		return saveOffer(q, r, "")
 	})
-}
-
-// accessView is the view of access.html.
-type accessView struct {
-	*client.CustomerAccess
-	AgentID      string
-	BoundPartner string
-	Warnings     []string
 }
 
 func saveOffer(q *ui.Request, r client.NewOffer, customerName string) (err error) {
@@ -281,19 +218,21 @@ func saveOffer(q *ui.Request, r client.NewOffer, customerName string) (err error
 		o, access, err = api.AddCustomerOffer(q.Context(), r)
 	}
 	if f := fault.Of(err); f != nil && f.Details["field"] == "offer.share_memory" && !r.ShareMemory {
-		return fault.Invalid("share_memory", "You must confirm this. The buyer can read all that the agent’s tools can find, "+
-			"and overwrite what they can write. To keep buyers apart, set the agent’s memory_owner and bind its search tools.")
+		return fault.Invalid("share_memory", "You must confirm this setting, because the agent shares memory. "+
+			"The buyer can read everything that the agent’s tools can find, "+
+			"and overwrite anything that the tools can write. "+
+			"To separate the data of different buyers, set the agent’s memory_owner and bind its search tools.")
 	} else if err != nil {
 		return err
 	}
 	notes := answer.Warnings()
 	if r.Budget != nil && o.Terms.PerRunUSD > r.Budget.MaxCostUSD {
-		notes = append(notes, "One run may cost more than the whole budget.")
+		notes = append(notes, "The price of a single run is higher than the buyer’s whole budget.")
 	}
 	if access.Secret == "" {
 		return q.Open(Path(offer{Offer: *o}.Buyer()), append([]string{"The offer was saved."}, notes...)...)
 	}
-	if customerName != "" {
+	if customerName != "" && q.AdminAPI {
 		if _, err := q.API.UpdateTenant(q.Context(), access.TenantID, client.TenantUpdate{Name: client.Some(customerName)}); err != nil {
 			notes = append(notes, "The name was not saved: "+fault.Of(err).Message)
 		}

@@ -89,10 +89,6 @@ func (b budget) ofGrant() *client.GrantBudget {
 	return &client.GrantBudget{MaxCostUSD: *b.MaxCostUSD, Window: b.Window, LowerCap: b.LowerCap}
 }
 
-func amount(name, label, placeholder string) form.Field {
-	return form.Field{Name: name, Label: label, Placeholder: placeholder, Kind: form.Number, Half: true}
-}
-
 // limits is client.GrantQuotas in a form.
 type limits struct {
 	Budget            budget   `json:"budget"`
@@ -109,7 +105,7 @@ func editBudget(q *ui.Request) error {
 	}
 	i := slices.IndexFunc(peering.Exports, func(g client.Grant) bool { return g.TenantID == q.PathValue("tenant_id") })
 	if i < 0 {
-		return fault.New(fault.NotFound, "This tenant has no grant; an offer creates one.")
+		return fault.New(fault.NotFound, "This tenant has no grant yet. Making an offer to the tenant creates a grant.")
 	}
 	grant, buyer, stored := &peering.Exports[i], peering.Organization, limits{Budget: newBudget(q)}
 	if peering.Local != nil {
@@ -122,10 +118,14 @@ func editBudget(q *ui.Request) error {
 	}
 	p := &ui.FormPage{
 		Title: "Budget of " + grant.TenantID, Button: "Save", Parent: Name(buyer), ParentPath: Path(buyer), Edits: true,
-		Intro: "It covers all agents of " + grant.LocalTenantID + " that this buyer runs. Periods begin in UTC.",
+		Intro: "The budget limits what this buyer may spend on all agents of " + grant.LocalTenantID + " together.",
 		Fields: form.Fields{
-			amount("budget.max_cost_usd", "Budget (USD)", "no limit"), form.Window("budget.window"), form.LowerCap("budget.lower_cap"),
-			amount("max_run_cost_usd", "For one run (USD)", "the default"), amount("max_concurrent_runs", "Concurrent runs", "no limit"),
+			amount("budget.max_cost_usd", "Budget (USD)", "no limit", ""),
+			form.Window("budget.window"),
+			amount("max_run_cost_usd", "Maximum cost per run (USD)", "",
+				"Default: the offer’s maximum charge, or 1% of the budget for a run without a price.").Folded(""),
+			amount("max_concurrent_runs", "Maximum concurrent runs", "no limit", "").Folded(""),
+			form.LowerCap("budget.lower_cap").Folded("true"),
 		},
 	}
 	return ui.Form(q, p, stored, func(l limits) error {

@@ -35,6 +35,8 @@ type partnerView struct {
 	Trends               *trends.View
 	// Problems say which parts could not be read.
 	Problems []string
+	// Access is nil unless the page is about a customer that may run an agent.
+	Access *accessView
 }
 
 // purchase is a partner's offer. Entry is set if it is to the reader's tenant, and the partner has answered.
@@ -123,6 +125,8 @@ func showCustomer(q *ui.Request) (err error) {
 	for _, o := range v.Sold {
 		peerings = append(peerings, o.PeeringID)
 	}
+
+	v.readAccess(q)
 	return v.show(q, peerings)
 }
 
