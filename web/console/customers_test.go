@@ -93,7 +93,9 @@ func TestCustomer_RepeatsURLs(t *testing.T) {
 		}))
 
 		page := b.page(base + "/customers/tnt_smith")
-		contains(t, page, "Copy "+api+"/v1", "Copy "+api+"/mcp", "Copy "+api+"/a2a/agt_x/")
+		for _, path := range []string{"/v1", "/mcp", "/a2a/agt_x/"} {
+			contains(t, page, api+path+`</code><button type="button" data-copy`)
+		}
 		contains(t, page, command+" "+api+"/v1/chat/completions", `-d '{"model":"agent/agt_x",`)
 	}
 }

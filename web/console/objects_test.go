@@ -22,7 +22,7 @@ func TestObjects_List(t *testing.T) {
 	for path, want := range map[string][]string{
 		"/agents": {"/console/agents/agt_a", "tier:fast", "at globex", "cursor=c2", "New agent"}, "/tools": {"needs approval"},
 		"/models":   {"/console/models/openai%2Fgpt", "128,000 tokens", "$0.40 per million input tokens, $1.60 per million output", "Manage your keys"},
-		"/policies": {"There are no "},
+		"/policies": {"There are no rulesets yet."},
 	} {
 		page := b.page(base + path)
 		for _, w := range want {

@@ -268,7 +268,7 @@ func TestConsole_ManyChecks(t *testing.T) {
 		fmt.Fprintf(w, `{"runs":[%s],"next_cursor":%s}`, runs, next)
 	}))
 	page := b.page(base + "/runs")
-	if !strings.Contains(page, "run_real") || strings.Contains(page, "run_probe") || !strings.Contains(page, "(3)") || !strings.Contains(page, "cursor=c4") {
+	if !strings.Contains(page, "run_real") || strings.Contains(page, "run_probe") || !strings.Contains(page, "hides 3 test runs") || !strings.Contains(page, "cursor=c4") {
 		t.Errorf("the list is\n%s", page)
 	}
 }

@@ -9,7 +9,7 @@ import (
 // A bought run's page shows none of the placeholders in the seller's journal.
 func TestRun_WithheldNames(t *testing.T) {
 	api := newAPI()
-	api.add("tnt_red", "run_1", map[string]any{"summary": map[string]int{"model_calls": 1, "tool_calls": 2}},
+	api.add("tnt_red", "run_1", map[string]any{"summary": map[string]int{"model_calls_total": 1, "tool_calls_total": 2}},
 		`run.forwarded {"organization":"globex","stack_id":"stk_2"}`,
 		`run.forwarded {"organization":"withheld","stack_id":"withheld","withheld":true}`,
 		`model.requested {"model_ref":"withheld","withheld":true}`,

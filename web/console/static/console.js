@@ -306,6 +306,11 @@
     }
   }
 
+  // Screen readers describe a copy button by its value.
+  document.addEventListener("focusin", e => {
+    if (e.target.matches("[data-copy]")) e.target.ariaDescribedByElements = [e.target.previousElementSibling];
+  });
+
   document.addEventListener("click", async e => {
     const button = e.target.closest("[data-copy]");
     if (!button) return;
