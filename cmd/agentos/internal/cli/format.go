@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/negotiation"
 )
 
@@ -82,39 +83,11 @@ func FormatPrice(t client.Terms) string {
 
 // PeerState says in a word or two what matters about a peer: whether runs can go there, or else what is in the way.
 func PeerState(p *client.KnownPeer) string {
-	switch {
-	case p.State != "admitted":
-		return p.State
-	case !p.Reachable:
-		return "unreachable"
-	case p.Agreement == nil:
-		return "unknown"
-	case !p.Agreement.Usable:
-		return "not usable"
-	case LacksRunGrant(p):
-		return "no grant"
-	case p.Idle:
-		return "usable " + PeerAge(p)
+	state := peerstate.Of(p)
+	if state == peerstate.Usable && p.Idle {
+		return state + " " + PeerAge(p)
 	}
-	return "usable"
-}
-
-// LacksRunGrant reports whether a peer has reported its grants, and none of them lets the caller run
-// an agent. Members of the caller's own cluster need no grant.
-func LacksRunGrant(p *client.KnownPeer) bool {
-	if p.Source == "member" || p.Capabilities == nil || p.Capabilities.Grants == nil {
-		return false
-	}
-
-	return !slices.ContainsFunc(p.Capabilities.Grants, func(g client.Grant) bool { return AllowsRuns(&g) })
-}
-
-// AllowsRuns reports whether a grant has the scopes that a forwarded run needs, and at least one agent.
-func AllowsRuns(g *client.Grant) bool {
-	hasScopes := slices.Contains(g.Scopes, "runs:create") && slices.Contains(g.Scopes, "runs:read")
-	hasAgents := g.Agents == nil || len(g.Agents) > 0
-
-	return hasScopes && hasAgents
+	return state
 }
 
 // PeerAge returns how old the information about a peer is.

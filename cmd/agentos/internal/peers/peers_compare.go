@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
@@ -20,7 +21,7 @@ func usable(p *client.KnownPeer) string {
 		return "no"
 	case p.Agreement == nil:
 		return "unknown"
-	case p.Agreement.Usable && !cli.LacksRunGrant(p):
+	case peerstate.Of(p) == peerstate.Usable:
 		return "yes"
 	}
 	return "no"

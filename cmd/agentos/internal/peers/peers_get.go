@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/peer/carrier"
 )
@@ -95,10 +96,7 @@ func (r *peerReport) loadNodes(ctx context.Context) error {
 	slices.SortFunc(r.nodes, func(a, b client.KnownPeer) int { return cmp.Compare(a.StackID, b.StackID) })
 
 	for _, away := range unreachable {
-		listed := slices.ContainsFunc(r.nodes, func(n client.KnownPeer) bool {
-			return n.StackID == away.StackID || n.Address == away.Address
-		})
-		if away.PeeringID == r.peer.PeeringID && !listed {
+		if away.PeeringID == r.peer.PeeringID && !peerstate.Listed(r.nodes, away) {
 			r.silent = append(r.silent, away)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/negotiation"
 )
@@ -82,16 +83,7 @@ func (r *peerReport) agreementFacts() []fact {
 	}
 	list = append(list, r.missingFacts(agreement.Missing)...)
 
-	var differing []string
-	for _, n := range r.nodes {
-		if n.Agreement == nil {
-			continue
-		}
-
-		if n.Agreement.Contract != agreement.Contract || !slices.Equal(n.Agreement.Features, agreement.Features) {
-			differing = append(differing, n.StackID)
-		}
-	}
+	differing := peerstate.Differing(r.nodes, agreement)
 	if len(differing) > 0 {
 		text := r.names(differing, maxNames) + "; the agreement above is with " + r.peer.StackID
 		list = append(list, fact{"differs for", text})
@@ -113,11 +105,7 @@ func (r *peerReport) missingFacts(missing []client.Missing) (list []fact) {
 		return list
 	}
 
-	byReason := make(map[string][]string)
-	for _, m := range missing {
-		byReason[m.Reason] = append(byReason[m.Reason], m.Name)
-	}
-
+	byReason := peerstate.MissingByReason(missing)
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		list = append(list, fact{"missing", set(byReason[reason]) + ": " + reason})
 	}
@@ -270,7 +258,7 @@ func (r *peerReport) grantFacts() []fact {
 // grantedAgents says which agents a grant allows to be run.
 func (r *peerReport) grantedAgents(g *client.Grant) string {
 	switch {
-	case !cli.AllowsRuns(g):
+	case !peerstate.AllowsRuns(*g):
 		return "no agents"
 	case g.Agents == nil:
 		return "all agents"
