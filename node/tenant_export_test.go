@@ -27,6 +27,8 @@ type organisation struct {
 	node   *nodetest.Node
 	admin  *client.Client // a platform admin of another tenant
 	tenant *client.Client // an admin of busyTenant, set by define
+	// endpoint says how to reach the node's API, without a key.
+	endpoint client.Options
 	// secrets must not be in any export.
 	secrets []string
 	posts   int
@@ -40,7 +42,7 @@ func newOrganisation(t *testing.T, network *nodetest.Network, name string, confi
 		o.SessionTTL = time.Minute // a busy machine must not cost the node its runs
 	})
 	n := network.NewOrg(name, 1, configure...).Node(0)
-	return &organisation{T: t, node: n, admin: n.Client()}
+	return &organisation{T: t, node: n, admin: n.Client(), endpoint: client.Options{BaseURL: n.URL()}}
 }
 
 func (o *organisation) must(err error) {
@@ -48,6 +50,18 @@ func (o *organisation) must(err error) {
 	if err != nil {
 		o.Fatal(err)
 	}
+}
+
+// connect returns a client of the node's API with a key.
+func (o *organisation) connect(key string) *client.Client {
+	o.Helper()
+	options := o.endpoint
+	options.Key = key
+
+	c, err := client.New(options)
+	o.must(err)
+	o.Cleanup(c.Close)
+	return c
 }
 
 // do sends a request for the tenant, and returns the members of the response.
@@ -120,9 +134,7 @@ func (o *organisation) define() {
 	o.must(err)
 	rotated, err := o.admin.RotateKey(o.Context(), busyTenant, key.ID, time.Hour)
 	o.must(err)
-	o.tenant, err = client.New(client.Options{BaseURL: o.node.URL(), Key: rotated.Secret})
-	o.must(err)
-	o.Cleanup(o.tenant.Close)
+	o.tenant = o.connect(rotated.Secret)
 	_, err = o.admin.PutAuditRetention(o.Context(), busyTenant, client.AuditRetention{RetentionMS: new(int64(86400000))})
 	o.must(err)
 	signing := "whsec_" + base64.StdEncoding.EncodeToString([]byte("the signing secret of a tool...."))

@@ -184,7 +184,7 @@ func (p *partners) looks(t *testing.T, c *console) {
 	c.open("")
 	c.follow("Hide")
 	c.visit([]view{
-		{"overview", "/console/", true},
+		{"partners-overview", "/console/", false},
 		{"tenant-partner", "/console/partners/globex", false},
 		{"partner-runs", "/console/runs", false},
 		{"catalog", "/console/catalog", true},
@@ -258,7 +258,7 @@ func (p *partners) otherTenant(t *testing.T, c *console) {
 func (p *partners) operate(t *testing.T, c *console) {
 	c.switchTo(p.acme.Root.Key)
 	c.visit([]view{
-		{"partner", "/console/partners/globex", true},
+		{"operator-partner", "/console/partners/globex", false},
 		{"offers", "/console/offers", false},
 		{"peerings", "/console/peerings", false},
 		{"peering", "/console/peerings/globex", true},

@@ -13,7 +13,7 @@ var starter harness.Starter
 // nodeName is what every company calls its only node.
 const nodeName = "agentos-0"
 
-// company is an organisation with one node and one tenant, whose administrator the client is.
+// company is an organisation with one tenant, whose administrator the client is.
 type company struct {
 	*harness.Tenant
 	name string
@@ -26,6 +26,13 @@ func newCompany(t *testing.T, name, tenantID, principalID string) company {
 	t.Helper()
 	cluster := harness.NewOrganization(t, suite.Binary(t), &starter, name)
 	cluster.AddNode(t, nodeName)
+	return companyOf(t, cluster, tenantID, principalID)
+}
+
+// companyOf creates a tenant and its administrator in a cluster.
+func companyOf(t *testing.T, cluster *harness.Cluster, tenantID, principalID string) company {
+	t.Helper()
+	name := cluster.Organization
 	c := company{&harness.Tenant{ID: tenantID, Root: cluster.Admin(t, 0)}, name}
 	c.Root.Want(t, 201, "POST", "/v1/admin/tenants",
 		harness.JSON(`{"tenant_create":{"tenant_id":%q,"name":%q,"plan_tier":"enterprise"}}`, tenantID, name))

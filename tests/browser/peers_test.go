@@ -4,18 +4,17 @@ import (
 	"testing"
 )
 
-// TestConsole_Explain asks where a run would go, and gets there from the list of peers as a reader does.
+// TestConsole_Explain asks where a run would go, and gets there from the map as a reader does.
 //
 // Requirements: O7.
 func TestConsole_Explain(t *testing.T) {
 	c := openConsole(t)
-	c.click(`.side a[href="/console/partners"]`)
-	c.follow("Map of nodes")
+	c.click(`.side a[href="/console/peers"]`)
 	c.await(`document.querySelector("svg.map") !== null`)
 	c.click(`a[href="/console/peers/explain"]`)
 	c.fill("input[name=agent]", c.Agent)
 	c.click("form.choose button")
-	c.shows("It would go to")
+	c.shows("The run would go to")
 	c.shows(suite.Shared(t).Access.Organizations[0].Nodes[0].StackID)
 	c.check(c.base)
 }

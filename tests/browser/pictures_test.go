@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	update   = flag.Bool("update", false, "write the pictures of the console into docs/pictures")
+	update   = flag.Bool("update", false, "refresh the pictures of the console in docs/pictures")
 	pictures = flag.String("pictures", "", "write pictures of all visited pages into this `directory`")
 )
 
@@ -124,8 +124,8 @@ func TestConsole_Pictures(t *testing.T) {
 		{"run-conversation", "/console/runs/" + waits + "/conversation", false},
 		{"new-run", "/console/runs/new", false},
 		{"calls", "/console/calls", true},
-		{"peers", "/console/peers", true},
-		{"usage", "/console/usage", true},
+		{"demo-peers", "/console/peers", false},
+		{"demo-usage", "/console/usage", false},
 		{"budgets", "/console/usage/budgets", false},
 		{"conversations", "/console/conversations", false},
 		{"conversation", "/console/conversations/order-4711", false},
@@ -160,8 +160,11 @@ func TestConsole_Pictures(t *testing.T) {
 		{"issuer", "/console/issuers/new", false},
 		{"backups", "/console/backups", false},
 		{"backup", "/console/backups/nightly", false},
-		{"cluster", "/console/cluster", true},
+		{"demo-cluster", "/console/cluster", false},
+		{"demo-partner", "/console/partners/globex", false},
 	})
+	operator.has("#sold", "all agents", "memory:write")
+	operator.has("#bought", "all agents", "Translator")
 }
 
 // screen is a size and a colour scheme, with the suffix of its pictures.
@@ -220,7 +223,12 @@ func (b *tab) inspect(name string, look screen, documented bool) {
 		if err != nil {
 			b.t.Fatal(err)
 		}
-		b.picture(filepath.Join(root, "docs", "pictures", name))
+
+		// The manual uses few of the variants. To add a picture, create an empty file with its name.
+		file := filepath.Join(root, "docs", "pictures", name)
+		if _, err := os.Stat(file); err == nil {
+			b.picture(file)
+		}
 	}
 	if *pictures != "" {
 		b.look(look.width, eval[int64](b, `document.documentElement.scrollHeight`), look.colours)

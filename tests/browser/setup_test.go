@@ -147,11 +147,11 @@ func TestConsole_FirstSale(t *testing.T) {
 	b.follow("Save") // keeps the key and the tenant
 
 	globex.open("")
-	b.follow("Invite a partner")
+	b.follow("Invite a peer")
 	b.review("invite", false)
 	b.follow("Create an invitation")
 	b.review("invitation", false)
-	invitation, fingerprint := b.value("#invitation"), b.value("#fingerprint")
+	invitation, fingerprint := b.text("#invitation pre"), b.text("#fingerprint pre")
 	acme.open("")
 	b.follow("Accept an invitation")
 	b.enter("invitation", invitation, "expect_fingerprint", strings.Repeat("0", 64))
@@ -161,7 +161,7 @@ func TestConsole_FirstSale(t *testing.T) {
 	b.enter("expect_fingerprint", fingerprint)
 	b.follow("Pair")
 	b.has("h1", "globex")
-	b.has("main", "they need your tenant’s id: tnt_main")
+	b.has("main", "needs your tenant’s ID", "tnt_main")
 
 	globex.reloadUntil("", "1 of 1 reachable")
 	b.awaitCount("#first-steps .is-done", 2)
@@ -230,6 +230,7 @@ func checkOtherKeys(acme, globex *production) {
 	b := acme.tab
 	globex.open("agents/agt_proof")
 	b.follow("Offer to a peer")
+	b.continueAs(globex.tenantKey) // still the wrong key
 	b.review("other-key", false)
 	b.follow("Sign in with another key")
 	b.continueAs(globex.operatorKey)

@@ -78,3 +78,28 @@ func Unlisted(t Tree) (found []string) {
 	}
 	return found
 }
+
+// UnusedPictures reports the pictures that no page shows or links to.
+func UnusedPictures(t Tree) (found []string) {
+	used := make(map[string]bool)
+	err := t.eachPage(func(name string, src []byte) {
+		for _, l := range parse(src).links {
+			used[path.Join(path.Dir(name), l.to)] = true
+		}
+	})
+	if err != nil {
+		return []string{err.Error()}
+	}
+
+	pictures, err := t.List("docs/pictures")
+	if err != nil {
+		return []string{err.Error()}
+	}
+
+	for _, picture := range pictures {
+		if !used[picture] {
+			found = append(found, "no page uses "+picture)
+		}
+	}
+	return found
+}

@@ -15,6 +15,14 @@ func TestManual_NamesReleases(t *testing.T) {
 // TestManual_ListsEveryPage fails for a page that readers can't find from either index.
 func TestManual_ListsEveryPage(t *testing.T) { report(t, conformance.Unlisted(mustTree(t))) }
 
+// TestManual_UsesEveryPicture keeps pictures that no reader sees out of the repository.
+func TestManual_UsesEveryPicture(t *testing.T) {
+	got := conformance.UnusedPictures(mustTree(t).Put("docs/pictures/stray.png", ""))
+	if want := "no page uses docs/pictures/stray.png"; len(got) != 1 || got[0] != want {
+		t.Errorf("got %q, want only the planted %q", got, want)
+	}
+}
+
 // TestManual_ChecksNameThePlace shows that each of these checks can fail.
 func TestManual_ChecksNameThePlace(t *testing.T) {
 	const index, tutorial, guide, releases = "docs/README.md", "docs/tutorials/a.md", "docs/how-to/b.md", "docs/stability.md"

@@ -26,7 +26,10 @@ type auditView struct {
 }
 
 // auditLine is a record as the list shows it.
-type auditLine struct{ client.AuditRecord }
+type auditLine struct {
+	client.AuditRecord
+	exists func(section, objectID string) bool
+}
 
 // Reason is why a request was refused, as far as the record says.
 func (l auditLine) Reason() string {
@@ -39,6 +42,11 @@ func (l auditLine) Page() string {
 	kind, id, _ := strings.Cut(l.Resource, "/")
 	part := map[string]string{"run": "runs", "agent": "agents", "tool": "tools", "schedule": "schedules", "webhook": "webhooks", "policy": "policies"}[kind]
 	if part == "" || id == "" || strings.Contains(id, "/") {
+		return ""
+	}
+
+	// A refused request may name a run that never existed.
+	if l.Outcome != "ok" || !l.exists(part, id) {
 		return ""
 	}
 	return ui.Path(part, id)
@@ -60,7 +68,7 @@ func (q *request) showAudit() error {
 		return err
 	}
 	for _, r := range page.Items {
-		v.Records = append(v.Records, auditLine{r})
+		v.Records = append(v.Records, auditLine{r, q.exists})
 	}
 	address := func(name, value string) string {
 		query := url.Values{name: {value}}

@@ -66,7 +66,7 @@ type talkView struct {
 func (q *request) showTalk() error {
 	ctx, conversationID := q.r.Context(), q.r.PathValue("conversation_id")
 	turns := 1
-	if q.rights().Member() {
+	if q.rights().Restricted() {
 		turns = memberTurns
 	}
 	page, err := q.api.Runs(client.RunFilter{ConversationID: conversationID}).Page(ctx, "", turns)
@@ -78,7 +78,7 @@ func (q *request) showTalk() error {
 	}
 	v := talkView{ID: conversationID, Last: q.runLine(&page.Items[0]), Once: id.New(id.Idempotency), Here: ui.Path("conversations", conversationID)}
 	v.Unsolved = v.Last.State == "waiting"
-	if q.rights().Member() {
+	if q.rights().Restricted() {
 		v.More = page.Next != ""
 		v.Context, err = q.api.Dialogue(ctx, page.Items)
 	} else {
@@ -90,5 +90,5 @@ func (q *request) showTalk() error {
 	return q.show("talk.html", "Conversation", v)
 }
 
-// memberTurns is how many of a conversation's newest runs a member is shown.
+// memberTurns is how many of a conversation's newest runs a member or a customer is shown.
 const memberTurns = 50

@@ -1,6 +1,9 @@
 package console
 
-import "strings"
+import (
+	"net/http"
+	"strings"
+)
 
 // Addresses returns the patterns of all pages that are read.
 func Addresses() (all []string) {
@@ -10,4 +13,10 @@ func Addresses() (all []string) {
 		}
 	}
 	return all
+}
+
+// Pattern returns the pattern of the route that serves a request.
+func (c *Console) Pattern(r *http.Request) string {
+	_, pattern := c.mux.Handler(r)
+	return pattern
 }

@@ -17,7 +17,7 @@ func TestPeers_Introduced(t *testing.T) {
 	}))
 	page := b.page(base+"/peers") + b.page(base+"/peerings")
 	for _, want := range []string{
-		"source gossip, by globex", "Conflict: It has a namesake.", "&lt;script&gt;alert(1)",
+		"introduced by globex", "Conflict: It has a namesake.", "&lt;script&gt;alert(1)",
 		"peerings request initech --via globex --expect-fingerprint FINGERPRINT",
 		"/console/pair/accept?request=hooli",
 	} {

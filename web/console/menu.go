@@ -17,10 +17,18 @@ type entry struct {
 }
 
 // menu leads to the pages. An entry is the current one on all pages whose addresses begin with its path.
+// The names follow the command line. Some paths have older names, so that bookmarks keep working.
 var menu = []entry{
-	{Group: "Activity", Path: "", Name: "Overview", Scopes: "runs:read tenants:admin platform:admin"},
+	{Path: "", Name: "Overview", Scopes: "runs:read tenants:admin platform:admin"},
+
+	{Group: "Federation", Path: "cluster", Name: "Cluster", Scopes: "platform:admin", Operators: true},
+	{Group: "Federation", Path: "peers", Name: "Map", Scopes: "peers:read"},
+	{Group: "Federation", Path: "partners", Name: "Peers", Scopes: "peers:read"},
+	{Group: "Federation", Path: "peerings", Name: "Peerings", Scopes: "platform:admin", Unless: "peers:read"},
+	{Group: "Federation", Path: "routes", Name: "Routes", Scopes: "tenants:admin"},
+
 	{Group: "Activity", Path: "runs", Name: "Runs", Scopes: "runs:read"},
-	{Group: "Activity", Path: "calls", Name: "Waiting for you", Scopes: "runs:read"},
+	{Group: "Activity", Path: "calls", Name: "Waiting calls", Scopes: "runs:read"},
 	{Group: "Activity", Path: "conversations", Name: "Conversations", Scopes: "runs:read"},
 	{Group: "Activity", Path: "files", Name: "Files", Scopes: "runs:read"},
 
@@ -28,16 +36,13 @@ var menu = []entry{
 	{Group: "Build", Path: "tools", Name: "Tools", Scopes: "agents:read"},
 	{Group: "Build", Path: "documents", Name: "Documents", Scopes: "memory:read"},
 	{Group: "Build", Path: "models", Name: "Models", Scopes: "models:list"},
-	{Group: "Build", Path: "policies", Name: "Policies", Scopes: "tenants:admin"},
+	{Group: "Build", Path: "policies", Name: "Rulesets", Scopes: "tenants:admin"},
 	{Group: "Build", Path: "schedules", Name: "Schedules", Scopes: "runs:create"},
 	{Group: "Build", Path: "webhooks", Name: "Webhooks", Scopes: "tenants:admin"},
 
-	{Group: "Trade", Path: "partners", Name: "Partners", Scopes: "peers:read"},
-	{Group: "Trade", Path: "peerings", Name: "Peerings", Scopes: "platform:admin", Unless: "peers:read"},
-	{Group: "Trade", Path: "customers", Name: "Customers", Scopes: "tenants:admin"},
 	{Group: "Trade", Path: "offers", Name: "Offers", Scopes: "tenants:admin"},
 	{Group: "Trade", Path: "catalog", Name: "Catalogue", Scopes: "agents:read"},
-	{Group: "Trade", Path: "routes", Name: "Routes", Scopes: "tenants:admin"},
+	{Group: "Trade", Path: "customers", Name: "Customers", Scopes: "tenants:admin"},
 
 	{Group: "Manage", Path: "usage", Name: "Usage", Scopes: "tenants:admin"},
 	{Group: "Manage", Path: "keys", Name: "API keys", Scopes: "tenants:admin", Operators: true},
@@ -45,14 +50,13 @@ var menu = []entry{
 	{Group: "Manage", Path: "tenants", Name: "Tenants", Scopes: "platform:admin", Operators: true},
 	{Group: "Manage", Path: "issuers", Name: "Issuers", Scopes: "platform:admin", Operators: true},
 	{Group: "Manage", Path: "backups", Name: "Backups", Scopes: "platform:admin", Operators: true},
-	{Group: "Manage", Path: "cluster", Name: "Cluster", Scopes: "platform:admin", Operators: true},
 }
 
 // memberMenu is the menu of tenant members.
 var memberMenu = []entry{
 	{Group: "Your work", Path: "agents", Name: "Agents", Scopes: "agents:read"},
 	{Group: "Your work", Path: "conversations", Name: "Conversations", Scopes: "runs:read"},
-	{Group: "Your work", Path: "calls", Name: "Waiting for you", Scopes: "runs:read"},
+	{Group: "Your work", Path: "calls", Name: "Waiting calls", Scopes: "runs:read"},
 	{Group: "Your work", Path: "runs", Name: "Runs", Scopes: "runs:read"},
 	{Group: "Your work", Path: "files", Name: "Files", Scopes: "runs:read"},
 }
@@ -94,8 +98,9 @@ type menuEntry struct {
 func (q *request) menuAt(here string) (groups []*menuGroup) {
 	section, _, _ := strings.Cut(here, "/")
 	switch section {
-	case "peers", "peerings", "pair":
-		if section = "partners"; !q.rights().May("peers:read") {
+	case "partners", "peerings", "pair":
+		section = "partners"
+		if !q.rights().May("peers:read") {
 			section = "peerings"
 		}
 	case "backends":

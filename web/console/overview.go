@@ -65,30 +65,35 @@ func (q *request) showOverview() error {
 		return q.redirect(Root + all[0].Path)
 	}
 	u := q.ui()
-	v := &overviewView{Of: "tenant", TrendQuery: client.TrendQuery{Days: 7, AgentID: u.Query("agent"), Buyer: u.Query("buyer")}}
-	if days, _ := strconv.Atoi(q.query("days")); days == 1 || days == 30 {
-		v.Days = days
-	} else if since := q.query("since"); since == "1h" || since == "24h" { // bookmarks of earlier releases
-		v.Days = 1
-	}
+	v := &overviewView{Of: "tenant", TrendQuery: client.TrendQuery{AgentID: u.Query("agent"), Buyer: u.Query("buyer")}}
+	chosenDays := q.chosenDays()
+	v.Days = cmp.Or(chosenDays, trends.Week)
+
 	var wg sync.WaitGroup
+	scope := "runs:read"
 	if u.Operator() && q.query("of") != "tenant" {
 		v.Of, v.AgentID, v.Buyer = "cluster", "", ""
-		v.Trends.load(q, &wg, "", func(ctx context.Context) (_ *trends.View, err error) {
-			if v.Load, err = q.api.ClusterActivity(ctx, v.Days); err != nil {
-				return nil, err
-			}
-			slices.SortFunc(v.Load.Nodes, func(a, b client.NodeLoad) int { return cmp.Compare(a.StackID, b.StackID) })
-			return &trends.View{Trends: &v.Load.Trends, Money: true}, nil
-		})
+		scope = "platform:admin"
 	} else {
 		v.loadTenant(q, &wg)
 	}
+
+	v.Trends.load(q, &wg, scope, func(context.Context) (*trends.View, error) {
+		if chosenDays > 0 {
+			return v.readTrends(u, chosenDays)
+		}
+		return trends.ReadFitted(trends.Week, func(days int) (*trends.View, error) { return v.readTrends(u, days) })
+	})
 	v.Cluster.load(q, &wg, "", q.clusterHealth)
 	v.Partners.load(q, &wg, "peers:read", func(context.Context) (partners.Directory, error) {
 		return partners.ReadDirectory(u, 1)
 	})
 	wg.Wait()
+
+	if v.Trends.Data != nil {
+		v.Days = v.Trends.Data.Days
+	}
+
 	for _, f := range []*fault.Error{v.Trends.Problem, v.Spend.Problem, v.Cluster.Problem, v.Partners.Problem} {
 		if f != nil && f.Code == fault.Unauthorized {
 			return f
@@ -100,12 +105,44 @@ func (q *request) showOverview() error {
 	return q.show("overview.html", "Overview", v)
 }
 
+// chosenDays returns the period that the address asks for, or 0 if it names none.
+func (q *request) chosenDays() int {
+	days, _ := strconv.Atoi(q.query("days"))
+	since := q.query("since") // in bookmarks of earlier releases
+
+	switch {
+	case slices.Contains([]int{1, trends.Week, 30}, days):
+		return days
+	case since == "1h" || since == "24h":
+		return 1
+	case since != "":
+		return trends.Week
+	}
+	return 0
+}
+
+// readTrends reads the trends of the tenant or the cluster. For the cluster, it also sets Load.
+func (v *overviewView) readTrends(u *ui.Request, days int) (_ *trends.View, err error) {
+	view := &trends.View{TrendQuery: v.TrendQuery, Money: u.May("tenants:admin"), AgentName: u.AgentNames()}
+	view.Days = days
+
+	if v.Of == "tenant" {
+		view.Trends, err = u.API.RunTrends(u.Context(), view.TrendQuery)
+		return view, err
+	}
+
+	v.Load, err = u.API.ClusterActivity(u.Context(), days)
+	if err != nil {
+		return nil, err
+	}
+
+	slices.SortFunc(v.Load.Nodes, func(a, b client.NodeLoad) int { return cmp.Compare(a.StackID, b.StackID) })
+	view.Trends = &v.Load.Trends
+	view.Money = true
+	return view, nil
+}
+
 func (v *overviewView) loadTenant(q *request, wg *sync.WaitGroup) {
-	u := q.ui()
-	v.Trends.load(q, wg, "runs:read", func(ctx context.Context) (*trends.View, error) {
-		report, err := q.api.RunTrends(ctx, v.TrendQuery)
-		return &trends.View{Trends: report, TrendQuery: v.TrendQuery, Money: u.May("tenants:admin"), AgentName: u.AgentNames()}, err
-	})
 	v.Failures.load(q, wg, "runs:read", func(ctx context.Context) ([]runLine, error) {
 		return q.failures(ctx, client.RunFilter{Status: "failed", From: v.from(), AgentID: v.AgentID, Partner: v.Buyer})
 	})

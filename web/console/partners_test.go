@@ -151,13 +151,13 @@ func TestPeering(t *testing.T) {
 		"GET /v1/federation/peers": peers(),
 		"GET /v1/federation/peerings/globex": `{"peering":{"peering_id":"it's $(id)","organization":"globex","state":"active",
 			"addresses":["tunnel.invalid:1","https://agents.globex.example/connect"],
-			"exports":[{"tenant_id":"tnt_g","local_tenant_id":"tnt_a"}],
+			"exports":[{"tenant_id":"tnt_g","local_tenant_id":"tnt_a","scopes":["runs:create","runs:read"]}],
 			"imports":[{"tenant_id":"tnt_h","local_tenant_id":"tnt_b","agents":[],"journal":"withheld","quotas":{"max_concurrent_runs":0}}]}}`,
 	}))
 	exports, imports, _ := strings.Cut(b.page(base+"/peerings/globex"), `id="imports"`)
-	contains(t, exports, "globex/tnt_g</strong> <span class=\"quiet\">acts as</span> <strong>acme/tnt_a", "all of that tenant", "full journal")
-	contains(t, "<main"+imports, "acme/tnt_b</strong> <span class=\"quiet\">acts as</span> <strong>globex/tnt_h", "<dd>none</dd>",
-		"results only", "<dd>0</dd>", "through a tunnel", "by WebSocket at https://agents.globex.example", `delete 'it'\''s $(id)'`)
+	contains(t, exports, "globex/tnt_g</strong> <span class=\"quiet\">acts as</span> <strong>acme/tnt_a", "all agents", "full journal")
+	contains(t, "<main"+imports, "acme/tnt_b</strong> <span class=\"quiet\">acts as</span> <strong>globex/tnt_h", "no agents",
+		"results only", "concurrent runs: 0", "through a tunnel", "by WebSocket at https://agents.globex.example", `delete 'it'\''s $(id)'`)
 }
 
 // A run's page names what a run below it waits for at a partner, and the organisations on its path.

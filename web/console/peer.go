@@ -9,12 +9,15 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/partners"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // peerView is the view of peer.html.
 type peerView struct {
 	peerLine
+	// Partner holds only this node.
+	Partner *partners.Partner
 	// Advice is the command that removes what is in the way, if there is one.
 	Advice string
 	// Lacks are the features that the peer doesn't offer, and Limits what was agreed on.
@@ -38,7 +41,7 @@ func (q *request) showPeer() error {
 	if introduced(*p) { // the list has all there is to show
 		return q.redirect(ui.Path("peers") + "?organization=" + url.QueryEscape(p.Organization))
 	}
-	v := peerView{peerLine: lineOf(p)}
+	v := peerView{peerLine: lineOf(p), Partner: &partners.Partner{Name: p.Organization, Nodes: []client.KnownPeer{*p}}}
 	if p.PeeringID != "" && p.State == "suspended" {
 		v.Advice = "agentos peerings resume " + shellQuote(p.PeeringID)
 	}
@@ -117,7 +120,7 @@ func (q *request) comparePeers() error {
 	}
 	v.Known = known
 	if v.First == "" || v.Second == "" {
-		return q.show("compare.html", "Compare two peers", v)
+		return q.show("compare.html", "Compare nodes", v)
 	}
 	var facts [2]map[string]string
 	var names []string
@@ -149,7 +152,7 @@ func (q *request) comparePeers() error {
 		v.Rows = append(v.Rows, row)
 	}
 	slices.SortStableFunc(v.Rows, func(a, b comparison) int { return order(a.Same(), b.Same()) })
-	return q.show("compare.html", "Compare two peers", v)
+	return q.show("compare.html", "Compare nodes", v)
 }
 
 // order sorts false before true.
@@ -172,7 +175,7 @@ func factsOf(p *peerLine) []pair {
 		{"Environment", p.Environment},
 		{"Version", p.Build.Version},
 		{"Cluster", p.ClusterID},
-		{"Free slots", count(p.FreeSlots)},
+		{"Free run slots", count(p.FreeSlots)},
 	}
 	if a := p.Agreement; a != nil {
 		list = append(list, pair{"Agreed contract", a.Contract})

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/money"
+	"github.com/nexixai/agentos/web/console/internal/partners"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -33,22 +34,10 @@ func (q *request) listPeerings() error {
 type peeringView struct {
 	*client.Peering
 	// Theirs is what the other organisation may do here, and Ours what we may do there.
-	Theirs, Ours []grantCard
-	Nodes        []peerLine
-	Away         []client.AwayPeer
+	Theirs, Ours []partners.Grant
+	Partner      *partners.Partner
 	// Check is the result of checking the peering; nil unless that was just done.
 	Check *client.PeeringCheck
-}
-
-// grantCard is a grant in either direction.
-type grantCard struct {
-	client.Grant
-	// Caller is the tenant that sends runs, and Host the one that it acts as; both are ORG/TENANT.
-	Caller, Host string
-	// Exported says that this cluster gives the grant.
-	Exported bool
-	// Used is how much of its budget is used; nil if it has none, or is the other side's.
-	Used *ui.Meter
 }
 
 func (q *request) showPeering() error { return q.showCheckedPeering(nil) }
@@ -62,16 +51,12 @@ func (q *request) showCheckedPeering(check *client.PeeringCheck) error {
 	if p.Local != nil {
 		return q.redirect(ui.Path("customers", p.Local.BuyerTenantID))
 	}
-	v := peeringView{Peering: p, Check: check}
-	for _, g := range p.Exports {
-		card := grantCard{
-			Grant: g, Caller: p.Organization + "/" + g.TenantID, Host: q.c.o.Organization + "/" + g.LocalTenantID, Exported: true,
-		}
-		card.Used = ui.GrantMeter(p, g.TenantID)
-		v.Theirs = append(v.Theirs, card)
+
+	v := peeringView{
+		Peering: p, Check: check, Theirs: partners.Exports(q.c.o.Organization, p), Partner: &partners.Partner{Name: p.Organization},
 	}
 	for _, g := range p.Imports {
-		v.Ours = append(v.Ours, grantCard{
+		v.Ours = append(v.Ours, partners.Grant{
 			Grant: g, Caller: q.c.o.Organization + "/" + g.LocalTenantID, Host: p.Organization + "/" + g.TenantID,
 		})
 	}
@@ -79,12 +64,8 @@ func (q *request) showCheckedPeering(check *client.PeeringCheck) error {
 	if err != nil && !fault.Is(err, fault.Forbidden) {
 		return err
 	}
-	for i := range known {
-		if known[i].PeeringID == p.ID {
-			v.Nodes = append(v.Nodes, lineOf(&known[i]))
-		}
-	}
-	v.Away = slices.DeleteFunc(away, func(a client.AwayPeer) bool { return a.PeeringID != p.ID })
+	v.Partner.Nodes = slices.DeleteFunc(known, func(n client.KnownPeer) bool { return n.PeeringID != p.ID })
+	v.Partner.Away = slices.DeleteFunc(away, func(a client.AwayPeer) bool { return a.PeeringID != p.ID })
 	return q.show("peering.html", cmp.Or(p.Organization, "Invitation"), v)
 }
 
@@ -120,17 +101,6 @@ func reachedBy(address string) string {
 		return "by WebSocket at " + address
 	}
 	return "at " + address
-}
-
-// AllAgents reports whether the grant covers every agent of its tenant.
-func (g grantCard) AllAgents() bool { return g.Agents == nil }
-
-// Budget returns the grant's budget, or nil.
-func (g grantCard) Budget() *client.GrantBudget {
-	if g.Quotas == nil {
-		return nil
-	}
-	return g.Quotas.Budget
 }
 
 // statementsView is the view of statements.html.

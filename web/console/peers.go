@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -43,8 +44,8 @@ type peerLine struct {
 	Gist string
 }
 
-// Bad reports whether something is in the way.
-func (l peerLine) Bad() bool { return l.Status != "usable" }
+// Bad reports whether the node has a problem. A missing grant is no problem: a peer may only send us runs.
+func (l peerLine) Bad() bool { return l.Status != peerstate.Usable && l.Status != peerstate.NoGrant }
 
 // organization is one organisation, with its nodes and the tenant's runs that crossed the border to or from it.
 type organization struct {
@@ -53,7 +54,7 @@ type organization struct {
 	Nodes  []peerLine
 	Out    int // runs that work there
 	In     int // runs from there that work here
-	Usable int // nodes that runs can go to
+	Usable int // nodes without a problem
 }
 
 func (q *request) listPeers() error {
@@ -84,7 +85,7 @@ func (q *request) listPeers() error {
 	slices.SortStableFunc(v.Peers, func(a, b peerLine) int { return order(!a.Bad(), !b.Bad()) })
 	v.Alone = len(orgs) == 1
 	v.Maps, v.Others = drawMaps(orgs)
-	return q.show("peers.html", "Peers", v)
+	return q.show("peers.html", "Map", v)
 }
 
 // peers returns the nodes that this node knows, and the addresses that don't respond.
@@ -125,7 +126,8 @@ func organizations(own string, known []client.KnownPeer, away []client.AwayPeer)
 	of(own)
 	for i := range known {
 		o, p := of(known[i].Organization), lineOf(&known[i])
-		if o.Nodes = append(o.Nodes, p); p.Status == "usable" {
+		o.Nodes = append(o.Nodes, p)
+		if !p.Bad() {
 			o.Usable++
 		}
 	}
@@ -172,24 +174,20 @@ func (q *request) flows(ctx context.Context, orgs []*organization) (looked int, 
 
 // lineOf returns a peer with its status: whether runs can go there, or else what is in the way.
 func lineOf(p *client.KnownPeer) peerLine {
-	l := peerLine{KnownPeer: p, Gist: p.Reason}
-	switch {
-	case p.State != "admitted":
-		l.Status = p.State
-	case !p.Reachable:
-		l.Status = "unreachable"
-	case p.Agreement == nil:
-		l.Status, l.Gist = "unknown", cmp.Or(l.Gist, "It hasn’t reported its capabilities yet.")
-	case !p.Agreement.Usable:
-		l.Status = "not usable"
+	l := peerLine{KnownPeer: p, Status: peerstate.Of(p), Gist: p.Reason}
+	switch l.Status {
+	case "unknown":
+		l.Gist = cmp.Or(l.Gist, "The node hasn’t reported its capabilities yet.")
+	case peerstate.NoGrant:
+		l.Gist = cmp.Or(l.Gist, "This peer has no grant that lets you run its agents.")
+	case "not usable":
 		for _, m := range p.Agreement.Missing {
 			l.Gist = cmp.Or(l.Gist, m.Reason)
 		}
-	default:
-		l.Status = "usable"
+	case peerstate.Usable:
 		l.Gist = cmp.Or(l.Gist, abilities(p.Capabilities))
 		if p.Idle {
-			l.Gist = "Idle: polled once a minute. " + l.Gist
+			l.Gist = "This peer is idle, so it is polled once a minute. " + l.Gist
 		}
 	}
 	return l

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // onMap is how many other organisations the map shows: those with the most runs, and then those with nodes that can't be used. The others
@@ -25,6 +27,7 @@ type mapBox struct {
 	*organization
 	X, Y, W, H int
 	Title      string // its name, as far as there is room
+	Subtitle   string
 	Marks      []mapMark
 	Rest       *mapText // how many nodes have no mark
 }
@@ -34,6 +37,9 @@ type mapMark struct {
 	peerLine
 	X, Y  int
 	Label *mapText
+	// Note is the node's region or its problem, and ends at NoteX.
+	Note  string
+	NoteX int
 }
 
 // mapText is a text of which Y is the baseline.
@@ -46,8 +52,10 @@ type mapText struct {
 type mapLink struct {
 	Kind           string // idle, out, in or off
 	X1, Y1, X2, Y2 int
-	Middle         int
-	Weight         float64
+	// The line curves around Middle until Bend, and is straight from there.
+	Middle, Bend int
+	Label        string
+	Weight       float64
 }
 
 // mapSize is how much room a map has.
@@ -55,19 +63,23 @@ type mapSize struct {
 	class               string
 	width, own, other   int
 	charTitle, charNode float64 // the width of a letter
+	// caption is the length of a link's straight part, which has its label. It is 0 if there is no room.
+	caption int
 }
 
 var (
-	wideMap   = mapSize{class: "is-wide", width: 960, own: 260, other: 400, charTitle: 8, charNode: 7}
+	wideMap   = mapSize{class: "is-wide", width: 960, own: 290, other: 290, charTitle: 8, charNode: 7, caption: 150}
 	narrowMap = mapSize{class: "is-narrow", width: 358, own: 146, other: 180, charTitle: 8, charNode: 7}
 )
 
 const (
-	mostDown = 240 // where this organisation begins at most, so that it is seen first
-	boxHead  = 46  // the name of an organisation, and what flows
-	boxGap   = 12
-	boxPad   = 12
-	markStep = 18
+	mostDown    = 240 // where this organisation begins at most, so that it is seen first
+	boxHead     = 46  // the name of an organisation, and what flows
+	boxGap      = 12
+	boxPad      = 12
+	markStep    = 18
+	arrowLength = 10
+	noteLetters = 12
 	// labelled is how many nodes of an organisation have a label, and markRows how many rows of marks there are otherwise.
 	labelled = 4
 	markRows = 6
@@ -102,52 +114,70 @@ func (s mapSize) draw(own *organization, others []*organization) peerMap {
 	if len(m.Boxes) == 1 {
 		m.Boxes[0].Y = (m.Height - m.Boxes[0].H) / 2
 	}
-	step := min(12, float64(home.H-boxPad)/float64(max(len(others), 1)))
+	step := min(36, float64(home.H-boxPad)/float64(max(len(others), 1)))
 	for i, b := range m.Boxes {
 		at := home.Y + home.H/2 + int(step*(float64(i)-float64(len(m.Boxes)-1)/2))
-		m.Links = append(m.Links, linksOf(&b, home.X+home.W, at)...)
+		m.Links = append(m.Links, s.linksOf(&b, home.X+home.W, at)...)
 	}
 	m.Boxes = append([]mapBox{home}, m.Boxes...)
 	return m
 }
 
 // linksOf returns the lines to an organisation: one for each direction in which runs go.
-func linksOf(b *mapBox, x, y int) []mapLink {
-	l := mapLink{Kind: "idle", X1: x, Y1: y, X2: b.X, Y2: b.Y + b.H/2, Middle: (x + b.X) / 2, Weight: 1.5}
+func (s mapSize) linksOf(b *mapBox, x, y int) (links []mapLink) {
+	plain := mapLink{Kind: "idle", X1: x, Y1: y, X2: b.X, Y2: b.Y + b.H/2, Weight: 1.5}
+	plain.Bend = b.X - max(s.caption, arrowLength)
+	plain.Middle = (x + plain.Bend) / 2
 	if b.Usable == 0 {
-		l.Kind = "off"
+		plain.Kind = "off"
 	}
-	var all []mapLink
-	add := func(kind string, runs, shift int) {
-		if runs > 0 {
-			one := l
-			one.Kind, one.Weight = kind, math.Round(10*min(2+math.Log2(float64(runs))/1.5, 8))/10
-			one.Y1, one.Y2 = one.Y1+shift, one.Y2+shift
-			all = append(all, one)
+
+	flow := func(kind, verb string, runs, side int) mapLink {
+		l := plain
+		l.Kind = kind
+		l.Weight = math.Round(10*min(1.5+math.Log2(float64(runs))/2, 6)) / 10
+		if b.Out > 0 && b.In > 0 {
+			l.Y1 += 7 * side
+			l.Y2 += 14 * side
 		}
+		if s.caption > 0 {
+			l.Label = ui.Plural(runs, "run") + " " + verb
+		}
+		return l
 	}
-	shift := 0
-	if b.Out > 0 && b.In > 0 {
-		shift = 5
+
+	if b.Out > 0 {
+		out := flow("out", "sent", b.Out, -1)
+		out.X2 -= arrowLength
+		links = append(links, out)
 	}
-	add("out", b.Out, -shift)
-	add("in", b.In, shift)
-	if len(all) == 0 {
-		return []mapLink{l}
+	if b.In > 0 {
+		in := flow("in", "received", b.In, 1)
+		in.X1 += arrowLength
+		links = append(links, in)
 	}
-	return all
+
+	if len(links) == 0 {
+		return []mapLink{plain}
+	}
+	return links
 }
 
 // box places an organisation with its nodes, below each other if they are few, or else as a field of marks.
 func (s mapSize) box(o *organization, x, y, w int) mapBox {
 	b := mapBox{organization: o, X: x, Y: y, W: w, H: boxHead, Title: fit(o.Name, float64(w-2*boxPad)/s.charTitle)}
+	b.Subtitle = o.flow()
+	if s.caption > 0 && len(o.Nodes) > 0 {
+		b.Subtitle = fit(o.summary(), float64(w-2*boxPad)/s.charNode)
+	}
+
 	columns := (w - 2*boxPad) / markStep
 	for i, p := range o.Nodes {
 		m := mapMark{peerLine: p, X: boxPad + 5, Y: boxHead + 8}
 		switch {
 		case len(o.Nodes) <= labelled:
 			m.Y += i * markStep
-			m.Label = &mapText{m.Y + 4, end(p.StackID, float64(w-2*boxPad-18)/s.charNode)}
+			s.label(&m, w)
 		case i < columns*markRows:
 			m.X += i % columns * markStep
 			m.Y += i / columns * markStep
@@ -160,6 +190,22 @@ func (s mapSize) box(o *organization, x, y, w int) mapBox {
 		b.H = m.Y + boxPad + 4
 	}
 	return b
+}
+
+// label names a node in a box of the given width. The wide map adds the node's region or its problem.
+func (s mapSize) label(m *mapMark, width int) {
+	letters := float64(width-2*boxPad-markStep) / s.charNode
+	if s.caption > 0 {
+		m.Note = fit(m.Region, noteLetters)
+		if m.Bad() {
+			m.Note = m.Status
+		}
+
+		m.NoteX = width - boxPad
+		letters -= noteLetters
+	}
+
+	m.Label = &mapText{m.Y + 4, end(m.StackID, letters)}
 }
 
 // fit cuts a text to so many letters.
@@ -178,14 +224,14 @@ func end(text string, most float64) string {
 	return text
 }
 
-// Flow says in words what flows between this organisation and o.
-func (o *organization) Flow() string {
+// flow says in words what flows between this organisation and o.
+func (o *organization) flow() string {
 	var parts []string
 	if o.Out > 0 {
-		parts = append(parts, runs(o.Out)+" there")
+		parts = append(parts, count(o.Out)+" sent")
 	}
 	if o.In > 0 {
-		parts = append(parts, runs(o.In)+" from there")
+		parts = append(parts, count(o.In)+" received")
 	}
 	switch {
 	case o.Own:
@@ -198,9 +244,17 @@ func (o *organization) Flow() string {
 	return "no recent runs"
 }
 
-func runs(n int) string {
-	if n == 1 {
-		return "1 run"
+// summary counts an organisation's nodes, and names the contract that was negotiated with them.
+func (o *organization) summary() string {
+	nodes := ui.Plural(len(o.Nodes), "node")
+	if o.Own {
+		return "this cluster · " + nodes
 	}
-	return count(n) + " runs"
+
+	for _, n := range o.Nodes {
+		if !n.Bad() {
+			return "peer · " + nodes + " · contract " + n.Agreement.Contract
+		}
+	}
+	return "peer · " + nodes
 }

@@ -27,7 +27,7 @@ func TestPeers_Map(t *testing.T) {
 	})
 	b, base := signedIn(t, api)
 	page := b.page(base + "/peers")
-	for _, want := range []string{"2 runs there", "1 run from there", "stk_g: usable", "stk_i: unreachable", "It refuses connections.", `class="link is-out"`, `class="link is-in"`} {
+	for _, want := range []string{"2 runs sent", "1 run received", "stk_g: usable", "stk_i: unreachable", "It refuses connections.", `class="link is-out"`, `class="link is-in"`} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the map lacks %q:\n%s", want, page)
 		}
@@ -37,7 +37,7 @@ func TestPeers_Map(t *testing.T) {
 	}
 
 	api.fixed["GET /v1/federation/peers"] = peers(peer("stk_a", "acme", ""))
-	if page := b.page(base + "/peers"); !strings.Contains(page, "agentos peerings create") {
+	if page := b.page(base + "/peers"); !strings.Contains(page, "/console/pair/invite") {
 		t.Errorf("an organisation without peers isn't told how to pair:\n%s", page)
 	}
 	many := []string{peer("stk_a", "acme", "")}
@@ -46,7 +46,7 @@ func TestPeers_Map(t *testing.T) {
 	}
 	api.fixed["GET /v1/federation/peers"] = peers(many...)
 	page = b.page(base + "/peers")
-	if drawn := strings.Count(page, `class="box"`); drawn != 2*10 || !strings.Contains(page, "And 190 others") || strings.Count(page, `class="row"`) != 201 {
+	if drawn := strings.Count(page, `class="box"`); drawn != 2*10 || !strings.Contains(page, "190 more peers") || strings.Count(page, `class="row"`) != 201 {
 		t.Errorf("of 200 organisations, %d are on the maps:\n%.5000s", drawn, page)
 	}
 }
@@ -58,10 +58,10 @@ func TestPeers_Peer(t *testing.T) {
 		"GET /v1/federation/peers/stk_m": `{"peer":` + peer("stk_m", "globex", `,"free_slots":8,"agreement":{"usable":false,"missing":[{"name":"runs_forward","reason":"It is too old."}]}`) + `}`,
 		"GET /v1/federation/peers":       peers(),
 	}))
-	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peerings resume prg_1") || strings.Contains(page, "runs_forward") || !strings.Contains(page, "agt_x") {
+	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peerings resume prg_1") || !strings.Contains(page, "runs_forward") || !strings.Contains(page, "agt_x") {
 		t.Errorf("the peer is\n%s", page)
 	}
-	if page := b.page(base + "/peers/stk_d"); strings.Contains(page, "Runs can be sent there") || !strings.Contains(page, "No runs can be sent there at the moment.") {
+	if page := b.page(base + "/peers/stk_d"); !strings.Contains(page, "No runs can be sent to this node at the moment.") {
 		t.Errorf("the page of a dead node says that it takes runs:\n%s", page)
 	}
 	if page := b.page(base + "/peers/stk_m"); strings.Count(page, "It is too old.") != 2 {

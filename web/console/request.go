@@ -35,6 +35,8 @@ type request struct {
 	address string
 	// done says what a form has changed; nil if none was sent.
 	done *done
+	// listings caches the lists that exists has read, by section.
+	listings map[string]listing
 }
 
 // done is what a form has changed, with the run that it was about, if any.

@@ -15,6 +15,8 @@ type Reader struct {
 type rights struct {
 	Reader
 	known bool
+	// Exists reports whether the reader can open an object: {{if call $.Exists "agents" .AgentID}}.
+	Exists func(section, objectID string) bool
 }
 
 // May reports whether calls that need a scope are worth offering. They are if nobody knows the scopes.
@@ -28,10 +30,13 @@ func (r rights) Member() bool { return slices.Contains(r.Roles, "tenant_member")
 // Customer is like Member, for a customer.
 func (r rights) Customer() bool { return slices.Contains(r.Roles, "tenant_customer") }
 
+// Restricted reports whether the reader may use agents, but not see how they work.
+func (r rights) Restricted() bool { return r.Member() || r.Customer() }
+
 // rights returns those of the reader.
 func (q *request) rights() rights {
 	if q.allowed == nil {
-		q.allowed = new(rights)
+		q.allowed = &rights{Exists: q.exists}
 		if q.session != nil && q.c.o.Reader != nil {
 			q.allowed.Reader, q.allowed.known = q.c.o.Reader(q.r.Context(), q.session.Key)
 		}
@@ -50,7 +55,15 @@ type tabsView struct {
 func (f frame) Tabs(current string) tabsView { return tabsView{f.rights, current, f.Operators} }
 
 // switchView is the view of the template switch.
-type switchView struct{ Token, Label, Next string }
+type switchView struct{ Token, Label, Next, Class string }
 
 // Switch returns the view of a button that signs out, and leads to next after the following sign-in.
-func (f frame) Switch(label, next string) switchView { return switchView{f.Token, label, next} }
+func (f frame) Switch(label, next string) switchView {
+	return switchView{f.Token, label, next, "plain"}
+}
+
+// Main returns the same button in the style of a page's main action.
+func (v switchView) Main() switchView {
+	v.Class = "main"
+	return v
+}

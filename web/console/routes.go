@@ -17,7 +17,7 @@ var routes = &objects{
 	Title: "Routes", One: "route", Page: "routes", plural: "routes", writes: "tenants:admin",
 	kind:     resourcekind.Of("route"),
 	empty:    func() any { return new(client.Route) },
-	Explains: "A route sends runs to another organisation. Accepting an offer in the catalogue creates a route.",
+	Explains: "A route decides which runs go to a peer, and what is redacted first. Accepting an offer creates a route.",
 	Blank: `{
   "match": {},
   "targets": [{"organization": "", "max_data_classification": "internal"}],
@@ -25,14 +25,19 @@ var routes = &objects{
   "on_lost": "fail"
 }`,
 	line: routeLine, fields: objectform.Route,
-	beside: func(_ *request, v *objectView, raw json.RawMessage) error {
+	beside: func(q *request, v *objectView, raw json.RawMessage) error {
 		v.Route = newRouteCard(raw, v.nonRedacting)
+		v.Route.Exists = q.exists
 		return nil
 	},
 }
 
 // routeCard describes a route in words.
-type routeCard struct{ client.Route }
+type routeCard struct {
+	client.Route
+	// Exists reports whether the reader can open an object that the route names.
+	Exists func(section, objectID string) bool
+}
 
 // newRouteCard describes a route without the rulesets that redact nothing.
 func newRouteCard(raw json.RawMessage, nonRedacting client.NonRedactingRulesets) *routeCard {
@@ -44,7 +49,7 @@ func newRouteCard(raw json.RawMessage, nonRedacting client.NonRedactingRulesets)
 			*t.Redact = nonRedacting.Effective(*t.Redact)
 		}
 	}
-	return &routeCard{route}
+	return &routeCard{Route: route}
 }
 
 func routeLine(raw json.RawMessage, nonRedacting client.NonRedactingRulesets) (objectLine, bool) {

@@ -21,10 +21,10 @@ var schedules = &objects{
 	Blank: "{\n  \"run_request\": {\n    \"agent_id\": \"agt_support\",\n    \"input\": {\"type\": \"text\", \"text\": \"Summarize what is open.\"}\n  },\n" +
 		"  \"cron\": \"0 8 * * 1-5\",\n  \"timezone\": \"UTC\",\n  \"overlap\": \"skip\"\n}",
 	begin: scheduleAnAgent, line: scheduleLine, fields: objectform.Schedule,
-	beside: func(_ *request, v *objectView, raw json.RawMessage) error {
+	beside: func(q *request, v *objectView, raw json.RawMessage) error {
 		s := decoded[client.Schedule](raw)
 		slices.Reverse(s.Skips) // the newest first
-		v.Schedule = &scheduleCard{s, agentOf(&s)}
+		v.Schedule = &scheduleCard{s, agentOf(&s), q.rights().May("runs:read")}
 		return nil
 	},
 	acts: map[string]action{
@@ -50,6 +50,8 @@ var schedules = &objects{
 type scheduleCard struct {
 	client.Schedule
 	AgentID string
+	// ReadsRuns says that the reader may open runs.
+	ReadsRuns bool
 }
 
 // scheduleAnAgent puts an agent that exists into the definition of a new schedule, if there is one.

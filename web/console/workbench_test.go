@@ -65,7 +65,7 @@ func TestOverview_Panels(t *testing.T) {
 	}))
 	page := b.page(base + "/?of=tenant")
 	for text, want := range map[string]bool{
-		"1,000+": true, "Runs ended": false, "Spend": false, "refused: dependency_unavailable": true,
+		"1,000+": true, "Finished runs": false, "Spend": false, "refused: dependency_unavailable": true,
 		"degraded": true, "b is dead.": true,
 	} {
 		if strings.Contains(page, text) != want {

@@ -292,8 +292,6 @@
     for (const e of document.querySelectorAll("[data-unsaved]")) e.hidden = !edited(document.querySelector("[data-edits]"));
   });
 
-  document.addEventListener("focusin", e => e.target.matches(".copy") && e.target.select());
-
   // copyText puts an element's text on the clipboard, and reports whether it could. A page on plain HTTP
   // has no navigator.clipboard, so the text is selected and copied with the older command.
   async function copyText(source) {

@@ -14,7 +14,9 @@ import (
 type Step struct {
 	Title, Text string
 	Done        bool
-	Links       []Link
+	// Next marks the first step that isn't done. Its first link is shown as a button.
+	Next  bool
+	Links []Link
 }
 
 // Link leads to the form for a step. OtherKey says that the reader must first sign in as somebody else.
@@ -32,18 +34,21 @@ func Read(q *ui.Request, cluster *client.ClusterActivity, paired bool) []Step {
 	}
 	handOver, needs := !q.Operator(), ""
 	if handOver {
-		needs = " This needs the platform administrator’s key."
+		needs = " For this step, you sign in with a platform administrator’s key."
 	}
 	model := Step{
-		Title: "Connect a model", Text: "Use a provider’s API key, or your own server." + needs, Done: hasModel(q, cluster),
-		Links: []Link{{"Connect a model", ui.Path("backends", "new"), handOver && q.AdminAPI}},
+		Title: "Connect a model", Text: "Enter a model provider’s API key, or the URL of your own model server." + needs, Done: hasModel(q, cluster),
+		Links: []Link{{"Connect a model", ui.Path("backends", "new"), handOver}},
 	}
 	if !q.AdminAPI {
 		model.Text += " The form is on " + ui.AdminDirections(q.AdminURL)
 		model.Links[0].Path = q.AdminURL + model.Links[0].Path
+		if handOver { // a sign-in can't continue on another listener, so it returns to this list
+			model.Links[0] = Link{"Sign in again", ui.Root, true}
+		}
 	}
 	agent := Step{
-		Title: "Create an agent", Text: "Give it instructions and tools, and try it in a chat.",
+		Title: "Create an agent", Text: "Write the agent’s instructions, choose its tools, and try it in a chat.",
 		Links: []Link{{"New agent", ui.Path("agents", "new"), false}},
 	}
 	if cluster != nil {
@@ -53,23 +58,29 @@ func Read(q *ui.Request, cluster *client.ClusterActivity, paired bool) []Step {
 	}
 	if !agent.Done && q.TenantID == ui.PlatformTenant {
 		if _, likely := q.Tenants(); likely != q.TenantID {
-			agent.Text += " This needs the key of an administrator of " + cmp.Or(likely, "its tenant") + "."
+			agent.Text += " For this step, you sign in as an administrator of " + cmp.Or(likely, "the agent’s tenant") + "."
 			agent.Links[0].OtherKey = true
 		}
 	}
 	trade := Step{
-		Title: "Invite a partner, or add a customer", Text: "A partner runs AgentOS too. A customer needs only a key." + needs,
-		Done: paired || has(q, q.API.Offers(), 1, func(client.Offer) bool { return true }),
+		Title: "Invite a peer, or add a customer",
+		Text:  "A peer is another organisation that runs AgentOS. A customer only needs an API key from you." + needs,
+		Done:  paired || has(q, q.API.Offers(), 1, func(client.Offer) bool { return true }),
 		Links: []Link{
-			{"Invite a partner", ui.Path("pair", "invite"), handOver},
+			{"Invite a peer", ui.Path("pair", "invite"), handOver},
 			{"Accept an invitation", ui.Path("pair", "accept"), handOver},
 			{"Add a customer", ui.Path("offers", "new-customer"), handOver},
 		},
 	}
-	if model.Done && agent.Done && trade.Done {
+
+	steps := []Step{model, agent, trade}
+	next := slices.IndexFunc(steps, func(s Step) bool { return !s.Done })
+	if next < 0 {
 		return nil
 	}
-	return []Step{model, agent, trade}
+
+	steps[next].Next = true
+	return steps
 }
 
 func hasModel(q *ui.Request, cluster *client.ClusterActivity) bool {

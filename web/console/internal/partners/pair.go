@@ -16,16 +16,25 @@ type pairing struct {
 	URL         string `json:"url"`
 }
 
+// listPath returns the address of a list of peers that the operator's key may read.
+func listPath(q *ui.Request) string {
+	if q.May("peers:read") {
+		return ui.Path("partners")
+	}
+	return ui.Path("peerings")
+}
+
 func invite(q *ui.Request) error {
 	if err := q.Need("platform:admin"); err != nil {
 		return err
 	}
 	p := &ui.FormPage{
-		Title: "Invite a partner", Button: "Create an invitation", Parent: "Partners", ParentPath: ui.Path("partners"),
-		Intro: "One organisation can accept the invitation, within a day. Pairing shares nothing until you make an offer.",
+		Title: "Invite a peer", Button: "Create an invitation", Parent: "Peers", ParentPath: listPath(q),
+		Intro: "The invitation is valid for one day, and can be accepted only once. " +
+			"The peer can’t run your agents until you make a grant or an offer.",
 		Fields: form.Fields{{
 			Name: "url", Label: "URL of your ingress",
-			Hint: "Only if partners can’t reach your nodes directly.", Advanced: true,
+			Hint: "Enter a URL only if peers reach your nodes through a reverse proxy instead of directly.", Advanced: true,
 		}},
 	}
 	return ui.Form(q, p, pairing{}, func(v pairing) error {
@@ -43,15 +52,18 @@ func accept(q *ui.Request) error {
 		return err
 	}
 	p := &ui.FormPage{
-		Title: "Accept an invitation", Button: "Pair", Parent: "Partners", ParentPath: ui.Path("partners"),
-		Intro: "Pairing shares nothing until you make or accept an offer.",
+		Title: "Accept an invitation", Button: "Pair", Parent: "Peers", ParentPath: listPath(q),
+		Intro: "Pairing connects the two clusters. No runs pass between them until one side makes a grant or an offer.",
 		Fields: form.Fields{
 			{Name: "invitation", Label: "Invitation", Kind: form.Secret, Required: true},
 			{
-				Name: "expect_fingerprint", Label: "Their fingerprint", Required: true,
-				Hint: "Get it from the partner itself, over another channel such as a call.",
+				Name: "expect_fingerprint", Label: "The peer’s fingerprint", Required: true,
+				Hint: "Ask the peer for its fingerprint separately from the invitation, for example by phone.",
 			},
-			{Name: "url", Label: "URL of their ingress", Placeholder: "as in the invitation", Advanced: true},
+			{
+				Name: "url", Label: "URL of the peer’s ingress", Advanced: true,
+				Hint: "Leave this field empty to connect to the address in the invitation.",
+			},
 		},
 	}
 	requester := q.Query("request")
@@ -64,7 +76,7 @@ func accept(q *ui.Request) error {
 		token, fingerprint := strings.Join(strings.Fields(v.Invitation), ""), strings.Join(strings.Fields(v.Fingerprint), "")
 		switch {
 		case fingerprint == "":
-			return fault.Invalid("expect_fingerprint", "You must enter the partner’s fingerprint.")
+			return fault.Invalid("expect_fingerprint", "You must enter the peer’s fingerprint.")
 		case requester != "":
 			acceptance := client.RequestAcceptance{ExpectFingerprint: fingerprint, URL: v.URL}
 			peering, err = q.API.AcceptPeeringRequest(q.Context(), requester, acceptance)

@@ -29,6 +29,7 @@ type partnerView struct {
 	Peerings             []*client.Peering
 	Sold                 []offer
 	Bought               []purchase
+	Exports              []Grant
 	Budgets              []grantBudget
 	Statements           []client.Statement
 	Failures             []failure
@@ -76,18 +77,35 @@ func (v *partnerView) ok(part string, err error) bool {
 	return err == nil
 }
 
+// readPartner returns an organisation with its nodes, as far as the reader may see them.
+func readPartner(q *ui.Request, name string) (*Partner, error) {
+	partner := &Partner{Name: name}
+	if !q.May("peers:read") {
+		return partner, nil
+	}
+
+	d, err := ReadDirectory(q, directoryPages)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(d.Partners, func(p *Partner) bool { return p.Name == name }); i >= 0 {
+		return d.Partners[i], nil
+	}
+
+	if n, err := q.API.GetPeer(q.Context(), name); err == nil && n.Organization == name && n.PeeringID != "" {
+		partner.Nodes = []client.KnownPeer{*n}
+	}
+	return partner, nil
+}
+
 func showPartner(q *ui.Request) error {
 	name := q.PathValue("organization")
-	d, err := ReadDirectory(q, directoryPages)
+	partner, err := readPartner(q, name)
 	if err != nil {
 		return err
 	}
-	v := &partnerView{Buyer: name, Title: name, Partner: &Partner{Name: name}}
-	if i := slices.IndexFunc(d.Partners, func(p *Partner) bool { return p.Name == name }); i >= 0 {
-		v.Partner = d.Partners[i]
-	} else if n, err := q.API.GetPeer(q.Context(), name); err == nil && n.Organization == name && n.PeeringID != "" {
-		v.Partner.Nodes = []client.KnownPeer{*n}
-	}
+
+	v := &partnerView{Buyer: name, Title: name, Partner: partner}
 	var peerings []string
 	for _, n := range v.Partner.Nodes {
 		peerings = append(peerings, n.PeeringID)
@@ -95,18 +113,24 @@ func showPartner(q *ui.Request) error {
 	for _, a := range v.Partner.Away {
 		peerings = append(peerings, a.PeeringID)
 	}
-	v.Status = v.Partner.Health()
-	if peerings == nil { // no node has answered yet, or the peering has ended
+
+	if peerings != nil {
+		v.Status = v.Partner.Health()
+	} else if q.Operator() { // no node has answered yet, or the peering has ended
 		p, err := q.API.GetPeering(q.Context(), name)
-		if fault.Is(err, fault.Forbidden) || err == nil && p.Organization != name {
-			return fault.New(fault.NotFound, "There is no partner %.130q.", name)
-		} else if err != nil {
+		if err != nil && !fault.Is(err, fault.NotFound) {
 			return err
 		}
-		if peerings = []string{p.ID}; p.State != "active" {
+
+		if err == nil && p.Organization == name {
+			peerings = []string{p.ID}
 			v.Status = p.State
 		}
+		if v.Status == "active" && q.May("peers:read") {
+			v.Status = "pending"
+		}
 	}
+
 	if q.May("tenants:admin") {
 		v.Sold, err = readOffers(q, name)
 		v.ok("the offers", err)
@@ -118,8 +142,10 @@ func showPartner(q *ui.Request) error {
 func showCustomer(q *ui.Request) (err error) {
 	c := readCustomer(q, q.PathValue("tenant_id"))
 	v := &partnerView{Buyer: localPrefix + c.ID, Title: c.Name, Status: c.Status}
-	if v.Sold, err = readOffers(q, v.Buyer); err != nil {
-		return err
+	if q.May("tenants:admin") {
+		if v.Sold, err = readOffers(q, v.Buyer); err != nil {
+			return err
+		}
 	}
 	var peerings []string
 	for _, o := range v.Sold {
@@ -150,10 +176,15 @@ func (v *partnerView) readBought(q *ui.Request) {
 func (v *partnerView) show(q *ui.Request, peerings []string) error {
 	ctx, agentName := q.Context(), q.AgentNames()
 	if q.May("runs:read") {
-		query := client.TrendQuery{Days: trendDays, Buyer: v.Buyer}
-		if report, err := q.API.RunTrends(ctx, query); v.ok("the trends", err) && len(report.Agents) > 0 {
-			v.Trends = &trends.View{Trends: report, TrendQuery: query, Money: q.May("tenants:admin"), AgentName: agentName}
+		view, err := trends.ReadFitted(trendDays, func(days int) (*trends.View, error) {
+			query := client.TrendQuery{Days: days, Buyer: v.Buyer}
+			report, err := q.API.RunTrends(ctx, query)
+			return &trends.View{Trends: report, TrendQuery: query, Money: q.May("tenants:admin"), AgentName: agentName}, err
+		})
+		if v.ok("the trends", err) && len(view.Agents) > 0 {
+			v.Trends = view
 		}
+
 		page, err := q.API.Runs(client.RunFilter{Status: "failed", Partner: v.Buyer}).Page(ctx, "", shownFailures)
 		v.ok("the runs", err)
 		for _, r := range ui.Items(page, err) {
@@ -166,9 +197,15 @@ func (v *partnerView) show(q *ui.Request, peerings []string) error {
 		slices.Sort(peerings)
 		v.readLedgers(q, slices.Compact(peerings))
 	}
-	if v.Partner == nil && v.Status == "" && v.Trends == nil && len(v.Sold)+len(v.Statements) == 0 {
+
+	// A former peer or customer keeps its page while offers, statements or trends link to the page.
+	if v.Status == "" && v.Trends == nil && len(v.Sold)+len(v.Statements) == 0 {
+		if v.Partner != nil {
+			return fault.New(fault.NotFound, "There is no peer %.130q.", v.Buyer)
+		}
 		return fault.New(fault.NotFound, "There is no customer %.130q.", Name(v.Buyer))
 	}
+
 	slices.SortFunc(v.Failures, func(a, b failure) int { return b.At.Compare(a.At) })
 	v.Failures = v.Failures[:min(len(v.Failures), shownFailures)]
 	return q.Show(ui.Page{Template: "partner.html", Title: v.Title, View: v})
@@ -182,6 +219,9 @@ func (v *partnerView) readLedgers(q *ui.Request, peerings []string) {
 			continue
 		}
 		v.Peerings = append(v.Peerings, p)
+		if p.State != "revoked" {
+			v.Exports = append(v.Exports, Exports(q.Organization, p)...)
+		}
 		for _, g := range p.Exports {
 			v.Budgets = append(v.Budgets, grantBudget{p.ID, g, ui.GrantMeter(p, g.TenantID)})
 		}

@@ -1,5 +1,6 @@
 // Package partners has the console's pages for trade: one page for each partner and customer, and
-// the forms that pair, make offers and set their budgets.
+// the forms that pair, make offers and set their budgets. The pages call a partner a peer, as the
+// command line does.
 package partners
 
 import (
@@ -160,7 +161,7 @@ func listPartners(q *ui.Request) (err error) {
 		_ = page.Beside("requests", &v.Requests) // the member is optional
 		v.Invitations = slices.DeleteFunc(page.Items, func(p client.Peering) bool { return p.State != "invited" })
 	}
-	return q.Show(ui.Page{Template: "partners.html", Title: "Partners", View: v})
+	return q.Show(ui.Page{Template: "partners.html", Title: "Peers", View: v})
 }
 
 // customersView is the view of customers.html.

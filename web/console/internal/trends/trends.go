@@ -31,8 +31,32 @@ func (v *View) FailedPercent() float64 {
 }
 
 // Empty reports whether nothing has happened in the period.
-func (v *View) Empty() bool {
-	return v.Total.Ended() == 0 && v.Total.CostUSD == 0 && v.Total.RevenueUSD == 0
+func (v *View) Empty() bool { return !active(v.Total) }
+
+func active(s client.TrendSum) bool { return s.Ended() > 0 || s.CostUSD != 0 || s.RevenueUSD != 0 }
+
+// Week is the default period of the overview, in days.
+const Week = 7
+
+// ReadFitted reads a report of at most maxDays. If all of its activity falls within today or within
+// the last week, it reads that period instead, so that a new cluster's charts show hours.
+func ReadFitted(maxDays int, read func(days int) (*View, error)) (*View, error) {
+	v, err := read(maxDays)
+	if err != nil {
+		return v, err
+	}
+
+	activeDays := 0
+	if first := slices.IndexFunc(v.Series, active); first >= 0 {
+		activeDays = len(v.Series) - first
+	}
+
+	for _, days := range []int{1, Week} {
+		if activeDays <= days && days < maxDays {
+			return read(days)
+		}
+	}
+	return v, nil
 }
 
 // HasBuyers reports whether anybody but the tenant itself has used its agents.
@@ -86,7 +110,7 @@ func (v *View) Charts() []Chart {
 		v.chart("runs", "Runs", "Failed", func(s client.TrendSum) (a, b float64) {
 			return float64(s.Ended()), float64(s.Failed)
 		}),
-		v.chart("ms", "Median latency", "95 %", func(s client.TrendSum) (a, b float64) {
+		v.chart("ms", "Median latency", "95th percentile", func(s client.TrendSum) (a, b float64) {
 			return float64(s.P50MS), float64(s.P95MS)
 		}),
 	}

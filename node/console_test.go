@@ -1,0 +1,147 @@
+package node_test
+
+import (
+	"html"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/nexixai/agentos/tests/form"
+)
+
+// TestConsole_Links follows every link of a production node's console, for every role and on both
+// listeners. The long form adds keys with a single scope, and a revoked peering.
+func TestConsole_Links(t *testing.T) {
+	t.Parallel()
+	acme := newProduction(t, "acme")
+	globex := newProduction(t, "globex")
+	acme.define()
+	globex.define()
+
+	keys := map[string]string{"platform tenant": acme.platformKey}
+	for _, role := range []string{"platform_admin", "tenant_admin", "tenant_user", "tenant_service", "tenant_member"} {
+		keys[role] = acme.issue(role)
+	}
+	for _, scope := range form.Pick(nil, []string{
+		"runs:read", "runs:create", "agents:read", "memory:read", "models:list", "peers:read", "tenants:admin", "platform:admin",
+	}) {
+		keys[scope] = acme.issue("platform_admin", scope)
+	}
+
+	_, err := acme.tenant.CreateFile(t.Context(), "prices.txt", []byte("lamp 12"))
+	acme.must(err)
+	acme.run("agt_parent", `{`+text(`/call tool.child {"text":"hello"}`)+`}`, "completed", "status")
+	acme.run("agt_a", `{`+text(`/call tool.ask {"question":"Sure?"}`)+`}`, "call", "waiting", "for")
+	acme.forwardTo(globex.organisation)
+	keys["tenant_customer"] = acme.sell(globex.organisation)
+	acme.runAs(keys["tenant_customer"], "order")
+	acme.runAs(keys["tenant_member"], "question")
+	acme.leaveDanglingNames(globex.organisation)
+
+	crawlAll := func(t *testing.T) {
+		var wg sync.WaitGroup
+		for reader, key := range keys {
+			for listener, base := range map[string]string{"public": acme.endpoint.BaseURL, "admin": acme.adminURL} {
+				wg.Go(func() {
+					t.Run(reader+" on "+listener, func(t *testing.T) { crawl(t, acme.endpoint.HTTP.Transport, base, key) })
+				})
+			}
+		}
+		wg.Wait()
+	}
+
+	t.Run("paired", crawlAll)
+	t.Run("revoked", func(t *testing.T) {
+		form.RequireLong(t)
+		if err := acme.admin.RevokePeering(t.Context(), "globex"); err != nil {
+			t.Fatal(err)
+		}
+		crawlAll(t)
+	})
+}
+
+var (
+	linkPattern    = regexp.MustCompile(`<a [^>]*href="([^"#]+)`)
+	headingPattern = regexp.MustCompile(`<h1>([^<]*)`)
+	// formerName finds a label that doesn't use the command line's name for a peer or a ruleset.
+	formerName = regexp.MustCompile(`<(?:h1|h2|h3|a|button|label|th|dt)\b[^>]*>[^<]*(?:[Pp]artner|Policies)[^<]*`)
+)
+
+// crawl signs in at base, and opens every page that links lead to.
+func crawl(t *testing.T, transport http.RoundTripper, base, key string) {
+	jar, _ := cookiejar.New(nil) // it never fails
+	browser := &http.Client{Transport: transport, Jar: jar}
+
+	type link struct{ from, to string }
+	var queue []link
+	seen := make(map[string]bool)
+
+	visit := func(from string, response *http.Response, err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+
+		page, err := io.ReadAll(response.Body)
+		here := response.Request.URL
+		if err != nil || response.StatusCode != http.StatusOK {
+			t.Errorf("%s links to %s: got status %d (%s) and the error %v, want 200",
+				from, here.RequestURI(), response.StatusCode, headingPattern.Find(page), err)
+			return
+		}
+		if !strings.HasPrefix(here.String(), base+"/console/") {
+			return
+		}
+
+		if label := formerName.Find(page); label != nil {
+			t.Errorf("%s: got %s, want the names peer and ruleset", here.Path, label)
+		}
+
+		for _, match := range linkPattern.FindAllSubmatch(page, -1) {
+			target, err := here.Parse(html.UnescapeString(string(match[1])))
+			if err != nil || target.Hostname() != here.Hostname() {
+				t.Fatalf("%s: got the link %s, want an address of this node", here.Path, match[1])
+			}
+
+			if id := identity(target); !seen[id] {
+				seen[id] = true
+				queue = append(queue, link{here.RequestURI(), target.String()})
+			}
+		}
+	}
+
+	response, err := browser.PostForm(base+"/console/sign-in", url.Values{"key": {key}})
+	visit("the sign-in", response, err)
+	if len(queue) == 0 {
+		t.Fatal("got a first page without links, want a menu")
+	}
+
+	for i := 0; i < len(queue); i++ {
+		response, err := browser.Get(queue[i].to)
+		visit(queue[i].from, response, err)
+	}
+	t.Logf("followed %d links", len(queue))
+}
+
+// identity says which links count as the same. The filters of a page combine in many ways, so each
+// set of filters is opened once for each agent and buyer. The short form opens one event of each run.
+func identity(target *url.URL) string {
+	path := target.Path
+	if run, _, isEvent := strings.Cut(path, "/events/"); isEvent && !form.Long() {
+		path = run + "/events"
+	}
+
+	query := target.Query()
+	parts := append(slices.Sorted(maps.Keys(query)), target.Host, path, query.Get("kind"))
+	if path != "/console/runs" {
+		parts = append(parts, query.Get("agent"), query.Get("buyer"))
+	}
+	return strings.Join(parts, " ")
+}

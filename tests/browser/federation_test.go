@@ -1,0 +1,139 @@
+package browser_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// federation is an insurer, acme, with three peers that it trades runs with.
+type federation struct {
+	acme     company
+	clusters []*harness.Cluster
+	flows    []flow
+}
+
+// flow is the daily work that a company gives to an agent of its own or of a peer.
+type flow struct {
+	from, to       company
+	agentID, title string
+	priceUSD       float64
+	runs           int
+	answer         string
+}
+
+func (f *federation) add(t *testing.T, name, tenantID, region string, nodes int) company {
+	t.Helper()
+	cluster := harness.NewOrganization(t, suite.Binary(t), &starter, name)
+	for i := range nodes {
+		cluster.AddNode(t, fmt.Sprintf("stk_%s_%d", name, i+1), "--region="+region, "--workers=64")
+	}
+
+	cluster.AwaitVoters(t, nodes)
+	f.clusters = append(f.clusters, cluster)
+	return companyOf(t, cluster, tenantID, "usr_admin")
+}
+
+func newFederation(t *testing.T) *federation {
+	t.Helper()
+	harness.Needs(t, "chromium")
+
+	f := new(federation)
+	f.acme = f.add(t, "acme", "tnt_claims", "eu-central", 3)
+	globex := f.add(t, "globex", "tnt_repairs", "eu-west", 3)
+	initech := f.add(t, "initech", "tnt_parts", "us-east", 1)
+	hooli := f.add(t, "hooli", "tnt_language", "ap-south", 1)
+
+	for _, peer := range []company{globex, initech, hooli} {
+		invited := f.acme.Root.Want(t, 201, "POST", "/v1/federation/peerings", harness.JSON(`{"ttl_seconds":600}`))
+		peer.Root.Want(t, 201, "POST", "/v1/federation/peerings", harness.JSON(`{"token":%q}`, invited.Str("token")))
+	}
+
+	f.flows = []flow{
+		{f.acme, f.acme, "agt_triage", "Claim triage", 0, 18, "The claim is complete, and needs an estimate."},
+		{f.acme, globex, "agt_estimate", "Repair estimate", 0.25, 34, "The left door costs $640 to repair."},
+		{f.acme, initech, "agt_stock", "Parts in stock", 0.02, 16, "The part can arrive in two days."},
+		{f.acme, hooli, "agt_translate", "Translator", 0.05, 9, "The car was parked when it was hit."},
+		{globex, f.acme, "agt_coverage", "Coverage check", 0.5, 21, "The policy covers this repair."},
+		{initech, f.acme, "agt_invoice", "Invoice review", 0.4, 6, "The invoice matches the order."},
+	}
+	for _, w := range f.flows {
+		w.to.agent(t, w.agentID, fmt.Sprintf(`"name":%q`, w.title))
+		if w.from == w.to {
+			continue
+		}
+
+		w.to.offer(t, w.agentID, w.from, fmt.Sprintf(`{"per_run_usd":%v}`, w.priceUSD))
+		w.from.await(t, "/v1/federation/catalog", w.title)
+		w.from.Want(t, 200, "POST", "/v1/federation/catalog/"+w.to.name+"/"+w.agentID+":use", `{"use":{}}`)
+	}
+	return f
+}
+
+// work completes the runs of every flow.
+func (f *federation) work(t *testing.T) {
+	t.Helper()
+	for _, w := range f.flows {
+		var runIDs []string
+		for i := range w.runs {
+			runIDs = append(runIDs, w.from.Ask(t, w.agentID, fmt.Sprintf("/wait %dms\n/say %s", 200+15*i, w.answer)))
+		}
+
+		for _, runID := range runIDs {
+			w.from.Journal(t, runID)
+		}
+	}
+}
+
+// TestConsole_Federation reviews the pages of a federation at work. Its map is the README's picture.
+func TestConsole_Federation(t *testing.T) {
+	f := newFederation(t)
+	f.work(t)
+	f.review(t)
+}
+
+func (f *federation) review(t *testing.T) {
+	owner := *f.acme.Tenant
+	owner.Client = f.acme.Root
+	owner.Client = owner.Issue(t, "usr_ann", []string{"platform_admin"}, nil)
+
+	c := signedIn(t, &owner)
+	c.follow("Hide")
+	c.checkMenuFits()
+
+	c.reloadUntil("partners/globex", "stk_globex_3")
+	c.has("#negotiation", "contract 1.2", "runs_forward")
+	c.has("#bought", "agt_estimate", "Repair estimate", "$0.25 per run")
+	c.has("#sold", "globex/tnt_repairs", "Coverage check", "$0.50 per run")
+
+	c.open("peers")
+	c.has("#map", "34 runs sent", "21 runs received", "stk_acme_3", "stk_hooli_1")
+
+	c.visit([]view{
+		{"peers", "/console/peers", true},
+		{"partner", "/console/partners/globex", true},
+		{"cluster", "/console/cluster", true},
+		{"overview", "/console/?of=tenant", true},
+		{"usage", "/console/usage", true},
+		{"partners", "/console/partners", false},
+		{"node", "/console/peers/globex/stk_globex_2", false},
+		{"explain", "/console/peers/explain?agent=agt_estimate", false},
+	})
+}
+
+// checkMenuFits checks that the menu needs no scrolling, even with a further row. A browser's bars and
+// a task bar leave about 625 of a laptop's 768 pixels. The other sizes surround the change to one column.
+func (c *console) checkMenuFits() {
+	c.t.Helper()
+	eval[bool](c.tab, `(entry => !entry.after(entry.cloneNode(true)))(document.querySelector("[aria-label=Federation] li"))`)
+
+	for _, height := range []int64{625, 768, 912, 913} {
+		c.look(1366, height, "light")
+		hidden := eval[int](c.tab, `(menu => menu.scrollHeight - menu.clientHeight + menu.scrollWidth - menu.clientWidth)(
+			document.querySelector(".side nav"))`)
+		if hidden != 0 {
+			c.t.Errorf("at a height of %d pixels: got %d pixels of the menu out of view, want 0", height, hidden)
+		}
+	}
+}
