@@ -103,7 +103,7 @@ func TestConsole_Calls(t *testing.T) {
 	if want := html.EscapeString(`Müller & Söhne <x> \\u0041 \u0022 \u001b 😀 \ud83d`); !strings.Contains(list, want) {
 		t.Errorf("an approver doesn't read %s in\n%s", want, list)
 	}
-	if strings.Count(list, `until <time datetime="2026-11-25T05:19:53.353Z">`) != 2 {
+	if strings.Count(list, `deadline <time datetime="2026-11-25T05:19:53.353Z">`) != 2 {
 		t.Errorf("nobody sees until when the calls wait:\n%s", list)
 	}
 	if !strings.Contains(list, "Which &lt;i&gt;order&lt;/i&gt;?") || !strings.Contains(list, "matches this schema") || strings.Count(list, `value="approve"`) != 1 {

@@ -29,9 +29,9 @@ func RunLimits() form.Fields {
 	return form.Fields{
 		limit("max_steps", "Maximum steps", "30", 1),
 		limit("timeout_ms", "Timeout (seconds)", "180", 1000),
-		limit("max_wait_ms", "Extra time for approvals and answers (minutes)", "0", 60_000),
 		limit("max_cost_usd", "Maximum cost (USD)", "no limit", 1),
 		limit("max_tokens", "Maximum tokens", "no limit", 1),
+		limit("max_wait_ms", "Extra time to wait for approvals and answers (minutes)", "0", 60_000),
 	}
 }
 
@@ -106,7 +106,7 @@ func Ruleset(definition json.RawMessage) form.Fields {
 
 func dataClass(name string) form.Field {
 	return form.Field{
-		Name: name, Label: "Most sensitive data class to send", Kind: form.Select, Placeholder: "no limit", Half: true,
+		Name: name, Label: "Highest data class to send", Kind: form.Select, Placeholder: "no limit", Half: true,
 		Hint:    "Data from runs with a more sensitive class is not sent to this destination.",
 		Options: form.Options("public", "internal", "confidential", "restricted"),
 	}
@@ -148,13 +148,13 @@ func Route(definition json.RawMessage) form.Fields {
 		},
 		{
 			Name: "lost_after_ms", Label: "Timeout for an unresponsive peer (seconds)", Kind: form.Number, Unit: 1000,
-			Half: true, Advanced: true, Default: "0",
+			Advanced: true, Default: "0",
 			Hint: "A forwarded run counts as lost if the peer doesn’t respond for this long. " +
 				"If this field is empty or 0, the run waits until its own deadline.",
 		},
 		{
 			Name: "on_lost", Label: "Action when a forwarded run is lost", Kind: form.Select,
-			Half: true, Advanced: true, Default: "fail",
+			Advanced: true, Default: "fail",
 			Options: []form.Option{
 				{Value: "fail", Label: "fail the run"}, {Value: "replace", Label: "start the run again at the next target"},
 			},
@@ -180,7 +180,7 @@ func Budget(json.RawMessage) form.Fields {
 			Hint:    "A user is the end user named in a request. A principal is the person or service that holds an API key.",
 		},
 		{
-			Name: "id", Label: "ID of the user, principal, agent or buyer", Placeholder: "optional", Half: true,
+			Name: "id", Label: "User, principal, agent or buyer ID", Placeholder: "optional", Half: true,
 			Hint: "Leave the ID empty to give every user, principal, agent or buyer a separate budget of this amount.",
 		},
 		{Name: "max_cost_usd", Label: "Budget amount (USD)", Kind: form.Number, Half: true},
@@ -209,7 +209,7 @@ func Quotas() form.Fields {
 		limit("models.max_requests_per_minute", "Maximum model calls per minute", 1),
 		limit("runs.max_concurrent_runs", "Maximum concurrent runs", 1),
 		limit("tools.tool_calls_per_minute", "Maximum tool calls per minute", 1),
-		limit("storage.max_memory_bytes", "Storage limit for documents and memory (MiB)", 1<<20),
-		limit("storage.max_file_bytes", "Storage limit for files (MiB)", 1<<20),
+		limit("storage.max_memory_bytes", "Document and memory limit (MiB)", 1<<20),
+		limit("storage.max_file_bytes", "File storage limit (MiB)", 1<<20),
 	}
 }
