@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/agent/run/erasure"
 	"github.com/nexixai/agentos/agent/run/reconcile"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -158,7 +159,7 @@ func (n *Node) openCatalog() {
 		Commands:          w.commands.agent,
 		Builtins:          tool.Builtins(),
 		Kinds:             slices.Collect(maps.Keys(n.o.ToolKinds)),
-		CheckTool:         w.tools.Check,
+		CheckTool:         n.checkTool,
 		PrepareTool:       w.toolAuth.Prepare,
 		UnsealTool:        w.toolAuth.Unseal,
 		CheckOutputSchema: n.checkOutputSchema,
@@ -167,6 +168,13 @@ func (n *Node) openCatalog() {
 		Card:              w.tools.Card,
 		Logger:            n.log,
 	})
+}
+
+func (n *Node) checkTool(t *agent.Tool) error {
+	if err := n.w.tools.Check(t); err != nil {
+		return err
+	}
+	return rule.CheckTool(t)
 }
 
 func (n *Node) openHub() {

@@ -43,6 +43,8 @@ type ServerTool struct {
 	Approval   string `json:"approval,omitempty"`
 	// SeparateApprover says whether the requester of a call may not approve it.
 	SeparateApprover *bool `json:"separate_approver,omitempty"`
+	// AutoApprove is the rule for calls that need no person. It is a pointer so that the type stays comparable.
+	AutoApprove *json.RawMessage `json:"auto_approve,omitempty"`
 }
 
 // ServerOptions configures a Server. Client is required.

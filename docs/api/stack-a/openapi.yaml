@@ -7309,6 +7309,7 @@ components:
         input: {x-agentos-untyped: any JSON, description: "Any JSON, null too."}
         timeout_ms: {type: integer, format: int64, minimum: 0}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        auto_approved: {type: boolean, description: "The tool's `auto_approve` has approved the call."}
         calls_agent: {type: boolean, description: Stands for `child_run_id` in a withheld journal.}
         price_usd: {type: number, minimum: 0, description: What is reserved for the call of an outside agent.}
     ToolCallCompletedPayload:
@@ -7803,6 +7804,7 @@ components:
               additionalProperties: true
             idempotent: {type: boolean, default: false, description: "Declares that a call is safe to repeat, for example because the tool honours `Idempotency-Key`. A call with an unknown outcome is retried only if this field is `true`."}
             approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it."}
+            auto_approve: {type: object, nullable: true, additionalProperties: true, description: "With `approval: always`: a JSON Schema over the arguments. A call that matches needs no person, and any other call waits. Each property must be required, and have `type`, `const` or `enum`."}
             separate_approver: {type: boolean, nullable: true, description: "With `approval: always`: the principal that created the run may not approve its calls. Default: `false`."}
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. After this time, the call ends with `timeout`, and the run continues. Default: until the run's deadline."}
             retry_for_ms: {type: integer, format: int64, nullable: true, description: "For a tool with a `url`: how long a call is retried while the tool is down, from 0 to 600000. Unless the tool is idempotent, only a call that was never delivered is retried. Default: 30000 for an idempotent tool, otherwise 0."}
@@ -7853,7 +7855,7 @@ components:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `mcp` and `rest`: overrides for individual tools, keyed by the name of the MCP server's tool or of the REST operation. Each override may set `idempotent`, `approval` and `separate_approver`."
+          description: "For `mcp` and `rest`: overrides for individual tools, keyed by the name of the MCP server's tool or of the REST operation. Each override may set `idempotent`, `approval`, `auto_approve` and `separate_approver`."
     Tool:
       type: object
       required: [tool_id, tenant_id, name, kind, description, input_schema, idempotent, config]
@@ -7871,6 +7873,7 @@ components:
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time, description: Absent if the tool isn't the tenant's own.}
         approval: {type: string, enum: [never, always]}
+        auto_approve: {type: object, additionalProperties: true}
         separate_approver: {type: boolean}
         retry_for_ms: {type: integer, format: int64, minimum: 0}
         send_caller: {type: boolean}
@@ -7932,6 +7935,7 @@ components:
             added: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
             removed: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
             changed: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
+        warnings: {type: array, items: {type: string}, description: "Present if an `auto_approve` doesn't fit the server's tools."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ToolLoginBegin:

@@ -73,6 +73,7 @@ func toolRows(t *cli.Table, v *client.Tool) {
 	if v.Approval != "" {
 		t.Row("approval", v.Approval)
 	}
+	ruleRows(t, v)
 	if v.SeparateApprover {
 		t.Row("approver", "not the requester")
 	}

@@ -97,7 +97,11 @@ func Tool(definition json.RawMessage) form.Fields {
 	}
 	return append(fields, form.Field{Name: "approval", Label: "Human approval", Kind: form.Select, Options: []form.Option{
 		never, {Value: "always", Label: "required before each call"},
-	}})
+	}}, form.Field{
+		Name: "auto_approve", Label: "Rule for automatic approval", Kind: form.JSON, Advanced: true,
+		Hint:        "If approval is required, calls whose arguments match this JSON Schema don’t wait for a person.",
+		Placeholder: `{"required": ["amount"], "properties": {"amount": {"type": "number", "minimum": 0, "maximum": 50}}}`,
+	})
 }
 
 // UncheckedBody returns the field for a REST tool's unchecked_body.
