@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"maps"
 	"reflect"
@@ -224,10 +225,14 @@ func (c *Commands) toolChanged(tx storage.Tx, tenantID, toolID string, t *Tool) 
 
 // awaitLogin accepts a server that can't list its tools before a login, which needs the stored tool.
 // It returns any other error unchanged.
-func (c *Catalog) awaitLogin(t *Tool, err error) error {
+func (c *Catalog) awaitLogin(ctx context.Context, t *Tool, err error) error {
 	if err == nil || fault.Of(err).Details[LoginRequired] == nil {
 		return err
 	}
+	if kept, err := c.keepOffers(ctx, t); kept || err != nil {
+		return err
+	}
+
 	t.LeftOut = []LeftOut{{Name: "*", Reason: fault.Of(err).Message}}
 	return c.checkNames(t)
 }

@@ -23,7 +23,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 		noun: "tool", plural: "tools", param: "tool_id", approvals: true,
 		get: func(ctx context.Context, r storage.Read, tenantID, toolID string) (*agent.Tool, uint64, error) {
 			t, index, err := c.s.o.Catalog.GetTool(ctx, r, tenantID, toolID)
-			if status := c.s.o.ToolLogins.Status(ctx, t); status != nil { // it needs the unredacted config
+			if status := c.s.o.ToolLogins.Status(ctx, t, agent.LoginOwner(c.auth)); status != nil { // it needs the unredacted config
 				login = []member{{"login_status", status}}
 			}
 			return redacted(t), index, err
@@ -86,7 +86,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			if c.planned != nil && (t.Kind != agent.KindREST || !t.IsServer()) { // the others need the tool's server
 				return slices.Concat(tool.Unchecked(t.InputSchema), tool.WebhookWarnings(t), rule.ToolWarnings(t), c.agentToolWarnings(t))
 			}
-			return slices.Concat(c.s.o.Catalog.ToolWarnings(c.ctx(), t), rule.ToolWarnings(t), c.agentToolWarnings(t))
+			return slices.Concat(c.s.o.Catalog.ToolWarnings(c.ctx(), t), rule.ToolWarnings(t), c.agentToolWarnings(t), c.keptOffersWarnings(t))
 		},
 		notices:      c.unroutedToolWarnings,
 		consequences: c.toolImpact,

@@ -25,6 +25,10 @@ func (s *Service) Client(t *agent.Tool) (mcp.Doer, error) {
 	if c == nil {
 		return s.o.Client, nil
 	}
+	if c.personal() {
+		return nil, fault.New(fault.Internal, "%s must be called with a personal login", t.ID)
+	}
+
 	server, err := s.server(t, c)
 	if err != nil {
 		return nil, err
@@ -102,7 +106,9 @@ func (s *server) answer(ctx context.Context, t tokens, c *oauth.Challenge, repea
 	}
 	switch {
 	case c.StepUp && s.interactive(): // only a person can grant more; the next login asks for it
-		lacking := func(t tokens) bool { return len(oauth.Union(t.Scopes, c.Scopes)) > len(t.Scopes) }
+		lacking := func(t tokens) bool {
+			return !s.loggedOut(t) && len(oauth.Union(t.Scopes, c.Scopes)) > len(t.Scopes)
+		}
 		if _, err := s.update(ctx, lacking, func(t tokens) tokens {
 			t.Scopes = oauth.Union(t.Scopes, c.Scopes)
 			return t

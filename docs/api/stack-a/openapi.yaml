@@ -1534,7 +1534,8 @@ paths:
       tags: [tools]
       summary: Begin the OAuth login to an MCP server
       description: >-
-        Returns the page to open in a browser. A tool without the OAuth grant `authorization_code` is 409.
+        Returns the page to open in a browser. A tool without the OAuth grant `authorization_code` or `personal` is 409.
+        With `personal`, the login is the caller's own, and the scope `tools:invoke` suffices.
       security:
         - bearer: []
         - apiKey: []
@@ -1585,6 +1586,7 @@ paths:
       summary: Complete the OAuth login to an MCP server
       description: >-
         Redeems the code and stores the tokens. It reads the server's definitions if there are none yet.
+        With the grant `personal`, the scope `tools:invoke` suffices; such a caller reads no definitions, and gets an empty `config`.
       security:
         - bearer: []
         - apiKey: []
@@ -1621,6 +1623,143 @@ paths:
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}:logout:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsLogout
+      tags: [tools]
+      summary: Delete a personal login to an MCP server
+      description: >-
+        The scope `tools:invoke` suffices for the caller's own login. A tool without the OAuth grant `personal` is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ToolLogout"}
+            examples:
+              login: {externalValue: examples/tools-logout.request.json}
+      responses:
+        "200":
+          description: The login is deleted. If there was none, `warnings` says so.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PersonalLoginAnswer"}
+              examples:
+                login: {externalValue: examples/tools-logout.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}/logins:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    get:
+      operationId: toolsLogins
+      tags: [tools]
+      summary: List everybody's personal logins to an MCP server
+      description: >-
+        A tool without the OAuth grant `personal` is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of logins.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PersonalLoginList"}
+              examples:
+                logins: {externalValue: examples/tools-logins.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tool-logins:
+    get:
+      operationId: toolsOwnLogins
+      tags: [tools]
+      summary: List the caller's personal logins
+      description: >-
+        Has an entry for each server with the OAuth grant `personal` that the caller reaches. The scope `tools:invoke` suffices.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of logins.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PersonalLoginList"}
+              examples:
+                logins: {externalValue: examples/tools-logins.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -7838,7 +7977,7 @@ components:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `rest`, and `mcp` with a `url`: enables OAuth. For `mcp`, all fields of this object are optional. `grant` is `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). If `client_id` is not set, each login registers a client. The client authenticates with `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM), which responses show as `********`. `scopes` lists at most 100 scopes, and defaults to the scopes that the server asks for. `issuer` names the only authorization server to accept. `prompt` is sent with a login; some servers issue a refresh token only if its value is `consent`. `token_url` is the token endpoint for `client_credentials`. A `rest` tool must use the grant `client_credentials` and set `token_url`."
+          description: "For `rest`, and `mcp` with a `url`: enables OAuth. For `mcp`, all fields of this object are optional. `grant` is `authorization_code` (the default, which needs a login), `personal` (each principal has its own login, which only its runs use) or `client_credentials` (which needs `client_id` and a secret or key). If `client_id` is not set, each login registers a client. The client authenticates with `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM), which responses show as `********`. `scopes` lists at most 100 scopes, and defaults to the scopes that the server asks for. `issuer` names the only authorization server to accept. `prompt` is sent with a login; some servers issue a refresh token only if its value is `consent`. `token_url` is the token endpoint for `client_credentials`. A `rest` tool must use the grant `client_credentials` and set `token_url`."
         operations: {type: array, nullable: true, items: {type: object, additionalProperties: true}, description: "For `rest`: 1 to 128 operations. They may total 256 KiB, and don't count towards the size limit of `config`. Each operation has `name`, `method` and `path` (a URI template), and may have `description`, `input_schema`, `encoding` and `arguments`."}
         unchecked_body: {type: boolean, nullable: true, description: "For `rest`: with `true`, the node leaves the validation of request bodies to the API. Parameters, `bind` and reserved names are still checked. Default: `false`."}
         omit: {type: array, nullable: true, items: {type: string}, description: "For `rest`: the names of up to 32 parameters that the model must not set, and that are left out when an OpenAPI document is imported. A call is refused if its body, or an object in its query, has a top-level field with such a name."}
@@ -7938,6 +8077,41 @@ components:
         warnings: {type: array, items: {type: string}, description: "Present if an `auto_approve` doesn't fit the server's tools."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    PersonalLogin:
+      type: object
+      required: [tool_id, principal_id, state]
+      properties:
+        tool_id: {$ref: "#/components/schemas/ToolId"}
+        description: {type: string, description: The description of the tool.}
+        principal_id: {type: string, description: "The owner. A platform administrator of another tenant is `TENANT/PRINCIPAL`."}
+        state: {type: string, enum: [valid, required, failing]}
+        reason: {type: string}
+        logged_in_at: {type: string, format: date-time, description: Absent if no login is stored.}
+        ends_at: {type: string, format: date-time, description: When a login that can't be renewed ends.}
+    PersonalLoginAnswer:
+      type: object
+      required: [login, tenant_id, correlation_id]
+      properties:
+        login: {$ref: "#/components/schemas/PersonalLogin"}
+        warnings: {type: array, items: {type: string}}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    PersonalLoginList:
+      type: object
+      required: [logins, next_cursor, tenant_id, correlation_id]
+      properties:
+        logins: {type: array, items: {$ref: "#/components/schemas/PersonalLogin"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    ToolLogout:
+      type: object
+      required: [login]
+      properties:
+        login:
+          type: object
+          properties:
+            principal_id: {type: string, maxLength: 300, description: "Whose login to delete. Default: the caller's."}
     ToolLoginBegin:
       type: object
       required: [login]
