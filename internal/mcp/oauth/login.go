@@ -107,7 +107,7 @@ func (p *Provider) register(ctx context.Context, client mcp.Doer, redirect strin
 		GrantTypes: []string{"authorization_code", "refresh_token"}, ResponseTypes: []string{"code"},
 		TokenEndpointAuthMethod: p.method(methodNone, methodBasic, methodPost), ApplicationType: "web",
 	}
-	if u, err := url.Parse(redirect); err == nil && loopback(u) {
+	if u, err := url.Parse(redirect); err == nil && u.Scheme == "http" && loopback(u) {
 		asked.ApplicationType = "native"
 	}
 	t := &transport{client: client}
