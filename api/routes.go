@@ -117,6 +117,7 @@ var apiRoutes = []Route{
 	at("POST", "/v1/schedules/{schedule_id}:pause", tenancy.RunsCreate, (*call).pauseSchedule),
 	at("POST", "/v1/schedules/{schedule_id}:resume", tenancy.RunsCreate, (*call).resumeSchedule),
 	at("POST", "/v1/schedules/{schedule_id}:trigger", tenancy.RunsCreate, (*call).triggerSchedule),
+	open("POST", "/hooks/{tenant_id}/{schedule_id}", (*call).deliverEvent), // the trigger verifies the sender
 
 	{Method: "POST", Template: "/v1/files", Scope: tenancy.RunsCreate, MaxBody: file.MaxBytes, Members: ownership.Filtered, serve: (*call).createFile},
 	at("GET", "/v1/files", tenancy.RunsRead, (*call).listFiles).members(ownership.Filtered),

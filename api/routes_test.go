@@ -205,6 +205,7 @@ var samples = map[string]sample{
 	"POST /v1/schedules/{schedule_id}:pause":   {status: 200, foreign: "schedule_id"},
 	"POST /v1/schedules/{schedule_id}:resume":  {status: 200, foreign: "schedule_id"},
 	"POST /v1/schedules/{schedule_id}:trigger": {status: 201, foreign: "schedule_id"},
+	"POST /hooks/{tenant_id}/{schedule_id}":    {status: 401}, // it needs a trigger's secret
 
 	"POST /v1/responses":                 {status: 200, body: `{"model":"builtin/echo-1","input":"x"}`},
 	"GET /v1/responses/{response_id}":    {status: 200, foreign: "response_id"},

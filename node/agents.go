@@ -281,14 +281,19 @@ func (n *Node) openDeleter() {
 
 func (n *Node) openSchedules() {
 	w := &n.w
-	w.schedules = schedule.New(schedule.Options{
+	o := schedule.Options{
 		Store:      w.store,
 		Commands:   w.commands.schedule,
 		Runs:       w.runs.Service,
 		Queries:    w.runs.Query,
 		Principals: w.directory,
 		Logger:     n.log.Named("schedule"),
-	})
+	}
+	if seal := n.cluster.credentials.seal; seal != nil {
+		o.Seal = n.guardSeal(seal)
+	}
+
+	w.schedules = schedule.New(o)
 	n.down.close("schedules", w.schedules.Close)
 }
 

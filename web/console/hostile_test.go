@@ -23,7 +23,7 @@ func hostile() *answers {
 	const login = `{"tool_id":"EVIL","description":"EVIL","principal_id":"EVIL","state":"failing","reason":"EVIL"}`
 	const model = `{"model_id":"EVIL","capabilities":["EVIL"],"tiers":["EVIL"]}`
 	const ruleset = `{"policy_id":"EVIL","redact":["EVIL"],"deny":[{"name":"EVIL"}]}`
-	const schedule = `{"schedule_id":"EVIL","status":"EVIL","paused_because":"EVIL","cron":"EVIL","timezone":"EVIL","run_request":{"agent_id":"EVIL"},"last_run_id":"EVIL","skips":[{"reason":"EVIL"}]}`
+	const schedule = `{"schedule_id":"EVIL","status":"EVIL","paused_because":"EVIL","cron":"EVIL","hook_url":"EVIL","event":{"verify":"EVIL","secret":"EVIL","conversation":"EVIL"},"timezone":"EVIL","run_request":{"agent_id":"EVIL"},"last_run_id":"EVIL","skips":[{"reason":"EVIL"}]}`
 	const webhook = `{"webhook_id":"EVIL","url":"EVIL","status":"EVIL","paused_because":"EVIL","labels":{"EVIL":"EVIL"}}`
 	const issuer = `{"issuer_id":"EVIL","url":"EVIL","audiences":["EVIL"],"rules":[{"name":"EVIL"}]}`
 	const target = `{"name":"EVIL","directory":"EVIL","last_backup":{"name":"EVIL"},"last_failure":{"reason":"EVIL"}}`

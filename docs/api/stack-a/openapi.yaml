@@ -2679,6 +2679,14 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        description: Only a trigger reads the body.
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ScheduleTrigger"}
+            examples:
+              event: {externalValue: examples/schedules-trigger.request.json}
       responses:
         "201":
           description: The run, which belongs to the caller.
@@ -2687,6 +2695,7 @@ paths:
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/RunAnswer"}
@@ -2697,7 +2706,71 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /hooks/{tenant_id}/{schedule_id}:
+    parameters:
+      - {name: tenant_id, in: path, required: true, schema: {type: string}, example: tnt_demo}
+      - $ref: "#/components/parameters/ScheduleId"
+    post:
+      operationId: schedulesDeliver
+      tags: [schedules]
+      summary: Send an event to a trigger
+      description: The sender needs no API key. It proves that it has the trigger's secret, in the way that `event.verify` names.
+      security: []
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/EventBody"}
+            examples:
+              event: {externalValue: examples/schedules-deliver.request.json}
+      responses:
+        "200":
+          description: The answer to Slack's check of the URL.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EventChallenge"}
+              examples:
+                challenge: {externalValue: examples/schedules-deliver.challenge.response.json}
+        "202":
+          description: The event's run is stored.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EventAccepted"}
+              examples:
+                run: {externalValue: examples/schedules-deliver.response.json}
+        "204":
+          description: The event doesn't match `event.when`, or is GitHub's ping.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
@@ -8180,7 +8253,9 @@ components:
         schedule_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         run_request: {type: object, additionalProperties: true}
-        cron: {type: string}
+        cron: {type: string, description: Empty for a trigger.}
+        event: {$ref: "#/components/schemas/ScheduleEvent"}
+        hook_url: {type: string, description: The URL at which this node receives a trigger's events.}
         timezone: {type: string}
         overlap: {$ref: "#/components/schemas/Overlap"}
         catch_up_ms: {type: integer, format: int64}
@@ -8201,6 +8276,36 @@ components:
               reason: {type: string}
         next_at: {type: array, items: {type: string, format: date-time}, description: The next five times.}
         managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
+    ScheduleEvent:
+      type: object
+      description: Makes the schedule a trigger, whose runs are started by events. Changing a trigger needs the scope `tenants:admin`.
+      required: [verify]
+      properties:
+        verify: {type: string, enum: [github, standard, slack, bearer], description: How the sender proves that it has the secret.}
+        secret: {type: string, maxLength: 256, description: "At least 16 bytes. If a put omits it, the stored secret is kept, or a secret is generated and returned once."}
+        when: {type: object, nullable: true, additionalProperties: true, description: "A JSON Schema that the body must match, with the restrictions of `auto_approve`."}
+        conversation: {type: string, maxLength: 256, description: A JSON pointer. Events with the same value there share a conversation., example: /issue/id}
+        max_per_hour: {type: integer, minimum: 0, maximum: 100000, default: 60, description: How many runs each node starts in any hour. 0 means the default.}
+    ScheduleTrigger:
+      type: object
+      properties:
+        event: {$ref: "#/components/schemas/EventBody"}
+    EventBody:
+      description: Any JSON value. Together with the trigger's text, it can be up to 256 KiB.
+      nullable: true
+    EventAccepted:
+      type: object
+      required: [run_id, duplicate, correlation_id]
+      properties:
+        run_id: {type: string}
+        duplicate: {type: boolean, description: Whether an earlier delivery of the event has started the run.}
+        correlation_id: {type: string}
+    EventChallenge:
+      type: object
+      required: [challenge, correlation_id]
+      properties:
+        challenge: {type: string}
+        correlation_id: {type: string}
     Overlap:
       type: string
       enum: [skip, enqueue, cancel, allow]
@@ -8212,10 +8317,12 @@ components:
       properties:
         schedule:
           type: object
-          required: [run_request, cron]
+          description: A new schedule must have `cron` or `event`. If it has both, `event` is ignored.
+          required: [run_request]
           properties:
             run_request: {type: object, description: "The body of a create request, with the `agent_id`.", additionalProperties: true}
             cron: {type: string, maxLength: 256, description: "Minute, hour, day of the month, month, day of the week.", example: 0 8 * * 1-5}
+            event: {$ref: "#/components/schemas/ScheduleEvent"}
             timezone: {type: string, default: UTC, example: Europe/Berlin}
             overlap: {$ref: "#/components/schemas/Overlap"}
             catch_up_ms: {type: integer, format: int64, nullable: true, minimum: 0, maximum: 2592000000, default: 3600000, description: How late a run may be made after an outage.}
@@ -8226,7 +8333,7 @@ components:
       required: [schedule, tenant_id, correlation_id]
       properties:
         schedule: {$ref: "#/components/schemas/Schedule"}
-        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest."}
+        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest, an ignored `event`, and a trigger's tools that need no approval."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ScheduleList:
