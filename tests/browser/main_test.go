@@ -38,6 +38,7 @@ type tab struct {
 	requests []string // URLs
 	errors   []string
 	expected []string // parts of errors that a test provokes
+	withheld int      // strict cookies that the browser left out of requests
 }
 
 // open starts a browser with an empty page. The browser is closed at the end of the test.
@@ -68,6 +69,12 @@ func (b *tab) record(event any) {
 	switch e := event.(type) {
 	case *network.EventRequestWillBeSent:
 		b.requests = append(b.requests, e.Request.URL)
+	case *network.EventRequestWillBeSentExtraInfo:
+		for _, cookie := range e.AssociatedCookies {
+			if slices.Contains(cookie.BlockedReasons, network.CookieBlockedReasonSchemefulSameSiteStrict) {
+				b.withheld++
+			}
+		}
 	case *network.EventWebSocketCreated:
 		b.requests = append(b.requests, e.URL)
 	case *network.EventLoadingFailed:
