@@ -95,7 +95,12 @@ func (s *server) send(req *http.Request, t tokens, repeated bool) (_ *http.Respo
 			return nil, err
 		}
 	}
-	return s.o.Client.Do(own)
+
+	resp, err := s.o.Client.Do(own)
+	if err == nil && s.personal() {
+		resp.Body = maskToken(resp.Body, t.Access)
+	}
+	return resp, err
 }
 
 // answer returns the tokens with which to repeat a refused request, or why there are none.
