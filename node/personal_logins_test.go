@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
 	"github.com/nexixai/agentos/tests/mcpserver"
 )
@@ -163,6 +164,13 @@ func (o *mailOffice) checkOnlyOwnerSteers() {
 	o.do("POST", canceled+":cancel", "")
 	o.ends(canceled, "canceled")
 	o.expect(o.tenant, "POST "+canceled+":resume {}", "other_principal")
+
+	key, err := o.admin.IssueKey(o.Context(), node.DefaultTenantID,
+		client.KeyCreate{PrincipalID: "usr_eve", PrincipalType: "service", Roles: []string{"platform_admin", "tenant_user"}})
+	o.must(err)
+
+	namesake := o.connect(key.Secret).With(client.Call{TenantID: busyTenant})
+	o.expect(namesake, "POST "+canceled+":resume {}", "other_principal")
 }
 
 func (o *mailOffice) checkAdministration() {

@@ -20,9 +20,7 @@ func (s *Service) checkLoginOwner(ctx context.Context, k state.Keys, auth *tenan
 			return err
 		}
 
-		creator := rec.Auth
-		creator.HomeTenantID = rec.HomeTenantID
-		owner := agent.LoginOwner(&creator)
+		owner := loginOwnerOf(rec)
 		if rec.Origin != "" || owner == agent.LoginOwner(auth) {
 			return nil
 		}
@@ -35,6 +33,13 @@ func (s *Service) checkLoginOwner(ctx context.Context, k state.Keys, auth *tenan
 			"The run acts with the personal logins of %s, so answers and edited input must come from that principal.", owner).
 			With("reason", "other_principal")
 	})
+}
+
+// loginOwnerOf returns the agent.LoginOwner of a run's creator.
+func loginOwnerOf(rec *state.Record) string {
+	creator := rec.Auth
+	creator.HomeTenantID = rec.HomeTenantID
+	return agent.LoginOwner(&creator)
 }
 
 // reachesLogins reports whether a run, or a run above it, can call a server with personal logins.
