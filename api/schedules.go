@@ -61,6 +61,7 @@ func (c *call) putSchedule(
 	after, isNew, index, err := put(ctx, by, v)
 	if err == nil && before != nil {
 		c.bodyWarnings = append(c.bodyWarnings, after.LostBounds(before)...)
+		c.bodyWarnings = append(c.bodyWarnings, inheritedSecretWarnings(before, after, v.Event)...)
 	}
 	return c.withHookURL(after), isNew, index, err
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -111,6 +112,19 @@ func (c *call) scheduleWarnings(v *schedule.Schedule) (found []string) {
 		return nil
 	})
 	return found
+}
+
+// inheritedSecretWarnings warns if a put gives a trigger another owner without replacing its secret.
+// sent is the event of the put, or nil.
+func inheritedSecretWarnings(before, after *schedule.Schedule, sent *trigger.Config) []string {
+	staysTrigger := before.Event != nil && after.Event != nil
+	setsSecret := sent != nil && sent.Secret != ""
+	if !staysTrigger || setsSecret || before.PrincipalID == after.PrincipalID {
+		return nil
+	}
+	return []string{fmt.Sprintf("The trigger keeps its secret, so whoever has the secret starts runs with the rights "+
+		"and personal logins of %s instead of %s. Set event.secret to replace the secret.",
+		after.PrincipalID, before.PrincipalID)}
 }
 
 func maskTriggerSecret(v schedule.Schedule) *schedule.Schedule {

@@ -224,3 +224,21 @@ func TestPersonalLogins(t *testing.T) {
 		}
 	})
 }
+
+// A trigger's put warns about the personal logins that events can use, and about an inherited secret.
+func TestPersonalLogins_TriggerWarnings(t *testing.T) {
+	t.Parallel()
+	o := newMailOffice(t)
+	put := `PUT /v1/schedules/sch_mail {"schedule":{"run_request":{"agent_id":"agt_desk",` + text("Look.") +
+		`},"event":{"verify":"bearer"}}}`
+
+	for _, step := range []struct{ principalID, want string }{
+		{"usr_first", "your personal login at tool.mail"},
+		{"usr_second", "personal logins of usr_second instead of usr_first"},
+	} {
+		key, err := o.admin.IssueKey(t.Context(), busyTenant,
+			client.KeyCreate{PrincipalID: step.principalID, Roles: []string{"tenant_admin"}})
+		o.must(err)
+		o.expect(o.connect(key.Secret), put, step.want)
+	}
+}

@@ -196,7 +196,7 @@ func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, age
 
 // Delete deletes a schedule, or returns fault.NotFound. Its runs remain.
 func (s *Service) Delete(ctx context.Context, by tenancy.Actor, scheduleID string) (index uint64, err error) {
-	v, index, err := s.records.Get(ctx, storage.Read{}, by.Auth.TenantID, scheduleID)
+	v, index, err := s.records.Get(ctx, latest(), by.Auth.TenantID, scheduleID)
 	if err == nil {
 		err = v.checkTriggerScope(by.Auth)
 	}

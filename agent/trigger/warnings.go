@@ -15,12 +15,17 @@ import (
 // namedTools is how many tools a warning names.
 const namedTools = 5
 
-// Warnings names the tools with effects that an event's text could make an agent, or an agent that
-// it calls, use without approval. A warning is no reason to fail, so it ignores errors.
+// Warnings names the personal logins, and the unapproved tools with effects, that an event's text could
+// make an agent or the agents that it calls use. A warning is no reason to fail, so it ignores errors.
 func Warnings(r storage.Reader, definitions reach.Definitions, tenantID, agentID string, tooling run.Tooling) []string {
 	reached, err := reach.Of(r, definitions, tenantID, agentID)
-	if err != nil || tooling.ApproveAll {
+	if err != nil {
 		return nil
+	}
+
+	warnings := loginWarnings(agentID, reached.PersonalServers)
+	if tooling.ApproveAll {
+		return warnings
 	}
 
 	var exposed []string
@@ -32,7 +37,7 @@ func Warnings(r storage.Reader, definitions reach.Definitions, tenantID, agentID
 		}
 	}
 	if len(exposed) == 0 {
-		return nil
+		return warnings
 	}
 
 	slices.Sort(exposed)
@@ -40,9 +45,19 @@ func Warnings(r storage.Reader, definitions reach.Definitions, tenantID, agentID
 	if more := len(exposed) - namedTools; more > 0 {
 		exposed = append(exposed[:namedTools], fmt.Sprintf("%d more", more))
 	}
-	return []string{fmt.Sprintf("Whoever writes an event's text may be able to make %s call %s without approval. "+
+	return append(warnings, fmt.Sprintf("Whoever writes an event's text may be able to make %s call %s without approval. "+
 		"Require approval for tools that are not idempotent, and use auto_approve for routine calls.",
-		agentID, fault.Enumerate(exposed))}
+		agentID, fault.Enumerate(exposed)))
+}
+
+// loginWarnings also covers idempotent tools, because reading a person's account discloses it.
+func loginWarnings(agentID string, personalServers []string) []string {
+	if len(personalServers) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("The trigger's runs use your personal login at %s. Whoever has the trigger's secret, "+
+		"writes an event's text or adds a turn to its conversation may be able to make %s use your account.",
+		fault.Enumerate(personalServers), agentID)}
 }
 
 // toolsOf returns an agent's stored tools, and the only built-in tool that has outside effects.
