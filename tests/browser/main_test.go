@@ -50,6 +50,15 @@ func open(t *testing.T, more ...chromedp.ExecAllocatorOption) *tab {
 		chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.WindowSize(1280, 1600),
 		chromedp.WSURLReadTimeout(soon),
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
+	if harness.InsideNamespace() { // whose TMPDIR is too long for the path of Chromium's socket
+		short, err := os.MkdirTemp("/tmp", "chromium-")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = os.RemoveAll(short) })
+		options = append(options, chromedp.Env("TMPDIR="+short))
+	}
+
 	ctx, cancel := chromedp.NewExecAllocator(context.Background(), append(options, more...)...)
 	t.Cleanup(cancel)
 	b := &tab{t: t}
