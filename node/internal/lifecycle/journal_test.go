@@ -94,7 +94,8 @@ type journalEvent struct {
 			OutputTokens int64 `json:"output_tokens"`
 			Estimated    bool  `json:"estimated"`
 		}
-		Error struct{ Code, Message string }
+		Error        struct{ Code, Message string }
+		AutoApproved bool `json:"auto_approved"`
 	} `json:"payload"`
 }
 

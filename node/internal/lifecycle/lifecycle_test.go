@@ -41,6 +41,7 @@ var pinnedCases = []struct {
 }{
 	{"accounts,rulesets,credentials,readers,traces", 1},
 	{"approvals", 2},
+	{"auto_approve", 1},
 	{"conversations,revocation", 2},
 	{"customers,faults", 1},
 	{"erasure,faults", 1},
