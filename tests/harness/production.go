@@ -19,7 +19,13 @@ type ProductionCluster struct {
 // NewProductionCluster is like NewCluster for nodes in mode prod.
 func NewProductionCluster(tb testing.TB, binary string, starter *Starter, count int, args ...string) *ProductionCluster {
 	tb.Helper()
-	c := NewOrganization(tb, binary, starter, "acme")
+	return NewProductionOrganization(tb, binary, starter, "acme", count, args...)
+}
+
+// NewProductionOrganization is like NewProductionCluster for an organisation with the given name.
+func NewProductionOrganization(tb testing.TB, binary string, starter *Starter, name string, count int, args ...string) *ProductionCluster {
+	tb.Helper()
+	c := NewOrganization(tb, binary, starter, name)
 
 	ca := NewAuthority(tb, "web.example")
 	cert := ca.Issue(tb, Identity{Hosts: []string{"127.0.0.1"}, Until: time.Now().Add(12 * time.Hour)})
