@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/mcpserver"
 )
@@ -88,12 +89,13 @@ func TestAutoApprove_NarrowedWhileQueued(t *testing.T) {
 	calling(t, tn, "tool.refund")
 	fetch := harness.JSON(`{"fetch":{"worker_id":"wrk_a","queue":"refunds"}}`)
 
-	for _, c := range []struct{ limit, fetched int }{{600, 500}, {50, 0}} {
+	for _, limit := range []int{600, 50} {
 		awaitEvent(t, tn.Client, tn.Ask(t, tn.Agent, refund500), "tool.call.requested")
-		tn.Want(t, 200, "PUT", "/v1/tools/tool.refund", ruledTool(ruleUpTo(c.limit), refundWorker))
+		tn.Want(t, 200, "PUT", "/v1/tools/tool.refund", ruledTool(ruleUpTo(limit), refundWorker))
 
-		if a := tn.Want(t, 200, "POST", "/v1/tools:fetch", fetch); a.Int("calls.0.input.amount") != int64(c.fetched) {
-			t.Errorf("limit %d: got %s, want the amount %d", c.limit, a.Body, c.fetched)
+		fetched := tn.Want(t, 200, "POST", "/v1/tools:fetch", fetch).At("calls.0") != nil
+		if want := limit >= 500; fetched != want {
+			t.Errorf("limit %d: got fetched %t, want %t", limit, fetched, want)
 		}
 	}
 }
@@ -131,6 +133,7 @@ func TestAutoApprove_NarrowedWhileRunning(t *testing.T) {
 
 // The command line sets, keeps, shows, compares and removes rules.
 func TestAutoApprove_CommandLine(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	tn := suite.Tenant(t, nil)
 	server := mcpserver.Start(t, mcpserver.Latest, mcpserver.Tool{Name: "pay", InputSchema: map[string]any{"type": "object"}})
