@@ -17,7 +17,8 @@ import (
 )
 
 // TestConsole_Links follows every link of a production node's console, for every role and on both
-// listeners. The long form adds keys with a single scope, and a revoked peering.
+// listeners, also with keys that have a single scope and after a peering is revoked. The short form
+// signs in only as a tenant administrator and as a customer.
 func TestConsole_Links(t *testing.T) {
 	t.Parallel()
 	acme := newProduction(t, "acme")
@@ -29,9 +30,9 @@ func TestConsole_Links(t *testing.T) {
 	for _, role := range []string{"platform_admin", "tenant_admin", "tenant_user", "tenant_service", "tenant_member"} {
 		keys[role] = acme.issue(role)
 	}
-	for _, scope := range form.Pick(nil, []string{
+	for _, scope := range []string{
 		"runs:read", "runs:create", "agents:read", "memory:read", "models:list", "peers:read", "tenants:admin", "platform:admin",
-	}) {
+	} {
 		keys[scope] = acme.issue("platform_admin", scope)
 	}
 
@@ -45,12 +46,13 @@ func TestConsole_Links(t *testing.T) {
 	acme.runAs(keys["tenant_member"], "question")
 	acme.leaveDanglingNames(globex.organisation)
 
+	readers := form.Pick([]string{"tenant_admin", "tenant_customer"}, slices.Sorted(maps.Keys(keys)))
 	crawlAll := func(t *testing.T) {
 		var wg sync.WaitGroup
-		for reader, key := range keys {
+		for _, reader := range readers {
 			for listener, base := range map[string]string{"public": acme.endpoint.BaseURL, "admin": acme.adminURL} {
 				wg.Go(func() {
-					t.Run(reader+" on "+listener, func(t *testing.T) { crawl(t, acme.endpoint.HTTP.Transport, base, key) })
+					t.Run(reader+" on "+listener, func(t *testing.T) { crawl(t, acme.endpoint.HTTP.Transport, base, keys[reader]) })
 				})
 			}
 		}

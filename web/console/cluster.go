@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
 // clusterView is the view of cluster.html.
@@ -95,7 +96,7 @@ func (q *request) changeMember() error {
 // size writes a number of bytes: 1.5 GiB.
 func size(n int64) string {
 	if n < 1<<10 {
-		return fmt.Sprintf("%d bytes", n)
+		return ui.Plural(n, "byte")
 	}
 	value, unit := float64(n), 0
 	for value >= 1024 && unit < 5 {
