@@ -227,12 +227,13 @@ func TestTriggers_Limit(t *testing.T) {
 		w.withoutWrites(func() { w.expect(503, "", w.signed("4")) })
 
 		<-time.After(time.Hour)
-		w.expect(201, "", w.asOwner("PUT", "/v1/budgets/none", `{"budget":{"per":"principal","max_cost_usd":0,"window":"day"}}`))
+		w.expect(201, "", w.asOwner("PUT", "/v1/budgets/single", `{"budget":{"per":"principal","max_concurrent_runs":1}}`))
+		w.expect(201, "", w.asOwner("POST", "/v1/agents/agt_a/runs", `{"input":{"type":"text","text":"/wait 10m"}}`))
 		for _, body := range []string{"3", "4", "5"} {
-			w.expect(503, "quota_exceeded", w.signed(body))
+			w.expect(503, "rate_limited", w.signed(body))
 		}
 
-		w.expect(204, "", w.asOwner("DELETE", "/v1/budgets/none", ""))
+		w.expect(204, "", w.asOwner("DELETE", "/v1/budgets/single", ""))
 		w.started(w.signed("3"))
 	})
 }
@@ -285,7 +286,10 @@ func TestTriggers_Secret(t *testing.T) {
 		const shown = `"event":{"verify":"bearer","max_per_hour":60}`
 		w.putEvent(200, shown, `null,"cron":""`) // as an older client puts what it has read
 		w.started(w.signed("1"))
-		if export := w.expect(200, shown, w.asOwner("GET", "/v1/admin/tenants/tnt_a/export", "")); strings.Contains(string(export.raw), "sealed_") {
+
+		w.owner, _ = w.key("tnt_a", tenancy.RolePlatformAdmin)
+		export := w.expect(200, shown, w.asOwner("GET", "/v1/admin/tenants/tnt_a/export", ""))
+		if strings.Contains(string(export.raw), "sealed_") {
 			t.Errorf("got the export %s, want no sealed secret", export.raw)
 		}
 

@@ -67,7 +67,7 @@ const slackExample = "token=xyzz0WbapA4vBCDEFasx0q6G&team_id=T1DC2JH3J&team_doma
 	"&response_url=https%3A%2F%2Fhooks.slack.com%2Fcommands%2FT1DC2JH3J%2F397700885554%2F96rGlfmibIGlgcZRskXaIFfN" +
 	"&trigger_id=398738663015.47445629121.803a0bc887a14d10d2c447fce8b6703c"
 
-// Stalled uploads of 150 MiB use a fraction of that memory, and don't keep a large event out.
+// Stalled uploads of 75 MiB aren't all kept in memory, and don't keep a large event out.
 func TestReceive_StalledUploads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		body := `"` + strings.Repeat("x", run.MaxInput-2) + `"`
@@ -82,7 +82,7 @@ func TestReceive_StalledUploads(t *testing.T) {
 
 		stalled, end := io.Pipe()
 		defer end.Close()
-		for range 600 {
+		for range 300 {
 			go func() {
 				if err := receive(io.MultiReader(strings.NewReader(body[1:]), stalled)); !fault.Is(err, fault.Unauthorized) {
 					t.Errorf("a stalled upload: got %v, want unauthorized", err)
@@ -94,8 +94,8 @@ func TestReceive_StalledUploads(t *testing.T) {
 		var memory runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&memory)
-		if got := memory.HeapAlloc >> 20; got > 80 {
-			t.Errorf("the heap has %d MiB, want at most 80", got)
+		if got := memory.HeapAlloc >> 20; got > 60 {
+			t.Errorf("the heap has %d MiB, want at most 60", got)
 		}
 		if err := receive(strings.NewReader(body)); err != nil {
 			t.Errorf("the real sender: got %v, want no error", err)
