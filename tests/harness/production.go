@@ -32,6 +32,7 @@ func NewProductionOrganization(tb testing.TB, binary string, starter *Starter, n
 	pemFile := writePEM(tb, c.dir, "api.pem", cert)
 	c.apiTLS = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
 	c.apiTLS.RootCAs.AddCert(ca.cert)
+	c.env = []string{"SSL_CERT_FILE=" + ca.CertFile} // the nodes trust this CA as they would a public CA
 
 	args = append([]string{
 		"--mode=prod", "--timing=standard", "--organization=" + c.Organization,
