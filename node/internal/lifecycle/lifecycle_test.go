@@ -55,7 +55,7 @@ var pinnedCases = []struct {
 	{"forwarding,timers,revocation", 4},
 	{"limits,approvals,webhooks", 15},
 	{"limits,webhooks", 1},
-	{"members,forwarding,children,questions,retention", 1},
+	{"logins,triggers,members,forwarding,children,questions,retention", 1},
 	{"pseudonyms", 1},
 	{"reservations", 1},
 }
