@@ -404,7 +404,7 @@ func checkStoredLogins(w *world) {
 			})
 		})
 
-		deleted := o.deletion.tick != 0
+		deleted := o.deletion.tick != 0 && !o.cutOffByExecutor()
 		switch {
 		case deleted && stored, !o.deleting && !stored: // the administrator never logs out
 			w.violate("logins last as long as their tenant", "%s has logins: got %v, want %v", o.name, stored, !stored)
