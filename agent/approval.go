@@ -68,9 +68,7 @@ func (t *Tool) checkApprovalNames() error {
 	}
 	tools := t.serverSettings().Tools
 	for _, name := range t.unknownTools() {
-		own := tools[name]
-		separate := own.SeparateApprover != nil && *own.SeparateApprover
-		if own.Approval == Always || own.AutoApprove != nil || separate {
+		if own := tools[name]; own.Approval == Always || own.SeparateApprover != nil && *own.SeparateApprover {
 			offered := make([]string, len(t.Offers))
 			for i, o := range t.Offers {
 				offered[i] = o.Name

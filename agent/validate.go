@@ -208,9 +208,6 @@ func (t *Tool) normalize(kinds []string) error {
 		}
 	}
 	t.Idempotent = t.Idempotent || isSearch
-	if string(t.AutoApprove) == "null" {
-		t.AutoApprove = nil
-	}
 	if string(t.Config) == "null" {
 		t.Config = nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
@@ -48,8 +49,7 @@ func (n *Node) stillServed(ctx context.Context, a *run.Assignment, c run.QueuedC
 	for _, t := range tool.Allowed(defined, tenant.Entitlements.ToolIDsAllowed, nil, nil) {
 		if t.ID == c.ToolID {
 			served, _ := tool.ServedBy(&t)
-			permitted := c.Approved || n.approvalRules.Permits(&t, c.Input)
-			return served.Queue == c.Queue && served.Name == c.Name && permitted, nil
+			return served.Queue == c.Queue && served.Name == c.Name && (c.Approved || t.Approval != agent.Always), nil
 		}
 	}
 	return false, nil

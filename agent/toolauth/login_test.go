@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent/toolauth"
-	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
@@ -38,7 +37,8 @@ func TestCompleteLogin(t *testing.T) {
 		c.change(&changed)
 		w.refused(w.complete(changed), c.want)
 	}
-	colleague := person("usr_colleague", tenancy.ToolsWrite)
+	colleague := w.admin.ForTenant()
+	colleague.Principal = "usr_colleague"
 	_, err := w.nodes[0].auth.CompleteLogin(t.Context(), colleague, toolID, back)
 	w.refused(err, "as the same user")
 	w.must(w.complete(back))

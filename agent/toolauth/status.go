@@ -25,14 +25,13 @@ type Status struct {
 }
 
 // Status returns the state of t's login according to its stored tokens, or nil if t doesn't use OAuth.
-// owner matters only for a personal login.
-func (s *Service) Status(ctx context.Context, t *agent.Tool, owner string) *Status {
+func (s *Service) Status(ctx context.Context, t *agent.Tool) *Status {
 	c := configOf(t)
 	if c == nil {
 		return nil
 	}
 	var have tokens
-	server, err := s.serverFor(t, c, owner)
+	server, err := s.server(t, c)
 	if err == nil {
 		have, err = server.load(ctx)
 	}
@@ -55,8 +54,8 @@ func (s *Service) Status(ctx context.Context, t *agent.Tool, owner string) *Stat
 }
 
 // LoginWarnings says when t's login ends if it can't be renewed.
-func (s *Service) LoginWarnings(ctx context.Context, t *agent.Tool, owner string) []string {
-	status := s.Status(ctx, t, owner)
+func (s *Service) LoginWarnings(ctx context.Context, t *agent.Tool) []string {
+	status := s.Status(ctx, t)
 	if status == nil || status.EndsAt.IsZero() {
 		return nil
 	}

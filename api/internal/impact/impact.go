@@ -59,11 +59,7 @@ func (c *Checker) OfChange(change Change) []string {
 	offers = slices.DeleteFunc(offers, func(o registry.Offer) bool { return unaffected(o.AgentID) })
 	memberAgents := slices.DeleteFunc(c.memberAgents(c.o.TenantID), unaffected)
 
-	warnings := append(c.offerWarnings(offers, change), c.OfMembers(memberAgents)...)
-	if change.AgentID != "" {
-		warnings = append(warnings, c.OfLogins("", change.AgentID)...)
-	}
-	return warnings
+	return append(c.offerWarnings(offers, change), c.OfMembers(memberAgents)...)
 }
 
 // OfOffer returns the warnings for an offer that was put.

@@ -32,7 +32,8 @@ var _ = register(feature{
 	atRest: func(w *world) {
 		if o := w.orgs[0]; w.plan.has("members") {
 			readAsMembers(w)
-			w.checkExport(o)
+			export := "/v1/admin/tenants/" + busyTenantID + "/export"
+			w.checkFlow(sink{kind: readerSink, org: o, tenantID: busyTenantID, name: export}, readPath(w, o.operator, export))
 			checkOwnerIndex(w, o)
 		}
 	},

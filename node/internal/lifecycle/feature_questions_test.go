@@ -34,12 +34,7 @@ func (w *world) answer(r *modelRun, callID string) {
 	if w.byID[runKey{origin, r.id}] == nil {
 		origin = r.org // a child of a forwarded run
 	}
-	resolve := func(c *client.Client) error {
-		_, err := c.ResolveCall(w.ctx(), r.id, callID, client.Resolve{Output: json.RawMessage(`"That one."`)})
-		return err
-	}
-
-	err := resolve(w.answerer(origin, r, resolve))
+	_, err := origin.admin.ResolveCall(w.ctx(), r.id, callID, client.Resolve{Output: json.RawMessage(`"That one."`)})
 	if w.accepted(err) && origin.index == r.request.origin {
 		r.answered = append(r.answered, began)
 		w.tally["answers"]++
