@@ -111,6 +111,8 @@ type Tool struct {
 	Idempotent  bool            `json:"idempotent"`
 	// Approval is "always" if each call needs a person's approval; "" means "never".
 	Approval string `json:"approval,omitempty"`
+	// AutoApprove is a JSON Schema. A call whose arguments match it needs no person's approval.
+	AutoApprove json.RawMessage `json:"auto_approve,omitempty"`
 	// SeparateApprover says that the requester of a call may not approve it.
 	SeparateApprover bool `json:"separate_approver,omitempty"`
 	// WaitMS is how long a call waits for its outcome from outside at most; 0 means as long as its run may.

@@ -68,7 +68,9 @@ func (t *Tool) checkApprovalNames() error {
 	}
 	tools := t.serverSettings().Tools
 	for _, name := range t.unknownTools() {
-		if own := tools[name]; own.Approval == Always || own.SeparateApprover != nil && *own.SeparateApprover {
+		own := tools[name]
+		separate := own.SeparateApprover != nil && *own.SeparateApprover
+		if own.Approval == Always || own.AutoApprove != nil || separate {
 			offered := make([]string, len(t.Offers))
 			for i, o := range t.Offers {
 				offered[i] = o.Name

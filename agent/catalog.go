@@ -194,7 +194,7 @@ func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Too
 	if err := c.checkTool(ctx, by, &t); err != nil {
 		return nil, false, 0, err
 	}
-	if err := c.awaitLogin(&t, c.pin(ctx, &t)); err != nil {
+	if err := c.awaitLogin(ctx, &t, c.pin(withLister(ctx, by), &t)); err != nil {
 		return nil, false, 0, err
 	}
 	if err := t.checkApprovalNames(); err != nil {
@@ -249,7 +249,7 @@ func (c *Catalog) RefreshTool(ctx context.Context, by tenancy.Actor, toolID stri
 			"To update a REST API, import its document again.", toolID).With("field", "tool_id")
 	}
 	former, updated := t.Offers, t.UpdatedAt
-	if err := c.pin(ctx, t); err != nil {
+	if err := c.pin(withLister(ctx, by), t); err != nil {
 		return nil, 0, err
 	}
 	if err := t.checkApprovalNames(); err != nil && t.offersMoreThan(former) { // it may have been renamed

@@ -83,12 +83,13 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 			return err
 		}
 	}
-	if err := cmp.Or(t.checkSeparateApprover(), t.checkApprovalNames()); err != nil {
+	if err := cmp.Or(t.checkSeparateApprover(), t.checkAutoApprove(), t.checkApprovalNames()); err != nil {
 		return err
 	}
 	err = c.executable(ctx, []need{
 		{t.waits(), feature.WaitingRuns},
 		{t.usesSeparateApprover(), feature.SeparateApprover},
+		{len(t.ApprovalRules()) > 0, feature.AutoApprove},
 		{t.SendCaller || len(t.Bind) > 0, feature.ToolCallers},
 		{t.isREST(c.kinds), feature.RESTTools},
 		{t.isREST(c.kinds) && t.usesRESTOptions(), feature.RESTOptions},

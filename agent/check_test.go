@@ -44,6 +44,8 @@ func gatedFields() []gatedField {
 		{"tool", "WaitingRuns", 3, `{"kind":"agent"}`},
 		{"tool", "SeparateApprover", 7, `{"approval":"always","separate_approver":true}`},
 		{"tool", "SeparateApprover", 7, `{"kind":"mcp","config":{"tools":{"a":{"approval":"always","separate_approver":true}}}}`},
+		{"tool", "AutoApprove", 19, `{"approval":"always","auto_approve":{"required":["a"]}}`},
+		{"tool", "AutoApprove", 19, `{"kind":"mcp","config":{"tools":{"a":{"approval":"always","auto_approve":{"required":["a"]}}}}}`},
 		{"tool", "ToolCallers", 12, `{"send_caller":true}`},
 		{"tool", "ToolCallers", 12, `{"bind":{"user":"user_id"},"input_schema":{"properties":{"user":{"type":"string"}}}}`},
 		{"tool", "ToolRetries", 18, `{"retry_for_ms":0}`},

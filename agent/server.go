@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"maps"
 	"reflect"
@@ -40,7 +41,8 @@ type serverConfig struct {
 		Idempotent *bool  `json:"idempotent"`
 		Approval   string `json:"approval"`
 
-		SeparateApprover *bool `json:"separate_approver"`
+		SeparateApprover *bool            `json:"separate_approver"`
+		AutoApprove      *json.RawMessage `json:"auto_approve"`
 	} `json:"tools"`
 }
 
@@ -59,7 +61,7 @@ func (t *Tool) Offered() []Tool {
 		one := Tool{
 			ID: o.ToolID, TenantID: t.TenantID, Name: ToolName(o.ToolID), Kind: t.Kind, Description: o.Description, InputSchema: o.InputSchema,
 			Idempotent: t.Idempotent, Approval: t.Approval, WaitMS: t.WaitMS, Server: t.ID,
-			SeparateApprover: t.SeparateApprover, SendCaller: t.SendCaller, RetryForMS: t.RetryForMS,
+			SeparateApprover: t.SeparateApprover, SendCaller: t.SendCaller, RetryForMS: t.RetryForMS, AutoApprove: t.AutoApprove,
 		}
 		one.Bind, _ = t.Bind.Declared(o.InputSchema) // those that can't be bound were left out
 		if op, ok := operations[o.Name]; ok {
@@ -73,6 +75,10 @@ func (t *Tool) Offered() []Tool {
 		}
 		if own.Approval != "" {
 			one.Approval = own.Approval
+			one.AutoApprove = nil // the rule belongs to the approval that this entry replaces
+		}
+		if own.AutoApprove != nil {
+			one.AutoApprove = *own.AutoApprove
 		}
 		if own.SeparateApprover != nil {
 			one.SeparateApprover = *own.SeparateApprover
@@ -219,10 +225,14 @@ func (c *Commands) toolChanged(tx storage.Tx, tenantID, toolID string, t *Tool) 
 
 // awaitLogin accepts a server that can't list its tools before a login, which needs the stored tool.
 // It returns any other error unchanged.
-func (c *Catalog) awaitLogin(t *Tool, err error) error {
+func (c *Catalog) awaitLogin(ctx context.Context, t *Tool, err error) error {
 	if err == nil || fault.Of(err).Details[LoginRequired] == nil {
 		return err
 	}
+	if kept, err := c.keepOffers(ctx, t); kept || err != nil {
+		return err
+	}
+
 	t.LeftOut = []LeftOut{{Name: "*", Reason: fault.Of(err).Message}}
 	return c.checkNames(t)
 }

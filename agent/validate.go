@@ -208,6 +208,9 @@ func (t *Tool) normalize(kinds []string) error {
 		}
 	}
 	t.Idempotent = t.Idempotent || isSearch
+	if string(t.AutoApprove) == "null" {
+		t.AutoApprove = nil
+	}
 	if string(t.Config) == "null" {
 		t.Config = nil
 	}

@@ -53,7 +53,9 @@ func (c *call) toolImpact(before, after *agent.Tool) []string {
 	if before != nil {
 		change.Schema = schemaReplaced(before.ModelSchema(), after.ModelSchema())
 	}
-	return c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfChange(change) })
+
+	found := c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfChange(change) })
+	return append(found, c.loginMemoryWarnings(after)...)
 }
 
 // routeImpact is agentImpact for a route. It tells only callers who may read budgets and routes.

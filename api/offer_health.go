@@ -70,7 +70,7 @@ func (c *call) toolFails(a *agent.Agent, recent *query.Failures) bool {
 		if err != nil || t.Kind == "builtin" || !counts(last) || !last.FailedSince(t.UpdatedAt) {
 			continue
 		}
-		login := c.s.o.ToolLogins.Status(c.ctx(), t)
+		login := c.s.o.ToolLogins.Status(c.ctx(), t, "")
 		if last.Error.Details[agent.LoginRequired] == nil || login == nil || login.State != toolauth.Valid {
 			return true
 		}

@@ -124,6 +124,7 @@ func (c *call) schedulePlanner() *planner[schedule.Schedule, schedule.Schedule] 
 	schedules := c.s.o.Schedules
 	return &planner[schedule.Schedule, schedule.Schedule]{
 		manage:    schedules.Manage,
+		mask:      maskTriggerSecret,
 		set:       func(s *schedule.Schedule) string { return s.ManagedBy },
 		managedBy: func(s *schedule.Schedule) *string { return &s.ManagedBy },
 		compare: func(s schedule.Schedule) (before, after *schedule.Schedule, err error) {

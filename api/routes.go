@@ -97,8 +97,11 @@ var apiRoutes = []Route{
 	at("POST", "/v1/tools/{tool_id}:plan", tenancy.ToolsWrite, plan(tools)),
 	at("DELETE", "/v1/tools/{tool_id}", tenancy.ToolsWrite, remove(tools)),
 	at("POST", "/v1/tools/{tool_id}:refresh", tenancy.ToolsWrite, (*call).refreshTool),
-	at("POST", "/v1/tools/{tool_id}:login", tenancy.ToolsWrite, (*call).beginToolLogin),
-	at("POST", "/v1/tools/{tool_id}:complete-login", tenancy.ToolsWrite, (*call).completeToolLogin),
+	at("POST", "/v1/tools/{tool_id}:login", tenancy.ToolsWrite, (*call).beginToolLogin).loginOwners(),
+	at("POST", "/v1/tools/{tool_id}:complete-login", tenancy.ToolsWrite, (*call).completeToolLogin).loginOwners(),
+	at("POST", "/v1/tools/{tool_id}:logout", tenancy.ToolsWrite, (*call).logOutOfTool).loginOwners(),
+	at("GET", "/v1/tools/{tool_id}/logins", tenancy.ToolsWrite, (*call).listToolLogins),
+	at("GET", "/v1/tool-logins", tenancy.ToolsWrite, (*call).listOwnToolLogins).loginOwners(),
 	at("POST", "/v1/tools:fetch", tenancy.ToolsServe, inDrill(drill.Tools, (*call).fetchCalls)),
 
 	open("GET", "/a2a/{tenant_id}/{agent_id}"+cardPath, (*call).publicCardByPath),
@@ -114,6 +117,7 @@ var apiRoutes = []Route{
 	at("POST", "/v1/schedules/{schedule_id}:pause", tenancy.RunsCreate, (*call).pauseSchedule),
 	at("POST", "/v1/schedules/{schedule_id}:resume", tenancy.RunsCreate, (*call).resumeSchedule),
 	at("POST", "/v1/schedules/{schedule_id}:trigger", tenancy.RunsCreate, (*call).triggerSchedule),
+	open("POST", "/hooks/{tenant_id}/{schedule_id}", (*call).deliverEvent), // the trigger verifies the sender
 
 	{Method: "POST", Template: "/v1/files", Scope: tenancy.RunsCreate, MaxBody: file.MaxBytes, Members: ownership.Filtered, serve: (*call).createFile},
 	at("GET", "/v1/files", tenancy.RunsRead, (*call).listFiles).members(ownership.Filtered),

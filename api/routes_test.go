@@ -121,6 +121,9 @@ var samples = map[string]sample{
 	"POST /v1/tools/{tool_id}:refresh":                  {status: 409, foreign: "tool_id"},
 	"POST /v1/tools/{tool_id}:login":                    {status: 409, foreign: "tool_id", body: `{"login":{}}`},
 	"POST /v1/tools/{tool_id}:complete-login":           {status: 409, foreign: "tool_id", body: `{"login":{}}`},
+	"POST /v1/tools/{tool_id}:logout":                   {status: 409, foreign: "tool_id"},
+	"GET /v1/tools/{tool_id}/logins":                    {status: 409, foreign: "tool_id"},
+	"GET /v1/tool-logins":                               {status: 200},
 	"POST /v1/tools:fetch":                              {status: 200, body: `{"fetch":{"worker_id":"wrk_a","queue":"office"}}`},
 	"GET /v1/agents/{agent_id}/revisions":               {status: 200, foreign: "agent_id"},
 	"POST /v1/agents/{agent_id}:plan":                   {status: 200, body: `{"agent":{"name":"n"}}`},
@@ -202,6 +205,7 @@ var samples = map[string]sample{
 	"POST /v1/schedules/{schedule_id}:pause":   {status: 200, foreign: "schedule_id"},
 	"POST /v1/schedules/{schedule_id}:resume":  {status: 200, foreign: "schedule_id"},
 	"POST /v1/schedules/{schedule_id}:trigger": {status: 201, foreign: "schedule_id"},
+	"POST /hooks/{tenant_id}/{schedule_id}":    {status: 401}, // it needs a trigger's secret
 
 	"POST /v1/responses":                 {status: 200, body: `{"model":"builtin/echo-1","input":"x"}`},
 	"GET /v1/responses/{response_id}":    {status: 200, foreign: "response_id"},

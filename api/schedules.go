@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/schedule"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -14,16 +15,35 @@ func schedules(c *call) resource[schedule.Schedule, schedule.Schedule] {
 	s := c.s.o.Schedules
 	return resource[schedule.Schedule, schedule.Schedule]{
 		noun: "schedule", plural: "schedules", param: "schedule_id",
-		get: s.Get, list: s.List, put: c.putSchedule, delete: s.Delete,
+		get: c.getSchedule, list: c.listSchedules, put: c.putSchedule, delete: s.Delete,
 		updated: func(v *schedule.Schedule) time.Time { return v.UpdatedAt },
 		owner:   func(v *schedule.Schedule) (id, tenantID *string) { return &v.ID, &v.TenantID },
 
-		approvals: true, warnings: (*schedule.Schedule).Warnings, plan: c.schedulePlanner(),
+		approvals: true, warnings: c.scheduleWarnings, plan: c.schedulePlanner(),
 		check: func(v *schedule.Schedule) error {
+			if v.Cron != "" && v.Event != nil {
+				c.bodyWarnings = append(c.bodyWarnings, "event is ignored, because cron is set. Remove cron to create a trigger.")
+			}
+
 			_, err := c.flag("keep_paused")
 			return cmp.Or(err, c.checkScheduleApprovals(v))
 		},
 	}
+}
+
+func (c *call) getSchedule(ctx context.Context, r storage.Read, tenantID, id string) (*schedule.Schedule, uint64, error) {
+	v, index, err := c.s.o.Schedules.Get(ctx, r, tenantID, id)
+	return c.withHookURL(v), index, err
+}
+
+func (c *call) listSchedules(
+	ctx context.Context, r storage.Read, tenantID, cursor string, limit int,
+) ([]schedule.Schedule, string, uint64, error) {
+	all, next, index, err := c.s.o.Schedules.List(ctx, r, tenantID, cursor, limit)
+	for i := range all {
+		c.withHookURL(&all[i])
+	}
+	return all, next, index, err
 }
 
 // putSchedule stores a schedule, and warns if its runs lose a class or a region.
@@ -41,8 +61,9 @@ func (c *call) putSchedule(
 	after, isNew, index, err := put(ctx, by, v)
 	if err == nil && before != nil {
 		c.bodyWarnings = append(c.bodyWarnings, after.LostBounds(before)...)
+		c.bodyWarnings = append(c.bodyWarnings, inheritedSecretWarnings(before, after, v.Event)...)
 	}
-	return after, isNew, index, err
+	return c.withHookURL(after), isNew, index, err
 }
 
 // keepsPaused reports whether the put leaves a stored schedule, which may be nil, paused.
@@ -61,7 +82,7 @@ func (c *call) changeSchedule(change func(context.Context, tenancy.Actor, string
 		return err
 	}
 	v, index, err := change(c.ctx(), c.actor(), scheduleID)
-	return c.result(index, err, http.StatusOK, member{"schedule", v})
+	return c.result(index, err, http.StatusOK, member{"schedule", c.withHookURL(v)})
 }
 
 func (c *call) triggerSchedule() error {
@@ -69,6 +90,11 @@ func (c *call) triggerSchedule() error {
 	if err != nil {
 		return err
 	}
-	r, index, err := c.s.o.Schedules.Trigger(c.ctx(), c.actor(), scheduleID, c.key, c.meta())
+	event, err := c.sampleEvent(scheduleID)
+	if err != nil {
+		return err
+	}
+
+	r, index, err := c.s.o.Schedules.TriggerWithEvent(c.ctx(), c.actor(), scheduleID, c.key, event, c.meta())
 	return c.result(index, err, http.StatusCreated, member{"run", r})
 }

@@ -75,6 +75,13 @@ func newOffice(t *testing.T) *office {
 		})
 		w.must(err)
 	}
+
+	unchecked := agent.New(agent.Options{Store: w.store, Commands: w.catalog.Commands()}) // the world can't call MCP servers
+	_, _, _, err := unchecked.PutTool(t.Context(), actor("tnt_a"), agent.Tool{
+		ID: "tool.mail", Kind: "mcp", Description: private, Config: []byte(`{"url":"http://127.0.0.1/","oauth":{"grant":"personal"}}`),
+	})
+	w.must(err)
+
 	o := &office{world: w, ann: w.member("usr_ann", "agt_a", "agt_ann").Secret, bob: w.member("usr_bob", "agt_a").Secret}
 	o.admin, _ = w.key("tnt_a", tenancy.RoleTenantAdmin)
 	ended := o.first(o.send(o.ann, runLine(private, inChat)), "run_id")
@@ -92,6 +99,7 @@ func newOffice(t *testing.T) *office {
 		"{tool_call_id}", o.first(o.send(o.ann, "GET /v1/calls"), "tool_call_id"),
 		"{conversation_id}", o.first(o.send(o.admin, "GET /v1/runs/"+ended), "conversation_id"),
 		"{file_id}", o.first(o.send(o.ann, "POST /v1/files?name=PRIVATE.txt PRIVATE", "Content-Type", "text/plain"), "file_id"),
+		"{server}", "tool.mail",
 		"{response_id}", response, "{item_id}", "msg_"+strings.TrimPrefix(response, "resp_")+"_0", "{id}", "tnt_a",
 	)
 	return o
@@ -188,6 +196,11 @@ func memberAttempts() map[string][]attempt {
 	} {
 		all[route] = []attempt{{404, route}}
 	}
+
+	all["GET /v1/tool-logins"] = []attempt{{200, "GET /v1/tool-logins"}}
+	for _, verb := range []string{"login", "complete-login", "logout"} {
+		all["POST /v1/tools/{tool_id}:"+verb] = []attempt{{404, "POST /v1/tools/{server}:" + verb + ` {"login":{}}`}}
+	}
 	return all
 }
 
@@ -212,7 +225,7 @@ func (o *office) walk(r api.Route) (wrong []string) {
 	}
 	nobodys := strings.NewReplacer(
 		"{ended}", "x", "{run_id}", "x", "{tool_call_id}", "x", "{agent_id}", "agt_xyz", "{conversation_id}", "x", "{file_id}", "x",
-		"{response_id}", "x", "{item_id}", "msg_x_0",
+		"{response_id}", "x", "{item_id}", "msg_x_0", "{server}", "tool.x",
 	)
 	before := o.others()
 	for _, try := range attempts {

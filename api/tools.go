@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -22,7 +23,7 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 		noun: "tool", plural: "tools", param: "tool_id", approvals: true,
 		get: func(ctx context.Context, r storage.Read, tenantID, toolID string) (*agent.Tool, uint64, error) {
 			t, index, err := c.s.o.Catalog.GetTool(ctx, r, tenantID, toolID)
-			if status := c.s.o.ToolLogins.Status(ctx, t); status != nil { // it needs the unredacted config
+			if status := c.s.o.ToolLogins.Status(ctx, t, agent.LoginOwner(c.auth)); status != nil { // it needs the unredacted config
 				login = []member{{"login_status", status}}
 			}
 			return redacted(t), index, err
@@ -83,9 +84,9 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 		},
 		warnings: func(t *agent.Tool) []string {
 			if c.planned != nil && (t.Kind != agent.KindREST || !t.IsServer()) { // the others need the tool's server
-				return slices.Concat(tool.Unchecked(t.InputSchema), tool.WebhookWarnings(t), c.agentToolWarnings(t))
+				return slices.Concat(tool.Unchecked(t.InputSchema), tool.WebhookWarnings(t), rule.ToolWarnings(t), c.agentToolWarnings(t))
 			}
-			return append(c.s.o.Catalog.ToolWarnings(c.ctx(), t), c.agentToolWarnings(t)...)
+			return slices.Concat(c.s.o.Catalog.ToolWarnings(c.ctx(), t), rule.ToolWarnings(t), c.agentToolWarnings(t), c.keptOffersWarnings(t))
 		},
 		notices:      c.unroutedToolWarnings,
 		consequences: c.toolImpact,
@@ -113,7 +114,9 @@ func (c *call) refreshTool() error {
 		return err
 	}
 	changes := map[string][]string{"added": done.Added, "removed": done.Removed, "changed": done.Changed}
-	return c.result(index, nil, http.StatusOK, member{"tool", redacted(&done.Tool)}, member{"changes", changes})
+	members := []member{{"tool", redacted(&done.Tool)}, {"changes", changes}}
+	members = append(members, warnings(rule.ToolWarnings(&done.Tool))...)
+	return c.result(index, nil, http.StatusOK, members...)
 }
 
 // redacted removes the secrets from a tool, which may be nil, and returns it.

@@ -191,7 +191,10 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 	w.runs = wiring.New(wiring.Options{
 		Store: w.store, Commands: runCommands, QueueCommands: queueCommands, StackID: "stk_a", Organization: "acme", Region: "local", Session: sessions, Policy: gateway, Placer: placer, Files: w.files,
 	})
-	w.schedules = schedule.New(schedule.Options{Store: w.store, Commands: schedule.Define(reg), Runs: w.runs.Service, Queries: w.runs.Query, Principals: w.tenants})
+	w.schedules = schedule.New(schedule.Options{
+		Store: w.store, Commands: schedule.Define(reg), Runs: w.runs.Service, Queries: w.runs.Query, Principals: w.tenants,
+		Seal: trust.NewSealKey(),
+	})
 	runtime := loop.New(loop.Options{
 		StackID: "stk_a", Runs: w.runs.Service, History: w.runs.History, Leases: sessions, Agents: w.catalog, Tenants: w.tenants, Gateway: gateway, Tools: tools, Deltas: hub.Delta,
 	})

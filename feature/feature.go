@@ -136,6 +136,10 @@ const (
 	Erasure           Feature = 19 // a tenant's deletion erases what it has left at its sellers
 	Credits           Feature = 19 // adjustments of agreed lines in local ledgers
 	FollowedRetention Feature = 19 // an offer's follow_retention
+
+	AutoApprove    Feature = 19 // a tool's rule that approves calls
+	Triggers       Feature = 19 // schedules that an event starts
+	PersonalLogins Feature = 19 // each principal's own login at an MCP server
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

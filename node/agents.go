@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/agent/run/erasure"
 	"github.com/nexixai/agentos/agent/run/reconcile"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -84,27 +85,48 @@ func (n *Node) openWebhooks() {
 func (n *Node) openToolAuth() {
 	w := &n.w
 	o := toolauth.Options{
-		Store:    w.store,
-		Commands: w.commands.toolAuth,
-		Client:   w.serverClient,
-		Public:   w.fetchClient,
-		Version:  n.o.Build.Version,
+		Store:      w.store,
+		Commands:   w.commands.toolAuth,
+		Client:     w.serverClient,
+		Public:     w.fetchClient,
+		ConsoleURL: n.consoleURL,
+		Drill:      n.drill() != nil,
+		Version:    n.o.Build.Version,
 	}
 	if seal := n.cluster.credentials.seal; seal != nil {
 		o.Seal = n.guardSeal(seal)
 	}
 	w.toolAuth = toolauth.New(o)
 	n.down.close("tokens of tools", w.toolAuth.Close)
+
+	cleanup := toolauth.StartCleanup(w.store, w.commands.toolAuth, n.log.Named("tool"))
+	n.down.close("cleanup of personal logins", cleanup.Close)
+}
+
+// consoleURL returns where people find the console: where they sign in with an issuer, or else at this node.
+func (n *Node) consoleURL() string {
+	addresses := slices.Sorted(maps.Values(n.w.issuers.Consoles()))
+	switch {
+	case len(addresses) > 0 && n.drill() == nil: // a drill's issuers name the console of production
+		return addresses[0]
+	case n.o.APITLSCertFile != "":
+		return "https://" + n.o.APIAdvertise
+	}
+	return "http://" + n.o.APIAdvertise
 }
 
 func (n *Node) openTools() {
 	w := &n.w
 	withOAuth := func(t *agent.Tool) (tool.Doer, error) { return w.toolAuth.Client(t) }
+	withLogin := func(ctx context.Context, t *agent.Tool, owner string) (tool.Doer, string, error) {
+		return w.toolAuth.PersonalClient(ctx, t, owner)
+	}
 	servers := tool.NewServer(tool.ServerOptions{
 		Client:   w.serverClient,
 		Runs:     func() tool.ServerRuns { return w.runs.Service },
 		Durable:  n.gate(feature.ToolSessions),
 		OAuth:    withOAuth,
+		Personal: withLogin,
 		Usable:   n.gate(feature.ToolWorkers),
 		Waits:    n.gate(feature.ServerQuestions),
 		Reported: n.reportedTools,
@@ -158,7 +180,7 @@ func (n *Node) openCatalog() {
 		Commands:          w.commands.agent,
 		Builtins:          tool.Builtins(),
 		Kinds:             slices.Collect(maps.Keys(n.o.ToolKinds)),
-		CheckTool:         w.tools.Check,
+		CheckTool:         n.checkTool,
 		PrepareTool:       w.toolAuth.Prepare,
 		UnsealTool:        w.toolAuth.Unseal,
 		CheckOutputSchema: n.checkOutputSchema,
@@ -167,6 +189,13 @@ func (n *Node) openCatalog() {
 		Card:              w.tools.Card,
 		Logger:            n.log,
 	})
+}
+
+func (n *Node) checkTool(t *agent.Tool) error {
+	if err := n.w.tools.Check(t); err != nil {
+		return err
+	}
+	return rule.CheckTool(t)
 }
 
 func (n *Node) openHub() {
@@ -252,14 +281,19 @@ func (n *Node) openDeleter() {
 
 func (n *Node) openSchedules() {
 	w := &n.w
-	w.schedules = schedule.New(schedule.Options{
+	o := schedule.Options{
 		Store:      w.store,
 		Commands:   w.commands.schedule,
 		Runs:       w.runs.Service,
 		Queries:    w.runs.Query,
 		Principals: w.directory,
 		Logger:     n.log.Named("schedule"),
-	})
+	}
+	if seal := n.cluster.credentials.seal; seal != nil {
+		o.Seal = n.guardSeal(seal)
+	}
+
+	w.schedules = schedule.New(o)
 	n.down.close("schedules", w.schedules.Close)
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
@@ -49,7 +48,8 @@ func (n *Node) stillServed(ctx context.Context, a *run.Assignment, c run.QueuedC
 	for _, t := range tool.Allowed(defined, tenant.Entitlements.ToolIDsAllowed, nil, nil) {
 		if t.ID == c.ToolID {
 			served, _ := tool.ServedBy(&t)
-			return served.Queue == c.Queue && served.Name == c.Name && (c.Approved || t.Approval != agent.Always), nil
+			permitted := c.Approved || n.approvalRules.Permits(&t, c.Input)
+			return served.Queue == c.Queue && served.Name == c.Name && permitted, nil
 		}
 	}
 	return false, nil

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/storage"
 )
@@ -48,6 +49,8 @@ type Node struct {
 	mu      sync.Mutex
 	started bool
 	stopped bool
+
+	approvalRules rule.Cache // for calls that wait for a tool worker
 }
 
 // New validates o and returns a node that is not running yet. The error names every invalid setting (FieldError).

@@ -13,6 +13,8 @@ type edit struct {
 	// edited is the input that an approver has put in place of the model's, or nil. It stays in
 	// force if the call needs another approval because its tool has changed.
 	edited json.RawMessage
+	// autoApproved is set if the tool's rule approves the call, and escalated once it has waited for a person.
+	autoApproved, escalated bool
 }
 
 func (s *State) foldDecision(body *payload.ToolCallDecided) {

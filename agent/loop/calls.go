@@ -37,6 +37,11 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 	in.Timeout, in.Screen = time.Duration(action.Requested.TimeoutMS)*time.Millisecond, w.screen(action.Restored)
 	leases, lease := w.r.o.Leases, w.lease
 	in.MayRetry = func() bool { return leases.Valid(lease) == nil } // or another node has the run
+	if byRule := w.state.plan.Approvals.ByRule; byRule != nil && action.Requested.AutoApproved {
+		t := in.Tool
+		input := in.Input
+		in.MayRetry = func() bool { return leases.Valid(lease) == nil && byRule(t, input) }
+	}
 	caller, checkOutput := w.caller, w.state.plan.CheckOutput
 	w.calls.Go(func() {
 		result := Outcome{Kind: WorkerFailed, CallID: callID, Err: errPanic}

@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/queue"
+	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -170,6 +171,8 @@ type Runtime struct {
 	o   Options
 	log *zap.Logger
 	src Source
+
+	approvalRules rule.Cache
 
 	ctx           context.Context // parent of all contexts; ended by Close
 	cancel        context.CancelCauseFunc

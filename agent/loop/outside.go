@@ -34,6 +34,8 @@ type Approvals struct {
 	All   bool
 	// Given has the digests of the approved calls, by their ids.
 	Given map[string]string
+	// ByRule reports whether a tool's auto_approve allows an input. It is nil if no tool has a rule.
+	ByRule func(t *agent.Tool, input json.RawMessage) bool
 }
 
 // needed reports whether each call of t needs an approval.
@@ -91,7 +93,9 @@ func (s *State) leaveTo(now time.Time, c *toolCall, t *agent.Tool) (*service.Ope
 	if t.WaitMS > 0 {
 		open.Until = now.Add(time.Duration(t.WaitMS) * time.Millisecond)
 	}
-	if needsApproval {
+
+	c.autoApproved = needsApproval && c.decided == nil && !c.escalated && s.plan.Approvals.waived(t, c.Arguments)
+	if needsApproval && !c.autoApproved {
 		open.Digest = digest(t, c.Arguments)
 		if c.decided == nil || s.plan.Approvals.Given[c.CallID] != digest(t, c.shown) { // or the tool has changed since
 			open.Needs, open.SeparateApprover = run.NeedsApproval, t.SeparateApprover

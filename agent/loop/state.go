@@ -260,6 +260,7 @@ func (s *State) fold(e *Entry) {
 		}
 	case *payload.RunWaiting:
 		s.parked = true
+		s.foldWaiting(body)
 	case *payload.StepStarted:
 		s.steps++
 		if step := (openStep{id: e.StepID, span: e.SpanID, since: e.At}); body.Kind == "tool" {

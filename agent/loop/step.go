@@ -175,6 +175,10 @@ func (s *State) adopt(now time.Time, c *toolCall) (Action, bool) {
 		s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: unknownOutcome("The call was not retried, " +
 			"because the tool isn't declared idempotent.")})
 		return Action{}, false
+	case s.ruleWithdrawn(c):
+		s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: unknownOutcome("The call was not continued, " +
+			"because it now needs a person's approval.")})
+		return Action{}, false
 	case len(s.facts) == 0:
 		return s.run(c), true
 	}

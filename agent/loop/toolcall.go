@@ -160,6 +160,7 @@ func (s *State) announce(now time.Time, c *toolCall, t *agent.Tool) []Entry {
 		s.entryOf(&step, now, event.StepStarted, &payload.StepStarted{Kind: "tool", Name: c.ToolID}),
 		s.entryOf(&step, now, event.ToolCallRequested, &payload.ToolCallRequested{
 			CallID: c.CallID, ToolID: c.ToolID, Input: c.Arguments, TimeoutMS: max(timeout.Milliseconds(), 1),
+			AutoApproved: c.autoApproved,
 		}),
 	}
 }

@@ -54,6 +54,9 @@ func (e *Error) ApprovalExpired() bool { return e != nil && fault.IsApprovalExpi
 // OfTool reports whether a tool call has failed because the tool is down or refuses the node's
 // credentials, rather than because of its input, a rule or the run's end. e may be nil.
 func (e *Error) OfTool() bool {
+	if e != nil && e.Details["reason"] == "login_required" { // only one person lacks a login
+		return false
+	}
 	return e != nil && e.Cause() == "" && !e.RunTimedOut() && !e.ApprovalExpired() &&
 		(e.Code.Retryable() || e.Details["status"] != nil || e.Details["login_required"] != nil)
 }

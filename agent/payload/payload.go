@@ -172,6 +172,8 @@ type ToolCallRequested struct {
 	TimeoutMS int64           `json:"timeout_ms"`
 	// ChildRunID is the run that the call creates, if the tool is an agent.
 	ChildRunID string `json:"child_run_id,omitempty"`
+	// AutoApproved says that the tool's rule has approved the call in place of a person.
+	AutoApproved bool `json:"auto_approved,omitempty"`
 	// CallsAgent stands for ChildRunID in a withheld journal.
 	CallsAgent bool `json:"calls_agent,omitempty"`
 	// PriceUSD is reserved for the call of an outside agent that has a price.

@@ -30,8 +30,10 @@ type Set struct {
 	Tools map[string]bool
 	// Memory has each use of memory by one of the agents.
 	Memory []Memory
-	// UsesPrincipal is set if a tool is told the principal that has created the run.
+	// UsesPrincipal is set if a tool is told the principal that has created the run, or uses its login.
 	UsesPrincipal bool
+	// PersonalServers has the ids of the MCP servers that are called with that principal's own login.
+	PersonalServers []string
 	// NeedsUser is set if a tool fails in a run that names no user.
 	NeedsUser bool
 }
@@ -163,6 +165,11 @@ func (w *walk) addTool(a *agent.Agent, t *agent.Tool) {
 
 	w.UsesPrincipal = w.UsesPrincipal || t.SendCaller || binds(t, caller.PrincipalID)
 	w.NeedsUser = w.NeedsUser || binds(t, caller.UserID)
+
+	if !slices.Contains(w.PersonalServers, t.Server) && t.UsesPersonalLogins() {
+		w.PersonalServers = append(w.PersonalServers, t.Server)
+		w.UsesPrincipal = true
+	}
 
 	if call := tool.AgentConfigOf(t); call.AgentID != "" {
 		w.addAgent(call.AgentID, call.Organization)

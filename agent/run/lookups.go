@@ -60,6 +60,7 @@ type QueuedCall struct {
 	ToolID string
 	Served
 	Approved bool
+	Input    []byte
 }
 
 // Disclosure is what a grant lets the origin of a run see.

@@ -113,6 +113,10 @@ func TestReplacement_Obstacles(t *testing.T) {
 			f.must(f.relay(draft(event.RunStarted, started+`}`),
 				draft(event.RunWaiting, `{"calls":[{"tool_call_id":"tcall_1","tool_id":"tool.pay","needs":"approval"}]}`)))
 		}},
+		"approved by a rule": {want: "approval", before: func(f *failover) {
+			f.must(f.relay(draft(event.RunStarted, started+`}`),
+				draft(event.ToolCallRequested, `{"tool_call_id":"tcall_1","tool_id":"tool.pay","input":{},"auto_approved":true}`)))
+		}},
 		"waits for an agent": {want: "called_agent", before: func(f *failover) {
 			f.must(f.relay(draft(event.RunStarted, started+`}`),
 				draft(event.RunWaiting, `{"calls":[{"tool_call_id":"tcall_1","tool_id":"tool.withheld","needs":"run"}]}`)))

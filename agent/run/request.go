@@ -343,6 +343,8 @@ type Meta struct {
 	UnknownTool               error
 
 	Chat *ChatKey // set by OpenChat
+	// EventKey identifies a trigger's event. A tenant gets one run for it, whatever the request.
+	EventKey string
 
 	// Candidate is a valid definition that takes the place of the agent's, and Replay makes the run a
 	// replay. Either keeps the run in this cluster. Neither is part of Request, which partners send.

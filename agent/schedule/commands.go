@@ -59,11 +59,14 @@ func (s *stored) due(tx storage.Tx, ms int64) {
 type putArgs struct {
 	tenancy.By
 	Schedule stored `json:"schedule"`
+	// KeepSecret says that a trigger's stored secret, if it has one, wins over the generated secret in Schedule.
+	KeepSecret bool `json:"keep_secret,omitempty"`
 }
 
 type putDone struct {
-	Schedule Schedule `json:"schedule"`
-	Created  bool     `json:"created"`
+	Schedule   Schedule `json:"schedule"`
+	Created    bool     `json:"created"`
+	KeptSecret bool     `json:"kept_secret,omitempty"`
 }
 
 // evalPut keeps what the schedule has done so far.
@@ -76,9 +79,19 @@ func (c *Commands) evalPut(tx storage.Tx, a putArgs) (putDone, error) {
 	case !fault.Is(err, fault.NotFound):
 		return putDone{}, err
 	}
+
+	details := map[string]any{"cron": s.Cron, "timezone": s.Timezone}
+	keepsSecret := a.KeepSecret && former != nil && former.Sealed != nil
+	if keepsSecret {
+		s.Sealed = former.Sealed
+	}
+	if s.Event != nil {
+		details = map[string]any{"verify": s.Event.Verify}
+	}
+
 	s.due(tx, s.NextMS)
-	created, err := c.table.Put(tx, a.By, s, map[string]any{"cron": s.Cron, "timezone": s.Timezone})
-	return putDone{s.Schedule, created}, err
+	created, err := c.table.Put(tx, a.By, s, details)
+	return putDone{Schedule: s.Schedule, Created: created, KeptSecret: keepsSecret}, err
 }
 
 type removeArgs struct {
@@ -120,7 +133,7 @@ func (c *Commands) evalStatus(tx storage.Tx, a statusArgs) (Schedule, error) {
 	return s.Schedule, err
 }
 
-// recordArgs says what the leader has done about a schedule that was due.
+// recordArgs says what the leader has done about a schedule that was due, or a node about an event.
 type recordArgs struct {
 	TenantID string `json:"tenant_id"`
 	ID       string `json:"schedule_id"`
@@ -133,6 +146,8 @@ type recordArgs struct {
 	AgainMS  int64  `json:"again_ms"` // the new entry
 	Skips    []Skip `json:"skips,omitempty"`
 	Pause    string `json:"pause,omitempty"` // why the schedule is paused
+	// Edition is the edition of the trigger that has received an event. A later edition isn't paused.
+	Edition string `json:"edition,omitempty"`
 }
 
 func (c *Commands) evalRecord(tx storage.Tx, a recordArgs) (none struct{}, err error) {
@@ -156,7 +171,9 @@ func (c *Commands) evalRecord(tx storage.Tx, a recordArgs) (none struct{}, err e
 	s.Skips = s.Skips[max(len(s.Skips)-keptSkips, 0):]
 	s.NextMS, s.QueuedMS = a.NextMS, a.QueuedMS
 	s.due(tx, a.AgainMS)
-	if a.Pause == "" {
+
+	edited := a.Edition != "" && a.Edition != tenancy.Edition(s.UpdatedAt)
+	if a.Pause == "" || edited {
 		return none, jsonkv.SetVerbatim(tx, c.table.Key(a.TenantID, a.ID), &s)
 	}
 	s.Status, s.PausedBecause = Paused, a.Pause

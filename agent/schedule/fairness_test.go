@@ -48,6 +48,8 @@ func (r *troubled) Create(ctx context.Context, by tenancy.Actor, _ string, _ run
 	return &run.Run{ID: "run_a"}, false, 0, nil
 }
 
+func (*troubled) RunOfEvent(context.Context, string, string) (string, error) { return "", nil }
+
 func (*troubled) CheckRequest(context.Context, tenancy.Actor, string, run.Request) error { return nil }
 
 func (*troubled) DryRun(context.Context, tenancy.Actor, string, run.Request) (*service.DryRun, error) {

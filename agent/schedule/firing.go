@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -125,12 +126,7 @@ func (s *stored) missed(l *line, now time.Time, a *recordArgs) (newest time.Time
 
 // create creates the run of a certain time, unless the schedule's last run stands in its way.
 func (s *Service) create(ctx context.Context, v *stored, at time.Time, a *recordArgs) error {
-	auth := v.Auth
-	auth.HomeTenantID = v.HomeTenantID
-	auth, err := s.o.Principals.Renew(ctx, auth)
-	if err == nil {
-		err = v.checkScopes(&auth)
-	}
+	by, err := s.owner(ctx, v)
 	if fault.Is(err, fault.Forbidden) {
 		a.Pause = fault.Of(err).Message
 		return nil
@@ -138,16 +134,15 @@ func (s *Service) create(ctx context.Context, v *stored, at time.Time, a *record
 	if err != nil {
 		return err
 	}
-	by := tenancy.Actor{Auth: &auth, CorrelationID: id.New(id.Correlation)}
 	if wait, err := s.before(ctx, by, v, at, a); wait || err != nil {
 		return err
 	}
-	agentID, req, err := v.request()
-	if err != nil {
+	agentID, req, err := s.runRequest(ctx, v, nil)
+	if fault.Is(err, fault.InvalidRequest) {
 		a.skip(at, fault.Of(err).Message)
 		return nil
 	}
-	if err := s.omitUnsupportedLimits(ctx, &req.Options); err != nil {
+	if err != nil {
 		return err
 	}
 	req.IdempotencyKey = fmt.Sprintf("schedule/%s/%s", v.ID, at.UTC().Format(time.RFC3339))
@@ -165,6 +160,30 @@ func (s *Service) create(ctx context.Context, v *stored, at time.Time, a *record
 		a.skip(at, fault.Of(err).Message)
 	}
 	return nil
+}
+
+// owner returns the principal that has put v, with the rights that it still has, or fault.Forbidden.
+func (s *Service) owner(ctx context.Context, v *stored) (tenancy.Actor, error) {
+	auth := v.Auth
+	auth.HomeTenantID = v.HomeTenantID
+
+	auth, err := s.o.Principals.Renew(ctx, auth)
+	if err == nil {
+		err = v.checkScopes(&auth)
+	}
+	return tenancy.Actor{Auth: &auth, CorrelationID: id.New(id.Correlation)}, err
+}
+
+// runRequest returns the request for one run of v. e is the run's event, or nil.
+func (s *Service) runRequest(ctx context.Context, v *stored, e *trigger.Event) (agentID string, req run.Request, err error) {
+	agentID, req, err = v.request()
+	if err == nil && e != nil {
+		err = e.AddTo(&req, v.ID, v.Event)
+	}
+	if err == nil {
+		err = s.omitUnsupportedLimits(ctx, &req.Options)
+	}
+	return agentID, req, err
 }
 
 // omitUnsupportedLimits removes the limits from a stored request until the store's version supports

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -32,6 +33,9 @@ type Schedule struct {
 	RunRequest json.RawMessage `json:"run_request"`
 	Cron       string          `json:"cron"`
 	Timezone   string          `json:"timezone"`
+	// Event takes the place of Cron in a trigger. HookURL is where its events are sent; the API sets it.
+	Event   *trigger.Config `json:"event,omitempty"`
+	HookURL string          `json:"hook_url,omitempty"`
 	// Overlap says what happens if the run before has not ended: skip, enqueue, cancel or allow.
 	Overlap string `json:"overlap"`
 	// CatchUpMS is how late a run may be created after an outage.
@@ -77,6 +81,8 @@ type stored struct {
 	NextMS   int64 `json:"next_ms"`
 	QueuedMS int64 `json:"queued_ms,omitempty"`
 	DueMS    int64 `json:"due_ms,omitempty"`
+	// Sealed is a trigger's encrypted secret.
+	Sealed []byte `json:"sealed_secret,omitempty"`
 }
 
 // request decodes the run request.
@@ -92,7 +98,7 @@ func (s *Schedule) request() (agentID string, r run.Request, err error) {
 	return to.AgentID, r, nil
 }
 
-// normalize fills in defaults and validates s. Errors name the field.
+// normalize fills in defaults and validates s. Errors name the field. A trigger has no line.
 func (s *Schedule) normalize() (*line, error) {
 	s.Timezone = cmp.Or(s.Timezone, "UTC")
 	s.Overlap = cmp.Or(s.Overlap, skip)
@@ -126,15 +132,23 @@ func (s *Schedule) normalize() (*line, error) {
 	case r.Options.DryRun:
 		return nil, fault.Invalid("schedule.run_request.run_options.dry_run", "dry_run must not be set in a schedule.")
 	}
-	l, err := parse(s.Cron, s.Timezone)
+
 	s.Status, s.PausedBecause, s.LastRunID, s.Skips, s.NextAt = Active, "", "", []Skip{}, nil
-	return l, err
+	s.HookURL = ""
+	if s.Event == nil {
+		return parse(s.Cron, s.Timezone)
+	}
+
+	s.Overlap = allow
+	s.Timezone = "UTC"
+	s.Event, err = s.Event.Normalized(&r)
+	return nil, err
 }
 
-// checkScopes returns fault.Forbidden if auth lacks a scope that the schedule's overlap needs.
+// checkScopes returns fault.Forbidden if auth lacks a scope that the schedule's overlap or event needs.
 func (s *Schedule) checkScopes(auth *tenancy.Auth) error {
 	if s.Overlap != cancel || auth.Has(tenancy.RunsCancel) {
-		return nil
+		return s.checkTriggerScope(auth)
 	}
 	err := fault.New(fault.Forbidden, "The credential lacks the scope runs:cancel, which is required when overlap is \"cancel\".")
 	return err.With("scope", string(tenancy.RunsCancel))

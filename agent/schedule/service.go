@@ -7,8 +7,11 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/service"
+	"github.com/nexixai/agentos/agent/trigger"
+	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -22,6 +25,7 @@ type Runs interface {
 	Create(ctx context.Context, by tenancy.Actor, agentID string, req run.Request, meta run.Meta) (*run.Run, bool, uint64, error)
 	DryRun(ctx context.Context, by tenancy.Actor, agentID string, req run.Request) (*service.DryRun, error)
 	CheckRequest(ctx context.Context, by tenancy.Actor, agentID string, req run.Request) error
+	RunOfEvent(ctx context.Context, tenantID, eventKey string) (string, error)
 	Cancel(ctx context.Context, by tenancy.Actor, runID string) (*run.Run, bool, uint64, error)
 }
 
@@ -36,14 +40,16 @@ type Principals interface {
 	Renew(ctx context.Context, auth tenancy.Auth) (tenancy.Auth, error)
 }
 
-// Options configure a Service. All but Logger are required.
+// Options configure a Service. All but Seal and Logger are required.
 type Options struct {
 	Store      storage.Store
 	Commands   *Commands
 	Runs       Runs
 	Queries    Queries
 	Principals Principals
-	Logger     *zap.Logger
+	// Seal encrypts the secrets of triggers. Without it, this node can neither put triggers nor receive events.
+	Seal   webhook.Sealer
+	Logger *zap.Logger
 }
 
 // Service manages the schedules of all tenants, and creates their runs while this node leads. It is safe for concurrent use, and checks no
@@ -54,6 +60,10 @@ type Service struct {
 	records  tenancy.Records[stored]
 	task     *leader.Task
 	rewinder *leader.Task
+
+	receiver trigger.Receiver
+	limiter  trigger.Limiter
+	rules    rule.Cache
 }
 
 // New returns a Service, which must be closed. It must be called before the store starts.
@@ -94,13 +104,26 @@ func (s *Service) put(ctx context.Context, by tenancy.Actor, v Schedule, paused 
 	if err != nil {
 		return nil, false, 0, err
 	}
-	args := stored{Schedule: v, Auth: *by.Auth, HomeTenantID: by.Auth.HomeTenantID, NextMS: l.nextMS(time.Now())}
+
+	args := putArgs{By: by.ForTenant(), Schedule: stored{Schedule: v, Auth: *by.Auth, HomeTenantID: by.Auth.HomeTenantID}}
 	if paused {
-		args.Status, args.PausedBecause, args.NextMS = Paused, because, 0
+		args.Schedule.Status = Paused
+		args.Schedule.PausedBecause = because
+	} else if l != nil {
+		args.Schedule.NextMS = l.nextMS(time.Now())
 	}
-	done, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), putArgs{By: by.ForTenant(), Schedule: args})
+
+	generated, err := s.sealSecret(&args)
+	if err != nil {
+		return nil, false, 0, err
+	}
+	done, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), args)
 	if err != nil {
 		return nil, false, index, err
+	}
+
+	if generated != "" && !done.KeptSecret {
+		done.Schedule.Event = v.Event.WithSecret(generated)
 	}
 	done.Schedule.show(time.Now(), by.Auth.PolicyContext)
 	return &done.Schedule, done.Created, index, nil
@@ -108,13 +131,14 @@ func (s *Service) put(ctx context.Context, by tenancy.Actor, v Schedule, paused 
 
 // Check validates v as Put does, and changes it to the form in which it would be shown. If planned
 // reports that v's agent is about to be put, the run request isn't compared with the stored agent.
+// A trigger is left with a secret only if the put would store a new secret.
 func (s *Service) Check(ctx context.Context, by tenancy.Actor, v *Schedule, planned func(agentID string) bool) error {
 	agentID, _, _ := v.request() // check reports the error
 	if _, err := s.check(ctx, &by, v, planned(agentID)); err != nil {
 		return err
 	}
 	v.showPolicy(by.Auth.PolicyContext)
-	return nil
+	return s.planSecret(ctx, v)
 }
 
 // check validates v, and sets by.Auth to the rights with which it is stored.
@@ -124,6 +148,10 @@ func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, age
 			"Cannot save a schedule with a sign-in token; use an API key instead.")
 	}
 	v.TenantID, v.PrincipalID = by.Auth.TenantID, by.Auth.Principal.ID
+	if err := s.resolveEvent(ctx, by.Auth, v); err != nil {
+		return nil, err
+	}
+
 	l, err := v.normalize()
 	if err == nil {
 		err = v.checkScopes(by.Auth)
@@ -135,6 +163,9 @@ func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, age
 	if _, ok := nickname(v.Cron); ok {
 		needed = feature.CronNicknames
 	}
+	if v.Event != nil {
+		needed = feature.Triggers
+	}
 	if err := needed.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, err
 	}
@@ -145,10 +176,18 @@ func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, age
 	if err != nil {
 		return nil, err
 	}
+
+	eventIsInput := v.Event != nil && req.Input.Text == ""
+	if v.Event != nil {
+		req.Input.Text += "\n\n{}" // stands for an event
+	}
 	if agentPlanned {
 		return l, s.o.Runs.CheckRequest(ctx, *by, agentID, req)
 	}
 	_, err = s.o.Runs.DryRun(ctx, *by, agentID, req)
+	if eventIsInput && isAboutInput(err) { // only a real event can fit the agent's input schema
+		return l, nil
+	}
 	if fault.Is(err, fault.NotFound) { // or else it would seem to be about the schedule
 		err = fault.Of(err).With("field", "schedule.run_request.agent_id")
 	}
@@ -157,6 +196,14 @@ func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, age
 
 // Delete deletes a schedule, or returns fault.NotFound. Its runs remain.
 func (s *Service) Delete(ctx context.Context, by tenancy.Actor, scheduleID string) (index uint64, err error) {
+	v, index, err := s.records.Get(ctx, latest(), by.Auth.TenantID, scheduleID)
+	if err == nil {
+		err = v.checkTriggerScope(by.Auth)
+	}
+	if err != nil {
+		return index, err
+	}
+
 	_, index, err = s.o.Commands.remove.Do(ctx, s.o.Store, id.New(id.Command), removeArgs{By: by.ForTenant(), ID: scheduleID})
 	return index, err
 }
@@ -176,8 +223,12 @@ func (s *Service) setStatus(ctx context.Context, by tenancy.Actor, scheduleID, s
 	if err != nil {
 		return nil, index, err
 	}
+	if err := v.checkTriggerScope(by.Auth); err != nil {
+		return nil, index, err
+	}
+
 	args := statusArgs{By: by.ForTenant(), ID: scheduleID, Status: status}
-	if status == Active {
+	if status == Active && v.Event == nil {
 		l, err := parse(v.Cron, v.Timezone)
 		if err != nil {
 			return nil, index, err
@@ -196,16 +247,31 @@ func (s *Service) setStatus(ctx context.Context, by tenancy.Actor, scheduleID, s
 // and is bound by the schedule's policy context too. Requests with the same key, unless it is
 // empty, create one run.
 func (s *Service) Trigger(ctx context.Context, by tenancy.Actor, scheduleID, key string, meta run.Meta) (*run.Run, uint64, error) {
+	return s.TriggerWithEvent(ctx, by, scheduleID, key, nil, meta)
+}
+
+// TriggerWithEvent is Trigger with an event, which may be nil. The event must match the trigger's
+// rule. It isn't counted, and doesn't make a later delivery a duplicate.
+func (s *Service) TriggerWithEvent(
+	ctx context.Context, by tenancy.Actor, scheduleID, key string, e *trigger.Event, meta run.Meta,
+) (*run.Run, uint64, error) {
 	v, index, err := s.records.Get(ctx, storage.Read{}, by.Auth.TenantID, scheduleID)
 	if err != nil {
 		return nil, index, err
 	}
-	agentID, req, err := v.request()
+
+	if e != nil {
+		if v.Event == nil {
+			return nil, index, fault.Invalid("event", "event must be omitted, because the schedule is not a trigger.")
+		}
+		if why := s.match(v, e); why != nil {
+			return nil, index, fault.Invalid("event", "The event must match the trigger's event.when: %v.", why)
+		}
+	}
+
+	agentID, req, err := s.runRequest(ctx, v, e)
 	if err == nil {
 		meta.Constraints, err = req.Detach(&v.Auth)
-	}
-	if err == nil {
-		err = s.omitUnsupportedLimits(ctx, &req.Options)
 	}
 	if err != nil {
 		return nil, index, err

@@ -60,7 +60,10 @@ func (s *Set) invokeWithRetries(ctx context.Context, kind Kind, in *Invocation) 
 	if deadline, ok := ctx.Deadline(); ok { // the run needs time to do without the tool
 		limit = min(limit, deadline.Sub(began)/2)
 	}
-	key := outageKey{in.Tool.TenantID, in.Tool.ID, xxhash.Sum64(in.Tool.Config)}
+	key := outageKey{tenantID: in.Tool.TenantID, toolID: in.Tool.ID, config: xxhash.Sum64(in.Tool.Config)}
+	if in.Tool.UsesPersonalLogins() { // one account's rate limit must not shorten the others' retries
+		key.owner = agent.LoginOwner(in.Auth)
+	}
 	var failure error
 	var undecided *fault.Error // of an attempt that may have had its effect
 	for n, attempted := 0, began; ; n, attempted = n+1, time.Now() {
@@ -161,6 +164,7 @@ func retryable(err error, idempotent bool) bool {
 type outageKey struct {
 	tenantID, toolID string
 	config           uint64
+	owner            string // of a personal login
 }
 
 // outage is a period in which all of a tool's attempts have failed.

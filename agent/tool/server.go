@@ -43,6 +43,8 @@ type ServerTool struct {
 	Approval   string `json:"approval,omitempty"`
 	// SeparateApprover says whether the requester of a call may not approve it.
 	SeparateApprover *bool `json:"separate_approver,omitempty"`
+	// AutoApprove is the rule for calls that need no person. It is a pointer so that the type stays comparable.
+	AutoApprove *json.RawMessage `json:"auto_approve,omitempty"`
 }
 
 // ServerOptions configures a Server. Client is required.
@@ -51,6 +53,9 @@ type ServerOptions struct {
 	Client Doer
 	// OAuth, if set, returns the client for a server whose config has oauth, or for one of its tools.
 	OAuth func(*agent.Tool) (Doer, error)
+	// Personal, if set, replaces OAuth for a server with personal logins. It returns the client that
+	// acts for an owner, and a text that is different for each login.
+	Personal func(ctx context.Context, t *agent.Tool, owner string) (client Doer, login string, err error)
 	// Usable returns why the cluster can't store servers yet, or nil.
 	Usable func() error
 	// Waits returns why runs can't wait yet for a person to answer a server's question, or nil.
@@ -123,7 +128,17 @@ func (k *Server) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, e
 		return nil, unsent(err)
 	}
 	o.Questions = o.Questions && !in.NoQuestions
-	key, source := k.source(in, targetOf(config.ServerConfig), o)
+
+	target := targetOf(config.ServerConfig)
+	if config.personal() {
+		var login string
+		if o.Client, login, err = k.clientOfRun(ctx, in); err != nil {
+			return nil, unsent(err)
+		}
+		target += "/" + login // a server may tie a session to the account that has opened it
+	}
+
+	key, source := k.source(in, target, o)
 	defer k.sweeper.schedule()
 	if in.Caller != nil {
 		ctx = mcp.WithMeta(ctx, caller.MetaKey, rawjson.MustMarshal(in.Caller))
@@ -244,6 +259,12 @@ func (k *Server) ask(ctx context.Context, t *agent.Tool, c *ServerConfig) ([]mcp
 	if err != nil {
 		return nil, err
 	}
+	if c.personal() {
+		if o.Client, _, err = k.o.Personal(ctx, t, agent.Lister(ctx)); err != nil {
+			return nil, err
+		}
+	}
+
 	session, err := mcp.Connect(ctx, o)
 	if err != nil {
 		return nil, err
@@ -257,8 +278,26 @@ func (k *Server) client(t *agent.Tool, c *ServerConfig) (Doer, error) {
 	switch {
 	case c.OAuth == nil:
 		return k.o.Client, nil
-	case k.o.OAuth == nil:
+	case c.personal() && k.o.Personal != nil: // the caller replaces this client, which has no token
+		return k.o.Client, nil
+	case c.personal(), k.o.OAuth == nil:
 		return nil, fault.Invalid("tool.config.oauth", "This node does not support OAuth for tools.")
 	}
 	return k.o.OAuth(t)
+}
+
+// personal reports whether each principal has its own login at the server.
+func (config *ServerConfig) personal() bool {
+	return config.OAuth != nil && config.OAuth.Grant == toolauth.Personal
+}
+
+// clientOfRun returns the client with the login of the run's principal. Partners and customers choose
+// their principals' names themselves, so their runs get no login.
+func (k *Server) clientOfRun(ctx context.Context, in *Invocation) (client Doer, login string, err error) {
+	if in.User.Origin != "" {
+		return nil, "", fault.New(fault.Forbidden,
+			"The tool needs a personal login, so it can't be called in the run of a partner or a customer.").
+			With("reason", "personal_login")
+	}
+	return k.o.Personal(ctx, in.Tool, agent.LoginOwner(in.Auth))
 }

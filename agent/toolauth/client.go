@@ -25,6 +25,10 @@ func (s *Service) Client(t *agent.Tool) (mcp.Doer, error) {
 	if c == nil {
 		return s.o.Client, nil
 	}
+	if c.personal() {
+		return nil, fault.New(fault.Internal, "%s must be called with a personal login", t.ID)
+	}
+
 	server, err := s.server(t, c)
 	if err != nil {
 		return nil, err
@@ -91,7 +95,12 @@ func (s *server) send(req *http.Request, t tokens, repeated bool) (_ *http.Respo
 			return nil, err
 		}
 	}
-	return s.o.Client.Do(own)
+
+	resp, err := s.o.Client.Do(own)
+	if err == nil && s.personal() {
+		resp.Body = maskToken(resp.Body, t.Access)
+	}
+	return resp, err
 }
 
 // answer returns the tokens with which to repeat a refused request, or why there are none.
@@ -102,7 +111,9 @@ func (s *server) answer(ctx context.Context, t tokens, c *oauth.Challenge, repea
 	}
 	switch {
 	case c.StepUp && s.interactive(): // only a person can grant more; the next login asks for it
-		lacking := func(t tokens) bool { return len(oauth.Union(t.Scopes, c.Scopes)) > len(t.Scopes) }
+		lacking := func(t tokens) bool {
+			return !s.loggedOut(t) && len(oauth.Union(t.Scopes, c.Scopes)) > len(t.Scopes)
+		}
 		if _, err := s.update(ctx, lacking, func(t tokens) tokens {
 			t.Scopes = oauth.Union(t.Scopes, c.Scopes)
 			return t

@@ -24,6 +24,8 @@ import (
 const (
 	AuthorizationCode = "authorization_code"
 	ClientCredentials = "client_credentials"
+	// Personal is AuthorizationCode with a login for each principal.
+	Personal = agent.PersonalGrant
 )
 
 // maxMember limits each text in a Config, in bytes.
@@ -31,7 +33,7 @@ const maxMember = 8 << 10
 
 // Config is the member oauth of an MCP server's config.
 type Config struct {
-	// Grant is AuthorizationCode or ClientCredentials; "" means the former.
+	// Grant is AuthorizationCode, Personal or ClientCredentials; "" means the first.
 	Grant string `json:"grant,omitempty"`
 	// ClientID may be left out with AuthorizationCode; each login then registers a client.
 	ClientID string `json:"client_id,omitempty"`
@@ -71,11 +73,17 @@ func (c *serverConfig) binding() string {
 	if o.TokenURL != "" {
 		sum = sha256.Sum256(append(sum[:], o.TokenURL...))
 	}
+	if c.personal() {
+		sum = sha256.Sum256(append(sum[:], Personal...))
+	}
 	return hex.EncodeToString(sum[:16])
 }
 
 // interactive reports whether a person has to log in.
 func (c *serverConfig) interactive() bool { return c.OAuth.Grant != ClientCredentials }
+
+// personal reports whether each principal has its own login.
+func (c *serverConfig) personal() bool { return c.OAuth.Grant == Personal }
 
 func (c *serverConfig) validate(kind string) error {
 	const field = "tool.config.oauth"
@@ -89,8 +97,8 @@ func (c *serverConfig) validate(kind string) error {
 	case c.URL == "":
 		return fault.Invalid(field,
 			"OAuth requires config.url. If the tool uses config.queue, configure credentials on its worker instead.")
-	case o.Grant != "" && o.Grant != AuthorizationCode && o.Grant != ClientCredentials:
-		return fault.Invalid(field+".grant", "oauth.grant must be %s or %s.", AuthorizationCode, ClientCredentials)
+	case o.Grant != "" && o.Grant != AuthorizationCode && o.Grant != ClientCredentials && o.Grant != Personal:
+		return fault.Invalid(field+".grant", "oauth.grant must be %s, %s or %s.", AuthorizationCode, ClientCredentials, Personal)
 	case c.interactive() && kind == agent.KindREST:
 		return fault.Invalid(field+".grant", "oauth.grant must be %s for a tool of kind rest.", ClientCredentials)
 	case (o.TokenURL != "" || kind == agent.KindREST) && !oauth.Secure(o.TokenURL):
@@ -134,7 +142,9 @@ func (s *Service) Prepare(ctx context.Context, t *agent.Tool) error {
 		return err
 	}
 	needed := feature.ToolOAuth
-	if c.OAuth.Prompt != "" {
+	if c.personal() {
+		needed = feature.PersonalLogins
+	} else if c.OAuth.Prompt != "" {
 		needed = feature.IssuerOptions
 	} else if c.OAuth.TokenURL != "" {
 		needed = feature.RESTTools

@@ -42,10 +42,10 @@ type attempt struct {
 }
 
 // loginServer returns the server that a login is for, and its tokens.
-func (s *Service) loginServer(ctx context.Context, tenantID, toolID string) (*server, tokens, error) {
+func (s *Service) loginServer(ctx context.Context, auth *tenancy.Auth, toolID string) (*server, tokens, error) {
 	var t *agent.Tool
 	err := s.o.Store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(v storage.Snapshot) (err error) {
-		t, err = s.o.Commands.tools.Tool(v, tenantID, toolID)
+		t, err = s.o.Commands.tools.Tool(v, auth.TenantID, toolID)
 		return err
 	})
 	if err != nil {
@@ -54,20 +54,28 @@ func (s *Service) loginServer(ctx context.Context, tenantID, toolID string) (*se
 	c := configOf(t)
 	if c == nil || !c.interactive() {
 		return nil, tokens{}, fault.New(fault.Conflict,
-			"Cannot log in to %s: it must be an MCP tool with the OAuth grant type %s.",
-			toolID, AuthorizationCode).With("field", "tool_id")
+			"Cannot log in to %s: it must be an MCP tool with the OAuth grant type %s or %s.",
+			toolID, AuthorizationCode, Personal).With("field", "tool_id")
 	}
-	server, err := s.server(t, c)
+	if !c.personal() && !auth.Has(tenancy.ToolsWrite) { // the grant may have changed since the caller was admitted
+		return nil, tokens{}, fault.New(fault.Forbidden, "A login that all runs share must be made with the scope %s.",
+			tenancy.ToolsWrite).With("scope", string(tenancy.ToolsWrite))
+	}
+
+	server, err := s.serverFor(t, c, agent.LoginOwner(auth))
 	if err != nil {
 		return nil, tokens{}, err
 	}
 	current, err := server.load(ctx)
+	if err != nil && c.personal() { // a login that can't be read must be replaceable
+		return server, tokens{}, nil
+	}
 	return server, current, err
 }
 
 // BeginLogin starts a login, after which the browser is sent to redirect. The tool's tokens stay valid.
-func (s *Service) BeginLogin(ctx context.Context, by tenancy.By, toolID, redirect string) (*Login, error) {
-	server, current, err := s.loginServer(ctx, by.TenantID, toolID)
+func (s *Service) BeginLogin(ctx context.Context, by tenancy.Actor, toolID, redirect string) (*Login, error) {
+	server, current, err := s.loginServer(ctx, by.Auth, toolID)
 	if err != nil {
 		return nil, err
 	}
@@ -84,29 +92,30 @@ func (s *Service) BeginLogin(ctx context.Context, by tenancy.By, toolID, redirec
 	if err != nil {
 		return nil, err
 	}
-	begun, address, err := p.Begin(ctx, server.guarded(), credentials, redirect, server.OAuth.Prompt, scopes)
+	begun, address, err := p.Begin(ctx, server.guarded(), credentials, redirect, server.OAuth.Prompt, scopes,
+		server.registrations(redirect))
 	if err != nil {
 		return nil, err
 	}
 	expiry := time.Now().Add(loginTTL).UTC().Truncate(time.Second)
 	login := &Login{AuthorizationURL: address, State: begun.State, ExpiresAt: expiry}
-	plain, err := json.Marshal(attempt{Attempt: begun, Principal: by.Principal, Expiry: expiry})
+	plain, err := json.Marshal(attempt{Attempt: begun, Principal: by.Auth.Principal.ID, Expiry: expiry})
 	if err == nil {
-		login.Attempt, err = server.seal("login", plain)
+		login.Attempt, err = server.seal(server.owned("login"), plain)
 	}
 	return login, err
 }
 
 // CompleteLogin redeems the code of a login that the same principal has begun, and stores the tokens.
 // Repeating it has no effect.
-func (s *Service) CompleteLogin(ctx context.Context, by tenancy.By, toolID string, back Callback) (index uint64, err error) {
-	server, current, err := s.loginServer(ctx, by.TenantID, toolID)
+func (s *Service) CompleteLogin(ctx context.Context, by tenancy.Actor, toolID string, back Callback) (index uint64, err error) {
+	server, current, err := s.loginServer(ctx, by.Auth, toolID)
 	if err != nil {
 		return 0, err
 	}
 	var a attempt
-	plain, err := server.open("login", back.Attempt)
-	if err != nil || json.Unmarshal(plain, &a) != nil || a.Principal != by.Principal || reached(a.Expiry) {
+	plain, err := server.open(server.owned("login"), back.Attempt)
+	if err != nil || json.Unmarshal(plain, &a) != nil || a.Principal != by.Auth.Principal.ID || reached(a.Expiry) {
 		return 0, fault.Invalid("login.attempt",
 			"The tool's OAuth login is invalid or has expired. Start a new login, and complete it as the same user within %v.",
 			loginTTL)
@@ -126,7 +135,14 @@ func (s *Service) CompleteLogin(ctx context.Context, by tenancy.By, toolID strin
 	if err != nil {
 		return 0, err
 	}
-	_, index, err = s.o.Commands.login.Do(ctx, s.o.Store, id.New(id.Command),
-		change{By: by, ToolID: toolID, record: record{server.binding, sealed}})
+
+	ch := change{By: by.ForTenant(), ToolID: toolID, record: record{server.binding, sealed}}
+	if server.personal() {
+		_, index, err = s.o.Commands.personal.login.Do(ctx, s.o.Store, id.New(id.Command),
+			personalChange{change: ch, Owner: server.owner, Epoch: rand.Text()})
+		return index, err
+	}
+
+	_, index, err = s.o.Commands.login.Do(ctx, s.o.Store, id.New(id.Command), ch)
 	return index, err
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/agent/toolauth"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
@@ -37,8 +38,7 @@ func TestCompleteLogin(t *testing.T) {
 		c.change(&changed)
 		w.refused(w.complete(changed), c.want)
 	}
-	colleague := w.admin.ForTenant()
-	colleague.Principal = "usr_colleague"
+	colleague := person("usr_colleague", tenancy.ToolsWrite)
 	_, err := w.nodes[0].auth.CompleteLogin(t.Context(), colleague, toolID, back)
 	w.refused(err, "as the same user")
 	w.must(w.complete(back))

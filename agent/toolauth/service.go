@@ -1,6 +1,6 @@
 // Package toolauth authorizes a node's requests to MCP servers and REST APIs with OAuth. A tool has one set of
-// tokens, which all runs of its tenant use. They are sealed in the store, and renewed on demand by
-// the node that first needs a new one; see package credential.
+// tokens, which all runs of its tenant use, or with the grant Personal one set for each principal. They are sealed
+// in the store, and renewed on demand by the node that first needs a new one; see package credential.
 package toolauth
 
 import (
@@ -23,7 +23,7 @@ import (
 // requestTimeout limits discovery together with the registration or token request that follows it.
 const requestTimeout = 20 * time.Second
 
-// Options configures a Service. All fields but Seal are required.
+// Options configures a Service. Store, Commands, Client and Public are required.
 type Options struct {
 	Store    storage.Store
 	Commands *Commands
@@ -34,6 +34,10 @@ type Options struct {
 	Client, Public mcp.Doer
 	// Version is that of this program, for the servers.
 	Version string
+	// ConsoleURL returns where browsers find the console, without its path.
+	ConsoleURL func() string
+	// Drill says that the cluster is a copy, which must not use up the refresh tokens of personal logins.
+	Drill bool
 }
 
 // Service obtains, stores and renews the tokens of tools. It is safe for concurrent use.
@@ -71,6 +75,7 @@ type server struct {
 	*Service
 	*serverConfig
 	tenantID, toolID, binding string
+	owner                     string // of the personal login; "" with other grants
 	url                       *url.URL
 	stored                    credential.Record[tokens, *tokens]
 	// cached is like stored.Get, but may lag behind other nodes.

@@ -25,13 +25,14 @@ type Status struct {
 }
 
 // Status returns the state of t's login according to its stored tokens, or nil if t doesn't use OAuth.
-func (s *Service) Status(ctx context.Context, t *agent.Tool) *Status {
+// owner matters only for a personal login.
+func (s *Service) Status(ctx context.Context, t *agent.Tool, owner string) *Status {
 	c := configOf(t)
 	if c == nil {
 		return nil
 	}
 	var have tokens
-	server, err := s.server(t, c)
+	server, err := s.serverFor(t, c, owner)
 	if err == nil {
 		have, err = server.load(ctx)
 	}
@@ -54,8 +55,8 @@ func (s *Service) Status(ctx context.Context, t *agent.Tool) *Status {
 }
 
 // LoginWarnings says when t's login ends if it can't be renewed.
-func (s *Service) LoginWarnings(ctx context.Context, t *agent.Tool) []string {
-	status := s.Status(ctx, t)
+func (s *Service) LoginWarnings(ctx context.Context, t *agent.Tool, owner string) []string {
+	status := s.Status(ctx, t, owner)
 	if status == nil || status.EndsAt.IsZero() {
 		return nil
 	}

@@ -25,6 +25,8 @@ type Commands struct {
 	tools *agent.Commands
 	swap  storage.Call[change, []byte]
 	login storage.Call[change, struct{}]
+
+	personal personalCommands
 }
 
 type change struct {
@@ -47,6 +49,7 @@ func Define(reg *storage.Registry, tools *agent.Commands) *Commands {
 	})
 	tenancy.Secret.Declare(reg, key("{tenant}", "{tool}"))
 	reg.Declare(agent.OnToolChange(dropTokens))
+	c.definePersonal(reg)
 	return c
 }
 
@@ -60,6 +63,14 @@ func (c *Commands) evalSwap(tx storage.Tx, ch change) ([]byte, error) {
 
 // set stores tokens, unless their tool or tenant has changed since they were requested.
 func (c *Commands) set(tx storage.Tx, ch change) error {
+	if err := c.checkBinding(tx, ch); err != nil {
+		return err
+	}
+	return jsonkv.Set(tx, key(ch.By.TenantID, ch.ToolID), ch.record)
+}
+
+// checkBinding refuses a change whose tool or tenant has changed since it was prepared.
+func (c *Commands) checkBinding(tx storage.Tx, ch change) error {
 	if err := tenancy.NotDeleting(tx, ch.By.TenantID); err != nil {
 		return err
 	}
@@ -70,7 +81,7 @@ func (c *Commands) set(tx storage.Tx, ch change) error {
 	if config := configOf(t); config == nil || config.binding() != ch.Binding {
 		return fault.New(fault.InvalidRequest, "%s was modified concurrently; try again.", ch.ToolID)
 	}
-	return jsonkv.Set(tx, key(ch.By.TenantID, ch.ToolID), ch.record)
+	return nil
 }
 
 // dropTokens keeps tokens only if they come from a login that is valid for the tool's new definition.
@@ -105,9 +116,11 @@ func (s *server) get(ctx context.Context, consistency storage.Consistency) (seal
 }
 
 func (s *server) swap(ctx context.Context, old, sealed []byte) ([]byte, error) {
-	sum := sha256.Sum256(old)
-	current, _, err := s.o.Commands.swap.Do(ctx, s.o.Store, "", change{
-		By: tenancy.By{TenantID: s.tenantID}, ToolID: s.toolID, record: record{s.binding, sealed}, Expected: sum[:],
-	})
+	current, _, err := s.o.Commands.swap.Do(ctx, s.o.Store, "", s.replacement(old, sealed))
 	return current, err
+}
+
+// replacement returns the change that stores sealed in place of old.
+func (s *server) replacement(old, sealed []byte) change {
+	return change{By: tenancy.By{TenantID: s.tenantID}, ToolID: s.toolID, record: record{s.binding, sealed}, Expected: digest(old)}
 }

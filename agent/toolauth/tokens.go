@@ -14,6 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp/oauth"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/drill"
 )
 
 const (
@@ -63,6 +64,9 @@ func (s *server) loginRequired(why string) error {
 	if why != "" {
 		why += " "
 	}
+	if s.personal() {
+		return s.personalLoginRequired(why)
+	}
 	return fault.New(fault.InvalidRequest, "%s%s needs a login: an administrator must run `agentos tools login %[2]s`.",
 		why, s.toolID).With(agent.LoginRequired, s.toolID)
 }
@@ -90,6 +94,12 @@ func (s *server) current(ctx context.Context) (tokens, error) {
 
 // renew returns the successor of seen, which one node requests for all, with the further scopes.
 func (s *server) renew(ctx context.Context, seen tokens, scopes []string) (tokens, error) {
+	if s.o.Drill && s.personal() && seen.Refresh != "" {
+		return seen, fault.New(fault.Forbidden,
+			"A drill doesn't renew personal logins, because that could end them in production. Log in to %s again in the drill.",
+			s.toolID).With("reason", drill.Reason)
+	}
+
 	t, err := s.update(ctx, func(t tokens) bool {
 		return t.Version == seen.Version && time.Now().After(t.RetryAt) && (t.Refresh != "" || !s.interactive())
 	}, func(t tokens) tokens {
@@ -101,7 +111,7 @@ func (s *server) renew(ctx context.Context, seen tokens, scopes []string) (token
 		return t, err
 	case t.Failure != nil:
 		return t, t.Failure.err()
-	case t.Version == seen.Version:
+	case t.Version == seen.Version, s.loggedOut(t):
 		return t, s.loginRequired("")
 	}
 	return t, nil

@@ -1,6 +1,7 @@
 package toolauth_test
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
@@ -71,6 +72,7 @@ type world struct {
 	nodes   []node
 	catalog *agent.Catalog
 	admin   tenancy.Actor
+	options toolauth.Options
 	// addMember stores the record of a member of the cluster.
 	addMember storage.Call[string, struct{}]
 }
@@ -90,13 +92,18 @@ func newWorld(t *testing.T) *world {
 	})
 	store := mem.New(mem.Options{Registry: w.reg})
 	directory := tenancy.New(tenancy.Options{Store: store, Commands: tenants})
+	t.Cleanup(toolauth.StartCleanup(store, commands, nil).Close)
 	store.Start()
 	private, public := safehttp.New(safehttp.Options{Private: true}), safehttp.New(safehttp.Options{})
 	t.Cleanup(func() { private.Close(); public.Close(); directory.Close(); store.Close() })
+	w.options = toolauth.Options{Store: store, Commands: commands, Seal: xorSeal{}, Client: private, Public: public}
 	for range 3 {
-		auth := toolauth.New(toolauth.Options{Store: store, Commands: commands, Seal: xorSeal{}, Client: private, Public: public})
+		auth := toolauth.New(w.options)
 		servers := tool.NewServer(tool.ServerOptions{
 			Client: private, OAuth: func(t *agent.Tool) (tool.Doer, error) { return auth.Client(t) },
+			Personal: func(ctx context.Context, t *agent.Tool, owner string) (tool.Doer, string, error) {
+				return auth.PersonalClient(ctx, t, owner)
+			},
 		})
 		t.Cleanup(func() { servers.Close(); auth.Close() })
 		w.nodes = append(w.nodes, node{auth, tool.New(tool.Options{Kinds: map[string]tool.Kind{tool.KindMCP: servers}})})
@@ -107,8 +114,12 @@ func newWorld(t *testing.T) *world {
 	})
 	_, _, err := directory.EnsureTenant(t.Context(), tenancy.TenantCreate{ID: tenantID})
 	w.must(err)
-	w.admin = tenancy.Actor{Auth: &tenancy.Auth{TenantID: tenantID, Principal: tenancy.Principal{ID: "usr_admin"}}}
+	w.admin = person("usr_admin", tenancy.ToolsWrite)
 	return w
+}
+
+func person(principalID string, scopes ...tenancy.Scope) tenancy.Actor {
+	return tenancy.Actor{Auth: &tenancy.Auth{TenantID: tenantID, Principal: tenancy.Principal{ID: principalID}, Scopes: scopes}}
 }
 
 func (w *world) must(err error) {
@@ -139,7 +150,7 @@ func (w *world) put(oauth string) error {
 }
 
 func (w *world) begin() (*toolauth.Login, error) {
-	return w.nodes[0].auth.BeginLogin(w.Context(), w.admin.ForTenant(), toolID, redirect)
+	return w.nodes[0].auth.BeginLogin(w.Context(), w.admin, toolID, redirect)
 }
 
 // consent begins a login, and returns what the browser brings back.
@@ -152,7 +163,7 @@ func (w *world) consent() toolauth.Callback {
 }
 
 func (w *world) complete(back toolauth.Callback) error {
-	_, err := w.nodes[1].auth.CompleteLogin(w.Context(), w.admin.ForTenant(), toolID, back)
+	_, err := w.nodes[1].auth.CompleteLogin(w.Context(), w.admin, toolID, back)
 	return err
 }
 

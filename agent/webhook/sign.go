@@ -4,6 +4,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
+	"hash"
 	"net/http"
 	"strconv"
 	"strings"
@@ -33,10 +34,16 @@ func Key(secret string) []byte {
 // Sign adds the headers to a request by which its receiver recognises the sender and a repetition.
 func Sign(h http.Header, key []byte, messageID string, at time.Time, body []byte) {
 	timestamp := strconv.FormatInt(at.Unix(), 10)
-	mac := hmac.New(sha256.New, key)
-	mac.Write([]byte(messageID + "." + timestamp + "."))
+	mac := NewMAC(key, messageID, timestamp)
 	mac.Write(body)
 	h.Set(HeaderID, messageID)
 	h.Set(HeaderTimestamp, timestamp)
 	h.Set(HeaderSignature, "v1,"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+}
+
+// NewMAC returns a hash whose sum is a request's signature, once the body has been written to it.
+func NewMAC(key []byte, messageID, timestamp string) hash.Hash {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(messageID + "." + timestamp + "."))
+	return mac
 }

@@ -103,6 +103,8 @@ type Tool struct {
 	Approval    string          `json:"approval,omitempty"` // never or always
 	WaitMS      int64           `json:"wait_ms,omitempty"`  // how long a call waits for its outcome from outside at most
 	Config      json.RawMessage `json:"config,omitempty"`
+	// AutoApprove is a JSON Schema. A call whose arguments match it needs no person's approval.
+	AutoApprove json.RawMessage `json:"auto_approve,omitempty"`
 	// SeparateApprover says that the requester of a call may not approve it.
 	SeparateApprover bool `json:"separate_approver,omitempty"`
 	// RetryForMS is how long a call is retried while the tool is down; nil means 30 s if it is idempotent, else 0.
@@ -162,6 +164,8 @@ type RefreshedTool struct {
 		Removed []string `json:"removed"`
 		Changed []string `json:"changed"`
 	} `json:"changes"`
+	// Warnings say where an auto_approve doesn't fit the server's tools.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // RefreshTool takes over what an MCP server offers now, or the present card of an outside agent.

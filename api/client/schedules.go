@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
 )
 
 // Schedule is a create request for runs, and when to send it.
@@ -18,6 +20,9 @@ type Schedule struct {
 	Timezone   string          `json:"timezone,omitempty"`
 	Overlap    string          `json:"overlap,omitempty"`     // skip, enqueue, cancel or allow
 	CatchUpMS  *int64          `json:"catch_up_ms,omitempty"` // how late a run may be created after an outage
+	// Event takes the place of Cron in a trigger. The node sets HookURL, to which the events are sent.
+	Event   *ScheduleEvent `json:"event,omitempty"`
+	HookURL string         `json:"hook_url,omitempty"`
 	// ManagedBy is as in Agent.
 	ManagedBy string `json:"managed_by,omitempty"`
 	// Status is active or paused. The other fields are what the node says.
@@ -29,6 +34,20 @@ type Schedule struct {
 	LastRunID     string         `json:"last_run_id,omitempty"`
 	Skips         []ScheduleSkip `json:"skips,omitempty"`
 	NextAt        []time.Time    `json:"next_at,omitempty"`
+}
+
+// ScheduleEvent says which events start the runs of a trigger.
+type ScheduleEvent struct {
+	Verify string `json:"verify"` // github, standard, slack or bearer
+	// Secret is shared with the sender. If a put omits it, the stored secret is kept. If there is no
+	// stored secret, the node generates a secret and returns it once.
+	Secret string `json:"secret,omitempty"`
+	// When is a JSON Schema that an event's body must match.
+	When json.RawMessage `json:"when,omitempty"`
+	// Conversation is a JSON pointer. Events with the same value there share a conversation.
+	Conversation string `json:"conversation,omitempty"`
+	// MaxPerHour limits the runs that each node starts; 0 means 60.
+	MaxPerHour int `json:"max_per_hour,omitempty"`
 }
 
 // ScheduleSkip is a time at which a schedule created no run.
@@ -70,4 +89,19 @@ func (c *Client) ResumeSchedule(ctx context.Context, scheduleID string) (*Schedu
 // TriggerSchedule creates a run of a schedule now.
 func (c *Client) TriggerSchedule(ctx context.Context, scheduleID string) (*Run, error) {
 	return change[Run](ctx, c, http.MethodPost, "run", "/v1/schedules/{schedule_id}:trigger", nil, scheduleID)
+}
+
+// TriggerScheduleWithEvent creates a run of a trigger from the body of an event. If the event doesn't
+// match the trigger's When, the error says why.
+func (c *Client) TriggerScheduleWithEvent(ctx context.Context, scheduleID string, event json.RawMessage) (*Run, error) {
+	s, err := c.GetSchedule(ctx, scheduleID)
+	if err != nil {
+		return nil, err
+	}
+	if s.Event == nil { // the node would ignore the event, and create a run without it
+		return nil, fault.Invalid("event", "event must be omitted, because the schedule is not a trigger.")
+	}
+
+	body := map[string]json.RawMessage{"event": event}
+	return change[Run](ctx, c, http.MethodPost, "run", "/v1/schedules/{schedule_id}:trigger", body, scheduleID)
 }

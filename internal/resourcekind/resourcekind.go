@@ -22,7 +22,7 @@ func All() []Kind {
 		{"agent", "/v1/agents", "agent_id", readOnly("revision")},
 		{"route", "/v1/federation/routes", "route_id", readOnly()},
 		{"schedule", "/v1/schedules", "schedule_id", readOnly(
-			"status", "paused_because", "principal_id", "last_run_id", "skips", "next_at",
+			"status", "paused_because", "principal_id", "last_run_id", "skips", "next_at", "hook_url",
 		)},
 		{"webhook", "/v1/webhooks", "webhook_id", readOnly("status", "paused_because", "secret")},
 	}

@@ -38,6 +38,7 @@ type tab struct {
 	requests []string // URLs
 	errors   []string
 	expected []string // parts of errors that a test provokes
+	withheld int      // strict cookies that the browser left out of requests
 }
 
 // open starts a browser with an empty page. The browser is closed at the end of the test.
@@ -49,6 +50,15 @@ func open(t *testing.T, more ...chromedp.ExecAllocatorOption) *tab {
 		chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.WindowSize(1280, 1600),
 		chromedp.WSURLReadTimeout(soon),
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
+	if harness.InsideNamespace() { // whose TMPDIR is too long for the path of Chromium's socket
+		short, err := os.MkdirTemp("/tmp", "chromium-")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = os.RemoveAll(short) })
+		options = append(options, chromedp.Env("TMPDIR="+short))
+	}
+
 	ctx, cancel := chromedp.NewExecAllocator(context.Background(), append(options, more...)...)
 	t.Cleanup(cancel)
 	b := &tab{t: t}
@@ -68,6 +78,12 @@ func (b *tab) record(event any) {
 	switch e := event.(type) {
 	case *network.EventRequestWillBeSent:
 		b.requests = append(b.requests, e.Request.URL)
+	case *network.EventRequestWillBeSentExtraInfo:
+		for _, cookie := range e.AssociatedCookies {
+			if slices.Contains(cookie.BlockedReasons, network.CookieBlockedReasonSchemefulSameSiteStrict) {
+				b.withheld++
+			}
+		}
 	case *network.EventWebSocketCreated:
 		b.requests = append(b.requests, e.URL)
 	case *network.EventLoadingFailed:

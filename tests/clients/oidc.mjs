@@ -6,12 +6,12 @@ import Provider from "oidc-provider";
 
 // startProvider serves public clients on loopback. Everybody is in the group "employees", and tokens
 // last 29 seconds unless ttl says otherwise, so that each command and page renews them.
-export async function startProvider(t, clients, options = {}) {
-  const server = createServer().listen(0, "127.0.0.1");
+export async function startProvider(t, clients, { host = "127.0.0.1", middleware, ...options } = {}) {
+  const server = createServer().listen(0, host);
   await once(server, "listening");
   t.after(() => server.close().closeAllConnections());
   const groups = ["employees"];
-  const provider = new Provider(`http://127.0.0.1:${server.address().port}`, {
+  const provider = new Provider(`http://${host}:${server.address().port}`, {
     clients: clients.map((client) => ({
       application_type: "native",
       token_endpoint_auth_method: "none",
@@ -37,6 +37,7 @@ export async function startProvider(t, clients, options = {}) {
     await next();
     if (ctx.body?.device_code) ctx.body.interval = 1; // instead of five seconds between polls
   });
+  if (middleware) provider.use(middleware);
   server.on("request", provider.callback());
   return provider;
 }

@@ -105,7 +105,15 @@ var lifecycleBugs = []struct {
 	{"a run that its buyer ends is disputed", "never dispute", "forwarding,offers,questions", []edit{
 		{"agent/run/outbound/journal.go", "f.Ending = run.EndedByBuyer", `f.Ending = ""`},
 	}},
+	// The seal's purpose still names the owner, so the other principals' logins fail instead of leaking.
+	{"a login's key lacks its owner", "login of its run's principal|understood", "logins", []edit{keyWithoutOwner}},
+	{"a login's key and seal lack their owner", "login of its run's principal|party it is meant for", "logins", []edit{
+		keyWithoutOwner,
+		{"agent/toolauth/personal.go", `one.owned("tokens")`, `"tokens"`},
+	}},
 }
+
+var keyWithoutOwner = edit{"agent/toolauth/personal_store.go", "url.PathEscape(owner)", `url.PathEscape("anybody")`}
 
 // TestSeededBugs_Lifecycle checks that each edit still applies and, in the long form, that the short form
 // of the lifecycle test finds each bug. If that misses one, it searches for a case to pin.

@@ -41,6 +41,8 @@ func careful() map[string]sample {
 	out[route] = func(w *world) request { // a route affects all runs of its tenant
 		return request{as: harness.NewTenant(w.t, w.Root, nil).Client, params: map[string]string{"route_id": "rte_x"}, body: samples()[route](w).body}
 	}
+	out["PUT /v1/schedules/{schedule_id}"] = triggerSample // beside cron, event isn't validated
+	out["POST /v1/schedules/{schedule_id}:plan"] = triggerSample
 	out["POST /v1/federation/peerings"] = root(with(object{})) // the members may be given with or without a wrapper
 	out["POST /v1/chat/completions"] = with(object{"model": "builtin/echo-1", "messages": []any{object{"role": "user", "content": "x"}}, "stream": true, "stream_options": object{}})
 	return out

@@ -229,6 +229,20 @@ func catalogSamples() map[string]sample {
 	}
 }
 
+const triggerSecret = "the-secret-of-the-sender"
+
+// triggerSample puts a trigger, and returns the request that puts it again.
+func triggerSample(w *world) request {
+	id := fresh("sch")
+	body := object{"schedule": object{
+		"run_request": object{"agent_id": w.Agent, "input": object{"type": "text", "text": "x"}},
+		"event":       object{"verify": "bearer", "secret": triggerSecret, "max_per_hour": 1000},
+	}}
+
+	w.need("PUT", "/v1/schedules/"+id, body)
+	return request{params: map[string]string{"schedule_id": id}, body: body}
+}
+
 func scheduleSamples() map[string]sample {
 	schedule := func(body bool) sample {
 		return func(w *world) request {
@@ -245,7 +259,15 @@ func scheduleSamples() map[string]sample {
 	return map[string]sample{
 		"GET /v1/schedules": nothing, "GET /v1/schedules/{schedule_id}": schedule(false), "PUT /v1/schedules/{schedule_id}": schedule(true),
 		"DELETE /v1/schedules/{schedule_id}": schedule(false), "POST /v1/schedules/{schedule_id}:pause": schedule(false),
-		"POST /v1/schedules/{schedule_id}:resume": schedule(false), "POST /v1/schedules/{schedule_id}:trigger": schedule(false),
+		"POST /v1/schedules/{schedule_id}:resume": schedule(false),
+		"POST /v1/schedules/{schedule_id}:trigger": func(w *world) request {
+			return request{params: triggerSample(w).params, body: object{"event": object{"action": "opened"}}}
+		},
+		"POST /hooks/{tenant_id}/{schedule_id}": func(w *world) request {
+			params := triggerSample(w).params
+			params["tenant_id"] = w.ID
+			return request{params: params, body: object{"action": "opened"}, headers: []string{"Authorization", "Bearer " + triggerSecret}}
+		},
 	}
 }
 

@@ -3,7 +3,6 @@ package federation_test
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,12 +18,8 @@ type tutorialStep struct {
 
 // tutorialSteps returns the commands in the console blocks of a page.
 func tutorialSteps(page string) (steps []tutorialStep) {
-	// A command ends with its here-document, or with the first line that isn't continued.
-	step := regexp.MustCompile(`(?m)^\$ (.*<<'END'\n(?s:.*?)^END\n|(?:.*\\\n)*.*\n)((?:[^$\n].*\n)*)`)
-	for _, block := range regexp.MustCompile("(?ms)^```console\n(.*?)^```").FindAllStringSubmatch(page, -1) {
-		for _, m := range step.FindAllStringSubmatch(block[1], -1) {
-			steps = append(steps, tutorialStep{m[1], m[2]})
-		}
+	for command, shown := range harness.ConsoleCommands(page) {
+		steps = append(steps, tutorialStep{command, shown})
 	}
 	return steps
 }

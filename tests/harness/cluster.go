@@ -30,6 +30,8 @@ type Cluster struct {
 	secret string
 	// apiTLS verifies the API of a cluster in mode prod; see Site.
 	apiTLS *tls.Config
+	// env has further environment variables of the nodes.
+	env []string
 }
 
 // Node is one node of a Cluster.
@@ -141,7 +143,7 @@ func (n *Node) Launch(tb testing.TB) {
 	if n.Machine != nil {
 		argv = append([]string{"ip", "netns", "exec", n.Machine.Netns}, argv...)
 	}
-	n.process = n.c.starter.Launch(tb, n.c.dir, nil, argv)
+	n.process = n.c.starter.Launch(tb, n.c.dir, n.c.env, argv)
 }
 
 // others returns the running nodes other than n.

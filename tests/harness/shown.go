@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"iter"
 	"regexp"
 	"strings"
 )
@@ -14,4 +15,22 @@ func Shows(output, shown string) bool {
 		pattern += "^ *" + strings.NewReplacer(" ", " +", "…", ".*").Replace(quoted) + " *$(?s:.*)"
 	}
 	return regexp.MustCompile(pattern).MatchString(output)
+}
+
+// ConsoleCommands yields each command in the console blocks of a page, with the lines of output that
+// the page shows for it.
+func ConsoleCommands(page string) iter.Seq2[string, string] {
+	blocks := regexp.MustCompile("(?ms)^```console\n(.*?)^```")
+	// A command ends with its here-document, or with the first line that isn't continued.
+	commands := regexp.MustCompile(`(?m)^\$ (.*<<'END'\n(?s:.*?)^END\n|(?:.*\\\n)*.*\n)((?:[^$\n].*\n)*)`)
+
+	return func(yield func(command, shown string) bool) {
+		for _, block := range blocks.FindAllStringSubmatch(page, -1) {
+			for _, m := range commands.FindAllStringSubmatch(block[1], -1) {
+				if !yield(m[1], m[2]) {
+					return
+				}
+			}
+		}
+	}
 }

@@ -144,8 +144,13 @@ func (s *Site) CLI(tb testing.TB, key string, admin bool, args ...string) Outcom
 // prodClient returns a client for a node in mode prod. It adds TLS below its http URL, and sends
 // calls under /v1/admin/ to the admin listener, so that it works like the client of any other node.
 func (n *Node) prodClient(key string) *Client {
+	dial := new(net.Dialer).DialContext
+	if n.Machine != nil {
+		dial = n.Machine.Dial
+	}
+
 	c := newClient(n.URL(), key, func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := n.Machine.Dial(ctx, network, addr)
+		conn, err := dial(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}

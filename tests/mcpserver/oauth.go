@@ -37,6 +37,7 @@ type Protected struct {
 	codes     map[string]url.Values
 	access    map[string][]string // the scopes of tokens
 	refresh   map[string][]string
+	accounts  map[string]string // of codes and tokens
 }
 
 // Protect puts OAuth in front of an MCP server. It requires the scope read.
@@ -44,7 +45,7 @@ func Protect(tb testing.TB, server http.Handler) *Protected {
 	tb.Helper()
 	p := &Protected{
 		scopes: []string{"read"}, lifetime: 3600, grants: map[string]int{}, codes: map[string]url.Values{},
-		access: map[string][]string{}, refresh: map[string][]string{},
+		access: map[string][]string{}, refresh: map[string][]string{}, accounts: map[string]string{},
 	}
 	resource, issuer := http.NewServeMux(), http.NewServeMux()
 	resource.HandleFunc("GET /.well-known/oauth-protected-resource/mcp", func(w http.ResponseWriter, _ *http.Request) {
@@ -136,7 +137,10 @@ func (p *Protected) admit(w http.ResponseWriter, r *http.Request) bool {
 
 func (p *Protected) authorize(w http.ResponseWriter, r *http.Request) {
 	q, code := r.URL.Query(), rand.Text()
-	p.change(func() { p.codes[code] = q })
+	p.change(func() {
+		p.codes[code] = q
+		p.accounts[code] = q.Get("login_hint")
+	})
 	back := url.Values{"code": {code}, "state": {q.Get("state")}, "iss": {p.Issuer}}
 	http.Redirect(w, r, q.Get("redirect_uri")+"?"+back.Encode(), http.StatusFound)
 }
@@ -169,11 +173,11 @@ func (p *Protected) token(w http.ResponseWriter, r *http.Request) {
 	case !valid:
 		respond(w, 400, `{"error":"invalid_grant","error_description":%q}`, r.FormValue("refresh_token"))
 	default:
-		p.issue(w, scopes, grant != "client_credentials")
+		p.issue(w, p.accounts[r.FormValue("code")+r.FormValue("refresh_token")], scopes, grant != "client_credentials")
 	}
 }
 
-func (p *Protected) issue(w http.ResponseWriter, scopes []string, refreshable bool) {
+func (p *Protected) issue(w http.ResponseWriter, account string, scopes []string, refreshable bool) {
 	token := struct {
 		Access   string `json:"access_token"`
 		Refresh  string `json:"refresh_token,omitempty"`
@@ -183,9 +187,24 @@ func (p *Protected) issue(w http.ResponseWriter, scopes []string, refreshable bo
 	if p.access[token.Access] = scopes; refreshable {
 		token.Refresh = SecretPrefix + rand.Text()
 		p.refresh[token.Refresh] = scopes
+		p.accounts[token.Refresh] = account
 	}
+	p.accounts[token.Access] = account
+
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(token)
+}
+
+// Account returns the account whose access token a request has.
+func (p *Protected) Account(r *http.Request) (account string) {
+	p.change(func() { account = p.accounts[strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")] })
+	return account
+}
+
+// ConsentAs is Consent by the owner of an account.
+func ConsentAs(tb testing.TB, address, account string) url.Values {
+	tb.Helper()
+	return Consent(tb, address+"&login_hint="+url.QueryEscape(account))
 }
 
 // Consent opens an authorization URL of a Protected, and returns the parameters of its redirect.

@@ -1,5 +1,5 @@
 // Package monitoring_test tests what operators watch a cluster with: metrics, rules, dashboards, runbooks and alert mail. It uses real
-// programs: Prometheus and its Alertmanager.
+// programs: Prometheus and its Alertmanager. It also tests the triggers that such programs send events to.
 package monitoring_test
 
 import (

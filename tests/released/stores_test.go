@@ -20,6 +20,7 @@ import (
 
 	"github.com/nexixai/agentos/tests/a2aserver"
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/mcpserver"
 	"github.com/nexixai/agentos/tests/s3server"
 )
 
@@ -46,6 +47,10 @@ type manifest struct {
 	WebhookSecret string `json:"webhook_secret,omitempty"`
 	MemberKey     string `json:"member_key,omitempty"`
 	CustomerKey   string `json:"customer_key,omitempty"`
+	// LoginKey is that of a member with a personal login, from store version 19 on.
+	LoginKey string `json:"login_key,omitempty"`
+	// Triggered is the run of the event that a trigger has got, from store version 19 on.
+	Triggered string `json:"triggered,omitempty"`
 	// Interrupted is the run that was running when the node was killed.
 	Interrupted string `json:"interrupted"`
 	// Waiting are two runs that wait for an approval, from store version 3 on.
@@ -130,6 +135,11 @@ func openFixture(t *testing.T, version int, server *receiver) {
 			t.Errorf("the conversation has lost its history: %s", a.Body)
 		}
 	}
+	if version >= 19 {
+		checkRule(t, tenant)
+		checkTrigger(t, tenant, m.Triggered)
+		checkPersonalLogin(t, tenant, m.LoginKey)
+	}
 }
 
 // extract unpacks a fixture's data directory to dir, and returns its manifest.
@@ -187,7 +197,7 @@ func (m manifest) compare(t *testing.T, admin, tenant *harness.Client) {
 func withoutVolatile(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
-		for _, name := range []string{"next_at", "skips", "head", "last_failure", "progress"} {
+		for _, name := range []string{"next_at", "skips", "head", "last_failure", "progress", "hook_url"} {
 			delete(v, name)
 		}
 		for _, member := range v {
@@ -230,7 +240,7 @@ func approve(t *testing.T, c *harness.Client, runID string) {
 }
 
 // receiver is the server at fixtureServer. It accepts webhook deliveries, lists a model, and serves
-// an agent card.
+// an agent card and a mailbox.
 type receiver struct {
 	deliveries chan delivery
 	bucket     s3server.Bucket
@@ -261,6 +271,9 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		fmt.Fprint(w, `{"object":"list","data":[{"id":"small","object":"model"}]}`)
 	case "/.well-known/agent-card.json":
 		fmt.Fprint(w, a2aserver.Card("Books trips.", "http://"+fixtureServer+"/a2a"))
+	case "/mail/mcp", "/mail/register", "/mail/token",
+		"/.well-known/oauth-protected-resource/mail/mcp", "/.well-known/oauth-authorization-server/mail":
+		mcpserver.Mailbox("http://"+fixtureServer).ServeHTTP(w, req)
 	default:
 		r.bucket.ServeHTTP(w, req)
 	}

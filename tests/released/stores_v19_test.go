@@ -3,13 +3,15 @@ package released_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// version19 adds the new options of routes, budgets, backends and REST tools, and three customers.
+// version19 adds the new options of routes, budgets, backends and REST tools, three customers,
+// an approval rule, a trigger and a personal login.
 func (w *fixtureWriter) version19() {
 	w.put(w.tenant, "/v1/federation/routes/rte_hold", `{"route":{"match":{"labels":{"team":"impatient"}},
 		"targets":[{"organization":"hooli"}],"max_hold_ms":5000}}`)
@@ -31,6 +33,10 @@ func (w *fixtureWriter) version19() {
 	withdrawn := w.send(w.admin, "POST", "/v1/federation/offers",
 		`{"offer":{"tenant_id":"tnt_fixture","agent_id":"agt_private","customer_id":"tnt_former"}}`)
 	w.send(w.admin, "DELETE", "/v1/federation/offers/"+withdrawn.Str("offer.offer_id"), nil)
+
+	w.approvalRule()
+	w.trigger()
+	w.personalLogin()
 }
 
 // creditedCustomer stores a customer that follows its seller's retention, with private memory and a credit.
@@ -81,4 +87,104 @@ func (w *fixtureWriter) uncopiedRun() {
 		return a.Str("cluster.postgres_copy.backfill") == "running"
 	})
 	w.finish(createRun(w.t, w.tenant, "not yet copied", nil))
+}
+
+// approvalRule stores a tool with a rule, and a run whose call the rule has approved.
+func (w *fixtureWriter) approvalRule() {
+	w.put(w.tenant, "/v1/tools/tool.routine", `{"tool":{"kind":"http","description":"Refunds.","approval":"always",
+		"auto_approve":{"required":["amount"],"properties":{"amount":{"type":"number","minimum":0,"maximum":50}}},
+		"config":{"url":"http://`+fixtureServer+`/v1/models"}}}`)
+	w.put(w.tenant, "/v1/agents/agt_routine", `{"agent":{"tool_ids":["tool.routine"]}}`)
+	w.finish(w.tenant.Ask(w.t, "agt_routine", `/call tool.routine {"amount":1}`))
+}
+
+// checkRule checks that the stored rule approves a call at its limit, and no call above it.
+func checkRule(t *testing.T, tenant *harness.Client) {
+	t.Helper()
+	wantInJournal(t, tenant, tenant.Ask(t, "agt_routine", `/call tool.routine {"amount":50}`), `"auto_approved":true`)
+
+	unusual := tenant.Ask(t, "agt_routine", `/call tool.routine {"amount":51}`)
+	await(t, tenant, "GET", "/v1/runs/"+unusual, nil, func(a harness.Answer) bool {
+		return a.Str("run.waiting.calls.0.needs") == "approval"
+	})
+}
+
+const (
+	triggerPath    = "/hooks/tnt_fixture/sch_alerts"
+	triggerSecret  = "not-a-real-trigger-secret"
+	deliveredEvent = `{"status":"firing","group":"disks","text":"first alert"}`
+)
+
+// trigger stores a trigger, and the run of an event.
+func (w *fixtureWriter) trigger() {
+	w.put(w.tenant, "/v1/schedules/sch_alerts", `{"schedule":{
+		"run_request":{"agent_id":"agt_fixture","input":{"type":"text","text":"Triage this alert."}},
+		"event":{"verify":"bearer","secret":"`+triggerSecret+`","conversation":"/group","max_per_hour":10,
+			"when":{"required":["status"],"properties":{"status":{"const":"firing"}}}}}}`)
+
+	sender := w.tenant.As(triggerSecret)
+	defer sender.Close()
+	w.Triggered = w.finish(w.send(sender, "POST", triggerPath, deliveredEvent).Str("run_id"))
+}
+
+// checkTrigger checks that the trigger has kept its secret, its filter, its event and that event's conversation.
+func checkTrigger(t *testing.T, tenant *harness.Client, triggered string) {
+	t.Helper()
+	sender := tenant.As(triggerSecret)
+	defer sender.Close()
+
+	tenant.Want(t, 401, "POST", triggerPath, deliveredEvent)
+	sender.Want(t, 204, "POST", triggerPath, `{"status":"resolved"}`)
+	if got := sender.Want(t, 202, "POST", triggerPath, deliveredEvent).Str("run_id"); got != triggered {
+		t.Errorf("the delivered event: got the run %s, want %s", got, triggered)
+	}
+
+	next := sender.Want(t, 202, "POST", triggerPath, `{"status":"firing","group":"disks"}`).Str("run_id")
+	completes(t, tenant, next)
+	history := tenant.Want(t, 200, "GET", "/v1/runs/"+next+"/context", nil).Body
+	if !strings.Contains(string(history), "first alert") {
+		t.Errorf("got the context %s, want the first alert in it", history)
+	}
+}
+
+// personalLogin stores the logins of the administrator and of a member at one MCP server.
+func (w *fixtureWriter) personalLogin() {
+	const tool = "/v1/tools/tool.mail"
+	logIn := func(c *harness.Client, code string) {
+		begun := w.send(c, "POST", tool+":login", `{"login":{"redirect_uri":"http://`+fixtureServer+`/callback"}}`)
+		w.send(c, "POST", tool+":complete-login", harness.JSON(`{"login":{"attempt":%q,"state":%q,"code":%q}}`,
+			begun.Str("login.attempt"), begun.Str("login.state"), code))
+	}
+
+	w.put(w.tenant, tool, `{"tool":{"kind":"mcp","approval":"never",
+		"config":{"url":"http://`+fixtureServer+`/mail/mcp","oauth":{"grant":"personal"}}}}`)
+	logIn(w.tenant, "code-ann")
+	w.send(w.tenant, "POST", tool+":refresh", nil)
+	w.put(w.tenant, "/v1/agents/agt_mail", `{"agent":{"tool_ids":["tool.mail"]}}`)
+
+	w.LoginKey = w.send(w.admin, "POST", "/v1/admin/tenants/tnt_fixture/keys",
+		`{"principal_id":"usr_mia","roles":["tenant_member"],"agent_ids":["agt_mail"]}`).Str("key.secret")
+	member := w.tenant.As(w.LoginKey)
+	defer member.Close()
+	logIn(member, "code-mia")
+
+	w.expect(w.tenant, tool+"/logins")
+}
+
+// checkPersonalLogin checks that each stored login still reaches its own account. The access tokens
+// have expired, so the calls also need the stored refresh tokens and the registered client.
+func checkPersonalLogin(t *testing.T, tenant *harness.Client, memberKey string) {
+	t.Helper()
+	member := tenant.As(memberKey)
+	defer member.Close()
+
+	wantInJournal(t, tenant, tenant.Ask(t, "agt_mail", "/call tool.mail.read"), "mail-ann")
+	wantInJournal(t, tenant, member.Ask(t, "agt_mail", "/call tool.mail.read"), "mail-mia")
+}
+
+func wantInJournal(t *testing.T, c *harness.Client, runID, want string) {
+	t.Helper()
+	if got := strings.Join(journal(t, c, runID), "\n"); !strings.Contains(got, want) {
+		t.Errorf("got the journal %s, want %s in it", got, want)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/apiimport"
 	"github.com/nexixai/agentos/web/console/internal/backends"
+	"github.com/nexixai/agentos/web/console/internal/connections"
 	"github.com/nexixai/agentos/web/console/internal/documents"
 	"github.com/nexixai/agentos/web/console/internal/partners"
 	"github.com/nexixai/agentos/web/console/internal/trends"
@@ -23,6 +24,7 @@ func groups() []ui.Group {
 	converters := ui.NewConverters()
 	return []ui.Group{
 		backends.Group(), apiimport.Group(converters), documents.Group(converters), partners.Group(), trends.Group(),
+		connections.Group(),
 	}
 }
 
@@ -50,6 +52,7 @@ func (q *request) ui() *ui.Request {
 		AdminAPI: q.c.o.Operators, AdminURL: q.c.o.AdminURL, May: q.rights().May, Show: q.showPage, Open: q.open,
 		CanLowerCaps: q.canLowerCaps,
 		CellFormats:  q.c.o.CellFormats,
+		Detour:       detour{q},
 	}
 }
 

@@ -20,9 +20,10 @@ func hostile() *answers {
 	const call = `{"tool_call_id":"EVIL","run_id":"EVIL","agent_id":"EVIL","tool_id":"EVIL","needs":"answer","requested_by":{"organization":"EVIL","principal_id":"EVIL","user_id":"EVIL"},"input":{"question":"EVIL","schema":{"EVIL":"EVIL"}}}`
 	const agent = `{"agent_id":"EVIL","name":"EVIL","description":"EVIL","status":"EVIL","model_ref":"EVIL","instructions":"EVIL","tool_ids":["EVIL"],"EVIL":"EVIL","hosted_by":[{"organization":"EVIL"}]}`
 	const tool = `{"tool_id":"EVIL","name":"EVIL","kind":"EVIL","description":"EVIL","config":{"EVIL":"EVIL"}}`
+	const login = `{"tool_id":"EVIL","description":"EVIL","principal_id":"EVIL","state":"failing","reason":"EVIL"}`
 	const model = `{"model_id":"EVIL","capabilities":["EVIL"],"tiers":["EVIL"]}`
 	const ruleset = `{"policy_id":"EVIL","redact":["EVIL"],"deny":[{"name":"EVIL"}]}`
-	const schedule = `{"schedule_id":"EVIL","status":"EVIL","paused_because":"EVIL","cron":"EVIL","timezone":"EVIL","run_request":{"agent_id":"EVIL"},"last_run_id":"EVIL","skips":[{"reason":"EVIL"}]}`
+	const schedule = `{"schedule_id":"EVIL","status":"EVIL","paused_because":"EVIL","cron":"EVIL","hook_url":"EVIL","event":{"verify":"EVIL","secret":"EVIL","conversation":"EVIL"},"timezone":"EVIL","run_request":{"agent_id":"EVIL"},"last_run_id":"EVIL","skips":[{"reason":"EVIL"}]}`
 	const webhook = `{"webhook_id":"EVIL","url":"EVIL","status":"EVIL","paused_because":"EVIL","labels":{"EVIL":"EVIL"}}`
 	const issuer = `{"issuer_id":"EVIL","url":"EVIL","audiences":["EVIL"],"rules":[{"name":"EVIL"}]}`
 	const target = `{"name":"EVIL","directory":"EVIL","last_backup":{"name":"EVIL"},"last_failure":{"reason":"EVIL"}}`
@@ -66,6 +67,8 @@ func hostile() *answers {
 		"GET /v1/agents/EVIL/revisions":  last("revisions", agent),
 		"GET /v1/federation/offers":      last("offers", offer+","+strings.Replace(offer, `"peering_id":"EVIL"`, local, 1)),
 		"GET /v1/federation/offers/EVIL": `{"offer":` + offer + `}`,
+		"GET /v1/tool-logins":            page("logins", login),
+		"GET /v1/tools/EVIL/logins":      page("logins", login),
 		"GET /v1/budgets/EVIL":           `{"budget":{"budget_id":"EVIL","per":"EVIL","id":"EVIL"}}`,
 		"GET /v1/admin/backends":         page("backends", `{"name":"EVIL","kind":"EVIL","reason":"EVIL"}`),
 		"GET /v1/admin/backends/EVIL":    `{"backend":{"name":"EVIL","kind":"EVIL","url":"EVIL","tenants":["EVIL"]}}`,
@@ -94,7 +97,7 @@ func TestPages_HostileText(t *testing.T) {
 	for _, pattern := range console.Addresses() {
 		switch pattern {
 		case "/keys", "/sign-in", "/sign-in/with/{issuer}", "/signed-in", "/files/{file_id}", "/usage.csv",
-			"/tools/import", "/pair/invite",
+			"/tools/import", "/connections/callback", "/pair/invite",
 			"/peerings/{peering_id}/statements.csv": // they lead to others, are no page, or show nobody's text
 			continue
 		}

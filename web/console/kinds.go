@@ -70,6 +70,9 @@ func toolLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, b
 	if t.Approval == "always" {
 		l.Tags = append(l.Tags, "needs approval")
 	}
+	if len(t.ApprovalRules()) > 0 {
+		l.Tags = append(l.Tags, "approves some calls by a rule")
+	}
 	if n := len(t.Offers); n > 0 {
 		l.Tags = append(l.Tags, "provides "+ui.Plural(n, "tool"))
 	}

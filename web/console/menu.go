@@ -34,6 +34,7 @@ var menu = []entry{
 
 	{Group: "Build", Path: "agents", Name: "Agents", Scopes: "agents:read"},
 	{Group: "Build", Path: "tools", Name: "Tools", Scopes: "agents:read"},
+	{Group: "Build", Path: "connections", Name: "Connections", Scopes: "tools:invoke tools:write"},
 	{Group: "Build", Path: "documents", Name: "Documents", Scopes: "memory:read"},
 	{Group: "Build", Path: "models", Name: "Models", Scopes: "models:list"},
 	{Group: "Build", Path: "policies", Name: "Rulesets", Scopes: "tenants:admin"},
@@ -61,6 +62,9 @@ var memberMenu = []entry{
 	{Group: "Your work", Path: "files", Name: "Files", Scopes: "runs:read"},
 }
 
+// loginMenu is what members have beside memberMenu. Customers have no personal logins.
+var loginMenu = []entry{{Group: "Your work", Path: "connections", Name: "Connections", Scopes: "tools:invoke"}}
+
 // customerMenu is what customers have beside memberMenu.
 var customerMenu = []entry{
 	{Group: "Your work", Path: "catalog", Name: "Catalogue", Scopes: "agents:read"},
@@ -72,7 +76,7 @@ var customerMenu = []entry{
 func (q *request) entries() []entry {
 	all := menu
 	if q.rights().Member() {
-		all = memberMenu
+		all = slices.Concat(memberMenu, loginMenu)
 	} else if q.rights().Customer() {
 		all = slices.Concat(memberMenu, customerMenu)
 	}

@@ -12,22 +12,28 @@ import (
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
-// schedules are runs that are created by the clock.
+// schedules are runs that are created by the clock or by events.
 var schedules = &objects{
 	Title: "Schedules", One: "schedule", Page: "schedules", plural: "schedules", writes: "runs:create",
 	kind:     resourcekind.Of("schedule"),
 	empty:    func() any { return new(client.Schedule) },
-	Explains: "A schedule creates runs at set times.",
+	Explains: "A schedule creates runs at set times, or when another system sends an event.",
 	Blank: "{\n  \"run_request\": {\n    \"agent_id\": \"agt_support\",\n    \"input\": {\"type\": \"text\", \"text\": \"Summarize what is open.\"}\n  },\n" +
 		"  \"cron\": \"0 8 * * 1-5\",\n  \"timezone\": \"UTC\",\n  \"overlap\": \"skip\"\n}",
 	begin: scheduleAnAgent, line: scheduleLine, fields: objectform.Schedule,
 	beside: func(q *request, v *objectView, raw json.RawMessage) error {
 		s := decoded[client.Schedule](raw)
 		slices.Reverse(s.Skips) // the newest first
-		v.Schedule = &scheduleCard{s, agentOf(&s), q.rights().May("runs:read")}
+		v.Schedule = &scheduleCard{
+			Schedule: s, AgentID: agentOf(&s), TriedEvent: q.form("event"), ReadsRuns: q.rights().May("runs:read"),
+		}
+		if s.Event != nil {
+			v.showTrigger(q, s)
+		}
 		return nil
 	},
 	acts: map[string]action{
+		"event": tryEvent,
 		"pause": func(q *request, scheduleID string) (string, error) {
 			_, err := q.api.PauseSchedule(q.r.Context(), scheduleID)
 			return ui.Path("schedules", scheduleID), err
@@ -52,10 +58,16 @@ type scheduleCard struct {
 	AgentID string
 	// ReadsRuns says that the reader may open runs.
 	ReadsRuns bool
+	// TriedEvent is the event that the reader has just tried without success.
+	TriedEvent string
 }
 
 // scheduleAnAgent puts an agent that exists into the definition of a new schedule, if there is one.
 func scheduleAnAgent(q *request, blank string) string {
+	if q.query("kind") == "event" {
+		blank = blankTrigger
+	}
+
 	page, err := q.api.Agents().Page(q.r.Context(), "", client.MaxLimit)
 	if err != nil { // whoever may not list agents may still know one
 		return blank
@@ -78,6 +90,10 @@ func agentOf(s *client.Schedule) string {
 func scheduleLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, bool) {
 	s := decoded[client.Schedule](raw)
 	l := objectLine{ID: s.ID, Status: s.Status, Gist: strings.Join(some(agentOf(&s), s.Cron+" "+cmp.Or(s.Timezone, "UTC")), " · ")}
+	if s.Event != nil {
+		l.Gist = agentOf(&s) + " · on event (" + s.Event.Verify + ")"
+	}
+
 	switch n := len(s.Skips); {
 	case s.PausedBecause != "":
 		l.Gist = "Paused: " + s.PausedBecause

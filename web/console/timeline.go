@@ -62,6 +62,7 @@ func (i *item) ID() string { return fmt.Sprintf("%sevent-%d", i.chat, i.First) }
 
 // journalPayload has every member of an event's payload that a timeline shows.
 type journalPayload struct {
+	AutoApproved   bool   `json:"auto_approved"`
 	StackID        string `json:"stack_id"`
 	Organization   string `json:"organization"`
 	RouteID        string `json:"route_id"`
@@ -255,6 +256,9 @@ func (t *timeline) tool(e *client.Event, p *journalPayload) []*item {
 		i.Notes = append(i.Notes, note)
 	case "agentos.tool.call.requested":
 		i.State, i.Input, i.Child = "running", clip(pretty(p.Input)), cmp.Or(p.ChildRunID, i.Child)
+		if p.AutoApproved {
+			i.Notes = append(i.Notes, "approved by the tool’s rule")
+		}
 	default:
 		delete(t.open, p.CallID)
 		i.State, i.Took = p.Status, time.Duration(p.DurationMS)*time.Millisecond

@@ -299,6 +299,9 @@ func noteObstacle(tx storage.Tx, f *run.Forwarding, k state.Keys, t event.Type, 
 		if json.Unmarshal(body, &call) != nil || call.ChildRunID != "" || call.CallsAgent {
 			return ruleOutReplacement(tx, f, k, run.ObstacleCalledAgent)
 		}
+		if call.AutoApproved {
+			return ruleOutReplacement(tx, f, k, run.ObstacleApproval)
+		}
 	case event.ToolCallDecided:
 		return ruleOutReplacement(tx, f, k, run.ObstacleApproval)
 	}

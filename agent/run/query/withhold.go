@@ -133,6 +133,7 @@ func (w *withholding) toolCall(v *event.View) any {
 		p := history.DecodePayload[payload.ToolCallRequested](v)
 		return payload.ToolCallRequested{ // the origin doesn't replace a run that has called an agent
 			CallID: p.CallID, ToolID: withheldTool, Input: json.RawMessage("{}"), CallsAgent: p.CallsAgent || p.ChildRunID != "",
+			AutoApproved: p.AutoApproved, // nor a run with an approved call
 		}
 	case event.ToolCallDecided:
 		p := history.DecodePayload[payload.ToolCallDecided](v)

@@ -152,6 +152,9 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 		}
 		args.Key = state.IdempotencyKey(auth.TenantID, auth.Principal.ID, agentID, req.IdempotencyKey)
 	}
+	if meta.EventKey != "" {
+		args.setEventKey(meta.EventKey)
+	}
 	if k := meta.Chat; k != nil {
 		args.RunID, args.Key, args.Hash = k.RunID, k.Key, k.Hash
 	}

@@ -46,7 +46,7 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 		return err
 	}
 	if a.ResumeOf != "" { // only the cluster that executed the source has its steps
-		f, err := s.checkSource(ctx, a, &req.Input)
+		f, err := s.checkSource(ctx, a, by, &req.Input)
 		if err != nil || f == nil {
 			return err
 		}

@@ -127,6 +127,11 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 	if err := s.prepareApproval(ctx, k, stored, &r); err != nil {
 		return nil, err
 	}
+	if needs == run.NeedsAnswer || r.Input != nil {
+		if err := s.checkLoginOwner(ctx, k, by.Auth); err != nil {
+			return nil, err
+		}
+	}
 	if err := s.screener.ScreenOutcome(ctx, k, needs, &r); err != nil {
 		return nil, err
 	}

@@ -3,11 +3,13 @@ package service
 import (
 	"context"
 
+	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/reach"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // runResume is the feature of organisations that continue a run. Others would start it over.
@@ -56,14 +58,14 @@ func (a *CreateArgs) admitSource(r storage.Reader) (*state.State, error) {
 
 // checkSource checks the source of a resumed run before that is placed. It returns where the source
 // went, or nil if it ran in this cluster.
-func (s *Service) checkSource(ctx context.Context, a *CreateArgs, in *run.Input) (f *run.Forwarding, err error) {
+func (s *Service) checkSource(ctx context.Context, a *CreateArgs, by *tenancy.Auth, in *run.Input) (f *run.Forwarding, err error) {
 	err = s.store.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(r storage.Snapshot) error {
 		source, err := a.admitSource(r)
 		if err != nil {
 			return err
 		}
 		if !source.Remote.ToPeer() {
-			return s.checkCreator(r, a, source, in)
+			return s.checkCreator(r, a, by, source, in)
 		}
 		if f, err = state.ReadForwarding(r, source.Keys); err == nil && f.Late != nil && f.Late.Status == run.Completed {
 			err = state.ErrNotResumable("completed", "its executor completed it after it was given up")
@@ -75,9 +77,9 @@ func (s *Service) checkSource(ctx context.Context, a *CreateArgs, in *run.Input)
 
 // checkCreator refuses another principal if the work depends on who the source's creator is: a tool
 // would act for somebody else, or the steps before a client's tool calls would be left out.
-func (s *Service) checkCreator(r storage.Reader, a *CreateArgs, source *state.State, in *run.Input) error {
+func (s *Service) checkCreator(r storage.Reader, a *CreateArgs, by *tenancy.Auth, source *state.State, in *run.Input) error {
 	rec, err := state.ReadRecord(r, source.Keys)
-	if err != nil || rec.Auth.Principal.ID == a.Principal {
+	if err != nil || loginOwnerOf(rec) == agent.LoginOwner(by) {
 		return err
 	}
 
@@ -86,7 +88,12 @@ func (s *Service) checkCreator(r storage.Reader, a *CreateArgs, source *state.St
 		return err
 	}
 
-	if reached.UsesPrincipal || in.HasToolCalls() {
+	dependsOnCreator := reached.UsesPrincipal || in.HasToolCalls()
+	if rec.Auth.Principal.ID == a.Principal { // a namesake from another tenant differs only in its logins
+		dependsOnCreator = len(reached.PersonalServers) > 0
+	}
+
+	if dependsOnCreator {
 		return state.ErrNotResumable("other_principal", "its tool calls depend on its creator, who must resume it")
 	}
 	return nil

@@ -116,7 +116,7 @@ func (s *Service) whyForbidden(ctx context.Context, k state.Keys, callID string)
 	case err != nil || s.served == nil:
 		return "", err
 	}
-	served, err := s.served(ctx, &a, run.QueuedCall{ToolID: c.ToolID, Served: c.Served, Approved: c.Approved != nil})
+	served, err := s.served(ctx, &a, run.QueuedCall{ToolID: c.ToolID, Served: c.Served, Approved: c.Approved != nil, Input: c.Input})
 	if served || err != nil && !state.Unreadable(err) {
 		return "", err
 	}

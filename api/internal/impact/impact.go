@@ -59,7 +59,11 @@ func (c *Checker) OfChange(change Change) []string {
 	offers = slices.DeleteFunc(offers, func(o registry.Offer) bool { return unaffected(o.AgentID) })
 	memberAgents := slices.DeleteFunc(c.memberAgents(c.o.TenantID), unaffected)
 
-	return append(c.offerWarnings(offers, change), c.OfMembers(memberAgents)...)
+	warnings := append(c.offerWarnings(offers, change), c.OfMembers(memberAgents)...)
+	if change.AgentID != "" {
+		warnings = append(warnings, c.OfLogins("", change.AgentID)...)
+	}
+	return warnings
 }
 
 // OfOffer returns the warnings for an offer that was put.

@@ -47,6 +47,11 @@ func (c *Checker) problems(o *registry.Offer, p *registry.Peering, change Change
 	grant, _ := p.Export(o.PartnerTenantID)
 	found := memoryProblems(o, &grant, reached)
 
+	if len(reached.PersonalServers) > 0 {
+		found = append(found, "its calls of "+fault.Enumerate(reached.PersonalServers)+" need a personal login, and are denied in "+
+			"a buyer's runs; use a tool with a shared login or client credentials")
+	}
+
 	if reached.NeedsUser {
 		found = append(found, "its memory or tools are per user, so their calls fail in runs that name no user; "+
 			"tell the buyer to send context.user_id, or user in chat requests")

@@ -1534,7 +1534,8 @@ paths:
       tags: [tools]
       summary: Begin the OAuth login to an MCP server
       description: >-
-        Returns the page to open in a browser. A tool without the OAuth grant `authorization_code` is 409.
+        Returns the page to open in a browser. A tool without the OAuth grant `authorization_code` or `personal` is 409.
+        With `personal`, the login is the caller's own, and the scope `tools:invoke` suffices.
       security:
         - bearer: []
         - apiKey: []
@@ -1585,6 +1586,7 @@ paths:
       summary: Complete the OAuth login to an MCP server
       description: >-
         Redeems the code and stores the tokens. It reads the server's definitions if there are none yet.
+        With the grant `personal`, the scope `tools:invoke` suffices; such a caller reads no definitions, and gets an empty `config`.
       security:
         - bearer: []
         - apiKey: []
@@ -1621,6 +1623,143 @@ paths:
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}:logout:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsLogout
+      tags: [tools]
+      summary: Delete a personal login to an MCP server
+      description: >-
+        The scope `tools:invoke` suffices for the caller's own login. A tool without the OAuth grant `personal` is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ToolLogout"}
+            examples:
+              login: {externalValue: examples/tools-logout.request.json}
+      responses:
+        "200":
+          description: The login is deleted. If there was none, `warnings` says so.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PersonalLoginAnswer"}
+              examples:
+                login: {externalValue: examples/tools-logout.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}/logins:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    get:
+      operationId: toolsLogins
+      tags: [tools]
+      summary: List everybody's personal logins to an MCP server
+      description: >-
+        A tool without the OAuth grant `personal` is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of logins.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PersonalLoginList"}
+              examples:
+                logins: {externalValue: examples/tools-logins.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tool-logins:
+    get:
+      operationId: toolsOwnLogins
+      tags: [tools]
+      summary: List the caller's personal logins
+      description: >-
+        Has an entry for each server with the OAuth grant `personal` that the caller reaches. The scope `tools:invoke` suffices.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of logins.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PersonalLoginList"}
+              examples:
+                logins: {externalValue: examples/tools-logins.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -2540,6 +2679,14 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        description: Only a trigger reads the body.
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ScheduleTrigger"}
+            examples:
+              event: {externalValue: examples/schedules-trigger.request.json}
       responses:
         "201":
           description: The run, which belongs to the caller.
@@ -2548,6 +2695,7 @@ paths:
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/RunAnswer"}
@@ -2558,7 +2706,71 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /hooks/{tenant_id}/{schedule_id}:
+    parameters:
+      - {name: tenant_id, in: path, required: true, schema: {type: string}, example: tnt_demo}
+      - $ref: "#/components/parameters/ScheduleId"
+    post:
+      operationId: schedulesDeliver
+      tags: [schedules]
+      summary: Send an event to a trigger
+      description: The sender needs no API key. It proves that it has the trigger's secret, in the way that `event.verify` names.
+      security: []
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/EventBody"}
+            examples:
+              event: {externalValue: examples/schedules-deliver.request.json}
+      responses:
+        "200":
+          description: The answer to Slack's check of the URL.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EventChallenge"}
+              examples:
+                challenge: {externalValue: examples/schedules-deliver.challenge.response.json}
+        "202":
+          description: The event's run is stored.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EventAccepted"}
+              examples:
+                run: {externalValue: examples/schedules-deliver.response.json}
+        "204":
+          description: The event doesn't match `event.when`, or is GitHub's ping.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
@@ -7309,6 +7521,7 @@ components:
         input: {x-agentos-untyped: any JSON, description: "Any JSON, null too."}
         timeout_ms: {type: integer, format: int64, minimum: 0}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        auto_approved: {type: boolean, description: "The tool's `auto_approve` has approved the call."}
         calls_agent: {type: boolean, description: Stands for `child_run_id` in a withheld journal.}
         price_usd: {type: number, minimum: 0, description: What is reserved for the call of an outside agent.}
     ToolCallCompletedPayload:
@@ -7803,6 +8016,7 @@ components:
               additionalProperties: true
             idempotent: {type: boolean, default: false, description: "Declares that a call is safe to repeat, for example because the tool honours `Idempotency-Key`. A call with an unknown outcome is retried only if this field is `true`."}
             approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it."}
+            auto_approve: {type: object, nullable: true, additionalProperties: true, description: "With `approval: always`: a JSON Schema over the arguments. A call that matches needs no person, and any other call waits. Each property must be required, and have `type`, `const` or `enum`."}
             separate_approver: {type: boolean, nullable: true, description: "With `approval: always`: the principal that created the run may not approve its calls. Default: `false`."}
             wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. After this time, the call ends with `timeout`, and the run continues. Default: until the run's deadline."}
             retry_for_ms: {type: integer, format: int64, nullable: true, description: "For a tool with a `url`: how long a call is retried while the tool is down, from 0 to 600000. Unless the tool is idempotent, only a call that was never delivered is retried. Default: 30000 for an idempotent tool, otherwise 0."}
@@ -7836,7 +8050,7 @@ components:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `rest`, and `mcp` with a `url`: enables OAuth. For `mcp`, all fields of this object are optional. `grant` is `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). If `client_id` is not set, each login registers a client. The client authenticates with `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM), which responses show as `********`. `scopes` lists at most 100 scopes, and defaults to the scopes that the server asks for. `issuer` names the only authorization server to accept. `prompt` is sent with a login; some servers issue a refresh token only if its value is `consent`. `token_url` is the token endpoint for `client_credentials`. A `rest` tool must use the grant `client_credentials` and set `token_url`."
+          description: "For `rest`, and `mcp` with a `url`: enables OAuth. For `mcp`, all fields of this object are optional. `grant` is `authorization_code` (the default, which needs a login), `personal` (each principal has its own login, which only its runs use) or `client_credentials` (which needs `client_id` and a secret or key). If `client_id` is not set, each login registers a client. The client authenticates with `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM), which responses show as `********`. `scopes` lists at most 100 scopes, and defaults to the scopes that the server asks for. `issuer` names the only authorization server to accept. `prompt` is sent with a login; some servers issue a refresh token only if its value is `consent`. `token_url` is the token endpoint for `client_credentials`. A `rest` tool must use the grant `client_credentials` and set `token_url`."
         operations: {type: array, nullable: true, items: {type: object, additionalProperties: true}, description: "For `rest`: 1 to 128 operations. They may total 256 KiB, and don't count towards the size limit of `config`. Each operation has `name`, `method` and `path` (a URI template), and may have `description`, `input_schema`, `encoding` and `arguments`."}
         unchecked_body: {type: boolean, nullable: true, description: "For `rest`: with `true`, the node leaves the validation of request bodies to the API. Parameters, `bind` and reserved names are still checked. Default: `false`."}
         omit: {type: array, nullable: true, items: {type: string}, description: "For `rest`: the names of up to 32 parameters that the model must not set, and that are left out when an OpenAPI document is imported. A call is refused if its body, or an object in its query, has a top-level field with such a name."}
@@ -7853,7 +8067,7 @@ components:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `mcp` and `rest`: overrides for individual tools, keyed by the name of the MCP server's tool or of the REST operation. Each override may set `idempotent`, `approval` and `separate_approver`."
+          description: "For `mcp` and `rest`: overrides for individual tools, keyed by the name of the MCP server's tool or of the REST operation. Each override may set `idempotent`, `approval`, `auto_approve` and `separate_approver`."
     Tool:
       type: object
       required: [tool_id, tenant_id, name, kind, description, input_schema, idempotent, config]
@@ -7871,6 +8085,7 @@ components:
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time, description: Absent if the tool isn't the tenant's own.}
         approval: {type: string, enum: [never, always]}
+        auto_approve: {type: object, additionalProperties: true}
         separate_approver: {type: boolean}
         retry_for_ms: {type: integer, format: int64, minimum: 0}
         send_caller: {type: boolean}
@@ -7932,8 +8147,44 @@ components:
             added: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
             removed: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
             changed: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
+        warnings: {type: array, items: {type: string}, description: "Present if an `auto_approve` doesn't fit the server's tools."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    PersonalLogin:
+      type: object
+      required: [tool_id, principal_id, state]
+      properties:
+        tool_id: {$ref: "#/components/schemas/ToolId"}
+        description: {type: string, description: The description of the tool.}
+        principal_id: {type: string, description: "The owner. A platform administrator of another tenant is `TENANT/PRINCIPAL`."}
+        state: {type: string, enum: [valid, required, failing]}
+        reason: {type: string}
+        logged_in_at: {type: string, format: date-time, description: Absent if no login is stored.}
+        ends_at: {type: string, format: date-time, description: When a login that can't be renewed ends.}
+    PersonalLoginAnswer:
+      type: object
+      required: [login, tenant_id, correlation_id]
+      properties:
+        login: {$ref: "#/components/schemas/PersonalLogin"}
+        warnings: {type: array, items: {type: string}}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    PersonalLoginList:
+      type: object
+      required: [logins, next_cursor, tenant_id, correlation_id]
+      properties:
+        logins: {type: array, items: {$ref: "#/components/schemas/PersonalLogin"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    ToolLogout:
+      type: object
+      required: [login]
+      properties:
+        login:
+          type: object
+          properties:
+            principal_id: {type: string, maxLength: 300, description: "Whose login to delete. Default: the caller's."}
     ToolLoginBegin:
       type: object
       required: [login]
@@ -8002,7 +8253,9 @@ components:
         schedule_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         run_request: {type: object, additionalProperties: true}
-        cron: {type: string}
+        cron: {type: string, description: Empty for a trigger.}
+        event: {$ref: "#/components/schemas/ScheduleEvent"}
+        hook_url: {type: string, description: The URL at which this node receives a trigger's events.}
         timezone: {type: string}
         overlap: {$ref: "#/components/schemas/Overlap"}
         catch_up_ms: {type: integer, format: int64}
@@ -8023,6 +8276,36 @@ components:
               reason: {type: string}
         next_at: {type: array, items: {type: string, format: date-time}, description: The next five times.}
         managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
+    ScheduleEvent:
+      type: object
+      description: Makes the schedule a trigger, whose runs are started by events. Changing a trigger needs the scope `tenants:admin`.
+      required: [verify]
+      properties:
+        verify: {type: string, enum: [github, standard, slack, bearer], description: How the sender proves that it has the secret.}
+        secret: {type: string, maxLength: 256, description: "At least 16 bytes. If a put omits it, the stored secret is kept, or a secret is generated and returned once."}
+        when: {type: object, nullable: true, additionalProperties: true, description: "A JSON Schema that the body must match, with the restrictions of `auto_approve`."}
+        conversation: {type: string, maxLength: 256, description: A JSON pointer. Events with the same value there share a conversation., example: /issue/id}
+        max_per_hour: {type: integer, minimum: 0, maximum: 100000, default: 60, description: How many runs each node starts in any hour. 0 means the default.}
+    ScheduleTrigger:
+      type: object
+      properties:
+        event: {$ref: "#/components/schemas/EventBody"}
+    EventBody:
+      description: Any JSON value. Together with the trigger's text, it can be up to 256 KiB.
+      nullable: true
+    EventAccepted:
+      type: object
+      required: [run_id, duplicate, correlation_id]
+      properties:
+        run_id: {type: string}
+        duplicate: {type: boolean, description: Whether an earlier delivery of the event has started the run.}
+        correlation_id: {type: string}
+    EventChallenge:
+      type: object
+      required: [challenge, correlation_id]
+      properties:
+        challenge: {type: string}
+        correlation_id: {type: string}
     Overlap:
       type: string
       enum: [skip, enqueue, cancel, allow]
@@ -8034,10 +8317,12 @@ components:
       properties:
         schedule:
           type: object
-          required: [run_request, cron]
+          description: A new schedule must have `cron` or `event`. If it has both, `event` is ignored.
+          required: [run_request]
           properties:
             run_request: {type: object, description: "The body of a create request, with the `agent_id`.", additionalProperties: true}
             cron: {type: string, maxLength: 256, description: "Minute, hour, day of the month, month, day of the week.", example: 0 8 * * 1-5}
+            event: {$ref: "#/components/schemas/ScheduleEvent"}
             timezone: {type: string, default: UTC, example: Europe/Berlin}
             overlap: {$ref: "#/components/schemas/Overlap"}
             catch_up_ms: {type: integer, format: int64, nullable: true, minimum: 0, maximum: 2592000000, default: 3600000, description: How late a run may be made after an outage.}
@@ -8048,7 +8333,7 @@ components:
       required: [schedule, tenant_id, correlation_id]
       properties:
         schedule: {$ref: "#/components/schemas/Schedule"}
-        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest."}
+        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest, an ignored `event`, and a trigger's tools that need no approval."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ScheduleList:

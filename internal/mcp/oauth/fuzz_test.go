@@ -40,7 +40,7 @@ func FuzzLogin(f *testing.F) {
 		var attempt *oauth.Attempt
 		var address string
 		if err == nil {
-			attempt, address, err = p.Begin(t.Context(), fixed(document), oauth.Credentials{}, "http://127.0.0.1/", "consent", p.Scopes)
+			attempt, address, err = p.Begin(t.Context(), fixed(document), oauth.Credentials{}, "http://127.0.0.1/", "consent", p.Scopes, nil)
 		}
 		if err == nil {
 			invalid := slices.ContainsFunc(p.Scopes, func(s string) bool { return !oauth.ValidScope(s) })

@@ -3,7 +3,9 @@ package oauth
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -28,9 +30,9 @@ type Attempt struct {
 
 // Begin starts an authorization code flow with PKCE, and returns the URL to open in a browser.
 // Without an id in credentials, it registers a new client: servers drop registrations silently, and
-// the redirect's port differs between logins.
+// the redirect's port differs between logins. If known is not nil, it may supply that client instead.
 func (p *Provider) Begin(
-	ctx context.Context, client mcp.Doer, credentials Credentials, redirect, prompt string, scopes []string,
+	ctx context.Context, client mcp.Doer, credentials Credentials, redirect, prompt string, scopes []string, known Registrations,
 ) (_ *Attempt, address string, err error) {
 	if err := requireSecure("authorization endpoint", p.meta.AuthorizationEndpoint); err != nil {
 		return nil, "", err
@@ -48,7 +50,7 @@ func (p *Provider) Begin(
 		scopes = Union(scopes, []string{"offline_access"})
 	}
 	if credentials.ID == "" {
-		if a.Client, err = p.register(ctx, client, redirect, scopes); err != nil {
+		if a.Client, err = p.registered(ctx, client, redirect, scopes, known); err != nil {
 			return nil, "", err
 		}
 	}
@@ -62,6 +64,33 @@ func (p *Provider) Begin(
 		params = append(params, oauth2.SetAuthURLParam("prompt", prompt))
 	}
 	return a, config.AuthCodeURL(a.State, params...), nil
+}
+
+// Registrations returns the client that was registered under a key, or else calls register.
+type Registrations func(ctx context.Context, key string, register func() (Client, error)) (Client, error)
+
+// registered returns a client that was registered at p for exactly this redirect and these scopes.
+func (p *Provider) registered(
+	ctx context.Context, client mcp.Doer, redirect string, scopes []string, known Registrations,
+) (Client, error) {
+	register := func() (Client, error) { return p.register(ctx, client, redirect, scopes) }
+	if known == nil {
+		return register()
+	}
+
+	names := []string{p.meta.Issuer, p.meta.TokenEndpoint, p.Resource, redirect}
+	key := sha256.Sum256(fmt.Appendf(nil, "%q %q", names, slices.Sorted(slices.Values(scopes))))
+	return known(ctx, fmt.Sprintf("%x", key), register)
+}
+
+// Dropped reports whether the authorization server has forgotten c. During a login, only the browser
+// would learn that. So Dropped presents a random code, and looks at the reason for the refusal.
+func (c *Client) Dropped(ctx context.Context, client mcp.Doer, redirect string) bool {
+	_, err := c.requestOnce(ctx, client, url.Values{
+		"grant_type": {"authorization_code"}, "code": {rand.Text()}, "redirect_uri": {redirect},
+		"code_verifier": {oauth2.GenerateVerifier()},
+	})
+	return errors.Is(err, errUnknownClient)
 }
 
 // register registers a client dynamically (RFC 7591).
@@ -78,7 +107,7 @@ func (p *Provider) register(ctx context.Context, client mcp.Doer, redirect strin
 		GrantTypes: []string{"authorization_code", "refresh_token"}, ResponseTypes: []string{"code"},
 		TokenEndpointAuthMethod: p.method(methodNone, methodBasic, methodPost), ApplicationType: "web",
 	}
-	if u, err := url.Parse(redirect); err == nil && loopback(u) {
+	if u, err := url.Parse(redirect); err == nil && u.Scheme == "http" && loopback(u) {
 		asked.ApplicationType = "native"
 	}
 	t := &transport{client: client}

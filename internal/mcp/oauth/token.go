@@ -73,6 +73,9 @@ var ErrRefused = errors.New("oauth: the token request was refused")
 // ErrDeadGrant is an ErrRefused for a grant that has expired or was revoked.
 var ErrDeadGrant = fmt.Errorf("%w: the authorization has expired or was revoked", ErrRefused)
 
+// errUnknownClient is an ErrRefused for a client that the server doesn't accept.
+var errUnknownClient = fmt.Errorf("%w: the client is not accepted", ErrRefused)
+
 // deadGrant matches how servers say so in an error's code and description.
 var deadGrant = regexp.MustCompile(`^invalid_grant|(bad|invalid|expired|revoked|unknown).refresh.token|` +
 	`refresh.token.{0,20}(invalid|expired|revoked|not found)`)
@@ -230,6 +233,9 @@ func (c *Client) refused(refusal *oauth2.RetrieveError, form url.Values) error {
 	wrongForm := form.Has("resource") && strings.Contains(said, "resource") || !form.Has("scope") && signin.WantsScope(said)
 	if deadGrant.MatchString(said) && !wrongForm {
 		return fault.New(fault.InvalidRequest, "%s", message).Because(ErrDeadGrant)
+	}
+	if code == "invalid_client" || code == "unauthorized_client" {
+		return fault.New(fault.InvalidRequest, "%s", message).Because(errUnknownClient)
 	}
 	return fault.New(fault.InvalidRequest, "%s", message).Because(ErrRefused)
 }

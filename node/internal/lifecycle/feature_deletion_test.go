@@ -42,10 +42,18 @@ func deleteTenant(d *draw) step {
 	}, "%s deletes its tenant", orgNames[org])
 }
 
+// cutOffByExecutor reports whether the next organisation has detached o and revoked their peering.
+// It can't tell o of that, so a deletion at o may wait for an hour, which is longer than a case.
+func (o *org) cutOffByExecutor() bool {
+	executor := o.index + 1
+	detached := !(*stateOf[originLost](o.w))[executor].IsZero()
+	return detached && o.w.orgs[executor].revoked.tick != 0
+}
+
 func awaitDeletions(w *world) (done bool) {
 	done = true
 	for _, o := range w.orgs {
-		if o.deletion.tick == 0 {
+		if o.deletion.tick == 0 || o.cutOffByExecutor() {
 			continue
 		}
 		deletion, err := o.operator.DeleteTenant(w.ctx(), busyTenantID) // which reports how far it is

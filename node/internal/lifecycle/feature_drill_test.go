@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/inprocess"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -48,7 +49,7 @@ func takeImage(d *draw) step {
 	org := d.org()
 	return newStep(func(w *world) {
 		w.tookEffect()
-		*stateOf[drillImage](w) = drillImage{w.orgs[org], keysOf(w, w.orgs[org].store)}
+		*stateOf[drillImage](w) = drillImage{w.orgs[org], keysOf(w, w.orgs[org].store), w.tick()}
 	}, "copy the store of %s", orgNames[org])
 }
 
@@ -113,6 +114,11 @@ func runDrill(w *world) {
 	}
 	w.must(n.Renew(w.ctx(), simulation.Cluster))
 	w.must(n.Serve(func(h http.Handler) http.Handler { return h }))
+	for _, f := range features {
+		if f.drilled != nil {
+			f.drilled(w, (*backup)(image), &inprocess.Transport{Handler: n.Handler(), RemoteAddr: "127.0.0.1:1"})
+		}
+	}
 	<-time.After(20 * time.Second)
 	if address := network.reached.Load(); address != nil {
 		w.violate(drillIsConfined, "the drill of %s has called %s", o.name, address)

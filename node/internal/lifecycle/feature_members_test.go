@@ -32,8 +32,7 @@ var _ = register(feature{
 	atRest: func(w *world) {
 		if o := w.orgs[0]; w.plan.has("members") {
 			readAsMembers(w)
-			export := "/v1/admin/tenants/" + busyTenantID + "/export"
-			w.checkFlow(sink{kind: readerSink, org: o, tenantID: busyTenantID, name: export}, readPath(w, o.operator, export))
+			w.checkExport(o)
 			checkOwnerIndex(w, o)
 		}
 	},

@@ -34,7 +34,12 @@ func (w *world) answer(r *modelRun, callID string) {
 	if w.byID[runKey{origin, r.id}] == nil {
 		origin = r.org // a child of a forwarded run
 	}
-	_, err := origin.admin.ResolveCall(w.ctx(), r.id, callID, client.Resolve{Output: json.RawMessage(`"That one."`)})
+	resolve := func(c *client.Client) error {
+		_, err := c.ResolveCall(w.ctx(), r.id, callID, client.Resolve{Output: json.RawMessage(`"That one."`)})
+		return err
+	}
+
+	err := resolve(w.answerer(origin, r, resolve))
 	if w.accepted(err) && origin.index == r.request.origin {
 		r.answered = append(r.answered, began)
 		w.tally["answers"]++

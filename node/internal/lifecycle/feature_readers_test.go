@@ -81,6 +81,13 @@ func pathValues(w *world, o *org) map[string][]string {
 		"{schedule_id}": {scheduleID(0)}, "{ns}": {"kv", "contracts"}, "{key}": {"shared", "rival"},
 		"{organization}": orgNames, "{peering_id}": {peeringOf(o.index)},
 	}
+	if w.plan.has("logins") {
+		values["{tool_id}"] = append(values["{tool_id}"], mailTool)
+	}
+	if w.plan.has("triggers") {
+		values["{schedule_id}"] = append(values["{schedule_id}"], triggerID)
+	}
+
 	taken := map[string]int{}
 	for _, r := range slices.Backward(w.runs) {
 		if owner := r.org.name + r.tenantID; taken[owner] < runsPerTenant {

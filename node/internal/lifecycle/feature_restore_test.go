@@ -25,8 +25,9 @@ var _ = register(feature{
 
 // backup is the first one of a case.
 type backup struct {
-	org  *org
-	keys map[string][]byte
+	org   *org
+	keys  map[string][]byte
+	taken tick
 }
 
 func backUp(d *draw) step {
@@ -42,6 +43,7 @@ func backUp(d *draw) step {
 		if b := stateOf[backup](w); b.org == nil {
 			w.tookEffect()
 			b.org, b.keys = w.orgs[org], map[string][]byte{}
+			b.taken = w.tick()
 			b.org.read(func(s storage.Snapshot) error {
 				return s.Scan(storage.Range{}, func(key string, value []byte) bool {
 					b.keys[strings.Clone(key)] = bytes.Clone(value)
@@ -99,9 +101,15 @@ func restoreBackup(w *world) {
 		<-time.After(recovery)
 		synctest.Wait()
 		if found := problem(); found == "" {
-			return
+			break
 		} else if time.Now().After(giveUp) {
 			w.violate(booksAgree, "after the restore of %s, %s", b.org.name, found)
+		}
+	}
+
+	for _, f := range features {
+		if f.restored != nil {
+			f.restored(w, b)
 		}
 	}
 }

@@ -80,6 +80,18 @@ func resumeRun(d *draw) step {
 	}, "resume a run with %s", toJSON(options))
 }
 
+// cancelAndResume lets a run's creator cancel it shortly after its start, and resume it.
+func (w *world) cancelAndResume(u *user, runID string) {
+	w.pass(checkEvery / 10)
+	if _, err := u.client.CancelRun(w.ctx(), runID); !w.accepted(err) {
+		return
+	}
+
+	w.pass(checkEvery)
+	run, err := u.client.ResumeRun(w.ctx(), runID, nil)
+	w.recordCreation(u, run, err)
+}
+
 var resumeRecord = regexp.MustCompile(`"resource":"run/([^"]+)".*"resume_of":"([^"]+)"`)
 
 // linkToSource learns from the audit log which run a new one resumes: the API's answer may be lost.

@@ -37,11 +37,15 @@ type scheduleKey struct {
 func scheduleID(i int) string { return fmt.Sprint("sch_", i) }
 
 func everyMinute(agentID string, create client.RunCreate, overlap string) client.Schedule {
+	return client.Schedule{Cron: "* * * * *", Overlap: overlap, RunRequest: runRequest(agentID, create)}
+}
+
+func runRequest(agentID string, create client.RunCreate) json.RawMessage {
 	body := toJSON(struct {
 		AgentID string `json:"agent_id"`
 		client.RunCreate
 	}{agentID, create})
-	return client.Schedule{Cron: "* * * * *", Overlap: overlap, RunRequest: json.RawMessage(body)}
+	return json.RawMessage(body)
 }
 
 func putSchedules(d *draw) step {

@@ -45,6 +45,7 @@ const (
 	readerSink    sinkKind = "readers of the API"
 	memberSink    sinkKind = "tenant members"
 	partnerSink   sinkKind = "partners" // requests to a federation listener, and its responses
+	senderSink    sinkKind = "senders of events"
 	journalSink   sinkKind = "journals"
 )
 
@@ -140,6 +141,30 @@ func (w *world) checkFlow(at sink, data []byte) {
 		}
 		w.tally[seen(kind, at.kind)]++
 	}
+}
+
+// checkSealed fails if a stored record has a marker of a kind that the feature declares as sealed.
+func (w *world) checkSealed(f *feature, c change) {
+	for _, kind := range f.sealed {
+		if strings.Contains(c.key, "~"+kind) || bytes.Contains(c.value, []byte("~"+kind)) {
+			w.violate(flowInvariant, "%s has stored a %s marker in %s", c.org.name, kind, c.key)
+		}
+	}
+}
+
+// checkedExports says of each organisation whether checkExport has read its export.
+type checkedExports [3]bool
+
+// checkExport searches the export of a busy tenant at rest, once for all features that ask for it.
+func (w *world) checkExport(o *org) {
+	checked := &stateOf[checkedExports](w)[o.index]
+	if *checked {
+		return
+	}
+	*checked = true
+
+	path := "/v1/admin/tenants/" + busyTenantID + "/export"
+	w.checkFlow(sink{kind: readerSink, org: o, tenantID: busyTenantID, name: path}, readPath(w, o.operator, path))
 }
 
 // record is checkFlow for any goroutine.

@@ -94,7 +94,8 @@ type journalEvent struct {
 			OutputTokens int64 `json:"output_tokens"`
 			Estimated    bool  `json:"estimated"`
 		}
-		Error struct{ Code, Message string }
+		Error        struct{ Code, Message string }
+		AutoApproved bool `json:"auto_approved"`
 	} `json:"payload"`
 }
 
@@ -174,11 +175,18 @@ func (s storeWatcher) Applied(_ uint64, changes []storage.Change) {
 	})
 }
 
+// newRunIn returns the id of the busy tenant's run whose first record c is.
+func (w *world) newRunIn(c change) (runID string, ok bool) {
+	runID, ok = strings.CutPrefix(c.key, "tenant/"+busyTenantID+"/runs/")
+	return runID, ok && !strings.Contains(runID, "/") && w.byID[runKey{c.org, runID}] == nil
+}
+
 func (w *world) onStored(c change) {
 	if storedInShop(w, c) {
 		return
 	}
 	for _, f := range features {
+		w.checkSealed(f, c)
 		if f.onStored != nil {
 			f.onStored(w, c)
 		}

@@ -41,6 +41,7 @@ var pinnedCases = []struct {
 }{
 	{"accounts,rulesets,credentials,readers,traces", 1},
 	{"approvals", 2},
+	{"auto_approve", 1},
 	{"conversations,revocation", 2},
 	{"customers,faults", 1},
 	{"erasure,faults", 1},
@@ -54,7 +55,7 @@ var pinnedCases = []struct {
 	{"forwarding,timers,revocation", 4},
 	{"limits,approvals,webhooks", 15},
 	{"limits,webhooks", 1},
-	{"members,forwarding,children,questions,retention", 1},
+	{"logins,triggers,members,forwarding,children,questions,retention", 1},
 	{"pseudonyms", 1},
 	{"reservations", 1},
 }

@@ -122,6 +122,9 @@ func (p *process) Do(r *http.Request) (*http.Response, error) {
 	if r.URL.Host == outsideHost {
 		return p.org.w.serveOutside(p.org, r)
 	}
+	if r.URL.Host == mailHost {
+		return p.org.w.serveMail(p.org, r), nil
+	}
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err

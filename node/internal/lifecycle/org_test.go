@@ -207,6 +207,11 @@ func (o *org) client(key string) *client.Client {
 	return c
 }
 
+// adminID is the principal of each tenant's administrator.
+const adminID = "usr_admin"
+
+func (o *org) administrator() *user { return &user{client: o.admin, principalID: adminID} }
+
 // addTenant creates a tenant without limits, and returns a client of its administrator.
 func (o *org) addTenant(tenantID string) *client.Client {
 	create := client.TenantCreate{ID: tenantID}
@@ -214,7 +219,7 @@ func (o *org) addTenant(tenantID string) *client.Client {
 	_, err := o.operator.CreateTenant(o.w.ctx(), create)
 	o.w.must(err)
 	key, err := o.operator.IssueKey(o.w.ctx(), tenantID, client.KeyCreate{
-		PrincipalID: "usr_admin", PrincipalType: "user", Roles: []string{"tenant_admin"},
+		PrincipalID: adminID, PrincipalType: "user", Roles: []string{"tenant_admin"},
 	})
 	o.w.must(err)
 	return o.client(key.Secret)

@@ -4,6 +4,7 @@ package lifecycle_test
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -31,6 +32,7 @@ type feature struct {
 
 	// These hold the invariants, and run in every case. They report with world.violate.
 	flows      map[string]flowRule // where the markers of each kind may appear
+	sealed     []string            // the kinds of markers that no store may have as plain text
 	onStored   func(*world, change)
 	onEvent    func(*world, *modelRun, *journalEvent)
 	onReceived func(*world, received)
@@ -41,6 +43,9 @@ type feature struct {
 	atRest   func(*world) // after that
 	// epilogue comes last, and may do what the model can't follow. It checks its own invariants.
 	epilogue func(*world)
+	// restored and drilled are part of the epilogues in which a copy of a store serves the API.
+	restored func(*world, *backup)
+	drilled  func(*world, *backup, http.RoundTripper)
 }
 
 // features are all features, ordered by name.

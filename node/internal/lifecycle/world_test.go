@@ -360,3 +360,8 @@ func (s setting[T]) ever(from, to tick, ok func(T) bool) bool {
 		return p.from <= to && (p.until == 0 || p.until >= from) && ok(p.value)
 	})
 }
+
+// equals returns a condition for setting.ever.
+func equals[T comparable](want T) func(T) bool {
+	return func(got T) bool { return got == want }
+}

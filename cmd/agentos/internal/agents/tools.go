@@ -38,6 +38,8 @@ func toolsCommand(a *cli.App) *cobra.Command {
 		toolsAddCommand(a),
 		toolsRefreshCommand(a),
 		toolsLoginCommand(a, tools),
+		toolsLogoutCommand(a),
+		toolsLoginsCommand(a),
 		list.Command(a, &cobra.Command{Use: "list", Short: "List the built-in tools and the tenant's own", Example: "  agentos tools list"}),
 		tools.Get(a, &cobra.Command{Use: "get TOOL", Short: "Show one tool", Example: "  agentos tools get tool.http.fetch"}, (*client.Client).GetTool),
 		tools.Put(a, &cobra.Command{
@@ -73,6 +75,7 @@ func toolRows(t *cli.Table, v *client.Tool) {
 	if v.Approval != "" {
 		t.Row("approval", v.Approval)
 	}
+	ruleRows(t, v)
 	if v.SeparateApprover {
 		t.Row("approver", "not the requester")
 	}

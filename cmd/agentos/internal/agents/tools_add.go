@@ -33,6 +33,8 @@ type addFlags struct {
 	agent             agentToolFlags
 	oauth             oauthFlags
 	api               importFlags
+	autoApprove       []string
+	rules             approvalRules
 }
 
 func toolsAddCommand(a *cli.App) *cobra.Command {
@@ -56,8 +58,8 @@ To add a plain HTTP endpoint instead, use "agentos tools put".
 With --agent, the tool tool.NAME calls an agent. That agent gets the files of the calling run, unless you say --no-files.
 
 If the tool exists, it keeps wait_ms, retry_for_ms, config.tools, bind, send_caller and its approval settings, unless you change
-those (--approval never, --separate-approver=false). Everything else is replaced: give headers, OAuth and the other flags again.
-A warning names the settings that were removed.`,
+those (--approval never, --auto-approve none, --separate-approver=false). Everything else is replaced: give headers, OAuth and
+the other flags again. A warning names the settings that were removed.`,
 		Example: `  agentos tools add crm --mcp https://crm.example.com/mcp --header-file crm.headers
   agentos tools add files --mcp http://127.0.0.1:3001/mcp --approval always
   agentos tools add wiki --mcp https://wiki.example.com/mcp --oauth login
@@ -73,6 +75,7 @@ A warning names the settings that were removed.`,
 	f.StringVar(&o.headerFile, "header-file", "", "file with headers for each request, one NAME: VALUE per line; their values are never shown")
 	f.StringVar(&v.Description, "description", "", "description of the tool; models see it for an agent, but not for a server")
 	f.StringVar(&v.Approval, "approval", "", "whether each call needs a person's approval: always or never")
+	f.StringArrayVar(&o.autoApprove, "auto-approve", nil, autoApproveUsage)
 	f.BoolVar(&v.SeparateApprover, "separate-approver", false, "with --approval always: the requester of a call may not approve it")
 	f.BoolVar(&v.SendCaller, "send-caller", false, sendCallerUsage)
 	f.StringToStringVar(&v.Bind, "bind", nil, bindUsage)
@@ -95,8 +98,14 @@ func (o *addFlags) run(a *cli.App, cmd *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
+	if o.rules, err = readRules(a, o.autoApprove); err != nil {
+		return err
+	}
 	if o.api.print {
 		return o.importTool(a, v, nil, func(v client.Tool) error {
+			if err := o.rules.apply(&v); err != nil {
+				return err
+			}
 			if err := checkOffline(&v); err != nil {
 				return err
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/rest"
 	"github.com/nexixai/agentos/agent/tool/rest/openapi"
@@ -183,8 +184,8 @@ func (o *addFlags) importTool(a *cli.App, v client.Tool, before *client.Tool, sa
 
 // checkOffline makes those checks of a REST tool that need no node.
 func checkOffline(v *client.Tool) error {
-	t := &agent.Tool{Config: v.Config, Bind: v.Bind}
-	if err := cmp.Or(t.Bind.Validate(), new(rest.Kind).Check(t)); err != nil {
+	t := &agent.Tool{Kind: v.Kind, Config: v.Config, Bind: v.Bind, AutoApprove: v.AutoApprove}
+	if err := cmp.Or(t.Bind.Validate(), new(rest.Kind).Check(t), rule.CheckTool(t)); err != nil {
 		return cli.UsageError("%s", cli.Escape(fault.Of(err).Message))
 	}
 	return nil

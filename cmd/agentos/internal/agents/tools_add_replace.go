@@ -21,6 +21,8 @@ type toolSlot struct {
 	before *client.Tool // nil if the id was free
 	// client has a precondition, so that a put fails if somebody else has changed the tool since.
 	client *client.Client
+	// rules are applied on top of the settings that are kept.
+	rules approvalRules
 }
 
 func readSlot(cmd *cobra.Command, c *cli.Conn, toolID string) (toolSlot, error) {
@@ -42,13 +44,14 @@ func replaceTool(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v c
 
 // put stores the tool that "tools add" describes.
 func (o *addFlags) put(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID string, v client.Tool) (*client.Tool, error) {
-	if o.api.doc == nil {
-		return replaceTool(a, cmd, c, toolID, v)
-	}
-
 	slot, err := readSlot(cmd, c, toolID)
 	if err != nil {
 		return nil, err
+	}
+
+	slot.rules = o.rules
+	if o.api.doc == nil {
+		return slot.put(a, cmd, v)
 	}
 
 	var after *client.Tool
@@ -63,7 +66,7 @@ func (o *addFlags) put(a *cli.App, cmd *cobra.Command, c *cli.Conn, toolID strin
 func (s toolSlot) put(a *cli.App, cmd *cobra.Command, v client.Tool) (*client.Tool, error) {
 	toolID, before := s.toolID, s.before
 	if before == nil {
-		return s.client.PutTool(cmd.Context(), toolID, v)
+		return s.store(cmd, v)
 	}
 
 	if err := keepApprovals(&v, before, cmd.Flags().Changed("separate-approver")); err != nil {
@@ -75,7 +78,7 @@ func (s toolSlot) put(a *cli.App, cmd *cobra.Command, v client.Tool) (*client.To
 			v.Bind = before.Bind
 		}
 	}
-	after, err := s.client.PutTool(cmd.Context(), toolID, v)
+	after, err := s.store(cmd, v)
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +95,13 @@ func (s toolSlot) put(a *cli.App, cmd *cobra.Command, v client.Tool) (*client.To
 			toolID, cli.Escape(strings.Join(removed, ", ")))
 	}
 	return after, nil
+}
+
+func (s toolSlot) store(cmd *cobra.Command, v client.Tool) (*client.Tool, error) {
+	if err := s.rules.apply(&v); err != nil {
+		return nil, err
+	}
+	return s.client.PutTool(cmd.Context(), s.toolID, v)
 }
 
 // keepApprovals copies the approval settings that the command doesn't name from before to v.
@@ -122,6 +132,9 @@ func keepApprovals(v, before *client.Tool, separateNamed bool) (err error) {
 		someApproved = false
 	}
 	v.Approval = cmp.Or(v.Approval, before.Approval)
+	if v.Approval == "always" && v.Kind == before.Kind { // another kind of tool has other arguments
+		v.AutoApprove = before.AutoApprove
+	}
 	v.WaitMS, v.RetryForMS = before.WaitMS, cmp.Or(v.RetryForMS, before.RetryForMS)
 	if !separateNamed && (v.Approval == "always" || someApproved) {
 		v.SeparateApprover = before.SeparateApprover
@@ -161,6 +174,9 @@ func removedSettings(before, after *client.Tool) (names []string) {
 	}
 	if before.Description != "" && after.Description == "" {
 		names = append(names, "description")
+	}
+	if before.Kind != after.Kind && before.AutoApprove != nil && after.AutoApprove == nil {
+		names = append(names, "auto_approve")
 	}
 	if before.Idempotent && !after.Idempotent {
 		names = append(names, "idempotent")

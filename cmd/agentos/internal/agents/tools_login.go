@@ -22,7 +22,7 @@ type oauthFlags struct {
 
 func (o *oauthFlags) register(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.config.Grant, "oauth", "", `login (then run "agentos tools login"), or client-credentials`)
+	f.StringVar(&o.config.Grant, "oauth", "", `login (then run "agentos tools login"), personal (each person logs in), or client-credentials`)
 	f.StringVar(&o.config.ClientID, "oauth-client-id", "", "id of a registered client; without it, a login registers one")
 	f.StringVar(&o.secretFile, "oauth-client-secret-file", "", "file with the client's secret")
 	f.StringVar(&o.keyFile, "oauth-private-key-file", "", "instead of a secret: file with the client's key (PKCS #8 PEM)")
@@ -38,13 +38,14 @@ func (o *oauthFlags) read() (_ *toolauth.Config, err error) {
 	switch c.Grant {
 	case "login":
 		c.Grant = toolauth.AuthorizationCode
+	case toolauth.Personal:
 	case "client-credentials":
 		c.Grant = toolauth.ClientCredentials
 	default:
 		if c.Grant+c.ClientID+c.Issuer+c.TokenURL+c.Prompt+o.secretFile+o.keyFile == "" && len(c.Scopes) == 0 {
 			return nil, nil
 		}
-		return nil, cli.UsageError("specify --oauth login or --oauth client-credentials")
+		return nil, cli.UsageError("specify --oauth login, --oauth personal or --oauth client-credentials")
 	}
 	if c.ClientSecret, err = cli.ReadSecret(o.secretFile); err == nil {
 		c.PrivateKey, err = cli.ReadSecret(o.keyFile)
@@ -67,13 +68,28 @@ func toolsLoginCommand(a *cli.App, tools cli.Resource[client.Tool]) *cobra.Comma
 		Use: "login TOOL", Short: "Log in to an MCP server that uses OAuth",
 		Long: `Log in to an MCP server that was added with --oauth login, in a browser on this machine. The cluster
 stores the tokens and refreshes them. Every run of the tenant that may call the tool then acts with
-the access that you grant.`,
+the access that you grant.
+
+If the server was added with --oauth personal, the login is your own, and only your runs use it. A local
+demo creates runs with another key, so log in there a second time with --as tenant_user.`,
 		Example: "  agentos tools login crm\n  agentos tools login crm --port 8976 --no-browser",
 	}
 	cmd.Flags().Uint16Var(&port, "port", 0, "port of the redirect URI http://127.0.0.1:PORT/; a free one when left out")
 	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address to open on this machine")
+
+	printTool := tools.Printer
+	tools.Printer = func(ctx context.Context, c *cli.Conn, v *client.Tool) error {
+		if string(v.Config) != "{}" {
+			return printTool(ctx, c, v)
+		}
+		return a.PrintResponse(c, func(t *cli.Table) { // only administrators get the definition
+			t.Row("tool", v.ID)
+			t.Row("login", "valid")
+		})
+	}
+
 	return tools.Change(a, cmd, func(c *client.Client, ctx context.Context, name string) (*client.Tool, error) {
-		return loginToTool(ctx, a, c, "tool."+strings.TrimPrefix(name, "tool."), port, !noBrowser)
+		return loginToTool(ctx, a, c, serverID(name), port, !noBrowser)
 	})
 }
 

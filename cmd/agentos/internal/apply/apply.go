@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/jsondiff"
 )
 
 // apply makes the planned changes, and stops at the first that fails.
@@ -75,7 +76,7 @@ func (s *session) write(ctx context.Context, one *step) error {
 		r.Method, r.Body, r.Slow = http.MethodPut, s.body(one.object).encode(), one.Kind == nounTool // its server may be asked
 		r.Query = one.object.query()
 	}
-	if one.createsWebhook() {
+	if one.generatesSecret() {
 		// The empty file tells a later apply that the secret was lost, if this one is killed.
 		if err := os.WriteFile(s.secretFile(one), nil, 0o600); err != nil {
 			return err
@@ -92,7 +93,7 @@ func (s *session) write(ctx context.Context, one *step) error {
 		return s.write(ctx, one)
 	}
 	if err != nil {
-		if answer != nil && answer.Status < http.StatusInternalServerError && one.createsWebhook() {
+		if answer != nil && answer.Status < http.StatusInternalServerError && one.generatesSecret() {
 			_ = os.Remove(s.secretFile(one))
 		}
 		return s.failure(one, err)
@@ -102,7 +103,7 @@ func (s *session) write(ctx context.Context, one *step) error {
 	if one.Action != remove {
 		one.Warnings = s.warningsAfterPut(ctx, one, answer)
 	}
-	if one.createsWebhook() {
+	if one.generatesSecret() {
 		return s.saveSecret(one, answer)
 	}
 	return nil
@@ -120,21 +121,49 @@ func (s *session) failure(one *step, err error) error {
 	return s.about(one.object, err)
 }
 
-func (s *step) createsWebhook() bool { return s.Kind == nounWebhook && s.Action == create }
+// hasGeneratedSecret reports whether the step is about a webhook, or a trigger whose document has no secret.
+func (s *step) hasGeneratedSecret() bool {
+	if s.Action == remove {
+		return false
+	}
+	if s.Kind != nounSchedule {
+		return s.Kind == nounWebhook
+	}
 
-func (s *session) secretFile(one *step) string { return filepath.Join(s.secretsOut, one.ID+".secret") }
+	event := decoded[client.Schedule](s.object.definition.encode()).Event
+	return event != nil && event.Secret == ""
+}
 
-// lostSecret is what to do about a webhook whose secret nobody has.
-const lostSecret = "delete the webhook and apply again to get a new secret"
+// generatesSecret reports whether the node will respond with a new secret.
+func (s *step) generatesSecret() bool {
+	if s.Kind == nounWebhook {
+		return s.Action == create
+	}
 
-// checkSecretFiles makes sure that the secret of each new webhook can be saved, since a node shows it once.
+	isSecret := func(c jsondiff.Change) bool { return c.Member == "event.secret" }
+	return s.hasGeneratedSecret() && slices.ContainsFunc(s.Changes, isSecret)
+}
+
+func (s *session) secretFile(one *step) string {
+	if one.Kind == nounSchedule { // a webhook may have the same id
+		return filepath.Join(s.secretsOut, one.ID+".trigger-secret")
+	}
+	return filepath.Join(s.secretsOut, one.ID+".secret")
+}
+
+// lostSecret says what to do about an object whose secret nobody has.
+func (s *step) lostSecret() string {
+	return "delete the " + s.Kind + " and apply again to get a new secret"
+}
+
+// checkSecretFiles makes sure that each generated secret can be saved, since a node shows it once.
 func (s *session) checkSecretFiles() error {
 	for _, one := range s.steps {
-		if one.Kind != nounWebhook || one.Action == remove {
+		if !one.hasGeneratedSecret() {
 			continue
 		}
 		if s.secretsOut == "" {
-			if one.Action == create {
+			if one.generatesSecret() {
 				return cli.UsageError("creating %s requires --secrets-out DIR, because its signing secret is returned only once",
 					one.name())
 			}
@@ -142,9 +171,9 @@ func (s *session) checkSecretFiles() error {
 		}
 		info, err := os.Stat(s.secretFile(one))
 		switch {
-		case err == nil && info.Size() == 0 && one.Action != create:
-			one.note("An earlier apply stopped before saving the secret; " + lostSecret + ".")
-		case one.Action != create:
+		case err == nil && info.Size() == 0 && !one.generatesSecret():
+			one.note("An earlier apply stopped before saving the secret; " + one.lostSecret() + ".")
+		case !one.generatesSecret():
 		case err == nil && info.Size() > 0:
 			return cli.Fail(cli.ExitConflict, fmt.Errorf("refusing to overwrite %s: the file may contain a secret", s.secretFile(one)),
 				"move the file, or use a different --secrets-out directory")
@@ -159,6 +188,10 @@ func (s *session) checkSecretFiles() error {
 
 func (s *session) saveSecret(one *step, answer *client.Answer) error {
 	secret := decoded[struct{ Webhook client.Webhook }](answer.Body).Webhook.Secret
+	if event := decoded[struct{ Schedule client.Schedule }](answer.Body).Schedule.Event; event != nil {
+		secret = event.Secret
+	}
+
 	file, err := cli.OpenOut(s.secretFile(one))
 	if err == nil {
 		defer file.Discard()
@@ -167,7 +200,7 @@ func (s *session) saveSecret(one *step, answer *client.Answer) error {
 		}
 	}
 	if err != nil {
-		return cli.Fail(cli.ExitFailed, fmt.Errorf("created %s, but failed to save its secret: %v", one.name(), err), lostSecret)
+		return cli.Fail(cli.ExitFailed, fmt.Errorf("created %s, but failed to save its secret: %v", one.name(), err), one.lostSecret())
 	}
 	one.Effects = append(one.Effects, "Its signing secret is in "+s.secretFile(one)+".")
 	return nil

@@ -87,7 +87,7 @@ earlier ones stay, and the same command goes on with the rest.`,
 	}
 	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&confirmed, "yes-really", false, "confirm --prune")
-	cmd.Flags().StringVar(&o.secretsOut, "secrets-out", "", "directory for the signing secrets of new webhooks, each in WEBHOOK.secret")
+	cmd.Flags().StringVar(&o.secretsOut, "secrets-out", "", "directory for the generated secrets of new webhooks (WEBHOOK.secret) and triggers (SCHEDULE.trigger-secret)")
 	return cmd
 }
 

@@ -39,9 +39,10 @@ func (t fieldType) member(path, key string) fieldType {
 		return subschema
 	case in(path, "url", "config.url", "config.oauth.issuer", "config.oauth.token_url"):
 		return urlField
-	case in(path, "config.signing_secret", "config.oauth.client_secret", "config.oauth.private_key", "config.headers."+key):
+	case in(path, "config.signing_secret", "config.oauth.client_secret", "config.oauth.private_key", "config.headers."+key),
+		path == "event.secret":
 		return secretField
-	case in(key, "input_schema", "output_schema"):
+	case path == "event.when", in(key, "input_schema", "output_schema"):
 		return schemaField
 	case in(path, "instructions", "description", "run_request.input.text", "config.card_key"):
 		return textField

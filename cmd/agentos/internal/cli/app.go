@@ -54,6 +54,8 @@ type App struct {
 
 	// nonRedacting are the rulesets of which SayWarnings has warned.
 	nonRedacting client.NonRedactingRulesets
+
+	needsTenantAdmin bool // see NeedTenantAdmin
 }
 
 // Run executes one command line and returns its exit code.

@@ -72,6 +72,9 @@ func (a *App) target(role string) (target, error) {
 	if anyKey {
 		role = RoleUser
 	}
+	if role == RoleUser && a.needsTenantAdmin {
+		role = RoleTenantAdmin
+	}
 
 	at := target{apiURL: a.apiURL, keyFile: a.keyFile, caFile: a.caFile, tenant: a.Tenant}
 	named, err := a.selectedContext()

@@ -219,6 +219,7 @@ type payload struct {
 	LatencyMS    int64           `json:"latency_ms"`
 	ToolID       string          `json:"tool_id"`
 	ChildRunID   string          `json:"child_run_id"`
+	AutoApproved bool            `json:"auto_approved"`
 	Input        json.RawMessage `json:"input"`
 	Output       json.RawMessage `json:"output"`
 	ModelRef     string          `json:"model_ref"`
@@ -279,6 +280,9 @@ func detail(kind string, raw json.RawMessage) string {
 		text = fmt.Sprintf("%s %s", p.ToolID, p.Input)
 		if p.ChildRunID != "" {
 			text = fmt.Sprintf("%s as %s %s", p.ToolID, p.ChildRunID, p.Input)
+		}
+		if p.AutoApproved {
+			text = "approved by rule: " + text
 		}
 	case "tool.call.completed":
 		text = fmt.Sprintf("%s %s in %d ms %s", p.ToolID, p.Status, p.DurationMS, absent(p.Output))

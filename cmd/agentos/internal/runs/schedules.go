@@ -24,6 +24,10 @@ func schedulesCommand(a *cli.App) *cobra.Command {
 		Heads:  []string{"schedule", "status", "cron", "time zone", "next", "last run"},
 		Layout: cli.Layout{Optional: []string{"time zone", "last run"}},
 		Row: func(t *cli.Table, v client.Schedule) {
+			if v.Event != nil {
+				v.Cron = "on event (" + v.Event.Verify + ")"
+				v.Timezone = ""
+			}
 			t.Row(v.ID, v.Status, v.Cron, v.Timezone, first(v.NextAt), v.LastRunID)
 		},
 	}
@@ -34,18 +38,22 @@ func schedulesCommand(a *cli.App) *cobra.Command {
 		},
 		list.Command(a, &cobra.Command{Use: "list", Short: "List schedules", Example: "  agentos schedules list"}),
 		all.Get(a, &cobra.Command{Use: "get SCHEDULE", Short: "Show one schedule, with its next and its skipped runs", Example: "  agentos schedules get sch_news"}, (*client.Client).GetSchedule),
-		all.PutOrFlags(a, schedulesPutCommand(a, &all), func(v *client.Schedule) {
+		a.OrAsTenantAdmin(all.PutOrFlags(a, schedulesPutCommand(a, &all), func(v *client.Schedule) {
 			*v = client.Schedule{
 				RunRequest: v.RunRequest, Cron: v.Cron, Timezone: v.Timezone, Overlap: v.Overlap, CatchUpMS: v.CatchUpMS, Status: v.Status,
+				Event: v.Event,
 			}
-		}, putSchedule),
-		all.Delete(a, &cobra.Command{Use: "delete SCHEDULE", Short: "Delete a schedule", Example: "  agentos schedules delete sch_news"}, (*client.Client).DeleteSchedule),
-		all.Change(a, &cobra.Command{Use: "pause SCHEDULE", Short: "Pause a schedule", Example: "  agentos schedules pause sch_news"}, (*client.Client).PauseSchedule),
-		all.Change(a, &cobra.Command{Use: "resume SCHEDULE", Short: "Resume a paused schedule", Example: "  agentos schedules resume sch_news"}, (*client.Client).ResumeSchedule),
-		runResource(a, all.Argument).Change(a, &cobra.Command{
-			Use: "trigger SCHEDULE", Short: "Create a run of a schedule now", Long: "Create a run of a schedule now, even if the schedule is paused, and regardless of its --overlap setting.",
-			Example: "  agentos schedules trigger sch_news",
-		}, (*client.Client).TriggerSchedule),
+		}, putSchedule)),
+		a.OrAsTenantAdmin(all.Delete(a, &cobra.Command{
+			Use: "delete SCHEDULE", Short: "Delete a schedule", Example: "  agentos schedules delete sch_news",
+		}, (*client.Client).DeleteSchedule)),
+		a.OrAsTenantAdmin(all.Change(a, &cobra.Command{
+			Use: "pause SCHEDULE", Short: "Pause a schedule", Example: "  agentos schedules pause sch_news",
+		}, (*client.Client).PauseSchedule)),
+		a.OrAsTenantAdmin(all.Change(a, &cobra.Command{
+			Use: "resume SCHEDULE", Short: "Resume a paused schedule", Example: "  agentos schedules resume sch_news",
+		}, (*client.Client).ResumeSchedule)),
+		schedulesTriggerCommand(a, all.Argument),
 	)
 }
 
@@ -56,7 +64,14 @@ func putSchedule(c *client.Client, ctx context.Context, id string, v client.Sche
 	if err != nil || v.Status != "paused" {
 		return stored, err
 	}
-	return c.PauseSchedule(ctx, id)
+
+	paused, err := c.PauseSchedule(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+
+	paused.Event = stored.Event // only the put returns a generated secret
+	return paused, nil
 }
 
 func first(times []time.Time) any {
@@ -69,15 +84,20 @@ func first(times []time.Time) any {
 func schedulesPutCommand(a *cli.App, all *cli.Resource[client.Schedule]) *cobra.Command {
 	var v client.Schedule
 	var f runFlags
+	var event eventFlags
 	var catchUp time.Duration
 	cmd := &cobra.Command{
-		Use: "put SCHEDULE (--agent AGENT --text TEXT --cron LINE | --file FILE)", Short: "Create a schedule, or replace it",
+		Use: "put SCHEDULE (--agent AGENT --text TEXT (--cron LINE | --verify SENDER) | --file FILE)", Short: "Create a schedule, or replace it",
 		Long: `Create a schedule, or replace the one with this id. The cron expression has five fields: minute, hour,
 day of the month, month and day of the week; or it is @hourly, @daily, @weekly, @monthly or @yearly. The runs belong to
-you. A file has the fields that "schedules get --output yaml" prints.`,
+you. A file has the fields that "schedules get --output yaml" prints.
+
+With --verify instead of --cron, the schedule is a trigger: each event that another system posts to its URL starts a run,
+whose input is the text followed by the event. Only an administrator can change a trigger.`,
 		Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin\n" +
+			"  agentos schedules put sch_triage --agent agt_triage --text 'Triage this issue.' --verify github\n" +
 			"  agentos schedules put sch_news --file schedule.yaml",
-		PreRunE: cli.RequireFlags("agent", "text", "cron"),
+		PreRunE: func(cmd *cobra.Command, args []string) error { return event.check(a, cmd, args) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.agent, "agent", "", "agent to run: AGENT or ORG/AGENT")
@@ -85,6 +105,7 @@ you. A file has the fields that "schedules get --output yaml" prints.`,
 	flags.StringArrayVar(&f.labels, "label", nil, "label of each run, KEY=VALUE; may be repeated")
 	flags.DurationVar(&f.timeout, "timeout", 0, "how long each run may take")
 	f.limits.add(flags)
+	event.add(flags)
 	flags.StringVar(&v.Cron, "cron", "", "cron expression: minute, hour, day of the month, month, day of the week")
 	flags.StringVar(&v.Timezone, "timezone", "", "time zone of the cron expression, such as Europe/Berlin; UTC when left out")
 	flags.StringVar(&v.Overlap, "overlap", "", "what to do while the last run has not ended: skip, enqueue, cancel or allow")
@@ -95,6 +116,9 @@ you. A file has the fields that "schedules get --output yaml" prints.`,
 			return nil, err
 		}
 		if req.Input.Text, err = a.ReadText(f.text); err != nil {
+			return nil, err
+		}
+		if v.Event, err = event.read(a); err != nil {
 			return nil, err
 		}
 
@@ -133,8 +157,12 @@ func scheduleRows(t *cli.Table, v *client.Schedule) {
 		t.Row("agent", run.AgentID)
 		t.Row("input", cmp.Or(input.Text, string(run.Input)))
 	}
-	t.Row("cron", v.Cron+" in "+v.Timezone)
-	t.Row("overlap", v.Overlap)
+	if v.Event != nil {
+		triggerRows(t, v)
+	} else {
+		t.Row("cron", v.Cron+" in "+v.Timezone)
+		t.Row("overlap", v.Overlap)
+	}
 	t.Row("status", strings.TrimSuffix(v.Status+": "+v.PausedBecause, ": "))
 	t.Row("runs as", v.PrincipalID)
 	for _, at := range v.NextAt {

@@ -37,6 +37,10 @@ func RunLimits() form.Fields {
 
 // Schedule returns the fields of a schedule.
 func Schedule(definition json.RawMessage) form.Fields {
+	if form.Get(definition, "event") != nil {
+		return triggerFields()
+	}
+
 	fields := form.Fields{{Name: "run_request.agent_id", Label: "Agent to run", Required: true}}
 	if form.Get(definition, "run_request.input.messages") == nil {
 		fields = append(fields, form.Field{Name: "run_request.input.text", Label: "Input for each run", Kind: form.Text, Required: true})

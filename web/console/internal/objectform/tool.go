@@ -74,7 +74,7 @@ func Tool(definition json.RawMessage) form.Fields {
 		fields = append(fields, queue, timeout, repeat)
 	case kind == "mcp":
 		const hint = "When you save, the node fetches the server’s tool definitions. Agents use this copy until you save again."
-		fields = append(fields, url("MCP server URL", hint), headers, timeout, repeat)
+		fields = append(fields, url("MCP server URL", hint), oauthGrant(definition), headers, timeout, repeat)
 	case kind == "rest":
 		fields = append(fields, url("Base URL", ""), headers, timeout,
 			UncheckedBody("config.unchecked_body"), ResponseHeaders("config.response_headers"))
@@ -97,7 +97,35 @@ func Tool(definition json.RawMessage) form.Fields {
 	}
 	return append(fields, form.Field{Name: "approval", Label: "Human approval", Kind: form.Select, Options: []form.Option{
 		never, {Value: "always", Label: "required before each call"},
-	}})
+	}}, form.Field{
+		Name: "auto_approve", Label: "Rule for automatic approval", Kind: form.JSON, Advanced: true,
+		Hint:        "If approval is required, calls whose arguments match this JSON Schema don’t wait for a person.",
+		Placeholder: `{"required": ["amount"], "properties": {"amount": {"type": "number", "minimum": 0, "maximum": 50}}}`,
+	})
+}
+
+// oauthGrant returns the field for an MCP server's OAuth grant. An oauth object without a grant means
+// a shared login, so "none" is a choice only while there is no such object.
+func oauthGrant(definition json.RawMessage) form.Field {
+	const name = "config.oauth.grant"
+
+	options := []form.Option{
+		{Value: "personal", Label: "each person’s own login"},
+		{Value: "authorization_code", Label: "one login that all runs share"},
+	}
+	switch grant := form.GetText(definition, name); {
+	case form.Get(definition, "config.oauth") == nil:
+		options = append([]form.Option{{Label: "none"}}, options...)
+	case grant == "":
+		options[1].Value = ""
+	case grant == "client_credentials":
+		options = append(options, form.Option{Value: grant, Label: "client credentials"})
+	}
+
+	return form.Field{
+		Name: name, Label: "OAuth login", Kind: form.Select, Options: options,
+		Hint: "With personal logins, connect your own account under Connections after you save. Changing this setting ends all logins.",
+	}
 }
 
 // UncheckedBody returns the field for a REST tool's unchecked_body.

@@ -70,6 +70,19 @@ type Request struct {
 	Open func(address string, notes ...string) error
 	// CellFormats displays the cells of uploaded workbooks. It may be nil.
 	CellFormats document.CellFormats
+	Detour      Detour
+}
+
+// A Detour sends the browser to another site, from which it returns within ten minutes.
+type Detour interface {
+	// Origin returns the scheme and host at which the browser has sent a form to the console.
+	Origin() string
+	// Begin seals a value in a cookie, and makes the page that is shown next lead to address.
+	Begin(address string, value any) error
+	// Value decodes the value of Begin, and reports whether this browser has one.
+	Value(into any) bool
+	// End deletes the value.
+	End()
 }
 
 // Query returns a parameter of the address.

@@ -1,0 +1,123 @@
+package runs
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/objectfile"
+)
+
+// eventFlags are the flags of "schedules put" that describe a trigger.
+type eventFlags struct {
+	event      client.ScheduleEvent
+	secretFile string
+	when       string
+}
+
+func (f *eventFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&f.event.Verify, "verify", "",
+		"start runs from events, and verify their sender in this way: github, standard, slack or bearer")
+	flags.StringVar(&f.secretFile, "secret-file", "",
+		"file with the sender's secret; when left out, the stored secret is kept, or a new secret is shown once")
+	flags.StringVar(&f.when, "when", "", "JSON Schema that an event must match, as JSON or the name of a JSON or YAML file")
+	flags.StringVar(&f.event.Conversation, "conversation", "",
+		"JSON pointer, such as /issue/id; events with the same value there share a conversation")
+	flags.IntVar(&f.event.MaxPerHour, "max-per-hour", 60, "how many runs the events may start in an hour, on each node")
+}
+
+// check requires the flags of either a trigger or a schedule with a cron expression.
+func (f *eventFlags) check(a *cli.App, cmd *cobra.Command, args []string) error {
+	if f.event.Verify == "" {
+		for _, name := range []string{"secret-file", "when", "conversation", "max-per-hour"} {
+			if cmd.Flags().Changed(name) {
+				return cli.UsageError("--%s requires --verify", name)
+			}
+		}
+		return cli.RequireFlags("agent", "text", "cron")(cmd, args)
+	}
+
+	for _, name := range []string{"cron", "timezone", "overlap", "catch-up"} {
+		if cmd.Flags().Changed(name) {
+			return cli.UsageError("--%s must not be used with --verify, because events start a trigger's runs", name)
+		}
+	}
+	if f.event.MaxPerHour < 1 {
+		return cli.UsageError("--max-per-hour must be at least 1")
+	}
+
+	a.NeedTenantAdmin()
+	return cli.RequireFlags("agent")(cmd, args)
+}
+
+// read returns the event that the flags describe, or nil.
+func (f *eventFlags) read(a *cli.App) (_ *client.ScheduleEvent, err error) {
+	if f.event.Verify == "" {
+		return nil, nil
+	}
+
+	if f.event.Secret, err = cli.ReadSecret(f.secretFile); err != nil {
+		return nil, err
+	}
+	if f.secretFile != "" && f.event.Secret == "" {
+		return nil, cli.UsageError("--secret-file must not be an empty file")
+	}
+	if f.when == "" {
+		return &f.event, nil
+	}
+
+	when := []byte(f.when)
+	if !strings.HasPrefix(strings.TrimSpace(f.when), "{") {
+		if when, err = a.ReadRequestFile(f.when); err != nil {
+			return nil, err
+		}
+	}
+	if err := objectfile.Decode(when, "", &f.event.When); err != nil {
+		return nil, cli.UsageError("--when must be a JSON Schema: %w", err)
+	}
+	return &f.event, nil
+}
+
+func schedulesTriggerCommand(a *cli.App, argument string) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "trigger SCHEDULE", Short: "Create a run of a schedule now",
+		Long: `Create a run of a schedule now, even if the schedule is paused, and regardless of its --overlap setting.
+
+For a trigger, --event tries a saved event. If the event doesn't match the trigger's "when", the command says why.`,
+		Example: "  agentos schedules trigger sch_news\n  agentos schedules trigger sch_triage --event issue.json",
+	}
+	file := cmd.Flags().String("event", "", "file with the JSON body of an event; - reads standard input")
+
+	return runResource(a, argument).Change(a, cmd, func(c *client.Client, ctx context.Context, id string) (*client.Run, error) {
+		if !cmd.Flags().Changed("event") {
+			return c.TriggerSchedule(ctx, id)
+		}
+
+		event, err := a.ReadRequestFile(*file)
+		if err != nil {
+			return nil, err
+		}
+		if !json.Valid(event) {
+			return nil, cli.UsageError("--event: %s must contain valid JSON", cli.SourceName(*file))
+		}
+		return c.TriggerScheduleWithEvent(ctx, id, event)
+	})
+}
+
+func triggerRows(t *cli.Table, v *client.Schedule) {
+	t.Row("url", v.HookURL)
+	t.Row("verify", v.Event.Verify)
+	if v.Event.Secret != "" {
+		t.Row("secret", v.Event.Secret)
+		t.Row("note", "Copy the secret to the sender now; it is shown only once.")
+	}
+
+	t.Row("when", string(v.Event.When))
+	t.Row("conversation", v.Event.Conversation)
+	t.Row("max per hour", v.Event.MaxPerHour)
+}
