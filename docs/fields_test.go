@@ -18,7 +18,10 @@ const fieldsIntro = `# Fields of agents, tools and rulesets
 <!-- Generated from the OpenAPI documents by: go test ./docs -run Fields -update -->
 
 The ` + "`put`" + ` commands read these fields from a JSON or YAML file. A field is optional unless it is marked as required.
-A put replaces the whole definition. Fields whose names end in ` + "`_ms`" + ` are in milliseconds.
+A put creates the object, or replaces its whole definition. Fields whose names end in ` + "`_ms`" + ` are in milliseconds.
+
+In the tables of a tool, a description that begins with "For" names the kinds of tool that the field applies to.
+The [built-in tools](runs.md#tools) need no definition.
 `
 
 // TestFields_documented checks docs/reference/fields.md against the OpenAPI documents, and that they describe every
@@ -33,7 +36,7 @@ func TestFields_documented(t *testing.T) {
 		{"Ruleset", "api/stack-b/openapi.yaml", "RulesetRequest", "rulesets put", "/v1/policy/rulesets/{policy_id}", "how-to/policies.md"},
 	} {
 		noun := strings.ToLower(r.title)
-		fmt.Fprintf(&page.text, "\n## %s\n\nSet with `agentos %s`, or with `PUT %s` and the body `{%q: {…}}`.\n",
+		fmt.Fprintf(&page.text, "\n## %s\n\nSet the fields below with `agentos %s`, or with `PUT %s` and the body `{%q: {…}}`.\n",
 			r.title, r.command, r.path, noun)
 		fmt.Fprintf(&page.text, "See [an example](../%s).\n", r.guide)
 		request := page.resolve(r.file, schema{Ref: "#/components/schemas/" + r.request})

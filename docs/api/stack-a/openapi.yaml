@@ -7719,17 +7719,17 @@ components:
     # Agents.
     RunDefaults:
       type: object
-      description: "Defaults for the `run_options` that a run request leaves out."
+      description: "The limits and options of the agent's runs. Each value applies if the request that creates a run doesn't set that option in its `run_options`."
       properties:
         priority: {$ref: "#/components/schemas/Priority"}
-        timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, description: "How long a run may take, counted from its creation. A run that takes longer fails with `timeout`. Default: `180000`."}
+        timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, description: "How long a run may take, counted from its creation. A run that takes longer fails with `timeout`. `max_wait_ms` allows extra time for waiting. Default: `180000`."}
         max_steps: {type: integer, minimum: 1, maximum: 1000, description: "How many steps (model calls and tool calls) a run may take. A run that needs more steps fails with `step_limit`. Default: `30`."}
-        stream_events: {type: boolean, description: "With `false`, the journal has no `model.delta` events. Default: `true`."}
+        stream_events: {type: boolean, description: "With `false`, the model's text isn't streamed while it is being generated: the run has no `model.delta` events. Default: `true`."}
         max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How long a run may wait for calls, such as approvals and answers, before the waiting counts against `timeout_ms`. This default doesn't apply to a request that sets its own `timeout_ms`. Default: `0`."}
         max_parallel_calls: {type: integer, minimum: 1, maximum: 16, description: "How many tool calls of one model response run concurrently. A forwarded run makes one call at a time unless both organisations support the feature `run_waiting`. Default: `1`."}
-        max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many times in a row a run and its child runs may be forwarded to another organisation. Setting this field allows a partner's agent to subcontract within the limit. If the field is not set, the limit is three, but a partner's agent may subcontract only if the accepted offer says so."}
-        max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Spending limit of a run and its child runs, in US dollars. A run that reaches it fails with `quota_exceeded`. Default: no limit."}
-        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: "Limit on the input and output tokens of a run and its child runs. A run that reaches it fails with `quota_exceeded`. Default: no limit."}
+        max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many times in a row a run and its child runs may be forwarded to another organisation. If the field is not set, the limit is three. Within the limit, a partner's agent may subcontract (call an agent of a further organisation) only with your consent. Under an offer, the terms that you accepted must allow subcontracting. Without an offer, setting this field gives the consent."}
+        max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Spending limit of a run and its child runs (the runs of agents that it calls), in US dollars. A run that can't afford its next model call fails with `quota_exceeded`. Default: no limit."}
+        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: "Limit on the total input and output tokens of a run and its child runs (the runs of agents that it calls). A run that has too few tokens left for its next model call fails with `quota_exceeded`. Default: no limit."}
     AgentPut:
       type: object
       required: [agent]
@@ -7738,23 +7738,23 @@ components:
           type: object
           properties:
             name: {type: string, maxLength: 256, description: "The display name. Default: the agent's id."}
-            description: {type: string, maxLength: 4096, description: "What the agent does. Its A2A card and its offers show this text."}
-            version: {type: string, maxLength: 256, description: "A version label of your choice. It is independent of the agent's revisions."}
+            description: {type: string, maxLength: 4096, description: "What the agent does. The agent's offers show this text, and so does its card, which describes the agent to Agent2Agent (A2A) clients."}
+            version: {type: string, maxLength: 256, description: "A version label of your choice. It is independent of the revision number, which the node increases when the definition changes."}
             status:
               type: string
               enum: [active, inactive, deprecated]
               default: active
-              description: "An `inactive` agent accepts no runs. A `deprecated` agent still accepts runs."
+              description: "An `inactive` agent accepts no new runs. A `deprecated` agent still accepts them."
             model_ref:
               type: string
               maxLength: 256
               pattern: '^\S*$'
               default: tier:fast
-              description: "The model that the agent uses: `tier:fast`, `tier:balanced`, `tier:premium`, a model id, or `backend/model`."
-            instructions: {type: string, maxLength: 65536, description: "The system prompt of each model call."}
+              description: "The model that the agent uses: `tier:fast`, `tier:balanced`, `tier:premium`, a model id, or `backend/model`. A tier is a group of models from which the gateway chooses, and a backend is a connected model provider."
+            instructions: {type: string, maxLength: 65536, description: "The system prompt that the agent's model receives."}
             tool_ids:
               type: array
-              description: "The tools that the agent may call, such as `tool.echo`. The id of an MCP server stands for all its tools."
+              description: "The tools that the agent may call, such as `tool.echo`. The id of a tool of kind `mcp` or `rest` stands for all of the server's tools or the API's operations."
               nullable: true
               maxItems: 128
               uniqueItems: true
@@ -7771,20 +7771,20 @@ components:
               type: object
               nullable: true
               additionalProperties: true
-              description: "A JSON Schema of at most 64 KiB that each run's answer must match. The model gets two chances to correct an answer; then the run fails. A run's own `output_schema` takes precedence."
+              description: "A JSON Schema of at most 64 KiB that each run's answer must match. The model gets two chances to correct an answer; then the run fails. An `output_schema` in the run's request replaces this schema, unless the run is under an offer with `fixed_schema`."
             temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: "The sampling temperature. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
             reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: "How much the model reasons before it answers. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
             timezone: {type: string, description: "An IANA time zone, such as `Europe/Berlin`. If it is set, the current date in this zone is appended to the instructions."}
-            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: "Which runs share the memory of `tool.kv.get` and `tool.kv.put`. `run`: each run has its own memory, which is deleted when the run ends. `user`: runs with the same `context.user_id`, which is then required. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: all runs of the tenant."}
-            summarize_context: {type: boolean, description: "When the history no longer fits the model's context window, the model summarises the part that is trimmed. Each summary counts as a step. Default: `false`."}
+            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: "Which runs share a memory, the key-value store that the built-in tools `tool.kv.get` and `tool.kv.put` read and write. `run`: each run has its own memory, which is deleted when the run ends. `user`: runs with the same `context.user_id`, without which a run can't use the memory. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: the runs of all the tenant's agents that have this setting."}
+            summarize_context: {type: boolean, description: "When a run's messages no longer fit the model's context window, the node trims older messages. With `true`, the model summarises the trimmed part. Each summary counts towards the run's `max_steps`. Default: `false`."}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
               type: string
               enum: [none, tenant, public]
               default: none
-              description: "Who can read the agent's Agent2Agent (A2A) card. With `none`, A2A clients can't use the agent. Sending a message always needs a credential of the tenant."
-            pin_runs: {type: boolean, description: "With `true`, each run keeps using the revision of the agent with which it was created, even if the agent changes while the run waits. Tool definitions, rights and the ruleset are not pinned, so changes to them still apply."}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set of objects in which `agentos apply` manages this object. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
+              description: "Who can read the agent's card, which describes the agent to Agent2Agent (A2A) clients: callers with a credential of the tenant (`tenant`), or anybody (`public`). With `none`, A2A clients can't use the agent. Sending a message always needs a credential of the tenant."
+            pin_runs: {type: boolean, description: "With `true`, each run keeps using the definition that the agent had when the run was created, even if the agent changes while the run waits. Tool definitions, rights and the ruleset are not pinned, so changes to them still apply. If you assign a different ruleset to the agent, its runs also switch to the agent's current model."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     Agent:
       type: object
@@ -7828,7 +7828,7 @@ components:
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
         revision: {type: integer, format: int64, description: 'How many definitions the agent has had, if they are counted.'}
         pin_runs: {type: boolean, description: Each of its runs keeps the revision with which it was created.}
-        managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
+        managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
     A2ARequest:
       type: object
       description: A request of JSON-RPC 2.0. The protocol describes its parameters.
@@ -8007,23 +8007,23 @@ components:
           type: object
           required: [kind, config]
           properties:
-            kind: {type: string, enum: [http, agent, worker, mcp, a2a, search, rest], description: "`rest`: the operations of a REST API. `search`: a search of the memory. `http`: an endpoint that receives each call as a POST. `agent`: an agent, called as a child run. `worker`: a queue from which tool workers fetch the calls. `mcp`: an MCP server with all its tools. `a2a`: an external Agent2Agent agent. A program that embeds a node may add kinds."}
-            description: {type: string, maxLength: 4096, description: "What the tool does. The model reads this to decide when to call it. The tools of an MCP server have their own descriptions."}
+            kind: {type: string, enum: [http, agent, worker, mcp, a2a, search, rest], description: "`rest`: the operations of a REST API. `search`: a search of the tenant's memory, which holds stored documents and values. `http`: an endpoint that receives each call as a POST. `agent`: an agent, called as a child run. `worker`: a queue from which tool workers, which are programs on your machines, fetch the calls. `mcp`: an MCP server with all its tools. `a2a`: an external Agent2Agent agent. A program that embeds a node may add kinds."}
+            description: {type: string, maxLength: 4096, description: "What the tool does. The model reads this to decide when to call it. The tools of an MCP server and the operations of a REST API have their own descriptions."}
             input_schema:
               type: object
               nullable: true
-              description: "A JSON Schema of at most 64 KiB that each call's input must match. Default: any object; `{text}` for `agent` and `a2a`; `{query}` for `search`, whose other properties filter by metadata."
+              description: "A JSON Schema of at most 64 KiB that each call's input must match. The tools of an MCP server and the operations of a REST API have their own schemas instead. The schema of a `search` tool must have the property `query`, and any other properties filter the results by their metadata. Default: an object with the string `text` for the kinds `agent` and `a2a`, or with the string `query` for `search`; otherwise any object."
               additionalProperties: true
-            idempotent: {type: boolean, default: false, description: "Declares that a call is safe to repeat, for example because the tool honours `Idempotency-Key`. A call with an unknown outcome is retried only if this field is `true`."}
-            approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it."}
-            auto_approve: {type: object, nullable: true, additionalProperties: true, description: "With `approval: always`: a JSON Schema over the arguments. A call that matches needs no person, and any other call waits. Each property must be required, and have `type`, `const` or `enum`."}
-            separate_approver: {type: boolean, nullable: true, description: "With `approval: always`: the principal that created the run may not approve its calls. Default: `false`."}
-            wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. After this time, the call ends with `timeout`, and the run continues. Default: until the run's deadline."}
+            idempotent: {type: boolean, default: false, description: "Declares that a call is safe to repeat, for example because the tool honours `Idempotency-Key`. A call with an unknown outcome is retried only if the tool is idempotent. A `search` tool, and the GET and HEAD operations of a `rest` tool, count as idempotent without this field."}
+            approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it, unless `auto_approve` approves the call."}
+            auto_approve: {type: object, nullable: true, additionalProperties: true, description: "With `approval: always`: a JSON Schema for a call's arguments. A call whose arguments match is approved automatically, unless they are ambiguous or the run's request demands an approval. Any other call waits for a person. Each property in the schema must be listed in `required`, and have `type`, `const` or `enum`."}
+            separate_approver: {type: boolean, nullable: true, description: "With `true`, the person or service that created a run may not approve the run's calls of this tool. This option requires `approval: always`. Default: `false`."}
+            wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. After this time, the call ends with `timeout`. The run continues, unless its agent has `only_tool`. Default: until the run's deadline."}
             retry_for_ms: {type: integer, format: int64, nullable: true, description: "For a tool with a `url`: how long a call is retried while the tool is down, from 0 to 600000. Unless the tool is idempotent, only a call that was never delivered is retried. Default: 30000 for an idempotent tool, otherwise 0."}
             config: {$ref: "#/components/schemas/ToolConfig"}
-            send_caller: {type: boolean, nullable: true, description: "With `true`, each call tells the tool on whose behalf it is made: the organisation, tenant, principal and user. This option is not available for the kinds `agent`, `search` and `rest`. Default: `false`."}
-            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments of the tool that the node fills in and hides from the model. Each key is the name of an argument, and its value says what to fill in: `user_id`, `principal_id`, `partner` or `origin`."}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set of objects in which `agentos apply` manages this object. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
+            send_caller: {type: boolean, nullable: true, description: "With `true`, each call tells the tool on whose behalf it is made: the organisation, the tenant, the principal (the person or service that created the run) and the run's `context.user_id`. This option is not available for the kinds `agent`, `search` and `rest`. Default: `false`."}
+            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments of the tool that the node fills in and hides from the model. Each key is the name of an argument, and its value says what to fill in: `user_id` (the run's `context.user_id`), `principal_id` (the person or service that created the run), `partner` (the organisation and tenant that forwarded the run) or `origin` (like `partner`, but also identifying the partner's own buyer if the partner resells the agent). This option is not available for the kind `agent`."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ToolQueue:
       type: string
@@ -8031,37 +8031,37 @@ components:
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. Fields that belong to other kinds of tool are ignored, whatever their values. The exception is a `rest` tool, which is refused if it has such fields."
+      description: "The settings that depend on the tool's `kind`, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. Fields that belong to other kinds of tool are ignored, whatever their values. The exception is a `rest` tool, which is refused if it has such fields."
       properties:
-        queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` behind a tool worker: the queue from which workers fetch the calls. It has 1 to 128 letters, digits, `.`, `_` and `-`."}
+        queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` if the server is reached through a tool worker (a program on your machine): the name of the queue from which workers fetch the calls. The name has 1 to 128 letters, digits, `.`, `_` and `-`."}
         agent_id: {type: string, nullable: true, description: "For `agent`: the agent to call. A route may forward its runs to another organisation."}
-        files: {type: boolean, nullable: true, description: "For `agent`: the child run gets the files of the calling run and its conversation. Default: `false`."}
-        history: {type: boolean, nullable: true, description: "For `agent`: the tool's calls within one run form one conversation. Default: `false`."}
-        organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the child run."}
-        output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the child run's answer must match. The schema may be up to 64 KiB, and doesn't count towards the size limit of `config`."}
+        files: {type: boolean, nullable: true, description: "For `agent`: with `true`, the called agent gets the files of the calling run and its conversation. Default: `false`."}
+        history: {type: boolean, nullable: true, description: "For `agent`: with `true`, the tool's calls within one run form one conversation, so the called agent sees the earlier calls and its answers. Default: `false`."}
+        organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the called agent's run."}
+        output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the called agent's answer must match. The schema may be up to 64 KiB, and doesn't count towards the size limit of `config`."}
         url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `rest`: the base URL. For `a2a`: the agent's base URL, or the URL of its card. It must not contain a user or password. A private address must be in the node setting `tool-networks`."}
         signing_secret: {type: string, description: "For `http`: the key of the HMAC-SHA256 signature of each request. Responses show it as `********`."}
         headers:
           type: object
           description: "For a tool with a `url`: HTTP headers to send with each request. Responses show their values as `********`."
           additionalProperties: {type: string}
-        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take; 0 means the default. For a tool with a `url`, the maximum is 10 minutes. For a tool with a `queue`, the time starts when a worker fetches the call. For `a2a`, the timeout applies to the response to each message, not to the whole task; by default, only the run's deadline limits this wait."}
+        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long each attempt of a call may take. 0 means the default, which is 30 seconds except for `a2a`. For a tool with a `url`, the maximum is 10 minutes. For a tool with a `queue`, the time starts when a worker fetches the call. For `a2a`, the timeout applies to the response to each message, not to the whole task; by default, only the run's deadline limits this wait."}
         oauth:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `rest`, and `mcp` with a `url`: enables OAuth. For `mcp`, all fields of this object are optional. `grant` is `authorization_code` (the default, which needs a login), `personal` (each principal has its own login, which only its runs use) or `client_credentials` (which needs `client_id` and a secret or key). If `client_id` is not set, each login registers a client. The client authenticates with `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM), which responses show as `********`. `scopes` lists at most 100 scopes, and defaults to the scopes that the server asks for. `issuer` names the only authorization server to accept. `prompt` is sent with a login; some servers issue a refresh token only if its value is `consent`. `token_url` is the token endpoint for `client_credentials`. A `rest` tool must use the grant `client_credentials` and set `token_url`."
+          description: "For `rest`, and `mcp` with a `url`: enables OAuth. For `mcp`, all fields of this object are optional. `grant` is `authorization_code` (the default, which needs a login), `personal` (each person or service has its own login, which only its runs use) or `client_credentials` (which needs `client_id` and a secret or key). If `client_id` is not set, the node registers a client with the authorization server. The client authenticates with `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM), which responses show as `********`. `scopes` lists at most 100 scopes, and defaults to the scopes that the server asks for. `issuer` names the only authorization server to accept. `prompt` is sent with a login; some servers issue a refresh token only if its value is `consent`. `token_url` is the token endpoint for `client_credentials`. A `rest` tool must use the grant `client_credentials` and set `token_url`."
         operations: {type: array, nullable: true, items: {type: object, additionalProperties: true}, description: "For `rest`: 1 to 128 operations. They may total 256 KiB, and don't count towards the size limit of `config`. Each operation has `name`, `method` and `path` (a URI template), and may have `description`, `input_schema`, `encoding` and `arguments`."}
-        unchecked_body: {type: boolean, nullable: true, description: "For `rest`: with `true`, the node leaves the validation of request bodies to the API. Parameters, `bind` and reserved names are still checked. Default: `false`."}
+        unchecked_body: {type: boolean, nullable: true, description: "For `rest`: with `true`, the node leaves the validation of request bodies to the API. The node still validates the other parameters, and still refuses body fields with reserved names, such as the names in `bind` and `omit`. Default: `false`."}
         omit: {type: array, nullable: true, items: {type: string}, description: "For `rest`: the names of up to 32 parameters that the model must not set, and that are left out when an OpenAPI document is imported. A call is refused if its body, or an object in its query, has a top-level field with such a name."}
-        response_headers: {type: array, nullable: true, items: {type: string}, description: "For `rest`: up to 32 response headers to pass to the model. Headers that carry credentials are not allowed. If this field is set, the output of each call is an object with `status`, `headers` and `body`."}
-        max_data_classification: {type: string, nullable: true, description: "For `a2a`, where it is required: runs with a higher data classification can't call the tool. One of `public`, `internal`, `confidential` and `restricted`."}
+        response_headers: {type: array, nullable: true, items: {type: string}, description: "For `rest`: up to 32 response headers to pass to the model. Headers that carry credentials are not allowed. If this field is set, the output of each successful call is an object with `status`, `headers` and `body`."}
+        max_data_classification: {type: string, nullable: true, description: "For `a2a`, where it is required: the most sensitive class of data that the external agent may receive. Runs with a higher data classification can't call the tool. From lowest to highest, the classes are `public`, `internal`, `confidential` and `restricted`."}
         region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run that is bound to a region can call the tool only if the two regions are the same."}
-        allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: other hosts that the agent's card may name, each as `host` or `host:port`. They receive the `headers` too."}
-        card_key: {type: string, nullable: true, description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. One of them must have signed the agent's card."}
+        allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: the hosts, besides the host of `url`, to which the agent's card (its published description) may direct calls. Write each as `host` or `host:port`. These hosts receive the `headers` too."}
+        card_key: {type: string, nullable: true, description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. The agent's card (its published description) must have a signature that one of these keys verifies."}
         per_call_usd: {type: number, nullable: true, description: "For `a2a`: the price of one call in US dollars. It counts against run limits and budgets."}
-        namespace: {type: string, nullable: true, description: "For `search`: the memory namespace to search. It must not be `kv` or begin with `kv.`. If no namespace is set, the tool searches the run's memory, which the agent's `memory_owner` determines."}
-        mode: {type: string, nullable: true, description: "For `search`: `keyword`, `vector` or `hybrid`. Default: `hybrid`."}
+        namespace: {type: string, nullable: true, description: "For `search`: the namespace to search, which is a named collection of documents or values in the tenant's memory. The name must not be `kv` or begin with `kv.`. If no namespace is set, the tool searches the run's memory, which the agent's `memory_owner` determines."}
+        mode: {type: string, nullable: true, description: "For `search`: whether to search by words (`keyword`), by meaning (`vector`) or by both (`hybrid`). Default: `hybrid`."}
         limit: {type: integer, nullable: true, description: "For `search`: the maximum number of results, up to 50. Default: 5."}
         tools:
           type: object
@@ -8133,7 +8133,7 @@ components:
             tenant: {type: string}
             input_modes: {type: array, maxItems: 32, items: {type: string}, description: The media types that the agent takes.}
         server: {$ref: "#/components/schemas/ToolId"}
-        managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
+        managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
     ToolRefresh:
       type: object
       required: [tool, changes, tenant_id, correlation_id]
@@ -8275,7 +8275,7 @@ components:
               at: {type: string, format: date-time}
               reason: {type: string}
         next_at: {type: array, items: {type: string, format: date-time}, description: The next five times.}
-        managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
+        managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
     ScheduleEvent:
       type: object
       description: Makes the schedule a trigger, whose runs are started by events. Changing a trigger needs the scope `tenants:admin`.
@@ -8326,7 +8326,7 @@ components:
             timezone: {type: string, default: UTC, example: Europe/Berlin}
             overlap: {$ref: "#/components/schemas/Overlap"}
             catch_up_ms: {type: integer, format: int64, nullable: true, minimum: 0, maximum: 2592000000, default: 3600000, description: How late a run may be made after an outage.}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set of objects in which `agentos apply` manages this object. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ScheduleAnswer:
       type: object
@@ -8390,7 +8390,7 @@ components:
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
         secret: {type: string, description: "`whsec_` and the key in base64. Only a new webhook has it, once."}
-        managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
+        managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
     WebhookPut:
       type: object
       required: [webhook]
@@ -8407,7 +8407,7 @@ components:
               description: Only runs that have these labels.
               maxProperties: 16
               additionalProperties: {type: string, maxLength: 256}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set of objects in which `agentos apply` manages this object. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     WebhookAnswer:
       type: object

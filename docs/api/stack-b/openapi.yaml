@@ -2419,13 +2419,13 @@ components:
       enum: [email, phone, card, iban, ssn, ip, secret]
     Exception:
       type: object
-      description: "A match to leave unchanged. Set either `text` or `pattern`."
+      description: "An entry in a ruleset's `allow` list. It exempts text that `redact` or `custom` has matched from redaction. Set either `text` or `pattern`."
       properties:
-        text: {type: string, minLength: 1, maxLength: 512, description: "A match is left unchanged if it equals this text."}
-        pattern: {type: string, minLength: 1, maxLength: 1024, description: "A match is left unchanged if this regular expression (RE2) matches all of it."}
+        text: {type: string, minLength: 1, maxLength: 512, description: "Text that would be redacted is left unchanged if it equals this value."}
+        pattern: {type: string, minLength: 1, maxLength: 1024, description: "Text that would be redacted is left unchanged if this regular expression (RE2) matches all of it."}
     Expression:
       type: object
-      description: "A pattern with a name. The name appears in redaction marks and in the reasons of decisions."
+      description: "A named pattern in a ruleset's `custom` or `deny` list. The name appears in the replacement text `[REDACTED:custom:<name>]`, or in the reason `deny:<name>` of a blocked call."
       required: [name, pattern]
       properties:
         name: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -2433,15 +2433,15 @@ components:
           type: string
           minLength: 1
           maxLength: 1024
-          description: "A regular expression (RE2), in which a space matches any Unicode space. It must not match the empty string, and its longest match is at most 512 bytes: write `\\d{4,16}`, not `\\d+`."
-        direction: {type: string, enum: [in, out, both], default: both, nullable: true, description: "Whether the rule applies to the model's input (`in`), its output (`out`) or `both`."}
+          description: "A regular expression (RE2), in which a space matches any Unicode space. It must not match the empty string, and its longest possible match must be at most 512 bytes: write `\\d{4,16}`, not `\\d+`."
+        direction: {type: string, enum: [in, out, both], default: both, nullable: true, description: "Whether the rule applies to the model's input (`in`), its output (`out`) or `both`. In a `reversible` ruleset, a `custom` pattern with `both` applies only to the input."}
     Limits:
       type: object
       nullable: true
       description: "Token limits of one model call. 0 means no limit."
       properties:
         max_input_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "A call with more input tokens is refused with `policy_blocked`. A run trims its history to fit. Default: no limit."}
-        max_output_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "The maximum length of the answer. Default: no limit."}
+        max_output_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "The maximum length of the model's answer, in tokens. Default: no limit."}
     RulesetRequest:
       type: object
       required: [ruleset]
@@ -2449,13 +2449,13 @@ components:
         ruleset:
           type: object
           properties:
-            policy_id: {type: string, nullable: true, description: "If it is sent, it must equal the id in the path."}
-            tenant_id: {type: string, nullable: true, description: "If it is sent, it must be the caller's tenant; otherwise the response is 403."}
+            policy_id: {type: string, nullable: true, description: "The object's id. If you send this field, it must equal the id in the request's URL path."}
+            tenant_id: {type: string, nullable: true, description: "If you send this field, it must name the caller's tenant; otherwise the response is 403."}
             redact:
               type: array
               nullable: true
               maxItems: 7
-              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output."
+              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, they are replaced with placeholders instead, and only in the input."
               items: {$ref: "#/components/schemas/RedactionType"}
             custom:
               type: array
@@ -2467,31 +2467,31 @@ components:
               type: array
               nullable: true
               maxItems: 32
-              description: "Patterns that block a model call or an `only_tool` run, with `policy_blocked` and the reason `deny:<name>`."
+              description: "Patterns of forbidden text. A match blocks the model call, or the run of an agent that has `only_tool`, with the error `policy_blocked` and the reason `deny:<name>`."
               items: {$ref: "#/components/schemas/Expression"}
             allow:
               type: array
               nullable: true
               maxItems: 256
-              description: "Exceptions: matches to leave unchanged, such as your organisation's own addresses."
+              description: "Exceptions to `redact` and `custom`: text to leave unchanged, such as your organisation's own addresses. They don't apply to `deny`."
               items: {$ref: "#/components/schemas/Exception"}
             reversible:
               type: boolean
               nullable: true
               default: false
-              description: "With `true`, the model gets a stable placeholder for each redacted value. The values are restored in its answer and in the arguments of its tool calls."
+              description: "With `true`, the model gets a stable placeholder for each redacted value. The values are restored in its answer and in the arguments of its tool calls. Some destinations still get the placeholders, such as `tool.http.fetch` and a partner to which your route sends redacted text."
             report_only:
               type: boolean
               nullable: true
               default: false
-              description: "With `true`, nothing is redacted or blocked. The reasons of the policy decision still report what the rules found."
+              description: "With `true`, no text or file is redacted or blocked, and the `reasons` in a call's `policy_outcome` report what the rules found. The token limits in `limits` still apply."
             files:
               type: string
               nullable: true
               enum: [allow, refuse]
               description: "Whether models may receive images and PDFs, which rules can't inspect. Default: `refuse` if a `deny` rule applies to input, else `allow`."
             limits: {$ref: "#/components/schemas/Limits"}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set of objects in which `agentos apply` manages this object. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -2518,7 +2518,7 @@ components:
             max_output_tokens: {type: integer, format: int64, minimum: 1}
         created_at: {$ref: "#/components/schemas/MadeAt"}
         updated_at: {$ref: "#/components/schemas/MadeAt"}
-        managed_by: {type: string, description: The name of the set of objects in which `agentos apply` manages this object.}
+        managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
     MadeAt:
       type: string
       format: date-time
