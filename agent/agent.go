@@ -134,6 +134,8 @@ type Tool struct {
 	Paths []string `json:"-"`
 	// BoundNames has all names that a REST operation's tool binds, also those that the operation lacks.
 	BoundNames []string `json:"-"`
+	// InheritsRule says that AutoApprove is the rule of the whole server, and wasn't written for this tool.
+	InheritsRule bool `json:"-"`
 	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
 	ManagedBy string `json:"managed_by,omitempty"`
 	// CreatedAt and UpdatedAt are zero for tools that aren't stored, and for those that an earlier release has stored.

@@ -80,6 +80,7 @@ func (t *Tool) Offered() []Tool {
 		if own.AutoApprove != nil {
 			one.AutoApprove = *own.AutoApprove
 		}
+		one.InheritsRule = own.AutoApprove == nil && len(one.AutoApprove) > 0
 		if own.SeparateApprover != nil {
 			one.SeparateApprover = *own.SeparateApprover
 		}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -55,6 +56,7 @@ func (c *call) completeToolLogin() error {
 		}
 		t, index = &refreshed.Tool, at
 		notes = append(notes, c.toolImpact(nil, t)...) // the put couldn't know which agents reach the tools
+		notes = append(notes, rule.ToolWarnings(t)...)
 	}
 
 	if !administers { // the caller may have no right to read the definition

@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/strictjson"
 )
@@ -26,23 +25,6 @@ func (c *Cache) Permits(t *agent.Tool, arguments json.RawMessage) bool {
 
 	r, err := c.get(t.AutoApprove)
 	return err == nil && r.approves(arguments) && !r.reliesOnUndeclared(t, arguments)
-}
-
-// reliesOnUndeclared reports whether the rule names an argument of the call that a server's tool doesn't
-// declare. Servers often ignore such arguments, so a model could add a small amount to any call.
-func (r *Rule) reliesOnUndeclared(t *agent.Tool, arguments json.RawMessage) bool {
-	if t.Server == "" || caller.Properties(t.InputSchema) == nil {
-		return false
-	}
-
-	var sent map[string]json.RawMessage
-	if json.Unmarshal(arguments, &sent) != nil {
-		return true
-	}
-
-	return slices.ContainsFunc(r.paths, func(path []string) bool {
-		return sent[path[0]] != nil && firstMissing(t.InputSchema, path[:1]) != ""
-	})
 }
 
 // approves is stricter than Match, because the tool reads the arguments with its own JSON parser.

@@ -41,7 +41,7 @@ func ToolWarnings(t *agent.Tool) (warnings []string) {
 	lacking := make(map[string][]string) // tool ids by property
 	for _, offered := range tools {
 		if r, err := rules.get(offered.AutoApprove); err == nil {
-			for _, property := range r.missingFrom(offered.InputSchema) {
+			for _, property := range r.missingFrom(&offered) {
 				lacking[property] = append(lacking[property], offered.ID)
 			}
 		} else if offered.Approval == agent.Always && !Absent(t.AutoApprove) {
@@ -61,14 +61,23 @@ func ToolWarnings(t *agent.Tool) (warnings []string) {
 	return warnings
 }
 
-// missingFrom returns the rule's properties that an input schema lacks.
-func (r *Rule) missingFrom(inputSchema json.RawMessage) (missing []string) {
+// missingFrom returns the rule's properties that a tool's input schema lacks.
+func (r *Rule) missingFrom(t *agent.Tool) (missing []string) {
 	for _, path := range r.paths {
-		if property := firstMissing(inputSchema, path); property != "" && !slices.Contains(missing, property) {
+		property := firstMissing(t.InputSchema, path)
+		if property == "" && undeclared(t, path) {
+			property = formatPath(path)
+		}
+
+		if property != "" && !slices.Contains(missing, property) {
 			missing = append(missing, property)
 		}
 	}
 	return missing
+}
+
+func formatPath(path []string) string {
+	return strings.ReplaceAll(strings.Join(path, "."), "."+anyItem, anyItem)
 }
 
 // firstMissing returns the shortest part of path that a schema lacks, or "". It gives the benefit of
@@ -90,7 +99,7 @@ func firstMissing(raw json.RawMessage, path []string) string {
 
 		raw = caller.Properties(raw)[name]
 		if raw == nil {
-			return strings.ReplaceAll(strings.Join(path[:i+1], "."), "."+anyItem, anyItem)
+			return formatPath(path[:i+1])
 		}
 	}
 	return ""

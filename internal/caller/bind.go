@@ -91,14 +91,14 @@ func takesString(root, schema json.RawMessage, refs *int) bool {
 	parts := slices.Concat(s.AnyOf, s.OneOf, s.AllOf)
 	if s.Ref != "" && *refs > 0 {
 		*refs--
-		parts = append(parts, resolveRef(root, s.Ref))
+		parts = append(parts, ResolveRef(root, s.Ref))
 	}
 	return string(s.Type) == `"string"` || slices.Contains(types, "string") ||
 		slices.ContainsFunc(parts, func(part json.RawMessage) bool { return takesString(root, part, refs) })
 }
 
-// resolveRef returns the part of schema that a JSON Pointer (RFC 6901) in a URI fragment names, or nil.
-func resolveRef(schema json.RawMessage, ref string) json.RawMessage {
+// ResolveRef returns the part of schema that a JSON Pointer (RFC 6901) in a URI fragment names, or nil.
+func ResolveRef(schema json.RawMessage, ref string) json.RawMessage {
 	ref, _ = url.PathUnescape(ref)
 	pointer, ok := strings.CutPrefix(ref, "#/")
 	if !ok {

@@ -35,7 +35,7 @@ func HasNested(schema json.RawMessage, argument, name string) bool {
 			}
 			for _, ref := range refs {
 				if !followed[ref] {
-					followed[ref], pending = true, append(pending, resolveRef(schema, ref))
+					followed[ref], pending = true, append(pending, ResolveRef(schema, ref))
 				}
 			}
 		}
