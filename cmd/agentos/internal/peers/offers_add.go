@@ -300,7 +300,8 @@ func offersRemoveCommand(a *cli.App) *cobra.Command {
 		Use: "delete (AGENT | --tool TOOL | --model MODEL)", Aliases: []string{"remove"},
 		Short: "Withdraw an offer, and remove its agent from the partner's grant",
 		Long: `Withdraw an offer, named by its agent or by its id, and remove the agent from the partner's grant. Runs
-in progress keep their terms. If the agent is offered more than once, --to and --tenant say which offer is meant.`,
+in progress keep their terms, but a waiting run fails when it resumes if the grant no longer has the agent.
+If the agent is offered more than once, --to and --tenant say which offer is meant.`,
 		Example: "  agentos offers delete agt_summarizer --to acme/tnt_sales",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(slices.DeleteFunc(append([]string{toolID, modelRef}, args...), func(s string) bool { return s == "" })) != 1 {
