@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/mcpserver"
+	"github.com/nexixai/agentos/tests/vendors"
 )
 
 const refundRule = `"approval":"always","auto_approve":{"description":"house limit","required":["amount"],
@@ -83,6 +86,21 @@ func (d *refundDesk) attend(t *testing.T, creator *harness.Tenant, runID string)
 	return denied
 }
 
+// callAsTold plays a model that makes a call for each line "/call TOOL ARGUMENTS" of its input.
+func callAsTold(conversation []vendors.Message, _ []string) (reply vendors.Reply) {
+	last := conversation[len(conversation)-1]
+	if last.Role == "tool" {
+		return vendors.Reply{Text: "Done."}
+	}
+
+	for line := range strings.Lines(last.Text) {
+		toolID, arguments, _ := strings.Cut(strings.TrimPrefix(line, "/call "), " ")
+		name := strings.ReplaceAll(strings.TrimPrefix(toolID, "tool."), ".", "_")
+		reply.Calls = append(reply.Calls, vendors.ToolCall{Name: name, Arguments: json.RawMessage(arguments)})
+	}
+	return reply
+}
+
 // On production nodes, only a call that matches the rule reaches its tool without a person: for each
 // kind of tool, in a child run and at a seller. No journal has the rule.
 //
@@ -92,19 +110,29 @@ func TestAutoApprove_Production(t *testing.T) {
 	t.Parallel()
 	binary := suite.Binary(t)
 	acme := harness.NewProductionOrganization(t, binary, &starter, "acme", 1)
-	globex := harness.NewProductionOrganization(t, binary, &starter, "globex", 1, "--tool-networks=127.0.0.1", "--builtin-backend=on")
+	globex := harness.NewProductionOrganization(t, binary, &starter, "globex", 1, "--tool-networks=127.0.0.1")
 	invite(t, acme.Admin(t, 0), globex.Admin(t, 0))
 	buyer := harness.NewTenant(t, acme.Admin(t, 0), nil)
-	desk := newRefundDesk(t, harness.NewTenant(t, globex.Admin(t, 0), nil))
+	seller := harness.NewTenant(t, globex.Admin(t, 0), nil)
 
-	offers := func(at *harness.ProductionCluster, key string, args ...string) {
-		env := at.Env(t, at.Nodes[0].URL(), key)
-		if out := harness.Command(t, bound, t.TempDir(), env, append([]string{binary, "offers"}, args...)...); out.Code != 0 {
-			t.Fatalf("offers %v: got %+v, want success", args, out)
+	model := vendors.Start(t, "openai")
+	model.Play(callAsTold)
+	keyFile := filepath.Join(t.TempDir(), "openai.key")
+	if err := os.WriteFile(keyFile, []byte(model.Key), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	command := func(env []string, args ...string) {
+		if out := harness.Command(t, bound, t.TempDir(), env, append([]string{binary}, args...)...); out.Code != 0 {
+			t.Fatalf("%v: got %+v, want success", args, out)
 		}
 	}
-	offers(globex, globex.AdminKey(t), "put", "agt_refunds", "--tenant", desk.ID, "--to", "acme/"+buyer.ID)
-	offers(acme, buyer.Key, "use", "globex/agt_refunds")
+	operator := globex.Env(t, globex.Nodes[0].AdminURL(), globex.AdminKey(t))
+	command(operator, "models", "put", "openai", "--url", model.URL, "--key-file", keyFile, "--tenant", seller.ID)
+	desk := newRefundDesk(t, seller)
+	command(globex.Env(t, globex.Nodes[0].URL(), globex.AdminKey(t)),
+		"offers", "put", "agt_refunds", "--tenant", desk.ID, "--to", "acme/"+buyer.ID)
+	command(acme.Env(t, acme.Nodes[0].URL(), buyer.Key), "offers", "use", "globex/agt_refunds")
 
 	unusual := []string{`{"amount":50.01}`, `{"amount":"50"}`, `{"amount":-1}`, `{}`, `{"amount":50.0000000000000001}`, `{"amount":1,"Amount":99}`}
 	for _, place := range []struct {

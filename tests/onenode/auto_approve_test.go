@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/mcpserver"
 )
@@ -133,7 +132,6 @@ func TestAutoApprove_NarrowedWhileRunning(t *testing.T) {
 
 // The command line sets, keeps, shows, compares and removes rules.
 func TestAutoApprove_CommandLine(t *testing.T) {
-	form.RequireLong(t)
 	t.Parallel()
 	tn := suite.Tenant(t, nil)
 	server := mcpserver.Start(t, mcpserver.Latest, mcpserver.Tool{Name: "pay", InputSchema: map[string]any{"type": "object"}})
