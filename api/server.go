@@ -28,6 +28,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/toolqueue"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/toolauth"
+	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/connlimit"
@@ -213,6 +214,7 @@ type Server struct {
 	pages    func() (map[string]*page, error) // by path; loaded on first use
 	streams  *streams
 	fetches  *streams        // of tool workers
+	uploads  trigger.Uploads // of events
 	refusals *zaplog.Limiter // limits the log lines about peers that are refused without a reason in the response
 
 	refusedRuns refusal.Limiter

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -24,16 +25,7 @@ func (c *call) deliverEvent() error {
 		return err
 	}
 
-	tenantID := c.param("tenant_id")
-	d := trigger.Delivery{Header: c.r.Header, Body: c.r.Body, Verified: func() {
-		_ = http.NewResponseController(c.w).SetReadDeadline(time.Time{})
-		if conn := connlimit.FromContext(c.ctx()); conn.Pin(tenantID) { // so that a flood doesn't evict it
-			c.conn = conn
-		}
-	}}
-	c.reading = true // a refused body is read whether or not the trigger exists
-
-	result, err := c.s.o.Schedules.Deliver(c.ctx(), tenantID, c.param("schedule_id"), d, c.meta())
+	result, err := c.receiveEvent()
 	final := fault.Is(err, fault.Unauthorized) || fault.Is(err, fault.Conflict)
 
 	switch {
@@ -47,6 +39,48 @@ func (c *call) deliverEvent() error {
 		return c.noContent(0, nil)
 	}
 	return c.reply(http.StatusAccepted, member{"run_id", result.RunID}, member{"duplicate", result.Duplicate})
+}
+
+// receiveEvent delivers the request's body to its trigger. Until the sender is verified, newer
+// deliveries may interrupt the upload, whether or not the trigger exists.
+func (c *call) receiveEvent() (trigger.Result, error) {
+	tenantID := c.param("tenant_id")
+	controller := http.NewResponseController(c.w)
+
+	var interrupted atomic.Bool
+	endUpload := c.s.uploads.Begin(func() {
+		interrupted.Store(true)
+		_ = controller.SetReadDeadline(time.Now().Add(-time.Second))
+	})
+	defer endUpload()
+
+	d := trigger.Delivery{Header: c.r.Header, Body: c.r.Body, Verified: func() {
+		endUpload()
+		_ = controller.SetReadDeadline(time.Time{})
+		if conn := connlimit.FromContext(c.ctx()); conn.Pin(tenantID) { // so that a flood doesn't evict it
+			c.conn = conn
+		}
+	}}
+	c.reading = true // a refused body is read whether or not the trigger exists
+
+	result, err := c.s.o.Schedules.Deliver(c.ctx(), tenantID, c.param("schedule_id"), d, c.meta())
+	if err != nil && !interrupted.Load() {
+		c.dropBody()
+	}
+	c.broken = true // nothing may wait for the body after the upload has stopped counting
+
+	endUpload()
+	if !interrupted.Load() {
+		return result, err
+	}
+
+	if c.r.ProtoMajor == 1 { // the expired deadline may have cancelled the connection's context
+		c.w.Header().Set("Connection", "close")
+	}
+	if err != nil {
+		err = fault.New(fault.Unavailable, "This node is busy with other events; send the event again.")
+	}
+	return result, err
 }
 
 // checkAcceptsEvents makes the checks of the node's state that other open routes don't need.

@@ -113,17 +113,9 @@ func (b *backfillCase) leastHeap(from, until int64) int64 {
 	least := int64(math.MaxInt64)
 	for i := int64(1); i <= 10; i++ {
 		b.reach(from + (until-from)*i/10)
-		least = min(least, liveHeap(b.t, b.Leader(b.t)))
+		least = min(least, b.Leader(b.t).LiveHeap(b.t))
 	}
 	return least
-}
-
-// liveHeap returns the size of a node's heap after a garbage collection.
-func liveHeap(t *testing.T, n *harness.Node) int64 {
-	t.Helper()
-	c := harness.NewClient(n.AdminURL(), "")
-	defer c.Close()
-	return numberAfter(t, string(c.Want(t, 200, "GET", "/debug/pprof/heap?gc=1&debug=1", nil).Body), "# HeapAlloc = ")
 }
 
 func numberAfter(t *testing.T, text, prefix string) int64 {

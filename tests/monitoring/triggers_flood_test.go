@@ -14,9 +14,13 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// floodGrowth is how much a node's memory may grow in a flood. The open connections and the garbage
-// that the default gc-percent allows took 475 MiB. The bodies of holdUnfinished have another 500 MiB.
-const floodGrowth = 700 << 20
+const (
+	// floodGrowth is how much a node's live heap may grow in a flood: a tenth of the unfinished bodies.
+	// Resident memory also counts garbage, which gc-percent keeps proportional to the live heap.
+	floodGrowth = 100 << 20
+	// maxUploads is the documented number of unverified events that a node reads at a time.
+	maxUploads = 512
+)
 
 // testFlood sends wrongly signed events to one node of the idle cluster.
 func (c *triggerCluster) testFlood(t *testing.T) {
@@ -29,12 +33,8 @@ func (c *triggerCluster) testFlood(t *testing.T) {
 		hooks = append(hooks, c.hook(verify))
 	}
 
-	pid := c.Nodes[0].Pid()
 	sender := c.senders[0]
-	memory, err := harness.RSS(pid)
-	if err != nil {
-		t.Fatal(err)
-	}
+	idleHeap := settledHeap(t, c.Nodes[0])
 	schedules := c.schedules(t)
 	start := time.Now()
 	index := c.appliedIndex(t)
@@ -42,8 +42,18 @@ func (c *triggerCluster) testFlood(t *testing.T) {
 	flood(t, sender, hooks, 10_000, 100)
 	flood(t, sender, hooks, 100, 900<<10)
 	flood(t, sender, hooks, 20, 64<<20)
-	stop := holdUnfinished(t, sender, c.hook("flood"))
-	defer stop()
+
+	// The heap must stay level however many uploads have begun.
+	for round := 1; round <= 8; round++ {
+		stop := holdUnfinished(t, sender, c.hook("flood"))
+		defer stop()
+
+		growth := settledHeap(t, c.Nodes[0]) - idleHeap
+		t.Logf("growth of the live heap after %d unfinished events: %d MiB", round*maxUploads, growth>>20)
+		if growth > floodGrowth {
+			t.Errorf("growth of the live heap: got %d MiB, want at most %d MiB", growth>>20, floodGrowth>>20)
+		}
+	}
 
 	entries := c.appliedIndex(t) - index
 	if want := c.idleEntries(time.Since(start)); entries > want {
@@ -61,15 +71,23 @@ func (c *triggerCluster) testFlood(t *testing.T) {
 			t.Errorf("above the limit: got the headers %v, want Retry-After", a.Header)
 		}
 	}
+}
 
-	peak, err := harness.PeakRSS(pid)
-	if err != nil {
-		t.Fatal(err)
+// settledHeap returns a node's live heap once two samples agree. While the node still reads from
+// its sockets, a sample includes the garbage that was allocated during the collection.
+func settledHeap(t *testing.T, n *harness.Node) int64 {
+	t.Helper()
+	var previous, current int64
+	settled := harness.Poll(bound, 100*time.Millisecond, func() bool {
+		previous = current
+		current = n.LiveHeap(t)
+		return max(current-previous, previous-current) < 256<<10
+	})
+
+	if !settled {
+		t.Fatalf("live heap: got %d bytes and then %d, want a steady size", previous, current)
 	}
-	t.Logf("memory: %d MiB before the flood, %d MiB at the peak", memory>>20, peak>>20)
-	if got := peak - memory; got > floodGrowth {
-		t.Errorf("growth of memory: got %d MiB, want at most %d MiB", got>>20, floodGrowth>>20)
-	}
+	return current
 }
 
 // idleEntries returns how many entries an idle cluster may append to its log in a period. Each node
@@ -134,7 +152,7 @@ func flood(t *testing.T, sender *harness.Client, hooks []string, count, size int
 // holdUnfinished begins many events that would just fit into a run's input, and keeps them open
 // until stop is called.
 func holdUnfinished(t *testing.T, sender *harness.Client, hook string) (stop func()) {
-	const connections = 2048
+	const connections = maxUploads
 	beginning := strings.Repeat(" ", 250<<10)
 	ctx, cancel := context.WithCancel(t.Context())
 

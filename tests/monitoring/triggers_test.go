@@ -73,6 +73,7 @@ func (c *triggerCluster) putTrigger(t *testing.T, name string, event json.RawMes
 	t.Helper()
 	c.tenant.Want(t, 201, "PUT", "/v1/schedules/sch_"+name, harness.JSON(`{"schedule":{"event":%s,
 		"run_request":{"agent_id":"agt_%s","input":{"type":"text","text":"Handle this."}}}}`, event, name))
+	c.Equal(t) // each node verifies events against its own copy of the store
 }
 
 // runs returns the sorted ids of the runs of agt_NAME.
