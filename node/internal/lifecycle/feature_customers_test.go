@@ -245,3 +245,15 @@ func readAsCustomers(w *world) {
 		}
 	}
 }
+
+// sellAgentWithTool defines the offer's agent with one tool, and returns the client of the new customer.
+func (w *world) sellAgentWithTool(seller *client.Client, offer client.NewOffer, toolID string) *client.Client {
+	agent := client.Agent{Name: offer.AgentID, ModelRef: "builtin/echo-1", ToolIDs: []string{toolID}}
+	_, err := seller.PutAgent(w.ctx(), offer.AgentID, agent)
+	w.must(err)
+
+	o := w.orgs[0]
+	_, access, err := o.operator.AddCustomerOffer(w.ctx(), offer)
+	w.must(err)
+	return o.client(access.Secret)
+}

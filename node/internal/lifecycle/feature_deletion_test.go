@@ -50,16 +50,36 @@ func (o *org) cutOffByExecutor() bool {
 	return detached && o.w.orgs[executor].revoked.tick != 0
 }
 
+// deletionAwaitsOnlyExecutor reports whether the busy tenant's deletion says that it waits for nothing
+// but the next organisation, and for at most an hour.
+func (o *org) deletionAwaitsOnlyExecutor() bool {
+	for deletion, err := range o.operator.TenantDeletions().All(o.w.ctx()) {
+		if err != nil || deletion.TenantID != busyTenantID || len(deletion.WaitsFor) != 1 {
+			continue
+		}
+
+		runs := deletion.WaitsFor[0]
+		bounded := runs.Until != nil && runs.Until.Sub(deletion.RequestedAt) <= time.Hour
+		return runs.Peer == orgNames[o.index+1] && bounded
+	}
+	return false
+}
+
 func awaitDeletions(w *world) (done bool) {
 	done = true
 	for _, o := range w.orgs {
-		if o.deletion.tick == 0 || o.cutOffByExecutor() {
+		if o.deletion.tick == 0 {
 			continue
 		}
 		deletion, err := o.operator.DeleteTenant(w.ctx(), busyTenantID) // which reports how far it is
 		if client.Is(err, fault.NotFound) || err == nil && deletion.Status == "deleted" {
+			o.deleted = true
 			continue
 		}
+		if o.cutOffByExecutor() && o.deletionAwaitsOnlyExecutor() {
+			continue
+		}
+
 		// Its runs may have to reach their deadlines, if their executor can't be told.
 		if done = false; w.late(o.deletion.time, 5*time.Minute) {
 			w.violate("a tenant's deletion ends", "at %s it is %s (%v)", o.name, toJSON(deletion), err)

@@ -348,13 +348,8 @@ func sellMail(w *world) {
 	_, err = seller.RefreshTool(w.ctx(), mailTool)
 	w.must(err)
 
-	agent := client.Agent{Name: "Mail", ModelRef: "builtin/echo-1", ToolIDs: []string{mailTool}}
-	_, err = seller.PutAgent(w.ctx(), mailAgent, agent)
-	w.must(err)
 	offer := client.NewOffer{TenantID: mailSellerID, AgentID: mailAgent, CustomerID: mailCustomerID}
-	_, access, err := o.operator.AddCustomerOffer(w.ctx(), offer)
-	w.must(err)
-	stateOf[logins](w).customer = o.client(access.Secret)
+	stateOf[logins](w).customer = w.sellAgentWithTool(seller, offer, mailTool)
 }
 
 func readMailAsCustomer(d *draw) step {
@@ -404,11 +399,10 @@ func checkStoredLogins(w *world) {
 			})
 		})
 
-		deleted := o.deletion.tick != 0 && !o.cutOffByExecutor()
 		switch {
-		case deleted && stored, !o.deleting && !stored: // the administrator never logs out
+		case o.deleted && stored, !o.deleting && !stored: // the administrator never logs out
 			w.violate("logins last as long as their tenant", "%s has logins: got %v, want %v", o.name, stored, !stored)
-		case deleted:
+		case o.deleted:
 			w.tally["deleted tenants with logins"]++
 		}
 	}

@@ -81,6 +81,9 @@ func pathValues(w *world, o *org) map[string][]string {
 		"{schedule_id}": {scheduleID(0)}, "{ns}": {"kv", "contracts"}, "{key}": {"shared", "rival"},
 		"{organization}": orgNames, "{peering_id}": {peeringOf(o.index)},
 	}
+	if w.plan.has("auto_approve") {
+		values["{tool_id}"] = append(values["{tool_id}"], routineTool)
+	}
 	if w.plan.has("logins") {
 		values["{tool_id}"] = append(values["{tool_id}"], mailTool)
 	}

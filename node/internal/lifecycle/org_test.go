@@ -48,6 +48,7 @@ type org struct {
 	revoked  moment // when it revoked its peering with the organisation before it
 	deleting bool   // the busy tenant may be deleted
 	deletion moment // when that was certainly accepted
+	deleted  bool   // the deletion has ended
 
 	bucket   s3server.Bucket
 	database database
