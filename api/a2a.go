@@ -74,6 +74,7 @@ func (c *call) callAgent() error {
 		Release:    c.release, API: c.asCaller(), Journal: c.readJournal,
 		Briefs: func(ctx context.Context, f query.Filter, limit int) ([]query.Brief, error) {
 			f.Owner = c.auth.Owner()
+			f.Caller = c.auth
 			return c.s.o.RunQueries.ListBriefs(ctx, c.auth.TenantID, f, limit)
 		},
 	}

@@ -84,7 +84,7 @@ func (c *call) listRuns() error {
 	f := query.Filter{
 		AgentID: c.query.Get("agent_id"), Status: run.Status(c.query.Get("status")), ForwardedFrom: c.query.Get("forwarded_from"),
 		UserID: c.query.Get("user_id"), ConversationID: c.query.Get("conversation_id"), ParentRunID: c.query.Get("parent_run_id"),
-		Search: c.query.Get("search"), Partner: c.query.Get("partner"), Owner: c.auth.Owner(),
+		Search: c.query.Get("search"), Partner: c.query.Get("partner"), Owner: c.auth.Owner(), Caller: c.auth,
 	}
 	if _, err := ownership.User(c.auth, "user_id", f.UserID); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/agentmodel"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/ownership"
@@ -33,9 +34,9 @@ func (c *call) checkOwnership() (err error) {
 	return c.s.guard.Check(c.ctx(), read, c.auth, c.route.Members, c.param(string(c.route.Members)))
 }
 
-// shownRun gives a member's run the conversation id that the member has chosen. r may be nil.
+// shownRun gives a turn of the caller's own conversation the id that the caller has chosen. r may be nil.
 func (c *call) shownRun(r *run.Run) *run.Run {
-	if r != nil && c.auth.Owner() != "" {
+	if r != nil && query.KnowsByName(c.auth, r) {
 		r.ConversationID = r.ConversationName
 	}
 	return r

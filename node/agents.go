@@ -131,6 +131,9 @@ func (n *Node) openTools() {
 		Waits:    n.gate(feature.ServerQuestions),
 		Reported: n.reportedTools,
 		Version:  n.o.Build.Version,
+		CheckPersonal: func(ctx context.Context, tenantID, runID string) error {
+			return w.runs.Service.CheckOwnHistory(ctx, tenantID, runID) // runs are opened after tools
+		},
 	})
 	n.down.close("MCP servers", servers.Close)
 	w.tools = tool.New(tool.Options{

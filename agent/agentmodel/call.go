@@ -17,7 +17,6 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Backend is the first part of the model name of an agent, and Prefix precedes the agent's id.
@@ -207,7 +206,7 @@ func (c *Call) chooseConversation(ctx context.Context, runID string) ([]model.Me
 	turn, err := c.s.Chats.LatestTurn(ctx, c.r.Actor.Auth.TenantID, c.dialogueDigest(previous), func(turn *run.Run) bool {
 		// Without a name, an equal dialogue may be another person's.
 		own := named || turn.ID == linked || turn.Labels[responseLabel] == chain.PreviousID
-		return own && turn.ConversationID == ownership.Conversation(c.r.Actor.Auth.Owner(), turn.ConversationName) && gave(turn, answer)
+		return own && query.KnowsByName(c.r.Actor.Auth, turn) && gave(turn, answer)
 	})
 	if err != nil || turn == nil {
 		return dialogue, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
@@ -137,7 +138,7 @@ func (s *Service) create(ctx context.Context, v *stored, at time.Time, a *record
 	if wait, err := s.before(ctx, by, v, at, a); wait || err != nil {
 		return err
 	}
-	agentID, req, err := s.runRequest(ctx, v, nil)
+	agentID, req, err := s.runRequest(ctx, by.Auth, v, nil)
 	if fault.Is(err, fault.InvalidRequest) {
 		a.skip(at, fault.Of(err).Message)
 		return nil
@@ -174,11 +175,17 @@ func (s *Service) owner(ctx context.Context, v *stored) (tenancy.Actor, error) {
 	return tenancy.Actor{Auth: &auth, CorrelationID: id.New(id.Correlation)}, err
 }
 
-// runRequest returns the request for one run of v. e is the run's event, or nil.
-func (s *Service) runRequest(ctx context.Context, v *stored, e *trigger.Event) (agentID string, req run.Request, err error) {
+// runRequest returns the request for one run of v. e is the run's event, or nil. A trigger's
+// conversations are private to the run's creator, so that nobody else can steer or delay its events.
+func (s *Service) runRequest(
+	ctx context.Context, creator *tenancy.Auth, v *stored, e *trigger.Event,
+) (agentID string, req run.Request, err error) {
 	agentID, req, err = v.request()
 	if err == nil && e != nil {
 		err = e.AddTo(&req, v.ID, v.Event)
+	}
+	if v.Event != nil && req.Conversation != nil {
+		req.Conversation.ID = query.PrivateConversation(creator, req.Conversation.ID)
 	}
 	if err == nil {
 		err = s.omitUnsupportedLimits(ctx, &req.Options)

@@ -269,7 +269,7 @@ func (s *Service) TriggerWithEvent(
 		}
 	}
 
-	agentID, req, err := s.runRequest(ctx, v, e)
+	agentID, req, err := s.runRequest(ctx, by.Auth, v, e)
 	if err == nil {
 		meta.Constraints, err = req.Detach(&v.Auth)
 	}

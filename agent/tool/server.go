@@ -56,6 +56,8 @@ type ServerOptions struct {
 	// Personal, if set, replaces OAuth for a server with personal logins. It returns the client that
 	// acts for an owner, and a text that is different for each login.
 	Personal func(ctx context.Context, t *agent.Tool, owner string) (client Doer, login string, err error)
+	// CheckPersonal, if set, returns why a run must not use its principal's logins, or nil.
+	CheckPersonal func(ctx context.Context, tenantID, runID string) error
 	// Usable returns why the cluster can't store servers yet, or nil.
 	Usable func() error
 	// Waits returns why runs can't wait yet for a person to answer a server's question, or nil.
@@ -298,6 +300,12 @@ func (k *Server) clientOfRun(ctx context.Context, in *Invocation) (client Doer, 
 		return nil, "", fault.New(fault.Forbidden,
 			"The tool needs a personal login, so it can't be called in the run of a partner or a customer.").
 			With("reason", "personal_login")
+	}
+
+	if k.o.CheckPersonal != nil {
+		if err := k.o.CheckPersonal(ctx, in.Auth.TenantID, in.RunID); err != nil {
+			return nil, "", err
+		}
 	}
 	return k.o.Personal(ctx, in.Tool, agent.LoginOwner(in.Auth))
 }

@@ -55,8 +55,8 @@ func loginWarnings(agentID string, personalServers []string) []string {
 	if len(personalServers) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("The trigger's runs use your personal login at %s. Whoever has the trigger's secret, "+
-		"writes an event's text or adds a turn to its conversation may be able to make %s use your account.",
+	return []string{fmt.Sprintf("The trigger's runs use your personal login at %s. Whoever has the trigger's secret "+
+		"or writes an event's text may be able to make %s use your account.",
 		fault.Enumerate(personalServers), agentID)}
 }
 

@@ -19,7 +19,6 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Filter selects the runs in a list. Zero fields don't filter.
@@ -46,6 +45,8 @@ type Filter struct {
 	Search, Partner string
 	// Owner selects the runs of this tenant member. ConversationID is then the member's own name for it.
 	Owner string
+	// Caller, if set, lets ConversationID be the name of that principal's private conversation.
+	Caller *tenancy.Auth
 
 	// searched counts the bytes of journals that find has read for FailedCalls, and the cost of Search.
 	searched int
@@ -177,7 +178,7 @@ func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f F
 	err = s.store.View(ctx, r, func(v storage.Snapshot) error {
 		index = v.Index()
 		if f.ConversationID != "" {
-			c, err := state.ReadConversation(v, tenantID, ownership.Conversation(f.Owner, f.ConversationID))
+			c, err := f.readConversation(v, tenantID)
 			if err != nil || c == nil {
 				return err
 			}
@@ -365,7 +366,7 @@ func (s *Service) ListBriefs(ctx context.Context, tenantID string, f Filter, lim
 	}
 	err = s.store.View(ctx, storage.Read{}, func(v storage.Snapshot) error {
 		if f.ConversationID != "" {
-			c, err := state.ReadConversation(v, tenantID, ownership.Conversation(f.Owner, f.ConversationID))
+			c, err := f.readConversation(v, tenantID)
 			if err != nil || c == nil {
 				return err
 			}

@@ -126,6 +126,9 @@ func assemble(r storage.Reader, st *state.State, rec *state.Record, req *run.Req
 		ReplayOf:         st.ReplayOf,
 		ResumeOf:         st.ResumeOf,
 	}
+	if IsPrivateConversation(st.ConversationID) {
+		out.ConversationID = st.ConversationID
+	}
 	if out.ResumedBy, err = st.Successor(r); err != nil {
 		return nil, err
 	}

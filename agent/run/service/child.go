@@ -68,9 +68,16 @@ func (s *Service) PrepareChild(ctx context.Context, by *run.Assignment, spanID s
 	if err := s.applyOptions(ctx, by, &c.Options, &req, &meta); err != nil {
 		return err
 	}
+
 	auth := by.Auth
+	conversationID, err := s.chooseConversation(ctx, storage.Read{}, newTurn{auth: &auth, name: req.ConversationID(), parent: by})
+	if err != nil {
+		return err
+	}
+
 	args, err := s.Prepare(tenancy.Actor{Auth: &auth, CorrelationID: by.CorrelationID}, c.AgentID, &req, meta)
 	if err == nil {
+		args.setConversation(conversationID, &req)
 		args.RunID, args.Continues, args.Together = c.RunID, req.Conversation != nil, c.Together
 		err = s.placeChild(ctx, args, &auth, &req, &meta)
 	}

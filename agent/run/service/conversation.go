@@ -11,7 +11,6 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // maxEnqueued limits how many runs of a conversation wait for their turn.
@@ -175,7 +174,13 @@ func (s *Service) ForgetConversation(ctx context.Context, by tenancy.Actor, conv
 	if !id.Valid(conversationID) {
 		return 0, errNoConversation()
 	}
-	args := forgetArgs{By: by.ForTenant(), ConversationID: ownership.Conversation(by.Auth.Owner(), conversationID)}
+
+	storedID, err := s.conversationToForget(ctx, by.Auth, conversationID)
+	if err != nil {
+		return 0, err
+	}
+
+	args := forgetArgs{By: by.ForTenant(), ConversationID: storedID}
 	_, index, err = s.commands.forget.Do(ctx, s.store, id.New(id.Command), args)
 	return index, err
 }

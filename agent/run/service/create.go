@@ -14,7 +14,6 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
 // Create creates a run of an agent, or returns the one that was created with the same idempotency key (replayed). A refused
@@ -61,7 +60,13 @@ func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenan
 	if by.Auth, err = s.applyOwnership(ctx, by.Auth, agentID, req); err != nil {
 		return nil, err
 	}
-	conversationID := ownership.Conversation(by.Auth.Owner(), req.ConversationID())
+
+	conversationID, err := s.chooseConversation(ctx, read,
+		newTurn{auth: by.Auth, name: req.ConversationID(), agentID: agentID, candidate: meta.Candidate})
+	if err != nil {
+		return nil, err
+	}
+
 	continues, err := s.bindTurn(ctx, read, by.Auth.TenantID, conversationID, &meta.Constraints)
 	if err != nil {
 		return nil, err
@@ -70,6 +75,7 @@ func (s *Service) prepareCreate(ctx context.Context, read storage.Read, by tenan
 	if err != nil {
 		return nil, err
 	}
+	args.setConversation(conversationID, req)
 	args.Continues = continues
 	if err := s.prepareDefinition(ctx, by.Auth, args, &meta); err != nil {
 		return nil, err
@@ -105,7 +111,8 @@ func (s *Service) executable(ctx context.Context, r *run.Request) error {
 	return feature.WaitingRuns.Check(ctx, s.store, storage.Read{})
 }
 
-// Prepare validates a create request and encodes it for the writer.
+// Prepare validates a create request and encodes it for the writer. The run joins no conversation
+// until setConversation is called.
 func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, meta run.Meta) (*CreateArgs, error) {
 	auth := *by.Auth
 	switch {
@@ -139,10 +146,6 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 		HasMessages: req.Input.Type == run.MessagesInput, Files: req.Input.FileIDs(),
 	}
 	args.Limited, args.ResumeOf = meta.Limited, meta.ResumeOf
-	if c := req.Conversation; c != nil {
-		args.Conversation = &run.Conversation{ID: ownership.Conversation(auth.Owner(), c.ID), IfBusy: c.IfBusy}
-		args.CancelID = id.New(id.Event)
-	}
 	if req.IdempotencyKey != "" {
 		if args.Hash, err = req.Hash(); err != nil {
 			return nil, err

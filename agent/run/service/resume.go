@@ -41,7 +41,8 @@ func (a *CreateArgs) admitSource(r storage.Reader) (*state.State, error) {
 		return source, nil
 	}
 	if a.Conversation == nil || a.Conversation.ID != source.ConversationID {
-		return nil, state.ErrNotResumable("conversation", "it belongs to another person's conversation")
+		return nil, state.ErrNotResumable("conversation",
+			"it belongs to another person's conversation, or to a shared conversation that you can no longer continue")
 	}
 
 	last, err := source.LastUntakenAttempt(r)
