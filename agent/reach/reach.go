@@ -6,6 +6,7 @@
 package reach
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/nexixai/agentos/agent"
@@ -166,8 +167,9 @@ func (w *walk) addTool(a *agent.Agent, t *agent.Tool) {
 	w.UsesPrincipal = w.UsesPrincipal || t.SendCaller || binds(t, caller.PrincipalID)
 	w.NeedsUser = w.NeedsUser || binds(t, caller.UserID)
 
-	if !slices.Contains(w.PersonalServers, t.Server) && t.UsesPersonalLogins() {
-		w.PersonalServers = append(w.PersonalServers, t.Server)
+	serverID := cmp.Or(t.Server, t.ID)
+	if !slices.Contains(w.PersonalServers, serverID) && t.UsesPersonalLogins() {
+		w.PersonalServers = append(w.PersonalServers, serverID)
 		w.UsesPrincipal = true
 	}
 

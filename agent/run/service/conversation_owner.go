@@ -71,8 +71,7 @@ func (s *Service) turnReachesLogins(r storage.Reader, t newTurn) (bool, error) {
 		return false, nil
 	}
 
-	reached, err := reach.Of(r, runDefinitions{s.commands.agents, t.candidate}, t.auth.TenantID, t.agentID)
-	return err == nil && len(reached.PersonalServers) > 0, err
+	return reach.PersonalLogins(r, s.commands.agents, t.auth.TenantID, t.agentID, t.candidate)
 }
 
 // CheckOwnHistory refuses personal logins to a run if it, or a run above it, follows other turns in a

@@ -58,12 +58,9 @@ func (s *Service) reachesLogins(r storage.Reader, k state.Keys) (bool, error) {
 			return false, err
 		}
 
-		reached, err := reach.Of(r, runDefinitions{s.commands.agents, carried}, st.TenantID, st.AgentID)
-		if err != nil {
-			return false, err
-		}
-		if len(reached.PersonalServers) > 0 {
-			return true, nil
+		personal, err := reach.PersonalLogins(r, s.commands.agents, st.TenantID, st.AgentID, carried)
+		if err != nil || personal {
+			return personal, err
 		}
 	}
 
@@ -71,18 +68,4 @@ func (s *Service) reachesLogins(r storage.Reader, k state.Keys) (bool, error) {
 		return false, nil
 	}
 	return s.reachesLogins(r, state.KeysOf(st.TenantID, st.ParentID))
-}
-
-// runDefinitions prefers the definition that a run carries, which may be nil, to the stored agent.
-type runDefinitions struct {
-	reach.Definitions
-	carried *agent.Agent
-}
-
-// Agent implements reach.Definitions.
-func (d runDefinitions) Agent(r storage.Reader, tenantID, agentID string) (*agent.Agent, error) {
-	if d.carried != nil && d.carried.ID == agentID {
-		return d.carried, nil
-	}
-	return d.Definitions.Agent(r, tenantID, agentID)
 }
