@@ -175,6 +175,21 @@ func (o *mailOffice) checkOtherProtocols() {
 	o.wantClosed(o.latestRun("agt_post"))
 }
 
+// checkChatKeepsHistory gives an agent personal logins in the middle of a chat.
+func (o *mailOffice) checkChatKeepsHistory() {
+	key, err := o.admin.IssueKey(o.Context(), busyTenant, client.KeyCreate{PrincipalID: "usr_chat", Roles: []string{"tenant_user"}})
+	o.must(err)
+
+	o.do("PUT", "/v1/agents/agt_chat", `{"agent":{"model_ref":"builtin/echo-1"}}`)
+	first := o.post(key.Secret, "/v1/responses", `{"model":"agent/agt_chat","input":"Remember the quinces."}`)
+
+	o.do("PUT", "/v1/agents/agt_chat", `{"agent":{"model_ref":"builtin/echo-1","tool_ids":["tool.mail"]}}`)
+	o.post(key.Secret, "/v1/responses",
+		fmt.Sprintf(`{"model":"agent/agt_chat","input":"/history","previous_response_id":%q}`, member(first, "id")))
+
+	o.ends(o.latestRun("agt_chat"), "quinces")
+}
+
 func (o *mailOffice) checkTriggerConversations() {
 	const ticketSecret = "the-secret-of-the-sender"
 	o.start(o.user, "agt_plain", askSure, inConversation("tickets"))
@@ -211,5 +226,6 @@ func TestPersonalLogins_PrivateConversations(t *testing.T) {
 	o.checkChangedAgent()
 	o.checkChildConversation()
 	o.checkOtherProtocols()
+	o.checkChatKeepsHistory()
 	o.checkTriggerConversations()
 }

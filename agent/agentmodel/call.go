@@ -211,6 +211,12 @@ func (c *Call) chooseConversation(ctx context.Context, runID string) ([]model.Me
 	if err != nil || turn == nil {
 		return dialogue, err
 	}
+
+	joins, err := c.s.Runs.JoinsConversationOf(ctx, c.r.Actor.Auth, c.r.AgentID, turn)
+	if err != nil || !joins {
+		return dialogue, err
+	}
+
 	c.create.Conversation.ID, c.continues = turn.ConversationName, true
 	return dialogue[runStart(dialogue, "user"):], nil
 }

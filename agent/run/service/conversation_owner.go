@@ -52,6 +52,14 @@ func (s *Service) chooseConversation(ctx context.Context, read storage.Read, t n
 	return conversationID, err
 }
 
+// JoinsConversationOf reports whether a new run of the agent would follow turn if it used the same
+// conversation name. It wouldn't if turn is shared, and the agent has since been given personal logins.
+func (s *Service) JoinsConversationOf(ctx context.Context, auth *tenancy.Auth, agentID string, turn *run.Run) (bool, error) {
+	next := newTurn{auth: auth, name: turn.ConversationName, agentID: agentID}
+	conversationID, err := s.chooseConversation(ctx, storage.Read{}, next)
+	return conversationID == turn.ConversationID, err
+}
+
 // setConversation makes the run a turn of the conversation that chooseConversation has returned for req.
 func (a *CreateArgs) setConversation(conversationID string, req *run.Request) {
 	if req.Conversation != nil {
