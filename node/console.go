@@ -10,10 +10,13 @@ import (
 
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
+	"github.com/nexixai/agentos/tenancy/ownership"
 	"github.com/nexixai/agentos/tenancy/session"
 	"github.com/nexixai/agentos/web/console"
 )
@@ -84,7 +87,30 @@ func (n *Node) reader(ctx context.Context, key string) (r console.Reader, known 
 	for _, role := range auth.Roles {
 		r.Roles = append(r.Roles, string(role))
 	}
+
+	r.CanOpen = func(ctx context.Context, section, objectID string) bool {
+		return n.canOpen(ctx, auth, section, objectID)
+	}
 	return r, true
+}
+
+// canOpen implements console.Reader.CanOpen. It looks only in the reader's tenant. A stale read is
+// enough, because the page has read the ID from the same replica. If the read fails, the link stays.
+func (n *Node) canOpen(ctx context.Context, auth *tenancy.Auth, section, objectID string) bool {
+	if !id.Valid(objectID) {
+		return false
+	}
+
+	var owners ownership.Owners = n.w.runs.Query
+	if section == "files" {
+		owners = n.w.files
+	}
+
+	owner, err := owners.Owner(ctx, storage.Read{Consistency: storage.Stale}, auth.TenantID, objectID)
+	if err != nil {
+		return !fault.Is(err, fault.NotFound)
+	}
+	return ownership.Sees(auth, owner)
 }
 
 // verifyAudit verifies the records of an audit chain up to its head.

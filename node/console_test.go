@@ -25,6 +25,7 @@ func TestConsole_Links(t *testing.T) {
 	globex := newProduction(t, "globex")
 	acme.define()
 	globex.define()
+	expiringRun := acme.runBriefly()
 
 	keys := map[string]string{"platform tenant": acme.platformKey}
 	for _, role := range []string{"platform_admin", "tenant_admin", "tenant_user", "tenant_service", "tenant_member"} {
@@ -36,7 +37,7 @@ func TestConsole_Links(t *testing.T) {
 		keys[scope] = acme.issue("platform_admin", scope)
 	}
 
-	_, err := acme.tenant.CreateFile(t.Context(), "prices.txt", []byte("lamp 12"))
+	file, err := acme.tenant.CreateFile(t.Context(), "prices.txt", []byte("lamp 12"))
 	acme.must(err)
 	acme.run("agt_parent", `{`+text(`/call tool.child {"text":"hello"}`)+`}`, "completed", "status")
 	acme.run("agt_a", `{`+text(`/call tool.ask {"question":"Sure?"}`)+`}`, "call", "waiting", "for")
@@ -45,6 +46,8 @@ func TestConsole_Links(t *testing.T) {
 	acme.runAs(keys["tenant_customer"], "order")
 	acme.runAs(keys["tenant_member"], "question")
 	acme.leaveDanglingNames(globex.organisation)
+	acme.deleteAttachedFile()
+	acme.awaitDeletion(expiringRun)
 
 	readers := form.Pick([]string{"tenant_admin", "tenant_customer"}, slices.Sorted(maps.Keys(keys)))
 	crawlAll := func(t *testing.T) {
@@ -59,6 +62,7 @@ func TestConsole_Links(t *testing.T) {
 		wg.Wait()
 	}
 
+	t.Run("runs and files", func(t *testing.T) { checkMissingLinks(t, acme, keys, expiringRun, file.ID) })
 	t.Run("paired", crawlAll)
 	t.Run("revoked", func(t *testing.T) {
 		form.RequireLong(t)
@@ -67,6 +71,56 @@ func TestConsole_Links(t *testing.T) {
 		}
 		crawlAll(t)
 	})
+}
+
+// checkMissingLinks checks that a deleted run is still named, that an existing file is linked, and
+// that the file looks like an unknown file to readers who may not see it.
+func checkMissingLinks(t *testing.T, acme *production, keys map[string]string, deletedRun, fileID string) {
+	base := acme.endpoint.BaseURL + "/console/"
+	jar, _ := cookiejar.New(nil) // it never fails
+	browser := &http.Client{Transport: acme.endpoint.HTTP.Transport, Jar: jar}
+
+	// post submits a form, and returns what the pattern captures in the resulting page.
+	post := func(path string, values url.Values, pattern string) string {
+		t.Helper()
+		response, err := browser.PostForm(base+path, values)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+
+		page, err := io.ReadAll(response.Body)
+		match := regexp.MustCompile(pattern).FindSubmatch(page)
+		if err != nil || match == nil {
+			t.Fatalf("got the error %v and the page %s, want a match for %s", err, page, pattern)
+		}
+		return string(match[1])
+	}
+
+	got := post("sign-in", url.Values{"key": {keys["tenant_admin"]}, "next": {"/console/webhooks/whk_a"}}, `(.*`+deletedRun+`.*)`)
+	if !strings.Contains(got, "(not available)") {
+		t.Errorf("got the delivery %s, want %s marked as not available", got, deletedRun)
+	}
+
+	// A refused form repeats whichever file IDs were sent with it. Pages abbreviate both IDs alike.
+	prefix, rest, _ := strings.Cut(fileID, "_")
+	unknownID := prefix + "_00000000" + rest[8:]
+	for reader, wantLink := range map[string]bool{"tenant_admin": true, "tenant_member": false, "platform tenant": false} {
+		token := post("sign-in", url.Values{"key": {keys[reader]}}, `name="token" value="([^"]+)`)
+		show := func(id string) string {
+			shown := post("runs/new", url.Values{"token": {token}, "attached": {"file " + id}, "wait": {"?"}}, `Already attached: (.*)`)
+			return strings.ReplaceAll(shown, id, "ID")
+		}
+
+		got := show(fileID)
+		unknown := show(unknownID)
+		if strings.Contains(got, "href=") != wantLink {
+			t.Errorf("%s: got %s, want a link: %t", reader, got, wantLink)
+		}
+		if !wantLink && got != unknown {
+			t.Errorf("%s: got %s, want %s as for an unknown file", reader, got, unknown)
+		}
+	}
 }
 
 var (

@@ -180,3 +180,37 @@ func (o *organisation) leaveDanglingNames(seller *organisation) {
 		o.Fatal("got a run that was never created, want a refusal in the audit log")
 	}
 }
+
+// runBriefly starts a run that is deleted a second after it ends. Other records, such as a webhook's
+// delivery, still name the run then.
+func (o *organisation) runBriefly() (runID string) {
+	o.Helper()
+	o.do("PUT", "/v1/agents/agt_brief", `{"agent":{"model_ref":"builtin/echo-1","tool_ids":["tool.child"],"run_retention_ms":1000}}`)
+	o.do("PUT", "/v1/schedules/sch_brief", `{"schedule":{"cron":"0 7 1 1 *",
+		"run_request":{"agent_id":"agt_brief",`+text(`/call tool.child {"text":"hello"}`)+`}}}`)
+
+	run, err := o.tenant.TriggerSchedule(o.Context(), "sch_brief")
+	o.must(err)
+	return run.ID
+}
+
+func (o *organisation) awaitDeletion(runID string) {
+	o.Helper()
+	o.until(func() string {
+		if strings.Contains(fmt.Sprint(o.do("GET", "/v1/runs?agent_id=agt_brief", "")), runID) {
+			return "the expired run is still listed"
+		}
+		return ""
+	})
+}
+
+// deleteAttachedFile deletes a file that a run and its conversation still name.
+func (o *organisation) deleteAttachedFile() {
+	o.Helper()
+	file, err := o.tenant.CreateFile(o.Context(), "old-prices.txt", []byte("lamp 11"))
+	o.must(err)
+
+	o.run("agt_a", `{"conversation":{"id":"prices"},"input":{"type":"messages","messages":[{"role":"user","content":[
+		{"type":"file","file_id":"`+file.ID+`"},{"type":"text","text":"hello"}]}]}}`, "completed", "status")
+	o.must(o.tenant.DeleteFile(o.Context(), file.ID))
+}

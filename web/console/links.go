@@ -2,6 +2,8 @@ package console
 
 import (
 	"context"
+	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -25,6 +27,12 @@ type listing struct {
 // It reads each list once per request, because asking for a deleted object would leave a record in
 // the audit log. An object that may be beyond the list's first page is assumed to exist.
 func (q *request) exists(section, objectID string) bool {
+	if section == "runs" || section == "files" { // these are too many to list
+		r := q.rights()
+		found := r.CanOpen == nil || r.CanOpen(q.r.Context(), section, objectID)
+		return found && r.May("runs:read")
+	}
+
 	if q.listings == nil {
 		q.listings = make(map[string]listing)
 	}
@@ -35,6 +43,27 @@ func (q *request) exists(section, objectID string) bool {
 		q.listings[section] = l
 	}
 	return l.partial || slices.Contains(l.ids, objectID)
+}
+
+// runOrFileLink matches a link to a run or a file, and captures its class, section, ID and content.
+// Only templates can produce a match, because all other text is escaped.
+var runOrFileLink = regexp.MustCompile(`(?s)<a (?:class="([^"]*)" )?href="` + Root + `(runs|files)/([^"/?#]+)"[^>]*>(.*?)</a>`)
+
+// unlinkMissing replaces each link to a run or a file that the reader can't open with the link's text.
+// Retention deletes runs and files that almost any page may still name.
+func (q *request) unlinkMissing(page []byte) []byte {
+	return runOrFileLink.ReplaceAllFunc(page, func(link []byte) []byte {
+		match := runOrFileLink.FindStringSubmatch(string(link))
+		class, section, objectID, content := match[1], match[2], match[3], match[4]
+
+		justListed := class == "row"
+		if justListed || objectID == "new" || q.exists(section, objectID) {
+			return link
+		}
+
+		const text = `<span class="%s" title="%s">%s</span> <span class="quiet">(not available)</span>`
+		return fmt.Appendf(nil, text, class, objectID, content)
+	})
 }
 
 func (q *request) listSection(section string) listing {

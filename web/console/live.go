@@ -166,7 +166,7 @@ func (l *live) flush(ctx context.Context) bool {
 		l.out.push("cut", "", []byte("-"))
 	}
 	if len(l.changed) > 0 {
-		items, err := l.q.c.render(l.file, "items", itemsView{RunID: l.runID, Items: l.changed})
+		items, err := l.q.render(l.file, "items", itemsView{RunID: l.runID, Items: l.changed})
 		if err != nil {
 			l.q.c.log.Error("failed to render run timeline in the console", zap.Error(err))
 			return false
@@ -194,7 +194,7 @@ func (l *live) flush(ctx context.Context) bool {
 	if !head.Final() {
 		head.Took = 0 // the page counts by itself
 	}
-	part, err := l.q.c.render(l.file, "head", head)
+	part, err := l.q.render(l.file, "head", head)
 	if err != nil || bytes.Equal(part, l.head) {
 		return err == nil
 	}

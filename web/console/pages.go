@@ -225,7 +225,7 @@ func (q *request) show(name, title string, view any) error {
 		f.PlatformOnly = f.InPlatformTenant() && f.Here != "" &&
 			slices.Contains([]string{"runs", "calls", "agents", "agents/new", "tools", "documents", "catalog", "usage"}, here)
 	}
-	page, err := q.c.render(name, "layout", f)
+	page, err := q.render(name, "layout", f)
 	if err != nil {
 		return err
 	}
@@ -238,8 +238,8 @@ func (q *request) show(name, title string, view any) error {
 }
 
 // render executes one template of a page's file. Whatever text it contains, no character of the result is invisible, except in form fields.
-func (c *Console) render(file, name string, view any) ([]byte, error) {
-	all, err := c.templates()
+func (q *request) render(file, name string, view any) ([]byte, error) {
+	all, err := q.c.templates()
 	if err != nil {
 		return nil, fmt.Errorf("console: %w", err)
 	}
@@ -251,7 +251,7 @@ func (c *Console) render(file, name string, view any) ([]byte, error) {
 	if err := t.ExecuteTemplate(&b, name, view); err != nil {
 		return nil, fmt.Errorf("console: %w", err)
 	}
-	return legible(b.Bytes()), nil
+	return legible(q.unlinkMissing(b.Bytes())), nil
 }
 
 // staticFiles serves the style sheet, the script and the icon. Browsers ask each time whether their copy is still the node's: another node of

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"slices"
 )
 
@@ -9,6 +10,9 @@ type Reader struct {
 	PrincipalID   string
 	Name          string // for people; may be ""
 	Roles, Scopes []string
+	// CanOpen reports whether the reader would find an object of the section "runs" or "files". Unlike
+	// a call of the API, it leaves no refusal in the audit log. If it is nil, every object is linked.
+	CanOpen func(ctx context.Context, section, objectID string) bool
 }
 
 // rights are those of the reader, by which pages leave out what the API would refuse. They protect nothing: the API decides.
