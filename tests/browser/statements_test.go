@@ -19,7 +19,8 @@ func (p *partners) statements(t *testing.T, c *console) {
 	}
 	c.click(`.head a[href$="/statements"]`)
 	c.shows("Runs that we sent to globex")
-	c.has("main", "Runs that globex sent to us", "provisional", "agt_estimate", "$0.25 per run", "tnt_repairs acting as tnt_claims", "$0.05")
+	c.has("main", "Runs that globex sent to us", "provisional", "agt_estimate", "$0.25 per run",
+		"tnt_repairs acting as tnt_claims", "$0.05")
 	csv := eval[string](c.tab, `(() => {
 		const request = new XMLHttpRequest();
 		request.open("GET", document.querySelector("a[download]").href, false);

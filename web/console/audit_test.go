@@ -34,14 +34,16 @@ func TestAudit(t *testing.T) {
 	b, base := newBrowser(t), s.URL+"/console"
 	b.signIn(s.URL, "aos_ann")
 	checkPage(t, b, base+"/audit")
-	if page := b.page(base + "/audit"); !strings.Contains(page, `href="/console/agents/agt_a"`) || !strings.Contains(page, "3 times") || strings.Contains(page, "is intact") {
+	if page := b.page(base + "/audit"); !strings.Contains(page, `href="/console/agents/agt_a"`) ||
+		!strings.Contains(page, "3 times") || strings.Contains(page, "is intact") {
 		t.Errorf("the page is\n%s", page)
 	}
 	if page := b.page(base + "/audit?verify=yes"); !strings.Contains(page, "Verified 2 records. The log is intact") {
 		t.Errorf("a whole chain:\n%s", page)
 	}
 	deleted = 40
-	if page := b.page(base + "/audit?verify=yes"); !strings.Contains(page, "Verified 2 records. The log is intact") || !strings.Contains(page, "deleted 40 older records") {
+	if page := b.page(base + "/audit?verify=yes"); !strings.Contains(page, "Verified 2 records. The log is intact") ||
+		!strings.Contains(page, "deleted 40 older records") {
 		t.Errorf("a chain without its beginning:\n%s", page)
 	}
 	broken = errors.New("record 2 doesn't follow record 1")

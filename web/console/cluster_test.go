@@ -74,7 +74,7 @@ func TestCluster_PostgresCopy(t *testing.T) {
 	b, base := signedIn(t, of(map[string]string{"GET /v1/admin/cluster": cluster, "GET /readyz": `{"status":"ready"}`}))
 
 	page := b.page(base + "/cluster")
-	for _, want := range []string{"running (runs: 800)", "1,234", "<dt>Lag</dt><dd>45", "run_bad", "connection refused"} {
+	for _, want := range []string{"running (runs: 800)", "1,234", "current wait)</dt><dd>45", "run_bad", "connection refused"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("got %s\nwant it to contain %q", page, want)
 		}

@@ -23,7 +23,9 @@ func hostile() *answers {
 	const login = `{"tool_id":"EVIL","description":"EVIL","principal_id":"EVIL","state":"failing","reason":"EVIL"}`
 	const model = `{"model_id":"EVIL","capabilities":["EVIL"],"tiers":["EVIL"]}`
 	const ruleset = `{"policy_id":"EVIL","redact":["EVIL"],"deny":[{"name":"EVIL"}]}`
-	const schedule = `{"schedule_id":"EVIL","status":"EVIL","paused_because":"EVIL","cron":"EVIL","hook_url":"EVIL","event":{"verify":"EVIL","secret":"EVIL","conversation":"EVIL"},"timezone":"EVIL","run_request":{"agent_id":"EVIL"},"last_run_id":"EVIL","skips":[{"reason":"EVIL"}]}`
+	const schedule = `{"schedule_id":"EVIL","status":"EVIL","paused_because":"EVIL","cron":"EVIL","hook_url":"EVIL",` +
+		`"event":{"verify":"EVIL","secret":"EVIL","conversation":"EVIL"},"timezone":"EVIL",` +
+		`"run_request":{"agent_id":"EVIL"},"last_run_id":"EVIL","skips":[{"reason":"EVIL"}]}`
 	const webhook = `{"webhook_id":"EVIL","url":"EVIL","status":"EVIL","paused_because":"EVIL","labels":{"EVIL":"EVIL"}}`
 	const issuer = `{"issuer_id":"EVIL","url":"EVIL","audiences":["EVIL"],"rules":[{"name":"EVIL"}]}`
 	const target = `{"name":"EVIL","directory":"EVIL","last_backup":{"name":"EVIL"},"last_failure":{"reason":"EVIL"}}`
@@ -35,7 +37,8 @@ func hostile() *answers {
 	const terms = `"terms":{"per_run_usd":1},"announced":{"terms":{}},"journal":"EVIL"`
 	const details = `{"kind":"EVIL","name":"EVIL","description":"EVIL","input_schema":{"EVIL":"EVIL"},"output_schema":"EVIL"}`
 	const entry = `{"organization":"EVIL","agent_id":"EVIL","digest":"EVIL","state":"EVIL","route_id":"EVIL","details":` + details + `,` + terms + `}`
-	const offer = `{"offer_id":"EVIL","tenant_id":"EVIL","agent_id":"EVIL","peering_id":"EVIL","organization":"EVIL","partner_tenant_id":"EVIL","granted":true,` + terms + `}`
+	const offer = `{"offer_id":"EVIL","tenant_id":"EVIL","agent_id":"EVIL","peering_id":"EVIL","organization":"EVIL",` +
+		`"partner_tenant_id":"EVIL","granted":true,` + terms + `}`
 	const route = `{"route_id":"EVIL","redact":"EVIL","match":{"agent_id":"EVIL","labels":{"EVIL":"EVIL"}},"targets":[{"organization":"EVIL","pinned":` + details + `}]}`
 	const grants = `[{"tenant_id":"EVIL","local_tenant_id":"EVIL","scopes":["EVIL"],"agents":["EVIL"],"max_data_classification":"EVIL","quotas":{"budget":{"window":"EVIL"}}}]`
 	const peering = `{"peering_id":"EVIL","organization":"EVIL","trust_domain":"EVIL","cluster_id":"EVIL","state":"active","addresses":["EVIL"],

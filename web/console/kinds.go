@@ -107,7 +107,7 @@ func policyLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine,
 		l.Tags = append(l.Tags, "report only")
 	}
 	if p.Reversible {
-		l.Tags = append(l.Tags, "reversible")
+		l.Tags = append(l.Tags, "reversible redaction")
 	}
 	builtIn := p.ID == defaultRuleset || p.ID == "pol_reversible" && p.CreatedAt == nil
 	return l, !builtIn

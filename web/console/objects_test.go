@@ -21,7 +21,10 @@ func TestObjects_List(t *testing.T) {
 	b, base := signedIn(t, api)
 	for path, want := range map[string][]string{
 		"/agents": {"/console/agents/agt_a", "tier:fast", "at globex", "cursor=c2", "New agent"}, "/tools": {"needs approval"},
-		"/models":   {"/console/models/openai%2Fgpt", "128,000 tokens", "$0.40 per million input tokens, $1.60 per million output", "Manage your keys"},
+		"/models": {
+			"/console/models/openai%2Fgpt", "128,000 tokens", "$0.40 per million input tokens, $1.60 per million output",
+			"Manage your keys",
+		},
 		"/policies": {"There are no rulesets yet."},
 	} {
 		page := b.page(base + path)
@@ -108,7 +111,8 @@ func TestObjects_Taken(t *testing.T) {
 	b, base := signedIn(t, api)
 	form := url.Values{"token": {token(t, b.page(base+"/policies/new"))}, "do": {"save"}, "id": {"pol_a"}, "text": {`{"redact":["typed"]}`}}
 	status, page := b.do("POST", base+"/policies/new", form)
-	if status != 409 || len(api.asked) != 0 || !strings.Contains(page, "There is already a ruleset with the ID pol_a.") || !strings.Contains(page, "typed") || !strings.Contains(page, `value="pol_a"`) {
+	if status != 409 || len(api.asked) != 0 || !strings.Contains(page, "There is already a ruleset with the ID pol_a.") ||
+		!strings.Contains(page, "typed") || !strings.Contains(page, `value="pol_a"`) {
 		t.Errorf("an id that is taken: %d, asked %v\n%s", status, api.asked, page)
 	}
 	form.Set("id", "pol_b")

@@ -51,8 +51,12 @@ func TestIssuers_Try(t *testing.T) {
 	b, base := signedIn(t, api)
 	form := url.Values{"token": {token(t, b.page(base+"/issuers/work"))}, "text": {" secret.token.text\n"}}
 	for answer, want := range map[string]string{
-		`{"accepted":true,"issuer_id":"work","rules":[{"rule":"staff","fits":true}],"auth":{"tenant_id":"tnt_a","principal":{"principal_id":"work.ann"},"roles":["tenant_user"]}}`: "The token acts as work.ann in tnt_a, with the role tenant_user.",
-		`{"accepted":false,"reason":"No rule fits.","issuer_id":"work","rules":[{"rule":"staff","fits":false,"reason":"The claim groups is missing."}]}`:                           "The rule staff doesn’t match: The claim groups is missing.",
+		`{"accepted":true,"issuer_id":"work","rules":[{"rule":"staff","fits":true}],` +
+			`"auth":{"tenant_id":"tnt_a","principal":{"principal_id":"work.ann"},` +
+			`"roles":["tenant_user"]}}`: "The token acts as work.ann in tnt_a, with the role tenant_user.",
+		`{"accepted":false,"reason":"No rule fits.","issuer_id":"work",` +
+			`"rules":[{"rule":"staff","fits":false,` +
+			`"reason":"The claim groups is missing."}]}`: "The rule staff doesn’t match: The claim groups is missing.",
 	} {
 		api.fixed["POST /v1/admin/issuers:explain"] = `{"explanation":` + answer + `}`
 		_, page := b.do("POST", base+"/issuers/work/try", form)

@@ -268,7 +268,8 @@ func TestConsole_ManyChecks(t *testing.T) {
 		fmt.Fprintf(w, `{"runs":[%s],"next_cursor":%s}`, runs, next)
 	}))
 	page := b.page(base + "/runs")
-	if !strings.Contains(page, "run_real") || strings.Contains(page, "run_probe") || !strings.Contains(page, "hides 3 test runs") || !strings.Contains(page, "cursor=c4") {
+	if !strings.Contains(page, "run_real") || strings.Contains(page, "run_probe") ||
+		!strings.Contains(page, "hides 3 test runs") || !strings.Contains(page, "cursor=c4") {
 		t.Errorf("the list is\n%s", page)
 	}
 }
@@ -288,10 +289,12 @@ func TestConsole_RunFacts(t *testing.T) {
 	s := serve(t, api, "k")
 	b := newBrowser(t)
 	b.signIn(s.URL, "aos_ann")
-	if page := b.page(s.URL + "/console/runs/run_above"); !strings.Contains(page, `<a href="/console/runs?user=ann">ann</a>`) || !strings.Contains(page, `$0.75 <span class="quiet">including child runs</span>`) {
+	if page := b.page(s.URL + "/console/runs/run_above"); !strings.Contains(page, `<a href="/console/runs?user=ann">ann</a>`) ||
+		!strings.Contains(page, `$0.75 <span class="quiet">including child runs</span>`) {
 		t.Errorf("the page is\n%s", page)
 	}
-	if page := b.page(s.URL + "/console/runs/run_alone"); strings.Contains(page, "<dt>User") || strings.Contains(page, "including child runs") {
+	if page := b.page(s.URL + "/console/runs/run_alone"); strings.Contains(page, "<dt>User") ||
+		strings.Contains(page, "including child runs") {
 		t.Errorf("without a user and runs below, the page is\n%s", page)
 	}
 }

@@ -174,11 +174,11 @@ func factsOf(p *peerLine) []pair {
 		{"Region", p.Region},
 		{"Environment", p.Environment},
 		{"Version", p.Build.Version},
-		{"Cluster", p.ClusterID},
+		{"Cluster ID", p.ClusterID},
 		{"Free run slots", count(p.FreeSlots)},
 	}
 	if a := p.Agreement; a != nil {
-		list = append(list, pair{"Agreed contract", a.Contract})
+		list = append(list, pair{"Agreed protocol (contract)", a.Contract})
 		for _, m := range a.Missing {
 			list = append(list, pair{"Missing " + words(m.Name), m.Reason})
 		}

@@ -179,7 +179,7 @@ func lineOf(p *client.KnownPeer) peerLine {
 	case "unknown":
 		l.Gist = cmp.Or(l.Gist, "The node hasn’t reported its capabilities yet.")
 	case peerstate.NoGrant:
-		l.Gist = cmp.Or(l.Gist, "This peer has no grant that lets you run its agents.")
+		l.Gist = cmp.Or(l.Gist, "This peer hasn’t granted you the right to run its agents.")
 	case "not usable":
 		for _, m := range p.Agreement.Missing {
 			l.Gist = cmp.Or(l.Gist, m.Reason)

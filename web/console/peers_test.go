@@ -27,7 +27,10 @@ func TestPeers_Map(t *testing.T) {
 	})
 	b, base := signedIn(t, api)
 	page := b.page(base + "/peers")
-	for _, want := range []string{"2 runs sent", "1 run received", "stk_g: usable", "stk_i: unreachable", "It refuses connections.", `class="link is-out"`, `class="link is-in"`} {
+	for _, want := range []string{
+		"2 runs sent", "1 run received", "stk_g: usable", "stk_i: unreachable", "It refuses connections.",
+		`class="link is-out"`, `class="link is-in"`,
+	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the map lacks %q:\n%s", want, page)
 		}
@@ -46,7 +49,8 @@ func TestPeers_Map(t *testing.T) {
 	}
 	api.fixed["GET /v1/federation/peers"] = peers(many...)
 	page = b.page(base + "/peers")
-	if drawn := strings.Count(page, `class="box"`); drawn != 2*10 || !strings.Contains(page, "190 more peers") || strings.Count(page, `class="row"`) != 201 {
+	if drawn := strings.Count(page, `class="box"`); drawn != 2*10 || !strings.Contains(page, "190 more peers") ||
+		strings.Count(page, `class="row"`) != 201 {
 		t.Errorf("of 200 organisations, %d are on the maps:\n%.5000s", drawn, page)
 	}
 }
@@ -58,7 +62,8 @@ func TestPeers_Peer(t *testing.T) {
 		"GET /v1/federation/peers/stk_m": `{"peer":` + peer("stk_m", "globex", `,"free_slots":8,"agreement":{"usable":false,"missing":[{"name":"runs_forward","reason":"It is too old."}]}`) + `}`,
 		"GET /v1/federation/peers":       peers(),
 	}))
-	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peerings resume prg_1") || !strings.Contains(page, "runs_forward") || !strings.Contains(page, "agt_x") {
+	if page := b.page(base + "/peers/stk_g"); !strings.Contains(page, "agentos peerings resume prg_1") ||
+		!strings.Contains(page, "runs_forward") || !strings.Contains(page, "agt_x") {
 		t.Errorf("the peer is\n%s", page)
 	}
 	if page := b.page(base + "/peers/stk_d"); !strings.Contains(page, "No runs can be sent to this node at the moment.") {

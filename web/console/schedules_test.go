@@ -16,7 +16,10 @@ func TestSchedules(t *testing.T) {
 	})
 	b, base := signedIn(t, api)
 	list := b.page(base + "/schedules")
-	for _, want := range []string{"agt_a · 0 8 * * 1-5 Europe/Berlin", "next: <time", "2 skipped runs", "Paused: The key was revoked.", "New schedule"} {
+	for _, want := range []string{
+		"agt_a · 0 8 * * 1-5 Europe/Berlin", "next: <time", "2 skipped runs", "Paused: The key was revoked.",
+		"New schedule",
+	} {
 		if !strings.Contains(list, want) {
 			t.Errorf("the list lacks %q:\n%s", want, list)
 		}
@@ -65,7 +68,10 @@ func TestWebhooks(t *testing.T) {
 		t.Errorf("the list is\n%s", page)
 	}
 	page := b.page(base + "/webhooks/whk_a")
-	for _, want := range []string{"Nobody answers.", "run.failed", "/console/runs/run_x", "503", "1.2 s, attempt 2", "next attempt: <time", "/console/webhooks/whk_a?cursor=c2"} {
+	for _, want := range []string{
+		"Nobody answers.", "run.failed", "/console/runs/run_x", "503", "1.2 s, attempt 2", "next attempt: <time",
+		"/console/webhooks/whk_a?cursor=c2",
+	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
 		}

@@ -19,7 +19,11 @@ func TestTenants(t *testing.T) {
 	})
 	b, base := signedIn(t, api)
 	list := b.page(base + "/tenants")
-	for _, want := range []string{"Runs use 3.0 MiB", "30 days", "tnt_former", "ending runs", "waiting for 2 runs at globex, until 2026-12-24T01:00:00Z", "to PostgreSQL, until 2026-12-31", "4 concurrent runs · $5.00 per day", "2.0 MiB", "30 d", "forever", `data-status="disabled"`} {
+	for _, want := range []string{
+		"Runs use 3.0 MiB", "30 days", "tnt_former", "ending runs",
+		"waiting for 2 runs at globex, until 2026-12-24T01:00:00Z", "to PostgreSQL, until 2026-12-31",
+		"4 concurrent runs · $5.00 per day", "2.0 MiB", "30 d", "forever", `data-status="disabled"`,
+	} {
 		if !strings.Contains(list, want) {
 			t.Errorf("the list lacks %q:\n%s", want, list)
 		}

@@ -15,12 +15,18 @@ func TestUsage(t *testing.T) {
 		"budgets":[{"level":"tenant","unit":"usd","window":"day","limit":2,"spent":1.5,"reserved":0.25,"resets_at":"2026-12-25T00:00:00Z"}]}}`})
 	b, base := signedIn(t, api)
 	page := b.page(base + "/usage")
-	for _, want := range []string{"$1.50</span> of $2.00", `aria-label="87.5 % used"`, "the dashed line marks the daily budget of $2.00", "openai/gpt", "usr_ann", "no agent", `<td class="what">` + today + `</td><td class="num" data-unit="calls">1,200</td><td class="num" data-unit="tokens">34,000</td><td class="num">$1.50</td>`} {
+	for _, want := range []string{
+		"$1.50</span> of $2.00", `aria-label="87.5 % used"`, "the dashed line marks the daily budget of $2.00",
+		"openai/gpt", "usr_ann", "no agent",
+		`<td class="what">` + today + `</td><td class="num" data-unit="calls">1,200</td>` +
+			`<td class="num" data-unit="tokens">34,000</td><td class="num">$1.50</td>`,
+	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
 		}
 	}
-	if strings.Contains(page, "agt_check") || !strings.Contains(page, "agentos validate<svg") || !strings.Contains(page, `<td class="num" data-unit="calls">4</td><td class="num" data-unit="tokens">11</td>`) {
+	if strings.Contains(page, "agt_check") || !strings.Contains(page, "agentos validate<svg") ||
+		!strings.Contains(page, `<td class="num" data-unit="calls">4</td><td class="num" data-unit="tokens">11</td>`) {
 		t.Errorf("the checks of the deployment aren't one row:\n%s", page)
 	}
 	for path, days := range map[string]int{"/usage": 30, "/usage?days=7": 7, "/usage?days=x": 30} {

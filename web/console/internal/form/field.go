@@ -84,7 +84,7 @@ func Window(name string) Field {
 func LowerCap(name string) Field {
 	return Field{
 		Name: name, Label: "Lower a run’s maximum charge to fit the remaining budget", Kind: Flag,
-		Hint: "A purchased run can then start when little budget remains, but its answer may be cut short. " +
+		Hint: "A run of a paid offer can then start when little budget remains, but its answer may be cut short. " +
 			"Without this option, the run is refused unless the remaining budget covers its maximum charge.",
 	}
 }

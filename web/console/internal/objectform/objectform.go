@@ -111,7 +111,7 @@ func Ruleset(definition json.RawMessage) form.Fields {
 func dataClass(name string) form.Field {
 	return form.Field{
 		Name: name, Label: "Highest data class to send", Kind: form.Select, Placeholder: "no limit", Half: true,
-		Hint:    "Data from runs with a more sensitive class is not sent to this destination.",
+		Hint:    "A run’s data class says how sensitive its input is. Data of a higher class isn’t sent to this destination.",
 		Options: form.Options("public", "internal", "confidential", "restricted"),
 	}
 }
@@ -213,7 +213,7 @@ func Quotas() form.Fields {
 		limit("models.max_requests_per_minute", "Maximum model calls per minute", 1),
 		limit("runs.max_concurrent_runs", "Maximum concurrent runs", 1),
 		limit("tools.tool_calls_per_minute", "Maximum tool calls per minute", 1),
-		limit("storage.max_memory_bytes", "Document and memory limit (MiB)", 1<<20),
-		limit("storage.max_file_bytes", "File storage limit (MiB)", 1<<20),
+		limit("storage.max_memory_bytes", "Document and memory storage (MiB)", 1<<20),
+		limit("storage.max_file_bytes", "File storage (MiB)", 1<<20),
 	}
 }

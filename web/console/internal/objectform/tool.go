@@ -38,7 +38,7 @@ func Tool(definition json.RawMessage) form.Fields {
 		headers = Headers("config.headers")
 		queue   = form.Field{
 			Name: "config.queue", Label: "Queue name",
-			Hint: "Your tool workers fetch this tool’s calls from the queue with this name.", Required: true,
+			Hint: "A tool worker is your own program, which fetches calls from this queue and executes them.", Required: true,
 		}
 		timeout = form.Field{
 			Name: "config.timeout_ms", Label: "Timeout per call (seconds)", Kind: form.Number, Unit: 1000,
@@ -46,7 +46,7 @@ func Tool(definition json.RawMessage) form.Fields {
 		}
 		repeat = form.Field{
 			Name: "idempotent", Label: "Calls are safe to repeat (idempotent)", Kind: form.Flag, Advanced: true,
-			Hint: "A call whose outcome is unknown is retried only if you select this option.",
+			Hint: "Select this option to retry a call that may already have taken effect, for example after a lost connection.",
 		}
 		schema = form.Field{
 			Name: "input_schema", Label: "Input schema", Kind: form.JSON, Hint: "The JSON Schema of the tool’s arguments.",
@@ -96,10 +96,10 @@ func Tool(definition json.RawMessage) form.Fields {
 		}...)
 	}
 	return append(fields, form.Field{Name: "approval", Label: "Human approval", Kind: form.Select, Options: []form.Option{
-		never, {Value: "always", Label: "required before each call"},
+		never, {Value: "always", Label: "required, unless a rule approves the call"},
 	}}, form.Field{
 		Name: "auto_approve", Label: "Rule for automatic approval", Kind: form.JSON, Advanced: true,
-		Hint:        "If approval is required, calls whose arguments match this JSON Schema don’t wait for a person.",
+		Hint:        "If approval is required, calls whose arguments match this JSON Schema are approved automatically.",
 		Placeholder: `{"required": ["amount"], "properties": {"amount": {"type": "number", "minimum": 0, "maximum": 50}}}`,
 	})
 }
@@ -124,7 +124,8 @@ func oauthGrant(definition json.RawMessage) form.Field {
 
 	return form.Field{
 		Name: name, Label: "OAuth login", Kind: form.Select, Options: options,
-		Hint: "With personal logins, connect your own account under Connections after you save. Changing this setting ends all logins.",
+		Hint: "If each person has their own login, save the tool, and then connect your account on the Connections page. " +
+			"Changing this setting ends all existing logins to this tool.",
 	}
 }
 

@@ -10,28 +10,29 @@ func triggerFields() form.Fields {
 			Name: "run_request.input.text", Label: "Input for each run", Kind: form.Text, Required: true,
 			Hint: "The event’s body is appended to this text.",
 		},
-		{Name: "event.verify", Label: "Sender", Kind: form.Select, Half: true, Options: []form.Option{
+		{Name: "event.verify", Label: "Sender authentication", Kind: form.Select, Half: true, Options: []form.Option{
 			{Value: "bearer", Label: "bearer token, as in Alertmanager"},
-			{Value: "github", Label: "GitHub"},
-			{Value: "slack", Label: "Slack"},
-			{Value: "standard", Label: "Standard Webhooks"},
+			{Value: "github", Label: "GitHub signature"},
+			{Value: "slack", Label: "Slack signature"},
+			{Value: "standard", Label: "Standard Webhooks signature"},
 		}},
 		{
-			Name: "event.secret", Label: "Secret", Kind: form.Secret, Half: true,
-			Hint: "Leave this empty to keep the current secret, or to generate a secret for a new trigger. " +
+			Name: "event.secret", Label: "Shared secret", Kind: form.Secret, Half: true,
+			Hint: "If you leave this field empty, the current secret is kept, or a secret is generated on the first save. " +
 				"For Slack, enter the app’s signing secret.",
 		},
 		{
 			Name: "event.when", Label: "Event filter (JSON Schema)", Kind: form.JSON,
-			Hint: "Only events that match start a run. Exclude the agent’s own account, or its replies start more runs.",
+			Hint: "An event starts a run only if its body matches this schema. If the agent posts replies to the sending " +
+				"service, exclude events from the agent’s own account, so that the replies don’t start further runs.",
 		},
 		{
-			Name: "event.conversation", Label: "Conversation key", Placeholder: "/issue/id", Half: true,
-			Hint: "Events with the same value at this JSON pointer share a conversation.",
+			Name: "event.conversation", Label: "Event field that identifies a conversation", Placeholder: "/issue/id", Half: true,
+			Hint: "Enter a JSON pointer into the event’s body. Events with the same value there continue one conversation.",
 		},
 		{
-			Name: "event.max_per_hour", Label: "Maximum runs per hour", Kind: form.Number, Placeholder: "60", Half: true,
-			Hint: "Each node counts separately.",
+			Name: "event.max_per_hour", Label: "Maximum runs per hour on each node", Kind: form.Number, Placeholder: "60", Half: true,
+			Hint: "A node refuses further events once it has started this many runs within an hour. Default: 60.",
 		},
 	}
 }

@@ -46,15 +46,15 @@ func termsFields(needsPrice bool) form.Fields {
 			"If the buyer loses contact with your cluster during a run, the buyer may start the run again elsewhere."),
 		advancedFlag("share_memory", "Let the buyer’s runs use the agent’s shared memory and documents",
 			"This confirmation is required if the agent shares memory between runs. "+
-				"It covers only the namespaces that the agent uses now."),
-		advancedFlag("keep_grant", "Keep the buyer’s existing grant for all agents",
+				"It covers only the namespaces (collections of data) that the agent uses now."),
+		advancedFlag("keep_grant", "Keep the existing grant that lets the buyer run all agents",
 			"This confirmation is required only if the buyer may already run every agent of the selling tenant."),
 	}
 }
 
 // retentionField is only for offers to customers.
 func retentionField() form.Field {
-	return advancedFlag("follow_retention", "Apply your retention period to the customer’s runs of this agent",
+	return advancedFlag("follow_retention", "Delete the customer’s runs of this agent after your own retention period",
 		"Existing runs that are older than the retention period are deleted too. "+
 			"Chat calls and runs with an idempotency key are kept for at least 24 hours.")
 }
@@ -105,7 +105,7 @@ func partnerFields(q *ui.Request, d *draft) form.Fields {
 func newCustomerFields(q *ui.Request) form.Fields {
 	name := form.Field{Name: "customer_name", Label: "Customer name", Placeholder: "for example, Smith & Sons", Required: true}
 	if !q.AdminAPI {
-		name.Hint = "The name is used only to derive the customer’s ID. To store the name too, use the console on the admin port."
+		name.Hint = "The name is used only to derive the customer’s ID. To store the name too, use the console on the node’s admin listener."
 	}
 
 	return form.Fields{name, {

@@ -33,7 +33,7 @@ func invite(q *ui.Request) error {
 		Intro: "The invitation is valid for one day, and can be accepted only once. " +
 			"The peer can’t run your agents until you make a grant or an offer.",
 		Fields: form.Fields{{
-			Name: "url", Label: "URL of your ingress",
+			Name: "url", Label: "URL of your ingress (reverse proxy)",
 			Hint: "Enter a URL only if peers reach your nodes through a reverse proxy instead of directly.", Advanced: true,
 		}},
 	}
@@ -58,10 +58,11 @@ func accept(q *ui.Request) error {
 			{Name: "invitation", Label: "Invitation", Kind: form.Secret, Required: true},
 			{
 				Name: "expect_fingerprint", Label: "The peer’s fingerprint", Required: true,
-				Hint: "Ask the peer for its fingerprint separately from the invitation, for example by phone.",
+				Hint: "The fingerprint identifies the peer’s certificate authority. " +
+					"Ask the peer for it separately from the invitation, for example by phone.",
 			},
 			{
-				Name: "url", Label: "URL of the peer’s ingress", Advanced: true,
+				Name: "url", Label: "URL of the peer’s ingress (reverse proxy)", Advanced: true,
 				Hint: "Leave this field empty to connect to the address in the invitation.",
 			},
 		},
