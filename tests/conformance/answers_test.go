@@ -72,6 +72,8 @@ func unprovoked() map[string][]int {
 		"GET /v1/memory/{ns}":         {404},
 		"GET /v1/memory/{ns}:status":  {404},
 		"POST /a2a/{agent_id}":        {415}, // it is an error of JSON-RPC
+
+		"POST /hooks/{tenant_id}/{schedule_id}": {404}, // an unknown trigger gets 401
 	}
 }
 
@@ -178,7 +180,13 @@ func (w *world) broken(t *testing.T, o *conformance.Operation, r request) {
 	if o.OperationID == "a2aCall" { // errors of JSON-RPC, whose codes package api tests
 		malformed, wrongType = 200, 200
 	}
-	for _, body := range []string{`{"a":`, `[]`, `null`, `"x"`, `{"a":1,"a":2}`, `{} {}`, `{"` + strings.Repeat(`a":{"`, 70)} {
+
+	bodies := []string{`{"a":`, `{} {}`, `{"` + strings.Repeat(`a":{"`, 70)}
+	if o.OperationID != "schedulesDeliver" { // an event is any JSON that another system sends
+		bodies = append(bodies, `[]`, `null`, `"x"`, `{"a":1,"a":2}`)
+	}
+
+	for _, body := range bodies {
 		bad := r
 		bad.body = body
 		w.want(t, malformed, o, bad)

@@ -266,7 +266,7 @@ func scheduleSamples() map[string]sample {
 		"POST /hooks/{tenant_id}/{schedule_id}": func(w *world) request {
 			params := triggerSample(w).params
 			params["tenant_id"] = w.ID
-			return request{params: params, body: object{"action": "opened"}, headers: []string{"Authorization", "Bearer " + triggerSecret}}
+			return request{params: params, body: object{"action": "opened"}, as: w.As(triggerSecret)}
 		},
 	}
 }

@@ -1755,7 +1755,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/PersonalLoginList"}
               examples:
-                logins: {externalValue: examples/tools-logins.response.json}
+                logins: {externalValue: examples/tools-own-logins.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -8291,6 +8291,7 @@ components:
       properties:
         event: {$ref: "#/components/schemas/EventBody"}
     EventBody:
+      x-agentos-untyped: any JSON
       description: Any JSON value. Together with the trigger's text, it can be up to 256 KiB.
       nullable: true
     EventAccepted:
@@ -8302,6 +8303,7 @@ components:
         correlation_id: {type: string}
     EventChallenge:
       type: object
+      x-agentos-example: examples/schedules-deliver.challenge.response.json
       required: [challenge, correlation_id]
       properties:
         challenge: {type: string}
