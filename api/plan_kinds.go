@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/internal/jsondiff"
 	"github.com/nexixai/agentos/model/policy"
@@ -60,7 +61,11 @@ func (c *call) toolPlanner() *planner[agent.Tool, agent.Tool] {
 		managedBy: func(t *agent.Tool) *string { return &t.ManagedBy },
 		mask:      func(t agent.Tool) *agent.Tool { return redacted(&t) },
 		compare: func(t agent.Tool) (before, after *agent.Tool, err error) {
-			return catalog.PlanTool(c.ctx(), c.actor(), latest(), t, cmp.Or(c.planned, new(planned)).ReplacedTool)
+			before, after, err = catalog.PlanTool(c.ctx(), c.actor(), latest(), t, cmp.Or(c.planned, new(planned)).ReplacedTool)
+			if err == nil && c.planned != nil { // a put gets this warning from toolImpact
+				c.bodyWarnings = append(c.bodyWarnings, toolauth.ChangeWarnings(before, after)...)
+			}
+			return before, after, err
 		},
 	}
 }

@@ -350,3 +350,14 @@ func TestTriggers_Put(t *testing.T) {
 		w.putEvent(409, "unsupported_capability", `{"verify":"bearer"}`)
 	})
 }
+
+// A put that resumes a trigger, or removes its filter, says so.
+func TestTriggers_Replace(t *testing.T) {
+	t.Parallel()
+	withTrigger(t, "bearer", ","+notFromBot, func(_ *testing.T, w *hookWorld) {
+		w.putEvent(200, "every event starts a run", `{"verify":"bearer"}`)
+
+		w.expect(200, "paused", w.asOwner("POST", triggerPath+":pause", ""))
+		w.putEvent(200, "has resumed it", `{"verify":"bearer"}`)
+	})
+}

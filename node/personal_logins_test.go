@@ -201,6 +201,21 @@ func (o *mailOffice) checkAdministration() {
 		"operations":[{"name":"list","method":"GET","path":"/items"}]}}}`, "oauth.grant must be client_credentials")
 }
 
+// checkChangeWarnings checks that a plan and a put warn if, and only if, they end everybody's logins.
+func (o *mailOffice) checkChangeWarnings() {
+	url := member(o.expect(o.tenant, "GET /v1/tools/tool.mail", "personal"), "tool", "config", "url")
+
+	for _, scopes := range []string{"", `,"scopes":["read"]`} {
+		body := fmt.Sprintf(`{"tool":{"kind":"mcp","description":"Mail.","config":{"url":%q,"oauth":{"grant":"personal"%s}}}}`, url, scopes)
+		for _, line := range []string{"POST /v1/tools/tool.mail:plan ", "PUT /v1/tools/tool.mail "} {
+			got := fmt.Sprint(member(o.expect(o.tenant, line+body, "Mail."), "warnings"))
+			if want := scopes != ""; strings.Contains(got, "ends all personal logins") != want {
+				o.Errorf("%s%s: got the warnings %s, want a warning about ended logins: %t", line, body, got, want)
+			}
+		}
+	}
+}
+
 // A run acts with its own principal's login however it was started, and nobody else steers it.
 //
 // Requirements: A4.
@@ -223,6 +238,11 @@ func TestPersonalLogins(t *testing.T) {
 			t.Errorf("got %s, want it deleted with its tenant", key)
 		}
 	})
+}
+
+func TestPersonalLogins_ChangeWarnings(t *testing.T) {
+	t.Parallel()
+	newMailOffice(t).checkChangeWarnings()
 }
 
 // A trigger's put warns about the personal logins that events can use, and about an inherited secret.

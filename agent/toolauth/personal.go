@@ -194,3 +194,17 @@ func (s *Service) Logout(ctx context.Context, by tenancy.Actor, t *agent.Tool, o
 	_, index, err = s.o.Commands.personal.logout.Do(ctx, s.o.Store, id.New(id.Command), ch)
 	return index, err
 }
+
+// ChangeWarnings warns if replacing a tool's definition ends its personal logins. before may be nil.
+func ChangeWarnings(before, after *agent.Tool) []string {
+	former := configOf(before)
+	if former == nil || !former.personal() {
+		return nil
+	}
+	if current := configOf(after); current != nil && current.binding() == former.binding() {
+		return nil
+	}
+
+	return []string{fmt.Sprintf("A change of url, oauth.grant, oauth.client_id, oauth.scopes or oauth.issuer ends all "+
+		"personal logins at %s. Undoing the change doesn't restore them.", before.ID)}
+}

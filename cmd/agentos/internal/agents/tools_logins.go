@@ -17,7 +17,8 @@ func toolsLogoutCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "logout TOOL", Short: "Delete your personal login to an MCP server",
 		Long: `Delete your login to an MCP server that was added with --oauth personal. The cluster deletes the tokens,
-but doesn't revoke them at the authorization server.`,
+but doesn't revoke them at the authorization server. The demo creates runs with another key, so add
+--as tenant_user there to delete the login that its runs use.`,
 		Example: "  agentos tools logout wiki",
 		Args:    cli.ExactArgs(1, "one tool id"),
 		RunE: func(cmd *cobra.Command, args []string) error {

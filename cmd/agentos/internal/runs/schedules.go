@@ -33,7 +33,7 @@ func schedulesCommand(a *cli.App) *cobra.Command {
 	}
 	return cli.Group(
 		&cobra.Command{
-			Use: "schedules", Short: "Manage schedules that create runs",
+			Use: "schedules", Short: "Manage schedules and triggers, which create runs",
 			Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin",
 		},
 		list.Command(a, &cobra.Command{Use: "list", Short: "List schedules", Example: "  agentos schedules list"}),
