@@ -142,6 +142,7 @@ func TestAutoApprove_CommandLine(t *testing.T) {
 		"rule.yaml": "required: [order]\n",
 		"50.json":   fmt.Sprintf(definition, ruleUpTo(50)),
 		"70.json":   fmt.Sprintf(definition, ruleUpTo(70)),
+		"file.json": fmt.Sprintf(definition, `{"from_file":"rule.yaml"}`),
 		"api.json":  `{"openapi":"3.0.0","info":{"title":"Shop","version":"1"},"paths":{"/pay":{"post":{"operationId":"pay"}}}}`,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -168,6 +169,7 @@ func TestAutoApprove_CommandLine(t *testing.T) {
 		{addAPI + " --auto-approve pay=none", "needs approval", 0},
 		{"apply --file 50.json", `the property "amount"`, 0},
 		{"diff --file 70.json", "auto_approve.properties.amount.maximum", 0},
+		{"apply --file file.json", `the property "order"`, 0},
 	} {
 		out := harness.Command(t, time.Minute, dir, env, append([]string{suite.Binary(t)}, strings.Fields(c.command)...)...)
 		if !strings.Contains(out.Stdout+out.Stderr, c.want) || strings.Count(out.Stdout, "auto-approved") != c.rules {

@@ -42,7 +42,7 @@ func (t fieldType) member(path, key string) fieldType {
 	case in(path, "config.signing_secret", "config.oauth.client_secret", "config.oauth.private_key", "config.headers."+key),
 		path == "event.secret":
 		return secretField
-	case path == "event.when", in(key, "input_schema", "output_schema"):
+	case path == "event.when", in(key, "input_schema", "output_schema", "auto_approve"):
 		return schemaField
 	case in(path, "instructions", "description", "run_request.input.text", "config.card_key"):
 		return textField
