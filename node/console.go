@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
@@ -90,6 +91,9 @@ func (n *Node) reader(ctx context.Context, key string) (r console.Reader, known 
 
 	r.CanOpen = func(ctx context.Context, section, objectID string) bool {
 		return n.canOpen(ctx, auth, section, objectID)
+	}
+	r.ForeignConversation = func(conversationID string) bool {
+		return auth.Owner() == "" && query.IsForeignConversation(auth, conversationID) // a member sees only its own
 	}
 	return r, true
 }

@@ -13,6 +13,8 @@ type Reader struct {
 	// CanOpen reports whether the reader would find an object of the section "runs" or "files". Unlike
 	// a call of the API, it leaves no refusal in the audit log. If it is nil, every object is linked.
 	CanOpen func(ctx context.Context, section, objectID string) bool
+	// ForeignConversation reports whether only another principal can add turns to a conversation. It may be nil.
+	ForeignConversation func(conversationID string) bool
 }
 
 // rights are those of the reader, by which pages leave out what the API would refuse. They protect nothing: the API decides.
@@ -26,6 +28,12 @@ type rights struct {
 // May reports whether calls that need a scope are worth offering. They are if nobody knows the scopes.
 func (r rights) May(scope string) bool {
 	return scope == "" || !r.known || slices.Contains(r.Scopes, scope)
+}
+
+// MayAddRun reports whether creating a run in a conversation, whose ID may be "", is worth offering.
+func (r rights) MayAddRun(conversationID string) bool {
+	foreign := r.ForeignConversation != nil && r.ForeignConversation(conversationID)
+	return r.May("runs:create") && !foreign
 }
 
 // Member reports whether the reader is a tenant member, to whom most routes are closed whatever its scopes.
