@@ -63,6 +63,7 @@ func TestConsole_Links(t *testing.T) {
 	}
 
 	t.Run("runs and files", func(t *testing.T) { checkMissingLinks(t, acme, keys, expiringRun, file.ID) })
+	t.Run("private conversation", func(t *testing.T) { checkForeignConversation(t, acme, keys) })
 	t.Run("paired", crawlAll)
 	t.Run("revoked", func(t *testing.T) {
 		form.RequireLong(t)
