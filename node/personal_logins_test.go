@@ -208,7 +208,7 @@ func (o *mailOffice) checkChangeWarnings() {
 	for _, scopes := range []string{"", `,"scopes":["read"]`} {
 		body := fmt.Sprintf(`{"tool":{"kind":"mcp","description":"Mail.","config":{"url":%q,"oauth":{"grant":"personal"%s}}}}`, url, scopes)
 		for _, line := range []string{"POST /v1/tools/tool.mail:plan ", "PUT /v1/tools/tool.mail "} {
-			got := fmt.Sprint(member(o.expect(o.tenant, line+body, "Mail."), "warnings"))
+			got := fmt.Sprint(member(o.expect(o.tenant, line+body, busyTenant), "warnings"))
 			if want := scopes != ""; strings.Contains(got, "ends all personal logins") != want {
 				o.Errorf("%s%s: got the warnings %s, want a warning about ended logins: %t", line, body, got, want)
 			}

@@ -75,8 +75,9 @@ func shellCommands(line string) (commands [][]string) {
 		case strings.HasPrefix(word, "#"):
 			end()
 			return commands
-		case word == "|" || word == ";" || word == "&&":
+		case word == "|" || word == ";" || word == "&&" || word == "&":
 			end()
+		case word == "2>&1":
 		case word == "…" || strings.HasPrefix(word, "<") || strings.HasPrefix(word, ">"): // left out, or a redirection with its file
 		default:
 			words = append(words, strings.NewReplacer(`"`, "", `'`, "").Replace(word))

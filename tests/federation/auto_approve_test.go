@@ -134,7 +134,9 @@ func TestAutoApprove_Production(t *testing.T) {
 		"offers", "put", "agt_refunds", "--tenant", desk.ID, "--to", "acme/"+buyer.ID)
 	command(acme.Env(t, acme.Nodes[0].URL(), buyer.Key), "offers", "use", "globex/agt_refunds")
 
-	unusual := []string{`{"amount":50.01}`, `{"amount":"50"}`, `{"amount":-1}`, `{}`, `{"amount":50.0000000000000001}`, `{"amount":1,"Amount":99}`}
+	unusual := []string{
+		`{"amount":50.01}`, `{"amount":"50"}`, `{"amount":-1}`, `{}`, `{"amount":50.0000000000000001}`, `{"amount":1,"Amount":99}`,
+	}
 	for _, place := range []struct {
 		name    string
 		creator *harness.Tenant

@@ -87,7 +87,8 @@ earlier ones stay, and the same command goes on with the rest.`,
 	}
 	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&confirmed, "yes-really", false, "confirm --prune")
-	cmd.Flags().StringVar(&o.secretsOut, "secrets-out", "", "directory for the generated secrets of new webhooks (WEBHOOK.secret) and triggers (SCHEDULE.trigger-secret)")
+	cmd.Flags().StringVar(&o.secretsOut, "secrets-out", "",
+		"directory for the generated secrets of new webhooks (WEBHOOK.secret) and triggers (SCHEDULE.trigger-secret)")
 	return cmd
 }
 

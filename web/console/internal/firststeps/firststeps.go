@@ -37,7 +37,9 @@ func Read(q *ui.Request, cluster *client.ClusterActivity, paired bool) []Step {
 		needs = " For this step, you sign in with a platform administrator’s key."
 	}
 	model := Step{
-		Title: "Connect a model", Text: "Enter a model provider’s API key, or the URL of your own model server." + needs, Done: hasModel(q, cluster),
+		Title: "Connect a model",
+		Text:  "Enter a model provider’s API key, or the URL of your own model server." + needs,
+		Done:  hasModel(q, cluster),
 		Links: []Link{{"Connect a model", ui.Path("backends", "new"), handOver}},
 	}
 	if !q.AdminAPI {
