@@ -2455,7 +2455,7 @@ components:
               type: array
               nullable: true
               maxItems: 7
-              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, they are replaced with placeholders instead, and only in the input."
+              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer."
               items: {$ref: "#/components/schemas/RedactionType"}
             custom:
               type: array
@@ -2467,7 +2467,7 @@ components:
               type: array
               nullable: true
               maxItems: 32
-              description: "Patterns of forbidden text. A match blocks the model call, or the run of an agent that has `only_tool`, with the error `policy_blocked` and the reason `deny:<name>`."
+              description: "Patterns of forbidden text. A match blocks the model call, or the run of an agent that calls a tool without a model (`only_tool`), with the error `policy_blocked` and the reason `deny:<name>`."
               items: {$ref: "#/components/schemas/Expression"}
             allow:
               type: array
@@ -2479,7 +2479,7 @@ components:
               type: boolean
               nullable: true
               default: false
-              description: "With `true`, the model gets a stable placeholder for each redacted value. The values are restored in its answer and in the arguments of its tool calls. Some destinations still get the placeholders, such as `tool.http.fetch` and a partner to which your route sends redacted text."
+              description: "With `true`, the model gets a placeholder for each redacted value, and the same value always has the same placeholder within a tenant. The values are restored in the model's answer and in the arguments of its tool calls. Some tool calls keep the placeholders, such as calls of the built-in `tool.http.fetch`, which fetches URLs, and calls to a partner to which your route sends redacted text."
             report_only:
               type: boolean
               nullable: true
