@@ -157,7 +157,7 @@ func (o *office) checkAdministrator(t *testing.T, c *console) {
 	c.review("logins", false)
 	o.shown.WriteString(eval[string](c.tab, `document.documentElement.outerHTML`))
 
-	c.confirm(`tr:has([value="usr_cat"]) button`)
+	c.confirm(`tr:has([value="usr_cat"]) form button`)
 	c.await(`document.querySelector('[value="usr_cat"]') === null`)
 	o.wantLoginRequired(t, "cat")
 

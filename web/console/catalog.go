@@ -37,7 +37,7 @@ func (q *request) listCatalog() error {
 	for i := range page.Items {
 		v.Entries = append(v.Entries, catalogEntry{&page.Items[i]})
 	}
-	return q.show("catalog.html", "Catalogue", v)
+	return q.show("catalog.html", "Catalog", v)
 }
 
 // entryView is the view of catalog-entry.html.

@@ -11,7 +11,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// listingTimeout keeps a page from waiting for the catalogue of a silent peer.
+// listingTimeout keeps a page from waiting for the catalog of a silent peer.
 const listingTimeout = time.Second
 
 // listing holds the IDs on the first page of a list.

@@ -42,7 +42,7 @@ var menu = []entry{
 	{Group: "Build", Path: "webhooks", Name: "Webhooks", Scopes: "tenants:admin"},
 
 	{Group: "Trade", Path: "offers", Name: "Offers", Scopes: "tenants:admin"},
-	{Group: "Trade", Path: "catalog", Name: "Catalogue", Scopes: "agents:read"},
+	{Group: "Trade", Path: "catalog", Name: "Catalog", Scopes: "agents:read"},
 	{Group: "Trade", Path: "customers", Name: "Customers", Scopes: "tenants:admin"},
 
 	{Group: "Manage", Path: "usage", Name: "Usage", Scopes: "tenants:admin"},
@@ -67,7 +67,7 @@ var loginMenu = []entry{{Group: "Your work", Path: "connections", Name: "Connect
 
 // customerMenu is what customers have beside memberMenu.
 var customerMenu = []entry{
-	{Group: "Your work", Path: "catalog", Name: "Catalogue", Scopes: "agents:read"},
+	{Group: "Your work", Path: "catalog", Name: "Catalog", Scopes: "agents:read"},
 	{Group: "Your work", Path: "usage", Name: "Usage", Scopes: "offers:use"},
 	{Group: "Your work", Path: "peerings/prg_local/statements", Name: "Statements", Scopes: "offers:use"},
 }

@@ -81,7 +81,7 @@ func (q *request) showUsage() error {
 		return err
 	}
 	v := usageView{Period: p, Spans: p.choices(now)}
-	for _, g := range []struct{ by, name string }{{"window", ""}, {"model", "Models"}, {"agent", "Agents"}, {"principal", "Users and services"}} {
+	for _, g := range []struct{ by, name string }{{"window", ""}, {"model", "Models"}, {"agent", "Agents"}, {"principal", "Principals"}} {
 		u, err := q.api.Usage(q.r.Context(), client.UsageQuery{From: p.from, To: p.to, GroupBy: []string{g.by}})
 		if err != nil {
 			return err

@@ -97,7 +97,7 @@ func page(title, button string, tenants []client.Tenant, stored *client.Connecte
 				Name: "backend.url", Label: "Base URL",
 				Placeholder: emptyURL, Hint: "For a self-hosted server, the URL usually ends in /v1.",
 			},
-			{Name: "tenants", Label: "Tenants that use this backend", Kind: form.Checks, Options: options, Required: stored == nil},
+			{Name: "tenants", Label: "Tenants that own this backend", Kind: form.Checks, Options: options, Required: stored == nil},
 			{Name: "exclusive", Label: "Allow only the selected tenants to use this backend", Kind: form.Flag},
 			{Name: "backend.region", Label: "Provider region", Hint: "Set a region only if the provider has regions.", Advanced: true},
 			{

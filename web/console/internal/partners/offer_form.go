@@ -81,7 +81,7 @@ func newOffer(q *ui.Request, toCustomer bool) error {
 	default:
 		blank.Organization = q.Query("to")
 		blank.PartnerTenantID = q.Query("their_tenant")
-		p.Intro = "The offer appears in the peer’s catalogue, where the peer can accept it."
+		p.Intro = "The offer appears in the peer’s catalog, where the peer can accept it."
 		p.Fields = partnerFields(q, &blank)
 	}
 
