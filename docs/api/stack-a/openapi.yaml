@@ -8293,7 +8293,6 @@ components:
     EventBody:
       x-agentos-untyped: any JSON
       description: Any JSON value. Together with the trigger's text, it can be up to 256 KiB.
-      nullable: true
     EventAccepted:
       type: object
       required: [run_id, duplicate, correlation_id]
