@@ -42,12 +42,11 @@ func deleteTenant(d *draw) step {
 	}, "%s deletes its tenant", orgNames[org])
 }
 
-// cutOffByExecutor reports whether the next organisation has detached o and revoked their peering.
-// It can't tell o of that, so a deletion at o may wait for an hour, which is longer than a case.
+// cutOffByExecutor reports whether the next organisation has revoked its peering with o. To o it is
+// then only unreachable, so a deletion at o may wait for an hour, which is longer than a case.
 func (o *org) cutOffByExecutor() bool {
 	executor := o.index + 1
-	detached := !(*stateOf[originLost](o.w))[executor].IsZero()
-	return detached && o.w.orgs[executor].revoked.tick != 0
+	return executor < len(o.w.orgs) && o.w.orgs[executor].revoked.tick != 0
 }
 
 // deletionAwaitsOnlyExecutor reports whether the busy tenant's deletion says that it waits for nothing
