@@ -116,6 +116,19 @@ func TestOverview_Period(t *testing.T) {
 	}
 }
 
+// The cluster's cost omits purchases, and its tile, chart and table say so.
+func TestOverview_CostLabel(t *testing.T) {
+	const trends = `{"trends":{"window":"day","total":{"cost_usd":1},"series":[{"cost_usd":1},{}]}}`
+	b, base := signedIn(t, of(map[string]string{
+		"GET /v1/run-trends":       trends,
+		"GET /v1/cluster-activity": `{"activity":` + trends + `}`,
+	}))
+
+	for scope, label := range map[string]string{"tenant": ">Cost", "cluster": ">Model cost"} {
+		contains(t, b.page(base+"/?of="+scope), label+": ", label+"</strong>", label+"</th>")
+	}
+}
+
 // Only the next step of the checklist is a button.
 func TestOverview_NextStep(t *testing.T) {
 	api := of(map[string]string{"GET /v1/federation/peers": peers(), "GET /v1/federation/offers": `{"offers":[],"next_cursor":null}`})

@@ -38,7 +38,7 @@ var (
 		Title: "Models", One: "model", Page: "models", plural: "models", tries: "models:invoke",
 		kind:     resourcekind.Kind{Noun: "model", Path: "/v1/models", IDField: "model_id"},
 		Explains: "These are the models that you may use. A platform administrator can connect more models.",
-		line:     modelLine, try: (*request).tryModel, Hint: "Enter a prompt",
+		line:     modelLine, beside: besideModel, try: (*request).tryModel, Hint: "Enter a prompt",
 	}
 	policies = &objects{
 		Title: "Rulesets", One: "ruleset", Page: "policies", plural: "rulesets", writes: "tenants:admin", tries: "policy:check",
@@ -92,6 +92,14 @@ func modelLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, 
 		l.Tags = append(l.Tags, "no price known")
 	}
 	return l, false
+}
+
+// besideModel hides the form for a prompt from a model that only embeds.
+func besideModel(_ *request, v *objectView, raw json.RawMessage) error {
+	if slices.Equal(decoded[client.Model](raw).Capabilities, []string{"embed"}) {
+		v.Try = false
+	}
+	return nil
 }
 
 func policyLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, bool) {

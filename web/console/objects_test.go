@@ -219,6 +219,19 @@ func TestObjects_Try(t *testing.T) {
 	}
 }
 
+func TestObjects_PromptNeedsChat(t *testing.T) {
+	api := of(nil)
+	b, base := signedIn(t, api)
+
+	for capabilities, want := range map[string]bool{`["chat"]`: true, `["chat","embed"]`: true, `["embed"]`: false} {
+		api.fixed["GET /v1/models/m"] = `{"model":{"model_id":"m","capabilities":` + capabilities + `}}`
+
+		if got := strings.Contains(b.page(base+"/models/m"), "Enter a prompt"); got != want {
+			t.Errorf("the form for a prompt with %s: got %v, want %v", capabilities, got, want)
+		}
+	}
+}
+
 // What every tenant has can't be changed, and a new schedule begins with an agent that exists.
 func TestObjects_Given(t *testing.T) {
 	api := of(map[string]string{

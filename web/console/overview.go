@@ -139,6 +139,7 @@ func (v *overviewView) readTrends(u *ui.Request, days int) (_ *trends.View, err 
 	slices.SortFunc(v.Load.Nodes, func(a, b client.NodeLoad) int { return cmp.Compare(a.StackID, b.StackID) })
 	view.Trends = &v.Load.Trends
 	view.Money = true
+	view.OnlyModelCost = true
 	return view, nil
 }
 

@@ -21,8 +21,18 @@ type View struct {
 	client.TrendQuery
 	// Money says that the reader may see cost and revenue.
 	Money bool
+	// OnlyModelCost says that the cost omits the runs that were bought, as in the cluster's report.
+	OnlyModelCost bool
 	// AgentName returns the name of an agent.
 	AgentName func(agentID string) string
+}
+
+// CostLabel is the label of the report's costs.
+func (v *View) CostLabel() string {
+	if v.OnlyModelCost {
+		return "Model cost"
+	}
+	return "Cost"
 }
 
 // FailedPercent is the share of the ended runs that have failed.
@@ -115,7 +125,7 @@ func (v *View) Charts() []Chart {
 		}),
 	}
 	if v.Money && v.Window == "day" {
-		charts = append(charts, v.chart("usd", "Revenue", "Cost", func(s client.TrendSum) (a, b float64) {
+		charts = append(charts, v.chart("usd", "Revenue", v.CostLabel(), func(s client.TrendSum) (a, b float64) {
 			return s.RevenueUSD, s.CostUSD
 		}))
 	}
