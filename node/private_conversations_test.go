@@ -99,6 +99,30 @@ func (o *mailOffice) checkOtherOwners() {
 	o.ends(o.start(o.tenant, "agt_plain", "/history", inConversation("open")), "pears")
 }
 
+// checkRepeatedRun checks that only the owner's retry adds a turn, and that nobody's replay does.
+func (o *mailOffice) checkRepeatedRun() {
+	first := o.start(o.user, "agt_mail", "Hello.", inConversation("notes"))
+	o.ends(first, "completed")
+
+	retry := func(c *client.Client, want string) {
+		run, err := c.GetRun(o.Context(), strings.TrimPrefix(first, "/v1/runs/"))
+		o.must(err)
+
+		body, err := json.Marshal(run.Request())
+		o.must(err)
+
+		o.expect(c, "POST /v1/agents/agt_mail/runs "+string(body), want)
+	}
+
+	replay := o.expect(o.tenant, "POST "+first+":replay {}", "run_id")
+	o.ends(fmt.Sprint("/v1/runs/", member(replay, "run", "run_id")), "completed")
+	retry(o.tenant, "other_principal")
+	o.wantTurns(o.user, "notes", 1)
+
+	retry(o.user, "conversation_id:notes")
+	o.wantTurns(o.user, "notes", 2)
+}
+
 // checkChangedAgent gives an agent personal logins while its run waits behind another principal's turn.
 func (o *mailOffice) checkChangedAgent() {
 	for toolID, input := range map[string]string{"tool.mail": readMail, "tool.clerk": `/call tool.clerk {"text":"` + readMail + `"}`} {
@@ -223,6 +247,7 @@ func TestPersonalLogins_PrivateConversations(t *testing.T) {
 
 	o.checkNamedConversation()
 	o.checkOtherOwners()
+	o.checkRepeatedRun()
 	o.checkChangedAgent()
 	o.checkChildConversation()
 	o.checkOtherProtocols()
