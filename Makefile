@@ -101,8 +101,9 @@ test: build
 	$(call run-tests,$(GOTEST) $(TESTFLAGS) -p $$(($$(nproc) + 1)) $(SUITES) $(PRODUCT))
 
 # The packages whose goroutines share the most state, the slowest first. The part `race-packages` of `faults` has the others.
-# Those include storage/replica, whose own tests take four minutes with the race detector; node/nodetest runs its code.
-CONCURRENT = $(addprefix ./,node/nodetest api agent/loop model agent/event agent/queue peer/cluster peer/gossip peer/link \
+# Those include storage/replica, api and agent/loop, whose own tests take minutes with the race detector; node/nodetest runs
+# their code.
+CONCURRENT = $(addprefix ./,node/nodetest model agent/event agent/queue peer/cluster peer/gossip peer/link \
 	peer/tunnel peer/forward storage storage/cache storage/jsonkv storage/leader storage/mem internal/limiter)
 
 # The race detector needs a C compiler, and compiles everything again. It slows clusters so much that few can run at once.
