@@ -215,7 +215,7 @@ func (q *request) usageByOrganization(p period) (usageGroup, error) {
 	if err != nil {
 		return usageGroup{}, err
 	}
-	const own = "Our runs, executed on this cluster"
+	const own = "Our own and our customers’ runs, executed on this cluster"
 	var rows []usageRow
 	for _, r := range u.Rows {
 		row := usageRow{Name: own, Requests: r.Requests, Tokens: r.TotalTokens, Cost: r.CostUSD}

@@ -185,7 +185,7 @@ func Budget(json.RawMessage) form.Fields {
 		},
 		{
 			Name: "id", Label: "User, principal, agent or buyer ID", Placeholder: "optional", Half: true,
-			Hint: "Leave the ID empty to give every user, principal, agent or buyer a separate budget of this amount.",
+			Hint: "Leave this field empty to give every user, principal, agent or buyer a separate budget of this amount.",
 		},
 		{Name: "max_cost_usd", Label: "Budget amount (USD)", Kind: form.Number, Half: true},
 		window,
