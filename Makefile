@@ -101,16 +101,18 @@ test: build
 	$(call run-tests,$(GOTEST) $(TESTFLAGS) -p $$(($$(nproc) + 1)) $(SUITES) $(PRODUCT))
 
 # The packages whose goroutines share the most state, the slowest first. The part `race-packages` of `faults` has the others.
-# Those include storage/replica, api and agent/loop, whose own tests take minutes with the race detector; node/nodetest runs
-# their code.
-CONCURRENT = $(addprefix ./,node/nodetest model agent/event agent/queue peer/cluster peer/gossip peer/link \
-	peer/tunnel peer/forward storage storage/cache storage/jsonkv storage/leader storage/mem internal/limiter)
+# Those include storage/replica, api, agent/loop and node/nodetest, whose tests take minutes with the race detector.
+CONCURRENT = $(addprefix ./,peer/forward model internal/limiter agent/event agent/queue peer/cluster peer/gossip peer/link \
+	peer/tunnel storage storage/cache storage/jsonkv storage/leader storage/mem)
+# So that `test-race` still runs their code, it adds two tests of whole nodes: a change of leader, and a forwarded run.
+WHOLE_NODES = -run '^(TestCluster_Isolate|TestFederation_Forward)$$' ./node/nodetest
 
 # The race detector needs a C compiler, and compiles everything again. It slows clusters so much that few can run at once.
 race-tests = $(call run-tests,CGO_ENABLED=1 $(GOTEST_USUAL_GC) -race $(TESTFLAGS) -p 2 -parallel 2 $(1))
 
 test-race: build
 	$(call race-tests,$(or $(PACKAGES),$(CONCURRENT)))
+	$(if $(PACKAGES),,$(call race-tests,$(WHOLE_NODES)))
 
 # Builds the releases ahead of the suites, so that no cluster competes with the compiler.
 released-binaries: build
@@ -180,8 +182,8 @@ coding-clients: build
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
 PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket history backfill upgrades releases cluster onenode federation network suites browser clients programs openapi libreoffice kubernetes race race-packages macos
 
-# These measure delays, so no other test runs beside them.
-ALONE        = TestNoisyNeighbour|TestManyWaiting
+# These measure delays or memory, so no other test runs beside them.
+ALONE        = TestNoisyNeighbour|TestManyWaiting|TestOverload$$
 LIFECYCLE    = ^TestLifecycle
 LINEARIZABLE = TestLinear_|TestSeededBugs$$
 KILLS        = TestKill_|TestCluster_|TestSchedules_|TestWaiting_|TestWorkers_
@@ -192,7 +194,7 @@ GREP_TESTS   = grep -rE --include='*_test.go' --exclude-dir=node_modules
 # The packages of the product whose tests are randomized or have a long form.
 RANDOMIZED = $(patsubst %/,./%,$(sort $(dir $(shell $(GREP_TESTS) -l --exclude-dir=tests '"(pgregory.net/rapid|.*/tests/(seed|form))"' *))))
 
-part.alone        = -p 1 -run '$(ALONE)' ./tests/cluster ./tests/desk
+part.alone        = -p 1 -run '$(ALONE)' ./tests/cluster ./tests/desk ./tests/onenode
 part.packages     = -skip '$(LIFECYCLE)|TestLibreOffice' $(filter-out ./storage/replica,$(RANDOMIZED))
 part.store        = -skip TestMutants ./storage/replica
 part.mutants      = -run TestMutants ./storage/replica

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -132,6 +133,7 @@ func TestFullDisk_Deletion(t *testing.T) {
 //
 // Requirements: Q3.
 func TestFullDisk_MoveToBucket(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
 		return

@@ -214,6 +214,7 @@ func hold(n *harness.Node, r harness.GossipMessages, rnd *rand.Rand) {
 //
 // Requirements: N2, Q3.
 func TestGossip_Liar(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	pelted(t, func(c *harness.Cluster) []func(*rand.Rand, *harness.Node) {
 		r := c.Nodes[0].GossipMessages(t)

@@ -222,25 +222,23 @@ func TestJoin_FullDisk(t *testing.T) {
 }
 
 // TestJoin_LargeStore grows a cluster from one member to three and replaces a dead third, while a
-// client writes. Each joiner needs one copy. In the long form the store has 2 GB, and no write may
-// wait longer than 2 s.
+// client writes. Each joiner needs one copy. The store has 2 GB, and no write may wait longer than
+// 2 s, so the test doesn't run in parallel with others.
 //
 // Requirements: N3.
 func TestJoin_LargeStore(t *testing.T) {
-	if !form.Long() { // the long form measures
-		t.Parallel()
-	}
-	if !harness.InNamespace(t, suite.Binary(t), form.Pick(5*time.Minute, 40*time.Minute)) {
+	form.RequireLong(t)
+	if !harness.InNamespace(t, suite.Binary(t), 40*time.Minute) {
 		return
 	}
-	g := newGrowing(t, form.Pick(8, 2048))
+	g := newGrowing(t, 2048)
 	join := func(what string, nodes ...*harness.Node) {
 		t.Helper()
 		began, stop := time.Now(), g.keepWriting(t)
 		defer func() {
 			writes, longest := stop()
 			t.Logf("%s: %v, %d writes, the longest took %v", what, time.Since(began).Round(time.Millisecond), writes, longest)
-			if form.Long() && longest > 2*time.Second {
+			if longest > 2*time.Second {
 				t.Errorf("%s: a write took %v, want at most 2 s", what, longest)
 			}
 		}()
@@ -258,7 +256,7 @@ func TestJoin_LargeStore(t *testing.T) {
 
 	third.Kill(t)
 	third.Wipe(t) // spares the disk
-	g.upload(t, form.Pick(0, 16))
+	g.upload(t, 16)
 	join("replacing the third", g.prepare(t, "stk_n4"))
 	g.Admin(t, 0).Want(t, 204, "DELETE", "/v1/admin/cluster/members/stk_n3", nil)
 	g.Equal(t)

@@ -93,11 +93,12 @@ func TestKill_Leader(t *testing.T) {
 //
 // Requirements: N6, Q3.
 func TestKill_EachInTurn(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	chance := seeded(t)
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
-	for round := range form.Pick(1, 7) {
+	for round := range 7 {
 		for i, n := range c.Nodes {
 			l := newLoad(c, tn, fmt.Sprintf("each%d-%d", round, i), mixed)
 			under(t, chance, l, 12, func() { n.Kill(t) })

@@ -16,6 +16,7 @@ import (
 //
 // Requirements: N3, N6, N7, Q3.
 func TestRounds_EverythingChanges(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	if !harness.InNamespace(t, suite.Binary(t), 20*time.Minute) {
 		return
@@ -44,7 +45,7 @@ func TestRounds_EverythingChanges(t *testing.T) {
 	clusterID := c.Describe(t, 0).Str("cluster.cluster_id")
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	kept := make(map[string]string)
-	for round := range form.Pick(3, 10) {
+	for round := range 10 {
 		emptied := c.Nodes[round%len(c.Nodes)]
 		l := newLoad(c, tn, fmt.Sprintf("round%d", round), mixed)
 		var down time.Time

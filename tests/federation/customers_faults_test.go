@@ -44,11 +44,12 @@ func (s *storefront) booksAgree(t *testing.T, n *harness.Node, c *harness.Tenant
 //
 // Requirements: P11.
 func TestCustomers_Faults(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	s, month := openStorefront(t, harness.NewCluster(t, harness.LedgerClockBinary(t), &starter, 3)), thisMonth()
 	ann, bob := s.seller.Customer(t, "tnt_ann"), s.seller.Customer(t, "tnt_bob")
 	runs := 0 // of each
-	for range form.Pick(1, 4) {
+	for range 4 {
 		leader, survivor := s.Leader(t), s.Follower(t)
 		open := map[string]*harness.Tenant{}
 		for i := range 15 {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -15,6 +16,7 @@ import (
 //
 // Requirements: N7, P8.
 func TestDrill_RealRecovery(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	today, old := suite.Binary(t), harness.ReleasedBinary(t, harness.FourthRelease)
 	if !harness.InNamespace(t, today, 10*time.Minute) {

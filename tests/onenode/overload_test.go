@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -135,6 +136,7 @@ func (o *overload) finish(t *testing.T) {
 // By default, memory bounds the runs that a node executes at once. The others wait in the queue,
 // whether runs are many, are large, or grow after they have begun.
 func TestOverload(t *testing.T) {
+	form.RequireLong(t)
 	t.Parallel()
 	const limit, program = 192 << 20, 96 << 20 // the limit doesn't count the program's code
 	var starter harness.Starter
