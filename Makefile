@@ -167,7 +167,7 @@ release-contract:
 	$(GO) test -count=1 ./tests/conformance -run Released -update
 	$(GO) test -count=1 ./tests/stable -update
 
-# All of it takes about 40 minutes; ONLY=raft,gossip takes some measures only, ROUNDS=2 makes it shorter.
+# All of it takes nearly an hour; ONLY=raft,gossip takes some measures only, ROUNDS=2 makes it shorter.
 # BASE=commit alternates the agent and gateway workloads with a build of that commit; PEERS=1 with Restate, DBOS and Portkey.
 bench: build
 	$(TEST_BINARY) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(BASE),-base $(BASE)) \
