@@ -67,6 +67,9 @@ type dialect struct {
 	emptyIsTooLong bool
 	// reportsCost means that its usage has the cost of the call (see turns.OpenRouterCost).
 	reportsCost bool
+	// closesAfterStream means that it closes the connection after a stream, although it has announced
+	// keep-alive. A request that reuses the connection before the close arrives would fail.
+	closesAfterStream bool
 }
 
 // Where services have a model's thoughts: in members of the message, or, for Mistral, in parts of the content.
@@ -138,6 +141,7 @@ func dialects() []dialect {
 		{
 			name: "llamacpp", owner: llamaCppOwner, thoughts: reasoningContent, returns: []string{reasoningContent},
 			formats: []string{"json_schema"}, schemas: schema.LlamaCpp, noNamedChoice: true, oneSystem: true, lacks: openAIs,
+			closesAfterStream: true,
 		},
 		{
 			name: "lmstudio", owner: "organization_owner", thoughts: reasoningContent, returns: []string{reasoningContent},

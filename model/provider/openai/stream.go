@@ -80,7 +80,10 @@ func (p *Provider) negotiate(
 }
 
 func (p *Provider) chat(ctx context.Context, d *dialect, body *chatRequest, cut *quirks.Stopper, sink func(model.Delta) error) (*model.ChatResponse, error) {
-	resp, err := p.client.Do(ctx, transport.Request{Path: chatPath, Body: body, Model: body.Model, Memo: body.memo})
+	resp, err := p.client.Do(ctx, transport.Request{
+		Path: chatPath, Body: body, Model: body.Model, Memo: body.memo,
+		Close: p.dialect.Load().closesAfterStream, // the server's dialect, whereas d may be the model's
+	})
 	if err != nil {
 		return nil, err
 	}

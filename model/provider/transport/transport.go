@@ -151,6 +151,8 @@ type Request struct {
 	Header http.Header
 	// Patience is how long to wait for the answer to begin, if not as long as IdleTimeout.
 	Patience time.Duration
+	// Close closes the connection after the answer, so that no later request reuses it.
+	Close bool
 }
 
 // JSON sends a request and decodes the complete answer.
@@ -259,6 +261,7 @@ func (c *Client) request(ctx context.Context, r Request, body jsonbody.Body, key
 	if err != nil {
 		return nil, err
 	}
+	req.Close = r.Close
 	req.Header.Set("Accept", "application/json, text/event-stream")
 	req.Header.Set("User-Agent", "agentos")
 	if r.Body != nil {
