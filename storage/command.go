@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"runtime/debug"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -31,7 +30,7 @@ type Command struct {
 type Registry struct {
 	kinds    map[string]definition
 	declared []any
-	memos    sync.Map // see Memo
+	memos    memoMap // see Memo
 }
 
 type definition struct {
@@ -41,7 +40,9 @@ type definition struct {
 }
 
 // NewRegistry returns an empty registry.
-func NewRegistry() *Registry { return &Registry{kinds: make(map[string]definition)} }
+func NewRegistry() *Registry {
+	return &Registry{kinds: make(map[string]definition), memos: newMemoMap()}
+}
 
 // Declare adds a description of what the commands store. The store itself doesn't interpret it.
 func (reg *Registry) Declare(description any) { reg.declared = append(reg.declared, description) }
@@ -153,7 +154,7 @@ func (reg *Registry) Evaluate(g *Group, cmd Command) (result any, err error) {
 		return nil, fault.New(fault.Unavailable, "The leader's release does not support the store command %q.",
 			cmd.Kind).With("service", "version")
 	}
-	g.memos = &reg.memos
+	g.memos = reg.memos
 	mark := g.mark()
 	defer func() {
 		if p := recover(); p != nil {

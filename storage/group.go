@@ -3,10 +3,7 @@ package storage
 import (
 	"math"
 	"strings"
-	"sync"
 	"time"
-
-	"github.com/google/btree"
 
 	"github.com/nexixai/agentos/internal/fault"
 )
@@ -25,13 +22,13 @@ type Op struct {
 type Group struct {
 	base    Reader
 	now     time.Time
-	tree    *btree.BTreeG[cell]
+	tree    cellTree
 	ranges  []Range // removed ranges, overridden by the cells in tree
 	undo    []undo
 	bytes   int
 	ceiling int // upper bound of bytes during the current command
 	failure error
-	memos   *sync.Map // of the registry that evaluates the current command
+	memos   memoMap // of the registry that evaluates the current command
 }
 
 type cell struct {
@@ -49,7 +46,7 @@ type undo struct {
 
 // NewGroup returns an empty group over base, which must not change during the group's lifetime.
 func NewGroup(base Reader, now time.Time) *Group {
-	return &Group{base: base, now: now.UTC(), ceiling: math.MaxInt, tree: btree.NewG(32, func(a, b cell) bool { return a.key < b.key })}
+	return &Group{base: base, now: now.UTC(), ceiling: math.MaxInt, tree: newCellTree()}
 }
 
 var _ Tx = (*Group)(nil)

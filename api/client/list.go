@@ -3,14 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"iter"
-	"maps"
-	"net/http"
-	"net/url"
-	"strconv"
-
-	"github.com/nexixai/agentos/internal/fault"
 )
 
 // Page sizes.
@@ -21,13 +14,11 @@ const (
 	stride = 200
 )
 
+// Go compiles the methods of List and Page for each item type again in every package that imports
+// this one. So they leave the work to listRequest, and must not be inlined into their wrappers.
+
 // List is a list that a node keeps. Creating one sends no request.
-type List[T any] struct {
-	c            *Client
-	path, plural string
-	query        url.Values
-	err          error // the reason why the list can't be requested
-}
+type List[T any] listRequest
 
 // Page is one page of a list.
 type Page[T any] struct {
@@ -41,61 +32,30 @@ type Page[T any] struct {
 }
 
 // Beside decodes another member of the response that contains the page.
+//
+//go:noinline
 func (p *Page[T]) Beside(name string, v any) error { return p.answer.member(name, v) }
 
 // Page requests one page; the cursor "" means the first. limit is 1 to MaxLimit; 0 means DefaultLimit. A page may hold fewer
 // items than limit although more follow.
+//
+//go:noinline
 func (l *List[T]) Page(ctx context.Context, cursor string, limit int) (*Page[T], error) {
-	if l.err != nil {
-		return nil, l.err
-	}
-	if limit < 0 || limit > MaxLimit {
-		return nil, fault.Invalid("limit", "limit must be a whole number from 1 to %d.", MaxLimit)
-	}
-	query := maps.Clone(l.query)
-	if query == nil {
-		query = url.Values{}
-	}
-	if limit > 0 {
-		query.Set("limit", strconv.Itoa(limit))
-	}
-	if cursor != "" {
-		query.Set("cursor", cursor)
-	}
-	a, err := l.c.Do(ctx, Request{Method: http.MethodGet, Path: l.path, Query: query})
+	p := new(Page[T])
+	raw, err := (*listRequest)(l).page(ctx, cursor, limit, &p.Items)
 	if err != nil {
 		return nil, err
 	}
-	p := &Page[T]{answer: a}
-	if err := p.decode(l.plural); err != nil {
-		return nil, fmt.Errorf("GET %s: %w", l.path, err)
-	}
+
+	p.Raw = raw.items
+	p.Next = raw.next
+	p.answer = raw.answer
 	return p, nil
 }
 
-func (p *Page[T]) decode(plural string) error {
-	if err := p.answer.member(plural, &p.Raw); err != nil {
-		return err
-	}
-	p.Items = make([]T, len(p.Raw))
-	for i, raw := range p.Raw {
-		if err := json.Unmarshal(raw, &p.Items[i]); err != nil {
-			return fmt.Errorf("failed to decode item %d of the %s list: %w", i+1, plural, err)
-		}
-	}
-	var beside struct {
-		Next *string `json:"next_cursor"`
-	}
-	if err := json.Unmarshal(p.answer.Body, &beside); err != nil {
-		return fmt.Errorf("failed to decode the pagination cursor: %w", err)
-	}
-	if beside.Next != nil {
-		p.Next = *beside.Next
-	}
-	return nil
-}
-
 // Pages iterates over the list page by page. It stops after the first error.
+//
+//go:noinline
 func (l *List[T]) Pages(ctx context.Context) iter.Seq2[*Page[T], error] {
 	return func(yield func(*Page[T], error) bool) {
 		for cursor := ""; ; {
@@ -108,7 +68,7 @@ func (l *List[T]) Pages(ctx context.Context) iter.Seq2[*Page[T], error] {
 				return
 			}
 			if p.Next == cursor {
-				yield(nil, fmt.Errorf("GET %s: pagination failed: the server returned the same cursor twice", l.path))
+				yield(nil, (*listRequest)(l).repeatedCursor())
 				return
 			}
 			cursor = p.Next
@@ -117,19 +77,22 @@ func (l *List[T]) Pages(ctx context.Context) iter.Seq2[*Page[T], error] {
 }
 
 // All iterates over the whole list. It stops after the first error.
+//
+//go:noinline
 func (l *List[T]) All(ctx context.Context) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		for p, err := range l.Pages(ctx) {
+		// A range statement over the iterator would compile to more code.
+		l.Pages(ctx)(func(p *Page[T], err error) bool {
 			if err != nil {
 				var none T
-				yield(none, err)
-				return
+				return yield(none, err)
 			}
 			for _, item := range p.Items {
 				if !yield(item, nil) {
-					return
+					return false
 				}
 			}
-		}
+			return true
+		})
 	}
 }
