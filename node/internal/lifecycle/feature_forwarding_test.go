@@ -62,23 +62,28 @@ func pairOrgs(d *draw) step {
 		drawn = append(drawn, drawGrant(d))
 	}
 	lostAfterMS := oneOf[int64](d, 0, 0, 10_000)
-	return newStep(func(w *world) {
-		for _, executor := range w.orgs[1:] {
-			origin := w.orgs[executor.index-1]
-			invitation, err := executor.operator.InvitePeer(w.ctx(), peeringOf(executor.index), time.Hour)
+	return newStep(func(w *world) { w.pair(drawn, lostAfterMS) },
+		"the regions are %v, the grants %s, and lost_after_ms is %d", d.plan.regions, toJSON(drawn[1:]), lostAfterMS)
+}
+
+// pair chains the organisations. granted has what each of them grants the one before it.
+func (w *world) pair(granted []*client.Grant, lostAfterMS int64) {
+	for _, executor := range w.orgs[1:] {
+		origin := w.orgs[executor.index-1]
+		invitation, err := executor.operator.InvitePeer(w.ctx(), peeringOf(executor.index), time.Hour)
+		w.must(err)
+		_, err = origin.operator.AcceptPeer(w.ctx(), invitation.Token, "")
+		w.must(err)
+
+		w.grant(executor.index, granted[executor.index])
+		for _, host := range w.orgs[executor.index:] {
+			_, err = origin.admin.PutRoute(w.ctx(), "rte_"+host.name, client.Route{
+				Match:   client.RouteMatch{AgentID: agentOf(host.index)},
+				Targets: []client.RouteTarget{{Organization: executor.name}}, LostAfterMS: lostAfterMS,
+			})
 			w.must(err)
-			_, err = origin.operator.AcceptPeer(w.ctx(), invitation.Token, "")
-			w.must(err)
-			w.grant(executor.index, drawn[executor.index])
-			for _, host := range w.orgs[executor.index:] {
-				_, err = origin.admin.PutRoute(w.ctx(), "rte_"+host.name, client.Route{
-					Match:   client.RouteMatch{AgentID: agentOf(host.index)},
-					Targets: []client.RouteTarget{{Organization: executor.name}}, LostAfterMS: lostAfterMS,
-				})
-				w.must(err)
-			}
 		}
-	}, "the regions are %v, the grants %s, and lost_after_ms is %d", d.plan.regions, toJSON(drawn[1:]), lostAfterMS)
+	}
 }
 
 func (w *world) grant(org int, g *client.Grant) {

@@ -22,6 +22,7 @@ const leaderWait = 5 * time.Second
 type sharedStore struct {
 	*mem.Store
 	commands *storage.Registry
+	meter    costMeter
 	// appointments counts the leaderships so far.
 	appointments atomic.Int32
 
@@ -33,7 +34,14 @@ type sharedStore struct {
 
 func newSharedStore() *sharedStore {
 	commands := node.Commands()
-	return &sharedStore{Store: mem.New(mem.Options{Registry: commands}), commands: commands, changed: make(chan struct{})}
+	s := &sharedStore{Store: mem.New(mem.Options{Registry: commands}), commands: commands, changed: make(chan struct{})}
+	s.Watch("", &s.meter)
+	return s
+}
+
+// Do implements storage.Store.
+func (s *sharedStore) Do(ctx context.Context, cmd storage.Command) (any, uint64, error) {
+	return s.meter.do(ctx, s.Store, cmd)
 }
 
 func (s *sharedStore) currentLeader() (leader *storeMember, changed <-chan struct{}) {
@@ -94,9 +102,9 @@ func (m *storeMember) Do(ctx context.Context, cmd storage.Command) (any, uint64,
 			return nil, 0, err
 		}
 	}
-	result, index, err := m.Store.Do(ctx, cmd)
+	result, index, err := m.sharedStore.Do(ctx, cmd)
 	if err == nil && leader != m && m.takeRepeat() {
-		result, index, err = m.Store.Do(ctx, cmd)
+		result, index, err = m.sharedStore.Do(ctx, cmd)
 	}
 	if m.committed(); m.alive.Err() != nil {
 		return nil, 0, storage.Closed()

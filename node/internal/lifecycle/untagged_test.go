@@ -6,5 +6,5 @@ import "testing"
 
 // Without this file, go test would omit the package silently.
 func TestWithoutBuildTag(t *testing.T) {
-	t.Skip("the lifecycle test needs -tags simulation, which make test passes")
+	t.Skip("the lifecycle test needs -tags simulation, which make test-all passes")
 }

@@ -96,10 +96,16 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 	(*m)[key] = value
 }
 
+func newWorld(p *plan) *world {
+	return &world{
+		plan: p, journals: newJournals(), states: map[reflect.Type]any{}, tally: map[string]int{},
+		agent: client.Agent{ModelRef: "tier:fast", MemoryOwner: "user"}, flows: flowRules(),
+	}
+}
+
 // execute runs a plan in virtual time until its end or the first violation.
 func execute(t *testing.T, p *plan) *world {
-	w := &world{plan: p, journals: newJournals(), states: map[reflect.Type]any{}, tally: map[string]int{}}
-	w.agent, w.flows = client.Agent{ModelRef: "tier:fast", MemoryOwner: "user"}, flowRules()
+	w := newWorld(p)
 	defer func() {
 		if !w.closed || t.Failed() { // a panic, goroutines that never end, or world.must
 			t.Logf("in the case of seed %d:\n%s", p.seed, strings.Join(w.trace, "\n"))
@@ -109,6 +115,7 @@ func execute(t *testing.T, p *plan) *world {
 		w.t, w.began = t, time.Now()
 		defer w.close()
 		w.start()
+		w.pass(peersLearn)
 		for _, s := range p.steps {
 			if w.violation != nil {
 				return
@@ -125,6 +132,9 @@ func execute(t *testing.T, p *plan) *world {
 	w.closed = true
 	return w
 }
+
+// peersLearn is the time after the start in which peers learn of each other's agents.
+const peersLearn = 3 * time.Second
 
 func (w *world) start() {
 	for i, region := range w.plan.regions {
@@ -149,7 +159,6 @@ func (w *world) start() {
 			f.started(w)
 		}
 	}
-	w.pass(3 * time.Second) // peers learn of each other's agents
 }
 
 // finish lets everything end, and then checks the invariants of a system at rest.
