@@ -21,7 +21,7 @@ import (
 // Backups survive a bucket that fails, a small disk, a copy of the cluster and an upgrade.
 //
 // Requirements: N7.
-func TestFileBucket_Backups(t *testing.T) {
+func TestFileBucket_BackupsSinceRelease(t *testing.T) {
 	form.RequireLong(t) // too slow for CI
 	t.Parallel()
 	released := harness.ReleasedBinary(t, harness.FourthRelease)

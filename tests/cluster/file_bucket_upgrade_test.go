@@ -10,7 +10,7 @@ import (
 
 // Members of two releases serve each other's files under either leader. Only the earlier one removes
 // objects before the upgrade is final, and afterwards a tenant's deletion removes those without a key.
-func TestFileBucket_Upgrade(t *testing.T) {
+func TestFileBucket_UpgradeFromRelease(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
 	s, c := newS3(t), harness.NewCluster(t, harness.ReleasedBinary(t, harness.FourthRelease), &starter, 3)

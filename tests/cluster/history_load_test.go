@@ -62,7 +62,7 @@ func TestHistoryLoad_Backfill(t *testing.T) {
 	h.Equal(t)
 }
 
-const releaseWithoutBackfill = "efe216b9"
+const releaseWithoutBackfill = harness.FifthRelease
 
 // backfillCase follows the progress of a backfill.
 type backfillCase struct {

@@ -19,7 +19,7 @@ func TestBilling_RefinedFeesWithRelease(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
 
-	const preview5 = "efe216b9" // the only release that streams offers and lacks the feature
+	const preview5 = harness.FifthRelease // the only release that streams offers and lacks the feature
 	today := suite.Binary(t)
 	released := harness.ReleasedBinary(t, preview5)
 

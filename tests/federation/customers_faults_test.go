@@ -126,7 +126,7 @@ func TestCustomers_Many(t *testing.T) {
 }
 
 // Without it, a member of an earlier release would mix up the two sides of a local ledger.
-func TestCustomers_Upgrade(t *testing.T) {
+func TestCustomers_UpgradeFromRelease(t *testing.T) {
 	t.Parallel()
 	s := openStorefront(t, harness.NewCluster(t, harness.ReleasedBinary(t, harness.FourthRelease), &starter, form.Pick(1, 3)))
 	for _, n := range s.Nodes {

@@ -11,11 +11,11 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestDrill_RealRecovery recovers a seller or a buyer from data that lacks two receipts. A buyer of the
+// TestDrill_RealRecoveryWithRelease recovers a seller or a buyer from data that lacks two receipts. A buyer of the
 // fourth release keeps buying, and returns the pages once it is upgraded.
 //
 // Requirements: N7, P8.
-func TestDrill_RealRecovery(t *testing.T) {
+func TestDrill_RealRecoveryWithRelease(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
 	today, old := suite.Binary(t), harness.ReleasedBinary(t, harness.FourthRelease)
@@ -63,13 +63,26 @@ func TestDrill_RealRecovery(t *testing.T) {
 	}
 }
 
-// TestDrill_StaysOne makes a drill from the fourth release's data. Neither that release, an interruption,
-// a new member, a plain recovery nor a plain restore may turn it into production.
+// TestDrill_StaysOne makes a drill from the latest release's data. Neither an interruption, a new
+// member, a plain recovery nor a plain restore may turn it into production.
 //
 // Requirements: N7.
 func TestDrill_StaysOne(t *testing.T) {
 	t.Parallel()
-	today, old := suite.Binary(t), harness.ReleasedBinary(t, harness.FourthRelease)
+	staysDrill(t, harness.LatestRelease)
+}
+
+// TestDrill_StaysOneAtRelease also checks that the last release without drills refuses a drill's data.
+//
+// Requirements: N7.
+func TestDrill_StaysOneAtRelease(t *testing.T) {
+	t.Parallel()
+	staysDrill(t, harness.FourthRelease)
+}
+
+func staysDrill(t *testing.T, commit string) {
+	today, old := suite.Binary(t), harness.ReleasedBinary(t, commit)
+	knowsDrills := commit != harness.FourthRelease
 	if !harness.InNamespace(t, today, 10*time.Minute) {
 		return
 	}
@@ -91,7 +104,11 @@ func TestDrill_StaysOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	onMachine(t, n, 1, append(recovery, "--yes-really")...)
-	for binary, want := range map[string]string{old: "has format 2", today: "interrupted recovery"} {
+	refusals := map[string]string{today: "interrupted recovery"}
+	if !knowsDrills {
+		refusals[old] = "has format 2"
+	}
+	for binary, want := range refusals {
 		n.Binary = binary
 		mentions(t, onMachine(t, n, 2, "node", "run", "--data-dir", n.DataDir), want)
 	}
@@ -127,8 +144,10 @@ func TestDrill_StaysOne(t *testing.T) {
 
 	n.DataDir = t.TempDir()
 	restore := []string{"restore", "--from", saved.file, "--seal-key-file", saved.sealKey, "--data-dir", n.DataDir, "--stack-id", n.Name}
-	n.Binary = old
-	onMachine(t, n, 5, restore...)
+	if !knowsDrills {
+		n.Binary = old
+		onMachine(t, n, 5, restore...)
+	}
 	n.Binary = today
 	mentions(t, onMachine(t, n, 2, restore...), "--end-drill")
 	onMachine(t, n, 0, append(restore, "--end-drill")...)

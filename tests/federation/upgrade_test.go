@@ -26,11 +26,11 @@ type library struct {
 	backend *vendors.Server
 }
 
-// TestUpgrade_Trade checks that the offers, memory, documents, vectors, backends and receipts which
+// TestUpgrade_TradeOfRelease checks that the offers, memory, documents, vectors, backends and receipts which
 // the fourth release has stored work after the upgrade of each side, and after it is final.
 //
 // Requirements: N5, P8, P11.
-func TestUpgrade_Trade(t *testing.T) {
+func TestUpgrade_TradeOfRelease(t *testing.T) {
 	t.Parallel()
 	released := harness.ReleasedBinary(t, harness.FourthRelease)
 	m := pairOf(t, released, released, 1).market(t)

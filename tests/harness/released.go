@@ -21,16 +21,17 @@ const (
 	SecondRelease = "7bed3b09"
 	ThirdRelease  = "f8dd628b"
 	FourthRelease = "0e9302c6"
-	LatestRelease = "efe216b9"
+	FifthRelease  = "efe216b9"
+	LatestRelease = "a7703fec"
 )
 
 // LatestStoreVersion is the store version of LatestRelease. TestRolling_LatestRelease compares it
 // with what that binary announces.
-const LatestStoreVersion = 18
+const LatestStoreVersion = 19
 
 // Releases returns all released commits, the oldest first.
 func Releases() []string {
-	return []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, LatestRelease}
+	return []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, LatestRelease}
 }
 
 // ReleasesSince returns a released commit and all later ones.
@@ -60,11 +61,17 @@ func NeedsRelease(tb testing.TB, commit string) {
 	}
 }
 
-// ReleasedBinary returns the path of a release's binary. It is built once, for all tests and
-// suites, and kept in bin/releases.
+// ReleasedBinary returns the path of a release's binary, unless NeedsRelease skips the test.
 func ReleasedBinary(tb testing.TB, commit string) string {
 	tb.Helper()
 	NeedsRelease(tb, commit)
+	return BuildRelease(tb, commit)
+}
+
+// BuildRelease returns the path of a release's binary. It is built once, for all suites and the
+// benchmark, and kept in bin/releases.
+func BuildRelease(tb testing.TB, commit string) string {
+	tb.Helper()
 	Needs(tb, "git") // also if the binary exists, so that the same tests need it in every run
 	must := func(err error) {
 		tb.Helper()

@@ -15,7 +15,7 @@ import (
 func TestReleasedDocuments_loadAgain(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "pdftotext")
-	released := harness.ReleasedBinary(t, "efe216b9")
+	released := harness.ReleasedBinary(t, harness.FifthRelease)
 	cluster := harness.NewCluster(t, suite.Binary(t), &starter, 1)
 	tenant := harness.NewTenant(t, cluster.Admin(t, 0), nil)
 

@@ -9,10 +9,19 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// TestSearchAfterUpgrade finds the documents that a release has loaded, without loading them again.
-func TestSearchAfterUpgrade(t *testing.T) {
+// TestReleased_SearchAfterUpgrade finds the documents that a release has loaded, without loading them again.
+func TestReleased_SearchAfterUpgrade(t *testing.T) {
 	t.Parallel()
-	released, dir := harness.ReleasedBinary(t, harness.FourthRelease), t.TempDir()
+	for _, commit := range harness.ReleasesSince(harness.FourthRelease) {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			searchesAfterUpgrade(t, harness.ReleasedBinary(t, commit))
+		})
+	}
+}
+
+func searchesAfterUpgrade(t *testing.T, released string) {
+	dir := t.TempDir()
 	cluster := harness.NewCluster(t, released, &starter, 1)
 	node, tn := cluster.Nodes[0], harness.NewTenant(t, cluster.Admin(t, 0), nil)
 	for name, text := range map[string]string{

@@ -10,9 +10,9 @@ import (
 	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
-// TestToolConfigCase: fields that a release has stored in the wrong letter case keep working, and are
+// TestReleased_ToolConfigCase: fields that a release has stored in the wrong letter case keep working, and are
 // now masked and checked.
-func TestToolConfigCase(t *testing.T) {
+func TestReleased_ToolConfigCase(t *testing.T) {
 	t.Parallel()
 	server := mcpserver.Start(t, mcpserver.Latest, mcpserver.Tool{
 		Name: "find", Call: func(_ http.ResponseWriter, r *http.Request, _ mcpserver.Call) any {

@@ -73,7 +73,7 @@ func TestURLAlone(t *testing.T) {
 func TestUpgrade(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
-	const preview5 = "efe216b9" // the last release without extended imports
+	const preview5 = harness.FifthRelease // the last release without extended imports
 	d := harness.Up(t, harness.ReleasedBinary(t, preview5))
 	w := &world{d.Client(d.Key(t, "tnt_demo", "tenant_admin")), t, d}
 	w.write("api.yaml", read(vendorsDocument))

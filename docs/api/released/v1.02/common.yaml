@@ -350,11 +350,11 @@ components:
   schemas:
     BudgetCounter:
       type: object
-      description: The state of one budget for one principal, user or agent in the current window, in USD.
+      description: The state of one budget for one principal, user, agent or buyer in the current window, in USD.
       required: [budget_id, per, id, window, limit, spent, reserved, remaining, resets_at]
       properties:
         budget_id: {type: string}
-        per: {type: string, enum: [principal, user, agent]}
+        per: {type: string, enum: [principal, user, agent, buyer]}
         id: {type: string}
         window: {type: string, enum: [minute, hour, day, month]}
         limit: {type: number, minimum: 0}
@@ -652,8 +652,13 @@ components:
             etag: {type: string, description: "That of the stored object, for `If-Match`."}
             managed_by: {type: string, description: The set that the stored object belongs to.}
         warnings: {type: array, items: {type: string}}
+        notices: {type: array, items: {type: string}, description: "Warnings about routing, which a client should show but not treat as errors."}
         tenant_id: {$ref: "#/components/schemas/Name"}
         correlation_id: {type: string}
+    NonRedactingRulesets:
+      type: array
+      items: {type: string}
+      description: The ids of the rulesets in this response that redact nothing, so that data leaves unredacted. Absent if there are none.
     NextCursor:
       type: string
       nullable: true

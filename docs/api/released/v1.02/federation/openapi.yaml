@@ -2491,7 +2491,8 @@ paths:
       summary: Propose the amount that ends a line's dispute
       description: >-
         It replaces this side's earlier proposal for the line. Once the partner has proposed the same, both sign an adjustment line.
-        409 `conflict` if the line isn't disputed or has been adjusted, if the ledger isn't open, or if it has 100 proposals;
+        With a buyer in this cluster, it needs no second proposal, and can also lower an agreed line (store version 19).
+        409 `conflict` for any other line that isn't disputed, if the line has been adjusted, if the ledger isn't open, or if it has 100 proposals;
         409 `unsupported_capability` below store version 10, or without the feature `settlement`.
       tags: [receipts]
       security: [{bearer: []}, {apiKey: []}]
@@ -3263,6 +3264,7 @@ components:
         receipt_salt: {type: string, description: "32 random bytes in base64, which salt the hashes of the run's receipt. Without it there is none, and a priced run is refused."}
         settlement: {type: boolean, default: false, description: The run is billed by the rules of the feature `settlement`.}
         buyer_faults: {type: boolean, default: false, description: The run is billed by the rules of the feature `buyer_faults`.}
+        refined_fees: {type: boolean, default: false, description: The run is billed by the rules of the feature `refined_fees`.}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
         files:
           type: array
@@ -3621,6 +3623,7 @@ components:
           properties:
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
             window: {type: string, enum: [minute, hour, day, month]}
+            lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
         max_run_cost_usd:
           type: number
           minimum: 0
@@ -3697,6 +3700,7 @@ components:
             seller_tenant_id: {type: string}
             buyer_tenant_id: {type: string}
             customer: {type: boolean, description: An offer has created the buyer.}
+        pseudonymous: {type: boolean, description: "Of a local peering: the seller's suppliers get pseudonyms for the buyer and its people."}
         former_cluster_ids: {type: array, maxItems: 16, items: {type: string}, description: "Those that reattachments have replaced, the latest first."}
         detached: {type: string, description: "Only while the called node sees that the two sides don't accept each other's cluster: why, and the remedy."}
         addresses: {type: array, items: {type: string}, description: "HOST:PORT of its federation listeners, or URLs of its ingress; `tunnel.invalid:1` if it only dials out."}
@@ -4022,6 +4026,10 @@ components:
         journal: {type: string, enum: [withheld, full]}
         share_memory: {type: boolean}
         shared_namespaces: {type: array, items: {type: string}, description: "The namespaces for which `share_memory` was given. The partner's runs share no others."}
+        private_memory: {type: boolean, description: "True while the partner's runs may use private memory without the grant's memory scopes. False once one of those was removed from the grant."}
+        bound_partner: {type: string, description: "The value of an argument that is bound to `partner`, in the buyer's runs."}
+        pseudonymous: {type: boolean, description: "The seller's suppliers get pseudonyms for the buyer and its people."}
+        follow_retention: {type: boolean, description: A customer's runs of the agent get the seller's retention period. Chat calls and runs with an idempotency key stay at least 24 hours.}
         stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
         fixed_schema: {type: boolean, description: Answers must also fit the agent's own output_schema.}
         keep_grant: {type: boolean}
@@ -4054,9 +4062,12 @@ components:
               properties:
                 max_cost_usd: {type: number, minimum: 0, maximum: 1000000}
                 window: {type: string, enum: [minute, hour, day, month]}
+                lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
             max_run_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Is set in the grant."}
             share_memory: {type: boolean, default: false, description: "Confirms that the partner's runs may use the namespaces that the agent now shares with other runs. `false` keeps an earlier consent."}
             end_sharing: {type: boolean, default: false, description: "Withdraws the consent that `share_memory` gave."}
+            pseudonymous: {type: boolean, description: "Hides a buyer of this cluster from the seller's suppliers, under all of its offers. Left out, the setting stays; it is true for a new customer."}
+            follow_retention: {type: boolean, description: A customer's runs of the agent get the seller's retention period. Chat calls and runs with an idempotency key stay at least 24 hours.}
             stream: {type: boolean, description: "Sends the model's text while it is generated, also if the journal is withheld."}
             fixed_schema: {type: boolean, description: "Answers must also fit the agent's own output_schema, whatever the buyer asks for."}
             listed: {type: boolean, description: Puts the agent's name on this organisation's card.}
@@ -4189,6 +4200,7 @@ components:
       required: [used, tenant_id, correlation_id]
       properties:
         warnings: {type: array, items: {type: string}, description: Says if priced runs get no receipts.}
+        non_redacting_rulesets: {$ref: "../common.yaml#/components/schemas/NonRedactingRulesets"}
         used:
           type: object
           required: [entry, route]
@@ -4243,11 +4255,12 @@ components:
           maximum: 86400000
           description: How long a peer may be silent before a run there is given up; 0 waits for the run's own deadline.
         on_lost: {type: string, enum: [fail, replace]}
+        max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable; absent if it waits for its deadline."}
         require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
         redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
-        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
+        managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
     RoutePutRequest:
       type: object
       required: [route]
@@ -4277,10 +4290,11 @@ components:
                   pinned: {$ref: "#/components/schemas/OfferDetails"}
                   tool_id: {type: string, description: The tool that has the pinned details.}
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
+            max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -4291,6 +4305,8 @@ components:
       required: [route, tenant_id, correlation_id]
       properties:
         route: {$ref: "#/components/schemas/Route"}
+        warnings: {type: array, items: {type: string}, description: "Overlaps with other routes, rulesets that redact nothing, and probable mistakes in the targets."}
+        non_redacting_rulesets: {$ref: "../common.yaml#/components/schemas/NonRedactingRulesets"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     RoutesAnswer:
@@ -4299,6 +4315,8 @@ components:
       properties:
         routes: {type: array, items: {$ref: "#/components/schemas/Route"}}
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        warnings: {type: array, items: {type: string}, description: "Overlaps of the listed routes, and rulesets that redact nothing."}
+        non_redacting_rulesets: {$ref: "../common.yaml#/components/schemas/NonRedactingRulesets"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     ExplainRequest:
@@ -4359,6 +4377,8 @@ components:
         redact: {type: string, description: The ruleset that would redact what is sent to another organisation; absent if none.}
         on_lost: {type: string, enum: [replace], description: "Present if the run would be replaced when its peer is lost, so that its work may be done twice."}
         candidates: {type: array, items: {$ref: "#/components/schemas/Candidate"}}
+        warnings: {type: array, items: {type: string}, description: "Present if the ruleset in `redact` redacts nothing."}
+        non_redacting_rulesets: {$ref: "../common.yaml#/components/schemas/NonRedactingRulesets"}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
 
@@ -4415,7 +4435,7 @@ components:
         state: {type: string, enum: [agreed, disputed, unsettled, void, missing], description: It is unsettled until the origin has countersigned. Only a line without a receipt can be missing.}
         dispute: {type: string, description: Why the origin disputes the line.}
         single_signer: {type: boolean, description: The seller's organisation has made both signatures.}
-        adjusted: {type: boolean, description: The cost is what both sides have agreed on after a dispute.}
+        adjusted: {type: boolean, description: The cost is what both sides have agreed on after a dispute or a credit.}
         prev: {type: string, description: Not sent. The head in the proof has the hash of the page before.}
     Adjustment:
       type: object
@@ -4477,10 +4497,10 @@ components:
         amount: {$ref: "#/components/schemas/NanoDollars"}
     StatementRow:
       type: object
-      description: A row of an earlier month than the statement's is a correction.
+      description: A row of an earlier month than the statement's is a correction. The amount of a `credited` row is owed to the buyer.
       required: [state, month, origin_tenant, executor_tenant, agent_id, runs, input_tokens, output_tokens, amount]
       properties:
-        state: {type: string, enum: [agreed, disputed, missing, unsettled, void]}
+        state: {type: string, enum: [agreed, disputed, missing, unsettled, void, credited]}
         month: {$ref: "#/components/schemas/StatementMonth"}
         origin_tenant: {type: string}
         executor_tenant: {type: string}
@@ -4538,6 +4558,7 @@ components:
                   missing: {$ref: "#/components/schemas/StatementTotal"}
                   unsettled: {$ref: "#/components/schemas/StatementTotal"}
                   void: {$ref: "#/components/schemas/StatementTotal"}
+                  credited: {$ref: "#/components/schemas/StatementTotal"}
               single_signer: {type: boolean, description: The seller's organisation has made both signatures.}
               problems: {type: array, items: {type: string}, description: What is wrong with the ledger now.}
               statement: {$ref: "#/components/schemas/Statement"}

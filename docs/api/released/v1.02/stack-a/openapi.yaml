@@ -1534,7 +1534,8 @@ paths:
       tags: [tools]
       summary: Begin the OAuth login to an MCP server
       description: >-
-        Returns the page to open in a browser. A tool without the OAuth grant `authorization_code` is 409.
+        Returns the page to open in a browser. A tool without the OAuth grant `authorization_code` or `personal` is 409.
+        With `personal`, the login is the caller's own, and the scope `tools:invoke` suffices.
       security:
         - bearer: []
         - apiKey: []
@@ -1585,6 +1586,7 @@ paths:
       summary: Complete the OAuth login to an MCP server
       description: >-
         Redeems the code and stores the tokens. It reads the server's definitions if there are none yet.
+        With the grant `personal`, the scope `tools:invoke` suffices; such a caller reads no definitions, and gets an empty `config`.
       security:
         - bearer: []
         - apiKey: []
@@ -1621,6 +1623,143 @@ paths:
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
         "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
         "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}:logout:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsLogout
+      tags: [tools]
+      summary: Delete a personal login to an MCP server
+      description: >-
+        The scope `tools:invoke` suffices for the caller's own login. A tool without the OAuth grant `personal` is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ToolLogout"}
+            examples:
+              login: {externalValue: examples/tools-logout.request.json}
+      responses:
+        "200":
+          description: The login is deleted. If there was none, `warnings` says so.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PersonalLoginAnswer"}
+              examples:
+                login: {externalValue: examples/tools-logout.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}/logins:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    get:
+      operationId: toolsLogins
+      tags: [tools]
+      summary: List everybody's personal logins to an MCP server
+      description: >-
+        A tool without the OAuth grant `personal` is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of logins.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PersonalLoginList"}
+              examples:
+                logins: {externalValue: examples/tools-logins.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tool-logins:
+    get:
+      operationId: toolsOwnLogins
+      tags: [tools]
+      summary: List the caller's personal logins
+      description: >-
+        Has an entry for each server with the OAuth grant `personal` that the caller reaches. The scope `tools:invoke` suffices.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/Limit"
+        - $ref: "../common.yaml#/components/parameters/Cursor"
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: A page of logins.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PersonalLoginList"}
+              examples:
+                logins: {externalValue: examples/tools-own-logins.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
@@ -2540,6 +2679,14 @@ paths:
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: false
+        description: Only a trigger reads the body.
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ScheduleTrigger"}
+            examples:
+              event: {externalValue: examples/schedules-trigger.request.json}
       responses:
         "201":
           description: The run, which belongs to the caller.
@@ -2548,6 +2695,7 @@ paths:
             X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
             X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
             X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/RunAnswer"}
@@ -2558,7 +2706,71 @@ paths:
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
         "404": {$ref: "../common.yaml#/components/responses/NotFound"}
         "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /hooks/{tenant_id}/{schedule_id}:
+    parameters:
+      - {name: tenant_id, in: path, required: true, schema: {type: string}, example: tnt_demo}
+      - $ref: "#/components/parameters/ScheduleId"
+    post:
+      operationId: schedulesDeliver
+      tags: [schedules]
+      summary: Send an event to a trigger
+      description: The sender needs no API key. It proves that it has the trigger's secret, in the way that `event.verify` names.
+      security: []
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/EventBody"}
+            examples:
+              event: {externalValue: examples/schedules-deliver.request.json}
+      responses:
+        "200":
+          description: The answer to Slack's check of the URL.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EventChallenge"}
+              examples:
+                challenge: {externalValue: examples/schedules-deliver.challenge.response.json}
+        "202":
+          description: The event's run is stored.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EventAccepted"}
+              examples:
+                run: {externalValue: examples/schedules-deliver.response.json}
+        "204":
+          description: The event doesn't match `event.when`, or is GitHub's ping.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
         "500": {$ref: "../common.yaml#/components/responses/InternalError"}
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
@@ -3188,6 +3400,12 @@ paths:
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
         - $ref: "../common.yaml#/components/parameters/IfMatch"
+        - name: erase
+          in: query
+          description: >-
+            Also erases what the tenant's runs have left at its sellers in this cluster, even if the tenant was deleted before.
+            Statements stay. 409 `unsupported_capability` below store version 19.
+          schema: {type: boolean, default: false}
       responses:
         "202":
           description: The deletion has begun.
@@ -4807,6 +5025,7 @@ paths:
       summary: Ask a model of the backend for one word
       description: >-
         This shows what a list of models doesn't: that the key is valid for calls, that the account has credit, and that the model works. It costs a few tokens, which no tenant pays.
+        The call is streamed and has the same output limit as a run's.
       security:
         - bearer: []
         - apiKey: []
@@ -4969,6 +5188,7 @@ paths:
       operationId: pricesGet
       tags: [admin]
       summary: Give the price list that calls are metered by
+      description: A customer gets only the models that it may use. Its default price is zero unless one of those has no price.
       security:
         - bearer: []
         - apiKey: []
@@ -5468,6 +5688,88 @@ paths:
               schema: {$ref: "#/components/schemas/FileBucketAnswer"}
               examples:
                 one: {externalValue: examples/file-bucket-prune.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/postgres-copy:retry:
+    post:
+      operationId: postgresCopyRetry
+      tags: [admin]
+      summary: Copy the runs that PostgreSQL refused again
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The number of refused runs that were selected.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PostgresResolution"}
+              examples:
+                one: {externalValue: examples/postgres-copy-retry.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/admin/postgres-copy:release:
+    post:
+      operationId: postgresCopyRelease
+      tags: [admin]
+      summary: Let retention delete runs that PostgreSQL lacks
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: platform:admin
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PostgresRelease"}
+            examples:
+              one: {externalValue: examples/postgres-copy-release.request.json}
+      responses:
+        "200":
+          description: The number of refused runs that were selected.
+          headers:
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PostgresResolution"}
+              examples:
+                one: {externalValue: examples/postgres-copy-release.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -6591,6 +6893,7 @@ components:
       properties:
         stack_id: {type: string, description: The node that works on it; empty while a peer has yet to choose one.}
         organization: {type: string}
+        redacted_by: {type: string, description: "In the phases `offered` and `accepted`: the ruleset that redacted what the peer was sent; empty if it was sent unredacted."}
         priced: {type: boolean, description: "The run has the price of an offer, which is then its cost."}
         path:
           type: array
@@ -6727,6 +7030,8 @@ components:
       properties:
         dry_run: {$ref: "#/components/schemas/DryRun"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        warnings: {type: array, items: {type: string}, description: "Present if the ruleset in `redact` redacts nothing."}
+        non_redacting_rulesets: {$ref: "../common.yaml#/components/schemas/NonRedactingRulesets"}
         correlation_id: {type: string}
     DryRun:
       type: object
@@ -7216,6 +7521,7 @@ components:
         input: {x-agentos-untyped: any JSON, description: "Any JSON, null too."}
         timeout_ms: {type: integer, format: int64, minimum: 0}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        auto_approved: {type: boolean, description: "The tool's `auto_approve` has approved the call."}
         calls_agent: {type: boolean, description: Stands for `child_run_id` in a withheld journal.}
         price_usd: {type: number, minimum: 0, description: What is reserved for the call of an outside agent.}
     ToolCallCompletedPayload:
@@ -7355,6 +7661,7 @@ components:
         truncated: {type: boolean, description: "The answer was longer than 256 KiB, or reached its output limit; here is its beginning."}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         retry_in_ms: {type: integer, format: int64, minimum: 0, description: The model is asked again after so long.}
+        streamed_text: {type: boolean, description: "In a partner's run: the call's deltas had more than white space."}
         summary: {type: string, description: "The answer of a call with the purpose `summary`, which has no `output`."}
         summary_restored: {$ref: "#/components/schemas/RestoredValues"}
         context: {type: object, additionalProperties: true, description: Where the history was trimmed for this call. Its members are the node's own; read the run's context instead.}
@@ -7368,6 +7675,7 @@ components:
         organization: {type: string}
         route_id: {type: string}
         remote_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        redacted_by: {type: string, description: "The ruleset that redacted the request; empty if it was sent unredacted, and absent if that is not recorded."}
         hop: {type: integer, minimum: 1, description: "Of a run that is passed on: which border it crosses."}
         approvals_elsewhere: {type: boolean, description: "With `hop`: the grant for this border lacks `calls:approve`."}
     CancelRequestedPayload:
@@ -7411,17 +7719,17 @@ components:
     # Agents.
     RunDefaults:
       type: object
-      description: "Defaults for the `run_options` that a run request leaves out."
+      description: "The limits and options of the agent's runs. Each value applies if the request that creates a run doesn't set that option in its `run_options`."
       properties:
         priority: {$ref: "#/components/schemas/Priority"}
-        timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, description: "How long a run may take, counted from its creation. Then it fails with `timeout`. Default: `180000`."}
-        max_steps: {type: integer, minimum: 1, maximum: 1000, description: "How many steps (model calls and tool calls) a run may take. Then it fails with `step_limit`. Default: `30`."}
-        stream_events: {type: boolean, description: "With `false`, the journal has no `model.delta` events. Default: `true`."}
-        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How much time a run may add to `timeout_ms` while it waits for calls, such as approvals and answers. It doesn't apply to a request that sets its own `timeout_ms`. Default: `0`."}
-        max_parallel_calls: {type: integer, minimum: 1, maximum: 16, description: "How many tool calls of one model response run concurrently. A forwarded run makes one at a time unless both organisations support `run_waiting`. Default: `1`."}
-        max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many organisations a run and its child runs may cross. Setting it allows a partner's agent to subcontract within this limit. Without it a run may cross three, but a partner's agent may subcontract only if the accepted offer says so."}
-        max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Spending limit of a run and its child runs, in US dollars. A run that reaches it fails with `quota_exceeded`. Default: no limit."}
-        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: "Limit on the input and output tokens of a run and its child runs. A run that reaches it fails with `quota_exceeded`. Default: no limit."}
+        timeout_ms: {type: integer, format: int64, minimum: 1, maximum: 86400000, description: "How long a run may take, counted from its creation. A run that takes longer fails with `timeout`. `max_wait_ms` allows extra time for waiting. Default: `180000`."}
+        max_steps: {type: integer, minimum: 1, maximum: 1000, description: "How many steps (model calls and tool calls) a run may take. A run that needs more steps fails with `step_limit`. Default: `30`."}
+        stream_events: {type: boolean, description: "With `false`, the model's text isn't streamed while it is being generated: the run has no `model.delta` events. Default: `true`."}
+        max_wait_ms: {type: integer, format: int64, minimum: 0, maximum: 2592000000, description: "How long a run may be paused, for example until a person approves a tool call or answers a question, before the waiting counts against `timeout_ms`. This default doesn't apply to a request that sets its own `timeout_ms`. Default: `0`."}
+        max_parallel_calls: {type: integer, minimum: 1, maximum: 16, description: "How many tool calls of one model response run concurrently. A forwarded run makes one call at a time unless both organisations support pausing a forwarded run (the protocol feature `run_waiting`). Default: `1`."}
+        max_hops: {type: integer, minimum: 0, maximum: 3, description: "How many times in a row a run and its child runs may be forwarded to another organisation. If the field is not set, the limit is three. Within the limit, a partner's agent may subcontract (call an agent of a further organisation) only with your consent. Under an offer, the terms that you accepted must allow subcontracting. Without an offer, setting this field gives the consent."}
+        max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: "Spending limit of a run and its child runs (the runs of agents that it calls), in US dollars. A run that can't afford its next model call fails with `quota_exceeded`. Default: no limit."}
+        max_tokens: {type: integer, format: int64, minimum: 0, maximum: 1000000000000, description: "Limit on the total input and output tokens of a run and its child runs (the runs of agents that it calls). A run that has too few tokens left for its next model call fails with `quota_exceeded`. Default: no limit."}
     AgentPut:
       type: object
       required: [agent]
@@ -7430,23 +7738,23 @@ components:
           type: object
           properties:
             name: {type: string, maxLength: 256, description: "The display name. Default: the agent's id."}
-            description: {type: string, maxLength: 4096, description: "What the agent does. Its A2A card and its offers show this text."}
-            version: {type: string, maxLength: 256, description: "A version label of your choice. It is independent of the agent's revisions."}
+            description: {type: string, maxLength: 4096, description: "What the agent does. The agent's offers show this text, and so does its card, which describes the agent to Agent2Agent (A2A) clients."}
+            version: {type: string, maxLength: 256, description: "A version label of your choice. It is independent of the revision number, which the node increases when the definition changes."}
             status:
               type: string
               enum: [active, inactive, deprecated]
               default: active
-              description: "An `inactive` agent accepts no runs. A `deprecated` agent still does."
+              description: "An `inactive` agent accepts no new runs. A `deprecated` agent still accepts them."
             model_ref:
               type: string
               maxLength: 256
               pattern: '^\S*$'
               default: tier:fast
-              description: "The model that the agent uses: `tier:fast`, `tier:balanced`, `tier:premium`, a model id, or `backend/model`."
-            instructions: {type: string, maxLength: 65536, description: "The system prompt of each model call."}
+              description: "The model that the agent uses: `tier:fast`, `tier:balanced`, `tier:premium`, a model id, or `backend/model`. A tier is a group of models from which the gateway chooses, and a backend is a connected model provider."
+            instructions: {type: string, maxLength: 65536, description: "The system prompt that the agent's model receives."}
             tool_ids:
               type: array
-              description: "The tools that the agent may call, such as `tool.echo`. The id of an MCP server stands for all its tools."
+              description: "The tools that the agent may call, such as `tool.echo`. The id of a tool of kind `mcp` or `rest` stands for all of the server's tools or the API's operations."
               nullable: true
               maxItems: 128
               uniqueItems: true
@@ -7457,26 +7765,26 @@ components:
               type: object
               nullable: true
               additionalProperties: true
-              description: "A JSON Schema of at most 64 KiB. A run is refused unless its input text is JSON that matches, or matches when wrapped as `{\"text\": …}`."
-            only_tool: {type: string, description: "A tool that each run calls once with its input, without a model. The call's output or error ends the run. `tool_ids` must be left out or name only this tool."}
+              description: "A JSON Schema of at most 64 KiB. A run is refused unless its input text matches the schema, either when parsed as JSON or when wrapped as `{\"text\": …}`."
+            only_tool: {type: string, description: "Makes the agent work without a model: each run calls this tool once, with the run's input. The call's output or error ends the run. `tool_ids` must be left out or name only this tool."}
             output_schema:
               type: object
               nullable: true
               additionalProperties: true
-              description: "A JSON Schema of at most 64 KiB that each run's answer must match. The model gets two chances to correct an answer; then the run fails. A run's own `output_schema` takes precedence."
-            temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: "The sampling temperature. A model that rejects it is called without it. Default: the model's."}
-            reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: "How much the model reasons before it answers. A model that rejects it is called without it. Default: the model's."}
+              description: "A JSON Schema of at most 64 KiB that each run's answer must match. The model gets two chances to correct an answer; then the run fails. An `output_schema` in the run's request replaces this schema. However, if you sell the agent through an offer that sets `fixed_schema`, the answer of a buyer's run must match both schemas."
+            temperature: {type: number, nullable: true, minimum: 0, maximum: 2, description: "The sampling temperature. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
+            reasoning_effort: {type: string, enum: [none, minimal, low, medium, high, xhigh, max], description: "How much the model reasons before it answers. If the model rejects this parameter, the call is made without the parameter. Default: the model's."}
             timezone: {type: string, description: "An IANA time zone, such as `Europe/Berlin`. If it is set, the current date in this zone is appended to the instructions."}
-            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: "Which runs share the memory of `tool.kv.get` and `tool.kv.put`. `run`: none, and it is deleted when the run ends. `user`: runs with the same `context.user_id`, which is then required. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: all runs."}
-            summarize_context: {type: boolean, description: "When the history no longer fits the model's context window, the model summarises the part that is trimmed. Each summary counts as a step. Default: `false`."}
+            memory_owner: {type: string, enum: [run, user, agent, partner, tenant], default: tenant, description: "Which runs share a memory, the key-value store that the built-in tools `tool.kv.get` and `tool.kv.put` read and write. `run`: each run has its own memory, which is deleted when the run ends. `user`: runs with the same `context.user_id`, without which a run can't use the memory. `agent`: runs of this agent. `partner`: runs from the same tenant of another organisation; your own runs use the tenant's memory. `tenant`: the runs of all the tenant's agents that have this setting."}
+            summarize_context: {type: boolean, description: "When a run's messages no longer fit the model's context window, the node trims older messages. With `true`, the model summarises the trimmed part. Each summary counts towards the run's `max_steps`. Default: `false`."}
             run_retention_ms: {$ref: "#/components/schemas/RunRetention"}
             a2a:
               type: string
               enum: [none, tenant, public]
               default: none
-              description: "Who can read the agent's Agent2Agent (A2A) card. With `none`, A2A clients can't use the agent. Sending a message always needs a credential of the tenant."
-            pin_runs: {type: boolean, description: "Each run keeps the revision with which it was created, also after a wait. Tools, rights and the ruleset are still the present ones."}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+              description: "Who can read the agent's card, which describes the agent to Agent2Agent (A2A) clients: callers with a credential of the tenant (`tenant`), or anybody (`public`). With `none`, A2A clients can't use the agent. Sending a message always needs a credential of the tenant."
+            pin_runs: {type: boolean, description: "With `true`, each run keeps using the definition that the agent had when the run was created, even if the agent changes while the run waits. Tool definitions, rights and the ruleset are not pinned, so changes to them still apply. If you assign a different ruleset to the agent, its runs also switch to the agent's current model."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     Agent:
       type: object
@@ -7520,7 +7828,7 @@ components:
         a2a: {type: string, enum: [tenant, public], description: Who sees its card for the Agent2Agent protocol; nobody when it is left out.}
         revision: {type: integer, format: int64, description: 'How many definitions the agent has had, if they are counted.'}
         pin_runs: {type: boolean, description: Each of its runs keeps the revision with which it was created.}
-        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
+        managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
     A2ARequest:
       type: object
       description: A request of JSON-RPC 2.0. The protocol describes its parameters.
@@ -7699,22 +8007,23 @@ components:
           type: object
           required: [kind, config]
           properties:
-            kind: {type: string, enum: [http, agent, worker, mcp, a2a, search, rest], description: "`rest`: the operations of a REST API. `search`: a search of the memory. `http`: an endpoint that receives each call as a POST. `agent`: an agent, called as a child run. `worker`: a queue from which tool workers fetch the calls. `mcp`: an MCP server with all its tools. `a2a`: an external Agent2Agent agent. A program that embeds a node may add kinds."}
-            description: {type: string, maxLength: 4096, description: "What the tool does. The model reads this to decide when to call it. The tools of an MCP server have their own descriptions."}
+            kind: {type: string, enum: [http, agent, worker, mcp, a2a, search, rest], description: "`rest`: the operations of a REST API. `search`: a search of the tenant's memory, which holds stored documents and values. `http`: an endpoint that receives each call as a POST. `agent`: an agent, called as a child run. `worker`: a queue from which tool workers, which are programs on your machines, fetch the calls. `mcp`: an MCP server with all its tools. `a2a`: an external Agent2Agent agent. A program that embeds a node may add kinds."}
+            description: {type: string, maxLength: 4096, description: "What the tool does. The model reads this to decide when to call it. The tools of an MCP server and the operations of a REST API have their own descriptions."}
             input_schema:
               type: object
               nullable: true
-              description: "A JSON Schema of at most 64 KiB that each call's input must match. Default: any object; `{text}` for `agent` and `a2a`; `{query}` for `search`, whose other properties filter by metadata."
+              description: "A JSON Schema of at most 64 KiB that each call's input must match. The tools of an MCP server and the operations of a REST API have their own schemas instead. The schema of a `search` tool must have the property `query`, and any other properties filter the results by their metadata. Default: an object with the string `text` for the kinds `agent` and `a2a`, or with the string `query` for `search`; otherwise any object."
               additionalProperties: true
-            idempotent: {type: boolean, default: false, description: "Repeating a call is safe, for example because the tool honours `Idempotency-Key`. Only then is a call with an unknown outcome retried."}
-            approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it."}
-            separate_approver: {type: boolean, nullable: true, description: "With `approval: always`: the principal that created the run may not approve its calls. Default: `false`."}
-            wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. Then it ends with `timeout`, and the run continues. Default: until the run's deadline."}
+            idempotent: {type: boolean, default: false, description: "Declares that a call is safe to repeat, for example because the tool honours `Idempotency-Key`. A call that may already have taken effect, for example before a timeout, is retried only if the tool is idempotent. A `search` tool, and the GET and HEAD operations of a `rest` tool, count as idempotent without this field."}
+            approval: {type: string, enum: [never, always], default: never, description: "With `always`, each call waits until a person approves it, unless `auto_approve` approves the call."}
+            auto_approve: {type: object, nullable: true, additionalProperties: true, description: "With `approval: always`: a JSON Schema for a call's arguments. A call whose arguments match is approved automatically, and any other call waits for a person. A matching call still waits if the tool could read its arguments differently than the node, for example if they contain both `amount` and `Amount`. It also waits if the run's request demands an approval with `require_approval` or `approve_all`. Each property in the schema must be listed in `required`, and have `type`, `const` or `enum`."}
+            separate_approver: {type: boolean, nullable: true, description: "With `true`, the person or service that created a run may not approve the run's calls of this tool. This option requires `approval: always`. Default: `false`."}
+            wait_ms: {type: integer, format: int64, minimum: 1, maximum: 2592000000, description: "How long a call may wait, for example for an approval. After this time, the call ends with `timeout`. The run continues, unless it consists of only this call because its agent has `only_tool`. Default: until the run's deadline."}
             retry_for_ms: {type: integer, format: int64, nullable: true, description: "For a tool with a `url`: how long a call is retried while the tool is down, from 0 to 600000. Unless the tool is idempotent, only a call that was never delivered is retried. Default: 30000 for an idempotent tool, otherwise 0."}
             config: {$ref: "#/components/schemas/ToolConfig"}
-            send_caller: {type: boolean, nullable: true, description: "Each call carries the organisation, tenant, principal and user that it is made for. Not for `agent`, `search` and `rest`. Default: `false`."}
-            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments that the node fills in, and the model doesn't see. Each name maps to `user_id`, `principal_id`, `partner` or `origin`."}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+            send_caller: {type: boolean, nullable: true, description: "With `true`, each call tells the tool on whose behalf it is made: the organisation, the tenant, the principal (the person or service that created the run) and the run's `context.user_id`. This option is not available for the kinds `agent`, `search` and `rest`. Default: `false`."}
+            bind: {type: object, nullable: true, additionalProperties: {type: string}, description: "Up to 4 string arguments of the tool that the node fills in and hides from the model. Each key is the name of an argument, and its value says what to fill in: `user_id` (the run's `context.user_id`), `principal_id` (the person or service that created the run), `partner` (the organisation and tenant that forwarded the run) or `origin` (like `partner`, but also identifying the partner's own buyer if the partner resells the agent). This option is not available for the kind `agent`."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ToolQueue:
       type: string
@@ -7722,40 +8031,43 @@ components:
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     ToolConfig:
       type: object
-      description: "The settings of the tool's kind, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. The fields of other kinds are ignored, whatever their values, but `rest` refuses them."
+      description: "The settings that depend on the tool's `kind`, at most 16 KiB. One of `url`, `queue` and `agent_id` is required, except for `search`. Fields that belong to other kinds of tool are ignored, whatever their values. The exception is a `rest` tool, which is refused if it has such fields."
       properties:
-        queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` behind a tool worker: the queue from which workers fetch the calls. It has 1 to 128 letters, digits, `.`, `_` and `-`."}
+        queue: {type: string, nullable: true, description: "For `worker`, and for `mcp` if the server is reached through a tool worker (a program on your machine): the name of the queue from which workers fetch the calls. The name has 1 to 128 letters, digits, `.`, `_` and `-`."}
         agent_id: {type: string, nullable: true, description: "For `agent`: the agent to call. A route may forward its runs to another organisation."}
-        files: {type: boolean, nullable: true, description: "For `agent`: the child run gets the files of the calling run and its conversation. Default: `false`."}
-        history: {type: boolean, nullable: true, description: "For `agent`: the tool's calls within one run form one conversation. Default: `false`."}
-        organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the child run."}
-        output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the child run's answer must match. It may have 64 KiB in addition to the rest of `config`."}
-        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `rest`: the base URL. For `a2a`: the agent's base URL, or the URL of its card. It must not contain a user or password. A private address must be in the node setting `tool-networks`."}
+        files: {type: boolean, nullable: true, description: "For `agent`: with `true`, the called agent gets the files of the calling run and its conversation. Default: `false`."}
+        history: {type: boolean, nullable: true, description: "For `agent`: with `true`, the tool's calls within one run form one conversation, so the called agent sees the earlier calls and its answers. Default: `false`."}
+        organization: {type: string, nullable: true, description: "For `agent`: the only organisation that may execute the called agent's run."}
+        output_schema: {type: object, nullable: true, additionalProperties: true, description: "For `agent`: a JSON Schema that the called agent's answer must match. The schema may be up to 64 KiB, and doesn't count towards the size limit of `config`."}
+        url: {type: string, pattern: "^[Hh][Tt][Tt][Pp][Ss]?://[^/]", description: "For `http`: the endpoint. For `mcp`: the server. For `rest`: the base URL. For `a2a`: the agent's base URL, or the URL of its card (its published description). The URL must not contain a user or password. A private address must be in the node setting `tool-networks`."}
         signing_secret: {type: string, description: "For `http`: the key of the HMAC-SHA256 signature of each request. Responses show it as `********`."}
         headers:
           type: object
           description: "For a tool with a `url`: HTTP headers to send with each request. Responses show their values as `********`."
           additionalProperties: {type: string}
-        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a call may take; 0 means the default. With a `url` it is capped at 10 minutes. With a `queue` it counts from the worker's fetch. For `a2a` it limits the wait for the response to a message, by default only by the run's deadline."}
+        timeout_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long each attempt of a call may take. 0 means the default, which is 30 seconds except for `a2a`. For a tool with a `url`, the maximum is 10 minutes. For a tool with a `queue`, the time starts when a worker fetches the call. For `a2a`, the timeout applies to the response to each message, not to the whole task; by default, only the run's deadline limits this wait."}
         oauth:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `rest`, and `mcp` with a `url`: enables OAuth. All its fields are optional. `grant`: `authorization_code` (the default, which needs a login) or `client_credentials` (which needs `client_id` and a secret or key). `client_id`: without it, each login registers a client. `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM): shown as `********`. `scopes`: at most 100; by default those that the server asks for. `issuer`: the only authorization server to accept. `prompt`: sent with a login; some servers issue a refresh token only with `consent`. `token_url`: the token endpoint for `client_credentials`. `rest` requires both."
-        operations: {type: array, nullable: true, items: {type: object, additionalProperties: true}, description: "For `rest`: 1 to 128 operations, with 256 KiB in addition to the rest of `config`. Each has `name`, `method` and `path` (a URI template), and may have `description`, `input_schema` and `encoding`."}
-        max_data_classification: {type: string, nullable: true, description: "For `a2a`, where it is required: runs with a higher data classification can't call the tool. One of `public`, `internal`, `confidential` and `restricted`."}
-        region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run that is bound to a region can call the tool only if it is this one."}
-        allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: other hosts that the agent's card may name, each as `host` or `host:port`. They receive the `headers` too."}
-        card_key: {type: string, nullable: true, description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. One of them must have signed the agent's card."}
+          description: "For `rest`, and `mcp` with a `url`: enables OAuth. For `mcp`, all fields of this object are optional. `grant` is `authorization_code` (the default, which needs a login), `personal` (each person or service has its own login, which only its runs use) or `client_credentials` (which needs `client_id` and a secret or key). If `client_id` is not set, the node registers a client with the authorization server. The client authenticates with `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM), which responses show as `********`. `scopes` lists at most 100 scopes, and defaults to the scopes that the server asks for. `issuer` names the only authorization server to accept. `prompt` is sent with a login; some servers issue a refresh token only if its value is `consent`. `token_url` is the token endpoint for `client_credentials`. A `rest` tool must use the grant `client_credentials` and set `token_url`."
+        operations: {type: array, nullable: true, items: {type: object, additionalProperties: true}, description: "For `rest`: 1 to 128 operations. They may total 256 KiB, and don't count towards the size limit of `config`. Each operation has `name`, `method` and `path` (a URI template), and may have `description`, `input_schema`, `encoding` (the format of the request body, such as `json` or `form`) and `arguments` (how individual arguments are sent, for example as a header or under another name)."}
+        unchecked_body: {type: boolean, nullable: true, description: "For `rest`: with `true`, the node leaves the validation of request bodies to the API. The node still validates the other parameters, and still refuses body fields that the model must not set, such as the arguments that the node fills in (`bind`) and the parameters listed in `omit`. Default: `false`."}
+        omit: {type: array, nullable: true, items: {type: string}, description: "For `rest`: the names of up to 32 parameters that the model must not set, and that are left out when an OpenAPI document is imported. A call is refused if its body, or an object in its query, has a top-level field with such a name."}
+        response_headers: {type: array, nullable: true, items: {type: string}, description: "For `rest`: up to 32 response headers to pass to the model. Headers that carry credentials are not allowed. If this field is set, the output of each successful call is an object with `status`, `headers` and `body`."}
+        max_data_classification: {type: string, nullable: true, description: "For `a2a`, where it is required: the most sensitive class of data that the external agent may receive. Runs with a higher data classification can't call the tool. From lowest to highest, the classes are `public`, `internal`, `confidential` and `restricted`."}
+        region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run whose data must stay in a region can call the tool only if the two regions are the same."}
+        allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: the hosts, besides the host of `url`, to which the agent's card (its published description) may direct calls. Write each as `host` or `host:port`. These hosts receive the `headers` too."}
+        card_key: {type: string, nullable: true, description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. The agent's card (its published description) must have a signature that one of these keys verifies."}
         per_call_usd: {type: number, nullable: true, description: "For `a2a`: the price of one call in US dollars. It counts against run limits and budgets."}
-        namespace: {type: string, nullable: true, description: "For `search`: the namespace, which can't be `kv` or below it. Without one, the run's memory is searched, by its agent's `memory_owner`."}
-        mode: {type: string, nullable: true, description: "For `search`: `keyword`, `vector` or `hybrid`. Default: `hybrid`."}
-        limit: {type: integer, nullable: true, description: "For `search`: the most results, up to 50. Default: 5."}
+        namespace: {type: string, nullable: true, description: "For `search`: the namespace to search, which is a named collection of documents or values in the tenant's memory. The name must not be `kv` or begin with `kv.`. If no namespace is set, the tool searches the run's memory, which the agent's `memory_owner` determines."}
+        mode: {type: string, nullable: true, description: "For `search`: whether to search by words (`keyword`), by meaning (`vector`) or by both (`hybrid`). Default: `hybrid`."}
+        limit: {type: integer, nullable: true, description: "For `search`: the maximum number of results, up to 50. Default: 5."}
         tools:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `mcp` and `rest`: overrides for single tools, keyed by the server's tool name. Each may set `idempotent`, `approval` and `separate_approver`."
+          description: "For `mcp` and `rest`: overrides for individual tools, keyed by the name of the MCP server's tool or of the REST operation. Each override may set `idempotent`, `approval`, `auto_approve` and `separate_approver`."
     Tool:
       type: object
       required: [tool_id, tenant_id, name, kind, description, input_schema, idempotent, config]
@@ -7773,6 +8085,7 @@ components:
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time, description: Absent if the tool isn't the tenant's own.}
         approval: {type: string, enum: [never, always]}
+        auto_approve: {type: object, additionalProperties: true}
         separate_approver: {type: boolean}
         retry_for_ms: {type: integer, format: int64, minimum: 0}
         send_caller: {type: boolean}
@@ -7820,7 +8133,7 @@ components:
             tenant: {type: string}
             input_modes: {type: array, maxItems: 32, items: {type: string}, description: The media types that the agent takes.}
         server: {$ref: "#/components/schemas/ToolId"}
-        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
+        managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
     ToolRefresh:
       type: object
       required: [tool, changes, tenant_id, correlation_id]
@@ -7834,8 +8147,44 @@ components:
             added: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
             removed: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
             changed: {type: array, items: {$ref: "#/components/schemas/ToolId"}}
+        warnings: {type: array, items: {type: string}, description: "Present if an `auto_approve` doesn't fit the server's tools."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    PersonalLogin:
+      type: object
+      required: [tool_id, principal_id, state]
+      properties:
+        tool_id: {$ref: "#/components/schemas/ToolId"}
+        description: {type: string, description: The description of the tool.}
+        principal_id: {type: string, description: "The owner. A platform administrator of another tenant is `TENANT/PRINCIPAL`."}
+        state: {type: string, enum: [valid, required, failing]}
+        reason: {type: string}
+        logged_in_at: {type: string, format: date-time, description: Absent if no login is stored.}
+        ends_at: {type: string, format: date-time, description: When a login that can't be renewed ends.}
+    PersonalLoginAnswer:
+      type: object
+      required: [login, tenant_id, correlation_id]
+      properties:
+        login: {$ref: "#/components/schemas/PersonalLogin"}
+        warnings: {type: array, items: {type: string}}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    PersonalLoginList:
+      type: object
+      required: [logins, next_cursor, tenant_id, correlation_id]
+      properties:
+        logins: {type: array, items: {$ref: "#/components/schemas/PersonalLogin"}}
+        next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    ToolLogout:
+      type: object
+      required: [login]
+      properties:
+        login:
+          type: object
+          properties:
+            principal_id: {type: string, maxLength: 300, description: "Whose login to delete. Default: the caller's."}
     ToolLoginBegin:
       type: object
       required: [login]
@@ -7885,7 +8234,7 @@ components:
             state: {type: string, enum: [valid, required, failing]}
             reason: {type: string}
             ends_at: {type: string, format: date-time, description: When a login that can't be renewed ends.}
-        warnings: {type: array, items: {type: string}, description: "After a put or a login: what may be wrong, such as parts of `input_schema` that inputs are not checked against."}
+        warnings: {type: array, items: {type: string}, description: "Whether calls can leave without a route. After a put or a login, also what else may be wrong, such as parts of `input_schema` that inputs are not checked against."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ToolList:
@@ -7904,7 +8253,9 @@ components:
         schedule_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         run_request: {type: object, additionalProperties: true}
-        cron: {type: string}
+        cron: {type: string, description: Empty for a trigger.}
+        event: {$ref: "#/components/schemas/ScheduleEvent"}
+        hook_url: {type: string, description: The URL at which this node receives a trigger's events.}
         timezone: {type: string}
         overlap: {$ref: "#/components/schemas/Overlap"}
         catch_up_ms: {type: integer, format: int64}
@@ -7924,7 +8275,38 @@ components:
               at: {type: string, format: date-time}
               reason: {type: string}
         next_at: {type: array, items: {type: string, format: date-time}, description: The next five times.}
-        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
+        managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
+    ScheduleEvent:
+      type: object
+      description: Makes the schedule a trigger, whose runs are started by events. Changing a trigger needs the scope `tenants:admin`.
+      required: [verify]
+      properties:
+        verify: {type: string, enum: [github, standard, slack, bearer], description: How the sender proves that it has the secret.}
+        secret: {type: string, maxLength: 256, description: "At least 16 bytes. If a put omits it, the stored secret is kept, or a secret is generated and returned once."}
+        when: {type: object, nullable: true, additionalProperties: true, description: "A JSON Schema that the body must match, with the restrictions of `auto_approve`."}
+        conversation: {type: string, maxLength: 256, description: A JSON pointer. Events with the same value there share a conversation., example: /issue/id}
+        max_per_hour: {type: integer, minimum: 0, maximum: 100000, default: 60, description: How many runs each node starts in any hour. 0 means the default.}
+    ScheduleTrigger:
+      type: object
+      properties:
+        event: {$ref: "#/components/schemas/EventBody"}
+    EventBody:
+      x-agentos-untyped: any JSON
+      description: Any JSON value. Together with the trigger's text, it can be up to 256 KiB.
+    EventAccepted:
+      type: object
+      required: [run_id, duplicate, correlation_id]
+      properties:
+        run_id: {type: string}
+        duplicate: {type: boolean, description: Whether an earlier delivery of the event has started the run.}
+        correlation_id: {type: string}
+    EventChallenge:
+      type: object
+      x-agentos-example: examples/schedules-deliver.challenge.response.json
+      required: [challenge, correlation_id]
+      properties:
+        challenge: {type: string}
+        correlation_id: {type: string}
     Overlap:
       type: string
       enum: [skip, enqueue, cancel, allow]
@@ -7936,21 +8318,23 @@ components:
       properties:
         schedule:
           type: object
-          required: [run_request, cron]
+          description: A new schedule must have `cron` or `event`. If it has both, `event` is ignored.
+          required: [run_request]
           properties:
             run_request: {type: object, description: "The body of a create request, with the `agent_id`.", additionalProperties: true}
             cron: {type: string, maxLength: 256, description: "Minute, hour, day of the month, month, day of the week.", example: 0 8 * * 1-5}
+            event: {$ref: "#/components/schemas/ScheduleEvent"}
             timezone: {type: string, default: UTC, example: Europe/Berlin}
             overlap: {$ref: "#/components/schemas/Overlap"}
             catch_up_ms: {type: integer, format: int64, nullable: true, minimum: 0, maximum: 2592000000, default: 3600000, description: How late a run may be made after an outage.}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     ScheduleAnswer:
       type: object
       required: [schedule, tenant_id, correlation_id]
       properties:
         schedule: {$ref: "#/components/schemas/Schedule"}
-        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest."}
+        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest, an ignored `event`, and a trigger's tools that need no approval."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ScheduleList:
@@ -8007,7 +8391,7 @@ components:
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
         secret: {type: string, description: "`whsec_` and the key in base64. Only a new webhook has it, once."}
-        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
+        managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
     WebhookPut:
       type: object
       required: [webhook]
@@ -8024,7 +8408,7 @@ components:
               description: Only runs that have these labels.
               maxProperties: 16
               additionalProperties: {type: string, maxLength: 256}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         planned: {$ref: "../common.yaml#/components/schemas/Planned"}
     WebhookAnswer:
       type: object
@@ -8496,6 +8880,7 @@ components:
       type: object
       required: [tenant, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: Present if an update sets a retention that deletes runs which the PostgreSQL copy may lack.}
         tenant: {$ref: "#/components/schemas/Tenant"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
@@ -8527,6 +8912,7 @@ components:
           properties:
             sequence: {type: integer, format: int64, minimum: 0}
             hash: {type: string, pattern: "^[0-9a-f]{64}$"}
+        erase: {type: boolean, description: The deletion includes what the tenant's runs have left at its sellers in this cluster.}
         waits_for:
           type: array
           description: While `ending_runs`, the runs that have not ended, by where they are.
@@ -8545,6 +8931,7 @@ components:
       type: object
       required: [tenant_deletion, tenant_id, correlation_id]
       properties:
+        warnings: {type: array, items: {type: string}, description: Present if a copy in PostgreSQL remains.}
         tenant_deletion: {$ref: "#/components/schemas/TenantDeletion"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
@@ -8762,15 +9149,17 @@ components:
         cluster_id: {type: string}
         store_epoch: {type: string, description: Changes when the store is restored from a backup.}
         store_version: {type: integer, description: The version of the store's form that is in use.}
-        leader: {type: string, nullable: true, description: A stack_id; null while there is no leader.}
+        leader: {type: string, nullable: true, description: A stack_id; null while this node follows no leader.}
+        reported_leader: {type: string, description: The leader that other members follow while `leader` is null. Missing otherwise.}
         term: {type: integer, format: int64, minimum: 0}
         applied_index: {type: integer, format: int64, minimum: 0}
         version: {type: string, description: Of this node's binary.}
         can_sign: {type: boolean, description: This node can sign the certificates of those who join.}
         members: {type: array, items: {$ref: "#/components/schemas/ClusterMember"}}
-        warnings: {type: array, items: {type: string}, description: "About the cluster, the leader's background tasks, and the node that is asked."}
+        warnings: {type: array, items: {type: string}, description: "About the cluster, its members, the leader's background tasks, and the node that is asked."}
         upgrade: {$ref: "#/components/schemas/ClusterUpgrade"}
         run_storage: {$ref: "#/components/schemas/RunStorage"}
+        postgres_copy: {$ref: "#/components/schemas/PostgresCopy"}
         drill:
           type: object
           description: Present if the cluster was restored or recovered as a drill.
@@ -8859,7 +9248,8 @@ components:
         store_version: {type: integer, description: The highest that its binary can do.}
         last_contact_ms: {type: integer, format: int64, minimum: 0, nullable: true, description: Since this node had contact with it; null is never.}
         applied_index: {type: integer, format: int64, minimum: 0}
-        lag: {type: integer, format: int64, minimum: 0, description: How many entries it is behind this node.}
+        lag: {type: integer, format: int64, minimum: 0, description: How many entries it is behind the most advanced member that responds.}
+        problem: {type: string, description: "Why it can't serve. Missing if it can, or is drained."}
         hash: {type: string, description: "Of its state, to compare with others' at the same `applied_index`."}
         diverged: {type: boolean, description: "True if it has stopped serving, because its data differs from the cluster's. Missing otherwise."}
         disk_free_bytes: {type: integer, format: int64, minimum: 1, description: Free space of the disk with its store. Missing if it isn't known.}
@@ -9033,7 +9423,7 @@ components:
           properties:
             input_usd_per_million: {type: number, minimum: 0}
             output_usd_per_million: {type: number, minimum: 0}
-        unpriced: {type: boolean, description: "True if no price is known for the model, so that it costs the default price."}
+        unpriced: {type: boolean, description: "True if no price is known for the model. A call is charged by the cost or the model that its response names, or else the default price."}
     ModelSettings:
       type: object
       description: What an operator says about a model. It wins over what the server and the public lists say.
@@ -9042,6 +9432,12 @@ components:
         context_window_tokens: {type: integer, format: int64, minimum: 0}
         max_output_tokens: {type: integer, format: int64, minimum: 0}
         api: {type: string, enum: [chat, responses], description: "Which of OpenAI's APIs the model is called through; chosen automatically when it is left out."}
+        extra_body:
+          type: object
+          additionalProperties: true
+          description: >-
+            The provider's own fields, which are added to each chat request of the model; at most 16 KiB. The node's own fields
+            win. It must not set the model, the number of answers or the output limit. Needs store version 19.
     BackendPut:
       type: object
       required: [backend]
@@ -9049,8 +9445,8 @@ components:
         backend:
           type: object
           properties:
-            kind: {type: string, description: "Left out: the service that is called like the backend, or else `openai`, which fits every server that speaks OpenAI's format."}
-            url: {type: string, description: "The part before `/chat/completions`. Left out: the usual one of the kind."}
+            kind: {type: string, description: "Left out: the stored kind if `url` is left out too; otherwise the service that is called like the backend, or else `openai`, which fits every server that speaks OpenAI's format."}
+            url: {type: string, description: "The part before `/chat/completions`. Left out: the usual one of the kind. A stored private server stays if the put has credentials or no `kind`; credentials with another `kind` then need a `url`."}
             region: {type: string}
             key: {type: string, nullable: true, description: "Is encrypted and never shown. Left out: the key before it, if the server is the same; an empty text removes it."}
             key_file: {type: string, description: "In the place of `key`: the absolute path of a file with the key, on every node."}
@@ -9289,6 +9685,7 @@ components:
         auth: {$ref: "../common.yaml#/components/schemas/Auth"}
         key_id: {type: string, description: Of an API key.}
         expires_at: {type: string, format: date-time, description: Absent if the credential doesn't expire.}
+        organization: {type: string, description: That of the cluster that answers.}
         budgets: {type: array, items: {$ref: "../common.yaml#/components/schemas/BudgetCounter"}, description: "Those of the principal, also as a user. Absent if none apply."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
@@ -9426,6 +9823,7 @@ components:
             index: {type: integer, format: int64}
             duration_ms: {type: integer, format: int64}
             expiry_failure: {type: string, description: Why older backups could not be deleted afterwards.}
+            expiry_conflict: {type: boolean, description: True if the cause is a conflict with another copy of the cluster.}
         last_failure:
           type: object
           nullable: true
@@ -9514,6 +9912,48 @@ components:
       required: [file_bucket, tenant_id, correlation_id]
       properties:
         file_bucket: {$ref: "#/components/schemas/FileBucket"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    PostgresCopy:
+      type: object
+      description: The copy of runs in PostgreSQL. Missing without a database.
+      required: [backfill, backfilled_runs, content, backlog, lag_ms, held_runs, refused_runs, refused]
+      properties:
+        backfill: {type: string, description: "`off`, `waiting`, `running` or `complete`."}
+        backfilled_runs: {type: integer, format: int64, description: The stored runs that the backfill has processed.}
+        content: {type: boolean, description: Inputs and outputs are copied too.}
+        backlog: {type: integer, format: int64, description: The new runs that wait to be copied.}
+        lag_ms: {type: integer, format: int64, description: How long the oldest run of the backlog has waited.}
+        held_runs: {type: integer, format: int64, description: The expired runs that retention keeps because the database may lack them.}
+        refused_runs: {type: integer, format: int64, description: "The runs that could not be copied in full, counted up to 10,000."}
+        refused: {type: array, items: {$ref: "#/components/schemas/PostgresRefusal"}, description: The first ten refused runs.}
+        last_error: {$ref: "#/components/schemas/PostgresError"}
+    PostgresRefusal:
+      type: object
+      required: [tenant_id, run_id, reason]
+      properties:
+        tenant_id: {type: string}
+        run_id: {type: string}
+        reason: {type: string}
+    PostgresError:
+      type: object
+      description: The current leader's last failure to copy runs.
+      required: [message, time, resolved]
+      properties:
+        message: {type: string}
+        time: {type: string, format: date-time}
+        resolved: {type: boolean, description: A later attempt has succeeded.}
+    PostgresRelease:
+      type: object
+      required: [runs]
+      properties:
+        runs: {type: string, enum: [refused, uncopied], description: "`uncopied` selects the refused runs and all other runs that have ended so far."}
+        run_id: {type: string, description: Selects one refused run. Only with `refused`.}
+    PostgresResolution:
+      type: object
+      required: [refused_runs, tenant_id, correlation_id]
+      properties:
+        refused_runs: {type: integer, format: int64}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     PricePut:

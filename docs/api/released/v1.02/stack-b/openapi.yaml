@@ -1026,8 +1026,8 @@ paths:
         - apiKey: []
       x-agentos-scope: tenants:admin
       parameters:
-        - {name: per, in: query, description: Only counters of this kind., schema: {type: string, enum: [principal, user, agent]}}
-        - {name: id, in: query, description: "Only this principal, user or agent. It requires `per`.", schema: {type: string}}
+        - {name: per, in: query, description: Only counters of this kind., schema: {type: string, enum: [principal, user, agent, buyer]}}
+        - {name: id, in: query, description: "Only this principal, user, agent or buyer. It requires `per`.", schema: {type: string}}
         - $ref: "../common.yaml#/components/parameters/Limit"
         - $ref: "../common.yaml#/components/parameters/Cursor"
         - $ref: "../common.yaml#/components/parameters/Consistency"
@@ -2095,7 +2095,7 @@ components:
           properties:
             input_usd_per_million: {type: number, minimum: 0}
             output_usd_per_million: {type: number, minimum: 0}
-        unpriced: {type: boolean, description: "True if no price is known for the model, so that it costs the default price."}
+        unpriced: {type: boolean, description: "True if no price is known for the model. A call is charged by the cost or the model that its response names, or else the default price."}
         tiers:
           type: array
           description: Of the tiers that the tenant may use, those that the model serves; absent when it serves none.
@@ -2419,13 +2419,13 @@ components:
       enum: [email, phone, card, iban, ssn, ip, secret]
     Exception:
       type: object
-      description: "A match to leave unchanged. Set either `text` or `pattern`."
+      description: "An entry in a ruleset's `allow` list. It exempts text that `redact` or `custom` has matched from redaction. Set either `text` or `pattern`."
       properties:
-        text: {type: string, minLength: 1, maxLength: 512, description: "A text that equals the match."}
-        pattern: {type: string, minLength: 1, maxLength: 1024, description: "A regular expression (RE2) that covers the whole match."}
+        text: {type: string, minLength: 1, maxLength: 512, description: "Text that would be redacted is left unchanged if it equals this value."}
+        pattern: {type: string, minLength: 1, maxLength: 1024, description: "Text that would be redacted is left unchanged if this regular expression (RE2) matches all of it."}
     Expression:
       type: object
-      description: "A pattern with a name. The name appears in redaction marks and in the reasons of decisions."
+      description: "A named pattern in a ruleset's `custom` or `deny` list. The name appears in the replacement text `[REDACTED:custom:<name>]`, or in the reason `deny:<name>` of a blocked call."
       required: [name, pattern]
       properties:
         name: {$ref: "../common.yaml#/components/schemas/Name"}
@@ -2433,15 +2433,15 @@ components:
           type: string
           minLength: 1
           maxLength: 1024
-          description: "A regular expression (RE2), in which a space matches any Unicode space. It must not match the empty string, and its longest match is at most 512 bytes: write `\\d{4,16}`, not `\\d+`."
-        direction: {type: string, enum: [in, out, both], default: both, nullable: true, description: "Whether the rule applies to the model's input (`in`), its output (`out`) or `both`."}
+          description: "A regular expression (RE2), in which a space matches any Unicode space. It must not match the empty string, and its longest possible match must be at most 512 bytes: write `\\d{4,16}`, not `\\d+`."
+        direction: {type: string, enum: [in, out, both], default: both, nullable: true, description: "Whether the rule applies to the model's input (`in`), its output (`out`) or `both`. In a `reversible` ruleset, a `custom` pattern with `both` applies only to the input."}
     Limits:
       type: object
       nullable: true
       description: "Token limits of one model call. 0 means no limit."
       properties:
         max_input_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "A call with more input tokens is refused with `policy_blocked`. A run trims its history to fit. Default: no limit."}
-        max_output_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "The maximum length of the answer. Default: no limit."}
+        max_output_tokens: {type: integer, format: int64, minimum: 0, nullable: true, description: "The maximum length of the model's answer, in tokens. Default: no limit."}
     RulesetRequest:
       type: object
       required: [ruleset]
@@ -2449,49 +2449,49 @@ components:
         ruleset:
           type: object
           properties:
-            policy_id: {type: string, nullable: true, description: "If it is sent, it must equal the id in the path."}
-            tenant_id: {type: string, nullable: true, description: "If it is sent, it must be the caller's tenant; otherwise the response is 403."}
+            policy_id: {type: string, nullable: true, description: "The object's id. If you send this field, it must equal the id in the request's URL path."}
+            tenant_id: {type: string, nullable: true, description: "If you send this field, it must name the caller's tenant; otherwise the response is 403."}
             redact:
               type: array
               nullable: true
               maxItems: 7
-              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output."
+              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer."
               items: {$ref: "#/components/schemas/RedactionType"}
             custom:
               type: array
               nullable: true
               maxItems: 32
-              description: "Your own patterns to replace with `[REDACTED:custom:<name>]`. `custom` and `deny` together have at most 32."
+              description: "Your own patterns to replace with `[REDACTED:custom:<name>]`. `custom` and `deny` together may have at most 32 patterns."
               items: {$ref: "#/components/schemas/Expression"}
             deny:
               type: array
               nullable: true
               maxItems: 32
-              description: "Patterns that block a model call or an `only_tool` run, with `policy_blocked` and the reason `deny:<name>`."
+              description: "Patterns of forbidden text. A match blocks the model call, or the run of an agent that calls a tool without a model (`only_tool`), with the error `policy_blocked` and the reason `deny:<name>`."
               items: {$ref: "#/components/schemas/Expression"}
             allow:
               type: array
               nullable: true
               maxItems: 256
-              description: "Exceptions: matches to leave unchanged, such as your organisation's own addresses."
+              description: "Exceptions to `redact` and `custom`: text to leave unchanged, such as your organisation's own addresses. They don't apply to `deny`."
               items: {$ref: "#/components/schemas/Exception"}
             reversible:
               type: boolean
               nullable: true
               default: false
-              description: "The model gets a stable placeholder for each redacted value. The values are restored in its answer and in the arguments of its tool calls."
+              description: "With `true`, the model gets a placeholder for each redacted value, and the same value always has the same placeholder within a tenant. The values are restored in the model's answer and in the arguments of its tool calls. Some tool calls keep the placeholders, such as calls of the built-in `tool.http.fetch`, which fetches URLs, and calls to a partner to which your route sends redacted text."
             report_only:
               type: boolean
               nullable: true
               default: false
-              description: "Nothing is redacted or blocked. The decision's reasons report what the rules found."
+              description: "With `true`, no text or file is redacted or blocked, and the `reasons` in a call's `policy_outcome` report what the rules found. The token limits in `limits` still apply."
             files:
               type: string
               nullable: true
               enum: [allow, refuse]
               description: "Whether models may receive images and PDFs, which rules can't inspect. Default: `refuse` if a `deny` rule applies to input, else `allow`."
             limits: {$ref: "#/components/schemas/Limits"}
-            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The set of `agentos apply` that it belongs to. A put without it keeps the stored one; `none` removes that."}
+            managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
         auth: {$ref: "../common.yaml#/components/schemas/ClaimedAuth"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/ClaimedTenantId"}
         correlation_id: {$ref: "../common.yaml#/components/schemas/WantedCorrelationId"}
@@ -2518,7 +2518,7 @@ components:
             max_output_tokens: {type: integer, format: int64, minimum: 1}
         created_at: {$ref: "#/components/schemas/MadeAt"}
         updated_at: {$ref: "#/components/schemas/MadeAt"}
-        managed_by: {type: string, description: The set of `agentos apply` that it belongs to.}
+        managed_by: {type: string, description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together."}
     MadeAt:
       type: string
       format: date-time
@@ -2586,15 +2586,17 @@ components:
         estimated: {type: boolean, description: "Some of it was estimated."}
     BudgetRule:
       type: object
-      description: A budget for a principal, a user or an agent.
+      description: A budget for a principal, a user, an agent or a buyer.
       required: [budget_id, tenant_id, per, max_cost_usd, window, created_at, updated_at]
       properties:
         budget_id: {$ref: "../common.yaml#/components/schemas/Id"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
-        per: {type: string, enum: [principal, user, agent]}
-        id: {type: string, maxLength: 256, description: "One principal, user or agent. Without it, each has this amount."}
+        per: {type: string, enum: [principal, user, agent, buyer]}
+        id: {type: string, maxLength: 256, description: "One principal, user, agent or buyer. Without it, each has this amount."}
         max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: Zero refuses all paid calls.}
-        window: {type: string, enum: [minute, hour, day, month]}
+        window: {type: string, enum: [minute, hour, day, month, none], description: "With `none`, only runs are limited, and the amount is 0."}
+        max_concurrent_runs: {type: integer, format: int64, minimum: 0, description: Only for a principal or a buyer.}
+        lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
         created_at: {type: string, format: date-time}
         updated_at: {type: string, format: date-time}
     BudgetPut:
@@ -2603,12 +2605,15 @@ components:
       properties:
         budget:
           type: object
-          required: [per, max_cost_usd, window]
+          description: It needs `max_cost_usd` with `window`, or `max_concurrent_runs`, or all three.
+          required: [per]
           properties:
-            per: {type: string, enum: [principal, user, agent]}
-            id: {type: string, maxLength: 256, description: "One principal, user or agent. Without it, each has this amount."}
+            per: {type: string, enum: [principal, user, agent, buyer]}
+            id: {type: string, maxLength: 256, description: "One principal, user, agent or buyer. Without it, each has this amount."}
             max_cost_usd: {type: number, minimum: 0, maximum: 1000000, description: Zero refuses all paid calls.}
-            window: {type: string, enum: [minute, hour, day, month]}
+            window: {type: string, enum: [minute, hour, day, month, none], description: "With `none`, only runs are limited, and the amount is 0."}
+            max_concurrent_runs: {type: integer, format: int64, minimum: 0, description: Only for a principal or a buyer.}
+            lower_cap: {type: boolean, description: "Lowers a priced run's cap to the rest of the budget, instead of refusing the run."}
     BudgetAnswer:
       type: object
       required: [budget, tenant_id, correlation_id]
