@@ -65,6 +65,10 @@ func (b *bench) routed(name, profile string, shape func(order) order) {
 	}
 	b.addSeries("forwarded, "+name+", c=64: runs", "1/s", rates)
 	b.addSeries("forwarded, "+name+", c=64: CPU per run, both nodes", "ms", cpu)
+	b.compareCPU("forwarded, "+name+", c=64: CPU per run", func(build int) float64 {
+		_, cost := pairs[build].withLines(b, shape(pairs[build].routed(b)))
+		return cost
+	})
 	if t := pairs[0]; b.profile != "" {
 		for _, c := range []*harness.Cluster{t.acme, t.globex} {
 			b.writeProfile(profile+c.Organization, c.Nodes[0].AdminURL(), shape(t.routed(b)))

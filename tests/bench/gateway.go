@@ -16,20 +16,24 @@ const saltMark = "@salt@"
 // gateway measures chat calls of three sizes, compared with a bare reverse proxy to the same server.
 func (b *bench) gateway() {
 	proxy, proxyPID := b.serve("proxy", b.modelServer())
+	peersFor, stop := b.gatewayPeers()
+	defer stop()
+
 	for _, size := range []int{1, 93, 600} {
+		calls := func(s *subject) order { return b.chatOrder(s.tenant.Addr(), s.tenant.Key, "fake/"+chatModel, size) }
 		var bare []float64
 		var rates, cpu series
-		peers, stop := b.portkey(size)
+		peers := peersFor(size)
 		for range b.rounds {
 			_, each := b.costing(b.chatOrder(proxy, "", chatModel, size), proxyPID)
 			bare = append(bare, each)
 			for i, s := range b.subjects(1) {
-				r, each := b.costing(b.chatOrder(s.tenant.Addr(), s.tenant.Key, "fake/"+chatModel, size), s.pids()...)
+				r, each := b.costing(calls(s), s.pids()...)
 				rates[i], cpu[i] = append(rates[i], rate(r)), append(cpu[i], each)
 			}
 			b.measurePeers(peers)
 		}
-		stop()
+
 		name := fmt.Sprintf("chat call of %d KB, c=16", size)
 		b.addSeries(name+": calls", "1/s", rates)
 		b.addPeers(name+": calls", rates[0], peers)
@@ -38,10 +42,7 @@ func (b *bench) gateway() {
 			b.table.add(name+": CPU ("+b.base+")", "ms", cpu[1], bare, "bare proxy")
 		}
 		b.table.add(name+": CPU", "ms", cpu[0], bare, "bare proxy")
-		if s := b.subjects(1)[0]; b.profile != "" {
-			o := b.chatOrder(s.tenant.Addr(), s.tenant.Key, "fake/"+chatModel, size)
-			b.writeProfile(fmt.Sprintf(".chat%d", size), s.Nodes[0].AdminURL(), o)
-		}
+		b.compareSubjects(name+": CPU", fmt.Sprintf(".chat%d", size), 1, calls)
 	}
 }
 

@@ -59,10 +59,11 @@ func run() error {
 	flag.StringVar(&b.json, "json", "", "also write the figures to this file")
 	flag.StringVar(&b.profile, "profile", "", "write a CPU profile of the node under 64 callers to this file")
 	flag.StringVar(&b.only, "only", "", "take these measures only; docs/benchmarks.md lists them")
-	flag.StringVar(&b.base, "base", "", "alternate the agent and gateway workloads with a build of this commit")
-	flag.BoolVar(&b.peers, "peers", false, "also measure Restate, DBOS and Portkey; needs root, npm and PostgreSQL")
+	flag.StringVar(&b.base, "base", "", "compare the agent and gateway workloads with a build of this commit, or with "+baselineName)
+	flag.BoolVar(&b.peers, "peers", false, "also measure Restate, DBOS, Portkey and LiteLLM; needs root, npm, Python and PostgreSQL")
 	flag.StringVar(&b.cranfield, "cranfield", "", "directory of the Cranfield collection, for the measure ranking")
 	flag.Parse()
+	b.base = commitOf(b.base)
 	b.peerDir, b.baseBinary = os.Getenv(envPeers), os.Getenv(envBase)
 	stage := &harness.Stage{}
 	defer stage.Close()

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -34,6 +35,7 @@ func (b *bench) isolate() {
 	}
 	b.command(dir, "npm", "ci", "--silent", "--ignore-scripts")
 	b.command(filepath.Join(source, "dbos"), "go", "build", "-o", filepath.Join(dir, "dbos"), ".")
+	b.installLiteLLM(source, dir)
 	env := []string{envPeers + "=" + dir, harness.EnvBinary + "=" + b.binaryOf("")}
 	if b.base != "" {
 		env = append(env, envBase+"="+b.binaryOf(b.base))
@@ -95,12 +97,12 @@ func (b *bench) startPeer(addr string, env []string, argv ...string) (stop func(
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = home, log, log
 	cmd.Env = append(env, "HOME="+home, "DO_NOT_TRACK=1", "NODE_ENV=production")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	b.check(cmd.Start())
-	stop = func() {
-		_ = cmd.Process.Kill()
+	stop = sync.OnceFunc(func() {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // with its workers
 		_ = cmd.Wait()
-	}
+	})
 	b.stage.Cleanup(stop)
 	if !harness.Poll(2*time.Minute, 100*time.Millisecond, func() bool {
 		c, err := net.Dial("tcp", addr)
@@ -112,17 +114,28 @@ func (b *bench) startPeer(addr string, env []string, argv ...string) (stop func(
 	return stop
 }
 
-// portkey starts Portkey's gateway, which applies no policy, for chat calls of the given size.
-func (b *bench) portkey(kilobytes int) (peers []*peer, stop func()) {
+// gatewayPeers starts the gateways of Portkey and LiteLLM, which apply no policy. peersFor returns them
+// with chat calls of the given size.
+func (b *bench) gatewayPeers() (peersFor func(kilobytes int) []*peer, stop func()) {
 	if b.peerDir == "" {
-		return nil, func() {}
+		return func(int) []*peer { return nil }, func() {}
 	}
-	addr, port := b.freeAddress()
+
+	portkey, port := b.freeAddress()
 	server := filepath.Join(b.peerDir, "node_modules/@portkey-ai/gateway/build/start-server.js")
-	stop = b.startPeer(addr, nil, "node", server, "--port="+port, "--headless")
-	o := b.chatOrder(addr, "none", chatModel, kilobytes)
-	o.Headers = "\r\nx-portkey-provider: openai\r\nx-portkey-custom-host: http://" + b.modelServer() + "/v1"
-	return []*peer{b.warm("Portkey", o)}, stop
+	stopPortkey := b.startPeer(portkey, nil, "node", server, "--port="+port, "--headless")
+	liteLLM, stopLiteLLM := b.startLiteLLM()
+
+	peersFor = func(kilobytes int) []*peer {
+		toPortkey := b.chatOrder(portkey, "none", chatModel, kilobytes)
+		toPortkey.Headers = "\r\nx-portkey-provider: openai\r\nx-portkey-custom-host: http://" + b.modelServer() + "/v1"
+		toLiteLLM := b.chatOrder(liteLLM, liteLLMKey, chatModel, kilobytes)
+		return []*peer{b.warm("Portkey", toPortkey), b.warm("LiteLLM", toLiteLLM)}
+	}
+	return peersFor, func() {
+		stopPortkey()
+		stopLiteLLM()
+	}
 }
 
 // workflowPeers starts Restate and DBOS on PostgreSQL, each with its default settings and a workflow of

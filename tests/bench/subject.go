@@ -53,7 +53,7 @@ func (b *bench) binaryOf(build string) string {
 		return b.build.Binary(b.stage)
 	}
 	if b.baseBinary == "" {
-		b.baseBinary = harness.Compile(b.stage, harness.Checkout(b.stage, build), "./cmd/agentos", "agentos-base", "")
+		b.baseBinary = b.buildCommit(build)
 	}
 	return b.baseBinary
 }

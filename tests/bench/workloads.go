@@ -27,9 +27,7 @@ func (b *bench) alternate(name, profile string, nodes int, peers []*peer, runs f
 	b.addSeries(name+": runs", "1/s", rates)
 	b.addPeers(name+": runs", rates[0], peers)
 	b.addSeries(name+": CPU per run", "ms", cpu)
-	if s := b.subjects(nodes)[0]; b.profile != "" {
-		b.writeProfile(profile, s.Nodes[0].AdminURL(), runs(s))
-	}
+	b.compareSubjects(name+": CPU per run", profile, nodes, runs)
 }
 
 func (b *bench) toolLoop() { b.agentRuns("20-turn tool loop, c=16", loopModel, 1, 16) }

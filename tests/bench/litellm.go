@@ -1,0 +1,55 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"time"
+)
+
+const (
+	// liteLLMDir is the virtual environment of LiteLLM, within the directory of the peers.
+	liteLLMDir = "litellm"
+	// liteLLMKey is the proxy's master key. Without a database, it is the only key that callers can have.
+	liteLLMKey = "sk-benchmark-in-a-network-namespace"
+	// liteLLMConfig is the proxy's configuration, without the model's name and its server's address.
+	liteLLMConfig = `model_list:
+  - model_name: %[1]s
+    litellm_params: {model: openai/%[1]s, api_base: "http://%[2]s/v1", api_key: none}
+`
+)
+
+// installLiteLLM installs the pinned packages of source into the directory of the peers.
+func (b *bench) installLiteLLM(source, peerDir string) {
+	b.command(peerDir, "python3", "-m", "venv", liteLLMDir)
+
+	pip := filepath.Join(peerDir, liteLLMDir, "bin", "pip")
+	b.command(peerDir, pip, "install", "--quiet", "--no-deps", "--requirement", filepath.Join(source, "litellm.txt"))
+}
+
+// startLiteLLM starts LiteLLM's proxy with one worker for each processor. It has no database, so it
+// keeps no budget and records no spending.
+func (b *bench) startLiteLLM() (addr string, stop func()) {
+	config := filepath.Join(b.stage.TempDir(), "config.yaml")
+	b.check(os.WriteFile(config, fmt.Appendf(nil, liteLLMConfig, chatModel, b.modelServer()), 0o600))
+
+	addr, port := b.freeAddress()
+	env := []string{
+		"LITELLM_MASTER_KEY=" + liteLLMKey,
+		"LITELLM_MODE=PRODUCTION",
+		"LITELLM_LOCAL_MODEL_COST_MAP=True", // or it downloads its price list
+	}
+	stop = b.startPeer(addr, env, filepath.Join(b.peerDir, liteLLMDir, "bin", "litellm"),
+		"--config", config, "--host", "127.0.0.1", "--port", port,
+		"--num_workers", strconv.Itoa(runtime.NumCPU()), "--telemetry", "False")
+
+	// The port is open long before a worker serves it.
+	client := &http.Client{Timeout: 3 * time.Minute}
+	response, err := client.Get("http://" + addr + "/health/liveliness")
+	b.check(err)
+	b.check(response.Body.Close())
+	return addr, stop
+}
