@@ -18,10 +18,11 @@ func TestConsole_Partners(t *testing.T) {
 	c := signedIn(t, p.acme.Tenant)
 	for _, step := range []func(*testing.T, *console){
 		p.useOffer, p.namesakes, p.approvals, p.waitingChild, p.usage, p.looks, p.hostileOffer, p.otherTenant, p.operate,
-		p.failover, p.ambiguousName,
+		p.failover,
 	} {
 		step(t, c)
 	}
+	t.Run("ambiguous name", p.ambiguousName)
 }
 
 // open opens a page of the console.
@@ -285,7 +286,7 @@ func (p *partners) operate(t *testing.T, c *console) {
 }
 
 // ambiguousName asks which partner's node is meant, at a company whose own node has another name.
-func (p *partners) ambiguousName(t *testing.T, _ *console) {
+func (p *partners) ambiguousName(t *testing.T) {
 	form.RequireLong(t)
 	cluster := harness.NewOrganization(t, suite.Binary(t), &starter, "hooli")
 	cluster.AddNode(t, "stk_hooli")

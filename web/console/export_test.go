@@ -5,6 +5,14 @@ import (
 	"strings"
 )
 
+// Routes returns the method and the pattern of every route.
+func Routes() (all []string) {
+	for _, p := range allPages() {
+		all = append(all, p.pattern)
+	}
+	return all
+}
+
 // Addresses returns the patterns of all pages that are read.
 func Addresses() (all []string) {
 	for _, p := range allPages() {

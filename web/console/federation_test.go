@@ -12,8 +12,8 @@ import (
 	"github.com/nexixai/agentos/web/console"
 )
 
-// Bookmarks, and forms that are open during an upgrade, still reach their pages. The file lists the
-// routes of Preview 5, and TestPages_HostileText opens the pages.
+// Bookmarks, and forms that are open during an upgrade, still reach their pages. The file lists all
+// routes, so that tests/browser can open each page without importing this package.
 func TestReleasedAddresses(t *testing.T) {
 	released, err := os.ReadFile("testdata/released-routes.txt")
 	if err != nil {
@@ -31,6 +31,13 @@ func TestReleasedAddresses(t *testing.T) {
 		got := c.Pattern(httptest.NewRequest(method, "/console"+fill.Replace(path), nil))
 		if want := method + " /console" + path; got != want {
 			t.Errorf("got the route %q, want %q", got, want)
+		}
+	}
+
+	listed := strings.Split(string(released), "\n")
+	for _, route := range console.Routes() {
+		if !slices.Contains(listed, route) {
+			t.Errorf("testdata/released-routes.txt must list %q", route)
 		}
 	}
 }
