@@ -15,8 +15,8 @@ import (
 	"github.com/nexixai/agentos/tests/vendors"
 )
 
-// The interpreters of two environments, which .ci/python-clients installs: the Agents SDK and LangChain conflict.
-const pythonSDKs, pythonLangGraph = "python-sdks", "python-langgraph"
+// pythonSDKs is the interpreter that has the client libraries. .ci/python-clients installs it.
+const pythonSDKs = "python-sdks"
 
 // TestPython runs Python's client libraries, unmodified, and the programs of docs/how-to/python.md.
 // They run in a network namespace that has nothing but loopback.
@@ -24,7 +24,7 @@ const pythonSDKs, pythonLangGraph = "python-sdks", "python-langgraph"
 // Requirements: B1, Q2.
 func TestPython(t *testing.T) {
 	t.Parallel()
-	harness.Needs(t, pythonSDKs, pythonLangGraph)
+	harness.Needs(t, pythonSDKs)
 	if !harness.InNamespace(t, suite.Binary(t), 5*time.Minute) {
 		return
 	}
@@ -37,11 +37,11 @@ func TestPython(t *testing.T) {
 		models = append(models, kind+"/"+s.Model)
 	}
 	tn.Want(t, 201, "PUT", "/v1/agents/agt_slow", `{"agent":{"model_ref":"`+echo+`","a2a":"tenant","tool_ids":["tool.echo"]}}`)
-	for _, c := range []struct{ interpreter, file, class string }{
-		{pythonSDKs, "sdks.py", "ToolLoops"},
-		{pythonSDKs, "waits.py", "MCP"},
-		{pythonSDKs, "waits.py", "QuietStreams"},
-		{pythonLangGraph, "graph.py", "LangGraph"},
+	for _, c := range []struct{ file, class string }{
+		{"sdks.py", "ToolLoops"},
+		{"waits.py", "MCP"},
+		{"waits.py", "QuietStreams"},
+		{"graph.py", "LangGraph"},
 	} {
 		t.Run(c.class, func(t *testing.T) {
 			t.Parallel()
@@ -49,7 +49,7 @@ func TestPython(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			cmd := python(t.Context(), t, c.interpreter, string(program), tn.Client)
+			cmd := python(t.Context(), t, string(program), tn.Client)
 			cmd.Args = append(cmd.Args, c.class)
 			cmd.Env = append(cmd.Env, "AGENTOS_MODELS="+strings.Join(models, ","), "AGENTOS_AGENT=agt_slow")
 			if out, err := cmd.CombinedOutput(); err != nil {
@@ -64,8 +64,8 @@ func TestPython(t *testing.T) {
 }
 
 // python returns the command that runs a program with a clean environment and the client's key.
-func python(ctx context.Context, t *testing.T, interpreter, program string, c *harness.Client) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, interpreter, "-I", "-c", program)
+func python(ctx context.Context, t *testing.T, program string, c *harness.Client) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, pythonSDKs, "-I", "-c", program)
 	cmd.Env = []string{"HOME=" + t.TempDir(), "AGENTOS_URL=" + c.Base, "AGENTOS_KEY=" + c.Key}
 	return cmd
 }
@@ -87,7 +87,7 @@ func runPythonGuide(t *testing.T) {
 			runPythonWorker(t, tn, p[2])
 			continue
 		}
-		out, err := python(t.Context(), t, pythonSDKs, p[2], tn.Client).CombinedOutput()
+		out, err := python(t.Context(), t, p[2], tn.Client).CombinedOutput()
 		if err != nil || !strings.Contains(strings.Join(strings.Fields(string(out)), " "), p[1]) {
 			t.Errorf("%s\nprints (%v)\n%s", p[2], err, out)
 		}
@@ -99,7 +99,7 @@ func runPythonWorker(t *testing.T, tn *harness.Tenant, program string) {
 	tn.Want(t, 201, "PUT", "/v1/tools/tool.stock", `{"tool":{"kind":"worker","config":{"queue":"stock","timeout_ms":90000}}}`)
 	tn.Want(t, 201, "PUT", "/v1/agents/agt_stock", `{"agent":{"model_ref":"`+echo+`","tool_ids":["tool.stock"]}}`)
 	ctx, stop := context.WithCancel(t.Context())
-	worker := python(ctx, t, pythonSDKs, program, tn.Issue(t, "svc_stock", []string{"tenant_worker"}, nil))
+	worker := python(ctx, t, program, tn.Issue(t, "svc_stock", []string{"tenant_worker"}, nil))
 	worker.Stderr = t.Output()
 	if err := worker.Start(); err != nil {
 		t.Fatal(err)

@@ -69,7 +69,8 @@ class ToolLoops(unittest.TestCase):
         def clock(city: str) -> str:
             return "clock of " + city
 
-        self.each_model(lambda model: asyncio.run(run_streamed(Agent(name="a", model=model, tools=[weather, clock]), "/tools")))
+        with asyncio.Runner() as events:  # the SDK keeps its connections, which belong to one event loop
+            self.each_model(lambda model: events.run(run_streamed(Agent(name="a", model=model, tools=[weather, clock]), "/tools")))
 
     def test_llama_index(self):
         llm = LlamaIndexOpenAI(model="gpt-4o", api_base=URL + "/v1", api_key=KEY)

@@ -5,7 +5,8 @@ import os
 import unittest
 
 import httpx
-from mcp import ClientSession
+import httpx2
+from mcp import Client
 from mcp.client.streamable_http import streamable_http_client
 
 URL, AUTHORIZATION = os.environ["AGENTOS_URL"], {"Authorization": "Bearer " + os.environ["AGENTOS_KEY"]}
@@ -13,18 +14,16 @@ URL, AUTHORIZATION = os.environ["AGENTOS_URL"], {"Authorization": "Bearer " + os
 
 class MCP(unittest.IsolatedAsyncioTestCase):
     async def test_streamed_call(self):
-        """A call that is silent for longer than httpx waits by default."""
+        """A call that is silent for longer than httpx2 waits by default."""
         progress = []
 
         async def note(*update):
             progress.append(update)
 
-        async with httpx.AsyncClient(headers=AUTHORIZATION) as http:
-            async with streamable_http_client(URL + "/mcp", http_client=http) as (read, write, _):
-                async with ClientSession(read, write) as session:
-                    await session.initialize()
-                    text = '/wait 6s\n/call tool.echo {"text":"hi"}\n/say Finished.'
-                    result = await session.call_tool(os.environ["AGENTOS_AGENT"], {"text": text}, progress_callback=note)
+        async with httpx2.AsyncClient(headers=AUTHORIZATION) as http:
+            async with Client(streamable_http_client(URL + "/mcp", http_client=http)) as client:
+                text = '/wait 6s\n/call tool.echo {"text":"hi"}\n/say Finished.'
+                result = await client.call_tool(os.environ["AGENTOS_AGENT"], {"text": text}, progress_callback=note)
         self.assertEqual(result.content[0].text, "Finished.")
         self.assertTrue(progress)
 
