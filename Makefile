@@ -1,4 +1,4 @@
-# What people do with this tree. `up` and `test` need Go 1.26 and make: tests that need more, such as the git history,
+# What people do with this tree. `up`, `test` and `test-all` need Go 1.26 and make: tests that need more, such as the git history,
 # are skipped, and listed at the end.
 # `faults` needs everything that .ci/run installs.
 
@@ -32,7 +32,8 @@ GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.10.0
 TAGS := -tags simulation
 
 # `go test` with a shorter report that ends with the slowest and the skipped tests. `check` runs vet.
-GOTEST = $(LESS_GC) $(GO) run ./tests/report -vet=off $(TAGS)
+GO_TEST_FLAGS = -vet=off $(TAGS)
+GOTEST        = $(LESS_GC) $(GO) run ./tests/report $(GO_TEST_FLAGS)
 # The same for tests that measure memory or, with the race detector, need much of it. CI sets MEASURE to a command that
 # starts and times each test binary.
 GOTEST_USUAL_GC = $(GOTEST) -exec "env -u GOGC $(MEASURE)"
@@ -40,15 +41,16 @@ GOTEST_USUAL_GC = $(GOTEST) -exec "env -u GOGC $(MEASURE)"
 ALL_TESTS = -run .
 # The binary that the suites run. The checkout's path may contain spaces.
 TEST_BINARY = AGENTOS_TEST_BINARY="$$PWD"/$(BIN)
-# Flags of every test run: no test may depend on another's order, and none may hang.
-TESTFLAGS ?= -shuffle=$(or $(SEED),1) -timeout 20m
+# Flags of every test run: no test may hang, and none may depend on another's order. Go doesn't cache the results of
+# shuffled tests, so they are shuffled only in CI and with SEED=N.
+TESTFLAGS ?= -timeout 20m $(if $(CI)$(SEED),-count=1 -shuffle=$(or $(SEED),1))
 
-# `test` has a fixed seed, so that its result depends on the code alone. `faults` and `soak` draw fresh ones, and print them.
-# SEED=N sets it for all three. SEEDS hands the shell variable seed to tests/seed and to the rapid library.
+# The `test` targets have a fixed seed, so that their result depends on the code alone. `faults` and `soak` draw fresh ones, and print them.
+# SEED=N sets it for all. SEEDS hands the shell variable seed to tests/seed and to the rapid library.
 FRESH_SEED = seed=$(or $(SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')); echo "SEED=$$seed"
 SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
 
-.PHONY: build build-race released-binaries release image binaries up nuke quick test test-race test-slow repeat stress check govulncheck fmt release-contract bench coding-clients faults soak clean
+.PHONY: build build-race released-binaries release image binaries up nuke quick test test-all test-race test-clients test-slow repeat stress check govulncheck fmt release-contract bench coding-programs faults soak clean
 
 build:
 	$(LESS_GC) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
@@ -79,26 +81,48 @@ nuke: build
 	$(BIN) nuke --yes-really --hard
 
 # The packages of the product. The suites in tests/ run the built binary.
-PRODUCT = $(shell $(GO) list $(TAGS) ./... | grep -v /agentos/tests/)
+MODULE  = github.com/nexixai/agentos
+PRODUCT = $(filter-out ./tests/%,$(patsubst $(MODULE)/%,./%,$(shell $(GO) list $(TAGS) ./...)))
 # The slow suites of test-slow, the longest first.
 SLOW    = federation cluster onenode conformance faults released
-# Those that only a part of `faults` runs, because they drive outside programs: `programs`, `browser` and `clients`.
+# Those of test-clients, which drive a browser and client libraries.
+CLIENTS = browser clients
+# Those that only the part `programs` of `faults` runs, because they drive large outside programs.
 PROGRAMS = deploy mcpconformance llamacpp tools monitoring rest bench
-SUITES  = $(filter-out $(patsubst %,./tests/%/...,$(SLOW) $(PROGRAMS) browser clients network),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
+SUITES  = $(filter-out $(patsubst %,./tests/%/...,$(SLOW) $(CLIENTS) $(PROGRAMS) network),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
+# What `test` runs: the packages that prove the three main uses, and the README's commands.
+MAIN_USES = ./negotiation% ./peer% ./tenancy% ./storage% ./node/nodetest ./tests/readme/...
 # Packages that start processes or clusters, which `quick` leaves out.
-STARTERS = /(cmd/agentos|cmd/agentos/internal/fleet|node|node/nodetest|node/internal/lifecycle|storage/replica|peer/cluster|peer/gossip)$$
+STARTERS = ./cmd/agentos ./cmd/agentos/internal/fleet ./node ./node/nodetest ./node/internal/lifecycle ./storage/replica \
+	./peer/cluster ./peer/gossip
+# Go's test cache can't see what a child process reads, so these packages always run.
+UNCACHED = ./tests/% ./cmd/agentos
+
+# Changes when a program is installed or removed. harness.Needs reads it, so that a cached skip doesn't outlive its reason.
+TOOLS = AGENTOS_TEST_TOOLS="$$(IFS=:; stat -Lc %Y $$PATH 2>/dev/null | cksum)"
 
 # $(call run-tests,COMMANDS) runs them with the seed and the built binary.
 define run-tests
-@seed=$(or $(SEED),1); export $(SEEDS) $(TEST_BINARY); $(1)
+@seed=$(or $(SEED),1); export $(SEEDS) $(TEST_BINARY) $(TOOLS); $(1)
 endef
 
-quick:
-	$(call run-tests,$(GOTEST) -shuffle=$$seed $$(printf '%s\n' $(PRODUCT) | grep -vE '$(STARTERS)'))
+# $(call test-packages,PACKAGES) tests them with one report, and uses cached results where it may. It runs one package
+# more than there are processors, because some mostly wait.
+GROUP_FLAGS   = $(TESTFLAGS) -p $$(($$(nproc) + 1))
+test-packages = $(call run-tests,$(GOTEST) $(GROUP_FLAGS) $(filter-out $(UNCACHED),$(1)) \
+	-- $(GO_TEST_FLAGS) $(GROUP_FLAGS) -count=1 $(filter $(UNCACHED),$(1)))
 
-# One package more than there are processors, because some mostly wait.
+quick:
+	$(call run-tests,$(GOTEST) $(TESTFLAGS) $(filter-out $(STARTERS),$(PRODUCT)))
+
 test: build
-	$(call run-tests,$(GOTEST) $(TESTFLAGS) -p $$(($$(nproc) + 1)) $(SUITES) $(PRODUCT))
+	$(call test-packages,$(filter $(MAIN_USES),$(SUITES) $(PRODUCT)))
+	@echo "Tested: clusters, forwarding, negotiation, tenants, the store, and the README's commands."
+	@echo "Left to 'make test-all': agents, models, the HTTP API, the command line, the console, backups and the lifecycle test."
+
+# REST=1 omits what `test` runs.
+test-all: build
+	$(call test-packages,$(filter-out $(if $(REST),$(MAIN_USES)),$(SUITES) $(PRODUCT)))
 
 # The packages whose goroutines share the most state, the slowest first. The part `race-packages` of `faults` has the others.
 # Those include storage/replica, api, agent/loop and node/nodetest, whose tests take minutes with the race detector.
@@ -118,10 +142,16 @@ test-race: build
 released-binaries: build
 	$(call run-tests,$(GOTEST) -count=1 -timeout 20m -run '^TestReleased_Binaries$$' ./tests/released)
 
-# Two suites at a time, because more would starve those that watch the clock. In each, one test more than there are
-# processors, because tests often wait.
+# $(call test-suites,NAMES) runs two suites at a time, because more would starve those that watch the clock. In each, it
+# runs one test more than there are processors, because tests often wait.
+test-suites = $(call run-tests,$(GOTEST_USUAL_GC) $(TESTFLAGS) -count=1 $(ALL_TESTS) -p 2 -parallel $$(($$(nproc) + 1)) \
+	$(1:%=./tests/%/...))
+
+test-clients: build
+	$(call test-suites,$(CLIENTS))
+
 test-slow: released-binaries
-	$(call run-tests,$(GOTEST_USUAL_GC) $(TESTFLAGS) $(ALL_TESTS) -p 2 -parallel $$(($$(nproc) + 1)) $(SLOW:%=./tests/%/...))
+	$(call test-suites,$(SLOW))
 
 # `repeat` and `stress` run the tests of the package PKG that match RUN. LONG=1 selects their long form. RACE=1 adds the
 # race detector, for a suite in tests/ also to the binary.
@@ -168,19 +198,14 @@ release-contract:
 	$(GO) test -count=1 ./tests/stable -update
 
 # All of it takes nearly an hour; ONLY=raft,gossip takes some measures only, ROUNDS=2 makes it shorter.
-# BASE=commit alternates the agent and gateway workloads with a build of that commit; PEERS=1 with Restate, DBOS and Portkey.
+# BASE=commit compares the agent and gateway workloads with a build of that commit, and BASE=baseline with Preview 6.
+# PEERS=1 compares them with Restate, DBOS, Portkey and LiteLLM.
 bench: build
 	$(TEST_BINARY) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(BASE),-base $(BASE)) \
 	$(if $(PEERS),-peers) $(if $(CRANFIELD),-cranfield $(abspath $(CRANFIELD)))
 
-# Codex, opencode and Claude Code are large, so `test-slow` only replays requests of their shapes. The lock file lacks their packages
-# for some other platforms, which `npm ci` refuses.
-coding-clients: build
-	npm install --no-save --silent --ignore-scripts --prefix tests/js/coding
-	AGENTOS_TEST_CODING=1 $(TEST_BINARY) $(GO) test -count=1 -v -run TestCoding ./tests/clients
-
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket history backfill upgrades releases cluster onenode federation network suites browser clients programs openapi libreoffice kubernetes race race-packages macos
+PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket history backfill upgrades releases cluster onenode federation network suites browser clients coding programs openapi libreoffice kubernetes race race-packages macos
 
 # These measure delays or memory, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting|TestOverload$$
@@ -212,9 +237,10 @@ part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|Test
 part.onenode      = ./tests/faults
 part.federation   = -skip '$(RELEASES)' ./tests/federation
 part.network      = ./tests/network
-part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk models)
+part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk models readme)
 part.browser      = ./tests/browser
-part.clients      = ./tests/clients
+part.clients      = -skip TestCoding_Programs ./tests/clients
+part.coding       = -run TestCoding_Programs ./tests/clients
 part.programs     = -skip 'TestKubernetes_APIServer|TestGitHub' $(PROGRAMS:%=./tests/%)
 part.libreoffice  = -run TestLibreOffice ./agent/document
 part.openapi      = -run TestGitHub ./tests/rest
@@ -234,7 +260,13 @@ faults:
 	if [ -n "$$failed" ]; then echo "Failed with SEED=$$seed:$$failed"; exit 1; fi
 
 faults.%: build
-	@seed=$(SEED); $(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) -count=1 -v -timeout 45m $(ALL_TESTS) $(part.$*)
+	@seed=$(SEED); $(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) -count=1 -shuffle=$$seed -v -timeout 45m $(ALL_TESTS) $(part.$*)
+
+# Codex, opencode and Claude Code. The lock file lacks their packages for some other platforms, which `npm ci` refuses.
+coding-programs:
+	npm install --no-save --silent --ignore-scripts --prefix tests/js/coding
+
+faults.coding: coding-programs
 
 faults.releases: export AGENTOS_FAULTS = full
 faults.releases: released-binaries
@@ -243,11 +275,11 @@ faults.releases: released-binaries
 faults.race: build-race
 	@seed=$(SEED); races=$$(mktemp -d); code=0; \
 	$(SEEDS) AGENTOS_TEST_RACE=1 $(TEST_BINARY)-race GORACE="log_path=$$races/race atexit_sleep_ms=0" \
-	$(GOTEST_USUAL_GC) -count=1 -v -timeout 45m $(part.race) || code=1; \
+	$(GOTEST_USUAL_GC) -count=1 -shuffle=$$seed -v -timeout 45m $(part.race) || code=1; \
 	if [ -n "$$(ls $$races)" ]; then cat $$races/*; code=1; fi; rm -rf $$races; exit $$code
 
 faults.race-packages: build
-	$(call race-tests,$(filter-out $(shell $(GO) list $(CONCURRENT)),$(PRODUCT)))
+	$(call race-tests,$(filter-out $(CONCURRENT),$(PRODUCT)))
 
 # Each fuzz function gets FUZZTIME inputs. A duration works too, but Go sometimes reports its end as a failure. A failing
 # input is saved in the package's testdata/fuzz, and then runs with the other tests.

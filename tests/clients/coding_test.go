@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/vendors"
 )
@@ -147,13 +148,12 @@ func (s *codingSite) eachModel(t *testing.T, name string, work func(t *testing.T
 	}
 }
 
-// TestCoding_Programs runs Codex, opencode and Claude Code as docs/how-to/sdks.md sets them up, in `make coding-clients`.
+// TestCoding_Programs runs Codex, opencode and Claude Code as docs/how-to/sdks.md sets them up.
+// They are large, so only the part `coding` of `make faults` installs them.
 //
 // Requirements: B1, B4.
 func TestCoding_Programs(t *testing.T) {
-	if os.Getenv("AGENTOS_TEST_CODING") == "" {
-		t.Skip("needs the programs that make coding-clients installs")
-	}
+	form.RequireLong(t)
 	if !harness.InNamespace(t, suite.Binary(t), 9*time.Minute) {
 		return
 	}

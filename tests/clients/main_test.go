@@ -9,7 +9,7 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-var suite = harness.Suite{Target: "make faults PART=clients"}
+var suite = harness.Suite{Target: "make test-clients"}
 
 func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
 

@@ -13,6 +13,10 @@ import (
 // .ci/check-skips.
 const envNeeds = "AGENTOS_TEST_NEEDS"
 
+// envTools changes with the installed programs. Go's test cache records the variables that a test
+// reads, but not the files that it looks for outside the module.
+const envTools = "AGENTOS_TEST_TOOLS"
+
 // Needs skips the test if a command-line tool is missing, and the report lists it as not tested. In CI
 // and in the long form, the test fails instead.
 func Needs(tb testing.TB, tools ...string) {
@@ -22,6 +26,8 @@ func Needs(tb testing.TB, tools ...string) {
 		tb.Fatal(err)
 	}
 	appendLine(envNeeds, dir+"\t"+tb.Name())
+
+	_ = os.Getenv(envTools) // a cached result is then valid only for the same programs
 	for _, tool := range tools {
 		if _, err := exec.LookPath(tool); err != nil {
 			missing(tb, tool, err)

@@ -89,7 +89,7 @@ type Suite struct {
 	// Shape is the Shape of the deployment; nil means one organisation with one node.
 	Shape []string
 	// Target is the command that runs a slow suite, such as "make test-slow"; it is empty for a suite
-	// of `make test`. A slow suite runs only the tests that the flag -run selects, so that
+	// of `make test-all`. A slow suite runs only the tests that the flag -run selects, so that
 	// `go test ./...` skips it. A flag is part of the key of Go's test cache, which a variable that
 	// TestMain reads is not.
 	Target string

@@ -4,12 +4,15 @@
 // it. It fails if a slow suite has skipped itself, because whoever names a suite wants it to run.
 // It also fails unless the test that AGENTOS_TEST_REQUIRED names as DIRECTORY.TEST, if any, has passed.
 //
-//	go run ./tests/report -shuffle=on ./agent/...
+// The argument "--" separates the arguments of several runs of `go test`, which share one report.
+//
+//	go run ./tests/report ./agent/... -- -count=1 ./tests/desk
 package main
 
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -38,22 +41,51 @@ func main() {
 }
 
 func run(args []string) error {
-	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
-	cmd.Stderr = os.Stderr
-	events, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
 	// Ctrl-C ends go test, and the failures so far are still reported.
-	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+
+	events, sink := io.Pipe()
+	tested := make(chan error, 1)
+	go func() {
+		defer sink.Close()
+		tested <- goTest(ctx, args, sink)
+	}()
+
 	notRun := summarize(events, os.Stdout, optionsOf(args, os.Getenv))
-	if err := cmd.Wait(); err != nil {
-		return err
+	return cmp.Or(<-tested, notRun)
+}
+
+// goTest runs `go test` for each group of arguments in turn, also after a failure, and returns the
+// first error. It starts no further group once ctx is done.
+func goTest(ctx context.Context, args []string, events io.Writer) error {
+	var failure error
+	for _, group := range groupsOf(args) {
+		if ctx.Err() != nil {
+			return cmp.Or(failure, ctx.Err())
+		}
+
+		cmd := exec.Command("go", append([]string{"test", "-json"}, group...)...)
+		cmd.Stdout = events
+		cmd.Stderr = os.Stderr
+		failure = cmp.Or(failure, cmd.Run())
 	}
-	return notRun
+	return failure
+}
+
+// groupsOf splits the arguments at each "--".
+func groupsOf(args []string) [][]string {
+	groups := [][]string{nil}
+	for _, arg := range args {
+		if arg == "--" {
+			groups = append(groups, nil)
+			continue
+		}
+
+		last := len(groups) - 1
+		groups[last] = append(groups[last], arg)
+	}
+	return groups
 }
 
 // event is a line of `go test -json`; see `go doc test2json`.

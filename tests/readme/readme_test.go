@@ -1,4 +1,4 @@
-package desk_test
+package readme_test
 
 import (
 	"os"
