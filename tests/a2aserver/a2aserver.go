@@ -12,6 +12,8 @@
 //	drop         closes the connection, unless it has seen the message's id before
 //	restart TEXT like say, but refuses a message that has a context
 //	refuse       responds with an error that quotes the credentials
+//
+// Replay is a second agent, which responds with tasks that real frameworks have sent.
 package a2aserver
 
 import (
