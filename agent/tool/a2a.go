@@ -182,6 +182,14 @@ type a2aCall struct {
 	tenantID string
 }
 
+// connect gives the call a client, which reads only as much of a task as the run's readers may see.
+func (c *a2aCall) connect(o a2a.Options, card *a2a.Card) {
+	o.HideWork = c.state.ForPartner
+
+	c.Client = a2a.New(o, card)
+	c.quote = o.Quote
+}
+
 // begin checks that the agent still has the pinned card, and returns the call's first message.
 func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Message, err error) {
 	o, err := k.options(in.Tool)
@@ -200,8 +208,10 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 			"Cannot call the remote A2A agent: its Agent Card has changed (%s). To accept the changes, run 'agentos tools refresh %s'.",
 			fault.Enumerate(changes), in.Tool.ID).With("reason", "card_changed")
 	}
-	c = &a2aCall{Client: a2a.New(o, card), quote: o.Quote, files: k.Files, tenantID: in.Tool.TenantID}
+	c = &a2aCall{files: k.Files, tenantID: in.Tool.TenantID}
 	c.state = a2aState{Target: interfaceOf(in.Tool.Card), RunID: in.RunID, Owner: in.Auth.Owner(), ForPartner: in.User.Origin != ""}
+	c.connect(o, card)
+
 	var former a2aState
 	if in.Exchange != nil && json.Unmarshal(in.Exchange.Context, &former) == nil && former.Target == c.state.Target {
 		c.state.ContextID = former.ContextID
@@ -238,7 +248,7 @@ func (k *A2A) resume(t *agent.Tool, state json.RawMessage) (*a2aCall, error) {
 			CheckFirst).Unknown()
 	}
 	o, err := k.options(t)
-	c.Client, c.quote = a2a.New(o, (*a2a.Card)(t.Card)), o.Quote
+	c.connect(o, (*a2a.Card)(t.Card))
 	c.files, c.tenantID = k.Files, t.TenantID
 	return c, err
 }

@@ -92,8 +92,9 @@ func (c *Client) Send(ctx context.Context, m Message) (*Task, error) {
 
 // lacksMessage reports whether the task's result or question can only be in its history.
 func (t *Task) lacksMessage() bool {
-	empty := t.Result.Text == "" && len(t.Result.Data)+len(t.Result.Files) == 0
-	return t.ID != "" && !t.Explained && (t.State == InputRequired || t.State == Completed && empty)
+	lacksResult := t.State == Completed && t.Result.empty()
+	needsMessage := t.State == InputRequired || lacksResult
+	return t.ID != "" && !t.Explained && needsMessage
 }
 
 // Get returns a task. The error is fault.NotFound if the agent doesn't know it.
@@ -163,7 +164,7 @@ func (c *Client) call(do func(transport, a2aclient.ServiceParams) (sdk.SendMessa
 	if err != nil {
 		return nil, c.translate(target.Host, err)
 	}
-	task := taskOf(result)
+	task := c.o.taskOf(result)
 	if len(task.ID) > maxID || len(task.ContextID) > maxID || task.ID == "" && !task.State.Final() ||
 		c.card.Binding == rest && !pathSegment(task.ID) {
 		return nil, c.translate(target.Host, errors.New("the remote A2A agent returned an invalid task id or context id"))

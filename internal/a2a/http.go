@@ -47,6 +47,8 @@ type Options struct {
 	Keys []Key
 	// Quote returns the agent's text as it may appear in an error: short, and without credentials.
 	Quote func(text []byte) string
+	// HideWork leaves the agent's reasoning, and the calls and results of its tools, out of tasks.
+	HideWork bool
 }
 
 // do makes a request with the credentials, and reads at most limit bytes of the response.

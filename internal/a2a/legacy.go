@@ -45,10 +45,11 @@ type legacyMessage struct {
 }
 
 type legacyPart struct {
-	Kind string          `json:"kind"`
-	Text *string         `json:"text,omitempty"`
-	Data json.RawMessage `json:"data,omitempty"`
-	File *legacyFile     `json:"file,omitempty"`
+	Kind     string          `json:"kind"`
+	Text     *string         `json:"text,omitempty"`
+	Data     json.RawMessage `json:"data,omitempty"`
+	File     *legacyFile     `json:"file,omitempty"`
+	Metadata json.RawMessage `json:"metadata,omitempty"`
 }
 
 type legacyFile struct {
@@ -188,16 +189,28 @@ func (m *legacyMessage) message() *sdk.Message {
 
 func convertParts(parts []legacyPart) (out sdk.ContentParts) {
 	for _, p := range parts {
+		var part *sdk.Part
 		switch {
 		case p.Text != nil:
-			out = append(out, sdk.NewTextPart(*p.Text))
+			part = sdk.NewTextPart(*p.Text)
 		case p.File != nil && p.File.URI != "":
-			out = append(out, &sdk.Part{Content: sdk.URL(p.File.URI), Filename: p.File.Name, MediaType: p.File.MimeType})
+			part = &sdk.Part{Content: sdk.URL(p.File.URI), Filename: p.File.Name, MediaType: p.File.MimeType}
 		case p.File != nil:
-			out = append(out, &sdk.Part{Content: sdk.Raw(p.File.Bytes), Filename: p.File.Name, MediaType: p.File.MimeType})
+			part = &sdk.Part{Content: sdk.Raw(p.File.Bytes), Filename: p.File.Name, MediaType: p.File.MimeType}
 		case p.Data != nil:
-			out = append(out, sdk.NewDataPart(p.Data))
+			part = sdk.NewDataPart(p.Data)
+		default:
+			continue
 		}
+
+		part.Metadata = convertMetadata(p.Metadata)
+		out = append(out, part)
 	}
 	return out
+}
+
+// convertMetadata returns metadata in the SDK's type. Anything but an object counts as none.
+func convertMetadata(raw json.RawMessage) (metadata map[string]any) {
+	_ = json.Unmarshal(raw, &metadata)
+	return metadata
 }

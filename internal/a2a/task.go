@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -68,33 +69,90 @@ type File struct {
 // maxFileText limits the File.Text of all files together, in bytes. More would cut off the rest of the output.
 const maxFileText = 128 << 10
 
-func taskOf(result sdk.SendMessageResult) *Task {
+// empty reports whether c has nothing but white space.
+func (c *Content) empty() bool {
+	return strings.TrimSpace(c.Text) == "" && len(c.Data)+len(c.Files) == 0
+}
+
+func (o *Options) taskOf(result sdk.SendMessageResult) *Task {
 	if m, ok := result.(*sdk.Message); ok {
-		return &Task{ContextID: m.ContextID, State: Completed, Result: contentOf(m.Parts)}
+		return &Task{ContextID: m.ContextID, State: Completed, Result: o.resultOf([]sdk.ContentParts{m.Parts}, "")}
 	}
+
 	from := result.(*sdk.Task)
 	state := strings.ToLower(strings.TrimPrefix(from.Status.State.String(), "TASK_STATE_"))
 	t := &Task{ID: string(from.ID), ContextID: from.ContextID, State: State(strings.ReplaceAll(state, "_", "-"))}
-	said := from.Status.Message
-	t.Explained = said != nil
-	if n := len(from.History); said == nil && n > 0 && from.History[n-1] != nil && from.History[n-1].Role == sdk.MessageRoleAgent {
-		said = from.History[n-1]
-	}
+	t.Explained = from.Status.Message != nil
+
+	said := lastMessage(from)
 	if said != nil {
-		t.Status = contentOf(said.Parts)
-		sum := sha256.Sum256([]byte(said.ID + "\n" + t.Status.Text))
+		t.Status = o.statusOf(t.State, said.Parts)
+		sum := sha256.Sum256([]byte(said.ID + "\n" + contentOf(said.Parts).Text))
 		t.StatusID = hex.EncodeToString(sum[:16])
 	}
+
 	var artifacts []sdk.ContentParts
 	for _, a := range from.Artifacts {
 		if a != nil {
 			artifacts = append(artifacts, a.Parts)
 		}
 	}
-	if t.Result = t.Status; len(artifacts) > 0 {
-		t.Result = contentOf(artifacts...)
+
+	switch {
+	case len(artifacts) > 0 && t.Explained:
+		t.Result = o.resultOf(artifacts, t.Status.Text)
+	case len(artifacts) > 0:
+		t.Result = o.resultOf(artifacts, "")
+	case said != nil:
+		t.Result = o.resultOf([]sdk.ContentParts{said.Parts}, "")
 	}
 	return t
+}
+
+// lastMessage returns the message of a task's status, or else the end of its history if the agent
+// has sent that, or nil.
+func lastMessage(task *sdk.Task) *sdk.Message {
+	if task.Status.Message != nil || len(task.History) == 0 {
+		return task.Status.Message
+	}
+
+	last := task.History[len(task.History)-1]
+	if last == nil || last.Role != sdk.MessageRoleAgent {
+		return nil
+	}
+	return last
+}
+
+// statusOf returns the content of an agent's message about a state.
+func (o *Options) statusOf(state State, parts sdk.ContentParts) Content {
+	switch {
+	case !o.HideWork:
+		return contentOf(parts)
+	case state == InputRequired: // the words beside the open call may be the question
+		return contentOf(partsForCaller(parts))
+	}
+	return contentOf(withoutWork(parts))
+}
+
+// resultOf returns the content of artifacts, of which there must be at least one. closing is the
+// text of the message that came with the final state.
+func (o *Options) resultOf(artifacts []sdk.ContentParts, closing string) Content {
+	shown := slices.Clone(artifacts)
+	if o.HideWork {
+		for i := range shown {
+			shown[i] = withoutWork(shown[i])
+		}
+	}
+
+	result := contentOf(shown...)
+	if result.empty() && closing != "" {
+		result.Text = closing
+	}
+
+	if o.HideWork && result.empty() {
+		return contentOf(finalToolResult(artifacts[len(artifacts)-1]))
+	}
+	return result
 }
 
 // contentOf joins the texts of each list directly, since a streamed artifact has a part for each

@@ -1,0 +1,80 @@
+package a2a
+
+import (
+	"slices"
+
+	sdk "github.com/a2aproject/a2a-go/v2/a2a"
+)
+
+// This file separates an agent's answer from its work, for Options.HideWork.
+
+// purpose is what a part is for.
+type purpose int
+
+const (
+	forCaller purpose = iota
+	reasoning
+	toolCall
+	toolResult
+)
+
+// partsForCaller returns the parts that are neither reasoning nor the call or the result of a tool.
+func partsForCaller(parts sdk.ContentParts) sdk.ContentParts {
+	return slices.DeleteFunc(slices.Clone(parts), func(p *sdk.Part) bool { return p == nil || purposeOf(p) != forCaller })
+}
+
+// withoutWork is like partsForCaller, but also leaves out what a model says when it calls a tool:
+// everything but files, up to the result of the last call.
+func withoutWork(parts sdk.ContentParts) (kept sdk.ContentParts) {
+	calling := false
+	for _, p := range parts {
+		if p == nil {
+			continue
+		}
+
+		switch purposeOf(p) {
+		case toolCall:
+			calling = true
+			kept = slices.DeleteFunc(kept, func(p *sdk.Part) bool { return !isFile(p) })
+		case toolResult:
+			calling = false
+		case forCaller:
+			if isFile(p) || !calling {
+				kept = append(kept, p)
+			}
+		}
+	}
+	return kept
+}
+
+func isFile(p *sdk.Part) bool {
+	switch p.Content.(type) {
+	case sdk.Raw, sdk.URL:
+		return true
+	}
+	return false
+}
+
+// finalToolResult returns the tool's result with which parts end, or nil. Among the results of
+// parallel calls, nothing says which one was meant for the caller, so none is returned.
+func finalToolResult(parts sdk.ContentParts) sdk.ContentParts {
+	var results sdk.ContentParts
+	endsWithResult := false
+	for _, p := range parts {
+		if p == nil {
+			continue
+		}
+
+		endsWithResult = purposeOf(p) == toolResult
+		if endsWithResult {
+			results = append(results, p)
+		} else if purposeOf(p) == toolCall {
+			results = nil
+		}
+	}
+
+	if !endsWithResult || len(results) > 1 {
+		return nil
+	}
+	return results
+}
