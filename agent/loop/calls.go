@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/tenancy/budget"
 )
 
@@ -35,6 +36,10 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 	in.EffectID, in.Traceparent = action.EffectID, event.WithSpan(w.work.Traceparent, action.Span)
 	in.Question, in.Answer, in.Exchange = action.Question, action.Answer, new(action.Exchange)
 	in.Timeout, in.Screen = time.Duration(action.Requested.TimeoutMS)*time.Millisecond, w.screen(action.Restored)
+	if w.state.plan.ForPartner && !w.state.plan.Withheld {
+		ctx = a2a.WithSharedErrors(ctx)
+	}
+
 	leases, lease := w.r.o.Leases, w.lease
 	in.MayRetry = func() bool { return leases.Valid(lease) == nil } // or another node has the run
 	if byRule := w.state.plan.Approvals.ByRule; byRule != nil && action.Requested.AutoApproved {

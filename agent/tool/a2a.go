@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -76,6 +75,8 @@ type a2aState struct {
 	Owner      string `json:"owner,omitempty"`
 	ForPartner bool   `json:"for_partner,omitempty"`
 	WithFiles  bool   `json:"with_files,omitempty"`
+	// SharedErrors says that the partner can read the call's error in full.
+	SharedErrors bool `json:"shared_errors,omitempty"`
 }
 
 func (s a2aState) encode() json.RawMessage {
@@ -185,6 +186,7 @@ type a2aCall struct {
 // connect gives the call a client, which reads only as much of a task as the run's readers may see.
 func (c *a2aCall) connect(o a2a.Options, card *a2a.Card) {
 	o.HideWork = c.state.ForPartner
+	o.HideCrashes = c.state.SharedErrors
 
 	c.Client = a2a.New(o, card)
 	c.quote = o.Quote
@@ -197,6 +199,8 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 		return nil, m, cmp.Or[error](err, fault.New(fault.Internal,
 			"cannot call %s: the remote agent's metadata (A2A Agent Card) is missing", in.Tool.ID))
 	}
+
+	o.HideCrashes = a2a.SharesErrors(ctx) // the request for the card may fail too
 	bounded, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	card, err := a2a.FetchCard(bounded, o)
@@ -210,6 +214,7 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	}
 	c = &a2aCall{files: k.Files, tenantID: in.Tool.TenantID}
 	c.state = a2aState{Target: interfaceOf(in.Tool.Card), RunID: in.RunID, Owner: in.Auth.Owner(), ForPartner: in.User.Origin != ""}
+	c.state.SharedErrors = a2a.SharesErrors(ctx)
 	c.connect(o, card)
 
 	var former a2aState
@@ -267,9 +272,6 @@ func (c *a2aCall) send(ctx context.Context, m a2a.Message, idempotent bool, exch
 	}
 }
 
-// crashPrefix begins the status with which the JavaScript SDK reports an agent's exception.
-const crashPrefix = "Agent execution error"
-
 // outcome returns the output or the error of a task that has ended or can't go on.
 func (c *a2aCall) outcome(ctx context.Context, task *a2a.Task) (json.RawMessage, error) {
 	if task.State == a2a.Completed {
@@ -284,8 +286,8 @@ func (c *a2aCall) outcome(ctx context.Context, task *a2a.Task) (json.RawMessage,
 	if said != "" {
 		err.Message += " The agent says: " + said
 	}
-	switch explained := task.Explained && said != "" && !strings.HasPrefix(said, crashPrefix); {
-	case task.State == a2a.Failed && !explained: // it has crashed
+	switch {
+	case task.Crashed:
 		err.Code, err.Message = fault.Unavailable, err.Message+" "+CheckFirst
 		return nil, err.Unknown()
 	case task.State == a2a.Failed, task.State == a2a.Rejected:

@@ -186,6 +186,9 @@ func (c *Client) translate(host string, err error) error {
 	case errors.Is(err, sdk.ErrTaskNotFound):
 		return fault.New(fault.NotFound, "The remote A2A agent at %.200s could not find the task.", host).With("state", "unknown")
 	case errors.Is(err, sdk.ErrInternalError), errors.Is(err, sdk.ErrServerError), errors.Is(err, sdk.ErrInvalidAgentResponse):
+		if c.o.HideCrashes {
+			said = "see its log for the reason"
+		}
 		return fault.New(fault.Unavailable, "The remote A2A agent at %.200s failed: %s", host, said).With("service", host)
 	}
 	refusal := fault.New(fault.InvalidRequest, "The remote A2A agent at %.200s refused the request: %s", host, said)

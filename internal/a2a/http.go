@@ -49,6 +49,8 @@ type Options struct {
 	Quote func(text []byte) string
 	// HideWork leaves the agent's reasoning, and the calls and results of its tools, out of tasks.
 	HideWork bool
+	// HideCrashes leaves out what the agent says about an exception or an internal error.
+	HideCrashes bool
 }
 
 // do makes a request with the credentials, and reads at most limit bytes of the response.
@@ -92,7 +94,10 @@ func (o *Options) statusError(host string, response *http.Response, body []byte)
 		err = fault.New(fault.RateLimited, "%.200s is rate limiting requests.", host).After(safehttp.RetryAfter(response.Header))
 	case status == http.StatusRequestTimeout || status >= 500:
 		err = fault.New(fault.Unavailable, "The request to %.200s failed with status %d.", host, status).With("service", host).
-			After(safehttp.RetryAfter(response.Header)).Because(excerpt.New(response.Request, body))
+			After(safehttp.RetryAfter(response.Header))
+		if !o.HideCrashes {
+			err = err.Because(excerpt.New(response.Request, body))
+		}
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		err = fault.New(fault.InvalidRequest,
 			"%.200s refused the credentials with status %d; check the tool's config.headers (--header-file).", host, status)

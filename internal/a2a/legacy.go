@@ -169,6 +169,7 @@ func (r *legacyResult) task(err error) (*sdk.Task, error) {
 	state := sdk.TaskStateFromString("TASK_STATE_" + strings.ToUpper(strings.ReplaceAll(r.Status.State, "-", "_")))
 	t := &sdk.Task{
 		ID: sdk.TaskID(r.ID), ContextID: r.ContextID, Status: sdk.TaskStatus{State: state, Message: r.Status.Message.message()},
+		Metadata: convertMetadata(r.Metadata),
 	}
 	for _, a := range r.Artifacts {
 		t.Artifacts = append(t.Artifacts, &sdk.Artifact{Parts: convertParts(a.Parts)})
@@ -184,7 +185,9 @@ func (m *legacyMessage) message() *sdk.Message {
 		return nil
 	}
 	role := sdk.MessageRole("ROLE_" + strings.ToUpper(m.Role))
-	return &sdk.Message{ID: m.MessageID, ContextID: m.ContextID, Role: role, Parts: convertParts(m.Parts)}
+	return &sdk.Message{
+		ID: m.MessageID, ContextID: m.ContextID, Role: role, Parts: convertParts(m.Parts), Metadata: convertMetadata(m.Metadata),
+	}
 }
 
 func convertParts(parts []legacyPart) (out sdk.ContentParts) {

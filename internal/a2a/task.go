@@ -39,6 +39,8 @@ type Task struct {
 	StatusID string
 	// Explained says that Status came with the state, and isn't an earlier message.
 	Explained bool
+	// Crashed says that the task has failed with an exception, or without an explanation.
+	Crashed bool
 	// Result has the artifacts or, if there are none, the agent's last message.
 	Result Content
 }
@@ -89,6 +91,15 @@ func (o *Options) taskOf(result sdk.SendMessageResult) *Task {
 		t.Status = o.statusOf(t.State, said.Parts)
 		sum := sha256.Sum256([]byte(said.ID + "\n" + contentOf(said.Parts).Text))
 		t.StatusID = hex.EncodeToString(sum[:16])
+	}
+
+	if t.State == Failed {
+		unexplained := !t.Explained || strings.TrimSpace(t.Status.Text) == ""
+		t.Crashed = unexplained || isException(from, t.Status.Text)
+	}
+	if t.Crashed && o.HideCrashes {
+		t.Status = Content{}
+		return t
 	}
 
 	var artifacts []sdk.ContentParts

@@ -196,7 +196,7 @@ func TestFrameworks_BelowSoldAgent(t *testing.T) {
 	s.sell(t, client.NewOffer{AgentID: "agt_desk", Terms: &client.Terms{PerRunUSD: soldFee}})
 
 	for _, toolID := range []string{"tool.shop", "tool.child"} {
-		for task, want := range map[string]string{"adk-new-tools": lampPrice} {
+		for task, want := range map[string]string{"adk-new-tools": lampPrice, "adk-exception": "dependency_unavailable"} {
 			text := fmt.Sprintf(`/call %s {"text":%q}`, toolID, task)
 			r := s.finish(t, text, s.order(t, "agt_desk", input(text)), soldFee)
 			if got := jsonOf(t, r.Output); !strings.Contains(got, want) {
