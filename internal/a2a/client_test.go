@@ -123,3 +123,27 @@ func FuzzResponse(f *testing.F) {
 		}
 	})
 }
+
+// fasta2a's timestamps have no zone, which the SDK rejects.
+func TestClient_Timestamps(t *testing.T) {
+	for _, timestamp := range []string{`"2026-01-01T10:00:00.123456"`, `""`, `1767261600`} {
+		task := `{"id":"t","status":{"state":"TASK_STATE_COMPLETED","timestamp":` + timestamp + `},` +
+			`"artifacts":[{"parts":[{"data":{"status":{"timestamp":1}}}]}]}`
+		for binding, envelope := range map[string]string{"JSONRPC": `{"result":%s}`, "HTTP+JSON": "%s"} {
+			c := clientOf(binding, "1.0", func(request string) (int, string) {
+				if strings.Contains(request, "messageId") {
+					return 200, fmt.Sprintf(envelope, `{"task":`+task+"}")
+				}
+				return 200, fmt.Sprintf(envelope, task)
+			})
+			check := func(got *a2a.Task, err error) {
+				if err != nil || fmt.Sprintf("%s", got.Result.Data) != `[{"status":{"timestamp":1}}]` {
+					t.Errorf("%s with %s: got %+v and %v, want the task with its data", binding, timestamp, got, err)
+				}
+			}
+
+			check(c.Send(t.Context(), a2a.Message{ID: "m"}))
+			check(c.Get(t.Context(), "t"))
+		}
+	}
+}

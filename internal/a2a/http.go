@@ -130,6 +130,6 @@ func (t roundTripper) RoundTrip(request *http.Request) (*http.Response, error) {
 			response.StatusCode = http.StatusOK
 		}
 	}
-	response.Body = io.NopCloser(bytes.NewReader(body))
+	response.Body = io.NopCloser(bytes.NewReader(withoutTimestamp(body)))
 	return response, nil
 }
