@@ -41,7 +41,8 @@ type Task struct {
 	Explained bool
 	// Crashed says that the task has failed with an exception, or without an explanation.
 	Crashed bool
-	// Result has the artifacts or, if there are none, the agent's last message.
+	// Result has the artifacts or, if there are none, the agent's last message. If the artifacts have
+	// only files, it also has the text that came with the state.
 	Result Content
 }
 
@@ -71,10 +72,10 @@ type File struct {
 // maxFileText limits the File.Text of all files together, in bytes. More would cut off the rest of the output.
 const maxFileText = 128 << 10
 
-// empty reports whether c has nothing but white space.
-func (c *Content) empty() bool {
-	return strings.TrimSpace(c.Text) == "" && len(c.Data)+len(c.Files) == 0
-}
+// onlyFiles reports whether c has no data, and no text but white space.
+func (c *Content) onlyFiles() bool { return strings.TrimSpace(c.Text) == "" && len(c.Data) == 0 }
+
+func (c *Content) empty() bool { return c.onlyFiles() && len(c.Files) == 0 }
 
 func (o *Options) taskOf(result sdk.SendMessageResult) *Task {
 	if m, ok := result.(*sdk.Message); ok {
@@ -156,7 +157,7 @@ func (o *Options) resultOf(artifacts []sdk.ContentParts, closing string) Content
 	}
 
 	result := contentOf(shown...)
-	if result.empty() && closing != "" {
+	if result.onlyFiles() && closing != "" {
 		result.Text = closing
 	}
 
