@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nexixai/agentos/internal/truncate"
+	"github.com/nexixai/agentos/internal/cardtext"
 )
 
 // KindA2A is the kind of tools that are outside agents of the Agent2Agent protocol.
@@ -35,14 +35,7 @@ func (c *Card) Takes(mediaType string) bool {
 }
 
 // summary returns the description of a tool that has none of its own.
-func (c *Card) summary() string {
-	text := c.Description
-	if len(c.Skills) > 0 {
-		text += " Skills: " + strings.Join(c.Skills, " | ")
-	}
-	text = strings.Join(strings.Fields(text), " ") // tables show it on one line
-	return truncate.Text(text, maxDescription)
-}
+func (c *Card) summary() string { return cardtext.ForTool(c.Description, c.Skills) }
 
 // pinCard stores an outside agent's present card in t. A description that came from the former card follows.
 func (c *Catalog) pinCard(ctx context.Context, t *Tool) error {

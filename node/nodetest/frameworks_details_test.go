@@ -16,3 +16,16 @@ func TestFrameworks_TimestampAndClosingMessage(t *testing.T) {
 		wantOutput(t, "a file", s.finish(t, "a file", withFile, soldFee), words, true)
 	})
 }
+
+// Frameworks list an agent's tools as the skills of its card, so an offer must not repeat those.
+//
+// Requirements: P10.
+func TestFrameworks_Description(t *testing.T) {
+	t.Parallel()
+	s := newFrameworkSale(t, "1.0", "peer", "withheld")
+
+	entry := result(s.buyer.GetCatalogEntry(t.Context(), "globex", frameworkAgent))(t)
+	if got := jsonOf(t, entry); entry.Details.Description != "Sells lamps." || sellersSecrets.MatchString(got) {
+		t.Errorf("got the offer %s, want only the card's description", got)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/bill"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/caller"
+	"github.com/nexixai/agentos/internal/cardtext"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/negotiation"
@@ -267,6 +268,9 @@ func (s *Seller) agentFor(ctx context.Context, req *Request) (*agent.Agent, erro
 			"Cannot offer the whole tool server %s; offer.tool_id must name a single tool on the server.", t.ID)
 	}
 	a.Name, a.Description, a.InputSchema, a.OnlyTool = t.Name, t.Description, t.CallerSchema(), t.ID
+	if t.Card != nil {
+		a.Description = cardtext.ForAgent(t.Description, t.Card.Description, t.Card.Skills)
+	}
 	return a, nil
 }
 

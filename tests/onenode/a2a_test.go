@@ -243,6 +243,38 @@ func TestOutsideAgent_Cards(t *testing.T) {
 	v.contains(v.cli(1, "agents", "connect", v.Agent, "--a2a", v.remote.URL, "--max-class", "public"), "Agent "+v.Agent+" already exists")
 }
 
+// Buyers read a connected agent's description, so it must not list the card's skills. A repeated connect
+// replaces the description that an earlier release has stored, but not one that somebody has written.
+func TestOutsideAgent_Description(t *testing.T) {
+	v := newTravel(t)
+	const path = "/v1/agents/agt_travel"
+	wantDescription := func(want string) {
+		t.Helper()
+		if got := v.Want(t, 200, "GET", path, nil).Str("agent.description"); got != want {
+			t.Errorf("got the description %q, want %q", got, want)
+		}
+	}
+	describe := func(text string) {
+		v.Want(t, 200, "PUT", path, harness.JSON(`{"agent":{"only_tool":"tool.travel","description":%q}}`, text))
+	}
+	wantDescription("Plans trips.")
+
+	describe("Plans trips. Skills: book: Books trips.")
+	v.connect(0)
+	wantDescription("Plans trips.")
+
+	v.remote.SetCard(a2aserver.Card("Plans cruises.", v.remote.URL+"/rpc"))
+	v.connect(0)
+	wantDescription("Plans cruises.")
+
+	v.connect(0, "--description", "Finds ships.")
+	wantDescription("Finds ships.")
+
+	describe("Our own words.")
+	v.connect(0)
+	wantDescription("Our own words.")
+}
+
 func TestOutsideAgent_PolicyAndPrice(t *testing.T) {
 	v := newTravel(t, "--per-call", "0.02")
 	region := suite.Shared(t).Admin(t).Want(t, 200, "GET", "/v1/federation/peer", nil).Str("peer.region")

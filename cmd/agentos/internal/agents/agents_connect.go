@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/cardtext"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 )
@@ -133,8 +135,8 @@ func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o
 	if stored.Card != nil {
 		v.Name, v.Version = cmp.Or(v.Name, stored.Card.Name), stored.Card.Version
 	}
-	if v.Description == "" || former != nil && v.Description == former.Description {
-		v.Description = stored.Description
+	if !hasOwnDescription(v, former) {
+		v.Description = agentDescription(stored)
 	}
 	if call.IfMatch == "" || cmd.Flags().Changed("max-wait") {
 		defaults, err := agent.ParseRunDefaults(v.RunDefaults)
@@ -155,6 +157,23 @@ func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o
 	}
 	warnOfEntitlement(ctx, a, c.Client, stored)
 	return nil
+}
+
+// agentDescription returns the description of the agent that stands for a tool.
+func agentDescription(t *client.Tool) string {
+	if t.Card == nil {
+		return t.Description
+	}
+	return cardtext.ForAgent(t.Description, t.Card.Description, t.Card.Skills)
+}
+
+// hasOwnDescription reports whether an agent's description came from elsewhere than its tool, which may
+// be nil. Earlier releases copied the tool's description with the skills.
+func hasOwnDescription(v *client.Agent, t *client.Tool) bool {
+	if t == nil {
+		return v.Description != ""
+	}
+	return !slices.Contains([]string{"", t.Description, agentDescription(t)}, v.Description)
 }
 
 // cardRows shows the pinned card of an outside agent, which may be nil.
