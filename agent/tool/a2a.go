@@ -70,6 +70,8 @@ type a2aState struct {
 	// Asked identifies the last question.
 	Asked       string `json:"asked,omitempty"`
 	NoQuestions bool   `json:"no_questions,omitempty"`
+	// Prompts are those of the last question, with the answers that have not been sent yet.
+	Prompts a2a.Prompts `json:"prompts,omitempty"`
 	// RunID, Owner and ForPartner say for whom the files of the result are stored. WithFiles says that the message had some.
 	RunID      string `json:"run_id,omitempty"`
 	Owner      string `json:"owner,omitempty"`
@@ -80,7 +82,7 @@ type a2aState struct {
 }
 
 func (s a2aState) encode() json.RawMessage {
-	raw, _ := json.Marshal(s) // strings and numbers always encode
+	raw, _ := json.Marshal(s) // its only raw members are answers, which are valid JSON
 	return raw
 }
 
@@ -230,13 +232,28 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	return c, m, err
 }
 
-// answer returns the message with the answer to the task's question.
+// answer returns the message with the answer to the task's question. The error is a Pending if
+// something has to be asked first, which the next poll does.
 func (k *A2A) answer(_ context.Context, in *Invocation) (c *a2aCall, m a2a.Message, err error) {
 	if c, err = k.resume(in.Tool, in.Question); err != nil {
 		return nil, m, err
 	}
+
+	prompts := c.state.Prompts
+	if !prompts.Answer(in.Answer) {
+		c.state.Asked = "" // or the poll would wait for the agent to take an answer
+		return nil, m, &Pending{State: c.state.encode()}
+	}
+
 	c.state.Answers++
+	c.state.Prompts = nil
 	m = a2a.Message{ID: fmt.Sprintf("%s-%d", in.EffectID, c.state.Answers), TaskID: c.state.TaskID, ContextID: c.state.ContextID}
+	if len(prompts) > 0 {
+		m.Answered = prompts
+		m.Text = prompts.AnswerText() // which screen checks
+		return c, m, nil
+	}
+
 	if m.Text = string(in.Answer); in.Answer[0] == '{' || in.Answer[0] == '[' {
 		m.Data = in.Answer
 	} else if in.Answer[0] == '"' {

@@ -52,9 +52,11 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 		status.Err = failure.Unknown()
 	case task.State == a2a.InputRequired && c.state.Answers > 0 && task.StatusID == c.state.Asked && age < oldQuestionGrace:
 	case task.State == a2a.InputRequired && !c.state.NoQuestions:
+		task.Prompts.Restore(c.state.Prompts)
+		c.state.Prompts = task.Prompts
 		c.state.Asked = task.StatusID
 		status.State = c.state.encode()
-		status.Question, status.Err = questionOf(task.Status)
+		status.Question, status.Err = questionOf(task)
 	case task.State == a2a.InputRequired, task.State == a2a.AuthRequired:
 		c.cancel(ctx) // nobody can give the agent what it waits for
 		fallthrough
@@ -71,11 +73,13 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 }
 
 // questionOf returns the input of a call that needs an answer, which may be any JSON.
-func questionOf(asked a2a.Content) (json.RawMessage, error) {
-	if asked.Text == "" && len(asked.Data) > 0 {
-		asked.Text = string(asked.Data[0])
+func questionOf(task *a2a.Task) (json.RawMessage, error) {
+	text := cmp.Or(task.Prompts.Question(), task.Status.Text)
+	if text == "" && len(task.Status.Data) > 0 {
+		text = string(task.Status.Data[0])
 	}
-	text, _ := CutText(cmp.Or(asked.Text, "The agent needs more input."), maxAgentQuestion)
+
+	text, _ = CutText(cmp.Or(text, "The agent needs more input."), maxAgentQuestion)
 	return rawjson.Marshal(struct {
 		Question string `json:"question"`
 	}{text})

@@ -35,13 +35,31 @@ func New(o Options, card *Card) *Client { return &Client{o: o, card: card} }
 type Message struct {
 	// ID is the same if the message is sent again. TaskID and ContextID are empty for new ones.
 	ID, TaskID, ContextID string
-	// Text is the content, unless Data is set, which encodes as JSON.
-	Text string
-	Data any
+	// Text is the content, unless Data is set, which encodes as JSON, or there are Answered prompts.
+	Text     string
+	Data     any
+	Answered Prompts
 	// Transcript, unless "", follows the content as a text of its own. Files come last.
 	Transcript string
 	Files      []File
 	Metadata   map[string]json.RawMessage
+}
+
+// content returns the parts with which the message begins.
+func (m *Message) content() (parts sdk.ContentParts) {
+	for _, p := range m.Answered {
+		if p.Answer != nil {
+			parts = append(parts, p.reply())
+		}
+	}
+
+	switch {
+	case len(parts) > 0:
+		return parts
+	case m.Data != nil:
+		return sdk.ContentParts{sdk.NewDataPart(m.Data)}
+	}
+	return sdk.ContentParts{sdk.NewTextPart(m.Text)}
 }
 
 // ForCaller is the detail of an error with a text that may reach whoever has asked the agent, even if
@@ -60,10 +78,7 @@ func historyLength(withFiles bool) *int {
 // Send sends a message, and returns without waiting for the task's end. A message in response is
 // returned as a completed task.
 func (c *Client) Send(ctx context.Context, m Message) (*Task, error) {
-	parts := sdk.ContentParts{sdk.NewTextPart(m.Text)}
-	if m.Data != nil {
-		parts[0] = sdk.NewDataPart(m.Data)
-	}
+	parts := m.content()
 	if m.Transcript != "" { // many agents read only the first part
 		parts = append(parts, sdk.NewTextPart(m.Transcript))
 	}

@@ -31,7 +31,9 @@ func optionsOf(r responder) a2a.Options {
 }
 
 func clientOf(binding, version string, r responder) *a2a.Client {
-	return a2a.New(optionsOf(r), &a2a.Card{URL: home + "/rpc", Binding: binding, ProtocolVersion: version})
+	o := optionsOf(r)
+	o.HideWork = true
+	return a2a.New(o, &a2a.Card{URL: home + "/rpc", Binding: binding, ProtocolVersion: version})
 }
 
 const (
@@ -108,6 +110,9 @@ func FuzzResponse(f *testing.F) {
 	for _, result := range []string{newTask, oldTask, `{"task":` + newTask + "}", `{"message":{"parts":[{"raw":"aGk="}]}}`} {
 		f.Add(200, `{"result":`+result+"}")
 	}
+	f.Add(200, `{"result":{"id":"t","status":{"state":"TASK_STATE_INPUT_REQUIRED","message":{"parts":[null,`+
+		`{"data":{"id":"c","name":"adk_request_confirmation","args":[]},"metadata":{"adk_type":"function_call"}},`+
+		`{"data":{"interrupts":[null,{"interruptId":"i"}]},"metadata":{"adk_type":null,"adk_thought":{}}}]}}}}`)
 	f.Add(400, `{"jsonrpc":"2.0","error":{"code":-32602,"data":[null]}}`)
 	f.Add(400, `{"error":{"details":[null,{}]}}`)
 	f.Fuzz(func(t *testing.T, status int, body string) {

@@ -1,9 +1,14 @@
 package a2a
 
 import (
+	"cmp"
+	"encoding/json"
 	"strings"
 
 	sdk "github.com/a2aproject/a2a-go/v2/a2a"
+
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/truncate"
 )
 
 // This file has all that is particular to a framework: Google's ADK, Strands, Pydantic AI and the
@@ -16,8 +21,11 @@ const (
 	adkType    = "adk_type"
 )
 
-// adkCall is the adkType of a function call.
-const adkCall = "function_call"
+// The adkType of a function's call and of its result.
+const (
+	adkCall     = "function_call"
+	adkResponse = "function_response"
+)
 
 // purposeOf returns what a part is for, according to its metadata.
 func purposeOf(p *sdk.Part) purpose {
@@ -61,4 +69,137 @@ func hasADKName(metadata map[string]any) bool {
 		}
 	}
 	return false
+}
+
+// The kinds of prompts.
+const (
+	adkInput         promptKind = "adk_input"
+	adkConfirmation  promptKind = "adk_confirmation"
+	strandsInterrupt promptKind = "strands_interrupt"
+)
+
+func (k promptKind) yesOrNo() bool { return k == adkConfirmation }
+
+// promptsOf returns the prompts in the message of a task that requires input. text is the message's text.
+func promptsOf(parts sdk.ContentParts, text string) (prompts Prompts) {
+	for _, p := range parts {
+		if p == nil {
+			continue
+		}
+
+		data, isData := p.Content.(sdk.Data)
+		switch {
+		case isData && p.Metadata[adkType] == adkCall:
+			prompts = append(prompts, adkPrompts(rawjson.MustMarshal(data.Value))...)
+		case isData && purposeOf(p) == forCaller:
+			prompts = append(prompts, strandsPrompts(rawjson.MustMarshal(data.Value), text)...)
+		}
+	}
+	return prompts.usable()
+}
+
+// adkFunctionCall has what is read of the calls with which ADK asks a person.
+type adkFunctionCall struct {
+	ID, Name string
+	Args     struct {
+		// Of adk_request_input. A workflow also confirms its tools with that, and then has a Payload.
+		Message        string
+		ResponseSchema struct{ Title string } `json:"response_schema"`
+		Payload        struct {
+			ToolName string `json:"tool_name"`
+			Args     json.RawMessage
+		}
+
+		// Of adk_request_confirmation.
+		OriginalFunctionCall struct {
+			Name string
+			Args json.RawMessage
+		}
+		ToolConfirmation struct{ Hint string }
+	}
+}
+
+// adkPrompts returns the prompt of a call that asks a person. Any other open call waits for a tool of
+// the seller, such as a manager's approval, whose result a buyer must not be able to supply.
+func adkPrompts(data []byte) Prompts {
+	var call adkFunctionCall
+	_ = json.Unmarshal(data, &call) // a member of another type, such as a list as the payload, stays empty
+
+	args := &call.Args
+	p := Prompt{Kind: adkConfirmation, ID: call.ID, Name: call.Name}
+	switch {
+	case call.Name == "adk_request_confirmation":
+		p.Text = adkConfirmationText(args.OriginalFunctionCall.Name, args.ToolConfirmation.Hint, args.OriginalFunctionCall.Args)
+	case call.Name != "adk_request_input":
+		return nil
+	case args.ResponseSchema.Title == "ToolConfirmation":
+		p.Text = adkConfirmationText(args.Payload.ToolName, args.Message, args.Payload.Args)
+	default:
+		p.Kind = adkInput
+		p.Text = args.Message
+	}
+	return Prompts{p}
+}
+
+// adkConfirmationText asks whether a tool may run. The arguments come last, where a long question is cut.
+func adkConfirmationText(toolName, hint string, args json.RawMessage) string {
+	text := "Should the agent call " + truncate.Text(cmp.Or(toolName, "a tool"), maxName) + "? Answer yes or no."
+
+	forPrograms := strings.HasPrefix(hint, "Please approve or reject the tool call") // ADK's default
+	if hint != "" && !forPrograms {
+		text += " " + truncate.WithEllipsis(hint, maxText)
+	}
+
+	if len(args) > 0 && string(args) != "{}" && string(args) != "null" {
+		text += " The arguments are " + string(args)
+	}
+	return text
+}
+
+// strandsPrompts returns a prompt for each interrupt in data. text describes all of them together.
+func strandsPrompts(data []byte, text string) (prompts Prompts) {
+	var open struct {
+		Interrupts []struct {
+			InterruptID, Name string
+			Reason            json.RawMessage
+		}
+	}
+	if json.Unmarshal(data, &open) != nil {
+		return nil
+	}
+
+	for _, one := range open.Interrupts {
+		p := Prompt{Kind: strandsInterrupt, ID: one.InterruptID, Text: text}
+		if len(open.Interrupts) > 1 || text == "" {
+			p.Text = strings.TrimSuffix(one.Name+": "+textOf(one.Reason), ": ")
+		}
+		prompts = append(prompts, p)
+	}
+	return prompts
+}
+
+// reply returns the part with the answer to a prompt.
+func (p *Prompt) reply() *sdk.Part {
+	if p.Kind == strandsInterrupt {
+		type response struct {
+			InterruptID string          `json:"interruptId"`
+			Response    json.RawMessage `json:"response"`
+		}
+		return sdk.NewDataPart(struct {
+			InterruptResponse response `json:"interruptResponse"`
+		}{response{p.ID, p.Answer}})
+	}
+
+	member := "result"
+	if p.Kind == adkConfirmation {
+		member = "confirmed"
+	}
+
+	part := sdk.NewDataPart(struct {
+		ID       string          `json:"id"`
+		Name     string          `json:"name"`
+		Response json.RawMessage `json:"response"`
+	}{p.ID, p.Name, rawjson.Object([]rawjson.Member{{Name: member, Value: p.Answer}})})
+	part.SetMeta(adkType, adkResponse)
+	return part
 }

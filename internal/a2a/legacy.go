@@ -72,6 +72,10 @@ func legacyParts(parts sdk.ContentParts) (out []legacyPart) {
 				part = legacyPart{Kind: "data", Data: raw}
 			}
 		}
+
+		if p.Metadata != nil {
+			part.Metadata = rawjson.MustMarshal(p.Metadata)
+		}
 		out = append(out, part)
 	}
 	return out

@@ -39,6 +39,8 @@ type Task struct {
 	StatusID string
 	// Explained says that Status came with the state, and isn't an earlier message.
 	Explained bool
+	// Prompts are the questions in Status that take only a reply that names them.
+	Prompts Prompts
 	// Crashed says that the task has failed with an exception, or without an explanation.
 	Crashed bool
 	// Result has the artifacts or, if there are none, the agent's last message. If the artifacts have
@@ -92,6 +94,10 @@ func (o *Options) taskOf(result sdk.SendMessageResult) *Task {
 		t.Status = o.statusOf(t.State, said.Parts)
 		sum := sha256.Sum256([]byte(said.ID + "\n" + contentOf(said.Parts).Text))
 		t.StatusID = hex.EncodeToString(sum[:16])
+	}
+
+	if t.State == InputRequired && said != nil {
+		t.Prompts = promptsOf(said.Parts, contentOf(partsForCaller(said.Parts)).Text)
 	}
 
 	if t.State == Failed {

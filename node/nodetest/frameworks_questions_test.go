@@ -1,0 +1,105 @@
+package nodetest_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// exchange is a question, and the JSON that answers it.
+type exchange struct{ question, answer string }
+
+// answer waits until a run of the buyer asks a question, and answers it.
+func (s *frameworkSale) answer(t *testing.T, runID string, e exchange) {
+	t.Helper()
+	want := jsonOf(t, map[string]string{"question": e.question})
+	eventually(t, time.Minute, func(ctx context.Context) error {
+		page, err := s.buyer.Calls(client.CallFilter{Needs: "answer", RunID: runID}).Page(ctx, "", 10)
+		if err != nil {
+			return err
+		}
+		if len(page.Items) != 1 || string(page.Items[0].Input) != want {
+			return fmt.Errorf("got the calls %s, want one with %s", jsonOf(t, page.Items), want)
+		}
+
+		_, err = s.buyer.ResolveCall(ctx, runID, page.Items[0].ID, client.Resolve{Output: json.RawMessage(e.answer)})
+		return err
+	})
+}
+
+func adkReply(callID, name, response string) string {
+	return fmt.Sprintf(`{"data":{"id":%q,"name":%q,"response":%s},"metadata":{"adk_type":"function_response"}}`, callID, name, response)
+}
+
+func strandsReply(interruptID, response string) string {
+	return fmt.Sprintf(`{"data":{"interruptResponse":{"interruptId":%q,"response":%s}}}`, interruptID, response)
+}
+
+// ADK and Strands resume only if a reply names the open call, and a tool must run only after a clear yes.
+//
+// Requirements: P10.
+func TestFrameworks_Questions(t *testing.T) {
+	const (
+		confirmation = "adk_request_confirmation"
+		again        = "The answer was not a clear yes or no. "
+		order        = `Should the agent call order? Answer yes or no. The arguments are {"article":"lamp"}`
+		pay          = `Should the agent call pay? Answer yes or no. It costs 10 euros. The arguments are {"article":"lamp"}`
+	)
+	cases := map[string]struct {
+		exchanges []exchange
+		parts     string // of the only reply
+	}{
+		"adk-confirm": {
+			[]exchange{{order, `"yes, unless it is red"`}, {again + order, `" Yes. "`}},
+			adkReply("adk-3f90da67-6fb4-4ffd-b29f-b9e93d006797", confirmation, `{"confirmed":true}`),
+		},
+		"two-confirmations": {
+			[]exchange{{order, "true"}, {pay, `"no"`}},
+			adkReply("c2", confirmation, `{"confirmed":true}`) + "," + adkReply("c3", confirmation, `{"confirmed":false}`),
+		},
+		"workflow-confirmation": {
+			[]exchange{{order, `"yes"`}},
+			adkReply("c1", "adk_request_input", `{"confirmed":true}`),
+		},
+		"adk-question": {
+			[]exchange{{"Which colour?", `"blue"`}},
+			adkReply("call_e630195adf04", "adk_request_input", `{"result":"blue"}`),
+		},
+		"strands-question": {
+			[]exchange{{"Agent requires input:\n- colour: Which colour?", `"blue"`}},
+			strandsReply("v1:tool_call:call_bcce6e9274a6:10e8709b-abc4-55ea-9f43-3097122bae4a", `"blue"`),
+		},
+		"two-interrupts": {
+			[]exchange{{"colour: Which colour?", `"blue"`}, {"size: Which size?", `{"cm":40}`}},
+			strandsReply("i1", `"blue"`) + "," + strandsReply("i2", `{"cm":40}`),
+		},
+		"question-with-thought": {[]exchange{{"Which colour?", `"blue"`}}, `{"text":"blue"}`},
+		// The buyer must not be able to supply the result of one of the seller's tools.
+		"long-running-tool": {[]exchange{{"The agent needs more input.", `"approved"`}}, `{"text":"approved"}`},
+	}
+
+	forEachSale(t, func(t *testing.T, s *frameworkSale) {
+		runIDs := orderAll(t, s, cases)
+		for round := range 2 {
+			for name, c := range cases {
+				if round < len(c.exchanges) {
+					s.answer(t, runIDs[name], c.exchanges[round])
+				}
+			}
+		}
+
+		for name, c := range cases {
+			wantOutput(t, name, s.finish(t, name, runIDs[name], soldFee), "Done.", false)
+
+			want := []string{"[" + c.parts + "]"}
+			if got := s.remote.Replies(name); !slices.Equal(got, want) {
+				t.Errorf("%s: got the replies %s, want %s", name, got, want)
+			}
+		}
+	})
+}
