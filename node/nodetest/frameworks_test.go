@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/nexixai/agentos/api/client"
@@ -31,15 +32,18 @@ type frameworkSale struct {
 // forEachSale runs a test in both versions of the protocol, for a peer and for a customer, and with both kinds of journal.
 func forEachSale(t *testing.T, test func(*testing.T, *frameworkSale)) {
 	t.Parallel()
+
+	var sales sync.WaitGroup // they mostly wait for polls, so -parallel need not limit them
+	defer sales.Wait()
 	for _, c := range []struct{ version, buyer, journal string }{
 		{"1.0", "peer", "withheld"},
 		{"1.0", "customer", "full"},
 		{"0.3", "peer", "full"},
 		{"0.3", "customer", "withheld"},
 	} {
-		t.Run(c.version+" "+c.buyer+" "+c.journal, func(t *testing.T) {
-			t.Parallel()
-			test(t, newFrameworkSale(t, c.version, c.buyer, c.journal))
+		name := c.version + " " + c.buyer + " " + c.journal
+		sales.Go(func() {
+			t.Run(name, func(t *testing.T) { test(t, newFrameworkSale(t, c.version, c.buyer, c.journal)) })
 		})
 	}
 }
@@ -195,13 +199,21 @@ func TestFrameworks_BelowSoldAgent(t *testing.T) {
 	seller.put(t, "agt_desk", `"tool_ids":["tool.shop","tool.child"]`)
 	s.sell(t, client.NewOffer{AgentID: "agt_desk", Terms: &client.Terms{PerRunUSD: soldFee}})
 
-	for _, toolID := range []string{"tool.shop", "tool.child"} {
-		for task, want := range map[string]string{"adk-new-tools": lampPrice, "adk-exception": "dependency_unavailable"} {
-			text := fmt.Sprintf(`/call %s {"text":%q}`, toolID, task)
-			r := s.finish(t, text, s.order(t, "agt_desk", input(text)), soldFee)
-			if got := jsonOf(t, r.Output); !strings.Contains(got, want) {
-				t.Errorf("%s: got %s, want %q in it", text, got, want)
-			}
+	wanted := map[string]string{
+		`/call tool.shop {"text":"adk-new-tools"}`:  lampPrice,
+		`/call tool.child {"text":"adk-new-tools"}`: lampPrice,
+		`/call tool.shop {"text":"adk-exception"}`:  "dependency_unavailable",
+		`/call tool.child {"text":"adk-exception"}`: "dependency_unavailable",
+	}
+	runIDs := map[string]string{}
+	for text := range wanted {
+		runIDs[text] = s.order(t, "agt_desk", input(text))
+	}
+
+	for text, want := range wanted {
+		r := s.finish(t, text, runIDs[text], soldFee)
+		if got := jsonOf(t, r.Output); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %q in it", text, got, want)
 		}
 	}
 }
