@@ -179,7 +179,7 @@ func (c *Client) call(do func(transport, a2aclient.ServiceParams) (sdk.SendMessa
 	if err != nil {
 		return nil, c.translate(target.Host, err)
 	}
-	task := c.o.taskOf(result)
+	task := c.o.taskOf(c.card, result)
 	if len(task.ID) > maxID || len(task.ContextID) > maxID || task.ID == "" && !task.State.Final() ||
 		c.card.Binding == rest && !pathSegment(task.ID) {
 		return nil, c.translate(target.Host, errors.New("the remote A2A agent returned an invalid task id or context id"))

@@ -47,7 +47,7 @@ func purposeOf(p *sdk.Part) purpose {
 
 // isException reports whether a framework has failed a task because the agent's code raised an
 // exception. text is that of the status.
-func isException(task *sdk.Task, text string) bool {
+func isException(card *Card, task *sdk.Task, text string) bool {
 	text = strings.TrimSpace(text)
 	ofJavaScript := strings.HasPrefix(text, "Agent execution error")
 	ofStrands := text == "Agent execution failed"
@@ -56,10 +56,23 @@ func isException(task *sdk.Task, text string) bool {
 	// have no way to fail a task on purpose, so any of its names is enough.
 	ofADK := hasADKName(task.Metadata)
 	if m := task.Status.Message; m != nil {
-		ofADK = ofADK || hasADKName(m.Metadata)
+		// Until it has a session, as when its database is down, ADK sends no metadata at all. An
+		// explanation that somebody's own executor makes with the SDK has the task's id.
+		beforeSession := m.TaskID == "" && isADKCard(card)
+		ofADK = ofADK || hasADKName(m.Metadata) || beforeSession
 	}
 
 	return ofJavaScript || ofStrands || ofADK
+}
+
+// isADKCard reports whether ADK has generated a card. It names the first skill after the agent's type.
+func isADKCard(card *Card) bool {
+	if len(card.Skills) == 0 {
+		return false
+	}
+
+	name, _, _ := strings.Cut(card.Skills[0], ": ")
+	return name == "model" || name == "workflow" || name == "custom"
 }
 
 func hasADKName(metadata map[string]any) bool {

@@ -190,7 +190,8 @@ func (m *legacyMessage) message() *sdk.Message {
 	}
 	role := sdk.MessageRole("ROLE_" + strings.ToUpper(m.Role))
 	return &sdk.Message{
-		ID: m.MessageID, ContextID: m.ContextID, Role: role, Parts: convertParts(m.Parts), Metadata: convertMetadata(m.Metadata),
+		ID: m.MessageID, TaskID: sdk.TaskID(m.TaskID), ContextID: m.ContextID, Role: role,
+		Parts: convertParts(m.Parts), Metadata: convertMetadata(m.Metadata),
 	}
 }
 

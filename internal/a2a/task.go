@@ -79,7 +79,7 @@ func (c *Content) onlyFiles() bool { return strings.TrimSpace(c.Text) == "" && l
 
 func (c *Content) empty() bool { return c.onlyFiles() && len(c.Files) == 0 }
 
-func (o *Options) taskOf(result sdk.SendMessageResult) *Task {
+func (o *Options) taskOf(card *Card, result sdk.SendMessageResult) *Task {
 	if m, ok := result.(*sdk.Message); ok {
 		return &Task{ContextID: m.ContextID, State: Completed, Result: o.resultOf([]sdk.ContentParts{m.Parts}, "")}
 	}
@@ -102,7 +102,7 @@ func (o *Options) taskOf(result sdk.SendMessageResult) *Task {
 
 	if t.State == Failed {
 		unexplained := !t.Explained || strings.TrimSpace(t.Status.Text) == ""
-		t.Crashed = unexplained || isException(from, t.Status.Text)
+		t.Crashed = unexplained || isException(card, from, t.Status.Text)
 	}
 	if t.Crashed && o.HideCrashes {
 		t.Status = Content{}

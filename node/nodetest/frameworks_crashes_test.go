@@ -12,14 +12,15 @@ import (
 func TestFrameworks_Crashes(t *testing.T) {
 	forEachSale(t, func(t *testing.T, s *frameworkSale) {
 		crashes := map[string]string{ // with a part of the exception
-			"adk-exception":              "hunter2",
-			"working adk-exception":      "hunter2",
-			"adk-exception-without-code": "hunter2",
-			"adk-exception-in-message":   "hunter2",
-			"adk-outage":                 "sk-SELLER",
-			"strands-outage":             "Agent execution failed",
-			"js-exception":               "hunter2",
-			"internal-error":             "hunter2",
+			"adk-exception":                "hunter2",
+			"working adk-exception":        "hunter2",
+			"adk-exception-without-code":   "hunter2",
+			"adk-exception-in-message":     "hunter2",
+			"adk-exception-before-session": "hunter2",
+			"adk-outage":                   "sk-SELLER",
+			"strands-outage":               "Agent execution failed",
+			"js-exception":                 "hunter2",
+			"internal-error":               "hunter2",
 		}
 		explanations := map[string]string{
 			"explained":              "We sell no desks.",

@@ -26,7 +26,7 @@ var (
 // Replay is an agent that responds with the tasks in testdata, in either version of the protocol.
 // The words of a message name them: the first is the response, and the last is what polls return.
 // A task that gets a second message becomes the task "answered". An unknown name is an internal
-// error that quotes a password.
+// error that quotes a password. The card has skills like those that ADK generates.
 type Replay struct {
 	// URL is where the agent is served.
 	URL string
@@ -70,7 +70,7 @@ func (r *Replay) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if request.Method == http.MethodGet {
 		fmt.Fprintf(w, `{"name":"shop","description":"Sells lamps.",`+
-			`"skills":[{"name":"lookup","description":"Reads the DOCSTRING list."}],`+
+			`"skills":[{"name":"model","description":"Sells lamps."},{"name":"lookup","description":"Reads the DOCSTRING list."}],`+
 			`"supportedInterfaces":[{"url":"http://%s/rpc","protocolBinding":"JSONRPC","protocolVersion":%q}]}`,
 			request.Host, r.version)
 		return
