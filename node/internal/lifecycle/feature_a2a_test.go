@@ -25,13 +25,19 @@ const (
 )
 
 // Runs call an outside agent, whose tasks end, ask, or go on for ever. No message is sent twice or
-// against policy, and no task that a run has waited for is left open.
+// against policy, and no task that a run has waited for is left open. The agent's reasoning appears
+// only for a run of the organisation that has called it.
 var _ = register(feature{
 	name:  "a2a",
 	needs: []string{"forwarding", "conversations"},
 	counters: []string{
 		"messages to outside agents", "continued contexts", "continued contexts of partners", resultsOf + outsideTool,
+		"reasoning for partners", seen("thought", journalSink),
 	},
+	flows: map[string]flowRule{"thought": func(w *world, n []int, at sink) bool {
+		callingOrg := n[1]
+		return callingOrg == w.plan.requests[n[0]].origin && ofRequest(w, n, at)
+	}},
 	setup: func(d *draw) step {
 		price, waitMS := oneOf(d, 0, 0.0002), oneOf(d, int64(0), 20_000)
 		config := fmt.Sprintf(`{"url":"https://%s","max_data_classification":"confidential","per_call_usd":%v}`, outsideHost, price)
@@ -76,7 +82,24 @@ func (w *world) serveOutside(o *org, r *http.Request) (*http.Response, error) {
 	}
 	response := httptest.NewRecorder()
 	w.outside.ServeHTTP(response, r)
+	response.Body = bytes.NewBuffer(w.withReasoning(o, response.Body.Bytes()))
 	return response.Result(), nil
+}
+
+// withReasoning adds a part with reasoning, as ADK marks it, to a response that names a request.
+func (w *world) withReasoning(o *org, response []byte) []byte {
+	named := w.requestsIn(response)
+	if len(named) == 0 {
+		return response
+	}
+
+	if named[0].origin != o.index {
+		w.observe(func(moment) { w.tally["reasoning for partners"]++ })
+	}
+
+	const parts = `"parts":[`
+	thought := fmt.Sprintf(`{"text":%q,"metadata":{"adk_thought":true}},`, mark("thought", named[0].number, o.index))
+	return bytes.Replace(response, []byte(parts), []byte(parts+thought), 1)
 }
 
 func checkOutsideMessage(w *world, r received) {
