@@ -33,7 +33,8 @@ func (s *frameworkSale) answer(t *testing.T, runID string, e exchange) {
 }
 
 func adkReply(callID, name, response string) string {
-	return fmt.Sprintf(`{"data":{"id":%q,"name":%q,"response":%s},"metadata":{"adk_type":"function_response"}}`, callID, name, response)
+	return fmt.Sprintf(`{"data":{"id":%q,"name":%q,"response":%s},"metadata":{"adk_type":"function_response"}}`,
+		callID, name, response)
 }
 
 func strandsReply(interruptID, response string) string {

@@ -125,7 +125,8 @@ func wantOutput(t *testing.T, name string, r *client.Run, text string, withFile 
 
 	hasFile := strings.Contains(string(r.Output.Artifacts), "report.pdf")
 	if r.Output.Text != text || hasFile != withFile {
-		t.Errorf("%s: got %q with the files %s, want %q and a file: %v", name, r.Output.Text, r.Output.Artifacts, text, withFile)
+		t.Errorf("%s: got %q with the files %s, want %q and a file: %v",
+			name, r.Output.Text, r.Output.Artifacts, text, withFile)
 	}
 }
 
@@ -170,7 +171,9 @@ func TestFrameworks_Answers(t *testing.T) {
 
 		s.finish(t, "only a file", onlyFile, soldFee)
 		s.finish(t, "canceled", canceled, 0)
-		if r := s.finish(t, "rejected", rejected, soldFee); r.Error == nil || r.Error.Details["agent_message"] != "We sell no desks." {
+
+		r := s.finish(t, "rejected", rejected, soldFee)
+		if r.Error == nil || r.Error.Details["agent_message"] != "We sell no desks." {
 			t.Errorf("got the error %+v, want the agent's explanation", r.Error)
 		}
 	})

@@ -70,7 +70,8 @@ func (r *Replay) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if request.Method == http.MethodGet {
 		fmt.Fprintf(w, `{"name":"shop","description":"Sells lamps.",`+
-			`"skills":[{"name":"model","description":"Sells lamps."},{"name":"lookup","description":"Reads the DOCSTRING list."}],`+
+			`"skills":[{"name":"model","description":"Sells lamps."},`+
+			`{"name":"lookup","description":"Reads the DOCSTRING list."}],`+
 			`"supportedInterfaces":[{"url":"http://%s/rpc","protocolBinding":"JSONRPC","protocolVersion":%q}]}`,
 			request.Host, r.version)
 		return
