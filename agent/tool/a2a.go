@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
@@ -71,15 +70,19 @@ type a2aState struct {
 	// Asked identifies the last question.
 	Asked       string `json:"asked,omitempty"`
 	NoQuestions bool   `json:"no_questions,omitempty"`
+	// Prompts are those of the last question, with the answers that have not been sent yet.
+	Prompts a2a.Prompts `json:"prompts,omitempty"`
 	// RunID, Owner and ForPartner say for whom the files of the result are stored. WithFiles says that the message had some.
 	RunID      string `json:"run_id,omitempty"`
 	Owner      string `json:"owner,omitempty"`
 	ForPartner bool   `json:"for_partner,omitempty"`
 	WithFiles  bool   `json:"with_files,omitempty"`
+	// SharedErrors says that the partner can read the call's error in full.
+	SharedErrors bool `json:"shared_errors,omitempty"`
 }
 
 func (s a2aState) encode() json.RawMessage {
-	raw, _ := json.Marshal(s) // strings and numbers always encode
+	raw, _ := json.Marshal(s) // its only raw members are answers, which are valid JSON
 	return raw
 }
 
@@ -182,6 +185,15 @@ type a2aCall struct {
 	tenantID string
 }
 
+// connect gives the call a client, which reads only as much of a task as the run's readers may see.
+func (c *a2aCall) connect(o a2a.Options, card *a2a.Card) {
+	o.HideWork = c.state.ForPartner
+	o.HideCrashes = c.state.SharedErrors
+
+	c.Client = a2a.New(o, card)
+	c.quote = o.Quote
+}
+
 // begin checks that the agent still has the pinned card, and returns the call's first message.
 func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Message, err error) {
 	o, err := k.options(in.Tool)
@@ -189,6 +201,8 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 		return nil, m, cmp.Or[error](err, fault.New(fault.Internal,
 			"cannot call %s: the remote agent's metadata (A2A Agent Card) is missing", in.Tool.ID))
 	}
+
+	o.HideCrashes = a2a.SharesErrors(ctx) // the request for the card may fail too
 	bounded, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	card, err := a2a.FetchCard(bounded, o)
@@ -200,8 +214,11 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 			"Cannot call the remote A2A agent: its Agent Card has changed (%s). To accept the changes, run 'agentos tools refresh %s'.",
 			fault.Enumerate(changes), in.Tool.ID).With("reason", "card_changed")
 	}
-	c = &a2aCall{Client: a2a.New(o, card), quote: o.Quote, files: k.Files, tenantID: in.Tool.TenantID}
+	c = &a2aCall{files: k.Files, tenantID: in.Tool.TenantID}
 	c.state = a2aState{Target: interfaceOf(in.Tool.Card), RunID: in.RunID, Owner: in.Auth.Owner(), ForPartner: in.User.Origin != ""}
+	c.state.SharedErrors = a2a.SharesErrors(ctx)
+	c.connect(o, card)
+
 	var former a2aState
 	if in.Exchange != nil && json.Unmarshal(in.Exchange.Context, &former) == nil && former.Target == c.state.Target {
 		c.state.ContextID = former.ContextID
@@ -215,13 +232,28 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	return c, m, err
 }
 
-// answer returns the message with the answer to the task's question.
+// answer returns the message with the answer to the task's question. The error is a Pending if
+// something has to be asked first, which the next poll does.
 func (k *A2A) answer(_ context.Context, in *Invocation) (c *a2aCall, m a2a.Message, err error) {
 	if c, err = k.resume(in.Tool, in.Question); err != nil {
 		return nil, m, err
 	}
+
+	prompts := c.state.Prompts
+	if !prompts.Answer(in.Answer) {
+		c.state.Asked = "" // or the poll would wait for the agent to take an answer
+		return nil, m, &Pending{State: c.state.encode()}
+	}
+
 	c.state.Answers++
+	c.state.Prompts = nil
 	m = a2a.Message{ID: fmt.Sprintf("%s-%d", in.EffectID, c.state.Answers), TaskID: c.state.TaskID, ContextID: c.state.ContextID}
+	if len(prompts) > 0 {
+		m.Answered = prompts
+		m.Text = prompts.AnswerText() // which screen checks
+		return c, m, nil
+	}
+
 	if m.Text = string(in.Answer); in.Answer[0] == '{' || in.Answer[0] == '[' {
 		m.Data = in.Answer
 	} else if in.Answer[0] == '"' {
@@ -238,7 +270,7 @@ func (k *A2A) resume(t *agent.Tool, state json.RawMessage) (*a2aCall, error) {
 			CheckFirst).Unknown()
 	}
 	o, err := k.options(t)
-	c.Client, c.quote = a2a.New(o, (*a2a.Card)(t.Card)), o.Quote
+	c.connect(o, (*a2a.Card)(t.Card))
 	c.files, c.tenantID = k.Files, t.TenantID
 	return c, err
 }
@@ -257,9 +289,6 @@ func (c *a2aCall) send(ctx context.Context, m a2a.Message, idempotent bool, exch
 	}
 }
 
-// crashPrefix begins the status with which the JavaScript SDK reports an agent's exception.
-const crashPrefix = "Agent execution error"
-
 // outcome returns the output or the error of a task that has ended or can't go on.
 func (c *a2aCall) outcome(ctx context.Context, task *a2a.Task) (json.RawMessage, error) {
 	if task.State == a2a.Completed {
@@ -274,8 +303,8 @@ func (c *a2aCall) outcome(ctx context.Context, task *a2a.Task) (json.RawMessage,
 	if said != "" {
 		err.Message += " The agent says: " + said
 	}
-	switch explained := task.Explained && said != "" && !strings.HasPrefix(said, crashPrefix); {
-	case task.State == a2a.Failed && !explained: // it has crashed
+	switch {
+	case task.Crashed:
 		err.Code, err.Message = fault.Unavailable, err.Message+" "+CheckFirst
 		return nil, err.Unknown()
 	case task.State == a2a.Failed, task.State == a2a.Rejected:

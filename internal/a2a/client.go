@@ -35,13 +35,31 @@ func New(o Options, card *Card) *Client { return &Client{o: o, card: card} }
 type Message struct {
 	// ID is the same if the message is sent again. TaskID and ContextID are empty for new ones.
 	ID, TaskID, ContextID string
-	// Text is the content, unless Data is set, which encodes as JSON.
-	Text string
-	Data any
+	// Text is the content, unless Data is set, which encodes as JSON, or there are Answered prompts.
+	Text     string
+	Data     any
+	Answered Prompts
 	// Transcript, unless "", follows the content as a text of its own. Files come last.
 	Transcript string
 	Files      []File
 	Metadata   map[string]json.RawMessage
+}
+
+// content returns the parts with which the message begins.
+func (m *Message) content() (parts sdk.ContentParts) {
+	for _, p := range m.Answered {
+		if p.Answer != nil {
+			parts = append(parts, p.reply())
+		}
+	}
+
+	switch {
+	case len(parts) > 0:
+		return parts
+	case m.Data != nil:
+		return sdk.ContentParts{sdk.NewDataPart(m.Data)}
+	}
+	return sdk.ContentParts{sdk.NewTextPart(m.Text)}
 }
 
 // ForCaller is the detail of an error with a text that may reach whoever has asked the agent, even if
@@ -60,10 +78,7 @@ func historyLength(withFiles bool) *int {
 // Send sends a message, and returns without waiting for the task's end. A message in response is
 // returned as a completed task.
 func (c *Client) Send(ctx context.Context, m Message) (*Task, error) {
-	parts := sdk.ContentParts{sdk.NewTextPart(m.Text)}
-	if m.Data != nil {
-		parts[0] = sdk.NewDataPart(m.Data)
-	}
+	parts := m.content()
 	if m.Transcript != "" { // many agents read only the first part
 		parts = append(parts, sdk.NewTextPart(m.Transcript))
 	}
@@ -92,8 +107,9 @@ func (c *Client) Send(ctx context.Context, m Message) (*Task, error) {
 
 // lacksMessage reports whether the task's result or question can only be in its history.
 func (t *Task) lacksMessage() bool {
-	empty := t.Result.Text == "" && len(t.Result.Data)+len(t.Result.Files) == 0
-	return t.ID != "" && !t.Explained && (t.State == InputRequired || t.State == Completed && empty)
+	lacksResult := t.State == Completed && t.Result.empty()
+	needsMessage := t.State == InputRequired || lacksResult
+	return t.ID != "" && !t.Explained && needsMessage
 }
 
 // Get returns a task. The error is fault.NotFound if the agent doesn't know it.
@@ -163,7 +179,7 @@ func (c *Client) call(do func(transport, a2aclient.ServiceParams) (sdk.SendMessa
 	if err != nil {
 		return nil, c.translate(target.Host, err)
 	}
-	task := taskOf(result)
+	task := c.o.taskOf(c.card, result)
 	if len(task.ID) > maxID || len(task.ContextID) > maxID || task.ID == "" && !task.State.Final() ||
 		c.card.Binding == rest && !pathSegment(task.ID) {
 		return nil, c.translate(target.Host, errors.New("the remote A2A agent returned an invalid task id or context id"))
@@ -185,6 +201,9 @@ func (c *Client) translate(host string, err error) error {
 	case errors.Is(err, sdk.ErrTaskNotFound):
 		return fault.New(fault.NotFound, "The remote A2A agent at %.200s could not find the task.", host).With("state", "unknown")
 	case errors.Is(err, sdk.ErrInternalError), errors.Is(err, sdk.ErrServerError), errors.Is(err, sdk.ErrInvalidAgentResponse):
+		if c.o.HideCrashes {
+			said = "see its log for the reason"
+		}
 		return fault.New(fault.Unavailable, "The remote A2A agent at %.200s failed: %s", host, said).With("service", host)
 	}
 	refusal := fault.New(fault.InvalidRequest, "The remote A2A agent at %.200s refused the request: %s", host, said)

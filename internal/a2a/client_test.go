@@ -31,7 +31,9 @@ func optionsOf(r responder) a2a.Options {
 }
 
 func clientOf(binding, version string, r responder) *a2a.Client {
-	return a2a.New(optionsOf(r), &a2a.Card{URL: home + "/rpc", Binding: binding, ProtocolVersion: version})
+	o := optionsOf(r)
+	o.HideWork = true
+	return a2a.New(o, &a2a.Card{URL: home + "/rpc", Binding: binding, ProtocolVersion: version})
 }
 
 const (
@@ -108,6 +110,9 @@ func FuzzResponse(f *testing.F) {
 	for _, result := range []string{newTask, oldTask, `{"task":` + newTask + "}", `{"message":{"parts":[{"raw":"aGk="}]}}`} {
 		f.Add(200, `{"result":`+result+"}")
 	}
+	f.Add(200, `{"result":{"id":"t","status":{"state":"TASK_STATE_INPUT_REQUIRED","message":{"parts":[null,`+
+		`{"data":{"id":"c","name":"adk_request_confirmation","args":[]},"metadata":{"adk_type":"function_call"}},`+
+		`{"data":{"interrupts":[null,{"interruptId":"i"}]},"metadata":{"adk_type":null,"adk_thought":{}}}]}}}}`)
 	f.Add(400, `{"jsonrpc":"2.0","error":{"code":-32602,"data":[null]}}`)
 	f.Add(400, `{"error":{"details":[null,{}]}}`)
 	f.Fuzz(func(t *testing.T, status int, body string) {
@@ -122,4 +127,28 @@ func FuzzResponse(f *testing.F) {
 			check(c.Get(t.Context(), "t"))
 		}
 	})
+}
+
+// fasta2a's timestamps have no zone, which the SDK rejects.
+func TestClient_Timestamps(t *testing.T) {
+	for _, timestamp := range []string{`"2026-01-01T10:00:00.123456"`, `""`, `1767261600`} {
+		task := `{"id":"t","status":{"state":"TASK_STATE_COMPLETED","timestamp":` + timestamp + `},` +
+			`"artifacts":[{"parts":[{"data":{"status":{"timestamp":1}}}]}]}`
+		for binding, envelope := range map[string]string{"JSONRPC": `{"result":%s}`, "HTTP+JSON": "%s"} {
+			c := clientOf(binding, "1.0", func(request string) (int, string) {
+				if strings.Contains(request, "messageId") {
+					return 200, fmt.Sprintf(envelope, `{"task":`+task+"}")
+				}
+				return 200, fmt.Sprintf(envelope, task)
+			})
+			check := func(got *a2a.Task, err error) {
+				if err != nil || fmt.Sprintf("%s", got.Result.Data) != `[{"status":{"timestamp":1}}]` {
+					t.Errorf("%s with %s: got %+v and %v, want the task with its data", binding, timestamp, got, err)
+				}
+			}
+
+			check(c.Send(t.Context(), a2a.Message{ID: "m"}))
+			check(c.Get(t.Context(), "t"))
+		}
+	}
 }

@@ -45,10 +45,11 @@ type legacyMessage struct {
 }
 
 type legacyPart struct {
-	Kind string          `json:"kind"`
-	Text *string         `json:"text,omitempty"`
-	Data json.RawMessage `json:"data,omitempty"`
-	File *legacyFile     `json:"file,omitempty"`
+	Kind     string          `json:"kind"`
+	Text     *string         `json:"text,omitempty"`
+	Data     json.RawMessage `json:"data,omitempty"`
+	File     *legacyFile     `json:"file,omitempty"`
+	Metadata json.RawMessage `json:"metadata,omitempty"`
 }
 
 type legacyFile struct {
@@ -70,6 +71,10 @@ func legacyParts(parts sdk.ContentParts) (out []legacyPart) {
 			if part.Text = new(string(raw)); raw[0] == '{' { // this version has no other data
 				part = legacyPart{Kind: "data", Data: raw}
 			}
+		}
+
+		if p.Metadata != nil {
+			part.Metadata = rawjson.MustMarshal(p.Metadata)
 		}
 		out = append(out, part)
 	}
@@ -168,6 +173,7 @@ func (r *legacyResult) task(err error) (*sdk.Task, error) {
 	state := sdk.TaskStateFromString("TASK_STATE_" + strings.ToUpper(strings.ReplaceAll(r.Status.State, "-", "_")))
 	t := &sdk.Task{
 		ID: sdk.TaskID(r.ID), ContextID: r.ContextID, Status: sdk.TaskStatus{State: state, Message: r.Status.Message.message()},
+		Metadata: convertMetadata(r.Metadata),
 	}
 	for _, a := range r.Artifacts {
 		t.Artifacts = append(t.Artifacts, &sdk.Artifact{Parts: convertParts(a.Parts)})
@@ -183,21 +189,36 @@ func (m *legacyMessage) message() *sdk.Message {
 		return nil
 	}
 	role := sdk.MessageRole("ROLE_" + strings.ToUpper(m.Role))
-	return &sdk.Message{ID: m.MessageID, ContextID: m.ContextID, Role: role, Parts: convertParts(m.Parts)}
+	return &sdk.Message{
+		ID: m.MessageID, TaskID: sdk.TaskID(m.TaskID), ContextID: m.ContextID, Role: role,
+		Parts: convertParts(m.Parts), Metadata: convertMetadata(m.Metadata),
+	}
 }
 
 func convertParts(parts []legacyPart) (out sdk.ContentParts) {
 	for _, p := range parts {
+		var part *sdk.Part
 		switch {
 		case p.Text != nil:
-			out = append(out, sdk.NewTextPart(*p.Text))
+			part = sdk.NewTextPart(*p.Text)
 		case p.File != nil && p.File.URI != "":
-			out = append(out, &sdk.Part{Content: sdk.URL(p.File.URI), Filename: p.File.Name, MediaType: p.File.MimeType})
+			part = &sdk.Part{Content: sdk.URL(p.File.URI), Filename: p.File.Name, MediaType: p.File.MimeType}
 		case p.File != nil:
-			out = append(out, &sdk.Part{Content: sdk.Raw(p.File.Bytes), Filename: p.File.Name, MediaType: p.File.MimeType})
+			part = &sdk.Part{Content: sdk.Raw(p.File.Bytes), Filename: p.File.Name, MediaType: p.File.MimeType}
 		case p.Data != nil:
-			out = append(out, sdk.NewDataPart(p.Data))
+			part = sdk.NewDataPart(p.Data)
+		default:
+			continue
 		}
+
+		part.Metadata = convertMetadata(p.Metadata)
+		out = append(out, part)
 	}
 	return out
+}
+
+// convertMetadata returns metadata in the SDK's type. Anything but an object counts as none.
+func convertMetadata(raw json.RawMessage) (metadata map[string]any) {
+	_ = json.Unmarshal(raw, &metadata)
+	return metadata
 }
