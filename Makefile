@@ -21,6 +21,8 @@ export GOFLAGS     := $(strip $(filter-out $(BUILDFLAGS),$(GOFLAGS)) $(BUILDFLAG
 export CGO_ENABLED := 0
 # The compiler and the linker collect garbage as rarely as a node does, which saves time and changes no result.
 LESS_GC := GOGC=400
+# Where no test inherits the setting, they collect none until they have about as much memory as the largest package needs anyway.
+NO_GC   := GOGC=off GOMEMLIMIT=1GiB
 
 GOFUMPT     := mvdan.cc/gofumpt@v0.12.0
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -53,7 +55,7 @@ SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
 .PHONY: build build-race released-binaries release image binaries up nuke quick test test-all test-race test-clients test-slow repeat stress check govulncheck fmt release-contract bench coding-programs faults soak clean
 
 build:
-	$(LESS_GC) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
+	$(NO_GC) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
 
 build-race:
 	$(LESS_GC) CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o $(BIN)-race ./cmd/agentos
@@ -117,8 +119,8 @@ quick:
 
 test: build
 	$(call test-packages,$(filter $(MAIN_USES),$(SUITES) $(PRODUCT)))
-	@echo "Tested: clusters, forwarding, negotiation, tenants, the store, and the README's commands."
-	@echo "Left to 'make test-all': agents, models, the HTTP API, the command line, the console, backups and the lifecycle test."
+	@echo "These tests cover clusters, forwarding, negotiation, tenants, the store and the README's commands."
+	@echo "Left to 'make test-all': agents, models, the HTTP API, the command line, the console and backups."
 
 # REST=1 omits what `test` runs.
 test-all: build
