@@ -1,9 +1,8 @@
 package metrics
 
 import (
-	"net/http"
-	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -11,7 +10,6 @@ import (
 	"github.com/nexixai/agentos/agent/loop"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/metric"
 	"github.com/nexixai/agentos/model"
@@ -48,6 +46,8 @@ type Metrics struct {
 	forwardTime *prometheus.HistogramVec
 
 	receivedForwards, receivedRuns, tenantToolCalls *prometheus.CounterVec
+	// series has the *requestSeries of each requestRoute that has been requested.
+	series sync.Map
 	// organizationOf returns the name of the peer with a trust domain.
 	organizationOf func(string) string
 }
@@ -228,23 +228,5 @@ func (m *Metrics) KnownPeer(organization string) {
 	m.receivedForwards.WithLabelValues(organization, "refused")
 	for _, status := range finalStatuses {
 		m.receivedRuns.WithLabelValues(organization, string(status))
-	}
-}
-
-// Request records an answered request.
-func (m *Metrics) Request(o api.Observation) {
-	method := o.Method
-	switch method {
-	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions:
-	default:
-		method = other // arbitrary client input must not become a label
-	}
-	for _, class := range []string{"2xx", "4xx", "5xx"} {
-		m.requests.WithLabelValues(method, o.Template, class)
-	}
-	m.requests.WithLabelValues(method, o.Template, strconv.Itoa(o.Status/100)+"xx").Inc()
-	m.requestTime.WithLabelValues(o.Template).Observe(o.Duration.Seconds())
-	if o.Code == fault.Unauthorized || o.Code == fault.Forbidden {
-		m.refusals.WithLabelValues(string(o.Code)).Inc()
 	}
 }
