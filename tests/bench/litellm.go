@@ -8,11 +8,11 @@ import (
 	"runtime"
 	"strconv"
 	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
 )
 
 const (
-	// liteLLMDir is the virtual environment of LiteLLM, within the directory of the peers.
-	liteLLMDir = "litellm"
 	// liteLLMKey is the proxy's master key. Without a database, it is the only key that callers can have.
 	liteLLMKey = "sk-benchmark-in-a-network-namespace"
 	// liteLLMConfig is the proxy's configuration, without the model's name and its server's address.
@@ -22,12 +22,13 @@ const (
 `
 )
 
-// installLiteLLM installs the pinned packages of source into the directory of the peers.
-func (b *bench) installLiteLLM(source, peerDir string) {
-	b.command(peerDir, "python3", "-m", "venv", liteLLMDir)
+// liteLLMProgram returns the path of LiteLLM's program, which it installs on first use.
+func (b *bench) liteLLMProgram() string {
+	root, err := harness.Root()
+	b.check(err)
 
-	pip := filepath.Join(peerDir, liteLLMDir, "bin", "pip")
-	b.command(peerDir, pip, "install", "--quiet", "--no-deps", "--requirement", filepath.Join(source, "litellm.txt"))
+	python := harness.Python(b.stage, filepath.Join(root, "tests", "bench", "peers", "litellm.txt"))
+	return filepath.Join(filepath.Dir(python), "litellm")
 }
 
 // startLiteLLM starts LiteLLM's proxy with one worker for each processor. It has no database, so it
@@ -42,7 +43,7 @@ func (b *bench) startLiteLLM() (addr string, stop func()) {
 		"LITELLM_MODE=PRODUCTION",
 		"LITELLM_LOCAL_MODEL_COST_MAP=True", // or it downloads its price list
 	}
-	stop = b.startPeer(addr, env, filepath.Join(b.peerDir, liteLLMDir, "bin", "litellm"),
+	stop = b.startPeer(addr, env, b.liteLLMProgram(),
 		"--config", config, "--host", "127.0.0.1", "--port", port,
 		"--num_workers", strconv.Itoa(runtime.NumCPU()), "--telemetry", "False")
 

@@ -35,7 +35,7 @@ func (b *bench) isolate() {
 	}
 	b.command(dir, "npm", "ci", "--silent", "--ignore-scripts")
 	b.command(filepath.Join(source, "dbos"), "go", "build", "-o", filepath.Join(dir, "dbos"), ".")
-	b.installLiteLLM(source, dir)
+	b.liteLLMProgram()
 	env := []string{envPeers + "=" + dir, harness.EnvBinary + "=" + b.binaryOf("")}
 	if b.base != "" {
 		env = append(env, envBase+"="+b.binaryOf(b.base))

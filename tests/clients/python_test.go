@@ -15,8 +15,8 @@ import (
 	"github.com/nexixai/agentos/tests/vendors"
 )
 
-// pythonSDKs is the interpreter that has the client libraries. .ci/python-clients installs it.
-const pythonSDKs = "python-sdks"
+// pythonSDKs pins the client libraries.
+const pythonSDKs = "python/requirements.txt"
 
 // TestPython runs Python's client libraries, unmodified, and the programs of docs/how-to/python.md.
 // They run in a network namespace that has nothing but loopback.
@@ -24,7 +24,7 @@ const pythonSDKs = "python-sdks"
 // Requirements: B1, Q2.
 func TestPython(t *testing.T) {
 	t.Parallel()
-	harness.Needs(t, pythonSDKs)
+	harness.Python(t, pythonSDKs) // installs them while there is a network
 	if !harness.InNamespace(t, suite.Binary(t), 5*time.Minute) {
 		return
 	}
@@ -65,7 +65,7 @@ func TestPython(t *testing.T) {
 
 // python returns the command that runs a program with a clean environment and the client's key.
 func python(ctx context.Context, t *testing.T, program string, c *harness.Client) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, pythonSDKs, "-I", "-c", program)
+	cmd := exec.CommandContext(ctx, harness.Python(t, pythonSDKs), "-I", "-c", program)
 	cmd.Env = []string{"HOME=" + t.TempDir(), "AGENTOS_URL=" + c.Base, "AGENTOS_KEY=" + c.Key}
 	return cmd
 }
