@@ -1,0 +1,15 @@
+// Package frameworks_test sells agents that are written with real frameworks, and calls a bought agent
+// from real frameworks. The programs come from PyPI, their models are scripted, and they run in network
+// namespaces that have only loopback. The short form uses only Google's ADK.
+package frameworks_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+var suite = harness.Suite{Target: "make test-clients"}
+
+func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
