@@ -36,7 +36,7 @@ func (c *call) agentNamed(t *tenancy.Tenant, modelRef string) (agentID string, o
 
 // agentProducer is producer for an agent: it finds or creates the run that answers.
 func (c *call) agentProducer(
-	caller model.Caller, agentID string, req *model.ChatRequest, chain agentmodel.Chain,
+	caller model.Caller, agentID string, req *model.ChatRequest, chain agentmodel.Chain, streamed bool,
 ) (producer, func(error), error) {
 	if !c.auth.Has(tenancy.RunsCreate) {
 		return nil, nil, fault.New(fault.Forbidden, "The credential lacks the scope %s, which is required to call an agent.",
@@ -45,7 +45,7 @@ func (c *call) agentProducer(
 	}
 	own, details, err := c.findAgent(agentID)
 	notFound := err
-	switch side := agentmodel.IsSideCall(c.r.Header, req); {
+	switch side := agentmodel.IsSideCall(c.r.Header, req, streamed); {
 	case err != nil && (side || !fault.Is(err, fault.NotFound)): // creating the run finds agents that are newer
 		return nil, nil, err
 	case !ownership.MayRun(c.auth, agentID): // it must not attach to the run of another of its keys
@@ -69,13 +69,18 @@ func (c *call) agentProducer(
 	started, err := agentmodel.Start(c.ctx(), services, &agentmodel.Request{
 		AgentID: agentID, Chat: req, Header: c.r.Header, Actor: by, Meta: c.meta(), Origin: c.origin(), Chain: chain, UserID: c.userID,
 		HasSchema: len(details.OutputSchema) > 0, RetentionMS: retentionMS, Reauthorize: reauthorize, Stopping: c.s.draining.Load,
-		Organization: c.s.o.About.Organization,
+		Organization: c.s.o.About.Organization, Streamed: streamed,
 	})
 	if notFound != nil && fault.Is(err, fault.NotFound) {
 		return nil, nil, notFound
 	} else if err != nil {
 		return nil, nil, err
 	}
+
+	if err := started.CancelAbandoned(c.ctx()); err != nil { // the chat's next turn tries again
+		c.s.log.Warn("failed to cancel the abandoned runs of a chat", zap.String("run_id", started.RunID()), zap.Error(err))
+	}
+
 	c.ignoreParameters(started.Ignored)
 	c.w.Header().Set("X-AgentOS-Run-Id", started.RunID())
 	answered := false // stays so if the connection is cut by a panic, which leaves no error

@@ -13,11 +13,11 @@ type producer func(sink func(model.Delta) error) (*model.ChatResult, error)
 // producer returns what answers a chat request, for every model API, and may set headers of the
 // response. The caller has to call complete, and then written with the outcome of the response.
 func (c *call) producer(
-	caller model.Caller, req *model.ChatRequest, chain agentmodel.Chain,
+	caller model.Caller, req *model.ChatRequest, chain agentmodel.Chain, streamed bool,
 ) (complete producer, written func(error), err error) {
 	distrustStates(req)
 	if agentID, ok := c.agentNamed(caller.Tenant, req.ModelRef); ok {
-		return c.agentProducer(caller, agentID, req, chain)
+		return c.agentProducer(caller, agentID, req, chain, streamed)
 	}
 	return c.modelProducer(caller, req), func(error) {}, nil
 }

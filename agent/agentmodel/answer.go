@@ -237,15 +237,26 @@ func (a *answer) foldEvent(t event.Type, raw json.RawMessage) {
 // findApprover finds out whether the run waits for the people of another organisation.
 func (a *answer) findApprover(ctx context.Context) error {
 	r, _, err := a.s.Queries.Get(ctx, a.read(), a.r.Actor.Auth.TenantID, a.RunID())
-	if err != nil || r.Waiting == nil {
+	if err != nil {
 		return err
 	}
+
+	a.elsewhere = approverElsewhere(r)
+	return nil
+}
+
+// approverElsewhere returns the other organisation for whose approval a run waits, or "".
+func approverElsewhere(r *run.Run) (organization string) {
+	if r.Waiting == nil {
+		return ""
+	}
+
 	for _, call := range r.Waiting.Calls {
 		if call.Needs == run.NeedsApproval && call.Peer != "" {
-			a.elsewhere = call.Peer
+			organization = call.Peer
 		}
 	}
-	return nil
+	return organization
 }
 
 // askPerson ends the answer with a prompt if the run needs a person, and reports whether it does.

@@ -49,6 +49,8 @@ type Request struct {
 	Chat    *model.ChatRequest
 	Header  http.Header
 	Chain   Chain
+	// Streamed says that the client wants the answer as a stream.
+	Streamed bool
 	// UserID is the user for whom the call is made, or "".
 	UserID string
 	// Actor has no idempotency key; the client's is taken from Header.

@@ -10,5 +10,6 @@
 //     named conversation, a decision finds its run without the link too.
 //   - In a named conversation, a history that continues the last turn sends only what is new.
 //
-// Requests for titles and summaries get no run; see IsSideCall.
+// Requests for titles and summaries get no run; see IsSideCall. A new turn in Open WebUI ends the
+// turns that its user has abandoned; see Call.CancelAbandoned.
 package agentmodel

@@ -23,8 +23,10 @@ func headerValue(h http.Header, names ...string) string {
 	return ""
 }
 
+const openWebUIChatHeader = "X-OpenWebUI-Chat-Id"
+
 func conversationName(h http.Header) string {
-	return headerValue(h, "X-AgentOS-Conversation-Id", "X-OpenWebUI-Chat-Id", "X-Session-Id", "Thread-Id", "Session-Id")
+	return headerValue(h, "X-AgentOS-Conversation-Id", openWebUIChatHeader, "X-Session-Id", "Thread-Id", "Session-Id")
 }
 
 // UserHeader names the user for whom a request is made.
@@ -52,11 +54,14 @@ func codexTurnOf(h http.Header) (turn codexTurn) {
 
 // IsSideCall reports whether a client asks for a title, tags, suggestions or a summary. Such a request
 // has the person's words, so a run would act on them a second time.
-func IsSideCall(h http.Header, req *model.ChatRequest) bool {
+func IsSideCall(h http.Header, req *model.ChatRequest, streamed bool) bool {
 	if kind := codexTurnOf(h).Kind; kind != "" {
 		return kind != "turn"
 	}
 	if headerValue(h, "X-AgentOS-Task") != "" {
+		return true
+	}
+	if !streamed && len(req.Tools) == 0 && hasTaskFrame(req.Messages) {
 		return true
 	}
 	if len(req.Tools) > 1 || len(req.Tools) == 1 && req.ToolChoice != req.Tools[0].Name { // a forced one stands for a format
@@ -77,6 +82,19 @@ func IsSideCall(h http.Header, req *model.ChatRequest) bool {
 		}
 	}
 	return false
+}
+
+// hasTaskFrame reports whether the only message beside instructions has the frame of Open WebUI's
+// background requests, which outlasts changes of their wording. A question about a file begins
+// alike, but doesn't end with a quoted conversation.
+func hasTaskFrame(messages []model.Message) bool {
+	first := slices.IndexFunc(messages, func(m model.Message) bool { return m.Role != "system" })
+	if first < 0 || first != len(messages)-1 || messages[first].Role != "user" {
+		return false
+	}
+
+	text := strings.TrimSpace(messages[first].Content)
+	return strings.HasPrefix(text, "### Task:") && strings.HasSuffix(text, "</chat_history>")
 }
 
 // How the prompts of side calls begin. They are specific enough that a person doesn't type them by

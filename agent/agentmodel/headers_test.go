@@ -41,7 +41,7 @@ func TestIsSideCall(t *testing.T) {
 		req := &model.ChatRequest{Messages: []model.Message{
 			{Role: "system", Content: c.system}, {Role: "user", Content: c.earlier}, {Role: "user", Content: c.last},
 		}}
-		if got := agentmodel.IsSideCall(header, req); got != c.want {
+		if got := agentmodel.IsSideCall(header, req, false); got != c.want {
 			t.Errorf("%s: IsSideCall = %v", name, got)
 		}
 	}

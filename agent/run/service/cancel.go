@@ -40,6 +40,16 @@ func (s *Service) Cancel(ctx context.Context, by tenancy.Actor, runID string) (r
 	return r, done != args.EventID, max(index, at), err
 }
 
+// CancelAsCreator cancels a run in the name of its creator, who needs no scope for that. The caller
+// has to know that by has created the run. The error is fault.Conflict if the run has ended.
+func (s *Service) CancelAsCreator(ctx context.Context, by tenancy.Actor, runID string) error {
+	_, _, err := s.commands.cancel.Do(ctx, s.store, "", CancelArgs{
+		TenantID: by.Auth.TenantID, RunID: runID, EventID: id.New(id.Event),
+		By: by.Auth.Principal.ID, CorrelationID: by.CorrelationID,
+	})
+	return err
+}
+
 // CancelByNode cancels a run in the name of this node. The error is fault.Conflict if it has ended.
 func (s *Service) CancelByNode(ctx context.Context, tenantID, runID string) error {
 	_, _, err := s.commands.cancel.Do(ctx, s.store, "", CancelArgs{
