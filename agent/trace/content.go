@@ -15,6 +15,8 @@ const maxText = 64 << 10
 type message struct {
 	Role  string `json:"role"`
 	Parts []part `json:"parts"`
+	// FinishReason is required of an output message; viewers hide one without it.
+	FinishReason string `json:"finish_reason,omitempty"`
 }
 
 type part struct {
@@ -30,7 +32,7 @@ type part struct {
 // inputOf returns a run's input as a list of messages. Of a long one, the last messages remain.
 func inputOf(in *run.Input) string {
 	if in.Type != run.MessagesInput {
-		return messages("user", in.Text)
+		return messages("user", in.Text, "")
 	}
 	return fit(func(limit int) []byte {
 		var list []message
@@ -61,10 +63,33 @@ func inputParts(m *run.InputMessage, limit int) []part {
 	return parts
 }
 
+// outputOf returns a run's output as a list of messages.
+func outputOf(out *run.Output) string {
+	var calls []payload.ToolCall
+	for _, c := range out.ToolCalls {
+		calls = append(calls, payload.ToolCall{CallID: c.ID, Name: payload.Text(c.Name), Arguments: c.Arguments})
+	}
+
+	return answerOf(out.Text, out.Truncated, calls)
+}
+
+// answerOf returns the answer of a model or an agent as a list of messages.
+func answerOf(text string, truncated bool, calls []payload.ToolCall) string {
+	finishReason := "stop"
+	switch {
+	case truncated:
+		finishReason = "length"
+	case len(calls) > 0:
+		finishReason = "tool_call"
+	}
+
+	return messages("assistant", text, finishReason, calls...)
+}
+
 // messages returns a list of one message as JSON.
-func messages(role, text string, calls ...payload.ToolCall) string {
+func messages(role, text, finishReason string, calls ...payload.ToolCall) string {
 	return fit(func(limit int) []byte {
-		m := message{Role: role, Parts: []part{}}
+		m := message{Role: role, Parts: []part{}, FinishReason: finishReason}
 		if text != "" {
 			m.Parts = append(m.Parts, part{Type: "text", Content: truncate.WithEllipsis(text, limit)})
 		}

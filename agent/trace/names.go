@@ -39,5 +39,6 @@ const (
 	callID       = "agentos.tool_call_id"
 	waitsFor     = "agentos.waits_for"
 	decision     = "agentos.decision"
+	modelRef     = "agentos.model_ref"
 	costUSD      = "agentos.cost_usd"
 )

@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"maps"
@@ -33,6 +34,8 @@ type builder struct {
 	tools map[string]*tracepb.Span // the open tool calls
 	spans []*tracepb.Span
 	ended bool
+
+	requested string // the model or tier that the open model call has named
 }
 
 // spansOf returns the spans of the last part of a run's journal, which ends with the event named by the feed. It returns none if that part isn't over:
@@ -125,7 +128,8 @@ func (b *builder) add(e *event.Envelope, at time.Time) error {
 		b.giveUpModel(at)
 		b.model = b.span(b.derive(strconv.FormatUint(e.Sequence, 10)), hex.EncodeToString(b.part.SpanId), chat+" "+p.ModelRef, tracepb.Span_SPAN_KIND_CLIENT, at)
 		set(b.model, operationName, chat)
-		set(b.model, requestModel, p.ModelRef)
+		set(b.model, modelRef, p.ModelRef)
+		b.requested = p.ModelRef
 	case *payload.ModelCompleted:
 		b.answered(p, at)
 	case *payload.ToolCallRequested:
@@ -212,16 +216,34 @@ func (b *builder) end(at time.Time) {
 	if r := b.journal.Run; b.ended {
 		set(b.part, runStatus, string(r.Status))
 		if b.content && r.Output != nil {
-			set(b.part, outputMessages, messages("assistant", r.Output.Text))
+			set(b.part, outputMessages, outputOf(r.Output))
+		}
+		if b.journal.Elsewhere {
+			b.addRemoteUsage()
 		}
 	}
 	b.finish(b.part, at)
 	b.part = nil
 }
 
+// addRemoteUsage gives the span of a forwarded run the usage that the spans of its model calls have
+// elsewhere. The cost of a bought run is its price.
+func (b *builder) addRemoteUsage() {
+	r := b.journal.Run
+	if r.Usage.TotalTokens > 0 {
+		set(b.part, inputTokens, r.Usage.InputTokens)
+		set(b.part, outputTokens, r.Usage.OutputTokens)
+	}
+
+	if r.Usage.TotalTokens > 0 || r.Placement.Priced {
+		set(b.part, costUSD, r.Usage.CostUSD)
+	}
+}
+
 // giveUpModel ends a model call that has no answer.
 func (b *builder) giveUpModel(at time.Time) {
 	if b.model != nil {
+		set(b.model, requestModel, b.requested)
 		fail(b.model, "canceled")
 		b.finish(b.model, at)
 		b.model = nil
@@ -255,10 +277,15 @@ func (b *builder) answered(p *payload.ModelCompleted, at time.Time) {
 		return
 	}
 	b.model = nil
+
+	called := b.requested // viewers look up prices by it, so it names a tier only if no model was chosen
 	if p.Route != nil {
+		called = cmp.Or(p.Route.Model, called)
 		set(s, providerName, p.Route.Backend)
 		set(s, responseModel, p.Route.Model)
 	}
+	set(s, requestModel, called)
+
 	if p.Usage.TotalTokens > 0 {
 		set(s, inputTokens, p.Usage.InputTokens)
 		set(s, outputTokens, p.Usage.OutputTokens)
@@ -270,7 +297,7 @@ func (b *builder) answered(p *payload.ModelCompleted, at time.Time) {
 	case p.Status != "ok":
 		fail(s, "_OTHER")
 	case b.content && p.Output != nil:
-		set(s, outputMessages, messages("assistant", string(p.Output.Message.Content), p.Output.ToolCalls...))
+		set(s, outputMessages, answerOf(string(p.Output.Message.Content), p.Truncated, p.Output.ToolCalls))
 	}
 	b.finish(s, at)
 }
