@@ -102,6 +102,22 @@ func TestLint_NamesThePlace(t *testing.T) {
 		{"no type", smallDoc, "size: {type: integer, nullable: true}", "size: {description: A number.}", []string{"/properties/size", "a type"}},
 		{"untyped with a type", smallDoc, "Colour: {", "Colour: {x-agentos-untyped: any JSON, ", []string{"/Colour", "x-agentos-untyped"}},
 		{"open object", smallDoc, "{type: object, additionalProperties: {type: string}}", "{type: object}", []string{"/properties/labels", "additionalProperties"}},
+		{
+			"object in a nullable schema", smallDoc, "    ThingRequest:\n", "    ThingRequest:\n      nullable: true\n",
+			[]string{"/ThingRequest/properties/thing", "a name of its own"},
+		},
+		{
+			"nullable boolean", smallDoc, "size: {type: integer, nullable", "size: {type: boolean, enum: [false], nullable",
+			[]string{"/properties/size", "no enum"},
+		},
+		{
+			"schema named Response", smallDoc, "    ThingRequest:\n", "    Response: {type: string}\n    ThingRequest:\n",
+			[]string{"/schemas/Response", "title"},
+		},
+		{
+			"class with a schema's name", smallDoc, "    ThingRequest:\n", "    ThingRequestThing: {type: string}\n    ThingRequest:\n",
+			[]string{"/ThingRequest/properties/thing", "title"},
+		},
 		{"stream", smallDoc, "x-agentos-event: ThingEvent", "x-agentos-event: Nothing", []string{"thingsEvents", "x-agentos-event"}},
 		{"bound example", smallDoc, "examples/event.json", "examples/events.json", []string{"/components/schemas/ThingEvent", "events.json"}},
 		{"example of a schema", smallDoc, "Colour: {type: string", "Colour: {example: blue, type: string", []string{"/components/schemas/Colour/example", "allowed values"}},

@@ -47,6 +47,7 @@ func Lint(t Tree, docs []*Document) []string {
 			l.operation(o)
 		}
 		l.schemas(d)
+		l.generatable(d)
 	}
 	return l.found
 }

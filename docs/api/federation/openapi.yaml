@@ -3083,14 +3083,13 @@ components:
         contract: {type: string, description: Empty when there is none in common.}
         features: {type: array, items: {type: string}}
         limits: {$ref: "#/components/schemas/Limits"}
-        missing:
-          type: array
-          items:
-            type: object
-            required: [name, reason]
-            properties:
-              name: {type: string}
-              reason: {type: string}
+        missing: {type: array, items: {$ref: "#/components/schemas/MissingCapability"}}
+    MissingCapability:
+      type: object
+      required: [name, reason]
+      properties:
+        name: {type: string}
+        reason: {type: string}
     Peer:
       type: object
       required:

@@ -6857,8 +6857,10 @@ components:
         text: {type: string}
         value: {x-agentos-untyped: any JSON, description: "The output of type `json` itself, which fits the run's `output_schema`."}
         tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
-        artifacts: {type: array, items: {type: object, additionalProperties: true}, description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
+        artifacts: {type: array, items: {$ref: "#/components/schemas/RunArtifact"}, description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
+    RunArtifact: {type: object, additionalProperties: true}
+    RunFailureDetails: {type: object, additionalProperties: true}
     RunError:
       type: object
       required: [code, message, retryable, details]
@@ -6885,7 +6887,7 @@ components:
         code: {$ref: "../common.yaml#/components/schemas/ErrorCode"}
         message: {type: string}
         retryable: {type: boolean}
-        details: {type: object, additionalProperties: true}
+        details: {$ref: "#/components/schemas/RunFailureDetails"}
     Placement:
       type: object
       description: Where it runs.
@@ -8093,6 +8095,7 @@ components:
         wait_ms: {type: integer, format: int64, minimum: 1}
         config:
           type: object
+          title: StoredToolConfig
           description: As it was put; of a builtin tool it is empty.
           additionalProperties: true
         offers:

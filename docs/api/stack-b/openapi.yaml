@@ -1323,7 +1323,7 @@ components:
           description: 'Only with `stream: true`.'
           properties:
             include_usage: {type: boolean, default: false, nullable: true, description: "A piece with the usage before the end; all others have `usage: null`."}
-            include_obfuscation: {type: boolean, enum: [false], nullable: true}
+            include_obfuscation: {type: boolean, nullable: true, description: "`true` is refused."}
         tools:
           type: array
           nullable: true
@@ -1362,7 +1362,7 @@ components:
             type: {type: string, enum: [text, json_object, json_schema]}
             json_schema: {x-agentos-untyped: passed to the backend, description: "As the model's own backend wants it."}
         n: {type: integer, enum: [1], nullable: true}
-        logprobs: {type: boolean, enum: [false], nullable: true}
+        logprobs: {type: boolean, nullable: true, description: "`true` is refused."}
         top_logprobs: {type: integer, enum: [0], nullable: true}
         logit_bias: {type: object, maxProperties: 0, additionalProperties: true, nullable: true}
         presence_penalty: {type: number, nullable: true, description: "From -2 to 2."}
@@ -1549,12 +1549,13 @@ components:
         What the vendor of the model wants back with a tool call. A client returns it as it got it; without it the conversation goes
         on, but some models then have forgotten what they thought.
       properties:
-        google:
-          type: object
-          nullable: true
-          additionalProperties: true
-          properties:
-            thought_signature: {type: string, nullable: true, description: "Opaque, and not only from Google's models."}
+        google: {$ref: "#/components/schemas/ThoughtState"}
+    ThoughtState:
+      type: object
+      nullable: true
+      additionalProperties: true
+      properties:
+        thought_signature: {type: string, nullable: true, description: "Opaque, and not only from Google's models."}
     ChatMessage:
       type: object
       description: An answer. Its vendor may add members of its own, such as `reasoning_details`, which a client returns with the message.
@@ -1967,7 +1968,7 @@ components:
             verbosity: {type: string, nullable: true}
             format: {$ref: "#/components/schemas/ResponseFormat"}
         include: {type: array, nullable: true, items: {type: string}, description: "`reasoning.encrypted_content` is always included."}
-        background: {type: boolean, enum: [false], nullable: true}
+        background: {type: boolean, nullable: true, description: "`true` is refused."}
         top_logprobs: {type: integer, enum: [0], nullable: true}
         presence_penalty: {type: number, nullable: true, description: "From -2 to 2."}
         frequency_penalty: {type: number, nullable: true, description: "From -2 to 2."}
@@ -2006,6 +2007,7 @@ components:
         type: {type: string, enum: [text, json_object, json_schema]}
     Response:
       type: object
+      title: ResponseObject
       description: Its other members repeat the request's settings, or their defaults in OpenAI's format.
       additionalProperties: true
       required: [id, object, created_at, completed_at, status, incomplete_details, error, model, output, usage, previous_response_id, store]
