@@ -16,8 +16,9 @@ import (
 
 // A2A speaks the Agent2Agent protocol.
 type A2A interface {
-	// Card returns the card of an agent that answers at url.
-	Card(a *agent.Agent, url string) any
+	// Card returns the card of an agent that answers at url. outside is nil unless the agent is
+	// known to call only an outside agent.
+	Card(a *agent.Agent, outside *agent.Outside, url string) any
 	// Answer answers a request. It returns when there is a result, for which the client may have to wait as long as a run goes on.
 	Answer(ctx context.Context, r *A2ARequest) *A2AAnswer
 }
@@ -36,6 +37,10 @@ type A2ARequest struct {
 	PrincipalID string
 	// MayApprove says that the credential has the scope calls:approve.
 	MayApprove bool
+	// Whole says that a stream has the answer in one piece, when it is complete.
+	Whole bool
+	// AsText says that an answer by a schema is JSON in a text part, because some frameworks ignore data parts.
+	AsText bool
 	// API makes calls of /v1 with the credential of the request. All that a request leads to is done by them.
 	API http.RoundTripper
 	// Briefs and Journal read the tenant's runs in ways that /v1 lacks. They check no scope, so a call
@@ -65,12 +70,17 @@ func (c *call) callAgent() error {
 	if err != nil {
 		return err
 	}
-	if _, _, err := c.shownAgent(c.auth.TenantID, agentID, isOffered); err != nil {
+
+	served, _, err := c.shownAgent(c.auth.TenantID, agentID, isOffered)
+	if err != nil {
 		return err
 	}
+
 	in := A2ARequest{
 		Version: c.r.Header.Get("A2A-Version"), AgentID: agentID, TenantID: c.auth.TenantID, PrincipalID: c.auth.Principal.ID,
 		MayApprove: c.auth.Has(tenancy.CallsApprove),
+		Whole:      served.whole || c.wantsWhole(),
+		AsText:     c.wantsWhole(),
 		Release:    c.release, API: c.asCaller(), Journal: c.readJournal,
 		Briefs: func(ctx context.Context, f query.Filter, limit int) ([]query.Brief, error) {
 			f.Owner = c.auth.Owner()

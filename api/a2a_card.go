@@ -5,27 +5,28 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 )
 
 const (
 	// cardPath is where clients look for the card below an agent's base URL.
 	cardPath = "/.well-known/agent-card.json"
+	// wholeVerb follows an agent's id in the addresses whose streams have each answer in one piece.
+	// It is part of the path, because frameworks drop the query of a card's URL.
+	wholeVerb = ":whole"
 	// cardMaxAge is how long a cache may serve a card, also one that was withdrawn, in seconds.
 	cardMaxAge = 60
 	// maxCardTenants is how many tenants a request without a credential may cause to be searched.
 	maxCardTenants = 500
 )
 
-// isOffered reports whether clients of the Agent2Agent protocol may use an agent, if they have a credential of its tenant.
-func isOffered(a *agent.Agent) bool { return a.A2A != "" }
-
-func isPublic(a *agent.Agent) bool { return a.A2A == agent.Public }
+// wantsWhole reports whether the request's address asks for each answer in one piece.
+func (c *call) wantsWhole() bool { return strings.Contains(c.route.Template, wholeVerb) }
 
 // publicCard responds with the card of a public agent that the query names.
 func (c *call) publicCard() error {
@@ -50,8 +51,10 @@ func (c *call) agentCard() error {
 // if exactly one tenant has a public agent with the id.
 func (c *call) anonymousCard() error {
 	agentID := c.params.ByName("agent_id")
+	publicPath := strings.Replace(c.route.Template, "{agent_id}", "TENANT/AGENT", 1)
 	refusal := fault.New(fault.Unauthorized,
-		"An API key is required. If the agent is public, get its A2A Agent Card from /a2a/TENANT/AGENT%s instead.", cardPath)
+		"An API key is required. If the agent is public, get its A2A Agent Card from %s instead.", publicPath)
+
 	tenants, next, _, err := c.s.o.Tenants.ListTenants(c.ctx(), storage.Read{}, "", maxCardTenants)
 	if err != nil {
 		return err
@@ -79,7 +82,17 @@ func (c *call) card(tenantID, agentID string, shown func(*agent.Agent) bool) err
 	if err != nil {
 		return err
 	}
-	card, err := json.Marshal(c.s.o.A2A.Card(a, c.origin()+"/a2a/"+agentID))
+
+	if err := c.readOutside(tenantID, a); err != nil {
+		return err
+	}
+
+	endpoint := c.origin() + "/a2a/" + agentID
+	if c.wantsWhole() {
+		endpoint += wholeVerb
+	}
+
+	card, err := json.Marshal(c.s.o.A2A.Card(a.Agent, a.outside, endpoint))
 	if err != nil {
 		return err
 	}
@@ -93,8 +106,8 @@ func (c *call) card(tenantID, agentID string, shown func(*agent.Agent) bool) err
 	h.Set("Cache-Control", fmt.Sprintf("%s, max-age=%d", audience, cardMaxAge))
 	h.Add("Vary", "Authorization, X-API-Key, X-Tenant-Id, X-Forwarded-Proto")
 	h.Set("ETag", etag)
-	h.Set("Last-Modified", a.UpdatedAt.UTC().Format(http.TimeFormat))
-	if c.notModified(etag) || c.notModifiedSince(a.UpdatedAt) {
+	h.Set("Last-Modified", a.modified.UTC().Format(http.TimeFormat))
+	if c.notModified(etag) || c.notModifiedSince(a.modified) {
 		return nil
 	}
 	return c.write(http.StatusOK, "application/json", card)
@@ -110,22 +123,4 @@ func (c *call) notModifiedSince(modified time.Time) bool {
 	c.wrote, c.status = true, http.StatusNotModified
 	c.w.WriteHeader(http.StatusNotModified)
 	return true
-}
-
-// shownAgent returns an agent if it is shown.
-func (c *call) shownAgent(tenantID, agentID string, shown func(*agent.Agent) bool) (*agent.Agent, uint64, error) {
-	none := fault.New(fault.NotFound, "Agent not found, or not available over the Agent2Agent protocol.")
-	if !id.Valid(tenantID) || !id.Valid(agentID) {
-		return nil, 0, none
-	}
-	a, index, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, tenantID, agentID)
-	if c.auth != nil && (fault.Is(err, fault.NotFound) || err == nil && !shown(a)) { // tenantID is the caller's
-		if bought, err := c.boughtAgent(agentID); bought != nil || err != nil {
-			return bought, index, err
-		}
-	}
-	if fault.Is(err, fault.NotFound) || err == nil && (!shown(a) || a.Status == agent.Inactive) {
-		return nil, 0, none
-	}
-	return a, index, err
 }

@@ -211,3 +211,27 @@ func TestA2A_CardByPath(t *testing.T) {
 		w.want(401, request{method: "GET", path: short}) // it is unclear whose is meant
 	})
 }
+
+// Strands and CrewAI read only text parts, so an answer by a schema would be empty for them.
+//
+// Requirements: P10.
+func TestA2A_WholeAnswerBySchema(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	key, _ := w.key("tnt_a", tenancy.RoleTenantAdmin)
+	w.want(200, request{method: "PUT", path: "/v1/agents/agt_a", key: key, body: `{"agent":
+		{"a2a":"tenant","output_schema":{"type":"object"}}}`})
+
+	const body = `{"jsonrpc":"2.0","id":1,"method":"SendMessage","params":
+		{"message":{"messageId":"m","role":"ROLE_USER","parts":[{"text":"/say {\"a\":1}"}]}}}`
+
+	for path, want := range map[string]string{
+		"/a2a/agt_a":       `"parts":[{"data":{"a":1}}]`,
+		"/a2a/agt_a:whole": `"parts":[{"text":"{\"a\":1}"}]`,
+	} {
+		a := w.want(200, request{method: "POST", path: path, key: key, header: http.Header{"A2a-Version": {"1.0"}}, body: body})
+		if !strings.Contains(string(a.raw), want) {
+			t.Errorf("%s: got %s, want %s", path, a.raw, want)
+		}
+	}
+}

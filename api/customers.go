@@ -1,10 +1,8 @@
 package api
 
 import (
-	"cmp"
 	"slices"
 
-	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/ledger"
@@ -75,27 +73,18 @@ type customerAccess struct {
 	OpenAIURL string `json:"openai_url"`
 	MCPURL    string `json:"mcp_url"`
 	A2AURL    string `json:"a2a_url"`
+
+	A2AWholeURL string `json:"a2a_whole_url"`
 }
 
 func (c *call) customerAccess(added *offer.Added) customerAccess {
 	base := c.s.o.About.APIURL
+	a2a := base + "/a2a/" + added.Offer.AgentID
+
 	return customerAccess{
 		TenantID: added.Offer.PartnerTenantID, KeyID: added.KeyID, Secret: added.Secret,
-		OpenAIURL: base + "/v1", MCPURL: base + "/mcp", A2AURL: base + "/a2a/" + added.Offer.AgentID + "/",
+		OpenAIURL: base + "/v1", MCPURL: base + "/mcp", A2AURL: a2a + "/", A2AWholeURL: a2a + wholeVerb + "/",
 	}
-}
-
-// boughtAgent describes an agent that the caller's tenant buys from another of this cluster, for the
-// Agent2Agent protocol. It returns nil if there is none.
-func (c *call) boughtAgent(agentID string) (*agent.Agent, error) {
-	r, err := c.elsewhere(agentID)
-	if err != nil || r == nil || !r.WithinCluster || r.Pinned == nil {
-		return nil, err
-	}
-	return &agent.Agent{
-		ID: agentID, Name: cmp.Or(r.Pinned.Name, agentID), Description: r.Pinned.Description, Version: "1",
-		A2A: "tenant", UpdatedAt: c.start,
-	}, nil
 }
 
 // refuseLocal returns an error if the call would change a local peering other than by its grant or by

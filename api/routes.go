@@ -107,6 +107,15 @@ var apiRoutes = []Route{
 	open("GET", "/a2a/{tenant_id}/{agent_id}"+cardPath, (*call).publicCardByPath),
 	{Method: "GET", Template: "/a2a/{agent_id}" + cardPath, Scope: tenancy.RunsCreate, Members: ownership.Agent, serve: (*call).agentCard, anonymous: (*call).anonymousCard},
 	{Method: "POST", Template: "/a2a/{agent_id}", Scope: tenancy.RunsCreate, MaxBody: modelBody, Members: ownership.Agent, serve: (*call).callAgent, endpoint: true},
+	open("GET", "/a2a/{tenant_id}/{agent_id}"+wholeVerb+cardPath, (*call).publicCardByPath),
+	{
+		Method: "GET", Template: "/a2a/{agent_id}" + wholeVerb + cardPath, Scope: tenancy.RunsCreate,
+		Members: ownership.Agent, serve: (*call).agentCard, anonymous: (*call).anonymousCard,
+	},
+	{
+		Method: "POST", Template: "/a2a/{agent_id}" + wholeVerb, Scope: tenancy.RunsCreate, MaxBody: modelBody,
+		Members: ownership.Agent, serve: (*call).callAgent, endpoint: true,
+	},
 	{Method: "POST", Template: "/mcp", Scope: tenancy.RunsCreate, Members: ownership.Filtered, serve: (*call).serveMCP, endpoint: true},
 
 	at("GET", "/v1/schedules", tenancy.RunsCreate, list(schedules)),

@@ -196,6 +196,12 @@ var samples = map[string]sample{
 	"GET /.well-known/oauth-protected-resource/mcp":               {status: 404}, // no issuer has mcp
 	"GET /a2a/{tenant_id}/{agent_id}/.well-known/agent-card.json": {status: 404}, // it isn't public
 
+	"GET /a2a/{tenant_id}/{agent_id}:whole/.well-known/agent-card.json": {status: 404},
+	"GET /a2a/{agent_id}:whole/.well-known/agent-card.json":             {status: 200, foreign: "agent_id"},
+	"POST /a2a/{agent_id}:whole": {
+		status: 200, body: `{"jsonrpc":"2.0","id":1,"method":"GetTask","params":{"id":"run_x"}}`, foreign: "agent_id",
+	},
+
 	"POST /mcp": {status: 200, body: `{"jsonrpc":"2.0","id":1,"method":"tools/list"}`},
 
 	"GET /v1/schedules":                        {status: 200},

@@ -173,6 +173,10 @@ func memberAttempts() map[string][]attempt {
 		},
 		"POST /v1/models:invoke": {{404, `POST /v1/models:invoke {"request":{"operation":"chat","model_ref":"builtin/echo-1",` +
 			`"input":{"messages":[{"role":"user","content":"x","files":[{"file_id":"{file_id}"}]}]}}}`}},
+		"POST /a2a/{agent_id}:whole": {
+			{404, rpcLine("/a2a/{agent_id}:whole", "ListTasks", `{}`)},
+			{200, rpcLine("/a2a/agt_a:whole", "SubscribeToTask", `{"id":"{run_id}"}`)},
+		},
 		"POST /a2a/{agent_id}": {
 			{404, rpcLine("/a2a/{agent_id}", "ListTasks", `{}`)},
 			{200, rpcLine("/a2a/agt_a", "ListTasks", `{"includeArtifacts":true}`)},
@@ -193,6 +197,7 @@ func memberAttempts() map[string][]attempt {
 		"POST /v1/runs/{run_id}:resume",
 		"GET /v1/files/{file_id}", "GET /v1/files/{file_id}/content", "DELETE /v1/files/{file_id}",
 		"GET /v1/responses/{response_id}", "DELETE /v1/responses/{response_id}", "GET /a2a/{agent_id}/.well-known/agent-card.json",
+		"GET /a2a/{agent_id}:whole/.well-known/agent-card.json",
 	} {
 		all[route] = []attempt{{404, route}}
 	}

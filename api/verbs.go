@@ -125,11 +125,12 @@ func (rt *router) find(method, path string) (*Route, httprouter.Params, []string
 }
 
 // cutVerb cuts off the text after the last ':' of the last path segment. If known isn't nil, only a verb that has a tree is cut
-// off. cardPath below a base URL counts as a verb too, because it may follow one parameter or two.
+// off.
 func cutVerb(path string, known map[string]*httprouter.Router) (short, verb string) {
-	if base, ok := strings.CutSuffix(path, cardPath); ok && strings.HasPrefix(base, "/a2a/") {
-		return strings.TrimSuffix(base, "/"), cardPath // a client may append it to a final slash
+	if short, verb = cutA2AVerb(path); verb != "" {
+		return short, verb
 	}
+
 	colon := strings.LastIndexByte(path, ':')
 	if colon < 0 || strings.IndexByte(path[colon:], '/') >= 0 {
 		return path, ""
@@ -139,4 +140,24 @@ func cutVerb(path string, known map[string]*httprouter.Router) (short, verb stri
 		return path, ""
 	}
 	return path[:colon], verb
+}
+
+// cutA2AVerb cuts wholeVerb and cardPath off a path of the Agent2Agent protocol. cardPath counts as
+// a verb, because it may follow one parameter or two. The verb is "" if the path has neither.
+func cutA2AVerb(path string) (short, verb string) {
+	if !strings.HasPrefix(path, "/a2a/") {
+		return path, ""
+	}
+
+	short, isCard := strings.CutSuffix(path, cardPath)
+	short = strings.TrimSuffix(short, "/") // a base URL ends in a slash, and a client may add another
+	short, isWhole := strings.CutSuffix(short, wholeVerb)
+
+	if isWhole {
+		verb = wholeVerb
+	}
+	if isCard {
+		verb += cardPath
+	}
+	return short, verb
 }

@@ -35,7 +35,7 @@ func unsupportedRoute(method, path string) string {
 }
 
 // a2aBase matches the base URL of a public card, which clients mistake for the endpoint.
-var a2aBase = regexp.MustCompile(`^/a2a/[\w.-]{1,128}/([\w.-]{1,128})/?$`)
+var a2aBase = regexp.MustCompile(`^/a2a/[\w.-]{1,128}/([\w.-]{1,128}(?:` + wholeVerb + `)?)/?$`)
 
 // meantPath returns a sentence that names the path which a client with a wrong base URL has meant, or "".
 func (rt *router) meantPath(method, path string) string {

@@ -62,7 +62,7 @@ func (q *request) history(ctx context.Context, run *client.Run, t *task) ([]mess
 	if m := t.Status.Message; m != nil {
 		history = append(history, message{MessageID: m.MessageID, Role: roleAgent, Parts: slices.Clone(m.Parts)})
 	} else if t.Status.State == completed {
-		history = append(history, message{MessageID: run.ID + "-" + answerID, Role: roleAgent, Parts: output(run)})
+		history = append(history, message{MessageID: run.ID + "-" + answerID, Role: roleAgent, Parts: q.output(run)})
 	}
 	history = history[max(len(history)-q.historyLength, 0):]
 	for i := range history {

@@ -1,7 +1,6 @@
 package a2a
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -125,7 +124,7 @@ func (q *request) task(ctx context.Context, run *client.Run) (*task, error) {
 		}
 	case "completed":
 		t.Status.State = completed
-		t.Artifacts = []artifact{{ArtifactID: answerID, Parts: output(run)}}
+		t.Artifacts = []artifact{{ArtifactID: answerID, Parts: q.output(run)}}
 	case "failed":
 		t.Status.State = failed
 		if run.Error != nil {
@@ -178,13 +177,16 @@ func (t *task) ask(open []client.OpenCall, mayApprove bool) {
 }
 
 // output returns what a run has answered.
-func output(run *client.Run) []part {
+func (q *request) output(run *client.Run) []part {
 	if run.Output == nil {
 		return []part{textPart("")}
 	}
 	parts := []part{textPart(run.Output.Text)}
 	if len(run.Output.Value) > 0 {
 		parts[0] = part{Data: run.Output.Value}
+		if q.AsText {
+			parts[0] = textPart(string(run.Output.Value))
+		}
 	}
 	if files := file.Results(run.ID, run.Output.Artifacts); len(files) > 0 {
 		parts = append(parts, textPart("\n\n"+file.Links(files)))
@@ -224,8 +226,8 @@ func (q *request) watch(ctx context.Context, t *task, emit emit) error {
 	}
 	q.Params = nil // a run may take long, and a message is large if it has files
 	q.Release()
-	var text bytes.Buffer // what the client has of the answer
-	if t.runID != t.ID {  // the client may have a position in the journal of the replaced run
+	begun := false       // the client has a part of the answer
+	if t.runID != t.ID { // the client may have a position in the journal of the replaced run
 		q.After = 0
 	}
 	for f, err := range runwatch.Frames(ctx, q.api, t.runID, q.After) {
@@ -233,10 +235,11 @@ func (q *request) watch(ctx context.Context, t *task, emit emit) error {
 		case err != nil:
 			return err
 		case f.Event == nil && t.delegated:
-			if rests, err := q.look(ctx, t, 0, text.String(), emit); err != nil || rests {
+			if rests, err := q.look(ctx, t, 0, emit); err != nil || rests {
 				return err
 			}
 		case f.Event == nil:
+		case f.Delta() && q.Whole:
 		case f.Delta():
 			var delta struct {
 				Text string `json:"text"`
@@ -244,26 +247,25 @@ func (q *request) watch(ctx context.Context, t *task, emit emit) error {
 			if json.Unmarshal(f.Event.Payload, &delta) != nil || delta.Text == "" {
 				continue
 			}
-			more := text.Len() > 0
-			text.WriteString(delta.Text)
-			if err := emit(0, t.artifact(more, false, textPart(delta.Text))); err != nil {
+			if err := emit(0, t.artifact(begun, false, textPart(delta.Text))); err != nil {
 				return err
 			}
+			begun = true
 		case f.Event.Type == "agentos.model.requested":
-			text.Reset() // the next answer replaces what was said before a call
+			begun = false // the next answer replaces what was said before a call
 		case strings.HasPrefix(f.Event.Type, "agentos.run.") && !strings.HasPrefix(f.Event.Type, "agentos.run.step."):
-			if rests, err := q.look(ctx, t, f.Event.Sequence, text.String(), emit); err != nil || rests {
+			if rests, err := q.look(ctx, t, f.Event.Sequence, emit); err != nil || rests {
 				return err
 			}
 		}
 	}
-	_, err := q.look(ctx, t, 0, text.String(), emit)
+	_, err := q.look(ctx, t, 0, emit)
 	return err
 }
 
 // look emits how a task differs from t, which it then updates, and reports whether nothing more will happen. Events only say when to look: those
 // that are older than t then change nothing.
-func (q *request) look(ctx context.Context, t *task, sequence uint64, sent string, emit emit) (rests bool, err error) {
+func (q *request) look(ctx context.Context, t *task, sequence uint64, emit emit) (rests bool, err error) {
 	run, err := q.run(ctx, t.ID)
 	if err != nil {
 		return false, err
@@ -278,11 +280,8 @@ func (q *request) look(ctx context.Context, t *task, sequence uint64, sent strin
 	}
 	*t = *now
 	for _, a := range now.Artifacts {
-		u := t.artifact(false, true, a.Parts...)
-		if text := a.Parts[0].Text; text != nil && sent != "" && *text == sent { // the client has it already
-			u = t.artifact(true, true, textPart(""))
-		}
-		if err := emit(0, u); err != nil {
+		// This replaces the pieces even if they add up to it: some clients keep only the last update.
+		if err := emit(0, t.artifact(false, true, a.Parts...)); err != nil {
 			return false, err
 		}
 	}

@@ -221,13 +221,13 @@ type scopes struct {
 }
 
 // Card implements api.A2A. The card says nothing of how the agent works.
-func (Protocol) Card(a *agent.Agent, url string) any {
+func (Protocol) Card(a *agent.Agent, outside *agent.Outside, url string) any {
 	const transport = "JSONRPC"
 	return &card{
 		Name: a.Name, Description: cmp.Or(a.Description, a.Name), Version: cmp.Or(a.Version, strconv.FormatInt(a.Revision, 10)),
 		SupportedInterfaces:  []endpoint{{url, transport, v1}, {url, transport, v03}},
 		Capabilities:         map[string]bool{"streaming": true, "pushNotifications": false},
-		DefaultInputModes:    []string{"text/plain", "application/json", "application/pdf", "image/png", "image/jpeg", "image/gif", "image/webp"},
+		DefaultInputModes:    inputModes(outside),
 		DefaultOutputModes:   []string{"text/plain", "application/json"},
 		Skills:               []skill{{ID: a.ID, Name: a.Name, Description: cmp.Or(a.Description, a.Name), Tags: []string{}}},
 		SecuritySchemes:      map[string]securityScheme{"bearer": {HTTP: httpScheme{"bearer"}, Type: "http", Scheme: "bearer"}},
@@ -235,4 +235,21 @@ func (Protocol) Card(a *agent.Agent, url string) any {
 		Security:             []map[string][]string{{"bearer": {}}},
 		ProtocolVersion:      "0.3.0", URL: url, PreferredTransport: transport,
 	}
+}
+
+// inputModes returns the media types that an agent accepts: those that models read or, if outside
+// isn't nil, text and the files that the outside agent takes.
+func inputModes(outside *agent.Outside) []string {
+	const text = "text/plain"
+	if outside == nil {
+		return []string{text, "application/json", "application/pdf", "image/png", "image/jpeg", "image/gif", "image/webp"}
+	}
+
+	modes := []string{text}
+	for _, fileType := range outside.FileTypes {
+		if fileType != text {
+			modes = append(modes, fileType)
+		}
+	}
+	return modes
 }

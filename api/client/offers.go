@@ -130,6 +130,9 @@ type CustomerAccess struct {
 	OpenAIURL string `json:"openai_url"`
 	MCPURL    string `json:"mcp_url"`
 	A2AURL    string `json:"a2a_url"`
+	// A2AWholeURL is like A2AURL, but its streams have each answer in one piece, which agent
+	// frameworks need. Earlier releases leave it empty.
+	A2AWholeURL string `json:"a2a_whole_url,omitempty"`
 }
 
 // AddCustomerOffer is AddOffer for an offer with a CustomerID. If that tenant doesn't exist, it is

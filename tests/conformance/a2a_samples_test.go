@@ -1,5 +1,7 @@
 package conformance_test
 
+import "strings"
+
 // a2aSamples are requests of the Agent2Agent protocol and of MCP.
 func a2aSamples() map[string]sample {
 	offered := func(w *world, to string) request {
@@ -7,7 +9,7 @@ func a2aSamples() map[string]sample {
 		w.need("PUT", "/v1/agents/"+id, object{"agent": object{"name": "Echo", "a2a": to}})
 		return request{params: map[string]string{"agent_id": id}}
 	}
-	return map[string]sample{
+	samples := map[string]sample{
 		"POST /a2a/{agent_id}": func(w *world) request {
 			r := offered(w, "public")
 			r.headers = []string{"A2A-Version", "1.0"}
@@ -31,4 +33,13 @@ func a2aSamples() map[string]sample {
 			return request{query: "tenant_id=" + w.ID + "&agent_id=" + offered(w, "public").params["agent_id"]}
 		},
 	}
+
+	for _, plain := range []string{
+		"POST /a2a/{agent_id}",
+		"GET /a2a/{agent_id}/.well-known/agent-card.json",
+		"GET /a2a/{tenant_id}/{agent_id}/.well-known/agent-card.json",
+	} {
+		samples[strings.Replace(plain, "{agent_id}", "{agent_id}:whole", 1)] = samples[plain]
+	}
+	return samples
 }

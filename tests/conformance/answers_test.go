@@ -72,6 +72,7 @@ func unprovoked() map[string][]int {
 		"GET /v1/memory/{ns}":         {404},
 		"GET /v1/memory/{ns}:status":  {404},
 		"POST /a2a/{agent_id}":        {415}, // it is an error of JSON-RPC
+		"POST /a2a/{agent_id}:whole":  {415},
 
 		"POST /hooks/{tenant_id}/{schedule_id}": {404}, // an unknown trigger gets 401
 	}
@@ -177,7 +178,7 @@ func (w *world) broken(t *testing.T, o *conformance.Operation, r request) {
 		return
 	}
 	malformed, wrongType := 400, 415
-	if o.OperationID == "a2aCall" { // errors of JSON-RPC, whose codes package api tests
+	if o.OperationID == "a2aCall" || o.OperationID == "a2aCallWhole" { // errors of JSON-RPC, whose codes package api tests
 		malformed, wrongType = 200, 200
 	}
 

@@ -184,7 +184,7 @@ func (g *generated) faults(t *testing.T) {
 // names. JSON-RPC has its own places for both.
 func (g *generated) refusal(a harness.Answer) (status int, field string) {
 	switch g.o.OperationID {
-	case "a2aCall":
+	case "a2aCall", "a2aCallWhole":
 		return 200, a.Str("error.data.0.metadata.field")
 	case "mcpCall":
 		_, field, _ = strings.Cut(a.Str("error.message"), "(field ")

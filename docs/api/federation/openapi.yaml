@@ -4086,6 +4086,7 @@ components:
         openai_url: {type: string}
         mcp_url: {type: string}
         a2a_url: {type: string}
+        a2a_whole_url: {type: string, description: "Like `a2a_url`, but its streams have each answer in one piece, which agent frameworks need."}
     OfferAnswer:
       type: object
       required: [offer, tenant_id, correlation_id]

@@ -5948,7 +5948,7 @@ paths:
       summary: Speak to an agent by the Agent2Agent protocol
       description: >-
         JSON-RPC 2.0 with the methods of version 1.0 or, without the header `A2A-Version`, of 0.3. A body holds at most 32 MiB. What a
-        method does needs the same scopes as its call under `/v1`. An agent that its tenant doesn't offer answers 404.
+        method does needs the same scopes as its call under `/v1`. An agent that its tenant neither offers nor buys answers 404.
         The path may end in a slash. A malformed body or a wrong `Content-Type` gets an error of JSON-RPC with status 200.
       security:
         - bearer: []
@@ -6159,6 +6159,164 @@ paths:
               schema: {$ref: "#/components/schemas/AgentCard"}
               examples:
                 card: {externalValue: examples/agent-card-public.response.json}
+        "304":
+          description: The client has this card already.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+
+  /a2a/{agent_id}:whole:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
+    post:
+      operationId: a2aCallWhole
+      tags: [a2a]
+      summary: Speak to an agent whose streams have each answer in one piece
+      description: >-
+        Like `POST /a2a/{agent_id}`, but a stream has the artifact once, when it is complete, and an output by a schema is text.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - name: A2A-Version
+          in: header
+          description: The version of the protocol, `1.0` or `0.3`. Another one gets the error -32009.
+          schema: {type: string}
+          example: "1.0"
+        - name: Last-Event-ID
+          in: header
+          description: The `id:` of the last event that the client has of a task.
+          schema: {type: integer, format: int64, minimum: 0}
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/A2ARequest"}
+            examples:
+              send: {externalValue: examples/a2a-call-whole.request.json}
+      responses:
+        "200":
+          description: >-
+            The result or the error of the method, or the events of a task, each as such a response. The stream: frames of `data: <a
+            response on one line>`. Those with `id:` say up to where the client knows the run's journal; sent back as `Last-Event-ID`
+            with `SubscribeToTask`, the stream goes on there. A comment keeps a quiet stream open every 15 s.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/A2AResponse"}
+              examples:
+                task: {externalValue: examples/a2a-call-whole.response.json}
+            text/event-stream:
+              schema: {$ref: "#/components/schemas/A2AResponse"}
+              x-agentos-event: A2AResponse
+              examples:
+                stream: {externalValue: examples/a2a-call-whole.response.sse}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /a2a/{agent_id}:whole/.well-known/agent-card.json:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
+    get:
+      operationId: agentCardGetWhole
+      tags: [a2a]
+      summary: Give the card of an offered agent, for answers in one piece
+      description: >-
+        Like the card without `:whole`, but its address for messages ends in `:whole`.
+      security:
+        - bearer: []
+        - apiKey: []
+        - {}
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The card.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AgentCard"}
+              examples:
+                card: {externalValue: examples/agent-card-get-whole.response.json}
+        "304":
+          description: The client has this card already.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /a2a/{tenant_id}/{agent_id}:whole/.well-known/agent-card.json:
+    parameters:
+      - {name: tenant_id, in: path, required: true, schema: {type: string}, example: tnt_demo}
+      - $ref: "#/components/parameters/AgentId"
+    get:
+      operationId: agentCardPublicWhole
+      tags: [a2a]
+      summary: Give the card of a public agent, for answers in one piece
+      description: >-
+        Like the card without `:whole`, but its address for messages ends in `:whole`.
+      security: []
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The card.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AgentCard"}
+              examples:
+                card: {externalValue: examples/agent-card-public-whole.response.json}
         "304":
           description: The client has this card already.
           headers:

@@ -44,6 +44,10 @@ func (v *partnerView) readAccess(q *ui.Request) {
 
 	base := node.Endpoints.StackA
 	agentID := v.Sold[i].AgentID
-	urls := &client.CustomerAccess{OpenAIURL: base + "/v1", MCPURL: base + "/mcp", A2AURL: base + "/a2a/" + agentID + "/"}
+	a2a := base + "/a2a/" + agentID
+
+	urls := &client.CustomerAccess{
+		OpenAIURL: base + "/v1", MCPURL: base + "/mcp", A2AURL: a2a + "/", A2AWholeURL: a2a + ":whole/",
+	}
 	v.Access = &accessView{CustomerAccess: urls, AgentID: agentID, BoundPartner: v.Sold[i].BoundPartner}
 }
