@@ -3083,14 +3083,13 @@ components:
         contract: {type: string, description: Empty when there is none in common.}
         features: {type: array, items: {type: string}}
         limits: {$ref: "#/components/schemas/Limits"}
-        missing:
-          type: array
-          items:
-            type: object
-            required: [name, reason]
-            properties:
-              name: {type: string}
-              reason: {type: string}
+        missing: {type: array, items: {$ref: "#/components/schemas/MissingCapability"}}
+    MissingCapability:
+      type: object
+      required: [name, reason]
+      properties:
+        name: {type: string}
+        reason: {type: string}
     Peer:
       type: object
       required:
@@ -4087,6 +4086,7 @@ components:
         openai_url: {type: string}
         mcp_url: {type: string}
         a2a_url: {type: string}
+        a2a_whole_url: {type: string, description: "Like `a2a_url`, but its streams have each answer in one piece, which agent frameworks need."}
     OfferAnswer:
       type: object
       required: [offer, tenant_id, correlation_id]
