@@ -16,9 +16,10 @@ const (
 	// liteLLMKey is the proxy's master key. Without a database, it is the only key that callers can have.
 	liteLLMKey = "sk-benchmark-in-a-network-namespace"
 	// liteLLMConfig is the proxy's configuration, without the model's name and its server's address.
+	// It names a model of LiteLLM's price list, because calls of an unknown one are slower.
 	liteLLMConfig = `model_list:
   - model_name: %[1]s
-    litellm_params: {model: openai/%[1]s, api_base: "http://%[2]s/v1", api_key: none}
+    litellm_params: {model: openai/gpt-4o-mini, api_base: "http://%[2]s/v1", api_key: none}
 `
 )
 
