@@ -140,6 +140,8 @@ const (
 	AutoApprove    Feature = 19 // a tool's rule that approves calls
 	Triggers       Feature = 19 // schedules that an event starts
 	PersonalLogins Feature = 19 // each principal's own login at an MCP server
+
+	NoClientTools Feature = 20 // a route's no_client_tools
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -85,6 +85,8 @@ type Target struct {
 	Terms *negotiation.Terms `json:"terms,omitempty"`
 	// Redact, if set, replaces the ruleset in Placed and Forwarding for this target; "" is none.
 	Redact *string `json:"redact,omitempty"`
+	// NoClientTools says that the peer gets the input without the client's tools, and may call none.
+	NoClientTools bool `json:"no_client_tools,omitempty"`
 }
 
 // Placed says where a run goes, and why.

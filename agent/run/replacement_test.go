@@ -217,6 +217,27 @@ func TestReplacement_Here(t *testing.T) {
 	})
 }
 
+// A replacement withholds the client's tools like the lost run, even if its own target doesn't say so.
+func TestReplacement_NoClientTools(t *testing.T) {
+	request := run.Request{Input: run.Input{
+		Type:     run.MessagesInput,
+		Messages: []run.InputMessage{run.NewMessage("user", nil, "hi")},
+		Tools:    []run.ClientTool{{Name: "search_notes"}},
+	}}
+	withholding := globex
+	withholding.NoClientTools = true
+
+	f := mustFailover(t, request, withholding, initech)
+	f.lose(nil)
+	f.offer()
+
+	sent, err := mustForward(t, f.runs, f.lease).Outbound()
+	f.must(err)
+	if len(sent.Input.Tools) > 0 {
+		t.Errorf("the replacement is sent with the tools %v, want none", sent.Input.Tools)
+	}
+}
+
 // A peer must not lead the origin's clients to another run.
 func TestReplacement_NotByPeer(t *testing.T) {
 	f := mustFailover(t, text("hi"), globex, initech)

@@ -243,6 +243,8 @@ type OfferUse struct {
 	MaxDataClassification string `json:"max_data_classification,omitempty"`
 	// RequireReceipts sets that field of the route; false keeps it.
 	RequireReceipts bool `json:"require_receipts,omitempty"`
+	// NoClientTools sets that field of the route; false keeps it.
+	NoClientTools bool `json:"no_client_tools,omitempty"`
 	// NoFiles keeps the calling run's files from the tool. History makes its calls in one run a conversation.
 	NoFiles bool `json:"no_files,omitempty"`
 	History bool `json:"history,omitempty"`

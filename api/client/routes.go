@@ -22,6 +22,9 @@ type Route struct {
 	Redact string `json:"redact,omitempty"`
 	// RequireReceipts keeps priced runs from peers that lack the feature receipts.
 	RequireReceipts bool `json:"require_receipts,omitempty"`
+	// NoClientTools withholds the client's tools, with their calls and results, from all targets
+	// that aren't local.
+	NoClientTools bool `json:"no_client_tools,omitempty"`
 	// MaxHoldMS is how long a run is held while no target can be reached; 0 holds it until its
 	// deadline.
 	MaxHoldMS int64 `json:"max_hold_ms,omitempty"`

@@ -108,6 +108,7 @@ type toGlobex struct {
 	grace          time.Duration // after a run's deadline; 0 means one second
 	others         []run.Target
 	receipts       bool
+	noClientTools  bool
 	terms          *negotiation.Terms // that the route has accepted
 }
 
@@ -115,6 +116,7 @@ func (a toGlobex) Place(context.Context, run.Placing, bool) (*run.Placed, error)
 	return &run.Placed{RouteID: "rte_1", Live: a.live, Targets: append([]run.Target{{
 		PeeringID: "prg_1", Organization: "globex", ClusterID: "clu_globex", StackID: "stk_globex_1", TenantID: tenantID, LostAfterMS: a.lostAfterMS, FinalAck: a.finalAck, Waiting: a.waiting,
 		MultiHop: a.multiHop, Approving: a.multiHop, Receipts: a.receipts, Terms: a.terms, MaxHoldMS: a.maxHoldMS,
+		NoClientTools: a.noClientTools,
 	}}, a.others...)}, nil
 }
 

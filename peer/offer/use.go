@@ -38,6 +38,8 @@ type Use struct {
 	MaxDataClassification string `json:"max_data_classification"`
 	// RequireReceipts sets that field of the route; false keeps it.
 	RequireReceipts bool `json:"require_receipts"`
+	// NoClientTools sets that field of the route; false keeps it.
+	NoClientTools bool `json:"no_client_tools"`
 	// NoFiles and History are options of a tool: see tool.AgentConfig.
 	NoFiles bool `json:"no_files"`
 	History bool `json:"history"`
@@ -74,6 +76,11 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	}
 	if u.RequireReceipts {
 		if err := feature.RequiredReceipts.Check(ctx, c.o.Store, storage.Read{}); err != nil {
+			return nil, 0, err
+		}
+	}
+	if u.NoClientTools {
+		if err := feature.NoClientTools.Check(ctx, c.o.Store, storage.Read{}); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -204,6 +211,7 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	t.Terms, t.Announced, t.Pinned = new(e.Terms), nil, e.Details
 	t.MaxDataClassification = cmp.Or(u.MaxDataClassification, t.MaxDataClassification)
 	route.RequireReceipts = route.RequireReceipts || u.RequireReceipts
+	route.NoClientTools = route.NoClientTools || u.NoClientTools
 	if u.Announced {
 		t.Announced = e.Announced
 	}

@@ -211,6 +211,7 @@ func (d *decision) placed() *run.Placed {
 		if d.route != nil {
 			o.target.LostAfterMS = d.route.LostAfterMS
 			o.target.MaxHoldMS = d.route.MaxHoldMS
+			o.target.NoClientTools = d.route.NoClientTools && !o.local
 		}
 		if len(p.Targets) == 0 {
 			p.Redact = o.redact

@@ -164,6 +164,9 @@ func (o *overlap) lostProtection(actual, promised *Target) (lost []string) {
 	if o.loser.RequireReceipts && !o.winner.RequireReceipts && actual.Terms.Priced() {
 		lost = append(lost, "without requiring receipts")
 	}
+	if o.loser.NoClientTools && !o.winner.NoClientTools {
+		lost = append(lost, "with the client's tools")
+	}
 
 	return lost
 }

@@ -153,6 +153,11 @@ func (r *Routes) Check(ctx context.Context, by tenancy.Actor, route *Route) erro
 			return err
 		}
 	}
+	if route.NoClientTools {
+		if err := feature.NoClientTools.Check(ctx, r.store, storage.Read{}); err != nil {
+			return err
+		}
+	}
 	if err := r.checkClasses(ctx, route); err != nil {
 		return err
 	}

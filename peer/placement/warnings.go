@@ -68,6 +68,17 @@ func (p *Placer) LostRedactionWarnings(before, after *Route) (warnings []string)
 	return warnings
 }
 
+// ClientToolWarnings warns if a route has stopped withholding the client's tools since it was replaced.
+func (p *Placer) ClientToolWarnings(before, after *Route) []string {
+	withheld := before != nil && before.NoClientTools
+	if !withheld || after.NoClientTools || len(after.remoteTargets(p.o.Nodes.Nodes())) == 0 {
+		return nil
+	}
+
+	return []string{fmt.Sprintf("Route %s no longer withholds the client's tools: its partners can call them. "+
+		"To prevent that, put the route again with no_client_tools (--no-client-tools).", after.ID)}
+}
+
 // UnroutedWarnings warns if a tool that names an organisation can send an agent's runs there without
 // a route, and therefore without any of a route's protection.
 func (p *Placer) UnroutedWarnings(ctx context.Context, tenantID, agentID, organization string) []string {

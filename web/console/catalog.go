@@ -50,6 +50,8 @@ type entryView struct {
 	Rulesets []client.Ruleset
 	// Classes are the choices for Use.MaxDataClassification. "" is among them while there is no limit.
 	Classes []string
+	// WithholdsTools says that the offer's route has no_client_tools, which this form can't remove.
+	WithholdsTools bool
 	// Shown is a shownOffer in JSON, which the form sends back.
 	Shown string
 }
@@ -95,7 +97,8 @@ func (q *request) prepareUse(v *entryView) error {
 	if err != nil {
 		return err
 	}
-	v.Shown, v.Use = string(shown), &client.OfferUse{PolicyID: defaultRuleset, MaxDataClassification: "internal"}
+	v.Shown = string(shown)
+	v.Use = &client.OfferUse{PolicyID: defaultRuleset, MaxDataClassification: "internal", NoClientTools: true}
 	v.Rulesets = []client.Ruleset{{ID: defaultRuleset}}
 	for _, r := range rulesets.Items {
 		if r.ID != defaultRuleset {
@@ -113,6 +116,8 @@ func (q *request) prepareUse(v *entryView) error {
 		v.Warnings = answer.Warnings()
 		v.Use.PolicyID = route.RedactionFor(v.Organization)
 		v.Use.NoRedact = v.Use.PolicyID == ""
+		v.Use.NoClientTools = route.NoClientTools
+		v.WithholdsTools = route.NoClientTools
 		if class := route.MaxClassFor(v.Organization); class != "" {
 			v.Use.MaxDataClassification, v.Classes = class, v.Classes[:len(v.Classes)-1]
 		}
@@ -127,7 +132,7 @@ func (q *request) prepareUse(v *entryView) error {
 func (q *request) offerUse() client.OfferUse {
 	u := client.OfferUse{
 		AsTool: strings.TrimSpace(q.form("as_tool")), Also: q.form("also") != "", Announced: q.form("announced") != "",
-		MaxDataClassification: q.form("max_class"),
+		MaxDataClassification: q.form("max_class"), NoClientTools: q.form("no_client_tools") != "",
 	}
 	if u.NoRedact = q.form("redact") == "(none)"; !u.NoRedact { // no ruleset can have this id
 		u.PolicyID = q.form("redact")

@@ -89,6 +89,35 @@ func TestCatalog_MaxClass(t *testing.T) {
 	}
 }
 
+// The form withholds the client's tools from a new seller, and doesn't change an existing route unnoticed.
+func TestCatalog_NoClientTools(t *testing.T) {
+	const used = `,"route_id":"rte_x"`
+	for name, c := range map[string]struct{ entry, route, want string }{
+		"new":      {"", "", `name="no_client_tools" checked>`},
+		"sent":     {used, "", `name="no_client_tools">`},
+		"withheld": {used, `"no_client_tools":true`, "To change this, edit the route."},
+	} {
+		t.Run(name, func(t *testing.T) {
+			api := of(map[string]string{
+				"GET " + entryPath:                `{"entry":` + entry(details+c.entry) + `}`,
+				"POST " + entryPath + ":use":      `{"used":{}}`,
+				"GET /v1/federation/routes/rte_x": `{"route":{` + c.route + `}}`,
+				"GET /v1/policy/rulesets":         rulesets,
+			})
+			b, base := signedIn(t, api)
+			address := base + "/catalog/globex/agt_x"
+			page := b.page(address)
+			contains(t, page, c.want)
+
+			shown := html.UnescapeString(regexp.MustCompile(`name="shown" value="([^"]+)"`).FindStringSubmatch(page)[1])
+			b.do("POST", address, url.Values{"token": {token(t, page)}, "shown": {shown}, "no_client_tools": {"on"}})
+			if want := `"no_client_tools":true`; len(api.asked) != 1 || !strings.Contains(api.asked[0], want) {
+				t.Errorf("got the requests %q, want one with %s", api.asked, want)
+			}
+		})
+	}
+}
+
 // The seller sees which memory each offer shares.
 func TestOffers_SharedMemory(t *testing.T) {
 	for members, want := range map[string]string{

@@ -108,6 +108,9 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, st
 	if err := CheckReadable(event.Type(v.Type), v.Payload); err != nil {
 		return fault.Invalid("events", "The payload of a %s event is invalid: %v", v.Type, err)
 	}
+	if err := checkClientCalls(f, event.Type(v.Type), v.Payload); err != nil {
+		return err
+	}
 	before := st.TotalSpend()
 	if err := st.Next(event.Type(v.Type), v.Payload, at); err != nil {
 		return fault.Invalid("events", "%s", err.Error())

@@ -106,10 +106,15 @@ type Outbound struct {
 	OutputSchema json.RawMessage
 }
 
-// Outbound returns the content to send, redacted if the run's route says so.
+// Outbound returns the content to send, redacted and without the client's tools if the run's route
+// says so.
 func (f *Forward) Outbound() (*Outbound, error) {
 	out := &Outbound{Input: f.Input, Context: f.ForwardedContext(), OutputSchema: f.Request.OutputSchema}
 	out.Context.UserID = f.Pseudonyms.user(out.Context.UserID)
+	if f.Target().NoClientTools {
+		out.Input = withoutClientTools(out.Input)
+	}
+
 	if f.Redaction == nil {
 		return out, nil
 	}

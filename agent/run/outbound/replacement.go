@@ -395,6 +395,7 @@ func remainingTargets(f *run.Forwarding, plan *replacementPlan) *run.Forwarding 
 		former := slices.ContainsFunc(f.Targets, func(u run.Target) bool { return u.ClusterKey() == t.ClusterKey() })
 		return slices.Contains(excluded, t.ClusterKey()) || !former && f.Failover.Restrictions == nil
 	})
+	keepWithholding(f, next.Targets)
 	next.Given, next.Hops, next.Subcontracts = f.Given, f.Hops, f.Subcontracts
 	next.Failover = &run.Failover{Earlier: f.Failover.Earlier + 1, Restrictions: f.Failover.Restrictions, Excluded: excluded}
 	return &next

@@ -75,7 +75,8 @@ func (c *chatCall) send(w *world, u *user, retryCount int) (cut func()) {
 	o.turn++
 	p := running[o.turn%len(running)]
 	ctx, cut := context.WithCancel(p.alive)
-	body := `{"model":"agent/` + agentOf(c.request.host) + `","messages":[{"role":"system","content":"Be brief."},` +
+	body := `{"model":"agent/` + agentOf(c.request.host) + `",` + clientToolsOf(w, c.request) +
+		`"messages":[{"role":"system","content":"Be brief."},` +
 		`{"role":"user","content":` + toJSON(c.request.create.Input.Text) + `}]}`
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/chat/completions", strings.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")

@@ -94,8 +94,11 @@ func offersUseCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "use ORGANISATION/AGENT", Short: "Accept a partner's offer, and route its agent's runs to the partner",
 		Long: `Accept a partner's offer: write a route with its current price, and pin its description and schemas. A higher price is
-refused until you use the offer again. Personal data is redacted before it is sent, unless you pass --no-redact.`,
-		Example: "  agentos offers use globex/agt_summarizer --max-class internal\n" +
+refused until you use the offer again. Personal data is redacted before it is sent, unless you pass --no-redact.
+
+The partner's agent can call any tool that a chat client sends with a run, unless you pass --no-client-tools. Leave that
+flag out only for an agent that needs the client's tools, such as a coding agent.`,
+		Example: "  agentos offers use globex/agt_summarizer --max-class internal --no-client-tools\n" +
 			"  agentos offers use globex/agt_summarizer --as-tool tool.summarize",
 		Args: cli.ExactArgs(1, "one offer, as ORGANISATION/AGENT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -103,11 +106,16 @@ refused until you use the offer again. Personal data is redacted before it is se
 			if err != nil {
 				return err
 			}
+			if cmd.Flags().Changed("no-client-tools") && !u.NoClientTools {
+				return cli.UsageError("to send the client's tools again, run 'agentos routes put ROUTE --no-client-tools=false'")
+			}
 			return cli.Fetch(a, cli.RoleTenantAdmin, usedOfferRows, func(c *cli.Conn) (*client.UsedOffer, error) {
 				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
 				switch {
 				case err == nil && u.RequireReceipts && !used.Route.RequireReceipts:
 					err = cli.ErrNoRequiredReceipts
+				case err == nil && u.NoClientTools && !used.Route.NoClientTools:
+					err = cli.ErrClientToolsSent
 				case err != nil || used.Route.MaxClassFor(used.Entry.Organization) != "":
 				case slices.ContainsFunc(used.Route.Targets, func(t client.RouteTarget) bool {
 					return t.SellerTenantID != "" && t.Organization == used.Entry.Organization
@@ -132,6 +140,7 @@ refused until you use the offer again. Personal data is redacted before it is se
 	cli.AliasFlag(flags, "ruleset", "policy")
 	flags.StringVar(&u.MaxDataClassification, "max-class", "", cli.MaxClassUsage)
 	flags.BoolVar(&u.RequireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
+	flags.BoolVar(&u.NoClientTools, "no-client-tools", false, cli.NoClientToolsUsage)
 	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this partner without redacting them")
 	return cmd
 }
@@ -143,6 +152,7 @@ func usedOfferRows(t *cli.Table, used *client.UsedOffer) {
 	if class := used.Route.MaxClassFor(used.Entry.Organization); class != "" {
 		t.Row("max class", class)
 	}
+	t.Row("client tools", cli.FormatClientTools(used.Route.NoClientTools))
 	if used.Tool != nil {
 		t.Row("tool", used.Tool.ID)
 	}

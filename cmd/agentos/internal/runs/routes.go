@@ -81,6 +81,9 @@ func routeRows(t *cli.Table, v *client.Route) {
 	if slices.ContainsFunc(v.Targets, redacts) {
 		t.Row("never redacted", "images and PDFs")
 	}
+	if leavesCluster(v) || v.NoClientTools {
+		t.Row("client tools", cli.FormatClientTools(v.NoClientTools))
+	}
 	if v.RequireReceipts {
 		t.Row("receipts", "required for priced runs")
 	}

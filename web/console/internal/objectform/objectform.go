@@ -151,6 +151,10 @@ func Route(definition json.RawMessage) form.Fields {
 			Hint: "This ruleset removes sensitive data from a run before the run is sent to another organisation.",
 		},
 		{
+			Name: "no_client_tools", Label: "Don’t let partners see or call the tools of chat applications", Kind: form.Flag,
+			Hint: "Such tools can read a user’s notes and other chats. A coding agent needs them.",
+		},
+		{
 			Name: "lost_after_ms", Label: "Timeout for an unresponsive peer (seconds)", Kind: form.Number, Unit: 1000,
 			Advanced: true, Default: "0",
 			Hint: "A forwarded run counts as lost if the peer doesn’t respond for this long. " +
