@@ -37,6 +37,17 @@ func (c *Card) Takes(mediaType string) bool {
 // summary returns the description of a tool that has none of its own.
 func (c *Card) summary() string { return cardtext.ForTool(c.Description, c.Skills) }
 
+// isA2A reports whether t is of the built-in kind a2a; kinds are those that the program has added.
+func (t *Tool) isA2A(kinds []string) bool {
+	return t.Kind == KindA2A && !slices.Contains(kinds, KindA2A)
+}
+
+// setsOption reports whether t's config has a member whose value is neither null nor false.
+func (t *Tool) setsOption(name string) bool {
+	value := string(membersOf(t.Config)[name])
+	return value != "" && value != "null" && value != "false"
+}
+
 // pinCard stores an outside agent's present card in t. A description that came from the former card follows.
 func (c *Catalog) pinCard(ctx context.Context, t *Tool) error {
 	if t.Kind != KindA2A || c.card == nil {

@@ -93,6 +93,7 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 		{t.SendCaller || len(t.Bind) > 0, feature.ToolCallers},
 		{t.isREST(c.kinds), feature.RESTTools},
 		{t.isREST(c.kinds) && t.usesRESTOptions(), feature.RESTOptions},
+		{t.isA2A(c.kinds) && t.setsOption("failed_is_crash"), feature.FailedIsCrash},
 		{t.RetryForMS != nil, feature.ToolRetries},
 		{t.Bind.UsesOrigin(), feature.FirstOrigins},
 		{t.Kind == KindSearch && !slices.Contains(c.kinds, KindSearch), feature.SearchTools},

@@ -55,6 +55,7 @@ func gatedFields() []gatedField {
 		{"tool", "RESTOptions", 19, `{"kind":"rest","config":{"omit":["token"]}}`},
 		{"tool", "RESTOptions", 19, `{"kind":"rest","config":{"response_headers":["Link"]}}`},
 		{"tool", "RESTOptions", 19, `{"kind":"rest","config":{"operations":[{"arguments":{"a":{"deep":true}}}]}}`},
+		{"tool", "FailedIsCrash", 20, `{"kind":"a2a","config":{"failed_is_crash":true}}`},
 		{"tool", "SearchTools", 12, `{"kind":"search"}`},
 	}
 }

@@ -43,7 +43,9 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 	if kept == "" {
 		return nil
 	}
-	for _, harmless := range []string{"signing_secret", "headers", "timeout_ms", "tools", "max_data_classification"} {
+	for _, harmless := range []string{
+		"signing_secret", "headers", "timeout_ms", "tools", "max_data_classification", "failed_is_crash",
+	} {
 		delete(sent, harmless)
 		delete(shown, harmless)
 	}

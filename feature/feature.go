@@ -142,6 +142,7 @@ const (
 	PersonalLogins Feature = 19 // each principal's own login at an MCP server
 
 	NoClientTools Feature = 20 // a route's no_client_tools
+	FailedIsCrash Feature = 20 // failed_is_crash in the config of an outside agent
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

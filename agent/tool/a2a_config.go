@@ -33,6 +33,8 @@ type A2AConfig struct {
 	Region string `json:"region,omitempty"`
 	// PerCallUSD is what each call counts against limits and budgets.
 	PerCallUSD float64 `json:"per_call_usd,omitempty"`
+	// FailedIsCrash makes every failed task the seller's failure, whose text a buyer doesn't get.
+	FailedIsCrash bool `json:"failed_is_crash,omitempty"`
 	// TimeoutMS limits the wait for the response to a message, not the task; 0 means as long as the run may.
 	TimeoutMS int64 `json:"timeout_ms,omitempty"`
 }
@@ -91,6 +93,7 @@ func (k *A2A) options(t *agent.Tool) (o a2a.Options, err error) {
 		return excerpt.Line(excerpt.New(nil, text, secrets...).Text)
 	}
 	o = a2a.Options{URL: c.URL, Client: k.Client, Headers: c.Headers, Hosts: c.AllowedHosts, Quote: quote}
+	o.FailedIsCrash = c.FailedIsCrash
 	if c.CardKey == "" {
 		return o, nil
 	}

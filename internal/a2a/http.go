@@ -47,6 +47,8 @@ type Options struct {
 	Keys []Key
 	// Quote returns the agent's text as it may appear in an error: short, and without credentials.
 	Quote func(text []byte) string
+	// FailedIsCrash makes every failed task count as an exception, whatever it says.
+	FailedIsCrash bool
 	// HideWork leaves the agent's reasoning, and the calls and results of its tools, out of tasks.
 	HideWork bool
 	// HideCrashes leaves out what the agent says about an exception or an internal error.

@@ -102,7 +102,7 @@ func (o *Options) taskOf(card *Card, result sdk.SendMessageResult) *Task {
 
 	if t.State == Failed {
 		unexplained := !t.Explained || strings.TrimSpace(t.Status.Text) == ""
-		t.Crashed = unexplained || isException(card, from, t.Status.Text)
+		t.Crashed = o.FailedIsCrash || unexplained || isException(card, from, t.Status.Text)
 	}
 	if t.Crashed && o.HideCrashes {
 		t.Status = Content{}

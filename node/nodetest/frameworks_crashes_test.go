@@ -1,8 +1,12 @@
 package nodetest_test
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/api/client"
 )
 
 // A framework's crash is free, and only the seller reads the exception. An agent's own explanation of
@@ -45,6 +49,29 @@ func TestFrameworks_Crashes(t *testing.T) {
 			if r.Error == nil || r.Error.Code != "invalid_request" || r.Error.Details["agent_message"] != want {
 				t.Errorf("%s: got the error %+v, want invalid_request with %q", name, r.Error, want)
 			}
+		}
+	})
+}
+
+// With failed_is_crash, the exception of an unknown framework is free and hidden too. A rejection still explains.
+//
+// Requirements: P10, P11.
+func TestFrameworks_FailedIsCrash(t *testing.T) {
+	forEachSale(t, func(t *testing.T, s *frameworkSale) {
+		config := fmt.Sprintf(`{"url":%q,"max_data_classification":"internal","failed_is_crash":true}`, s.remote.URL)
+		result(s.seller.PutTool(t.Context(), "tool.shop", client.Tool{Kind: "a2a", Config: json.RawMessage(config)}))(t)
+
+		crashed := orderAll(t, s, map[string]bool{"unknown-exception": true, "working unknown-exception": true})
+		rejected := s.order(t, frameworkAgent, input("rejected-with-thought"))
+
+		for name, runID := range crashed {
+			if r := s.finish(t, name, runID, 0); r.Error == nil || r.Error.Code != "dependency_unavailable" {
+				t.Errorf("%s: got the error %+v, want dependency_unavailable", name, r.Error)
+			}
+		}
+
+		if r := s.finish(t, "rejected", rejected, soldFee); r.Error == nil || r.Error.Details["agent_message"] == nil {
+			t.Errorf("rejected: got the error %+v, want the agent's explanation", r.Error)
 		}
 	})
 }

@@ -42,9 +42,11 @@ agents can call, and an agent that only calls this tool: agt_travel gets tool.tr
 
 The node reads the agent's card and pins it. If more than its version changes, calls fail until "agentos tools refresh".
 
+If you sell the agent, pass --failed-is-crash. Otherwise a buyer reads the text of a failed task, which may be an exception.
+
 Repeating the command replaces the tool's settings except for its approval and --send-caller, so give the headers
-again. The agent keeps what "agentos agents put" has set.`,
-		Example: `  agentos agents connect agt_travel --a2a https://travel.example --header-file auth --max-class internal
+and the other flags again. The agent keeps what "agentos agents put" has set.`,
+		Example: `  agentos agents connect agt_travel --a2a https://travel.example --header-file auth --max-class internal --failed-is-crash
   agentos agents connect agt_travel --a2a https://travel.example --max-class public --per-call 0.02 --card-key travel.pem`,
 		Args: cli.ExactArgs(1, "one agent id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -61,6 +63,8 @@ again. The agent keeps what "agentos agents put" has set.`,
 		"the highest `CLASS` of data that the agent may get: public, internal, confidential or restricted")
 	f.StringVar(&o.config.Region, "region", "", "where the agent keeps data; runs that are bound to another region can't call it")
 	f.Float64Var(&o.config.PerCallUSD, "per-call", 0, "price of a call, counted against limits and budgets, in `USD`")
+	f.BoolVar(&o.config.FailedIsCrash, "failed-is-crash", false,
+		"treat every failed task as a crash, so that a buyer neither reads its text nor pays")
 	f.StringVar(&o.keyFile, "card-key", "", "`FILE` with the public key (PEM or JWK) that must have signed the card")
 	f.StringSliceVar(&o.config.AllowedHosts, "allow-host", nil, "another `HOST[:PORT]` that the card may name; it gets the headers too")
 	f.DurationVar(&o.maxWait, "max-wait", 24*time.Hour, "how long the agent's runs may wait for the task and for answers")

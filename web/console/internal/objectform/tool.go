@@ -16,7 +16,7 @@ func NewTool(kind string) string {
 	case "search":
 		return `{"kind":"search","approval":"never","config":{"namespace":"documents"}}`
 	case "a2a":
-		return `{"kind":"a2a","approval":"never","config":{"max_data_classification":"internal"}}`
+		return `{"kind":"a2a","approval":"never","config":{"max_data_classification":"internal","failed_is_crash":true}}`
 	}
 	return `{"kind":"http","approval":"never","config":{}}`
 }
@@ -83,6 +83,11 @@ func Tool(definition json.RawMessage) form.Fields {
 		timeout.Default = ""
 		fields = append(fields, url("Agent URL", "The base URL of an Agent2Agent (A2A) agent, or the URL of its agent card."), headers,
 			dataClass("config.max_data_classification"), timeout)
+		fields = append(fields, form.Field{
+			Name: "config.failed_is_crash", Label: "Treat every failed task as a crash", Kind: form.Flag,
+			Hint: "If you sell the agent, a buyer then doesn’t read the text of a failed task, which may be an exception, " +
+				"and doesn’t pay for the run.",
+		})
 	case kind == "agent":
 		fields = append(fields, form.Fields{
 			{Name: "config.agent_id", Label: "Agent to call", Hint: "Each tool call starts a child run of this agent.", Required: true},
