@@ -94,11 +94,14 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 		{t.isREST(c.kinds), feature.RESTTools},
 		{t.isREST(c.kinds) && t.usesRESTOptions(), feature.RESTOptions},
 		{t.isA2A(c.kinds) && t.setsOption("failed_is_crash"), feature.FailedIsCrash},
+		{t.isA2A(c.kinds) && t.setsOption("oauth"), feature.A2AOAuth},
 		{t.RetryForMS != nil, feature.ToolRetries},
 		{t.Bind.UsesOrigin(), feature.FirstOrigins},
 		{t.Kind == KindSearch && !slices.Contains(c.kinds, KindSearch), feature.SearchTools},
 	})
-	if err != nil || c.prepare == nil {
+
+	ownA2A := t.Kind == KindA2A && !t.isA2A(c.kinds) // the program's kind gives oauth its own meaning
+	if err != nil || c.prepare == nil || ownA2A {
 		return err
 	}
 	return c.prepare(ctx, t)

@@ -143,6 +143,7 @@ const (
 
 	NoClientTools Feature = 20 // a route's no_client_tools
 	FailedIsCrash Feature = 20 // failed_is_crash in the config of an outside agent
+	A2AOAuth      Feature = 20 // oauth in the config of an outside agent
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -143,7 +143,7 @@ func (n *Node) openTools() {
 			tool.KindWorker:  &tool.Worker{Usable: n.gate(feature.ToolWorkers)},
 			tool.KindAgent:   tool.Agents{OptionsUsable: n.gate(feature.ToolConversations), CheckSchema: n.checkOutputSchema},
 			tool.KindMCP:     servers,
-			tool.KindA2A:     n.openOutsideAgents(),
+			tool.KindA2A:     n.openOutsideAgents(withOAuth),
 			agent.KindREST:   &rest.Kind{Client: w.serverClient, OAuth: withOAuth},
 			agent.KindSearch: tool.Search{Memory: w.memory},
 		}),
@@ -163,8 +163,9 @@ func (n *Node) reportedTools(ctx context.Context, tenantID, queue string) ([]mcp
 }
 
 // openOutsideAgents returns the kind of tools a2a, and starts the leader's task that follows their calls.
-func (n *Node) openOutsideAgents() *tool.A2A {
+func (n *Node) openOutsideAgents(withOAuth func(*agent.Tool) (tool.Doer, error)) *tool.A2A {
 	kind := &tool.A2A{Client: n.w.serverClient, Usable: n.gate(feature.A2ATools), Files: file.AnyType{Service: n.w.files}}
+	kind.OAuth = withOAuth
 	kind.Screen = func(ctx context.Context, tenantID, agentID, text string) error {
 		return n.w.runs.Outbound.ScreenMessage(ctx, tenantID, agentID, text) // runs are opened after tools
 	}

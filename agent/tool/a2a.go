@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
@@ -23,6 +24,8 @@ import (
 type A2A struct {
 	// Client makes the requests; the requirements are those of NewWebhook.
 	Client Doer
+	// OAuth returns the client for a tool whose config has oauth. It is required for such tools.
+	OAuth func(*agent.Tool) (Doer, error)
 	// Usable, if set, returns why the cluster can't store such tools yet, or nil.
 	Usable func() error
 	// Screen, if set, returns why the tenant's policy doesn't let an agent's run send text, or nil.
@@ -134,7 +137,9 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 		return c.send(ctx, m, in.Tool.Idempotent, exchange)
 	}
 	task, err := send()
-	refused := !exchange.Delivered && !errors.Is(err, errUnsent) && (fault.Is(err, fault.InvalidRequest) || fault.Is(err, fault.NotFound))
+	unread := errors.Is(err, errUnsent) || errors.Is(err, toolauth.ErrUnauthorized)
+	invalid := fault.Is(err, fault.InvalidRequest) || fault.Is(err, fault.NotFound)
+	refused := invalid && !exchange.Delivered && !unread
 	if refused && in.Answer == nil && m.ContextID != "" { // the agent may have forgotten the context
 		m.ContextID, c.state.ContextID = "", ""
 		task, err = send()
@@ -280,7 +285,8 @@ func (c *a2aCall) send(ctx context.Context, m a2a.Message, idempotent bool, exch
 	for pause := 250 * time.Millisecond; ; pause *= 4 {
 		task, err := c.Send(ctx, m)
 		transient := err != nil && fault.CodeOf(err).Retryable()
-		unknown := transient && !errors.Is(err, a2a.ErrUnsent) && !fault.Is(err, fault.RateLimited)
+		unread := errors.Is(err, a2a.ErrUnsent) || errors.Is(err, toolauth.ErrUnauthorized)
+		unknown := transient && !unread && !fault.Is(err, fault.RateLimited)
 		exchange.Delivered = exchange.Delivered || err == nil || unknown
 		if !transient || unknown && !idempotent || pause > time.Second || fault.Of(err).RetryAfter > pause ||
 			!retry.Wait(ctx, nil, pause) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/internal/excerpt"
 	"github.com/nexixai/agentos/internal/fault"
@@ -23,6 +24,8 @@ type A2AConfig struct {
 	URL string `json:"url"`
 	// Headers are sent with each request. Their values are never shown.
 	Headers map[string]string `json:"headers,omitempty"`
+	// OAuth, if set, says how the node gets access tokens for the agent.
+	OAuth *toolauth.Config `json:"oauth,omitempty"`
 	// AllowedHosts are those beside URL's that the card may name, each as host or host:port.
 	AllowedHosts []string `json:"allowed_hosts,omitempty"`
 	// CardKey has public keys, in PEM or as JWK, of which one must have signed the card.
@@ -58,6 +61,10 @@ func (k *A2A) Check(t *agent.Tool) error {
 	if err := checkRequest(c.URL, c.Headers); err != nil {
 		return err
 	}
+	if c.OAuth != nil && len(c.AllowedHosts) > 0 {
+		return fault.Invalid("tool.config.allowed_hosts",
+			"allowed_hosts must be omitted when OAuth is configured, because tokens go only to the host of config.url.")
+	}
 	for _, host := range c.AllowedHosts {
 		if u, err := url.Parse("https://" + host); err != nil || host == "" || u.Host != host {
 			return fault.Invalid("tool.config.allowed_hosts", "The allowed_hosts entry %.200q must be HOST or HOST:PORT.", host)
@@ -72,14 +79,28 @@ func (k *A2A) Check(t *agent.Tool) error {
 	case c.TimeoutMS < 0 || c.TimeoutMS > MaxTimeout.Milliseconds():
 		return fault.Invalid("tool.config.timeout_ms", "config.timeout_ms must be between 0 and %d.", MaxTimeout.Milliseconds())
 	}
-	if _, err := k.options(t); err != nil || k.Usable == nil {
+	if _, err := k.configured(t); err != nil || k.Usable == nil {
 		return err
 	}
 	return k.Usable()
 }
 
 // options returns how the agent that t stands for is reached.
-func (k *A2A) options(t *agent.Tool) (o a2a.Options, err error) {
+func (k *A2A) options(t *agent.Tool) (a2a.Options, error) {
+	o, err := k.configured(t)
+	if err != nil || !o.OAuth {
+		return o, err
+	}
+
+	if k.OAuth == nil {
+		return o, fault.Invalid("tool.config.oauth", "This node does not support OAuth for tools.")
+	}
+	o.Client, err = k.OAuth(t)
+	return o, err
+}
+
+// configured is options without the client for OAuth, whose settings are validated only after Check.
+func (k *A2A) configured(t *agent.Tool) (o a2a.Options, err error) {
 	var c A2AConfig
 	if err := strictjson.Decode(t.Config, &c); err != nil {
 		return o, fault.New(fault.Internal, "invalid config for %s", t.ID).Because(err)
@@ -94,6 +115,7 @@ func (k *A2A) options(t *agent.Tool) (o a2a.Options, err error) {
 	}
 	o = a2a.Options{URL: c.URL, Client: k.Client, Headers: c.Headers, Hosts: c.AllowedHosts, Quote: quote}
 	o.FailedIsCrash = c.FailedIsCrash
+	o.OAuth = c.OAuth != nil
 	if c.CardKey == "" {
 		return o, nil
 	}

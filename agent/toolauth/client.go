@@ -18,7 +18,7 @@ import (
 // ErrUnauthorized is in the chain of an error if a request had no effect, for lack of a valid token.
 var ErrUnauthorized = errors.New("toolauth: failed to get a valid OAuth token")
 
-// Client returns the client for the MCP server that t is, or that offers t. It adds an access token
+// Client returns the client for the server that t is, or that offers t. It adds an access token
 // to each request, and repeats a request once if the server wants another token.
 func (s *Service) Client(t *agent.Tool) (mcp.Doer, error) {
 	c := configOf(t)
@@ -33,7 +33,9 @@ func (s *Service) Client(t *agent.Tool) (mcp.Doer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.Server == "" && !c.interactive() {
+
+	stored := t.Server != "" || t.Card != nil // a put has neither offered tools nor a card yet
+	if !stored && !c.interactive() {
 		server.keepInMemory()
 	}
 	return server, nil
@@ -96,8 +98,13 @@ func (s *server) send(req *http.Request, t tokens, repeated bool) (_ *http.Respo
 		}
 	}
 
+	if s.outsideAgent {
+		own.GetBody = nil // so neither the transport nor a redirect sends a message again
+	}
+
 	resp, err := s.o.Client.Do(own)
-	if err == nil && s.personal() {
+	othersMayRead := s.personal() || s.outsideAgent
+	if err == nil && othersMayRead {
 		resp.Body = maskToken(resp.Body, t.Access)
 	}
 	return resp, err

@@ -31,7 +31,7 @@ const (
 // maxMember limits each text in a Config, in bytes.
 const maxMember = 8 << 10
 
-// Config is the member oauth of an MCP server's config.
+// Config is the member oauth of a tool's config.
 type Config struct {
 	// Grant is AuthorizationCode, Personal or ClientCredentials; "" means the first.
 	Grant string `json:"grant,omitempty"`
@@ -57,10 +57,16 @@ type serverConfig struct {
 	OAuth   *Config           `json:"oauth"`
 }
 
-// configOf returns the config of an MCP server or REST API that uses OAuth, or nil for any other tool.
+// configOf returns the config of an MCP server, REST API or outside agent that uses OAuth, or nil for
+// any other tool.
 func configOf(t *agent.Tool) *serverConfig {
+	if t == nil {
+		return nil
+	}
+
 	var c serverConfig
-	if t == nil || !t.IsServer() && t.Server == "" || strictjson.Decode(t.Config, &c) != nil || c.OAuth == nil {
+	mayUseOAuth := t.IsServer() || t.Server != "" || t.Kind == agent.KindA2A
+	if !mayUseOAuth || strictjson.Decode(t.Config, &c) != nil || c.OAuth == nil {
 		return nil
 	}
 	return &c
@@ -93,15 +99,18 @@ func (c *serverConfig) validate(kind string) error {
 			return fault.Invalid("tool.config.headers", "config.headers must not include Authorization when OAuth is configured.")
 		}
 	}
+
+	noDiscovery := kind == agent.KindREST || kind == agent.KindA2A
+	needsTokenURL := o.TokenURL != "" || noDiscovery
 	switch {
 	case c.URL == "":
 		return fault.Invalid(field,
 			"OAuth requires config.url. If the tool uses config.queue, configure credentials on its worker instead.")
 	case o.Grant != "" && o.Grant != AuthorizationCode && o.Grant != ClientCredentials && o.Grant != Personal:
 		return fault.Invalid(field+".grant", "oauth.grant must be %s, %s or %s.", AuthorizationCode, ClientCredentials, Personal)
-	case c.interactive() && kind == agent.KindREST:
-		return fault.Invalid(field+".grant", "oauth.grant must be %s for a tool of kind rest.", ClientCredentials)
-	case (o.TokenURL != "" || kind == agent.KindREST) && !oauth.Secure(o.TokenURL):
+	case c.interactive() && noDiscovery:
+		return fault.Invalid(field+".grant", "oauth.grant must be %s for a tool of kind %s.", ClientCredentials, kind)
+	case needsTokenURL && !oauth.Secure(o.TokenURL):
 		return fault.Invalid(field+".token_url", "oauth.token_url must be the https URL of the token endpoint.")
 	case max(len(o.ClientID), len(secret)) > maxMember:
 		return fault.Invalid(field, "client_id, client_secret and private_key must each be at most %d bytes.", maxMember)

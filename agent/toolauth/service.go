@@ -1,6 +1,7 @@
-// Package toolauth authorizes a node's requests to MCP servers and REST APIs with OAuth. A tool has one set of
-// tokens, which all runs of its tenant use, or with the grant Personal one set for each principal. They are sealed
-// in the store, and renewed on demand by the node that first needs a new one; see package credential.
+// Package toolauth authorizes a node's requests to MCP servers, REST APIs and outside agents with OAuth. A tool
+// has one set of tokens, which all runs of its tenant use, or with the grant Personal one set for each
+// principal. They are sealed in the store, and renewed on demand by the node that first needs a new one; see
+// package credential.
 package toolauth
 
 import (
@@ -77,6 +78,7 @@ type server struct {
 	tenantID, toolID, binding string
 	owner                     string // of the personal login; "" with other grants
 	url                       *url.URL
+	outsideAgent              bool // the tool's kind is a2a
 	stored                    credential.Record[tokens, *tokens]
 	// cached is like stored.Get, but may lag behind other nodes.
 	cached func(context.Context) ([]byte, error)
@@ -95,6 +97,7 @@ func (s *Service) server(t *agent.Tool, c *serverConfig) (*server, error) {
 	}
 	one := &server{
 		Service: s, serverConfig: c, tenantID: t.TenantID, toolID: cmp.Or(t.Server, t.ID), binding: c.binding(), url: address,
+		outsideAgent: t.Kind == agent.KindA2A,
 	}
 	one.stored = credential.Record[tokens, *tokens]{
 		Seal: s.o.Seal, Purpose: one.purpose("tokens"), Swap: one.swap,

@@ -3,12 +3,9 @@ package a2a
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
-	"errors"
 	"mime"
 	"net"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -99,42 +96,6 @@ func refuseCard(reason, format string, args ...any) error {
 	return fault.Invalid("tool.config.url", format, args...).With("reason", reason)
 }
 
-// FetchCard gets the card at o.URL, or at the well-known path below it, and decodes it.
-func FetchCard(ctx context.Context, o Options) (*Card, error) {
-	base, err := url.Parse(o.URL)
-	if err != nil {
-		return nil, fault.Invalid("tool.config.url", "config.url must be a valid URL.").Because(err)
-	}
-	places := []*url.URL{base}
-	if !strings.HasSuffix(base.Path, ".json") { // agents before version 0.3 have the second name
-		places = []*url.URL{base.JoinPath(".well-known/agent-card.json"), base.JoinPath(".well-known/agent.json")}
-	}
-	for _, place := range places {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, place.String(), nil)
-		if err != nil {
-			return nil, err
-		}
-		request.Header.Set(versionHeader, version1)
-		request.Header.Set("Accept", "application/json")
-		response, body, err := o.do(request, MaxCard)
-		switch {
-		case errors.Is(err, errTooLarge):
-			return nil, refuseCard("card_too_large", "The A2A agent card at %.200s is larger than 256 KiB.", base.Host)
-		case err != nil:
-			return nil, err
-		case response.StatusCode == http.StatusNotFound:
-			continue
-		case response.StatusCode != http.StatusOK:
-			return nil, o.statusError(base.Host, response, body)
-		case response.Request != nil && !o.allows(response.Request.URL):
-			return nil, errOtherHost("is redirected to", response.Request.URL)
-		}
-		return DecodeCard(body, o)
-	}
-	path := strings.TrimPrefix(places[0].EscapedPath(), "/") // it has none if the URL has no path
-	return nil, refuseCard("card_missing", "There is no A2A agent card at %.200s/%.200s.", base.Host, path)
-}
-
 // DecodeCard decodes a card, verifies it if o has keys, and chooses an interface on an allowed host.
 func DecodeCard(raw []byte, o Options) (_ *Card, err error) {
 	if len(raw) > MaxCard {
@@ -221,7 +182,7 @@ func (o *Options) choose(endpoints []endpoint) (*endpoint, error) {
 		case o.allows(target):
 			return &endpoints[i], nil
 		case refusal == nil:
-			refusal = errOtherHost("points to", target)
+			refusal = o.errOtherHost("points to", target)
 		}
 	}
 	return nil, cmp.Or(refusal, refuseCard("card_unsupported",
@@ -229,7 +190,13 @@ func (o *Options) choose(endpoints []endpoint) (*endpoint, error) {
 			"and HTTP+JSON 1.0."))
 }
 
-func errOtherHost(verb string, target *url.URL) error {
+func (o *Options) errOtherHost(verb string, target *url.URL) error {
+	if o.OAuth {
+		return refuseCard("card_other_host",
+			"The A2A agent card %s %.200q, but OAuth tokens go only to the host of config.url. Use a URL on that host.",
+			verb, target.Scheme+"://"+target.Host)
+	}
+
 	return refuseCard("card_other_host",
 		"The A2A agent card %s %.200q, which this tool is not allowed to call. If you trust the host, add it to "+
 			"config.allowed_hosts (--allow-host). The host must use https if config.url does.",

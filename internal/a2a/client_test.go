@@ -97,6 +97,39 @@ func TestFetchCard_FormerPath(t *testing.T) {
 	}
 }
 
+// Clouds serve cards at paths that don't end in .json. Whatever else is at the URL doesn't hide why
+// the well-known path had no card.
+func TestFetchCard_AsGiven(t *testing.T) {
+	const card = `{"name":"hosted","url":"` + home + `/rpc"}`
+	for name, c := range map[string]struct {
+		wellKnown, given int
+		body, want       string
+	}{
+		"after 404":        {404, 200, card, "hosted"},
+		"after 400":        {400, 200, card, "hosted"},
+		"after 403":        {403, 200, card, "hosted"},
+		"not after 503":    {503, 200, card, "status 503"},
+		"a web page":       {404, 200, "<html>", "There is no A2A agent card"},
+		"an endpoint":      {404, 405, "", "There is no A2A agent card"},
+		"wrong key":        {404, 401, "", "refused the credentials"},
+		"only a known 401": {401, 404, "", "refused the credentials"},
+		"an outage":        {404, 503, "", "status 503"},
+	} {
+		o := optionsOf(func(path string) (int, string) {
+			if path == "/agentCard/v1.0" {
+				return c.given, c.body
+			}
+			return c.wellKnown, ""
+		})
+		o.URL = home + "/agentCard/v1.0"
+
+		found, err := a2a.FetchCard(t.Context(), o)
+		if got := fmt.Sprint(found, err); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %q in it", name, got, c.want)
+		}
+	}
+}
+
 func TestFetchCard_Missing(t *testing.T) {
 	_, err := a2a.FetchCard(t.Context(), optionsOf(func(string) (int, string) { return 404, "" }))
 	if _, host, _ := strings.Cut(home, "://"); !strings.Contains(fmt.Sprint(err), host+"/.well-known/agent-card.json") {

@@ -39,6 +39,9 @@ type Options struct {
 	// URL is the agent's base URL, or that of its card.
 	URL    string
 	Client Doer
+	// OAuth says that Client adds access tokens. It gets requests that it can repeat after a 401, and
+	// must keep anything else from repeating them.
+	OAuth bool
 	// Headers are sent with each request.
 	Headers map[string]string
 	// Hosts are those beside URL's that the card may name, each as host or host:port.
@@ -59,7 +62,10 @@ type Options struct {
 func (o *Options) do(request *http.Request, limit int64) (*http.Response, []byte, error) {
 	var sent sending.Trace
 	request = request.Clone(sent.Watch(request.Context()))
-	request.GetBody = nil // so neither the transport nor a redirect sends a message again
+	if !o.OAuth {
+		request.GetBody = nil // so neither the transport nor a redirect sends a message again
+	}
+
 	request.Header.Set("User-Agent", "agentos-a2a")
 	for name, value := range o.Headers {
 		request.Header.Set(name, value)
@@ -101,8 +107,12 @@ func (o *Options) statusError(host string, response *http.Response, body []byte)
 			err = err.Because(excerpt.New(response.Request, body))
 		}
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+		setting := "config.headers (--header-file)"
+		if o.OAuth {
+			setting = "config.oauth, and the rights of its client"
+		}
 		err = fault.New(fault.InvalidRequest,
-			"%.200s refused the credentials with status %d; check the tool's config.headers (--header-file).", host, status)
+			"%.200s refused the credentials with status %d; check the tool's %s.", host, status, setting)
 	default:
 		err = fault.New(fault.InvalidRequest, "%.200s refused the request with status %d. %s", host, status, o.Quote(body))
 	}

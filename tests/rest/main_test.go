@@ -1,5 +1,6 @@
 // Package rest_test calls REST APIs as tools, through the built binary: APIs that openapi-backend
-// validates, one behind oidc-provider, and Prometheus. It also restarts tools of each remote kind.
+// validates, one behind oidc-provider, and Prometheus. It also sells an A2A agent behind
+// oidc-provider, and restarts tools of each remote kind.
 package rest_test
 
 import (

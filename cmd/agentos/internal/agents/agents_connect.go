@@ -28,6 +28,7 @@ const maxBlocking = time.Hour
 type connectFlags struct {
 	tool                client.Tool
 	config              tool.A2AConfig
+	oauth               oauthFlags
 	headerFile, keyFile string
 	maxWait, timeout    time.Duration
 }
@@ -73,6 +74,7 @@ and the other flags again. The agent keeps what "agentos agents put" has set.`,
 	f.StringVar(&o.tool.Description, "description", "", "description for models; by default the card's")
 	f.StringVar(&o.tool.Approval, "approval", "", "whether each call needs a person's approval: always or never")
 	f.BoolVar(&o.tool.Idempotent, "idempotent", false, "the agent deduplicates messages, so retries are safe")
+	o.oauth.registerClientCredentials(cmd)
 	return cmd
 }
 
@@ -92,6 +94,11 @@ func (o *connectFlags) read(agentID string) (err error) {
 		return cli.UsageError("--max-wait must be at most 720h")
 	case o.timeout < 0 || o.timeout > tool.MaxTimeout:
 		return cli.UsageError("--timeout must be at most %v", tool.MaxTimeout)
+	case o.oauth.given() && o.oauth.config.Grant != "client-credentials":
+		return cli.UsageError("specify --oauth client-credentials, which is the only OAuth grant for A2A agents")
+	}
+	if o.config.OAuth, err = o.oauth.read(); err != nil {
+		return err
 	}
 	o.config.TimeoutMS = o.timeout.Milliseconds()
 	if o.config.Headers, err = cli.ReadHeaders(o.headerFile); err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 )
 
-// oauthFlags are the flags of "tools add" for a server that uses OAuth.
+// oauthFlags are the flags of "tools add" and "agents connect" for a server that uses OAuth.
 type oauthFlags struct {
 	config              toolauth.Config
 	secretFile, keyFile string
@@ -32,6 +32,24 @@ func (o *oauthFlags) register(cmd *cobra.Command) {
 	f.StringVar(&o.config.Prompt, "oauth-prompt", "", "prompt to send with a login; some servers issue a refresh token only with consent")
 }
 
+// registerClientCredentials is register for a command that has only that grant.
+func (o *oauthFlags) registerClientCredentials(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&o.config.Grant, "oauth", "", "client-credentials: get access tokens for the agent with this OAuth grant")
+	f.StringVar(&o.config.TokenURL, "oauth-token-url", "", "the token endpoint; required with --oauth")
+	f.StringVar(&o.config.ClientID, "oauth-client-id", "", "id of the registered client")
+	f.StringVar(&o.secretFile, "oauth-client-secret-file", "", "file with the client's secret")
+	f.StringVar(&o.keyFile, "oauth-private-key-file", "", "instead of a secret: file with the client's key (PKCS #8 PEM)")
+	f.StringSliceVar(&o.config.Scopes, "oauth-scope", nil, "scopes to request")
+	f.StringVar(&o.config.Issuer, "oauth-issuer", "", "with a key: the audience of its assertion; by default the token endpoint")
+}
+
+// given reports whether any of the flags has a value.
+func (o *oauthFlags) given() bool {
+	c := &o.config
+	return c.Grant+c.ClientID+c.Issuer+c.TokenURL+c.Prompt+o.secretFile+o.keyFile != "" || len(c.Scopes) > 0
+}
+
 // read returns the config with its secrets, or nil without --oauth.
 func (o *oauthFlags) read() (_ *toolauth.Config, err error) {
 	c := o.config
@@ -42,7 +60,7 @@ func (o *oauthFlags) read() (_ *toolauth.Config, err error) {
 	case "client-credentials":
 		c.Grant = toolauth.ClientCredentials
 	default:
-		if c.Grant+c.ClientID+c.Issuer+c.TokenURL+c.Prompt+o.secretFile+o.keyFile == "" && len(c.Scopes) == 0 {
+		if !o.given() {
 			return nil, nil
 		}
 		return nil, cli.UsageError("specify --oauth login, --oauth personal or --oauth client-credentials")

@@ -1,0 +1,146 @@
+package nodetest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/tests/a2aserver"
+)
+
+const agentToken = "token-for-the-travel-agent"
+
+// tokenGate is an a2aserver.Agent that needs agentToken, with a token endpoint.
+type tokenGate struct {
+	a2aserver.Agent
+	url string
+	// expire, unless 0, refuses the token of the next message or poll. It is the status with which
+	// the next request for a token then fails.
+	expire, tokenStatus atomic.Int64
+	// failed says that such a request has failed. With deleted, all tokens and requests for one are refused.
+	failed, deleted atomic.Bool
+}
+
+func startTokenGate(t *testing.T) *tokenGate {
+	g := new(tokenGate)
+	server := httptest.NewServer(g)
+	t.Cleanup(server.Close)
+
+	g.url = server.URL
+	return g
+}
+
+// tool returns the agent as a tool whose oauth has these further members.
+func (g *tokenGate) tool(oauth string) client.Tool {
+	return client.Tool{Kind: "a2a", Config: fmt.Appendf(nil, `{"url":%q,"max_data_classification":"internal",
+		"oauth":{"client_id":"agentos","client_secret":"secret",%s}}`, g.url, oauth)}
+}
+
+func (g *tokenGate) validOAuth() string {
+	return `"grant":"client_credentials","token_url":"` + g.url + `/token"`
+}
+
+func (g *tokenGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	switch {
+	case g.deleted.Load():
+		w.WriteHeader(http.StatusUnauthorized)
+		fmt.Fprint(w, `{"error":"invalid_client"}`)
+	case r.URL.Path == "/token" && g.tokenStatus.Load() != 0:
+		w.WriteHeader(int(g.tokenStatus.Swap(0)))
+		g.failed.Store(true)
+		fmt.Fprint(w, `{"error":"unauthorized_client"}`)
+	case r.URL.Path == "/token":
+		fmt.Fprintf(w, `{"access_token":%q,"token_type":"bearer","expires_in":600}`, agentToken)
+	case r.Header.Get("Authorization") != "Bearer "+agentToken:
+		w.WriteHeader(http.StatusUnauthorized)
+	case r.Method == http.MethodPost && g.expire.Load() != 0:
+		g.tokenStatus.Store(g.expire.Swap(0))
+		w.WriteHeader(http.StatusUnauthorized)
+	default:
+		g.Agent.ServeHTTP(w, r)
+	}
+}
+
+// An outside agent's token reaches neither another origin nor a run's readers, and a message without
+// a token doesn't cost a conversation its context.
+func TestOutsideAgent_OAuth(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, loopbackTools)
+	gate := startTokenGate(t)
+	wantRefusal := func(oauth, want string) {
+		t.Helper()
+		_, err := s.PutTool(t.Context(), outsideTool, gate.tool(oauth))
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %q", oauth, err, want)
+		}
+	}
+
+	wantRefusal(`"grant":"personal"`, "must be client_credentials")
+	wantRefusal(`"grant":"client_credentials"`, "token_url")
+	gate.SetCard(a2aserver.Card("Plans trips.", a2aserver.Start(t).URL))
+	wantRefusal(gate.validOAuth(), "OAuth tokens go only to the host")
+
+	gate.SetCard("")
+	result(s.PutTool(t.Context(), outsideTool, gate.tool(gate.validOAuth())))(t)
+	s.put(t, "agt_travel", `"only_tool":"`+outsideTool+`"`)
+
+	quoting := jsonOf(t, s.run(t, "agt_travel", input("refuse")).Error)
+	if !strings.Contains(quoting, "No trips for") || strings.Contains(quoting, agentToken) {
+		t.Errorf("got the error %s, want the agent's words without its token", quoting)
+	}
+
+	turn := input("say hello")
+	turn.Conversation = &client.Conversation{ID: "cnv_trip"}
+	s.run(t, "agt_travel", turn)
+
+	gate.expire.Store(http.StatusBadRequest)
+	s.run(t, "agt_travel", turn)
+	s.run(t, "agt_travel", turn)
+	for _, m := range gate.Messages()[2:] {
+		if m.ContextID != "context-2" {
+			t.Errorf("a later turn has the context %q, want context-2", m.ContextID)
+		}
+	}
+}
+
+// A task survives an outage of the token endpoint. If that refuses the client, the buyer pays nothing.
+//
+// Requirements: P11.
+func TestOutsideAgent_TokenFailsDuringTask(t *testing.T) {
+	t.Parallel()
+	s := newFrameworkSale(t, "1.0", "peer", "withheld")
+	gate := startTokenGate(t)
+	result(s.seller.PutTool(t.Context(), "tool.shop", gate.tool(gate.validOAuth())))(t)
+
+	runID := s.order(t, frameworkAgent, input("work"))
+	eventually(t, time.Minute, func(context.Context) error {
+		if len(gate.Open()) == 0 {
+			return errors.New("the agent has no task")
+		}
+		return nil
+	})
+
+	gate.expire.Store(http.StatusServiceUnavailable)
+	eventually(t, time.Minute, func(context.Context) error {
+		if !gate.failed.Load() {
+			return errors.New("no request for a token has failed")
+		}
+		return nil
+	})
+
+	gate.deleted.Store(true)
+	if r := s.finish(t, "refused client", runID, 0); r.Error == nil || r.Error.Code != "dependency_unavailable" {
+		t.Errorf("got the error %+v, want dependency_unavailable", r.Error)
+	}
+	if got := jsonOf(t, awaitRun(t, s.seller, runID, ended).Error); !strings.Contains(got, "invalid_client") {
+		t.Errorf("the seller got the error %s, want invalid_client, and not the earlier outage", got)
+	}
+}
