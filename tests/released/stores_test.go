@@ -28,7 +28,7 @@ import (
 var storeCommits = []string{
 	harness.FirstRelease, "17366f2", "ab6c66b", "27d159f", harness.SecondRelease, "476a9328", "8d4ab5c4", "848e1f21",
 	"37a82de0", "fc487da1", "8832a2ec", "69412261", "34b76c48", "1a0dfc2b", "0ec9ca6e", "e9ef616a", "b908835b",
-	"3dcad1ab", "988f1a30",
+	"3dcad1ab", "988f1a30", "dd50c21b",
 }
 
 const (
@@ -140,6 +140,9 @@ func openFixture(t *testing.T, version int, server *receiver) {
 		checkTrigger(t, tenant, m.Triggered)
 		checkPersonalLogin(t, tenant, m.LoginKey)
 	}
+	if version >= 20 {
+		checkHostedAgent(t, tenant)
+	}
 }
 
 // extract unpacks a fixture's data directory to dir, and returns its manifest.
@@ -240,10 +243,11 @@ func approve(t *testing.T, c *harness.Client, runID string) {
 }
 
 // receiver is the server at fixtureServer. It accepts webhook deliveries, lists a model, and serves
-// an agent card and a mailbox.
+// an agent card, an agent behind OAuth and a mailbox.
 type receiver struct {
 	deliveries chan delivery
 	bucket     s3server.Bucket
+	hosted     a2aserver.Agent
 }
 
 type delivery struct {
@@ -263,6 +267,11 @@ func startFixtureServer(t *testing.T) *receiver {
 }
 
 func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	if strings.HasPrefix(req.URL.Path, "/hosted/") {
+		r.serveHosted(w, req)
+		return
+	}
+
 	switch req.URL.Path {
 	case "/hook":
 		body, _ := io.ReadAll(req.Body) // a truncated body fails the check of its signature
