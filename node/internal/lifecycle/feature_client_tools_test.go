@@ -6,7 +6,7 @@ package lifecycle_test
 // in the organisation that the client has called.
 var _ = register(feature{
 	name:     clientTools,
-	needs:    []string{"chats", "forwarding"},
+	needs:    []string{"accounts", "chats", "forwarding"},
 	counters: []string{seen(clientToolMarker, modelSink)},
 	started:  withholdClientTools,
 	flows:    map[string]flowRule{clientToolMarker: staysAtOrigin},
