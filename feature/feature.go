@@ -140,6 +140,10 @@ const (
 	AutoApprove    Feature = 19 // a tool's rule that approves calls
 	Triggers       Feature = 19 // schedules that an event starts
 	PersonalLogins Feature = 19 // each principal's own login at an MCP server
+
+	NoClientTools Feature = 20 // a route's no_client_tools
+	FailedIsCrash Feature = 20 // failed_is_crash in the config of an outside agent
+	A2AOAuth      Feature = 20 // oauth in the config of an outside agent
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

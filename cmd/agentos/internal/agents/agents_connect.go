@@ -28,6 +28,7 @@ const maxBlocking = time.Hour
 type connectFlags struct {
 	tool                client.Tool
 	config              tool.A2AConfig
+	oauth               oauthFlags
 	headerFile, keyFile string
 	maxWait, timeout    time.Duration
 }
@@ -42,9 +43,11 @@ agents can call, and an agent that only calls this tool: agt_travel gets tool.tr
 
 The node reads the agent's card and pins it. If more than its version changes, calls fail until "agentos tools refresh".
 
+If you sell the agent, pass --failed-is-crash. Otherwise a buyer reads the text of a failed task, which may be an exception.
+
 Repeating the command replaces the tool's settings except for its approval and --send-caller, so give the headers
-again. The agent keeps what "agentos agents put" has set.`,
-		Example: `  agentos agents connect agt_travel --a2a https://travel.example --header-file auth --max-class internal
+and the other flags again. The agent keeps what "agentos agents put" has set.`,
+		Example: `  agentos agents connect agt_travel --a2a https://travel.example --header-file auth --max-class internal --failed-is-crash
   agentos agents connect agt_travel --a2a https://travel.example --max-class public --per-call 0.02 --card-key travel.pem`,
 		Args: cli.ExactArgs(1, "one agent id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -61,6 +64,8 @@ again. The agent keeps what "agentos agents put" has set.`,
 		"the highest `CLASS` of data that the agent may get: public, internal, confidential or restricted")
 	f.StringVar(&o.config.Region, "region", "", "where the agent keeps data; runs that are bound to another region can't call it")
 	f.Float64Var(&o.config.PerCallUSD, "per-call", 0, "price of a call, counted against limits and budgets, in `USD`")
+	f.BoolVar(&o.config.FailedIsCrash, "failed-is-crash", false,
+		"treat every failed task as a crash, so that a buyer neither reads its text nor pays")
 	f.StringVar(&o.keyFile, "card-key", "", "`FILE` with the public key (PEM or JWK) that must have signed the card")
 	f.StringSliceVar(&o.config.AllowedHosts, "allow-host", nil, "another `HOST[:PORT]` that the card may name; it gets the headers too")
 	f.DurationVar(&o.maxWait, "max-wait", 24*time.Hour, "how long the agent's runs may wait for the task and for answers")
@@ -69,6 +74,7 @@ again. The agent keeps what "agentos agents put" has set.`,
 	f.StringVar(&o.tool.Description, "description", "", "description for models; by default the card's")
 	f.StringVar(&o.tool.Approval, "approval", "", "whether each call needs a person's approval: always or never")
 	f.BoolVar(&o.tool.Idempotent, "idempotent", false, "the agent deduplicates messages, so retries are safe")
+	o.oauth.registerClientCredentials(cmd)
 	return cmd
 }
 
@@ -88,6 +94,11 @@ func (o *connectFlags) read(agentID string) (err error) {
 		return cli.UsageError("--max-wait must be at most 720h")
 	case o.timeout < 0 || o.timeout > tool.MaxTimeout:
 		return cli.UsageError("--timeout must be at most %v", tool.MaxTimeout)
+	case o.oauth.given() && o.oauth.config.Grant != "client-credentials":
+		return cli.UsageError("specify --oauth client-credentials, which is the only OAuth grant for A2A agents")
+	}
+	if o.config.OAuth, err = o.oauth.read(); err != nil {
+		return err
 	}
 	o.config.TimeoutMS = o.timeout.Milliseconds()
 	if o.config.Headers, err = cli.ReadHeaders(o.headerFile); err != nil {
