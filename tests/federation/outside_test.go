@@ -57,6 +57,24 @@ func TestTutorial_ExistingAgent(t *testing.T) {
 	}
 }
 
+// TestTutorial_ExistingAgentInPython follows the same tutorial with its Python agent.
+func TestTutorial_ExistingAgentInPython(t *testing.T) {
+	t.Parallel()
+	harness.Needs(t, "curl", "jq")
+	python := harness.Python(t, filepath.Join("..", "frameworks", "python", "adk.txt")) // which has a2a-sdk
+	if !harness.InNamespace(t, suite.Binary(t), 12*time.Minute) {
+		return
+	}
+
+	script := filepath.Join("..", "..", "docs", "examples", "a2a", "agent.py")
+	agent := starter.Launch(t, "", nil, []string{"env", "-i", python, script})
+	if !harness.Poll(bound, 20*time.Millisecond, func() bool { return strings.Contains(agent.Output(), "Uvicorn running") }) {
+		t.Fatal(agent.Output())
+	}
+
+	followTutorial(t, "existing-agent.md")
+}
+
 // outsideTrade counts what the buyers of an outside agent owe.
 type outsideTrade struct {
 	*bazaar
