@@ -129,3 +129,25 @@ func TestAgentModel_ChannelThreads(t *testing.T) {
 		}
 	})
 }
+
+// A run that another principal has resumed has the chat's label too, but isn't the chat user's to cancel.
+func TestAgentModel_AbandonedTurnOfAnotherPrincipal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, key := askingWorld(t)
+		admin, _ := w.key("tnt_a", tenancy.RoleTenantAdmin)
+		chat := http.Header{"X-Openwebui-Chat-Id": {"chat-1"}}
+
+		firstID := w.sendTurn(key, chatTurn{text: "hello", header: chat, streamed: true})
+		first, _, err := w.runs.Query.Get(t.Context(), storage.Read{}, "tnt_a", firstID)
+		w.must(err)
+
+		body := fmt.Sprintf(`{"input":{"type":"text","text":"/call tool.mine {}"},"context":{"labels":{"chat_name":%q}}}`,
+			first.Context.Labels["chat_name"])
+		w.want(201, request{method: "POST", path: "/v1/agents/agt_a/runs", key: admin, body: body})
+
+		w.sendTurn(key, chatTurn{text: "hello again", header: chat, streamed: true})
+		if got := w.runsIn(run.StatusWaiting); got != 1 {
+			t.Errorf("got %d waiting runs, want the administrator's", got)
+		}
+	})
+}

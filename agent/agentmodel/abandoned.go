@@ -77,7 +77,9 @@ func (c *Call) cancelIfAsking(ctx context.Context, r *run.Run) error {
 	}
 
 	err = c.s.Runs.CancelAsCreator(ctx, c.r.Actor, r.ID)
-	if fault.Is(err, fault.Conflict) { // it has ended meanwhile
+	ended := fault.Is(err, fault.Conflict)
+	othersRun := fault.Is(err, fault.Forbidden) // such as one that an administrator has resumed
+	if ended || othersRun {
 		return nil
 	}
 	return err

@@ -137,6 +137,10 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 		return c.send(ctx, m, in.Tool.Idempotent, exchange)
 	}
 	task, err := send()
+	if in.Answer != nil && errors.Is(err, toolauth.ErrUnauthorized) && fault.CodeOf(err).Retryable() {
+		return nil, k.askAgain(in)
+	}
+
 	unread := errors.Is(err, errUnsent) || errors.Is(err, toolauth.ErrUnauthorized)
 	invalid := fault.Is(err, fault.InvalidRequest) || fault.Is(err, fault.NotFound)
 	refused := invalid && !exchange.Delivered && !unread
@@ -265,6 +269,18 @@ func (k *A2A) answer(_ context.Context, in *Invocation) (c *a2aCall, m a2a.Messa
 		err = json.Unmarshal(in.Answer, &m.Text)
 	}
 	return c, m, err
+}
+
+// askAgain returns the Pending that repeats a question, because there was no token with which to send
+// its answer.
+func (k *A2A) askAgain(in *Invocation) error {
+	c, err := k.resume(in.Tool, in.Question)
+	if err != nil {
+		return err
+	}
+
+	c.state.Asked = "" // or the poll would wait for the agent to take an answer
+	return &Pending{State: c.state.encode()}
 }
 
 // resume returns the call that a Pending has described. t is nil if the tool has been deleted.

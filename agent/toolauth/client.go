@@ -80,7 +80,7 @@ func (s *server) Do(req *http.Request) (*http.Response, error) {
 			return resp, nil
 		}
 		_ = resp.Body.Close()
-		t, err = s.answer(ctx, t, challenge, repeated)
+		t, err = s.answer(ctx, t, challenge, repeated, resp.StatusCode)
 	}
 	if ctx.Err() != nil {
 		return nil, err
@@ -110,8 +110,9 @@ func (s *server) send(req *http.Request, t tokens, repeated bool) (_ *http.Respo
 	return resp, err
 }
 
-// answer returns the tokens with which to repeat a refused request, or why there are none.
-func (s *server) answer(ctx context.Context, t tokens, c *oauth.Challenge, repeated bool) (tokens, error) {
+// answer returns the tokens with which to repeat a refused request, or why there are none. status is
+// that of the refusal.
+func (s *server) answer(ctx context.Context, t tokens, c *oauth.Challenge, repeated bool, status int) (tokens, error) {
 	why := fmt.Sprintf("%.200s rejected the access token.", s.url.Host)
 	if c.StepUp {
 		why = fmt.Sprintf("%.200s requires the OAuth scopes %.500q.", s.url.Host, strings.Join(c.Scopes, " "))
@@ -131,7 +132,11 @@ func (s *server) answer(ctx context.Context, t tokens, c *oauth.Challenge, repea
 	case repeated && s.interactive():
 		return t, s.loginRequired(why)
 	case repeated || c.StepUp && len(s.OAuth.Scopes) > 0: // configured scopes are a limit
-		return t, fault.New(fault.InvalidRequest, "%s Check the OAuth client and scopes of %s.", why, s.toolID)
+		refusal := fault.New(fault.InvalidRequest, "%s Check the OAuth client and scopes of %s.", why, s.toolID)
+		if s.outsideAgent { // its card may be at another path
+			refusal = refusal.With("status", status)
+		}
+		return t, refusal
 	case c.StepUp:
 		return s.renew(ctx, t, c.Scopes)
 	}

@@ -1,6 +1,7 @@
 package nodetest_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,11 @@ type tokenGate struct {
 	expire, tokenStatus atomic.Int64
 	// failed says that such a request has failed. With deleted, all tokens and requests for one are refused.
 	failed, deleted atomic.Bool
+	// down expires all tokens, and fails the requests for new ones, which outages counts.
+	down    atomic.Bool
+	outages atomic.Int64
+	// cardPath, if set, is the only path at which a GET isn't refused.
+	cardPath atomic.Pointer[string]
 }
 
 func startTokenGate(t *testing.T) *tokenGate {
@@ -49,7 +55,18 @@ func (g *tokenGate) validOAuth() string {
 
 func (g *tokenGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
+	cardPath := g.cardPath.Load()
+
 	switch {
+	case g.down.Load() && r.URL.Path == "/token":
+		g.outages.Add(1)
+		w.WriteHeader(http.StatusServiceUnavailable)
+	case g.down.Load():
+		w.WriteHeader(http.StatusUnauthorized)
+	case cardPath != nil && r.URL.Path == *cardPath:
+		fmt.Fprint(w, a2aserver.Card("Plans trips.", g.url))
+	case cardPath != nil && r.Method == http.MethodGet:
+		w.WriteHeader(http.StatusUnauthorized)
 	case g.deleted.Load():
 		w.WriteHeader(http.StatusUnauthorized)
 		fmt.Fprint(w, `{"error":"invalid_client"}`)
@@ -142,5 +159,48 @@ func TestOutsideAgent_TokenFailsDuringTask(t *testing.T) {
 	}
 	if got := jsonOf(t, awaitRun(t, s.seller, runID, ended).Error); !strings.Contains(got, "invalid_client") {
 		t.Errorf("the seller got the error %s, want invalid_client, and not the earlier outage", got)
+	}
+}
+
+// A gateway may refuse the token at every path that it doesn't know, such as the well-known ones.
+func TestOutsideAgent_OAuthCardAsGiven(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, loopbackTools)
+	gate := startTokenGate(t)
+	gate.cardPath.Store(new("/agents/travel/card"))
+
+	hosted := gate.tool(gate.validOAuth())
+	hosted.Config = bytes.Replace(hosted.Config, []byte(gate.url), []byte(gate.url+"/agents/travel/card"), 1)
+	if stored := result(s.PutTool(t.Context(), outsideTool, hosted))(t); stored.Card == nil {
+		t.Error("got a tool without a card, want the agent's")
+	}
+}
+
+// A token has often expired when a person answers. If there is no new one, the task must not be lost.
+func TestOutsideAgent_TokenFailsAtAnswer(t *testing.T) {
+	t.Parallel()
+	s := newFrameworkSale(t, "1.0", "peer", "withheld")
+	gate := startTokenGate(t)
+	result(s.seller.PutTool(t.Context(), "tool.shop", gate.tool(gate.validOAuth())))(t)
+
+	runID := s.order(t, frameworkAgent, input("ask"))
+	awaitRun(t, s.buyer, runID, func(r *client.Run) bool {
+		return r.Waiting != nil && len(r.Waiting.Calls) > 0 && r.Waiting.Calls[0].Needs == "answer"
+	})
+
+	gate.down.Store(true)
+	s.answer(t, runID, exchange{"Where to?", `"lost"`})
+	eventually(t, time.Minute, func(context.Context) error {
+		if gate.outages.Load() <= 3 { // an answer is sent three times, so the next request is a poll's
+			return errors.New("the node hasn't given the answer up")
+		}
+		return nil
+	})
+
+	gate.down.Store(false)
+	s.answer(t, runID, exchange{"Where to?", `"Oslo"`})
+	s.answer(t, runID, exchange{"When?", `"Monday"`})
+	if got := jsonOf(t, s.finish(t, "outage", runID, soldFee).Output); !strings.Contains(got, "Oslo") {
+		t.Errorf("got the output %s, want one with the repeated answer", got)
 	}
 }

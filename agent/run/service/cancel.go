@@ -40,10 +40,21 @@ func (s *Service) Cancel(ctx context.Context, by tenancy.Actor, runID string) (r
 	return r, done != args.EventID, max(index, at), err
 }
 
-// CancelAsCreator cancels a run in the name of its creator, who needs no scope for that. The caller
-// has to know that by has created the run. The error is fault.Conflict if the run has ended.
+// CancelAsCreator cancels a run in the name of its creator, who needs no scope for that. The error is
+// fault.Forbidden if another principal has created the run, and fault.Conflict if the run has ended.
 func (s *Service) CancelAsCreator(ctx context.Context, by tenancy.Actor, runID string) error {
-	_, _, err := s.commands.cancel.Do(ctx, s.store, "", CancelArgs{
+	err := storage.Find(ctx, s.store, storage.Read{}, func(r storage.Snapshot) error {
+		rec, err := state.ReadRecord(r, state.KeysOf(by.Auth.TenantID, runID))
+		if err == nil && rec.Auth.Principal.ID != by.Auth.Principal.ID {
+			return fault.New(fault.Forbidden, "Another principal has created the run.")
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	_, _, err = s.commands.cancel.Do(ctx, s.store, "", CancelArgs{
 		TenantID: by.Auth.TenantID, RunID: runID, EventID: id.New(id.Event),
 		By: by.Auth.Principal.ID, CorrelationID: by.CorrelationID,
 	})
