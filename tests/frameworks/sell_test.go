@@ -79,7 +79,8 @@ func startSale(t *testing.T, packages, file string) *sale {
 	}
 	agent := new(harness.Starter).Launch(t, t.TempDir(), nil, m.program(t, file, fmt.Sprint("PORT=", port)))
 	t.Cleanup(func() {
-		if output := agent.Output(); t.Failed() {
+		if t.Failed() {
+			output := agent.Output()
 			t.Logf("the agent's output ends:\n%s", output[max(0, len(output)-2000):])
 		}
 	})
