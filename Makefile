@@ -263,7 +263,7 @@ faults:
 	if [ -n "$$failed" ]; then echo "Failed with SEED=$$seed:$$failed"; exit 1; fi
 
 faults.%: build
-	@seed=$(SEED); $(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) -count=1 -shuffle=$$seed -v -timeout 45m $(ALL_TESTS) $(part.$*)
+	@seed=$(SEED); $(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) -count=1 -shuffle=$${seed:-on} -v -timeout 45m $(ALL_TESTS) $(part.$*)
 
 # Codex, opencode and Claude Code. The lock file lacks their packages for some other platforms, which `npm ci` refuses.
 coding-programs:
@@ -278,7 +278,7 @@ faults.releases: released-binaries
 faults.race: build-race
 	@seed=$(SEED); races=$$(mktemp -d); code=0; \
 	$(SEEDS) AGENTOS_TEST_RACE=1 $(TEST_BINARY)-race GORACE="log_path=$$races/race atexit_sleep_ms=0" \
-	$(GOTEST_USUAL_GC) -count=1 -shuffle=$$seed -v -timeout 45m $(part.race) || code=1; \
+	$(GOTEST_USUAL_GC) -count=1 -shuffle=$${seed:-on} -v -timeout 45m $(part.race) || code=1; \
 	if [ -n "$$(ls $$races)" ]; then cat $$races/*; code=1; fi; rm -rf $$races; exit $$code
 
 faults.race-packages: build
