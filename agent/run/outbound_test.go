@@ -13,6 +13,7 @@ import (
 
 func redactingForward() *outbound.Forward {
 	f := new(outbound.Forward)
+	f.Targets = []run.Target{{Organization: "globex"}}
 	f.Redaction = &run.Redaction{Ruleset: policy.Default(), PseudonymKey: "key"}
 	return f
 }
