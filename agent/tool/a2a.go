@@ -313,6 +313,12 @@ func (c *a2aCall) send(ctx context.Context, m a2a.Message, idempotent bool, exch
 
 // outcome returns the output or the error of a task that has ended or can't go on.
 func (c *a2aCall) outcome(ctx context.Context, task *a2a.Task) (json.RawMessage, error) {
+	if task.State == a2a.Completed && task.Withheld {
+		return nil, fault.New(fault.Unavailable,
+			"The remote A2A agent ended with the results of several tools and no answer; a buyer gets none of them. %s",
+			CheckFirst).Unknown()
+	}
+
 	if task.State == a2a.Completed {
 		if err := c.saveFiles(ctx, &task.Result); err != nil {
 			return nil, err

@@ -46,6 +46,9 @@ type Task struct {
 	// Result has the artifacts or, if there are none, the agent's last message. If the artifacts have
 	// only files, it also has the text that came with the state.
 	Result Content
+	// Withheld says that the agent has answered only with the results of parallel calls. Nothing says
+	// which of them was meant for the caller, so with Options.HideWork, Result has none of them.
+	Withheld bool
 }
 
 // Content is the parts of messages or artifacts, by type.
@@ -81,7 +84,9 @@ func (c *Content) empty() bool { return c.onlyFiles() && len(c.Files) == 0 }
 
 func (o *Options) taskOf(card *Card, result sdk.SendMessageResult) *Task {
 	if m, ok := result.(*sdk.Message); ok {
-		return &Task{ContextID: m.ContextID, State: Completed, Result: o.resultOf([]sdk.ContentParts{m.Parts}, "")}
+		t := &Task{ContextID: m.ContextID, State: Completed}
+		t.Result, t.Withheld = o.resultOf([]sdk.ContentParts{m.Parts}, "")
+		return t
 	}
 
 	from := result.(*sdk.Task)
@@ -118,11 +123,11 @@ func (o *Options) taskOf(card *Card, result sdk.SendMessageResult) *Task {
 
 	switch {
 	case len(artifacts) > 0 && t.Explained:
-		t.Result = o.resultOf(artifacts, t.Status.Text)
+		t.Result, t.Withheld = o.resultOf(artifacts, t.Status.Text)
 	case len(artifacts) > 0:
-		t.Result = o.resultOf(artifacts, "")
+		t.Result, t.Withheld = o.resultOf(artifacts, "")
 	case said != nil:
-		t.Result = o.resultOf([]sdk.ContentParts{said.Parts}, "")
+		t.Result, t.Withheld = o.resultOf([]sdk.ContentParts{said.Parts}, "")
 	}
 	return t
 }
@@ -153,8 +158,8 @@ func (o *Options) statusOf(state State, parts sdk.ContentParts) Content {
 }
 
 // resultOf returns the content of artifacts, of which there must be at least one. closing is the
-// text of the message that came with the final state.
-func (o *Options) resultOf(artifacts []sdk.ContentParts, closing string) Content {
+// text of the message that came with the final state. withheld is for Task.Withheld.
+func (o *Options) resultOf(artifacts []sdk.ContentParts, closing string) (result Content, withheld bool) {
 	shown := slices.Clone(artifacts)
 	if o.HideWork {
 		for i := range shown {
@@ -162,15 +167,20 @@ func (o *Options) resultOf(artifacts []sdk.ContentParts, closing string) Content
 		}
 	}
 
-	result := contentOf(shown...)
+	result = contentOf(shown...)
 	if result.onlyFiles() && closing != "" {
 		result.Text = closing
 	}
 
-	if o.HideWork && result.empty() {
-		return contentOf(finalToolResult(artifacts[len(artifacts)-1]))
+	if !o.HideWork || !result.empty() {
+		return result, false
 	}
-	return result
+
+	toolResults := finalToolResults(artifacts[len(artifacts)-1])
+	if len(toolResults) > 1 {
+		return Content{}, true
+	}
+	return contentOf(toolResults), false
 }
 
 // contentOf joins the texts of each list directly, since a streamed artifact has a part for each

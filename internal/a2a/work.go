@@ -55,9 +55,8 @@ func isFile(p *sdk.Part) bool {
 	return false
 }
 
-// finalToolResult returns the tool's result with which parts end, or nil. Among the results of
-// parallel calls, nothing says which one was meant for the caller, so none is returned.
-func finalToolResult(parts sdk.ContentParts) sdk.ContentParts {
+// finalToolResults returns the tools' results with which parts end. There are several after parallel calls.
+func finalToolResults(parts sdk.ContentParts) sdk.ContentParts {
 	var results sdk.ContentParts
 	endsWithResult := false
 	for _, p := range parts {
@@ -73,7 +72,7 @@ func finalToolResult(parts sdk.ContentParts) sdk.ContentParts {
 		}
 	}
 
-	if !endsWithResult || len(results) > 1 {
+	if !endsWithResult {
 		return nil
 	}
 	return results

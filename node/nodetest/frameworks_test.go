@@ -151,13 +151,13 @@ func TestFrameworks_Answers(t *testing.T) {
 			"file-beside-call":         {text: lampPrice, withFile: true},
 			"adk-skip-summary":         {text: `{"id":"call_a911ae9ed186","name":"quiet","response":{"price":10}}`},
 			"last-result":              {text: `{"id":"c2","name":"quiet","response":{"price":10}}`},
-			"parallel-results":         {},
 			"result-then-thought":      {},
 		}
 		runIDs := orderAll(t, s, cases)
 		onlyFile := s.order(t, frameworkAgent, input("file-and-result"))
 		rejected := s.order(t, frameworkAgent, input("rejected-with-thought"))
 		canceled := s.order(t, frameworkAgent, input("canceled-at-call"))
+		unanswered := s.order(t, frameworkAgent, input("parallel-results"))
 
 		for name, want := range cases {
 			r := s.finish(t, name, runIDs[name], soldFee)
@@ -171,6 +171,10 @@ func TestFrameworks_Answers(t *testing.T) {
 
 		s.finish(t, "only a file", onlyFile, soldFee)
 		s.finish(t, "canceled", canceled, 0)
+
+		if r := s.finish(t, "parallel results", unanswered, 0); r.Error == nil || r.Error.Code != "dependency_unavailable" {
+			t.Errorf("got the output %+v and the error %+v, want dependency_unavailable", r.Output, r.Error)
+		}
 
 		r := s.finish(t, "rejected", rejected, soldFee)
 		if r.Error == nil || r.Error.Details["agent_message"] != "We sell no desks." {
