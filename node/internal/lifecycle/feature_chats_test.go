@@ -27,6 +27,8 @@ var _ = register(feature{
 // chatCall is a call of a model API, with its retry.
 type chatCall struct {
 	request *request
+	// chatID makes it a streamed call from that chat of Open WebUI.
+	chatID string
 	// abandoned is when its client left for good, if it was still waiting then.
 	abandoned time.Time
 	answered  bool
@@ -34,12 +36,22 @@ type chatCall struct {
 
 type chatCalls struct{ all []*chatCall }
 
-func callAsModel(d *draw) step {
-	r := d.newRequestWith(func(r *request) { r.padding = 0 })
-	r.create = client.RunCreate{ // all that a chat request can say
+// newChatRequest is newRequestWith for all that a chat request can say.
+func (d *draw) newChatRequest(adjust func(*request)) *request {
+	r := d.newRequestWith(func(r *request) {
+		r.padding = 0
+		adjust(r)
+	})
+
+	r.create = client.RunCreate{
 		Input: r.create.Input, Context: &client.RunContext{UserID: r.create.Context.UserID},
 		Options: &client.RunOptions{TimeoutMS: run.DefaultTimeoutMS},
 	}
+	return r
+}
+
+func callAsModel(d *draw) step {
+	r := d.newChatRequest(func(*request) {})
 	patience, then := oneOf(d, time.Second, 4*time.Second), oneOf(d, "retries", "retries unmarked", "leaves")
 	return newStep(func(w *world) {
 		u, ok := w.user(r.origin, r.user)
@@ -76,12 +88,14 @@ func (c *chatCall) send(w *world, u *user, retryCount int) (cut func()) {
 	p := running[o.turn%len(running)]
 	ctx, cut := context.WithCancel(p.alive)
 	body := `{"model":"agent/` + agentOf(c.request.host) + `",` + clientToolsOf(w, c.request) +
+		`"stream":` + strconv.FormatBool(c.chatID != "") + `,` +
 		`"messages":[{"role":"system","content":"Be brief."},` +
 		`{"role":"user","content":` + toJSON(c.request.create.Input.Text) + `}]}`
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/chat/completions", strings.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("Authorization", "Bearer "+u.key)
 	r.Header.Set("X-AgentOS-User-Id", c.request.create.Context.UserID)
+	r.Header.Set("X-OpenWebUI-Chat-Id", c.chatID)
 	r.Header.Set("X-Stainless-Retry-Count", strconv.Itoa(retryCount))
 	w.processes.Go(func() {
 		answer := httptest.NewRecorder()
