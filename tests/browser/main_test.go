@@ -18,6 +18,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
+	"github.com/nexixai/agentos/tests/chromium"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -42,29 +43,12 @@ type tab struct {
 }
 
 // open starts a browser with an empty page. The browser is closed at the end of the test.
-// chromedp removes its profile: t.TempDir would fail while child processes still write to it.
 func open(t *testing.T, more ...chromedp.ExecAllocatorOption) *tab {
 	t.Helper()
-	harness.Needs(t, "chromium")
-	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.WindowSize(1280, 1600),
-		chromedp.WSURLReadTimeout(soon),
-		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
-	if harness.InsideNamespace() { // whose TMPDIR is too long for the path of Chromium's socket
-		short, err := os.MkdirTemp("/tmp", "chromium-")
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = os.RemoveAll(short) })
-		options = append(options, chromedp.Env("TMPDIR="+short))
-	}
-
-	ctx, cancel := chromedp.NewExecAllocator(context.Background(), append(options, more...)...)
-	t.Cleanup(cancel)
 	b := &tab{t: t}
-	b.ctx, cancel = chromedp.NewContext(ctx, chromedp.WithListener(b.record))
-	b.cancel = cancel
-	t.Cleanup(cancel)
+	b.ctx, b.cancel = chromedp.NewContext(chromium.Allocator(t, more...), chromedp.WithListener(b.record))
+	t.Cleanup(b.cancel)
+
 	if err := chromedp.Do(b.ctx); err != nil {
 		t.Fatalf("starting the browser: %v", err)
 	}

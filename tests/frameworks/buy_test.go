@@ -50,9 +50,7 @@ func callAgents(t *testing.T, framework string) {
 	}
 
 	const definition = `{"agent":{"name":"Shop","model_ref":"tier:fast","tool_ids":["tool.echo"],"a2a":"tenant"}}`
-	globex := m.Org(t, "globex")
-	seller := harness.NewClient(globex.Nodes[0].APIURL, globex.Key(t, "tnt_demo", "tenant_admin"))
-	seller.Want(t, 201, "PUT", "/v1/agents/"+soldAgent, definition)
+	m.seller.Want(t, 201, "PUT", "/v1/agents/"+soldAgent, definition)
 	m.sell(t, "--stream")
 	m.buyer.Want(t, 201, "PUT", "/v1/agents/agt_own", definition)
 

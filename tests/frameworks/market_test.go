@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/collector"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -22,21 +23,28 @@ const (
 // market is the demo with two organisations: globex sells, and acme buys.
 type market struct {
 	*harness.Deployment
-	buyer *harness.Client
+	buyer, seller *harness.Client
 	// python is the interpreter that has the test's framework.
 	python string
+	// traces gets the spans of both organisations, with their content, unless the test sends them elsewhere.
+	traces *collector.Collector
 }
 
 // openMarket installs the packages that python/NAME.txt pins, and starts the organisations in a network
-// namespace. It returns nil outside of that namespace, where the test must then return.
-func openMarket(t *testing.T, name string) *market {
+// namespace. It returns nil outside of that namespace, where the test must then return. env has
+// further settings of the nodes.
+func openMarket(t *testing.T, name string, env ...string) *market {
 	t.Helper()
 	python := harness.Python(t, filepath.Join("python", name+".txt"))
 	if !harness.InNamespace(t, suite.Binary(t), 10*time.Minute) {
 		return nil
 	}
 
-	d := harness.NewDeployment(t, suite.Binary(t))
+	traces := collector.New()
+	t.Cleanup(traces.Close)
+
+	env = append([]string{"AGENTOS_OTLP_ENDPOINT=" + traces.URL, "AGENTOS_OTLP_CONTENT=true"}, env...)
+	d := harness.NewDeployment(t, suite.Binary(t), env...)
 	d.Shape = []string{"--orgs", "2", "--nodes", "1"}
 	d.Up(t)
 
@@ -46,7 +54,14 @@ func openMarket(t *testing.T, name string) *market {
 	}
 	d.Admin(t).Want(t, 200, "PUT", "/v1/admin/tenants/tnt_demo/quotas", harness.JSON(`{"quota_config":%s}`, unlimited))
 
-	return &market{Deployment: d, buyer: d.Client(d.Key(t, "tnt_demo", "tenant_admin")), python: python}
+	globex := d.Org(t, "globex")
+	return &market{
+		Deployment: d,
+		buyer:      d.Client(d.Key(t, "tnt_demo", "tenant_admin")),
+		seller:     harness.NewClient(globex.Nodes[0].APIURL, globex.Key(t, "tnt_demo", "tenant_admin")),
+		python:     python,
+		traces:     traces,
+	}
 }
 
 // command runs an agentos command that must succeed, and returns its output.
@@ -64,7 +79,7 @@ func (m *market) sell(t *testing.T, flags ...string) {
 	t.Helper()
 	const offer = "offers put " + soldAgent + " --org globex --tenant tnt_demo --to acme/tnt_demo --per-run 0.02 --keep-grant "
 	m.command(t, offer+strings.Join(flags, " "))
-	m.command(t, "offers use globex/"+soldAgent+" --org acme --max-class internal")
+	m.command(t, "offers use globex/"+soldAgent+" --org acme --max-class internal --no-client-tools")
 }
 
 // program returns the command that runs a file of the directory python with a clean environment.
@@ -74,13 +89,53 @@ func (m *market) program(t *testing.T, file string, env ...string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return append(cleanEnvironment(t, env...), m.python, path)
+}
 
+// cleanEnvironment returns the beginning of a command that has only env, and sends no telemetry.
+func cleanEnvironment(t *testing.T, env ...string) []string {
 	argv := []string{
 		"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "PYTHONDONTWRITEBYTECODE=1",
 		"DO_NOT_TRACK=1", "OTEL_SDK_DISABLED=true", "CREWAI_DISABLE_TELEMETRY=true", "CREWAI_TRACING_ENABLED=false",
 	}
-	argv = append(argv, env...)
-	return append(argv, m.python, path)
+	return append(argv, env...)
+}
+
+// serve starts a server, and waits until a GET request of url has a status.
+func serve(t *testing.T, argv []string, url string, status int) *harness.Process {
+	t.Helper()
+	server := new(harness.Starter).Launch(t, t.TempDir(), nil, argv)
+	t.Cleanup(func() {
+		if t.Failed() {
+			output := server.Output()
+			t.Logf("the output of the server at %s ends:\n%s", url, output[max(0, len(output)-2000):])
+		}
+	})
+
+	if !harness.Poll(2*bound, 200*time.Millisecond, func() bool {
+		answer, err := harness.NewClient(url, "").Try(t.Context(), "GET", "", nil)
+		return err == nil && answer.Status == status
+	}) {
+		t.Fatalf("%s is not served", url)
+	}
+	return server
+}
+
+// spansOf waits until acme has exported the span of a run, and returns acme's spans of that run.
+func (m *market) spansOf(t *testing.T, runID string) (spans []collector.Span) {
+	t.Helper()
+	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
+		spans = nil
+		for _, s := range m.traces.Spans("") {
+			if s.Service == "acme" && s.Attributes["agentos.run_id"] == runID {
+				spans = append(spans, s)
+			}
+		}
+		return len(spans) > 0
+	}) {
+		t.Fatalf("acme exports no span of %s", runID)
+	}
+	return spans
 }
 
 // await gets a path as the buyer until done accepts the response.

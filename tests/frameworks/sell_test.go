@@ -10,7 +10,13 @@ import (
 
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/ports"
+)
+
+// Where the agent is served. Each test has a network namespace of its own, so the port is free.
+const (
+	agentPort = "3003"
+	agentURL  = "http://127.0.0.1:" + agentPort
+	cardPath  = "/.well-known/agent-card.json"
 )
 
 // sellersSecrets matches the markers of python/script.py, which no buyer may read.
@@ -73,27 +79,9 @@ func startSale(t *testing.T, packages, file string) *sale {
 		return nil
 	}
 
-	port, err := ports.Free(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	agent := new(harness.Starter).Launch(t, t.TempDir(), nil, m.program(t, file, fmt.Sprint("PORT=", port)))
-	t.Cleanup(func() {
-		if t.Failed() {
-			output := agent.Output()
-			t.Logf("the agent's output ends:\n%s", output[max(0, len(output)-2000):])
-		}
-	})
+	agent := serve(t, m.program(t, file, "PORT="+agentPort), agentURL+cardPath, 200)
 
-	remote := harness.NewClient(fmt.Sprint("http://127.0.0.1:", port), "")
-	if !harness.Poll(bound, 200*time.Millisecond, func() bool {
-		card, err := remote.Try(t.Context(), "GET", "/.well-known/agent-card.json", nil)
-		return err == nil && card.Status == 200
-	}) {
-		t.Fatal("the agent serves no card")
-	}
-
-	m.command(t, "agents connect "+soldAgent+" --org globex --max-class internal --a2a "+remote.Base)
+	m.command(t, "agents connect "+soldAgent+" --org globex --max-class internal --a2a "+agentURL)
 	m.sell(t)
 
 	offer := m.command(t, "offers get globex/"+soldAgent+" --org acme")
@@ -137,6 +125,10 @@ func (s *sale) finish(t *testing.T, runID, status string, usd float64) harness.A
 	for _, e := range events {
 		readable = append(readable, e.Raw)
 	}
+	for _, span := range s.spansOf(t, runID) {
+		readable = append(readable, fmt.Sprint(span))
+	}
+
 	for _, text := range readable {
 		if secret := sellersSecrets.FindString(text); secret != "" {
 			t.Errorf("the buyer reads %s in %s", secret, text)

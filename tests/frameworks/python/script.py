@@ -6,6 +6,7 @@ ask     asks for a colour, and repeats the answer
 order   calls a tool that needs a confirmation
 read    repeats the file that came with the message
 report  returns a file and a remark
+long    takes ten seconds
 slow    takes a minute
 
 The words in capitals, and the password, are secrets of the seller.
@@ -34,6 +35,8 @@ async def begin(message: str):
     await asyncio.sleep(0.3)
     if message == "crash":
         raise ConnectionError("could not connect to postgresql://shop:hunter2@db.invalid/stock")
+    if message == "long":
+        await asyncio.sleep(10)
     if message == "slow":
         print("began a slow answer", flush=True)
         await asyncio.sleep(60)

@@ -1,5 +1,11 @@
-"""Serves an agent that follows script.py with nothing but a2a-sdk."""
+"""Serves an agent that follows script.py with nothing but a2a-sdk.
 
+With INTROSPECTION_URL, each request needs a token that this endpoint of an OAuth server accepts.
+"""
+
+import os
+
+import httpx
 import uvicorn
 from a2a.helpers import new_task_from_user_message
 from a2a.server.agent_execution import AgentExecutor
@@ -8,6 +14,9 @@ from a2a.server.routes import create_agent_card_routes, create_jsonrpc_routes
 from a2a.server.tasks import InMemoryTaskStore, TaskUpdater
 from a2a.types import AgentCapabilities, AgentCard, AgentInterface, AgentSkill, Part
 from starlette.applications import Starlette
+from starlette.middleware import Middleware
+from starlette.middleware.base import BaseHTTPMiddleware
+from starlette.responses import Response
 
 import script
 
@@ -45,6 +54,17 @@ class Shop(AgentExecutor):
         await TaskUpdater(event_queue, context.task_id, context.context_id).cancel()
 
 
+async def authorize(request, call_next):
+    token = request.headers.get("authorization", "").removeprefix("Bearer ")
+    async with httpx.AsyncClient(auth=("shop", "shop-secret")) as http:
+        response = await http.post(os.environ["INTROSPECTION_URL"], data={"token": token})
+
+    if not response.json().get("active"):
+        return Response(status_code=401)
+    print("accepted the token", token, flush=True)
+    return await call_next(request)
+
+
 interface = AgentInterface(url=f"http://127.0.0.1:{script.PORT}/", protocol_binding="JSONRPC", protocol_version="1.0")
 card = AgentCard(
     name="shop",
@@ -58,4 +78,5 @@ card = AgentCard(
 )
 handler = DefaultRequestHandler(agent_executor=Shop(), task_store=InMemoryTaskStore(), agent_card=card)
 routes = create_agent_card_routes(card) + create_jsonrpc_routes(handler, "/")
-uvicorn.run(Starlette(routes=routes), host="127.0.0.1", port=script.PORT, log_level="warning")
+middleware = [Middleware(BaseHTTPMiddleware, dispatch=authorize)] if "INTROSPECTION_URL" in os.environ else []
+uvicorn.run(Starlette(routes=routes, middleware=middleware), host="127.0.0.1", port=script.PORT, log_level="warning")
