@@ -2,6 +2,7 @@ package loop
 
 import (
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -275,7 +276,8 @@ func (s *State) fail(now time.Time, failure *payload.Error) Action {
 	}
 	if s.unreported || s.find(uncertain) != nil {
 		marked := *failure
-		marked.Message += " A tool call of the run has an unknown outcome. " + tool.CheckFirst
+		cause := strings.TrimSuffix(string(failure.Message), " "+tool.CheckFirst) // the call's own error may end with it
+		marked.Message = payload.Text(cause + " A tool call of the run has an unknown outcome. " + tool.CheckFirst)
 		marked.Retryable, marked.Details = false, maps.Clone(failure.Details)
 		if marked.Details == nil {
 			marked.Details = make(map[string]any, 1)

@@ -202,7 +202,7 @@ func (c *Client) translate(host string, err error) error {
 		return fault.New(fault.NotFound, "The remote A2A agent at %.200s could not find the task.", host).With("state", "unknown")
 	case errors.Is(err, sdk.ErrInternalError), errors.Is(err, sdk.ErrServerError), errors.Is(err, sdk.ErrInvalidAgentResponse):
 		if c.o.HideCrashes {
-			said = "see its log for the reason"
+			said = "its operator finds the reason in its log."
 		}
 		return fault.New(fault.Unavailable, "The remote A2A agent at %.200s failed: %s", host, said).With("service", host)
 	}

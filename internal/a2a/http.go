@@ -107,7 +107,7 @@ func (o *Options) statusError(host string, response *http.Response, body []byte)
 			err = err.Because(excerpt.New(response.Request, body))
 		}
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		setting := "config.headers (--header-file)"
+		setting := "config.headers (--header-file) or config.oauth (--oauth)"
 		if o.OAuth {
 			setting = "config.oauth, and the rights of its client"
 		}
