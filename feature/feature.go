@@ -144,6 +144,9 @@ const (
 	NoClientTools Feature = 20 // a route's no_client_tools
 	FailedIsCrash Feature = 20 // failed_is_crash in the config of an outside agent
 	A2AOAuth      Feature = 20 // oauth in the config of an outside agent
+	LostHistory   Feature = 20 // the keys that show whether PostgreSQL has lost deleted runs
+
+	UnanchoredPatterns Feature = 20 // patterns without ^ or $ in a trigger's when, and under not in an approval rule
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

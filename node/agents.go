@@ -199,7 +199,16 @@ func (n *Node) checkTool(t *agent.Tool) error {
 	if err := n.w.tools.Check(t); err != nil {
 		return err
 	}
-	return rule.CheckTool(t)
+	if err := rule.CheckTool(t); err != nil {
+		return err
+	}
+
+	for _, r := range t.ApprovalRules() {
+		if rule.Unanchored(r.Schema) {
+			return feature.UnanchoredPatterns.Check(context.Background(), n.w.store, storage.Read{Consistency: storage.Stale})
+		}
+	}
+	return nil
 }
 
 func (n *Node) openHub() {

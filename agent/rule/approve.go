@@ -23,7 +23,7 @@ func (c *Cache) Permits(t *agent.Tool, arguments json.RawMessage) bool {
 		return false
 	}
 
-	r, err := c.get(t.AutoApprove)
+	r, err := c.get(approval, t.AutoApprove)
 	return err == nil && r.approves(arguments) && !r.reliesOnUndeclared(t, arguments)
 }
 

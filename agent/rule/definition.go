@@ -40,7 +40,7 @@ func ToolWarnings(t *agent.Tool) (warnings []string) {
 	var uncovered []string
 	lacking := make(map[string][]string) // tool ids by property
 	for _, offered := range tools {
-		if r, err := rules.get(offered.AutoApprove); err == nil {
+		if r, err := rules.get(approval, offered.AutoApprove); err == nil {
 			for _, property := range r.missingFrom(&offered) {
 				lacking[property] = append(lacking[property], offered.ID)
 			}

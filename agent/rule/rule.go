@@ -23,14 +23,38 @@ type Rule struct {
 	// The rule is checked as if it were the input schema of a tool.
 	checker *tool.Set
 	subject agent.Tool
+	// multiline is the schema that a value with line breaks must match too; see lines.go.
+	multiline        agent.Tool
+	multilineChecked func() bool
 	names
 }
 
 // Absent reports whether raw stands for no rule.
 func Absent(raw json.RawMessage) bool { return len(raw) == 0 || string(raw) == "null" }
 
-// Compile compiles the rule in a request's field. Its error is fault.InvalidRequest for that field.
-func Compile(field string, raw json.RawMessage) (*Rule, error) {
+// purpose is what a rule decides.
+type purpose int
+
+const (
+	approval purpose = iota // whether a call needs a person
+	filter                  // whether an event starts a run
+)
+
+// Compile compiles the approval rule in a request's field. Its error is fault.InvalidRequest for that field.
+func Compile(field string, raw json.RawMessage) (*Rule, error) { return compile(approval, field, raw) }
+
+// CompileFilter is Compile for a rule that selects events, whose patterns need no anchors.
+func CompileFilter(field string, raw json.RawMessage) (*Rule, error) {
+	return compile(filter, field, raw)
+}
+
+// Unanchored reports whether a valid rule has a pattern without anchors, which needs feature.UnanchoredPatterns.
+func Unanchored(raw json.RawMessage) bool {
+	var n names
+	return n.checkCondition(raw, scope{kind: "object", loose: true}) == nil && n.unanchored
+}
+
+func compile(p purpose, field string, raw json.RawMessage) (*Rule, error) {
 	stored, err := json.Marshal(raw)
 	if err != nil || !strictjson.Valid(stored) {
 		return nil, fault.Invalid(field, "%s must be valid JSON without duplicate names.", field)
@@ -40,7 +64,7 @@ func Compile(field string, raw json.RawMessage) (*Rule, error) {
 	}
 
 	r := &Rule{checker: tool.New(tool.Options{}), subject: agent.Tool{InputSchema: stored}}
-	if err := r.checkCondition(stored, scope{at: field, kind: "object"}); err != nil {
+	if err := r.checkCondition(stored, scope{at: field, kind: "object", loose: p == filter}); err != nil {
 		return nil, fault.Invalid(field, "%s.", err)
 	}
 
@@ -51,6 +75,11 @@ func Compile(field string, raw json.RawMessage) (*Rule, error) {
 		note := strings.Replace(unchecked[0], "input_schema", field, 1)
 		return nil, fault.Invalid(field, "All of a rule must be checked, but %s.", note)
 	}
+
+	r.multiline.InputSchema = mapSchema(stored, widening{anchors: p == approval}.surely)
+	r.multilineChecked = sync.OnceValue(func() bool {
+		return r.checker.CheckSchema(r.multiline.InputSchema) == nil && len(tool.Unchecked(r.multiline.InputSchema)) == 0
+	})
 	return r, nil
 }
 
@@ -62,6 +91,10 @@ func (r *Rule) Match(value json.RawMessage) error {
 	}
 
 	err := r.checker.CheckInput(&r.subject, value)
+	if err == nil && hasLineBreak(value) {
+		err = r.checkLines(value)
+	}
+
 	if err == nil {
 		return nil
 	}
@@ -71,30 +104,46 @@ func (r *Rule) Match(value json.RawMessage) error {
 	return errors.New("it is too complex to check")
 }
 
+// checkLines checks a value against r.multiline. That is larger than the rule, and so may be beyond
+// the checker's limits, which must not make it match.
+func (r *Rule) checkLines(value json.RawMessage) error {
+	if !r.multilineChecked() {
+		return errors.New("the rule is too large for a text of several lines")
+	}
+	return r.checker.CheckInput(&r.multiline, value)
+}
+
 // Cache keeps compiled rules. Its zero value is ready, and it is safe for concurrent use.
 type Cache struct {
 	mu    sync.Mutex
-	rules map[string]*Rule
+	rules map[cacheKey]*Rule
 }
 
-// Match is Rule.Match for a stored rule. An invalid rule matches nothing.
+type cacheKey struct {
+	purpose purpose
+	source  string
+}
+
+// Match is Rule.Match for a stored filter. An invalid rule matches nothing.
 func (c *Cache) Match(raw, value json.RawMessage) error {
-	r, err := c.get(raw)
+	r, err := c.get(filter, raw)
 	if err != nil {
 		return err
 	}
 	return r.Match(value)
 }
 
-func (c *Cache) get(raw json.RawMessage) (*Rule, error) {
+func (c *Cache) get(p purpose, raw json.RawMessage) (*Rule, error) {
+	key := cacheKey{p, string(raw)}
+
 	c.mu.Lock()
-	r := c.rules[string(raw)]
+	r := c.rules[key]
 	c.mu.Unlock()
 	if r != nil {
 		return r, nil
 	}
 
-	r, err := Compile("rule", raw)
+	r, err := compile(p, "rule", raw)
 	if err != nil {
 		return nil, err
 	}
@@ -102,8 +151,8 @@ func (c *Cache) get(raw json.RawMessage) (*Rule, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.rules == nil || len(c.rules) >= maxCached {
-		c.rules = make(map[string]*Rule)
+		c.rules = make(map[cacheKey]*Rule)
 	}
-	c.rules[string(raw)] = r
+	c.rules[key] = r
 	return r, nil
 }

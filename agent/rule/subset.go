@@ -29,6 +29,8 @@ type scope struct {
 	path     []string // the value's place, in which anyItem stands for an item of an array
 	kind     string   // its only possible type, or ""
 	required []string
+	// loose says that a pattern needs no anchors, because they wouldn't make an approval narrower.
+	loose bool
 }
 
 const anyItem = "[]"
@@ -40,13 +42,15 @@ func (s scope) under(keyword string) scope {
 
 // member returns the scope of a property or an item.
 func (s scope) member(name string) scope {
-	return scope{at: s.at, path: append(slices.Clip(s.path), name)}
+	return scope{at: s.at, path: append(slices.Clip(s.path), name), loose: s.loose}
 }
 
 // names collects the properties that a rule mentions while the rule is checked.
 type names struct {
 	paths     [][]string
 	forbidden []string // by "not"
+	// unanchored says that a pattern lacks an anchor.
+	unanchored bool
 }
 
 func parse(raw json.RawMessage, in scope) (schema, error) {
@@ -150,7 +154,7 @@ func (n *names) checkKeyword(keyword string, value json.RawMessage, in scope) er
 	case "not":
 		return n.checkNegation(value, in)
 	case "pattern":
-		return checkPattern(value, in)
+		return n.checkPattern(value, in)
 	case "enum":
 		if string(value) == "[]" {
 			return fmt.Errorf("%s must have at least one value", in.at)
@@ -221,13 +225,14 @@ func (n *names) checkNegation(raw json.RawMessage, in scope) error {
 		n.forbidden = append(n.forbidden, required[0])
 		return n.check(s, in)
 	case len(s) == 1 && scalar && excludesValues:
+		in.loose = true
 		return n.check(s, in)
 	}
 	return fmt.Errorf("%s must have only required with one name or, beside the type string, number or boolean, "+
 		"only const, enum or pattern", in.at)
 }
 
-func checkPattern(raw json.RawMessage, in scope) error {
+func (n *names) checkPattern(raw json.RawMessage, in scope) error {
 	var source string
 	_ = json.Unmarshal(raw, &source)
 
@@ -235,9 +240,14 @@ func checkPattern(raw json.RawMessage, in scope) error {
 	if err != nil {
 		return fmt.Errorf("%s must be a regular expression in RE2 syntax: %w", in.at, err)
 	}
-	if !anchored(re, syntax.OpBeginText) || !anchored(re, syntax.OpEndText) {
+	if anchored(re, syntax.OpBeginText) && anchored(re, syntax.OpEndText) {
+		return nil
+	}
+
+	if !in.loose {
 		return fmt.Errorf("%s must begin with ^ and end with $ in each alternative, as in ^(a|b)$", in.at)
 	}
+	n.unanchored = true
 	return nil
 }
 

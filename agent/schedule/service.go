@@ -166,6 +166,9 @@ func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, age
 	if v.Event != nil {
 		needed = feature.Triggers
 	}
+	if v.Event != nil && rule.Unanchored(v.Event.When) {
+		needed = feature.UnanchoredPatterns
+	}
 	if err := needed.Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, err
 	}

@@ -75,7 +75,7 @@ func (c Config) Normalized(req *run.Request) (*Config, error) {
 
 	if rule.Absent(c.When) {
 		c.When = nil
-	} else if _, err := rule.Compile("schedule.event.when", c.When); err != nil {
+	} else if _, err := rule.CompileFilter("schedule.event.when", c.When); err != nil {
 		return nil, err
 	}
 	return &c, c.checkSecret()

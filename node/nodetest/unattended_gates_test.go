@@ -20,11 +20,30 @@ import (
 // So a put, and the plan that `agentos apply` asks for first, are refused until the upgrade is final.
 func TestUnattended_BeforeFinalizing(t *testing.T) {
 	t.Parallel()
-	version := int(min(feature.AutoApprove, feature.Triggers, feature.PersonalLogins)) - 1
+	wantGate(t, min(feature.AutoApprove, feature.Triggers, feature.PersonalLogins), unattendedDefinitions(t))
+}
+
+// A member of an earlier release would take such a rule for one that matches nothing.
+func TestUnanchoredPatterns_BeforeFinalizing(t *testing.T) {
+	t.Parallel()
+	about := func(keyword string) string {
+		return `{"required":["text"],"properties":{"text":{"type":"string",` + keyword + `}}}`
+	}
+
+	wantGate(t, feature.UnanchoredPatterns, map[string]string{
+		"/v1/tools/tool.sql": `{"tool":{"kind":"worker","config":{"queue":"office"},"approval":"always",
+			"auto_approve":` + about(`"not":{"pattern":"(?i)drop"}`) + `}}`,
+		"/v1/schedules/sch_comments": `{"schedule":{"event":{"verify":"bearer","when":` + about(`"pattern":"@bot"`) + `},
+			"run_request":{"agent_id":"agt_triage","input":{"type":"text","text":"Triage."}}}}`,
+	})
+}
+
+// wantGate checks that definitions, which are bodies by their paths, need the store version of a feature.
+func wantGate(t *testing.T, needed feature.Feature, definitions map[string]string) {
+	version := int(needed) - 1
 	n := nodetest.New(t, 1, loopbackTools, func(o *node.Options) { o.StoreVersion = version }).Node(0)
 	admin := func() *client.Client { return n.Client().With(client.Call{TenantID: tenant}) }
 	result(admin().PutAgent(t.Context(), "agt_triage", client.Agent{Name: "Triage", ModelRef: "tier:fast"}))(t)
-	definitions := unattendedDefinitions(t)
 
 	putAll := func(stage string, refused bool) {
 		t.Helper()
