@@ -23,15 +23,20 @@ func (c *call) releasePostgresCopy() error {
 	if err := c.optionalBody(&in); err != nil {
 		return err
 	}
-	if in.Runs != "refused" && in.Runs != "uncopied" {
-		return fault.Invalid("runs", "runs must be refused or uncopied.")
+	if in.Runs != "refused" && in.Runs != "uncopied" && in.Runs != "missing" {
+		return fault.Invalid("runs", "runs must be refused, uncopied or missing.")
+	}
+	if in.Runs != "refused" && in.RunID != "" {
+		return fault.Invalid("run_id", "run_id must be omitted if runs is %s.", in.Runs)
+	}
+
+	if in.Runs == "missing" {
+		index, err := c.s.o.Feed.DismissMissing(c.ctx(), c.actor())
+		return c.result(index, err, http.StatusOK, member{"refused_runs", 0})
 	}
 
 	r := feed.Resolution{Release: true, RunID: in.RunID, Uncopied: in.Runs == "uncopied"}
 	if r.RunID != "" {
-		if r.Uncopied {
-			return fault.Invalid("run_id", "run_id must be omitted if runs is uncopied.")
-		}
 		if err := validID("run_id", r.RunID); err != nil {
 			return err
 		}

@@ -113,6 +113,7 @@ func (n *Node) clusterMetrics() {
 	m.Gauge("postgres_held_runs", "Expired runs that retention keeps because the PostgreSQL copy may lack them.",
 		func() float64 { return float64(w.runs.Retention.Held()) })
 	m.Gauge("postgres_refused_runs", "Runs that PostgreSQL has refused, and that were neither retried nor released.", n.refusedRuns)
+	m.Gauge("postgres_runs_missing", "1 while PostgreSQL lacks runs that retention has deleted.", n.runsMissing)
 	m.Total("gossip_dropped_total", "Dropped gossip packets, streams and claims: wrong label or key, malformed, or over a limit.", n.cluster.gossip.Dropped, "gossip_dropped")
 	m.Registry.MustRegister(metric.Read(func(set metric.Set) {
 		if leads() { // the others don't ask all members

@@ -130,6 +130,17 @@ func (n *Node) refusedRuns() float64 {
 	return 0
 }
 
+// runsMissing returns the value of the metric postgres_runs_missing.
+func (n *Node) runsMissing() float64 {
+	if n.o.PostgresURLFile == "" {
+		return 0
+	}
+	if status := n.postgresStatus(context.Background(), nil); status != nil && status.RunsMissing {
+		return 1
+	}
+	return 0
+}
+
 // describePostgres implements cluster.MembershipOptions.DescribeCopy.
 func (n *Node) describePostgres(ctx context.Context, d *cluster.Description, members map[string]*cluster.Status) {
 	leader := n.postgresReport()
@@ -152,6 +163,10 @@ func (n *Node) describePostgres(ctx context.Context, d *cluster.Description, mem
 	}
 	if s.LastError != nil && !s.LastError.Resolved {
 		warn("The copy to PostgreSQL is failing: %s.", s.LastError.Message)
+	}
+	if s.RunsMissing {
+		warn("PostgreSQL lacks runs that retention has deleted. Restore the database from its latest backup; " +
+			"see /runbooks/AgentOSRunsNotCopied.")
 	}
 	if s.RefusedRuns > 0 {
 		warn("PostgreSQL has refused runs, which retention keeps. Remove the cause, then run 'agentos cluster postgres retry'; " +

@@ -31,6 +31,8 @@ type Archive interface {
 	Checkpoint(ctx context.Context) (int64, error)
 	// PutCheckpoint raises the checkpoint of an archive that is new or has lost data.
 	PutCheckpoint(ctx context.Context, checkpoint int64) error
+	// Missing returns those of the runs that the archive lacks.
+	Missing(ctx context.Context, runs []DeletedRun) ([]DeletedRun, error)
 }
 
 // Unverified reports whether a backfill is on or wanted by this node, but the node doesn't know that
@@ -116,13 +118,17 @@ func (d *delivery) archive(ctx context.Context) (time.Duration, error) {
 		err = cmp.Or(err, d.copyStored(ctx, b)) // a failing entry doesn't stall the scan
 		wait = min(wait, time.Until(d.nextScan))
 	}
-	return min(wait, verifyEvery), err
+	return min(wait, verifyEvery), cmp.Or(err, d.recheckMissing(ctx))
 }
 
 // restart begins the scan anew for an archive that is new or has lost data. The archive gets its
-// checkpoint in the next pass, when the store no longer counts any run as copied.
+// checkpoint in the next pass, when the store no longer counts any run as copied. Retention deletes
+// nothing then, so that pass also sees whether the archive has lost deleted runs.
 func (d *delivery) restart(ctx context.Context, b *Backfill) error {
 	if b.Cursor == (Cursor{}) {
+		if err := d.findMissing(ctx); err != nil {
+			return err
+		}
 		return d.target.Archive.PutCheckpoint(ctx, b.Checkpoint)
 	}
 

@@ -150,6 +150,8 @@ func evalConfigure(tx storage.Tx, a configureArgs) (none struct{}, err error) {
 		tx.Delete(backfillKey)
 		tx.DeleteRange(storage.Prefix(pendingKeys))
 		tx.DeleteRange(storage.Prefix(refusedKeys))
+		tx.DeleteRange(storage.Prefix(deletedKeys))
+		tx.DeleteRange(storage.Prefix(missingKeys))
 		noteGap(tx)
 	}
 	if err != nil {

@@ -215,6 +215,8 @@ type Commands struct {
 	restart   storage.Call[int64, struct{}]
 	copied    storage.Call[copiedArgs, struct{}]
 	resolve   storage.Call[resolveArgs, resolved]
+	missing   storage.Call[missingArgs, struct{}]
+	dismiss   storage.Call[tenancy.By, bool]
 }
 
 // Define registers the commands with reg.
@@ -227,9 +229,12 @@ func Define(reg *storage.Registry) *Commands {
 	c.restart = storage.Define(reg, "feed.restart", evalRestart)
 	c.copied = storage.Define(reg, "feed.copied", evalCopied)
 	c.resolve = storage.Define(reg, "feed.resolve", evalResolve)
+	c.missing = storage.Define(reg, "feed.missing", evalMissing)
+	c.dismiss = storage.Define(reg, "feed.dismiss", evalDismiss)
 
 	tenancy.Platform.Declare(reg, receiversKey, countKeys+"{receiver}", backfillKey, gapKey)
 	tenancy.Derived.Declare(reg, pendingKeys+"{tenant}/{run}", refusedKeys+"{tenant}/{run}")
+	tenancy.Derived.Declare(reg, deletedKeys+"{tenant}/last", missingKeys+"{tenant}/{run}")
 	tenancy.Transient.Declare(reg, entryKeys+"{receiver}/{ms}/{tenant}/{run}/{sequence}")
 	return c
 }

@@ -186,11 +186,12 @@ type delivery struct {
 	task   *leader.Task
 	opened bool // whether the receiver was registered in this leadership
 
-	configured bool // whether the store has this node's settings
-	backfills  bool
-	lastEntry  time.Time // when entries were last due
-	nextScan   time.Time
-	verified   atomic.Bool // see Service.Unverified
+	configured  bool // whether the store has this node's settings
+	backfills   bool
+	lastEntry   time.Time // when entries were last due
+	nextScan    time.Time
+	nextRecheck time.Time   // of the missing runs
+	verified    atomic.Bool // see Service.Unverified
 
 	lastFailure atomic.Pointer[Failure]
 

@@ -48,6 +48,7 @@ type Status struct {
 	HeldRuns       int64     `json:"held_runs"`
 	RefusedRuns    int       `json:"refused_runs"`
 	Refused        []Refusal `json:"refused"`
+	RunsMissing    bool      `json:"runs_missing,omitempty"`
 	LastError      *Failure  `json:"last_error,omitempty"`
 }
 
@@ -87,6 +88,12 @@ func ReadStatus(r storage.Reader, receiver string, leader *Report) (*Status, err
 	if b.Cursor.Done && !restarts {
 		s.Backfill = BackfillComplete
 	}
+
+	missing, err := listDeleted(r, missingKeys, 1)
+	if err != nil {
+		return s, err
+	}
+	s.RunsMissing = len(missing) > 0
 
 	refused, err := listRefusals(r, storage.Prefix(refusedKeys), maxCounted)
 	s.RefusedRuns = len(refused)

@@ -15,12 +15,30 @@ var errLostRuns = errors.New("the database has lost runs that it had accepted")
 
 // Checkpoint implements feed.Archive.
 func (s *Sink) Checkpoint(ctx context.Context) (int64, error) {
-	found, err := s.runs.query(ctx, positionsTable,
-		"SELECT position::text FROM agentos.positions WHERE cluster_id = $1 AND source = $2", s.o.ClusterID, checkpointSource)
-	if err != nil || len(found) == 0 {
+	sql := "SELECT position::text FROM agentos.positions WHERE cluster_id = $1 AND source = $2" + s.runs.ifTablesExist()
+	found, err := s.runs.query(ctx, positionsTable, sql, s.o.ClusterID, checkpointSource)
+	if err != nil {
 		return 0, err
 	}
+
+	if len(found) == 0 {
+		s.runs.close() // the next connection creates a table that is missing
+		return 0, nil
+	}
 	return strconv.ParseInt(found[0][0], 10, 64)
+}
+
+// ifTablesExist returns further conditions of a query, which hold while no table of runs has been dropped.
+func (d *database) ifTablesExist() (conditions string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	for _, t := range d.tables {
+		if t.sources == checkpointSource {
+			conditions += " AND " + t.lookup() + " IS NOT NULL"
+		}
+	}
+	return conditions
 }
 
 // PutCheckpoint implements feed.Archive.

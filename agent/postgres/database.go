@@ -20,7 +20,7 @@ import (
 	"github.com/nexixai/agentos/internal/secret"
 )
 
-// answerIn is how long the database may take to connect, and for a transaction.
+// answerIn is how long the database may take for a transaction and, by default, each host to connect.
 const answerIn = 15 * time.Second
 
 // maxAnswer is the size of the longest message that is read from the database, which only ever answers in a few words. Something else may listen at
@@ -137,26 +137,49 @@ func (d *database) connect(ctx context.Context) error {
 	}
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec
 	config.StatementCacheCapacity, config.DescriptionCacheCapacity = 0, 0
-	config.ConnectTimeout = answerIn
+	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, answerIn)
 	config.MaxProtocolMessageBodyLen = maxAnswer
 	config.RuntimeParams["client_encoding"] = "UTF8" // otherwise it is that of the database, which would take each text for something else
 	if config.RuntimeParams["application_name"] == "" {
 		config.RuntimeParams["application_name"] = "agentos"
 	}
-	if d.conn, err = pgx.ConnectConfig(ctx, config); err != nil {
-		d.conn = nil
-		// Parts of a password that isn't escaped are parsed as the host and the database, so neither is named.
-		return explain("failed to connect to the database", err)
+
+	if d.conn, err = dial(ctx, config); err != nil {
+		return err
 	}
 	d.months = make(map[string]bool)
 	return d.prepare(ctx)
 }
 
+// dial tries the hosts of a connection string in turn. A host that doesn't answer leaves time for the next.
+func dial(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
+	hosts := time.Duration(1 + len(config.Fallbacks))
+	ctx, cancel := context.WithTimeout(ctx, answerIn+hosts*config.ConnectTimeout) // answerIn is for DNS
+	defer cancel()
+
+	const what = "failed to connect to the database"
+	conn, err := pgx.ConnectConfig(ctx, config)
+	if err == nil {
+		return conn, nil
+	}
+
+	// Parts of a password that isn't escaped are parsed as the host and the database, so neither is named.
+	if _, refused := errors.AsType[*pgconn.PgError](err); !refused && timedOut(err) {
+		return nil, fmt.Errorf("%s: timed out after %v", what, config.ConnectTimeout)
+	}
+	return nil, explain(what, err)
+}
+
+func timedOut(err error) bool { return pgconn.Timeout(err) || errors.Is(err, context.DeadlineExceeded) }
+
 // prepare creates what is missing of the schema.
 func (d *database) prepare(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, answerIn)
+	defer cancel()
+
 	err := d.createMissing(ctx, "to_regnamespace('agentos')", "CREATE SCHEMA agentos")
 	for i := 0; i < len(d.tables) && err == nil; i++ {
-		err = d.createMissing(ctx, "to_regclass('agentos."+d.tables[i].name+"')", d.tables[i].create())
+		err = d.createMissing(ctx, d.tables[i].lookup(), d.tables[i].create())
 	}
 	if err != nil {
 		d.disconnect()
@@ -197,7 +220,7 @@ func explain(what string, err error) error {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return fmt.Errorf("%s: %s (SQLSTATE %s)", what, refused.Message, refused.Code)
 	}
-	if pgconn.Timeout(err) || errors.Is(err, context.DeadlineExceeded) {
+	if timedOut(err) {
 		return fmt.Errorf("%s: timed out after %v", what, answerIn)
 	}
 	if strings.Contains(err.Error(), "connection refused") {
@@ -296,11 +319,12 @@ func (d *database) insert(ctx context.Context, rows []row) error {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, answerIn)
-	defer cancel()
 	if err := d.connect(ctx); err != nil {
 		return err
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, answerIn)
+	defer cancel()
 	var reached int64
 	err := pgx.BeginFunc(ctx, d.conn, func(tx pgx.Tx) (err error) {
 		for len(rows) > 0 {
@@ -380,11 +404,12 @@ func (d *database) query(ctx context.Context, t *table, sql string, args ...any)
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, answerIn)
-	defer cancel()
 	if err := d.connect(ctx); err != nil {
 		return nil, err
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, answerIn)
+	defer cancel()
 
 	rows, _ := d.conn.Query(ctx, sql, args...) // CollectRows returns the error
 	all, err := pgx.CollectRows(rows, func(r pgx.CollectableRow) (values []string, _ error) {

@@ -66,7 +66,7 @@ type Sink struct {
 	task       *leader.Task
 	usageSince map[string]time.Time // from which day on usage has to be copied, by tenant
 
-	records, failures atomic.Int64 // of copying the audit log and usage
+	records, failures, dropped atomic.Int64 // of copying the audit log and usage
 
 	related atomic.Pointer[[]string] // see relatedClusters
 
@@ -139,10 +139,23 @@ func (s *Sink) AwaitsAudit(tenantID string, sequence uint64) bool {
 	return true
 }
 
-// RecordStats returns how many audit records this node has copied, and how often copying them or the
-// usage has failed.
+// RecordStats returns how many audit records this node has copied, how often copying them or the
+// usage has failed, and how many of their rows the database has refused.
 func (s *Sink) RecordStats() metric.Delivery {
-	return metric.Delivery{Delivered: s.records.Load(), Failed: s.failures.Load()}
+	return metric.Delivery{Delivered: s.records.Load(), Failed: s.failures.Load(), Dropped: s.dropped.Load()}
+}
+
+// writeRecords writes rows of the audit log or of usage, and returns how many the database has refused.
+func (s *Sink) writeRecords(ctx context.Context, rows []row) (int, error) {
+	refused, err := s.other.write(ctx, rows)
+	if err != nil || len(refused) == 0 {
+		return 0, err
+	}
+
+	s.dropped.Add(int64(len(refused)))
+	s.o.Logger.Warn("PostgreSQL rejected exported rows; see the table agentos.refused for details",
+		zap.String("table", refused[0].table.name), zap.Int("rows", len(refused)))
+	return len(refused), nil
 }
 
 // copyAudit copies a part of a tenant's audit log after a position, and reports whether there may be
@@ -181,10 +194,11 @@ func (s *Sink) copyAudit(ctx context.Context, tenantID string, position uint64) 
 			}})
 		}
 		rows = append(rows, s.positionRow("audit/"+tenantID, int64(position)))
-		if _, err := s.other.write(ctx, rows); err != nil {
+		refused, err := s.writeRecords(ctx, rows)
+		if err != nil {
 			return false, err
 		}
-		s.records.Add(int64(len(records)))
+		s.records.Add(int64(max(len(records)-refused, 0)))
 	}
 	return true, nil
 }
@@ -213,7 +227,7 @@ func (s *Sink) copyUsage(ctx context.Context, tenantID string) error {
 	if rows, err = s.placeUsage(ctx, tenantID, since.UTC().Format(time.DateOnly), rows); err != nil {
 		return err
 	}
-	if _, err = s.other.write(ctx, rows); err == nil {
+	if _, err = s.writeRecords(ctx, rows); err == nil {
 		s.usageSince[tenantID] = began.AddDate(0, 0, -1)
 	}
 	return err

@@ -16,19 +16,21 @@ type table struct {
 	// replaced says when a row replaces the one with its key; "" means never.
 	replaced string
 	monthly  bool // events are in partitions by the month in which their run was created, by the column run_created_at
+	// sources is a pattern for LIKE. It matches the rows in positions that say what this table has, or is "".
+	sources string
 }
 
 var (
-	runsTable = &table{name: "runs", keys: 3, replaced: "excluded.last_sequence >= agentos.runs.last_sequence", columns: []string{
+	runsTable = &table{name: "runs", keys: 3, sources: checkpointSource, replaced: "excluded.last_sequence >= agentos.runs.last_sequence", columns: []string{
 		"cluster_id text", "tenant_id text", "run_id text", "agent_id text", "status text", "created_at timestamptz", "started_at timestamptz",
 		"completed_at timestamptz", "organization text", "conversation_id text", "parent_run_id text", "steps bigint", "tool_calls bigint", "model_calls bigint",
 		"input_tokens bigint", "output_tokens bigint", "cost_usd numeric", "error_code text", "last_sequence bigint",
 	}}
-	eventsTable = &table{name: "events", keys: 5, monthly: true, columns: []string{
+	eventsTable = &table{name: "events", keys: 5, monthly: true, sources: checkpointSource, columns: []string{
 		"cluster_id text", "tenant_id text", "run_id text", "sequence bigint", "run_created_at timestamptz", "time timestamptz", "type text", "event json",
 	}}
 	// contentTable exists only with Options.Content.
-	contentTable = &table{name: "run_content", keys: 3, replaced: "excluded.last_sequence >= agentos.run_content.last_sequence", columns: []string{
+	contentTable = &table{name: "run_content", keys: 3, sources: checkpointSource, replaced: "excluded.last_sequence >= agentos.run_content.last_sequence", columns: []string{
 		"cluster_id text", "tenant_id text", "run_id text", "principal_id text", "user_id text", "labels json", "input json", "output json",
 		"charge_usd numeric", "last_sequence bigint",
 	}}
@@ -37,7 +39,7 @@ var (
 		"cluster_id text", "tenant_id text", "day date", "principal_id text", "agent_id text", "model text", "operation text",
 		"requests bigint", "input_tokens bigint", "output_tokens bigint", "cost_usd numeric", "estimated boolean",
 	}}
-	auditTable = &table{name: "audit", keys: 3, columns: []string{
+	auditTable = &table{name: "audit", keys: 3, sources: "audit/%", columns: []string{
 		"cluster_id text", "tenant_id text", "sequence bigint", "time timestamptz", "principal_id text", "action text", "resource text", "outcome text", "record json",
 	}}
 	positionsTable = &table{name: "positions", keys: 2, replaced: "excluded.position > agentos.positions.position", columns: []string{
@@ -45,7 +47,8 @@ var (
 	}}
 	refusedTable = &table{name: "refused", keys: 3, columns: []string{"cluster_id text", "table_name text", "row_key text", "sqlstate text", "refused_at timestamptz"}}
 
-	tables = []*table{runsTable, eventsTable, usageTable, auditTable, positionsTable, refusedTable}
+	// tables are created in this order.
+	tables = []*table{positionsTable, runsTable, eventsTable, usageTable, auditTable, refusedTable}
 )
 
 // names returns the columns without their types.
@@ -57,11 +60,18 @@ func (t *table) names() []string {
 	return all
 }
 
-// create returns the statement that creates the table.
+// lookup returns an expression that is NULL unless the table exists.
+func (t *table) lookup() string { return "to_regclass('agentos." + t.name + "')" }
+
+// create returns the statements that create the table. Somebody may have dropped it, so they also
+// reset the positions of all clusters, which then copy their rows again.
 func (t *table) create() string {
 	s := fmt.Sprintf("CREATE TABLE IF NOT EXISTS agentos.%s (%s, PRIMARY KEY (%s))", t.name, strings.Join(t.columns, ", "), strings.Join(t.names()[:t.keys], ", "))
 	if t.monthly {
 		s += " PARTITION BY RANGE (run_created_at)"
+	}
+	if t.sources != "" {
+		s += "; UPDATE agentos.positions SET position = 0 WHERE source LIKE '" + t.sources + "'"
 	}
 	return s
 }

@@ -20,6 +20,8 @@ type PostgresCopy struct {
 	RefusedRuns int64             `json:"refused_runs"`
 	Refused     []PostgresRefusal `json:"refused"`
 	LastError   *PostgresError    `json:"last_error,omitempty"`
+	// RunsMissing says that the database lacks runs that retention has deleted.
+	RunsMissing bool `json:"runs_missing,omitempty"`
 }
 
 // PostgresRefusal names a run that could not be copied in full.
@@ -38,7 +40,8 @@ type PostgresError struct {
 
 // PostgresRelease selects runs that retention may delete although the database lacks them.
 type PostgresRelease struct {
-	// Runs is refused, or uncopied for all runs that have ended so far.
+	// Runs is refused, or uncopied for all runs that have ended so far. The value missing releases
+	// no run, and only ends PostgresCopy.RunsMissing.
 	Runs string `json:"runs"`
 	// RunID, if set, selects one of the refused runs.
 	RunID string `json:"run_id,omitempty"`

@@ -24,36 +24,51 @@ func archiveKeeps(r storage.Reader, b *feed.Backfill, st *state.State, unverifie
 	if off || !st.Exported() {
 		return false, nil
 	}
-	listKey := state.ListPrefix(st.TenantID) + st.ListEntry()
-	return b.Keeps(r, feed.EndedRun{TenantID: st.TenantID, RunID: st.RunID, ListKey: listKey, EndedMS: endedMS(st)}, unverified)
+	return b.Keeps(r, endedRun(st), unverified)
 }
 
-// withoutKept returns the runs that the archive doesn't keep. Since the search, a run's charge may have
-// changed, or the backfill may have restarted.
-func withoutKept(r storage.Reader, tenantID string, runs []service.ExpiredRun) ([]service.ExpiredRun, error) {
-	b, err := feed.ReadBackfill(r)
+func endedRun(st *state.State) feed.EndedRun {
+	listKey := state.ListPrefix(st.TenantID) + st.ListEntry()
+	return feed.EndedRun{TenantID: st.TenantID, RunID: st.RunID, ListKey: listKey, EndedMS: endedMS(st)}
+}
+
+// leaveToArchive returns the runs that the archive doesn't keep, and notes that it has their only copy.
+// Since the search, a run's charge may have changed, or the backfill may have restarted.
+func leaveToArchive(tx storage.Tx, tenantID string, runs []service.ExpiredRun) ([]service.ExpiredRun, error) {
+	b, err := feed.ReadBackfill(tx)
 	if err != nil || b == nil {
 		return runs, err
 	}
 
 	var free []service.ExpiredRun
+	var last feed.EndedRun
 	for i := range runs {
-		st, err := state.ReadState(r, state.KeysOf(tenantID, runs[i].ID()))
+		st, err := state.ReadState(tx, state.KeysOf(tenantID, runs[i].ID()))
 		if state.Unreadable(err) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		keep, err := archiveKeeps(r, b, st, false)
+
+		keep, err := archiveKeeps(tx, b, st, false)
 		if err != nil {
 			return nil, err
 		}
-		if !keep {
-			free = append(free, runs[i])
+		if keep {
+			continue
+		}
+
+		free = append(free, runs[i])
+		if st.Exported() && endedMS(st) >= last.EndedMS {
+			last = endedRun(st)
 		}
 	}
-	return free, nil
+
+	if last.RunID == "" {
+		return free, nil
+	}
+	return free, b.NoteDeleted(tx, last)
 }
 
 // archiveRecheck is how often retention looks whether the archive still keeps the runs that it has kept.

@@ -85,7 +85,7 @@ func encodedSize(e *service.ExpiredRun) int {
 
 // evalExpire deletes ended runs, and returns how many there still were.
 func evalExpire(tx storage.Tx, a expireArgs) (int, error) {
-	expired, err := withoutKept(tx, a.TenantID, a.Runs)
+	expired, err := leaveToArchive(tx, a.TenantID, a.Runs)
 	if err != nil {
 		return 0, err
 	}

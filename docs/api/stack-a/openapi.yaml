@@ -10089,6 +10089,7 @@ components:
         held_runs: {type: integer, format: int64, description: The expired runs that retention keeps because the database may lack them.}
         refused_runs: {type: integer, format: int64, description: "The runs that could not be copied in full, counted up to 10,000."}
         refused: {type: array, items: {$ref: "#/components/schemas/PostgresRefusal"}, description: The first ten refused runs.}
+        runs_missing: {type: boolean, description: The database lacks runs that retention has deleted.}
         last_error: {$ref: "#/components/schemas/PostgresError"}
     PostgresRefusal:
       type: object
@@ -10109,7 +10110,7 @@ components:
       type: object
       required: [runs]
       properties:
-        runs: {type: string, enum: [refused, uncopied], description: "`uncopied` selects the refused runs and all other runs that have ended so far."}
+        runs: {type: string, enum: [refused, uncopied, missing], description: "`uncopied` selects the refused runs and all other runs that have ended so far. `missing` releases no run, and only ends `runs_missing`."}
         run_id: {type: string, description: Selects one refused run. Only with `refused`.}
     PostgresResolution:
       type: object

@@ -36,11 +36,13 @@ the state of the copy.`,
 func postgresReleaseCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "release --yes-really", Short: "Let retention delete runs that the database lacks", Args: cli.NoArgs,
-		Long:    `Let retention delete the runs that the database refused. Once they expire, no complete copy of them remains.`,
+		Long: `Let retention delete the runs that the database refused. Once they expire, no complete copy of them remains.
+With --missing, only end the warning that the database has lost runs that retention deleted earlier.`,
 		Example: "  agentos cluster postgres release --yes-really",
 	}
 	runID := cmd.Flags().String("run", "", "release only the refused run with this id")
 	uncopied := cmd.Flags().Bool("uncopied", false, "also release all runs that have ended and are not yet copied, as in an outage")
+	missing := cmd.Flags().Bool("missing", false, "release no run, and end the warning that the database lacks deleted runs")
 	sure := cmd.Flags().Bool("yes-really", false, "confirm")
 
 	cmd.PreRunE = func(*cobra.Command, []string) error {
@@ -49,6 +51,10 @@ func postgresReleaseCommand(a *cli.App) *cobra.Command {
 			return cli.UsageError("--run must not be empty")
 		case *uncopied && *runID != "":
 			return cli.UsageError("--run must not be used with --uncopied")
+		case *missing && *uncopied, *missing && *runID != "":
+			return cli.UsageError("--missing must not be used with --run or --uncopied")
+		case *missing && !*sure:
+			return cli.UsageError("nothing will remind you to restore the missing runs; add --yes-really to confirm")
 		case !*sure:
 			return cli.UsageError("released runs are lost once they expire; add --yes-really to confirm")
 		}
@@ -59,6 +65,10 @@ func postgresReleaseCommand(a *cli.App) *cobra.Command {
 		if *uncopied {
 			release.Runs = "uncopied"
 		}
+		if *missing {
+			release.Runs = "missing"
+		}
+
 		runs, err := c.ReleasePostgresCopy(cmd.Context(), release)
 		if err != nil {
 			return err
@@ -68,6 +78,9 @@ func postgresReleaseCommand(a *cli.App) *cobra.Command {
 		}
 		return a.PrintResponse(c, func(t *cli.Table) {
 			t.Row("refused runs released", runs)
+			if *missing {
+				t.Row("warning of missing runs", "dismissed")
+			}
 			if *uncopied {
 				t.Row("uncopied runs released", "all that have ended")
 			}
@@ -96,6 +109,9 @@ func postgresRows(t *cli.Table, p *client.PostgresCopy) {
 			when += ", resolved"
 		}
 		t.Row("postgres last error", fmt.Sprintf("%s (%s)", e.Message, when))
+	}
+	if p.RunsMissing {
+		t.Row("postgres history", "lacks runs that retention has deleted")
 	}
 	if p.HeldRuns > 0 {
 		t.Row("expired runs held", p.HeldRuns)
