@@ -30,6 +30,25 @@ tests:
     promql_expr_test:
       - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSNoLeader", alertstate="firing"})', exp_samples: []}
       - {eval_time: 13m, expr: 'count(ALERTS{alertname="AgentOSNoLeader", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+  # A single node is down, and so is all of one cluster. The other cluster has lost only one node.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="agentos-single", instance="a"}', values: '1x10 0x10'}
+      - {series: 'agentos_raft_leader{job="agentos-single", instance="a"}', values: '1x10 stale'}
+      - {series: 'up{job="agentos-eu", instance="b"}', values: '1x10 0x10'}
+      - {series: 'up{job="agentos-eu", instance="c"}', values: '1x10 0x10'}
+      - {series: 'up{job="agentos-eu", instance="d"}', values: '1x10 0x10'}
+      - {series: 'agentos_raft_leader{job="agentos-eu", instance="b"}', values: '1x10 stale'}
+      - {series: 'up{job="agentos-us", instance="e"}', values: '1x20'}
+      - {series: 'up{job="agentos-us", instance="f"}', values: '1x20'}
+      - {series: 'up{job="agentos-us", instance="g"}', values: '1x10 0x10'}
+      - {series: 'agentos_raft_leader{job="agentos-us", instance="e"}', values: '1x20'}
+      - {series: 'up{job="database", instance="h"}', values: '0x20'}
+    promql_expr_test:
+      - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSNoLeader", alertstate="firing"})', exp_samples: []}
+      - eval_time: 13m
+        expr: 'count by (job) (ALERTS{alertname="AgentOSNoLeader", alertstate="firing", severity="critical"})'
+        exp_samples: [{labels: '{job="agentos-single"}', value: 1}, {labels: '{job="agentos-eu"}', value: 1}]
   - interval: 1m
     input_series:
       - {series: 'agentos_cluster_voters{job="agentos", instance="a"}', values: '3x20'}
@@ -121,9 +140,10 @@ tests:
     input_series:
       - {series: 'agentos_postgres_refused_runs{job="agentos", instance="a"}', values: '0x10 1x30'}
       - {series: 'agentos_postgres_held_runs{job="other", instance="b"}', values: '0x10 7x30'}
+      - {series: 'agentos_postgres_runs_missing{job="third", instance="c"}', values: '0x10 1x30'}
     promql_expr_test:
       - {eval_time: 15m, expr: 'count(ALERTS{alertname="AgentOSRunsNotCopied", alertstate="firing"})', exp_samples: []}
-      - {eval_time: 25m, expr: 'count(ALERTS{alertname="AgentOSRunsNotCopied", alertstate="firing"})', exp_samples: [{labels: '{}', value: 2}]}
+      - {eval_time: 25m, expr: 'count(ALERTS{alertname="AgentOSRunsNotCopied", alertstate="firing"})', exp_samples: [{labels: '{}', value: 3}]}
   - interval: 1m
     input_series:
       - {series: 'agentos_leader_task_stalled{job="agentos", instance="a", task="run_deadlines"}', values: '0x10 1x30'}

@@ -26,7 +26,8 @@ groups:
           summary: "{{ $labels.job }} has {{ $value }} voters, and Prometheus doesn't scrape all of them."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSMemberNotScraped'
       - alert: AgentOSNoLeader
-        expr: sum by (job) (agentos_raft_leader) == 0
+        # A cluster whose nodes are all down has no metrics of its own.
+        expr: sum by (job) (agentos_raft_leader) == 0 or max by (job) (up{job=~"agentos.*"}) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -140,11 +141,13 @@ groups:
           summary: "Another copy of the cluster may use its file bucket, so no objects are removed."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSFileRemovalSuspended'
       - alert: AgentOSRunsNotCopied
-        expr: max by (job) (agentos_postgres_refused_runs) > 0 or max by (job) (agentos_postgres_held_runs) > 0
+        expr: |-
+          max by (job) (agentos_postgres_refused_runs) > 0 or max by (job) (agentos_postgres_held_runs) > 0
+          or max by (job) (agentos_postgres_runs_missing) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Retention keeps runs that the PostgreSQL copy lacks."
+          summary: "The PostgreSQL copy lacks runs that retention keeps, or has already deleted."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSRunsNotCopied'
       - alert: AgentOSLeaderTaskStalled
         expr: max by (job, task) (agentos_leader_task_stalled{task!~"feed_traces|feed_postgres|postgres_records"}) == 1
