@@ -138,7 +138,7 @@ func (n *Node) openCluster(ctx context.Context) error {
 	var err error
 	c.gossip, err = gossip.Join(gossip.Options{
 		Name: n.dir.id.StackID, Label: n.dir.id.ClusterID, Keys: c.credentials.gossip, Bind: n.o.GossipListen, Advertise: unlessChosen(n.o.GossipAdvertise),
-		Meta: n.gossipMeta(""), Seeds: n.gossipSeeds, Expected: n.expected,
+		MachineIP: ownAddress, Meta: n.gossipMeta(""), Seeds: n.gossipSeeds, Expected: n.expected,
 		Fast: n.o.Timing == "fast", Network: n.o.Network, Logger: n.log.Named("gossip"),
 		Changed: func(m gossip.Member) {
 			if m.Name == n.dir.id.StackID {

@@ -6,6 +6,7 @@ import (
 	"log"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -55,10 +56,26 @@ func (p *Pool) ownIP(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if p.onlyLocalName(host, ips) {
+		return p.o.MachineIP(), nil
+	}
 	if now, _, err := net.SplitHostPort(p.Addr()); err == nil && slices.Contains(ips, now) {
 		return now, nil // one of several addresses is as good as another
 	}
 	return ips[0], nil
+}
+
+// onlyLocalName reports whether the own name has only loopback addresses on this machine, although the
+// pool is meant to be reached from others.
+func (p *Pool) onlyLocalName(host string, ips []string) bool {
+	bound, _, _ := splitPort(p.o.Bind)
+	listensEverywhere := bound == "" || net.ParseIP(bound).IsUnspecified()
+
+	name := strings.ToLower(strings.TrimSuffix(host, "."))
+	meantAsLoopback := name == "localhost" || strings.HasSuffix(name, ".localhost")
+
+	routed := slices.ContainsFunc(ips, func(ip string) bool { return !net.ParseIP(ip).IsLoopback() })
+	return p.o.MachineIP != nil && listensEverywhere && !meantAsLoopback && !routed
 }
 
 // advertised returns the host:port that others dial, as configured.

@@ -68,3 +68,37 @@ func TestPool_FollowsItsName(t *testing.T) {
 		b.until(t, "a, from "+ip, is("stk_a", gossip.Alive))
 	}
 }
+
+// Debian's installer maps a machine's own name to 127.0.1.1, at which no other member reaches it.
+func TestPool_NameOnLoopback(t *testing.T) {
+	t.Parallel()
+	const machine = "127.0.0.9" // stands for an address in the network, to which this test sends nothing
+
+	for _, c := range []struct{ bind, name, resolved, want string }{
+		{"", "a.acme.test", "127.0.1.1", machine},
+		{"0.0.0.0", "a.acme.test", "127.0.1.1", machine},
+		{"127.0.1.1", "a.acme.test", "127.0.1.1", "127.0.1.1"},
+		{"", "localhost", "127.0.0.1", "127.0.0.1"},
+		{"", "a.acme.test", "192.0.2.1", "192.0.2.1"},
+	} {
+		number, err := ports.Free(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		port := ":" + strconv.Itoa(number)
+
+		dns := &names{at: map[string]string{c.name: c.resolved}}
+		pool, err := gossip.Join(gossip.Options{
+			Name: "stk_a", Label: "clu_1", Keys: [][]byte{key(t)}, Bind: c.bind + port, Advertise: c.name + port,
+			Lookup: dns.lookup, MachineIP: func() string { return machine },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := pool.Addr(); got != c.want+port {
+			t.Errorf("%+v: got the address %s", c, got)
+		}
+		_ = pool.Close()
+	}
+}

@@ -68,6 +68,9 @@ type Options struct {
 	// Advertise is the host:port that others dial. If it is empty, the bound address is used, which must then not be unspecified. A
 	// host name may resolve only later, and its address may change: the pool follows it.
 	Advertise string
+	// MachineIP, if set, returns the address of this machine in its network. A pool that listens on all
+	// interfaces advertises that if its host name resolves only to loopback, as Debian's installer arranges.
+	MachineIP func() string
 	// Meta is this node's initial metadata.
 	Meta []byte
 	// Seeds returns addresses for joining the pool. It is called again whenever members seem to be missing.
