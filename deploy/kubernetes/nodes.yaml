@@ -27,12 +27,7 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {app.kubernetes.io/name: agentos}
+      # The scheduler spreads the pods over machines and zones, but only while they have no topologySpreadConstraints.
       containers:
         - name: node
           image: agentos

@@ -1,6 +1,9 @@
 #!/bin/sh
 set -e
 # dpkg calls this with "configure" and the version before, if there was one; rpm with the number of versions there are now.
+if [ "$1" = configure ] && [ ! -e /etc/agentos/node.yaml ] && [ ! -L /etc/agentos/node.yaml ]; then
+  install --group agentos --mode 640 /usr/share/agentos/node.yaml /etc/agentos/node.yaml
+fi
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 if { [ "$1" = configure ] && [ -z "$2" ]; } || [ "$1" = 1 ]; then
   echo "agentos is installed, and not started. Next:"

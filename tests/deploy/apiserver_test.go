@@ -150,7 +150,8 @@ func TestKubernetes_APIServer(t *testing.T) {
 		}
 		for line := range strings.Lines(block) {
 			command := strings.Replace(strings.TrimPrefix(line, "$ "), " -it ", " ", 1)
-			if job, waits := strings.CutPrefix(command, "kubectl wait job "); waits { // its pod has to be admitted
+			command = strings.Replace(command, "kubectl rollout status statefulset agentos", "true", 1) // no pod becomes ready
+			if job, waits := strings.CutPrefix(command, "kubectl wait job "); waits {                   // its pod has to be admitted
 				k.await("kubectl get pods --output jsonpath={..phase} --selector job-name="+strings.Fields(job)[0], "Pending")
 			}
 			if !needsKubelet.MatchString(command) {

@@ -32,7 +32,7 @@ func TestPackages(t *testing.T) {
 		}
 	})
 	t.Run("deb", func(t *testing.T) {
-		m := newMachine(t, "dpkg", "dpkg-deb", "dpkg-split", "tar", "rm", "diff", "ldconfig", "start-stop-daemon")
+		m := newMachine(t, "dpkg", "dpkg-deb", "dpkg-split", "tar", "rm", "diff", "install", "ldconfig", "start-stop-daemon")
 		m.write("/before.deb", string(must(os.ReadFile(before+".deb"))), 0o644)
 		m.write("/after.deb", string(must(os.ReadFile(after+".deb"))), 0o644)
 		dpkg := []string{"chroot", m.root, "dpkg", "--force-depends"} // its option --root would take users and groups from this machine
@@ -55,8 +55,14 @@ func TestPackages(t *testing.T) {
 // build makes the packages of one version from the binary under test, and returns their paths without the ending.
 func build(t *testing.T, dir, version, formats string) string {
 	t.Helper()
-	out := harness.Command(t, 10*time.Minute, must(harness.Root()), nil, "go", "run", "./deploy/release", "-version", version, "-time", "2026-07-01T12:00:00Z",
-		"-maintainer", "AgentOS <agentos@localhost>", "-program", suite.Binary(t), "-formats", formats, "-out", dir, suite.Binary(t))
+	return buildFrom(t, must(harness.Root()), suite.Binary(t), dir, version, formats)
+}
+
+// buildFrom is build for another source tree and its binary.
+func buildFrom(t *testing.T, root, binary, dir, version, formats string) string {
+	t.Helper()
+	out := harness.Command(t, 10*time.Minute, root, nil, "go", "run", "./deploy/release", "-version", version, "-time", "2026-07-01T12:00:00Z",
+		"-maintainer", "AgentOS <agentos@localhost>", "-program", binary, "-formats", formats, "-out", dir, binary)
 	if out.Code != 0 {
 		t.Fatalf("release: exit code %d\n%s", out.Code, out.Stderr)
 	}
@@ -166,6 +172,13 @@ func (m *machine) live(install, upgrade, remove, purge []string) {
 			t.Errorf("%s has mode %o and belongs to %d:%d", name, info.Mode().Perm(), stat.Uid, stat.Gid)
 		}
 	}
+
+	data := must(os.Stat(filepath.Join(m.root, "/var/lib/agentos")))
+	owner := fmt.Sprintf("\nagentos:x:%d:", data.Sys().(*syscall.Stat_t).Uid)
+	if data.Mode().Perm() != 0o700 || !strings.Contains(m.read("/etc/passwd"), owner) {
+		t.Errorf("got a data directory with the mode %o of the user %q, want 700 of agentos", data.Mode().Perm(), owner)
+	}
+
 	edited := m.read(settings) + "region: mine\n"
 	m.write(settings, edited, 0o640)
 	m.write("/etc/agentos/seal.key", "secret", 0o600)

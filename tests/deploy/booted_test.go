@@ -1,0 +1,155 @@
+package deploy_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// debianPackages are installed in addition to a minimal Debian.
+const debianPackages = "systemd,systemd-sysv,dbus,sudo,procps,iproute2,curl,ca-certificates"
+
+// debianTree returns the root directory of a Debian system, which is kept in the user's cache. It is
+// downloaded on first use, so call debianTree before harness.InNamespace.
+func debianTree(t *testing.T) string {
+	t.Helper()
+	harness.Needs(t, "debootstrap")
+	tree := filepath.Join(must(os.UserCacheDir()), "agentos-tests", "debian-bookworm")
+	if _, err := os.Stat(tree); err == nil {
+		return tree
+	}
+
+	const script = `rm -rf "$0.new"; debootstrap --variant=minbase --include="$1" bookworm "$0.new"; mv "$0.new" "$0"`
+	if out := harness.Command(t, 30*time.Minute, "", nil, "sh", "-ec", script, tree, debianPackages); out.Code != 0 {
+		t.Fatalf("debootstrap: got the exit code %d, want 0\n%s%s", out.Code, out.Stdout, out.Stderr)
+	}
+	return tree
+}
+
+// booted is a machine that runs systemd in namespaces of its own, on an overlay of debianTree.
+type booted struct {
+	t    *testing.T
+	name string
+	// init is the process id of systemd.
+	init    int
+	process *harness.Process
+}
+
+// boot starts a machine on a host of the network. hosts is the content of its /etc/hosts.
+func boot(t *testing.T, host *harness.Host, name, hosts string) *booted {
+	t.Helper()
+	dir := t.TempDir()
+	argv := []string{
+		"env", "-i", "PATH=" + os.Getenv("PATH"), "TREE=" + debianTree(t), "NAME=" + name, "HOSTS=" + hosts,
+		"nsenter", "--net=/run/netns/" + host.Netns, "sh", must(filepath.Abs("testdata/boot.sh")), newCgroup(t),
+	}
+	m := &booted{t: t, name: name, process: starter.Launch(t, dir, nil, argv)}
+	t.Cleanup(m.powerOff)
+
+	children := fmt.Sprintf("/proc/%d/task/%[1]d/children", m.process.Pid())
+	if !harness.Poll(3*bound, 200*time.Millisecond, func() bool {
+		child, _ := os.ReadFile(children) // until the script has become unshare, it has other children
+		m.init, _ = strconv.Atoi(strings.TrimSpace(string(child)))
+
+		program, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", m.init))
+		return string(program) == "systemd\n" && m.try("systemctl is-active multi-user.target").Code == 0
+	}) {
+		t.Fatalf("%s doesn't boot:\n%s", name, m.process.Output())
+	}
+	return m
+}
+
+// newCgroup returns the directory of a new control group below that of this process.
+func newCgroup(t *testing.T) string {
+	t.Helper()
+	hierarchy := t.TempDir()
+	if err := syscall.Mount("none", hierarchy, "cgroup2", 0, ""); err != nil {
+		t.Fatalf("mount cgroup2: %v", err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(hierarchy, syscall.MNT_DETACH) })
+
+	_, own, _ := strings.Cut(string(must(os.ReadFile("/proc/self/cgroup"))), "0::")
+	group := must(os.MkdirTemp(filepath.Join(hierarchy, strings.TrimSpace(own)), "agentos-test-"))
+	t.Cleanup(func() {
+		if out := harness.Command(t, bound, "", nil, "find", group, "-depth", "-type", "d", "-delete"); out.Code != 0 {
+			t.Errorf("removing the control group: %s", out.Stderr)
+		}
+	})
+	return group
+}
+
+// powerOff ends all processes of the machine at once.
+func (m *booted) powerOff() {
+	select {
+	case <-m.process.Done():
+		return
+	default:
+	}
+
+	if m.t.Failed() && m.init != 0 {
+		m.t.Logf("the journal of %s ends:\n%s", m.name, m.try("sudo journalctl --unit agentos --lines 15 --output cat").Stdout)
+	}
+
+	if m.init == 0 {
+		m.process.Signal(m.t, syscall.SIGKILL)
+	} else {
+		_ = syscall.Kill(m.init, syscall.SIGKILL)
+	}
+	m.process.Wait(m.t, bound)
+}
+
+// try runs a shell command without a terminal, as a user who may use sudo.
+func (m *booted) try(command string) harness.Outcome {
+	m.t.Helper()
+	return harness.Command(m.t, 3*bound, "/", nil, "nsenter", "--target", strconv.Itoa(m.init), "-n", "-m", "-p", "-u", "-i",
+		"setpriv", "--reuid=1000", "--regid=1000", "--clear-groups",
+		"env", "-i", "--chdir="+home, "HOME="+home, "PATH=/usr/local/bin:/usr/bin:/bin", "sh", "-ec", command)
+}
+
+// home is the directory of that user.
+const home = "/home/ann"
+
+// run is try for a command that must succeed. It returns the output.
+func (m *booted) run(command string) string {
+	m.t.Helper()
+	out := m.try(command)
+	if out.Code != 0 {
+		m.t.Fatalf("%s$ %s\ngot the exit code %d, want 0\n%s%s", m.name, command, out.Code, out.Stdout, out.Stderr)
+	}
+	return out.Stdout
+}
+
+// await repeats a command until its output has a text count times.
+func (m *booted) await(command, text string, count int) {
+	m.t.Helper()
+	var out harness.Outcome
+	if !harness.Poll(3*bound, time.Second, func() bool {
+		out = m.try(command)
+		return strings.Count(out.Stdout, text) == count
+	}) {
+		m.t.Fatalf("%s$ %s\ngot %s%s\nwant %q %d times", m.name, command, out.Stdout, out.Stderr, text, count)
+	}
+}
+
+// path returns where this process finds a file of the user's directory.
+func (m *booted) path(name string) string {
+	return fmt.Sprintf("/proc/%d/root%s/%s", m.init, home, name)
+}
+
+// receive copies files into the user's directory. The last argument is their destination there.
+func (m *booted) receive(args ...string) {
+	m.t.Helper()
+	last := len(args) - 1
+	argv := append([]string{"cp", "--recursive"}, args[:last]...)
+	if out := harness.Command(m.t, bound, "", nil, append(argv, m.path(args[last]))...); out.Code != 0 {
+		m.t.Fatalf("copying %v to %s: %s", args, m.name, out.Stderr)
+	}
+	m.run("sudo chown --recursive ann: .")
+}
