@@ -87,8 +87,8 @@ MODULE  = github.com/nexixai/agentos
 PRODUCT = $(filter-out ./tests/%,$(patsubst $(MODULE)/%,./%,$(shell $(GO) list $(TAGS) ./...)))
 # The slow suites of test-slow, the longest first.
 SLOW    = federation cluster onenode conformance faults released
-# Those of test-clients, which drive a browser, client libraries and agent frameworks.
-CLIENTS = browser clients frameworks
+# Those of test-clients, which drive a browser, client libraries, agent frameworks and trained models.
+CLIENTS = browser clients frameworks trained
 # Those that only the part `programs` of `faults` runs, because they drive large outside programs.
 PROGRAMS = deploy mcpconformance llamacpp tools monitoring rest bench
 SUITES  = $(filter-out $(patsubst %,./tests/%/...,$(SLOW) $(CLIENTS) $(PROGRAMS) network),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
@@ -207,7 +207,7 @@ bench: build
 	$(if $(PEERS),-peers) $(if $(CRANFIELD),-cranfield $(abspath $(CRANFIELD)))
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket history backfill upgrades releases cluster onenode federation network suites browser clients frameworks coding programs openapi libreoffice kubernetes race race-packages macos
+PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket history backfill upgrades releases cluster onenode federation network suites browser clients frameworks trained coding programs openapi libreoffice kubernetes race race-packages macos
 
 # These measure delays or memory, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting|TestOverload$$
@@ -243,6 +243,7 @@ part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk model
 part.browser      = ./tests/browser
 part.clients      = -skip TestCoding_Programs ./tests/clients
 part.frameworks   = ./tests/frameworks
+part.trained      = -parallel 1 ./tests/trained
 part.coding       = -run TestCoding_Programs ./tests/clients
 part.programs     = -skip 'TestKubernetes_APIServer|TestGitHub' $(PROGRAMS:%=./tests/%)
 part.libreoffice  = -run TestLibreOffice ./agent/document
