@@ -116,7 +116,7 @@ func (p *permit) diagnose(ctx context.Context, e ending) error {
 	limit, ok := ratelimit.Of(e.Err)
 
 	switch {
-	case !ok || limit.Oversized:
+	case !ok || limit.Oversized || limit.Shared:
 		return e.Err
 	case limit.Unit == ratelimit.Capacity, limit.Unit == ratelimit.Credit:
 		if p.ticket.Busy(ctx) {
@@ -187,6 +187,7 @@ func resultOf(e ending) limiter.Result {
 		r.RetryAfter = limit.Wait // the error has a wait for clients even if the server has named none
 	}
 	r.Limit = limit
+	r.Concurrent = limit.Shared
 
 	return r
 }

@@ -59,6 +59,7 @@ func (s *Set) learn(l *limiter, now time.Time, t *Ticket, r Result) (paused bool
 	t.call.at = t.call.at.Add(t.judging)
 	l.finish(now, t.call, r)
 	s.share(l, now, r.Outcome)
+	s.endTurn(l, now, r)
 
 	return paused
 }

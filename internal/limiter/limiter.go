@@ -71,6 +71,7 @@ type Set struct {
 type limiter struct {
 	estimate
 	account
+	exclusion
 	key        Key
 	generation int                  // how often the account has been forgotten
 	tickets    int                  // that are admitted, direct ones included
@@ -136,6 +137,7 @@ func (s *Set) admit(l *limiter, now time.Time, t *Ticket, waited bool) {
 		s.active++
 		t.call = l.admit(now, waited)
 		l.pauses.admit(now, &t.caller)
+		s.takeTurn(l)
 	}
 }
 
@@ -201,6 +203,7 @@ func (s *Set) Forget(server string) {
 
 		l.generation++
 		l.account = account{}
+		l.exclusion = exclusion{renewal: l.renewal}
 		l.estimate = estimate{active: l.active, calls: l.calls}
 		s.dispatch(l, time.Now())
 	}
@@ -229,6 +232,9 @@ func (s *Set) sweep(now time.Time) {
 			return false
 		}
 
+		if l.active == 0 { // a long call in progress would fail with the next one
+			l.soloCalls = 0
+		}
 		l.mode = unlimited
 		clear(l.turns)
 

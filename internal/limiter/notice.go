@@ -22,6 +22,9 @@ const (
 	vacated = "vacated" // its batch has ended
 	claimed = "claimed" // one of its calls needs the tokens that are being refilled
 	serving = "serving" // the server takes its calls, although it says that it is overloaded or out of credit
+
+	occupied = "occupied" // it has a call at a server where calls take turns
+	released = "released" // that call has ended
 )
 
 func (s *Set) notify(n Notice) {
@@ -61,6 +64,8 @@ func (s *Set) Receive(n Notice) {
 	if l == nil {
 		return
 	}
+
+	l.followTurns(now, n.Kind)
 
 	switch {
 	case n.Kind == claimed && n.Claim != nil:

@@ -37,6 +37,8 @@ type Limit struct {
 	Oversized bool
 	// MayFit says that the call may be within Tokens even if the node counts more.
 	MayFit bool
+	// Shared says that the calls in progress share the capacity, and all fail if it is exceeded.
+	Shared bool
 	// Wait is how long the server asks to wait, or 0 if it doesn't say.
 	Wait time.Duration
 }

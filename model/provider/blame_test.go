@@ -87,7 +87,7 @@ func TestBlame(t *testing.T) {
 		{400, "Invalid value 'model access' for stop", fault.InvalidRequest, model.ScopeRequest, false},
 		{401, "key not allowed to access model", fault.NotFound, model.ScopeModel, false},
 		{400, "tools[0].description exceeds maximum length of 1024", fault.InvalidRequest, model.ScopeRequest, false},
-		{500, "Context size has been exceeded.", fault.InvalidRequest, model.ScopeRequest, true},
+		{500, "Context size has been exceeded.", fault.RateLimited, model.ScopeModel, false},
 		{413, "No", fault.InvalidRequest, model.ScopeRequest, true},
 		{429, "Request too large for gpt-4o on tokens per min", fault.InvalidRequest, model.ScopeRequest, true},
 		{500, "model runner has unexpectedly stopped", fault.Unavailable, model.ScopeModel, false},

@@ -57,6 +57,7 @@ var byWords = []struct {
 		"error parsing tool call", "tool call parsing failed", "failed to parse json", "xml syntax error", // Ollama
 		"invalid sequence as part of tooluse", // Bedrock
 	), Garbled},
+	{[]Kind{Failed}, sharedContextWords, Limited},
 	{[]Kind{Invalid, Failed, Denied}, tooLongWords, TooLong},
 	// The request exceeds the limit per minute, so waiting doesn't help.
 	{[]Kind{Limited}, anyOf("request too large"), TooLong},
@@ -89,6 +90,10 @@ const (
 		`the request signature we calculated|country, region, or territory|` +
 		`(your|this|the) (api )?(key|account|organization) (has been|has|is|was) (revoked|disabled|deactivated|expired|suspended|blocked)`
 )
+
+// sharedContextWords are how llama.cpp ends all calls in progress when together they fill the context
+// that its slots share. It refuses a single input that is too long with exceed_context_size_error.
+var sharedContextWords = anyOf(`context size has been exceeded`)
 
 // tooLongWords are how servers say that the input doesn't fit. They don't match a bound on the output that is too large.
 var tooLongWords = anyOf(

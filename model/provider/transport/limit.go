@@ -36,6 +36,10 @@ func (f Failure) limit() (l ratelimit.Limit, ok bool) {
 
 	switch f.Kind {
 	case Limited:
+		if sharedContextWords.MatchString(said) {
+			return ratelimit.Limit{Unit: ratelimit.Capacity, Shared: true, Wait: f.Wait}, true
+		}
+
 		return f.rateLimit(said), true
 	case TooLong:
 		l = f.rateLimit(said)
