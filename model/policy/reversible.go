@@ -2,6 +2,7 @@ package policy
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -179,9 +180,19 @@ func hasPlaceholder(s, typ string) bool {
 	return false
 }
 
+// copiedMark matches a redaction mark as models copy it: also without its type, in other letters, or
+// without its brackets.
+var copiedMark = regexp.MustCompile(`(?i:\[redacted)|\bREDACTED:|"REDACTED"`)
+
+// hasMark reports whether the arguments of a call contain a redaction mark.
+func hasMark(arguments []byte) bool {
+	likely := bytes.Contains(arguments, []byte("EDACTED")) || bytes.Contains(arguments, []byte("edacted"))
+	return likely && copiedMark.Match(arguments)
+}
+
 // marked reports whether a tool would get a redaction mark or a placeholder instead of a value.
 func (r *Rules) marked(call model.ToolCall) bool {
-	if len(r.in.types)+len(r.out.types) > 0 && bytes.Contains(call.Arguments, []byte(markPrefix)) {
+	if len(r.in.types)+len(r.out.types) > 0 && hasMark(call.Arguments) {
 		return true
 	}
 	if !r.reversible {

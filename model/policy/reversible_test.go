@@ -315,6 +315,21 @@ func TestDefault_ReportsMarkedCalls(t *testing.T) {
 	}
 }
 
+// Small models don't copy a mark exactly, and the tool gets no value all the same.
+func TestDefault_ReportsAlteredMarks(t *testing.T) {
+	t.Parallel()
+	rules := MustCompile(t, policy.Default())
+	for value, want := range map[string]bool{
+		"[REDACTED]": true, "[redacted email]": true, "[REDACTED_EMAIL]": true, "REDACTED:email": true, "REDACTED": true,
+		"the redacted report": false, "UNREDACTED": false,
+	} {
+		_, outcome, err := rules.Answer(calling("write", `{"to":"`+value+`"}`))
+		if got := slices.Contains(outcome.Reasons, model.ReasonMarkedCall); err != nil || got != want {
+			t.Errorf("%s: got reported: %t (%v), want %t", value, got, err, want)
+		}
+	}
+}
+
 // Every tenant has pol_reversible with a key of its own, unless it has stored a ruleset under that id.
 func TestRulesets_Reversible(t *testing.T) {
 	t.Parallel()
