@@ -168,6 +168,7 @@ func (c *call) putBackend() error {
 		body.Tenants = done.Tenants
 	}
 	done.Models, done.EmbeddingModels = c.modelsAt(name), c.embeddingModels(body.Tenants)
+	done.Warnings = append(done.Warnings, toollessWarnings(done.Models)...)
 	done.Warnings = append(done.Warnings, c.unpricedWarning(done.Kind, done.Models)...)
 	done.Warnings = append(done.Warnings, variableWarnings("headers.", body.Backend.Headers, "use the literal value")...)
 	c.backendEdition(done.Description)
@@ -202,7 +203,13 @@ func (c *call) testBackend() error {
 	done, err := c.s.o.Backends.Test(c.ctx(), name, body.Model, func(ctx context.Context, modelName string) error {
 		return c.s.o.Models.Probe(ctx, caller, name, modelName)
 	})
-	return c.result(0, err, http.StatusOK, member{"backend_test", done})
+	if err != nil {
+		return err
+	}
+
+	others := func(m model.Info) bool { return !m.HasID(done.Model) }
+	found := toollessWarnings(slices.DeleteFunc(slices.Clone(c.modelsAt(name)), others))
+	return c.result(0, nil, http.StatusOK, append([]member{{"backend_test", done}}, warnings(found)...)...)
 }
 
 // testCaller returns whose runs a test of a backend stands for: those of the request's tenant, unless

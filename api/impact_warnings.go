@@ -45,6 +45,7 @@ func (c *call) agentImpact(before, after *agent.Agent) []string {
 	}
 
 	found := c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfChange(change) })
+	found = append(found, c.toolSupportWarnings(after)...)
 	return append(found, c.functionWarnings(after)...)
 }
 

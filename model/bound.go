@@ -49,7 +49,15 @@ func (m candidate) most() Usage {
 
 // bound returns the limits and the maximum size of the call at m, or an error if the call already exceeds a limit.
 func (c *chatCall) bound(m Info) (candidate, error) {
-	b := c.candidateFor(m)
+	if b, ok := c.boundWithSchema(m); ok {
+		return b, nil
+	}
+	return c.boundRequest(m, c.req)
+}
+
+// boundRequest is bound for one form of the call's request.
+func (c *chatCall) boundRequest(m Info, req *ChatRequest) (candidate, error) {
+	b := c.candidateFor(m, req)
 	if e, err := c.g.catalog.find(m.Backend); err == nil {
 		b.inProcess = e.inProcess
 		b.reductions = &e.list.reductions
@@ -66,6 +74,7 @@ func (c *chatCall) bound(m Info) (candidate, error) {
 		if room := c.room(m, b.exact); room > 0 {
 			c.shorten(&b, room)
 		}
+		c.makeRoom(&b)
 	}
 	if err := b.exceeds(); err != nil {
 		return b, err
@@ -105,7 +114,7 @@ func (c *chatCall) crowded(b *candidate) bool {
 func (c *chatCall) uncounted(b candidate) (candidate, bool) {
 	m := b.Info
 	meter, ok := c.g.o.Meter.(Estimator)
-	if !ok || b.inProcess || c.req.Requirements.MaxCostUSD > 0 || c.caller.Limits != nil {
+	if !ok || b.inProcess || c.req.Requirements.MaxCostUSD > 0 || c.caller.Limits != nil || c.timesFilled(m) > 0 {
 		return b, false
 	}
 	empty := b

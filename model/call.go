@@ -41,11 +41,11 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 		result.Route.Backend, result.Route.Model = m.Backend, m.Model
 		result.Route.FallbackUsed = m.ID != c.candidates[0].ID
 		var t *try
-		for again := true; again; again = !t.spent() && (c.shorter(&m, err) || m.dropToolImages(err)) {
+		for again := true; again; again = !t.spent() && c.lighten(&m, err) {
 			t, err = c.attemptReduced(ctx, callCtx, &m, sink, len(rest) > 0)
 		}
-		if err == nil && m.reduced.discards(t.resp) {
-			err = m.discardError()
+		if discarded := c.discard(t, &m, err); discarded != nil {
+			err = discarded
 			c.chargeLost(t, &m, result, err)
 			break
 		}
@@ -62,6 +62,24 @@ func (c *chatCall) Do(ctx context.Context, sink func(Delta) error) (*ChatResult,
 	c.g.passed(c.caller, result.PolicyOutcome)
 	result.LatencyMS = c.g.now().Sub(began).Milliseconds()
 	return result, explainEnd(ctx, callCtx, err)
+}
+
+// lighten leaves out a part of a call that may have failed because of it, and reports whether it did.
+func (c *chatCall) lighten(m *candidate, err error) bool {
+	return c.shorter(m, err) || m.dropToolImages(err) || c.dropSchema(m, err)
+}
+
+// discard returns why the answer of an attempt that has ended with err is discarded, or nil.
+func (c *chatCall) discard(t *try, m *candidate, err error) error {
+	switch {
+	case err != nil:
+		return nil
+	case m.reduced.discards(t.resp):
+		return m.discardError()
+	case c.worthRepeating(t, *m):
+		return errFilled(m.Backend)
+	}
+	return nil
 }
 
 // fallbacks returns those of the remaining candidates that may succeed where m has failed with err.
@@ -115,6 +133,9 @@ func (c *chatCall) attempt(ctx, callCtx context.Context, m *candidate, sink func
 	req := m.bounded()
 	t.trace.KeepLimit = c.caller.Limits != nil
 	if !e.inProcess {
+		if c.caller.RunID != "" {
+			req = withNotesAsUser(req)
+		}
 		loaded, release, err := c.g.loadFiles(callCtx, c.caller.Tenant.ID, toolImagesAsUser(req))
 		if err != nil {
 			t.filesUnavailable = fault.Is(err, fault.Unavailable)
@@ -176,7 +197,7 @@ func (c *chatCall) stream(t *try, m *candidate, sink func(Delta) error, more boo
 	isRun := c.caller.RunID != "" // which streams nothing but text
 	t.filter = c.rules.Stream()
 	t.out = relay{sink: sink, now: c.g.now, omitReasoning: c.req.OmitReasoning || isRun, patient: more, start: func() *Start {
-		return &Start{Input: *cmp.Or(t.trace.Input, &Usage{InputTokens: m.roughInput()}), Ignored: t.trace.Ignored}
+		return &Start{Input: *cmp.Or(t.trace.Input, &Usage{InputTokens: m.roughInput()}), Ignored: t.ignored(m)}
 	}}
 	emit := t.out.emit
 	return func(d Delta) error {
@@ -248,7 +269,7 @@ const maxToolCalls = 128
 // finish passes an answer, complete or interrupted, through policy and meter into result. failure is the reason for an
 // interruption.
 func (c *chatCall) finish(t *try, m *candidate, result *ChatResult, failure error) error {
-	result.Cut, result.Route.Ignored = m.cut, t.trace.Ignored
+	result.Cut, result.Route.Ignored = m.cut, t.ignored(m)
 	if t.resp == nil {
 		t.resp = &ChatResponse{Message: Message{Role: "assistant", Content: t.text.String(), ToolCalls: t.calls}}
 	}

@@ -34,6 +34,8 @@ type Message struct {
 	Parts []Part `json:"-"`
 	// Failed is set on the result of a tool that has failed. Content says so too, before its first part.
 	Failed bool `json:"-"`
+	// Note is set if the node has written Content in the place of an answer. See NotesAsUser.
+	Note bool `json:"-"`
 	// Commentary has the texts of an answer that the model has labelled as remarks on its work. It is
 	// only set if the request has KeepCommentary.
 	Commentary []string `json:"-"`
@@ -95,6 +97,8 @@ type ChatRequest struct {
 	// FinalFormat is a ResponseFormat for the answer that follows the tool calls. The messages ask for it
 	// too, so a backend ignores it unless its models can still call tools while it is enforced.
 	FinalFormat json.RawMessage `json:"-"`
+	// FormatDescribed means that the instructions already have the schema of the answer.
+	FormatDescribed bool `json:"-"`
 	// Generation settings; nil means the model's default.
 	Temperature     *float64 `json:"temperature,omitempty"`
 	TopP            *float64 `json:"top_p,omitempty"`
@@ -231,6 +235,8 @@ type Info struct {
 	Placeholder bool `json:"-"`
 	// ShowsReasoning says that a stream has all of the model's output, so that the node can count it.
 	ShowsReasoning bool `json:"-"`
+	// DropsTools says that the server answers a call with tools although the model LacksTools.
+	DropsTools bool `json:"-"`
 }
 
 // ListPrice is the price of a million tokens in US dollars, without cache or long context.

@@ -74,7 +74,7 @@ func (c *chatCall) route(ctx context.Context, explain bool) error {
 	}
 	q.Explain, q.Requirements, q.Inputs = explain, c.req.Requirements, c.req.inputs()
 	q.Paused = c.g.paused(c.sizeAt)
-	c.decision, err = c.g.decide(q, func(m Info) (Usage, error) {
+	c.decision, err = c.decideWithTools(q, func(m Info) (Usage, error) {
 		most, err := c.bound(m)
 		return most.most(), err
 	})
@@ -260,6 +260,6 @@ func (g *Gateway) CountInput(ctx context.Context, caller Caller, asked *ChatRequ
 	if err := c.route(ctx, false); err != nil {
 		return 0, err
 	}
-	first := c.candidateFor(c.decision.Candidates[0])
+	first := c.candidateFor(c.decision.Candidates[0], c.req)
 	return first.likelyInput(g.o.Meter), nil
 }

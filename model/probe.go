@@ -29,7 +29,7 @@ func (g *Gateway) Probe(ctx context.Context, caller Caller, backend, name string
 
 	m, err := c.bound(g.infoOf(ctx, backend, name))
 	if err != nil { // the tenant's own limits say nothing about the backend
-		m = c.candidateFor(m.Info)
+		m = c.candidateFor(m.Info, c.req)
 	}
 	c.startReduced(&m)
 

@@ -24,6 +24,10 @@ type History struct {
 	Earlier, Task int
 	// Cut is that of the previous call.
 	Cut Cut
+	// Repeats says that the caller repeats a call whose answer is discarded because it has filled the
+	// context. Filled has the model ("backend/model") of each such answer to this request.
+	Repeats bool
+	Filled  []string
 }
 
 // Trimmed is implemented by calls that can tell what they are going to leave out.
@@ -111,13 +115,13 @@ func screen(caller *Caller, rules Rules, asked *ChatRequest) (*ChatRequest, Poli
 }
 
 // candidateFor returns the call at m, trimmed like the run's previous call.
-func (c *chatCall) candidateFor(m Info) candidate {
-	b := candidate{Info: m, req: c.req, whole: c.req}
+func (c *chatCall) candidateFor(m Info, req *ChatRequest) candidate {
+	b := candidate{Info: m, req: req, whole: req}
 	if c.caller.RunID == "" {
 		return b
 	}
 	room := c.room(m, true)
-	b.req = toolImagesFor(c.req, m, room)
+	b.req = toolImagesFor(req, m, room)
 	b.whole = b.req
 	if h := c.caller.History; h != nil && h.Cut.Fits(room) {
 		b.cut = h.Cut
@@ -129,14 +133,14 @@ func (c *chatCall) candidateFor(m Info) candidate {
 
 // trim fits the history of the call at b into budget bytes.
 func (c *chatCall) trim(b *candidate, budget int) {
-	start, task := c.caller.locate(c.req.Messages)
+	start, task := c.caller.locate(b.whole.Messages)
 	if task < 0 {
 		return
 	}
 	history := b.whole.Messages[start:]
 	if b.cut = buildContext(c.req.Memo, history, task, b.cut, budget); b.cut != (Cut{Room: b.cut.Room}) {
-		copied := *c.req
-		pinned := append(make([]Message, 0, len(c.req.Messages)-b.cut.Turns), c.req.Messages[:start]...)
+		copied := *b.whole
+		pinned := append(make([]Message, 0, len(b.whole.Messages)-b.cut.Turns), b.whole.Messages[:start]...)
 		copied.Messages = b.cut.appendKept(c.req.Memo, pinned, history, task)
 		b.req = &copied
 	}
@@ -146,12 +150,12 @@ func (c *chatCall) trim(b *candidate, budget int) {
 // trim. The builder works in bytes, which are converted at the rate of what can be trimmed.
 // The margin doubles with each round, for texts whose rates differ a lot.
 func (c *chatCall) shorten(b *candidate, most int64) {
-	start, task := c.caller.locate(c.req.Messages)
+	start, task := c.caller.locate(b.whole.Messages)
 	if b.input <= most || task < 0 {
 		return
 	}
-	pinned := *c.req
-	pinned.Messages = append(slices.Clip(c.req.Messages[:start]), c.req.Messages[start+task])
+	pinned := *b.whole
+	pinned.Messages = append(slices.Clip(b.whole.Messages[:start]), b.whole.Messages[start+task])
 	taskSize := Size(pinned.Messages[start:])
 	fixed, _ := c.g.o.Meter.CountRequest(b.Backend, b.Model, &pinned)
 	for round := range maxShortened {

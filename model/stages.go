@@ -82,7 +82,10 @@ type RouteQuery struct {
 	Tenant       *tenancy.Tenant
 	Requirements Requirements
 	// Inputs are the kinds of input beside text that the model has to take.
-	Inputs   []string
+	Inputs []string
+	// ToolsOptional admits a model that can't call tools if its server drops them.
+	ToolsOptional bool
+	// Backends are those to choose from.
 	Backends []Backend
 	// Tiers lists the models of the tiers for which an operator has decided, in order. Any other is served by the models that declare it.
 	Tiers map[string][]string

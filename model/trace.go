@@ -17,6 +17,8 @@ type Trace struct {
 	Billing Billing
 	// Partial is what had arrived of an answer if the call fails without returning a response.
 	Partial *ChatResponse
+	// ContextTokens is the context of this call if it may be smaller than the model's, or else 0.
+	ContextTokens int64
 	// Header is that of the latest HTTP response, for its rate limits. It may be nil.
 	Header http.Header
 	// KeepLimit is set by the gateway if the output limit enforces a run's limits. A provider that would

@@ -105,7 +105,8 @@ func (p *Plan) answerOf(text string, files json.RawMessage) (answer *payload.Out
 
 // askForSchema tells the model what its answer has to be. Many vendors refuse a response format beside
 // tools, or then keep the model from calling any. So with tools, the schema is among the instructions
-// and only enforced where that is safe, and a correction is requested without them.
+// and only enforced where that is safe, and a correction is requested without them. For an agent
+// without tools, the gateway adds it to the instructions of the models that need it.
 func (s *State) askForSchema(r *model.ChatRequest) {
 	schema := s.plan.OutputSchema
 	if len(schema) == 0 {
@@ -122,12 +123,7 @@ func (s *State) askForSchema(r *model.ChatRequest) {
 	default:
 		r.FinalFormat = format
 	}
-	wanted := "Your final answer has to be one JSON value and nothing else: no other text, and no code fence. It has to fit this JSON Schema:\n" + string(schema)
-	if r.Messages[0].Role == "system" {
-		r.Messages[0].Content += "\n\n" + wanted
-		return
-	}
-	r.Messages = slices.Insert(r.Messages, 0, model.Message{Role: "system", Content: wanted})
+	*r = *model.WithSchemaInstruction(r, schema)
 }
 
 // repairs reports whether the next model call corrects an answer under an enforced schema, without tools.

@@ -67,7 +67,9 @@ func (s *State) addMessages(request *model.ChatRequest) *model.History {
 	c.ReplaceSuspects(request.Messages[c.start+len(summary):])
 	memo.Sweep(&c.memo)
 	request.Memo = &c.memo
-	return &model.History{Pinned: len(summary), Earlier: c.Earlier(), Task: len(s.plan.History), Cut: c.Cut}
+	return &model.History{
+		Pinned: len(summary), Earlier: c.Earlier(), Task: len(s.plan.History), Cut: c.Cut, Repeats: true, Filled: s.filled,
+	}
 }
 
 // recordCut remembers what an answered call has left out, and returns it for the journal.

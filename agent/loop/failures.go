@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
 )
 
 // The errors that the loop itself writes into a journal.
@@ -64,7 +65,8 @@ func rejection(err error) *payload.Error {
 // forPartner returns the error of a partner's run. A code that asks to correct the request stays only if
 // the request was at fault. Otherwise this organisation is unavailable.
 func (p *Plan) forPartner(e *payload.Error) *payload.Error {
-	if e.LacksSetup() || e.Details["reason"] == unknownTool {
+	ownToolsUnusable := e.Details["reason"] == model.ReasonNoTools && len(p.Client.Tools) == 0
+	if e.LacksSetup() || e.Details["reason"] == unknownTool || ownToolsUnusable {
 		cause, _, _ := strings.Cut(strings.TrimSuffix(string(e.Message), "."), ";") // the advice isn't for the partner
 		return errorOf(fault.New(fault.Unavailable,
 			"The agent is unavailable because of a configuration problem at the organisation that hosts it. %s.", cause).

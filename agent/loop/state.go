@@ -144,6 +144,7 @@ type State struct {
 	faults        int                     // of those, the ones for which the model wasn't just away
 	lost          int                     // workers lost in the open step
 	discarded     int                     // answers in the open step that reached a reduced output limit
+	filled        []string                // the models whose answers in the open step filled the context
 	wakeable      bool                    // it was shed, or parked for an outage: a wake ends the wait
 	waitUntil     time.Time               // nothing new starts before this time
 	waits         run.WaitsFor            // the reason for waitUntil
@@ -271,6 +272,7 @@ func (s *State) fold(e *Entry) {
 		}
 	case *payload.StepCompleted:
 		s.discarded = 0
+		s.filled = nil
 		s.foldStepEnd(e.StepID)
 	case *payload.ModelRequested:
 		s.openModelCall, s.context.summarizing = body, body.Purpose == payload.PurposeSummary
@@ -306,6 +308,8 @@ func (s *State) foldAnswer(e *Entry, body *payload.ModelCompleted) {
 			s.formatRefused = true
 		case answerDiscarded(body.Error):
 			s.discarded++
+		case filledContext(body):
+			s.filled = append(s.filled, body.Route.Backend+"/"+body.Route.Model)
 		default:
 			s.failures++
 			if !unreachable(body.Error) {

@@ -59,7 +59,7 @@ func (s *State) prepareSummary(cut model.Cut) Action {
 		messages = append(messages, m)
 	}
 	if messages[len(messages)-1].Role != "assistant" {
-		messages = append(messages, model.Message{Role: "assistant", Content: "(The conversation is interrupted here.)"})
+		messages = append(messages, model.Message{Role: "assistant", Content: "[End of the messages]", Note: true})
 	}
 	const wordBytes = 10 // rather too many, so that the summary is seldom cut
 	messages = append(messages, model.Message{Role: "user", Content: fmt.Sprintf(summaryRequest, s.summaryBytes()/wordBytes)})

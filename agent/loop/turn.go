@@ -236,7 +236,7 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 		body.Error, body.Lost, body.RetryInMS = lostWorker(), true, new(int64)
 	case refusesFormat(body.Error) && len(s.plan.OutputSchema) > 0 && !s.formatRefused:
 		body.RetryInMS = new(int64)
-	case answerDiscarded(body.Error), s.withdrawSuspects(body):
+	case answerDiscarded(body.Error), filledContext(body), s.withdrawSuspects(body):
 		body.RetryInMS = new(int64)
 	case !err.Code.Retryable() || !unreachable(body.Error) && s.faults+1 >= maxAttempts:
 	default:
@@ -256,6 +256,13 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 // reduced. The call is then repeated at once, with a higher one.
 func answerDiscarded(e *payload.Error) bool {
 	return e != nil && e.Code == fault.RateLimited && e.Details["reason"] == outputlimit.ReasonDiscarded
+}
+
+// filledContext reports whether a model's answer was discarded because the input had left it too little
+// of the context. The call is then repeated at once, with less history.
+func filledContext(call *payload.ModelCompleted) bool {
+	e := call.Error
+	return e != nil && call.Route != nil && e.Code == fault.Unavailable && e.Details["reason"] == outputlimit.ReasonDiscarded
 }
 
 // pause returns how long to wait before the next attempt: exponential backoff with jitter, and at least as long as the backend

@@ -19,7 +19,7 @@ type Model struct {
 	ID                  string   `json:"model_id"` // "backend/model"
 	Provider            string   `json:"provider"`
 	Capabilities        []string `json:"capabilities"`       // chat, embed
-	UnsupportedInputs   []string `json:"unsupported_inputs"` // of image and file, those that the model is known not to take
+	UnsupportedInputs   []string `json:"unsupported_inputs"` // of image, file and tools, those that the model is known not to take
 	MaxOutputTokens     int64    `json:"max_output_tokens"`
 	ContextWindowTokens int64    `json:"context_window_tokens"`
 	Tiers               []string `json:"tiers"`

@@ -146,9 +146,18 @@ func unmet(q model.RouteQuery, d model.Decision, candidates []string) error {
 			}
 		}
 	}
+	if slices.Equal(missing, []string{inputCheck + model.InputTools}) {
+		return fault.New(fault.UnsupportedCapability,
+			"No model for %q can call tools; use a model that can, or remove the tools.", q.ModelRef).
+			With("missing", missing).With("candidates", candidates).With("reason", model.ReasonNoTools)
+	}
+
 	text := "No model for %q meets the requirements; relax the requirements or use another model."
 	if len(missing) > 0 && !slices.ContainsFunc(missing, func(check string) bool { return !strings.HasPrefix(check, inputCheck) }) {
 		text = "No model for %q supports the images or files in this request; remove them or use another model."
+		if slices.Contains(missing, inputCheck+model.InputTools) {
+			text = "No model for %q supports both the tools and the images or files in this request; use another model."
+		}
 	}
 	return fault.New(fault.UnsupportedCapability, text, q.ModelRef).
 		With("missing", missing).With("candidates", candidates)
@@ -325,14 +334,27 @@ func capability(op string, m model.Info) model.Reason {
 	return model.Reason{Check: "capability", Detail: "does not support " + op}
 }
 
+// input checks whether a model takes a kind of input.
+func input(q model.RouteQuery, m model.Info, kind string) model.Reason {
+	reason := model.Reason{Check: inputCheck + kind, OK: true}
+	plural := strings.TrimSuffix(kind, "s") + "s"
+
+	switch {
+	case !slices.Contains(m.UnsupportedInputs, kind):
+		reason.Detail = "the model may support " + plural
+	case kind == model.InputTools && q.ToolsOptional && m.DropsTools:
+		reason.Detail = "no model can call tools, so this one answers without them"
+	default:
+		reason.OK = false
+		reason.Detail = "the model does not support " + plural
+	}
+	return reason
+}
+
 func (r *Router) requirements(q model.RouteQuery, m model.Info) []model.Reason {
 	var list []model.Reason
 	for _, kind := range q.Inputs {
-		reason := model.Reason{Check: inputCheck + kind, OK: !slices.Contains(m.UnsupportedInputs, kind), Detail: "the model may support " + kind + "s"}
-		if !reason.OK {
-			reason.Detail = "the model does not support " + kind + "s"
-		}
-		list = append(list, reason)
+		list = append(list, input(q, m, kind))
 	}
 	if least := q.Requirements.MinContextTokens; least > 0 {
 		known := m.ContextWindowTokens > 0

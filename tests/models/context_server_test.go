@@ -47,6 +47,16 @@ func (m wireMessage) text() string {
 	return text
 }
 
+// task returns the last paragraph of a user's message that is no note of the node.
+func (m wireMessage) task() string {
+	for _, paragraph := range slices.Backward(strings.Split(m.text(), "\n\n")) {
+		if !strings.HasPrefix(paragraph, "[") {
+			return paragraph
+		}
+	}
+	return ""
+}
+
 // wireRequest is a request that the server got.
 type wireRequest struct {
 	messages []wireMessage
@@ -174,7 +184,7 @@ func (r wireRequest) answer() string {
 		}
 		if m.Role == "user" {
 			verb, calls, last.N = "", 0, 0
-			_, _ = fmt.Sscan(m.text(), &verb, &calls, &size)
+			_, _ = fmt.Sscan(m.task(), &verb, &calls, &size)
 		}
 		for _, c := range m.ToolCalls {
 			_ = json.Unmarshal([]byte(c.Function.Arguments), &last)

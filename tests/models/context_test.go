@@ -417,7 +417,7 @@ func TestContext_Endurance(t *testing.T) {
 		before := len(c.since(0))
 		c.say(task, "")
 		for _, r := range c.since(before) {
-			if r.refused || !slices.ContainsFunc(r.messages, func(m wireMessage) bool { return m.text() == task }) {
+			if r.refused || !slices.ContainsFunc(r.messages, func(m wireMessage) bool { return m.task() == task }) {
 				t.Fatalf("a request for %.20q was refused or lacks its task: %.500s", task, r.raw)
 			}
 		}

@@ -87,9 +87,10 @@ type journalPayload struct {
 	LatencyMS int64         `json:"latency_ms"`
 	RetryInMS *int64        `json:"retry_in_ms"`
 	Route     *struct {
-		Backend  string `json:"backend"`
-		Model    string `json:"model"`
-		Fallback bool   `json:"fallback_used"`
+		Backend  string   `json:"backend"`
+		Model    string   `json:"model"`
+		Fallback bool     `json:"fallback_used"`
+		Ignored  []string `json:"ignored_fields"`
 	} `json:"route"`
 	Policy *struct {
 		Decision string   `json:"decision"`
@@ -206,6 +207,9 @@ func (t *timeline) model(e *client.Event, p *journalPayload) []*item {
 		if name := r.Backend + "/" + r.Model; name != p.ModelRef {
 			i.Notes = append(i.Notes, "answered by "+name)
 		}
+	}
+	if p.Route != nil && slices.Contains(p.Route.Ignored, "tools") {
+		i.Notes = append(i.Notes, "the tools were dropped, because the model can’t call tools")
 	}
 	if p.Policy != nil && p.Policy.Decision != "" && p.Policy.Decision != "allowed" {
 		i.Notes = append(i.Notes, "ruleset decision: "+p.Policy.Decision)

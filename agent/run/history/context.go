@@ -102,8 +102,10 @@ func (s *Service) Context(ctx context.Context, read storage.Read, tenantID, runI
 		}
 	}
 	history := all[len(summary):]
-	c := &ModelContext{Messages: slices.Concat(all[:len(summary)], h.Cut.Apply(history[:sent], task), history[sent:])}
-	c.count(&h, history[:sent])
+	kept := slices.Concat(all[:len(summary)], h.Cut.Apply(history[:sent], task))
+	c := &ModelContext{Messages: slices.Concat(kept, history[sent:])}
+	c.count(&h, history[:sent]) // by the notes, before they move
+	c.Messages = slices.Concat(model.NotesAsUser(kept), history[sent:])
 	return c, index, nil
 }
 
@@ -159,7 +161,7 @@ func (c *ModelContext) count(h *History, history []model.Message) {
 	}
 	for i := range c.Messages {
 		switch m := &c.Messages[i]; {
-		case m.Content == model.BlockedNote || m.Content == refusedNote || strings.HasSuffix(m.Content, refusedFilesNote):
+		case m.Content == model.BlockedNote || m.Content == model.RefusedNote || strings.HasSuffix(m.Content, refusedFilesNote):
 			c.LeftOut.Refused++
 		case m.IsShortened():
 			c.LeftOut.Shortened++

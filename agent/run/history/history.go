@@ -107,7 +107,7 @@ func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
 		case t.rejected():
 			rejected++
 		case one.Status == run.Completed && rejected >= 2: // different inputs have failed, so this answer is the likely cause
-			t.messages[len(t.messages)-1], rejected = model.Message{Role: "assistant", Content: refusedNote}, 0
+			t.messages[len(t.messages)-1], rejected = model.Message{Role: "assistant", Content: model.RefusedNote}, 0
 		case one.Status == run.Completed:
 			rejected = 0
 		}

@@ -17,13 +17,8 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// The notes that replace what was refused. None quotes the error, which may quote the content.
-const (
-	refusedNote      = "[Left out, because the model refused it or it was too long.]"
-	refusedFilesNote = "[Files were here, which the model could not take.]"
-	refusedAnswer    = "(I could not answer: the request was refused.)"
-	refusedResults   = "(I could not answer: the request was refused. The tool calls above may have had their effect.)"
-)
+// refusedFilesNote replaces files that were refused. It doesn't quote the error, which may quote them.
+const refusedFilesNote = "[Files were here, which the model could not take.]"
 
 // transcript collects a run's messages from its journal. They have the same indexes as those that
 // the run's worker builds, because the journal refers to them by index.
@@ -177,18 +172,18 @@ func (t *transcript) fold(v *event.View) error {
 			for _, c := range t.calls {
 				t.outcomes[c.CallID] = "The call was passed to the client."
 			}
-			text = "(I am waiting for the client's results.)"
+			text = model.AwaitedResults
 		}
-		t.end(text)
+		t.end(model.Message{Role: "assistant", Content: text})
 	case *payload.RunFailed:
 		t.failure = &body.Error
-		reason := " " + string(body.Error.Message)
+		note := model.FailedBecause(string(body.Error.Message))
 		if t.outbound || t.forwarded { // it may name a provider and its prices, or describe this organisation
-			reason = ""
+			note = model.Message{Role: "assistant", Content: model.FailedAnswer}
 		}
-		t.end("(I could not answer: the run failed." + reason + ")")
+		t.end(note)
 	case *payload.RunCanceled:
-		t.end("(I did not answer: the run was canceled.)")
+		t.end(model.Message{Role: "assistant", Content: model.CanceledAnswer})
 	}
 	return nil
 }
@@ -251,11 +246,12 @@ func (t *transcript) reopen(callID string) {
 	}
 }
 
-// end adds answer, unless the run has its answer: many models refuse two messages of the user in a row.
-func (t *transcript) end(answer string) {
+// end adds answer, unless the run has its answer. If it is a note, the gateway moves it to the user's
+// next message.
+func (t *transcript) end(answer model.Message) {
 	t.close()
 	if last := &t.messages[len(t.messages)-1]; last.Role != "assistant" {
-		t.add(model.Message{Role: "assistant", Content: answer})
+		t.add(answer)
 	}
 }
 
@@ -263,8 +259,10 @@ func (t *transcript) end(answer string) {
 // that each later call with them would fail too.
 func RefusesContent(e *payload.Error) bool {
 	switch e.Code {
-	case fault.PolicyBlocked, fault.PayloadTooLarge, fault.UnsupportedCapability:
+	case fault.PolicyBlocked, fault.PayloadTooLarge:
 		return true
+	case fault.UnsupportedCapability:
+		return e.Details["reason"] != model.ReasonNoTools
 	case fault.InvalidRequest:
 		field, _ := e.Details["field"].(string)
 		return field == "" || strings.HasPrefix(field, "input") || strings.HasPrefix(field, "messages")
@@ -293,10 +291,10 @@ func (t *transcript) replaceRefused() {
 			removeFiles(&unanswered[i], refusedFilesNote)
 		}
 		if refused {
-			t.messages[len(t.messages)-1] = model.Message{Role: "assistant", Content: refusedAnswer}
+			t.messages[len(t.messages)-1] = model.Message{Role: "assistant", Content: model.RefusedAnswer}
 		}
 	case refused && t.failure.Code != fault.UnsupportedCapability: // every model takes text
-		t.replaceUnanswered(refusedNote)
+		t.replaceUnanswered(model.RefusedNote)
 	}
 }
 
@@ -305,7 +303,7 @@ func (t *transcript) replaceRefused() {
 func (t *transcript) replaceUnanswered(note string) {
 	t.suspect = false
 	if t.accepted == 0 {
-		t.task, t.inputs, t.messages = 0, 1, []model.Message{{Role: "user", Content: note}, {Role: "assistant", Content: refusedAnswer}}
+		t.task, t.inputs, t.messages = 0, 1, []model.Message{{Role: "user", Content: note}, {Role: "assistant", Content: model.RefusedAnswer}}
 		return
 	}
 	last := len(t.messages) - 1
@@ -313,7 +311,7 @@ func (t *transcript) replaceUnanswered(note string) {
 		t.messages[i] = t.messages[i].Replaced(note)
 	}
 	if last > t.accepted {
-		t.messages[last] = model.Message{Role: "assistant", Content: refusedResults}
+		t.messages[last] = model.Message{Role: "assistant", Content: model.RefusedResults}
 	}
 }
 

@@ -115,7 +115,7 @@ func (w *Window) ReplaceSuspects(history []model.Message) {
 	}
 	for _, i := range w.unanswered {
 		if i < w.Suspects {
-			history[i] = history[i].Replaced(refusedNote)
+			history[i] = history[i].Replaced(model.RefusedNote)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func (w *Window) SummaryMessages() []model.Message {
 			Role: "user", Restored: w.SummaryRestored,
 			Content: "[Summary of earlier messages and tool calls, which may be shortened or left out below]\n" + w.Summary,
 		},
-		{Role: "assistant", Content: "Understood."},
+		{Role: "assistant", Content: "[End of the summary]", Note: true},
 	}
 }
 

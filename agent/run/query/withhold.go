@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/agent"
@@ -122,6 +123,9 @@ func (w *withholding) modelCompleted(p payload.ModelCompleted) payload.ModelComp
 	}
 	if p.Route != nil {
 		out.Route = &model.RouteTaken{Backend: WithheldName, Model: WithheldName, Node: WithheldName}
+		if slices.Contains(p.Route.Ignored, model.InputTools) { // the buyer must know that the answer used no tool
+			out.Route.Ignored = []string{model.InputTools}
+		}
 	}
 	return out
 }
@@ -280,6 +284,8 @@ func (w *withholding) explain(e, out *payload.Error) {
 		message = "The agent is unavailable because of a configuration problem at %s; your request did not cause this error."
 	case e.Code == fault.PolicyBlocked && (reason == "data_classification" || reason == "region"):
 		out.Details["reason"], message = reason, "The agent at %s does not accept data with the run's "+fmt.Sprint(reason)+"."
+	case reason == model.ReasonNoTools:
+		out.Details["reason"], message = reason, "The model of the agent at %s can't call tools."
 	case e.Code == fault.StepLimit:
 		message = "The run reached its step limit at %s; increase run_options.max_steps, up to the agent's own limit."
 	case e.RunTimedOut():

@@ -7781,7 +7781,7 @@ components:
             model: {type: string}
             node: {type: string}
             fallback_used: {type: boolean}
-            ignored_fields: {type: array, items: {type: string}, description: "The parameters that the model did not get."}
+            ignored_fields: {type: array, items: {type: string}, description: "The parameters that the model did not get; `tools` if it can't call tools."}
             attempts:
               type: array
               description: Tries that did not give the answer.
@@ -9574,7 +9574,7 @@ components:
         model_id: {type: string, description: "The full name, with the backend."}
         provider: {type: string, description: "The backend's name."}
         capabilities: {type: array, items: {type: string}, description: "`chat`, `embed`."}
-        unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image` and `file`, those that the model is known not to take; more may come. Others may be refused, too."}
+        unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image`, `file` and `tools`, those that the model is known not to take; more may come. Others may be refused, too."}
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         tiers: {type: array, items: {type: string}, description: The tiers that it serves.}
@@ -9654,6 +9654,7 @@ components:
             reason: {type: string, description: Why it did not.}
             model: {type: string}
             latency_ms: {type: integer, format: int64, minimum: 0}
+        warnings: {type: array, items: {type: string}, description: "What the model can't do, such as calling tools."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     Tier:

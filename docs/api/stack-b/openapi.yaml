@@ -2087,7 +2087,7 @@ components:
         model_id: {type: string, description: "The full name, with the backend."}
         provider: {type: string, description: "The backend's name."}
         capabilities: {type: array, items: {$ref: "#/components/schemas/Capability"}}
-        unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image` and `file`, those that the model is known not to take; more may come. Others may be refused, too."}
+        unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image`, `file` and `tools`, those that the model is known not to take; more may come. Others may be refused, too."}
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
         price:

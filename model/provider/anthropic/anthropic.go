@@ -146,6 +146,9 @@ func (p *Provider) learnLimits(list []model.Info) {
 	p.limits.Store(&limits)
 }
 
+// ShowsSchema reports whether a model gets to read the schema of a response format.
+func (*Provider) ShowsSchema(name string) bool { return strings.Contains(name, "claude") }
+
 // DefaultOutput returns the output limit that is sent for a request without one.
 func (p *Provider) DefaultOutput(name string) int64 {
 	if limit := p.outputLimit(name); limit > 0 {

@@ -15,6 +15,9 @@ const claudeOutput = 64_000
 
 func isClaude(name string) bool { return strings.Contains(name, "anthropic.claude") }
 
+// ShowsSchema reports whether a model gets to read the schema of a response format.
+func (*Provider) ShowsSchema(name string) bool { return strings.Contains(name, "claude") }
+
 // DefaultOutput returns the output limit that is sent for a request without one, or 0.
 func (p *Provider) DefaultOutput(name string) int64 {
 	if limit := p.outputLimit(name); limit != nil {

@@ -42,6 +42,7 @@ func (p *Provider) chat(
 	}
 	defer resp.Close()
 	(lacks | params.Effort.If(body.Think == nil)).Report(ctx, req)
+	model.TraceOf(ctx).ContextTokens = p.contextOf(body)
 	a := answer{client: p.client, Answer: turns.Answer{Dialect: dialect, Odd: p.client.Odd, Sink: sink}}
 	return a.response(ctx, a.read(resp))
 }

@@ -117,6 +117,16 @@ func (p *Provider) useWindow(body *request, need int64) {
 	}
 }
 
+// contextOf returns the context that a request has at least.
+func (p *Provider) contextOf(body *request) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	sizes := p.contexts[body.Model]
+	tokens := max(body.Options.NumCtx, sizes.unasked())
+	return min(tokens, cmp.Or(sizes.limit, tokens))
+}
+
 // grow doubles the context of a request that the server has refused as too long, up to the model's
 // limit, and reports whether it did. The estimate of fit is too low for digits and some scripts.
 func (p *Provider) grow(body *request, err error) bool {

@@ -198,11 +198,16 @@ func (d description) context() int64 {
 }
 
 // unsupported returns what the model doesn't take. No server of this kind reads PDFs.
-func (d description) unsupported() []string {
+func (d description) unsupported() (inputs []string) {
 	if len(d.Capabilities) > 0 && !slices.Contains(d.Capabilities, "vision") {
-		return []string{model.InputImage, model.InputFile}
+		inputs = append(inputs, model.InputImage)
 	}
-	return []string{model.InputFile}
+	inputs = append(inputs, model.InputFile)
+
+	if slices.Contains(d.Capabilities, "completion") && !slices.Contains(d.Capabilities, "tools") {
+		inputs = append(inputs, model.InputTools)
+	}
+	return inputs
 }
 
 func (d description) capabilities(name string) []string {

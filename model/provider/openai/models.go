@@ -39,6 +39,8 @@ type listed struct {
 		Context int64 `json:"n_ctx"` // llama.cpp: of one slot, as the server was started
 		Size    int64 `json:"size"`
 	} `json:"meta"`
+	// Status is an object at llama.cpp in router mode, and a text elsewhere.
+	Status json.RawMessage `json:"status"`
 	// Capabilities is an object at Mistral, and a list elsewhere.
 	Capabilities json.RawMessage `json:"capabilities"`
 	Architecture struct {
@@ -77,7 +79,8 @@ func (l *modelList) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-func (p *Provider) list(ctx context.Context) ([]model.Info, error) {
+// list returns the server's models as it describes them.
+func (p *Provider) list(ctx context.Context) (modelList, error) {
 	var answer modelList
 	if err := p.client.JSON(ctx, transport.Request{Path: "/models", Patience: listPatience}, &answer); err != nil {
 		return nil, err
@@ -92,6 +95,11 @@ func (p *Provider) list(ctx context.Context) ([]model.Info, error) {
 			answer[0].Type = "embedding"
 		}
 	}
+	return answer, nil
+}
+
+// infos converts the models that the node can use.
+func (p *Provider) infos(answer modelList) []model.Info {
 	d := p.dialect.Load()
 	list := make([]model.Info, 0, len(answer))
 	for i := range answer {
@@ -111,7 +119,7 @@ func (p *Provider) list(ctx context.Context) ([]model.Info, error) {
 			UnsupportedInputs:   unsupported,
 		})
 	}
-	return list, nil
+	return list
 }
 
 // llamaCppOwner is the owner of all models in the list of a llama.cpp server.

@@ -86,8 +86,19 @@ func (p *Provider) Models(ctx context.Context) ([]model.Info, error) {
 		}
 		return list, nil
 	}
-	return p.list(ctx)
+
+	described, err := p.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	list := p.infos(described)
+	p.markToolless(ctx, described, list)
+	return list, nil
 }
+
+// ShowsSchema reports whether a model gets to read the schema of a response format.
+func (p *Provider) ShowsSchema(name string) bool { return p.dialect.Load().showsSchema(name) }
 
 // Embed implements model.Provider.
 func (p *Provider) Embed(ctx context.Context, name string, req *model.EmbedRequest) (*model.EmbedResponse, error) {

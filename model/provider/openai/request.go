@@ -85,7 +85,7 @@ func (d *dialect) newRequest(name string, req *model.ChatRequest, f form, stream
 		memo: req.Memo, tuned: req,
 	}
 	req = d.withSystem(name, req, f)
-	if instruction := d.addFormat(body, req.ResponseFormat, f); instruction != "" {
+	if instruction := d.addFormat(body, req.ResponseFormat, f); instruction != "" && !req.FormatDescribed {
 		req = withInstruction(req, instruction)
 	}
 	plan := d.cachePlan(name, req, f)

@@ -26,3 +26,15 @@ func (d *dialect) schemaVendor(name string) schema.Vendor {
 	}
 	return d.schemas
 }
+
+// showsSchema reports whether a model gets to read the schema of a response format. Its own vendor
+// shows it, also behind a router or a proxy. Other servers may only make a grammar of it.
+func (d *dialect) showsSchema(name string) bool {
+	switch d.name {
+	case "openai", "azure", "gemini", "mistral", "xai", "deepseek": // for the last, addFormat does
+		return true
+	case Compatible, "openrouter":
+		return ownModel.MatchString(name) || isClaude(name) || strings.Contains(name, "gemini")
+	}
+	return false
+}

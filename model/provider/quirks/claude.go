@@ -108,5 +108,8 @@ func (f Form) AnswerOf(name string, req *model.ChatRequest, system *[]turns.Part
 	if len(req.FinalFormat) > 0 && strings.Contains(name, "claude") {
 		return f.Answer(req.FinalFormat, new([]turns.Part)) // the instructions have the schema already
 	}
+	if req.FormatDescribed {
+		system = new([]turns.Part)
+	}
 	return f.Answer(req.ResponseFormat, system)
 }

@@ -141,6 +141,8 @@ func (c *Client) Name() string { return c.o.Name }
 type Request struct {
 	// Path follows the base URL; it is already escaped, and may have a query.
 	Path string
+	// Unversioned leaves out a final /v1 of the base URL.
+	Unversioned bool
 	// Body is sent as JSON, bytes (json.RawMessage, []byte) as they are; nil makes the request a GET.
 	Body any
 	// Model is set for a chat request, which gets this model's extra body.
@@ -253,7 +255,11 @@ func (c *Client) request(ctx context.Context, r Request, body jsonbody.Body, key
 	path, query, _ := strings.Cut(r.Path, "?")
 	target := *c.base
 	target.RawQuery = ""
-	address := strings.TrimRight(target.String(), "/") + path
+	address := strings.TrimRight(target.String(), "/")
+	if r.Unversioned && strings.HasSuffix(strings.TrimRight(target.Path, "/"), "/v1") {
+		address = strings.TrimSuffix(address, "/v1")
+	}
+	address += path
 	if query = strings.Trim(c.base.RawQuery+"&"+query, "&"); query != "" {
 		address += "?" + query
 	}

@@ -110,6 +110,12 @@ func (c *counted) DefaultOutput(name string) int64 {
 	return 0
 }
 
+// ShowsSchema reports whether the backend shows a model the schema of a response format.
+func (c *counted) ShowsSchema(name string) bool {
+	p, ok := c.Provider.(interface{ ShowsSchema(string) bool })
+	return ok && p.ShowsSchema(name)
+}
+
 // InProcess implements model.InProcess.
 func (c *counted) InProcess() bool {
 	p, ok := c.Provider.(model.InProcess)

@@ -32,7 +32,7 @@ func modelsCommand(a *cli.App) *cobra.Command {
 }
 
 func modelsListCommand(a *cli.App) *cobra.Command {
-	var unpriced []string
+	var unpriced, toolless []string
 	list := cli.Listing[client.Model]{
 		Role: cli.RoleUser, Plural: "models", From: (*client.Client).Models,
 		Heads:  []string{"model", "backend", "capabilities", "context", "tiers"},
@@ -42,12 +42,22 @@ func modelsListCommand(a *cli.App) *cobra.Command {
 			if m.ContextWindowTokens > 0 {
 				window = fmt.Sprint(m.ContextWindowTokens)
 			}
-			t.Row(m.ID, m.Provider, m.Capabilities, window, m.Tiers)
+			capabilities := m.Capabilities
+			if lacksTools(m) {
+				capabilities = append(slices.Clip(capabilities), "no tools")
+			}
+			t.Row(m.ID, m.Provider, capabilities, window, m.Tiers)
 			if m.Unpriced && !slices.Contains(unpriced, cli.Escape(m.ID)) {
 				unpriced = append(unpriced, cli.Escape(m.ID))
 			}
+			if lacksTools(m) && !slices.Contains(toolless, cli.Escape(m.ID)) {
+				toolless = append(toolless, cli.Escape(m.ID))
+			}
 		},
 		Footer: func() {
+			if len(toolless) > 0 {
+				a.Say("warning: %s can't call tools, which agents with tools need.", strings.Join(toolless, ", "))
+			}
 			if len(unpriced) > 0 {
 				a.Say("warning: No price is known for %s. Calls are charged by the model that their response names "+
 					"(at OpenRouter, by the reported cost), or else the default price.", strings.Join(unpriced, ", "))

@@ -244,11 +244,17 @@ func modelLine(m client.Model) string {
 	if len(m.Tiers) > 0 {
 		parts = append(parts, "serves "+strings.Join(m.Tiers, ", "))
 	}
+	if lacksTools(m) {
+		parts = append(parts, "no tools")
+	}
 	if m.Unpriced {
 		parts = append(parts, "no price")
 	}
 	return strings.Join(parts, "; ")
 }
+
+// lacksTools reports whether a model is known to be unable to call tools.
+func lacksTools(m client.Model) bool { return slices.Contains(m.UnsupportedInputs, "tools") }
 
 func modelsTestCommand(a *cli.App) *cobra.Command {
 	var model string

@@ -146,7 +146,7 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 		if r.CancelRequestedAt != nil && !r.Final() {
 			t.Row("cancel", "requested at "+cli.Cell(r.CancelRequestedAt))
 		}
-		failedCallRows(ctx, t, c, r)
+		journalRows(ctx, t, c, r)
 		if r.Error != nil {
 			t.Row("error", string(r.Error.Code)+": "+cli.WithCommands(r.Error.Message))
 		}
@@ -157,23 +157,30 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 	return err
 }
 
-// failedCallRows shows the first failure of each tool in a run that has ended. A run can complete despite them.
-func failedCallRows(ctx context.Context, t *cli.Table, c *cli.Conn, r *client.Run) {
-	if !r.Final() || r.Summary.ToolCalls == 0 {
+// journalRows shows what a run that has ended may have completed in spite of: a model that can't call
+// tools, and the first failure of each tool.
+func journalRows(ctx context.Context, t *cli.Table, c *cli.Conn, r *client.Run) {
+	if !r.Final() || r.Summary.ToolCalls+r.Summary.ModelCalls == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	shown := make(map[string]bool)
+
+	failed := make(map[string]bool) // by tool
+	dropped := false
 	for f, err := range c.Follow(ctx, r.ID, 0) {
-		var call struct {
-			ToolID string `json:"tool_id"`
-			Error  *struct{ Message string }
+		var p payload
+		if err != nil || f.Event == nil || json.Unmarshal(f.Event.Payload, &p) != nil {
+			continue
 		}
-		if err == nil && f.Event != nil && json.Unmarshal(f.Event.Payload, &call) == nil &&
-			call.ToolID != "" && call.Error != nil && !shown[call.ToolID] {
-			shown[call.ToolID] = true
-			t.Row("failed call", strings.TrimPrefix(call.ToolID+": ", "tool."+withheldName+": ")+cli.Truncate(call.Error.Message, 300))
+
+		if p.droppedTools() && !dropped {
+			dropped = true
+			t.Row("tools", "dropped, because the model can't call tools; its answer may be invented")
+		}
+		if p.ToolID != "" && p.Error != nil && !failed[p.ToolID] {
+			failed[p.ToolID] = true
+			t.Row("failed call", strings.TrimPrefix(p.ToolID+": ", "tool."+withheldName+": ")+cli.Truncate(p.Error.Message, 300))
 		}
 	}
 }

@@ -238,8 +238,9 @@ type payload struct {
 		Reasons  []string `json:"reasons"`
 	} `json:"policy_outcome"`
 	Route struct {
-		Backend string `json:"backend"`
-		Model   string `json:"model"`
+		Backend string   `json:"backend"`
+		Model   string   `json:"model"`
+		Ignored []string `json:"ignored_fields"`
 	} `json:"route"`
 	Withheld bool                 `json:"withheld"`
 	Decision string               `json:"decision"`
@@ -326,6 +327,9 @@ func detail(kind string, raw json.RawMessage) string {
 	if p.Withheld {
 		text = withheldDetail(kind, &p, text)
 	}
+	if p.droppedTools() {
+		text += "; the tools were dropped, because the model can't call tools"
+	}
 	if p.Error != nil {
 		text += fmt.Sprintf(" (%s: %s)", p.Error.Code, cli.WithCommands(p.Error.Message))
 	}
@@ -338,3 +342,6 @@ func absent(raw json.RawMessage) string {
 	}
 	return string(raw)
 }
+
+// droppedTools reports whether a model has answered without the tools that it was offered.
+func (p *payload) droppedTools() bool { return slices.Contains(p.Route.Ignored, "tools") }
