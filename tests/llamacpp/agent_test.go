@@ -48,7 +48,7 @@ func (w *world) testAgentSchema(t *testing.T) {
 // and that a message which can't fit fails only its own run.
 func (w *world) testAgentOverflow(t *testing.T) {
 	w.putAgent(t, "agt_long")
-	const conversation = `"conversation_id":"long"`
+	const conversation = `"conversation":{"id":"cnv_long"}`
 	for turn, size := range []int{900, 900, 900, 900, 3 * contextTokens, 900} {
 		run, _ := w.run(t, "agt_long", strings.Repeat("x", size), conversation)
 		if size > contextTokens && run.Str("run.error.code") != "invalid_request" ||

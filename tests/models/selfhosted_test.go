@@ -98,16 +98,26 @@ func TestSelfHosted_Schema(t *testing.T) {
 		}
 	}
 
+	// The schema must not use up a run's own limit.
+	s.define(t, "", `"output_schema":`+schemaWith(strings.Repeat("A text. ", 60)))
+	limited := runAs(t, s.Tenant, harness.Question("Where?", `"run_options":{"max_tokens":600}`))
+	if limited.Str("run.output.value.a") != "Oslo" || s.sent(t).Str("messages.0.content") != "Where?" {
+		t.Errorf("got %s after %s, want an answer without the schema in the instructions", limited.Body, s.sent(t).Body)
+	}
+
 	s.post(t, chatAPI, "smol", hello+`,"response_format":{"type":"json_schema","json_schema":{"name":"a","schema":`+schemaWith("x")+`}}`)
 	if got := s.sent(t).Str("messages.0.content"); got != "Hello." {
 		t.Errorf("got %q as a client's first message, want it as it was sent", got)
 	}
 
-	vendor := startScripted(t, "openai", llamaSays(`{"a":"Oslo"}`), "gpt-4o")
-	vendor.define(t, vendor.name+"/gpt-4o", `"output_schema":`+schemaWith("The city."))
-	runAs(t, vendor.Tenant, harness.Question("Where?"))
-	if got := vendor.sent(t).Str("messages.0.content"); got != "Where?" {
-		t.Errorf("got %q as the first message, want no schema where the vendor shows it", got)
+	// An unknown server may ignore the format. OpenAI's own models are shown it behind any.
+	unknown := startScripted(t, "openai", llamaSays(`{"a":"Oslo"}`), "smol", "gpt-4o")
+	for name, want := range map[string]bool{"smol": true, "gpt-4o": false} {
+		unknown.define(t, unknown.name+"/"+name, `"output_schema":`+schemaWith("The city."))
+		runAs(t, unknown.Tenant, harness.Question("Where?"))
+		if got := strings.Contains(unknown.sent(t).Str("messages.0.content"), "The city."); got != want {
+			t.Errorf("%s: got the schema in the instructions: %t, want %t", name, got, want)
+		}
 	}
 }
 
@@ -234,6 +244,31 @@ func TestSelfHosted_ToolsRefused(t *testing.T) {
 		run := runAs(t, buyer, harness.Question("Where?"))
 		if run.Str("run.error.details.reason") != reason || fmt.Sprint(run.At("run.usage.cost_usd")) != "0" {
 			t.Errorf("got %s, want a free failure with the reason %s", run.Body, reason)
+		}
+	}
+}
+
+// A small model repeats a note about a failed turn that stands in its own name.
+func TestSelfHosted_FailedTurn(t *testing.T) {
+	t.Parallel()
+	s := startLlama(t, suite.Tenant(t, nil), true, func(w http.ResponseWriter, r *http.Request, _ int, body string) {
+		if !strings.Contains(body, "Again?") {
+			<-r.Context().Done()
+			return
+		}
+		llamaAnswer(w, "Yes.", "stop", 20, 5)
+	})
+	s.define(t, "")
+
+	for buyer, note := range map[*harness.Tenant]string{
+		s.Tenant: "by an error: The run", s.Customer(t, "tnt_"+strings.ReplaceAll(s.name, "-", "")): "by an error.]",
+	} {
+		runAs(t, buyer, harness.Question("First?", inTalk, `"run_options":{"timeout_ms":1000}`))
+		runAs(t, buyer, harness.Question("Again?", inTalk))
+
+		sent := s.sent(t)
+		if !strings.Contains(sent.Str("messages.0.content"), note) || sent.At("messages.1") != nil {
+			t.Errorf("got %s, want one message of the user with %q", sent.Body, note)
 		}
 	}
 }
