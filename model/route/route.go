@@ -62,6 +62,7 @@ func (r *Router) Decide(q model.RouteQuery) (model.Decision, error) {
 	}
 	var entitled, unfit []string
 	var ready, waiting []model.Info
+	vectors := r.vectorSpaceOf(q)
 	for _, m := range named {
 		c := considered{Considered: model.Considered{Backend: m.Backend, Model: m.Model}, all: q.Explain}
 		switch {
@@ -73,6 +74,7 @@ func (r *Router) Decide(q model.RouteQuery) (model.Decision, error) {
 			unfit = append(unfit, q.Operation)
 		case !check(&c, r.requirements(q, m)...):
 			entitled = append(entitled, m.ID)
+		case !check(&c, vectors.reasons(m)...):
 		default:
 			entitled = append(entitled, m.ID)
 			if check(&c, r.readiness(q, m)) {
