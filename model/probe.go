@@ -17,6 +17,10 @@ func (g *Gateway) Probe(ctx context.Context, caller Caller, backend, name string
 	if err != nil {
 		return err
 	}
+	if info := g.infoOf(ctx, backend, name); info.onlyEmbeds() {
+		return probeEmbedding(WithTenant(ctx, caller.Tenant.ID), e.Provider, name)
+	}
+
 	rules, err := g.RulesOf(ctx, caller)
 	if err != nil {
 		return err

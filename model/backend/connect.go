@@ -285,7 +285,7 @@ func warningsOf(rec *Record, all []model.Info) (list []string) {
 	chat := slices.ContainsFunc(all, func(m model.Info) bool { return slices.Contains(m.Capabilities, model.OpChat) })
 	switch {
 	case len(all) == 0:
-		list = append(list, "The server has no models yet. Models that are added later can be used immediately.")
+		list = append(list, "The server has no models yet for chat or embeddings. Models that are added later can be used immediately.")
 	case !chat:
 		list = append(list, "None of the models supports chat, so agents can't use this backend.")
 	}

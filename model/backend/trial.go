@@ -25,7 +25,8 @@ type Trial struct {
 }
 
 // Test asks one model of a backend for a word, which shows what a list of models doesn't: that the key is valid for calls, the account has
-// credit, and the model works. name may be empty, for the first model that can chat. probe makes the call.
+// credit, and the model works. name may be empty, for the first model that can chat, or else the first that can
+// embed. probe makes the call.
 func (b *Backends) Test(ctx context.Context, backend, name string, probe func(ctx context.Context, name string) error) (*Trial, error) {
 	b.mu.Lock()
 	o := b.open[backend]
@@ -50,7 +51,10 @@ func (b *Backends) Test(ctx context.Context, backend, name string, probe func(ct
 		all := o.Complete(listed)
 		i := slices.IndexFunc(all, func(m model.Info) bool { return slices.Contains(m.Capabilities, model.OpChat) })
 		if i < 0 {
-			return failed(fault.New(fault.Unavailable, "The model server has no chat model."))
+			i = slices.IndexFunc(all, func(m model.Info) bool { return slices.Contains(m.Capabilities, model.OpEmbed) })
+		}
+		if i < 0 {
+			return failed(fault.New(fault.Unavailable, "The model server has no chat model and no embedding model."))
 		}
 		name = all[i].Model
 	}

@@ -74,3 +74,14 @@ func (w *world) testEmbeddings(t *testing.T) {
 		t.Errorf("a chat model: %s", a.Body)
 	}
 }
+
+// testReranker connects a server that reranks. It answers requests for embeddings too, with garbage.
+func (w *world) testReranker(t *testing.T) {
+	const path = "/v1/admin/backends/ranks"
+	w.connect(t, "ranks", "llamacpp", serve(t, writeModel(t, true), 200, "--reranking"))
+	defer w.Root.Want(t, 204, "DELETE", path, nil)
+
+	if got := w.Root.Want(t, 200, "GET", path, nil); got.At("backend.models.0") != nil {
+		t.Errorf("got %s, want no model", got.Body)
+	}
+}

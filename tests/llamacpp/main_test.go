@@ -50,6 +50,7 @@ func TestLlamaCpp(t *testing.T) {
 	w.connect(t, "generic", "openai", w.chatURL)
 
 	t.Run("Models", w.testModels)
+	t.Run("Reranker", w.testReranker)
 	t.Run("Loading", w.testLoading)
 	t.Run("Chat", w.testChat)
 	t.Run("ToolChoice", w.testToolChoice)

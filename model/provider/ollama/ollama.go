@@ -209,6 +209,8 @@ func (d description) capabilities(name string) []string {
 	switch {
 	case slices.Contains(d.Capabilities, "completion"):
 		return []string{model.OpChat}
+	case strings.Contains(strings.ToLower(name), "rerank"): // the server takes it for an embedding model
+		return nil
 	case slices.Contains(d.Capabilities, "embedding"), len(d.Capabilities) == 0 && strings.Contains(name, "embed"):
 		return []string{model.OpEmbed}
 	case len(d.Capabilities) == 0: // an older server

@@ -83,13 +83,9 @@ func (p *Provider) list(ctx context.Context) ([]model.Info, error) {
 		return nil, err
 	}
 	p.recognise(answer)
-	if len(answer) == 1 && answer[0].OwnedBy == llamaCppOwner && answer[0].capability() == model.OpChat {
-		embeds, err := p.servesEmbeddings(ctx, &answer[0])
-		if err != nil {
+	if len(answer) == 1 && answer[0].OwnedBy == llamaCppOwner {
+		if err := p.findType(ctx, &answer[0]); err != nil {
 			return nil, err
-		}
-		if embeds {
-			answer[0].Type = "embedding"
 		}
 	}
 	d := p.dialect.Load()
@@ -117,11 +113,48 @@ func (p *Provider) list(ctx context.Context) ([]model.Info, error) {
 // llamaCppOwner is the owner of all models in the list of a llama.cpp server.
 const llamaCppOwner = "llamacpp"
 
-// embeddingProbe is the result of servesEmbeddings for a model file.
+// findType sets the type of a llama.cpp server's only model, if that isn't a chat model.
+func (p *Provider) findType(ctx context.Context, m *listed) error {
+	if m.capability() == model.OpChat {
+		embeds, err := p.servesEmbeddings(ctx, m)
+		if err != nil || !embeds {
+			return err
+		}
+		m.Type = "embedding"
+	}
+
+	if m.capability() == model.OpEmbed && p.servesReranking(ctx, m) {
+		m.Type = "rerank"
+	}
+
+	return nil
+}
+
+// servesReranking reports whether a llama.cpp server was started for reranking. Such a server also
+// answers requests for embeddings, with zeros or with whatever is in its memory. It is asked as in
+// servesEmbeddings, but a failure only means no: a proxy may not pass this path on.
+func (p *Provider) servesReranking(ctx context.Context, m *listed) bool {
+	if last := p.rerankProbed.Load(); last != nil && last.id == m.ID && last.size == m.Meta.Size {
+		return last.serves
+	}
+
+	err := p.client.JSON(ctx, transport.Request{Path: "/rerank", Body: struct{}{}, Patience: listPatience}, &struct{}{})
+	refusal, refused := errors.AsType[*transport.Refusal](err)
+	if !refused || refusal.Status == http.StatusServiceUnavailable {
+		return false
+	}
+
+	reranks := refusal.Status == http.StatusBadRequest && strings.Contains(parseError(refusal.Body).Message, `"query"`)
+	p.rerankProbed.Store(&embeddingProbe{m.ID, m.Meta.Size, reranks})
+
+	return reranks
+}
+
+// embeddingProbe is the result of servesEmbeddings or servesReranking for a model file.
 type embeddingProbe struct {
 	id     string
 	size   int64
-	embeds bool
+	serves bool
 }
 
 // servesEmbeddings reports whether a llama.cpp server was started for embeddings, which its list
@@ -129,7 +162,7 @@ type embeddingProbe struct {
 // as far as to miss the input. It asks once for each model, because the request wakes an idle server.
 func (p *Provider) servesEmbeddings(ctx context.Context, m *listed) (bool, error) {
 	if last := p.probed.Load(); last != nil && last.id == m.ID && last.size == m.Meta.Size {
-		return last.embeds, nil
+		return last.serves, nil
 	}
 	err := p.client.JSON(ctx, transport.Request{Path: "/embeddings", Body: struct{}{}, Patience: listPatience}, &struct{}{})
 	refusal, refused := errors.AsType[*transport.Refusal](err)
@@ -173,6 +206,9 @@ func (m *listed) capability() string {
 		if strings.Contains(name, other) {
 			return ""
 		}
+	}
+	if strings.Contains(name, "rerank") { // such names also have the words of embedding models
+		return ""
 	}
 	for _, embed := range []string{"embed", "bge-", "minilm", "/e5-", "-e5-", "gte-", "mpnet"} {
 		if strings.Contains(name, embed) {

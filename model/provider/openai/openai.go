@@ -31,8 +31,10 @@ type Provider struct {
 	client  *transport.Client
 	dialect atomic.Pointer[dialect]
 	probed  atomic.Pointer[embeddingProbe]
-	forms   quirks.Cache[form]
-	plain   quirks.Plain
+
+	rerankProbed atomic.Pointer[embeddingProbe]
+	forms        quirks.Cache[form]
+	plain        quirks.Plain
 }
 
 var _ model.Provider = (*Provider)(nil)

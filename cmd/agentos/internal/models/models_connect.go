@@ -279,7 +279,7 @@ tenant. The call is streamed and has the same output limit as a run's, so it fai
 			return nil
 		}),
 	}
-	cmd.Flags().StringVar(&model, "model", "", "the model to call; the first chat model when left out")
+	cmd.Flags().StringVar(&model, "model", "", "the model to call; the first chat model when left out, or else the first embedding model")
 	return cmd
 }
 
