@@ -81,6 +81,44 @@ func normalize(text string) string {
 	if !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
 		return strings.ToLower(text)
 	}
+
+	// Long runs of common kana and ideographs are copied, which is several times faster.
+	var out []byte
+	for text != "" {
+		from, to := stableRun(text)
+		out = append(appendNormalized(out, text[:from]), text[from:to]...)
+		text = text[to:]
+	}
+
+	return string(out)
+}
+
+// stableRun returns the bounds of the first part of text that normalising leaves as it is, and that
+// doesn't affect its neighbours. Both are len(text) if there is none.
+func stableRun(text string) (from, to int) {
+	const least = 12 // bytes; shorter runs save nothing
+
+	for i, r := range text {
+		if commonCJK(r) || r == '、' || r == '。' {
+			to = i // the last character stays outside, because a mark may follow it
+			continue
+		}
+		if to-from >= least {
+			return from, to
+		}
+		_, size := utf8.DecodeRuneInString(text[i:])
+		from = i + size
+	}
+
+	if to-from < least {
+		return len(text), len(text)
+	}
+
+	return from, to
+}
+
+// appendNormalized appends the result of normalize for any text.
+func appendNormalized(dst []byte, text string) []byte {
 	out := make([]byte, 0, len(text))
 	for _, r := range text {
 		switch {
@@ -102,7 +140,7 @@ func normalize(text string) string {
 		}
 		out = utf8.AppendRune(out, r)
 	}
-	return string(cases.Fold().Bytes(norm.NFKC.Bytes(out)))
+	return append(dst, cases.Fold().Bytes(norm.NFKC.Bytes(out))...)
 }
 
 // commonCJK saves most kana and ideographs the lookups in Unicode's tables.
@@ -149,9 +187,9 @@ func nextToken(text string) (gap, token string, class int) {
 func bigrams(run string, emit func(Term, float64)) (n int) {
 	for previous, at := 0, 0; at < len(run); n++ {
 		r, size := utf8.DecodeRuneInString(run[at:])
-		end := len(run) - len(strings.TrimLeftFunc(run[at+size:], func(r rune) bool { return !commonCJK(r) && unicode.IsMark(r) }))
+		end := at + size + marksAt(run[at+size:])
 		weight := 0.0
-		if end-at == len(run) || unicode.In(r, unicode.Han, unicode.Hangul) {
+		if end-at == len(run) || canBeWord(r) {
 			weight = formWeight
 		}
 		emit(NewTerm('w', run[at:end]), weight)
@@ -161,6 +199,26 @@ func bigrams(run string, emit func(Term, float64)) (n int) {
 		previous, at = at, end
 	}
 	return n
+}
+
+// marksAt returns how many bytes of marks text begins with.
+func marksAt(text string) int {
+	for i, r := range text {
+		if commonCJK(r) || !unicode.IsMark(r) {
+			return i
+		}
+	}
+
+	return len(text)
+}
+
+// canBeWord reports whether r is an ideograph or a Korean syllable.
+func canBeWord(r rune) bool {
+	if commonCJK(r) {
+		return r >= '一'
+	}
+
+	return unicode.In(r, unicode.Han, unicode.Hangul)
 }
 
 // formsOf returns the terms of a word. The more of them two words share, the better they match.

@@ -50,7 +50,8 @@ func (t *Top) Add(h Hit) {
 // documents are where. The statistics of BM25 cover all of them, whatever their tags.
 type Search struct {
 	terms       []queryTerm
-	position    map[Term]int // in terms
+	position    map[Term]int  // in terms
+	mayHave     [1 << 13]bool // by the low bits of terms; it saves Scan most lookups in position
 	tags        []Term
 	sketch      Sketch
 	words, near Top
@@ -78,6 +79,7 @@ func NewSearch(text string, tags []Term, sketch Sketch, limit int) *Search {
 	new(Analyzer).Analyze(text, func(t Term, weight float64) {
 		if _, known := s.position[t]; !known && weight > 0 && len(s.terms) < maxTerms {
 			s.position[t], s.terms = len(s.terms), append(s.terms, queryTerm{term: t, weight: weight})
+			s.mayHave[t%Term(len(s.mayHave))] = true
 		}
 	})
 	return s
@@ -88,6 +90,9 @@ func (s *Search) Scan(a *Analyzer, d Document) {
 	m, found := match{key: d.Key, frequencies: make([]byte, len(s.terms))}, false
 	for _, text := range d.Texts {
 		m.tokens += a.Analyze(text, func(t Term, _ float64) {
+			if !s.mayHave[t%Term(len(s.mayHave))] {
+				return
+			}
 			if i, ok := s.position[t]; ok {
 				if increment(&m.frequencies[i]); m.frequencies[i] == 1 {
 					s.terms[i].documents++
