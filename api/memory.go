@@ -110,5 +110,8 @@ func (c *call) searchMemory() error {
 	if found.Model != "" {
 		members = append(members, member{"model", found.Model})
 	}
+	if found.Note != "" {
+		members = append(members, member{"note", found.Note})
+	}
 	return c.result(index, nil, http.StatusOK, members...)
 }

@@ -144,6 +144,8 @@ const (
 	NoClientTools Feature = 20 // a route's no_client_tools
 	FailedIsCrash Feature = 20 // failed_is_crash in the config of an outside agent
 	A2AOAuth      Feature = 20 // oauth in the config of an outside agent
+
+	ReviewedVectors Feature = 20 // no member refuses long texts or stores vectors of zeros any more
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

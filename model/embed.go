@@ -24,10 +24,21 @@ type embedCall struct {
 
 // Embed passes texts through the same stages as Chat.
 func (g *Gateway) Embed(ctx context.Context, caller Caller, asked *EmbedRequest) (*EmbedResult, error) {
+	return g.EmbedIf(ctx, caller, asked, func(quota.Reservation) error { return nil })
+}
+
+// EmbedIf is like Embed, but first gives admit what the call would reserve. An error of admit ends the call.
+func (g *Gateway) EmbedIf(
+	ctx context.Context, caller Caller, asked *EmbedRequest, admit func(quota.Reservation) error,
+) (*EmbedResult, error) {
 	c, err := g.prepareEmbed(ctx, caller, asked, false)
 	if err != nil {
 		return nil, err
 	}
+	if err := admit(c.reserve); err != nil {
+		return nil, err
+	}
+
 	billing := billingID(caller, OpEmbed, asked.RequestID, asked)
 	free, err := g.reserveDirect(ctx, caller, billing, c.reserve)
 	if err != nil {

@@ -62,12 +62,13 @@ func (n *Node) openMemory() {
 		Store:         w.store,
 		Commands:      w.commands.memory,
 		Embedder:      newEmbedder(),
-		Connected:     &connectedEmbedder{w.gateway, w.directory},
+		Connected:     &connectedEmbedder{w.gateway, w.directory, w.backends, w.rulesets, w.store},
 		Tenants:       everyTenant(w.directory),
 		DefaultScreen: n.screenOldValues,
 		IndexBytes:    n.memoryLimit() / 8,
 		Logger:        n.log.Named("memory"),
 	})
+	n.openedMemory.Store(w.memory)
 	n.down.close("memory", w.memory.Close)
 }
 

@@ -1,17 +1,23 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/backend"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/model/provider/builtin"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 // memoryModel is the model that creates the vectors for searching memory.
@@ -42,8 +48,11 @@ func (e *embedder) Embed(ctx context.Context, _ *tenancy.Auth, text string) (vec
 // connectedEmbedder embeds memory with the models that an operator has connected, through the gateway: within the tenant's entitlements,
 // policy and budget.
 type connectedEmbedder struct {
-	gateway *model.Gateway
-	tenants *tenancy.Directory
+	gateway  *model.Gateway
+	tenants  *tenancy.Directory
+	backends *backend.Backends
+	rulesets *policy.Rulesets
+	store    storage.Store
 }
 
 var _ memory.Connected = (*connectedEmbedder)(nil)
@@ -69,20 +78,119 @@ func (e *connectedEmbedder) Model(ctx context.Context, tenantID, current string)
 }
 
 // Embed implements memory.Connected.
-func (e *connectedEmbedder) Embed(ctx context.Context, tenantID, principal, name string, texts []string) ([][]float32, error) {
+func (e *connectedEmbedder) Embed(ctx context.Context, req memory.EmbedRequest) ([][]float32, error) {
+	t, err := e.tenants.Tenant(ctx, req.TenantID)
+	if err != nil {
+		return nil, err
+	}
+
+	by := budget.SpenderFrom(ctx)
+	caller := model.Caller{
+		Tenant: t, Auth: &tenancy.Auth{TenantID: t.ID, Principal: tenancy.Principal{ID: req.Principal}},
+		UserID: by.UserID, AgentID: by.AgentID, Exempt: by.Exempt, BuyerID: by.BuyerID,
+	}
+	admit := func(r quota.Reservation) error {
+		if !req.Deferrable {
+			return nil
+		}
+		return e.leavesBudget(ctx, t, r)
+	}
+
+	r, err := e.gateway.EmbedIf(ctx, caller, &model.EmbedRequest{ModelRef: req.Model, Texts: req.Texts}, admit)
+	if err != nil {
+		return nil, err
+	}
+
+	return r.Vectors, nil
+}
+
+// keptBudget is the share of a tenant's budget that background embedding leaves to runs and other calls.
+const keptBudget = 0.2
+
+// leavesBudget returns an error unless keptBudget of each budget that r draws on remains after it.
+func (e *connectedEmbedder) leavesBudget(ctx context.Context, t *tenancy.Tenant, r quota.Reservation) error {
+	var budgets []quota.Budget
+	err := e.store.View(ctx, storage.Read{Consistency: storage.Stale}, func(s storage.Snapshot) (err error) {
+		budgets, err = quota.Budgets(s, t, time.Now())
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	for _, b := range budgets {
+		needed := float64(r.Tokens)
+		unit := "tokens"
+		if b.Unit == "usd" {
+			needed = quota.USD(r.CostNUSD)
+			unit = "cost"
+		}
+
+		left := b.Limit - b.Spent - b.Reserved - needed
+		if needed > 0 && left < keptBudget*b.Limit {
+			return fault.New(fault.QuotaExceeded,
+				"Embedding is paused, because it must leave a fifth of the tenant's per-%s budget for %s to other calls. "+
+					"It continues when the budget resets, or when the operator raises it.",
+				b.Window, unit).Because(memory.ErrDeferred)
+		}
+	}
+
+	return nil
+}
+
+// Redact implements memory.Connected.
+func (e *connectedEmbedder) Redact(ctx context.Context, tenantID, text string) (string, error) {
 	t, err := e.tenants.Tenant(ctx, tenantID)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	caller := model.Caller{Tenant: t, Auth: &tenancy.Auth{TenantID: tenantID, Principal: tenancy.Principal{ID: principal}}}
-	by := budget.SpenderFrom(ctx)
-	caller.UserID, caller.AgentID, caller.Exempt = by.UserID, by.AgentID, by.Exempt
-	caller.BuyerID = by.BuyerID
-	r, err := e.gateway.Embed(ctx, caller, &model.EmbedRequest{ModelRef: name, Texts: texts})
+	rules, err := e.gateway.RulesOf(ctx, model.Caller{Tenant: t})
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	return r.Vectors, nil
+
+	texts, _, err := rules.Texts([]string{text}, "input.texts")
+	if err != nil {
+		return "", err
+	}
+
+	return texts[0], nil
+}
+
+// RulesChangedAt implements memory.Connected.
+func (e *connectedEmbedder) RulesChangedAt(ctx context.Context, tenantID string) (last time.Time, err error) {
+	t, err := e.tenants.Tenant(ctx, tenantID)
+	if err != nil {
+		return last, err
+	}
+	ids, err := e.rulesets.IDs(ctx, tenantID)
+	if err != nil {
+		return last, err
+	}
+
+	// Any change of a tenant that has a choice may have been one of its default ruleset.
+	if len(ids) > 0 || cmp.Or(t.DefaultPolicyID, policy.DefaultID) != policy.DefaultID {
+		last = t.UpdatedAt
+	}
+
+	for _, policyID := range ids {
+		ruleset, _, err := e.rulesets.Get(ctx, storage.Read{}, tenantID, policyID)
+		if err != nil {
+			return last, err
+		}
+		if ruleset.UpdatedAt.After(last) {
+			last = ruleset.UpdatedAt
+		}
+	}
+
+	return last, nil
+}
+
+// PutAt implements memory.Connected.
+func (e *connectedEmbedder) PutAt(modelID string) time.Time {
+	name, _, _ := strings.Cut(modelID, "/")
+
+	return e.backends.PutAt(name)
 }
 
 // screenOldValues is memory.Options.DefaultScreen. Earlier releases didn't record what the ruleset of a

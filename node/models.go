@@ -138,7 +138,7 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 	}
 	o := backend.Options{
 		Replaced:    n.forgetBackend,
-		Changed:     n.eligibility.changed,
+		Changed:     n.backendsChanged,
 		Tested:      n.w.router.End,
 		KeyCommands: commands, KeyRead: n.auditKeyRead, RootCAs: n.w.outbound.RootCAs, Connections: n.w.descriptors.outbound,
 		Store: n.w.store, Commands: n.w.commands.backend, Taken: append(n.o.providerNames(), builtin.Name),
@@ -166,6 +166,15 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 		return nil, &FieldError{"openai-base-url", err.Error(), ""}
 	}
 	return b, nil
+}
+
+// backendsChanged is backend.Options.Changed. It can be called before the memory is opened.
+func (n *Node) backendsChanged() {
+	n.eligibility.changed()
+
+	if m := n.openedMemory.Load(); m != nil {
+		m.BackendsChanged()
+	}
 }
 
 // backendOutcomes returns the outcomes of model calls at each member that reports them within a second.

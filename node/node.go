@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/internal/zaplog"
 	"github.com/nexixai/agentos/storage"
@@ -37,7 +38,8 @@ type Node struct {
 	secrets  *secretReads       // nil in a node that only restores or verifies
 	runSizes runSizes
 
-	eligibility eligibilityParts
+	eligibility  eligibilityParts
+	openedMemory atomic.Pointer[memory.Store] // for backendsChanged
 
 	// Set by Start only, before any callback can run.
 	w          services

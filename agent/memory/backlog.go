@@ -2,6 +2,7 @@ package memory
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -52,9 +53,14 @@ func (x *indexing) drain(ctx context.Context, tenantID string) {
 		if err == nil && model != "" {
 			err = x.embed(ctx, tenantID, model, waiting[:done])
 		}
-		if x.report(ctx, tenantID, err); err == nil {
+		if x.report(ctx, tenantID, model, err); err == nil {
 			failures = 0
 			batch = min(batch+1+batch/4, batchSize)
+			continue
+		}
+
+		if errors.Is(err, errUnusable) { // each further try would be paid for
+			failures = maxFailures
 			continue
 		}
 

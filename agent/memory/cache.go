@@ -18,7 +18,7 @@ const (
 )
 
 // indexCache holds the indexes of the namespaces that were last searched on this node. As a watcher
-// of the store, it only notes what has changed. Searches do the indexing.
+// of the store, it only notes what has changed. Searches and the builder do the indexing.
 type indexCache struct {
 	limit int64 // bytes; one tenant gets at most half
 
@@ -31,13 +31,15 @@ type indexCache struct {
 type namespaceIndex struct {
 	tenantID, prefix string
 
-	lock     chan struct{} // capacity 1; guards the next three
+	lock     chan struct{} // capacity 1; guards the next four
 	text     fulltext.Index
 	next     string // the keys before it are indexed
 	complete bool   // all keys are
+	behind   int    // how many searches in a row have left values to the builder
 
 	// The cache's mutex guards the rest.
-	users        int
+	users        int // searches, and the builder
+	building     bool
 	used         uint64            // the clock at the last search
 	reserved     int64             // bytes, of which a tenth is for changed
 	changed      map[string]uint64 // the log index of each key's last change
@@ -59,9 +61,7 @@ func (c *indexCache) acquire(ctx context.Context, tenantID, namespace string) (x
 	leave := func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if x.users--; x.users == 0 && (x.invalidated != 0 || x.reserved == 0) {
-			delete(c.byPrefix, prefix)
-		}
+		c.leave(x)
 	}
 	select {
 	case x.lock <- struct{}{}:
@@ -70,6 +70,55 @@ func (c *indexCache) acquire(ctx context.Context, tenantID, namespace string) (x
 		leave()
 		return nil, nil, ctx.Err()
 	}
+}
+
+// leave ends a use of x. c.mu must be held.
+func (c *indexCache) leave(x *namespaceIndex) {
+	x.users--
+
+	useless := x.invalidated != 0 || x.reserved == 0
+	if x.users == 0 && useless {
+		delete(c.byPrefix, x.prefix)
+	}
+}
+
+// beginBuild makes the builder a user of x, and returns false if it is one already.
+func (c *indexCache) beginBuild(x *namespaceIndex) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if x.building {
+		return false
+	}
+	x.building = true
+	x.users++
+
+	return true
+}
+
+// endBuild ends the builder's use of x.
+func (c *indexCache) endBuild(x *namespaceIndex) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	x.building = false
+	c.leave(x)
+}
+
+// isInvalid reports whether x must be rebuilt.
+func (c *indexCache) isInvalid(x *namespaceIndex) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return x.invalidated != 0
+}
+
+// postpone notes a change again that takeChanges has returned.
+func (c *indexCache) postpone(x *namespaceIndex, key string, index uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.note(x, key, max(index, x.changed[key]))
 }
 
 // reserve reports whether x may use more than so many bytes. It evicts the least recently used

@@ -17,6 +17,10 @@ type Commands struct {
 	put    storage.Call[putArgs, putDone]
 	remove storage.Call[removeArgs, struct{}]
 	embed  storage.Call[embedArgs, struct{}]
+
+	probe   storage.Call[probeArgs, struct{}]
+	review  storage.Call[reviewArgs, struct{}]
+	failure storage.Call[failureArgs, struct{}]
 }
 
 // Define registers the commands with reg.
@@ -27,11 +31,16 @@ func Define(reg *storage.Registry) *Commands {
 	})
 	tenancy.Derived.Declare(reg, t+"memory_vectors/{namespace}/{key}", t+"memory_connected/{namespace}/{key}",
 		t+"memory_screened/{namespace}/{key}", t+"memory_model", t+"memory_buyers/{buyer}/{first origin}/{namespace}",
+		t+"memory_vector_state", t+"memory_failure",
 		t+"quota/memory_bytes", t+"quota/memory_vector_bytes", t+"quota/memory_connected_bytes")
 	return &Commands{
 		put:    storage.Define(reg, "memory.put", put),
 		remove: storage.Define(reg, "memory.delete", remove),
 		embed:  storage.Define(reg, "memory.embed", embed),
+
+		probe:   storage.Define(reg, "memory.set_probe", setProbe),
+		review:  storage.Define(reg, "memory.review", review),
+		failure: storage.Define(reg, "memory.put_failure", putFailure),
 	}
 }
 
@@ -217,6 +226,9 @@ func remove(tx storage.Tx, a removeArgs) (struct{}, error) {
 	if err := account(tx, a.TenantID, -size(a.Namespace, a.Key, &old)); err != nil {
 		return none, err
 	}
+	if err := deleteFailure(tx, a.TenantID); err != nil {
+		return none, err
+	}
 	tx.Delete(key)
 	tx.Delete(screeningKey(place{a.TenantID, a.Namespace, a.Key}))
 	if err := setVector(tx, a.TenantID, a.Namespace, a.Key, nil); err != nil {
@@ -238,6 +250,9 @@ func Clear(tx storage.Tx, tenantID, namespace string) error {
 		return true
 	})
 	if err != nil || empty {
+		return err
+	}
+	if err := deleteFailure(tx, tenantID); err != nil {
 		return err
 	}
 	tx.DeleteRange(storage.Prefix(prefix))
@@ -272,10 +287,7 @@ const minVectorBytes = 1 << 20
 // setVector stores the built-in model's vector of a value, or deletes it if vector is nil. That of a connected model is no longer right, and
 // is deleted in any case.
 func setVector(tx storage.Tx, tenantID, namespace, key string, vector []byte) error {
-	if err := keepModel(tx, place{tenantID, namespace, key}); err != nil {
-		return err
-	}
-	if err := setSearchData(tx, tenantID, connectedKey(place{tenantID, namespace, key}), connectedBytesKey(tenantID), connectedShare, nil); err != nil {
+	if err := deleteConnected(tx, place{tenantID, namespace, key}); err != nil {
 		return err
 	}
 	return setSearchData(tx, tenantID, vectorKey(tenantID, namespace, key), vectorBytesKey(tenantID), 1, vector)

@@ -3,17 +3,13 @@ package memory
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
-	"github.com/nexixai/agentos/tenancy"
 )
 
 // Connected gives access to the embedding models that an operator has connected. They understand more than the built-in one, but cost
@@ -24,9 +20,28 @@ type Connected interface {
 	// Model returns the connected model for a tenant's memory, or "" if the tenant may use none. current is the
 	// model that its values were last embedded by, or "".
 	Model(ctx context.Context, tenantID, current string) (string, error)
-	// Embed returns one vector for each text. The cost is charged to the tenant and its principal.
-	Embed(ctx context.Context, tenantID, principal, model string, texts []string) ([][]float32, error)
+	// Embed returns one vector for each text.
+	Embed(ctx context.Context, r EmbedRequest) ([][]float32, error)
+	// Redact returns what Embed would send of a tenant's text, or the error with which it would refuse.
+	Redact(ctx context.Context, tenantID, text string) (string, error)
+	// RulesChangedAt returns the last time at which the results of Redact may have changed.
+	RulesChangedAt(ctx context.Context, tenantID string) (time.Time, error)
+	// PutAt returns when the backend of a model was last put.
+	PutAt(model string) time.Time
 }
+
+// EmbedRequest asks a connected model for vectors. The cost is charged to the tenant and its principal.
+type EmbedRequest struct {
+	TenantID, Principal string
+	Model               string
+	Texts               []string
+	// Deferrable means that the request must leave a part of the tenant's budget to others. If it
+	// wouldn't, it fails with an error that wraps ErrDeferred.
+	Deferrable bool
+}
+
+// ErrDeferred is the cause of the error for a deferrable request that has to wait for budget.
+var ErrDeferred = errors.New("the rest of the budget is kept for other calls")
 
 const (
 	// indexer is the principal to which embedding in the background is charged.
@@ -42,6 +57,9 @@ const (
 	turn = 5 * time.Second
 	// callTimeout limits how long a model that hangs can extend a turn.
 	callTimeout = 5 * time.Minute
+	// The pauses between failed checks of a model.
+	firstCheckPause = 5 * time.Second
+	maxCheckPause   = 5 * time.Minute
 )
 
 // place is where a value is stored.
@@ -53,7 +71,9 @@ type indexing struct {
 	s       *Store
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
+	task    *leader.Task
 	scans   map[string]scan // the leader's, by tenant
+	silent  silence         // the leader's
 	claimed sync.Map        // the places that are being embedded
 
 	mu         sync.Mutex
@@ -61,15 +81,44 @@ type indexing struct {
 	startDrain func(tenantID string)
 }
 
+// version is a model, and when its backend was last put, in Unix milliseconds.
+type version struct {
+	model string
+	putAt int64
+}
+
+// silence says until when a model that hasn't answered a probe gets no other.
+type silence struct {
+	version
+	until time.Time
+}
+
 // scan is the leader's progress through the values of a tenant.
 type scan struct {
-	model, after string
-	again        time.Time // when it goes on
+	version
+	after string
+	again time.Time // when it goes on
 	// seen and scanned are the tenant's usage at seenAt, and when the scan began.
 	seen, scanned usage
 	seenAt        time.Time
 	failed        bool          // some values were skipped
 	pause         time.Duration // after the next scan that skips values
+
+	reviewed      bool
+	checkAt       time.Time // when the model is checked next
+	checkFailures int       // in a row
+}
+
+// restart lets the scan begin again at once.
+func (s *scan) restart() {
+	s.after = ""
+	s.again = time.Time{}
+}
+
+// backOff delays the next scan, for longer each time.
+func (s *scan) backOff() {
+	s.again = time.Now().Add(s.pause)
+	s.pause = min(2*s.pause+passEvery, recheckEvery)
 }
 
 // usage changes when a tenant's values are written or embedded.
@@ -92,7 +141,7 @@ func (s *Store) startIndexing() {
 			s.indexing.wg.Go(func() { s.indexing.drain(ctx, tenantID) })
 		}
 	}}
-	leader.Start(leader.Options{ // it watches nothing, so there is nothing to close
+	s.indexing.task = leader.Start(leader.Options{ // it watches nothing, so there is nothing to close
 		Store: s.store, Name: "memory_embedding", Pass: s.indexing.pass, Logger: s.log,
 		Begin: func() { s.indexing.scans = map[string]scan{} },
 	})
@@ -100,7 +149,10 @@ func (s *Store) startIndexing() {
 
 // Close stops the background work and waits for it.
 func (s *Store) Close() {
-	if s.unwatch(); s.indexing != nil {
+	s.unwatch()
+	s.builder.close()
+
+	if s.indexing != nil {
 		s.indexing.mu.Lock()
 		s.indexing.cancel()
 		s.indexing.mu.Unlock()
@@ -120,7 +172,7 @@ func (s *Store) Model(ctx context.Context, tenantID string) (string, error) {
 			return err
 		}
 		// Earlier releases have the model's name only in its vectors.
-		return r.Scan(storage.Prefix(tenancy.TenantKey(tenantID, "memory_connected", "")), func(_ string, raw []byte) bool {
+		return r.Scan(storage.Prefix(connectedPrefix(tenantID)), func(_ string, raw []byte) bool {
 			current = modelOf(raw[min(updatedBytes, len(raw)):])
 			return false
 		})
@@ -131,10 +183,10 @@ func (s *Store) Model(ctx context.Context, tenantID string) (string, error) {
 	return s.connected.Model(ctx, tenantID, current)
 }
 
-func (x *indexing) report(ctx context.Context, tenantID string, err error) {
-	if err != nil && ctx.Err() == nil {
-		x.s.log.Info("failed to compute embeddings for memory entries; will retry",
-			zap.String("tenant_id", tenantID), zap.Error(err))
+// BackendsChanged tells s that a backend may have been put. It returns at once.
+func (s *Store) BackendsChanged() {
+	if s.indexing != nil {
+		s.indexing.task.Wake()
 	}
 }
 
@@ -144,44 +196,118 @@ func (x *indexing) pass(ctx context.Context) (wait time.Duration, err error) {
 	if wait = passEvery; !x.s.connected.Any() {
 		return wait, nil
 	}
+
 	err = x.s.tenants(ctx, func(tenantID string) error {
 		model, err := x.s.Model(ctx, tenantID)
 		if err != nil || model == "" {
 			return nil
 		}
+
 		s := x.scans[tenantID]
-		if s.model != model {
-			s = scan{model: model}
+		current := version{model, x.s.connected.PutAt(model).UnixMilli()}
+		if s.version != current {
+			s = scan{version: current, reviewed: s.reviewed}
 		}
-		// Once writing and embedding have stopped, a scan finds what any node has dropped.
-		if time.Since(s.seenAt) >= passEvery {
-			now, err := x.usageOf(ctx, tenantID)
-			if err == nil && now == s.seen && now != s.scanned {
-				s.again = time.Time{}
-			}
-			s.seen, s.seenAt = now, time.Now()
+
+		x.check(ctx, tenantID, &s)
+		if x.advance(ctx, tenantID, &s) {
+			wait = 0
 		}
-		if !time.Now().Before(s.again) {
-			if s.after == "" {
-				s.scanned, s.failed = s.seen, false
-			}
-			s.after, err = x.embedSome(ctx, tenantID, model, s.after)
-			switch x.report(ctx, tenantID, err); {
-			case err != nil:
-				s.again, s.failed = time.Now().Add(passEvery), true
-			case s.after == "" && !s.failed:
-				s.again, s.pause = time.Now().Add(recheckEvery), 0
-			case s.after == "": // a value that always fails may be paid for each time
-				wait = min(wait, s.pause)
-				s.again, s.pause = time.Now().Add(s.pause), min(2*s.pause+passEvery, recheckEvery)
-			default:
-				wait = 0
-			}
+		if s.checkFailures > 0 {
+			wait = min(wait, max(time.Until(s.checkAt), firstCheckPause))
 		}
+
 		x.scans[tenantID] = s
 		return nil
 	})
+
 	return wait, err
+}
+
+// check makes sure that a tenant's vectors are of the model that has their name now, if that is due.
+func (x *indexing) check(ctx context.Context, tenantID string, s *scan) {
+	if time.Now().Before(s.checkAt) {
+		return
+	}
+	if x.silent.version == s.version && time.Now().Before(x.silent.until) {
+		s.checkAt = x.silent.until // or each tenant would wait for the same server
+		return
+	}
+
+	var err error
+	if !s.reviewed {
+		err = x.review(ctx, tenantID)
+		s.reviewed = err == nil
+		s.restart()
+	}
+
+	var found finding
+	if err == nil {
+		found, err = x.checkModel(ctx, tenantID, s.model, time.UnixMilli(s.putAt))
+	}
+	if found == replaced {
+		s.restart()
+	}
+	x.reportCheck(ctx, tenantID, s.model, err)
+
+	if err == nil {
+		s.checkFailures = 0
+		if found != neverEmbedded { // or the first vectors might remain without a probe for an hour
+			s.checkAt = time.Now().Add(recheckEvery)
+		}
+		return
+	}
+
+	s.checkAt = time.Now().Add(retry.Backoff(firstCheckPause, maxCheckPause, s.checkFailures))
+	s.checkFailures++
+	if fault.Is(err, fault.Timeout) {
+		x.silent = silence{s.version, time.Now().Add(passEvery)}
+	}
+}
+
+// advance gives a tenant's scan a turn, if that is due, and reports whether it wants the next at once.
+func (x *indexing) advance(ctx context.Context, tenantID string, s *scan) (more bool) {
+	// Once writing and embedding have stopped, a scan finds what any node has dropped.
+	if time.Since(s.seenAt) >= passEvery {
+		now, err := x.usageOf(ctx, tenantID)
+		if err == nil && now == s.seen && now != s.scanned {
+			s.again = time.Time{}
+		}
+		s.seen = now
+		s.seenAt = time.Now()
+	}
+	if time.Now().Before(s.again) {
+		return false
+	}
+
+	if s.after == "" {
+		s.scanned = s.seen
+		s.failed = false
+	}
+
+	var err error
+	s.after, err = x.embedSome(ctx, tenantID, s.model, s.after)
+	x.report(ctx, tenantID, s.model, err)
+
+	switch {
+	case errors.Is(err, errUnusable): // no value would fare better, and each try is paid for
+		s.after = ""
+		s.pause = max(s.pause, passEvery)
+		s.backOff()
+	case err != nil:
+		s.again = time.Now().Add(passEvery)
+		s.failed = true
+		if errors.Is(err, ErrDeferred) { // trying costs nothing
+			s.pause = 0
+		}
+	case s.after == "" && !s.failed:
+		s.again = time.Now().Add(recheckEvery)
+		s.pause = 0
+	case s.after == "": // a value that always fails may be paid for each time
+		s.backOff()
+	}
+
+	return !time.Now().Before(s.again)
 }
 
 // embedSome embeds a tenant's values that have no vector of model, for one turn. It begins after a
@@ -190,7 +316,14 @@ func (x *indexing) pass(ctx context.Context) (wait time.Duration, err error) {
 func (x *indexing) embedSome(ctx context.Context, tenantID, model, after string) (string, error) {
 	for end := time.Now().Add(turn); ; {
 		places, next, err := x.lacking(ctx, tenantID, model, after)
-		if err == nil && len(places) > 0 && x.embed(ctx, tenantID, model, places) != nil {
+		var failure error
+		if err == nil && len(places) > 0 {
+			failure = x.embed(ctx, tenantID, model, places)
+		}
+		if errors.Is(failure, errUnusable) {
+			return "", failure
+		}
+		if failure != nil {
 			singlesEnd := time.Now().Add(turn)
 			for _, p := range places { // a server may always fail on one text
 				if err := x.embed(ctx, tenantID, model, []place{p}); err != nil || time.Now().After(singlesEnd) {
@@ -239,115 +372,4 @@ func (x *indexing) lacking(ctx context.Context, tenantID, model, after string) (
 		return errors.Join(err, broken)
 	})
 	return places, next, err
-}
-
-// embed gives values their vectors of model. A text that the model refuses gets an empty one, so that it isn't tried again.
-func (x *indexing) embed(ctx context.Context, tenantID, model string, places []place) error {
-	var claimed []place // the backlog and the leader's scan must not both pay for a value
-	defer func() {
-		for _, p := range claimed {
-			x.claimed.Delete(p)
-		}
-	}()
-	for _, p := range places {
-		if _, taken := x.claimed.LoadOrStore(p, true); !taken {
-			claimed = append(claimed, p)
-		}
-	}
-	a := embedArgs{TenantID: tenantID}
-	var texts []string
-	unscreened := make(map[int][]byte) // values, by their index in texts
-	err := x.s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		for _, p := range claimed {
-			raw, err := r.Get(itemKey(p.tenantID, p.namespace, p.key))
-			if err != nil {
-				return err
-			}
-			rec, err := decode(raw)
-			if err != nil {
-				continue // deleted meanwhile, or can't be read
-			}
-			vector, _ := r.Get(connectedKey(p)) // one that can't be read is computed again
-			if _, current := connectedVector(vector, model, rec.updated); current {
-				continue
-			}
-			a.Items = append(a.Items, embedded{Namespace: p.namespace, Key: p.key, Updated: rec.updated, Vector: emptyVector(model)})
-			text, screened, err := storedText(r, p, &rec)
-			if err != nil {
-				return err
-			}
-			if !screened {
-				unscreened[len(texts)] = slices.Clone(rec.value)
-			}
-			texts = append(texts, text)
-		}
-		return nil
-	})
-	if err != nil || len(a.Items) == 0 {
-		return err
-	}
-	for i, value := range unscreened {
-		if texts[i], err = x.s.unscreenedText(ctx, place{tenantID, a.Items[i].Namespace, a.Items[i].Key}, value); err != nil {
-			return err
-		}
-	}
-
-	done, failure := x.vectors(ctx, tenantID, model, texts, a.Items)
-	if done == 0 {
-		return failure
-	}
-
-	a.Items = a.Items[:done] // they are paid for, even if the rest has failed
-	_, _, err = x.s.commands.embed.Do(ctx, x.s.store, id.New(id.Command), a)
-
-	return errors.Join(err, failure)
-}
-
-// vectors fills in the vectors of items, and returns how many of the first items it has finished. If the
-// model refuses the texts together, each half is tried by itself.
-func (x *indexing) vectors(ctx context.Context, tenantID, model string, texts []string, items []embedded) (int, error) {
-	var some []string
-	var at []int
-	for i, text := range texts {
-		if text != "" {
-			some, at = append(some, text), append(at, i)
-		}
-	}
-	if len(some) == 0 {
-		return len(items), nil
-	}
-	call, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	vectors, err := x.s.connected.Embed(call, tenantID, indexer, model, some)
-	switch {
-	case err == nil:
-		for k, i := range at {
-			if raw := encodeVector(vectors[k], model); raw != nil {
-				items[i].Vector = raw
-			}
-		}
-		return len(items), nil
-	case !refusesText(err) || ctx.Err() != nil:
-		return 0, err
-	case len(some) == 1:
-		return len(items), nil
-	}
-
-	half := at[len(at)/2]
-	done, err := x.vectors(ctx, tenantID, model, texts[:half], items[:half])
-	if err != nil {
-		return done, err
-	}
-
-	done, err = x.vectors(ctx, tenantID, model, texts[half:], items[half:])
-
-	return half + done, err
-}
-
-// refusesText reports whether an error is due to a text, and not to the model, its key or the budget.
-func refusesText(err error) bool {
-	if e, ok := errors.AsType[*fault.Error](err); ok && e.Code == fault.QuotaExceeded {
-		return e.Details["quota"] == "max_tokens_per_request"
-	}
-	return slices.Contains([]fault.Code{fault.InvalidRequest, fault.PayloadTooLarge, fault.PolicyBlocked}, fault.CodeOf(err))
 }

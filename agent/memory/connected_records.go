@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -14,6 +15,10 @@ import (
 type embedArgs struct {
 	TenantID string     `json:"tenant_id"`
 	Items    []embedded `json:"items"`
+	// Generation is that of the tenant's vectorState when the model was called. Earlier releases send none.
+	Generation *int64 `json:"generation,omitempty"`
+	// Probe is sent with the first vectors of a model.
+	Probe *probe `json:"probe,omitempty"`
 }
 
 type embedded struct {
@@ -29,6 +34,10 @@ type embedded struct {
 const connectedShare = 4
 
 func embed(tx storage.Tx, a embedArgs) (none struct{}, err error) {
+	if err := a.admit(tx); err != nil {
+		return none, err
+	}
+
 	for _, e := range a.Items {
 		raw, err := tx.Get(itemKey(a.TenantID, e.Namespace, e.Key))
 		if err != nil {
@@ -56,6 +65,32 @@ func embed(tx storage.Tx, a embedArgs) (none struct{}, err error) {
 		}
 	}
 	return none, nil
+}
+
+// admit refuses vectors that may be of a model whose other vectors have been discarded since.
+// Otherwise it records what the call has shown about the model.
+func (a *embedArgs) admit(tx storage.Tx) error {
+	known, err := getVectorState(tx, a.TenantID)
+	if err != nil {
+		return err
+	}
+	if a.Generation != nil && *a.Generation != known.Generation {
+		return fault.New(fault.Conflict, "The embedding model has changed; its vectors are computed again.")
+	}
+
+	if err := deleteFailure(tx, a.TenantID); err != nil {
+		return err
+	}
+	if a.Probe == nil || a.Probe.Model == known.Probe.Model {
+		return nil
+	}
+
+	unprobed, err := known.hasUnprobed(tx, a.TenantID)
+	if err != nil || unprobed {
+		return err
+	}
+
+	return updateVectorState(tx, a.TenantID, func(state *vectorState) { state.Probe = *a.Probe })
 }
 
 // emptyVector stands for a value that has nothing to embed, or that model refuses.
@@ -98,12 +133,26 @@ func connectedKey(p place) string {
 	return tenancy.TenantKey(p.tenantID, "memory_connected", p.namespace, p.key)
 }
 
+// connectedPrefix is what the keys of all of a tenant's vectors of connected models begin with.
+func connectedPrefix(tenantID string) string {
+	return tenancy.TenantKey(tenantID, "memory_connected", "")
+}
+
 func connectedBytesKey(tenantID string) string {
 	return tenancy.TenantKey(tenantID, "quota", "memory_connected_bytes")
 }
 
 // modelKey holds the name of the connected model that has last embedded a value of the tenant.
 func modelKey(tenantID string) string { return tenancy.TenantKey(tenantID, "memory_model") }
+
+// deleteConnected deletes a value's vector of a connected model.
+func deleteConnected(tx storage.Tx, p place) error {
+	if err := keepModel(tx, p); err != nil {
+		return err
+	}
+
+	return setSearchData(tx, p.tenantID, connectedKey(p), connectedBytesKey(p.tenantID), connectedShare, nil)
+}
 
 // keepModel records the model of a vector that is about to be deleted, unless one is recorded. A vector
 // of an earlier release may be the last that says which model the tenant has.

@@ -20,7 +20,7 @@ type clever struct {
 	mu     sync.Mutex
 	model  string
 	err    error
-	texts  int  // embedded so far
+	texts  int  // embedded so far, without probes
 	silent bool // nothing answers
 	wide   int  // length of the vectors, if it isn't 3
 }
@@ -50,7 +50,14 @@ func (c *clever) Model(context.Context, string, string) (string, error) {
 	return c.model, nil
 }
 
-func (c *clever) Embed(ctx context.Context, _, _, model string, texts []string) ([][]float32, error) {
+func (*clever) Redact(_ context.Context, _, text string) (string, error) { return text, nil }
+
+func (*clever) RulesChangedAt(context.Context, string) (time.Time, error) { return time.Time{}, nil }
+
+func (*clever) PutAt(string) time.Time { return time.Time{} }
+
+func (c *clever) Embed(ctx context.Context, r memory.EmbedRequest) ([][]float32, error) {
+	texts := r.Texts
 	if c.silent {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -78,7 +85,9 @@ func (c *clever) Embed(ctx context.Context, _, _, model string, texts []string) 
 		}
 		vectors = append(vectors, append(v, make([]float32, max(c.wide-len(v), 0))...))
 	}
-	c.texts += len(texts)
+	if texts[0] != memory.ProbeText {
+		c.texts += len(texts)
+	}
 	return vectors, nil
 }
 
@@ -174,10 +183,10 @@ type slow struct {
 	first sync.Map // when each tenant made its first call
 }
 
-func (s *slow) Embed(ctx context.Context, tenantID, principal, model string, texts []string) ([][]float32, error) {
-	s.first.LoadOrStore(tenantID, time.Now())
+func (s *slow) Embed(ctx context.Context, r memory.EmbedRequest) ([][]float32, error) {
+	s.first.LoadOrStore(r.TenantID, time.Now())
 	<-time.After(time.Second)
-	return s.clever.Embed(ctx, tenantID, principal, model, texts)
+	return s.clever.Embed(ctx, r)
 }
 
 // A tenant's values get their vectors without waiting for all those of a large tenant.
@@ -248,7 +257,7 @@ func TestStore_Connected_finishes(t *testing.T) {
 			w.mustPut(t, "n", "odd", `"refused"`, ``)
 			w.mustPut(t, "n", "none", `null`, ``)
 			w.mustPut(t, "n", "50a", `"crash"`, ``)
-			for _, want := range []string{"{203 far/one 0 203 0 []}", "{203 far/one 200 1 1 [{odd }]}"} {
+			for _, want := range []string{"{203 far/one 0 203 0 [] away}", "{203 far/one 200 1 1 [{odd }] crashed}"} {
 				time.Sleep(270 * time.Second)
 				if got, _, err := w.memory.Status(t.Context(), storage.Read{}, "tnt_a", "n"); fmt.Sprint(got) != want {
 					t.Errorf("%s: got %v (%v), want %s", code, got, err, want)

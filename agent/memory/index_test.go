@@ -68,6 +68,8 @@ func TestIndex_EqualsScan(t *testing.T) {
 		w := newWorld(t, embedder, 1<<20, "tnt_b", "tnt_c")
 		store, limit := &follower{Store: w.store}, rapid.SampledFrom([]int64{3000, 8000, 20_000, 1 << 28}).Draw(r, "limit")
 		indexed := memory.New(memory.Options{Store: store, Embedder: embedder, IndexBytes: limit})
+		defer indexed.Close()
+		indexed.SetBuildStep(rapid.SampledFrom([]int{1, 100, 1 << 20}).Draw(r, "step"))
 		tenant, namespace := rapid.SampledFrom(tenants), rapid.SampledFrom([]string{"n", "n2"})
 		change := func(r *rapid.T) {
 			id, ns, key := tenant.Draw(r, "tenant"), namespace.Draw(r, "ns"), fmt.Sprint(rapid.IntRange(0, 12).Draw(r, "key"))
@@ -104,7 +106,11 @@ func TestIndex_EqualsScan(t *testing.T) {
 			defer scanning.Close()
 			want, _, _ := scanning.Search(t.Context(), storage.Read{}, auth, ns, q)
 			store.onRead = meanwhile
+			release := indexed.HoldBuilder()
 			got, _, err := indexed.Search(t.Context(), storage.Read{}, auth, ns, q)
+			store.onRead = nil
+			release()
+			indexed.AwaitBuilder()
 			if diff := cmp.Diff(want, got); err != nil || diff != "" {
 				r.Fatalf("%v (-want +got):\n%s", err, diff)
 			}
@@ -126,6 +132,7 @@ func TestIndex_EqualsScan(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				store.onRead = cancel
 				_, _, _ = indexed.Search(ctx, storage.Read{}, by(tenant.Draw(r, "tenant")).Auth, "n", memory.Query{Query: "a"})
+				indexed.AwaitBuilder()
 			},
 		})
 	})
@@ -155,9 +162,52 @@ func TestIndex_Reads(t *testing.T) {
 	}
 }
 
+// The first search, and the first after a bulk load, index only a part, and find what a complete index
+// finds. The builder indexes the rest, so that later searches don't read the namespace.
+func TestIndex_BuiltInBackground(t *testing.T) {
+	w := newWorld(t, nil, 1<<24)
+	store := &follower{Store: w.store}
+	reader := memory.New(memory.Options{Store: store, IndexBytes: 1 << 30})
+	defer reader.Close()
+	reader.SetBuildStep(1000)
+
+	search := func() *memory.Found {
+		store.reads = 0
+		found, _, err := reader.Search(t.Context(), storage.Read{}, by("tnt_a").Auth, "n", memory.Query{Query: "lamp 7", Limit: 5})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return found
+	}
+
+	for _, load := range []string{"first", "second"} {
+		for i := range 200 {
+			w.mustPut(t, "n", fmt.Sprint(load, i), fmt.Sprintf(`"a lamp %d %s%d"`, i, load, i), ``)
+		}
+		before := reader.IndexBytes()["tnt_a"]
+
+		release := reader.HoldBuilder()
+		early := search()
+		again := search()
+		part := reader.IndexBytes()["tnt_a"] - before
+		release()
+		reader.AwaitBuilder()
+
+		late := search()
+		if diff := cmp.Diff(late, early) + cmp.Diff(late, again); diff != "" || len(late.Results) != 5 {
+			t.Errorf("%s load: got %d results, want 5 and no difference (-late +early):\n%s", load, len(late.Results), diff)
+		}
+		if all := reader.IndexBytes()["tnt_a"] - before; part > all*2/3 || store.reads > 30 {
+			t.Errorf("%s load: searches indexed %d of %d bytes, and a later one made %d reads; want a part, and at most 30",
+				load, part, all, store.reads)
+		}
+	}
+}
+
 // Concurrent writers find their own writes, while another tenant's index is being built and written to.
 func TestIndex_Concurrent(t *testing.T) {
 	w := newWorld(t, nil, 1<<20, "tnt_b")
+	w.memory.SetBuildStep(1)
 	defer w.memory.HoldIndex(t.Context(), "tnt_b", "n")()
 	var wg sync.WaitGroup
 	for _, key := range []string{"a", "b", "c", "d"} {

@@ -2,6 +2,7 @@ package memory
 
 import (
 	"encoding/json"
+	"errors"
 	"math"
 	"path"
 	"slices"
@@ -14,64 +15,178 @@ import (
 	"github.com/nexixai/agentos/internal/rawjson"
 )
 
-// byWords brings a locked index up to the snapshot, and returns what fulltext.Search.Finish does. It
-// scans the values for which the index has no room. A build that is cancelled keeps its progress.
-func (f *finder) byWords(c *indexCache, x *namespaceIndex, limit int) (words, near []hit, err error) {
-	var analyzer fulltext.Analyzer
-	if !f.update(c, x, &analyzer) {
-		x.text, x.next, x.complete = fulltext.Index{}, "", false
-	}
+// maxStepDoublings bounds the shift in byWords.
+const maxStepDoublings = 10
+
+// byWords returns what fulltext.Search.Finish does, for a locked index. It indexes only some of the
+// values that the index lacks, scans the others, and leaves them to the builder.
+func (s *Store) byWords(f *finder, x *namespaceIndex, limit int) (words, near []hit, err error) {
 	search := fulltext.NewSearch(f.q.Query, tagTerms(f.filters), fulltext.NewSketch(f.builtin.vector), limit)
-	if fits := true; !x.complete {
-		err = f.scan(x.prefix, x.next, func(key string, raw []byte) error {
-			d, err := f.document(key, raw)
-			if d == nil {
-				return err
-			}
-			// This reserves more than update does, so that a full index still has room for changes.
-			if fits = fits && c.reserve(x, x.text.Bytes()*5/4); fits {
-				x.text.Add(&analyzer, *d)
-				x.next = key + "\x00"
-			} else {
-				search.Scan(&analyzer, *d)
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, nil, err
-		}
-		x.complete = fits
+
+	// Searches in quick succession keep the builder from the index, and each would scan the same values.
+	step := s.builder.step << min(x.behind, maxStepDoublings)
+	more, err := f.catchUp(s.indexes, x, step, search)
+	if err != nil {
+		return nil, nil, err
 	}
+
 	words, near = search.Finish(&x.text)
-	if bytes := x.text.Bytes(); bytes > 0 && !c.reserve(x, bytes*9/8) { // the last value was too large
-		x.text, x.next, x.complete = fulltext.Index{}, "", false
+
+	if !s.indexes.keepIfRoom(x) || !more {
+		x.behind = 0
+		return words, near, nil
 	}
+	x.behind++
+	s.finishIndex(x, f.namespace)
+
 	return words, near, nil
 }
 
-// update indexes the changed values again. It returns false if x must be rebuilt instead.
-func (f *finder) update(c *indexCache, x *namespaceIndex, analyzer *fulltext.Analyzer) bool {
-	keys, rebuild := c.takeChanges(x, f.r.Index())
-	if rebuild {
+// keepIfRoom empties a locked index if its last value was too large, and reports whether it has kept it.
+func (c *indexCache) keepIfRoom(x *namespaceIndex) bool {
+	bytes := x.text.Bytes()
+	if bytes > 0 && !c.reserve(x, bytes*9/8) {
+		x.clear()
 		return false
 	}
-	for key := range keys {
+
+	return true
+}
+
+// clear empties a locked index.
+func (x *namespaceIndex) clear() {
+	x.text = fulltext.Index{}
+	x.next = ""
+	x.complete = false
+}
+
+// indexStep brings a locked index nearer to a snapshot.
+type indexStep struct {
+	*finder
+	cache    *indexCache
+	index    *namespaceIndex
+	analyzer fulltext.Analyzer
+	left     int // bytes of values that it may still index
+}
+
+// errStepEnded ends the scan of a step that has no search to serve.
+var errStepEnded = errors.New("the step has ended")
+
+// catchUp indexes about step bytes of the values that a locked index lacks, and gives the others to
+// search, which may be nil. It reports whether it has left values for which the index may have room.
+// A step that is cancelled keeps its progress.
+func (f *finder) catchUp(c *indexCache, x *namespaceIndex, step int, search *fulltext.Search) (more bool, err error) {
+	s := indexStep{finder: f, cache: c, index: x, left: step}
+
+	postponed, ok := s.update()
+	if !ok {
+		x.clear()
+		postponed = nil
+		s.left = step
+	}
+	for i := 0; search != nil && i < len(postponed); i++ {
+		d, _, err := f.read(postponed[i])
+		if err != nil {
+			return false, err
+		}
+		if d != nil {
+			search.Scan(&s.analyzer, *d)
+		}
+	}
+
+	if !x.complete {
+		more, err = s.extend(search)
+	}
+
+	// The builder must not begin again and again while values keep changing.
+	worthGoingOn := ok || search != nil
+	lacksValues := more || len(postponed) > 0
+
+	return worthGoingOn && lacksValues, err
+}
+
+// update indexes the changed values again. Those beyond the step are only deleted from the index, and
+// returned. ok is false if the index must be rebuilt instead.
+func (s *indexStep) update() (postponed []string, ok bool) {
+	x := s.index
+	keys, rebuild := s.cache.takeChanges(x, s.r.Index())
+	if rebuild {
+		return nil, false
+	}
+
+	for key, changedAt := range keys {
 		if !x.complete && key >= x.next {
 			continue
 		}
-		raw, err := f.r.Get(x.prefix + key)
-		if err != nil {
-			return false
+
+		x.text.Delete(key)
+		if s.left <= 0 {
+			postponed = append(postponed, key)
+			s.cache.postpone(x, key, changedAt)
+			continue
 		}
-		d, err := f.document(key, raw)
-		if x.text.Delete(key); d != nil {
-			x.text.Add(analyzer, *d)
+
+		d, size, err := s.read(key)
+		if d != nil {
+			x.text.Add(&s.analyzer, *d)
+			s.left -= size
 		}
-		if err != nil || !c.reserve(x, x.text.Bytes()*9/8) {
-			return false
+		if err != nil || !s.cache.reserve(x, x.text.Bytes()*9/8) {
+			return nil, false
 		}
 	}
-	return !x.text.Sparse()
+
+	return postponed, !x.text.Sparse()
+}
+
+// extend indexes the values after the last indexed key, and gives those beyond the step or the index's
+// room to search, which may be nil. It reports whether the step has ended first.
+func (s *indexStep) extend(search *fulltext.Search) (more bool, err error) {
+	x := s.index
+	adding := true
+
+	err = s.scan(x.prefix, x.next, func(key string, raw []byte) error {
+		d, err := s.document(key, raw)
+		if d == nil {
+			return err
+		}
+
+		if adding {
+			// This reserves more than update does, so that a full index still has room for changes.
+			fits := s.cache.reserve(x, x.text.Bytes()*5/4)
+			more = fits && s.left <= 0
+			adding = fits && !more
+		}
+
+		switch {
+		case adding:
+			x.text.Add(&s.analyzer, *d)
+			x.next = key + "\x00"
+			s.left -= len(raw)
+		case search == nil:
+			return errStepEnded
+		default:
+			search.Scan(&s.analyzer, *d)
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errStepEnded) {
+		return false, err
+	}
+	x.complete = adding
+
+	return more, nil
+}
+
+// read returns the document of a key, which may be nil, and the size of its record.
+func (f *finder) read(key string) (d *fulltext.Document, size int, err error) {
+	raw, err := f.r.Get(itemKey(f.tenantID, f.namespace, key))
+	if err != nil {
+		return nil, 0, err
+	}
+	d, err = f.document(key, raw)
+
+	return d, len(raw), err
 }
 
 // document returns what is indexed of a stored value. It returns nil for one that is missing or

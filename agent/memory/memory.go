@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -80,11 +81,14 @@ type Store struct {
 	embedder Embedder
 	log      *zap.Logger
 	indexes  *indexCache
+	builder  *builder
 	unwatch  func()
 
 	connected Connected
 	tenants   func(context.Context, func(string) error) error
 	indexing  *indexing // nil without connected
+
+	searchFailures sync.Map // the failure of the connected model in each tenant's last search
 
 	defaultScreen func(ctx context.Context, tenantID, namespace string) (Screen, error)
 }
@@ -96,6 +100,7 @@ func New(o Options) *Store {
 		store: o.Store, commands: o.Commands, embedder: o.Embedder, log: o.Logger,
 		connected: o.Connected, tenants: o.Tenants, defaultScreen: o.DefaultScreen,
 		indexes: &indexCache{limit: cmp.Or(o.IndexBytes, defaultIndexBytes), byPrefix: map[string]*namespaceIndex{}},
+		builder: newBuilder(),
 	}
 	s.unwatch = s.store.Watch("tenant/", s.indexes)
 	if s.connected != nil {

@@ -52,27 +52,73 @@ func setScreening(tx storage.Tx, p place, updated time.Time, screening []byte) {
 	tx.Set(screeningKey(p), slices.Concat(binary.BigEndian.AppendUint64(nil, uint64(updated.UnixMilli())), screening))
 }
 
-// storedText returns the text of a value as it was screened, and false if it wasn't. A leader of an
-// earlier release leaves the screening of the version before, which doesn't count.
-func storedText(r storage.Reader, p place, rec *record) (text string, screened bool, err error) {
+// embeddable is a value that a connected model is to embed.
+type embeddable struct {
+	place
+	updated time.Time
+	// text is what its screening has left. A value without a screening has unscreened instead.
+	text       string
+	unscreened json.RawMessage
+}
+
+// readEmbeddable reads the screening of a value. A leader of an earlier release leaves the screening
+// of the version before, which doesn't count.
+func readEmbeddable(r storage.Reader, p place, rec *record) (embeddable, error) {
+	v := embeddable{place: p, updated: rec.updated}
+
 	raw, err := r.Get(screeningKey(p))
 	switch {
 	case len(raw) <= updatedBytes || int64(binary.BigEndian.Uint64(raw)) != rec.updated.UnixMilli():
-		return "", false, err
+		v.unscreened = slices.Clone(rec.value)
 	case raw[updatedBytes] == screenedWhole:
-		return textOf(rec.value, maxConnected), true, nil
+		v.text = textOf(rec.value, maxConnected)
+	default:
+		v.text = string(raw[updatedBytes+1:])
 	}
-	return string(raw[updatedBytes+1:]), true, nil
+
+	return v, err
 }
 
-// unscreenedText returns the text of a value that has no screening.
-func (s *Store) unscreenedText(ctx context.Context, p place, value json.RawMessage) (string, error) {
-	if s.defaultScreen == nil {
-		return textOf(value, maxConnected), nil
+// screenedText returns what the Screens leave of a value's text.
+func (s *Store) screenedText(ctx context.Context, v embeddable) (string, error) {
+	if v.unscreened == nil {
+		return v.text, nil
 	}
-	screen, err := s.defaultScreen(ctx, p.tenantID, p.namespace)
-	return screen.text(value), err
+	if s.defaultScreen == nil {
+		return textOf(v.unscreened, maxConnected), nil
+	}
+
+	screen, err := s.defaultScreen(ctx, v.tenantID, v.namespace)
+
+	return screen.text(v.unscreened), err
 }
+
+// textToEmbed returns the text that the gateway gets of a value, or "" if the model may get none.
+func (s *Store) textToEmbed(ctx context.Context, v embeddable) (string, error) {
+	text, err := s.screenedText(ctx, v)
+	if err != nil || !mayBeCut(text) {
+		return text, err
+	}
+
+	// The cut may have left the beginning of a secret, which no rule recognises. So the end is dropped,
+	// after redacting, or that would be another such cut.
+	redacted, err := s.connected.Redact(ctx, v.tenantID, text)
+	if refusesText(err) {
+		return "", nil
+	}
+	if err != nil || len(redacted) <= cutMargin {
+		return "", err
+	}
+
+	return redacted[:runeStart(redacted, len(redacted)-cutMargin)], nil
+}
+
+// cutMargin is how many bytes are dropped from the end of a text that was cut at maxConnected.
+const cutMargin = 1 << 10
+
+// mayBeCut reports whether a text is about as long as maxConnected. Trimming and normalising a text
+// that was cut make it shorter.
+func mayBeCut(text string) bool { return len(text) > maxConnected-cutMargin }
 
 func screeningKey(p place) string {
 	return tenancy.TenantKey(p.tenantID, "memory_screened", p.namespace, p.key)

@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"strings"
 
-	"golang.org/x/text/unicode/norm"
-
 	"github.com/nexixai/agentos/agent/memory/internal/fulltext"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
@@ -29,7 +27,8 @@ const (
 	maxQuery     = 8 << 10
 	maxAnswer    = 8 << 20 // bytes of values in one result; above this limit further hits are left out
 	rankPool     = 200     // minimum length of the lists that Hybrid merges
-	rankConstant = 60      // constant of reciprocal rank fusion (Cormack, Clarke, Buettcher 2009)
+	rankConstant = 5       // of reciprocal rank fusion; DESIGN.md says why it isn't the usual 60
+	clearLead    = 2       // how many times the next one's score makes a keyword match count twice
 )
 
 // Query is a search request.
@@ -78,6 +77,8 @@ type Found struct {
 	Results []Result
 	// Model is the model whose vectors were compared; "" if only words were.
 	Model string
+	// Note says that the tenant's connected model took no part in a search that asked for it, or is "".
+	Note string
 }
 
 // Search returns the items of a namespace of by's tenant that match q. It returns fault.UnsupportedCapability if the mode needs embeddings
@@ -94,7 +95,7 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 		f.filters = append(f.filters, tag(name, value))
 	}
 	if q.Mode != Keyword {
-		if f.builtin, f.connected, err = s.meanings(ctx, by, norm.NFC.String(q.Query), q.Screen); err != nil {
+		if err := s.meanings(&f, by); err != nil {
 			return nil, 0, err
 		}
 		f.used = f.builtin.model
@@ -103,6 +104,7 @@ func (s *Store) Search(ctx context.Context, r storage.Read, by *tenancy.Auth, na
 		if index = f.r.Index(); err == nil {
 			found = &Found{Model: f.used}
 			found.Results, err = f.fetch(hits)
+			found.Note = f.note(len(hits) > 0)
 		}
 		return err
 	})
@@ -140,7 +142,7 @@ func (s *Store) rank(f *finder, r storage.Read, done func([]hit, error) error) e
 		if f.connected.vector != nil {
 			pool = max(rankPool, 4*pool)
 		}
-		words, near, err := f.byWords(s.indexes, x, pool)
+		words, near, err := s.byWords(f, x, pool)
 		if release(); err != nil || f.q.Mode == Keyword {
 			return done(words, err)
 		}
@@ -159,24 +161,42 @@ type finder struct {
 	used                string   // the model whose vectors were compared
 }
 
+// note returns Found.Note. It doesn't name the cause, because a partner's run may show it to the partner.
+func (f *finder) note(hasHits bool) string {
+	const consequence = "so this search compared only words and spelling, not meaning. Relevant passages may be missing."
+
+	switch {
+	case f.connected.model == "":
+		return ""
+	case f.connected.vector == nil:
+		return "The embedding model was not available for the query, " + consequence
+	case f.used != f.connected.model && hasHits:
+		return "The embedding model has not embedded these passages, " + consequence
+	}
+
+	return ""
+}
+
 type hit = fulltext.Hit
 
 // hybrid merges the keyword matches with the connected model's ranking, by reciprocal rank fusion. The
 // built-in model knows no meanings, so it only fills the remaining places, from the candidates.
 func (f *finder) hybrid(words, candidates []hit, pool int) ([]hit, error) {
-	near, embedded, err := f.byConnected(pool)
+	near, _, err := f.byConnected(pool)
 	if err != nil {
 		return nil, err
 	}
+
 	scores := make(map[string]float64)
-	for rank, h := range words {
-		if scores[h.Key] = rankScore(rank); len(embedded) > 0 && !embedded[h.Key] {
-			scores[h.Key] *= 2 // or a value without a vector would lose against weaker matches
-		}
+	addRankScores(scores, words)
+	addRankScores(scores, near)
+
+	// An exact match, such as of an order number, stays first whatever its vector is, and without one.
+	standsOut := len(words) > 1 && words[0].Score >= clearLead*words[1].Score
+	if standsOut && len(near) > 0 {
+		scores[words[0].Key] += rankScore(0)
 	}
-	for rank, h := range near {
-		scores[h.Key] += rankScore(rank)
-	}
+
 	top := fulltext.Top{Limit: f.q.Limit}
 	for key, score := range scores {
 		top.Add(hit{Key: key, Score: score})
@@ -196,6 +216,20 @@ func (f *finder) hybrid(words, candidates []hit, pool int) ([]hit, error) {
 		top.Add(hit{Key: h.Key, Score: rankScore(len(top.Hits))})
 	}
 	return top.Hits, nil
+}
+
+// addRankScores adds the shares of one ranked list. Hits with equal scores all get their middle rank,
+// because the order of their keys says nothing about them.
+func addRankScores(scores map[string]float64, ranked []hit) {
+	for first, end := 0, 0; first < len(ranked); first = end {
+		end++
+		for end < len(ranked) && ranked[end].Score == ranked[first].Score {
+			end++
+		}
+		for _, h := range ranked[first:end] {
+			scores[h.Key] += rankScore((first + end) / 2)
+		}
+	}
 }
 
 // rankScore is the share of one ranked list in reciprocal rank fusion; rank 0 is the best.

@@ -18,6 +18,8 @@ type Status struct {
 	Pending        int            `json:"pending"`
 	Refused        int            `json:"refused"`
 	RefusedValues  []RefusedValue `json:"refused_values,omitempty"`
+	// LastError says why values are pending, or why the model can't be used.
+	LastError string `json:"last_error,omitempty"`
 }
 
 // RefusedValue is a value with text that gets no vector, because of the model, a ruleset or a quota.
@@ -36,16 +38,16 @@ func (s *Store) Status(ctx context.Context, r storage.Read, tenantID, namespace 
 	}
 	err = s.store.View(ctx, r, func(v storage.Snapshot) error {
 		index = v.Index()
-		return (&finder{ctx: ctx, r: v}).scan(itemKey(tenantID, namespace, ""), "", func(key string, raw []byte) error {
+		err := (&finder{ctx: ctx, r: v}).scan(itemKey(tenantID, namespace, ""), "", func(key string, raw []byte) error {
 			rec, err := decode(raw)
 			if st.Values++; err != nil || st.EmbeddingModel == "" {
 				return nil
 			}
 			stored, err := v.Get(connectedKey(place{tenantID, namespace, key}))
-			switch vector, current := connectedVector(stored, st.EmbeddingModel, rec.updated); {
+			switch _, current := connectedVector(stored, st.EmbeddingModel, rec.updated); {
 			case !current:
 				st.Pending++
-			case len(vector) > len(emptyVector(st.EmbeddingModel)):
+			case holdsUsableVector(stored):
 				st.Embedded++
 			case textOf(rec.value, maxConnected) != "":
 				if st.Refused++; st.Refused <= maxRefused {
@@ -54,6 +56,10 @@ func (s *Store) Status(ctx context.Context, r storage.Read, tenantID, namespace 
 			}
 			return err
 		})
+		if err == nil && st.EmbeddingModel != "" {
+			st.LastError, err = s.lastError(v, tenantID, &st)
+		}
+		return err
 	})
 	return st, index, err
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/modeltest"
@@ -35,7 +36,7 @@ func (p *meteredProvider) Embed(ctx context.Context, name string, req *model.Emb
 		return nil, p.limit.Refusal("far", p.limit.Wait)
 	}
 
-	vectors, err := p.vectors.Embed(ctx, "", "", name, req.Texts)
+	vectors, err := p.vectors.Embed(ctx, memory.EmbedRequest{Model: name, Texts: req.Texts})
 
 	return &model.EmbedResponse{Vectors: vectors}, err
 }
@@ -46,8 +47,8 @@ type throughGateway struct {
 	gateway *model.Gateway
 }
 
-func (g throughGateway) Embed(ctx context.Context, _, _, name string, texts []string) ([][]float32, error) {
-	r, err := g.gateway.Embed(ctx, modeltest.Caller(), &model.EmbedRequest{ModelRef: name, Texts: texts})
+func (g throughGateway) Embed(ctx context.Context, req memory.EmbedRequest) ([][]float32, error) {
+	r, err := g.gateway.Embed(ctx, modeltest.Caller(), &model.EmbedRequest{ModelRef: req.Model, Texts: req.Texts})
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +81,7 @@ func TestStore_Connected_tokenLimit(t *testing.T) {
 				time.Sleep(time.Second / 2) // not at the moment when a batch has taken the last token
 				for range queries {
 					time.Sleep(10 * time.Second)
-					if _, err := embedder.Embed(t.Context(), "", "", "far/m", []string{"dog"}); err != nil {
+					if _, err := embedder.Embed(t.Context(), memory.EmbedRequest{Model: "far/m", Texts: []string{"dog"}}); err != nil {
 						t.Fatalf("got %v for a query, want its vector", err)
 					}
 				}

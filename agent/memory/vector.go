@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"go.uber.org/zap"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/nexixai/agentos/agent/memory/internal/fulltext"
 	"github.com/nexixai/agentos/internal/fault"
@@ -25,43 +25,45 @@ type meaning struct {
 // queryTimeout is how long a search waits for the connected model. A model server may be silent for minutes, and the built-in model is there.
 const queryTimeout = 5 * time.Second
 
-// meanings returns the vectors of a query: that of the built-in model and, if there is one and it answers, that of the connected model.
-func (s *Store) meanings(ctx context.Context, by *tenancy.Auth, query string, screen Screen) (builtin, connected meaning, err error) {
+// meanings gives f the vectors of its query: that of the built-in model and, if there is one and it
+// answers, that of the connected model.
+func (s *Store) meanings(f *finder, by *tenancy.Auth) (err error) {
 	if s.embedder == nil {
-		return builtin, connected, fault.New(fault.UnsupportedCapability,
+		return fault.New(fault.UnsupportedCapability,
 			"Embeddings are not available on this node; set mode to keyword.").With("missing", []string{"embeddings"})
 	}
-	if builtin.vector, builtin.model, err = s.embedder.Embed(ctx, by, query); err != nil {
-		return builtin, connected, err
+
+	query := norm.NFC.String(f.q.Query)
+	if f.builtin.vector, f.builtin.model, err = s.embedder.Embed(f.ctx, by, query); err != nil {
+		return err
 	}
-	unit(builtin.vector)
+	unit(f.builtin.vector)
+
 	if s.connected == nil || !s.connected.Any() {
-		return builtin, connected, nil
+		return nil
 	}
-	model, err := s.Model(ctx, by.TenantID)
-	if err != nil || model == "" {
-		return builtin, connected, err
+	if f.connected.model, err = s.Model(f.ctx, by.TenantID); err != nil || f.connected.model == "" {
+		return err
 	}
-	if query = screen.text(rawjson.Quote(query)); query == "" {
-		return builtin, connected, nil
+	if query = f.q.Screen.text(rawjson.Quote(query)); query == "" {
+		return nil
 	}
-	brief, cancel := context.WithTimeout(ctx, queryTimeout)
+
+	brief, cancel := context.WithTimeout(f.ctx, queryTimeout)
 	defer cancel()
-	vectors, err := s.connected.Embed(brief, by.TenantID, by.Principal.ID, model, []string{query})
-	switch {
-	case ctx.Err() != nil:
-		return builtin, connected, ctx.Err()
-	case err != nil: // the built-in model still finds something
-		s.log.Info("embedding model unavailable; using the built-in model for memory search",
-			zap.String("tenant_id", by.TenantID), zap.Error(err))
-		return builtin, connected, nil
+
+	call := embeddingCall{s.connected, EmbedRequest{TenantID: by.TenantID, Principal: by.Principal.ID, Model: f.connected.model}}
+	f.connected.vector, err = call.one(brief, query)
+	if f.ctx.Err() != nil {
+		return f.ctx.Err()
 	}
-	unit(vectors[0])
-	return builtin, meaning{vectors[0], model}, nil
+	s.reportSearch(by.TenantID, f.connected.model, err) // the built-in model still finds something
+
+	return nil
 }
 
-// byMeaning ranks items by the vectors of the connected model. An item that has none, because it is new or the model refuses it, takes the
-// rank that it has among all items by the built-in model.
+// byMeaning ranks items by the vectors of the connected model. An item that has none, because it is new or the model refuses it, comes
+// after the item that has the same rank by the connected model as it has among all items by the built-in one.
 func (f *finder) byMeaning(limit int) ([]hit, error) {
 	all, err := f.byVector(f.builtin, vectorKey(f.tenantID, f.namespace, ""), limit, nil)
 	if err != nil {
@@ -74,7 +76,7 @@ func (f *finder) byMeaning(limit int) ([]hit, error) {
 	top := fulltext.Top{Limit: limit}
 	for rank, h := range all {
 		if !embedded[h.Key] {
-			top.Add(hit{Key: h.Key, Score: rankScore(rank)})
+			top.Add(hit{Key: h.Key, Score: (rankScore(rank) + rankScore(rank+1)) / 2})
 		}
 	}
 	if len(top.Hits) == 0 {
@@ -145,6 +147,29 @@ func unit(v []float32) {
 	for i := range v {
 		v[i] *= scale
 	}
+}
+
+// usable reports whether a vector can be stored and compared. A reranker that is asked for
+// embeddings returns zeros, which are equally near to everything.
+func usable(v []float32) bool {
+	sum := 0.0
+	for _, x := range v {
+		sum += float64(x) * float64(x)
+	}
+
+	return len(v) <= maxDimensions && sum > 0 && !math.IsInf(sum, 0)
+}
+
+// similarity returns the cosine of two unit vectors, or 0 if their dimensions differ.
+func similarity(a, b []float32) (sum float64) {
+	if len(a) != len(b) {
+		return 0
+	}
+	for i := range a {
+		sum += float64(a[i]) * float64(b[i])
+	}
+
+	return sum
 }
 
 // encodeVector encodes a vector, scaled to unit length and preceded by its model's name. It returns nil if the vector can't be

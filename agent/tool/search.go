@@ -104,9 +104,9 @@ func (k Search) Invoke(ctx context.Context, in *Invocation) (_ json.RawMessage, 
 		return nil, err
 	}
 	if len(found.Results) == 0 {
-		return k.explainEmpty(ctx, in, c.Namespace, q)
+		return k.explainEmpty(ctx, in, c.Namespace, q, found.Note)
 	}
-	return encodeResults(found.Results)
+	return encodeResults(found.Results, found.Note)
 }
 
 // searchResult is a match as a model reads it.
@@ -118,9 +118,9 @@ type searchResult struct {
 }
 
 // encodeResults returns the best results that fit into maxResultBytes. The last one may be cut.
-func encodeResults(found []memory.Result) (json.RawMessage, error) {
+func encodeResults(found []memory.Result, note string) (json.RawMessage, error) {
 	const overhead, leastText = 64, 256 // names and punctuation, and what is worth reading
-	results, room := []searchResult{}, maxResultBytes-overhead
+	results, room := []searchResult{}, maxResultBytes-overhead-len(note)
 	for _, f := range found {
 		if room -= overhead + len(f.Key) + len(f.Metadata); room < leastText {
 			break
@@ -130,7 +130,8 @@ func encodeResults(found []memory.Result) (json.RawMessage, error) {
 	}
 	return rawjson.Marshal(struct {
 		Results []searchResult `json:"results"`
-	}{results})
+		Note    string         `json:"note,omitempty"`
+	}{results, note})
 }
 
 // Shares is like the function, but leaves alone a kind that a program has added under the name search.

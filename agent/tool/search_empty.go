@@ -22,8 +22,11 @@ type emptyResult struct {
 	Note       string         `json:"note,omitempty"`
 }
 
-// explainEmpty returns an empty result that tells the model which of its filters to change.
-func (k Search) explainEmpty(ctx context.Context, in *Invocation, namespace string, q memory.Query) (json.RawMessage, error) {
+// explainEmpty returns an empty result that tells the model which of its filters to change. note is
+// that of the search.
+func (k Search) explainEmpty(
+	ctx context.Context, in *Invocation, namespace string, q memory.Query, note string,
+) (json.RawMessage, error) {
 	names := k.excludingFilters(ctx, in, namespace, q)
 	result := emptyResult{Results: []searchResult{}, ExcludedBy: names}
 
@@ -34,6 +37,8 @@ func (k Search) explainEmpty(ctx context.Context, in *Invocation, namespace stri
 	if slices.ContainsFunc(names, func(name string) bool { return q.Filters[name] == "" }) {
 		result.Note += " An empty string matches only an empty value; omit a filter that you don't want."
 	}
+	result.Note = strings.TrimSpace(result.Note + " " + note)
+
 	return rawjson.Marshal(result)
 }
 

@@ -244,6 +244,8 @@ type MemoryStatus struct {
 	Pending        int            `json:"pending"`
 	Refused        int            `json:"refused"`
 	RefusedValues  []RefusedValue `json:"refused_values,omitempty"` // the first 100
+	// LastError says why values are pending, or why the model can't be used.
+	LastError string `json:"last_error,omitempty"`
 }
 
 // RefusedValue is a value that gets no vector of the connected model.

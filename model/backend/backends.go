@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -218,4 +219,17 @@ func (b *Backends) openStored(name string, raw []byte) {
 // reach waits until this node uses what was stored at index. The change has happened in any case, so there is no error.
 func (b *Backends) reach(ctx context.Context, index uint64) {
 	_ = b.cache.Refresh(ctx, storage.Read{MinIndex: index})
+}
+
+// PutAt returns when the backend that this node uses under a name was last put. It is zero for one
+// that is part of the node.
+func (b *Backends) PutAt(name string) time.Time {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if o := b.open[name]; o != nil {
+		return o.UpdatedAt
+	}
+
+	return time.Time{}
 }

@@ -123,6 +123,7 @@ func TestOffers(t *testing.T) {
 	t.Run("output", func(t *testing.T) { offerOutput(t, c.market(t)) })
 	t.Run("advice", func(t *testing.T) { offerAdvice(t, c.market(t)) })
 	t.Run("tools and models", func(t *testing.T) { offerTools(t, c.market(t)) })
+	t.Run("search", func(t *testing.T) { offerSearch(t, c.market(t)) })
 	t.Run("reports", func(t *testing.T) { offerReports(t, c.market(t)) })
 	t.Run("pinned text", func(t *testing.T) { offerText(t, c.market(t)) })
 	t.Run("resale", func(t *testing.T) { offerResale(t, c.market(t)) })

@@ -5025,7 +5025,7 @@ paths:
       summary: Ask a model of the backend for one word
       description: >-
         This shows what a list of models doesn't: that the key is valid for calls, that the account has credit, and that the model works. It costs a few tokens, which no tenant pays.
-        The call is streamed and has the same output limit as a run's.
+        The call is streamed and has the same output limit as a run's. An embedding model is asked for the vector of one word instead.
       security:
         - bearer: []
         - apiKey: []
@@ -8763,6 +8763,7 @@ components:
         pending: {type: integer, description: Values that wait for one.}
         refused: {type: integer, description: "Values with text that get none, because of the model, a ruleset or a quota."}
         refused_values: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/RefusedValue"}}
+        last_error: {type: string, description: "Why values are pending, or why the model can't be used. Absent if no failure is known."}
     RefusedValue:
       type: object
       required: [key]
@@ -8806,6 +8807,7 @@ components:
               metadata: {type: object, additionalProperties: true}
               score: {type: number, description: Compares within one answer only.}
         model: {type: string, description: "The model whose vectors were compared; absent where only words were."}
+        note: {type: string, description: "Says that the tenant's connected model took no part in a `vector` or `hybrid` search."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
 

@@ -131,6 +131,7 @@ func memorySearchCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			sayNote(a, c)
 			return a.PrintResponse(c, func(t *cli.Table) {
 				t.Layout = cli.Layout{Below: []string{"value"}, MaxLines: 3}
 				for _, r := range found {
@@ -143,6 +144,16 @@ func memorySearchCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&q.Mode, "mode", "", "keyword, vector or hybrid; keyword when left out")
 	cmd.Flags().IntVar(&q.Limit, "limit", 0, "how many to show, 1 to 500")
 	return cmd
+}
+
+// sayNote prints the note of the last search, if it has one.
+func sayNote(a *cli.App, c *cli.Conn) {
+	var answer struct {
+		Note string `json:"note"`
+	}
+	if json.Unmarshal(c.Body(), &answer) == nil && answer.Note != "" {
+		a.Say("note: %s", cli.Escape(answer.Note))
+	}
 }
 
 func memoryStatusCommand(a *cli.App) *cobra.Command {
@@ -158,8 +169,11 @@ func memoryStatusCommand(a *cli.App) *cobra.Command {
 				a.Say("refused: %s %s", cli.Escape(v.Key), cli.Escape(v.Source))
 			}
 			if s.Refused > 0 {
-				a.Say("refused values are not found by meaning; check the model's input limit, rulesets and quotas, " +
-					"then store them again: for documents, with agentos memory unload and load")
+				a.Say("refused values are not found by meaning; check the ruleset, the memory quota and the model's content " +
+					"filter, then store them again: for documents, with agentos memory unload and load")
+			}
+			if s.LastError != "" {
+				a.Say("last error: %s", cli.Escape(s.LastError))
 			}
 			return a.PrintResponse(c, func(t *cli.Table) {
 				if s.EmbeddingModel == "" {
