@@ -92,6 +92,7 @@ func (b *bench) measures() []measure {
 		{"redaction", b.redaction, false},
 		{"ranking", b.ranking, false},
 		{"search", b.search, false},
+		{"hybrid", b.hybrid, false},
 	}
 }
 

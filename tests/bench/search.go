@@ -71,6 +71,23 @@ func (c *collection) cost(queries ...string) float64 {
 	return ms(after-before) / float64(len(queries))
 }
 
+// awaitIdle waits until the node has finished its background work, and returns that work's CPU time in ms.
+func (c *collection) awaitIdle() float64 {
+	first, err := harness.CPU(c.Nodes[0].Pid())
+	c.b.check(err)
+
+	for last := first; ; {
+		time.Sleep(time.Second)
+		now, err := harness.CPU(c.Nodes[0].Pid())
+		c.b.check(err)
+
+		if now-last < 50*time.Millisecond {
+			return ms(last - first)
+		}
+		last = now
+	}
+}
+
 // heap returns the node's live heap in MiB.
 func (c *collection) heap() float64 {
 	var profile []byte
@@ -102,6 +119,7 @@ func (b *bench) search() {
 			add("CPU of the node for the load", "s", used.Seconds())
 			before := c.heap()
 			add("CPU of the first query", "ms", c.cost(l.text(3)))
+			add("CPU for the rest of the index", "ms", c.awaitIdle())
 			add("heap of the index", "MiB", c.heap()-before)
 			c.compare(name+"CPU, 3 words", func() string { return l.text(3) })
 			c.compare(name+"CPU, 10 words", func() string { return l.text(10) })
