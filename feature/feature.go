@@ -147,6 +147,8 @@ const (
 	LostHistory   Feature = 20 // the keys that show whether PostgreSQL has lost deleted runs
 
 	UnanchoredPatterns Feature = 20 // patterns without ^ or $ in a trigger's when, and under not in an approval rule
+
+	ReviewedVectors Feature = 20 // no member refuses long texts or stores vectors of zeros any more
 )
 
 // The keys that a gate reads. Package peer/registry writes them.
