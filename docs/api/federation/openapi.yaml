@@ -1852,6 +1852,7 @@ paths:
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: tenants:admin
       parameters:
+        - {name: health, in: query, description: "Also judge each offer, and set `unavailable`.", schema: {type: boolean, default: false}}
         - name: buyer
           in: query
           description: Only offers to this organisation, to `prg_local/TENANT`, or with `prg_local` to any tenant of this cluster.
@@ -1966,6 +1967,7 @@ paths:
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: agents:read
       parameters:
+        - {name: agent_id, in: query, description: Only the offers of this agent., schema: {$ref: "../common.yaml#/components/schemas/Name"}}
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/Consistency"}
         - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
@@ -3012,6 +3014,8 @@ components:
         limits: {$ref: "#/components/schemas/Limits"}
         models: {$ref: "#/components/schemas/ModelsOffered"}
         agents: {type: array, description: "All agents that the caller may run; absent where that isn't told.", items: {$ref: "#/components/schemas/AgentOffered"}}
+        other_agents: {type: array, description: "At the federation listener, in place of `agents` if there is `agents_omitted_for`: the agents for the caller's other tenants.", items: {$ref: "#/components/schemas/AgentOffered"}}
+        agents_omitted_for: {type: array, items: {type: string}, description: "The caller's tenants whose agents are too many to be listed."}
         routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
         exhausted_budgets: {type: array, items: {$ref: "#/components/schemas/ExhaustedBudget"}}
@@ -3061,6 +3065,7 @@ components:
         limits: {$ref: "#/components/schemas/Limits"}
         models: {$ref: "#/components/schemas/ModelsOffered"}
         agents: {type: array, items: {$ref: "#/components/schemas/AgentOffered"}}
+        agents_omitted_for: {type: array, items: {type: string}, description: "The caller's tenants whose agents are too many to be listed."}
         routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
         exhausted_budgets: {type: array, items: {$ref: "#/components/schemas/ExhaustedBudget"}}
@@ -3896,7 +3901,7 @@ components:
       required: [peering, tenant_id, correlation_id]
       properties:
         peering: {$ref: "#/components/schemas/Peering"}
-        warnings: {type: array, items: {type: string}, description: "With a request and its acceptance. Addresses of this cluster that the other side probably can't dial."}
+        warnings: {type: array, items: {type: string}, description: "With a request and its acceptance: addresses of this cluster that the other side probably can't dial. When the peering is read: lists of agents that the other side doesn't get."}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     PeeringsAnswer:
@@ -4033,6 +4038,7 @@ components:
         fixed_schema: {type: boolean, description: Answers must also fit the agent's own output_schema.}
         keep_grant: {type: boolean}
         listed: {type: boolean, description: The agent's name is on this organisation's card.}
+        unavailable: {type: boolean, description: "Whether the buyer is told that runs will fail. Only when one offer is read, and in a list with `health`."}
         granted: {type: boolean, description: False while the peering's grants don't let the partner run the agent.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -4132,7 +4138,7 @@ components:
         journal: {type: string, enum: [withheld, full]}
         digest: {type: string, description: Identifies the details.}
         details: {$ref: "#/components/schemas/OfferDetails"}
-        unavailable: {type: boolean, description: "The agent's runs are known to fail. Only in the response for one `agent_id`."}
+        unavailable: {type: boolean, description: "Whether the agent's runs are known to fail. Absent if the seller doesn't say."}
     PublishedOffersAnswer:
       type: object
       required: [offers, next_cursor, correlation_id]
@@ -4155,6 +4161,7 @@ components:
         stale: {type: boolean, description: "The seller did not answer: the entry is as it was at `seen_at`, and has no details."}
         seen_at: {$ref: "../common.yaml#/components/schemas/Time"}
         state: {type: string, enum: [available, in_use, price_changed, details_changed]}
+        unavailable: {type: boolean, description: "Whether the seller expects runs to fail. Absent if the seller doesn't say, or did not answer."}
         route_id: {$ref: "../common.yaml#/components/schemas/Name"}
         accepted: {$ref: "../common.yaml#/components/schemas/Terms"}
     CatalogAnswer:

@@ -9309,6 +9309,7 @@ components:
         - warnings
       properties:
         cluster_id: {type: string}
+        organization: {type: string, description: The organisation that the cluster belongs to.}
         store_epoch: {type: string, description: Changes when the store is restored from a backup.}
         store_version: {type: integer, description: The version of the store's form that is in use.}
         leader: {type: string, nullable: true, description: A stack_id; null while this node follows no leader.}
