@@ -26,7 +26,7 @@ func routes(c *call) resource[placement.Route, placement.Route] {
 	}
 }
 
-// listRoutes responds with one page of the tenant's routes, and the warnings about their protection.
+// listRoutes responds with one page of the tenant's routes, and the warnings about their protection and offers.
 func (c *call) listRoutes() error {
 	read, cursor, limit, err := c.page()
 	if err != nil {
@@ -43,7 +43,8 @@ func (c *call) listRoutes() error {
 		listed[i] = &page[i]
 	}
 
-	members := append([]member{listOf("routes", page), cursorOf(next)}, c.warningFields(c.protectionWarnings(listed...))...)
+	found := append(c.protectionWarnings(listed...), c.acceptedOfferWarnings(listed...)...)
+	members := append([]member{listOf("routes", page), cursorOf(next)}, c.warningFields(found)...)
 	return c.result(index, nil, http.StatusOK, members...)
 }
 

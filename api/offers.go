@@ -87,25 +87,54 @@ func (c *call) tokenPriceWarnings(a *agent.Agent) (out []string) {
 }
 
 func (c *call) listOffers() error {
-	return listAll(c, "offers", func(ctx context.Context, r storage.Read) ([]offer.Listed, uint64, error) {
-		all, index, err := c.s.o.Seller.List(ctx, r, c.offerScope())
-		buyer := c.query.Get("buyer")
-		return slices.DeleteFunc(all, func(o offer.Listed) bool {
-			if id.IsLocalPeering(o.PeeringID) {
-				return !slices.Contains([]string{"", id.LocalPeerings, run.LocalBuyer(o.PartnerTenantID)}, buyer)
-			}
-			return buyer != "" && buyer != o.Organization
-		}), index, err
-	}, func(o offer.Listed) string { return o.Position() })
+	read, _, limit, err := c.page()
+	if err != nil {
+		return err
+	}
+	withHealth, err := c.flag("health")
+	if err != nil {
+		return err
+	}
+
+	all, index, err := c.s.o.Seller.List(c.ctx(), read, c.offerScope())
+	if err != nil {
+		return err
+	}
+
+	buyer := c.query.Get("buyer")
+	all = slices.DeleteFunc(all, func(o offer.Listed) bool {
+		if id.IsLocalPeering(o.PeeringID) {
+			return !slices.Contains([]string{"", id.LocalPeerings, run.LocalBuyer(o.PartnerTenantID)}, buyer)
+		}
+		return buyer != "" && buyer != o.Organization
+	})
+
+	page, next, err := pageOf(c, "offers", limit, all, func(o offer.Listed) string { return o.Position() })
+	if err != nil {
+		return err
+	}
+
+	shown := make([]soldOffer, len(page))
+	for i := range page {
+		shown[i].Listed = page[i]
+	}
+	if withHealth {
+		c.judgeOwn(shown)
+	}
+	return c.result(index, nil, http.StatusOK, listOf("offers", shown), cursorOf(next))
 }
 
 func (c *call) getOffer() error {
-	return getOne(c, "offer", "offer_id", func(ctx context.Context, r storage.Read, _, offerID string) (*offer.Listed, uint64, error) {
+	return getOne(c, "offer", "offer_id", func(ctx context.Context, r storage.Read, _, offerID string) (*soldOffer, uint64, error) {
 		o, index, err := c.s.o.Seller.Get(ctx, r, c.offerScope(), offerID)
-		if err == nil {
-			c.edition(o.UpdatedAt)
+		if err != nil {
+			return nil, index, err
 		}
-		return o, index, err
+		c.edition(o.UpdatedAt)
+
+		shown := []soldOffer{{Listed: *o}}
+		c.judgeOwn(shown)
+		return &shown[0], index, nil
 	})
 }
 
@@ -142,19 +171,35 @@ func (c *call) publishedOffers() error {
 	for i := 0; i < len(page) && agentID == ""; i++ {
 		page[i].Details.InputSchema, page[i].Details.OutputSchema = nil, nil
 	}
-	if grant, ok := c.peer.peering.Export(tenantID); ok && agentID != "" && len(page) == 1 {
-		page[0].Unavailable = c.lacksBudget(grant, page[0].OfferSummary) || c.cannotServe(grant.LocalTenantID, agentID)
+
+	depth := forList
+	if agentID != "" {
+		depth = withProbe
 	}
+	sales := make([]sale, len(page))
+	for i := range page {
+		sales[i] = sale{peeringID: c.peer.peering.ID, offer: &page[i].OfferSummary}
+	}
+	c.judgeStored(depth, sales)
+
 	return c.reply(http.StatusOK, listOf("offers", page), cursorOf(next))
 }
 
 // reportOffers adds the summaries of the offers to the caller's organisation to its capabilities,
-// and the budgets that it has used up.
-func (c *call) reportOffers(read storage.Read, caps *registry.Capabilities) error {
+// and the budgets that it has used up. The health that isn't known when judging ends stays unknown.
+func (c *call) reportOffers(judging context.Context, read storage.Read, caps *registry.Capabilities) error {
 	all, err := c.s.o.Seller.Published(c.ctx(), read, c.peer.peering, false)
 	for i := range all {
 		caps.Offers = append(caps.Offers, all[i].OfferSummary)
 	}
+
+	sales := make([]sale, len(caps.Offers))
+	for i := range caps.Offers {
+		grant, _ := c.peer.peering.Export(caps.Offers[i].TenantID) // a published offer has one
+		sales[i] = sale{c.peer.peering.ID, grant, &caps.Offers[i]}
+	}
+	c.judgeSales(judging, forPoll, sales)
+
 	budgeted := func(g registry.Grant) bool { return g.Budget() != nil }
 	if err != nil || !slices.ContainsFunc(c.peer.peering.Exports, budgeted) {
 		return err
@@ -170,7 +215,22 @@ func (c *call) listCatalog() error {
 	if err != nil {
 		return err
 	}
-	entries, next, invalid, err := c.s.o.Offered.List(c.ctx(), c.auth, cursor, limit)
+
+	agentID := c.query.Get("agent_id")
+	if agentID != "" {
+		if err := validID("agent_id", agentID); err != nil {
+			return err
+		}
+	}
+
+	entries, next, invalid, err := c.s.o.Offered.List(c.ctx(), c.auth, agentID, cursor, limit)
+
+	listed := make([]*offer.Entry, len(entries))
+	for i := range entries {
+		listed[i] = &entries[i]
+	}
+	c.judgeLocalEntries(forList, listed...)
+
 	return c.result(0, err, http.StatusOK, append([]member{listOf("entries", entries), cursorOf(next)}, warnings(invalid)...)...)
 }
 
@@ -188,7 +248,12 @@ func (c *call) getCatalogEntry() error {
 		return err
 	}
 	entry, err := c.s.o.Offered.Get(c.ctx(), c.auth, organization, agentID)
-	return c.result(0, err, http.StatusOK, member{"entry", entry})
+	if err != nil {
+		return err
+	}
+
+	c.judgeLocalEntries(withProbe, entry)
+	return c.result(0, nil, http.StatusOK, member{"entry", entry})
 }
 
 func (c *call) useOffer() error {
@@ -217,7 +282,9 @@ func (c *call) useOffer() error {
 		return c.result(index, err, http.StatusOK)
 	}
 
-	found := append(c.protectionWarnings(used.Route), c.routeImpact(nil, used.Route)...)
+	c.judgeLocalEntries(withProbe, &used.Entry)
+
+	found := slices.Concat(entryWarnings(&used.Entry), c.protectionWarnings(used.Route), c.routeImpact(nil, used.Route))
 	if used.Entry.Terms.Priced() || used.Entry.Announced != nil {
 		found = append(found, c.s.o.Offered.ReceiptWarnings(used.Entry.Organization)...)
 	}

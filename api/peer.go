@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/directory"
@@ -67,9 +65,6 @@ func (c *call) peerInfo() error {
 	return c.replyTagged(tag, member{"peer", info})
 }
 
-// maxOffered is the maximum number of agents, and of tools, that capabilities list.
-const maxOffered = 500
-
 // peerCapabilities responds with what this node can do. It lists only what the caller may use.
 func (c *call) peerCapabilities() error {
 	read, err := c.read()
@@ -79,6 +74,9 @@ func (c *call) peerCapabilities() error {
 	offer, err := c.offer(read)
 	if err != nil {
 		return err
+	}
+	if c.peer != nil {
+		return c.replyTagged(offer.Digest, member{"capabilities", offer.ForPeer()})
 	}
 	return c.replyTagged(offer.Digest, member{"capabilities", offer})
 }
@@ -147,68 +145,55 @@ func (c *call) offerTenant(read storage.Read, offer *registry.Capabilities) erro
 	if !c.auth.Has(tenancy.AgentsRead) {
 		return nil
 	}
-	_, err = c.offerAgents(read, c.auth.TenantID, nil, offer)
-	return err
+
+	agents, next, index, err := c.s.o.Catalog.ListAgents(c.ctx(), read, c.auth.TenantID, "", registry.MaxListed)
+	if err != nil {
+		return err
+	}
+	c.index = index
+
+	offer.Agents = make([]registry.AgentOffered, len(agents))
+	for i := range agents {
+		offer.Agents[i] = registry.AgentOffered{ID: agents[i].ID, Version: agents[i].Version}
+	}
+	if next != "" {
+		offer.AgentsOmittedFor = []string{c.auth.TenantID}
+	}
+
+	return c.listTools(read, c.auth.TenantID, offer)
 }
 
 // offerPeer adds what the caller's organisation may use: its grants, and what they let it run in their tenants.
 func (c *call) offerPeer(read storage.Read, offer *registry.Capabilities) error {
-	var infos []model.Info
 	offer.Grants = c.peer.peering.Exports
 	if offer.Grants == nil {
 		offer.Grants = []registry.Grant{}
 	}
-	if err := c.reportOffers(read, offer); err != nil {
+
+	// A peer gives its whole poll 5 s. What a slow backend lists later is in the next one.
+	listed, cancel := context.WithTimeout(c.ctx(), 2*time.Second)
+	defer cancel()
+
+	if err := c.reportOffers(listed, read, offer); err != nil {
 		return err
 	}
+
 	var err error
 	if offer.Cards, err = c.s.o.Introductions.Digests(c.ctx(), &c.peer.peering); err != nil {
 		return err
 	}
-	// A peer gives its whole poll 5 s. What a slow backend lists later is in the next one.
-	listed, cancel := context.WithTimeout(c.ctx(), 2*time.Second)
-	defer cancel()
-	whole := true
-	for i := range offer.Grants {
-		g := &offer.Grants[i]
-		t, err := c.s.o.Tenants.Tenant(c.ctx(), g.LocalTenantID)
-		if fault.Is(err, fault.NotFound) || err == nil && t.Status != tenancy.Active {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		if !g.ShowsAgents() {
-			continue
-		}
-		more, err := c.s.o.Models.Models(listed, t)
-		if err != nil {
-			return err
-		}
-		showsWork := g.ShowsAnyWork(offer.Offers)
-		for _, m := range more {
-			if !showsWork { // routes choose by tier
-				m = model.Info{Tiers: m.Tiers}
-			}
-			infos = append(infos, m)
-		}
-		all, err := c.offerAgents(read, g.LocalTenantID, g, offer)
-		if err != nil {
-			return err
-		}
-		whole = whole && all
+
+	tenants, err := c.grantedTenants(offer.Grants)
+	if err != nil {
+		return err
 	}
-	offer.Models = offered(infos)
-	slices.SortFunc(offer.Agents, func(a, b registry.AgentOffered) int {
-		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(a.Version, b.Version))
-	})
-	offer.Agents = slices.Compact(offer.Agents)
-	if !whole || len(offer.Agents) > maxOffered {
-		offer.Agents = nil // a partial list would imply that the other agents don't exist here
+	if err := c.discloseModels(listed, tenants, offer); err != nil {
+		return err
 	}
-	slices.SortFunc(offer.Tools, func(a, b registry.ToolOffered) int { return strings.Compare(a.ID, b.ID) })
-	offer.Tools = slices.Compact(offer.Tools)
-	offer.Tools = offer.Tools[:min(len(offer.Tools), maxOffered)]
+	if err := c.discloseAgents(read, tenants, offer); err != nil {
+		return err
+	}
+
 	if c.s.o.Federation.Members != nil {
 		offer.Members = slices.Compact(slices.Sorted(slices.Values(c.s.o.Federation.Members()))) // the same list at every node
 	}
@@ -237,46 +222,4 @@ func offered(infos []model.Info) registry.ModelsOffered {
 	slices.Sort(o.Backends)
 	o.Tiers, o.Backends = slices.Compact(o.Tiers), slices.Compact(o.Backends)
 	return o
-}
-
-// offerAgents adds a tenant's agents and tools; with a grant, only the agents that it allows, and the tools of
-// those whose work it shows. It reports whether all of the tenant's agents were considered.
-func (c *call) offerAgents(read storage.Read, tenantID string, by *registry.Grant, offer *registry.Capabilities) (all bool, err error) {
-	agents, next, index, err := c.s.o.Catalog.ListAgents(c.ctx(), read, tenantID, "", maxOffered)
-	if err != nil {
-		return false, err
-	}
-	if offer.Agents == nil {
-		offer.Agents = []registry.AgentOffered{}
-	}
-	allTools, used := by == nil || by.Agents == nil, make(map[string]bool)
-	for i := range agents {
-		if a := &agents[i]; by != nil && by.ShowsWork(a.ID, offer.Offers) {
-			used[a.OnlyTool] = true
-			for _, toolID := range a.ToolIDs {
-				used[toolID] = true
-			}
-		} else if by != nil {
-			allTools = false
-		}
-		if by == nil || by.Allows(agents[i].ID) {
-			offer.Agents = append(offer.Agents, registry.AgentOffered{ID: agents[i].ID, Version: agents[i].Version})
-		}
-	}
-	if all = next == ""; by != nil && c.s.o.Routes != nil {
-		if err := c.s.o.Routes.AddPassedOn(c.ctx(), by, offer); err != nil {
-			return false, err
-		}
-	}
-	c.index = index
-	if by != nil && by.Withholds() {
-		return all, nil
-	}
-	tools, _, _, err := c.s.o.Catalog.ListTools(c.ctx(), read, tenantID, "", maxOffered)
-	for i := range tools {
-		if allTools || used[tools[i].ID] {
-			offer.Tools = append(offer.Tools, registry.ToolOffered{ID: tools[i].ID})
-		}
-	}
-	return all, err
 }

@@ -112,13 +112,18 @@ func (c *call) listPeerings() error {
 }
 
 func (c *call) getPeering() error {
-	return getOne(c, "peering", "peering_id", func(ctx context.Context, r storage.Read, _, peeringID string) (*registry.Peering, uint64, error) {
-		p, index, err := c.findPeering(ctx, r, peeringID)
-		if err == nil {
-			c.edition(p.UpdatedAt)
-		}
-		return p, index, err
-	})
+	name, read, err := c.readOne("peering_id")
+	if err != nil {
+		return err
+	}
+
+	p, index, err := c.findPeering(c.ctx(), read, name)
+	if err != nil {
+		return err
+	}
+
+	c.edition(p.UpdatedAt)
+	return c.result(index, nil, http.StatusOK, append([]member{{"peering", p}}, warnings(c.omittedAgentWarnings(p))...)...)
 }
 
 // findPeering reads a peering by its id, by the other organisation's name, or else by the id of a
@@ -195,7 +200,7 @@ func (c *call) putExports() error {
 	}
 	c.index = index
 	c.edition(p.UpdatedAt)
-	notes := append(c.missingAgentWarnings(p.Exports), c.capWarnings(p)...)
+	notes := slices.Concat(c.missingAgentWarnings(p.Exports), c.capWarnings(p), c.omittedAgentWarnings(p))
 	return c.reply(http.StatusOK, append([]member{{"exports", p.Exports}, {"peering", p}}, warnings(notes)...)...)
 }
 

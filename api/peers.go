@@ -115,7 +115,11 @@ func (c *call) shownPeer(p registry.Peer, own func() (*registry.Capabilities, er
 	caps.ExhaustedBudgets = slices.DeleteFunc(slices.Clone(caps.ExhaustedBudgets), func(b registry.ExhaustedBudget) bool {
 		return b.TenantID != c.auth.TenantID
 	})
-	if len(caps.Grants) == 0 {
+	caps.AgentsOmittedFor = nil
+	if p.Capabilities.OmitsAgents(c.auth.TenantID) {
+		caps.AgentsOmittedFor = []string{c.auth.TenantID}
+	}
+	if len(caps.Grants) == 0 || caps.AgentsOmittedFor != nil {
 		caps.Agents = nil
 	}
 	if !slices.ContainsFunc(caps.Grants, func(g registry.Grant) bool { return g.ShowsAnyWork(caps.Offers) }) {

@@ -218,7 +218,7 @@ type Server struct {
 	refusals *zaplog.Limiter // limits the log lines about peers that are refused without a reason in the response
 
 	refusedRuns refusal.Limiter
-	probes      modelProbes
+	health      healthMemory
 	bodies      atomic.Int64 // bytes reserved of Options.BodyMemory
 	draining    atomic.Bool
 

@@ -144,6 +144,8 @@ const (
 	NoClientTools Feature = 20 // a route's no_client_tools
 	FailedIsCrash Feature = 20 // failed_is_crash in the config of an outside agent
 	A2AOAuth      Feature = 20 // oauth in the config of an outside agent
+
+	ReportDetails Feature = 20 // a peer's stored report has the health of offers, and omitted lists of agents
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

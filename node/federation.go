@@ -110,7 +110,8 @@ func (n *Node) openPeers(context.Context) error {
 		Addresses: n.federationAddresses, Routed: w.routes.HasTarget, Resumed: w.running.Resumed, FollowsCAs: n.followsCAs, Logger: n.log.Named("peers"),
 		Self:       registry.Info{Organization: n.o.Organization, ClusterID: n.dir.id.ClusterID},
 		Duplicates: n.instance.duplicates, Refused: n.refusedByPartner(n.dir.id), Local: f.local.Nodes,
-		RestoredAt: func() time.Time { return n.cluster.members.Load().Cluster().RestoredAt },
+		KeepsDetails: func() bool { return feature.ReportDetails.In(n.cluster.members.Load().StoreVersion()) },
+		RestoredAt:   func() time.Time { return n.cluster.members.Load().Cluster().RestoredAt },
 	})
 	n.down.close("peers", f.peers.Close)
 	w.routes.Subscribe(f.peers.RoutesChanged)

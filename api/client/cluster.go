@@ -22,6 +22,8 @@ type Cluster struct {
 	Members      []Member `json:"members"`
 	Warnings     []string `json:"warnings"`
 	Upgrade      *Upgrade `json:"upgrade"` // nil if the node's release doesn't say
+	// Organization is "" if the node's release doesn't say.
+	Organization string `json:"organization,omitempty"`
 	// ReportedLeader is the leader that other members follow while the node that answered follows none.
 	ReportedLeader string `json:"reported_leader,omitempty"`
 	// RunStorage is nil if the node doesn't know it.

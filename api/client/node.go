@@ -118,6 +118,8 @@ type Capabilities struct {
 	} `json:"contract"`
 	// Digest is a hash of all other fields.
 	Digest string `json:"digest"`
+	// AgentsOmittedFor are our tenants whose agents are too many to be listed in Agents.
+	AgentsOmittedFor []string `json:"agents_omitted_for,omitempty"`
 	// RoutedAgents are further agents whose runs the node forwards; "*" stands for all others.
 	RoutedAgents     []string          `json:"routed_agents,omitempty"`
 	ExhaustedBudgets []ExhaustedBudget `json:"exhausted_budgets,omitempty"`

@@ -53,6 +53,8 @@ type Offer struct {
 	Granted   bool      `json:"granted"`
 	CreatedAt time.Time `json:"created_at"`
 	UpdatedAt time.Time `json:"updated_at"`
+	// Unavailable is the health that the buyer is told. Only GetOffer and OffersWithHealth set it.
+	Unavailable *bool `json:"unavailable,omitempty"`
 	// ShareMemory and KeepGrant are as in NewOffer.
 	ShareMemory bool `json:"share_memory,omitempty"`
 	KeepGrant   bool `json:"keep_grant,omitempty"`
@@ -155,6 +157,15 @@ func (c *Client) Offers() *List[Offer] {
 	return &List[Offer]{c: c, path: "/v1/federation/offers", plural: "offers"}
 }
 
+// OffersWithHealth is like OffersTo, and also judges the health of each offer, which takes longer. A buyer
+// of "" stands for all.
+func (c *Client) OffersWithHealth(buyer string) *List[Offer] {
+	list := c.Offers()
+	list.query = url.Values{"health": {"true"}}
+	set(list.query, "buyer", buyer)
+	return list
+}
+
 // OffersTo is Offers for one buyer: an organisation, prg_local/TENANT, or prg_local for all tenants of
 // the cluster. Earlier releases ignore the buyer.
 func (c *Client) OffersTo(buyer string) *List[Offer] {
@@ -198,6 +209,8 @@ type OfferSummary struct {
 	Announced *AnnouncedTerms `json:"announced,omitempty"`
 	Journal   string          `json:"journal"`
 	Digest    string          `json:"digest"`
+	// Unavailable says whether the seller expects runs to fail. It is nil if the seller doesn't say.
+	Unavailable *bool `json:"unavailable,omitempty"`
 }
 
 // CatalogEntry is an offer that another organisation has made to the tenant.
@@ -214,8 +227,11 @@ type CatalogEntry struct {
 	// Stale says that the seller did not answer, so that the entry is as it was at SeenAt.
 	Stale  bool      `json:"stale"`
 	SeenAt time.Time `json:"seen_at"`
-	// State is available, in_use, price_changed or details_changed.
+	// State is available, in_use, price_changed or details_changed. It says what the tenant has accepted, and
+	// nothing about the offer's health.
 	State string `json:"state"`
+	// Unavailable says whether the seller expects runs to fail. It is nil if the seller doesn't say, or didn't answer.
+	Unavailable *bool `json:"unavailable,omitempty"`
 	// RouteID and Accepted are set unless State is available.
 	RouteID  string `json:"route_id,omitempty"`
 	Accepted *Terms `json:"accepted,omitempty"`
@@ -224,6 +240,15 @@ type CatalogEntry struct {
 // Catalog lists the offers of all partners to the tenant, by organisation and agent.
 func (c *Client) Catalog() *List[CatalogEntry] {
 	return &List[CatalogEntry]{c: c, path: "/v1/federation/catalog", plural: "entries"}
+}
+
+// CatalogOf is like Catalog, for the offers of one agent; "" stands for all. A node of an earlier release
+// lists all offers in any case.
+func (c *Client) CatalogOf(agentID string) *List[CatalogEntry] {
+	list := c.Catalog()
+	list.query = url.Values{}
+	set(list.query, "agent_id", agentID)
+	return list
 }
 
 // GetCatalogEntry returns a partner's offer with its schemas.

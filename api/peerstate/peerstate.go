@@ -3,7 +3,9 @@
 package peerstate
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/nexixai/agentos/api/client"
 )
@@ -78,4 +80,26 @@ func Listed(nodes []client.KnownPeer, away client.AwayPeer) bool {
 	return slices.ContainsFunc(nodes, func(n client.KnownPeer) bool {
 		return n.StackID == away.StackID || n.Address == away.Address
 	})
+}
+
+// FeaturesPage is the part of the manual that explains each negotiated feature.
+const FeaturesPage = "docs/reference/federation.md#features"
+
+// OmittedAgents says for which tenants a node hasn't listed its agents, or returns "".
+func OmittedAgents(node *client.KnownPeer) string {
+	const named = 3
+
+	if node.Capabilities == nil || len(node.Capabilities.AgentsOmittedFor) == 0 {
+		return ""
+	}
+	if node.Source == "member" {
+		return "only the first 500 agents are listed"
+	}
+
+	tenants := node.Capabilities.AgentsOmittedFor
+	text := strings.Join(tenants[:min(len(tenants), named)], ", ")
+	if len(tenants) > named {
+		text += fmt.Sprintf(" and %d more tenants", len(tenants)-named)
+	}
+	return "list omitted for " + text + ": more than 500 agents"
 }

@@ -126,6 +126,11 @@ func (k *check) routes(targets []routeTarget, features []string, failures []Step
 	for _, t := range targets {
 		if reason, remedy := k.obstacle(t, features); reason != "" {
 			failures = append(failures, failed(routesStep, remedy, "%v: %s", t, reason))
+		} else if k.caps.OmitsAgents(t.route.TenantID) && t.target.Pinned == nil {
+			remedy := k.atPeer("name the agents in the grant: agentos grants put %s/%s --agents AGENTS",
+				k.o.Self.Organization, t.route.TenantID)
+			failures = append(failures, warning(routesStep, remedy,
+				"%v: its agent was not checked, because the peer has omitted its list of more than %d agents", t, registry.MaxListed))
 		}
 	}
 	return summarize(failures, passed(routesStep, "every route has a grant (%d)", len(targets)))
@@ -157,7 +162,7 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 		return "the grant does not include the agent " + match.AgentID, k.shareRemedy(match.AgentID, g.LocalTenantID, tenantID)
 	case t.target.Pinned != nil && (t.target.Terms.Priced() || g.Agents != nil) && !slices.ContainsFunc(k.caps.Offers, offered):
 		return "the offer of " + match.AgentID + " was withdrawn or is invalid, or its agent is inactive", k.withdrawnRemedy(t, g.LocalTenantID)
-	case match.AgentID != "" && g.ShowsAgents() && k.caps.Agents != nil && !slices.ContainsFunc(k.caps.Agents, hosted) &&
+	case match.AgentID != "" && g.ShowsAgents() && k.caps.ListsAgents(tenantID) && !slices.ContainsFunc(k.caps.Agents, hosted) &&
 		!k.caps.PassesOn(match.AgentID):
 		return "the peer does not host the agent " + match.AgentID,
 			k.atPeer("agentos agents put %s --file FILE, in %s", match.AgentID, g.LocalTenantID)

@@ -101,7 +101,8 @@ func (k *check) offer(ctx context.Context, o *registry.OfferSummary, targets []r
 	if err = cmp.Or(err, cmp.Or(invalid...)); err != nil {
 		return k.invalid(termsStep, "Offers", err)[0]
 	}
-	if !slices.ContainsFunc(page.Offers, func(p offer.Published) bool { return p.AgentID == o.AgentID && p.Unavailable }) {
+	unavailable := func(p offer.Published) bool { return p.AgentID == o.AgentID && p.Unavailable != nil && *p.Unavailable }
+	if !slices.ContainsFunc(page.Offers, unavailable) {
 		return Step{}
 	}
 	report := warning

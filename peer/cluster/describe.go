@@ -23,6 +23,8 @@ import (
 type Description struct {
 	ClusterID  string `json:"cluster_id"`
 	StoreEpoch string `json:"store_epoch"`
+	// Organization is "" while this node doesn't have the cluster's record.
+	Organization string `json:"organization,omitempty"`
 	// StoreVersion is the version of the store's layouts and commands that is in use.
 	StoreVersion int                `json:"store_version"`
 	Upgrade      UpgradeDescription `json:"upgrade"`
@@ -98,6 +100,7 @@ func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 	d := &Description{
 		ClusterID: c.ID, StoreEpoch: c.StoreEpoch, StoreVersion: upgrade.InUse, Upgrade: m.describeUpgrade(upgrade), Term: own.Term, AppliedIndex: own.Applied, Version: own.Version,
 		CanSign: m.o.Seal != nil && !wrongKey, Members: []MemberDescription{}, Warnings: []string{}, CA: m.describeCA(&c, states),
+		Organization: c.Organization,
 	}
 	if m.o.Drill != nil {
 		d.Drill, d.Warnings = &drill.State{Allow: m.o.Drill.Allow}, []string{m.o.Drill.Notice()}

@@ -165,6 +165,9 @@ func (p *poller) store(ctx context.Context, writes *rate.Limiter) error {
 	if !p.d.o.FollowsCAs() { // once it does, the report is another one
 		h.Capabilities.CAs = nil
 	}
+	if !p.d.o.KeepsDetails() {
+		h.Capabilities.DropDetails()
+	}
 	if kept, ok := p.d.report(p.r, h.StackID); ok {
 		h.Address = kept.Address // a node may have several addresses, and our nodes may reach different ones: that is no change
 		if kept.Same(&h) {

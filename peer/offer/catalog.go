@@ -81,6 +81,8 @@ type Entry struct {
 	Stale   bool           `json:"stale"`
 	SeenAt  time.Time      `json:"seen_at"`
 	State   string         `json:"state"`
+	// Unavailable says whether the seller expects runs to fail. It is nil if the seller doesn't say, or didn't answer.
+	Unavailable *bool `json:"unavailable,omitempty"`
 	// RouteID and Accepted are set if the tenant uses the offer.
 	RouteID  string             `json:"route_id,omitempty"`
 	Accepted *negotiation.Terms `json:"accepted,omitempty"`
@@ -89,11 +91,22 @@ type Entry struct {
 }
 
 func newEntry(organization string, o *registry.OfferSummary, details *agent.Details, seen time.Time) Entry {
-	return Entry{
+	e := Entry{
 		Organization: organization, AgentID: o.AgentID, Conditions: o.At(time.Now()), Digest: o.Digest,
 		Details: details, Stale: details == nil, SeenAt: seen.UTC(), State: Available,
 	}
+	if !e.Stale {
+		e.Unavailable = o.Unavailable
+	}
+	return e
 }
+
+// LocalSeller returns the tenant of this cluster that makes the offer, or "" for a peer's offer. The
+// catalog doesn't know the health of such an offer.
+func (e *Entry) LocalSeller() string { return e.sellerID }
+
+// isOf reports whether e is an offer of the agent; "" stands for any.
+func (e *Entry) isOf(agentID string) bool { return agentID == "" || e.AgentID == agentID }
 
 // position orders entries. The separator sorts before every character of a name.
 func (e *Entry) position() string { return e.Organization + " " + e.AgentID }
@@ -133,11 +146,12 @@ func (e *Entry) targetIn(route *placement.Route) int {
 
 // List returns one page of the partners' offers to a tenant, by organisation and agent. It asks the
 // partners, and shows the stored report of one that doesn't answer. warnings name invalid offers.
+// An agentID other than "" selects the offers of that agent.
 func (c *Catalog) List(
-	ctx context.Context, by *tenancy.Auth, cursor string, limit int,
+	ctx context.Context, by *tenancy.Auth, agentID, cursor string, limit int,
 ) (list []Entry, next string, warnings []string, err error) {
 	tenantID := by.TenantID
-	after, err := tenancy.ParseCursor(cursor, tenantID, "catalog", "")
+	after, err := tenancy.ParseCursor(cursor, tenantID, "catalog", agentID)
 	if err != nil {
 		return nil, "", nil, err
 	}
@@ -154,7 +168,7 @@ func (c *Catalog) List(
 	}
 	var sellers []registry.Peering
 	if !c.IsCustomer(by) {
-		sellers = c.sellers(tenantID, after)
+		sellers = c.sellers(tenantID, agentID, after)
 	}
 	if len(sellers) > maxAsked {
 		sellers, next = sellers[:maxAsked], sellers[maxAsked].Organization
@@ -168,7 +182,9 @@ func (c *Catalog) List(
 		asking.Go(func() { found[i], invalid[i] = c.entries(ctx, &sellers[i], tenantID, routes) })
 	}
 	asking.Wait()
-	list = slices.DeleteFunc(append(own, slices.Concat(found...)...), func(e Entry) bool { return e.position() <= after })
+	list = slices.DeleteFunc(append(own, slices.Concat(found...)...), func(e Entry) bool {
+		return e.position() <= after || !e.isOf(agentID)
+	})
 	slices.SortStableFunc(list, func(a, b Entry) int { return strings.Compare(a.position(), b.position()) })
 	list = slices.CompactFunc(list, func(a, b Entry) bool { return a.position() == b.position() })
 	if len(list) > limit {
@@ -177,11 +193,11 @@ func (c *Catalog) List(
 	for i := range list {
 		list[i].compare(routes[list[i].AgentID])
 	}
-	return list, tenancy.Cursor(tenantID, "catalog", "", next), slices.Concat(invalid...), nil
+	return list, tenancy.Cursor(tenantID, "catalog", agentID, next), slices.Concat(invalid...), nil
 }
 
 // sellers returns the active peerings that may have offers to the tenant behind a position, by name.
-func (c *Catalog) sellers(tenantID, after string) []registry.Peering {
+func (c *Catalog) sellers(tenantID, agentID, after string) []registry.Peering {
 	var active []registry.Peering
 	for _, p := range c.o.Peerings.All() {
 		if p.State == registry.PeeringActive {
@@ -191,7 +207,8 @@ func (c *Catalog) sellers(tenantID, after string) []registry.Peering {
 	first, _, _ := strings.Cut(after, " ")
 	many := len(active) > maxAsked
 	active = slices.DeleteFunc(active, func(p registry.Peering) bool {
-		return p.Organization < first || many && len(c.reported(&p, tenantID)) == 0
+		sellsNothing := many && !slices.ContainsFunc(c.reported(&p, tenantID), func(e Entry) bool { return e.isOf(agentID) })
+		return p.Organization < first || sellsNothing
 	})
 	slices.SortFunc(active, func(a, b registry.Peering) int { return strings.Compare(a.Organization, b.Organization) })
 	return active

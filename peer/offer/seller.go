@@ -338,8 +338,6 @@ func (s *Seller) Remove(ctx context.Context, by tenancy.Actor, tenantID, offerID
 type Published struct {
 	registry.OfferSummary
 	Details agent.Details `json:"details"`
-	// Unavailable says that the agent's runs are known to fail, and not why. Lists leave it out.
-	Unavailable bool `json:"unavailable,omitempty"`
 }
 
 // Published returns the offers that the partner of p can use now, ordered by its tenants and the agents.

@@ -11,6 +11,10 @@ import (
 
 // checkAgent checks whether the peer hosts the agent, if the peer reports its agents.
 func (d *decision) checkAgent(o *option, p *Peer) {
+	if p.Capabilities != nil && p.Capabilities.OmitsAgents(d.tenantID) {
+		o.check("agent", true, "", "The peer has omitted its list of agents, because it is too long.")
+		return
+	}
 	if !d.reportsAgents(p) {
 		o.check("agent", true, "", "The peer does not report which agents it hosts.")
 		return
@@ -26,7 +30,8 @@ func (d *decision) checkAgent(o *option, p *Peer) {
 // reportsAgents reports whether the peer has reported the agents available to our tenant. It does so if one of the tenant's grants permits
 // it.
 func (d *decision) reportsAgents(p *Peer) bool {
-	return p.Capabilities != nil && p.Capabilities.Agents != nil && p.Peering != nil && slices.ContainsFunc(p.Peering.Imports, func(g registry.Grant) bool {
+	listed := p.Capabilities != nil && p.Capabilities.ListsAgents(d.tenantID)
+	return listed && p.Peering != nil && slices.ContainsFunc(p.Peering.Imports, func(g registry.Grant) bool {
 		return g.LocalTenantID == d.tenantID && g.ShowsAgents()
 	})
 }

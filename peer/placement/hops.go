@@ -92,8 +92,10 @@ func (r *Routes) AddPassedOn(ctx context.Context, g *registry.Grant, caps *regis
 		}
 		routed := route.Match.AgentID
 		for _, agentID := range g.Agents {
-			listed := slices.ContainsFunc(caps.Agents, func(a registry.AgentOffered) bool { return a.ID == agentID })
-			if !listed && (routed == "" || routed == agentID) {
+			if routed != "" && routed != agentID {
+				continue
+			}
+			if !slices.ContainsFunc(caps.Agents, func(a registry.AgentOffered) bool { return a.ID == agentID }) {
 				caps.Agents = append(caps.Agents, registry.AgentOffered{ID: agentID})
 			}
 		}

@@ -241,18 +241,26 @@ const (
 // Withholds reports whether the grant hides the host's work from the caller.
 func (g *Grant) Withholds() bool { return g.Journal != "" && g.Journal != JournalFull }
 
-// ShowsWork reports whether the caller may run an agent and see its work. offers are those of the
-// grant's peering.
-func (g *Grant) ShowsWork(agentID string, offers []OfferSummary) bool {
-	return g.Allows(agentID) && !g.Withholds() && !slices.ContainsFunc(offers, func(o OfferSummary) bool {
-		return o.TenantID == g.TenantID && o.AgentID == agentID && o.Journal != JournalFull
-	})
+// WithheldAgents returns the agents whose offers under the grant hide the host's work. offers are those of
+// the grant's peering.
+func (g *Grant) WithheldAgents(offers []OfferSummary) (agentIDs []string) {
+	for i := range offers {
+		if o := &offers[i]; o.TenantID == g.TenantID && o.Journal != JournalFull {
+			agentIDs = append(agentIDs, o.AgentID)
+		}
+	}
+	return agentIDs
 }
 
 // ShowsAnyWork reports whether capabilities may list tools and backends for the grant.
 func (g *Grant) ShowsAnyWork(offers []OfferSummary) bool {
-	shown := func(agentID string) bool { return g.ShowsWork(agentID, offers) }
-	return g.ShowsAgents() && !g.Withholds() && (g.Agents == nil || slices.ContainsFunc(g.Agents, shown))
+	if !g.ShowsAgents() || g.Withholds() {
+		return false
+	}
+
+	withheld := g.WithheldAgents(offers)
+	shown := func(agentID string) bool { return !slices.Contains(withheld, agentID) }
+	return g.Agents == nil || slices.ContainsFunc(g.Agents, shown)
 }
 
 // CheckJournals validates the journal setting of exports, and refuses a withheld journal while a

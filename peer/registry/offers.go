@@ -85,6 +85,8 @@ type OfferSummary struct {
 	Conditions
 	// Digest identifies the agent's description and schemas.
 	Digest string `json:"digest"`
+	// Unavailable says whether the agent's runs are known to fail, and not why. It is nil if the seller doesn't say.
+	Unavailable *bool `json:"unavailable,omitempty"`
 }
 
 // OfferID returns the id of the offer with o's tenants, agent and peering.

@@ -44,6 +44,8 @@ type Capabilities struct {
 	Agents   []AgentOffered    `json:"agents,omitzero"`
 	Tools    []ToolOffered     `json:"tools,omitzero"`
 	Contract negotiation.Range `json:"contract"`
+	// AgentsOmittedFor are the caller's tenants whose agents are too many for Agents, which says nothing about them.
+	AgentsOmittedFor []string `json:"agents_omitted_for,omitempty"`
 	// RoutedAgents are further agents whose runs routes pass on, or AnyAgent. They are sent to peers only.
 	RoutedAgents []string `json:"routed_agents,omitempty"`
 	// Grants are what the caller's organisation may do here. They are sent to peers only, and are part of the digest.
@@ -63,6 +65,19 @@ type Capabilities struct {
 	Cards *CardDigests `json:"cards,omitempty"`
 	// Digest covers all other fields: equal digests mean equal capabilities.
 	Digest string `json:"digest,omitempty"`
+}
+
+// MaxListed is the number of a tenant's agents, and of tools, that capabilities list.
+const MaxListed = 500
+
+// OmitsAgents reports whether the list of agents was omitted for one of the caller's tenants.
+func (c *Capabilities) OmitsAgents(tenantID string) bool {
+	return slices.Contains(c.AgentsOmittedFor, tenantID)
+}
+
+// ListsAgents reports whether Agents has all agents that a tenant's grant discloses.
+func (c *Capabilities) ListsAgents(tenantID string) bool {
+	return c.Agents != nil && !c.OmitsAgents(tenantID)
 }
 
 // AnyAgent stands in RoutedAgents for agents that aren't named.

@@ -3,6 +3,7 @@ package registry
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -13,12 +14,44 @@ import (
 // maxDigest limits the digest of an offer, in bytes.
 const maxDigest = 256
 
+// Sent are capabilities as they go to a peer. Earlier releases take "agents" for a complete list, so one
+// that is omitted for some tenants has another name.
+type Sent struct {
+	Capabilities
+	OtherAgents []AgentOffered `json:"other_agents,omitzero"`
+}
+
+// ForPeer returns c in the form in which it is sent.
+func (c *Capabilities) ForPeer() Sent {
+	sent := Sent{Capabilities: *c}
+	if len(c.AgentsOmittedFor) > 0 {
+		sent.OtherAgents = c.Agents
+		sent.Agents = nil
+	}
+	return sent
+}
+
+// DropDetails removes what a store without feature.ReportDetails can't keep. It modifies no shared list.
+func (c *Capabilities) DropDetails() {
+	if len(c.AgentsOmittedFor) > 0 {
+		c.Agents = nil
+		c.AgentsOmittedFor = nil
+	}
+
+	c.Offers = slices.Clone(c.Offers)
+	for i := range c.Offers {
+		c.Offers[i].Unavailable = nil
+	}
+}
+
 // Reported are capabilities as a peer sends them. Grants and offers are decoded one by one, so that
 // an invalid one, or one that only a later version understands, doesn't affect the others.
 type Reported struct {
 	Capabilities
 	Grants []json.RawMessage `json:"grants"`
 	Offers []json.RawMessage `json:"offers"`
+	// OtherAgents are as in Sent.
+	OtherAgents []AgentOffered `json:"other_agents"`
 }
 
 // Omitted says why grants and offers of a peer were left out. Each error names its field.
@@ -27,6 +60,12 @@ type Omitted struct{ Grants, Offers []error }
 // Usable returns the capabilities with canonical feature names, and without invalid grants and offers.
 func (r *Reported) Usable() (caps Capabilities, omitted Omitted) {
 	caps = r.Capabilities
+	if len(caps.AgentsOmittedFor) == 0 {
+		caps.AgentsOmittedFor = nil // as it is read from the store
+	} else if caps.Agents == nil {
+		caps.Agents = r.OtherAgents
+	}
+
 	caps.Supports = make(map[string]bool, len(r.Supports))
 	for name, yes := range r.Supports {
 		name = negotiation.Canonical(name)

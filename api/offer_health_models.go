@@ -1,0 +1,168 @@
+package api
+
+import (
+	"context"
+	"hash/fnv"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run/query"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
+)
+
+const (
+	// probeTimeout ends before a peer's check stops waiting.
+	probeTimeout = 3 * time.Second
+	// missingModelFor is how long lists and polls don't look for a missing model again.
+	missingModelFor = time.Minute
+)
+
+// missingModel is a model that a tenant lacked while its list of models had a certain hash.
+type missingModel struct {
+	tenantID, ref string
+	models        uint64
+}
+
+// modelFails reports whether a's model or ruleset is missing, or its model fails. After a failure of the
+// agent or its backend, a probe tells a lasting fault from a repaired one and from a bad request.
+func (h *healthCheck) modelFails(ctx context.Context, t *sellingTenant, a *agent.Agent, last query.Result) (bool, error) {
+	if t.outOfBudget {
+		return true, nil
+	}
+
+	caller := model.Caller{Auth: t.auth, Tenant: t.Tenant, AgentID: a.ID, PolicyID: a.PolicyID, Exempt: true}
+	probe := &model.ChatRequest{
+		ModelRef: a.ModelRef, MaxOutputTokens: new(int64(16)),
+		Messages: []model.Message{{Role: "user", Content: "Answer with the word OK."}},
+	}
+	candidates, err := h.candidatesFor(ctx, caller, probe)
+	if len(candidates) == 0 {
+		return err == nil, err
+	}
+
+	outcome := h.outcomes()[candidates[0].Backend]
+	var failedAt time.Time
+	if outcome.Failure != "" {
+		failedAt = outcome.At
+	}
+
+	agentFailed := last.FailedSince(failedAt) && time.Since(last.At) < failureMemory
+	if agentFailed {
+		failedAt = last.At
+	}
+	if failedAt.IsZero() {
+		return false, nil
+	}
+
+	key := a.TenantID + "/" + a.ID
+	if h.depth == withProbe {
+		return h.health.probes.fails(key, failedAt, func() bool {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
+			defer cancel()
+			_, err := h.o.Models.Chat(ctx, caller, probe, nil)
+			return err != nil && !fault.Is(err, fault.PolicyBlocked)
+		}), nil
+	}
+
+	if probed := h.health.probes.last(key); probed.ended.After(failedAt) {
+		return probed.failed && time.Since(probed.ended) < failureMemory, nil
+	}
+
+	// Without a probe, a call that the backend has rejected doesn't count: one buyer's input could otherwise
+	// mark the offer for all.
+	mayAnswer := func(m model.Info) bool {
+		o := h.outcomes()[m.Backend]
+		return o.Failure == "" || time.Since(o.At) >= failureMemory
+	}
+	allFailed := !slices.ContainsFunc(candidates, mayAnswer)
+	noAnswerSince := agentFailed && last.Error.Code == fault.Unavailable && outcome.At.IsZero() // as after a restart
+	return allFailed || noAnswerSince, nil
+}
+
+// candidatesFor returns the models that could get a call. There are none if the ruleset is missing.
+//
+// Looking for a missing model makes the gateway ask its backends. Lists and polls therefore remember that a
+// model is missing, until the tenant's models change.
+func (h *healthCheck) candidatesFor(ctx context.Context, caller model.Caller, req *model.ChatRequest) ([]model.Info, error) {
+	models, err := h.o.Models.Models(ctx, caller.Tenant)
+	if err != nil {
+		return nil, err
+	}
+
+	missing := missingModel{caller.Tenant.ID, req.ModelRef, hashModels(models)}
+	if known, _ := h.health.missingModels.get(missing); known && h.depth != withProbe {
+		return nil, nil
+	}
+
+	plan, err := h.o.Models.Explain(ctx, caller, req)
+	if fault.Is(err, fault.NotFound) {
+		h.health.missingModels.put(missing, fault.Of(err).Details["param"] == "model", missingModelFor)
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return plan.Decision.Candidates, nil
+}
+
+func hashModels(models []model.Info) uint64 {
+	hash := fnv.New64a()
+	for i := range models {
+		_, _ = io.WriteString(hash, models[i].ID+" "+strings.Join(models[i].Tiers, " ")+"\n")
+	}
+	return hash.Sum64()
+}
+
+// modelProbes bounds what peers can make this node spend on probes. The zero value is ready for use.
+type modelProbes struct{ byAgent sync.Map }
+
+type modelProbe struct {
+	running sync.Mutex
+	result  atomic.Pointer[probeResult] // can be read while a probe runs
+}
+
+type probeResult struct {
+	failed      bool
+	ended, next time.Time
+}
+
+// last returns the result of the latest probe, or the zero value.
+func (m *modelProbes) last(key string) probeResult {
+	entry, ok := m.byAgent.Load(key)
+	if !ok {
+		return probeResult{}
+	}
+
+	if result := entry.(*modelProbe).result.Load(); result != nil {
+		return *result
+	}
+	return probeResult{}
+}
+
+// fails calls probe, unless it has succeeded since failedAt or has just been called. A slow probe may
+// have cost tokens, so the pause grows with its duration.
+func (m *modelProbes) fails(key string, failedAt time.Time, probe func() (failed bool)) bool {
+	entry, _ := m.byAgent.LoadOrStore(key, new(modelProbe))
+	p := entry.(*modelProbe)
+	p.running.Lock()
+	defer p.running.Unlock()
+
+	last := m.last(key)
+	began := time.Now()
+	pauseIsOver := last.failed && began.After(last.next)
+	failedAgain := !last.failed && failedAt.After(last.ended)
+	if !pauseIsOver && !failedAgain {
+		return last.failed
+	}
+
+	failed := probe()
+	ended := time.Now()
+	p.result.Store(&probeResult{failed: failed, ended: ended, next: ended.Add(max(time.Second, 10*ended.Sub(began)))})
+	return failed
+}

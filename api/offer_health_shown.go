@@ -1,0 +1,109 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/peer/offer"
+	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/peer/registry"
+	"github.com/nexixai/agentos/storage"
+)
+
+// This file adds the health of offers to the responses that show them.
+
+// soldOffer is one of this cluster's offers, as the seller's API shows it.
+type soldOffer struct {
+	offer.Listed
+	// Unavailable is what the buyer is told; nil if that isn't known.
+	Unavailable *bool `json:"unavailable,omitempty"`
+}
+
+// judgeStored sets the health of offers whose grants it reads from the store. Only the peering's id and
+// the offer are set in sales.
+func (c *call) judgeStored(depth healthDepth, sales []sale) {
+	if len(sales) == 0 {
+		return
+	}
+
+	var granted []sale
+	_ = c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) error { // or the health stays unknown
+		var p registry.Peering
+		for _, s := range sales {
+			if p.ID != s.peeringID {
+				p, _ = registry.GetPeering(r, s.peeringID)
+			}
+			if grant, ok := p.Export(s.offer.TenantID); ok {
+				granted = append(granted, sale{s.peeringID, grant, s.offer})
+			}
+		}
+		return nil
+	})
+	c.judgeSales(c.ctx(), depth, granted)
+}
+
+// judgeOwn sets the health of this cluster's offers.
+func (c *call) judgeOwn(offers []soldOffer) {
+	summaries := make([]registry.OfferSummary, len(offers))
+	var sales []sale
+	for i := range offers {
+		o := &offers[i]
+		summaries[i] = registry.OfferSummary{TenantID: o.PartnerTenantID, AgentID: o.AgentID, Conditions: o.Conditions}
+		if o.Granted {
+			sales = append(sales, sale{peeringID: o.PeeringID, offer: &summaries[i]})
+		}
+	}
+
+	c.judgeStored(forList, sales)
+	for i := range offers {
+		offers[i].Unavailable = summaries[i].Unavailable
+	}
+}
+
+// judgeLocalEntries sets the health of those entries whose seller is a tenant of this cluster.
+func (c *call) judgeLocalEntries(depth healthDepth, entries ...*offer.Entry) {
+	entries = slices.DeleteFunc(slices.Clone(entries), func(e *offer.Entry) bool { return e.LocalSeller() == "" })
+
+	sales := make([]sale, len(entries))
+	for i, e := range entries {
+		sales[i].peeringID = id.OfLocalPeering(e.LocalSeller(), c.auth.TenantID)
+		sales[i].offer = &registry.OfferSummary{TenantID: c.auth.TenantID, AgentID: e.AgentID, Conditions: e.Conditions}
+	}
+
+	c.judgeStored(depth, sales)
+	for i, e := range entries {
+		e.Unavailable = sales[i].offer.Unavailable
+	}
+}
+
+// entryWarnings warns of an offer that is accepted although it is unavailable.
+func entryWarnings(e *offer.Entry) []string {
+	if e.Unavailable == nil || !*e.Unavailable {
+		return nil
+	}
+	return []string{fmt.Sprintf("The offer %s/%s is unavailable: its runs will probably fail until the seller has repaired it.",
+		e.Organization, e.AgentID)}
+}
+
+// acceptedOfferWarnings names the accepted offers of routes whose sellers are unreachable, or have last
+// reported them as unavailable. It contacts no peer.
+func (c *call) acceptedOfferWarnings(routes ...*placement.Route) (found []string) {
+	var entries []*offer.Entry
+	for _, e := range c.s.o.Offered.Accepted(c.ctx(), c.auth.TenantID, routes...) {
+		entries = append(entries, &e)
+	}
+	c.judgeLocalEntries(forList, entries...)
+
+	for _, e := range entries {
+		uses := fmt.Sprintf("Route %s uses the offer %s/%s", e.RouteID, e.Organization, e.AgentID)
+
+		switch {
+		case e.Stale:
+			found = append(found, uses+", whose seller is unreachable.")
+		case e.Unavailable != nil && *e.Unavailable:
+			found = append(found, uses+", which is unavailable.")
+		}
+	}
+	return found
+}

@@ -1,0 +1,69 @@
+package peerstate
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/nexixai/agentos/api/client"
+)
+
+// Health says whether the runs of an offer can be expected to work.
+type Health string
+
+// The values of Health, from the best to the worst.
+const (
+	Healthy       Health = "healthy"
+	HealthUnknown Health = "health unknown"
+	Unavailable   Health = "unavailable"
+	Unreachable   Health = "unreachable"
+)
+
+// EntryHealth returns the health of an entry of the catalog.
+func EntryHealth(e *client.CatalogEntry) Health { return healthOf(!e.Stale, e.Unavailable) }
+
+// ReportedHealth returns the health of an offer in a node's last report.
+func ReportedHealth(node *client.KnownPeer, o *client.OfferSummary) Health {
+	return healthOf(node.Reachable, o.Unavailable)
+}
+
+func healthOf(reachable bool, unavailable *bool) Health {
+	switch {
+	case !reachable:
+		return Unreachable
+	case unavailable == nil:
+		return HealthUnknown
+	case *unavailable:
+		return Unavailable
+	}
+	return Healthy
+}
+
+// Bad reports whether runs will probably fail.
+func (h Health) Bad() bool { return h == Unavailable || h == Unreachable }
+
+// Explain says in a clause what h means for an offer of the seller.
+func (h Health) Explain(seller string) string {
+	switch h {
+	case HealthUnknown:
+		return seller + " doesn't say whether it can serve this offer"
+	case Unavailable:
+		return seller + " can't serve this offer at present, so runs will probably fail"
+	case Unreachable:
+		return seller + " doesn't respond"
+	}
+	return seller + " knows of no fault"
+}
+
+// CompareOffers orders the sellers of an agent: by health, then by the price per run, the prices of
+// tokens and the cap.
+func CompareOffers(a, b client.CatalogEntry) int {
+	order := []Health{Healthy, HealthUnknown, Unavailable, Unreachable}
+	tokens := func(t client.Terms) float64 { return t.PerMillionInputUSD + t.PerMillionOutputUSD }
+
+	return cmp.Or(
+		cmp.Compare(slices.Index(order, EntryHealth(&a)), slices.Index(order, EntryHealth(&b))),
+		cmp.Compare(a.Terms.PerRunUSD, b.Terms.PerRunUSD),
+		cmp.Compare(tokens(a.Terms), tokens(b.Terms)),
+		cmp.Compare(a.Terms.CapUSD, b.Terms.CapUSD),
+	)
+}
