@@ -1,7 +1,9 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -94,6 +96,65 @@ func TestPeersGet_withoutGrant(t *testing.T) {
 
 		if out, _, _ := told(t, globexWith(grants), "peers", "list"); strings.Contains(out, " yes ") {
 			t.Errorf("peers list with %s: got\n%s\nwant no usable node", grants, out)
+		}
+	}
+}
+
+// TestPeersCompare: the table has the facts of "peers get --all", and so names each feature once for each
+// peer. The JSON output keeps the released names of the differences.
+//
+// Requirements: P3.
+func TestPeersCompare(t *testing.T) {
+	node := globexWith(`[{"tenant_id":"tnt_a","local_tenant_id":"tnt_b","scopes":["runs:create","runs:read"]}]`)
+	node["GET /v1/federation/peers/initech"] = `{"peer":{"stack_id":"stk_i1","organization":"initech","source":"peering",
+		"peering_id":"prg_initech","state":"admitted","reachable":true,"ready":true,"address":"stk_i1:8421","region":"eu",
+		"agreement":{"usable":true,"contract":"1.3","api_version":"v1","features":["check","runs_forward"],
+			"missing":[{"name":"receipts","reason":"not supported by the peer"}]},
+		"capabilities":{"supports":{"runs.forward":true,"check":true,"receipts":false},"models":{"tiers":[]},
+			"tools":[{"tool_id":"tool.echo"}],"agents_omitted_for":["tnt_a"],
+			"grants":[{"tenant_id":"tnt_a","local_tenant_id":"tnt_b","scopes":["runs:create","runs:read"],
+				"max_data_classification":"internal"}]}}}`
+
+	out, _, _ := told(t, node, "peers", "compare", "globex", "initech")
+	for feature, want := range map[string]int{"runs_forward": 2, "receipts": 2, "check": 2, "tunnel": 1, "time_travel": 1} {
+		if got := strings.Count(out, feature); got != want {
+			t.Errorf("got %s %d times, want %d:\n%s", feature, got, want, out)
+		}
+	}
+	for _, want := range []string{"model tiers differs balanced, fast none disclosed", "list omitted for tnt_a", "max-class=internal"} {
+		if !strings.Contains(squeeze(out), want) {
+			t.Errorf("got\n%s\nwant %q", out, want)
+		}
+	}
+
+	out, _, _ = told(t, node, "peers", "compare", "globex", "initech", "--output", "json")
+	var got struct{ Differences []string }
+	if err := json.Unmarshal([]byte(out), &got); err != nil {
+		t.Fatal(err)
+	}
+
+	want := []string{
+		"agents", "agreed contract", "agreed features", "federation listener", "grants tnt_a", "missing check", "model tiers",
+		"organisation", "peering", "region", "stack", "supports check", "supports time_travel", "supports tunnel",
+	}
+	slices.Sort(got.Differences)
+	if !slices.Equal(got.Differences, want) {
+		t.Errorf("got the differences %q, want %q", got.Differences, want)
+	}
+}
+
+// TestPeersGet_offers: offers come from the stored report, with their health. The node has no catalog.
+func TestPeersGet_offers(t *testing.T) {
+	node := globexWith(`[],"offers":[{"agent_id":"agt_a","unavailable":true},{"agent_id":"agt_b","unavailable":false},
+		{"agent_id":"agt_c"},{"agent_id":"agt_d"},{"agent_id":"agt_e"},{"agent_id":"agt_f","unavailable":true}]`)
+
+	out, said, _ := told(t, node, "peers", "get", "globex")
+	for _, want := range []string{
+		"globex/agt_a price free health unavailable", "globex/agt_b price free health healthy",
+		"globex/agt_c price free health unknown", "1 more, 1 of them unavailable", "docs/reference/federation.md#features",
+	} {
+		if !strings.Contains(squeeze(out), want) || said != "" {
+			t.Errorf("got\n%s%s\nwant %q, and no message", out, said, want)
 		}
 	}
 }

@@ -2,10 +2,14 @@ package console
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/web/console/internal/partners"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -13,13 +17,25 @@ import (
 type catalogView struct {
 	Entries []catalogEntry
 	Pages   paging
+	// Agent is the id that was searched for. Entries are then its sellers, the best first.
+	Agent string
+	// Suggestions are the agents of the page, for the search field.
+	Suggestions []string
+	// Incomplete says that the agent has more sellers than were read.
+	Incomplete bool
 }
+
+// maxCompared limits the sellers of one agent that the catalog compares.
+const maxCompared = 500
 
 // catalogEntry is a partner's offer.
 type catalogEntry struct{ *client.CatalogEntry }
 
-// Status returns the entry's state for a badge.
-func (e catalogEntry) Status() string { return words(e.State) }
+// Health says whether the entry's runs can be expected to work.
+func (e catalogEntry) Health() peerstate.Health { return peerstate.EntryHealth(e.CatalogEntry) }
+
+// Badges returns the entry's state and health.
+func (e catalogEntry) Badges() []string { return partners.OfferBadges(e.State, e.Health()) }
 
 // Differs reports whether the tenant has accepted other terms than the present ones.
 func (e catalogEntry) Differs() bool { return e.Accepted != nil && *e.Accepted != e.Terms }
@@ -29,14 +45,47 @@ func (e catalogEntry) Path() string { return ui.Path("catalog", e.Organization, 
 
 // listCatalog shows what partners offer to the reader's tenant.
 func (q *request) listCatalog() error {
+	if agentID := strings.TrimSpace(q.query("agent")); agentID != "" {
+		return q.compareSellers(agentID)
+	}
+
 	page, err := q.api.Catalog().Page(q.r.Context(), q.query("cursor"), 0)
 	if err != nil {
 		return err
 	}
+
 	v := catalogView{Pages: q.paging("catalog", page.Next)}
 	for i := range page.Items {
 		v.Entries = append(v.Entries, catalogEntry{&page.Items[i]})
+		v.Suggestions = append(v.Suggestions, page.Items[i].AgentID)
 	}
+	v.Suggestions = slices.Compact(slices.Sorted(slices.Values(v.Suggestions)))
+
+	return q.show("catalog.html", "Catalog", v)
+}
+
+// compareSellers shows all offers of one agent, by health and price.
+func (q *request) compareSellers(agentID string) error {
+	v := catalogView{Agent: agentID}
+	if !id.Valid(agentID) {
+		return q.show("catalog.html", "Catalog", v)
+	}
+
+	for e, err := range q.api.CatalogOf(agentID).All(q.r.Context()) {
+		if err != nil {
+			return err
+		}
+		if len(v.Entries) == maxCompared {
+			v.Incomplete = true
+			break
+		}
+
+		v.Entries = append(v.Entries, catalogEntry{&e})
+	}
+
+	slices.SortStableFunc(v.Entries, func(a, b catalogEntry) int {
+		return peerstate.CompareOffers(*a.CatalogEntry, *b.CatalogEntry)
+	})
 	return q.show("catalog.html", "Catalog", v)
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/partners"
 	"github.com/nexixai/agentos/web/console/internal/ui"
@@ -190,6 +191,9 @@ func factsOf(p *peerLine) []pair {
 	agents, tools := unlistedAgents(c), []string(nil)
 	for _, a := range c.Agents {
 		agents = append(agents, strings.TrimSpace(a.ID+" "+a.Version))
+	}
+	if omitted := peerstate.OmittedAgents(p.KnownPeer); omitted != "" {
+		agents = append(agents, "("+omitted+")")
 	}
 	for _, t := range c.Tools {
 		tools = append(tools, t.ID)

@@ -28,6 +28,9 @@ func (p *Paging) AddFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&p.cursor, "cursor", "", "continue after an earlier list, from its next_cursor")
 }
 
+// FetchAll has the effect of --all.
+func (p *Paging) FetchAll() { p.all = true }
+
 // View is another table of a list.
 type View[T any] struct {
 	Heads  []string

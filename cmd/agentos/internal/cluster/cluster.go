@@ -113,6 +113,9 @@ func printCluster(a *cli.App, c *client.Cluster) {
 		leader = c.ReportedLeader + " (unreachable from this node)"
 	}
 	t := a.NewTable()
+	if c.Organization != "" {
+		t.Row("organisation", c.Organization)
+	}
 	t.Row("cluster", c.ID)
 	if c.Drill != nil {
 		t.Row("drill", "yes")

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 )
 
@@ -24,48 +25,6 @@ partners offer to you.`,
 		offersAddCommand(a), offersListCommand(a), offersShowCommand(a), offersUseCommand(a), offersRemoveCommand(a),
 		offersStatementCommand(a),
 	)
-}
-
-func offersListCommand(a *cli.App) *cobra.Command {
-	empty := true
-	catalog := cli.Listing[client.CatalogEntry]{
-		Role: cli.RoleUser, Plural: "entries", From: (*client.Client).Catalog,
-		Heads:  []string{"offer", "kind", "state", "price", "description"},
-		Layout: cli.Layout{Optional: []string{"kind"}, Below: []string{"description", "price"}, MaxLines: 2},
-		Footer: func() {
-			if empty {
-				a.Say("only offers from active peerings are listed; use --own to list your own offers")
-			}
-		},
-		Row: func(t *cli.Table, e client.CatalogEntry) {
-			empty = false
-			d := cmp.Or(e.Details, &client.OfferDetails{Description: staleNote(&e)})
-			t.Row(e.Organization+"/"+e.AgentID, d.Kind, e.State, prices(e.Terms, e.Announced), cmp.Or(d.Description, d.Name))
-		},
-	}
-	ours := cli.Listing[client.Offer]{
-		Role: cli.RolePlatformAdmin, Plural: "offers", From: (*client.Client).Offers,
-		Heads:  []string{"offer", "tenant", "agent", "to", "journal", "granted", "price"},
-		Layout: cli.Layout{Optional: []string{"offer", "journal"}, Below: []string{"price"}},
-		Row: func(t *cli.Table, o client.Offer) {
-			t.Row(o.ID, o.TenantID, o.AgentID, partner(&o), o.Journal, cli.YesNo(o.Granted, ""), prices(o.Terms, o.Announced))
-		},
-	}
-	var p cli.Paging
-	var own bool
-	cmd := &cobra.Command{
-		Use: "list", Short: "List what partners offer to the tenant, or with --own what you offer",
-		Example: "  agentos offers list\n  agentos offers list --own", Args: cli.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !own {
-				return catalog.Show(cmd.Context(), a, p)
-			}
-			return ours.Show(cmd.Context(), a, p)
-		},
-	}
-	p.AddFlags(cmd)
-	cmd.Flags().BoolVar(&own, "own", false, "list the offers that this organisation makes")
-	return cmd
 }
 
 func offersShowCommand(a *cli.App) *cobra.Command {
@@ -183,6 +142,20 @@ func prices(current client.Terms, announced *client.AnnouncedTerms) string {
 	return cli.FormatPrice(current) + "; from " + announced.From.UTC().Format(time.DateOnly) + ": " + cli.FormatPrice(announced.Terms)
 }
 
+// entryState combines what the tenant has accepted with the offer's health. Only an offer that may work is
+// called available.
+func entryState(e *client.CatalogEntry) string {
+	health := peerstate.EntryHealth(e)
+
+	switch {
+	case health == peerstate.Healthy:
+		return e.State
+	case health.Bad() && e.State == "available":
+		return string(health)
+	}
+	return e.State + ", " + string(health)
+}
+
 // staleNote says how old an entry is whose seller did not answer.
 func staleNote(e *client.CatalogEntry) string {
 	return "(" + e.Organization + " is unreachable; last seen " + cli.Ago(e.SeenAt, time.Now()) + ")"
@@ -232,6 +205,9 @@ func offerRows(t *cli.Table, o *client.Offer) {
 	if o.Listed {
 		t.Row("listed", "yes: its name is on your card")
 	}
+	if o.Unavailable != nil && *o.Unavailable {
+		t.Row("health", "unavailable: the buyer is told that runs will probably fail")
+	}
 	if !o.Granted {
 		t.Row("granted", "no: the peer has no grant for the agent; put the offer again to restore the grant")
 	}
@@ -254,7 +230,10 @@ func entryRows(t *cli.Table, e *client.CatalogEntry) {
 		}
 	}
 	termsRows(t, e.Terms, e.Announced, e.Journal)
-	t.Row("state", e.State)
+	t.Row("state", entryState(e))
+	if health := peerstate.EntryHealth(e); health != peerstate.Healthy {
+		t.Row("health", health.Explain(e.Organization))
+	}
 	if e.Accepted != nil {
 		t.Row("accepted", cli.FormatPrice(*e.Accepted))
 		t.Row("route", e.RouteID)

@@ -23,7 +23,7 @@ func peersCommand(a *cli.App) *cobra.Command {
 		&cobra.Command{
 			Use: "peers", Short: "Inspect other organisations' nodes and what was negotiated with them",
 			Long: `Inspect the known nodes: those of paired organisations, and those of the cluster itself. The commands show what the called
-node knows; ping and check contact the peer, and get asks it for the titles of its offers.
+node knows; only ping and check contact the peer.
 
 A peer is named ORG/NODE, ORG for that organisation's most available node, or NODE if no other organisation has a node of that name.`,
 			Example: "  agentos peers list\n  agentos peers get globex\n  agentos peers compare globex/agentos-0 initech/agentos-0",

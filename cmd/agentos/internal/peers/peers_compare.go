@@ -3,7 +3,6 @@ package peers
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -46,6 +45,9 @@ func abilities(p *client.KnownPeer) string {
 	if len(agents) > 0 {
 		parts = append(parts, set(agents))
 	}
+	if len(c.AgentsOmittedFor) > 0 {
+		parts = append(parts, "more than 500 agents")
+	}
 	if len(c.Models.Tiers) > 0 {
 		parts = append(parts, "tiers "+set(c.Models.Tiers))
 	}
@@ -53,60 +55,6 @@ func abilities(p *client.KnownPeer) string {
 		parts = append(parts, cli.Pluralize(len(c.Tools), "tool"))
 	}
 	return strings.Join(parts, "; ")
-}
-
-// fact is one line about a peer.
-type fact struct{ name, value string }
-
-// facts returns everything that is known about a peer, in the same order for all peers.
-func facts(p *client.KnownPeer) []fact {
-	if p.Card != nil {
-		return cardFacts(p)
-	}
-	list := []fact{
-		{"stack", p.StackID},
-		{"organisation", p.Organization},
-		{"trust domain", p.TrustDomain},
-		{"cluster", p.ClusterID},
-		{"region", p.Region},
-		{"environment", p.Environment},
-		{"version", p.Build.Version},
-		{"federation listener", p.Address},
-		{"source", p.Source},
-		{"state", p.State},
-		{"peering", p.PeeringID},
-		{"reachable", cli.YesNo(p.Reachable, p.Reason)},
-		{"ready", cli.YesNo(p.Ready, "")},
-		{"free slots", strconv.Itoa(p.FreeSlots)},
-		{"last seen", cli.PeerAge(p)},
-	}
-	if ag := p.Agreement; ag != nil {
-		list = append(list, fact{"usable", usable(p)}, fact{"agreed contract", ag.Contract}, fact{"agreed features", set(ag.Features)})
-	}
-	c := p.Capabilities
-	if c == nil {
-		return list
-	}
-	list = append(list, fact{"speaks contract", c.Contract.Min + " to " + c.Contract.Max})
-	for _, name := range slices.Sorted(maps.Keys(c.Supports)) {
-		list = append(list, fact{"supports " + name, cli.YesNo(c.Supports[name], "")})
-	}
-	for _, name := range slices.Sorted(maps.Keys(c.Limits)) {
-		list = append(list, fact{"limit " + name, strconv.FormatInt(c.Limits[name], 10)})
-	}
-	list = append(list, fact{"model tiers", set(c.Models.Tiers)}, fact{"model backends", set(c.Models.Backends)})
-	var agents, tools []string
-	for _, ag := range c.Agents {
-		agents = append(agents, strings.TrimSuffix(ag.ID+" "+ag.Version, " "))
-	}
-	for _, t := range c.Tools {
-		tools = append(tools, t.ID)
-	}
-	list = append(list, fact{"agents", set(agents)}, fact{"tools", set(tools)})
-	for _, g := range c.Grants {
-		list = append(list, fact{"grants " + g.TenantID, "to act as " + g.LocalTenantID + ": " + grantTerms(&g)})
-	}
-	return append(list, fact{"digest", c.Digest})
 }
 
 // set formats a set of names in sorted order, as two peers may report it in different orders.
@@ -130,13 +78,7 @@ func peersCompareCommand(a *cli.App) *cobra.Command {
 			}
 			rows := sideBySide(both)
 			if a.Output == "json" {
-				differ := []string{}
-				for _, r := range rows {
-					if r.left != r.right {
-						differ = append(differ, r.name)
-					}
-				}
-				return a.PrintJSON(map[string]any{"peers": both, "differences": differ})
+				return a.PrintJSON(map[string]any{"peers": both, "differences": differences(both, rows)})
 			}
 			return printComparison(a, args, rows)
 		}),
@@ -196,7 +138,10 @@ func compareBelow(a *cli.App, rows []pairOf) error {
 }
 
 // pairOf is one line about two peers.
-type pairOf struct{ name, left, right string }
+type pairOf struct {
+	key               string // of its topic
+	name, left, right string
+}
 
 // print prints the line as one row, or as several when a value has more than so many characters.
 func (p pairOf) print(t *cli.Table, most int) {
@@ -241,27 +186,66 @@ func folded(s string, most int) []string {
 	return parts
 }
 
-// sideBySide combines the facts about two peers, and what each of them lacks.
+// sideBySide combines the facts that "peers get --all" shows about two peers. A fact that only the second
+// has comes after the one that precedes it there.
 func sideBySide(both [2]*client.KnownPeer) []pairOf {
-	var order []string
-	values := [2]map[string]string{{}, {}}
-	for i, p := range both {
-		list := facts(p)
-		if p.Agreement != nil {
-			for _, m := range p.Agreement.Missing {
-				list = append(list, fact{"missing " + m.Name, m.Reason})
-			}
-		}
-		for _, f := range list {
-			if !slices.Contains(order, f.name) {
-				order = append(order, f.name)
-			}
-			values[i][f.name] = f.value
+	var rows []pairOf
+	for _, t := range comparedTopics(both[0]) {
+		for _, f := range t.facts {
+			rows = append(rows, pairOf{key: t.key, name: f.name, left: f.value})
 		}
 	}
-	rows := make([]pairOf, len(order))
-	for i, name := range order {
-		rows[i] = pairOf{name, values[0][name], values[1][name]}
+
+	next := 0
+	for _, t := range comparedTopics(both[1]) {
+		for next > 0 && next < len(rows) && rows[next].key == rows[next-1].key { // keep the previous topic together
+			next++
+		}
+
+		for _, f := range t.facts {
+			at := slices.IndexFunc(rows, func(r pairOf) bool { return r.key == t.key && r.name == f.name })
+			if at < 0 {
+				at = next
+				rows = slices.Insert(rows, at, pairOf{key: t.key, name: f.name})
+			}
+
+			rows[at].right = f.value
+			next = at + 1
+		}
 	}
 	return rows
+}
+
+func comparedTopics(p *client.KnownPeer) []topic {
+	report := &peerReport{peer: p, all: true, comparing: true}
+	return report.topics()
+}
+
+// differences returns the keys of the topics that differ. Unlike the table, it has a name for each feature.
+func differences(both [2]*client.KnownPeer, rows []pairOf) []string {
+	names := []string{}
+	for _, r := range rows {
+		aboutFeatures := r.key == alsoSupports || r.key == doesntSupport
+		if r.left != r.right && !aboutFeatures && !slices.Contains(names, r.key) {
+			names = append(names, r.key)
+		}
+	}
+
+	var supports [2]map[string]bool
+	features := make(map[string]bool)
+	for i, p := range both {
+		if p.Capabilities != nil {
+			supports[i] = p.Capabilities.Supports
+			maps.Copy(features, supports[i])
+		}
+	}
+
+	for _, feature := range slices.Sorted(maps.Keys(features)) {
+		first, inFirst := supports[0][feature]
+		second, inSecond := supports[1][feature]
+		if first != second || inFirst != inSecond {
+			names = append(names, "supports "+feature)
+		}
+	}
+	return names
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,17 +15,14 @@ import (
 	"github.com/nexixai/agentos/peer/carrier"
 )
 
-// titlesTimeout limits how long "peers get" waits for the titles of offers.
-const titlesTimeout = 3 * time.Second
-
 func peersGetCommand(a *cli.App) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "get PEER",
 		Short: "Show a peer's nodes, agreement, capabilities, offers and grants",
 		Long: `Show a peer as it last reported itself: its nodes, the protocol version and the features that were negotiated
-with it, its model tiers, agents and tools, and what it offers and grants to you. "peers check" tests whether its offers
-can be served. The exit code is 0 whatever it shows.
+with it, its model tiers, agents and tools, and what it offers and grants to you. It contacts no peer; "peers check" tests
+the peering. The exit code is 0 whatever it shows. ` + peerstate.FeaturesPage + ` explains the features.
 
 PEER is ORG, ORG/NODE or NODE. For ORG, the table lists all nodes; the rest, and the JSON output, describe the most
 available one. In the JSON output, agreement.usable is only the result of the negotiation; capabilities.grants says
@@ -54,7 +50,7 @@ whether you may run agents there.`,
 				}
 			}
 
-			return r.print(cmd.Context())
+			return r.print()
 		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "also show identifiers and limits, and shorten no list")
@@ -66,6 +62,8 @@ type peerReport struct {
 	app  *cli.App
 	conn *cli.Conn
 	all  bool
+	// comparing leaves out what would make equal facts of two peers differ.
+	comparing bool
 	// peer is the node whose agreement and capabilities are shown.
 	peer  *client.KnownPeer
 	nodes []client.KnownPeer
@@ -105,7 +103,7 @@ func (r *peerReport) loadNodes(ctx context.Context) error {
 }
 
 // print prints the sections of the report, with empty lines between them.
-func (r *peerReport) print(ctx context.Context) error {
+func (r *peerReport) print() error {
 	if err := printFacts(r.newTable(), r.identityFacts()); err != nil {
 		return err
 	}
@@ -114,11 +112,11 @@ func (r *peerReport) print(ctx context.Context) error {
 		return err
 	}
 
-	if err := r.printSection(slices.Concat(r.agreementFacts(), r.capabilityFacts())); err != nil {
+	if err := r.printSection(slices.Concat(r.agreementTopics(), single(r.capabilityFacts()))); err != nil {
 		return err
 	}
 
-	return r.printSection(slices.Concat(r.offerFacts(ctx), r.grantFacts()))
+	return r.printSection(slices.Concat(r.offerTopics(), r.grantTopics()))
 }
 
 // newTable returns a table that fits the screen. With --all, programs get each value on one line.
@@ -129,7 +127,11 @@ func (r *peerReport) newTable(heads ...string) *cli.Table {
 	return r.app.NewReportTable(heads...)
 }
 
-func (r *peerReport) printSection(list []fact) error {
+func (r *peerReport) printSection(topics []topic) error {
+	var list []fact
+	for _, t := range topics {
+		list = append(list, t.facts...)
+	}
 	if len(list) == 0 {
 		return nil
 	}
@@ -169,37 +171,6 @@ func (r *peerReport) printNodes() error {
 
 	fmt.Fprintln(r.app.Out)
 	return t.Flush()
-}
-
-// offerKey identifies one of a peer's offers.
-type offerKey struct{ tenantID, agentID string }
-
-// offerTitles asks the catalog of each tenant for the titles of offers, which a peer's report lacks.
-// Titles are missing if the peer doesn't respond, or the key may not read the catalog.
-func (r *peerReport) offerTitles(ctx context.Context, offers []client.OfferSummary) map[offerKey]string {
-	if !r.peer.Reachable {
-		return nil
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, titlesTimeout)
-	defer cancel()
-
-	titles := make(map[offerKey]string)
-	asked := make(map[string]bool)
-	for _, o := range offers {
-		if asked[o.TenantID] {
-			continue
-		}
-		asked[o.TenantID] = true
-
-		for e, err := range r.conn.BaseClient().With(client.Call{TenantID: o.TenantID}).Catalog().All(ctx) {
-			if err == nil && e.Organization == r.peer.Organization && e.Details != nil {
-				titles[offerKey{o.TenantID, e.AgentID}] = e.Details.Name
-			}
-		}
-	}
-
-	return titles
 }
 
 // names formats a set of names in sorted order. Without --all, it shows at most limit of them.

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,6 +21,43 @@ const (
 	maxOffers   = 5
 	maxGrants   = 3
 )
+
+// fact is one line about a peer.
+type fact struct{ name, value string }
+
+// topic is one or more facts that belong together, such as those of a grant. "peers compare" finds the
+// same topic of another peer by its key, which is also its name in the JSON output, and must stay.
+type topic struct {
+	key   string
+	facts []fact
+}
+
+// single makes a topic of each fact.
+func single(facts []fact) []topic {
+	topics := make([]topic, len(facts))
+	for i, f := range facts {
+		topics[i] = topic{f.name, []fact{f}}
+	}
+	return topics
+}
+
+// topics returns all that "peers get" shows about one node, in the same order.
+func (r *peerReport) topics() []topic {
+	if r.peer.Card != nil {
+		return single(cardFacts(r.peer))
+	}
+
+	return slices.Concat(
+		single(r.identityFacts()), r.nodeTopics(), r.agreementTopics(), single(r.capabilityFacts()),
+		r.offerTopics(), r.grantTopics())
+}
+
+// nodeTopics are the peer's columns in the table of nodes.
+func (r *peerReport) nodeTopics() []topic {
+	p := r.peer
+	topics := single([]fact{{"region", p.Region}, {"version", p.Build.Version}, {"last seen", cli.PeerAge(p)}})
+	return append(topics, topic{"federation listener", []fact{{"address", p.Address}}})
+}
 
 // identityFacts says who the peer is, and whether runs can go there.
 func (r *peerReport) identityFacts() []fact {
@@ -65,11 +101,11 @@ func usableWithReason(p *client.KnownPeer) string {
 	return "no: no grant allows runs"
 }
 
-// agreementFacts describes the result of the negotiation. It names each feature once.
-func (r *peerReport) agreementFacts() []fact {
+// agreementTopics describes the result of the negotiation. It names each feature once.
+func (r *peerReport) agreementTopics() []topic {
 	agreement := r.peer.Agreement
 	if agreement == nil {
-		return []fact{{"agreement", "none yet: the peer has not reported its capabilities"}}
+		return single([]fact{{"agreement", "none yet: the peer has not reported its capabilities"}})
 	}
 
 	protocol := "none"
@@ -77,12 +113,13 @@ func (r *peerReport) agreementFacts() []fact {
 		protocol = "contract " + agreement.Contract + ", API " + agreement.APIVersion
 	}
 
-	list := []fact{
-		{"agreed protocol", protocol},
-		{"agreed features", cmp.Or(r.names(agreement.Features, maxFeatures), "none")},
+	topics := []topic{
+		{"agreed contract", []fact{{"agreed protocol", protocol}}},
+		{"agreed features", []fact{{"agreed features", cmp.Or(r.names(agreement.Features, maxFeatures), "none")}}},
 	}
-	list = append(list, r.missingFacts(agreement.Missing)...)
+	topics = append(topics, r.missingTopics(agreement.Missing)...)
 
+	var list []fact
 	differing := peerstate.Differing(r.nodes, agreement)
 	if len(differing) > 0 {
 		text := r.names(differing, maxNames) + "; the agreement above is with " + r.peer.StackID
@@ -92,25 +129,35 @@ func (r *peerReport) agreementFacts() []fact {
 	if r.all && r.peer.Capabilities != nil {
 		list = append(list, unagreedFacts(r.peer.Capabilities, agreement)...)
 	}
-	return list
+	if !r.comparing {
+		list = append(list, fact{"about features", peerstate.FeaturesPage})
+	}
+	return append(topics, single(list)...)
 }
 
-// missingFacts says what the agreement lacks, and why. Without --all, names with the same reason share
+// missingTopics says what the agreement lacks, and why. Without --all, names with the same reason share
 // a row, because another implementation may lack most features.
-func (r *peerReport) missingFacts(missing []client.Missing) (list []fact) {
+func (r *peerReport) missingTopics(missing []client.Missing) (topics []topic) {
 	if r.all {
 		for _, m := range missing {
-			list = append(list, fact{"missing", m.Name + ": " + m.Reason})
+			topics = append(topics, topic{"missing " + m.Name, []fact{{"missing", m.Name + ": " + m.Reason}}})
 		}
-		return list
+		return topics
 	}
 
+	var list []fact
 	byReason := peerstate.MissingByReason(missing)
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		list = append(list, fact{"missing", set(byReason[reason]) + ": " + reason})
 	}
-	return list
+	return single(list)
 }
+
+// The names of the facts about features that the agreement doesn't name.
+const (
+	alsoSupports  = "also supports"
+	doesntSupport = "doesn't support"
+)
 
 // unagreedFacts lists the versions that a peer speaks, and its features that the agreement doesn't name.
 func unagreedFacts(c *client.Capabilities, agreement *client.Agreement) []fact {
@@ -138,10 +185,10 @@ func unagreedFacts(c *client.Capabilities, agreement *client.Agreement) []fact {
 
 	list := []fact{{"speaks contract", c.Contract.Min + " to " + c.Contract.Max}}
 	if len(with) > 0 {
-		list = append(list, fact{"also supports", set(with)})
+		list = append(list, fact{alsoSupports, set(with)})
 	}
 	if len(without) > 0 {
-		list = append(list, fact{"doesn't support", set(without)})
+		list = append(list, fact{doesntSupport, set(without)})
 	}
 	return list
 }
@@ -166,9 +213,15 @@ func (r *peerReport) capabilityFacts() []fact {
 	}
 
 	disclosed := func(list []string) string { return cmp.Or(r.names(list, maxNames), "none disclosed") }
+
+	agentsText := disclosed(agents)
+	if omitted := peerstate.OmittedAgents(r.peer); omitted != "" {
+		agentsText = strings.TrimPrefix(r.names(agents, maxNames)+"; "+omitted, "; ")
+	}
+
 	list := []fact{
-		{"model tiers", cmp.Or(r.names(c.Models.Tiers, maxNames), "none")},
-		{"agents", disclosed(agents)},
+		{"model tiers", disclosed(c.Models.Tiers)},
+		{"agents", agentsText},
 		{"tools", disclosed(tools)},
 	}
 	if !r.all {
@@ -182,8 +235,8 @@ func (r *peerReport) capabilityFacts() []fact {
 	return append(list, fact{"digest", c.Digest})
 }
 
-// offerFacts lists the peer's offers with their prices, and with their tenants if those differ.
-func (r *peerReport) offerFacts(ctx context.Context) []fact {
+// offerTopics lists the peer's offers with their prices and health, and with their tenants if those differ.
+func (r *peerReport) offerTopics() (topics []topic) {
 	if r.peer.Capabilities == nil {
 		return nil
 	}
@@ -197,50 +250,74 @@ func (r *peerReport) offerFacts(ctx context.Context) []fact {
 	if !r.all {
 		shown = offers[:min(len(offers), maxOffers)]
 	}
-	titles := r.offerTitles(ctx, shown)
 
-	var list []fact
 	for _, o := range shown {
-		text := r.peer.Organization + "/" + o.AgentID
-		if title := titles[offerKey{o.TenantID, o.AgentID}]; title != "" {
-			text += " (" + cli.Truncate(title, 60) + ")"
+		text := o.AgentID
+		if !r.comparing {
+			text = r.peer.Organization + "/" + text
 		}
 		if severalTenants || r.all {
 			text += ", for " + o.TenantID
 		}
 
-		list = append(list, fact{"offer", text}, fact{"  price", prices(o.Terms, o.Announced)})
+		topics = append(topics, topic{"offers " + o.TenantID + "/" + o.AgentID, []fact{
+			{"offer", text}, {"  price", prices(o.Terms, o.Announced)}, {"  health", r.offerHealth(&o)},
+		}})
 	}
 
-	if omitted := len(offers) - len(shown); omitted > 0 {
-		list = append(list, fact{"offers", more(omitted)})
+	if rest := offers[len(shown):]; len(rest) > 0 {
+		topics = append(topics, topic{"offers", []fact{{"offers", r.moreOffers(rest)}}})
 	}
-	return list
+	return topics
 }
 
-// grantFacts describes what the peer lets the caller's tenant do, or all tenants for a platform
+func (r *peerReport) offerHealth(o *client.OfferSummary) string {
+	health := peerstate.ReportedHealth(r.peer, o)
+	if health == peerstate.HealthUnknown {
+		return "unknown"
+	}
+	return string(health)
+}
+
+// moreOffers counts the offers that aren't shown, and the unavailable ones among them.
+func (r *peerReport) moreOffers(rest []client.OfferSummary) string {
+	unavailable := 0
+	for i := range rest {
+		if peerstate.ReportedHealth(r.peer, &rest[i]) == peerstate.Unavailable {
+			unavailable++
+		}
+	}
+
+	if unavailable == 0 {
+		return more(len(rest))
+	}
+	return fmt.Sprintf("%d more, %d of them unavailable; see --all", len(rest), unavailable)
+}
+
+// grantTopics describes what the peer lets the caller's tenant do, or all tenants for a platform
 // administrator.
-func (r *peerReport) grantFacts() []fact {
+func (r *peerReport) grantTopics() (topics []topic) {
 	c := r.peer.Capabilities
 
 	switch {
 	case c == nil || r.peer.Source == "member":
 		return nil
 	case c.Grants == nil:
-		return []fact{{"grants", "not reported by the peer"}}
+		return single([]fact{{"grants", "not reported by the peer"}})
 	case len(c.Grants) == 0:
-		return []fact{{"grants", "nothing granted"}}
+		return single([]fact{{"grants", "nothing granted"}})
 	}
 
-	var list []fact
 	for i, g := range c.Grants {
 		if i == maxGrants && !r.all {
-			return append(list, fact{"grants", more(len(c.Grants) - i)})
+			return append(topics, topic{"grants", []fact{{"grants", more(len(c.Grants) - i)}}})
 		}
 
-		list = append(list, fact{"grant", fmt.Sprintf("our %s acts as their %s", g.TenantID, g.LocalTenantID)})
-		list = append(list, fact{"  may run", r.grantedAgents(&g)})
-		list = append(list, fact{"  scopes", cmp.Or(set(g.Scopes), "none")})
+		list := []fact{
+			{"grant", fmt.Sprintf("our %s acts as their %s", g.TenantID, g.LocalTenantID)},
+			{"  may run", r.grantedAgents(&g)},
+			{"  scopes", cmp.Or(set(g.Scopes), "none")},
+		}
 
 		if limits := grantLimits(&g); len(limits) > 0 {
 			list = append(list, fact{"  limits", strings.Join(limits, " ")})
@@ -251,8 +328,10 @@ func (r *peerReport) grantFacts() []fact {
 				list = append(list, fact{"  budget", "used up until " + cli.Cell(b.ResetsAt)})
 			}
 		}
+
+		topics = append(topics, topic{"grants " + g.TenantID, list})
 	}
-	return list
+	return topics
 }
 
 // grantedAgents says which agents a grant allows to be run.

@@ -310,7 +310,7 @@ func hintAtOffer(ctx context.Context, c *cli.Conn, agentID string, err error) er
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	for e, failed := range c.Catalog().All(ctx) {
+	for e, failed := range c.CatalogOf(agentID).All(ctx) {
 		if failed == nil && e.AgentID == agentID && e.State == "available" {
 			offer := cli.AgentName{Organization: e.Organization, ID: agentID}
 			return cli.Fail(cli.ExitNotFound, err, offer.AcceptOfferHint())

@@ -48,7 +48,12 @@ type Negotiation struct {
 	Differing            []string
 	MissingByReason      map[string][]string
 	Tiers, Agents, Tools []string
+	// OmittedAgents says why Agents is incomplete, or is "".
+	OmittedAgents string
 }
+
+// FeaturesPage returns the part of the manual that explains the features.
+func (*Negotiation) FeaturesPage() string { return peerstate.FeaturesPage }
 
 // Negotiation returns the result of the negotiation with the partner's best node, or nil.
 func (p *Partner) Negotiation() *Negotiation {
@@ -67,6 +72,7 @@ func (p *Partner) Negotiation() *Negotiation {
 		return n
 	}
 
+	n.OmittedAgents = peerstate.OmittedAgents(node)
 	n.Tiers = node.Capabilities.Models.Tiers
 	for _, agent := range node.Capabilities.Agents {
 		n.Agents = append(n.Agents, agent.ID)

@@ -116,7 +116,7 @@ func (d *draft) checkNew(q *ui.Request, chosenCustomer string) error {
 		buyers = append(buyers, localPrefix+tenantID)
 	}
 	for _, buyer := range buyers {
-		offers, err := readOffers(q, buyer)
+		offers, err := readOffers(q, q.API.OffersTo(buyer))
 		if err != nil {
 			return err
 		}

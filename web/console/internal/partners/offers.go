@@ -32,6 +32,9 @@ func (o offer) AgentName() string {
 	return o.names(o.AgentID)
 }
 
+// KnownToFail reports whether the buyer is told that the offer is unavailable.
+func (o offer) KnownToFail() bool { return o.Unavailable != nil && *o.Unavailable }
+
 // Buyer returns the name by which runs and trends know the buyer.
 func (o offer) Buyer() string {
 	if o.Local() {
@@ -40,10 +43,10 @@ func (o offer) Buyer() string {
 	return o.Organization
 }
 
-// readOffers returns a buyer's offers from the reader's tenant, or from all for an operator.
-func readOffers(q *ui.Request, buyer string) ([]offer, error) {
+// readOffers reads a whole list of offers, which are those of the reader's tenant, or of all for an operator.
+func readOffers(q *ui.Request, list *client.List[client.Offer]) ([]offer, error) {
 	var found []client.Offer
-	for o, err := range q.API.OffersTo(buyer).All(q.Context()) {
+	for o, err := range list.All(q.Context()) {
 		if err != nil {
 			return nil, err
 		}
@@ -59,7 +62,7 @@ type offersView struct {
 }
 
 func listOffers(q *ui.Request) error {
-	page, err := q.API.Offers().Page(q.Context(), q.Query("cursor"), 0)
+	page, err := q.API.OffersWithHealth("").Page(q.Context(), q.Query("cursor"), 0)
 	if err != nil {
 		return err
 	}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/trends"
 	"github.com/nexixai/agentos/web/console/internal/ui"
@@ -34,6 +36,8 @@ type partnerView struct {
 	Statements           []client.Statement
 	Failures             []failure
 	Trends               *trends.View
+	// Warnings are those of the peerings.
+	Warnings []string
 	// Problems say which parts could not be read.
 	Problems []string
 	// Access is nil unless the page is about a customer that may run an agent.
@@ -43,7 +47,22 @@ type partnerView struct {
 // purchase is a partner's offer. Entry is set if it is to the reader's tenant, and the partner has answered.
 type purchase struct {
 	client.OfferSummary
-	Entry *client.CatalogEntry
+	Entry  *client.CatalogEntry
+	Badges []string
+}
+
+// OfferBadges returns the badges of a partner's offer: its state, which may be "", and its health unless
+// that is good. An offer that doesn't work is never called available.
+func OfferBadges(state string, health peerstate.Health) (badges []string) {
+	misleading := state == "available" && health.Bad()
+	if state != "" && !misleading {
+		badges = append(badges, strings.ReplaceAll(state, "_", " "))
+	}
+
+	if health != peerstate.Healthy {
+		badges = append(badges, string(health))
+	}
+	return badges
 }
 
 type grantBudget struct {
@@ -132,7 +151,7 @@ func showPartner(q *ui.Request) error {
 	}
 
 	if q.May("tenants:admin") {
-		v.Sold, err = readOffers(q, name)
+		v.Sold, err = readOffers(q, q.API.OffersWithHealth(name))
 		v.ok("the offers", err)
 	}
 	v.readBought(q)
@@ -143,7 +162,7 @@ func showCustomer(q *ui.Request) (err error) {
 	c := readCustomer(q, q.PathValue("tenant_id"))
 	v := &partnerView{Buyer: localPrefix + c.ID, Title: c.Name, Status: c.Status}
 	if q.May("tenants:admin") {
-		if v.Sold, err = readOffers(q, v.Buyer); err != nil {
+		if v.Sold, err = readOffers(q, q.API.OffersWithHealth(v.Buyer)); err != nil {
 			return err
 		}
 	}
@@ -164,9 +183,12 @@ func (v *partnerView) readBought(q *ui.Request) {
 	ctx, cancel := context.WithTimeout(q.Context(), catalogTime)
 	defer cancel()
 	for i, o := range n.Capabilities.Offers {
-		p := purchase{OfferSummary: o}
+		p := purchase{OfferSummary: o, Badges: OfferBadges("", peerstate.ReportedHealth(n, &o))}
 		if o.TenantID == q.TenantID && i < client.DefaultLimit && q.May("agents:read") {
 			p.Entry, _ = q.API.GetCatalogEntry(ctx, v.Buyer, o.AgentID) // the summary has the price
+		}
+		if p.Entry != nil {
+			p.Badges = OfferBadges(p.Entry.State, peerstate.EntryHealth(p.Entry))
 		}
 		v.Bought = append(v.Bought, p)
 	}
@@ -214,10 +236,12 @@ func (v *partnerView) show(q *ui.Request, peerings []string) error {
 // readLedgers reads what only operators may: budgets, statements, and the receipts of other tenants.
 func (v *partnerView) readLedgers(q *ui.Request, peerings []string) {
 	for _, peeringID := range peerings {
-		p, err := q.API.GetPeering(q.Context(), peeringID)
+		var answer client.Answer
+		p, err := q.API.With(client.Call{Answer: &answer}).GetPeering(q.Context(), peeringID)
 		if !v.ok("the peering", err) {
 			continue
 		}
+		v.Warnings = append(v.Warnings, answer.Warnings()...)
 		v.Peerings = append(v.Peerings, p)
 		if p.State != "revoked" {
 			v.Exports = append(v.Exports, Exports(q.Organization, p)...)

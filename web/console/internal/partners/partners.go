@@ -186,7 +186,7 @@ func readCustomer(q *ui.Request, tenantID string) customer {
 }
 
 func listCustomers(q *ui.Request) error {
-	offers, err := readOffers(q, id.LocalPeerings)
+	offers, err := readOffers(q, q.API.OffersTo(id.LocalPeerings))
 	if err != nil {
 		return err
 	}
