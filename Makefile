@@ -210,7 +210,7 @@ bench: build
 PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket history backfill upgrades releases cluster onenode federation network suites browser clients frameworks coding programs openapi libreoffice kubernetes race race-packages macos
 
 # These measure delays or memory, so no other test runs beside them.
-ALONE        = TestNoisyNeighbour|TestManyWaiting|TestOverload$$
+ALONE        = TestNoisyNeighbour|TestManyWaiting|TestOverload$$|TestManyPartners|TestLargeSeller_IdleCPU
 LIFECYCLE    = ^TestLifecycle
 LINEARIZABLE = TestLinear_|TestSeededBugs$$
 KILLS        = TestKill_|TestCluster_|TestSchedules_|TestWaiting_|TestWorkers_
@@ -221,7 +221,7 @@ GREP_TESTS   = grep -rE --include='*_test.go' --exclude-dir=node_modules
 # The packages of the product whose tests are randomized or have a long form.
 RANDOMIZED = $(patsubst %/,./%,$(sort $(dir $(shell $(GREP_TESTS) -l --exclude-dir=tests '"(pgregory.net/rapid|.*/tests/(seed|form))"' *))))
 
-part.alone        = -p 1 -run '$(ALONE)' ./tests/cluster ./tests/desk ./tests/onenode
+part.alone        = -p 1 -run '$(ALONE)' ./tests/cluster ./tests/desk ./tests/federation ./tests/onenode
 part.packages     = -skip '$(LIFECYCLE)|TestLibreOffice' $(filter-out ./storage/replica,$(RANDOMIZED))
 part.store        = -skip TestMutants ./storage/replica
 part.mutants      = -run TestMutants ./storage/replica
@@ -237,7 +237,7 @@ part.upgrades     = -run '$(UPGRADES)' -skip '$(RELEASES)' ./tests/cluster
 part.releases     = -run '$(RELEASES)' $(addprefix ./tests/,cluster federation released)
 part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|TestFileBucket_|TestHistory|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)|$(RELEASES)' ./tests/cluster
 part.onenode      = ./tests/faults
-part.federation   = -skip '$(RELEASES)' ./tests/federation
+part.federation   = -skip '$(ALONE)|$(RELEASES)' ./tests/federation
 part.network      = ./tests/network
 part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk models readme)
 part.browser      = ./tests/browser
