@@ -14,7 +14,7 @@ import (
 const (
 	// maxFilled is how many answers of one step are discarded at one model.
 	maxFilled = 2
-	// fullMargin is how many tokens of a full context a server may leave unused.
+	// fullMargin is how many tokens of a full context a server may leave unused, or report in excess.
 	fullMargin = 16
 )
 
@@ -53,7 +53,10 @@ func (t *try) filledContext(m *candidate) bool {
 	if limit > 0 && used.OutputTokens >= limit {
 		return false
 	}
-	return satAdd(used.InputTokens, used.OutputTokens) >= context-fullMargin
+
+	// With clearly more, the context is larger than the node knows, and something else has ended the answer.
+	total := satAdd(used.InputTokens, used.OutputTokens)
+	return total >= context-fullMargin && total <= context+fullMargin
 }
 
 // worthRepeating reports whether a run's answer has filled the context, and trimming gives the next

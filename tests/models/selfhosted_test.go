@@ -183,6 +183,7 @@ func TestSelfHosted_CutOff(t *testing.T) {
 		"nothing to trim":      {harness.Question("Write."), 982, 42, 1},
 		"the context has room": {longDialogue(), 600, 42, 1},
 		"an endless answer":    {longDialogue(), 200, 824, 1},
+		"a larger context":     {longDialogue(), 982, 100, 1},
 		"always full":          {longDialogue(), 982, 42, 3},
 	} {
 		s := startLlama(t, suite.Tenant(t, nil), true, func(w http.ResponseWriter, _ *http.Request, _ int, _ string) {
