@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/limiter"
@@ -60,23 +61,23 @@ func limiterSeries(limits *limiter.Set) []limiter.Status {
 
 // newLimiter returns a limiter that exchanges notices with the other members.
 func (n *Node) newLimiter(workers func() int) *limiter.Set {
-	notices := make(chan limiter.Notice, 4)
-	n.down.background("limiter", func(ctx context.Context) {
-		for {
-			select {
-			case notice := <-notices:
-				n.callMembers(ctx, cluster.Request{Limiter: &notice})
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-	limits := limiter.New(limiter.Options{Workers: workers, Notify: func(notice limiter.Notice) {
-		select {
-		case notices <- notice:
-		default: // they probe by themselves, only later
-		}
-	}})
+	outbox := limiter.NewOutbox(n.nodeNames, n.sendNotice)
+	n.down.background("limiter", outbox.Run)
+
+	limits := limiter.New(limiter.Options{Workers: workers, Notify: outbox.Notify})
 	n.w.limiters = append(n.w.limiters, limits)
 	return limits
+}
+
+// sendNotice sends a limiter's notice to a member, unless that is this node.
+func (n *Node) sendNotice(ctx context.Context, name string, notice limiter.Notice) {
+	if name == n.dir.id.StackID || n.cluster.transport == nil {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+
+	m, _ := n.cluster.members.Load().Member(name)
+	_, _ = n.cluster.transport.Call(ctx, m.ClusterAddr, name, cluster.Request{Limiter: &notice}) // a notice may be lost
 }

@@ -71,8 +71,14 @@ func (s *Set) endTurn(l *limiter, now time.Time, r Result) {
 
 	othersMayWait := hadTurn && l.contended
 	if collided || othersMayWait {
-		l.turnAt = later(l.turnAt, now.Add(rand.N(claimWindow)))
+		l.turnAt = later(l.turnAt, l.nextClaim(now))
 	}
+}
+
+// nextClaim returns a random time for taking the turn. It follows the backoff, which is the same at all
+// nodes whose calls have failed together.
+func (l *limiter) nextClaim(now time.Time) time.Time {
+	return later(now, l.backoffTo).Add(rand.N(claimWindow))
 }
 
 // followTurns applies what another node's notice says about the turns.
@@ -84,6 +90,6 @@ func (l *limiter) followTurns(now time.Time, kind string) {
 		l.contended = true
 		l.turnAt = now.Add(turnLease + rand.N(claimWindow))
 	case released:
-		l.turnAt = now.Add(rand.N(claimWindow))
+		l.turnAt = l.nextClaim(now)
 	}
 }

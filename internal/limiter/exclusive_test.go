@@ -1,6 +1,8 @@
 package limiter_test
 
 import (
+	"context"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -9,6 +11,11 @@ import (
 	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/ratelimit"
 )
+
+// collision is the result of a call that a full context has ended.
+var collision = limiter.Result{
+	Outcome: limiter.Refused, Concurrent: true, Limit: ratelimit.Limit{Unit: ratelimit.Capacity, Shared: true},
+}
 
 // sharedContext is a server with room for one call. A second one ends both.
 type sharedContext struct {
@@ -46,27 +53,28 @@ func (s *sharedContext) call(length time.Duration) bool {
 	return true
 }
 
-// newCluster returns limiters whose notices reach each other after a millisecond.
+// newCluster returns limiters whose notices reach each other after a millisecond. One more member has
+// lost its machine, so that each notice to it times out.
 func newCluster(t *testing.T, nodes int) []*limiter.Set {
+	const lost = "lost"
 	sets := make([]*limiter.Set, nodes)
+
+	members := []string{lost}
 	for i := range sets {
-		notices := make(chan limiter.Notice, 100)
-		sets[i] = limiter.New(limiter.Options{Notify: func(n limiter.Notice) { notices <- n }})
-		go func() {
-			for {
-				select {
-				case n := <-notices:
-					time.Sleep(time.Millisecond)
-					for other := range sets {
-						if other != i {
-							sets[other].Receive(n)
-						}
-					}
-				case <-t.Context().Done():
-					return
-				}
+		members = append(members, strconv.Itoa(i))
+	}
+
+	for i := range sets {
+		outbox := limiter.NewOutbox(func() []string { return members }, func(_ context.Context, member string, n limiter.Notice) {
+			if member == lost {
+				time.Sleep(time.Second)
+			} else if other, _ := strconv.Atoi(member); other != i {
+				time.Sleep(time.Millisecond)
+				sets[other].Receive(n)
 			}
-		}()
+		})
+		sets[i] = limiter.New(limiter.Options{Notify: outbox.Notify})
+		go outbox.Run(t.Context())
 	}
 	return sets
 }
@@ -74,7 +82,6 @@ func newCluster(t *testing.T, nodes int) []*limiter.Set {
 // TestTurns checks that long calls finish at a server where a probe would end them.
 func TestTurns(t *testing.T) {
 	const calls, length = 8, 90 * time.Second
-	collision := limiter.Result{Outcome: limiter.Refused, Concurrent: true, Limit: ratelimit.Limit{Unit: ratelimit.Capacity, Shared: true}}
 
 	for _, nodes := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
@@ -120,6 +127,82 @@ func TestTurns_lostNode(t *testing.T) {
 		ticket.Done(limiter.Result{})
 		if waited := time.Since(began); waited < 15*time.Second || waited > 16*time.Second {
 			t.Errorf("got a wait of %v, want 15 to 16 s", waited)
+		}
+	})
+}
+
+// collide makes a call of each set fail at the same moment, as a full context does.
+func collide(sets ...*limiter.Set) {
+	var all sync.WaitGroup
+	for _, set := range sets {
+		all.Go(func() {
+			ticket := set.Enqueue(limiter.Caller{}, key)
+			<-ticket.Ready()
+			ticket.Done(collision)
+		})
+	}
+	all.Wait()
+}
+
+// TestTurns_backlog checks that a node with a long queue lets in one that has not collided with it.
+func TestTurns_backlog(t *testing.T) {
+	const length, rounds = 30 * time.Second, 20
+	var turns time.Duration
+
+	for range rounds {
+		synctest.Test(t, func(t *testing.T) {
+			sets := newCluster(t, 2)
+			sets[1].Try(key).Done(limiter.Result{Outcome: limiter.Served})
+			collide(sets[0])
+
+			call := func(set *limiter.Set) {
+				ticket := set.Enqueue(limiter.Caller{}, key)
+				<-ticket.Ready()
+				time.Sleep(length)
+				ticket.Done(limiter.Result{Outcome: limiter.Served})
+			}
+			var all sync.WaitGroup
+			for range 15 {
+				all.Go(func() { call(sets[0]) })
+			}
+
+			time.Sleep(length / 2)
+			began := time.Now()
+			call(sets[1])
+			turns += time.Since(began)/length - 1
+
+			all.Wait()
+			time.Sleep(time.Minute)
+		})
+	}
+
+	if got := int(turns) / rounds; got > 4 {
+		t.Errorf("got a mean wait of %d calls of the other node, want about 1", got)
+	}
+}
+
+// TestTurns_afterBackoff checks that nodes don't begin together once many refusals, such as those that
+// direct calls cause, have given them the same long backoff.
+func TestTurns_afterBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sets := []*limiter.Set{limiter.New(limiter.Options{}), limiter.New(limiter.Options{})}
+		for range 12 {
+			tickets := []*limiter.Ticket{sets[0].Enqueue(limiter.Caller{}, key), sets[1].Enqueue(limiter.Caller{}, key)}
+			<-tickets[0].Ready()
+			<-tickets[1].Ready()
+			tickets[0].Done(collision)
+			tickets[1].Done(collision)
+		}
+
+		began := make(chan time.Time)
+		for _, set := range sets {
+			go func() {
+				collide(set)
+				began <- time.Now()
+			}()
+		}
+		if first, second := <-began, <-began; first.Equal(second) {
+			t.Error("got two calls at the same moment, want one of them first")
 		}
 	})
 }

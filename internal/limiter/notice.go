@@ -81,6 +81,8 @@ func (s *Set) Receive(n Notice) {
 	}
 
 	switch n.Kind {
+	case occupied: // the sender leaves a gap between its calls only if it knows that others wait
+		s.notify(Notice{Key: l.key, Kind: starved})
 	case starved:
 		l.asked = l.mode == byConcurrency && l.active > 1
 	case yielded:
