@@ -45,3 +45,19 @@ func TestStore_Search_fusion(t *testing.T) {
 		}
 	})
 }
+
+// The only keyword match comes first, even if it has no vector.
+func TestStore_Search_onlyMatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newConnected(t, &letters{model: "letters"}, &clever{model: "far/one"}, 1<<20)
+		w.store.Start()
+		w.mustPut(t, "n", "a", `"lamp"`, ``)
+		w.mustPut(t, "n", "exact", `"4712 was refused"`, ``)
+		w.mustPut(t, "n", "z", `"hound"`, ``)
+		synctest.Wait()
+
+		if got := w.search(t, "tnt_a", memory.Query{Query: "4712", Mode: memory.Hybrid, Limit: 1}); got[0] != "exact" {
+			t.Errorf("got %v, want exact", got)
+		}
+	})
+}

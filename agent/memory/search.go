@@ -192,8 +192,9 @@ func (f *finder) hybrid(words, candidates []hit, pool int) ([]hit, error) {
 	addRankScores(scores, near)
 
 	// An exact match, such as of an order number, stays first whatever its vector is, and without one.
+	onlyMatch := len(words) == 1
 	standsOut := len(words) > 1 && words[0].Score >= clearLead*words[1].Score
-	if standsOut && len(near) > 0 {
+	if (onlyMatch || standsOut) && len(near) > 0 {
 		scores[words[0].Key] += rankScore(0)
 	}
 
