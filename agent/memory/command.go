@@ -293,6 +293,13 @@ func setVector(tx storage.Tx, tenantID, namespace, key string, vector []byte) er
 	return setSearchData(tx, tenantID, vectorKey(tenantID, namespace, key), vectorBytesKey(tenantID), 1, vector)
 }
 
+// exceedsShare reports whether so many bytes of vectors are more than share times a tenant's quota.
+func exceedsShare(t *tenancy.Tenant, share, bytes int64) bool {
+	most := t.Quotas.Storage.MaxMemoryBytes
+
+	return most != nil && bytes > share*max(*most, minVectorBytes)
+}
+
 // setSearchData stores a vector at a key, or deletes it if vector is nil. Vectors don't count as the tenant's usage, but because the vector of
 // a small value is larger than the value, all that are counted at total may take no more than share times the quota; share 0 sets no limit. If
 // there is no space for a vector, the value is stored without one.
@@ -310,7 +317,7 @@ func setSearchData(tx storage.Tx, tenantID, at, total string, share int64, vecto
 		return err
 	}
 	taken -= int64(len(old))
-	if most := t.Quotas.Storage.MaxMemoryBytes; share > 0 && most != nil && taken+int64(len(vector)) > share*max(*most, minVectorBytes) {
+	if share > 0 && exceedsShare(t, share, taken+int64(len(vector))) {
 		vector = nil
 	}
 	if vector == nil {

@@ -3,6 +3,7 @@ package memory
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
@@ -73,8 +74,11 @@ type indexing struct {
 	wg      sync.WaitGroup
 	task    *leader.Task
 	scans   map[string]scan // the leader's, by tenant
-	silent  silence         // the leader's
 	claimed sync.Map        // the places that are being embedded
+
+	// silent says until when a model that hasn't answered a probe gets no other. It is the leader's.
+	silent     map[version]time.Time
+	unfinished unfinished
 
 	mu         sync.Mutex
 	backlogs   map[string][]place // by tenant, while its goroutine runs
@@ -85,12 +89,6 @@ type indexing struct {
 type version struct {
 	model string
 	putAt int64
-}
-
-// silence says until when a model that hasn't answered a probe gets no other.
-type silence struct {
-	version
-	until time.Time
 }
 
 // scan is the leader's progress through the values of a tenant.
@@ -143,7 +141,10 @@ func (s *Store) startIndexing() {
 	}}
 	s.indexing.task = leader.Start(leader.Options{ // it watches nothing, so there is nothing to close
 		Store: s.store, Name: "memory_embedding", Pass: s.indexing.pass, Logger: s.log,
-		Begin: func() { s.indexing.scans = map[string]scan{} },
+		Begin: func() {
+			s.indexing.scans = map[string]scan{}
+			s.indexing.silent = map[version]time.Time{}
+		},
 	})
 }
 
@@ -197,6 +198,9 @@ func (x *indexing) pass(ctx context.Context) (wait time.Duration, err error) {
 		return wait, nil
 	}
 
+	// A silence lasts for at least the pass in which it began, however long other servers take.
+	maps.DeleteFunc(x.silent, func(_ version, until time.Time) bool { return time.Now().After(until) })
+
 	err = x.s.tenants(ctx, func(tenantID string) error {
 		model, err := x.s.Model(ctx, tenantID)
 		if err != nil || model == "" {
@@ -229,8 +233,8 @@ func (x *indexing) check(ctx context.Context, tenantID string, s *scan) {
 	if time.Now().Before(s.checkAt) {
 		return
 	}
-	if x.silent.version == s.version && time.Now().Before(x.silent.until) {
-		s.checkAt = x.silent.until // or each tenant would wait for the same server
+	if until, silent := x.silent[s.version]; silent {
+		s.checkAt = until // or each tenant would wait for the same server
 		return
 	}
 
@@ -252,7 +256,7 @@ func (x *indexing) check(ctx context.Context, tenantID string, s *scan) {
 
 	if err == nil {
 		s.checkFailures = 0
-		if found != neverEmbedded { // or the first vectors might remain without a probe for an hour
+		if found != noVectors { // or the first vectors might remain unchecked for an hour
 			s.checkAt = time.Now().Add(recheckEvery)
 		}
 		return
@@ -261,7 +265,7 @@ func (x *indexing) check(ctx context.Context, tenantID string, s *scan) {
 	s.checkAt = time.Now().Add(retry.Backoff(firstCheckPause, maxCheckPause, s.checkFailures))
 	s.checkFailures++
 	if fault.Is(err, fault.Timeout) {
-		x.silent = silence{s.version, time.Now().Add(passEvery)}
+		x.silent[s.version] = time.Now().Add(passEvery)
 	}
 }
 

@@ -19,6 +19,10 @@ const minHalved = 32
 type embeddingCall struct {
 	connected Connected
 	request   EmbedRequest // without texts
+
+	// These are set for values, which are tried again after a failure.
+	unfinished *unfinished
+	generation int64 // of the tenant's vectorState
 }
 
 // errUnusable is the cause of the error for a vector that can't be compared with any other.
@@ -68,12 +72,21 @@ func (c embeddingCall) wholeOrHalved(ctx context.Context, text string) ([]float3
 		return nil, redactErr
 	}
 
-	return c.meanOfHalves(ctx, redacted)
+	whole := c.digestOf(redacted)
+	paid := c.unfinished.take(whole)
+
+	vector, err := c.meanOfHalves(ctx, redacted, paid)
+	mayBeTriedAgain := err != nil && !refusesText(err) && !errors.Is(err, errUnusable)
+	if mayBeTriedAgain {
+		c.unfinished.keep(whole, paid)
+	}
+
+	return vector, err
 }
 
 // meanOfHalves returns the mean of the vectors of a redacted text's halves, at unit length. A half
 // that is still too long is halved again.
-func (c embeddingCall) meanOfHalves(ctx context.Context, text string) ([]float32, error) {
+func (c embeddingCall) meanOfHalves(ctx context.Context, text string, paid paidParts) ([]float32, error) {
 	var mean []float32
 	at := middle(text)
 
@@ -82,7 +95,7 @@ func (c embeddingCall) meanOfHalves(ctx context.Context, text string) ([]float32
 			continue
 		}
 
-		vector, err := c.part(ctx, half)
+		vector, err := c.part(ctx, half, paid)
 		if err != nil {
 			return nil, err
 		}
@@ -103,17 +116,29 @@ func (c embeddingCall) meanOfHalves(ctx context.Context, text string) ([]float32
 	return mean, nil
 }
 
-// part returns the unit vector of a part of a redacted text.
-func (c embeddingCall) part(ctx context.Context, text string) ([]float32, error) {
+// part returns the unit vector of a part of a redacted text, and notes it in paid. There, nil
+// stands for a part that is too long, because a refusal may count against a rate limit too.
+func (c embeddingCall) part(ctx context.Context, text string, paid paidParts) ([]float32, error) {
+	key := c.digestOf(text)
+	vector, tried := paid[key]
+	if vector != nil {
+		return vector, nil
+	}
+	if tried {
+		return c.meanOfHalves(ctx, text, paid)
+	}
+
 	vectors, err := c.batch(ctx, text)
 	if isTooLong(err) && len(text) >= minHalved {
-		return c.meanOfHalves(ctx, text)
+		paid[key] = nil
+		return c.meanOfHalves(ctx, text, paid)
 	}
 	if err != nil {
 		return nil, err
 	}
 
 	unit(vectors[0])
+	paid[key] = vectors[0]
 
 	return vectors[0], nil
 }

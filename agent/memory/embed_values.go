@@ -11,7 +11,10 @@ import (
 
 // backgroundCall returns the call with which a tenant's values are embedded.
 func (x *indexing) backgroundCall(tenantID, model string) embeddingCall {
-	return embeddingCall{x.s.connected, EmbedRequest{TenantID: tenantID, Principal: indexer, Model: model, Deferrable: true}}
+	return embeddingCall{
+		connected: x.s.connected,
+		request:   EmbedRequest{TenantID: tenantID, Principal: indexer, Model: model, Deferrable: true},
+	}
 }
 
 // embed gives values their vectors of model. A text that the model refuses gets an empty one, so that it isn't tried again.
@@ -34,6 +37,9 @@ func (x *indexing) embed(ctx context.Context, tenantID, model string, places []p
 	}
 
 	call := x.backgroundCall(tenantID, model)
+	call.unfinished = &x.unfinished
+	call.generation = b.generation
+
 	a := embedArgs{TenantID: tenantID, Generation: &b.generation}
 	texts := make([]string, len(b.values))
 	for i, v := range b.values {

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // Earlier releases stored no probe, refused long texts, and stored vectors of zeros. This file deals
@@ -16,54 +17,75 @@ import (
 // reviewPage is how many vectors are read from one snapshot, and deleted by one command at most.
 const reviewPage = 1024
 
+// maxSamples is how many values are tried until the model accepts one for a comparison.
+const maxSamples = 8
+
+// oldSample is a value and its stored vector.
+type oldSample struct {
+	value  embeddable
+	vector []float32
+}
+
 // oldVectorDiffers embeds a stored value again, and reports whether its vector is of another model.
-// The value must be newer than the tenant's rulesets, or the model may get another text than it did.
 func (x *indexing) oldVectorDiffers(ctx context.Context, call embeddingCall) (bool, error) {
-	tenantID := call.request.TenantID
-	rulesChanged, err := x.s.connected.RulesChangedAt(ctx, tenantID)
+	samples, err := x.readOldSamples(ctx, call.request.TenantID, call.request.Model)
 	if err != nil {
 		return false, err
 	}
 
-	var value embeddable
-	var stored []float32
+	for _, s := range samples {
+		text, err := x.s.screenedText(ctx, s.value)
+		if err != nil {
+			return false, err
+		}
+		if text == "" || s.value.mayBeCut(text) {
+			continue
+		}
+
+		fresh, err := call.sample(ctx, text)
+		if refusesText(err) {
+			continue
+		}
+		if err != nil {
+			return false, err
+		}
+
+		return call.differs(ctx, text, s.vector, fresh)
+	}
+
+	return false, nil
+}
+
+// readOldSamples returns values of which the model would get the same text as it did: they are newer
+// than the tenant's rulesets, and too short to be cut.
+func (x *indexing) readOldSamples(ctx context.Context, tenantID, model string) (samples []oldSample, err error) {
+	rulesChanged, err := x.s.connected.RulesChangedAt(ctx, tenantID)
+	if err != nil {
+		return nil, err
+	}
+
 	err = x.s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
 		var broken error
 		err := r.Scan(storage.Prefix(memoryPrefix(tenantID)), func(key string, raw []byte) bool {
 			p, ok := placeOf(tenantID, strings.Clone(key))
 			rec, err := decode(raw)
-			if !ok || err != nil || !rec.updated.After(rulesChanged) {
+			if !ok || err != nil || !rec.updated.After(rulesChanged) || hasMoreText(rec.value, maxConnected-cutMargin) {
 				return true
 			}
 
 			encoded, _ := r.Get(connectedKey(p)) // any other value will do
-			encoded, _ = connectedVector(encoded, call.request.Model, rec.updated)
+			encoded, _ = connectedVector(encoded, model, rec.updated)
 			if vector := decodeVector(encoded); usable(vector) {
-				stored = vector
+				var value embeddable
 				value, broken = readEmbeddable(r, p, &rec)
+				samples = append(samples, oldSample{value, vector})
 			}
-			return stored == nil
+			return broken == nil && len(samples) < maxSamples
 		})
 		return errors.Join(err, broken)
 	})
-	if err != nil || stored == nil {
-		return false, err
-	}
 
-	text, err := x.s.screenedText(ctx, value)
-	if err != nil || text == "" || mayBeCut(text) {
-		return false, err
-	}
-
-	fresh, err := call.sample(ctx, text)
-	if refusesText(err) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-
-	return call.differs(ctx, text, stored, fresh)
+	return samples, err
 }
 
 // review deletes a tenant's refusals and unusable vectors, so that their values are tried once more.
@@ -98,6 +120,11 @@ func (x *indexing) readReviewPage(ctx context.Context, tenantID, from string) (a
 			return err
 		}
 
+		full, err := connectedSpaceIsFull(r, tenantID)
+		if err != nil {
+			return err
+		}
+
 		seen := 0
 		err = r.Scan(storage.Range{From: from, To: storage.PrefixEnd(prefix)}, func(key string, raw []byte) bool {
 			seen++
@@ -105,7 +132,10 @@ func (x *indexing) readReviewPage(ctx context.Context, tenantID, from string) (a
 				next = strings.Clone(key)
 				return false
 			}
-			if !holdsUsableVector(raw) {
+
+			// A refusal may stand for a vector that was paid for, and would again find no space.
+			mayLackSpace := full && len(decodeVector(raw[min(updatedBytes, len(raw)):])) == 0
+			if !holdsUsableVector(raw) && !mayLackSpace {
 				a.Keys = append(a.Keys, strings.Clone(key[len(prefix):]))
 			}
 			return true
@@ -116,6 +146,19 @@ func (x *indexing) readReviewPage(ctx context.Context, tenantID, from string) (a
 	})
 
 	return a, next, err
+}
+
+// connectedSpaceIsFull reports whether a tenant may lack the space for one more vector of a connected model.
+func connectedSpaceIsFull(r storage.Reader, tenantID string) (bool, error) {
+	const largest = updatedBytes + 1 + 255 + 4*maxDimensions
+
+	t, err := tenancy.GetTenant(r, tenantID)
+	if err != nil {
+		return false, err
+	}
+	taken, err := count(r, connectedBytesKey(tenantID))
+
+	return exceedsShare(t, connectedShare, taken+largest), err
 }
 
 // holdsUsableVector reports whether the record of a connected model's vector has a usable one.

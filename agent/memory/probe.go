@@ -52,14 +52,24 @@ func (c embeddingCall) probe(ctx context.Context) (*probe, error) {
 }
 
 // sample embeds a text for a comparison. That can't wait for the next window of the budget, because
-// searches would compare the vectors of two models meanwhile.
+// searches would compare the vectors of two models meanwhile. The text isn't halved, because the mean
+// of its halves would differ from the vector of the whole.
 func (c embeddingCall) sample(ctx context.Context, text string) ([]float32, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
 	c.request.Deferrable = false
 
-	return c.one(ctx, text)
+	vectors, err := c.batch(ctx, text)
+	if err != nil {
+		return nil, err
+	}
+	if !usable(vectors[0]) {
+		return nil, c.unusable()
+	}
+	unit(vectors[0])
+
+	return vectors[0], nil
 }
 
 // differs reports whether the stored vector of a text is of another model than a fresh one. A noisy
@@ -85,28 +95,28 @@ func (c embeddingCall) differs(ctx context.Context, text string, stored, fresh [
 type finding int
 
 const (
-	kept          finding = iota // the vectors stay
-	replaced                     // another model has the name now, and the vectors were discarded
-	neverEmbedded                // there is nothing to check yet
+	kept      finding = iota // the vectors stay
+	replaced                 // another model has the name now, and the vectors were discarded
+	noVectors                // there is nothing to check
 )
 
 // checkModel discards a tenant's vectors if another model has taken the name of theirs. putAt is when
 // the model's backend was last put.
 func (x *indexing) checkModel(ctx context.Context, tenantID, model string, putAt time.Time) (finding, error) {
 	var known vectorState
-	var unprobed bool
+	var taken int64
 	err := x.s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
 		if known, err = getVectorState(r, tenantID); err != nil {
 			return err
 		}
-		unprobed, err = known.hasUnprobed(r, tenantID)
+		taken, err = count(r, connectedBytesKey(tenantID))
 		return err
 	})
 	if err != nil {
 		return kept, err
 	}
-	if known.Probe.Model == "" && !unprobed {
-		return neverEmbedded, nil
+	if taken == 0 {
+		return noVectors, nil
 	}
 
 	call := x.backgroundCall(tenantID, model)
@@ -123,7 +133,7 @@ func (x *indexing) checkModel(ctx context.Context, tenantID, model string, putAt
 	switch {
 	case sameInput:
 		a.Discard, err = call.differs(ctx, fresh.Text, known.Probe.Vector, fresh.Vector)
-	case unprobed:
+	case known.Probe.Model == "":
 		a.Discard, err = x.oldVectorDiffers(ctx, call)
 	}
 

@@ -59,6 +59,8 @@ type embeddable struct {
 	// text is what its screening has left. A value without a screening has unscreened instead.
 	text       string
 	unscreened json.RawMessage
+	// cut means that its own text is used, and is longer than maxConnected.
+	cut bool
 }
 
 // readEmbeddable reads the screening of a value. A leader of an earlier release leaves the screening
@@ -70,8 +72,10 @@ func readEmbeddable(r storage.Reader, p place, rec *record) (embeddable, error) 
 	switch {
 	case len(raw) <= updatedBytes || int64(binary.BigEndian.Uint64(raw)) != rec.updated.UnixMilli():
 		v.unscreened = slices.Clone(rec.value)
+		v.cut = hasMoreText(rec.value, maxConnected)
 	case raw[updatedBytes] == screenedWhole:
 		v.text = textOf(rec.value, maxConnected)
+		v.cut = hasMoreText(rec.value, maxConnected)
 	default:
 		v.text = string(raw[updatedBytes+1:])
 	}
@@ -96,7 +100,7 @@ func (s *Store) screenedText(ctx context.Context, v embeddable) (string, error) 
 // textToEmbed returns the text that the gateway gets of a value, or "" if the model may get none.
 func (s *Store) textToEmbed(ctx context.Context, v embeddable) (string, error) {
 	text, err := s.screenedText(ctx, v)
-	if err != nil || !mayBeCut(text) {
+	if err != nil || !v.mayBeCut(text) {
 		return text, err
 	}
 
@@ -116,9 +120,11 @@ func (s *Store) textToEmbed(ctx context.Context, v embeddable) (string, error) {
 // cutMargin is how many bytes are dropped from the end of a text that was cut at maxConnected.
 const cutMargin = 1 << 10
 
-// mayBeCut reports whether a text is about as long as maxConnected. Trimming and normalising a text
-// that was cut make it shorter.
-func mayBeCut(text string) bool { return len(text) > maxConnected-cutMargin }
+// mayBeCut reports whether the screened text of v may end within a secret. A text that was cut can be
+// short, after trimming and normalising, and a Screen can make a text longer than its value.
+func (v embeddable) mayBeCut(text string) bool {
+	return v.cut || len(text) > maxConnected-cutMargin
+}
 
 func screeningKey(p place) string {
 	return tenancy.TenantKey(p.tenantID, "memory_screened", p.namespace, p.key)

@@ -53,6 +53,17 @@ func textOf(value []byte, limit int) string {
 	return norm.NFC.String(strings.TrimSpace(b.String()))
 }
 
+// hasMoreText reports whether textOf cuts the text of a value at limit.
+func hasMoreText(value []byte, limit int) bool {
+	size := -1 // the first text has no space before it
+	leaves(value, func(text []byte) bool {
+		size += 1 + len(text)
+		return size <= limit
+	})
+
+	return size > limit
+}
+
 // normalized returns a JSON value with its texts in the form in which equal words are equal.
 func normalized(v any) any {
 	switch v := v.(type) {

@@ -52,7 +52,10 @@ func (s *Store) meanings(f *finder, by *tenancy.Auth) (err error) {
 	brief, cancel := context.WithTimeout(f.ctx, queryTimeout)
 	defer cancel()
 
-	call := embeddingCall{s.connected, EmbedRequest{TenantID: by.TenantID, Principal: by.Principal.ID, Model: f.connected.model}}
+	call := embeddingCall{
+		connected: s.connected,
+		request:   EmbedRequest{TenantID: by.TenantID, Principal: by.Principal.ID, Model: f.connected.model},
+	}
 	f.connected.vector, err = call.one(brief, query)
 	if f.ctx.Err() != nil {
 		return f.ctx.Err()
