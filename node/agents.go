@@ -63,7 +63,7 @@ func (n *Node) openMemory() {
 		Commands:      w.commands.memory,
 		Embedder:      newEmbedder(),
 		Connected:     &connectedEmbedder{w.gateway, w.directory, w.backends, w.rulesets, w.store},
-		Tenants:       everyTenant(w.directory),
+		Tenants:       activeTenants(w.directory),
 		DefaultScreen: n.screenOldValues,
 		IndexBytes:    n.memoryLimit() / 8,
 		Logger:        n.log.Named("memory"),

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -168,10 +167,8 @@ func (e *connectedEmbedder) RulesChangedAt(ctx context.Context, tenantID string)
 		return last, err
 	}
 
-	// Any change of a tenant that has a choice may have been one of its default ruleset.
-	if len(ids) > 0 || cmp.Or(t.DefaultPolicyID, policy.DefaultID) != policy.DefaultID {
-		last = t.UpdatedAt
-	}
+	// Any change of the tenant may have replaced a default ruleset, which may have been deleted since.
+	last = t.UpdatedAt
 
 	for _, policyID := range ids {
 		ruleset, _, err := e.rulesets.Get(ctx, storage.Read{}, tenantID, policyID)
@@ -205,6 +202,15 @@ func (n *Node) screenOldValues(ctx context.Context, tenantID, namespace string) 
 
 // everyTenant calls visit with the id of each tenant.
 func everyTenant(d *tenancy.Directory) func(context.Context, func(string) error) error {
+	return tenantsWhere(d, func(*tenancy.Tenant) bool { return true })
+}
+
+// activeTenants is everyTenant without the disabled ones, for which nothing may be spent.
+func activeTenants(d *tenancy.Directory) func(context.Context, func(string) error) error {
+	return tenantsWhere(d, func(t *tenancy.Tenant) bool { return t.Status == tenancy.Active })
+}
+
+func tenantsWhere(d *tenancy.Directory, wanted func(*tenancy.Tenant) bool) func(context.Context, func(string) error) error {
 	return func(ctx context.Context, visit func(string) error) error {
 		const page = 200
 		for cursor := ""; ; {
@@ -213,6 +219,9 @@ func everyTenant(d *tenancy.Directory) func(context.Context, func(string) error)
 				return err
 			}
 			for i := range list {
+				if !wanted(&list[i]) {
+					continue
+				}
 				if err := visit(list[i].ID); err != nil {
 					return err
 				}

@@ -115,6 +115,43 @@ func TestEmbedding_ModelReplaced(t *testing.T) {
 	}
 }
 
+// A disabled tenant pays for nothing, and its values are sent nowhere, until it is enabled again.
+func TestEmbedding_DisabledTenant(t *testing.T) {
+	t.Parallel()
+	w := newEmbeddingWorld(t)
+	user := harness.NewTenant(t, w.Client, harness.UnlimitedQuotas())
+	replaceModel := func(weights string) {
+		w.server.behave(embeddingBehaviour{weights: weights})
+		w.Want(t, 200, "PUT", "/v1/admin/backends/local",
+			harness.JSON(`{"backend":{"kind":"vllm","url":"%s/v1"},"tenants":[%q]}`, w.server.URL, user.ID))
+	}
+	awaitTexts := func(part string, want int) {
+		if !harness.Poll(time.Minute, 20*time.Millisecond, func() bool { return w.server.count(part) >= want }) {
+			t.Fatalf("the model got %d texts with %q, want %d", w.server.count(part), part, want)
+		}
+	}
+
+	replaceModel("")
+	w.store(t, "a", "active")
+	user.Want(t, 201, "PUT", "/v1/memory/kb/a", `{"value":"dormant"}`)
+	awaitStatus(t, user.Client, `"embedded":1`)
+	awaitStatus(t, w.Client, `"embedded":1`)
+	w.Want(t, 200, "POST", "/v1/admin/tenants/"+user.ID+":disable", nil)
+
+	for round, weights := range []string{"other", "third"} { // the second shows that the first pass has ended
+		replaceModel(weights)
+		awaitTexts("active", round+2)
+		awaitStatus(t, w.Client, `"embedded":1`)
+	}
+	if got := w.server.count("dormant"); got != 1 {
+		t.Fatalf("the model got the disabled tenant's value %d times, want once", got)
+	}
+
+	w.Want(t, 200, "POST", "/v1/admin/tenants/"+user.ID+":enable", nil)
+	replaceModel("third")
+	awaitTexts("dormant", 2)
+}
+
 // The tool, the status and the command line say when the model fails, and only then.
 func TestEmbedding_Failures(t *testing.T) {
 	t.Parallel()
