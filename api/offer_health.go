@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/fault"
@@ -46,6 +47,13 @@ type sale struct {
 	peeringID string
 	grant     registry.Grant
 	offer     *registry.OfferSummary
+	// buyerID is the buyer's id in the seller's budgets.
+	buyerID string
+}
+
+func newSale(p *registry.Peering, grant registry.Grant, o *registry.OfferSummary) sale {
+	origin := run.Origin{PeeringID: p.ID, Organization: p.Organization, TenantID: grant.TenantID}
+	return sale{peeringID: p.ID, grant: grant, offer: o, buyerID: origin.BuyerID()}
 }
 
 // healthMemory is what a node keeps between judgements. The zero value is ready for use.
@@ -69,8 +77,8 @@ type sellingTenant struct {
 	auth *tenancy.Auth
 	// passedOn are the agents whose runs a route sends to a supplier.
 	passedOn map[string]bool
-	// outOfBudget says that the tenant's own budget for models is used up.
-	outOfBudget bool
+	// budgets are the tenant's own budgets for models.
+	budgets []quota.Budget
 }
 
 // judgeSales sets Unavailable in each offer whose health can be found out. Runs are accepted regardless, so
@@ -138,11 +146,8 @@ func (h *healthCheck) readTenant(ctx context.Context, tenantID string) (*selling
 		t.passedOn[remote[i].AgentID] = true
 	}
 
-	err = h.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		budgets, err := quota.Budgets(r, tenant, time.Now())
-		for _, b := range budgets {
-			t.outOfBudget = t.outOfBudget || b.Spent >= b.Limit
-		}
+	err = h.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		t.budgets, err = quota.Budgets(r, tenant, time.Now())
 		return err
 	})
 	if err != nil {
@@ -179,7 +184,7 @@ func (h *healthCheck) cannotServe(ctx context.Context, t *sellingTenant, s sale)
 	}
 
 	if a.OnlyTool == "" {
-		return h.modelFails(ctx, t, a, recent.Model)
+		return h.modelFails(ctx, t, s.buyerID, a, recent.Model)
 	}
 
 	_, _, err = h.o.Catalog.GetTool(ctx, storage.Read{}, t.ID, a.OnlyTool)

@@ -14,6 +14,9 @@ import (
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy/budget"
+	"github.com/nexixai/agentos/tenancy/quota"
 )
 
 const (
@@ -29,23 +32,30 @@ type missingModel struct {
 	models        uint64
 }
 
-// modelFails reports whether a's model or ruleset is missing, or its model fails. After a failure of the
-// agent or its backend, a probe tells a lasting fault from a repaired one and from a bad request.
-func (h *healthCheck) modelFails(ctx context.Context, t *sellingTenant, a *agent.Agent, last query.Result) (bool, error) {
-	if t.outOfBudget {
-		return true, nil
-	}
-
+// modelFails reports whether a's model or ruleset is missing, a budget has no room for a call, or its model
+// fails. After a failure of the agent or its backend, a probe tells a lasting fault from a repaired one and
+// from a bad request.
+func (h *healthCheck) modelFails(
+	ctx context.Context, t *sellingTenant, buyerID string, a *agent.Agent, last query.Result,
+) (bool, error) {
 	caller := model.Caller{Auth: t.auth, Tenant: t.Tenant, AgentID: a.ID, PolicyID: a.PolicyID, Exempt: true}
 	probe := &model.ChatRequest{
 		ModelRef: a.ModelRef, MaxOutputTokens: new(int64(16)),
 		Messages: []model.Message{{Role: "user", Content: "Answer with the word OK."}},
 	}
-	candidates, err := h.candidatesFor(ctx, caller, probe)
-	if len(candidates) == 0 {
-		return err == nil, err
+	plan, err := h.planFor(ctx, caller, probe)
+	if err != nil {
+		return false, err
+	}
+	if plan == nil || len(plan.Decision.Candidates) == 0 {
+		return true, nil
 	}
 
+	if exceeds, err := h.exceedsBudget(ctx, t, buyerID, plan); exceeds || err != nil {
+		return exceeds, err
+	}
+
+	candidates := plan.Decision.Candidates
 	outcome := h.outcomes()[candidates[0].Backend]
 	var failedAt time.Time
 	if outcome.Failure != "" {
@@ -70,7 +80,11 @@ func (h *healthCheck) modelFails(ctx context.Context, t *sellingTenant, a *agent
 		}), nil
 	}
 
-	if probed := h.health.probes.last(key); probed.ended.After(failedAt) {
+	// A change may be the repair. Buyers avoid a marked offer, so no run would show that.
+	changedAt := h.lastChange(ctx, a, candidates[0].Backend)
+
+	probed := h.health.probes.last(key)
+	if probed.ended.After(failedAt) && probed.ended.After(changedAt) {
 		return probed.failed && time.Since(probed.ended) < failureMemory, nil
 	}
 
@@ -81,15 +95,48 @@ func (h *healthCheck) modelFails(ctx context.Context, t *sellingTenant, a *agent
 		return o.Failure == "" || time.Since(o.At) >= failureMemory
 	}
 	allFailed := !slices.ContainsFunc(candidates, mayAnswer)
-	noAnswerSince := agentFailed && last.Error.Code == fault.Unavailable && outcome.At.IsZero() // as after a restart
+	failedAsDefined := agentFailed && last.At.After(changedAt)
+	noAnswerSince := failedAsDefined && last.Error.Code == fault.Unavailable && outcome.At.IsZero() // as after a restart
 	return allFailed || noAnswerSince, nil
 }
 
-// candidatesFor returns the models that could get a call. There are none if the ruleset is missing.
+// exceedsBudget reports whether the tenant's budget, or its budget for the buyer, has no room even for the
+// short call of a plan. Calls are refused before a budget is spent entirely, and a free model needs no money.
+func (h *healthCheck) exceedsBudget(
+	ctx context.Context, t *sellingTenant, buyerID string, plan *model.Explanation,
+) (exceeds bool, err error) {
+	for _, b := range t.budgets {
+		needed := plan.Reservation.CostUSD
+		if b.Unit == "tokens" {
+			needed = float64(max(plan.Reservation.Tokens, 1))
+		}
+		if needed > max(b.Limit-b.Spent, 0) {
+			return true, nil
+		}
+	}
+
+	err = h.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		own, err := budget.Read(r, t.ID, budget.Spender{Exempt: true, BuyerID: buyerID}, time.Now())
+		exceeds = quota.NUSD(plan.Reservation.CostUSD) > own.Left().Unspent
+		return err
+	})
+	return exceeds, err
+}
+
+// lastChange returns when the definition of an agent or of a backend was last changed.
+func (h *healthCheck) lastChange(ctx context.Context, a *agent.Agent, backend string) time.Time {
+	d, _, err := h.o.Backends.Get(ctx, storage.Read{Consistency: storage.Stale}, backend)
+	if err == nil && d.UpdatedAt != nil && d.UpdatedAt.After(a.UpdatedAt) {
+		return *d.UpdatedAt
+	}
+	return a.UpdatedAt
+}
+
+// planFor returns how a call would be made, or nil if its model or ruleset is missing.
 //
 // Looking for a missing model makes the gateway ask its backends. Lists and polls therefore remember that a
 // model is missing, until the tenant's models change.
-func (h *healthCheck) candidatesFor(ctx context.Context, caller model.Caller, req *model.ChatRequest) ([]model.Info, error) {
+func (h *healthCheck) planFor(ctx context.Context, caller model.Caller, req *model.ChatRequest) (*model.Explanation, error) {
 	models, err := h.o.Models.Models(ctx, caller.Tenant)
 	if err != nil {
 		return nil, err
@@ -105,10 +152,7 @@ func (h *healthCheck) candidatesFor(ctx context.Context, caller model.Caller, re
 		h.health.missingModels.put(missing, fault.Of(err).Details["param"] == "model", missingModelFor)
 		return nil, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	return plan.Decision.Candidates, nil
+	return plan, err
 }
 
 func hashModels(models []model.Info) uint64 {

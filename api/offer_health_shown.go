@@ -35,7 +35,7 @@ func (c *call) judgeStored(depth healthDepth, sales []sale) {
 				p, _ = registry.GetPeering(r, s.peeringID)
 			}
 			if grant, ok := p.Export(s.offer.TenantID); ok {
-				granted = append(granted, sale{s.peeringID, grant, s.offer})
+				granted = append(granted, newSale(&p, grant, s.offer))
 			}
 		}
 		return nil

@@ -196,7 +196,7 @@ func (c *call) reportOffers(judging context.Context, read storage.Read, caps *re
 	sales := make([]sale, len(caps.Offers))
 	for i := range caps.Offers {
 		grant, _ := c.peer.peering.Export(caps.Offers[i].TenantID) // a published offer has one
-		sales[i] = sale{c.peer.peering.ID, grant, &caps.Offers[i]}
+		sales[i] = newSale(&c.peer.peering, grant, &caps.Offers[i])
 	}
 	c.judgeSales(judging, forPoll, sales)
 
