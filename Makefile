@@ -207,7 +207,7 @@ bench: build
 	$(if $(PEERS),-peers) $(if $(CRANFIELD),-cranfield $(abspath $(CRANFIELD)))
 
 # The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket history backfill upgrades releases cluster onenode federation network suites browser clients frameworks trained coding programs openapi libreoffice kubernetes systemd race race-packages macos
+PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket history backfill upgrades releases cluster onenode federation network suites browser clients frameworks trained coding programs openapi libreoffice kubernetes kubelet systemd race race-packages macos
 
 # These measure delays or memory, so no other test runs beside them.
 ALONE        = TestNoisyNeighbour|TestManyWaiting|TestOverload$$|TestManyPartners|TestLargeSeller_IdleCPU
@@ -245,10 +245,11 @@ part.clients      = -skip TestCoding_Programs ./tests/clients
 part.frameworks   = ./tests/frameworks
 part.trained      = -parallel 1 ./tests/trained
 part.coding       = -run TestCoding_Programs ./tests/clients
-part.programs     = -skip 'TestKubernetes_APIServer|TestSystemd_|TestGitHub' $(PROGRAMS:%=./tests/%)
+part.programs     = -skip 'TestKubernetes_APIServer|TestKubernetes_Zones|TestSystemd_|TestKubelet_|TestGitHub' $(PROGRAMS:%=./tests/%)
 part.libreoffice  = -run TestLibreOffice ./agent/document
 part.openapi      = -run TestGitHub ./tests/rest
 part.kubernetes   = -run TestKubernetes_ ./tests/deploy
+part.kubelet      = -run TestKubelet_ ./tests/deploy
 part.systemd      = -run TestSystemd_ ./tests/deploy
 part.race         = -p 1 -run 'TestCluster_|TestKill_Leader|TestDesk|TestFaults_UnderWay|TestChat' $(addprefix ./tests/,cluster desk federation models)
 

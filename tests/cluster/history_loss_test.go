@@ -127,7 +127,6 @@ func TestHistory_LostDatabase(t *testing.T) {
 // TestHistory_LostOnlyStoredRuns restores a dump that has all deleted runs, which is no reason to warn.
 // It then restores over the leader's tables, which fails.
 func TestHistory_LostOnlyStoredRuns(t *testing.T) {
-	form.RequireLong(t)
 	t.Parallel()
 	h := newLossCase(t)
 

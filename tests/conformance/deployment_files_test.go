@@ -4,8 +4,12 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
 )
 
 func repositoryFile(t *testing.T, name string) string {
@@ -68,5 +72,37 @@ func TestManifests_SpreadOverZones(t *testing.T) {
 	manifest := repositoryFile(t, "deploy/kubernetes/nodes.yaml")
 	if strings.Contains(manifest, "topologyKey:") && !strings.Contains(manifest, "topology.kubernetes.io/zone") {
 		t.Error("got a constraint without zones, want the scheduler's default or a constraint for zones")
+	}
+}
+
+// The rules' own tests include clusters that are entirely down, which have no metrics.
+//
+// Requirements: O8.
+func TestAlerts_Promtool(t *testing.T) {
+	harness.Needs(t, "promtool")
+	if out := harness.Command(t, 5*time.Minute, "../../monitoring", nil, "promtool", "test", "rules", "tests.yaml"); out.Code != 0 {
+		t.Errorf("got the exit code %d, want 0\n%s%s", out.Code, out.Stdout, out.Stderr)
+	}
+}
+
+// The parts systemd and kubelet of `make faults` show why each of these lines, or their order, is needed.
+func TestDeployment_NeededLines(t *testing.T) {
+	const (
+		kubernetes = "docs/how-to/kubernetes.md"
+		rollout    = "kubectl rollout status statefulset agentos"
+	)
+
+	for purpose, c := range map[string]struct{ file, pattern string }{
+		"a restore on a new machine":    {"deploy/package/nfpm.yaml", `dst: /var/lib/agentos, type: dir.*owner: agentos`},
+		"an upgrade that asks nothing":  {"deploy/package/nfpm.yaml", `dst: /etc/agentos/node.yaml, type: config.*packager: rpm`},
+		"the first key":                 {kubernetes, rollout + `\n.*admin recover`},
+		"new keys while a pod is down":  {kubernetes, rollout + ` && kubectl rollout restart`},
+		"a restore from a file":         {kubernetes, `kubectl wait job agentos-restore .*status.ready.*\n.*kubectl attach`},
+		"clients in other namespaces":   {kubernetes, `names: .*agentos.default.svc`},
+		"a backup that has the history": {"docs/how-to/scale.md", `(?s)backfill as .complete.*\$ pg_dump.*--run-retention`},
+	} {
+		if !regexp.MustCompile(c.pattern).MatchString(repositoryFile(t, c.file)) {
+			t.Errorf("%s doesn't match %s, which %s needs", c.file, c.pattern, purpose)
+		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// controlPlane is etcd, an API server and its controllers on loopback. It has no kubelet, so pods stay pending.
+// controlPlane is etcd, an API server and its controllers. Without a kubelet, pods stay pending.
 type controlPlane struct {
 	t   *testing.T
 	dir string // holds a copy of deploy, and the keys in acme
@@ -24,7 +24,7 @@ apiVersion: v1
 kind: Config
 current-context: test
 contexts: [{name: test, context: {cluster: test, user: test}}]
-clusters: [{name: test, cluster: {server: "https://127.0.0.1:6443", certificate-authority: acme/keys/api.crt}}]
+clusters: [{name: test, cluster: {server: "https://127.0.0.1:6443", certificate-authority: plane/keys/api.crt}}]
 users: [{name: test, user: {token: test}}]
 `
 
@@ -39,18 +39,20 @@ func newAPIServer(t *testing.T) controlPlane {
 		"kubeconfig": kubeconfig,
 		"tokens":     "test,admin,1,system:masters\n",
 		"acme.yaml":  "organization: acme\nnodes: {agentos-0: a, agentos-1: b, agentos-2: c}\n",
+		"plane.yaml": "organization: plane\nnodes: {stk_a: a}\n",
 	} {
 		if err := os.WriteFile(filepath.Join(k.dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	k.run("'" + suite.Binary(t) + "' up --mode prod --answers acme.yaml") // its certificate also serves the API server
+	k.run("mkdir bin && ln -s '" + suite.Binary(t) + "' bin/agentos")
+	k.run("agentos up --mode prod --answers plane.yaml") // for the API server's certificate
 	k.launch("etcd --data-dir etcd --listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379 " +
 		"--listen-peer-urls http://127.0.0.1:2380 --initial-advertise-peer-urls http://127.0.0.1:2380 --initial-cluster default=http://127.0.0.1:2380")
-	k.launch("kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --advertise-address " + harness.OutsideAddress +
-		" --tls-cert-file acme/keys/api.crt --tls-private-key-file acme/keys/api.pem --token-auth-file tokens" +
-		" --service-account-issuer test --service-account-key-file acme/keys/api.crt --service-account-signing-key-file acme/keys/api.pem" +
-		" --service-cluster-ip-range 10.96.0.0/24")
+	k.launch("kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address " + harness.OutsideAddress +
+		" --tls-cert-file plane/keys/api.crt --tls-private-key-file plane/keys/api.pem --token-auth-file tokens" +
+		" --service-account-issuer test --service-account-key-file plane/keys/api.crt --service-account-signing-key-file plane/keys/api.pem" +
+		" --service-cluster-ip-range 10.96.0.0/24 --kubelet-preferred-address-types InternalIP")
 	k.await("kubectl get --raw /readyz", "ok")
 	return k
 }
@@ -67,7 +69,7 @@ func newControlPlane(t *testing.T) controlPlane {
 
 // argv returns a shell command with a clean environment.
 func (k controlPlane) argv(command string) []string {
-	return []string{"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + k.dir, "KUBECONFIG=kubeconfig", "sh", "-c", command}
+	return []string{"env", "-i", "PATH=" + k.dir + "/bin:" + os.Getenv("PATH"), "HOME=" + k.dir, "KUBECONFIG=kubeconfig", "sh", "-c", command}
 }
 
 func (k controlPlane) launch(command string) {
@@ -129,6 +131,7 @@ func TestKubernetes_APIServer(t *testing.T) {
 	k := newControlPlane(t)
 	k.run(`echo '{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "test", "allowVolumeExpansion": true, "metadata": ` +
 		`{"name": "test", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}}' | kubectl apply --filename -`)
+	k.run("agentos up --mode prod --answers acme.yaml")
 	k.namespace("production")
 	k.run("kubectl apply -k deploy/kubernetes && kubectl apply -k deploy/kubernetes/init")
 	k.awaitNodes()

@@ -28,7 +28,7 @@ func TestKubernetes_ImportedAPI(t *testing.T) {
 
 	k := newAPIServer(t)
 	k.run("kubectl create namespace shop && echo 'Authorization: Bearer test' > headers")
-	d := harness.Up(t, suite.Binary(t), "SSL_CERT_FILE="+filepath.Join(k.dir, "acme/keys/api.crt"))
+	d := harness.Up(t, suite.Binary(t), "SSL_CERT_FILE="+filepath.Join(k.dir, "plane/keys/api.crt"))
 	c := d.Client(d.Key(t, "tnt_demo", "tenant_admin"))
 
 	for name, path := range map[string]string{"v2": "/openapi/v2", "v3": "/openapi/v3/apis/apps/v1"} {

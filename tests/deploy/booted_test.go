@@ -1,9 +1,11 @@
 package deploy_test
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -14,14 +16,15 @@ import (
 )
 
 // debianPackages are installed in addition to a minimal Debian.
-const debianPackages = "systemd,systemd-sysv,dbus,sudo,procps,iproute2,curl,ca-certificates"
+const debianPackages = "systemd,systemd-sysv,dbus,sudo,procps,iproute2,curl,ca-certificates," +
+	"containerd,runc,containernetworking-plugins,iptables,busybox-static"
 
 // debianTree returns the root directory of a Debian system, which is kept in the user's cache. It is
 // downloaded on first use, so call debianTree before harness.InNamespace.
 func debianTree(t *testing.T) string {
 	t.Helper()
 	harness.Needs(t, "debootstrap")
-	tree := filepath.Join(must(os.UserCacheDir()), "agentos-tests", "debian-bookworm")
+	tree := filepath.Join(must(os.UserCacheDir()), "agentos-tests", fmt.Sprintf("debian-%.8x", sha256.Sum256([]byte(debianPackages))))
 	if _, err := os.Stat(tree); err == nil {
 		return tree
 	}
@@ -33,41 +36,17 @@ func debianTree(t *testing.T) string {
 	return tree
 }
 
-// booted is a machine that runs systemd in namespaces of its own, on an overlay of debianTree.
+// booted is a machine that runs in namespaces of its own, on an overlay of debianTree.
 type booted struct {
 	t    *testing.T
 	name string
-	// init is the process id of systemd.
+	// init is the process id of its first process.
 	init    int
 	process *harness.Process
 }
 
-// boot starts a machine on a host of the network. hosts is the content of its /etc/hosts.
+// boot starts a machine with systemd on a host of the network. hosts is the content of its /etc/hosts.
 func boot(t *testing.T, host *harness.Host, name, hosts string) *booted {
-	t.Helper()
-	dir := t.TempDir()
-	argv := []string{
-		"env", "-i", "PATH=" + os.Getenv("PATH"), "TREE=" + debianTree(t), "NAME=" + name, "HOSTS=" + hosts,
-		"nsenter", "--net=/run/netns/" + host.Netns, "sh", must(filepath.Abs("testdata/boot.sh")), newCgroup(t),
-	}
-	m := &booted{t: t, name: name, process: starter.Launch(t, dir, nil, argv)}
-	t.Cleanup(m.powerOff)
-
-	children := fmt.Sprintf("/proc/%d/task/%[1]d/children", m.process.Pid())
-	if !harness.Poll(3*bound, 200*time.Millisecond, func() bool {
-		child, _ := os.ReadFile(children) // until the script has become unshare, it has other children
-		m.init, _ = strconv.Atoi(strings.TrimSpace(string(child)))
-
-		program, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", m.init))
-		return string(program) == "systemd\n" && m.try("systemctl is-active multi-user.target").Code == 0
-	}) {
-		t.Fatalf("%s doesn't boot:\n%s", name, m.process.Output())
-	}
-	return m
-}
-
-// newCgroup returns the directory of a new control group below that of this process.
-func newCgroup(t *testing.T) string {
 	t.Helper()
 	hierarchy := t.TempDir()
 	if err := syscall.Mount("none", hierarchy, "cgroup2", 0, ""); err != nil {
@@ -75,8 +54,53 @@ func newCgroup(t *testing.T) string {
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(hierarchy, syscall.MNT_DETACH) })
 
-	_, own, _ := strings.Cut(string(must(os.ReadFile("/proc/self/cgroup"))), "0::")
-	group := must(os.MkdirTemp(filepath.Join(hierarchy, strings.TrimSpace(own)), "agentos-test-"))
+	group := newCgroup(t, filepath.Join(hierarchy, ownCgroups()[""]))
+	m := launchMachine(t, host, name, []string{"HOSTS=" + hosts}, []string{group})
+	m.awaitInit("systemd", "systemctl is-active multi-user.target")
+	return m
+}
+
+// launchMachine starts boot.sh with its settings and control groups.
+func launchMachine(t *testing.T, host *harness.Host, name string, settings, groups []string) *booted {
+	t.Helper()
+	argv := slices.Concat(
+		[]string{"env", "-i", "PATH=" + os.Getenv("PATH"), "TREE=" + debianTree(t), "NAME=" + name}, settings,
+		[]string{"nsenter", "--net=/run/netns/" + host.Netns, "sh", must(filepath.Abs("testdata/boot.sh"))}, groups)
+
+	m := &booted{t: t, name: name, process: starter.Launch(t, t.TempDir(), nil, argv)}
+	t.Cleanup(m.powerOff)
+	return m
+}
+
+// awaitInit waits until the machine's first process is a program, and a command succeeds there.
+func (m *booted) awaitInit(program, command string) {
+	m.t.Helper()
+	children := fmt.Sprintf("/proc/%d/task/%[1]d/children", m.process.Pid())
+	if !harness.Poll(2*bound, 200*time.Millisecond, func() bool {
+		child, _ := os.ReadFile(children)
+		m.init, _ = strconv.Atoi(strings.TrimSpace(string(child)))
+
+		running, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", m.init))
+		return string(running) == program+"\n" && m.try(command).Code == 0
+	}) {
+		m.t.Fatalf("%s doesn't boot", m.name)
+	}
+}
+
+// ownCgroups returns the control groups of this process by their controllers, which are "" for version 2.
+func ownCgroups() map[string]string {
+	groups := map[string]string{}
+	for line := range strings.Lines(string(must(os.ReadFile("/proc/self/cgroup")))) {
+		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		groups[fields[1]] = fields[2]
+	}
+	return groups
+}
+
+// newCgroup returns the directory of a new control group below another.
+func newCgroup(t *testing.T, parent string) string {
+	t.Helper()
+	group := must(os.MkdirTemp(parent, "agentos-test-"))
 	t.Cleanup(func() {
 		if out := harness.Command(t, bound, "", nil, "find", group, "-depth", "-type", "d", "-delete"); out.Code != 0 {
 			t.Errorf("removing the control group: %s", out.Stderr)
@@ -87,6 +111,10 @@ func newCgroup(t *testing.T) string {
 
 // powerOff ends all processes of the machine at once.
 func (m *booted) powerOff() {
+	if output := m.process.Output(); m.t.Failed() && output != "" {
+		m.t.Logf("the output of %s ends:\n%s", m.name, output[max(0, len(output)-3000):])
+	}
+
 	select {
 	case <-m.process.Done():
 		return

@@ -44,13 +44,17 @@ func TestSystemd_Guides(t *testing.T) {
 
 	s.upgrade(debOf(currentVersion))
 	s.upgrade(debOf(nextVersion))
-	s.machines["a"].await("agentos peers list", "unreachable", 0) // although each name is on loopback at its own machine
+
+	// Each machine has its own name on loopback, which gossip must not advertise.
+	s.machines["a"].await("agentos peers list | grep -E 'stk_[bc]' | grep -v unreachable", "\n", 2)
 
 	s.machines["a"].run("agentos backup --out acme.backup")
 	s.machines[""].receive(s.machines["a"].path("acme.backup"), "")
 
 	s.machines["b"].powerOff()
 	s.machines["c"].powerOff()
+	s.machines["a"].run("sudo systemctl restart agentos") // it must not wait for a quorum
+
 	recovery := section(t, "recover.md", "No quorum", "console")
 	s.follow(strings.NewReplacer("b$", "a$", "sudo -u agentos", "sudo").Replace(recovery))
 	s.machines["a"].await("agentos tenants list", "tnt_main", 1)
@@ -87,7 +91,7 @@ func newSite(t *testing.T, release string) *site {
 
 	if !harness.InsideNamespace() { // these need the network
 		debianTree(t)
-		buildPackages(t, release)
+		buildPackages(t, release, "deb")
 	}
 	if !harness.InNamespace(t, suite.Binary(t), 30*time.Minute) {
 		return nil
@@ -110,13 +114,13 @@ const (
 // envPackages tells the test inside its namespace where the packages are.
 const envPackages = "TEST_PACKAGES"
 
-func buildPackages(t *testing.T, release string) {
+func buildPackages(t *testing.T, release, format string) {
 	dir := t.TempDir()
 	t.Setenv(envPackages, dir)
 
-	buildFrom(t, harness.Checkout(t, release), harness.ReleasedBinary(t, release), dir, releasedVersion, "deb")
-	build(t, dir, currentVersion, "deb")
-	build(t, dir, nextVersion, "deb")
+	buildFrom(t, harness.Checkout(t, release), harness.ReleasedBinary(t, release), dir, releasedVersion, format)
+	build(t, dir, currentVersion, format)
+	build(t, dir, nextVersion, format)
 }
 
 func debOf(version string) string {
@@ -145,11 +149,11 @@ func (s *site) hosts(own string) string {
 	return text
 }
 
-// section returns the first block of a language after a heading of a guide.
+// section returns the first block of a language after a heading of a guide, which is a regular expression.
 func section(t *testing.T, guide, heading, language string) string {
 	t.Helper()
 	page := string(must(os.ReadFile("../../docs/how-to/" + guide)))
-	block := regexp.MustCompile("(?s)\n## " + regexp.QuoteMeta(heading) + "\n.*?```" + language + "\n(.*?)```").FindStringSubmatch(page)
+	block := regexp.MustCompile("(?s)\n## " + heading + "\\b.*?```" + language + "\n(.*?)```").FindStringSubmatch(page)
 	if block == nil {
 		t.Fatalf("%s has no %s block under %q", guide, language, heading)
 	}

@@ -1,8 +1,6 @@
 package deploy_test
 
 import (
-	"context"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -114,53 +112,6 @@ func systemCalls(t *testing.T, set string) (calls []string) {
 		}
 	}
 	return calls
-}
-
-// TestNotify stands for the service manager. A node must report that it is ready when its listeners are open, although it waits for a
-// cluster, or for a quorum: otherwise the start of all machines after a power cut times out on each of them.
-//
-// Requirements: N7.
-func TestNotify(t *testing.T) {
-	socket := filepath.Join(t.TempDir(), "notify")
-	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer manager.Close()
-	await := func(when, want string) {
-		t.Helper()
-		if err := manager.SetReadDeadline(time.Now().Add(bound)); err != nil {
-			t.Fatal(err)
-		}
-		for buf := make([]byte, 4096); ; {
-			n, err := manager.Read(buf)
-			if err != nil {
-				t.Fatalf("%s: no %s: %v", when, want, err)
-			}
-			if slices.Contains(strings.Split(string(buf[:n]), "\n"), want) {
-				return
-			}
-		}
-	}
-	c := harness.NewSecretCluster(t, suite.Binary(t), &starter, "stk_a", "stk_b")
-	a, b := c.Nodes[0], c.Nodes[1]
-	b.Launch(t)
-	t.Setenv("NOTIFY_SOCKET", socket) // only a is a service
-	a.Launch(t)
-	await("no cluster yet", "READY=1")
-	a.AwaitWaiting(t)
-	b.AwaitWaiting(t)
-	c.Init(t)
-	c.AwaitVoters(t, 2)
-	await("in the new cluster", "READY=1")
-	b.Stop(t)
-	a.Stop(t)
-	await("told to stop", "STOPPING=1")
-	a.Launch(t)
-	await("without a quorum", "READY=1")
-	if got, err := a.Client("").Try(context.Background(), "GET", "/readyz", nil); err != nil || got.Status != 503 {
-		t.Errorf("one of two nodes answers at /readyz: %d, %v", got.Status, err)
-	}
 }
 
 func must[T any](v T, err error) T {

@@ -2,7 +2,6 @@ package monitoring_test
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -53,21 +52,12 @@ func rules(t *testing.T) (all []rule) {
 	return all
 }
 
-// TestRules runs the tests of the rules, in which each alert has to stay quiet and to fire, and checks that there are both for each.
+// TestRules checks that the tests of the rules have each alert both stay quiet and fire. TestAlerts_Promtool
+// in tests/conformance runs them.
 //
 // Requirements: M3.
 func TestRules(t *testing.T) {
 	t.Parallel()
-	harness.Needs(t, "promtool")
-	root, err := harness.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command("promtool", "test", "rules", "monitoring/tests.yaml")
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
 	var f struct {
 		Tests []struct {
 			Queries []struct {

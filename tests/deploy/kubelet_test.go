@@ -1,0 +1,241 @@
+package deploy_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/tests/form"
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+// bridgeAddress is where a node of harness.NewNetwork reaches the test's own processes.
+const bridgeAddress = "10.99.0.254"
+
+const (
+	awaitRollout = "kubectl rollout status statefulset agentos"
+	// asAdmin lets the following commands call the pod whose admin API is forwarded.
+	asAdmin = "export AGENTOS_API_URL=https://127.0.0.1:8424 AGENTOS_CA_FILE=acme/keys/api.crt AGENTOS_KEY_FILE=admin.key; "
+)
+
+// liveCluster is a control plane with one real node.
+type liveCluster struct {
+	controlPlane
+	node *booted
+}
+
+// TestKubelet_Guide follows docs/how-to/kubernetes.md under a kubelet. It installs the latest release,
+// upgrades it, changes keys while one pod is down, loses every pod, and restores in a new namespace.
+//
+// Requirements: N7, O8.
+func TestKubelet_Guide(t *testing.T) {
+	form.RequireLong(t)
+	harness.NeedsRoot(t)
+	harness.Needs(t, "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kubectl", "coredns", "curl")
+	if ownCgroups()["memory"] == "" {
+		t.Skip("the test's node needs the controllers of cgroup version 1")
+	}
+
+	if !harness.InsideNamespace() { // these need the network
+		debianTree(t)
+		buildPackages(t, harness.LatestRelease, "image")
+	}
+	if !harness.InNamespace(t, suite.Binary(t), 40*time.Minute) {
+		return
+	}
+
+	k := newLiveCluster(t)
+	k.install()
+	k.admin("agentos tenants create tnt_main")
+
+	k.useImage(currentVersion)
+	k.run("kubectl apply -k deploy/kubernetes")
+	k.patiently(awaitRollout)
+	k.await("kubectl get pods --selector app.kubernetes.io/name=agentos --output 'jsonpath={..spec..image}'",
+		strings.TrimSpace(strings.Repeat("agentos:"+currentVersion+" ", 3)))
+
+	k.changeKeys()
+	k.admin("agentos backup --out acme.backup")
+
+	k.run("kubectl delete statefulset agentos --cascade=foreground")
+	k.namespace("restored")
+	k.follow(section(t, "kubernetes.md", "Recover or restore\n.*?To .restore a backup", "console"))
+	k.patiently(awaitRollout)
+	k.admin("agentos tenants get tnt_main")
+}
+
+// newLiveCluster starts a control plane, DNS, and a node with volumes and the images.
+func newLiveCluster(t *testing.T) liveCluster {
+	host := harness.NewNetwork(t, 1).Hosts[0]
+	k := liveCluster{controlPlane: newAPIServer(t)}
+	k.run("ip route add 10.100.0.0/24 via " + host.Addr)
+	k.launch("kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0")
+	k.launch("kube-scheduler --kubeconfig kubeconfig --leader-elect=false --secure-port 0")
+
+	k.run(`printf '%s\n' '. {' 'bind ` + bridgeAddress + `' 'kubernetes cluster.local {' 'kubeconfig kubeconfig test' 'ttl 30' '}' 'cache 30' '}' >Corefile`)
+	k.launch("coredns")
+
+	k.node = bootNode(t, host)
+	for _, version := range []string{releasedVersion, currentVersion} {
+		k.node.receive(os.Getenv(envPackages)+"/agentos-"+version+"-linux-"+runtime.GOARCH+".image.tar", "image.tar")
+		k.node.run("sudo ctr --namespace k8s.io images import image.tar")
+	}
+
+	k.node.run("cd /volumes; sudo mkdir 0 1 2 3 4 5")
+	k.addVolumes(6, `"local": {"path": "/volumes/%d"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [
+		{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["node"]}]}]}}`)
+	k.await("kubectl get serviceaccounts --output name", "serviceaccount/default")
+	k.await(`kubectl get nodes --output 'jsonpath={..conditions[?(@.type=="Ready")].status}'`, "True")
+
+	t.Cleanup(func() {
+		if t.Failed() {
+			const describe = "kubectl get pods,pvc -A; kubectl get events | tail -n 15; kubectl logs agentos-0 --tail 5"
+			t.Log(harness.Command(t, bound, k.dir, nil, k.argv(describe)...).Stdout)
+		}
+	})
+	return k
+}
+
+// bootNode starts kubelet.sh in control groups below those of this process.
+func bootNode(t *testing.T, host *harness.Host) *booted {
+	var groups []string
+	for controllers, own := range ownCgroups() {
+		if controllers == "" {
+			continue
+		}
+
+		parent := filepath.Join("/sys/fs/cgroup", strings.TrimPrefix(controllers, "name="), own)
+		group := newCgroup(t, parent)
+		groups = append(groups, group)
+
+		if controllers == "cpuset" { // a new set has no processors
+			for _, name := range []string{"cpuset.cpus", "cpuset.mems"} {
+				if err := os.WriteFile(filepath.Join(group, name), must(os.ReadFile(filepath.Join(parent, name))), 0); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+	}
+
+	prefix := filepath.Dir(filepath.Dir(must(filepath.EvalSymlinks(must(exec.LookPath("kubelet"))))))
+	m := launchMachine(t, host, "node", []string{"HOSTS=127.0.0.1 localhost node", "KUBE=" + prefix}, groups)
+	m.awaitInit("kubelet.sh", "pgrep --exact kubelet")
+	return m
+}
+
+// addVolumes creates empty volumes. source has the members that say where they are, with %d for their number.
+func (k controlPlane) addVolumes(count int, source string) {
+	for i := range count {
+		k.run(fmt.Sprintf(`echo '{"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "volume-%d"}, "spec": {
+			"capacity": {"storage": "20Gi"}, "accessModes": ["ReadWriteOnce"], %s}}' | kubectl apply --filename -`, i, fmt.Sprintf(source, i)))
+	}
+}
+
+// patiently runs commands that may wait for all pods, and returns their output.
+func (k liveCluster) patiently(commands string) string {
+	k.t.Helper()
+	out := harness.Command(k.t, 8*time.Minute, k.dir, nil, k.argv("set -e\n"+commands)...)
+	if out.Code != 0 {
+		k.t.Fatalf("%s\ngot the exit code %d, want 0\n%s%s", commands, out.Code, out.Stdout, out.Stderr)
+	}
+	return out.Stdout
+}
+
+// follow runs the commands of a block in a row.
+func (k liveCluster) follow(block string) string {
+	k.t.Helper()
+	return k.patiently(strings.ReplaceAll(block, "$ ", ""))
+}
+
+func (k liveCluster) useImage(version string) {
+	k.run("sed -i 's/newTag: .*/newTag: " + version + "/' deploy/kubernetes/image/kustomization.yaml")
+}
+
+// admin runs a command with the administrator's key, through the guide's port forwarding.
+func (k liveCluster) admin(command string) {
+	k.t.Helper()
+	k.patiently(`kubectl port-forward agentos-0 8424 >forwarding 2>&1 & trap "kill $!" EXIT
+		until grep -q Forwarding forwarding; do sleep 1; done; rm forwarding; ` + asAdmin + command)
+}
+
+// install follows the guide from the cluster file on, and calls the service by its name from outside its namespace.
+func (k liveCluster) install() {
+	_, rest, _ := strings.Cut(section(k.t, "kubernetes.md", "Install", "console"), "$ cat acme.yaml\n")
+	clusterFile, commands, _ := strings.Cut(rest, "$ ")
+
+	k.useImage(releasedVersion)
+	k.run("cat >acme.yaml <<END\n" + clusterFile + "END")
+	k.run("echo " + regexp.MustCompile(`aos_\S+`).FindString(k.follow(commands)) + " >admin.key")
+
+	k.run("curl --fail --cacert acme/keys/api.crt https://agentos.default.svc:8420/readyz " +
+		"--resolve agentos.default.svc:8420:$(kubectl get pod agentos-0 --output 'jsonpath={.status.podIP}')")
+}
+
+// changeKeys follows the guide while agentos-0 can't start. That must stop no other pod, and must
+// restart all of them once agentos-0 is repaired.
+func (k liveCluster) changeKeys() {
+	const others = "kubectl get pods agentos-1 agentos-2 --output 'jsonpath={..metadata.uid} {..deletionTimestamp}'"
+	before := k.patiently(others)
+
+	volume := k.patiently("kubectl get pvc data-agentos-0 --output 'jsonpath={.spec.volumeName}'")
+	data := "/volumes/" + strings.TrimPrefix(volume, "volume-") + "/node"
+	k.node.run("sudo chmod 0 " + data)
+	k.run("kubectl delete pod agentos-0")
+	k.await("kubectl get statefulset agentos --output 'jsonpath={.status.readyReplicas}'", "2")
+
+	commands := strings.ReplaceAll(section(k.t, "kubernetes.md", "Change keys", "console"), "$ ", "")
+	changing := starter.Launch(k.t, k.dir, nil, k.argv("set -e\n"+commands))
+	k.await("kubectl get pod agentos-0 --output 'jsonpath={..restartCount}'", "2")
+	if got := k.patiently(others); got != before {
+		k.t.Fatalf("got the other pods %s, want %s", got, before)
+	}
+
+	k.node.run("sudo chmod 700 " + data)
+	k.run("kubectl delete pod agentos-0")
+	if code := changing.Wait(k.t, 5*time.Minute); code != 0 {
+		k.t.Fatalf("got the exit code %d, want 0\n%s", code, changing.Output())
+	}
+
+	k.patiently(awaitRollout)
+	if got := k.patiently(others); got == before {
+		k.t.Errorf("got the same pods %s, want them restarted", got)
+	}
+}
+
+// TestKubernetes_Zones lets the scheduler place the pods on six equal nodes in three zones, several times.
+//
+// Requirements: N7.
+func TestKubernetes_Zones(t *testing.T) {
+	form.RequireLong(t)
+	t.Parallel()
+	harness.Needs(t, "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl")
+	if !harness.InNamespace(t, suite.Binary(t), 10*time.Minute) {
+		return
+	}
+
+	const trials = 8
+	k := newAPIServer(t)
+	k.launch("kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0" +
+		" --controllers statefulset,serviceaccount,persistentvolume-binder")
+	k.launch("kube-scheduler --kubeconfig kubeconfig --leader-elect=false --secure-port 0")
+	k.addVolumes(3*trials, `"hostPath": {"path": "/volumes/%d"}`)
+
+	for _, name := range []string{"a1", "a2", "b1", "b2", "c1", "c2"} {
+		k.run(fmt.Sprintf(`echo '{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "%s",
+			"labels": {"kubernetes.io/hostname": "%[1]s", "topology.kubernetes.io/zone": "%.1[1]s"}},
+			"status": {"allocatable": {"cpu": "256", "memory": "1Ti", "pods": "100"}}}' | kubectl create --filename -`, name))
+		k.run("kubectl taint node " + name + " node.kubernetes.io/not-ready-")
+	}
+
+	for trial := range trials {
+		k.run(fmt.Sprintf("kubectl create namespace trial-%d && kubectl config set-context --current --namespace trial-%[1]d", trial))
+		k.run("kubectl apply -k deploy/kubernetes")
+		k.await("kubectl get pods --no-headers --output custom-columns=:spec.nodeName | cut -c1 | sort", "a b c")
+	}
+}
