@@ -2,7 +2,7 @@ package rule
 
 import (
 	"encoding/json"
-	"regexp/syntax"
+	"regexp"
 	"strings"
 
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -60,41 +60,35 @@ func (w widening) possibly(s schema) schema {
 	return out
 }
 
-// pattern widens a valid pattern.
+// patternToken matches the parts of a pattern that are a dot or an anchor, or may contain one.
+var patternToken = regexp.MustCompile(`(?s)` + strings.Join([]string{
+	`\\Q.*?(?:\\E|\z)`, // quoted text
+	`\\[pP]\{[^}]*\}`,  // a Unicode class
+	`\\.`,              // another escape
+	`\[\^?\]?(?:\[:\^?[a-z]+:\]|\\.|[^\]])*\]`, // a class in brackets
+	`[.^$]`,
+}, "|"))
+
+// pattern widens a valid pattern. It edits the text, because a parsed pattern prints each Unicode class
+// as thousands of characters.
 func (w widening) pattern(raw json.RawMessage) json.RawMessage {
-	re, err := syntax.Parse(strictjson.Unquote(raw), syntax.Perl)
-	if err != nil {
-		return json.RawMessage(`""`) // which matches everything
-	}
-	return rawjson.MustMarshal(w.widen(re).String())
+	return rawjson.MustMarshal(patternToken.ReplaceAllStringFunc(strictjson.Unquote(raw), w.widen))
 }
 
-func (w widening) widen(re *syntax.Regexp) *syntax.Regexp {
-	begins := re.Op == syntax.OpBeginText || re.Op == syntax.OpBeginLine
-	ends := re.Op == syntax.OpEndText || re.Op == syntax.OpEndLine
+// widen returns the replacement for a patternToken. Its anchors know all lineBreaks, and not only the line feed.
+func (w widening) widen(token string) string {
+	begins := token == `^` || token == `\A`
+	ends := token == `$` || token == `\z`
 
 	switch {
-	case re.Op == syntax.OpAnyCharNotNL:
-		return &syntax.Regexp{Op: syntax.OpAnyChar}
+	case token == `.`:
+		return `(?s:.)`
 	case begins && w.anchors:
-		return orLineBreak(syntax.OpBeginLine)
+		return `(?m:^|[` + lineBreaks + `])`
 	case ends && w.anchors:
-		return orLineBreak(syntax.OpEndLine)
+		return `(?m:$|[` + lineBreaks + `])`
 	}
-
-	for i, sub := range re.Sub {
-		re.Sub[i] = w.widen(sub)
-	}
-	return re
-}
-
-// orLineBreak returns an anchor that knows all lineBreaks, and not only the line feed.
-func orLineBreak(anchor syntax.Op) *syntax.Regexp {
-	class := &syntax.Regexp{Op: syntax.OpCharClass}
-	for _, c := range lineBreaks {
-		class.Rune = append(class.Rune, c, c)
-	}
-	return &syntax.Regexp{Op: syntax.OpAlternate, Sub: []*syntax.Regexp{{Op: anchor}, class}}
+	return token
 }
 
 // require adds a condition to s.

@@ -122,3 +122,39 @@ func TestUnanchored(t *testing.T) {
 		}
 	}
 }
+
+// A Unicode class is short only by its name. Written out, a few of them exceed the checker's limit.
+func TestCache_Match_linesWithUnicodeClasses(t *testing.T) {
+	stored := about(forbidding(`^.*` + strings.Repeat(`\pL[\p{Lu}.$]`, 20) + `.*$`))
+
+	var rules rule.Cache
+	for text, want := range map[string]bool{"hello\nworld": true, "hello\n" + strings.Repeat("aB", 20): false} {
+		if err := rules.Match(json.RawMessage(stored), withText(text)); (err == nil) != want {
+			t.Errorf("%q: got %v, want a match: %t", text, err, want)
+		}
+		if got := rules.Permits(ruled(stored), withText(text)); got != want {
+			t.Errorf("%q: got the approval %t, want %t", text, got, want)
+		}
+	}
+}
+
+// Dots and anchors are widened wherever they stand, unless they are quoted or in a class.
+func TestCache_Permits_linesWithQuotedOperators(t *testing.T) {
+	var rules rule.Cache
+	for pattern, forbidden := range map[string]string{
+		`^\Q.[$\E.x$`:         ".[$\nx",
+		`^\[\.\\.x\]$`:        "[.\\\nx]",
+		`^[].^$][^].].x$`:     "$a\nx",
+		`^[[:^alpha:].\]].x$`: "1\nx",
+		`^\p{^Lu}.x$`:         "a\nx",
+		`(?m)^(?-s:a.)x$`:     "a\nx",
+	} {
+		tool := ruled(about(forbidding(pattern)))
+		if rules.Permits(tool, withText("first\r"+forbidden+"\rlast")) {
+			t.Errorf("%s approves %q between other lines", pattern, forbidden)
+		}
+		if !rules.Permits(tool, withText("first\nlast")) {
+			t.Errorf("%s refuses a harmless text", pattern)
+		}
+	}
+}
