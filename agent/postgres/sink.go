@@ -110,7 +110,7 @@ func (s *Sink) copyRecords(ctx context.Context) (wait time.Duration, err error) 
 			}
 			if err != nil { // if the database is at fault, the other tenants need not try
 				s.failures.Add(1)
-				_, away = s.other.positions(ctx)
+				positions, away = s.other.positions(ctx) // creating a dropped table has reset them
 			}
 			return err
 		})
