@@ -24,8 +24,9 @@ contents:
   - {src: deploy/package/node.yaml, dst: /etc/agentos/node.yaml, type: config|noreplace, file_info: {mode: 0640, group: agentos}, packager: rpm}
   # Every installation replaces that file, so as a conffile, dpkg would ask whenever a comment changes. postinstall.sh copies the example.
   - {src: deploy/package/node.yaml, dst: /usr/share/agentos/node.yaml, file_info: {mode: 0644}, packager: deb}
-  # A restore needs the directory before the unit has ever run.
-  - {dst: /var/lib/agentos, type: dir, file_info: {mode: 0700, owner: agentos, group: agentos}}
+  # A restore needs the directory before the unit has ever run. For the deb, postinstall.sh creates it: if the package
+  # owned it, removal would delete an operator's link to another disk.
+  - {dst: /var/lib/agentos, type: dir, file_info: {mode: 0700, owner: agentos, group: agentos}, packager: rpm}
   - {src: "${STAGE}/monitoring", dst: /usr/share/agentos/monitoring, type: tree, expand: true}
   - {src: "${STAGE}/completion/bash", dst: /usr/share/bash-completion/completions/agentos, expand: true, file_info: {mode: 0644}}
   - {src: "${STAGE}/completion/fish", dst: /usr/share/fish/vendor_completions.d/agentos.fish, expand: true, file_info: {mode: 0644}}

@@ -4,6 +4,9 @@ set -e
 if [ "$1" = configure ] && [ ! -e /etc/agentos/node.yaml ] && [ ! -L /etc/agentos/node.yaml ]; then
   install --group agentos --mode 640 /usr/share/agentos/node.yaml /etc/agentos/node.yaml
 fi
+if [ "$1" = configure ] && [ ! -e /var/lib/agentos ] && [ ! -L /var/lib/agentos ]; then
+  install --directory --owner agentos --group agentos --mode 700 /var/lib/agentos
+fi
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 if { [ "$1" = configure ] && [ -z "$2" ]; } || [ "$1" = 1 ]; then
   echo "agentos is installed, and not started. Next:"

@@ -38,6 +38,22 @@ func TestPackages(t *testing.T) {
 		dpkg := []string{"chroot", m.root, "dpkg", "--force-depends"} // its option --root would take users and groups from this machine
 		m.live(append(dpkg, "-i", "/before.deb"), append(dpkg, "-i", "/after.deb"), append(dpkg, "-r", "agentos"), append(dpkg, "-P", "agentos"))
 	})
+	t.Run("deb with linked data", func(t *testing.T) {
+		m := newMachine(t, "dpkg", "dpkg-deb", "dpkg-split", "tar", "rm", "diff", "install", "ldconfig", "start-stop-daemon")
+		m.write("/after.deb", string(must(os.ReadFile(after+".deb"))), 0o644)
+		m.write("/disk/data", "data", 0o600)
+		if err := os.Symlink("../../disk", filepath.Join(m.root, "/var/lib/agentos")); err != nil {
+			t.Fatal(err)
+		}
+
+		dpkg := []string{"chroot", m.root, "dpkg", "--force-depends"}
+		m.run("install", "", "daemon-reload\n", append(dpkg, "-i", "/after.deb")...)
+		m.run("remove", "", "disable --now agentos\ndaemon-reload\n", append(dpkg, "-r", "agentos")...)
+		m.run("install again", "", "daemon-reload\n", append(dpkg, "-i", "/after.deb")...)
+		if got := m.read("/var/lib/agentos/data"); got != "data" {
+			t.Errorf("got the data %q, want what the link led to before", got)
+		}
+	})
 	t.Run("rpm", func(t *testing.T) {
 		m := newMachine(t)
 		rpm := []string{"rpm", "--root", m.root, "--dbpath", "/var/lib/rpm"}
@@ -174,7 +190,7 @@ func (m *machine) live(install, upgrade, remove, purge []string) {
 	}
 
 	data := must(os.Stat(filepath.Join(m.root, "/var/lib/agentos")))
-	owner := fmt.Sprintf("\nagentos:x:%d:", data.Sys().(*syscall.Stat_t).Uid)
+	owner := fmt.Sprintf("\nagentos:!:%d:", data.Sys().(*syscall.Stat_t).Uid) // the machine has no /etc/shadow
 	if data.Mode().Perm() != 0o700 || !strings.Contains(m.read("/etc/passwd"), owner) {
 		t.Errorf("got a data directory with the mode %o of the user %q, want 700 of agentos", data.Mode().Perm(), owner)
 	}
