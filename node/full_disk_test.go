@@ -20,6 +20,7 @@ func TestEssential(t *testing.T) {
 		"backup.target.run": true, "cluster.join": true,
 		"tenancy.tenant.erase": true, "run.erase": true,
 		"feed.open": true, "feed.configure": true, "feed.restart": true, "feed.copied": true, "feed.resolve": true,
+		"feed.missing": true, "feed.dismiss": true, // or a database that has lost runs stalls the copy, and with it retention
 		"bucket.key": true, "bucket.ownership": true, "bucket.prune": true, "bucket.abandon": true, "file.begin": false,
 		"run.review": true, "ledger.rewind": true, // the first start after a restore or a recovery
 		"run.create": false, "run.append": false, "file.write": false, "memory.put": false, "agent.put": false,

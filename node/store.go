@@ -100,7 +100,7 @@ var (
 		// Retention, and what it waits for.
 		"tenancy.tenant.update", "tenancy.sweep", "audit.period", "audit.cut", "run.clear", "run.forget_conversation",
 		"feed.done", "feed.close", "ledger.write",
-		"feed.open", "feed.configure", "feed.restart", "feed.copied", "feed.resolve",
+		"feed.open", "feed.configure", "feed.restart", "feed.copied", "feed.resolve", "feed.missing", "feed.dismiss",
 		// The export and the deletion of a tenant.
 		"tenancy.tenant.export", "tenancy.tenant.status", "tenancy.tenant.entries", "tenancy.tenant.again",
 		// Ending runs, which keep their files and their tenant from being deleted.
