@@ -136,8 +136,8 @@ func TestConversation_OpenCalls(t *testing.T) {
 		{"tool", "a", "1"},
 		{"tool", "b", "may have had its effect"},
 		{"tool", "c", "before the call was made"},
-		{"assistant", "", "Too late."},
-		{"user", "", "well?"},
+		{"assistant", "", "..."},
+		{"user", "", "Too late.]\n\nwell?"},
 	}
 	for i, m := range h.Messages {
 		if i >= len(want) || m.Role != want[i].role || m.ToolCallID != want[i].call || !strings.Contains(m.Content, want[i].content) {

@@ -102,8 +102,10 @@ func (s *Service) Context(ctx context.Context, read storage.Read, tenantID, runI
 		}
 	}
 	history := all[len(summary):]
-	c := &ModelContext{Messages: slices.Concat(all[:len(summary)], h.Cut.Apply(history[:sent], task), history[sent:])}
-	c.count(&h, history[:sent])
+	kept := slices.Concat(all[:len(summary)], h.Cut.Apply(history[:sent], task))
+	c := &ModelContext{Messages: slices.Concat(kept, history[sent:])}
+	c.count(&h, history[:sent]) // by the notes, before they move
+	c.Messages = slices.Concat(model.NotesAsUser(kept), history[sent:])
 	return c, index, nil
 }
 
