@@ -137,8 +137,8 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 		return nil, err
 	}
 	o := backend.Options{
-		Replaced:    n.forgetBackend,
-		Changed:     n.backendsChanged,
+		Replaced: n.forgetBackend,
+		Changed:  n.eligibility.changed, PutAgain: n.backendPutAgain,
 		Tested:      n.w.router.End,
 		KeyCommands: commands, KeyRead: n.auditKeyRead, RootCAs: n.w.outbound.RootCAs, Connections: n.w.descriptors.outbound,
 		Store: n.w.store, Commands: n.w.commands.backend, Taken: append(n.o.providerNames(), builtin.Name),
@@ -168,10 +168,8 @@ func (n *Node) connectedBackends() (*backend.Backends, error) {
 	return b, nil
 }
 
-// backendsChanged is backend.Options.Changed. It can be called before the memory is opened.
-func (n *Node) backendsChanged() {
-	n.eligibility.changed()
-
+// backendPutAgain is backend.Options.PutAgain. It can be called before the memory is opened.
+func (n *Node) backendPutAgain() {
 	if m := n.openedMemory.Load(); m != nil {
 		m.BackendsChanged()
 	}

@@ -184,7 +184,8 @@ func (s *Store) Model(ctx context.Context, tenantID string) (string, error) {
 	return s.connected.Model(ctx, tenantID, current)
 }
 
-// BackendsChanged tells s that a backend may have been put. It returns at once.
+// BackendsChanged tells s that a backend was put again, and so may have another model under the same name.
+// It returns at once.
 func (s *Store) BackendsChanged() {
 	if s.indexing != nil {
 		s.indexing.task.Wake()

@@ -47,6 +47,8 @@ type Options struct {
 	KeyRead func(backend, path string)
 	// Changed is called when the backends may have changed. It must return quickly, and may be nil.
 	Changed func()
+	// PutAgain, if set, is called when an existing backend has been put. It must return at once.
+	PutAgain func()
 	// Replaced is called when a backend has been removed, or may have another server or account. It must
 	// return quickly, and may be nil.
 	Replaced func(backend string)
@@ -184,6 +186,11 @@ func (b *Backends) use(stored cache.Records) {
 		if b.o.Replaced != nil && !old.sameAccount(b.open[old.Name]) {
 			b.o.Replaced(old.Name)
 		}
+	}
+
+	putAgain := slices.ContainsFunc(closed, func(old *opened) bool { return b.open[old.Name] != nil })
+	if putAgain && b.o.PutAgain != nil {
+		b.o.PutAgain()
 	}
 
 	if b.o.Changed != nil {

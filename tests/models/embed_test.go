@@ -22,7 +22,7 @@ func TestEmbed_Tokens(t *testing.T) {
 	if got := vector(t, a, "data.0.embedding"); !near(got, vendors.Vector("hello world")) {
 		t.Errorf("%v", got)
 	}
-	for _, c := range b.Calls() {
+	for _, c := range b.Server.Calls() {
 		if strings.Contains(string(c.Body), "ann@example.com") {
 			t.Errorf("policy let an address pass: %s", c.Body)
 		}

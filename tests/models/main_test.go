@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -72,6 +73,11 @@ func (b *backend) attach(t *testing.T, s *vendors.Server) {
 		body["key"] = s.Key
 	}
 	b.Root.Want(t, 201, "PUT", "/v1/admin/backends/"+b.name, map[string]any{"backend": body, "tenants": []string{b.ID}})
+}
+
+// Calls returns the server's calls without those for embeddings, which the node may make in the background.
+func (b *backend) Calls() []vendors.Call {
+	return slices.DeleteFunc(b.Server.Calls(), func(c vendors.Call) bool { return strings.Contains(strings.ToLower(c.Path), "embed") })
 }
 
 // detach disconnects the server.
