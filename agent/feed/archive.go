@@ -31,7 +31,7 @@ type Archive interface {
 	Checkpoint(ctx context.Context) (int64, error)
 	// PutCheckpoint raises the checkpoint of an archive that is new or has lost data.
 	PutCheckpoint(ctx context.Context, checkpoint int64) error
-	// Missing returns those of the runs that the archive lacks.
+	// Missing returns those of the runs that the archive lacks, with their EarlierRunID.
 	Missing(ctx context.Context, runs []DeletedRun) ([]DeletedRun, error)
 }
 

@@ -38,6 +38,8 @@ type DeletedRun struct {
 	// Events and Content say that the archive must also have these parts of the run.
 	Events  bool `json:"events,omitempty"`
 	Content bool `json:"content,omitempty"`
+	// EarlierRunID is set for a missing run. It is the tenant's run before it that the archive has, or "".
+	EarlierRunID string `json:"earlier_run_id,omitempty"`
 }
 
 // NoteDeleted remembers a run that retention deletes, unless a run of its tenant that ended later is known.
@@ -129,7 +131,12 @@ func (d *delivery) recheckMissing(ctx context.Context) error {
 		return err
 	}
 
-	found := slices.DeleteFunc(runs, func(run DeletedRun) bool { return slices.Contains(missing, run) })
+	stillMissing := make(map[string]bool, len(missing))
+	for _, run := range missing {
+		stillMissing[missingKey(run)] = true
+	}
+
+	found := slices.DeleteFunc(runs, func(run DeletedRun) bool { return stillMissing[missingKey(run)] })
 	_, _, err = d.o.Commands.missing.Do(ctx, d.o.Store, "", missingArgs{Found: found})
 	return err
 }
@@ -176,7 +183,7 @@ func (s *Service) DismissMissing(ctx context.Context, by tenancy.Actor) (index u
 	return index, err
 }
 
-// evalDismiss forgets one page of missing runs, so that the next loss of a checkpoint doesn't find them again.
+// evalDismiss forgets one page of missing runs.
 func evalDismiss(tx storage.Tx, by tenancy.By) (more bool, err error) {
 	b, err := ReadBackfill(tx)
 	if err != nil || b == nil {
@@ -189,14 +196,27 @@ func evalDismiss(tx storage.Tx, by tenancy.By) (more bool, err error) {
 	}
 
 	for _, run := range runs {
-		var last DeletedRun
-		if _, err := jsonkv.Get(tx, deletedKey(run.TenantID), &last); err != nil {
+		if err := replaceDeleted(tx, run); err != nil {
 			return false, err
-		}
-		if last.RunID == run.RunID {
-			tx.Delete(deletedKey(run.TenantID))
 		}
 		tx.Delete(missingKey(run))
 	}
 	return len(runs) == maxBatch, by.Audit(tx, "postgres_copy.dismiss", "postgres_copy/"+b.Receiver, nil)
+}
+
+// replaceDeleted lets an earlier run stand for a tenant's deleted runs instead of a missing one. The
+// next loss of a checkpoint then doesn't report the same run, but does report that the others are lost.
+func replaceDeleted(tx storage.Tx, missing DeletedRun) error {
+	key := deletedKey(missing.TenantID)
+
+	var last DeletedRun
+	if _, err := jsonkv.Get(tx, key, &last); err != nil || last.RunID != missing.RunID {
+		return err
+	}
+
+	if missing.EarlierRunID == "" {
+		tx.Delete(key)
+		return nil
+	}
+	return jsonkv.Set(tx, key, &DeletedRun{TenantID: missing.TenantID, RunID: missing.EarlierRunID})
 }

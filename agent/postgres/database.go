@@ -386,9 +386,10 @@ func (d *database) insertInto(ctx context.Context, tx pgx.Tx, t *table, rows []r
 	return err
 }
 
-// positions returns how far the sources have been copied.
+// positions returns how far the sources have been copied, which is nothing if the audit table was dropped.
 func (d *database) positions(ctx context.Context) (map[string]uint64, error) {
-	found, err := d.query(ctx, positionsTable, "SELECT source, position::text FROM agentos.positions WHERE cluster_id = $1", d.clusterID)
+	sql := "SELECT source, position::text FROM agentos.positions WHERE cluster_id = $1 AND " + auditTable.lookup() + " IS NOT NULL"
+	found, err := d.query(ctx, positionsTable, sql, d.clusterID)
 	all := make(map[string]uint64, len(found))
 	for i := 0; i < len(found) && err == nil; i++ {
 		all[found[i][0]], err = strconv.ParseUint(found[i][1], 10, 64)

@@ -35,7 +35,43 @@ func (s *Sink) Missing(ctx context.Context, runs []feed.DeletedRun) ([]feed.Dele
 			}
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(runs), func(run feed.DeletedRun) bool { return !lacking[keyOf(run)] }), nil
+
+	missing := slices.DeleteFunc(slices.Clone(runs), func(run feed.DeletedRun) bool { return !lacking[keyOf(run)] })
+	return missing, s.setEarlierRuns(ctx, clusterIDs, missing)
+}
+
+// setEarlierRuns sets the EarlierRunID of runs. Ids rise with the time, so the primary key finds them.
+func (s *Sink) setEarlierRuns(ctx context.Context, clusterIDs []string, runs []feed.DeletedRun) error {
+	if len(runs) == 0 {
+		return nil
+	}
+
+	tenantIDs, runIDs := keyColumns(runs)
+	rows, err := s.runs.query(ctx, runsTable, `
+		SELECT wanted.tenant_id, wanted.run_id, max(earlier.run_id)
+		FROM unnest($2::text[], $3::text[]) AS wanted(tenant_id, run_id), unnest($1::text[]) AS related(cluster_id),
+			LATERAL (SELECT r.run_id FROM agentos.runs r
+				WHERE (r.cluster_id, r.tenant_id) = (related.cluster_id, wanted.tenant_id) AND r.run_id < wanted.run_id
+				ORDER BY r.run_id DESC LIMIT 1) AS earlier
+		GROUP BY 1, 2`, clusterIDs, tenantIDs, runIDs)
+
+	earlier := make(map[runKey]string, len(rows))
+	for _, r := range rows {
+		earlier[runKey{r[0], r[1]}] = r[2]
+	}
+
+	for i := range runs {
+		runs[i].EarlierRunID = earlier[keyOf(runs[i])]
+	}
+	return err
+}
+
+func keyColumns(runs []feed.DeletedRun) (tenantIDs, runIDs []string) {
+	for _, run := range runs {
+		tenantIDs = append(tenantIDs, run.TenantID)
+		runIDs = append(runIDs, run.RunID)
+	}
+	return tenantIDs, runIDs
 }
 
 func keyOf(run feed.DeletedRun) runKey { return runKey{run.TenantID, run.RunID} }
@@ -51,12 +87,7 @@ func (s *Sink) findIn(ctx context.Context, t *table, clusterIDs []string, runs [
 		return nil, err
 	}
 
-	var tenantIDs, runIDs []string
-	for _, run := range runs {
-		tenantIDs = append(tenantIDs, run.TenantID)
-		runIDs = append(runIDs, run.RunID)
-	}
-
+	tenantIDs, runIDs := keyColumns(runs)
 	rows, err := s.runs.query(ctx, t, `
 		SELECT tenant_id, run_id FROM unnest($2::text[], $3::text[]) AS wanted(tenant_id, run_id)
 		WHERE EXISTS (SELECT FROM agentos.`+t.name+` r

@@ -47,6 +47,10 @@ func (a *archive) Checkpoint(context.Context) (int64, error) {
 	return a.checkpoint.Load(), nil
 }
 
+func (a *archive) Missing(context.Context, []feed.DeletedRun) ([]feed.DeletedRun, error) {
+	return nil, nil
+}
+
 func (a *archive) PutCheckpoint(_ context.Context, next int64) error {
 	a.checkpoint.Store(next)
 	return nil

@@ -67,11 +67,12 @@ func (w *world) there(t *testing.T, runID string) bool {
 	return err == nil
 }
 
-// mustBeGone checks that the store has nothing of these runs but audit records and short-lived answers to commands.
+// mustBeGone checks that the store has nothing of these runs but audit records, short-lived answers
+// to commands, and the one id by which a loss of the archive is noticed.
 func (w *world) mustBeGone(t *testing.T, runs map[string]string) {
 	t.Helper()
 	for key, value := range w.all(t) {
-		if strings.Contains(key, "/audit/") || strings.HasPrefix(key, "cmd/") {
+		if strings.Contains(key, "/audit/") || strings.HasPrefix(key, "cmd/") || strings.HasPrefix(key, "feed-deleted/") {
 			continue
 		}
 		for name, runID := range runs {

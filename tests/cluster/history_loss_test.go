@@ -27,7 +27,7 @@ func newLossCase(t *testing.T) *lossCase {
 	h.connect(backfillFlag, contentFlag)
 	h.awaitStatus("backfill", "complete")
 	h.expireRun()
-	h.shell(h.guideCommands("## Keep history in PostgreSQL"))
+	h.shell(h.guideCommands("## Keep history in PostgreSQL")[0])
 	return h
 }
 
@@ -46,15 +46,18 @@ func (h *lossCase) expireRun() {
 	h.setRetention("30d")
 }
 
-// guideCommands returns the first block of commands after a heading of the guide.
-func (h *lossCase) guideCommands(heading string) string {
+// guideCommands returns the blocks of commands that follow a heading of the guide.
+func (h *lossCase) guideCommands(heading string) (blocks []string) {
 	page, err := os.ReadFile("../../docs/how-to/scale.md")
 	if err != nil {
 		h.t.Fatal(err)
 	}
 
-	block := regexp.MustCompile("(?s)" + heading + ".*?```console\n(.*?)```").FindSubmatch(page)[1]
-	return strings.ReplaceAll(string(block), "$ ", "")
+	_, rest, _ := strings.Cut(string(page), heading)
+	for _, block := range regexp.MustCompile("(?s)```console\n(.*?)```").FindAllStringSubmatch(rest, -1) {
+		blocks = append(blocks, strings.ReplaceAll(block[1], "$ ", ""))
+	}
+	return blocks
 }
 
 func (h *lossCase) shell(script string) {
@@ -65,9 +68,19 @@ func (h *lossCase) shell(script string) {
 	}
 }
 
+const restoreHeading = "### Restore or move the database"
+
+// restore replaces the database with the dump.
 func (h *lossCase) restore() {
 	h.t.Helper()
-	h.shell("dropdb --if-exists agentos_before\n" + h.guideCommands("### Restore or move the database"))
+	blocks := h.guideCommands(restoreHeading)
+	h.shell("sleep 1\n" + blocks[0] + blocks[1] + "echo $former >former") // that name has the time in seconds
+}
+
+// addFormerRows adds the rows of the database that restore has replaced.
+func (h *lossCase) addFormerRows() {
+	h.t.Helper()
+	h.shell("former=$(cat former)\n" + h.guideCommands(restoreHeading)[2])
 }
 
 // awaitRecopy makes a run, and waits until the database has it, so that the leader has seen any loss.
@@ -109,6 +122,11 @@ func TestHistory_LostDatabase(t *testing.T) {
 	h.expireRun()
 	h.restore() // the dump lacks that run
 	h.wantLoss()
+	h.addFormerRows()
+	h.awaitStatus("runs_missing", nil)
+
+	h.restore()
+	h.wantLoss()
 
 	h.awaitRecopy()
 	h.db.Query(t, "ALTER TABLE agentos.events ADD CONSTRAINT picky CHECK (event::text NOT LIKE '%%poison%%')")
@@ -122,6 +140,9 @@ func TestHistory_LostDatabase(t *testing.T) {
 	h.restore() // the dismissed loss isn't reported again
 	h.awaitRecopy()
 	h.wantNoLoss()
+
+	h.db.Query(t, "DROP SCHEMA agentos CASCADE") // but that of the dump's run is
+	h.wantLoss()
 }
 
 // TestHistory_LostOnlyStoredRuns restores a dump that has all deleted runs, which is no reason to warn.

@@ -93,7 +93,7 @@ func TestDeployment_NeededLines(t *testing.T) {
 	)
 
 	for purpose, c := range map[string]struct{ file, pattern string }{
-		"a restore on a new machine":    {"deploy/package/nfpm.yaml", `dst: /var/lib/agentos, type: dir.*owner: agentos`},
+		"a restore on a new machine":    {"deploy/package/postinstall.sh", `install --directory --owner agentos .* /var/lib/agentos`},
 		"an upgrade that asks nothing":  {"deploy/package/nfpm.yaml", `dst: /etc/agentos/node.yaml, type: config.*packager: rpm`},
 		"the first key":                 {kubernetes, rollout + `\n.*admin recover`},
 		"new keys while a pod is down":  {kubernetes, rollout + ` && kubectl rollout restart`},
