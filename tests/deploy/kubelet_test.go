@@ -15,8 +15,15 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// bridgeAddress is where a node of harness.NewNetwork reaches the test's own processes.
-const bridgeAddress = "10.99.0.254"
+// corefile serves DNS at the address where a host of harness.NewNetwork reaches the test's own processes.
+const corefile = `. {
+bind 10.99.0.254
+kubernetes cluster.local {
+kubeconfig kubeconfig test
+ttl 30
+}
+cache 30
+}`
 
 const (
 	awaitRollout = "kubectl rollout status statefulset agentos"
@@ -78,7 +85,7 @@ func newLiveCluster(t *testing.T) liveCluster {
 	k.launch("kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0")
 	k.launch("kube-scheduler --kubeconfig kubeconfig --leader-elect=false --secure-port 0")
 
-	k.run(`printf '%s\n' '. {' 'bind ` + bridgeAddress + `' 'kubernetes cluster.local {' 'kubeconfig kubeconfig test' 'ttl 30' '}' 'cache 30' '}' >Corefile`)
+	k.run("echo '" + corefile + "' >Corefile")
 	k.launch("coredns")
 
 	k.node = bootNode(t, host)

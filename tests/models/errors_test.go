@@ -82,7 +82,7 @@ func TestErrors_OneTenants(t *testing.T) {
 			t.Parallel()
 			b := connect(t, "openai")
 			other := harness.NewTenant(t, b.Root, nil)
-			b.allow(t, other)
+			b.share(t, other)
 			for range 6 {
 				b.Do(t, "POST", "/v1/chat/completions", b.ask(text, map[string]any{"tools": tools}))
 			}

@@ -64,15 +64,23 @@ func connect(t *testing.T, service string) *backend {
 }
 
 // attach connects the node to a server for the backend's tenant, under a name that no other test uses.
+// The backend is exclusive, or the node would embed the values of other tests' tenants there.
 func (b *backend) attach(t *testing.T, s *vendors.Server) {
 	t.Helper()
 	b.detach(t)
 	b.Server, b.name = s, fmt.Sprintf("%s-%d", s.Service().Name, names.Add(1))
-	body := map[string]any{"kind": cmp.Or(s.Service().Dialect, s.Service().Kind), "url": s.URL}
+	body := map[string]any{"kind": cmp.Or(s.Service().Dialect, s.Service().Kind), "url": s.URL, "exclusive": true}
 	if s.Key != "" {
 		body["key"] = s.Key
 	}
 	b.Root.Want(t, 201, "PUT", "/v1/admin/backends/"+b.name, map[string]any{"backend": body, "tenants": []string{b.ID}})
+}
+
+// share adds another tenant to a backend of the kind openai.
+func (b *backend) share(t *testing.T, other *harness.Tenant) {
+	t.Helper()
+	b.Root.Want(t, 200, "PUT", "/v1/admin/backends/"+b.name,
+		harness.JSON(`{"backend": {"kind": "openai", "url": %q}, "tenants": [%q]}`, b.URL, other.ID))
 }
 
 // Calls returns the server's calls without those for embeddings, which the node may make in the background.

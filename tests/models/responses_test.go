@@ -42,8 +42,7 @@ func TestFallbacks_Tenants(t *testing.T) {
 	t.Parallel()
 	b, other := connect(t, "openai"), suite.Tenant(t, nil)
 	b.Add(vendors.Model{ID: "picky", Context: 1000, Efforts: []string{"high"}})
-	b.Root.Want(t, 200, "PUT", "/v1/admin/backends/"+b.name,
-		harness.JSON(`{"backend": {"kind": "openai", "url": %q}, "tenants": [%q]}`, b.URL, other.ID))
+	b.share(t, other)
 	for i, c := range []struct {
 		tenant *harness.Tenant
 		effort string
