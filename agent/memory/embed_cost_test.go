@@ -219,12 +219,17 @@ func TestStore_Connected_twoSilentServers(t *testing.T) {
 		}
 
 		var hangs atomic.Bool
-		var waiting sync.Map
+		var mu sync.Mutex
+		probedAt := map[string][]time.Time{} // by model
 		s := &twoServers{hooked{before: func(ctx context.Context, r memory.EmbedRequest) error {
 			if !hangs.Load() {
 				return nil
 			}
-			waiting.Store(r.TenantID, true)
+
+			mu.Lock()
+			probedAt[r.Model] = append(probedAt[r.Model], time.Now())
+			mu.Unlock()
+
 			<-ctx.Done()
 			return fault.New(fault.Timeout, "No answer.")
 		}}}
@@ -241,12 +246,19 @@ func TestStore_Connected_twoSilentServers(t *testing.T) {
 		hangs.Store(true)
 		time.Sleep(65 * time.Minute)
 
-		n := 0
-		for range waiting.Range {
-			n++
+		mu.Lock()
+		defer mu.Unlock()
+		if len(probedAt) != 2 {
+			t.Fatalf("got probes of %d servers, want 2", len(probedAt))
 		}
-		if n == 0 || n > 4 {
-			t.Errorf("the leader has waited for the probes of %d tenants, want about one for each server", n)
+
+		const least = 90 * time.Second // a probe's timeout, and then a minute for the other work
+		for model, times := range probedAt {
+			for i := 1; i < len(times); i++ {
+				if gap := times[i].Sub(times[i-1]); gap < least {
+					t.Errorf("%s: got two probes within %v, want at least %v", model, gap, least)
+				}
+			}
 		}
 	})
 }
