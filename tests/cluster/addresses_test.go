@@ -174,7 +174,11 @@ func TestAddresses_Names(t *testing.T) {
 	if !harness.Poll(time.Minute, 100*time.Millisecond, func() bool { return strings.Contains(late.Output(), `"msg":"ready"`) }) {
 		t.Fatalf("the node doesn't start without its name:\n%s", late.Output())
 	}
-	for _, host := range []string{"127.0.3.1", "127.0.3.2"} {
+	for _, host := range []string{"10.77.0.1", "10.77.0.2"} { // gossip would replace an address of 127.0.0.0/8
+		if out := harness.Command(t, bound, "", nil, "ip", "addr", "add", host+"/32", "dev", "lo"); out.Code != 0 {
+			t.Fatalf("adding the address %s: %s", host, out.Stderr)
+		}
+
 		call(late, host)
 		if !harness.Poll(bound, 100*time.Millisecond, func() bool { return strings.Contains(late.Output(), `"address":"`+host+":") }) {
 			t.Fatalf("gossip doesn't take the address %s, which the node's name has now:\n%s", host, late.Output())

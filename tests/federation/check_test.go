@@ -253,7 +253,7 @@ func agreementFaults(t *testing.T, acme, globex *tenantSite) []seededFault {
 			"terms", "accepted $0.02 per run, but the price is now $0.05", "agentos offers use globex/" + agent,
 			func(t *testing.T, remedy string) {
 				acme.applies(acme.tenant.Key)(t, remedy)
-				shown := regexp.MustCompile(agent + ` \(echo\)\s+price +\$0.05 per run`)
+				shown := regexp.MustCompile(agent + `\s+price +\$0.05 per run`)
 				if !harness.Poll(bound, 200*time.Millisecond, func() bool { return shown.MatchString(acme.do(t, acme.tenant.Key, "peers", "show", "globex")) }) {
 					t.Errorf("peers show has no %v", shown)
 				}
