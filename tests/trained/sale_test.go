@@ -63,15 +63,21 @@ func (s *sale) agent(t *testing.T, organization, name string, members ...string)
 	s.command(t, "offers", "put", id, "--org", organization, "--to", "acme/tnt_demo", "--keep-grant",
 		"--per-run", "0.01", "--per-million-in", "3", "--per-million-out", "15")
 
+	s.use(t, organization+"/"+id)
+	return id
+}
+
+// use lets acme accept an offer, as soon as it sees that.
+func (s *sale) use(t *testing.T, offer string, flags ...string) {
+	t.Helper()
 	var out harness.Outcome
 	accepted := func() bool {
-		out = s.CLI(t, "offers", "use", organization+"/"+id, "--max-class", "internal")
+		out = s.CLI(t, append([]string{"offers", "use", offer, "--max-class", "internal"}, flags...)...)
 		return out.Code == 0
 	}
 	if !harness.Poll(time.Minute, 200*time.Millisecond, accepted) {
-		t.Fatalf("acme can't accept the offer of %s: %s", id, out.Stderr)
+		t.Fatalf("acme can't accept the offer of %s: %s", offer, out.Stderr)
 	}
-	return id
 }
 
 // start creates a run with this body, and returns its id.

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,6 +26,8 @@ import (
 type vectorCache struct {
 	url        string
 	sawAddress atomic.Bool
+	texts      atomic.Int64 // how many it has been sent
+	reversed   atomic.Bool  // reverses each vector, as if the server had another model
 
 	server *harness.Client
 	dir    string
@@ -76,6 +79,8 @@ func newVectorCache(t *testing.T, serverURL, modelPath string) *vectorCache {
 func (c *vectorCache) embed(ctx context.Context, w http.ResponseWriter, texts []string) {
 	w.Header().Set("Content-Type", "application/json")
 
+	c.texts.Add(int64(len(texts)))
+
 	var all embeddingList
 	for i, text := range texts {
 		if strings.Contains(text, "@") {
@@ -88,6 +93,10 @@ func (c *vectorCache) embed(ctx context.Context, w http.ResponseWriter, texts []
 			w.WriteHeader(status)
 			_, _ = w.Write(body)
 			return
+		}
+
+		if c.reversed.Load() {
+			slices.Reverse(one.Data[0].Embedding)
 		}
 
 		all.Data = append(all.Data, indexedEmbedding{i, one.Data[0].Embedding})

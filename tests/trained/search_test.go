@@ -25,16 +25,36 @@ func miniLM() trainedModel {
 }
 
 // library is a tenant whose documents an embedding model has embedded, and an agent that searches them.
-type library struct{ *harness.Tenant }
+type library struct {
+	*harness.Tenant
+	reader *harness.Client // runs the agent: the tenant itself, or a buyer
+}
 
-// newLibrary loads files with `memory load`, and waits for their vectors. limit is that of the search tool.
+// newLibrary loads files, and waits for their vectors. limit is that of the search tool.
 func newLibrary(t *testing.T, modelURL string, files map[string]string, limit int) library {
 	t.Helper()
-	d := harness.Up(t, suite.Binary(t))
-	l := library{harness.NewTenant(t, d.Admin(t), nil)}
-	l.Root.Want(t, 201, "PUT", "/v1/admin/backends/local",
-		harness.JSON(`{"backend":{"kind":"llamacpp","url":%q},"tenants":[%q]}`, modelURL, l.ID))
+	owner := harness.NewTenant(t, harness.Up(t, suite.Binary(t)).Admin(t), nil)
+	l := library{Tenant: owner, reader: owner.Client}
 
+	l.connect(t, modelURL)
+	l.load(t, files, limit)
+	l.awaitVectors(t)
+
+	return l
+}
+
+// connect puts the backend of the tenant's embedding model.
+func (l library) connect(t *testing.T, modelURL string) {
+	t.Helper()
+	backend := harness.JSON(`{"backend":{"kind":"llamacpp","url":%q},"tenants":[%q]}`, modelURL, l.ID)
+	if put := l.Root.Do(t, "PUT", "/v1/admin/backends/local", backend); put.Status/100 != 2 {
+		t.Fatalf("got %d for the backend, want success: %s", put.Status, put.Body)
+	}
+}
+
+// load stores files with `memory load`, and creates the agent agt_kb, which searches them.
+func (l library) load(t *testing.T, files map[string]string, limit int) {
+	t.Helper()
 	dir := t.TempDir()
 	keyFile := filepath.Join(t.TempDir(), "key")
 	write := func(path, text string) {
@@ -48,10 +68,17 @@ func newLibrary(t *testing.T, modelURL string, files map[string]string, limit in
 	}
 
 	env := []string{"AGENTOS_API_URL=" + l.Base, "AGENTOS_KEY_FILE=" + keyFile}
-	if out := harness.Command(t, 10*time.Minute, dir, env, d.Binary, "memory", "load", "kb", "."); out.Code != 0 {
+	if out := harness.Command(t, 10*time.Minute, dir, env, suite.Binary(t), "memory", "load", "kb", "."); out.Code != 0 {
 		t.Fatalf("memory load: got %+v, want success", out)
 	}
 
+	l.Want(t, 201, "PUT", "/v1/tools/tool.kb", harness.JSON(`{"tool":{"kind":"search","config":{"namespace":"kb","limit":%d}}}`, limit))
+	l.Want(t, 201, "PUT", "/v1/agents/agt_kb", `{"agent":{"only_tool":"tool.kb"}}`)
+}
+
+// awaitVectors waits until all values are embedded, and returns their number.
+func (l library) awaitVectors(t *testing.T) int64 {
+	t.Helper()
 	var status harness.Answer
 	harness.Poll(form.Pick(2*time.Minute, 25*time.Minute), 200*time.Millisecond, func() bool {
 		status = l.Want(t, 200, "GET", "/v1/memory/kb:status", nil)
@@ -61,18 +88,15 @@ func newLibrary(t *testing.T, modelURL string, files map[string]string, limit in
 		t.Fatalf("got %s, want all values embedded", status.Body)
 	}
 
-	l.Want(t, 201, "PUT", "/v1/tools/tool.kb", harness.JSON(`{"tool":{"kind":"search","config":{"namespace":"kb","limit":%d}}}`, limit))
-	l.Want(t, 201, "PUT", "/v1/agents/agt_kb", `{"agent":{"only_tool":"tool.kb"}}`)
-
-	return l
+	return status.Int("memory_status.values")
 }
 
 // sources returns the distinct files that the search tool finds, the best first.
 func (l library) sources(t *testing.T, query string) (files []string) {
 	t.Helper()
-	runID := l.Ask(t, "agt_kb", fmt.Sprintf(`{"query":%q}`, query))
-	l.Journal(t, runID)
-	text := l.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Str("run.output.text")
+	runID := l.reader.Ask(t, "agt_kb", fmt.Sprintf(`{"query":%q}`, query))
+	l.reader.Journal(t, runID)
+	text := l.reader.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Str("run.output.text")
 
 	var output struct {
 		Results []struct{ Metadata struct{ Source string } }
