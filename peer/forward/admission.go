@@ -29,7 +29,7 @@ func (r *relay) admit(t *run.Target) bool {
 // returnTicket tells the limiter that the run doesn't occupy its peer any more.
 func (r *relay) returnTicket() {
 	var result limiter.Result
-	if r.ticket != nil && r.it.Phase == run.Accepted {
+	if r.ticket != nil && r.run.Phase == run.Accepted {
 		result.Outcome = limiter.Served
 	}
 	r.ticket.Done(result)
@@ -39,10 +39,10 @@ func (r *relay) returnTicket() {
 // choose returns the next target that has room and a node that can be asked, starting with the
 // current target. If there is none, it returns -1 and the grants that only lack room.
 func (r *relay) choose() (target int, peer registry.Peer, busy []limiter.Key) {
-	for i := range r.it.Targets {
-		target = (r.it.Next + i) % len(r.it.Targets)
-		t := &r.it.Targets[target]
-		if r.it.Refusals[target].Permanent {
+	for i := range r.run.Targets {
+		target = (r.run.Next + i) % len(r.run.Targets)
+		t := &r.run.Targets[target]
+		if r.run.Refusals[target].Permanent {
 			continue
 		}
 		if t.Local { // offering it to this cluster queues it here
@@ -60,8 +60,8 @@ func (r *relay) choose() (target int, peer registry.Peer, busy []limiter.Key) {
 
 // queue waits until one of the grants has room, or until the run or the peers change.
 func (r *relay) queue(changed <-chan struct{}, grants []limiter.Key) error {
-	r.ticket = r.f.o.Limiter.Enqueue(r.it.LimiterCaller(r.tries, r.lastSeen), grants...)
-	if len(grants) == len(r.it.Targets) && r.maxHold() == 0 { // no target can appear, and losing one ends nothing
+	r.ticket = r.f.o.Limiter.Enqueue(r.run.LimiterCaller(r.tries, r.liveness.lastSeen), grants...)
+	if len(grants) == len(r.run.Targets) && r.maxHold() == 0 { // no target can appear, and losing one ends nothing
 		changed = nil
 	}
 	select {
@@ -73,7 +73,7 @@ func (r *relay) queue(changed <-chan struct{}, grants []limiter.Key) error {
 		return r.idle(nil, refusedPause)
 	case <-changed:
 	case <-r.wake:
-	case <-time.After(time.Until(r.it.Deadline)):
+	case <-time.After(time.Until(r.run.Deadline)):
 	case <-r.ctx.Done():
 	}
 	r.returnTicket()

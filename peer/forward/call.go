@@ -63,6 +63,12 @@ func (e *refusal) permanent() bool {
 	return !e.code.Retryable() && e.code != fault.Internal && !withdrawn
 }
 
+// deniesJournal reports whether a peer that was asked for a run's events doesn't have the run, or not
+// the event that they should follow.
+func (e *refusal) deniesJournal() bool {
+	return e.status == http.StatusNotFound || e.status == http.StatusConflict
+}
+
 // publicReason returns the refusal's reason if it is one that is passed on to the run's creator.
 func (e *refusal) publicReason() string {
 	switch e.reason {

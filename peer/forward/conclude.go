@@ -31,7 +31,7 @@ const (
 
 // conclude tells the executor how the run has ended here, until the executor has confirmed that or can't be told.
 func (r *relay) conclude() error {
-	it, target := r.it, r.it.Target()
+	it, target := r.run, r.run.Target()
 	report := r.f.report
 	for tries := 0; tries < concludeTries || time.Since(it.CompletedAt) < concludeFor; tries++ {
 		changed := r.f.peersChanged()
@@ -78,7 +78,7 @@ func (r *relay) deaf(no *refusal) bool {
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
 		return true
 	case http.StatusForbidden:
-		return no.reason == TenantDeleted || r.load() == nil && r.it.TenantDeleted
+		return no.reason == TenantDeleted || r.load() == nil && r.run.TenantDeleted
 	}
 	return false
 }
@@ -87,7 +87,7 @@ func (r *relay) deaf(no *refusal) bool {
 func (r *relay) acknowledged(late *run.LateResult) error {
 	if late != nil {
 		r.log().Info("received late result from peer; the forwarded run has already ended on this cluster",
-			zap.String("organization", r.it.Target().Organization), zap.String("status", string(late.Status)))
+			zap.String("organization", r.run.Target().Organization), zap.String("status", string(late.Status)))
 	}
 	if err := r.store(func() error { return r.f.o.Runs.RecordAck(r.ctx, r.lease, late) }); err != nil {
 		return err

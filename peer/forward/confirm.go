@@ -6,10 +6,17 @@ import "github.com/nexixai/agentos/agent/run"
 // gone silent meanwhile would bind the run to that target, or use up the time for which the route
 // tolerates silence. A run that would wait for its only target anyway is sent at once.
 func (r *relay) confirm() {
-	if r.f.o.Confirm == nil || r.it.Phase == run.Held || len(r.it.Targets) == 1 && r.tolerance() == 0 {
+	if r.f.o.Confirm == nil || r.run.Phase == run.Held {
 		return
 	}
-	if began := r.f.o.Now(); r.f.o.Confirm(r.ctx, r.it.Target().PeeringID) {
-		r.lastSeen = r.lastSeen.Add(r.f.o.Now().Sub(began))
+
+	waitsAnyway := len(r.run.Targets) == 1 && r.tolerance() == 0
+	if waitsAnyway {
+		return
+	}
+
+	began := r.f.o.Now()
+	if r.f.o.Confirm(r.ctx, r.run.Target().PeeringID) {
+		r.liveness.excuse(began)
 	}
 }

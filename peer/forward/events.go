@@ -86,7 +86,7 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 
 // appendFrames appends first and all frames that are queued behind it. It returns errDone after the run's final event.
 func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan frame) error {
-	it := r.it
+	it := r.run
 	g := group{Relay: outbound.Relay{Lease: r.lease, Attempt: it.Attempt, After: it.Last}, it: it, theirs: it.Head(), last: it.Last, lastID: it.LastID}
 	g.theirs.TenantID, g.check, g.Input = it.Target().TenantID, r.f.o.CheckOutput, r.input
 	end := g.add(&first, r.f.o.Deltas)
@@ -108,7 +108,9 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 		if err := r.append(g.Relay); err != nil {
 			return err
 		}
-		it.Last, it.LastID, r.tries, r.lastSeen = g.last, g.lastID, 0, r.f.o.Now()
+		it.Last, it.LastID = g.last, g.lastID
+		r.tries = 0
+		r.liveness.reset()
 		r.input = nil
 		if g.turn != "" {
 			r.setWaits(g.turn == event.RunWaiting && it.Target().Waiting)

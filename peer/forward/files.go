@@ -50,7 +50,7 @@ func (e *Executor) ReceivePiece(ctx context.Context, by *Caller, runID, fileID s
 // loadFiles reads the descriptions of the run's files.
 func (r *relay) loadFiles(sent *run.Input) (err error) {
 	if r.f.o.Files != nil {
-		r.files, err = r.f.o.Files.OutgoingFiles(r.ctx, r.it, sent)
+		r.upload.files, err = r.f.o.Files.OutgoingFiles(r.ctx, r.run, sent)
 	}
 	return err
 }
@@ -58,15 +58,8 @@ func (r *relay) loadFiles(sent *run.Input) (err error) {
 // awaitBucket pauses because this cluster's file bucket is unavailable. That time doesn't count as the peer's silence.
 func (r *relay) awaitBucket() error {
 	err := r.idle(nil, longPause)
-	r.lastSeen = r.f.o.Now()
+	r.liveness.reset()
 	return cmp.Or(err, r.load())
-}
-
-func (r *relay) describeFiles() (list []file.Description) {
-	for i := range r.files {
-		list = append(list, r.files[i].Description)
-	}
-	return list
 }
 
 // errInterrupted says that the run needs the relay's attention before its upload goes on.
@@ -79,19 +72,19 @@ func (r *relay) sendFiles(peer *registry.Peer, received []int64) error {
 	case r.ctx.Err() != nil, errors.Is(err, errDone):
 		return errDone
 	case errors.Is(err, errInterrupted):
-		if err = r.load(); err == nil && r.it.Canceled { // the peer can free its quota at once
-			_, _ = r.f.call(r.ctx, r.it, peer, http.MethodPost, runPath+r.it.RunID+":cancel", nil)
+		if err = r.load(); err == nil && r.run.Canceled { // the peer can free its quota at once
+			_, _ = r.f.call(r.ctx, r.run, peer, http.MethodPost, runPath+r.run.RunID+":cancel", nil)
 		}
 		return err
 	case bucket.Unavailable(err):
 		return r.awaitBucket()
-	case err != nil && r.failedPieces >= maxFailedPieces && r.outstanding == 0:
-		return r.withdraw(peer.StackID, fault.Unavailable, "The peer failed to store the run's files.", false)
+	case err != nil && r.upload.failedPieces >= maxFailedPieces && r.delivery == notDelivered:
+		return r.withdraw(peer.StackID, "The peer failed to store the run's files.")
 	case err != nil:
 		r.log().Info("failed to send a forwarded run's files to peer; will retry",
 			zap.String("peer_stack_id", peer.StackID), zap.Error(err))
-	case r.uploadedFor != r.it.Attempt:
-		r.uploadedFor = r.it.Attempt
+	case r.upload.completeFor != r.run.Attempt:
+		r.upload.completeFor = r.run.Attempt
 		return nil
 	}
 	r.tries++
@@ -99,11 +92,11 @@ func (r *relay) sendFiles(peer *registry.Peer, received []int64) error {
 }
 
 func (r *relay) sendPieces(peer *registry.Peer, received []int64) error {
-	if len(received) != len(r.files) {
-		return fmt.Errorf("forward: the peer expects %d files, but the run has %d", len(received), len(r.files))
+	if len(received) != len(r.upload.files) {
+		return fmt.Errorf("forward: the peer expects %d files, but the run has %d", len(received), len(r.upload.files))
 	}
-	for i := range r.files {
-		f := &r.files[i]
+	for i := range r.upload.files {
+		f := &r.upload.files[i]
 		if received[i] == f.Bytes {
 			continue
 		}
@@ -111,7 +104,7 @@ func (r *relay) sendPieces(peer *registry.Peer, received []int64) error {
 			if err := r.sendPiece(peer, f, offset); err != nil {
 				return err
 			}
-			r.lastSeen = r.f.o.Now()
+			r.liveness.reset()
 		}
 	}
 	return nil
@@ -130,26 +123,26 @@ func (r *relay) sendPiece(peer *registry.Peer, f *outbound.OutgoingFile, offset 
 		return err
 	}
 
-	piece, err := r.f.o.Files.ReadPiece(r.ctx, r.it.TenantID, f, offset)
+	piece, err := r.f.o.Files.ReadPiece(r.ctx, r.run.TenantID, f, offset)
 	if err != nil {
 		return err
 	}
 
-	r.turn = r.windows().files.Enqueue(r.it.TenantID, len(piece))
+	r.upload.turn = r.windows().files.Enqueue(r.run.TenantID, len(piece))
 	if err := r.awaitTurn(); err != nil {
 		return err
 	}
 
-	c := r.f.to(r.it, peer, http.MethodPut, fmt.Sprintf("%s%s/files/%s?offset=%d", runPath, r.it.RunID, f.ID, offset), piece)
+	c := r.f.to(r.run, peer, http.MethodPut, fmt.Sprintf("%s%s/files/%s?offset=%d", runPath, r.run.RunID, f.ID, offset), piece)
 	c.Header = http.Header{"Content-Type": {"application/octet-stream"}}
-	_, err = r.f.exchangeWithin(r.ctx, c, pieceTime<<min(r.failedPieces, maxDoublings))
-	r.endTurn(err)
-	r.recordResult(peer, err)
+	_, err = r.f.exchangeWithin(r.ctx, c, r.upload.pieceTimeout())
+	r.upload.endTurn(err)
+	r.liveness.recordResult(peer.StackID, err)
 
 	if err != nil {
-		r.failedPieces++
+		r.upload.failedPieces++
 		return err
 	}
-	r.failedPieces = 0
+	r.upload.failedPieces = 0
 	return nil
 }

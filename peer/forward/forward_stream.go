@@ -18,12 +18,12 @@ const streamFeature = "forward_stream"
 // forward sends the run to a node. If that answers with the event stream, the stream is left in
 // r.opened and there is no body.
 func (r *relay) forward(peer *registry.Peer, body []byte) ([]byte, error) {
-	c := r.f.to(r.it, peer, http.MethodPost, forwardPath, body)
-	c.NewConnection = r.timeouts > 0
+	c := r.f.to(r.run, peer, http.MethodPost, forwardPath, body)
+	c.NewConnection = r.liveness.timedOut()
 	timeout := r.forwardTimeout(len(body))
 
 	agreed := peer.Agreement != nil && slices.Contains(peer.Agreement.Features, streamFeature)
-	if !agreed || r.it.Last != uint64(len(r.it.Prefix)) { // the stream begins after the prefix
+	if !agreed || r.run.Last != uint64(len(r.run.Prefix)) { // the stream begins after the prefix
 		return r.f.exchangeWithin(r.ctx, c, timeout)
 	}
 

@@ -24,7 +24,7 @@ func (f *Forwarder) onlyUnready(t *run.Target, tries int) bool {
 // unreachable handles a target that this node can't reach. If another member can, it hands the run
 // over and returns errLeft. Otherwise it makes sure that the target's return is noticed soon.
 func (r *relay) unreachable(t *run.Target) error {
-	if r.f.o.Hurry != nil && !r.it.Ended {
+	if r.f.o.Hurry != nil && !r.run.Ended {
 		r.f.o.Hurry(t.PeeringID)
 	}
 	if r.f.o.OtherPath == nil || t.WithinCluster() || r.f.replaced(t) {
@@ -46,12 +46,12 @@ func (r *relay) unreachable(t *run.Target) error {
 
 // targetsUnreachable is unreachable for all targets that could still take a held run.
 func (r *relay) targetsUnreachable() error {
-	for i := range r.it.Targets {
-		if r.it.Refusals[i].Permanent {
+	for i := range r.run.Targets {
+		if r.run.Refusals[i].Permanent {
 			continue
 		}
 
-		if err := r.unreachable(&r.it.Targets[i]); err != nil {
+		if err := r.unreachable(&r.run.Targets[i]); err != nil {
 			return err
 		}
 	}

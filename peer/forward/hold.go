@@ -11,7 +11,7 @@ import (
 // maxHold returns how long the route holds a run while no target can be reached; 0 means until the
 // run's deadline.
 func (r *relay) maxHold() time.Duration {
-	return time.Duration(r.it.Target().MaxHoldMS) * time.Millisecond
+	return time.Duration(r.run.Target().MaxHoldMS) * time.Millisecond
 }
 
 // hold waits briefly for one of the run's targets to become reachable. It fails the run if none ever
@@ -37,7 +37,7 @@ func (r *relay) hold(changed <-chan struct{}) error {
 		return r.idle(changed, min(max(left, firstPause), longPause))
 	}
 
-	organization := r.it.Target().Organization
+	organization := r.run.Target().Organization
 	why := fault.New(fault.Unavailable,
 		"No target was reachable for %v, the route's max_hold_ms, so the run was not executed. "+
 			"Run 'agentos peers check %s' to find the cause.", limit, organization)
@@ -52,12 +52,12 @@ func (r *relay) revokedTargets() (organization string, all bool) {
 		return "", false
 	}
 
-	for i := range r.it.Targets {
-		if r.it.Refusals[i].Permanent {
+	for i := range r.run.Targets {
+		if r.run.Refusals[i].Permanent {
 			continue
 		}
 
-		target := &r.it.Targets[i]
+		target := &r.run.Targets[i]
 		if target.Local || !r.f.o.Peerings.Revoked(target.PeeringID) {
 			return "", false
 		}

@@ -95,65 +95,125 @@ const part = 512 << 10
 // nil, and all events are rejected because they don't belong to the caller. If any event can't be decoded, the whole request is
 // refused.
 func (e *Executor) Ingest(ctx context.Context, by *Caller, tenantID string, in Ingest, events []json.RawMessage) (*Ingested, uint64, error) {
-	out := &Ingested{Rejections: []Rejection{}}
-	switch {
-	case len(events) == 0 || len(events) > MaxIngest:
-		return nil, 0, fault.Invalid("events", "events must contain 1 to %d events.", MaxIngest)
-	case in.Dedupe.Mode != "" && in.Dedupe.Mode != "event_id":
-		return nil, 0, fault.Invalid("ingest.dedupe.mode", "ingest.dedupe.mode must be \"event_id\".")
-	case by != nil && in.SourceStackID != "" && in.SourceStackID != by.StackID:
-		return nil, 0, fault.New(fault.Forbidden, "ingest.source_stack_id must match the sending node.").With("field", "ingest.source_stack_id")
+	if err := in.validate(by, len(events)); err != nil {
+		return nil, 0, err
 	}
-	pushed := make([]outbound.Pushed, len(events))
-	ids := make([]string, len(events))
+
+	pushed, ids, err := e.decodePushed(ctx, by, tenantID, events)
+	if err != nil {
+		return nil, 0, err
+	}
+
+	out := &Ingested{Rejections: []Rejection{}}
+	if by == nil {
+		for _, eventID := range ids {
+			out.add(eventID, outbound.Verdict{Reason: event.NotOwner})
+		}
+		return out, 0, nil
+	}
+
+	verdicts, index, err := e.storePushed(ctx, by, tenantID, pushed)
+	if err != nil {
+		return nil, 0, err
+	}
+
+	for i, verdict := range verdicts {
+		out.add(ids[i], verdict)
+	}
+
+	return out, index, nil
+}
+
+// validate checks an ingest with this many events. by is nil if the caller is not a peer.
+func (in *Ingest) validate(by *Caller, events int) error {
+	switch {
+	case events == 0 || events > MaxIngest:
+		return fault.Invalid("events", "events must contain 1 to %d events.", MaxIngest)
+
+	case in.Dedupe.Mode != "" && in.Dedupe.Mode != "event_id":
+		return fault.Invalid("ingest.dedupe.mode", "ingest.dedupe.mode must be \"event_id\".")
+
+	case by != nil && in.SourceStackID != "" && in.SourceStackID != by.StackID:
+		return fault.New(fault.Forbidden, "ingest.source_stack_id must match the sending node.").
+			With("field", "ingest.source_stack_id")
+	}
+
+	return nil
+}
+
+// decodePushed returns the events of an ingest, and their ids. For a peer, it also checks the outputs of
+// completed runs against their schemas.
+func (e *Executor) decodePushed(
+	ctx context.Context, by *Caller, tenantID string, events []json.RawMessage,
+) (pushed []outbound.Pushed, ids []string, err error) {
+	pushed = make([]outbound.Pushed, len(events))
+	ids = make([]string, len(events))
+
 	for i, raw := range events {
 		raw = event.OneLine(raw)
 		v, err := event.Scan(raw)
 		if err != nil {
-			return nil, 0, unread(i, raw, err)
+			return nil, nil, unread(i, raw, err)
 		}
 		if _, err := time.Parse(time.RFC3339, string(v.Time)); err != nil {
-			return nil, 0, unread(i, raw, err)
+			return nil, nil, unread(i, raw, err)
 		}
-		pushed[i], ids[i] = outbound.Pushed{RunID: string(v.RunID), Raw: raw}, string(v.ID)
+
+		pushed[i] = outbound.Pushed{RunID: string(v.RunID), Raw: raw}
+		ids[i] = string(v.ID)
+
 		if by != nil && event.Type(v.Type) == event.RunCompleted && id.Valid(pushed[i].RunID) {
 			fits, err := e.o.Outbound.OutputFits(ctx, tenantID, pushed[i].RunID, v.Payload)
 			if err != nil {
-				return nil, 0, err
+				return nil, nil, err
 			}
 			pushed[i].Misfit = !fits
 		}
 	}
-	if by == nil {
-		for i := range ids {
-			out.add(ids[i], outbound.Verdict{Reason: event.NotOwner})
-		}
-		return out, 0, nil
-	}
-	first := tokenOf(by)
-	args := ingestArgs{Token: &first, PeeringID: by.Peering.ID, TenantID: tenantID, TheirTenant: tenantID}
+
+	return pushed, ids, nil
+}
+
+// storePushed appends a peer's events in as many commands as their size requires. It returns a verdict
+// for each event, and the index of the last command.
+func (e *Executor) storePushed(
+	ctx context.Context, by *Caller, tenantID string, pushed []outbound.Pushed,
+) (verdicts []outbound.Verdict, index uint64, err error) {
+	args := ingestArgs{Token: new(tokenOf(by)), PeeringID: by.Peering.ID, TenantID: tenantID, TheirTenant: tenantID}
 	if grant, ok := by.Peering.Import(tenantID); ok {
 		args.TheirTenant = grant.TenantID
 	}
 	if by.TenantID != "" {
-		args.TheirTenant, args.Only = by.TenantID, true
+		args.TheirTenant = by.TenantID
+		args.Only = true
 	}
-	var index uint64
-	for from := 0; from < len(pushed); {
-		to, size := from, 0
-		for to < len(pushed) && (to == from || size+len(pushed[to].Raw) <= part) {
-			size += len(pushed[to].Raw)
-			to++
-		}
-		args.Events = pushed[from:to]
-		verdicts, at, err := e.o.Commands.ingest.Do(ctx, e.o.Store, id.New(id.Command), args)
+
+	for len(pushed) > 0 {
+		args.Events = firstPart(pushed)
+		pushed = pushed[len(args.Events):]
+
+		ofPart, at, err := e.o.Commands.ingest.Do(ctx, e.o.Store, id.New(id.Command), args)
 		if err != nil {
 			return nil, 0, err
 		}
-		for i, v := range verdicts {
-			out.add(ids[from+i], v)
-		}
-		args.Token, index, from = nil, at, to
+
+		verdicts = append(verdicts, ofPart...)
+		index = at
+		args.Token = nil
 	}
-	return out, index, nil
+
+	return verdicts, index, nil
+}
+
+// firstPart returns as many of the first events as fit into one command, and at least one.
+func firstPart(pushed []outbound.Pushed) []outbound.Pushed {
+	size := 0
+	for i := range pushed {
+		size += len(pushed[i].Raw)
+		if i > 0 && size > part {
+			return pushed[:i]
+		}
+	}
+
+	return pushed
 }

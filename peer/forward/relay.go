@@ -14,7 +14,6 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/internal/retry"
-	"github.com/nexixai/agentos/peer/forward/internal/window"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
@@ -35,44 +34,36 @@ type relay struct {
 	end   context.CancelFunc
 	wake  chan struct{} // capacity 1: check the run
 
-	it *outbound.Forward // as last loaded, and with what this relay has appended since
-	// outstanding counts the requests in the current attempt that may have been accepted, as far as this node can know.
-	outstanding int
-	lastSeen    time.Time // when the peer last gave a sign of life, by Options.Now
-	tries       int       // attempts since then
-	// absent is since when the peer that has the run has not answered, by Options.Now; zero if it answers. recorded says that the
-	// store knows.
-	absent    time.Time
-	recorded  bool
-	canceling bool // a cancel is being sent to the executor
+	// run is the run as last loaded, and with what this relay has appended since.
+	run      *outbound.Forward
+	delivery delivery
+	liveness liveness
+	upload   upload
+
+	// tries counts the requests since the run last made progress.
+	tries int
+	// ticket is held while the run is queued for a peer, or occupies it.
+	ticket *limiter.Ticket
 	// unreachableSince is since when no target of the held run has been reachable, by Options.Now;
 	// zero if one is.
 	unreachableSince time.Time
-	// finished says that this relay has appended the final event, and has all that the report of it needs.
-	finished bool
-	// waits is set while the run waits for calls at its executor. The relay lets go of it at letGoAt, by Options.Now.
-	waits   bool
-	letGoAt time.Time
-	// files go with the run. uploadedFor is the latest attempt in which all of them were sent.
-	files       []outbound.OutgoingFile
-	uploadedFor uint64
-	// failedPieces counts the pieces in a row that a peer has not taken.
-	failedPieces int
+
 	// input is the digest of the latest request's input, until it has been stored with the first events.
 	input *run.InputDigest
 	// opened is the event stream with which the executor has answered the forward, until follow reads it.
 	opened   *http.Response
 	openedAt registry.Peer
-	// silentNode is the node whose latest call or stream has timed out, or "". timeouts counts such
-	// calls in a row.
-	silentNode string
-	timeouts   int
-	// turn is held while an upload waits for room in the peer's window, or is in progress.
-	turn *window.Turn
+
+	// waits is set while the run waits for calls at its executor. The relay lets go of it at letGoAt,
+	// by Options.Now.
+	waits   bool
+	letGoAt time.Time
 	// sending has the calls whose outcomes are being sent to the executor.
 	sending map[string]bool
-	// ticket is held while the run is queued for a peer, or occupies it.
-	ticket *limiter.Ticket
+	// canceling says that a cancel is being sent to the executor.
+	canceling bool
+	// finished says that this relay has appended the final event, and has all that the report of it needs.
+	finished bool
 }
 
 // errDone ends a relay: there is nothing left to do for its run, or the run belongs to another node.
@@ -82,7 +73,7 @@ var errDone = errors.New("forward: this node is no longer responsible for the fo
 var errLeft = errors.New("forward: this node has stopped relaying the run")
 
 func newRelay(f *Forwarder, l run.Lease) *relay {
-	r := &relay{f: f, lease: l, wake: make(chan struct{}, 1)}
+	r := &relay{f: f, lease: l, wake: make(chan struct{}, 1), liveness: liveness{now: f.o.Now}}
 	r.ctx, r.end = context.WithCancel(f.ctx)
 	return r
 }
@@ -96,7 +87,7 @@ func (r *relay) log() *zap.Logger {
 // work handles the run until there is nothing left to do for it here. While the lease is valid, no other node does so; work
 // therefore starts over after an unexpected error.
 func (r *relay) work() {
-	r.lastSeen = r.f.o.Now()
+	r.liveness.reset()
 	_ = retry.Do(r.ctx, r.advance, func(err error) error {
 		if errors.Is(err, errDone) || errors.Is(err, errLeft) || r.ctx.Err() != nil {
 			return errDone
@@ -109,37 +100,61 @@ func (r *relay) work() {
 // advance takes the run through its phases, to the end.
 func (r *relay) advance() error {
 	err := r.load()
-	if err == nil && r.it.Phase != run.Held && !r.it.Unsent {
-		r.outstanding = max(r.outstanding, 1) // another node may have sent it, and crashed before recording more
+	if err == nil && r.run.Phase != run.Held && !r.run.Unsent {
+		r.delivery = maybeDelivered // another node may have sent it, and crashed before recording more
 	}
-	for err == nil && !r.it.Ended {
-		r.confirm()
-		switch r.it.Phase {
-		case run.Held:
-			err = r.offer()
-		case run.Offered:
-			err = r.send()
-		default:
-			err = r.follow()
-		}
+
+	for err == nil && !r.run.Ended {
+		err = r.step()
 	}
 	r.returnTicket()
-	if r.finished {
-		ended := *r.it // other goroutines may still read that
-		ended.Ended, ended.CompletedAt = true, time.Now()
-		r.it, r.finished, err = &ended, false, nil
-	} else if errors.Is(err, errDone) && r.it != nil {
-		if err = r.valid(); err == nil { // the run has ended, and its executor may have to be told
-			err = r.load()
-		}
-	}
-	switch {
-	case err != nil:
+
+	if err := r.loadEnd(err); err != nil {
 		return err
-	case !r.it.Ended:
+	}
+	if !r.run.Ended {
 		return errors.New("forward: this node's store replica is lagging")
 	}
+
 	return r.conclude()
+}
+
+// step does the next piece of work in the run's phase.
+func (r *relay) step() error {
+	r.confirm()
+
+	switch r.run.Phase {
+	case run.Held:
+		return r.offer()
+	case run.Offered:
+		return r.send()
+	default:
+		return r.follow()
+	}
+}
+
+// loadEnd brings r.run up to date after the last step has returned stepErr. If the run has ended, its
+// executor may have to be told.
+func (r *relay) loadEnd(stepErr error) error {
+	if r.finished {
+		ended := *r.run // other goroutines may still read that
+		ended.Ended = true
+		ended.CompletedAt = time.Now()
+
+		r.run = &ended
+		r.finished = false
+		return nil
+	}
+
+	if !errors.Is(stepErr, errDone) || r.run == nil {
+		return stepErr
+	}
+
+	if err := r.valid(); err != nil {
+		return err
+	}
+
+	return r.load()
 }
 
 // load reads the run, and starts to forward a cancel if one was requested. It ends a run whose creator
@@ -150,13 +165,13 @@ func (r *relay) load() error {
 		if err != nil {
 			return err
 		}
-		if had := r.it; had != nil && had.Phase == run.Accepted && had.Attempt == it.Attempt && !it.Ended {
+		if had := r.run; had != nil && had.Phase == run.Accepted && had.Attempt == it.Attempt && !it.Ended {
 			it.Phase = run.Accepted // the store learns that from the first event that comes back
 			if it.Last < had.Last {
 				it.Last, it.LastID, it.Waits = had.Last, had.LastID, r.waits // this node's copy of the store is behind
 			}
 		}
-		r.it = it
+		r.run = it
 		r.setWaits(it.Waits)
 		if it.Canceled && !it.Ended && it.Phase != run.Held && !r.canceling {
 			r.canceling = true
@@ -167,8 +182,8 @@ func (r *relay) load() error {
 		}
 		return nil
 	})
-	if err == nil && r.it.Forbidden != nil {
-		return r.endHere("ended", r.it.Forbidden)
+	if err == nil && r.run.Forbidden != nil {
+		return r.endHere("ended", r.run.Forbidden)
 	}
 	return err
 }
@@ -202,7 +217,7 @@ func (r *relay) store(op func() error) error {
 
 // idle waits for a change of the peers, for a signal, or for about d.
 func (r *relay) idle(changed <-chan struct{}, d time.Duration) error {
-	r.returnTurn()
+	r.upload.returnTurn()
 
 	t := time.NewTimer(retry.Jitter(d))
 	defer t.Stop()
@@ -233,6 +248,7 @@ func (r *relay) offer() error {
 		r.returnTicket()
 		return r.idle(nil, longPause) // nobody has it, and the store ends it
 	}
+
 	changed := r.f.peersChanged()
 	target, peer, busy := r.choose()
 	if target < 0 && r.tries == 0 {
@@ -240,6 +256,7 @@ func (r *relay) offer() error {
 			return err
 		}
 	}
+
 	if target < 0 && len(busy) == 0 {
 		r.tries++
 		if err := r.targetsUnreachable(); err != nil {
@@ -252,13 +269,21 @@ func (r *relay) offer() error {
 	if len(busy) > 0 {
 		return r.queue(changed, busy)
 	}
+
+	return r.beginAttempt(target, peer.StackID)
+}
+
+// beginAttempt offers a held run to a target. The store gives the attempt a new number, and refuses
+// unless this relay has the lease.
+func (r *relay) beginAttempt(target int, stackID string) error {
 	if err := r.valid(); err != nil {
 		return err
 	}
+
 	offerID := id.New(id.Event)
-	err := r.store(func() error { return r.f.o.Runs.Offer(r.ctx, r.lease, target, peer.StackID, offerID) })
+	err := r.store(func() error { return r.f.o.Runs.Offer(r.ctx, r.lease, target, stackID, offerID) })
 	if quota.OnlyReserved(err) { // a cheaper target may fit first
-		r.it.Next = (target + 1) % len(r.it.Targets)
+		r.run.Next = (target + 1) % len(r.run.Targets)
 	}
 	if fault.Is(err, fault.RateLimited) { // other runs have reserved the rest of its limit
 		r.returnTicket()
@@ -267,7 +292,11 @@ func (r *relay) offer() error {
 	if err != nil {
 		return err
 	}
-	r.outstanding, r.failedPieces, r.lastSeen = 0, 0, r.f.o.Now()
+
+	r.delivery = notDelivered
+	r.upload.failedPieces = 0
+	r.liveness.reset()
+
 	return r.load()
 }
 
@@ -286,36 +315,34 @@ func (r *relay) screen() error {
 
 // tolerance returns for how long the route lets the peer be silent; 0 for as long as it likes.
 func (r *relay) tolerance() time.Duration {
-	return time.Duration(r.it.Target().LostAfterMS) * time.Millisecond
+	return time.Duration(r.run.Target().LostAfterMS) * time.Millisecond
 }
-
-// silent returns how long the peer has given no sign of life while this node could have heard one.
-func (r *relay) silent() time.Duration { return r.f.o.Now().Sub(r.lastSeen) }
 
 // lost reports whether the peer has been silent for longer than the route allows. While the run only waits there, it may be.
 func (r *relay) lost() bool {
 	after := r.tolerance()
-	return after > 0 && r.silent() > after && !r.idles()
+	return after > 0 && r.liveness.silent() > after && !r.idles()
 }
 
-// giveUp ends the run because its peer is lost (failure is nil) or not trustworthy.
+// giveUp ends the run because its peer is lost (failure is nil) or not trustworthy. The peer may have
+// the run, so no other target gets it.
 func (r *relay) giveUp(failure *fault.Error) error {
-	t := r.it.Target()
+	t := r.run.Target()
 	if failure != nil {
 		r.log().Error("forwarded run failed because of a peer error",
 			zap.String("organization", t.Organization), zap.String("peer_stack_id", t.StackID), zap.Error(failure))
 		return r.endHere("disbelieved", failure)
 	}
 	r.log().Warn("forwarded run failed: timed out waiting for peer",
-		zap.String("organization", t.Organization), zap.Duration("silent", r.silent()))
+		zap.String("organization", t.Organization), zap.Duration("silent", r.liveness.silent()))
 	return r.endHere("lost", nil)
 }
 
 // endHere ends the run without its peer.
 func (r *relay) endHere(outcome string, failure *fault.Error) error {
-	if err := r.store(func() error { return r.f.o.Runs.GiveUp(r.ctx, r.lease, r.it.Attempt, failure) }); err != nil {
+	if err := r.store(func() error { return r.f.o.Runs.GiveUp(r.ctx, r.lease, r.run.Attempt, failure) }); err != nil {
 		return err
 	}
-	r.f.observe(r.it.Target().Organization, outcome, r.it.CreatedAt)
+	r.f.observe(r.run.Target().Organization, outcome, r.run.CreatedAt)
 	return errDone
 }

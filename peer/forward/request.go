@@ -24,7 +24,7 @@ func (r *relay) prepare(c *content) error {
 		return nil
 	}
 
-	it := r.it
+	it := r.run
 	out, err := it.Outbound()
 	if err == nil {
 		err = r.loadFiles(&out.Input)
@@ -41,14 +41,14 @@ func (r *relay) prepare(c *content) error {
 		return err
 	}
 
-	c.files = r.describeFiles()
+	c.files = r.upload.describeFiles()
 	c.salt, r.input, err = it.DigestInput(&out.Input, c.files)
 	return err
 }
 
 // request returns the body with which the run is sent to a node.
 func (r *relay) request(peer *registry.Peer, c *content) ([]byte, error) {
-	it := r.it
+	it := r.run
 	journal := make([]json.RawMessage, len(it.Prefix))
 	for i := range it.Prefix {
 		journal[i] = it.Prefix[i]

@@ -59,8 +59,8 @@ func (r *relay) fetchResults(peer *registry.Peer, files []file.Description) erro
 			return err
 		}
 		result := file.Result{
-			TenantID: r.it.TenantID, RunID: r.it.RunID, Name: d.Name, MediaType: d.MediaType, Content: content,
-			ForPartner: r.it.Origin != "", Paid: true, Owner: r.it.Auth.Owner(),
+			TenantID: r.run.TenantID, RunID: r.run.RunID, Name: d.Name, MediaType: d.MediaType, Content: content,
+			ForPartner: r.run.Origin != "", Paid: true, Owner: r.run.Auth.Owner(),
 		}
 		if err := r.store(func() error { _, err := r.f.o.Results.SaveResult(r.ctx, result); return err }); err != nil {
 			return err
@@ -73,7 +73,7 @@ func (r *relay) download(peer *registry.Peer, d *file.Description) ([]byte, erro
 	ctx, cancel := context.WithTimeout(r.ctx, resultTime)
 	defer cancel()
 
-	c := r.f.to(r.it, peer, http.MethodGet, runPath+r.it.RunID+"/files/"+d.ID, nil)
+	c := r.f.to(r.run, peer, http.MethodGet, runPath+r.run.RunID+"/files/"+d.ID, nil)
 	c.MaxResponse = file.MaxResultBytes + 1 // so that a longer one is found to differ, and isn't fetched again
 	response, timer, err := r.callWithTimer(ctx, c, downloadSilence)
 	if err != nil {
@@ -87,7 +87,7 @@ func (r *relay) download(peer *registry.Peer, d *file.Description) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	r.seen(r.f.o.Now())
+	r.liveness.seen(r.f.o.Now())
 	if sum := sha256.Sum256(content); int64(len(content)) != d.Bytes || hex.EncodeToString(sum[:]) != d.SHA256 {
 		return nil, &event.Rejection{Reason: event.Malformed, Detail: "an output file does not match its metadata"}
 	}

@@ -25,8 +25,6 @@ const (
 	// minProbeTime and maxProbeTime bound the time that a node has to respond to a call without a body.
 	minProbeTime = time.Second
 	maxProbeTime = 5 * time.Second
-	// maxDoublings is how often a timeout doubles.
-	maxDoublings = 2
 	// preferenceCycle says that one in so many attempts may go to a node that was silent or isn't ready.
 	preferenceCycle = 7
 )
@@ -42,7 +40,7 @@ func responded(err error) bool {
 
 // node returns the node of the run's target to call next.
 func (r *relay) node() (registry.Peer, bool) {
-	nodes := r.f.nodes(r.it.Target())
+	nodes := r.f.nodes(r.run.Target())
 	if len(nodes) == 0 {
 		return registry.Peer{}, false
 	}
@@ -52,7 +50,7 @@ func (r *relay) node() (registry.Peer, bool) {
 		return nodes[r.tries/preferenceCycle%len(nodes)], true
 	}
 
-	nodes = prefer(nodes, func(p registry.Peer) bool { return p.StackID != r.silentNode })
+	nodes = prefer(nodes, func(p registry.Peer) bool { return p.StackID != r.liveness.silentNode })
 	nodes = prefer(nodes, func(p registry.Peer) bool { return p.Ready })
 	return nodes[r.tries%len(nodes)], true
 }
@@ -65,26 +63,6 @@ func prefer(nodes []registry.Peer, good func(registry.Peer) bool) []registry.Pee
 	return slices.DeleteFunc(nodes, func(p registry.Peer) bool { return !good(p) })
 }
 
-// recordResult remembers whether a call to a node, or a stream from it, has ended in silence.
-func (r *relay) recordResult(peer *registry.Peer, err error) {
-	switch {
-	case errors.Is(err, context.DeadlineExceeded):
-		r.silentNode = peer.StackID
-		r.timeouts++
-	case responded(err):
-		r.timeouts = 0
-		if peer.StackID == r.silentNode {
-			r.silentNode = ""
-		}
-	}
-}
-
-// doubled returns a timeout, doubled for each call in a row that has timed out. The link may be slow
-// rather than dead.
-func (r *relay) doubled(timeout time.Duration) time.Duration {
-	return timeout << min(r.timeouts, maxDoublings)
-}
-
 // probeTime returns how long a node may take to respond to a call without a body. It leaves time to
 // ask another node within the silence that the route allows.
 func (r *relay) probeTime() time.Duration {
@@ -94,10 +72,20 @@ func (r *relay) probeTime() time.Duration {
 	return maxProbeTime
 }
 
+// connection says which connection a probe may use.
+type connection int
+
+const (
+	anyConnection connection = iota
+	newConnection
+)
+
 // probe asks a node for the run, as a sign of life.
-func (f *Forwarder) probe(ctx context.Context, it *outbound.Forward, peer *registry.Peer, timeout time.Duration, fresh bool) error {
-	c := f.to(it, peer, http.MethodGet, runPath+it.RunID, nil)
-	c.NewConnection = fresh
+func (f *Forwarder) probe(
+	ctx context.Context, fwd *outbound.Forward, peer *registry.Peer, timeout time.Duration, over connection,
+) error {
+	c := f.to(fwd, peer, http.MethodGet, runPath+fwd.RunID, nil)
+	c.NewConnection = over == newConnection
 
 	_, err := f.exchangeWithin(ctx, c, timeout)
 	return err
@@ -115,12 +103,12 @@ func (r *relay) confirmLost() bool {
 
 	var alive atomic.Bool
 	var probes sync.WaitGroup
-	for _, peer := range r.f.nodes(r.it.Target()) {
+	for _, peer := range r.f.nodes(r.run.Target()) {
 		probes.Go(func() {
-			err := r.f.probe(ctx, r.it, &peer, r.probeTime(), true)
+			err := r.f.probe(ctx, r.run, &peer, r.probeTime(), newConnection)
 
 			// A refusal shows a path too, unless even the longest forward has timed out on it.
-			worthRetrying := responded(err) && r.timeouts <= maxDoublings
+			worthRetrying := responded(err) && r.liveness.timeouts <= maxDoublings
 			if err == nil || worthRetrying {
 				alive.Store(true)
 				cancel()
@@ -130,7 +118,7 @@ func (r *relay) confirmLost() bool {
 	probes.Wait()
 
 	if alive.Load() {
-		r.seen(r.f.o.Now())
+		r.liveness.seen(r.f.o.Now())
 	}
 	return !alive.Load() && r.ctx.Err() == nil
 }

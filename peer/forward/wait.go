@@ -20,7 +20,7 @@ func (r *relay) setWaits(waits bool) {
 }
 
 // idles reports whether the run waits for calls at its executor, and nothing is to be sent there.
-func (r *relay) idles() bool { return r.waits && !r.it.Canceled }
+func (r *relay) idles() bool { return r.waits && !r.run.Canceled }
 
 // letGo gives up the run if it has waited for a moment. It returns errLeft if the relay has ended with that.
 func (r *relay) letGo() error {
@@ -29,7 +29,7 @@ func (r *relay) letGo() error {
 	}
 	gone := false
 	err := r.store(func() (err error) {
-		gone, err = r.f.o.Runs.LetGo(r.ctx, r.lease, r.it.Last)
+		gone, err = r.f.o.Runs.LetGo(r.ctx, r.lease, r.run.Last)
 		return err
 	})
 	switch {
@@ -44,13 +44,13 @@ func (r *relay) letGo() error {
 
 // extended reports whether the run has more time than this relay knew, because it has waited.
 func (r *relay) extended() (yes bool, err error) {
-	if !r.it.Target().Waiting {
+	if !r.run.Target().Waiting {
 		return false, nil
 	}
 	err = r.store(func() error {
 		at, err := r.f.o.Runs.Deadline(r.ctx, r.lease)
 		if err == nil {
-			yes, r.it.Deadline = at.After(r.it.Deadline), at
+			yes, r.run.Deadline = at.After(r.run.Deadline), at
 		}
 		return err
 	})

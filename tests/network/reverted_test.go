@@ -19,7 +19,7 @@ var revertedFixes = []struct {
 	{"a dead connection counts as a dead peer", "forget", "did not complete|runs flow again: got", []edit{
 		{"peer/forward/silence.go", "silence = 10 * time.Second", "silence = 40 * time.Second"},
 		{"peer/forward/silence.go", "if !r.lost() {\n\t\treturn false", "if true {\n\t\treturn r.lost()"},
-		{"peer/forward/follow.go", "if quiet && errors.Is(", "if false && quiet && errors.Is("},
+		{"peer/forward/stream.go", "if quiet && errors.Is(", "if false && quiet && errors.Is("},
 		{"peer/link/pool.go", "dial.DiscardIdle(", "dial.Transport("},
 		{"peer/link/pool.go", "if r.NewConnection {", "if false {"},
 		{"node/drill.go", "n.dial()(ctx,", "new(net.Dialer).DialContext(ctx,"},
