@@ -110,66 +110,133 @@ func (n *Node) timing(fast, standard time.Duration) time.Duration {
 
 // openCluster introduces the node to the other members and starts answering them. The store is open, but not started yet.
 func (n *Node) openCluster(ctx context.Context) error {
-	c, store, log := &n.cluster, n.w.replica, n.log.Named("members")
+	c := &n.cluster
 	c.changed = make(chan struct{}, 1)
 	c.capabilities.wake = make(chan struct{}, 1)
 	n.eligibility.wake = make(chan struct{}, 1)
-	members := registry.NewMemberCache(store, log)
+
+	log := n.log.Named("members")
+	members := registry.NewMemberCache(n.w.replica, log)
 	c.members.Store(members)
 	n.down.close("member list", members.Close)
 	n.resolveMembers(members)
-	c.peerings = registry.NewPeeringCache(store, n.log.Named("peerings"))
+
+	c.peerings = registry.NewPeeringCache(n.w.replica, n.log.Named("peerings"))
 	n.down.close("peerings", c.peerings.Close)
-	// The reconciler's tasks wait for a renewal like all others, but are not part of the node's task health.
-	gated := &monitoredStore{store, leader.Monitor{Admit: n.admitTask}}
-	c.membership = cluster.NewMembership(cluster.MembershipOptions{
-		Drill: n.drill(), Registered: n.registered, DescribeCopy: n.describePostgres,
-		Store: gated, Commands: n.w.commands.members, Members: members, Transport: c.transport, Log: store, Seal: c.credentials.seal, ShareSeal: n.o.Mode != Prod,
-		Gossip: func() *gossip.Pool { return c.gossip }, Self: n.self, Life: n.o.CertificateLife, Status: n.status, RunStorage: n.runStorage, Backup: n.backup, Peerings: c.peerings.All, Initialized: n.initialized,
-		Warnings: func() []string {
-			return slices.Concat(n.addressWarnings(), n.nameWarnings(), n.w.issuers.Troubles(), n.w.backups.Warnings())
-		}, // they are opened before anybody can ask
-		FinalizeAfter: n.o.FinalizeAfter, ReleaseNameAfter: n.timing(10*time.Second, 30*time.Second), Logger: log,
-	})
+
+	c.membership = n.newMembership(members, log)
 	reconciler := cluster.NewReconciler(c.membership, cluster.ReconcilerOptions{
-		Stable: n.timing(300*time.Millisecond, 2*time.Second), Dead: n.timing(5*time.Second, 30*time.Second), Now: n.w.running.Now,
+		Stable: n.timing(300*time.Millisecond, 2*time.Second),
+		Dead:   n.timing(5*time.Second, 30*time.Second),
+		Now:    n.w.running.Now,
 	})
-	wakes := rate.NewLimiter(rate.Every(250*time.Millisecond), 8) // bounds how often gossip makes the leader check the members
-	var err error
-	c.gossip, err = gossip.Join(gossip.Options{
-		Name: n.dir.id.StackID, Label: n.dir.id.ClusterID, Keys: c.credentials.gossip, Bind: n.o.GossipListen, Advertise: unlessChosen(n.o.GossipAdvertise),
-		MachineIP: ownAddress, Meta: n.gossipMeta(""), Seeds: n.gossipSeeds, Expected: n.expected,
-		Fast: n.o.Timing == "fast", Network: n.o.Network, Logger: n.log.Named("gossip"),
-		Changed: func(m gossip.Member) {
-			if m.Name == n.dir.id.StackID {
-				c.wakeMembership() // its gossip address may be another one
-			}
-			c.capabilities.changed()
-			if wakes.Allow() {
-				reconciler.Wake()
-			}
-		},
-	})
-	if err != nil {
+	if err := n.joinGossip(reconciler); err != nil {
 		return err
 	}
-	c.gossiping = c.gossip.Members
-	n.down.push("gossip", func(ctx context.Context) error {
-		if n.instance.refused.Load() != nil { // the member hasn't left
-			return c.gossip.Close()
-		}
-		last, cancel := leaveContext(ctx)
-		defer cancel()
-		if err := c.gossip.Leave(last); err != nil { // perhaps the whole cluster is stopping
-			n.log.Info("failed to announce shutdown; other members will detect that this node is down", zap.Error(err))
-		}
-		return c.gossip.Close()
-	})
+
 	c.serving.Go(func() { c.transport.ServeCommands(n.handleCommands) })
 	c.serving.Go(func() { c.transport.ServeRequests(cluster.Requests, n.handleRequest) })
 	c.serving.Go(func() { c.transport.ServeRequests(cluster.Inquiry, c.membership.HandleInquiry) })
 	n.down.push("leadership", n.transferLeadership)
+
 	return n.checkLastAddress(ctx)
+}
+
+// newMembership returns the service that admits, describes and removes members.
+func (n *Node) newMembership(members *registry.MemberCache, log *zap.Logger) *cluster.Membership {
+	c := &n.cluster
+
+	// The reconciler's tasks wait for a renewal like all others, but are not part of the node's task health.
+	gated := &monitoredStore{n.w.replica, leader.Monitor{Admit: n.admitTask}}
+
+	// The sources are opened before anybody can ask.
+	warnings := func() []string {
+		return slices.Concat(n.addressWarnings(), n.nameWarnings(), n.w.issuers.Troubles(), n.w.backups.Warnings())
+	}
+
+	return cluster.NewMembership(cluster.MembershipOptions{
+		Drill:            n.drill(),
+		Registered:       n.registered,
+		DescribeCopy:     n.describePostgres,
+		Store:            gated,
+		Commands:         n.w.commands.members,
+		Members:          members,
+		Transport:        c.transport,
+		Log:              n.w.replica,
+		Seal:             c.credentials.seal,
+		ShareSeal:        n.o.Mode != Prod,
+		Gossip:           func() *gossip.Pool { return c.gossip },
+		Self:             n.self,
+		Life:             n.o.CertificateLife,
+		Status:           n.status,
+		RunStorage:       n.runStorage,
+		Backup:           n.backup,
+		Peerings:         c.peerings.All,
+		Initialized:      n.initialized,
+		Warnings:         warnings,
+		FinalizeAfter:    n.o.FinalizeAfter,
+		ReleaseNameAfter: n.timing(10*time.Second, 30*time.Second),
+		Logger:           log,
+	})
+}
+
+// joinGossip joins the gossip pool, whose changes wake the reconciler.
+func (n *Node) joinGossip(reconciler *cluster.Reconciler) error {
+	c := &n.cluster
+
+	wakes := rate.NewLimiter(rate.Every(250*time.Millisecond), 8) // bounds how often gossip makes the leader check the members
+	changed := func(m gossip.Member) {
+		if m.Name == n.dir.id.StackID {
+			c.wakeMembership() // its gossip address may be another one
+		}
+
+		c.capabilities.changed()
+		if wakes.Allow() {
+			reconciler.Wake()
+		}
+	}
+
+	var err error
+	c.gossip, err = gossip.Join(gossip.Options{
+		Name:      n.dir.id.StackID,
+		Label:     n.dir.id.ClusterID,
+		Keys:      c.credentials.gossip,
+		Bind:      n.o.GossipListen,
+		Advertise: unlessChosen(n.o.GossipAdvertise),
+		MachineIP: ownAddress,
+		Meta:      n.gossipMeta(""),
+		Seeds:     n.gossipSeeds,
+		Expected:  n.expected,
+		Fast:      n.o.Timing == "fast",
+		Network:   n.o.Network,
+		Logger:    n.log.Named("gossip"),
+		Changed:   changed,
+	})
+	if err != nil {
+		return err
+	}
+
+	c.gossiping = c.gossip.Members
+	n.down.push("gossip", n.leaveGossip)
+
+	return nil
+}
+
+// leaveGossip tells the other members that this node stops, and closes the pool.
+func (n *Node) leaveGossip(ctx context.Context) error {
+	pool := n.cluster.gossip
+	if n.instance.refused.Load() != nil { // the member hasn't left
+		return pool.Close()
+	}
+
+	last, cancel := leaveContext(ctx)
+	defer cancel()
+
+	if err := pool.Leave(last); err != nil { // perhaps the whole cluster is stopping
+		n.log.Info("failed to announce shutdown; other members will detect that this node is down", zap.Error(err))
+	}
+
+	return pool.Close()
 }
 
 func (n *Node) handleCommands(ctx context.Context, batch []byte) []byte {

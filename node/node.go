@@ -88,55 +88,82 @@ func idle(o Options) (*Node, error) {
 func (n *Node) Start(ctx context.Context) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	if n.started {
 		return errors.New("node: already started")
 	}
 	n.started = true
+
 	began := time.Now()
 	defer func() {
 		if err != nil {
-			n.stopped = true
-			undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), n.o.DrainTimeout)
-			defer cancel()
-			if downErr := n.down.run(undo); downErr != nil {
-				n.log.Error("failed to clean up after startup error", zap.Error(downErr))
-			}
-			_ = n.log.Sync()
+			n.undoStart(ctx)
 		}
 	}()
+
 	if n.o.OwnsProcess {
 		n.ownProcess()
 	}
-	if n.dir, err = openDataDir(n.o); err != nil {
+
+	if err := n.useDataDir(); err != nil {
 		return err
 	}
-	n.down.close("data directory", n.dir.Close)
-	if err := n.dir.adopt(&n.o); err != nil {
-		return err
-	}
-	n.log = n.log.With(zap.String("stack_id", n.dir.id.StackID))
-	n.down.log = n.log
-	n.log.Info("starting", zap.String("version", n.o.Build.Version), zap.String("git_sha", n.o.Build.GitSHA), zap.String("mode", string(n.o.Mode)),
-		zap.String("organization", n.o.Organization), zap.String("cluster_id", n.dir.id.ClusterID), zap.String("data_dir", n.dir.Path))
-	if n.o.Init && !n.dir.fresh {
-		n.log.Info("data directory already initialised; ignoring --init")
-	}
-	n.warnOfLocalAddresses()
-	if err := n.keepMode(); err != nil {
-		return err
-	}
+
 	for _, start := range n.parts() {
 		if err := start(ctx); err != nil {
 			return err
 		}
 	}
+
 	if n.o.OwnsProcess {
 		// Starting allocates far more than an idle node ever needs; return the garbage to the system at once.
 		debug.FreeOSMemory()
 	}
-	n.log.Info("ready", zap.String("api", n.o.APIListen), zap.String("admin", n.o.AdminListen), zap.Duration("took", time.Since(began)))
+
+	n.log.Info("ready", zap.String("api", n.o.APIListen), zap.String("admin", n.o.AdminListen),
+		zap.Duration("took", time.Since(began)))
 	n.announceUpgrade()
+
 	return nil
+}
+
+// useDataDir opens the data directory, from which the node gets its identity.
+func (n *Node) useDataDir() (err error) {
+	n.dir, err = openDataDir(n.o)
+	if err != nil {
+		return err
+	}
+	n.down.close("data directory", n.dir.Close)
+
+	if err := n.dir.adopt(&n.o); err != nil {
+		return err
+	}
+
+	n.log = n.log.With(zap.String("stack_id", n.dir.id.StackID))
+	n.down.log = n.log
+	n.log.Info("starting", zap.String("version", n.o.Build.Version), zap.String("git_sha", n.o.Build.GitSHA),
+		zap.String("mode", string(n.o.Mode)), zap.String("organization", n.o.Organization),
+		zap.String("cluster_id", n.dir.id.ClusterID), zap.String("data_dir", n.dir.Path))
+
+	if n.o.Init && !n.dir.fresh {
+		n.log.Info("data directory already initialised; ignoring --init")
+	}
+	n.warnOfLocalAddresses()
+
+	return n.keepMode()
+}
+
+// undoStart stops what a failed Start has started, even if ctx is done.
+func (n *Node) undoStart(ctx context.Context) {
+	n.stopped = true
+
+	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), n.o.DrainTimeout)
+	defer cancel()
+
+	if err := n.down.run(undo); err != nil {
+		n.log.Error("failed to clean up after startup error", zap.Error(err))
+	}
+	_ = n.log.Sync()
 }
 
 // keepMode notes that the node runs in prod, and warns if it did and now doesn't: the mode isn't stored, so a start without its settings would

@@ -22,6 +22,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/webhook"
+	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/capacity"
 	"github.com/nexixai/agentos/internal/limiter"
@@ -261,51 +262,80 @@ func (n *Node) serve(ctx context.Context) error {
 	w.sessions.Start()
 	n.serving.Store(true)
 	n.down.close("session", w.sessions.Close)
+
 	s, err := n.newAPI()
 	if err != nil {
 		return err
 	}
-	n.down.background("leadership", n.watchLeader)
+
 	who := n.dir.id
+	n.down.background("leadership", n.watchLeader)
 	n.down.background("former address", func(ctx context.Context) { n.watchFormerAddress(ctx, who) })
 	n.down.background("capabilities", n.exchangeCapabilities)
 	n.down.background("audit of secrets", n.auditSecrets)
+
+	if err := n.startListeners(ctx, s); err != nil {
+		return err
+	}
+	n.notify("READY=1\nSTATUS=serves; /readyz says whether it accepts work") // also without a quorum, which no restart brings back
+
+	n.down.push("streams", func(ctx context.Context) error {
+		s.Drain(ctx)
+		return nil
+	})
+	n.down.push("workers", func(ctx context.Context) error {
+		s.Refuse()
+		return n.stopWorkers(ctx)
+	})
+
+	w.runtime.Start()
+	w.forwarder.Start()
+
+	return nil
+}
+
+// startListeners serves peers, joining nodes, administrators, metrics and the API, in that order.
+func (n *Node) startListeners(ctx context.Context, s *api.Server) error {
 	if err := n.serveFederation(ctx, s.FederationHandler()); err != nil {
 		return err
 	}
+
 	n.gauges()
 	n.serveJoins(s.JoinHandler())
+
 	public, admin, err := n.consoles(s)
 	if err != nil {
 		return err
 	}
+
 	n.serveSocket(ctx, s.SocketHandler())
 	if err := n.serveHTTP(ctx, "admin", n.o.AdminListen, n.adminHandler(admin)); err != nil {
 		return err
 	}
+
 	if err := n.serveMetrics(ctx); err != nil {
 		return err
 	}
-	if err := n.serveHTTP(ctx, "api", n.o.APIListen, public); err != nil {
-		return err
+
+	return n.serveHTTP(ctx, "api", n.o.APIListen, public)
+}
+
+// stopWorkers hands the relays back, and gives active runs a third of the drain timeout to finish
+// their steps.
+func (n *Node) stopWorkers(ctx context.Context) error {
+	n.updateIntake()
+	n.w.forwarder.Close() // other nodes take over its relays at once
+
+	bounded, cancel := context.WithTimeout(ctx, n.o.DrainTimeout/3)
+	defer cancel()
+
+	err := n.w.runtime.Drain(bounded)
+	n.w.runtime.Close()
+
+	if errors.Is(err, context.DeadlineExceeded) {
+		n.log.Info("shutdown interrupted active runs; they will resume on another node or after restart")
+		return nil
 	}
-	n.notify("READY=1\nSTATUS=serves; /readyz says whether it accepts work") // also without a quorum, which no restart brings back
-	n.down.push("streams", func(ctx context.Context) error { s.Drain(ctx); return nil })
-	n.down.push("workers", func(ctx context.Context) error {
-		s.Refuse()
-		n.updateIntake()
-		w.forwarder.Close() // other nodes take over its relays at once
-		bounded, cancel := context.WithTimeout(ctx, n.o.DrainTimeout/3)
-		defer cancel()
-		err := w.runtime.Drain(bounded)
-		w.runtime.Close()
-		if errors.Is(err, context.DeadlineExceeded) {
-			n.log.Info("shutdown interrupted active runs; they will resume on another node or after restart")
-			err = nil
-		}
-		return err
-	})
-	w.runtime.Start()
-	w.forwarder.Start()
-	return nil
+
+	return err
 }

@@ -53,12 +53,21 @@ func (t *Transport) Dial(ctx context.Context, addr, want string, p Protocol) (ne
 	if err := t.claim(ctx, addr, want, p); err != nil {
 		return nil, err
 	}
+
 	seen := t.lastSeen.of(want)
 	if want == "" || seen == "" || seen == addr {
 		return t.dialAt(ctx, addr, want, p)
 	}
+
+	return t.dialEither(ctx, addr, seen, want, p)
+}
+
+// dialEither returns the first connection to a node at either of two addresses. It tries seen once
+// addr has failed, or has had its head start.
+func (t *Transport) dialEither(ctx context.Context, addr, seen, want string, p Protocol) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	type answer struct {
 		addr string
 		conn net.Conn
@@ -69,9 +78,11 @@ func (t *Transport) Dial(ctx context.Context, addr, want string, p Protocol) (ne
 		conn, err := t.dialAt(ctx, at, want, p)
 		answers <- answer{at, conn, err}
 	}
+
 	go try(addr)
 	late := time.NewTimer(headStart)
 	defer late.Stop()
+
 	var conn net.Conn
 	var faults []error
 	for tried, ended := 1, 0; ended < tried; {
@@ -90,11 +101,13 @@ func (t *Transport) Dial(ctx context.Context, addr, want string, p Protocol) (ne
 			}
 		case <-late.C:
 		}
+
 		if tried == 1 && conn == nil {
 			tried++
 			go try(seen)
 		}
 	}
+
 	if conn == nil {
 		return nil, errors.Join(faults...)
 	}

@@ -88,7 +88,7 @@ const describeTimeout = 1800 * time.Millisecond
 // brief leaves out RunStorage, which takes longer the more tenants there are.
 func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 	states := m.probeAll(ctx, describeTimeout)
-	own, c, upgrade := m.o.Status(), m.o.Members.Cluster(), m.o.Members.Upgrade()
+	own := m.o.Status()
 
 	// The probes may have taken seconds. Only the applied index has to be as old as the others' answers.
 	self := states[own.StackID]
@@ -96,50 +96,20 @@ func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 	self.Unmet = own.Unmet
 	self.Followers = m.followers()
 
-	wrongKey := own.Setup != nil && own.Setup.SealKey == eligibility.KeyDiffers
-	d := &Description{
-		ClusterID: c.ID, StoreEpoch: c.StoreEpoch, StoreVersion: upgrade.InUse, Upgrade: m.describeUpgrade(upgrade), Term: own.Term, AppliedIndex: own.Applied, Version: own.Version,
-		CanSign: m.o.Seal != nil && !wrongKey, Members: []MemberDescription{}, Warnings: []string{}, CA: m.describeCA(&c, states),
-		Organization: c.Organization,
-	}
-	if m.o.Drill != nil {
-		d.Drill, d.Warnings = &drill.State{Allow: m.o.Drill.Allow}, []string{m.o.Drill.Notice()}
-	}
-	if own.Leader != "" {
-		leader := StackOf(own.Leader)
-		d.Leader = &leader
-	}
-	roles := make(map[string]string)
-	voters := 0
-	for _, s := range m.o.Log.Configuration() {
-		if roles[s.ID] = "nonvoter"; s.Voter {
-			roles[s.ID] = "voter"
-			voters++
-		}
-	}
+	d := m.describeCluster(&own, states)
+	roles, voters := m.roles()
 	for _, row := range m.o.Members.Members() {
 		if row.State == registry.Removed {
 			continue
 		}
-		one := MemberDescription{
-			StackID: row.StackID, Role: cmp.Or(roles[row.ServerID], "joining"), State: string(row.State), Region: row.Region, APIURL: row.APIURL,
-			ClusterAddr: row.ClusterAddr, Version: row.Version, StoreVersion: max(row.StoreVersion, 1),
-			Transfer: states.copyFor(row.ServerID),
-		}
+
+		member := m.describeMember(&row, roles, states)
+		d.Members = append(d.Members, member)
+
 		if st := states[row.StackID]; st != nil {
-			one.Status, one.Version, one.AppliedIndex, one.Hash, one.LastContactMS = "alive", st.Version, st.Applied, st.Hash, new(int64)
-			one.DiskFreeBytes, one.CertificateExpiresAt = st.DiskFreeBytes, st.CertificateExpiresAt
-			one.Diverged = st.Diverged
-			for _, w := range slices.Concat(st.Warnings, storeWarnings(st, &own)) {
-				if !slices.Contains(d.Warnings, w) { // several members may know of the same
-					d.Warnings = append(d.Warnings, w)
-				}
-			}
-		} else {
-			one.Status, one.LastContactMS = m.lastKnown(row.StackID)
+			d.warnOnce(slices.Concat(st.Warnings, storeWarnings(st, &own)))
 		}
-		d.Members = append(d.Members, one)
-		d.Warnings = append(d.Warnings, one.transferWarnings()...)
+		d.Warnings = append(d.Warnings, member.transferWarnings()...)
 	}
 
 	found := diagnosis{self: own.StackID, states: states}
@@ -162,6 +132,93 @@ func (m *Membership) Describe(ctx context.Context, brief bool) *Description {
 		d.RunStorage = m.o.RunStorage(ctx)
 	}
 	return d
+}
+
+// describeCluster returns a description without its members.
+func (m *Membership) describeCluster(own *Status, answers states) *Description {
+	cluster := m.o.Members.Cluster()
+	upgrade := m.o.Members.Upgrade()
+	wrongKey := own.Setup != nil && own.Setup.SealKey == eligibility.KeyDiffers
+
+	d := &Description{
+		ClusterID:    cluster.ID,
+		StoreEpoch:   cluster.StoreEpoch,
+		Organization: cluster.Organization,
+		StoreVersion: upgrade.InUse,
+		Upgrade:      m.describeUpgrade(upgrade),
+		Term:         own.Term,
+		AppliedIndex: own.Applied,
+		Version:      own.Version,
+		CanSign:      m.o.Seal != nil && !wrongKey,
+		Members:      []MemberDescription{},
+		Warnings:     []string{},
+		CA:           m.describeCA(&cluster, answers),
+	}
+
+	if m.o.Drill != nil {
+		d.Drill = &drill.State{Allow: m.o.Drill.Allow}
+		d.Warnings = []string{m.o.Drill.Notice()}
+	}
+	if own.Leader != "" {
+		d.Leader = new(StackOf(own.Leader))
+	}
+
+	return d
+}
+
+// roles returns the role of each server in the log's configuration by its id, and the number of voters.
+func (m *Membership) roles() (roles map[string]string, voters int) {
+	roles = make(map[string]string)
+	for _, s := range m.o.Log.Configuration() {
+		roles[s.ID] = "nonvoter"
+		if s.Voter {
+			roles[s.ID] = "voter"
+			voters++
+		}
+	}
+
+	return roles, voters
+}
+
+// describeMember describes a member by its answer, or else by what is already known.
+func (m *Membership) describeMember(row *registry.Member, roles map[string]string, answers states) MemberDescription {
+	member := MemberDescription{
+		StackID:      row.StackID,
+		Role:         cmp.Or(roles[row.ServerID], "joining"),
+		State:        string(row.State),
+		Region:       row.Region,
+		APIURL:       row.APIURL,
+		ClusterAddr:  row.ClusterAddr,
+		Version:      row.Version,
+		StoreVersion: max(row.StoreVersion, 1),
+		Transfer:     answers.copyFor(row.ServerID),
+	}
+
+	st := answers[row.StackID]
+	if st == nil {
+		member.Status, member.LastContactMS = m.lastKnown(row.StackID)
+		return member
+	}
+
+	member.Status = "alive"
+	member.LastContactMS = new(int64)
+	member.Version = st.Version
+	member.AppliedIndex = st.Applied
+	member.Hash = st.Hash
+	member.Diverged = st.Diverged
+	member.DiskFreeBytes = st.DiskFreeBytes
+	member.CertificateExpiresAt = st.CertificateExpiresAt
+
+	return member
+}
+
+// warnOnce adds the warnings that d doesn't have yet. Several members may know of the same.
+func (d *Description) warnOnce(warnings []string) {
+	for _, w := range warnings {
+		if !slices.Contains(d.Warnings, w) {
+			d.Warnings = append(d.Warnings, w)
+		}
+	}
 }
 
 // BackfillWanted reports whether another member has the setting postgres-backfill, or doesn't respond.

@@ -114,27 +114,16 @@ func (m *Membership) awaitOwnRemoval(ctx context.Context) (own registry.Member, 
 // The remaining members must have a quorum. The member must also not be the leader, because its last action would then be a
 // change that nobody accepts from it.
 func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, member registry.Member) error {
-	others := len(slices.DeleteFunc(slices.Clone(m.o.Members.Members()), func(o registry.Member) bool {
-		return o.StackID == member.StackID || o.State != registry.Active
-	}))
-	if others == 0 {
-		return fault.New(fault.Conflict,
-			"Cannot remove node %s: it is the last active member. To delete the cluster, stop the node and delete its data directory.",
-			member.StackID)
+	if err := m.checkRemainingVoters(ctx, member); err != nil {
+		return err
 	}
-	wait, stop := context.WithTimeout(ctx, 5*time.Second) // a member that has just joined is about to vote
-	defer stop()
-	if others > 1 && retry.Poll(wait, 20*time.Millisecond, func() bool { return !m.oneOfTwoVoters(member.ServerID) }) != nil {
-		return fault.New(fault.Conflict,
-			"Cannot remove node %s: only one voter would be left. Wait until the non-voters have caught up, or remove them first.",
-			member.StackID)
-	}
+
 	seen, err := m.awaitHealthy(ctx, member.ServerID)
 	if err != nil {
 		return err
 	}
-	servers, healthy := seen.servers, seen.healthy
-	if !HasQuorumWithout(servers, "", healthy) {
+
+	if !HasQuorumWithout(seen.servers, "", seen.healthy) {
 		return fault.New(fault.Conflict,
 			"Cannot remove the node: the cluster has no quorum. Restart the voters that are down. If they are permanently "+
 				"lost, run 'agentos cluster recover' on a surviving node.")
@@ -145,18 +134,54 @@ func (m *Membership) prepareRemoval(ctx context.Context, by tenancy.Actor, membe
 				"or free their disks.",
 			member.StackID)
 	}
-	if !HasQuorumWithout(servers, "", func(id string) bool { return id != member.ServerID && healthy(id) }) {
+
+	healthyOther := func(id string) bool { return id != member.ServerID && seen.healthy(id) }
+	if !HasQuorumWithout(seen.servers, "", healthyOther) {
 		return m.demote(ctx, by, member)
 	}
+
 	if m.o.Status().Leader != member.ServerID {
 		return nil
 	}
+
+	return m.replaceLeader(ctx, by, member)
+}
+
+// checkRemainingVoters refuses to remove the last active member, and one of two voters while other
+// members could still get a vote.
+func (m *Membership) checkRemainingVoters(ctx context.Context, member registry.Member) error {
+	others := len(slices.DeleteFunc(slices.Clone(m.o.Members.Members()), func(o registry.Member) bool {
+		return o.StackID == member.StackID || o.State != registry.Active
+	}))
+	if others == 0 {
+		return fault.New(fault.Conflict,
+			"Cannot remove node %s: it is the last active member. To delete the cluster, stop the node and delete its data directory.",
+			member.StackID)
+	}
+
+	wait, stop := context.WithTimeout(ctx, 5*time.Second) // a member that has just joined is about to vote
+	defer stop()
+
+	enoughVoters := func() bool { return !m.oneOfTwoVoters(member.ServerID) }
+	if others > 1 && retry.Poll(wait, 20*time.Millisecond, enoughVoters) != nil {
+		return fault.New(fault.Conflict,
+			"Cannot remove node %s: only one voter would be left. Wait until the non-voters have caught up, or remove them first.",
+			member.StackID)
+	}
+
+	return nil
+}
+
+// replaceLeader takes the leadership from a member that is to be removed, and waits for the new leader.
+func (m *Membership) replaceLeader(ctx context.Context, by tenancy.Actor, member registry.Member) error {
 	if _, _, err := m.Transfer(ctx, tenancy.Actor{Auth: by.Auth, CorrelationID: by.CorrelationID}, ""); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	err = retry.Poll(ctx, 20*time.Millisecond, func() bool {
+
+	err := retry.Poll(ctx, 20*time.Millisecond, func() bool {
 		now := m.o.Status().Leader
 		return now != "" && now != member.ServerID
 	})

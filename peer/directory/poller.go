@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -68,55 +69,69 @@ type result struct {
 // run polls the listener, for the first time after first.
 func (p *poller) run(ctx context.Context, first time.Duration) {
 	writes := rate.NewLimiter(rate.Every(10*time.Second), 3) // a peer whose report changes every time must not fill the log
+
 	timer := time.NewTimer(first)
 	defer timer.Stop()
-	next, last, isNew := time.Now().Add(first), time.Time{}, true
-	polled := func() {
-		if isNew {
-			isNew = false
-			p.d.unpolled.Add(-1)
-		}
-	}
+
+	polled := sync.OnceFunc(func() { p.d.unpolled.Add(-1) })
 	defer polled()
-	defer func() {
-		if p.last != nil {
-			close(p.last.replaced)
-		}
-	}()
+	defer p.closeResult()
+
+	var last time.Time
+	next := time.Now().Add(first)
 	for {
 		select {
 		case <-ctx.Done():
 			return
+
 		case <-p.soon:
-			// Not more often than at the normal interval. Otherwise two sides that each reject the other's answers would call each
-			// other continuously.
+			// Not more often than at the normal interval. Otherwise two sides that each reject the
+			// other's answers would call each other continuously.
 			if at := last.Add(p.d.o.Every); at.Before(next) {
 				next = at
 				timer.Reset(time.Until(at))
 			}
 			continue
+
 		case <-p.now: // somebody waits for the report, so it has to be stored
 			writes = rate.NewLimiter(writes.Limit(), writes.Burst())
+
 		case <-timer.C:
 		}
+
 		last = time.Now()
 		a, err := p.poll(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		polled()
+
 		if err == nil {
 			err = p.store(ctx, writes)
 		}
-		if err == nil {
-			p.answered, p.failures = true, 0
-		} else {
-			a = nil
-			p.failures++
-			p.infoTag, p.capsTag = "", "" // a different node may answer next time
-		}
-		next = p.publish(a, err)
+
+		next = p.recordPoll(a, err)
 		timer.Reset(time.Until(next))
+	}
+}
+
+// recordPoll publishes the result of a poll, and returns the time of the next one.
+func (p *poller) recordPoll(a *answer, err error) time.Time {
+	if err != nil {
+		p.failures++
+		p.infoTag, p.capsTag = "", "" // a different node may answer next time
+		return p.publish(nil, err)
+	}
+
+	p.answered = true
+	p.failures = 0
+	return p.publish(a, nil)
+}
+
+// closeResult tells those who wait for a newer result that there will be none.
+func (p *poller) closeResult() {
+	if p.last != nil {
+		close(p.last.replaced)
 	}
 }
 

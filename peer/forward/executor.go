@@ -89,42 +89,62 @@ func (e *Executor) Accept(ctx context.Context, by *Caller, req *Request, agentID
 	if err != nil {
 		return nil, false, 0, notTaken{err}
 	}
-	in, err := e.o.Inbound.PrepareInbound(ctx, a)
-	why := err // its cause is for this side only, and not recorded
-	var taken inbound.Result
-	switch {
-	case err == nil:
-		taken, index, err = e.o.Commands.accept.Do(ctx, e.o.Store, id.New(id.Command), acceptArgs{Token: tokenOf(by), Run: *in})
-	case decides(fault.CodeOf(err)) && id.Valid(a.RunID):
-		f := fault.Of(err)
-		taken, index, err = e.o.Commands.refuse.Do(ctx, e.o.Store, id.New(id.Command), refuseArgs{
-			Token: tokenOf(by), Origin: a.Origin, AgentID: agentID, RunID: a.RunID, Attempt: a.Attempt,
-			Why: run.Error{Code: string(f.Code), Message: f.Message, Details: f.Details},
-		})
-	default:
-		return nil, false, 0, notTaken{e.o.Queries.ErrorForPeer(err)}
-	}
+
+	taken, index, err := e.take(ctx, by, a)
 	if err != nil {
-		return nil, false, index, e.o.Queries.ErrorForPeer(err)
+		return nil, false, index, err
 	}
-	if taken.Received != nil {
-		return nil, false, index, notTaken{errFilesMissing(taken.Received)}
-	}
-	if no := taken.Refused; no != nil {
-		f := &fault.Error{Code: fault.Code(no.Error.Code), Message: no.Error.Message, Details: no.Error.Details}
-		return nil, false, index, e.o.Queries.ErrorForPeer(f).With("refused_attempt", no.Attempt).Because(errors.Unwrap(why))
-	}
+
 	if !taken.Replayed && by.Stream != nil && by.Stream(taken.RunID, index) {
 		return nil, false, index, nil
 	}
+
 	now, at, err := e.o.Queries.GetForPeer(ctx, storage.Read{MinIndex: index}, by.Auth.TenantID, taken.RunID)
 	if err != nil {
 		return nil, false, index, err
 	}
+
 	return &Forwarded{
 		TenantID: now.TenantID, RunID: now.ID, EventsURL: EventsPath(now.ID), RemoteStackID: now.Placement.StackID, RemoteRunID: now.ID,
 		RemoteEventsURL: EventsPath(now.ID), Status: now.Status,
 	}, taken.Replayed, max(index, at), nil
+}
+
+// take has the store accept a run, or record its refusal. The store knows a run that it has accepted
+// before, and returns that instead of creating a second one. The error is meant for the peer.
+func (e *Executor) take(ctx context.Context, by *Caller, a *inbound.Arrival) (taken inbound.Result, index uint64, err error) {
+	in, unfit := e.o.Inbound.PrepareInbound(ctx, a)
+	switch {
+	case unfit == nil:
+		args := acceptArgs{Token: tokenOf(by), Run: *in}
+		taken, index, err = e.o.Commands.accept.Do(ctx, e.o.Store, id.New(id.Command), args)
+
+	case decides(fault.CodeOf(unfit)) && id.Valid(a.RunID):
+		f := fault.Of(unfit)
+		taken, index, err = e.o.Commands.refuse.Do(ctx, e.o.Store, id.New(id.Command), refuseArgs{
+			Token: tokenOf(by), Origin: a.Origin, AgentID: a.AgentID, RunID: a.RunID, Attempt: a.Attempt,
+			Why: run.Error{Code: string(f.Code), Message: f.Message, Details: f.Details},
+		})
+
+	default:
+		return taken, 0, notTaken{e.o.Queries.ErrorForPeer(unfit)}
+	}
+
+	switch {
+	case err != nil:
+		return taken, index, e.o.Queries.ErrorForPeer(err)
+
+	case taken.Received != nil:
+		return taken, index, notTaken{errFilesMissing(taken.Received)}
+
+	case taken.Refused != nil:
+		why := taken.Refused.Error
+		f := &fault.Error{Code: fault.Code(why.Code), Message: why.Message, Details: why.Details}
+		cause := errors.Unwrap(unfit) // for this side only, and not recorded
+		return taken, index, e.o.Queries.ErrorForPeer(f).With("refused_attempt", taken.Refused.Attempt).Because(cause)
+	}
+
+	return taken, index, nil
 }
 
 // decides reports whether an error with this code is a decision against the run. The other codes mean that nothing could be
@@ -137,32 +157,57 @@ func decides(code fault.Code) bool {
 	return true
 }
 
-func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.Request, meta run.Meta) (*inbound.Arrival, error) {
-	o := req.Origin
+// checkSender checks what a forward says about its origin against the verified caller.
+func (e *Executor) checkSender(by *Caller, o *Sender) error {
+	if o == nil {
+		return fault.Invalid("forward.origin", "forward.origin is required when a node forwards a run.")
+	}
+
+	otherNode := !by.inCluster(o.ClusterID) || o.StackID != by.StackID
+	otherTenant := by.TenantID != "" && o.TenantID != by.TenantID
+
 	switch {
-	case o == nil:
-		return nil, fault.Invalid("forward.origin", "forward.origin is required when a node forwards a run.")
-	case !by.inCluster(o.ClusterID), o.StackID != by.StackID, by.TenantID != "" && o.TenantID != by.TenantID:
-		return nil, fault.New(fault.Forbidden,
+	case otherNode || otherTenant:
+		return fault.New(fault.Forbidden,
 			"forward.origin must have the sender's cluster_id (%s), stack_id (%s) and tenant_id (the token's caller_tenant_id).",
 			by.Peering.ClusterID, by.StackID).With("field", "forward.origin")
+
 	case o.Attempt == 0:
-		return nil, fault.Invalid("forward.origin.attempt", "attempt must be greater than 0.")
+		return fault.Invalid("forward.origin.attempt", "attempt must be greater than 0.")
+
 	case o.RemainingMS <= 0:
-		return nil, fault.Invalid("forward.origin.remaining_ms", "remaining_ms must be greater than 0.")
+		return fault.Invalid("forward.origin.remaining_ms", "remaining_ms must be greater than 0.")
+
 	case o.FirstOrigin != "" && !id.Valid(o.FirstOrigin):
-		return nil, fault.Invalid("forward.origin.first_origin", "first_origin must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+		return fault.Invalid("forward.origin.first_origin",
+			"first_origin must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+
+	case slices.Contains(by.Claims.Via(), e.o.ClusterID):
+		return fault.New(fault.LoopDetected, "Forwarding loop detected: the run has already passed through this cluster.").
+			With("via", by.Claims.Via())
 	}
-	if slices.Contains(by.Claims.Via(), e.o.ClusterID) {
-		return nil, fault.New(fault.LoopDetected, "Forwarding loop detected: the run has already passed through this cluster.").With("via", by.Claims.Via())
+
+	return nil
+}
+
+// arrival describes a forwarded run as this cluster sees it.
+func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.Request, meta run.Meta) (*inbound.Arrival, error) {
+	o := req.Origin
+	if err := e.checkSender(by, o); err != nil {
+		return nil, err
 	}
+
 	origin := by.origin()
 	origin.TenantID = o.TenantID
+
 	if grant, ok := by.Peering.Export(o.TenantID); ok {
 		meta.Limited = grant.Budget() != nil || grant.MaxRunCost() != nil
 	}
-	hops := by.Claims.Hops
-	meta.Hops, meta.MultiHopWaiting, meta.ResumeOf = &hops, o.MultiHopWaiting, o.ResumeOf
+
+	meta.Hops = new(by.Claims.Hops)
+	meta.MultiHopWaiting = o.MultiHopWaiting
+	meta.ResumeOf = o.ResumeOf
+
 	var via []string
 	for _, actor := range by.Claims.Actors {
 		if id.IsLocalPeering(actor.ClusterID) && !by.Peering.IsLocal() {
@@ -172,6 +217,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 		domain, _, _ := strings.Cut(strings.TrimPrefix(actor.Node, "spiffe://"), "/")
 		via = append(via, domain)
 	}
+
 	return &inbound.Arrival{
 		Inbound: inbound.Inbound{
 			Origin: origin, Attempt: o.Attempt, RemainingMS: o.RemainingMS, FinalAck: o.FinalAck, Waiting: o.RunWaiting,

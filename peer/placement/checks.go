@@ -97,11 +97,21 @@ func hosted(yes bool) string {
 
 // checkRules checks o against the tenant's route and the caller's selector.
 func (d *decision) checkRules(o *option) {
+	d.checkRoute(o)
+	d.checkClass(o)
+	d.checkEarlierSteps(o)
+	d.checkSelector(o)
+}
+
+// checkRoute checks whether the run's route, or the lack of one, leads to o.
+func (d *decision) checkRoute(o *option) {
 	o.led = d.weigh(o)
+	namesWithoutOrganization := func(t Target) bool { return t.StackID == o.StackID && !t.qualified() }
+
 	switch {
 	case d.route != nil && o.led:
 		o.check("route", true, "", "The route %s targets this node.", d.route.ID)
-	case d.route != nil && slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.StackID == o.StackID && !t.qualified() }):
+	case d.route != nil && slices.ContainsFunc(d.route.Targets, namesWithoutOrganization):
 		o.led = true
 		o.check("route", false, "route:"+o.StackID,
 			"The route %s uses a node name that exists in several organisations: use %s or %s/%s.",
@@ -115,30 +125,43 @@ func (d *decision) checkRules(o *option) {
 	default:
 		o.check("route", false, "", "No matching route targets this node.")
 	}
-	d.checkClass(o)
-	if at := d.in.Asked.StepsAt; at != nil && o.led && *at != o.target.PeeringID {
-		o.check("selector", false, "selector",
-			"The run continues work from another cluster and could repeat its side effects on this node.")
-		o.cause = "Client tool results must go to the cluster that made the tool calls; send a new message instead"
-		if slices.Contains(d.in.Asked.Features, "run_resume") {
-			o.cause = "A resumed run must go to the cluster that executed its source"
-		}
+}
+
+// checkEarlierSteps keeps a run that continues work at the cluster that has done that work.
+func (d *decision) checkEarlierSteps(o *option) {
+	at := d.in.Asked.StepsAt
+	if at == nil || !o.led || *at == o.target.PeeringID {
+		return
 	}
+
+	o.check("selector", false, "selector",
+		"The run continues work from another cluster and could repeat its side effects on this node.")
+
+	o.cause = "Client tool results must go to the cluster that made the tool calls; send a new message instead"
+	if slices.Contains(d.in.Asked.Features, "run_resume") {
+		o.cause = "A resumed run must go to the cluster that executed its source"
+	}
+}
+
+// checkSelector checks o against the node and the organisation that the caller has asked for.
+func (d *decision) checkSelector(o *option) {
 	s := &d.selector
-	var off []string
+
+	var unmet []string
 	if s.StackID != "" {
 		o.named = o.named || s.StackID == o.StackID
-		if s.StackID != o.StackID || s.Organization == "" && d.namesake(o) {
-			off = append(off, "stack_id "+s.StackID+ambiguity(s.StackID, o))
+		if s.StackID != o.StackID || (s.Organization == "" && d.namesake(o)) {
+			unmet = append(unmet, "stack_id "+s.StackID+ambiguity(s.StackID, o))
 		}
 	}
 	if s.Organization != "" && s.Organization != o.Organization {
-		off = append(off, "organization "+s.Organization)
+		unmet = append(unmet, "organization "+s.Organization)
 	}
+
 	switch {
 	case d.in.Asked.Selector == nil:
-	case off != nil:
-		o.check("selector", false, "selector", "The caller's selector requires %s.", strings.Join(off, " and "))
+	case unmet != nil:
+		o.check("selector", false, "selector", "The caller's selector requires %s.", strings.Join(unmet, " and "))
 	default:
 		o.check("selector", true, "", "The node matches the caller's selector.")
 	}

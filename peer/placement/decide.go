@@ -182,51 +182,67 @@ func (d *decision) placed() *run.Placed {
 	if d.route != nil {
 		p.RouteID = d.route.ID
 	}
+
 	type cluster struct{ peeringID, clusterID string }
 	seen := make(map[cluster]bool)
+
 	for i, o := range d.options {
-		first := i == 0 && o.ok
-		o.Chosen = first
+		o.Chosen = i == 0 && o.ok
 		p.Candidates = append(p.Candidates, o.Candidate)
-		if first && o.local {
+
+		if o.Chosen && o.local {
 			p.Local = true
 			if o.named {
 				p.StackID = o.StackID
 			}
 		}
-		// Any node of a cluster will do, so each cluster is asked only once, at its best node. This also applies to this cluster:
-		// the run returns to it if none of the targets before it takes the run.
+
+		// Any node of a cluster will do, so each cluster is asked only once, at its best node. This also
+		// applies to this cluster: the run returns to it if none of the targets before it takes the run.
 		at := cluster{o.target.PeeringID, o.target.ClusterID}
 		if !o.ok || p.Local || seen[at] {
 			continue
 		}
+
 		seen[at] = true
-		if o.local {
-			o.target = run.Target{Local: true, Organization: o.Organization}
-			if o.named {
-				o.target.StackID = o.StackID
-			}
-		}
-		o.target.RouteID = p.RouteID
-		if d.route != nil {
-			o.target.LostAfterMS = d.route.LostAfterMS
-			o.target.MaxHoldMS = d.route.MaxHoldMS
-			o.target.NoClientTools = d.route.NoClientTools && !o.local
-		}
-		if len(p.Targets) == 0 {
-			p.Redact = o.redact
-		} else if !o.local && o.redact != p.Redact {
-			o.target.Redact = &o.redact
-		}
-		if p.Targets = append(p.Targets, o.target); len(p.Targets) == 1 {
-			p.Live = o.idle < 2
-			if o.pinned != nil {
-				p.InputSchema = o.pinned.InputSchema
-			}
+		d.addTarget(p, o)
+	}
+
+	replaces := d.route != nil && d.route.OnLost == OnLostReplace
+	p.Replace = replaces && (len(p.Targets) > 0 || d.in.Asked.Lost != nil)
+
+	return p
+}
+
+// addTarget makes o the next target of p. The first target's ruleset and schema are the run's.
+func (d *decision) addTarget(p *run.Placed, o *option) {
+	if o.local {
+		o.target = run.Target{Local: true, Organization: o.Organization}
+		if o.named {
+			o.target.StackID = o.StackID
 		}
 	}
-	p.Replace = d.route != nil && d.route.OnLost == OnLostReplace && (len(p.Targets) > 0 || d.in.Asked.Lost != nil)
-	return p
+
+	o.target.RouteID = p.RouteID
+	if d.route != nil {
+		o.target.LostAfterMS = d.route.LostAfterMS
+		o.target.MaxHoldMS = d.route.MaxHoldMS
+		o.target.NoClientTools = d.route.NoClientTools && !o.local
+	}
+
+	switch {
+	case len(p.Targets) == 0:
+		p.Redact = o.redact
+		p.Live = o.idle < 2
+		if o.pinned != nil {
+			p.InputSchema = o.pinned.InputSchema
+		}
+
+	case !o.local && o.redact != p.Redact:
+		o.target.Redact = &o.redact
+	}
+
+	p.Targets = append(p.Targets, o.target)
 }
 
 const (
