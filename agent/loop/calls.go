@@ -10,9 +10,9 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/tenancy/budget"
 )
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
-	"github.com/nexixai/agentos/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 )
@@ -67,7 +67,7 @@ func rejection(err error) *payload.Error {
 func (p *Plan) forPartner(e *payload.Error) *payload.Error {
 	ownToolsUnusable := e.Details["reason"] == model.ReasonNoTools && len(p.Client.Tools) == 0
 	if e.LacksSetup() || e.Details["reason"] == unknownTool || ownToolsUnusable {
-		cause, _, _ := strings.Cut(strings.TrimSuffix(string(e.Message), "."), ";") // the advice isn't for the partner
+		cause := fault.WithoutAdvice(string(e.Message)) // the advice isn't for the partner
 		return errorOf(fault.New(fault.Unavailable,
 			"The agent is unavailable because of a configuration problem at the organisation that hosts it. %s.", cause).
 			With("reason", payload.ReasonNotSetUp))

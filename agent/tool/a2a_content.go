@@ -10,7 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/file"
-	"github.com/nexixai/agentos/internal/a2a"
+	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"

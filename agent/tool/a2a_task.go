@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/internal/a2a"
+	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/retry"

@@ -16,6 +16,8 @@ const (
 	backendRejected    = "The model backend "
 	noHopsLeft         = "No place may or can take this run; what is missing: hops."
 	peerRefused        = " does not take the run: "
+	listHint           = "; see GET "
+	adviceSeparator    = ";"
 )
 
 // RunTimedOut returns the error of a run that has reached its deadline. The format continues the
@@ -74,3 +76,17 @@ func PeerRefused(code Code, organization, message string) *Error {
 // IsPeerRefused recognises PeerRefused, also within another message. Its advice is meant for the
 // peer's own users.
 func IsPeerRefused(message string) bool { return strings.Contains(message, peerRefused) }
+
+// WithoutListHint removes the end of a peer's message that names a list of the API. That list would be
+// the reader's own, and not the peer's.
+func WithoutListHint(message string) string {
+	cause, _, _ := strings.Cut(message, listHint)
+	return cause
+}
+
+// WithoutAdvice returns what went wrong according to the message of a missing model, ruleset or tool,
+// without what to do about it. A run reads such an error from its journal, which has only the text.
+func WithoutAdvice(message string) string {
+	cause, _, _ := strings.Cut(strings.TrimSuffix(message, "."), adviceSeparator)
+	return cause
+}

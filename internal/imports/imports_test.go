@@ -42,7 +42,7 @@ var importers = []struct{ library, pkg, why string }{
 	{"github.com/spf13/cobra", "cmd/agentos", "flags belong to the command line; packages take Options"},
 	{"go.uber.org/zap/zapcore", "internal/zaplog", "loggers are built in one place, which redacts secrets; packages take a *zap.Logger"},
 	{"github.com/modelcontextprotocol/go-sdk", "internal/mcp", "a server is a stranger, and its answers are limited and translated in one place"},
-	{"github.com/a2aproject/a2a-go/v2", "internal/a2a", "an outside agent is untrusted, and its answers are limited and translated in one place"},
+	{"github.com/a2aproject/a2a-go/v2", "agent/internal/a2a", "an outside agent is untrusted, and its answers are limited and translated in one place"},
 	{"github.com/robfig/cron/v3", "agent/schedule", "its idea of daylight saving isn't ours, so that only its parser is used"},
 	{"github.com/jackc/pgx/v5", "agent/postgres", "a copy is written in one way, which may be repeated; nothing reads from the database"},
 	{"github.com/rogpeppe/go-internal/testscript", "cmd/agentos", "scripts test the command line; packages are tested in Go"},

@@ -27,7 +27,8 @@ var orders = []order{
 	}},
 	{"cmd/agentos", []string{
 		"internal/fleet", "internal/production", "internal/cli", "internal/apply", "internal/replay", "internal/documents", "internal/runs",
-		"internal/agents", "internal/models", "internal/tenants", "internal/peers", "internal/cluster", "internal/deploy", ".",
+		"internal/agents", "internal/models", "internal/tenants", "internal/peers", "internal/cluster",
+		"internal/alertmanager", "internal/deploy", ".",
 	}},
 }
 

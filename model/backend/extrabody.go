@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/nexixai/agentos/internal/extrabody"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model/internal/extrabody"
 )
 
 // maxExtraBodies limits the bytes of all extra bodies of a backend, which are stored in one record.

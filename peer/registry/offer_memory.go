@@ -21,18 +21,18 @@ func IsMemoryScope(s tenancy.Scope) bool { return s == tenancy.MemoryRead || s =
 
 // IncludesPrivateMemory reports whether runs under o need no scopes for private memory. o may be nil.
 func (o *Offer) IncludesPrivateMemory() bool {
-	return o != nil && o.PrivateMemory != nil && *o.PrivateMemory
+	return o != nil && o.memoryRight() == memoryIncluded
 }
 
 // MemoryWithdrawn reports whether the operator has chosen the memory scopes of o's grant, and omitted one.
-func (o *Offer) MemoryWithdrawn() bool { return o.PrivateMemory != nil && !*o.PrivateMemory }
+func (o *Offer) MemoryWithdrawn() bool { return o.memoryRight() == memoryWithdrawn }
 
 // grantMemoryKeys is followed by the id of a peering.
 const grantMemoryKeys = "grant-memory/"
 
-// grantMemory is the Offer.PrivateMemory of a peering's grants, by the partner's tenant. It outlasts
+// grantMemory has the memory rights of a peering's grants, by the partner's tenant. It outlasts
 // their offers, and is stored apart from the exports, which their operator replaces as a whole.
-type grantMemory map[string]*bool
+type grantMemory map[string]memoryRight
 
 func readGrantMemory(r storage.Reader, peeringID string) (grantMemory, error) {
 	m := grantMemory{}
@@ -41,7 +41,7 @@ func readGrantMemory(r storage.Reader, peeringID string) (grantMemory, error) {
 }
 
 func (m grantMemory) save(tx storage.Tx, peeringID string) error {
-	maps.DeleteFunc(m, func(_ string, private *bool) bool { return private == nil })
+	maps.DeleteFunc(m, func(_ string, right memoryRight) bool { return right == memoryByGrant })
 	if len(m) == 0 {
 		tx.Delete(grantMemoryKeys + peeringID)
 		return nil
@@ -56,7 +56,7 @@ func (o *Offer) InheritPrivateMemory(r storage.Reader, p *Peering) error {
 		return nil
 	}
 	if _, exists := p.Export(o.PartnerTenantID); !exists {
-		o.PrivateMemory = new(true)
+		o.setMemoryRight(memoryIncluded)
 		return nil
 	}
 
@@ -66,18 +66,18 @@ func (o *Offer) InheritPrivateMemory(r storage.Reader, p *Peering) error {
 	}
 	for _, other := range others {
 		if other.PartnerTenantID == o.PartnerTenantID && other.TenantID == o.TenantID {
-			o.PrivateMemory = cmp.Or(o.PrivateMemory, other.PrivateMemory)
+			o.setMemoryRight(cmp.Or(o.memoryRight(), other.memoryRight()))
 		}
 	}
 
 	kept, err := readGrantMemory(r, p.ID)
-	o.PrivateMemory = cmp.Or(o.PrivateMemory, kept[o.PartnerTenantID])
+	o.setMemoryRight(cmp.Or(o.memoryRight(), kept[o.PartnerTenantID]))
 	return err
 }
 
 // keepPrivateMemory passes the state of an offer that is deleted on to its grant.
 func (o *Offer) keepPrivateMemory(tx storage.Tx) error {
-	if o.PrivateMemory == nil {
+	if o.memoryRight() == memoryByGrant {
 		return nil
 	}
 
@@ -86,7 +86,7 @@ func (o *Offer) keepPrivateMemory(tx storage.Tx) error {
 		return err
 	}
 
-	kept[o.PartnerTenantID] = o.PrivateMemory
+	kept[o.PartnerTenantID] = o.memoryRight()
 	return kept.save(tx, o.PeeringID)
 }
 
@@ -105,30 +105,32 @@ func compareGrants(former, g Grant) grantChange {
 		return grantChange{replaced: true, narrowed: true}
 	}
 
-	lacks := func(s tenancy.Scope) bool { return !slices.Contains(g.Scopes, s) }
-	changed := func(s tenancy.Scope) bool { return slices.Contains(former.Scopes, s) == lacks(s) }
-	removed := func(s tenancy.Scope) bool { return changed(s) && lacks(s) }
+	had := func(s tenancy.Scope) bool { return slices.Contains(former.Scopes, s) }
+	has := func(s tenancy.Scope) bool { return slices.Contains(g.Scopes, s) }
+	changed := func(s tenancy.Scope) bool { return had(s) != has(s) }
+	removed := func(s tenancy.Scope) bool { return had(s) && !has(s) }
 	memory := []tenancy.Scope{tenancy.MemoryRead, tenancy.MemoryWrite}
 
 	return grantChange{
 		narrowed:      slices.ContainsFunc(OfferScopes(), changed),
 		memoryChosen:  slices.ContainsFunc(memory, changed),
 		memoryRemoved: slices.ContainsFunc(memory, removed),
-		allMemory:     !slices.ContainsFunc(memory, lacks),
+		allMemory:     has(tenancy.MemoryRead) && has(tenancy.MemoryWrite),
 	}
 }
 
-// apply returns the Offer.PrivateMemory that follows from the change.
-func (c grantChange) apply(private *bool) *bool {
-	included := private != nil && *private
-
+// apply returns the right that follows from the change.
+func (c grantChange) apply(right memoryRight) memoryRight {
 	switch {
 	case c.memoryChosen && !c.allMemory:
-		return new(false)
-	case c.memoryChosen, included && c.narrowed:
-		return nil
+		return memoryWithdrawn
+	case c.memoryChosen:
+		return memoryByGrant
+	case c.narrowed && right == memoryIncluded:
+		return memoryByGrant
 	}
-	return private
+
+	return right
 }
 
 // narrowMemory ends the private memory of the grants that get other memory scopes from the new
@@ -152,7 +154,7 @@ func narrowMemory(tx storage.Tx, peeringID string, exports []Grant) error {
 		former, _ := before.Export(g.TenantID)
 		change := compareGrants(former, g)
 
-		tracked := kept[g.TenantID] != nil || change.memoryRemoved
+		tracked := kept[g.TenantID] != memoryByGrant || change.memoryRemoved
 		if tracked && !change.replaced {
 			next[g.TenantID] = change.apply(kept[g.TenantID])
 		}
@@ -177,12 +179,12 @@ func narrowOffers(tx storage.Tx, before, after *Peering) error {
 			g = Grant{}
 		}
 
-		private := compareGrants(former, g).apply(o.PrivateMemory)
-		if private == o.PrivateMemory {
+		right := compareGrants(former, g).apply(o.memoryRight())
+		if right == o.memoryRight() {
 			continue
 		}
 
-		o.PrivateMemory = private
+		o.setMemoryRight(right)
 		if err := o.Save(tx); err != nil {
 			return err
 		}

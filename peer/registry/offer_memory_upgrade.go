@@ -18,12 +18,12 @@ func includePrivateMemory(tx storage.Tx) error {
 	leader.Batch(tx, 2*len(peerings), func(i int) error {
 		p := &peerings[i%len(peerings)]
 		if i < len(peerings) {
-			return grantMemory{p.Local.BuyerID: new(true)}.save(tx, p.ID)
+			return grantMemory{p.Local.BuyerID: memoryIncluded}.save(tx, p.ID)
 		}
 
 		offers, err := ListOffers(tx, p.ID)
 		for j := 0; j < len(offers) && err == nil; j++ {
-			offers[j].PrivateMemory = new(true)
+			offers[j].setMemoryRight(memoryIncluded)
 			err = offers[j].Save(tx)
 		}
 		return err

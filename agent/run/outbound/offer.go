@@ -362,7 +362,7 @@ func errRefused(f *run.Forwarding) *fault.Error {
 	last := f.LastRefusal
 	e := fault.PeerRefused(last.Code, last.Organization, last.Message)
 	if last.Code == fault.NotFound || last.Code == fault.Forbidden {
-		cause, _, _ := strings.Cut(e.Message, "; see GET ") // that list would be the buyer's own
+		cause := fault.WithoutListHint(e.Message)
 		e.Message = strings.TrimSuffix(cause, ".") + ". To learn more, send the run id to the seller."
 	}
 	if last.Reason != "" {

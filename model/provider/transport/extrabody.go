@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nexixai/agentos/internal/extrabody"
 	"github.com/nexixai/agentos/internal/jsonbody"
 	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/model/internal/extrabody"
 )
 
 // minPrivateText is the length from which errors don't quote a string of an extra body. Shorter ones,

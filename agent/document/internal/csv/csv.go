@@ -26,7 +26,7 @@ func Read(s *passage.Splitter, text string) {
 	s.Spend(strings.Count(text, reader.separator)/8+strings.Count(text, "\n")/2, 0)
 
 	var rows [][]string
-	for reader.rest != "" && s.Spend(0, 0) {
+	for reader.rest != "" && !s.Stopped() {
 		rows = append(rows, reader.row())
 	}
 	if reader.unpaired != "" {

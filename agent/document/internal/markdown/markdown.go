@@ -34,7 +34,7 @@ func (p boundedParser) Open(parent ast.Node, r text.Reader, c parser.Context) (a
 	for n := parent; n != nil; n = n.Parent() {
 		depth++
 	}
-	if depth > 32 && p.Trigger() != nil && parent.Kind() != ast.KindList || !p.s.Spend(0, 0) {
+	if depth > 32 && p.Trigger() != nil && parent.Kind() != ast.KindList || p.s.Stopped() {
 		return nil, parser.NoChildren
 	}
 	node, state := p.BlockParser.Open(parent, r, c)
@@ -72,7 +72,7 @@ func Read(s *passage.Splitter, source string) error {
 	replace := func(start, end int) { s.Write(source[copied:max(copied, start)]); copied = end }
 	lineEnd := func(at int) int { return at + strings.IndexByte(source[at:], '\n') + 1 }
 	err := ast.Walk(root, func(n ast.Node, entering bool) (_ ast.WalkStatus, err error) {
-		if !entering || n.Type() != ast.TypeBlock || n.Lines().Len() == 0 || !s.Spend(0, 0) {
+		if !entering || n.Type() != ast.TypeBlock || n.Lines().Len() == 0 || s.Stopped() {
 			return ast.WalkContinue, nil
 		}
 		start, end := n.Lines().At(0).Start, n.Lines().At(n.Lines().Len()-1).Stop

@@ -125,7 +125,7 @@ func decodeXML(s *passage.Splitter, part *zip.File, v xmlVisitor) error {
 	limited := &io.LimitedReader{R: content}
 	decoder := xml.NewDecoder(limited)
 	open := []string{"", ""} // so that text outside of the root has an element and a parent
-	for s.Spend(0, 0) {
+	for !s.Stopped() {
 		limited.N = maxToken
 		token, err := decoder.Token()
 		switch {

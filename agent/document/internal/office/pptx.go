@@ -44,7 +44,7 @@ func (a *Archive) ReadPPTX(main string) error {
 	}
 
 	s.Title = s.Name()
-	for i := 0; i < len(names) && s.Spend(0, 0); i++ {
+	for i := 0; i < len(names) && !s.Stopped(); i++ {
 		if err := writeSlide(s, a, names[i], strconv.Itoa(i+1)); err != nil {
 			return err
 		}

@@ -121,7 +121,7 @@ func (b *workbook) checkSize(texts *zip.File) (err error) {
 		elements = countTags(texts, "</si>", buffer)
 	}
 	for _, entry := range b.sheets {
-		if b.s.Spend(0, 0) { // all sheets can name one part that is small but slow to decompress
+		if !b.s.Stopped() { // all sheets can name one part that is small but slow to decompress
 			elements += countTags(entry.part, "</c>", buffer)
 		}
 	}

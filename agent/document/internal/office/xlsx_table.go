@@ -34,13 +34,13 @@ func (w *worksheet) writeTables() {
 
 	w.s.Heading(1, w.name)
 	start := 0
-	for end := 1; end <= len(g.rows) && w.s.Spend(0, 0); end++ {
+	for end := 1; end <= len(g.rows) && !w.s.Stopped(); end++ {
 		if end < len(g.rows) && !w.beginsTable(g, start, end) {
 			continue
 		}
 
 		headerRows := w.spreadHeaders(g, start, end)
-		if w.s.Spend(0, 0) {
+		if !w.s.Stopped() {
 			w.s.Rows(g.texts[start:end], headerRows)
 		}
 		start = end

@@ -17,11 +17,16 @@ func (s *Splitter) Spend(elements, size int) bool {
 	if s.err == nil && (s.elements > s.maxElements || s.size > s.maxOutput) {
 		s.err = fmt.Errorf("the document must have at most %d elements and %d MiB of text", s.maxElements, s.maxOutput>>20)
 	}
+	return !s.Stopped()
+}
+
+// Stopped reports whether the conversion has failed, exceeded a limit or been canceled.
+func (s *Splitter) Stopped() bool {
 	select {
 	case <-s.done:
-		return false
+		return true
 	default:
-		return s.err == nil
+		return s.err != nil
 	}
 }
 

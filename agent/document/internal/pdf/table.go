@@ -303,7 +303,7 @@ func (t *tableFinder) blocks(s *passage.Splitter, page int, lines []*textLine) (
 		rows = append(rows, rowOf(l))
 	}
 
-	for len(rows) > 0 && s.Spend(0, 0) {
+	for len(rows) > 0 && !s.Stopped() {
 		var header, body string
 		length := 1
 		if len(rows[0].cells) > 1 {

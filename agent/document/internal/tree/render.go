@@ -101,7 +101,7 @@ func (r *renderer) node(n *html.Node, outer inline.Marks) {
 	switch s := r.s; {
 	case Is(n, "title") && n.FirstChild != nil && s.Title == "":
 		s.Title = n.FirstChild.Data
-	case IsInvisible(n), !s.Spend(0, 0):
+	case IsInvisible(n), s.Stopped():
 	case n.Type == html.TextNode, Is(n, "img"):
 		addNode(&r.line, n, outer)
 	case Is(n, "br"):

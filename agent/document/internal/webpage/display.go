@@ -38,7 +38,7 @@ type inherited struct {
 
 // displayChildren records in the nodes below parent how a browser displays them.
 func (p *htmlPage) displayChildren(parent *html.Node, from inherited) {
-	for n := parent.FirstChild; n != nil && p.s.Spend(0, 0); {
+	for n := parent.FirstChild; n != nil && !p.s.Stopped(); {
 		next := n.NextSibling
 		isBlank := n.Type == html.TextNode && strings.TrimSpace(n.Data) == ""
 		isFiller := isBlank || n.Type == html.CommentNode || tree.Is(n, "wbr")

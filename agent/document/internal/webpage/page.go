@@ -32,7 +32,7 @@ type boundedReader struct {
 
 // Read implements io.Reader.
 func (r boundedReader) Read(p []byte) (int, error) {
-	if !r.s.Spend(0, 0) {
+	if r.s.Stopped() {
 		return 0, io.EOF
 	}
 	return r.Reader.Read(p[:min(len(p), 4096)])
@@ -72,7 +72,7 @@ type htmlPage struct {
 // styleSheetOf reads the style elements of a page.
 func styleSheetOf(s *passage.Splitter, source string) *styleSheet {
 	sheet := &styleSheet{s: s, rules: make(map[string][]*cssRule), names: make(map[string]bool)}
-	for z := html.NewTokenizer(strings.NewReader(source)); s.Spend(0, 0); {
+	for z := html.NewTokenizer(strings.NewReader(source)); !s.Stopped(); {
 		kind := z.Next()
 		if kind == html.ErrorToken {
 			break

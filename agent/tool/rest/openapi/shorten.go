@@ -90,7 +90,8 @@ func (p plan) shorten(limit int, mayCut bool) *conversion {
 	best := p.attempt()
 	if !best.exceeds(limit) {
 		best.warn("the descriptions of its arguments are left out, so that its schema fits")
-		for _, p.descriptionBytes = range []int{32, 64, 128, 256, 512} {
+		for _, size := range []int{32, 64, 128, 256, 512} {
+			p.descriptionBytes = size
 			c := p.attempt()
 			if c.exceeds(limit) {
 				break

@@ -217,7 +217,7 @@ var partList = regexp.MustCompile(`GET /v1/(agents|webhooks)/([\w.{}-]+)/(revisi
 // meant for the peer's own users, and is removed.
 func WithCommands(message string) string {
 	if fault.IsPeerRefused(message) {
-		message, _, _ = strings.Cut(message, "; see GET /v1/")
+		message = fault.WithoutListHint(message)
 	}
 	message = partList.ReplaceAllStringFunc(message, func(call string) string {
 		m := partList.FindStringSubmatch(call)

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/alertmanager"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
-	"github.com/nexixai/agentos/internal/alertmanager"
 )
 
 func validateCommand(a *cli.App) *cobra.Command {

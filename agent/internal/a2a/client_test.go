@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/internal/a2a"
+	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 )
 

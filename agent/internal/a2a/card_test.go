@@ -12,7 +12,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/nexixai/agentos/internal/a2a"
+	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/internal/fault"
 )
 

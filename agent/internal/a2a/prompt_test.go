@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/internal/a2a"
+	"github.com/nexixai/agentos/agent/internal/a2a"
 )
 
 // A tool must run only after a clear yes, and be refused only after a clear no.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/internal/extrabody"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/jsonbody"
+	"github.com/nexixai/agentos/model/internal/extrabody"
 )
 
 // No vendor's spelling of a field on which budgets depend gets through, at any depth.
