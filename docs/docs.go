@@ -2,7 +2,7 @@
 // In the source tree the documents refer to each other by relative file path (`../common.yaml`). Files returns them
 // side by side, as they are served, with references adapted to that.
 //
-// Its subdirectory examples contains the code that docs/reference/extensions.md quotes, which may
+// Its subdirectory examples contains the code that docs/extension-examples.md quotes, which may
 // import whatever a reader's own code would.
 package docs
 

@@ -18,7 +18,7 @@ const most = 100
 //
 // Requirements: V3.
 func TestExtending_Quotes(t *testing.T) {
-	if quoted := checkQuotes(t, "how-to/extend.md") + checkQuotes(t, "reference/extensions.md"); quoted != 4 {
+	if quoted := checkQuotes(t, "how-to/extend.md") + checkQuotes(t, "extension-examples.md"); quoted != 4 {
 		t.Errorf("%d examples are quoted, want a program, a tool, a backend and an engine", quoted)
 	}
 }

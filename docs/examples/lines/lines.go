@@ -1,4 +1,4 @@
-// Package lines is an example of a model backend. docs/reference/extensions.md quotes it and describes the protocol of its server.
+// Package lines is an example of a model backend. docs/extension-examples.md quotes it and describes the protocol of its server.
 package lines
 
 import (

@@ -1,5 +1,5 @@
 // Package shelf is an example of a kind of tool: it reads text files below one directory, the shelf, of the node's machine.
-// docs/reference/extensions.md quotes it.
+// docs/extension-examples.md quotes it.
 package shelf
 
 import (

@@ -1,5 +1,5 @@
 // Package slow is an example of a store engine that wraps another one: it passes every call on and reports the slow ones.
-// docs/reference/extensions.md quotes it.
+// docs/extension-examples.md quotes it.
 package slow
 
 import (
