@@ -5,8 +5,10 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -127,7 +129,10 @@ idempotency key, so that a retry creates no second one.
 		if cmd == root {
 			return
 		}
-		fmt.Fprintf(&b, "\n## %s\n\n%s.\n", cmd.CommandPath(), cmd.Short)
+		fmt.Fprintf(&b, "\n## %s\n", cmd.CommandPath())
+		if !repeatsSummary(cmd) {
+			fmt.Fprintf(&b, "\n%s.\n", cmd.Short)
+		}
 		if cmd.Long != "" {
 			fmt.Fprintf(&b, "\n%s\n", cmd.Long)
 		}
@@ -154,6 +159,25 @@ idempotency key, so that a retry creates no second one.
 		}
 	})
 	return b.String()
+}
+
+// repeatsSummary reports whether the first paragraph of a command's description has every word of
+// its summary, apart from articles. The page then omits the summary, which would add nothing.
+func repeatsSummary(cmd *cobra.Command) bool {
+	paragraph, _, _ := strings.Cut(cmd.Long, "\n\n")
+	known := append(lowerWords(paragraph), "a", "an", "the")
+
+	for _, word := range lowerWords(cmd.Short) {
+		if !slices.Contains(known, word) {
+			return false
+		}
+	}
+	return true
+}
+
+// lowerWords returns the words of a text in lower case, without punctuation.
+func lowerWords(text string) []string {
+	return strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) })
 }
 
 func flags(b *strings.Builder, set *pflag.FlagSet) {
