@@ -145,8 +145,9 @@ released-binaries: build
 	$(call run-tests,$(GOTEST) -count=1 -timeout 20m -run '^TestReleased_Binaries$$' ./tests/released)
 
 # $(call test-suites,NAMES) runs two suites at a time, because more would starve those that watch the clock. In each, it
-# runs one test more than there are processors, because tests often wait.
-test-suites = $(call run-tests,$(GOTEST_USUAL_GC) $(TESTFLAGS) -count=1 $(ALL_TESTS) -p 2 -parallel $$(($$(nproc) + 1)) \
+# runs one test more than there are processors, because tests often wait. The suites inherit LESS_GC, which is a node's
+# default anyway, and saves a third of the CPU time of each command that they run.
+test-suites = $(call run-tests,$(GOTEST) -exec "env $(MEASURE)" $(TESTFLAGS) -count=1 $(ALL_TESTS) -p 2 -parallel $$(($$(nproc) + 1)) \
 	$(1:%=./tests/%/...))
 
 test-clients: build
