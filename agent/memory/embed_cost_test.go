@@ -237,7 +237,8 @@ func TestStore_Connected_twoSilentServers(t *testing.T) {
 		w := newConnected(t, &letters{model: "letters"}, s, 1<<20, tenants...)
 		w.store.Start()
 		for _, tenantID := range tenants {
-			if _, _, _, err := w.memory.Put(t.Context(), by(tenantID), memory.Write{Namespace: "n", Key: "k", Value: []byte(`"a dog"`)}); err != nil {
+			write := memory.Write{Namespace: "n", Key: "k", Value: []byte(`"a dog"`)}
+			if _, _, _, err := w.memory.Put(t.Context(), by(tenantID), write); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -21,19 +21,27 @@ type table struct {
 }
 
 var (
-	runsTable = &table{name: "runs", keys: 3, sources: checkpointSource, replaced: "excluded.last_sequence >= agentos.runs.last_sequence", columns: []string{
-		"cluster_id text", "tenant_id text", "run_id text", "agent_id text", "status text", "created_at timestamptz", "started_at timestamptz",
-		"completed_at timestamptz", "organization text", "conversation_id text", "parent_run_id text", "steps bigint", "tool_calls bigint", "model_calls bigint",
-		"input_tokens bigint", "output_tokens bigint", "cost_usd numeric", "error_code text", "last_sequence bigint",
-	}}
+	runsTable = &table{
+		name: "runs", keys: 3, sources: checkpointSource,
+		replaced: "excluded.last_sequence >= agentos.runs.last_sequence",
+		columns: []string{
+			"cluster_id text", "tenant_id text", "run_id text", "agent_id text", "status text", "created_at timestamptz", "started_at timestamptz",
+			"completed_at timestamptz", "organization text", "conversation_id text", "parent_run_id text", "steps bigint", "tool_calls bigint", "model_calls bigint",
+			"input_tokens bigint", "output_tokens bigint", "cost_usd numeric", "error_code text", "last_sequence bigint",
+		},
+	}
 	eventsTable = &table{name: "events", keys: 5, monthly: true, sources: checkpointSource, columns: []string{
 		"cluster_id text", "tenant_id text", "run_id text", "sequence bigint", "run_created_at timestamptz", "time timestamptz", "type text", "event json",
 	}}
 	// contentTable exists only with Options.Content.
-	contentTable = &table{name: "run_content", keys: 3, sources: checkpointSource, replaced: "excluded.last_sequence >= agentos.run_content.last_sequence", columns: []string{
-		"cluster_id text", "tenant_id text", "run_id text", "principal_id text", "user_id text", "labels json", "input json", "output json",
-		"charge_usd numeric", "last_sequence bigint",
-	}}
+	contentTable = &table{
+		name: "run_content", keys: 3, sources: checkpointSource,
+		replaced: "excluded.last_sequence >= agentos.run_content.last_sequence",
+		columns: []string{
+			"cluster_id text", "tenant_id text", "run_id text", "principal_id text", "user_id text", "labels json", "input json", "output json",
+			"charge_usd numeric", "last_sequence bigint",
+		},
+	}
 	// Usage is copied again and again, and an equal row that is written leaves work for the database.
 	usageTable = &table{name: "usage", keys: 7, replaced: "agentos.usage.* IS DISTINCT FROM excluded.*", columns: []string{
 		"cluster_id text", "tenant_id text", "day date", "principal_id text", "agent_id text", "model text", "operation text",

@@ -50,7 +50,10 @@ var importers = []struct{ library, pkg, why string }{
 }
 
 // shared are the packages of tests that any test may use, since they import nothing of the product.
-var shared = []string{"tests/vendors", "tests/ports", "tests/seed", "tests/form", "tests/mcpserver", "tests/a2aserver", "tests/s3server", "tests/collector", "tests/issuer", "tests/harness", "tests/chromium"}
+var shared = []string{
+	"tests/vendors", "tests/ports", "tests/seed", "tests/form", "tests/mcpserver", "tests/a2aserver",
+	"tests/s3server", "tests/collector", "tests/issuer", "tests/harness", "tests/chromium",
+}
 
 func TestDirection(t *testing.T) {
 	for _, f := range parse(t) {

@@ -122,7 +122,8 @@ func TestLargeSeller_IdleCPU(t *testing.T) {
 
 	for i := 0; i < len(h.sellers); i += 2 {
 		one, many := after[i]-before[i], after[i+1]-before[i+1]
-		t.Logf("%s: %v in %v, against %v with one grant: %.2f times", h.sellers[i+1].Organization, many, period, one, many.Seconds()/one.Seconds())
+		t.Logf("%s: %v in %v, against %v with one grant: %.2f times",
+			h.sellers[i+1].Organization, many, period, one, many.Seconds()/one.Seconds())
 		if many >= 3*one {
 			t.Errorf("%s: got %v of CPU time, want less than three times %v", h.sellers[i+1].Organization, many, one)
 		}
