@@ -101,13 +101,23 @@ func (e *Executor) Accept(ctx context.Context, by *Caller, req *Request, agentID
 
 	now, at, err := e.o.Queries.GetForPeer(ctx, storage.Read{MinIndex: index}, by.Auth.TenantID, taken.RunID)
 	if err != nil {
-		return nil, false, index, err
+		return nil, false, index, afterAccepting(err)
 	}
 
 	return &Forwarded{
 		TenantID: now.TenantID, RunID: now.ID, EventsURL: EventsPath(now.ID), RemoteStackID: now.Placement.StackID, RemoteRunID: now.ID,
 		RemoteEventsURL: EventsPath(now.ID), Status: now.Status,
 	}, taken.Replayed, max(index, at), nil
+}
+
+// afterAccepting returns an error that the origin can't take for a refusal, because the run exists.
+func afterAccepting(err error) error {
+	if !decides(fault.CodeOf(err)) {
+		return err
+	}
+
+	return fault.New(fault.Unavailable, "The run was accepted, but can't be read now; send it again.").
+		With("service", "store").Because(err)
 }
 
 // take has the store accept a run, or record its refusal. The store knows a run that it has accepted

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/forward"
@@ -52,6 +53,40 @@ func TestExecutor_LostLeader(t *testing.T) {
 		done, _, err := p.acme.executor.Ingest(t.Context(), pusher(), tenantID, forward.Ingest{SourceStackID: "stk_globex_1"}, []json.RawMessage{pushed})
 		if err != nil || fmt.Sprint(done.Rejections) != "[{evt_1 not_owner 0}]" {
 			t.Errorf("pushed: %+v, %v", done, err)
+		}
+	})
+}
+
+// unreadable is a store in which nothing is found until the second request has been sent.
+type unreadable struct {
+	storage.Store
+	wire *wire
+}
+
+func (s unreadable) View(ctx context.Context, r storage.Read, read func(storage.Snapshot) error) error {
+	if s.wire.posts.Load() < 2 {
+		return fault.New(fault.NotFound, "There is no such run.")
+	}
+
+	return s.Store.View(ctx, r, read)
+}
+
+// TestExecutor_ErrorAfterAccepting checks that no error after a run's acceptance looks like a refusal.
+// Otherwise the origin would send the run to its next target too.
+//
+// Requirements: P5.
+func TestExecutor_ErrorAfterAccepting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, toGlobex{})
+		p.globex.runs.Query = query.New(query.Options{Store: unreadable{p.globex.store, p.wire}})
+		p.globex.executor = p.globex.through(p.globex.store)
+		p.execute(t, (*worker).finish)
+		p.node(t, "stk_acme_1")
+
+		got := p.ended(t, p.create(t, "").ID)
+		if got.Status != run.Completed || got.Placement.LastRefusal != nil || p.wire.posts.Load() != 2 {
+			t.Errorf("got %s after %d requests, with the refusal %+v; want it completed after two, and no refusal",
+				got.Status, p.wire.posts.Load(), got.Placement.LastRefusal)
 		}
 	})
 }
