@@ -16,7 +16,8 @@ import (
 )
 
 // delivery says whether the target of a run's current attempt may have the run. It decides whether
-// another target may get the run, and thereby keeps a run from executing twice.
+// another target may get the run, and thereby keeps a run from executing twice. It matters only while
+// the run is offered: an accepted run is never withdrawn.
 type delivery int
 
 const (

@@ -19,7 +19,7 @@ import (
 	"github.com/nexixai/agentos/internal/retry"
 )
 
-// Runs is the store of runs, as used by a relay.
+// Runs is the store of runs, as used by a relay. LoadForward sees what this node has written.
 type Runs interface {
 	LoadForward(ctx context.Context, l run.Lease) (*outbound.Forward, error)
 	Screen(ctx context.Context, l run.Lease) (failed bool, err error)

@@ -100,8 +100,11 @@ func (r *relay) work() {
 // advance takes the run through its phases, to the end.
 func (r *relay) advance() error {
 	err := r.load()
+
+	// Another node may have sent the run, and crashed before recording more. Unsent rules that out: the
+	// run was created and offered under this very lease.
 	if err == nil && r.run.Phase != run.Held && !r.run.Unsent {
-		r.delivery = maybeDelivered // another node may have sent it, and crashed before recording more
+		r.delivery = maybeDelivered
 	}
 
 	for err == nil && !r.run.Ended {

@@ -18,7 +18,8 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// send sends the run until it is known to have been accepted, or definitely has not been.
+// send sends one request of an offered run. advance repeats it until the run is known to have been
+// accepted, or definitely has not been.
 func (r *relay) send() error {
 	defer r.upload.returnTurn()
 
