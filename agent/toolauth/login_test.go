@@ -60,7 +60,7 @@ func TestBeginLogin_Metadata(t *testing.T) {
 		{resourceMetadata, resource(strings.TrimSuffix(w.URL, "/mcp")), ""},
 		{resourceMetadata, resource(strings.TrimSuffix(w.URL, "cp")), "does not match the server's URL"},
 		{resourceMetadata, resource(w.Issuer + "/mcp"), "does not match the server's URL"},
-		{issuerMetadata, fmt.Sprintf(`{"issuer":%q}`, w.URL), "does not match"},
+		{issuerMetadata, strings.Replace(issuer(""), w.Issuer, w.URL, 1), "must have the same origin"},
 		{issuerMetadata, strings.Repeat(" ", 2<<20) + issuer(""), "1048576 bytes"},
 		{issuerMetadata, issuer(`,"code_challenge_methods_supported":["plain"]`), "PKCE"},
 		{issuerMetadata, strings.Replace(issuer(""), w.Issuer+"/a", "file://localhost/a", 1), "must be an https URL"},

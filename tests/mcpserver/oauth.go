@@ -38,6 +38,8 @@ type Protected struct {
 	access    map[string][]string // the scopes of tokens
 	refresh   map[string][]string
 	accounts  map[string]string // of codes and tokens
+
+	needsAccessType bool
 }
 
 // Protect puts OAuth in front of an MCP server. It requires the scope read.
@@ -104,6 +106,9 @@ func (p *Protected) Intercept(f func(http.ResponseWriter, *http.Request) bool) {
 // Require sets the scopes that the MCP server requires.
 func (p *Protected) Require(scopes ...string) { p.change(func() { p.scopes = scopes }) }
 
+// RequireOfflineAccessType lets a login get a refresh token only with access_type=offline, as at Google.
+func (p *Protected) RequireOfflineAccessType() { p.change(func() { p.needsAccessType = true }) }
+
 // Announce sets the lifetime that is announced for new access tokens. They expire only by Expire.
 func (p *Protected) Announce(seconds int) { p.change(func() { p.lifetime = seconds }) }
 
@@ -151,11 +156,13 @@ func (p *Protected) token(w http.ResponseWriter, r *http.Request) {
 	grant := r.FormValue("grant_type")
 	p.grants[grant]++
 	scopes, valid := strings.Fields(r.FormValue("scope")), true
+	refreshable := grant != "client_credentials"
 	switch grant {
 	case "authorization_code":
 		asked, sum := p.codes[r.FormValue("code")], sha256.Sum256([]byte(r.FormValue("code_verifier")))
 		delete(p.codes, r.FormValue("code"))
 		scopes = strings.Fields(asked.Get("scope"))
+		refreshable = !p.needsAccessType || asked.Get("access_type") == "offline"
 		valid = asked.Get("code_challenge") == base64.RawURLEncoding.EncodeToString(sum[:]) &&
 			asked.Get("redirect_uri") == r.FormValue("redirect_uri")
 	case "refresh_token":
@@ -173,7 +180,7 @@ func (p *Protected) token(w http.ResponseWriter, r *http.Request) {
 	case !valid:
 		respond(w, 400, `{"error":"invalid_grant","error_description":%q}`, r.FormValue("refresh_token"))
 	default:
-		p.issue(w, p.accounts[r.FormValue("code")+r.FormValue("refresh_token")], scopes, grant != "client_credentials")
+		p.issue(w, p.accounts[r.FormValue("code")+r.FormValue("refresh_token")], scopes, refreshable)
 	}
 }
 

@@ -1,7 +1,6 @@
 package oauth
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -10,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/modelcontextprotocol/go-sdk/auth"
 	"github.com/modelcontextprotocol/go-sdk/oauthex"
 
 	"github.com/nexixai/agentos/internal/fault"
@@ -23,7 +21,10 @@ type Provider struct {
 	Resource string
 	// Scopes are those that the MCP server asks for.
 	Scopes []string
-	meta   *oauthex.AuthServerMeta
+
+	meta *oauthex.AuthServerMeta
+	// named is the URL at which meta was looked for. It has the origin of meta.Issuer, or is "".
+	named string
 }
 
 // Discover finds the authorization server of the MCP server at server, which has sent challenge. If
@@ -39,24 +40,20 @@ func Discover(
 	own := *server
 	own.RawQuery, own.Fragment = "", "" // a query may hold a key
 	p := &Provider{Resource: own.String(), Scopes: challenge.Scopes}
+
+	var listed []string
 	if resource != nil {
-		if p.Resource = resource.Resource; len(p.Scopes) == 0 {
+		listed = resource.AuthorizationServers
+		p.Resource = resource.Resource
+		if len(p.Scopes) == 0 {
 			p.Scopes = Union(resource.ScopesSupported)
 		}
-		pinned := func(s string) bool { return strings.TrimSuffix(s, "/") == strings.TrimSuffix(issuer, "/") }
-		if issuer != "" && !slices.ContainsFunc(resource.AuthorizationServers, pinned) {
-			return nil, fault.Invalid("tool.config.oauth.issuer",
-				"OAuth issuer mismatch: the MCP server %.200s uses %.200q, but config.oauth.issuer is %s.",
-				server.Host, resource.AuthorizationServers[0], issuer)
-		}
-		issuer = cmp.Or(issuer, resource.AuthorizationServers[0])
 	}
-	if issuer == "" {
-		p.meta, err = t.legacyMetadata(ctx, server)
-	} else {
-		p.meta, err = t.serverMetadata(ctx, issuer)
+
+	if p.named, err = t.chooseIssuer(ctx, server, listed, issuer); err != nil {
+		return nil, err
 	}
-	if err != nil {
+	if p.meta, err = t.serverMetadata(ctx, server, p.named); err != nil {
 		return nil, err
 	}
 	return p, requireSecure("token endpoint", p.meta.TokenEndpoint)
@@ -118,45 +115,6 @@ func (t *transport) getJSON(ctx context.Context, address string, v any) bool {
 	}
 	defer resp.Body.Close()
 	return resp.StatusCode == http.StatusOK && json.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(v) == nil
-}
-
-// serverMetadata returns the metadata of an authorization server (RFC 8414, or OpenID Connect).
-func (t *transport) serverMetadata(ctx context.Context, issuer string) (*oauthex.AuthServerMeta, error) {
-	if err := requireSecure("issuer", issuer); err != nil {
-		return nil, err
-	}
-	meta, err := auth.GetAuthServerMetadata(ctx, issuer, t.httpClient())
-	switch {
-	case t.failure != nil:
-		return nil, t.failure
-	case err != nil:
-		return nil, fault.New(fault.InvalidRequest,
-			"Failed to read the OAuth metadata of the authorization server %.200q (size limit: %d bytes): %.300q.",
-			issuer, maxDocument, err.Error())
-	case meta == nil:
-		return nil, fault.New(fault.InvalidRequest, "No OAuth metadata was found for the authorization server %.200q.", issuer)
-	}
-	return meta, nil
-}
-
-// legacyMetadata follows revision 2025-03-26, in which an MCP server publishes the metadata of its
-// authorization server itself, or else has the endpoints at fixed paths.
-func (t *transport) legacyMetadata(ctx context.Context, server *url.URL) (*oauthex.AuthServerMeta, error) {
-	base, meta := origin(server), new(oauthex.AuthServerMeta)
-	if !t.getJSON(ctx, base+"/.well-known/oauth-authorization-server", meta) || meta.TokenEndpoint == "" {
-		meta = &oauthex.AuthServerMeta{
-			Issuer: base, AuthorizationEndpoint: base + "/authorize",
-			TokenEndpoint: base + "/token", RegistrationEndpoint: base + "/register",
-		}
-	}
-	if t.failure != nil {
-		return nil, t.failure
-	}
-	// The issuer is the audience of client assertions, so a server must not claim another one's.
-	if u, err := url.Parse(meta.Issuer); err != nil || len(meta.Issuer) > maxURL || !SameOrigin(u, server) {
-		meta.Issuer, meta.AuthorizationResponseIssParameterSupported = base, false
-	}
-	return meta, nil
 }
 
 // Limits on the scopes of one login.

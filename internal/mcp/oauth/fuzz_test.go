@@ -31,6 +31,7 @@ func FuzzLogin(f *testing.F) {
 		"registration_endpoint":"https://a.test/r","access_token":"t","expires_in":1e3,"scopes_supported":["a b","c"]}`
 	f.Add(`Bearer scope="a b", resource_metadata="https://a.test/m"`, []byte(complete))
 	f.Add(`Basic realm="a", bearer error=insufficient_scope`, []byte(strings.Replace(complete, "https://a.test/a", "-x", 1)))
+	f.Add(``, []byte(strings.Replace(complete, `"issuer":"https://a.test"`, `"issuer":"https://a.test/{tenantid}/v2.0"`, 1)))
 	f.Add(`Bearer scope="\`, []byte(`null`))
 	f.Add(``, []byte(`{"client_id":"c","access_token":"t","expires_in":-1}`))
 	f.Fuzz(func(t *testing.T, header string, document []byte) {

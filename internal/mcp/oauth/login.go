@@ -26,6 +26,17 @@ type Attempt struct {
 	Verifier string   `json:"verifier"`
 	// NamesIssuer means that the authorization server names itself in its responses (RFC 9207).
 	NamesIssuer bool `json:"names_issuer,omitempty"`
+	// IssuerAlias is the MCP server's name for the authorization server, if its metadata has another.
+	IssuerAlias string `json:"issuer_alias,omitempty"`
+}
+
+// acceptsIssuer reports whether an authorization response with this iss, which may be "", is from the
+// server that the attempt began with.
+func (a *Attempt) acceptsIssuer(issuer string) bool {
+	if issuer == "" {
+		return !a.NamesIssuer
+	}
+	return issuer == a.Client.Issuer || issuer == a.IssuerAlias || isTenantOf(a.Client.Issuer, issuer)
 }
 
 // Begin starts an authorization code flow with PKCE, and returns the URL to open in a browser.
@@ -46,7 +57,12 @@ func (p *Provider) Begin(
 		Client: p.Client(credentials), Scopes: scopes, Redirect: redirect, State: rand.Text(),
 		Verifier: oauth2.GenerateVerifier(), NamesIssuer: p.meta.AuthorizationResponseIssParameterSupported,
 	}
-	if slices.Contains(p.meta.ScopesSupported, "offline_access") {
+	if !sameIssuer(p.named, p.meta.Issuer) {
+		a.IssuerAlias = p.named
+	}
+
+	hasOfflineScope := slices.Contains(p.meta.ScopesSupported, "offline_access")
+	if hasOfflineScope {
 		scopes = Union(scopes, []string{"offline_access"})
 	}
 	if credentials.ID == "" {
@@ -62,6 +78,9 @@ func (p *Provider) Begin(
 	params := []oauth2.AuthCodeOption{oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("resource", p.Resource)}
 	if prompt != "" {
 		params = append(params, oauth2.SetAuthURLParam("prompt", prompt))
+	}
+	if !hasOfflineScope { // Google's way to ask for a refresh token; others ignore it (RFC 6749, section 3.1)
+		params = append(params, oauth2.AccessTypeOffline)
 	}
 	return a, config.AuthCodeURL(a.State, params...), nil
 }
@@ -136,7 +155,7 @@ func (a *Attempt) Finish(ctx context.Context, client mcp.Doer, code, state, issu
 			"The OAuth state parameter does not match this login attempt; start the login again.")
 	case code == "":
 		return Token{}, fault.Invalid("login.code", "Cannot complete the OAuth login: the authorization code is missing.")
-	case issuer != a.Client.Issuer && (issuer != "" || a.NamesIssuer):
+	case !a.acceptsIssuer(issuer):
 		return Token{}, fault.Invalid("login.iss", "OAuth issuer mismatch: got %.200q, expected %.200q.", issuer, a.Client.Issuer)
 	}
 	return a.Client.request(ctx, client, url.Values{
