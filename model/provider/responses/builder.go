@@ -34,6 +34,9 @@ type builder struct {
 	finish  string // "" until the response has ended
 	usage   *model.Usage
 	billing model.Billing
+
+	// unexplained says that the response has failed without an error.
+	unexplained bool
 }
 
 // item is an output item as far as it has arrived.

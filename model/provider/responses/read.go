@@ -79,16 +79,41 @@ func (b *builder) readStream(resp *transport.Response) error {
 		if err := transport.DecodeChunk(resp, frame.Data, &e); err != nil {
 			return err
 		}
-		if e.Type == "error" || present(e.Error) {
+		if e.isFailure() {
 			return b.failure(frame.Data, e.Error)
 		}
-		if err := b.apply(resp, &e); err != nil {
+
+		err = b.apply(resp, &e)
+		if err != nil && b.unexplained {
+			return cmp.Or(b.laterFailure(resp), err)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	resp.Drain()
 	return nil
 }
+
+// laterFailure returns the failure in the rest of a stream, or nil. Azure may name the cause of a
+// failed response only in a further event.
+func (b *builder) laterFailure(resp *transport.Response) error {
+	var e event
+	for {
+		frame, err := resp.Event()
+		if err != nil || string(frame.Data) == "[DONE]" {
+			return nil
+		}
+		if transport.DecodeChunk(resp, frame.Data, &e) != nil {
+			return nil
+		}
+		if e.isFailure() {
+			return b.failure(frame.Data, e.Error)
+		}
+	}
+}
+
+func (e *event) isFailure() bool { return e.Type == "error" || present(e.Error) }
 
 // apply adds an event to the answer. Unknown events are ignored.
 func (b *builder) apply(resp *transport.Response, e *event) error {
@@ -152,6 +177,7 @@ func (b *builder) end(r *response) error {
 	case r.Status == "":
 		return b.odd("a response without output")
 	case r.Status != "completed" && r.Status != "incomplete":
+		b.unexplained = r.Status == "failed"
 		return b.adapter.Client.Error(transport.Failure{Reason: "the response has the status " + r.Status})
 	}
 	if err := b.completeAll(r.Output, r.Status != "completed"); err != nil {

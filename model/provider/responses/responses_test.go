@@ -133,10 +133,22 @@ func TestFailuresInStreams(t *testing.T) {
 	failed := func(code string) string {
 		return stream(`failed "response":{"status":"failed","error":{"code":"` + code + `","message":"why"}}`)
 	}
+	const tooMany = `data: {"type":"error","error":{"type":"too_many_requests","code":"too_many_requests",` +
+		`"message":"Too Many Requests"}}`
+	const limited = `data: {"type":"error","error":{"code":"rate_limit_exceeded","message":"why"}}`
+	unexplained := stream(`failed "response":{"status":"failed","error":null}`)
+
 	for body, want := range map[string]struct {
 		code  fault.Code
 		scope model.Scope
 	}{
+		stream(`created "response":{}`) + tooMany: {fault.RateLimited, model.ScopeModel},
+		unexplained + limited:                     {fault.RateLimited, model.ScopeModel},
+		unexplained + stream(completed) + tooMany: {fault.RateLimited, model.ScopeModel},
+		unexplained:                  {fault.Unavailable, model.ScopeModel},
+		unexplained + "data: [DONE]": {fault.Unavailable, model.ScopeModel},
+		unexplained + "data: {":      {fault.Unavailable, model.ScopeModel},
+
 		failed("server_error"):            {fault.Unavailable, model.ScopeModel},
 		failed("rate_limit_exceeded"):     {fault.RateLimited, model.ScopeModel},
 		failed("context_length_exceeded"): {fault.InvalidRequest, model.ScopeRequest},

@@ -32,7 +32,7 @@ var byCode = []struct {
 		"resourcenotfoundexception", "key_model_access_denied",
 	}},
 	{Limited, []string{
-		"rate_limit_exceeded", "rate_limited", "slow_down", "rate_limit_error",
+		"rate_limit_exceeded", "rate_limited", "slow_down", "rate_limit_error", "too_many_requests",
 		"throttlingexception", "servicequotaexceededexception",
 	}},
 	{TimedOut, []string{"timeout", "timeout_error", "modeltimeoutexception"}},
