@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/nexixai/agentos/api/internal/impact"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -77,6 +78,10 @@ func (c *call) updateTenant() error {
 	if err != nil {
 		return err
 	}
+	if update.RunRetentionMS.Value != nil {
+		found = append(found, c.impactWarnings(tenantID, (*impact.Checker).OfRetention)...)
+	}
+
 	c.edition(t.UpdatedAt)
 	return c.result(index, nil, http.StatusOK, append([]member{{"tenant", t}}, warnings(found)...)...)
 }

@@ -150,3 +150,34 @@ func TestImpact_Members(t *testing.T) {
 	s.wantWarning(t, "globex/tnt_c1: the customer's "+shared, true)
 	s.wantWarning(t, "agt_clerk shares its memory between users", true)
 }
+
+// A seller that shortens its retention period learns which customers keep their copies.
+func TestImpact_TenantRetention(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	s.put(t, "agt_sold", "")
+	update := func(members string) {
+		t.Helper()
+		result(0, s.send(t, "PATCH", "/v1/admin/tenants/"+tenant, `{"tenant_update":{%s}}`, members))(t)
+	}
+
+	s.addCustomer(t, "tnt_c1", "agt_sold")
+	update(`"run_retention_ms":86400000`)
+	s.wantWarning(t, "agt_sold to globex/tnt_c1: the customer's tenant keeps inputs and answers", true)
+
+	s.addCustomer(t, "tnt_c2", "agt_sold") // it begins with the seller's period
+	update(`"run_retention_ms":86400000`)
+	s.wantWarning(t, "tnt_c2", false)
+	update(`"run_retention_ms":1000`)
+	s.wantWarning(t, "globex/tnt_c1, globex/tnt_c2:", true)
+
+	result(0, s.send(t, "POST", "/v1/federation/offers",
+		`{"offer":{"agent_id":"agt_sold","customer_id":"tnt_c1","follow_retention":true}}`))(t)
+	update(`"run_retention_ms":2000`)
+	s.wantWarning(t, "agt_sold to globex/tnt_c2:", true)
+
+	for _, members := range []string{`"name":"Shop"`, `"run_retention_ms":null`} {
+		update(members)
+		s.wantWarning(t, "--follow-retention", false)
+	}
+}

@@ -13,8 +13,35 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-// offerWarnings returns one warning for each problem of an offered agent, with all buyers that have it.
+// copiesStay is the problem of an offer whose customer keeps runs for longer than the seller.
+const copiesStay = "the customer's tenant keeps inputs and answers after your copies expire; " +
+	"to delete them too, put the offer with --follow-retention"
+
+// OfRetention warns of the customers whose runs outlast the seller's copies, after the tenant has got
+// a retention period.
+func (c *Checker) OfRetention() []string {
+	offers, _ := registry.TenantOffers(c.o.Store, c.o.TenantID, "")
+
+	return c.warnOf(offers, func(o *registry.Offer, p *registry.Peering) []string {
+		if !p.Local.Customer {
+			return nil
+		}
+
+		periods, known := c.retentionOf(o)
+		if !known || !tenancy.ShorterRetention(cmp.Or(periods.agent, periods.seller), periods.customer) {
+			return nil
+		}
+		return []string{copiesStay}
+	})
+}
+
+// offerWarnings returns the warnings about everything that fails in the runs under the offers.
 func (c *Checker) offerWarnings(offers []registry.Offer, change Change) []string {
+	return c.warnOf(offers, func(o *registry.Offer, p *registry.Peering) []string { return c.problems(o, p, change) })
+}
+
+// warnOf returns one warning for each problem of an offered agent, with the buyers that have it.
+func (c *Checker) warnOf(offers []registry.Offer, problems func(*registry.Offer, *registry.Peering) []string) []string {
 	type problem struct{ agentID, text string }
 	buyers := map[problem][]string{}
 
@@ -24,7 +51,7 @@ func (c *Checker) offerWarnings(offers []registry.Offer, change Change) []string
 			continue
 		}
 
-		for _, text := range c.problems(&o, &p, change) {
+		for _, text := range problems(&o, &p) {
 			key := problem{o.AgentID, text}
 			buyers[key] = append(buyers[key], o.Organization+"/"+o.PartnerTenantID)
 		}
@@ -68,8 +95,7 @@ func (c *Checker) problems(o *registry.Offer, p *registry.Peering, change Change
 	}
 
 	if p.Local.Customer && c.keepsRunsLonger(o) {
-		found = append(found, "the customer's tenant keeps inputs and answers after your copies expire; "+
-			"to delete them too, put the offer with --follow-retention")
+		found = append(found, copiesStay)
 	}
 
 	if c.outdatesSchema(o, change) {
@@ -85,17 +111,29 @@ func (c *Checker) problems(o *registry.Offer, p *registry.Peering, change Change
 // keepsRunsLonger reports whether the customer's runs outlast the agent's retention period. If the
 // agent has none, it reports whether they stay for ever although the seller's copies don't.
 func (c *Checker) keepsRunsLonger(o *registry.Offer) bool {
+	periods, known := c.retentionOf(o)
+	if !known {
+		return false
+	}
+
+	if periods.agent == nil {
+		return periods.seller != nil && periods.customer == nil
+	}
+	return tenancy.ShorterRetention(periods.agent, periods.customer)
+}
+
+// retention has the periods that apply to the runs under an offer. nil means for ever.
+type retention struct{ agent, seller, customer *int64 }
+
+// retentionOf reports false if a period can't be read, or the customer follows the seller's periods.
+func (c *Checker) retentionOf(o *registry.Offer) (_ retention, known bool) {
 	sold, noAgent := c.o.Definitions.Agent(c.o.Store, o.TenantID, o.AgentID)
 	seller, noSeller := tenancy.GetTenant(c.o.Store, o.TenantID)
 	customer, noCustomer := tenancy.GetTenant(c.o.Store, o.PartnerTenantID)
 	if o.FollowRetention || cmp.Or(noAgent, noSeller, noCustomer) != nil {
-		return false
+		return retention{}, false
 	}
-
-	if sold.RunRetentionMS == nil {
-		return seller.RunRetentionMS != nil && customer.RunRetentionMS == nil
-	}
-	return tenancy.ShorterRetention(sold.RunRetentionMS, customer.RunRetentionMS)
+	return retention{sold.RunRetentionMS, seller.RunRetentionMS, customer.RunRetentionMS}, true
 }
 
 func memoryProblems(o *registry.Offer, g *registry.Grant, reached *reach.Set) (found []string) {
