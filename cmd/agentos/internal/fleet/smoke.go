@@ -202,9 +202,11 @@ func (s *smoke) run(ctx context.Context) (string, error) {
 // governed checks that the run has completed, with a successful tool call and a model call that policy allowed.
 func (s *smoke) governed() error {
 	var tool, governed bool
+	var toolError *client.RunError
 	for _, e := range s.events {
 		var payload struct {
-			Status  string `json:"status"`
+			Status  string           `json:"status"`
+			Error   *client.RunError `json:"error"`
 			Outcome *struct {
 				Decision string `json:"decision"`
 			} `json:"policy_outcome"`
@@ -212,12 +214,18 @@ func (s *smoke) governed() error {
 		if err := json.Unmarshal(e.Payload, &payload); err != nil {
 			return fmt.Errorf("failed to decode event %d of the test run: %w", e.Sequence, err)
 		}
-		tool = tool || e.Type == "agentos.tool.call.completed" && payload.Status == "ok"
+		if e.Type == "agentos.tool.call.completed" {
+			tool = tool || payload.Status == "ok"
+			toolError = payload.Error
+		}
 		governed = governed || e.Type == "agentos.model.completed" && payload.Outcome != nil && payload.Outcome.Decision == "allowed"
 	}
 	switch err := completed(s.events); {
 	case err != nil:
 		return err
+	case !tool && toolError != nil:
+		return &explainedError{fmt.Sprintf("the tool call of test run %s failed: %s (%s)",
+			s.runID, strings.TrimSuffix(toolError.Message, "."), toolError.Code)}
 	case !tool:
 		return fmt.Errorf("test run %s made no successful tool call", s.runID)
 	case !governed:

@@ -17,11 +17,12 @@ const checkPatience = 60 * time.Second
 
 // checks runs checks one after another. It continues after a failure, so that the report contains all results.
 type checks struct {
-	p        *phase
-	passed   map[string]int // number of health checks passed, by stack id
-	failed   []string
-	remedies []string
-	waited   time.Duration // total time spent waiting for busy tenants
+	p         *phase
+	passed    map[string]int // number of health checks passed, by stack id
+	failed    []string
+	explained int // number of failed checks whose error has the cause
+	remedies  []string
+	waited    time.Duration // total time spent waiting for busy tenants
 }
 
 // remedy adds commands that the user can try, each only once.
@@ -38,6 +39,12 @@ type skippedError struct{ why string }
 
 // Error implements error.
 func (e *skippedError) Error() string { return e.why }
+
+// explainedError is a failure whose cause is known, so that a node's log has nothing to add.
+type explainedError struct{ cause string }
+
+// Error implements error.
+func (e *explainedError) Error() string { return e.cause }
 
 // run runs a check, which returns what it has found, and adds the result to a list.
 func (c *checks) run(ctx context.Context, into *[]Check, name string, do func(context.Context) (string, error)) (ok bool) {
@@ -61,6 +68,9 @@ func (c *checks) run(ctx context.Context, into *[]Check, name string, do func(co
 	default:
 		c.failed = append(c.failed, name+": "+detail)
 		c.p.notice("%s FAILED: %s", name, detail)
+		if _, explained := errors.AsType[*explainedError](err); explained {
+			c.explained++
+		}
 	}
 	*into = append(*into, result)
 	return result.OK
@@ -111,7 +121,11 @@ func (f *Fleet) validate(ctx context.Context, p *phase) error {
 		n, next = f.plan.nodes()[i], f.command("up")
 	}
 	check := fmt.Sprintf("%d of %d checks failed", len(c.failed), len(r.Checks)+len(r.Smoke))
-	return f.withLog(p.failed(check, errors.New(strings.Join(c.failed, "\n  ")), next), n, 12)
+	failure := p.failed(check, errors.New(strings.Join(c.failed, "\n  ")), next)
+	if c.explained == len(c.failed) {
+		return failure
+	}
+	return f.withLog(failure, n, 12)
 }
 
 // answering returns org with only the nodes that answer, ordered by the number of health checks they passed. A dead node
