@@ -83,7 +83,15 @@ func (c *call) changeSchedule(change func(context.Context, tenancy.Actor, string
 		return err
 	}
 	v, index, err := change(c.ctx(), c.actor(), scheduleID)
-	return c.result(index, err, http.StatusOK, member{"schedule", c.withHookURL(v)})
+	if err != nil {
+		return err
+	}
+
+	members := []member{{"schedule", c.withHookURL(v)}}
+	if v.Status == schedule.Active {
+		members = append(members, warnings(c.s.o.Schedules.OwnerWarnings(c.ctx(), v.TenantID, v.ID))...)
+	}
+	return c.result(index, nil, http.StatusOK, members...)
 }
 
 func (c *call) triggerSchedule() error {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
-	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/internal/connlimit"
@@ -135,17 +134,16 @@ func (c *call) scheduleWarnings(v *schedule.Schedule) (found []string) {
 		return v.Warnings()
 	}
 
-	var req struct {
-		AgentID string      `json:"agent_id"`
-		Tooling run.Tooling `json:"tooling"`
+	agentID, req, err := v.Request()
+	if err != nil { // the put has validated it
+		return nil
 	}
-	_ = json.Unmarshal(v.RunRequest, &req) // the put has validated it
 
 	_ = c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) error {
-		found = trigger.Warnings(r, c.s.o.Catalog.Commands(), v.TenantID, req.AgentID, req.Tooling)
+		found = trigger.Warnings(r, c.s.o.Catalog.Commands(), v.TenantID, agentID, &req)
 		return nil
 	})
-	return found
+	return append(found, v.Event.Warnings()...)
 }
 
 // inheritedSecretWarnings warns if a put gives a trigger another owner without replacing its secret.

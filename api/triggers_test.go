@@ -311,9 +311,13 @@ func TestTriggers_Put(t *testing.T) {
 	t.Parallel()
 	withTrigger(t, "bearer", "", func(t *testing.T, w *hookWorld) {
 		for event, field := range map[string]string{
-			`{}`:                                   "verify",
-			`{"verify":"slack"}`:                   "secret",
-			`{"verify":"github","secret":"short"}`: "secret",
+			`{}`:                                    "verify",
+			`{"verify":"slack"}`:                    "secret",
+			`{"verify":"stripe"}`:                   "secret",
+			`{"verify":"hmac"}`:                     "header",
+			`{"verify":"hmac","header":"X-Sig: a"}`: "header",
+			`{"verify":"github","header":"X-Sig"}`:  "header",
+			`{"verify":"github","secret":"short"}`:  "secret",
 			`{"verify":"github","secret":"${GITHUB_HOOK_SECRET}"}`:   "secret",
 			`{"verify":"standard","secret":"v1,whsec_AAAAAAAAAAAA"}`: "secret",
 			`{"verify":"github","when":{}}`:                          "when",
@@ -341,6 +345,10 @@ func TestTriggers_Put(t *testing.T) {
 		w.expect(200, "call tool.mine without approval", w.asOwner("PUT", triggerPath, body))
 
 		approved := strings.Replace(body, `"input"`, `"tooling":{"require_approval":["tool.mine"]},"input"`, 1)
+		w.expect(200, "max_wait_ms", w.asOwner("PUT", triggerPath, approved))
+		w.putEvent(200, "has no effect", `{"verify":"standard","retry_failed":true}`)
+
+		approved = strings.Replace(approved, `"input"`, `"run_options":{"max_wait_ms":60000},"input"`, 1)
 		if got := w.expect(200, "", w.asOwner("PUT", triggerPath, approved)).body["warnings"]; got != nil {
 			t.Errorf("got the warnings %v, want none", got)
 		}

@@ -149,6 +149,9 @@ const (
 	UnanchoredPatterns Feature = 20 // patterns without ^ or $ in a trigger's when, and under not in an approval rule
 	ReviewedVectors    Feature = 20 // no member refuses long texts or stores vectors of zeros any more
 	ReportDetails      Feature = 20 // a peer's stored report has the health of offers, and omitted lists of agents
+
+	SignedEvents Feature = 20 // a trigger's verify hmac with its header, and verify stripe
+	EventRetries Feature = 20 // a trigger's retry_failed, with which an event's key passes to a new run
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

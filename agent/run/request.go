@@ -345,6 +345,8 @@ type Meta struct {
 	Chat *ChatKey // set by OpenChat
 	// EventKey identifies a trigger's event. A tenant gets one run for it, whatever the request.
 	EventKey string
+	// RetryOf is the event's failed run, from which the new run takes EventKey over.
+	RetryOf string
 
 	// Candidate is a valid definition that takes the place of the agent's, and Replay makes the run a
 	// replay. Either keeps the run in this cluster. Neither is part of Request, which partners send.

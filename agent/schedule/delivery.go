@@ -44,7 +44,7 @@ func (s *Service) Deliver(
 		return none, err
 	}
 
-	e, err := s.receiver.Receive(v.Event.Verify, secret, d, time.Now())
+	e, err := s.receiver.Receive(v.Event, secret, d, time.Now())
 	switch {
 	case fault.Is(err, fault.Unauthorized):
 		return none, err
@@ -103,11 +103,17 @@ func (s *Service) confirm(ctx context.Context, v *stored) error {
 // accept creates the run of a verified event, unless the event is a duplicate or doesn't match.
 func (s *Service) accept(ctx context.Context, v *stored, e *trigger.Event, meta run.Meta) (result trigger.Result, err error) {
 	meta.EventKey = e.Key(v.ID)
-	first, err := s.o.Runs.RunOfEvent(ctx, v.TenantID, meta.EventKey)
-	if err != nil || first != "" {
-		return trigger.Result{RunID: first, Duplicate: true}, err
-	}
-	if s.match(v, e) != nil {
+	matches := s.match(v, e) == nil
+
+	earlier, retries, err := s.earlierRun(ctx, v, meta.EventKey, matches && e.MayRetry(v.Event))
+	switch {
+	case err != nil:
+		return result, err
+	case retries:
+		meta.RetryOf = earlier
+	case earlier != "":
+		return trigger.Result{RunID: earlier, Duplicate: true}, nil
+	case !matches:
 		return result, nil
 	}
 
@@ -122,11 +128,11 @@ func (s *Service) accept(ctx context.Context, v *stored, e *trigger.Event, meta 
 
 	settle, overLimit := s.limiter.Reserve(v.qualifiedID(), meta.EventKey, v.Event.MaxPerHour)
 	if overLimit != nil { // another delivery of this event may just have taken the last run
-		first, err = s.o.Runs.RunOfEvent(ctx, v.TenantID, meta.EventKey)
-		if err != nil || first == "" {
+		current, err := s.o.Runs.RunOfEvent(ctx, v.TenantID, meta.EventKey)
+		if err != nil || current == "" || current == earlier {
 			return result, overLimit
 		}
-		return trigger.Result{RunID: first, Duplicate: true}, nil
+		return trigger.Result{RunID: current, Duplicate: true}, nil
 	}
 	defer func() { settle(result.RunID != "" && !result.Duplicate) }()
 
@@ -143,6 +149,19 @@ func (s *Service) accept(ctx context.Context, v *stored, e *trigger.Event, meta 
 		return result, err
 	}
 	return trigger.Result{RunID: r.ID, Duplicate: duplicate}, nil
+}
+
+// earlierRun returns the run that an event has already started, or "". retries says that a new run
+// takes its place, which only happens if mayRetry is set.
+func (s *Service) earlierRun(
+	ctx context.Context, v *stored, eventKey string, mayRetry bool,
+) (runID string, retries bool, err error) {
+	if mayRetry {
+		return s.o.Runs.RetryOfEvent(ctx, v.TenantID, eventKey)
+	}
+
+	runID, err = s.o.Runs.RunOfEvent(ctx, v.TenantID, eventKey)
+	return runID, false, err
 }
 
 // match returns why an event doesn't match the trigger's rule, or nil.
@@ -194,6 +213,7 @@ func (s *Service) recordDelivery(ctx context.Context, v *stored, args recordArgs
 	args.TenantID = v.TenantID
 	args.ID = v.ID
 	args.Edition = tenancy.Edition(v.UpdatedAt)
+	s.logOutcome(v, &args)
 
 	if _, _, err := s.o.Commands.record.Do(ctx, s.o.Store, "", args); err != nil {
 		s.o.Logger.Debug("failed to record a delivery", zap.String("trigger", v.qualifiedID()), zap.Error(err))

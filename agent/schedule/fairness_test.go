@@ -48,6 +48,10 @@ func (r *troubled) Create(ctx context.Context, by tenancy.Actor, _ string, _ run
 	return &run.Run{ID: "run_a"}, false, 0, nil
 }
 
+func (*troubled) RetryOfEvent(context.Context, string, string) (string, bool, error) {
+	return "", false, nil
+}
+
 func (*troubled) RunOfEvent(context.Context, string, string) (string, error) { return "", nil }
 
 func (*troubled) CheckRequest(context.Context, tenancy.Actor, string, run.Request) error { return nil }

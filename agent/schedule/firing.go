@@ -64,8 +64,13 @@ func (s *Service) fire(ctx context.Context, e leader.Entry) error {
 		args = found
 		args.NextMS, args.QueuedMS, args.AgainMS = v.NextMS, v.QueuedMS, time.Now().Add(later).UnixMilli()
 	}
-	if ctx.Err() == nil {
-		_, _, err = s.o.Commands.record.Do(ctx, s.o.Store, "", args)
+	if ctx.Err() != nil {
+		return errors.Join(failure, err)
+	}
+
+	_, _, err = s.o.Commands.record.Do(ctx, s.o.Store, "", args)
+	if err == nil && v != nil {
+		s.logOutcome(v, &args)
 	}
 	return errors.Join(failure, err)
 }
@@ -180,7 +185,7 @@ func (s *Service) owner(ctx context.Context, v *stored) (tenancy.Actor, error) {
 func (s *Service) runRequest(
 	ctx context.Context, creator *tenancy.Auth, v *stored, e *trigger.Event,
 ) (agentID string, req run.Request, err error) {
-	agentID, req, err = v.request()
+	agentID, req, err = v.Request()
 	if err == nil && e != nil {
 		err = e.AddTo(&req, v.ID, v.Event)
 	}

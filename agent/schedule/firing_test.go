@@ -53,6 +53,10 @@ func (r *runs) Create(_ context.Context, _ tenancy.Actor, _ string, req run.Requ
 	return &run.Run{ID: id}, false, 0, nil
 }
 
+func (*runs) RetryOfEvent(context.Context, string, string) (string, bool, error) {
+	return "", false, nil
+}
+
 func (*runs) RunOfEvent(context.Context, string, string) (string, error) { return "", nil }
 
 func (*runs) CheckRequest(context.Context, tenancy.Actor, string, run.Request) error { return nil }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/trigger"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/strictjson"
@@ -85,8 +86,8 @@ type stored struct {
 	Sealed []byte `json:"sealed_secret,omitempty"`
 }
 
-// request decodes the run request.
-func (s *Schedule) request() (agentID string, r run.Request, err error) {
+// Request decodes the run request.
+func (s *Schedule) Request() (agentID string, r run.Request, err error) {
 	var to struct {
 		AgentID string `json:"agent_id"`
 	}
@@ -120,7 +121,7 @@ func (s *Schedule) normalize() (*line, error) {
 	case *s.CatchUpMS < 0 || *s.CatchUpMS > maxCatchUpMS:
 		return nil, fault.Invalid("schedule.catch_up_ms", "catch_up_ms must be between 0 and %d.", maxCatchUpMS)
 	}
-	agentID, r, err := s.request()
+	agentID, r, err := s.Request()
 	switch {
 	case err != nil:
 		return nil, err
@@ -143,6 +144,17 @@ func (s *Schedule) normalize() (*line, error) {
 	s.Timezone = "UTC"
 	s.Event, err = s.Event.Normalized(&r)
 	return nil, err
+}
+
+// features returns what all members of the cluster must support before s is stored.
+func (s *Schedule) features() []feature.Feature {
+	if s.Event != nil {
+		return s.Event.Features()
+	}
+	if _, isNickname := nickname(s.Cron); isNickname {
+		return []feature.Feature{feature.CronNicknames}
+	}
+	return []feature.Feature{feature.Schedules}
 }
 
 // checkScopes returns fault.Forbidden if auth lacks a scope that the schedule's overlap or event needs.

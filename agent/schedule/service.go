@@ -3,6 +3,7 @@ package schedule
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -12,7 +13,6 @@ import (
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/agent/webhook"
-	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -26,6 +26,7 @@ type Runs interface {
 	DryRun(ctx context.Context, by tenancy.Actor, agentID string, req run.Request) (*service.DryRun, error)
 	CheckRequest(ctx context.Context, by tenancy.Actor, agentID string, req run.Request) error
 	RunOfEvent(ctx context.Context, tenantID, eventKey string) (string, error)
+	RetryOfEvent(ctx context.Context, tenantID, eventKey string) (runID string, may bool, err error)
 	Cancel(ctx context.Context, by tenancy.Actor, runID string) (*run.Run, bool, uint64, error)
 }
 
@@ -133,7 +134,7 @@ func (s *Service) put(ctx context.Context, by tenancy.Actor, v Schedule, paused 
 // reports that v's agent is about to be put, the run request isn't compared with the stored agent.
 // A trigger is left with a secret only if the put would store a new secret.
 func (s *Service) Check(ctx context.Context, by tenancy.Actor, v *Schedule, planned func(agentID string) bool) error {
-	agentID, _, _ := v.request() // check reports the error
+	agentID, _, _ := v.Request() // check reports the error
 	if _, err := s.check(ctx, &by, v, planned(agentID)); err != nil {
 		return err
 	}
@@ -159,23 +160,13 @@ func (s *Service) check(ctx context.Context, by *tenancy.Actor, v *Schedule, age
 	if err != nil {
 		return nil, err
 	}
-	needed := feature.Schedules
-	if _, ok := nickname(v.Cron); ok {
-		needed = feature.CronNicknames
-	}
-	if v.Event != nil {
-		needed = feature.Triggers
-	}
-	if v.Event != nil && rule.Unanchored(v.Event.When) {
-		needed = feature.UnanchoredPatterns
-	}
-	if err := needed.Check(ctx, s.o.Store, storage.Read{}); err != nil {
+	if err := slices.Max(v.features()).Check(ctx, s.o.Store, storage.Read{}); err != nil {
 		return nil, err
 	}
 	if by.Auth, err = s.inheritPolicy(ctx, *by.Auth, v); err != nil {
 		return nil, err
 	}
-	agentID, req, err := v.request()
+	agentID, req, err := v.Request()
 	if err != nil {
 		return nil, err
 	}

@@ -57,9 +57,13 @@ func (s *Service) resolveEvent(ctx context.Context, auth *tenancy.Auth, v *Sched
 		v.Event = nil
 	}
 
-	hasSlackSecret := former != nil && former.Event.Verify == trigger.Slack
-	if v.Event != nil && v.Event.Verify == trigger.Slack && v.Event.Secret == "" && !hasSlackSecret {
-		return fault.Invalid("schedule.event.secret", "event.secret must be set to the Slack app's signing secret.")
+	if v.Event == nil || v.Event.Secret != "" {
+		return nil
+	}
+
+	keepsSender := former != nil && former.Event.Verify == v.Event.Verify
+	if name := v.Event.SendersSecret(); name != "" && !keepsSender {
+		return fault.Invalid("schedule.event.secret", "event.secret must be set to %s.", name)
 	}
 	return nil
 }

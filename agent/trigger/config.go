@@ -9,10 +9,12 @@ import (
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
+	"golang.org/x/net/http/httpguts"
 
 	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/webhook"
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -22,6 +24,8 @@ const (
 	Standard = "standard"
 	Slack    = "slack"
 	Bearer   = "bearer"
+	HMAC     = "hmac"
+	Stripe   = "stripe"
 )
 
 const (
@@ -30,12 +34,15 @@ const (
 	minSecret      = 16
 	maxSecret      = 256
 	maxPointer     = 256
+	maxHeader      = 128
 )
 
 // Config is a schedule's field "event". It says which events start runs.
 type Config struct {
 	// Verify names the way in which the sender proves that it has the secret.
 	Verify string `json:"verify"`
+	// Header names the header with the signature, if Verify is HMAC.
+	Header string `json:"header,omitempty"`
 	// Secret is set only in a put, and in the response to a put that has generated it.
 	Secret string `json:"secret,omitempty"`
 	// When is a rule that the body must match. Without it, every event starts a run.
@@ -44,6 +51,35 @@ type Config struct {
 	Conversation string `json:"conversation,omitempty"`
 	// MaxPerHour limits the runs that one node starts in any hour.
 	MaxPerHour int `json:"max_per_hour"`
+	// RetryFailed lets an event without a message id start another run if its run has failed.
+	RetryFailed bool `json:"retry_failed,omitempty"`
+}
+
+// Features returns what all members of the cluster must support before c is stored.
+func (c *Config) Features() []feature.Feature {
+	needed := []feature.Feature{feature.Triggers}
+	if rule.Unanchored(c.When) {
+		needed = append(needed, feature.UnanchoredPatterns)
+	}
+	if c.Verify == HMAC || c.Verify == Stripe {
+		needed = append(needed, feature.SignedEvents)
+	}
+	if c.RetryFailed {
+		needed = append(needed, feature.EventRetries)
+	}
+	return needed
+}
+
+// SendersSecret names the secret if the sender chooses it, so that a generated secret would be of no
+// use. Otherwise it returns "".
+func (c *Config) SendersSecret() string {
+	switch c.Verify {
+	case Slack:
+		return "the Slack app's signing secret"
+	case Stripe:
+		return "the signing secret of the endpoint at Stripe"
+	}
+	return ""
 }
 
 // WithSecret returns a copy of c with another secret. Stored configurations are shared, and must
@@ -58,8 +94,9 @@ func (c Config) Normalized(req *run.Request) (*Config, error) {
 	c.MaxPerHour = cmp.Or(c.MaxPerHour, defaultPerHour)
 
 	switch {
-	case !slices.Contains([]string{GitHub, Standard, Slack, Bearer}, c.Verify):
-		return nil, fault.Invalid("schedule.event.verify", "event.verify must be github, standard, slack or bearer.")
+	case !slices.Contains([]string{GitHub, Standard, Slack, Bearer, HMAC, Stripe}, c.Verify):
+		return nil, fault.Invalid("schedule.event.verify",
+			"event.verify must be github, standard, slack, stripe, hmac or bearer.")
 	case c.MaxPerHour < 1 || c.MaxPerHour > maxPerHour:
 		return nil, fault.Invalid("schedule.event.max_per_hour", "event.max_per_hour must be between 1 and %d.", maxPerHour)
 	case len(c.Conversation) > maxPointer || !jsontext.Pointer(c.Conversation).IsValid():
@@ -78,7 +115,21 @@ func (c Config) Normalized(req *run.Request) (*Config, error) {
 	} else if _, err := rule.CompileFilter("schedule.event.when", c.When); err != nil {
 		return nil, err
 	}
-	return &c, c.checkSecret()
+	return &c, cmp.Or(c.checkHeader(), c.checkSecret())
+}
+
+func (c Config) checkHeader() error {
+	const field = "schedule.event.header"
+	valid := len(c.Header) <= maxHeader && httpguts.ValidHeaderFieldName(c.Header)
+
+	switch {
+	case c.Verify != HMAC && c.Header != "":
+		return fault.Invalid(field, "event.header must be omitted unless event.verify is hmac.")
+	case c.Verify == HMAC && !valid:
+		return fault.Invalid(field, "event.header must be the name of the header that has the signature, "+
+			"such as X-Hub-Signature, and at most %d bytes.", maxHeader)
+	}
+	return nil
 }
 
 func (c Config) checkSecret() error {

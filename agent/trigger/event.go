@@ -48,6 +48,9 @@ func (e *Event) recognize(verify string, h http.Header) {
 		hasPingBody := e.at("/zen") != nil && e.at("/hook_id") != nil
 		e.Handshake = hasPingBody || h.Get("X-GitHub-Event") == "ping"
 
+	case Stripe: // other members, such as pending_webhooks, may differ between the deliveries of an event
+		e.messageID, _ = e.at("/id").(string)
+
 	case Slack:
 		e.messageID, _ = e.at("/event_id").(string)
 		if e.at("/type") == "url_verification" {
@@ -66,6 +69,10 @@ func (e *Event) Key(triggerID string) string {
 	return run.Hash(triggerID, "body", string(e.Body))
 }
 
+// MayRetry reports whether the event may start another run after its run has failed. An event with a
+// message id may not: its sender repeats it because a response was lost, not to ask again.
+func (e *Event) MayRetry(c *Config) bool { return c.RetryFailed && e.messageID == "" }
+
 // AddTo appends the event to the input of a trigger's stored request, and chooses the conversation.
 func (e *Event) AddTo(req *run.Request, triggerID string, c *Config) error {
 	if req.Input.Text != "" {
@@ -80,7 +87,7 @@ func (e *Event) AddTo(req *run.Request, triggerID string, c *Config) error {
 		req.Conversation.IfBusy = cmp.Or(req.Conversation.IfBusy, run.Enqueue)
 	}
 
-	subject := e.at(c.Conversation)
+	subject := e.subject(c)
 	if c.Conversation == "" || subject == nil || subject == "" {
 		return nil
 	}
@@ -88,6 +95,17 @@ func (e *Event) AddTo(req *run.Request, triggerID string, c *Config) error {
 	canonical, _ := json.Marshal(subject) // what was decoded always encodes
 	req.Conversation = &run.Conversation{ID: "event-" + run.Hash(triggerID, string(canonical))[:32], IfBusy: run.Enqueue}
 	return nil
+}
+
+// subject returns the value that identifies the event's conversation, or nil.
+func (e *Event) subject(c *Config) any {
+	subject := e.at(c.Conversation)
+
+	bySlackThread := c.Verify == Slack && c.Conversation == "/event/thread_ts"
+	if bySlackThread && subject == nil { // a thread's first message has only the ts that the replies refer to
+		return e.at("/event/ts")
+	}
+	return subject
 }
 
 // at returns the value at a JSON pointer, or nil.

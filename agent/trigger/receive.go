@@ -43,8 +43,8 @@ type Receiver struct{ buffers buffers }
 
 // Receive verifies the raw bytes of a delivery, and then parses them. Any error other than
 // fault.Unauthorized means that the sender has the secret.
-func (r *Receiver) Receive(verify, secret string, d Delivery, now time.Time) (*Event, error) {
-	p, plausible := readProof(verify, secret, d.Header, now)
+func (r *Receiver) Receive(c *Config, secret string, d Delivery, now time.Time) (*Event, error) {
+	p, plausible := readProof(c, secret, d.Header, now)
 	if !plausible {
 		return nil, Unverified()
 	}
@@ -57,7 +57,7 @@ func (r *Receiver) Receive(verify, secret string, d Delivery, now time.Time) (*E
 		d.Verified()
 	}
 
-	if err := checkFormat(verify, d.Header); err != nil {
+	if err := checkFormat(c.Verify, d.Header); err != nil {
 		return nil, err
 	}
 	e, err := Parse(body)
@@ -66,7 +66,7 @@ func (r *Receiver) Receive(verify, secret string, d Delivery, now time.Time) (*E
 	}
 
 	e.messageID = p.messageID
-	e.recognize(verify, d.Header)
+	e.recognize(c.Verify, d.Header)
 	return e, nil
 }
 

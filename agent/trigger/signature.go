@@ -29,10 +29,10 @@ type proof struct {
 }
 
 // readProof returns the proof in h. It reports false if no body could make the proof valid.
-func readProof(verify, secret string, h http.Header, now time.Time) (proof, bool) {
+func readProof(c *Config, secret string, h http.Header, now time.Time) (proof, bool) {
 	var p proof
 
-	switch verify {
+	switch c.Verify {
 	case Bearer:
 		p.messageID = h.Get("Idempotency-Key")
 		return p, hasToken(h, secret)
@@ -41,6 +41,19 @@ func readProof(verify, secret string, h http.Header, now time.Time) (proof, bool
 		p.mac = hmac.New(sha256.New, []byte(secret))
 		p.signatures = decodeSignatures(h.Get("X-Hub-Signature-256"), "sha256=", hex.DecodeString)
 		return p, len(p.signatures) > 0
+
+	case HMAC:
+		p.mac = hmac.New(sha256.New, []byte(secret))
+		p.signatures = decodeAnySignatures(h.Get(c.Header))
+		return p, len(p.signatures) > 0
+
+	case Stripe: // unlike that of Standard Webhooks, its key is the whole text of the secret
+		header := strings.ReplaceAll(h.Get("Stripe-Signature"), ",", " ")
+		timestamp := valueOf(header, "t=")
+		p.mac = hmac.New(sha256.New, []byte(secret))
+		p.mac.Write([]byte(timestamp + "."))
+		p.signatures = decodeSignatures(header, "v1=", hex.DecodeString)
+		return p, len(p.signatures) > 0 && isRecent(timestamp, now)
 
 	case Slack:
 		timestamp := h.Get("X-Slack-Request-Timestamp")
@@ -89,6 +102,39 @@ func decodeSignatures(header, prefix string, decode func(string) ([]byte, error)
 		}
 	}
 	return signatures
+}
+
+// decodeAnySignatures is decodeSignatures for an unknown sender. A signature is in hex or Base64, and
+// has a fixed length, so whatever precedes it in its word is a prefix.
+func decodeAnySignatures(header string) (signatures [][]byte) {
+	encodings := []struct {
+		length int
+		decode func(string) ([]byte, error)
+	}{
+		{hex.EncodedLen(sha256.Size), hex.DecodeString},
+		{base64.RawStdEncoding.EncodedLen(sha256.Size), base64.RawStdEncoding.DecodeString},
+		{base64.RawURLEncoding.EncodedLen(sha256.Size), base64.RawURLEncoding.DecodeString},
+	}
+
+	for word := range strings.FieldsSeq(strings.ReplaceAll(header, ",", " ")) {
+		word = strings.TrimSuffix(word, "=")
+		for _, e := range encodings {
+			if len(word) >= e.length {
+				signatures = append(signatures, decodeSignatures(word[len(word)-e.length:], "", e.decode)...)
+			}
+		}
+	}
+	return signatures
+}
+
+// valueOf returns the rest of the first word in a header that has the prefix, or "".
+func valueOf(header, prefix string) string {
+	for word := range strings.FieldsSeq(header) {
+		if value, found := strings.CutPrefix(word, prefix); found {
+			return value
+		}
+	}
+	return ""
 }
 
 func isRecent(timestamp string, now time.Time) bool {

@@ -43,7 +43,7 @@ func TestReceive_PublishedVectors(t *testing.T) {
 		check := func(what, secret, body string, h http.Header, skew int64, want bool) {
 			got := false
 			d := trigger.Delivery{Header: h, Body: strings.NewReader(body), Verified: func() { got = true }}
-			_, err := new(trigger.Receiver).Receive(c.verify, secret, d, time.Unix(c.signedAt+skew, 0))
+			_, err := new(trigger.Receiver).Receive(&trigger.Config{Verify: c.verify}, secret, d, time.Unix(c.signedAt+skew, 0))
 			if got != want || fault.Is(err, fault.Unauthorized) == want {
 				t.Errorf("%s, %s: verified = %t with error %v, want %t", c.verify, what, got, err, want)
 			}
@@ -76,7 +76,8 @@ func TestReceive_StalledUploads(t *testing.T) {
 
 		var receiver trigger.Receiver
 		receive := func(from io.Reader) error {
-			_, err := receiver.Receive(trigger.Standard, secret, trigger.Delivery{Header: h, Body: from}, time.Now())
+			d := trigger.Delivery{Header: h, Body: from}
+			_, err := receiver.Receive(&trigger.Config{Verify: trigger.Standard}, secret, d, time.Now())
 			return err
 		}
 

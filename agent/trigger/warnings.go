@@ -15,29 +15,51 @@ import (
 // namedTools is how many tools a warning names.
 const namedTools = 5
 
+// Warnings returns what is likely a mistake in c itself.
+func (c *Config) Warnings() []string {
+	alwaysHasID := c.Verify == Standard || c.Verify == Slack || c.Verify == Stripe
+	if !c.RetryFailed || !alwaysHasID {
+		return nil
+	}
+	return []string{fmt.Sprintf("event.retry_failed has no effect with verify %s, because it applies only to events "+
+		"that have no message ID.", c.Verify)}
+}
+
 // Warnings names the personal logins, and the unapproved tools with effects, that an event's text could
-// make an agent or the agents that it calls use. A warning is no reason to fail, so it ignores errors.
-func Warnings(r storage.Reader, definitions reach.Definitions, tenantID, agentID string, tooling run.Tooling) []string {
+// make an agent or the agents that it calls use. It also warns if the runs have no time to wait for
+// approvals. A warning is no reason to fail, so it ignores errors.
+func Warnings(r storage.Reader, definitions reach.Definitions, tenantID, agentID string, req *run.Request) []string {
 	reached, err := reach.Of(r, definitions, tenantID, agentID)
 	if err != nil {
 		return nil
 	}
 
-	warnings := loginWarnings(agentID, reached.PersonalServers)
-	if tooling.ApproveAll {
-		return warnings
-	}
-
+	// The request's own demands also bind the tools of a partner, which are unknown here.
+	mayWait := req.Tooling.ApproveAll || len(req.Tooling.RequireApproval) > 0
 	var exposed []string
+
 	for _, a := range reached.Agents {
 		for _, t := range toolsOf(r, definitions, tenantID, a.ID) {
-			if isExposed(&t, &tooling, a.ID == agentID) {
+			if !isAllowed(&t, &req.Tooling, a.ID == agentID) {
+				continue
+			}
+			if isExposed(&t, &req.Tooling) {
 				exposed = append(exposed, t.ID)
 			}
+			mayWait = mayWait || t.Approval == agent.Always
 		}
 	}
+
+	warnings := append(loginWarnings(agentID, reached.PersonalServers), exposureWarnings(agentID, exposed)...)
+	if mayWait {
+		warnings = append(warnings, waitWarnings(req, runDefaults(r, definitions, tenantID, agentID))...)
+	}
+	return warnings
+}
+
+func exposureWarnings(agentID string, exposed []string) []string {
 	if len(exposed) == 0 {
-		return warnings
+		return nil
 	}
 
 	slices.Sort(exposed)
@@ -45,9 +67,26 @@ func Warnings(r storage.Reader, definitions reach.Definitions, tenantID, agentID
 	if more := len(exposed) - namedTools; more > 0 {
 		exposed = append(exposed[:namedTools], fmt.Sprintf("%d more", more))
 	}
-	return append(warnings, fmt.Sprintf("Whoever writes an event's text may be able to make %s call %s without approval. "+
+	return []string{fmt.Sprintf("Whoever writes an event's text may be able to make %s call %s without approval. "+
 		"Require approval for tools that are not idempotent, and use auto_approve for routine calls.",
-		agentID, fault.Enumerate(exposed)))
+		agentID, fault.Enumerate(exposed))}
+}
+
+// waitWarnings warns if a run that needs an approval has only its timeout to wait for it.
+func waitWarnings(req *run.Request, defaults agent.RunDefaults) []string {
+	if req.GivenOptions().Complete(req.Options, defaults).MaxWaitMS > 0 {
+		return nil
+	}
+	return []string{"The trigger's runs fail if nobody approves a call within their timeout. To give approvers more " +
+		"time, set run_request.run_options.max_wait_ms."}
+}
+
+// runDefaults returns an agent's defaults, or none if the tenant doesn't have the agent.
+func runDefaults(r storage.Reader, definitions reach.Definitions, tenantID, agentID string) (defaults agent.RunDefaults) {
+	if a, err := definitions.Agent(r, tenantID, agentID); err == nil {
+		defaults, _ = agent.ParseRunDefaults(a.RunDefaults) // its put has validated them
+	}
+	return defaults
 }
 
 // loginWarnings also covers idempotent tools, because reading a person's account discloses it.
@@ -77,11 +116,17 @@ func toolsOf(r storage.Reader, definitions reach.Definitions, tenantID, agentID 
 	return tools
 }
 
-func isExposed(t *agent.Tool, tooling *run.Tooling, ofFirstAgent bool) bool {
-	listed := func(ids []string) bool { return slices.Contains(ids, t.ID) || slices.Contains(ids, t.Server) }
+func isListed(t *agent.Tool, ids []string) bool {
+	return slices.Contains(ids, t.ID) || slices.Contains(ids, t.Server)
+}
 
+func isAllowed(t *agent.Tool, tooling *run.Tooling, ofFirstAgent bool) bool {
+	leftOut := ofFirstAgent && tooling.Allowlist != nil && !isListed(t, tooling.Allowlist)
+	return !leftOut && !isListed(t, tooling.Denymap)
+}
+
+func isExposed(t *agent.Tool, tooling *run.Tooling) bool {
 	harmless := t.Idempotent || t.Kind == tool.KindAgent // the called agent's tools are checked instead
-	needsApproval := t.Approval == agent.Always || listed(tooling.RequireApproval)
-	notAllowed := ofFirstAgent && tooling.Allowlist != nil && !listed(tooling.Allowlist)
-	return !harmless && !needsApproval && !notAllowed && !listed(tooling.Denymap)
+	needsApproval := t.Approval == agent.Always || tooling.ApproveAll || isListed(t, tooling.RequireApproval)
+	return !harmless && !needsApproval
 }

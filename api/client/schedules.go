@@ -38,7 +38,9 @@ type Schedule struct {
 
 // ScheduleEvent says which events start the runs of a trigger.
 type ScheduleEvent struct {
-	Verify string `json:"verify"` // github, standard, slack or bearer
+	Verify string `json:"verify"` // github, standard, slack, stripe, hmac or bearer
+	// Header names the header that has the signature, if Verify is hmac.
+	Header string `json:"header,omitempty"`
 	// Secret is shared with the sender. If a put omits it, the stored secret is kept. If there is no
 	// stored secret, the node generates a secret and returns it once.
 	Secret string `json:"secret,omitempty"`
@@ -48,6 +50,8 @@ type ScheduleEvent struct {
 	Conversation string `json:"conversation,omitempty"`
 	// MaxPerHour limits the runs that each node starts; 0 means 60.
 	MaxPerHour int `json:"max_per_hour,omitempty"`
+	// RetryFailed lets a repeated event that has no message id start another run if its run has failed.
+	RetryFailed bool `json:"retry_failed,omitempty"`
 }
 
 // ScheduleSkip is a time at which a schedule created no run.

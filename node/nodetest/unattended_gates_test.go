@@ -38,6 +38,20 @@ func TestUnanchoredPatterns_BeforeFinalizing(t *testing.T) {
 	})
 }
 
+// A member of an earlier release would refuse every such event, or drop the option.
+func TestTriggerOptions_BeforeFinalizing(t *testing.T) {
+	t.Parallel()
+	trigger := func(event string) string {
+		return `{"schedule":{"event":` + event + `,"run_request":{"agent_id":"agt_triage","input":{"text":"Triage."}}}}`
+	}
+
+	wantGate(t, min(feature.SignedEvents, feature.EventRetries), map[string]string{
+		"/v1/schedules/sch_jira":   trigger(`{"verify":"hmac","header":"X-Hub-Signature"}`),
+		"/v1/schedules/sch_stripe": trigger(`{"verify":"stripe","secret":"whsec_of-the-endpoint"}`),
+		"/v1/schedules/sch_alerts": trigger(`{"verify":"bearer","retry_failed":true}`),
+	})
+}
+
 // wantGate checks that definitions, which are bodies by their paths, need the store version of a feature.
 func wantGate(t *testing.T, needed feature.Feature, definitions map[string]string) {
 	version := int(needed) - 1

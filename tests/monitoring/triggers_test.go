@@ -23,6 +23,7 @@ type triggerCluster struct {
 	tenant *harness.Tenant
 	// senders has a client without an API key for each node.
 	senders []*harness.Client
+	model   *vendors.Server
 }
 
 // TestTriggers sends events to a production cluster. The subtests share the cluster: the first needs
@@ -30,6 +31,7 @@ type triggerCluster struct {
 func TestTriggers(t *testing.T) {
 	harness.Needs(t, "node", "npm")
 	modules := harness.NodeModules(t, "../js")
+	senders := harness.NodeModules(t, "../js/senders")
 	if !harness.InNamespace(t, suite.Binary(t), 5*time.Minute) {
 		return
 	}
@@ -37,6 +39,7 @@ func TestTriggers(t *testing.T) {
 	c := newTriggerCluster(t)
 	t.Run("unauthenticated flood", c.testFlood)
 	t.Run("GitHub examples", func(t *testing.T) { c.testGitHub(t, modules) })
+	t.Run("senders' libraries", func(t *testing.T) { c.testSenders(t, senders) })
 	t.Run("own webhook", c.testOwnWebhook)
 	t.Run("loop", c.testLoop)
 	t.Run("change of leader", c.testLeaderChange)
@@ -56,7 +59,7 @@ func newTriggerCluster(t *testing.T) *triggerCluster {
 		t.Fatalf("models put: got %+v, want exit code 0", out)
 	}
 
-	return &triggerCluster{Cluster: cluster.Cluster, tenant: tenant, senders: cluster.Clients("")}
+	return &triggerCluster{Cluster: cluster.Cluster, tenant: tenant, senders: cluster.Clients(""), model: model}
 }
 
 // hook returns the path of the trigger sch_NAME.

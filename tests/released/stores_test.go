@@ -142,6 +142,7 @@ func openFixture(t *testing.T, version int, server *receiver) {
 	}
 	if version >= 20 {
 		checkHostedAgent(t, tenant)
+		checkRetriedEvent(t, tenant)
 	}
 }
 

@@ -1,6 +1,8 @@
 package released_test
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"strings"
@@ -16,7 +18,7 @@ const (
 )
 
 // version20 adds a route that withholds the client's tools, and an outside agent with OAuth and
-// failed_is_crash.
+// failed_is_crash, and triggers with the new options.
 func (w *fixtureWriter) version20() {
 	w.put(w.tenant, "/v1/federation/routes/rte_chats", `{"route":{"match":{"labels":{"team":"chatting"}},
 		"targets":[{"organization":"hooli"}],"no_client_tools":true}}`)
@@ -27,6 +29,39 @@ func (w *fixtureWriter) version20() {
 			"token_url":"`+hosted+`/token","client_id":"agentos","client_secret":"`+hostedSecret+`"}}}}`)
 	w.put(w.tenant, "/v1/agents/agt_hosted", `{"agent":{"only_tool":"tool.hosted","run_defaults":{"max_wait_ms":60000}}}`)
 	w.finish(w.tenant.Ask(w.t, "agt_hosted", "say hello"))
+
+	w.signedTriggers()
+}
+
+const jiraPath = "/hooks/tnt_fixture/sch_jira"
+
+// jiraHeader returns the header with which Jira would sign deliveredEvent.
+func jiraHeader() []string {
+	mac := hmac.New(sha256.New, []byte(triggerSecret))
+	mac.Write([]byte(deliveredEvent))
+	return []string{"X-Hub-Signature", fmt.Sprintf("sha256=%x", mac.Sum(nil))}
+}
+
+// signedTriggers stores triggers for Stripe and Jira. The event of the second has two failed runs.
+func (w *fixtureWriter) signedTriggers() {
+	w.put(w.tenant, "/v1/schedules/sch_stripe", `{"schedule":{"event":{"verify":"stripe","secret":"`+triggerSecret+`"},
+		"run_request":{"agent_id":"agt_fixture","input":{"type":"text","text":"Book this payment."}}}}`)
+	w.put(w.tenant, "/v1/schedules/sch_jira", `{"schedule":{
+		"event":{"verify":"hmac","header":"X-Hub-Signature","secret":"`+triggerSecret+`","retry_failed":true},
+		"run_request":{"agent_id":"agt_routine","run_options":{"max_steps":1},
+			"input":{"type":"text","text":"/call tool.routine {\"amount\":1}"}}}}`)
+
+	for range 2 {
+		w.finish(w.tenant.Want(w.t, 202, "POST", jiraPath, deliveredEvent, jiraHeader()...).Str("run_id"))
+	}
+}
+
+// checkRetriedEvent checks that the stored trigger still verifies its event, and retries it.
+func checkRetriedEvent(t *testing.T, tenant *harness.Client) {
+	t.Helper()
+	if a := tenant.Want(t, 202, "POST", jiraPath, deliveredEvent, jiraHeader()...); a.At("duplicate") != false {
+		t.Errorf("got %s, want a new run", a.Body)
+	}
 }
 
 // serveHosted serves an outside agent that needs a token. Tokens are announced to last a second.

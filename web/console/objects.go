@@ -52,7 +52,8 @@ type objects struct {
 	page func(q *request, v *objectView) error
 }
 
-// action does something with one object, and returns the page to which that leads.
+// action does something with one object, and returns the page to which that leads. If it has
+// warnings, it sets q.done and returns the object's page.
 type action func(q *request, objectID string) (path string, err error)
 
 // objectLine is an object as the list shows it.
@@ -225,6 +226,9 @@ func (o *objects) put(q *request) error {
 		to, err := act(q, objectID)
 		if err != nil {
 			return q.again(err, ui.Path(o.Page, objectID), o.get)
+		}
+		if q.done != nil { // a redirect would lose its warnings
+			return q.after(*q.done, to, o.get)
 		}
 		return q.redirect(to)
 	}

@@ -38,10 +38,7 @@ var schedules = &objects{
 			_, err := q.api.PauseSchedule(q.r.Context(), scheduleID)
 			return ui.Path("schedules", scheduleID), err
 		},
-		"resume": func(q *request, scheduleID string) (string, error) {
-			_, err := q.api.ResumeSchedule(q.r.Context(), scheduleID)
-			return ui.Path("schedules", scheduleID), err
-		},
+		"resume": resumeSchedule,
 		"trigger": func(q *request, scheduleID string) (string, error) {
 			r, err := q.api.With(client.Call{IdempotencyKey: q.form("once")}).TriggerSchedule(q.r.Context(), scheduleID)
 			if err != nil {
@@ -50,6 +47,16 @@ var schedules = &objects{
 			return ui.Path("runs", r.ID), nil
 		},
 	},
+}
+
+func resumeSchedule(q *request, scheduleID string) (string, error) {
+	var answer client.Answer
+	_, err := q.api.With(client.Call{Answer: &answer}).ResumeSchedule(q.r.Context(), scheduleID)
+
+	if warnings := answer.Warnings(); len(warnings) > 0 {
+		q.done = &done{Text: "The schedule was resumed.", Warnings: warnings}
+	}
+	return ui.Path("schedules", scheduleID), err
 }
 
 // scheduleCard is what a page shows of a schedule beside its definition.

@@ -23,7 +23,7 @@ func TestTriggers(t *testing.T) {
 	}
 
 	page := b.page(base + "/schedules/new?kind=event")
-	wantOnce(page, "Maximum runs per hour")
+	wantOnce(page, "Maximum runs per hour", `name="event.header"`, `name="event.retry_failed"`, `value="stripe"`, `value="hmac"`)
 
 	form := url.Values{"token": {token(t, page)}, "do": {"save"}, "id": {"sch_a"}, "text": {`{"event":{"verify":"bearer"}}`}}
 	_, page = b.do("POST", base+"/schedules/new", form)
@@ -34,4 +34,9 @@ func TestTriggers(t *testing.T) {
 	form.Set("event", `{"action":"reopened"}`)
 	_, page = b.do("POST", base+"/schedules/sch_a", form)
 	wantOnce(page, "refused: invalid_request", "reopened")
+
+	api.fixed["POST /v1/schedules/sch_a:resume"] = `{"warnings":["The next event will pause the trigger again."],` + stored[1:]
+	form.Set("do", "resume")
+	_, page = b.do("POST", base+"/schedules/sch_a", form)
+	wantOnce(page, "will pause the trigger again")
 }

@@ -157,6 +157,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 	}
 	if meta.EventKey != "" {
 		args.setEventKey(meta.EventKey)
+		args.RetryOf = meta.RetryOf
 	}
 	if k := meta.Chat; k != nil {
 		args.RunID, args.Key, args.Hash = k.RunID, k.Key, k.Hash

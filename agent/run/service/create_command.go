@@ -70,6 +70,8 @@ type CreateArgs struct {
 	ReplayOf  string       `json:"replay_of,omitempty"`
 	// ResumeOf is Meta.ResumeOf.
 	ResumeOf string `json:"resume_of,omitempty"`
+	// RetryOf is Meta.RetryOf.
+	RetryOf string `json:"retry_of,omitempty"`
 
 	source  *state.State // of a resumed run, set by Admit
 	carried *agent.Agent // set by Admit if the run keeps its definition
@@ -221,6 +223,7 @@ func (a *CreateArgs) start(tx storage.Tx, st *state.State, peer Peer) error {
 
 // findByKey returns the id of the run that was created with the same idempotency key, or "" if there is none. The key's record
 // consists of the request's hash followed by the run's id, and lives as long as the run.
+// The failed run that a retries doesn't count.
 func findByKey(tx storage.Reader, a *CreateArgs) (runID string, err error) {
 	if a.Key == "" {
 		return "", nil
@@ -232,7 +235,17 @@ func findByKey(tx storage.Reader, a *CreateArgs) (runID string, err error) {
 	if len(raw) <= len(a.Hash) || string(raw[:len(a.Hash)]) != a.Hash {
 		return "", fault.New(fault.Conflict, "The idempotency key was already used for a different request; use a new key.").With("field", "idempotency_key")
 	}
-	return string(raw[len(a.Hash):]), nil
+
+	runID = string(raw[len(a.Hash):])
+	if runID != a.RetryOf {
+		return runID, nil
+	}
+
+	failed, err := abandonedAttempt(tx, state.KeysOf(a.TenantID, runID))
+	if err != nil || failed != nil {
+		return "", err
+	}
+	return runID, nil // somebody has resumed it meanwhile
 }
 
 // Admit checks that the agent exists and that the run can be executed here, and returns the complete options.

@@ -87,8 +87,8 @@ func (e *ExpiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 	if e.First {
 		tx.DeleteRange(storage.Prefix((&state.ConversationRecord{FirstRunID: k.RunID}).RunsPrefix(tenantID)))
 	}
-	if e.Key != "" {
-		tx.Delete(e.Key)
+	if err := e.releaseKey(tx); err != nil {
+		return false, err
 	}
 	switch {
 	case e.Known == "":
@@ -98,6 +98,19 @@ func (e *ExpiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 		tx.Delete(e.Known)
 	}
 	return true, err
+}
+
+// releaseKey deletes the run's idempotency record, unless the retry of an event has taken it over.
+func (e *ExpiredRun) releaseKey(tx storage.Tx) error {
+	if e.Key == "" {
+		return nil
+	}
+
+	record, err := tx.Get(e.Key)
+	if err == nil && strings.HasSuffix(string(record), e.ID()) {
+		tx.Delete(e.Key)
+	}
+	return err
 }
 
 // fewEntries is how many neighbours in an index are deleted one by one.

@@ -2,11 +2,15 @@ package service
 
 import (
 	"context"
+	"crypto/sha256"
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
 )
+
+// eventHashLength is the length of the hash that precedes the run's id in an event's record.
+const eventHashLength = 2 * sha256.Size
 
 // setEventKey gives the run an idempotency record that belongs to no principal or agent, so that
 // no client's key can collide with it, and that fits any request.

@@ -34,6 +34,9 @@ func (a *CreateArgs) admitSource(r storage.Reader) (*state.State, error) {
 	if err := source.CheckResumable(r); err != nil {
 		return nil, err
 	}
+	if err := checkNotRetried(r, source); err != nil {
+		return nil, err
+	}
 	if source.AgentID != a.AgentID {
 		return nil, state.ErrNotResumable("other_agent", "it is a run of another agent")
 	}

@@ -8443,11 +8443,13 @@ components:
       description: Makes the schedule a trigger, whose runs are started by events. Changing a trigger needs the scope `tenants:admin`.
       required: [verify]
       properties:
-        verify: {type: string, enum: [github, standard, slack, bearer], description: How the sender proves that it has the secret.}
+        verify: {type: string, enum: [github, standard, slack, bearer, hmac, stripe], description: How the sender proves that it has the secret.}
+        header: {type: string, maxLength: 128, description: "The header that has the HMAC-SHA256 of the body, in hex or Base64 and after an optional prefix. Required if `verify` is `hmac`, and refused otherwise."}
         secret: {type: string, maxLength: 256, description: "At least 16 bytes. If a put omits it, the stored secret is kept, or a secret is generated and returned once."}
         when: {type: object, nullable: true, additionalProperties: true, description: "A JSON Schema that the body must match, with the restrictions of `auto_approve`."}
         conversation: {type: string, maxLength: 256, description: A JSON pointer. Events with the same value there share a conversation., example: /issue/id}
         max_per_hour: {type: integer, minimum: 0, maximum: 100000, default: 60, description: How many runs each node starts in any hour. 0 means the default.}
+        retry_failed: {type: boolean, default: false, description: "Lets an event that is recognised only by its body start a new run if it is repeated after its run has failed, unless that run was resumed, retried, cancelled or rejected."}
     ScheduleTrigger:
       type: object
       properties:
@@ -8496,7 +8498,7 @@ components:
       required: [schedule, tenant_id, correlation_id]
       properties:
         schedule: {$ref: "#/components/schemas/Schedule"}
-        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest, an ignored `event`, and a trigger's tools that need no approval."}
+        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest, an ignored `event`, a trigger's tools that need no approval, and approvals without `max_wait_ms`. After a resume: an owner that lacks the rights for the runs."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ScheduleList:

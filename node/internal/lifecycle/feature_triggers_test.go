@@ -21,8 +21,9 @@ import (
 )
 
 // A trigger of the first organisation is put, paused and deleted, while events arrive, also repeatedly.
-// An event starts at most one run, and only with the current secret. Its body goes where a request's
-// input may go. Neither the secret nor the body of a refused event appears anywhere.
+// An event starts at most one run (but see the feature event_retries), and only with the current secret.
+// Its body goes where a request's input may go. Neither the secret nor the body of a refused event
+// appears anywhere.
 var _ = register(feature{
 	name:  "triggers",
 	needs: []string{"children", "customers", "deletion", "drill", "forwarding", "members", "offers", "restore", "resumes"},
@@ -61,7 +62,10 @@ type triggers struct {
 }
 
 // sender signs events for a tenant's trigger. The zero value stands for a trigger that doesn't exist.
-type sender struct{ tenantID, verify, key string }
+type sender struct {
+	tenantID, verify, key string
+	retryFailed           bool
+}
 
 type sentEvent struct {
 	body     string
@@ -70,7 +74,7 @@ type sentEvent struct {
 }
 
 func newSender(tenantID, verify string, number int) sender {
-	return sender{tenantID, verify, mark("hooksecret", number) + strings.Repeat("s", 16)}
+	return sender{tenantID: tenantID, verify: verify, key: mark("hooksecret", number) + strings.Repeat("s", 16)}
 }
 
 func eventBody(action, marker string) string {
@@ -80,11 +84,14 @@ func eventBody(action, marker string) string {
 // trigger returns a trigger for the sender's events. If create has a conversation, the events choose it.
 func (s sender) trigger(agentID string, create client.RunCreate) client.Schedule {
 	config := &client.ScheduleEvent{
-		Verify: s.verify, Secret: s.key,
+		Verify: s.verify, Secret: s.key, RetryFailed: s.retryFailed,
 		When: json.RawMessage(`{"required":["action"],"properties":{"action":{"const":"opened"}}}`),
 	}
 	if s.verify == "standard" {
 		config.Secret = webhook.SecretPrefix + base64.StdEncoding.EncodeToString([]byte(s.key))
+	}
+	if s.verify == "hmac" {
+		config.Header = "Linear-Signature"
 	}
 	if create.Conversation != nil {
 		config.Conversation = "/issue"
@@ -104,6 +111,8 @@ func (s sender) sign(header http.Header, body string) {
 	switch s.verify {
 	case "github":
 		header.Set("X-Hub-Signature-256", "sha256="+signature(body))
+	case "hmac":
+		header.Set("Linear-Signature", signature(body))
 	case "slack":
 		now := fmt.Sprint(time.Now().Unix())
 		header.Set("X-Slack-Request-Timestamp", now)
@@ -169,20 +178,23 @@ func (w *world) deliver(s sender, e *sentEvent, asOf tick) (accepted bool) {
 	case status != http.StatusAccepted:
 	case !mayBeRight:
 		w.violate(onlyValidEvent, "%s got %s, want 401", e.body, runID)
-	case e.runID == "":
+	case e.runID == runID:
+		w.tally["duplicate events"]++
+	case e.runID == "" || s.retryFailed: // checkRetry decides whether a further run was right
 		e.runID = runID
 		e.accepted = w.tick()
 		w.lineageOf(runID).creator = o.administrator()
-	case e.runID != runID:
-		w.violate(oneRunPerEvent, "%s got %s, want %s", e.body, runID, e.runID)
 	default:
-		w.tally["duplicate events"]++
+		w.violate(oneRunPerEvent, "%s got %s, want %s", e.body, runID, e.runID)
 	}
 	return status == http.StatusAccepted
 }
 
 // drawVerify returns the case's kind of signature, which decides what a duplicate is.
 func drawVerify(d *draw) string {
+	if d.has("event_retries") {
+		return perCase(d, "signatures without a message id", "github", "hmac", "bearer")
+	}
 	return perCase(d, "signatures", "github", "standard", "slack", "bearer")
 }
 
@@ -200,13 +212,17 @@ func putFirstTrigger(d *draw) step {
 	}, "%s", first.text)
 }
 
-func putTrigger(d *draw) step {
+func putTrigger(d *draw) step { return putTriggerWith(d, func(*request) {}) }
+
+func putTriggerWith(d *draw, adjust func(*request)) step {
 	verify := drawVerify(d)
+	retryFailed := d.has("event_retries")
 	r := d.newRequestWith(func(r *request) {
 		r.origin = 0
 		r.user = 0
 		r.padding = 0
 		r.create.Conversation = oneOf(d, nil, nil, &client.Conversation{ID: triggerID})
+		adjust(r)
 	})
 
 	return newStep(func(w *world) {
@@ -216,6 +232,7 @@ func putTrigger(d *draw) step {
 		}
 
 		s := newSender(busyTenantID, verify, len(all.senders))
+		s.retryFailed = retryFailed
 		all.senders = append(all.senders, s)
 		all.current.change(w, s, func() error {
 			_, err := w.orgs[0].admin.PutSchedule(w.ctx(), triggerID, s.trigger(agentOf(r.host), r.create))
@@ -355,8 +372,11 @@ func checkTriggeredRuns(w *world) {
 			w.tally["children of triggered runs"]++
 		case r.source != nil:
 			w.tally["triggered runs resumed"]++
-		case started[marker] != nil:
+		case started[marker] != nil && !all.latestSender().retryFailed:
 			w.violate(oneRunPerEvent, "%s has started %v and %v", marker, started[marker], r)
+		case started[marker] != nil:
+			checkRetry(w, started[marker], r)
+			started[marker] = r
 		default:
 			started[marker] = r
 			w.tally["triggered runs"]++

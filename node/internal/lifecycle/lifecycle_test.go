@@ -46,6 +46,7 @@ var pinnedCases = []struct {
 	{"conversations,revocation", 2},
 	{"customers,faults", 1},
 	{"erasure,faults", 1},
+	{"event_retries,triggers,resumes,forwarding,faults", 1},
 	{"forwarding,children", 4},
 	{"forwarding,conversations,policy", 4},
 	{"forwarding,notes,withheld", 5},

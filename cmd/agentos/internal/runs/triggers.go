@@ -22,19 +22,23 @@ type eventFlags struct {
 
 func (f *eventFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.event.Verify, "verify", "",
-		"start runs from events, and verify their sender in this way: github, standard, slack or bearer")
+		"start runs from events, and verify their sender in this way: github, standard, slack, stripe, hmac or bearer")
+	flags.StringVar(&f.event.Header, "signature-header", "",
+		"with --verify hmac, the header that has the HMAC-SHA256 of the body, such as X-Hub-Signature")
 	flags.StringVar(&f.secretFile, "secret-file", "",
 		"file with the sender's secret; when left out, the stored secret is kept, or a new secret is shown once")
 	flags.StringVar(&f.when, "when", "", "JSON Schema that an event must match, as JSON or the name of a JSON or YAML file")
 	flags.StringVar(&f.event.Conversation, "conversation", "",
 		"JSON pointer, such as /issue/id; events with the same value there share a conversation")
 	flags.IntVar(&f.event.MaxPerHour, "max-per-hour", 60, "how many runs the events may start in an hour, on each node")
+	flags.BoolVar(&f.event.RetryFailed, "retry-failed", false,
+		"let a repeated event without a message ID start a new run if its run has failed; tools may be called again")
 }
 
 // check requires the flags of either a trigger or a schedule with a cron expression.
 func (f *eventFlags) check(a *cli.App, cmd *cobra.Command, args []string) error {
 	if f.event.Verify == "" {
-		for _, name := range []string{"secret-file", "when", "conversation", "max-per-hour"} {
+		for _, name := range []string{"signature-header", "secret-file", "when", "conversation", "max-per-hour", "retry-failed"} {
 			if cmd.Flags().Changed(name) {
 				return cli.UsageError("--%s requires --verify", name)
 			}
@@ -46,6 +50,9 @@ func (f *eventFlags) check(a *cli.App, cmd *cobra.Command, args []string) error 
 		if cmd.Flags().Changed(name) {
 			return cli.UsageError("--%s must not be used with --verify, because events start a trigger's runs", name)
 		}
+	}
+	if (f.event.Verify == "hmac") != (f.event.Header != "") {
+		return cli.UsageError("--verify hmac and --signature-header must be used together")
 	}
 	if f.event.MaxPerHour < 1 {
 		return cli.UsageError("--max-per-hour must be at least 1")
@@ -112,6 +119,9 @@ For a trigger, --event tries a saved event. If the event doesn't match the trigg
 func triggerRows(t *cli.Table, v *client.Schedule) {
 	t.Row("url", v.HookURL)
 	t.Row("verify", v.Event.Verify)
+	if v.Event.Header != "" {
+		t.Row("signature header", v.Event.Header)
+	}
 	if v.Event.Secret != "" {
 		t.Row("secret", v.Event.Secret)
 		t.Row("note", "Copy the secret to the sender now; it is shown only once.")
@@ -120,4 +130,7 @@ func triggerRows(t *cli.Table, v *client.Schedule) {
 	t.Row("when", string(v.Event.When))
 	t.Row("conversation", v.Event.Conversation)
 	t.Row("max per hour", v.Event.MaxPerHour)
+	if v.Event.RetryFailed {
+		t.Row("retry failed", "yes")
+	}
 }
