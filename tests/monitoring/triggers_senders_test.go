@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -28,16 +27,12 @@ func (c *triggerCluster) testSenders(t *testing.T, modules string) {
 	}
 
 	for i, e := range events {
-		config := client.ScheduleEvent{Verify: e.Verify, Secret: secret}
+		header := ""
 		if e.Verify == "hmac" {
-			config.Header = e.Header
-		}
-		encoded, err := json.Marshal(config)
-		if err != nil {
-			t.Fatal(err)
+			header = e.Header
 		}
 		c.putAgent(t, e.Name)
-		c.putTrigger(t, e.Name, encoded)
+		c.putTrigger(t, e.Name, harness.JSON(`{"verify":%q,"header":%q,"secret":%q}`, e.Verify, header, secret))
 
 		sender := c.senders[i%len(c.senders)]
 		sender.Want(t, 401, "POST", c.hook(e.Name), e.Body+"\n", e.Header, e.Value)
