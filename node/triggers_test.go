@@ -16,8 +16,6 @@ import (
 
 // TestTriggers checks rules, signatures, retries and warnings with runs that the cluster executes
 // itself, and with runs that it forwards to a partner.
-//
-// Requirements: A1.
 func TestTriggers(t *testing.T) {
 	t.Parallel()
 	local, forwarded := newHookDesks(t)
