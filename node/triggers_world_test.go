@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/nexixai/agentos/api/client"
@@ -34,8 +35,11 @@ func newHookDesks(t *testing.T) (local, forwarded hookDesk) {
 	core, log := observer.New(zap.WarnLevel)
 	network := nodetest.NewNetwork(t)
 	cluster := network.NewOrg("acme", 3, func(o *node.Options) {
-		o.Logger = zap.New(core)
-		o.SessionTTL = time.Minute // a busy machine must not cost a node its runs
+		o.Logger = zap.New(zapcore.NewTee(o.Logger.Core(), core))
+
+		// A busy machine must cost the cluster neither its leader nor its runs.
+		o.Timing = "standard"
+		o.SessionTTL = time.Minute
 	})
 
 	first := cluster.Node(0)
