@@ -20,7 +20,8 @@ type restorer struct {
 	vault *vault
 	held  string // may be the beginning of a placeholder
 	json  quoting
-	size  int // of the values so far
+	urls  *urlGuard // nil if values are restored in addresses too
+	size  int       // of the values so far
 	// restored lists the values since the last call of take, each once.
 	restored []model.Restored
 	listed   map[*hidden]bool
@@ -40,8 +41,13 @@ func (r *restorer) push(piece string, final bool) string {
 			break
 		}
 		if h.hidden == nil || r.size > maxRestored {
-			r.json.feed(text[at])
+			r.skip(text[at : at+1])
 			at++
+			continue
+		}
+		if !r.urls.admits(h.before, h.Value) {
+			r.skip(text[at : at+h.size])
+			at += h.size
 			continue
 		}
 		value := h.Value
@@ -55,6 +61,9 @@ func (r *restorer) push(piece string, final bool) string {
 			r.json.feed(h.before[i])
 		}
 		r.json.feed('x') // a value counts as a word, whatever it contains
+		r.urls.feed(h.before)
+		r.urls.feedValue(value)
+		r.urls.feed(h.after)
 		at += h.size
 		copied = at
 	}
@@ -66,6 +75,14 @@ func (r *restorer) push(piece string, final bool) string {
 	}
 	out.WriteString(text[copied:at])
 	return out.String()
+}
+
+// skip follows a text that stays as it is.
+func (r *restorer) skip(text string) {
+	for i := range len(text) {
+		r.json.feed(text[i])
+	}
+	r.urls.feed(text)
 }
 
 func (r *restorer) record(h *hidden) {

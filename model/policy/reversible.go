@@ -55,13 +55,16 @@ func (r *reversible) Request(req *model.ChatRequest) (*model.ChatRequest, model.
 func (r *reversible) Answer(m model.Message) (model.Message, model.PolicyOutcome, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	restore := restorer{vault: r.vault}
+	restore := restorer{vault: r.vault, urls: r.imageGuard()}
 	m.Content, m.Parts = restore.blocks(&m)
 	m.Restored, m.ToolCalls, m.Commentary = restore.take(), slices.Clone(m.ToolCalls), slices.Clone(m.Commentary)
 	for i, text := range m.Commentary {
+		restore.urls = r.imageGuard()
 		m.Commentary[i] = restore.push(text, true)
 		restore.take()
 	}
+
+	restore.urls = nil // a tool gets its values also in an address
 	for i := range m.ToolCalls {
 		if call := &m.ToolCalls[i]; r.restoresInto(call.Name) {
 			call.Arguments = restore.arguments(call.Arguments, r.tool(call.Name).InputSchema)
@@ -117,7 +120,7 @@ func (r *reversible) restoresInto(name string) bool {
 func (r *reversible) Stream() model.Filter {
 	next := r.filter(r.Answer)
 	next.args.vault = r.vault
-	return &restoringFilter{rules: r, restore: restorer{vault: r.vault}, next: next}
+	return &restoringFilter{rules: r, restore: restorer{vault: r.vault, urls: r.imageGuard()}, next: next}
 }
 
 // restoringFilter restores the text of a stream before the rules for answers see it.

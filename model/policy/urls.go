@@ -1,0 +1,263 @@
+package policy
+
+import (
+	"strconv"
+	"strings"
+)
+
+// A chat application fetches an image without a click, so whoever gets a value into an image's address
+// obtains that value. This file follows an answer, and says whether its end is inside such an address.
+//
+// It is no parser. Renderers disagree, and a stream doesn't show what follows, so each construct is
+// followed on its own from wherever it may begin. One that turns out to be something else, such as
+// code, can then never hide a real one.
+
+// urlGuard says where in an answer no value is restored.
+type urlGuard struct {
+	// written follows the text as it is. decoded follows it as the reader of a JSON string sees it.
+	written, decoded urlTracker
+	escape           [len(`\u0000`)]byte
+	escapeLen        int
+	marked           *markedText // nil unless rules redact the restored answer
+}
+
+// markedText follows an answer as it is after the rules for answers. Their marks have brackets, which
+// turn "!word(…)" into an image.
+type markedText struct {
+	rules   *compiled
+	pending strings.Builder // what guard hasn't got yet
+	guard   urlGuard
+}
+
+func (m *markedText) admits(before, value string) bool {
+	p := pass{rules: m.rules}
+	m.guard.feed(p.text(m.pending.String(), noPath))
+	m.pending.Reset()
+	return m.guard.admits(before, value)
+}
+
+// imageGuard returns a guard for the addresses of images in a model's answer.
+func (r *Rules) imageGuard() *urlGuard {
+	if len(r.out.types) == 0 {
+		return new(urlGuard)
+	}
+	return &urlGuard{marked: &markedText{rules: &r.out}}
+}
+
+// admits reports whether a value may follow the text so far and before. A nil guard admits all.
+func (g *urlGuard) admits(before, value string) bool {
+	if g == nil {
+		return true
+	}
+
+	if g.marked != nil && !g.marked.admits(before, value) {
+		return false
+	}
+
+	ahead := *g
+	ahead.marked = nil
+	ahead.feed(before)
+	return ahead.written.admits(value) && ahead.decoded.admits(value)
+}
+
+// idle reports whether nothing in the text so far can make what follows a part of an address.
+func (g *urlGuard) idle() bool { return g.escapeLen == 0 && g.written.idle() && g.decoded.idle() }
+
+// feedValue is feed for a restored value, whose dots don't make it a host.
+func (g *urlGuard) feedValue(value string) {
+	if g == nil {
+		return
+	}
+
+	g.feed(value)
+	g.written.dotted = false
+	g.decoded.dotted = false
+}
+
+func (g *urlGuard) feed(text string) {
+	if g == nil {
+		return
+	}
+
+	if g.marked != nil {
+		g.marked.pending.WriteString(text)
+	}
+
+	for i := range len(text) {
+		g.written.feed(text[i])
+		if c, complete := g.decode(text[i]); complete {
+			g.decoded.feed(c)
+		}
+	}
+}
+
+// decode returns the byte that c stands for, or that the escape sequence stands for which c completes.
+func (g *urlGuard) decode(c byte) (decoded byte, complete bool) {
+	if g.escapeLen == 0 && c != '\\' {
+		return c, true
+	}
+
+	g.escape[g.escapeLen] = c
+	g.escapeLen++
+	if g.escapeLen == 1 {
+		return 0, false
+	}
+
+	if g.escape[1] != 'u' {
+		g.escapeLen = 0
+		if i := strings.IndexByte("nrtf", c); i >= 0 {
+			return "\n\r\t\f"[i], true
+		}
+		return c, true
+	}
+
+	if g.escapeLen > 2 && !is(c, cHex) { // it was no escape sequence, but c may begin one
+		g.escapeLen = 0
+		return g.decode(c)
+	}
+	if g.escapeLen < len(g.escape) {
+		return 0, false
+	}
+
+	g.escapeLen = 0
+	code, _ := strconv.ParseUint(string(g.escape[2:]), 16, 16) // the digits were checked
+	return byte(min(code, 0x80)), true
+}
+
+// urlTracker follows the constructs of Markdown and HTML that contain an address.
+type urlTracker struct {
+	// links makes the addresses of links and bare URLs count too.
+	links bool
+
+	recent  recentText
+	escaped bool // the last byte is a backslash that escapes the next
+	// head is the beginning of the present address, without its delimiters.
+	head    [len("mailto:") + 1]byte
+	headLen int
+
+	markdown markdownURLs
+	html     htmlURLs
+
+	first  byte // of the text, apart from white space
+	bare   bool // in a word that has turned out to be a URL
+	dotted bool // the word has a dot before a letter, as a host has
+}
+
+func (t *urlTracker) inAddress() bool { return t.bare || t.markdown.inAddress() || t.html.inAddress() }
+
+func (t *urlTracker) idle() bool {
+	opens := t.escaped || strings.IndexByte("]</", t.recent.last()) >= 0
+	return !opens && !t.inAddress() && !t.html.inTag()
+}
+
+func (t *urlTracker) admits(value string) bool {
+	if !t.inAddress() {
+		return true
+	}
+
+	switch string(t.head[:t.headLen]) {
+	case "mailto:", "tel:", "sms:":
+		return true
+	}
+
+	// A line such as "[INFO]: user=…" has the form of a definition, but leads nowhere.
+	onlyDefinition := !t.bare && !t.html.inAddress() && !t.markdown.inInline()
+	return onlyDefinition && !t.markdown.mayBeFetched && !strings.Contains(value, "/")
+}
+
+func (t *urlTracker) feed(c byte) {
+	if 'A' <= c && c <= 'Z' {
+		c += 'a' - 'A'
+	}
+
+	was := t.inAddress()
+	t.markdown.feed(t, c)
+	t.html.feed(t, c)
+	if t.links {
+		t.feedBare(c)
+	}
+
+	delimiter := blank(c) || c == '<' || c == '"' || c == '\'' || c == '\\'
+	switch {
+	case !was:
+		t.headLen = 0
+	case !delimiter && t.headLen < len(t.head):
+		t.head[t.headLen] = c
+		t.headLen++
+	}
+
+	if t.bare {
+		t.head[0] = 0 // a bare URL has begun before it was recognised
+		t.headLen = len(t.head)
+	}
+
+	t.escaped = c == '\\' && !t.escaped
+	if c != '>' || !t.markdown.inMargin { // Markdown removes the marks of a quotation
+		t.recent.add(c)
+	}
+}
+
+// feedBare follows URLs without markup, which last to the end of their word or of their JSON string.
+func (t *urlTracker) feedBare(c byte) {
+	if t.first == 0 && !blank(c) {
+		t.first = c
+	}
+
+	isJSON := t.first == '{' || t.first == '['
+	afterString := isJSON && t.recent.last() == '"' && strings.IndexByte(",:]}", c) >= 0
+	if blank(c) || afterString {
+		t.bare = false
+		t.dotted = false
+		return
+	}
+
+	switch c {
+	case '/':
+		t.bare = t.bare || t.dotted || t.recent.last() == '/'
+	case '?':
+		t.bare = t.bare || t.dotted
+	case '.':
+		t.bare = t.bare || t.recent.endsWith("www")
+	case ':':
+		t.bare = t.bare || t.recent.endsWith("http", "https")
+	default:
+		t.dotted = t.dotted || t.recent.last() == '.' && is(c, cLetter)
+	}
+}
+
+func blank(c byte) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r' || c == '\f' }
+
+// recentText is the end of a text, with one space for each run of white space.
+type recentText [12]byte
+
+func (r *recentText) last() byte { return r[len(r)-1] }
+
+func (r *recentText) add(c byte) {
+	if blank(c) {
+		c = ' '
+	}
+	if c == ' ' && r.last() == ' ' {
+		return
+	}
+
+	copy(r[:], r[1:])
+	r[len(r)-1] = c
+}
+
+func (r *recentText) endsWith(suffixes ...string) bool {
+	for _, suffix := range suffixes {
+		if string(r[len(r)-len(suffix):]) == suffix {
+			return true
+		}
+	}
+	return false
+}
+
+// endsWithWord is endsWith, but ignores white space at the end.
+func (r *recentText) endsWithWord(suffixes ...string) bool {
+	text := *r
+	if text.last() == ' ' {
+		copy(text[1:], r[:])
+	}
+	return text.endsWith(suffixes...)
+}

@@ -1,0 +1,96 @@
+package policy
+
+// htmlURLs follows the attributes of HTML and SVG whose addresses a browser fetches, and style sheets.
+type htmlURLs struct {
+	// tag is anywhere in a tag, and address in the value of an attribute that is fetched.
+	tag, address quotedSpan
+	awaited      bool // such a value begins with the next word
+	anchor       bool // the only open tag is <a>, whose href needs a click
+	style        bool // in a style element
+}
+
+// quotedSpan says in which ways the text may be inside something. Several can hold at once.
+type quotedSpan struct{ unquoted, double, single bool }
+
+func (s *quotedSpan) open() bool { return s.unquoted || s.double || s.single }
+
+func (h *htmlURLs) inTag() bool { return h.tag.open() }
+
+func (h *htmlURLs) inAddress() bool { return h.awaited || h.style || h.address.open() }
+
+// feed takes the next byte, which t doesn't have yet.
+func (h *htmlURLs) feed(t *urlTracker, c byte) {
+	if h.inAddress() {
+		h.continueAddress(t, c)
+	}
+	if h.inTag() {
+		h.continueTag(t, c)
+	}
+
+	if t.recent.last() == '<' && is(c, cLetter) {
+		h.anchor = c == 'a' && !h.inTag()
+		h.tag.unquoted = true
+	}
+}
+
+func (h *htmlURLs) continueAddress(t *urlTracker, c byte) {
+	a := &h.address
+	a.unquoted = a.unquoted && !blank(c) && c != '>'
+	a.double = a.double && c != '"'
+	a.single = a.single && c != '\''
+
+	if c == '>' && t.recent.endsWith("</style") {
+		h.style = false
+	}
+
+	// Markdown removes the ">" of a quotation that continues on the next line.
+	if !h.awaited || blank(c) || c == '>' {
+		return
+	}
+
+	h.awaited = false
+	switch c {
+	case '"':
+		a.double = true
+	case '\'':
+		a.single = true
+	default:
+		a.unquoted = true
+	}
+}
+
+func (h *htmlURLs) continueTag(t *urlTracker, c byte) {
+	if t.recent.endsWith("<a") && !blank(c) {
+		h.anchor = false
+	}
+	if c == 'e' && t.recent.endsWith("<styl") {
+		h.style = true
+	}
+	if c == '=' && h.fetches(t) {
+		h.awaited = true
+	}
+
+	before := h.tag
+	opens := before.unquoted && t.recent.endsWithWord("=")
+	switch c {
+	case '>':
+		h.tag.unquoted = before.unquoted && t.markdown.inMargin
+	case '"':
+		h.tag.double = opens
+		h.tag.unquoted = before.unquoted || before.double
+	case '\'':
+		h.tag.single = opens
+		h.tag.unquoted = before.unquoted || before.single
+	}
+}
+
+// fetches reports whether the text ends with the name of an attribute that has an address.
+func (h *htmlURLs) fetches(t *urlTracker) bool {
+	if t.recent.endsWithWord("href") {
+		return t.links || !h.anchor
+	}
+	if t.recent.endsWithWord("action", "content") {
+		return t.links
+	}
+	return t.recent.endsWithWord("src", "srcset", "srcdoc", "poster", "background", "data", "style", "mask", "cursor")
+}
