@@ -38,7 +38,31 @@ func (c *call) protectionWarnings(routes ...*placement.Route) []string {
 	for _, policyID := range slices.Compact(rulesets) {
 		found = append(found, c.redactionWarnings(policyID)...)
 	}
+	for _, route := range routes {
+		found = append(found, c.restorationWarnings(route)...)
+	}
 	return found
+}
+
+// restorationWarnings warns if a route has a reversible ruleset, but restores nothing.
+func (c *call) restorationWarnings(route *placement.Route) []string {
+	if route.RestoreValues {
+		return nil
+	}
+
+	for i := range route.Targets {
+		policyID := route.RedactionOf(&route.Targets[i])
+		if route.Targets[i].Local || policyID == "" || c.planned.hasRuleset(policyID) {
+			continue
+		}
+
+		ruleset, _, err := c.s.o.Rulesets.Get(c.ctx(), storage.Read{}, c.auth.TenantID, policyID)
+		if err == nil && ruleset.Reversible && ruleset.RedactsOutbound() {
+			return []string{"Ruleset " + policyID + " is reversible, but route " + route.ID + " doesn't restore the values " +
+				"that it redacts. To get them back in a peer's answers, set restore_values (--restore-values)."}
+		}
+	}
+	return nil
 }
 
 // redactionWarnings warns if a route's ruleset changes nothing that is sent. A missing ruleset needs

@@ -142,6 +142,7 @@ const (
 	PersonalLogins Feature = 19 // each principal's own login at an MCP server
 
 	NoClientTools Feature = 20 // a route's no_client_tools
+	RestoreValues Feature = 20 // a route's restore_values
 	FailedIsCrash Feature = 20 // failed_is_crash in the config of an outside agent
 	A2AOAuth      Feature = 20 // oauth in the config of an outside agent
 	LostHistory   Feature = 20 // the keys that show whether PostgreSQL has lost deleted runs

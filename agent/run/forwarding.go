@@ -159,6 +159,12 @@ type Redaction struct {
 	PseudonymKey string         `json:"pseudonym_key"`
 }
 
+// Concealed says that the outcome of a call leaves with placeholders.
+type Concealed struct {
+	// Values are those that the run's executor has had no placeholder for.
+	Values []policy.Value
+}
+
 // RedactedBy returns the id of the ruleset that redacted the last offer. It is "" if there was none,
 // or if the ruleset had no rule that changes what is sent.
 func (f *Forwarding) RedactedBy() string {

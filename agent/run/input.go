@@ -12,7 +12,6 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
-	"github.com/nexixai/agentos/model/policy"
 )
 
 // The types of an input.
@@ -48,6 +47,8 @@ type InputMessage struct {
 	// ToolCalls are the assistant's calls of the client's tools. ToolCallID names the one that a tool message answers.
 	ToolCalls  []payload.ClientCall `json:"tool_calls,omitempty"`
 	ToolCallID string               `json:"tool_call_id,omitempty"`
+	// Verbatim is set on an earlier answer that returns to the organisation which has written it. It isn't redacted.
+	Verbatim bool `json:"-"`
 }
 
 // The types of a part.
@@ -249,6 +250,9 @@ func NewMessage(role string, fileIDs []string, text string) InputMessage {
 	return m
 }
 
+// VerbatimAuthor is the name of an answer in a history that After makes Verbatim.
+const VerbatimAuthor = "receiver"
+
 // After returns in with earlier messages before it, for an organisation that takes messages. Tool calls stay here. Of the files in history,
 // those among fileIDs go along, each once. If there is too much, the oldest messages are left out.
 func (in *Input) After(history []model.Message, fileIDs ...string) Input {
@@ -268,6 +272,7 @@ func (in *Input) After(history []model.Message, fileIDs ...string) Input {
 			text = strings.TrimPrefix(text+"\n\n[Files were here, which stay at their organisation.]", "\n\n")
 		}
 		if next := NewMessage(m.Role, placed[from:], text); m.Role != "tool" && len(next.Content) > 0 {
+			next.Verbatim = m.Role == "assistant" && m.Name == VerbatimAuthor
 			before = append(before, next)
 		}
 	}
@@ -319,15 +324,25 @@ func (in *Input) Texts() []string {
 	return texts
 }
 
+// Redactor replaces sensitive values, by marks or by placeholders.
+type Redactor interface {
+	Redact(text string) string
+	RedactJSON(document json.RawMessage) json.RawMessage
+}
+
 // Redact replaces the input's texts, without modifying the messages that it shares. Replacements
 // can be longer than the originals, so it drops as many of the first earlier messages as necessary.
-func (in *Input) Redact(rules *policy.Rules, earlier int) {
+func (in *Input) Redact(rules Redactor, earlier int) {
 	if len(in.Messages) == 0 {
 		in.Text = rules.Redact(in.Text)
 		return
 	}
 	messages := slices.Clone(in.Messages)
 	for i := range messages {
+		if messages[i].Verbatim {
+			continue
+		}
+
 		parts := slices.Clone(messages[i].Content)
 		for j := range parts {
 			parts[j].Text = rules.Redact(parts[j].Text)

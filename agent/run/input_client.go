@@ -11,7 +11,6 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
-	"github.com/nexixai/agentos/model/policy"
 )
 
 // ChatInput is the feature of organisations that take an input with system or tool messages, client
@@ -172,7 +171,7 @@ func (in *Input) Documents() []json.RawMessage {
 }
 
 // redactTools replaces the texts in the client's tools and parameters, without modifying what they share.
-func (in *Input) redactTools(rules *policy.Rules) {
+func (in *Input) redactTools(rules Redactor) {
 	in.Tools = slices.Clone(in.Tools)
 	for i := range in.Tools {
 		t := &in.Tools[i]
@@ -187,7 +186,7 @@ func (in *Input) redactTools(rules *policy.Rules) {
 }
 
 // redactCalls returns calls with redacted arguments.
-func redactCalls(rules *policy.Rules, calls []payload.ClientCall) []payload.ClientCall {
+func redactCalls(rules Redactor, calls []payload.ClientCall) []payload.ClientCall {
 	calls = slices.Clone(calls)
 	for i := range calls {
 		calls[i].Arguments = rules.RedactJSON(calls[i].Arguments)

@@ -87,6 +87,8 @@ type Target struct {
 	Redact *string `json:"redact,omitempty"`
 	// NoClientTools says that the peer gets the input without the client's tools, and may call none.
 	NoClientTools bool `json:"no_client_tools,omitempty"`
+	// RestoreValues says that the peer gets placeholders in place of marks, which are restored in its answers.
+	RestoreValues bool `json:"restore_values,omitempty"`
 }
 
 // Placed says where a run goes, and why.

@@ -273,6 +273,8 @@ type OfferUse struct {
 	RequireReceipts bool `json:"require_receipts,omitempty"`
 	// NoClientTools sets that field of the route; false keeps it.
 	NoClientTools bool `json:"no_client_tools,omitempty"`
+	// RestoreValues sets that field of the route; false keeps it.
+	RestoreValues bool `json:"restore_values,omitempty"`
 	// NoFiles keeps the calling run's files from the tool. History makes its calls in one run a conversation.
 	NoFiles bool `json:"no_files,omitempty"`
 	History bool `json:"history,omitempty"`

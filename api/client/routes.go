@@ -25,6 +25,8 @@ type Route struct {
 	// NoClientTools withholds the client's tools, with their calls and results, from all targets
 	// that aren't local.
 	NoClientTools bool `json:"no_client_tools,omitempty"`
+	// RestoreValues sends placeholders in place of redacted values, and restores them in the answers.
+	RestoreValues bool `json:"restore_values,omitempty"`
 	// MaxHoldMS is how long a run is held while no target can be reached; 0 holds it until its
 	// deadline.
 	MaxHoldMS int64 `json:"max_hold_ms,omitempty"`

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/sse"
 	"github.com/nexixai/agentos/peer/registry"
@@ -35,6 +36,8 @@ type group struct {
 	final  event.Type         // "" until the run's final event
 	files  []file.Description // of the run's output
 	turn   event.Type         // the last event that says whether the run waits, or ""
+	// values restores the partial answers of a run that was offered with placeholders; nil for others.
+	values *placeholder.Deltas
 }
 
 // add checks one frame and adds its event. Partial answers go to deltas.
@@ -73,6 +76,9 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 	if event.Type(v.Type) == event.RunCompleted {
 		g.files = resultsOf(g.it.RunID, v.Payload)
 	}
+	if g.values != nil && deltas != nil {
+		g.values.Follow(event.Type(v.Type), g.it.Values, deltas)
+	}
 	g.Events = append(g.Events, kept)
 	g.last, g.lastID = v.Sequence, string(v.ID)
 	if t := event.Type(v.Type); t == event.RunWaiting || t == event.RunStarted {
@@ -89,6 +95,10 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 	it := r.it
 	g := group{Relay: outbound.Relay{Lease: r.lease, Attempt: it.Attempt, After: it.Last}, it: it, theirs: it.Head(), last: it.Last, lastID: it.LastID}
 	g.theirs.TenantID, g.check, g.Input = it.Target().TenantID, r.f.o.CheckOutput, r.input
+	if it.Values != nil {
+		g.Restores = true
+		g.values = &r.deltas
+	}
 	end := g.add(&first, r.f.o.Deltas)
 	for more := true; more && end == nil && len(g.Events) < groupEvents && g.size < groupBytes; {
 		select {
@@ -184,8 +194,13 @@ func (g *group) delta(data []byte, deltas func(event.Delta)) {
 	if json.Unmarshal(data, &frame) != nil || e.Type != event.ModelDelta || e.TenantID != g.theirs.TenantID || e.RunID != g.theirs.RunID {
 		return
 	}
-	deltas(event.Delta{
+	piece := event.Delta{
 		TenantID: g.it.TenantID, AgentID: g.it.AgentID, RunID: g.it.RunID, StepID: clip(e.StepID), SpanID: clip(e.Trace.SpanID),
 		Traceparent: g.it.Traceparent, ModelRef: clip(e.Payload.ModelRef), Text: e.Payload.Text, After: g.last,
-	})
+	}
+	if g.values != nil {
+		g.values.Push(piece, deltas)
+		return
+	}
+	deltas(piece)
 }

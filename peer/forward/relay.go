@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/outbound"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/limiter"
@@ -60,6 +61,8 @@ type relay struct {
 	failedPieces int
 	// input is the digest of the latest request's input, until it has been stored with the first events.
 	input *run.InputDigest
+	// deltas outlasts a stream, because the executor can cut one in the middle of a URL.
+	deltas placeholder.Deltas
 	// opened is the event stream with which the executor has answered the forward, until follow reads it.
 	opened   *http.Response
 	openedAt registry.Peer

@@ -40,6 +40,8 @@ type Use struct {
 	RequireReceipts bool `json:"require_receipts"`
 	// NoClientTools sets that field of the route; false keeps it.
 	NoClientTools bool `json:"no_client_tools"`
+	// RestoreValues sets that field of the route; false keeps it.
+	RestoreValues bool `json:"restore_values"`
 	// NoFiles and History are options of a tool: see tool.AgentConfig.
 	NoFiles bool `json:"no_files"`
 	History bool `json:"history"`
@@ -62,6 +64,8 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	switch {
 	case u.NoRedact && u.PolicyID != "":
 		return nil, 0, fault.Invalid("use.no_redact", "no_redact and policy_id must not both be set.")
+	case u.NoRedact && u.RestoreValues:
+		return nil, 0, fault.Invalid("use.no_redact", "no_redact and restore_values must not both be set.")
 	case u.AsTool == "" && (u.NoFiles || u.History):
 		return nil, 0, fault.Invalid("use.as_tool", "The options \"no_files\" and \"history\" require \"as_tool\".")
 	}
@@ -81,6 +85,11 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	}
 	if u.NoClientTools {
 		if err := feature.NoClientTools.Check(ctx, c.o.Store, storage.Read{}); err != nil {
+			return nil, 0, err
+		}
+	}
+	if u.RestoreValues {
+		if err := feature.RestoreValues.Check(ctx, c.o.Store, storage.Read{}); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -212,6 +221,7 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	t.MaxDataClassification = cmp.Or(u.MaxDataClassification, t.MaxDataClassification)
 	route.RequireReceipts = route.RequireReceipts || u.RequireReceipts
 	route.NoClientTools = route.NoClientTools || u.NoClientTools
+	route.RestoreValues = route.RestoreValues || u.RestoreValues
 	if u.Announced {
 		t.Announced = e.Announced
 	}

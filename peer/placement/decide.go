@@ -212,6 +212,7 @@ func (d *decision) placed() *run.Placed {
 			o.target.LostAfterMS = d.route.LostAfterMS
 			o.target.MaxHoldMS = d.route.MaxHoldMS
 			o.target.NoClientTools = d.route.NoClientTools && !o.local
+			o.target.RestoreValues = d.route.RestoreValues && !o.local
 		}
 		if len(p.Targets) == 0 {
 			p.Redact = o.redact

@@ -101,6 +101,8 @@ type entryView struct {
 	Classes []string
 	// WithholdsTools says that the offer's route has no_client_tools, which this form can't remove.
 	WithholdsTools bool
+	// RestoresValues says the same of restore_values.
+	RestoresValues bool
 	// Shown is a shownOffer in JSON, which the form sends back.
 	Shown string
 }
@@ -112,7 +114,7 @@ type shownOffer struct {
 	Digest    string                 `json:"digest"`
 }
 
-// defaultRuleset is built in, and redacts every type of personal data.
+// defaultRuleset is built in, and redacts all seven built-in types.
 const defaultRuleset = "pol_default"
 
 // showCatalogEntry shows an offer with its schemas, and the form that accepts it.
@@ -167,6 +169,7 @@ func (q *request) prepareUse(v *entryView) error {
 		v.Use.NoRedact = v.Use.PolicyID == ""
 		v.Use.NoClientTools = route.NoClientTools
 		v.WithholdsTools = route.NoClientTools
+		v.RestoresValues = route.RestoreValues
 		if class := route.MaxClassFor(v.Organization); class != "" {
 			v.Use.MaxDataClassification, v.Classes = class, v.Classes[:len(v.Classes)-1]
 		}
@@ -182,6 +185,7 @@ func (q *request) offerUse() client.OfferUse {
 	u := client.OfferUse{
 		AsTool: strings.TrimSpace(q.form("as_tool")), Also: q.form("also") != "", Announced: q.form("announced") != "",
 		MaxDataClassification: q.form("max_class"), NoClientTools: q.form("no_client_tools") != "",
+		RestoreValues: q.form("restore_values") != "",
 	}
 	if u.NoRedact = q.form("redact") == "(none)"; !u.NoRedact { // no ruleset can have this id
 		u.PolicyID = q.form("redact")

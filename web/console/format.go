@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/internal/strictjson"
 	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/web/console/internal/markdown"
+	"github.com/nexixai/agentos/web/console/internal/objectform"
 	"github.com/nexixai/agentos/web/console/internal/partners"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
@@ -27,6 +28,7 @@ import (
 // functions are those of the templates, beside the parts in parts.html.
 var functions = template.FuncMap{
 	"redaction": describeRedaction,
+	"redactionHint": func() string { return objectform.RedactionHint },
 	"count":     count, "size": size, "money": roundedDollars, "took": took, "utc": utc, "stamp": stamp,
 	"short": short, "clip": clip, "pretty": pretty, "line": line, "path": ui.Path, "label": label,
 	"dollars": dollars, "price": price, "quote": shellQuote, "reached": reachedBy, "schema": schema, "peer": peerPath,

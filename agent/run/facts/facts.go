@@ -154,7 +154,7 @@ func (f *Facts) readOrigin(r storage.Reader, st *state.State, b *state.PurchaseR
 	} else {
 		f.InputSHA256 = outbound.SaltedHash(fwd.Salt, outbound.InputLabel, input)
 	}
-	f.EventsSHA256, f.OutputSHA256, err = hashJournal(r, st, fwd.Salt)
+	f.EventsSHA256, f.OutputSHA256, err = hashJournal(r, st, run.AsOrigin, fwd.Salt)
 	return err
 }
 
@@ -175,7 +175,7 @@ func (f *Facts) readExecutor(r storage.Reader, st *state.State, s *state.Sale) e
 			f.Charge = &charge
 		}
 	}
-	f.EventsSHA256, f.OutputSHA256, err = hashJournal(r, st, in.Receipt.Salt)
+	f.EventsSHA256, f.OutputSHA256, err = hashJournal(r, st, run.AsExecutor, in.Receipt.Salt)
 	return err
 }
 

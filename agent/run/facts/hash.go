@@ -10,7 +10,6 @@ import (
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -26,11 +25,7 @@ func rebuildInput(r storage.Reader, st *state.State, fwd *run.Forwarding) (_ []b
 	if f.Assignment, err = service.ReadAssignment(r, st); err != nil {
 		return nil, err
 	}
-	before, err := history.Dialogue(r, st, f.Auth.PolicyContext, run.MaxMessageBytes)
-	if err != nil {
-		return nil, err
-	}
-	if f.Input, err = f.InputAfter(r, before.Messages); err != nil {
+	if err := f.LoadInput(r, st); err != nil {
 		return nil, err
 	}
 	out, err := f.Outbound()
@@ -65,6 +60,17 @@ func HashedOutput(final *event.View) []byte {
 	return raw
 }
 
+// crossedOutput is HashedOutput for the output as it crossed on one side: the executor has sent
+// placeholders, and the run's own origin gets their values.
+func crossedOutput(r storage.Reader, st *state.State, side run.Side, final *event.View) (_ []byte, err error) {
+	if side == run.AsOrigin {
+		if final, err = st.AsReceived(r, final); err != nil {
+			return nil, err
+		}
+	}
+	return HashedOutput(final), nil
+}
+
 // AppendHashedEvent appends the line that stands for an event in the hash of its journal.
 func AppendHashedEvent(b []byte, v *event.View) []byte {
 	b = strconv.AppendUint(b, v.Sequence, 10)
@@ -77,16 +83,19 @@ func AppendHashedEvent(b []byte, v *event.View) []byte {
 // hashJournal returns the hashes of the events and of the output of a run that has ended. The first
 // covers one line for each event, with its sequence, id, type and time. Payloads are left out: a grant
 // can begin to withhold them at any event, and the executor doesn't record how each was sent.
-func hashJournal(r storage.Reader, st *state.State, salt []byte) (events, output string, err error) {
+func hashJournal(r storage.Reader, st *state.State, side run.Side, salt []byte) (events, output string, err error) {
 	h := outbound.NewSaltedHash(salt, outbound.EventsLabel)
 	var line []byte
 	err = st.ReadEvents(r, 1, st.Sequence, func(v *event.View) error {
 		line = AppendHashedEvent(line[:0], v)
 		h.Write(line)
-		if v.Sequence == st.Sequence {
-			output = outbound.SaltedHash(salt, outbound.OutputLabel, HashedOutput(v))
+		if v.Sequence != st.Sequence {
+			return nil
 		}
-		return nil
+
+		crossed, err := crossedOutput(r, st, side, v)
+		output = outbound.SaltedHash(salt, outbound.OutputLabel, crossed)
+		return err
 	})
 	return hex.EncodeToString(h.Sum(nil)), output, err
 }
@@ -116,7 +125,10 @@ func ReadContent(r storage.Reader, tenantID, runID string, side run.Side) (*Cont
 	if err != nil {
 		return nil, err
 	}
-	c := &Content{Output: HashedOutput(&final)}
+	c := new(Content)
+	if c.Output, err = crossedOutput(r, st, side, &final); err != nil {
+		return nil, err
+	}
 	if side == run.AsOrigin {
 		return c, readSentInput(r, st, c)
 	}

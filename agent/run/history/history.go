@@ -82,6 +82,7 @@ type historyLoader struct {
 	of              *state.State
 	dialogue, steps int // bytes that are left
 	whole, outbound bool
+	to              Receiver
 	context         *payload.Context // of the latest model call that was answered; nil until it is found
 	summary         string           // the latest
 	summaryRestored []model.Restored
@@ -153,6 +154,9 @@ func (l *historyLoader) read(runID string) (*state.State, *transcript, error) {
 	if c := l.context; c != nil && (c.Summarized == nil || l.summary != "" && one.Earlier < c.Summarized.Run) {
 		t.dialogueOnly = t.dialogueOnly || one.Earlier < c.Steps.Run
 		t.shortened = one.Earlier < c.Results.Run
+	}
+	if err := l.to.chooseForm(l.r, one, t); err != nil {
+		return nil, nil, err
 	}
 	return one, t, t.read(l.r, one)
 }

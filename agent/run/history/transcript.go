@@ -29,6 +29,8 @@ type transcript struct {
 	dialogueOnly bool // the steps aren't needed, so that of a completed run only the end is read
 	ownOnly      bool // the input doesn't get back the steps of earlier runs
 	outbound     bool // the messages are for another organisation
+	received     bool // an executor's answers are read without the values that were restored in them
+	verbatim     bool // they return to that executor
 
 	messages        []model.Message
 	task            int // the index of the user's last message in the input
@@ -95,7 +97,13 @@ func (t *transcript) read(r storage.Reader, st *state.State) error {
 }
 
 func (t *transcript) foldEvents(r storage.Reader, st *state.State, from, to uint64) error {
-	return st.ReadEvents(r, from, to, func(v *event.View) error {
+	return st.ReadEvents(r, from, to, func(v *event.View) (err error) {
+		if t.received {
+			if v, err = st.AsReceived(r, v); err != nil {
+				return err
+			}
+		}
+
 		if err := t.fold(v); err != nil {
 			return state.ErrDamaged(fmt.Sprint("event ", v.Sequence), st.Keys, err)
 		}
@@ -174,7 +182,7 @@ func (t *transcript) fold(v *event.View) error {
 			}
 			text = model.AwaitedResults
 		}
-		t.end(model.Message{Role: "assistant", Content: text})
+		t.end(model.Message{Role: "assistant", Name: t.author(), Content: text})
 	case *payload.RunFailed:
 		t.failure = &body.Error
 		note := model.FailedBecause(string(body.Error.Message))
@@ -192,6 +200,7 @@ func (t *transcript) fold(v *event.View) error {
 // they would let it choose what is replaced in later turns, and by a text of any length.
 func (t *transcript) answer(o *payload.ModelOutput) model.Message {
 	m := o.ForModel()
+	m.Name = t.author()
 	if t.forwarded {
 		m.Restored = nil
 		for i := range m.ToolCalls {
@@ -199,6 +208,14 @@ func (t *transcript) answer(o *payload.ModelOutput) model.Message {
 		}
 	}
 	return m
+}
+
+// author returns the name that the run's answers have.
+func (t *transcript) author() string {
+	if t.verbatim {
+		return run.VerbatimAuthor
+	}
+	return ""
 }
 
 // foldCorrection adds what the model was told if it is called again after an answer without calls.

@@ -72,7 +72,7 @@ func takesFiles(f *run.Forwarding) bool {
 
 // InputAfter returns what the executor gets as the run's input, after the messages in history.
 func (f *Forward) InputAfter(r storage.Reader, history []model.Message) (run.Input, error) {
-	own, history := &f.Request.Input, outboundHistory(&f.Forwarding, history)
+	own, history := &f.Request.Input, outboundHistory(f, history)
 	if !takesFiles(&f.Forwarding) || !slices.ContainsFunc(history, func(m model.Message) bool { return len(m.Files) > 0 }) {
 		return own.After(history), nil
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
@@ -23,6 +24,8 @@ type Relay struct {
 	// Input is the digest of the input with which the relay has sent the run, or nil. It is stored with
 	// the first events.
 	Input *run.InputDigest `json:"input,omitempty"`
+	// Restores says that the run was offered with placeholders, so that its events may grow.
+	Restores bool `json:"-"`
 }
 
 // maxJournal limits the number of events in the journal of a run that another organisation executes.
@@ -50,6 +53,9 @@ func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
 				return err
 			}
 			events[i] = restored
+		}
+		if err := restoreValues(tx, st, a.After, events); err != nil {
+			return err
 		}
 
 		packed := feature.PackedJournals.Enabled(tx)
@@ -177,7 +183,7 @@ func (a *Relay) inJournal(r storage.Reader, st *state.State) bool {
 		return false
 	}
 	for i, raw := range a.Events {
-		have, err := event.Get(r, a.TenantID, a.RunID, a.After+1+uint64(i))
+		have, err := readAsReceived(r, st, a.After+1+uint64(i))
 		if err != nil || !sameEvent(have, raw) {
 			return false
 		}
@@ -226,6 +232,8 @@ type ingest struct {
 	tx storage.Tx
 	by Pusher
 	at map[string]*ingested
+	// restored is the size of the events in which values were restored.
+	restored int
 }
 
 // ingested is a run that events were pushed for. st is nil if the pusher doesn't execute the run.
@@ -297,10 +305,33 @@ func (in *ingest) one(p *Pushed) (Verdict, error) {
 	if kept, err = restorePrincipal(in.tx, st, kept); err != nil {
 		return Verdict{}, err
 	}
-	if err := copyEvent(in.tx, st, r.fwd, kept, false); err != nil {
+	return in.add(r, v.Sequence, kept)
+}
+
+// add appends a checked event to the journal.
+func (in *ingest) add(r *ingested, sequence uint64, received []byte) (Verdict, error) {
+	restored, err := placeholder.NewRestorer(in.tx, r.st).Restore(received)
+	if err != nil {
+		return Verdict{}, err
+	}
+
+	kept := received
+	if restored != nil {
+		if in.restored+len(restored) > maxRestoredIngest { // the pusher sends it again
+			return Verdict{Reason: event.Gap, Expected: sequence}, nil
+		}
+		in.restored += len(restored)
+		kept = restored
+	}
+
+	if err := copyEvent(in.tx, r.st, r.fwd, kept, false); err != nil {
 		return Verdict{Reason: event.TypeNotAllowed}, nil //nolint:nilerr // the verdict is the answer
 	}
-	r.touched, r.fwd.Phase, r.fwd.Pushed = true, run.Accepted, v.Sequence
+	if restored != nil {
+		r.st.SaveReceived(in.tx, sequence, received)
+	}
+
+	r.touched, r.fwd.Phase, r.fwd.Pushed = true, run.Accepted, sequence
 	return Verdict{}, nil
 }
 
@@ -313,7 +344,7 @@ func completedLate(tx storage.Tx, st *state.State, v *event.View) bool {
 
 // again judges an event whose sequence number the journal already has.
 func (in *ingest) again(r *ingested, sequence uint64, kept []byte) (Verdict, error) {
-	have, err := event.Get(in.tx, in.by.TenantID, r.st.RunID, sequence)
+	have, err := readAsReceived(in.tx, r.st, sequence)
 	switch {
 	case err != nil:
 		return Verdict{}, err

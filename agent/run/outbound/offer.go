@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -125,6 +126,8 @@ type offerArgs struct {
 	StackID string `json:"stack_id"` // the node that is asked, if it isn't the one that the target names
 	// Redaction is how this offer's request is redacted, or nil.
 	Redaction *run.Redaction `json:"redaction,omitempty"`
+	// Values is set if the request has placeholders.
+	Values *placeholder.Table `json:"values,omitempty"`
 	// ClusterID is this cluster's, which a restore may have changed since the run was created.
 	ClusterID string `json:"cluster_id,omitempty"`
 }
@@ -158,6 +161,12 @@ func (c *Commands) evalOffer(tx storage.Tx, a offerArgs) (none struct{}, err err
 		}
 		if f.Redaction = a.Redaction; f.Salt != nil {
 			f.ClusterID = a.ClusterID
+		}
+		if a.Values != nil {
+			st.OfferPlaceholders()
+			if err := a.Values.Save(tx, st.Keys); err != nil {
+				return err
+			}
 		}
 		if err := recordOffer(tx, f, st, a.EventID); err != nil {
 			return err

@@ -109,22 +109,45 @@ type Outbound struct {
 // Outbound returns the content to send, redacted and without the client's tools if the run's route
 // says so.
 func (f *Forward) Outbound() (*Outbound, error) {
+	out := f.unredacted()
+	if f.Redaction == nil {
+		return out, nil
+	}
+
+	rules, content, err := f.compileRedaction()
+	if err != nil {
+		return nil, err
+	}
+	return out, f.redact(out, rules, content)
+}
+
+func (f *Forward) unredacted() *Outbound {
 	out := &Outbound{Input: f.Input, Context: f.ForwardedContext(), OutputSchema: f.Request.OutputSchema}
 	out.Context.UserID = f.Pseudonyms.user(out.Context.UserID)
 	if f.Target().NoClientTools {
 		out.Input = withoutClientTools(out.Input)
 	}
+	return out
+}
 
-	if f.Redaction == nil {
-		return out, nil
+// compileRedaction returns the rules of the offer, and what redacts the run's content.
+func (f *Forward) compileRedaction() (rules *policy.Rules, content run.Redactor, err error) {
+	rules, err = policy.Compile(f.Redaction.Ruleset)
+	content = rules
+	if err == nil && f.Values != nil {
+		content, err = policy.NewConcealer(f.Redaction.Ruleset, f.Values.Key, f.Values.Offered)
 	}
-	rules, err := policy.Compile(f.Redaction.Ruleset)
 	if err != nil {
-		return nil, fmt.Errorf("run: failed to compile the route's ruleset: %w", err)
+		return nil, nil, fmt.Errorf("run: failed to compile the route's ruleset: %w", err)
 	}
-	out.Input.Redact(rules, f.earlierMessages())
+	return rules, content, nil
+}
+
+// redact redacts the input and the metadata of out with content, and the rest with rules.
+func (f *Forward) redact(out *Outbound, rules *policy.Rules, content run.Redactor) error {
+	out.Input.Redact(content, f.earlierMessages())
 	out.OutputSchema = rules.RedactJSON(out.OutputSchema)
-	return out, redactContext(&out.Context, rules, f.Redaction.PseudonymKey)
+	return redactContext(&out.Context, rules, content, f.Redaction.PseudonymKey)
 }
 
 // earlierMessages returns how many messages of f.Input come from earlier turns of the conversation.
@@ -138,9 +161,9 @@ func (f *Forward) RedactFile(sent model.File) (model.File, error) {
 	if f.Redaction == nil {
 		return sent, nil
 	}
-	rules, err := policy.Compile(f.Redaction.Ruleset)
+	_, rules, err := f.compileRedaction()
 	if err != nil {
-		return model.File{}, fmt.Errorf("run: failed to compile the route's ruleset: %w", err)
+		return model.File{}, err
 	}
 	if sent.Name = rules.Redact(sent.Name); file.IsText(sent.MediaType) {
 		sent.Data = []byte(rules.Redact(string(sent.Data)))
@@ -151,7 +174,7 @@ func (f *Forward) RedactFile(sent model.File) (model.File, error) {
 
 // redactContext replaces the context's texts, without modifying the maps that it shares. Identifiers get
 // a pseudonym instead of a placeholder: the executor keeps users' memories apart by them.
-func redactContext(c *run.Context, rules *policy.Rules, key string) error {
+func redactContext(c *run.Context, rules *policy.Rules, content run.Redactor, key string) error {
 	pseudonym := func(text string) string {
 		if rules.Redact(text) == text {
 			return text
@@ -173,13 +196,13 @@ func redactContext(c *run.Context, rules *policy.Rules, key string) error {
 		return fmt.Errorf("run: failed to encode metadata: %w", err)
 	}
 	c.Metadata = nil
-	decoder := json.NewDecoder(bytes.NewReader(rules.RedactJSON(metadata)))
+	decoder := json.NewDecoder(bytes.NewReader(content.RedactJSON(metadata)))
 	decoder.UseNumber()
 	return decoder.Decode(&c.Metadata)
 }
 
 // redactResolve replaces the texts of a call's outcome.
-func redactResolve(r *run.Resolve, rules *policy.Rules) {
+func redactResolve(r *run.Resolve, rules run.Redactor) {
 	r.Reason, r.Output = rules.Redact(r.Reason), rules.RedactJSON(r.Output)
 	if r.Error == nil {
 		return
@@ -192,13 +215,21 @@ func redactResolve(r *run.Resolve, rules *policy.Rules) {
 }
 
 // outboundHistory returns the earlier turns of a conversation as they may leave for f's current target.
-func outboundHistory(f *run.Forwarding, history []model.Message) []model.Message {
+func outboundHistory(f *Forward, history []model.Message) []model.Message {
 	if f.RulesetFor(f.Target()) == "" {
 		return history
 	}
 	history = slices.Clone(history)
 	for i := range history {
-		if m := &history[i]; len(m.Restored) > 0 {
+		m := &history[i]
+		if f.Values != nil { // the run's table has the others
+			m.Restored = slices.DeleteFunc(slices.Clone(m.Restored), func(r model.Restored) bool {
+				_, inTable := policy.ValueOf(r)
+				return inTable
+			})
+		}
+
+		if len(m.Restored) > 0 {
 			m.Content = service.WithPlaceholders(m.Content, m.Restored)
 		}
 	}

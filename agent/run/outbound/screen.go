@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/approval"
 	"github.com/nexixai/agentos/internal/fault"
@@ -209,69 +210,112 @@ func (s *Service) Screen(ctx context.Context, l run.Lease) (failed bool, err err
 	return failed, err
 }
 
-// screenHeld is Screen for the target with an index, or the current one if that is negative. It also
-// returns the redaction to record with the offer, or nil.
-func (s *Service) screenHeld(ctx context.Context, l run.Lease, target int) (_ *run.Redaction, failed bool, err error) {
+// screening says how the request of an offer is redacted. Both are nil if it isn't.
+type screening struct {
+	redaction *run.Redaction
+	values    *placeholder.Table
+}
+
+// screenHeld is Screen for the target with an index, or the current one if that is negative. For an
+// index, it also returns what to record with the offer.
+func (s *Service) screenHeld(ctx context.Context, l run.Lease, target int) (how screening, failed bool, err error) {
 	if s.rulesets == nil {
-		return nil, false, nil
+		return how, false, nil
 	}
 	f, err := s.LoadForward(ctx, l)
 	if err != nil {
-		return nil, false, err
+		return how, false, err
 	}
 	if target >= 0 {
 		f.Next = target
 	}
+
 	o, err := s.outboundRules(ctx, f.TenantID, f.AgentID, f.RulesetFor(f.Target()))
 	if err == nil {
 		err = s.screenRun(ctx, o, f)
 	}
-	switch {
-	case fault.Is(err, fault.PolicyBlocked), fault.Is(err, fault.NotFound):
-		return nil, true, s.GiveUp(ctx, l, f.Attempt, fault.Of(err))
-	case err != nil || o.redacting == nil:
-		return nil, false, err
+	if err == nil && o.redacting != nil && target >= 0 {
+		how.redaction = &run.Redaction{Ruleset: *o.redacting.Ruleset(), PseudonymKey: o.pseudonymKey}
+		if f.Target().RestoreValues && how.redaction.Ruleset.RedactsOutbound() {
+			f.Redaction = how.redaction
+			how.values, err = s.collectValues(ctx, f, o.redacting)
+		}
 	}
-	return &run.Redaction{Ruleset: *o.redacting.Ruleset(), PseudonymKey: o.pseudonymKey}, false, nil
+
+	if fault.Is(err, fault.PolicyBlocked) || fault.Is(err, fault.NotFound) || fault.Is(err, fault.PayloadTooLarge) {
+		return how, true, s.GiveUp(ctx, l, f.Attempt, fault.Of(err))
+	}
+	return how, false, err
 }
 
 // ScreenOutcome checks and redacts the outcome of a call, if another organisation executes the run.
-func (s *Screener) ScreenOutcome(ctx context.Context, k state.Keys, needs run.Needs, r *run.Resolve) error {
+// The result is nil unless the outcome has got placeholders.
+func (s *Screener) ScreenOutcome(ctx context.Context, k state.Keys, needs run.Needs, r *run.Resolve) (*run.Concealed, error) {
 	var st *state.State
 	var f *run.Forwarding
+	var values *placeholder.Table
 	err := storage.Find(ctx, s.store, storage.Read{}, func(v storage.Snapshot) (err error) {
-		if st, err = state.ReadState(v, k); err == nil && st.Remote.ToPeer() {
-			f, err = state.ReadForwarding(v, k)
+		st, err = state.ReadState(v, k)
+		if err != nil || !st.Remote.ToPeer() {
+			return err
 		}
+
+		if f, err = state.ReadForwarding(v, k); err != nil {
+			return err
+		}
+		values, err = placeholder.Read(v, st)
 		return err
 	})
 	if err != nil || f == nil {
-		return err
+		return nil, err
 	}
+
 	o, err := s.outboundRules(ctx, k.TenantID, st.AgentID, f.RulesetFor(f.Target()))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	texts := []string{r.Reason}
-	if r.Error != nil {
-		texts = append(texts, r.Error.Code, r.Error.Message)
+	if err := o.checkOutcome(r); err != nil || o.redacting == nil {
+		return nil, err
 	}
+
+	var concealed *run.Concealed
+	if values != nil {
+		concealed, err = concealOutcome(r, o.redacting, values)
+	} else {
+		err = redactOutcome(r, o.redacting)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return concealed, service.ValidateResolve(r, needs) // replacements can be longer than the originals
+}
+
+// checkOutcome is check for the outcome of a call.
+func (o *outboundRules) checkOutcome(r *run.Resolve) error {
 	if r.Input != nil {
 		if err := o.check("the edited input", nil, r.Input); err != nil {
 			return err
 		}
 	}
-	if err := o.check("the call's outcome", texts, r.Output); err != nil || o.redacting == nil {
-		return err
+
+	texts := []string{r.Reason}
+	if r.Error != nil {
+		texts = append(texts, r.Error.Code, r.Error.Message)
 	}
-	if r.Input != nil && !approval.SameInput(o.redacting.RedactJSON(r.Input), r.Input) { // the tool would get the marks
+	return o.check("the call's outcome", texts, r.Output)
+}
+
+// redactOutcome redacts the outcome of a call, unless that would change an edited input.
+func redactOutcome(r *run.Resolve, rules run.Redactor) error {
+	if r.Input != nil && !approval.SameInput(rules.RedactJSON(r.Input), r.Input) { // the tool would get the marks
 		return fault.New(fault.PolicyBlocked,
 			"Cannot send the edited tool input to the peer: it contains text that matches the route's redaction rules. Remove "+
 				"the text, or deny the tool call.").
 			With("field", "resolve.input")
 	}
-	redactResolve(r, o.redacting)
-	return service.ValidateResolve(r, needs) // replacements can be longer than the originals
+
+	redactResolve(r, rules)
+	return nil
 }
 
 // ScreenMessage returns fault.PolicyBlocked if the rules deny a message that a run of the agent is

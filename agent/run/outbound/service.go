@@ -10,8 +10,8 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -116,6 +116,8 @@ type Forward struct {
 	Brokering run.Brokering
 	// Pseudonyms replace the names of the run's origin in all that is sent. They are nil if it has none.
 	Pseudonyms *Pseudonyms
+	// Values is nil unless the run is offered with placeholders.
+	Values *placeholder.Table
 	// Prefix is the journal as it was when the run was offered; empty while the run is held.
 	Prefix [][]byte
 
@@ -156,12 +158,7 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 		if f.slice, err = sliceLimit(r, st); err != nil {
 			return err
 		}
-		before, err := history.Dialogue(r, st, f.Auth.PolicyContext, run.MaxMessageBytes)
-		if err != nil {
-			return err
-		}
-		f.history = before.Messages
-		if f.Input, err = f.InputAfter(r, before.Messages); err != nil {
+		if err := f.LoadInput(r, st); err != nil {
 			return err
 		}
 		if f.Phase == run.Offered {
@@ -236,11 +233,15 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 // names). Send nothing before Offer has returned. Retrying with the same offerID is harmless. If the tenant's policy
 // doesn't let the run leave, Offer fails the run instead.
 func (s *Service) Offer(ctx context.Context, l run.Lease, target int, stackID, offerID string) error {
-	redaction, failed, err := s.screenHeld(ctx, l, target)
+	how, failed, err := s.screenHeld(ctx, l, target)
 	if err != nil || failed {
 		return err
 	}
-	args := offerArgs{Lease: l, EventID: offerID, Target: target, StackID: stackID, Redaction: redaction, ClusterID: s.clusterID}
+
+	args := offerArgs{
+		Lease: l, EventID: offerID, Target: target, StackID: stackID, ClusterID: s.clusterID,
+		Redaction: how.redaction, Values: how.values,
+	}
 	_, _, err = s.commands.offer.Do(ctx, s.store, "", args)
 	return err
 }
@@ -255,8 +256,20 @@ func (s *Service) Withdraw(ctx context.Context, l run.Lease, attempt uint64, why
 // Relay adds events from the executor to the journal and returns the journal's last sequence number. fault.Conflict has the same
 // meaning as for Append.
 func (s *Service) Relay(ctx context.Context, r Relay) (last uint64, err error) {
-	last, _, err = s.commands.relay.Do(ctx, s.store, "", r)
-	return last, err
+	for {
+		part := r
+		if r.Restores {
+			part.Events = r.Events[:fitting(r.Events)]
+		}
+
+		last, _, err = s.commands.relay.Do(ctx, s.store, "", part)
+		if err != nil || len(part.Events) == len(r.Events) {
+			return last, err
+		}
+
+		r.After += uint64(len(part.Events))
+		r.Events = r.Events[len(part.Events):]
+	}
 }
 
 // GiveUp ends a run whose executor is lost (failure is nil) or no longer trustworthy.

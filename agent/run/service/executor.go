@@ -42,7 +42,8 @@ type Screener interface {
 	// MayOfferAtOnce reports whether the command that creates a run may also offer it.
 	MayOfferAtOnce(ctx context.Context, a *CreateArgs) bool
 	// ScreenOutcome checks and redacts the outcome of a call, if another organisation executes the run.
-	ScreenOutcome(ctx context.Context, k state.Keys, needs run.Needs, r *run.Resolve) error
+	// The result is nil unless the outcome has got placeholders.
+	ScreenOutcome(ctx context.Context, k state.Keys, needs run.Needs, r *run.Resolve) (*run.Concealed, error)
 	// DryRun returns what the policy would do to a run that goes to another organisation.
 	DryRun(ctx context.Context, a *CreateArgs, req *run.Request, placed *run.Placed) (*model.PolicyOutcome, error)
 }

@@ -12,8 +12,10 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -132,7 +134,10 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 			return nil, err
 		}
 	}
-	if err := s.screener.ScreenOutcome(ctx, k, needs, &r); err != nil {
+
+	given := r.Output
+	concealed, err := s.screener.ScreenOutcome(ctx, k, needs, &r)
+	if err != nil {
 		return nil, err
 	}
 	if r.Output != nil {
@@ -141,14 +146,21 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 			return nil, fault.Invalid("resolve.output", "output must be valid JSON.")
 		}
 		r.Output = line.Bytes()
+		if concealed == nil { // otherwise the question has its values, as the given answer has
+			given = r.Output
+		}
 		if s.checks.CheckAnswer != nil && stored.Needs == run.NeedsAnswer { // only a question says what fits it
-			if err := s.checks.CheckAnswer(stored.Input, r.Output); err != nil {
+			if err := s.checks.CheckAnswer(stored.Input, given); err != nil {
 				return nil, err
 			}
 		}
 	}
 	attachments := s.attachments(ctx, by, stored, &r)
-	return &Resolving{Attachments: attachments, By: by.ForTenant(), RunID: runID, CallID: callID, EventID: id.New(id.Event), Resolve: r}, nil
+	out := &Resolving{Attachments: attachments, By: by.ForTenant(), RunID: runID, CallID: callID, EventID: id.New(id.Event), Resolve: r}
+	if concealed != nil {
+		out.Values = concealed.Values
+	}
+	return out, nil
 }
 
 // Resolving is an outcome for a call, checked by PrepareResolve.
@@ -160,6 +172,8 @@ type Resolving struct {
 	Resolve run.Resolve `json:"resolve"`
 	// Attachments replace Resolve.Attached.
 	Attachments payload.Attachments `json:"attachments,omitzero"`
+	// Values are what the new placeholders in Resolve stand for.
+	Values []policy.Value `json:"values,omitempty"`
 }
 
 // Resolve gives a call its outcome. If another organisation executes the run, the outcome is kept until it is there.
@@ -193,6 +207,9 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 		if err := checkApprover(tx, st, a.By.Principal); err != nil {
 			return run.Call{}, err
 		}
+	}
+	if err := placeholder.Add(tx, st, a.Values); err != nil {
+		return run.Call{}, err
 	}
 	o := run.Resolution{By: a.By.Principal, Decision: r.Decision, Reason: r.Reason, Output: r.Output, Error: r.Error, Input: r.Input}
 	c.Attachments.Images, c.Attachments.SessionLost = a.Attachments.Images, c.Attachments.SessionLost || a.Attachments.SessionLost

@@ -13,6 +13,7 @@ const (
 	mayWait
 	receiptOut
 	receiptIn
+	restores
 )
 
 // Crosses reports whether another organisation has a part in the run.
@@ -38,6 +39,9 @@ func (r Remote) ReceiptOut() bool { return r.flags&receiptOut != 0 }
 
 // ReceiptIn reports whether this cluster issues a receipt to the run's origin.
 func (r Remote) ReceiptIn() bool { return r.flags&receiptIn != 0 }
+
+// Restores reports whether the run's executor has got placeholders, whose values are stored with the run.
+func (r Remote) Restores() bool { return r.flags&restores != 0 }
 
 func (r *Remote) setIf(flag uint8, set bool) {
 	if set {
@@ -69,8 +73,11 @@ func (st *State) Offer(expectsAck, issuesReceipt bool) {
 	st.Remote.setIf(receiptOut, issuesReceipt)
 }
 
-// WithdrawOffer undoes Offer after a refusal.
-func (st *State) WithdrawOffer() { st.Remote.flags &^= ackPending | receiptOut }
+// OfferPlaceholders records that the offer has placeholders.
+func (st *State) OfferPlaceholders() { st.Remote.flags |= restores }
+
+// WithdrawOffer undoes Offer and OfferPlaceholders after a refusal.
+func (st *State) WithdrawOffer() { st.Remote.flags &^= ackPending | receiptOut | restores }
 
 // TakeBack undoes Forward, so that this cluster executes the run.
 func (st *State) TakeBack() { st.Remote.flags &^= toPeer | ackPending }

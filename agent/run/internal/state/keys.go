@@ -134,6 +134,8 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"runs/{run}/results",       // the files that it has produced
 		t+"runs/{run}/definition",    // its candidate, which is exported with the run, or its pinned revision
 		t+"runs/{run}/revisions",     // the revisions that it has used before the latest
+		t+"runs/{run}/values",        // what the placeholders stand for that its executor has got
+		t+"runs/{run}/received/{sequence}",
 		t+"runs/{run}/replays/{ms}/{replay}",
 		t+"runs/{run}/ended-calls/{call}",
 		t+"run-chat/{dialogue}/{number}", // by which retries of such calls find their runs

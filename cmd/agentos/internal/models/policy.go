@@ -50,6 +50,7 @@ func rulesetRows(t *cli.Table, v *client.Ruleset) {
 	for _, e := range v.Custom {
 		t.Row("redacts "+e.Name, e.Pattern)
 	}
+	t.Row("not detected", cli.NotDetected+", unless a custom rule matches")
 	for _, e := range v.Deny {
 		t.Row("denies "+e.Name, e.Pattern)
 	}

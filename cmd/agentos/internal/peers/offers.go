@@ -53,7 +53,10 @@ func offersUseCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "use ORGANISATION/AGENT", Short: "Accept a partner's offer, and route its agent's runs to the partner",
 		Long: `Accept a partner's offer: write a route with its current price, and pin its description and schemas. A higher price is
-refused until you use the offer again. Personal data is redacted before it is sent, unless you pass --no-redact.
+refused until you use the offer again.
+
+What is sent is redacted, unless you pass --no-redact. With --restore-values, the answers get the redacted values back.
+` + cli.RedactionHelp + `
 
 The partner's agent can call any tool that a chat client sends with a run, unless you pass --no-client-tools. Leave that
 flag out only for an agent that needs the client's tools, such as a coding agent.`,
@@ -68,6 +71,9 @@ flag out only for an agent that needs the client's tools, such as a coding agent
 			if cmd.Flags().Changed("no-client-tools") && !u.NoClientTools {
 				return cli.UsageError("to send the client's tools again, run 'agentos routes put ROUTE --no-client-tools=false'")
 			}
+			if cmd.Flags().Changed("restore-values") && !u.RestoreValues {
+				return cli.UsageError("to stop restoring values, run 'agentos routes put ROUTE --restore-values=false'")
+			}
 			return cli.Fetch(a, cli.RoleTenantAdmin, usedOfferRows, func(c *cli.Conn) (*client.UsedOffer, error) {
 				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
 				switch {
@@ -75,6 +81,8 @@ flag out only for an agent that needs the client's tools, such as a coding agent
 					err = cli.ErrNoRequiredReceipts
 				case err == nil && u.NoClientTools && !used.Route.NoClientTools:
 					err = cli.ErrClientToolsSent
+				case err == nil && u.RestoreValues && !used.Route.RestoreValues:
+					err = cli.ErrValuesNotRestored
 				case err != nil || used.Route.MaxClassFor(used.Entry.Organization) != "":
 				case slices.ContainsFunc(used.Route.Targets, func(t client.RouteTarget) bool {
 					return t.SellerTenantID != "" && t.Organization == used.Entry.Organization
@@ -100,6 +108,7 @@ flag out only for an agent that needs the client's tools, such as a coding agent
 	flags.StringVar(&u.MaxDataClassification, "max-class", "", cli.MaxClassUsage)
 	flags.BoolVar(&u.RequireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
 	flags.BoolVar(&u.NoClientTools, "no-client-tools", false, cli.NoClientToolsUsage)
+	flags.BoolVar(&u.RestoreValues, "restore-values", false, cli.RestoreValuesUsage)
 	flags.BoolVar(&u.NoRedact, "no-redact", false, "send inputs to this partner without redacting them")
 	return cmd
 }
@@ -108,6 +117,11 @@ func usedOfferRows(t *cli.Table, used *client.UsedOffer) {
 	entryRows(t, &used.Entry)
 	ruleset := t.Redaction(used.Route.RedactionFor(used.Entry.Organization))
 	t.Row("redaction", cmp.Or(ruleset, "none: inputs are sent unredacted"))
+	if ruleset != "" {
+		t.Row("removes", cli.FormatRedacted(ruleset))
+		t.Row("not detected", cli.NotDetected)
+		t.Row("values", cli.FormatRestoring(used.Route.RestoreValues))
+	}
 	if class := used.Route.MaxClassFor(used.Entry.Organization); class != "" {
 		t.Row("max class", class)
 	}

@@ -80,6 +80,8 @@ func routeRows(t *cli.Table, v *client.Route) {
 	}
 	if slices.ContainsFunc(v.Targets, redacts) {
 		t.Row("never redacted", "images and PDFs")
+		t.Row("not detected", cli.NotDetected)
+		t.Row("values", cli.FormatRestoring(v.RestoreValues))
 	}
 	if leavesCluster(v) || v.NoClientTools {
 		t.Row("client tools", cli.FormatClientTools(v.NoClientTools))

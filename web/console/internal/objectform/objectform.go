@@ -77,11 +77,18 @@ func Webhook(json.RawMessage) form.Fields {
 	}
 }
 
+// notDetected names the personal data that no built-in rule finds.
+const notDetected = "Names, postal addresses and dates of birth pass, unless a custom rule matches them."
+
+// RedactionHint says what redaction does, wherever a ruleset is chosen.
+const RedactionHint = "The built-in rulesets remove e-mail and IP addresses, phone, card and US social security numbers, " +
+	"IBANs and secrets. " + notDetected
+
 // Ruleset returns the fields of a ruleset, with those of one more deny rule than it has.
 func Ruleset(definition json.RawMessage) form.Fields {
 	const maxRules = 32
 	fields := form.Fields{
-		{Name: "redact", Label: "Data to redact", Kind: form.Checks, Options: []form.Option{
+		{Name: "redact", Label: "Data to redact", Kind: form.Checks, Hint: notDetected, Options: []form.Option{
 			{Value: "email", Label: "e-mail addresses"},
 			{Value: "phone", Label: "phone numbers"},
 			{Value: "card", Label: "payment cards"},
@@ -148,7 +155,11 @@ func Route(definition json.RawMessage) form.Fields {
 	return append(fields, form.Fields{
 		{
 			Name: "redact", Label: "Redaction ruleset", Placeholder: "no redaction", Options: form.Options("pol_default"),
-			Hint: "This ruleset removes sensitive data from a run before the run is sent to another organisation.",
+			Hint: "This ruleset is applied to a run before the run is sent to another organisation. " + RedactionHint,
+		},
+		{
+			Name: "restore_values", Label: "Restore redacted values in a peer’s answers", Kind: form.Flag,
+			Hint: "The peer gets a placeholder for each value. Otherwise its answers have marks such as [REDACTED:email].",
 		},
 		{
 			Name: "no_client_tools", Label: "Don’t let partners see or call the tools of chat applications", Kind: form.Flag,

@@ -1,0 +1,71 @@
+package policy
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/nexixai/agentos/internal/rawjson"
+)
+
+// PeerAnswers restores values in what another organisation has written. That organisation chooses
+// every URL there, so no value is restored in any. It must be used by one goroutine only.
+type PeerAnswers struct{ vault *vault }
+
+// NewPeerAnswers returns the PeerAnswers for the placeholders of a Concealer with this key and values.
+func NewPeerAnswers(key []byte, values []Value) *PeerAnswers {
+	return &PeerAnswers{vault: vaultOf(key, values)}
+}
+
+func linkGuard() *urlGuard {
+	return &urlGuard{written: urlTracker{links: true}, decoded: urlTracker{links: true}}
+}
+
+// Text returns text with its values.
+func (a *PeerAnswers) Text(text string) string {
+	r := restorer{vault: a.vault, urls: linkGuard()}
+	return r.push(text, true)
+}
+
+// JSON returns a document with its values. It is treated as one text, because that is how a chat
+// application may show it: an image can begin in one string and end in another.
+func (a *PeerAnswers) JSON(document json.RawMessage) json.RawMessage {
+	restored := json.RawMessage(a.Text(string(document)))
+	if !rawjson.Valid(restored) {
+		return document
+	}
+	return restored
+}
+
+// PeerStream restores the answers of one run piece by piece. Readers may lose pieces, so it releases
+// text only where no address is open: the loss of an address's end would put later values into it.
+type PeerStream struct {
+	restorer restorer
+	waiting  strings.Builder // restored, but not yet released
+	released urlGuard        // as it was after the released text
+}
+
+// NewPeerStream returns a PeerStream. Its first call must be Begin.
+func NewPeerStream() *PeerStream { return &PeerStream{released: *linkGuard()} }
+
+// Begin starts the next answer, and discards what is left of the last. An address that was left open
+// stays so, because a reader may join the answers.
+func (s *PeerStream) Begin(a *PeerAnswers) {
+	s.restorer = restorer{vault: a.vault, urls: new(s.released)}
+	s.waiting.Reset()
+}
+
+// Push returns the text that can be released after this piece. final means that the answer ends.
+func (s *PeerStream) Push(piece string, final bool) string {
+	s.waiting.WriteString(s.restorer.push(piece, final))
+	if !final && !s.restorer.urls.idle() {
+		return ""
+	}
+
+	text := s.waiting.String()
+	s.waiting.Reset()
+	s.released = *s.restorer.urls
+	return text
+}
+
+// Waiting returns how many bytes are held back.
+func (s *PeerStream) Waiting() int { return s.waiting.Len() }
