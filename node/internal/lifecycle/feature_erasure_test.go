@@ -86,7 +86,7 @@ func openClinic(w *world) {
 		TenantID: labID, AgentID: "agt_lab", Organization: id.LocalPeerings, PartnerTenantID: clinicID,
 	})
 	w.must(err)
-	_, err = c.admin.UseOffer(w.ctx(), o.name, "agt_lab", client.OfferUse{AsTool: "tool.lab", NoRedact: true})
+	_, err = c.admin.UseOffer(w.ctx(), o.name, "agt_lab", useOfLab(w, c.admin))
 	w.must(err)
 
 	putAgent(c.admin, "agt_nurse", client.Agent{MemoryOwner: "run"})
