@@ -32,7 +32,7 @@ var (
 // restoringBuyer is a tenant whose route to the seller's agents restores values.
 type restoringBuyer struct {
 	*shop
-	seller     trader
+	seller trader
 }
 
 func newRestoringBuyer(t *testing.T) restoringBuyer {
@@ -42,8 +42,8 @@ func newRestoringBuyer(t *testing.T) restoringBuyer {
 	pair(t, acme.Node(0), globex.Node(0))
 
 	b := restoringBuyer{
-		shop:       &shop{trader: traderAt(t, acme, "acme", tenant), node: acme.Node(0)},
-		seller:     traderAt(t, globex, "globex", tenant),
+		shop:   &shop{trader: traderAt(t, acme, "acme", tenant), node: acme.Node(0)},
+		seller: traderAt(t, globex, "globex", tenant),
 	}
 	b.buy(t, "agt_withheld", `"stream":true`)
 	b.buy(t, "agt_full", `"journal":"full"`)
@@ -249,7 +249,9 @@ func (b restoringBuyer) withoutOption(t *testing.T) {
 	t.Parallel()
 	var answer client.Answer
 	admin := b.With(client.Call{TenantID: tenant, Answer: &answer})
-	warns := func() bool { return strings.Contains(strings.Join(answer.Warnings(), " "), "doesn't restore the values") }
+	warns := func() bool {
+		return strings.Contains(strings.Join(answer.Warnings(), " "), "doesn't restore the values")
+	}
 
 	b.seller.put(t, "agt_marks", "")
 	result(0, b.seller.offer(t, b.trader, "agt_marks", `"terms":{"per_run_usd":0.01}`))(t)

@@ -32,7 +32,7 @@ type translation struct {
 func newTranslation(t *testing.T, sellerBinary string, buyerNodes int, offerFlags ...string) *translation {
 	tr := &translation{hooked: make(chan string, 100)}
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body) // a body that is cut lacks the letter
+		body, _ := io.ReadAll(r.Body) // a body that is cut names no run
 		tr.hooked <- string(body)
 	}))
 	t.Cleanup(hook.Close)
@@ -47,7 +47,7 @@ func newTranslation(t *testing.T, sellerBinary string, buyerNodes int, offerFlag
 
 	if buyerNodes == 1 { // only the first node may reach the receiver
 		tr.buyer.Want(t, 201, "PUT", "/v1/webhooks/whk_done",
-			harness.JSON(`{"webhook":{"url":%q,"events":["agentos.run.completed"],"include_output":true}}`, hook.URL))
+			harness.JSON(`{"webhook":{"url":%q,"events":["agentos.run.completed"]}}`, hook.URL))
 	}
 	return tr
 }
@@ -121,8 +121,9 @@ func (tr *translation) runAndWebhook(t *testing.T) {
 	wantLetter(t, "the run", await(t, tr.buyer.Client, runID, final).Str("run.output.text"))
 
 	select {
-	case body := <-tr.hooked:
-		wantLetter(t, "the webhook", body)
+	case body := <-tr.hooked: // which has no content, so its receiver reads the run
+		named := harness.At(harness.Decode([]byte(body)), "data.run_id")
+		wantLetter(t, "the webhook's run", tr.buyer.Want(t, 200, "GET", fmt.Sprint("/v1/runs/", named), nil).Str("run.output.text"))
 	case <-time.After(bound):
 		t.Error("the webhook got nothing")
 	}

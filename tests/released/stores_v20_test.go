@@ -15,11 +15,11 @@ const (
 	hostedToken  = "not-a-real-access-token"
 )
 
-// version20 adds a route that withholds the client's tools, and an outside agent with OAuth and
-// failed_is_crash.
+// version20 adds a route that withholds the client's tools and restores values, and an outside agent with
+// OAuth and failed_is_crash.
 func (w *fixtureWriter) version20() {
 	w.put(w.tenant, "/v1/federation/routes/rte_chats", `{"route":{"match":{"labels":{"team":"chatting"}},
-		"targets":[{"organization":"hooli"}],"no_client_tools":true}}`)
+		"targets":[{"organization":"hooli"}],"no_client_tools":true,"redact":"pol_default","restore_values":true}}`)
 
 	const hosted = "http://" + fixtureServer + "/hosted"
 	w.put(w.tenant, "/v1/tools/tool.hosted", `{"tool":{"kind":"a2a","config":{"url":"`+hosted+`/card",

@@ -27,9 +27,9 @@ import (
 
 // functions are those of the templates, beside the parts in parts.html.
 var functions = template.FuncMap{
-	"redaction": describeRedaction,
+	"redaction":     describeRedaction,
 	"redactionHint": func() string { return objectform.RedactionHint },
-	"count":     count, "size": size, "money": roundedDollars, "took": took, "utc": utc, "stamp": stamp,
+	"count":         count, "size": size, "money": roundedDollars, "took": took, "utc": utc, "stamp": stamp,
 	"short": short, "clip": clip, "pretty": pretty, "line": line, "path": ui.Path, "label": label,
 	"dollars": dollars, "price": price, "quote": shellQuote, "reached": reachedBy, "schema": schema, "peer": peerPath,
 	"exact": exactDollars, "words": words, "partner": partners.Path, "partnerName": partners.Name,

@@ -4194,6 +4194,7 @@ components:
             policy_id: {type: string, description: The ruleset that redacts what is sent to this partner; `pol_default` for a new route.}
             require_receipts: {type: boolean, description: Sets that member of the route.}
             no_client_tools: {type: boolean, description: "`true` sets that member of the route. Otherwise the route keeps its value."}
+            restore_values: {type: boolean, description: "`true` sets that member of the route. Otherwise the route keeps its value. It must not be set with `no_redact`."}
             no_redact: {type: boolean, default: false}
             max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
             expect_terms: {$ref: "../common.yaml#/components/schemas/Terms"}
@@ -4266,6 +4267,7 @@ components:
         max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable; absent if it waits for its deadline."}
         require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
         no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them."}
+        restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions."}
         redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -4302,6 +4304,7 @@ components:
             max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
             no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them. Needs store version 20."}
+            restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions. Needs store version 20."}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}

@@ -2457,7 +2457,7 @@ components:
               type: array
               nullable: true
               maxItems: 7
-              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer."
+              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer. No type finds names, postal addresses or dates of birth."
               items: {$ref: "#/components/schemas/RedactionType"}
             custom:
               type: array
@@ -2481,7 +2481,7 @@ components:
               type: boolean
               nullable: true
               default: false
-              description: "With `true`, the model gets a placeholder for each redacted value, and the same value always has the same placeholder within a tenant. The values are restored in the model's answer and in the arguments of its tool calls. Some tool calls keep the placeholders, such as calls of the built-in `tool.http.fetch`, which fetches URLs, and calls to a partner to which your route sends redacted text."
+              description: "With `true`, the model gets a placeholder for each redacted value, and the same value always has the same placeholder within a tenant. The values are restored in the model's answer and in the arguments of its tool calls. Some tool calls keep the placeholders, such as calls of the built-in `tool.http.fetch`, which fetches URLs, and calls to a partner to which your route sends redacted text. So does the address of an image in an answer. On a route, this field has no effect: set the route's `restore_values`."
             report_only:
               type: boolean
               nullable: true

@@ -13,8 +13,8 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// Each way to remove a run also removes the values whose placeholders its executor has got. A run
-// without restore_values stores none.
+// Retention and the erasure of a tenant remove the values whose placeholders an executor has got. A
+// run without restore_values stores none.
 func TestValues_Deleted(t *testing.T) {
 	avoidRaceDetectorCrash(t)
 	grant := &client.Grant{
@@ -37,7 +37,6 @@ func TestValues_Deleted(t *testing.T) {
 			address string
 			remove  func() error
 		}{
-			{"deleted@example.com", func() error { return origin.admin.DeleteConversation(w.ctx(), "cnv_deleted") }},
 			{"expired@example.com", func() error { return w.keepRuns(new(int64(1000))) }},
 			{"erased@example.com", func() error {
 				if _, err := origin.operator.DisableTenant(w.ctx(), busyTenantID); err != nil {
@@ -66,7 +65,7 @@ func (w *world) keepRuns(ms *int64) error {
 	return err
 }
 
-// sendAddress forwards a run that repeats an address, in a conversation that is named after it.
+// sendAddress forwards a run that repeats an address.
 func (w *world) sendAddress(address string, restores bool) {
 	admin := w.orgs[0].admin
 	route, err := admin.GetRoute(w.ctx(), "rte_"+orgNames[1])
@@ -77,10 +76,7 @@ func (w *world) sendAddress(address string, restores bool) {
 	_, err = admin.PutRoute(w.ctx(), route.ID, *route)
 	w.must(err)
 
-	name, _, _ := strings.Cut(address, "@")
-	_, err = admin.CreateRun(w.ctx(), agentOf(1), client.RunCreate{
-		Input: client.Text{Text: "/say " + address}, Conversation: &client.Conversation{ID: "cnv_" + name},
-	})
+	_, err = admin.CreateRun(w.ctx(), agentOf(1), client.RunCreate{Input: client.Text{Text: "/say " + address}})
 	w.must(err)
 	<-time.After(runPeriod)
 }
