@@ -44,9 +44,13 @@ func (c *call) protectionWarnings(routes ...*placement.Route) []string {
 	return found
 }
 
-// restorationWarnings warns if a route has a reversible ruleset, but restores nothing.
+// restorationWarnings warns if a route seems to restore values, but doesn't.
 func (c *call) restorationWarnings(route *placement.Route) []string {
-	if route.RestoreValues {
+	redacts := func(t placement.Target) bool { return !t.Local && route.RedactionOf(&t) != "" }
+	switch {
+	case route.RestoreValues && !slices.ContainsFunc(route.Targets, redacts):
+		return []string{"Route " + route.ID + " has restore_values but no ruleset, so it redacts nothing."}
+	case route.RestoreValues:
 		return nil
 	}
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
 )
 
 // maxProgress limits the text that is streamed before a run's output, in bytes.
@@ -15,6 +16,7 @@ type text struct {
 	sink  func(model.Delta) error
 	all   strings.Builder
 	start int   // where the current paragraph begins in all
+	ended int   // up to where all leaves no markup open
 	err   error // of the sink
 }
 
@@ -34,7 +36,11 @@ func (t *text) add(fragment string) {
 		return
 	}
 	if t.start > 0 && t.start == t.all.Len() {
-		fragment = "\n\n" + fragment
+		// An image that is left open would take a restored value of the next paragraph into its address.
+		closing := policy.CloseMarkup(t.all.String()[t.ended:])
+		t.start += len(closing)
+		t.ended = t.start
+		fragment = closing + "\n\n" + fragment
 	}
 	t.all.WriteString(fragment)
 	t.send(model.Delta{Text: fragment})

@@ -30,10 +30,29 @@ func (a *PeerAnswers) Text(text string) string {
 // application may show it: an image can begin in one string and end in another.
 func (a *PeerAnswers) JSON(document json.RawMessage) json.RawMessage {
 	restored := json.RawMessage(a.Text(string(document)))
-	if !rawjson.Valid(restored) {
+	if !rawjson.Valid(restored) || leavesAddressOpen(document) {
 		return document
 	}
 	return restored
+}
+
+// leavesAddressOpen reports whether a string ends inside the address of an image. A reader may show the
+// strings in another order, as a question is shown before its options.
+func leavesAddressOpen(document json.RawMessage) bool {
+	for token := range rawjson.Tokens(document) {
+		if token.Kind != '"' {
+			continue
+		}
+
+		var t urlTracker
+		for _, c := range []byte(rawjson.TextOrRaw(document[token.From:token.To])) {
+			t.feed(c)
+		}
+		if t.html.inAddress() || t.markdown.inInline() {
+			return true
+		}
+	}
+	return false
 }
 
 // PeerStream restores the answers of one run piece by piece. Readers may lose pieces, so it releases

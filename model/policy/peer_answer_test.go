@@ -67,9 +67,13 @@ func TestPeerAnswers_URLs(t *testing.T) {
 		wantPeerText(t, answers, strings.ReplaceAll(text, "$", placeholder), strings.ReplaceAll(text, "$", guardedValue))
 	}
 
-	split := json.RawMessage(`{"a":"![](https://x.example/?","b":"` + placeholder + `)"}`)
-	if got := answers.JSON(split); string(got) != string(split) {
-		t.Errorf("got %s, want %s", got, split)
+	for _, document := range []string{
+		`{"a":"![](https://x.example/?","b":"$)"}`, `{"options":["$'>"],"question":"<img src='https://x.example/?"}`,
+	} {
+		kept := strings.ReplaceAll(document, "$", placeholder)
+		if got := answers.JSON(json.RawMessage(kept)); string(got) != kept {
+			t.Errorf("got %s, want %s", got, kept)
+		}
 	}
 }
 

@@ -84,7 +84,8 @@ func (m *markdownURLs) followLine(c byte) {
 	}
 
 	marginal := blank(c) || c == '>'
-	m.inMargin = c == '\n' || c == '\r' || m.inMargin && marginal
+	lineBreak := c == '\n' || c == '\r'
+	m.inMargin = lineBreak || (m.inMargin && marginal)
 
 	switch {
 	case c == '\n':
@@ -99,6 +100,7 @@ func (m *markdownURLs) followLine(c byte) {
 	default:
 		m.lineEmpty = false
 		m.brackets = m.brackets && c != ']'
-		m.lineWords = m.lineWords || !m.brackets && is(c, cLetter)
+		word := !m.brackets && is(c, cLetter)
+		m.lineWords = m.lineWords || word
 	}
 }

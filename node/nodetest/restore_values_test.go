@@ -272,6 +272,11 @@ func (b restoringBuyer) withoutOption(t *testing.T) {
 	if !fault.Is(err, fault.InvalidRequest) {
 		t.Errorf("with no_redact: got %v, want invalid_request", err)
 	}
+
+	result(admin.UseOffer(t.Context(), "globex", "agt_marks", client.OfferUse{NoRedact: true}))(t)
+	if got := strings.Join(answer.Warnings(), " "); !strings.Contains(got, "restore_values but no ruleset") {
+		t.Errorf("got the warnings %q, want that nothing is redacted", got)
+	}
 }
 
 // Values are restored wherever the run had them, and within the limits on size.

@@ -118,6 +118,26 @@ func TestCatalog_NoClientTools(t *testing.T) {
 	}
 }
 
+// The form says what redaction misses, and one box restores the values.
+func TestCatalog_RestoreValues(t *testing.T) {
+	api := of(map[string]string{
+		"GET " + entryPath:           `{"entry":` + entry(details) + `}`,
+		"POST " + entryPath + ":use": `{"used":{}}`,
+		"GET /v1/policy/rulesets":    rulesets,
+	})
+	b, base := signedIn(t, api)
+	address := base + "/catalog/globex/agt_x"
+	page := b.page(address)
+	contains(t, page, `name="restore_values">`)
+	contains(t, page, "Names, postal addresses and dates of birth pass")
+
+	shown := html.UnescapeString(regexp.MustCompile(`name="shown" value="([^"]+)"`).FindStringSubmatch(page)[1])
+	b.do("POST", address, url.Values{"token": {token(t, page)}, "shown": {shown}, "restore_values": {"on"}})
+	if want := `"restore_values":true`; len(api.asked) != 1 || !strings.Contains(api.asked[0], want) {
+		t.Errorf("got the requests %q, want one with %s", api.asked, want)
+	}
+}
+
 // The seller sees which memory each offer shares.
 func TestOffers_SharedMemory(t *testing.T) {
 	for members, want := range map[string]string{
