@@ -19,7 +19,7 @@ import (
 var _ = register(feature{
 	name:       "values",
 	needs:      []string{"forwarding", "privacy", "questions", "retention"},
-	counters:   []string{restoredAnswers, seen(contactMarker, readerSink), deletedTables},
+	counters:   []string{restoredAnswers, seen(contactMarker, journalSink), deletedTables},
 	started:    restoreContacts,
 	directives: []directive{{6, mentionContact}},
 	flows:      map[string]flowRule{contactMarker: staysAtOrigin},
