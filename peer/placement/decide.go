@@ -228,6 +228,7 @@ func (d *decision) addTarget(p *run.Placed, o *option) {
 		o.target.LostAfterMS = d.route.LostAfterMS
 		o.target.MaxHoldMS = d.route.MaxHoldMS
 		o.target.NoClientTools = d.route.NoClientTools && !o.local
+		o.target.RestoreValues = d.route.RestoreValues && !o.local
 	}
 
 	switch {
