@@ -29,8 +29,10 @@ func (s *Service) OwnerWarnings(ctx context.Context, tenantID, scheduleID string
 	if v.Event != nil {
 		outcome = "The next event will pause the trigger again."
 	}
-	return []string{fmt.Sprintf("%s %s Restore the rights of its owner %s, or become its owner with 'agentos schedules put'.",
-		outcome, fault.Of(err).Message, v.PrincipalID)}
+
+	return []string{fmt.Sprintf("%s %s Restore the rights of its owner %s. Or become its owner: save the output of "+
+		"'agentos schedules get %s --output yaml', and pass it to 'agentos schedules put' with --file.",
+		outcome, fault.Of(err).Message, v.PrincipalID, v.ID)}
 }
 
 // logOutcome logs a pause and the latest skip, which nobody would notice in the schedule itself.

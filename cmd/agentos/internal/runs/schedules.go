@@ -151,11 +151,14 @@ func scheduleRows(t *cli.Table, v *client.Schedule) {
 	}
 	if json.Unmarshal(v.RunRequest, &run) == nil {
 		var input struct {
+			Type string `json:"type"`
 			Text string `json:"text"`
 		}
 		_ = json.Unmarshal(run.Input, &input) // any other input is shown as JSON
 		t.Row("agent", run.AgentID)
-		t.Row("input", cmp.Or(input.Text, string(run.Input)))
+		if input.Type != "" || input.Text != "" { // a trigger needs no input of its own
+			t.Row("input", cmp.Or(input.Text, string(run.Input)))
+		}
 	}
 	if v.Event != nil {
 		triggerRows(t, v)
