@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tenancy"
 )
 
@@ -56,4 +57,46 @@ func TestEventRetry_Retention(t *testing.T) {
 		w.mustBeGone(t, map[string]string{"retried": retry})
 		wantRun("after both deletions", "", false)
 	})
+}
+
+// An attempt to resume that no partner has taken doesn't prevent a retry, and can itself be resumed.
+// After the retry, resuming it would do and buy the work a second time.
+func TestEventRetry_RefusedResume(t *testing.T) {
+	w, s := mustForwarding(t, globex)
+	node := w.mustOpen(t, stackID, 2)
+	waitFor(t, func() bool { return node.ID() != "" })
+
+	f := &failover{world: w, t: t, leases: node.Relays()}
+	create := func(eventKey, retryOf, resumeOf string) (*run.Run, error) {
+		m := meta
+		m.EventKey = eventKey
+		m.RetryOf = retryOf
+		m.ResumeOf = resumeOf
+
+		r, _, _, err := s.Create(t.Context(), actor(tenantID), agentID, text("alert"), m)
+		return r, err
+	}
+
+	failed, err := create("the event", "", "")
+	f.must(err)
+	f.offer()
+	f.lose(fault.New(fault.Unavailable, "The partner is lost."))
+
+	refused, err := create("", "", failed.ID)
+	f.must(err)
+	f.offer()
+	f.must(s.Withdraw(t.Context(), f.lease, 1, run.Refusal{Code: fault.Forbidden, Message: "No.", Permanent: true}))
+
+	if _, may, err := s.RetryOfEvent(t.Context(), tenantID, "the event"); err != nil || !may {
+		t.Fatalf("got retry = %t and %v, want a retry", may, err)
+	}
+	retry, err := create("the event", failed.ID, "")
+	f.must(err)
+
+	for name, source := range map[string]string{"failed run": failed.ID, "refused attempt": refused.ID} {
+		_, err := create("", "", source)
+		if !refusedAs(err, "replaced") || fault.Of(err).Details["run_id"] != retry.ID {
+			t.Errorf("resuming the %s: got %v, want a conflict that names %s", name, err, retry.ID)
+		}
+	}
 }

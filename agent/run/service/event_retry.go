@@ -194,6 +194,14 @@ func checkNotRetried(r storage.Reader, source *state.State) error {
 		return nil
 	}
 
+	earlier, err := source.Sources(r)
+	if err != nil {
+		return err
+	}
+	if len(earlier) > 0 { // an attempt to resume that no peer has taken doesn't prevent a retry
+		source = earlier[0]
+	}
+
 	runID := source.RunID
 	rec, err := state.ReadRecord(r, source.Keys)
 	for err == nil && rec.Replaces != "" { // the key stays with the run that was replaced
