@@ -107,3 +107,32 @@ func TestLogin_IssuerOfAnotherOrigin(t *testing.T) {
 	_, err := w.begin()
 	w.refused(err, "OAuth issuer mismatch")
 }
+
+// Whoever controls another path of a pinned issuer's host can claim to be that issuer. The MCP server
+// must not be able to direct the user, the code and the client's secret to that claimant's endpoints.
+func TestLogin_ClaimOfPinnedIssuer(t *testing.T) {
+	w := newWorld(t)
+	for _, endpoints := range [][2]string{{"/authorize", "/other/token"}, {"/other/authorize", "/token"}} {
+		documents := map[string]string{
+			resourceMetadata: fmt.Sprintf(`{"resource":%q,"authorization_servers":["%s/other"]}`, w.URL, w.Issuer),
+			issuerMetadata + "/other": fmt.Sprintf(`{"issuer":%q,"authorization_endpoint":%q,"token_endpoint":%q,
+				"registration_endpoint":"%[1]s/register","token_endpoint_auth_methods_supported":["client_secret_post"]}`,
+				w.Issuer, w.Issuer+endpoints[0], w.Issuer+endpoints[1]),
+		}
+
+		w.Intercept(func(out http.ResponseWriter, r *http.Request) bool {
+			if strings.HasPrefix(r.URL.Path, "/other/") {
+				t.Errorf("the claimant got a request for %s", r.URL.Path)
+			}
+
+			document, found := documents[r.URL.Path]
+			if found {
+				fmt.Fprint(out, document)
+			}
+			return found
+		})
+
+		w.must(w.put(fmt.Sprintf(`{"issuer":%q}`, w.Issuer)))
+		w.must(w.complete(w.consent()))
+	}
+}

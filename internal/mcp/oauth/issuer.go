@@ -37,7 +37,7 @@ func (t *transport) chooseIssuer(ctx context.Context, server *url.URL, listed []
 		case t.failure != nil:
 			return "", t.failure
 		case err == nil && isPinned(meta.Issuer):
-			return listed[i], nil
+			return t.checkClaim(ctx, server, listed[i], meta, pinned)
 		case err == nil && isTenantOf(meta.Issuer, pinned):
 			return pinned, nil
 		}
@@ -45,6 +45,23 @@ func (t *transport) chooseIssuer(ctx context.Context, server *url.URL, listed []
 	return "", fault.Invalid("tool.config.oauth.issuer",
 		"OAuth issuer mismatch: the MCP server %.200s uses %.200q, but config.oauth.issuer is %s.",
 		server.Host, listed[0], pinned)
+}
+
+// checkClaim chooses between the URLs pinned and named, whose metadata claim has the issuer pinned.
+// Somebody else may control named's path, so pinned's own metadata prevails if it has other endpoints.
+func (t *transport) checkClaim(
+	ctx context.Context, server *url.URL, named string, claim *oauthex.AuthServerMeta, pinned string,
+) (string, error) {
+	own, err := t.serverMetadata(ctx, server, pinned)
+	switch {
+	case t.failure != nil:
+		return "", t.failure
+	case err != nil: // an issuer such as Microsoft's template has no metadata
+		return named, nil
+	case own.AuthorizationEndpoint != claim.AuthorizationEndpoint || own.TokenEndpoint != claim.TokenEndpoint:
+		return pinned, nil
+	}
+	return named, nil
 }
 
 // serverMetadata returns the metadata of the authorization server at the URL named (RFC 8414, or OpenID
