@@ -34,7 +34,7 @@ func (c *call) listAudit() error {
 	if err != nil {
 		return err
 	}
-	f := audit.Filter{Action: c.query.Get("action")}
+	f := audit.Filter{Action: c.query.Get("action"), Principal: c.query.Get("principal_id")}
 	switch order := c.query.Get("order"); order {
 	case "", "asc":
 	case "desc":
@@ -49,6 +49,9 @@ func (c *call) listAudit() error {
 		return err
 	}
 	filter := strings.Join([]string{c.query.Get("action"), c.query.Get("from"), c.query.Get("to"), c.query.Get("order")}, "\n")
+	if f.Principal != "" { // cursors of earlier releases lack it
+		filter += "\n" + f.Principal
+	}
 	if f.After, err = auditPlace(cursor, chain, filter); err != nil {
 		return err
 	}

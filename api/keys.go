@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"net/http"
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -29,7 +30,11 @@ func (c *call) listKeys() error {
 	if err != nil {
 		return err
 	}
+	principalID := c.query.Get("principal_id")
 	return listSome(c, "keys", func(ctx context.Context, r storage.Read, _, cursor string, limit int) ([]tenancy.Key, string, uint64, error) {
+		if principalID != "" {
+			return c.s.o.Tenants.ListKeysOf(ctx, r, tenantID, principalID, cursor, limit)
+		}
 		return c.s.o.Tenants.ListKeys(ctx, r, tenantID, cursor, limit)
 	})
 }
@@ -62,7 +67,30 @@ func (c *call) revokeKey() error {
 	if err != nil {
 		return err
 	}
-	return c.deleteOne("key_id", func(ctx context.Context, by tenancy.Actor, keyID string) (uint64, error) {
-		return c.s.o.Tenants.RevokeKey(ctx, by, tenantID, keyID)
-	})
+	keyID, err := c.ident("key_id")
+	if err != nil {
+		return err
+	}
+	warn, err := c.flag("warnings")
+	if err != nil {
+		return err
+	}
+	if !warn {
+		return c.noContent(c.s.o.Tenants.RevokeKey(c.ctx(), c.actor(), tenantID, keyID))
+	}
+
+	key, unread := c.s.o.Tenants.GetKey(c.ctx(), storage.Read{}, tenantID, keyID)
+	index, err := c.s.o.Tenants.RevokeKey(c.ctx(), c.actor(), tenantID, keyID)
+	if err != nil {
+		return err
+	}
+
+	var texts []string
+	if unread == nil {
+		texts, unread = c.revocationWarnings(key)
+	}
+	if unread != nil {
+		texts = []string{uncheckedRevocation}
+	}
+	return c.result(index, nil, http.StatusOK, warnings(texts)...)
 }

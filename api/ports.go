@@ -31,6 +31,9 @@ type Tenants interface {
 	IssueKey(ctx context.Context, by tenancy.Actor, tenantID string, c tenancy.KeyCreate) (*tenancy.IssuedKey, bool, uint64, error)
 	RotateKey(ctx context.Context, by tenancy.Actor, tenantID, keyID string, overlap time.Duration) (*tenancy.IssuedKey, bool, uint64, error)
 	RevokeKey(ctx context.Context, by tenancy.Actor, tenantID, keyID string) (uint64, error)
+	GetKey(ctx context.Context, r storage.Read, tenantID, keyID string) (*tenancy.Key, error)
+	Renew(ctx context.Context, auth tenancy.Auth) (tenancy.Auth, error)
+	ListKeysOf(ctx context.Context, r storage.Read, tenantID, principalID, cursor string, limit int) ([]tenancy.Key, string, uint64, error)
 	ListKeys(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) ([]tenancy.Key, string, uint64, error)
 }
 

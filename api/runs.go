@@ -85,6 +85,11 @@ func (c *call) listRuns() error {
 		AgentID: c.query.Get("agent_id"), Status: run.Status(c.query.Get("status")), ForwardedFrom: c.query.Get("forwarded_from"),
 		UserID: c.query.Get("user_id"), ConversationID: c.query.Get("conversation_id"), ParentRunID: c.query.Get("parent_run_id"),
 		Search: c.query.Get("search"), Partner: c.query.Get("partner"), Owner: c.auth.Owner(), Caller: c.auth,
+		PrincipalID: c.query.Get("principal_id"),
+	}
+	if f.PrincipalID != "" && !c.auth.SeesPrincipal(f.PrincipalID) {
+		return fault.New(fault.Forbidden, "principal_id must be your principal id, %s, or be omitted.",
+			c.auth.Principal.ID).With("field", "principal_id")
 	}
 	if _, err := ownership.User(c.auth, "user_id", f.UserID); err != nil {
 		return err

@@ -34,10 +34,18 @@ func (c *call) checkOwnership() (err error) {
 	return c.s.guard.Check(c.ctx(), read, c.auth, c.route.Members, c.param(string(c.route.Members)))
 }
 
-// shownRun gives a turn of the caller's own conversation the id that the caller has chosen. r may be nil.
+// shownRun gives a turn of the caller's own conversation the id that the caller has chosen, and removes
+// a principal that the caller may not see. r may be nil.
 func (c *call) shownRun(r *run.Run) *run.Run {
-	if r != nil && query.KnowsByName(c.auth, r) {
+	if r == nil {
+		return nil
+	}
+
+	if query.KnowsByName(c.auth, r) {
 		r.ConversationID = r.ConversationName
+	}
+	if c.peer != nil || !c.auth.SeesPrincipal(r.PrincipalID) {
+		r.PrincipalID = ""
 	}
 	return r
 }

@@ -26,7 +26,7 @@ func (c *call) viewTrends(view func(storage.Reader, trend.Query) error) error {
 	if err != nil {
 		return err
 	}
-	q := trend.Query{Days: 7, Now: time.Now().UTC()}
+	q := trend.Query{Days: 7, Now: time.Now().UTC(), Organization: c.s.o.About.Organization}
 	if c.query.Has("days") {
 		if q.Days, err = strconv.Atoi(c.query.Get("days")); err != nil || q.Days < 1 || q.Days > trend.MaxDays {
 			return fault.Invalid("days", "days must be a number from 1 to %d.", trend.MaxDays)

@@ -80,9 +80,11 @@ func (c *call) usage() error {
 	if format == "csv" {
 		return c.replyUsageCSV(groupBy, rows, sales)
 	}
+
+	firstDay, lastDay := quota.CoveredDays(window, from, to)
 	return c.reply(http.StatusOK, member{"usage", map[string]any{
 		"from": from, "to": to, "window": window, "group_by": groupBy, "rows": orEmpty(rows), "budgets": orEmpty(budgets),
-		"sales": sales,
+		"sales": sales, "first_day": firstDay, "last_day": lastDay,
 	}})
 }
 

@@ -149,6 +149,9 @@ const (
 	UnanchoredPatterns Feature = 20 // patterns without ^ or $ in a trigger's when, and under not in an approval rule
 	ReviewedVectors    Feature = 20 // no member refuses long texts or stores vectors of zeros any more
 	ReportDetails      Feature = 20 // a peer's stored report has the health of offers, and omitted lists of agents
+
+	KeyIssuers     Feature = 20 // who has issued and rotated a key
+	PrincipalIndex Feature = 20 // the index of runs by principal
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -44,6 +45,15 @@ type Key struct {
 	ExpiresAt     *time.Time    `json:"expires_at"`
 	// AgentIDs are the agents that the role tenant_member may run.
 	AgentIDs []string `json:"agent_ids,omitempty"`
+	// IssuedBy is the principal that issued the key, or "" if that was before feature.KeyIssuers.
+	IssuedBy string `json:"issued_by,omitempty"`
+	// RotatedBy are the principals that got one of the key's current secrets by rotating it.
+	RotatedBy []string `json:"rotated_by,omitempty"`
+}
+
+// involves reports whether a principal owns the key, or was given one of its secrets.
+func (k *Key) involves(principalID string) bool {
+	return k.PrincipalID == principalID || k.IssuedBy == principalID || slices.Contains(k.RotatedBy, principalID)
 }
 
 // IssuedKey is a key with its secret, returned only when the secret is created. Secret is "" in a replay.
@@ -84,6 +94,17 @@ func HashSecret(secret string) string {
 type secretRecord struct {
 	Hash  string     `json:"hash"`
 	Until *time.Time `json:"until,omitempty"`
+	// RotatedBy is the principal that got this secret by rotating the key.
+	RotatedBy string `json:"rotated_by,omitempty"`
+}
+
+// recordedIssuer returns the principal to store with a new secret. It is "" while a member of an
+// earlier release could become the leader, and drop the field when it rewrites the key.
+func recordedIssuer(r storage.Reader, by By) string {
+	if !feature.KeyIssuers.Enabled(r) {
+		return ""
+	}
+	return by.Principal
 }
 
 // keyRecord is a key as stored under its tenant, at tenant/{t}/keys/{key_id}.
@@ -208,6 +229,13 @@ func (k *Key) complete() {
 
 // write stores k and the credential records of its secrets.
 func (k *keyRecord) write(tx storage.Tx) error {
+	k.RotatedBy = nil
+	for _, s := range k.Secrets {
+		if s.RotatedBy != "" && !slices.Contains(k.RotatedBy, s.RotatedBy) {
+			k.RotatedBy = append(k.RotatedBy, s.RotatedBy)
+		}
+	}
+
 	if err := jsonkv.Set(tx, keyPlace(k.TenantID, k.ID), k); err != nil {
 		return err
 	}

@@ -238,7 +238,7 @@ func (d *Directory) Renew(ctx context.Context, auth Auth) (Auth, error) {
 		granted = append(granted, d.tokens.Granted(&auth)...)
 	}
 	if len(granted) == 0 && auth.Owner() != "" {
-		return auth, fault.New(fault.Forbidden, "Cannot run on behalf of %s: this member no longer has a key or rule for the agent %s.",
+		return auth, fault.New(fault.Forbidden, "Cannot run on behalf of %s: this tenant member no longer has a key or rule for the agent %s.",
 			auth.Principal.ID, fault.Enumerate(auth.AgentIDs)).With("principal_id", auth.Principal.ID)
 	}
 	if len(granted) == 0 {

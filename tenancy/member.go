@@ -67,3 +67,10 @@ func MemberAgents(r storage.Reader, tenantID string, now time.Time) ([]string, e
 	})
 	return slices.Sorted(maps.Keys(found)), err
 }
+
+// SeesPrincipal reports whether a may learn that a run is this principal's. Tenant members and
+// customers learn only which runs are their own.
+func (a *Auth) SeesPrincipal(principalID string) bool {
+	restricted := a.HasRole(RoleTenantMember) || a.HasRole(RoleTenantCustomer)
+	return !restricted || principalID == a.Principal.ID
+}

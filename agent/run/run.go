@@ -138,6 +138,8 @@ type Run struct {
 	// Only lists have InputPreview and Buyer, which is an organisation or prg_local/TENANT.
 	InputPreview string `json:"input_preview,omitempty"`
 	Buyer        string `json:"buyer,omitempty"`
+	// PrincipalID is the creator of the run, or of the run above it.
+	PrincipalID string `json:"principal_id,omitempty"`
 	// ConversationName is the id in the request. For a tenant member, ConversationID is derived from it.
 	ConversationName string `json:"-"`
 }

@@ -303,6 +303,9 @@ type Usage struct {
 	} `json:"rows"`
 	Budgets []Budget `json:"budgets"`
 	Sales   []Sale   `json:"sales"`
+	// FirstDay and LastDay are the UTC days that the report covers; "" from earlier releases.
+	FirstDay string `json:"first_day,omitempty"`
+	LastDay  string `json:"last_day,omitempty"`
 }
 
 // Sale is what a partner's tenant was charged for priced runs of one agent.

@@ -221,6 +221,8 @@ type AuditFilter struct {
 	From, To time.Time // From ≤ time < To
 	// Newest lists the newest records first.
 	Newest bool
+	// PrincipalID is who has acted. Earlier releases ignore it.
+	PrincipalID string
 }
 
 // AuditRetention is how long the records of a chain are kept.
@@ -253,6 +255,7 @@ func (c *Client) Audit(f AuditFilter) *List[AuditRecord] {
 	q := url.Values{}
 	set(q, "tenant_id", f.TenantID)
 	set(q, "action", f.Action)
+	set(q, "principal_id", f.PrincipalID)
 	set(q, "from", stamp(f.From))
 	set(q, "to", stamp(f.To))
 	if f.Newest {

@@ -189,6 +189,8 @@ type Run struct {
 	// Only lists have InputPreview and Buyer, which is an organisation or prg_local/TENANT.
 	InputPreview string `json:"input_preview,omitempty"`
 	Buyer        string `json:"buyer,omitempty"`
+	// PrincipalID is the run's creator; "" if the caller may not see it.
+	PrincipalID string `json:"principal_id,omitempty"`
 }
 
 // ChildRun is a run that a call of an agent created.
@@ -378,6 +380,8 @@ type RunFilter struct {
 	// Search selects the runs with all of its words, and Partner those of a buyer or at a seller. With
 	// either, a page may be empty although more follow. Earlier releases ignore both.
 	Search, Partner string
+	// PrincipalID selects the runs that this principal has created. Earlier releases ignore it.
+	PrincipalID string
 }
 
 // Runs lists runs, newest first.
@@ -391,6 +395,7 @@ func (c *Client) Runs(f RunFilter) *List[Run] {
 	set(q, "forwarded_from", f.ForwardedFrom)
 	set(q, "search", f.Search)
 	set(q, "partner", f.Partner)
+	set(q, "principal_id", f.PrincipalID)
 	set(q, "from", stamp(f.From))
 	set(q, "to", stamp(f.To))
 	if f.FailedCalls {

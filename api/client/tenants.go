@@ -262,6 +262,10 @@ type Key struct {
 	ExpiresAt     *time.Time    `json:"expires_at"`
 	// AgentIDs are the agents that the role tenant_member may run.
 	AgentIDs []string `json:"agent_ids,omitempty"`
+	// IssuedBy is the principal that issued the key; "" if that wasn't recorded.
+	IssuedBy string `json:"issued_by,omitempty"`
+	// RotatedBy are the principals that got one of the key's current secrets by rotating it.
+	RotatedBy []string `json:"rotated_by,omitempty"`
 	// Secret is only returned when the key is issued or rotated, and not in a replayed response.
 	Secret string `json:"secret,omitempty"`
 }
@@ -290,6 +294,15 @@ func (c *Client) Keys(tenantID string) *List[Key] {
 	return &List[Key]{c: c, path: path, plural: "keys", err: err}
 }
 
+// KeysOf lists the keys of a tenant that a principal owns, has issued or has rotated. For "", and at
+// nodes of earlier releases, it lists all.
+func (c *Client) KeysOf(tenantID, principalID string) *List[Key] {
+	list := c.Keys(tenantID)
+	list.query = url.Values{}
+	set(list.query, "principal_id", principalID)
+	return list
+}
+
 // RotateKey gives a key a new secret. The old secret stays valid for overlap, in whole seconds.
 func (c *Client) RotateKey(ctx context.Context, tenantID, keyID string, overlap time.Duration) (*Key, error) {
 	body := map[string]any{"overlap_seconds": int64(overlap / time.Second)}
@@ -299,6 +312,21 @@ func (c *Client) RotateKey(ctx context.Context, tenantID, keyID string, overlap 
 // RevokeKey makes a key invalid at once.
 func (c *Client) RevokeKey(ctx context.Context, tenantID, keyID string) error {
 	return c.remove(ctx, "/v1/admin/tenants/{id}/keys/{key_id}", tenantID, keyID)
+}
+
+// RevokeKeyWithWarnings is RevokeKey, and returns the node's warnings about what will stop.
+func (c *Client) RevokeKeyWithWarnings(ctx context.Context, tenantID, keyID string) ([]string, error) {
+	r, err := at(http.MethodDelete, "/v1/admin/tenants/{id}/keys/{key_id}", nil, tenantID, keyID)
+	if err != nil {
+		return nil, err
+	}
+
+	r.Query = url.Values{"warnings": {"true"}}
+	answer, err := c.Do(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return answer.Warnings(), nil
 }
 
 // RecoveredAdmin is the result of RecoverAdmin.

@@ -16,6 +16,8 @@ type Trends struct {
 	Series []TrendSum `json:"series"`
 	Agents []TrendSum `json:"agents"`
 	Buyers []TrendSum `json:"buyers"`
+	// OwedUSD is the price of the runs that were bought from peers; nil without money, or with a filter.
+	OwedUSD *float64 `json:"owed_usd,omitempty"`
 }
 
 // TrendSum has the figures of a period, which has a Start, or of an agent or a buyer.

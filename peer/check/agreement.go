@@ -170,8 +170,7 @@ func (k *check) obstacle(t routeTarget, features []string) (reason, remedy strin
 		return "the route requires receipts, but the peer lacks that feature", upgradeRemedy
 	case g.MaxDataClassification != "" && class > most:
 		return "the highest data class that the grant allows is " + g.MaxDataClassification,
-			k.atPeer("agentos peerings exports %s --add --tenant %s --max-class %s",
-				k.o.Self.Organization, g.TenantID, match.DataClassification)
+			k.grantRemedy(g.TenantID, "--max-class "+match.DataClassification)
 	case t.target.StackID != "" && k.caps.Nodes != nil && !slices.Contains(k.caps.Nodes, t.target.StackID):
 		return "the peer has no node " + t.target.StackID,
 			fmt.Sprintf("target the organisation instead: 'agentos routes put %s' with --to %s", t.route.ID, k.peering.Organization)
@@ -200,7 +199,21 @@ func (k *check) scopeRemedy(g *registry.Grant, scope tenancy.Scope) string {
 	if !k.caps.Supports[Feature] {
 		return k.atPeer("add %s to the grant for %s: agentos peerings exports %s --file FILE", scope, g.TenantID, k.peering.ID)
 	}
+	if !k.caps.Supports[grantsCommandFeature] {
+		return k.atPeer("agentos peerings exports %s --tenant %s --add-scope %s", k.o.Self.Organization, g.TenantID, scope)
+	}
 	return k.atPeer("%s", addScope(k.o.Self.Organization, g, scope))
+}
+
+// grantsCommandFeature is a feature that only releases with the command "grants put" have.
+const grantsCommandFeature = "run_resume"
+
+// grantRemedy returns how the peer changes a setting of its grant for one of our tenants.
+func (k *check) grantRemedy(tenantID, setting string) string {
+	if !k.caps.Supports[grantsCommandFeature] {
+		return k.atPeer("agentos peerings exports %s --add --tenant %s=TENANT %s", k.o.Self.Organization, tenantID, setting)
+	}
+	return k.atPeer("agentos grants put %s/%s %s", k.o.Self.Organization, tenantID, setting)
 }
 
 // grants finds grants, in both directions, under which agents run but every tool call is denied,
@@ -228,5 +241,9 @@ func (k *check) grants(ctx context.Context) []Step {
 
 // addScope returns the command that adds a scope to a grant for an organisation, and keeps its limits.
 func addScope(organization string, g *registry.Grant, scope tenancy.Scope) string {
-	return fmt.Sprintf("agentos peerings exports %s --tenant %s --add-scope %s", organization, g.TenantID, scope)
+	var scopes []string
+	for _, s := range slices.Concat(g.Scopes, []tenancy.Scope{scope}) {
+		scopes = append(scopes, string(s))
+	}
+	return fmt.Sprintf("agentos grants put %s/%s --scopes %s", organization, g.TenantID, strings.Join(scopes, ","))
 }

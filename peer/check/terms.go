@@ -54,9 +54,7 @@ func (k *check) terms(targets []routeTarget, failures []Step) []Step {
 	}
 	for _, b := range k.caps.ExhaustedBudgets[:min(len(k.caps.ExhaustedBudgets), registry.MaxOffers)] {
 		if id.Valid(b.TenantID) {
-			remedy := "wait for the reset, or ask for a higher budget; " + k.atPeer("agentos peerings exports %s --add --tenant %s=TENANT "+
-				"--budget AMOUNT/month",
-				k.o.Self.Organization, b.TenantID)
+			remedy := "wait for the reset, or ask for a higher budget; " + k.grantRemedy(b.TenantID, "--budget AMOUNT/month")
 			failures = append(failures, failed(termsStep, remedy,
 				"another run would exceed the grant's budget for %s, which resets at %s",
 				b.TenantID, b.ResetsAt.UTC().Format(time.RFC3339)))

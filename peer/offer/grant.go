@@ -153,6 +153,6 @@ func narrow(r storage.Reader, o *registry.Offer, also ...string) (string, error)
 			agents = append(agents, other.AgentID)
 		}
 	}
-	return fmt.Sprintf("'agentos peerings exports %s --add --tenant %s=%s --agents=%s'",
+	return fmt.Sprintf("'agentos grants put %s/%s --tenant %s --agents=%s'",
 		cmp.Or(o.Organization, o.PeeringID), o.PartnerTenantID, o.TenantID, strings.Join(agents, ",")), err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -16,6 +17,8 @@ type Filter struct {
 	From, To time.Time // From ≤ time < To
 	Action   string    // e.g. "run.create", or "run." for all actions with that prefix
 	RunID    string    // in the details
+	// Principal is who has acted.
+	Principal string
 	// After continues the list after the record with that sequence number: towards newer records, or older ones if Newest is set.
 	After uint64
 	// Newest lists the newest records first.
@@ -91,6 +94,9 @@ func (f *Filter) match(raw []byte) (rec Record, ok bool, err error) {
 	if f.Action != "" && !bytes.Contains(raw, []byte(f.Action)) || !bytes.Contains(raw, []byte(f.RunID)) {
 		return rec, false, nil
 	}
+	if id.Valid(f.Principal) && !bytes.Contains(raw, []byte(f.Principal)) { // JSON doesn't escape an id
+		return rec, false, nil
+	}
 	if at, ok := timeOf(raw); ok && !f.spans(at) {
 		return rec, false, nil
 	}
@@ -98,6 +104,9 @@ func (f *Filter) match(raw []byte) (rec Record, ok bool, err error) {
 		return rec, false, err
 	}
 	if !f.spans(rec.Time) || f.RunID != "" && rec.Details["run_id"] != f.RunID {
+		return rec, false, nil
+	}
+	if f.Principal != "" && rec.Principal != f.Principal {
 		return rec, false, nil
 	}
 	if f.Action == "" || rec.Action == f.Action {

@@ -1,6 +1,8 @@
 package quota
 
 import (
+	"path"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/storage"
@@ -31,4 +33,25 @@ func EachTotal(r storage.Reader, from, to time.Time, visit func(day string, cost
 		}
 		return true
 	})
+}
+
+// EachPurchase visits what a tenant has bought from peers, in nano-dollars, from the day of from to that of to.
+func EachPurchase(r storage.Reader, tenantID string, from, to time.Time, visit func(seller string, cost int64)) error {
+	return r.Scan(rows(tenantID, from.UTC(), windowAt("day", to).end), func(key string, value []byte) bool {
+		key, bought := strings.CutSuffix(key, "/"+BoughtRun)
+		if !bought {
+			return true
+		}
+
+		if seller, ok := strings.CutPrefix(nameOf(path.Base(key)), PeerModels); ok {
+			t, _ := parseTally(value) // usage reports name a damaged row
+			visit(seller, t.cost)
+		}
+		return true
+	})
+}
+
+// CoveredDays returns the first and the last UTC day of a usage report, which has only whole windows.
+func CoveredDays(window string, from, to time.Time) (first, last string) {
+	return windowAt(window, from).start.Format(day), windowAt(window, to).end.AddDate(0, 0, -1).Format(day)
 }

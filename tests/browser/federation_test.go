@@ -122,18 +122,28 @@ func (f *federation) review(t *testing.T) {
 	})
 }
 
-// checkMenuFits checks that the menu needs no scrolling, even with a further row. A browser's bars and
-// a task bar leave about 625 of a laptop's 768 pixels. The other sizes surround the change to one column.
+// checkMenuFits checks that the menu shows the overview, five groups and only the current group's tabs
+// at every size, and that the groups take one row.
 func (c *console) checkMenuFits() {
 	c.t.Helper()
-	eval[bool](c.tab, `(entry => !entry.after(entry.cloneNode(true)))(document.querySelector("[aria-label=Federation] li"))`)
+	c.open("partners")
 
-	for _, height := range []int64{625, 768, 912, 913} {
-		c.look(1366, height, "light")
-		hidden := eval[int](c.tab, `(menu => menu.scrollHeight - menu.clientHeight + menu.scrollWidth - menu.clientWidth)(
-			document.querySelector(".side nav"))`)
-		if hidden != 0 {
-			c.t.Errorf("at a height of %d pixels: got %d pixels of the menu out of view, want 0", height, hidden)
+	for _, size := range [][2]int64{{1920, 1080}, {1366, 625}, {900, 700}, {390, 800}, {1366, 768}} {
+		c.look(size[0], size[1], "light")
+		got := eval[string](c.tab, `Object.values(Object.groupBy(
+			[...document.querySelectorAll(".top nav a")].filter(a => a.checkVisibility()),
+			a => Math.round(a.getBoundingClientRect().top))).map(row => row.map(a => a.textContent).join(" ")).join(" / ")`)
+		if want := "Overview Federation Activity Build Trade Manage / Cluster Map Peers Routes"; got != want {
+			c.t.Errorf("at %v: got the menu %q, want %q", size, got, want)
 		}
 	}
+}
+
+// goByMenu chooses a group of the menu, and then the tab of one of its pages.
+func (c *console) goByMenu(group, path string) {
+	c.t.Helper()
+	tabs := ".top ul[aria-label=" + group + "]"
+	c.click(".top a:has(+ ul[aria-label=" + group + "])")
+	c.await(`document.readyState === "complete" && document.querySelector("` + tabs + `")?.checkVisibility() === true`)
+	c.click(tabs + ` a[href="/console/` + path + `"]`)
 }

@@ -81,7 +81,7 @@ func (c *console) switchTo(key string) {
 
 // useOffer accepts an offer whose price rises while its page is open.
 func (p *partners) useOffer(t *testing.T, c *console) {
-	c.click(`.side a[href="/console/catalog"]`)
+	c.goByMenu("Trade", "catalog")
 	c.has(".offers", "Repair estimate", "parts and labour", "$0.125 per run", "initech/agt_stock", "free")
 	c.click(`a[href="/console/catalog/globex/agt_estimate"]`)
 	c.shows(`"damage"`)
@@ -238,7 +238,7 @@ func (p *partners) otherTenant(t *testing.T, c *console) {
 	c.has("h1", "Not found")
 
 	c.switchTo(p.acme.Issue(t, "usr_uma", []string{"tenant_user"}, nil).Key)
-	c.awaitCount(".side a:is([href$=offers], [href$=routes], [href$=peerings])", 0)
+	c.awaitCount(".top a:is([href$=offers], [href$=routes], [href$=peerings])", 0)
 	c.open("catalog/initech/agt_stock")
 	c.has("main", `"days"`, "agentos offers use initech/agt_stock")
 	c.lacks("main", "Accept these terms")

@@ -9,7 +9,7 @@ import (
 // Requirements: O7.
 func TestConsole_Explain(t *testing.T) {
 	c := openConsole(t)
-	c.click(`.side a[href="/console/peers"]`)
+	c.goByMenu("Federation", "peers")
 	c.await(`document.querySelector("svg.map") !== null`)
 	c.click(`a[href="/console/peers/explain"]`)
 	c.fill("input[name=agent]", c.Agent)
@@ -28,7 +28,7 @@ func TestConsole_Budget(t *testing.T) {
 		"token_budget": map[string]any{"window": "day", "max_tokens": 4321},
 	}}}})
 	c.Complete(t, "hello", nil)
-	c.click(`.side a[href="/console/usage"]`)
+	c.goByMenu("Manage", "usage")
 	c.shows("of 4,321")
 	c.shows("builtin/echo-1")
 	c.check(c.base)

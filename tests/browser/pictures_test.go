@@ -119,6 +119,7 @@ func TestConsole_Pictures(t *testing.T) {
 		{"models", "/console/models", false},
 		{"policy", "/console/policies/pol_default", false},
 		{"keys", "/console/keys", false},
+		{"audit", "/console/audit?action=key.", false},
 		{"runs", "/console/runs", true},
 		{"run", "/console/runs/" + waits, true},
 		{"run-conversation", "/console/runs/" + waits + "/conversation", false},
@@ -140,7 +141,7 @@ func TestConsole_Pictures(t *testing.T) {
 			"?days=1", "?days=30&agent=agt_support", "agents", "agents/agt_support", "agents/agt_support/revisions", "tools", "tools/new",
 			"tools/new?kind=mcp", "tools/new?kind=a2a", "tools/new?kind=agent", "tools/new?kind=search", "tools/new?kind=worker",
 			"tools/new?editor=json", "models/builtin%2Fecho-1", "policies", "policies/new", "schedules/new", "webhooks", "webhooks/new",
-			"routes/new", "budgets/new", "budgets/user-month", "audit", "partners", "peers/globex", "peers/compare?first=acme&second=globex",
+			"routes/new", "budgets/new", "budgets/user-month", "partners", "peers/globex", "peers/compare?first=acme&second=globex",
 			"peers/explain?agent=agt_globex_summarizer_v1", "runs/" + waits + "/events/1", "runs?search=order",
 		} {
 			c.visit([]view{{"more-" + url.QueryEscape(strings.Replace(path, waits, "", 1)), "/console/" + path, false}})
@@ -174,7 +175,7 @@ type screen struct {
 	colours       string
 }
 
-var looks = []screen{{"", 1280, 800, "light"}, {"-phone", 390, 800, "dark"}}
+var looks = []screen{{"", 1366, 768, "light"}, {"-phone", 390, 800, "dark"}}
 
 // visit opens pages on a screen and on a phone.
 func (c *console) visit(pages []view) {
@@ -191,7 +192,7 @@ func (c *console) visit(pages []view) {
 func (b *tab) review(name string, documented bool) {
 	b.t.Helper()
 	defer b.freeze()()
-	others := []screen{{"-dark", 1280, 800, "dark"}, {"-phone-light", 390, 800, "light"}}
+	others := []screen{{"-dark", 1366, 768, "dark"}, {"-phone-light", 390, 800, "light"}}
 	for i, look := range slices.Concat(looks, form.Pick(nil, others)) {
 		b.look(look.width, look.height, look.colours)
 		b.inspect(name, look, documented && i < len(looks))

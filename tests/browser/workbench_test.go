@@ -73,11 +73,7 @@ func TestWorkbench(t *testing.T) {
 			}
 			const first = "[tool.echo] 600000 tier:balanced Help with orders."
 
-			link := ".side li a"
-			if look.width < 800 {
-				link = ".side a.group"
-			}
-			c.keys(link+"[href='/console/agents']", kb.Enter)
+			c.keys(".top a.group[href='/console/agents']", kb.Enter)
 			c.keys("a.main[href='/console/agents/new']", kb.Enter)
 			c.keys("[name=id]", "agt_orders")
 			c.keys("[name=name]", "Orders"+kb.Enter) // which doesn't save

@@ -233,7 +233,7 @@ func agreementFaults(t *testing.T, acme, globex *tenantSite) []seededFault {
 		{
 			"grant without tools:invoke", acme, "globex",
 			globex.runs("peering", "exports", "acme", "--tenant", ours+"="+theirs, "--scopes", "runs:create,runs:read", "--max-runs", "7"),
-			"grants", "lacks the scope tools:invoke", "at globex: agentos peerings exports acme",
+			"grants", "lacks the scope tools:invoke", "at globex: agentos grants put acme/",
 			func(t *testing.T, remedy string) {
 				globex.applies(globex.AdminKey(t))(t, remedy)
 				mentions(t, globex.do(t, globex.AdminKey(t), "peering", "show", "acme"), "runs:create,runs:read,tools:invoke max-runs=7")

@@ -16,10 +16,10 @@ func (m *market) sell(t *testing.T, succeeds bool, args ...string) string {
 	return commandAs(t, m.globex, m.globex.AdminKey(t), succeeds, args...)
 }
 
-// followAdvice runs the "peering exports" command that a refusal recommends.
+// followAdvice runs the command that a refusal recommends.
 func (m *market) followAdvice(t *testing.T, refusal string) string {
 	t.Helper()
-	command := regexp.MustCompile(`peerings exports acme --add [^'\n]*`).FindString(refusal)
+	command := regexp.MustCompile(`(grants put acme/|peerings exports acme --add )[^'\n]*`).FindString(refusal)
 	if command == "" {
 		t.Fatalf("no remedy in %q", refusal)
 	}

@@ -20,7 +20,7 @@ var (
 	// idsAndTimes matches what differs between two runs of a command.
 	idsAndTimes = regexp.MustCompile(strings.Join([]string{
 		`\b[a-z]+_[0-9A-Z]{26}\b`,     // a generated id
-		`\b\d\d:\d\d:\d\d\.\d+\b`,     // a time of day
+		`\b\d\d:\d\d:\d\d\.\d+Z`,      // a time of day
 		`\b(?:[\d.]+ ?(?:ms|s|m))+\b`, // a duration
 	}, "|"))
 	// pidAndLeader matches the columns of `status` from the state to the leader, which any node may be.
@@ -131,10 +131,10 @@ func maskOutput(text string) string {
 
 // A mask that hid too much would let the README show anything.
 func TestReadme_mask(t *testing.T) {
-	const shown = "stk_acme_node_01  ready  17934  16s  1.02.0-dev  stk_acme_node_01\n01:09:15.815  2  ok in 1 ms, 21+6 tokens\n"
+	const shown = "stk_acme_node_01  ready  17934  16s  1.02.0-dev  stk_acme_node_01\n01:09:15.815Z  2  ok in 1 ms, 21+6 tokens\n"
 	for edit, wantEqual := range map[[2]string]bool{
 		{"17934  16s", "7 1m2s"}:              true,
-		{"01:09:15.815", "23:59:00.001"}:      true,
+		{"01:09:15.815Z", "23:59:00.001"}:     true,
 		{"1 ms", "1204 ms"}:                   true,
 		{"dev  stk_acme_node_01", "dev none"}: false,
 		{"01  ready", "02  ready"}:            false,

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -18,7 +19,9 @@ const (
 
 // auditView is the view of audit.html.
 type auditView struct {
-	Action      string
+	// The filter. From and To are UTC days, and both are included.
+	Action, Principal, From, To string
+
 	Records     []auditLine
 	First, Next string // the addresses of other pages of the list
 	Verify      string // the address that verifies the chain; "" if it can't be verified here
@@ -61,9 +64,16 @@ type verdict struct {
 }
 
 func (q *request) showAudit() error {
-	v := auditView{Action: strings.TrimSpace(q.query("action"))}
+	v := auditView{
+		Action: strings.TrimSpace(q.query("action")), Principal: strings.TrimSpace(q.query("principal")),
+		From: q.query("from"), To: q.query("to"),
+	}
 	cursor := q.query("cursor")
-	page, err := q.api.Audit(client.AuditFilter{Action: v.Action, Newest: true}).Page(q.r.Context(), cursor, auditPage)
+
+	page, err := q.readAudit(&v, cursor)
+	if fault.Is(err, fault.InvalidRequest) {
+		return q.again(err, q.r.URL.RequestURI(), func(q *request) error { return q.show("audit.html", "Audit", v) })
+	}
 	if err != nil {
 		return err
 	}
@@ -72,8 +82,10 @@ func (q *request) showAudit() error {
 	}
 	address := func(name, value string) string {
 		query := url.Values{name: {value}}
-		if v.Action != "" {
-			query.Set("action", v.Action)
+		for field, text := range map[string]string{"action": v.Action, "principal": v.Principal, "from": v.From, "to": v.To} {
+			if text != "" {
+				query.Set(field, text)
+			}
 		}
 		return Root + "audit?" + query.Encode()
 	}
@@ -92,6 +104,18 @@ func (q *request) showAudit() error {
 		}
 	}
 	return q.show("audit.html", "Audit", v)
+}
+
+// readAudit reads a page of the records that the view's filter selects.
+func (q *request) readAudit(v *auditView, cursor string) (_ *client.Page[client.AuditRecord], err error) {
+	filter := client.AuditFilter{Action: v.Action, PrincipalID: v.Principal, Newest: true}
+	if filter.From, err = startOfDay("from", "The first day", v.From); err != nil {
+		return nil, err
+	}
+	if filter.To, err = endOfDay("to", "The last day", v.To); err != nil {
+		return nil, err
+	}
+	return q.api.Audit(filter).Page(q.r.Context(), cursor, auditPage)
 }
 
 // verifyAudit reads the tenant's whole chain, and verifies it up to the head that comes with its last page.

@@ -86,7 +86,7 @@ func (q *request) entries() []entry {
 	})
 }
 
-// menuGroup is a group of the menu. Phones show the entries of the current one only.
+// menuGroup is a group of the menu. Only the entries of the current one are shown, as tabs.
 type menuGroup struct {
 	Name    string
 	Current bool

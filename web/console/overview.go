@@ -163,7 +163,7 @@ func (v *overviewView) from() time.Time {
 // Spans returns the periods to choose from.
 func (v *overviewView) Spans() []choice {
 	return choose([]choice{
-		{Name: "today (UTC)", Value: "1"}, {Name: "7 days", Value: "7"}, {Name: "30 days", Value: "30"},
+		{Name: "today (UTC)", Value: "1"}, {Name: "7 days (UTC)", Value: "7"}, {Name: "30 days (UTC)", Value: "30"},
 	}, strconv.Itoa(v.Days))
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/internal/duration"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/web/console/internal/markdown"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -36,7 +37,7 @@ type runsView struct {
 
 // runsFilter is the filter in the address of the list.
 type runsFilter struct {
-	Search, Status, Agent, Partner, User, Conversation, Label, Since, Until, Checks string
+	Search, Status, Agent, Partner, Principal, User, Conversation, Label, Since, Until, Checks string
 }
 
 // checkLabel is on the runs by which "agentos up" and "agentos validate" check a deployment.
@@ -74,10 +75,19 @@ type runLine struct {
 	Elsewhere string
 }
 
+// Cost is what the run and its child runs have cost, as on the run's page.
+func (l runLine) Cost() float64 {
+	if l.TotalUsage != nil {
+		return l.TotalUsage.CostUSD
+	}
+	return l.Usage.CostUSD
+}
+
 func (q *request) listRuns() error {
 	f := runsFilter{
 		Search: strings.TrimSpace(q.query("search")), Partner: strings.TrimSpace(q.query("partner")),
-		Status: q.query("status"), Agent: strings.TrimSpace(q.query("agent")), User: strings.TrimSpace(q.query("user")),
+		Principal: strings.TrimSpace(q.query("principal")),
+		Status:    q.query("status"), Agent: strings.TrimSpace(q.query("agent")), User: strings.TrimSpace(q.query("user")),
 		Conversation: strings.TrimSpace(q.query("conversation")), Label: strings.TrimSpace(q.query("label")), Since: q.query("since"), Until: q.query("until"), Checks: q.query("checks"),
 	}
 	if strings.HasPrefix(f.Search, string(id.Run)) && id.Valid(f.Search) { // however old it is
@@ -193,7 +203,7 @@ func (q *request) badFilter(v runsView, err error) error {
 func (f runsFilter) path(cursor string) string {
 	query := url.Values{}
 	for name, value := range map[string]string{
-		"search": f.Search, "partner": f.Partner,
+		"search": f.Search, "partner": f.Partner, "principal": f.Principal,
 		"status": f.Status, "agent": f.Agent, "user": f.User, "conversation": f.Conversation, "label": f.Label, "since": f.Since, "until": f.Until, "checks": f.Checks, "cursor": cursor,
 	} {
 		if value != "" {
@@ -208,7 +218,7 @@ func (f runsFilter) path(cursor string) string {
 
 // of returns the filter for the API. Since and until are times, or durations before now.
 func (f runsFilter) of(now time.Time) (client.RunFilter, error) {
-	out := client.RunFilter{AgentID: f.Agent, Status: f.Status, UserID: f.User, ConversationID: f.Conversation}
+	out := client.RunFilter{AgentID: f.Agent, Status: f.Status, UserID: f.User, ConversationID: f.Conversation, PrincipalID: f.Principal}
 	// Lists abbreviate ids with an ellipsis.
 	out.Search, out.Partner = strings.ReplaceAll(f.Search, "…", " "), f.Partner
 	var err error
@@ -245,7 +255,7 @@ func (q *request) runLine(r *client.Run) runLine {
 	case r.Error != nil:
 		l.Gist = r.Error.Message
 	case r.Output != nil:
-		l.Gist = r.Output.Text
+		l.Gist = markdown.Plain(r.Output.Text)
 	case r.Waiting != nil:
 		l.Gist = waitsFor(r.Waiting)
 	}

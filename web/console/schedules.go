@@ -93,6 +93,9 @@ func scheduleLine(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLin
 	if s.Event != nil {
 		l.Gist = agentOf(&s) + " · on event (" + s.Event.Verify + ")"
 	}
+	if s.PrincipalID != "" {
+		l.Gist += " · runs as " + s.PrincipalID
+	}
 
 	switch n := len(s.Skips); {
 	case s.PausedBecause != "":

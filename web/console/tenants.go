@@ -123,9 +123,13 @@ type tenantView struct {
 	tenantLine
 	Keys     []client.Key
 	MoreKeys bool
-	Parts    []*partForm
-	Roles    []string
-	Once     string // the idempotency key of the form for a new key
+	// Principal selects the keys that it owns, has issued or has rotated.
+	Principal string
+	// Typed has the fields of the form for a new key, after it was refused.
+	Typed url.Values
+	Parts []*partForm
+	Roles []string
+	Once  string // the idempotency key of the form for a new key
 	// Issued is the key that was just issued. Its secret isn't shown again.
 	Issued *client.Key
 }
@@ -145,7 +149,12 @@ func (q *request) tenant(refused *partForm, issued *client.Key) error {
 	if slices.Contains(t.Metadata.Tags, "customer") {
 		v.Roles = slices.Insert(v.Roles, 0, "tenant_customer")
 	}
-	keys, err := q.api.Keys(tenantID).Page(ctx, "", client.MaxLimit)
+	if q.problem != nil && q.form("do") == "issue" {
+		v.Typed = q.r.PostForm
+	}
+
+	v.Principal = strings.TrimSpace(q.query("of"))
+	keys, err := q.api.KeysOf(tenantID, v.Principal).Page(ctx, "", client.MaxLimit)
 	if err != nil {
 		return err
 	}
@@ -172,7 +181,7 @@ func (q *request) changeTenant() error {
 		err = q.keepRuns(tenantID, &answer)
 		saved = strings.Join(append([]string{"Saved."}, answer.Warnings()...), " ")
 	case "revoke":
-		err = q.api.RevokeKey(ctx, tenantID, q.form("key"))
+		return q.revokeKey(tenantID, here)
 	case "issue":
 		k, err := q.issueKey(tenantID)
 		if err != nil {
@@ -204,6 +213,18 @@ func (q *request) changeTenant() error {
 	return q.redirect(here)
 }
 
+// revokeKey revokes a key, and names what will stop.
+func (q *request) revokeKey(tenantID, here string) error {
+	warnings, err := q.api.RevokeKeyWithWarnings(q.r.Context(), tenantID, q.form("key"))
+	if err != nil {
+		return q.again(err, here, (*request).showTenant)
+	}
+	if len(warnings) == 0 {
+		return q.redirect(here)
+	}
+	return q.after(done{Text: "The key is revoked.", Warnings: warnings}, here, (*request).showTenant)
+}
+
 // issueKey issues a key for a person or a program, as the role says.
 func (q *request) issueKey(tenantID string) (*client.Key, error) {
 	role := q.form("role")
@@ -212,6 +233,18 @@ func (q *request) issueKey(tenantID string) (*client.Key, error) {
 	if role == "tenant_service" || role == "tenant_worker" {
 		k.PrincipalType = "service"
 	}
+
+	expiry, err := endOfDay("last_day", "The last valid day", q.form("last_day"))
+	switch {
+	case err != nil:
+		return nil, err
+	case expiry.IsZero():
+	case expiry.Before(time.Now()):
+		return nil, fault.Invalid("last_day", "The last valid day must not be in the past.")
+	default:
+		k.ExpiresAt = &expiry
+	}
+
 	var answer client.Answer
 	key, err := q.api.With(client.Call{IdempotencyKey: q.form("once"), Answer: &answer}).IssueKey(q.r.Context(), tenantID, k)
 	if warnings := answer.Warnings(); len(warnings) > 0 {

@@ -55,6 +55,8 @@ type item struct {
 
 	chat string // as in timeline
 	due  bool   // it has to be sent to the page
+
+	needs string // what the call is waiting for, or ""
 }
 
 // ID returns the item's id in the page.
@@ -158,6 +160,7 @@ func (t *timeline) end(e *client.Event, p *journalPayload) (changed []*item) {
 		how = "timeout"
 	}
 	for _, i := range t.open {
+		i.endWait()
 		i.State, i.Until = how, e.Time.Sub(t.began)
 		changed = append(changed, i)
 	}
@@ -247,6 +250,7 @@ func (t *timeline) tool(e *client.Event, p *journalPayload) []*item {
 		t.begin(p.CallID, i)
 	}
 	i.Title = cmp.Or(i.Title, p.ToolID)
+	i.endWait()
 	switch e.Type {
 	case "agentos.tool.call.decided":
 		i.State = map[string]string{"approve": "approved", "deny": "denied"}[p.Decision]
@@ -285,13 +289,25 @@ func (t *timeline) waiting(e *client.Event, p *journalPayload) (changed []*item)
 			t.begin(c.ID, i)
 		}
 		i.State, i.Child = "waiting", cmp.Or(c.ChildRunID, i.Child)
-		if note := need(c.Needs); !slices.Contains(i.Notes, note) {
-			i.Notes = append(i.Notes, note)
+		if i.needs != c.Needs {
+			i.endWait()
+			i.needs = c.Needs
+			i.Notes = append(i.Notes, need(c.Needs))
 		}
 		changed = append(changed, i)
 	}
 	return changed
 }
+
+// endWait puts the note about what the call waits for into the past tense.
+func (i *item) endWait() {
+	if at := slices.Index(i.Notes, need(i.needs)); i.needs != "" && at >= 0 {
+		i.Notes[at] = pastTense.Replace(i.Notes[at])
+	}
+	i.needs = ""
+}
+
+var pastTense = strings.NewReplacer("is waiting", "waited", "needs", "needed")
 
 // ofRun returns the item of an event that concerns the whole run.
 func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item {

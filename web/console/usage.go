@@ -290,6 +290,11 @@ func (q *request) period(now time.Time) (period, error) {
 	}, nil
 }
 
+// Days names the days of the period.
+func (p period) Days() string {
+	return "the days from " + p.from.Format(time.DateOnly) + " to " + p.to.Format(time.DateOnly) + " (UTC)"
+}
+
 // choices returns the periods to choose from, with p as the chosen one.
 func (p period) choices(now time.Time) []choice {
 	lastMonth := now.AddDate(0, 0, -now.Day())

@@ -45,7 +45,7 @@ type Failures struct {
 func (s *Service) RecentFailures(ctx context.Context, tenantID, agentID, peeringID string) (*Failures, error) {
 	f := &Failures{Tools: make(map[string]Result)}
 	return f, s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		entries, err := list{state.AgentPrefix(tenantID, agentID)}.older(r, "", recentRuns)
+		entries, err := listOf(state.AgentPrefix(tenantID, agentID)).older(r, "", recentRuns)
 		for i := 0; i < len(entries) && err == nil; i++ {
 			_, runID, _ := strings.Cut(entries[i], "/")
 			st, unread := state.ReadState(r, state.KeysOf(tenantID, runID))

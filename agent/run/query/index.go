@@ -32,18 +32,34 @@ func onAll(r storage.Reader, lists []list, entry string) (next string, err error
 // labelList returns the index of the runs with a label. Older nodes have added runs to that of the spelling alone which they were
 // given.
 func labelList(tenantID, key, value string) list {
-	l := append(list(state.LabelKeys(tenantID, key, value)), state.LabelPrefix(tenantID, norm.NFD.String(key), norm.NFD.String(value)))
-	slices.Sort(l)
-	return slices.Compact(l)
+	prefixes := append(state.LabelKeys(tenantID, key, value), state.LabelPrefix(tenantID, norm.NFD.String(key), norm.NFD.String(value)))
+	slices.Sort(prefixes)
+	return listOf(slices.Compact(prefixes)...)
 }
 
-// list is an index of runs: the entries under any of its key prefixes.
-type list []string
+// list is an index of runs: the entries of any of its parts.
+type list []listPart
+
+// listPart is the entries under a key prefix. If before is set, only older entries belong to it.
+type listPart struct{ prefix, before string }
+
+func listOf(prefixes ...string) (l list) {
+	for _, prefix := range prefixes {
+		l = append(l, listPart{prefix: prefix})
+	}
+	return l
+}
+
+// olderThan reports whether an entry is older than before. All are older than "".
+func olderThan(entry, before string) bool { return before == "" || entry < before }
 
 // has reports whether an entry is on the list.
 func (l list) has(r storage.Reader, entry string) (bool, error) {
-	for _, prefix := range l {
-		if there, err := r.Get(prefix + entry); err != nil || there != nil {
+	for _, part := range l {
+		if !olderThan(entry, part.before) {
+			continue
+		}
+		if there, err := r.Get(part.prefix + entry); err != nil || there != nil {
 			return there != nil, err
 		}
 	}
@@ -52,12 +68,16 @@ func (l list) has(r storage.Reader, entry string) (bool, error) {
 
 // older returns up to limit entries that are older than before ("" means all), newest first.
 func (l list) older(r storage.Reader, before string, limit int) (entries []string, err error) {
-	for _, prefix := range l {
+	for _, part := range l {
+		prefix := part.prefix
 		span := storage.Prefix(prefix)
 		span.Reverse = true
-		if before != "" {
-			span.To = prefix + before
+		for _, end := range []string{before, part.before} {
+			if end != "" {
+				span.To = min(span.To, prefix+end)
+			}
 		}
+
 		n := 0
 		err := r.Scan(span, func(key string, _ []byte) bool {
 			entries = append(entries, strings.Clone(key[len(prefix):]))

@@ -43,6 +43,8 @@ type Filter struct {
 	ForwardedFrom string
 	// Search selects the runs that contain each of its words, and Partner those of a buyer or at a seller.
 	Search, Partner string
+	// PrincipalID selects the runs that this principal has created, and the runs below them.
+	PrincipalID string
 	// Owner selects the runs of this tenant member. ConversationID is then the member's own name for it.
 	Owner string
 	// Caller, if set, lets ConversationID be the name of that principal's private conversation.
@@ -50,6 +52,8 @@ type Filter struct {
 
 	// searched counts the bytes of journals that find has read for FailedCalls, and the cost of Search.
 	searched int
+	// unindexed is state.UnindexedBefore, which find reads for PrincipalID.
+	unindexed string
 }
 
 func (f *Filter) validate() error {
@@ -64,6 +68,8 @@ func (f *Filter) validate() error {
 		return fault.Invalid("user_id", "user_id must be at most %d bytes, without control characters.", run.MaxContextText)
 	case f.ConversationID != "" && !id.Valid(f.ConversationID):
 		return fault.Invalid("conversation_id", "An id must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
+	case len(f.PrincipalID) > maxPrincipalText:
+		return fault.Invalid("principal_id", "principal_id must be at most %d bytes.", maxPrincipalText)
 	case len(f.Search) > maxSearchText:
 		return fault.Invalid("search", "search must be at most %d bytes.", maxSearchText)
 	case len(f.Labels) > run.MaxLabels:
@@ -98,6 +104,9 @@ func (f *Filter) String() string {
 	if f.searches() {
 		b = append(b, "", "search", f.Search, f.Partner)
 	}
+	if f.PrincipalID != "" {
+		b = append(b, "", "principal_id", f.PrincipalID)
+	}
 	return run.Hash(b...)
 }
 
@@ -120,10 +129,10 @@ func firstEntry(t time.Time) string {
 func (f *Filter) index(tenantID string) (walk list, also []list) {
 	var lists []list
 	if f.Owner != "" { // first, so that the runs of colleagues cost nothing
-		lists = append(lists, list{state.UserPrefix(tenantID, f.Owner)})
+		lists = append(lists, listOf(state.UserPrefix(tenantID, f.Owner)))
 	}
 	if f.ParentRunID != "" {
-		lists = append(lists, list{state.ParentPrefix(tenantID, f.ParentRunID)})
+		lists = append(lists, listOf(state.ParentPrefix(tenantID, f.ParentRunID)))
 	}
 	for _, key := range slices.Sorted(maps.Keys(f.Labels)) {
 		lists = append(lists, labelList(tenantID, key, f.Labels[key]))
@@ -131,21 +140,24 @@ func (f *Filter) index(tenantID string) (walk list, also []list) {
 	switch f.Status {
 	case "":
 	case run.StatusWaiting:
-		lists = append(lists, list{state.StatusPrefix(tenantID, run.Running)})
+		lists = append(lists, listOf(state.StatusPrefix(tenantID, run.Running)))
 	default:
-		lists = append(lists, list{state.StatusPrefix(tenantID, f.Status)})
+		lists = append(lists, listOf(state.StatusPrefix(tenantID, f.Status)))
 	}
 	if f.AgentID != "" {
-		lists = append(lists, list{state.AgentPrefix(tenantID, f.AgentID)})
+		lists = append(lists, listOf(state.AgentPrefix(tenantID, f.AgentID)))
 	}
 	if f.UserID != "" {
-		lists = append(lists, list{state.UserPrefix(tenantID, f.UserID)})
+		lists = append(lists, listOf(state.UserPrefix(tenantID, f.UserID)))
 	}
 	if f.conversation != "" {
-		lists = append(lists, list{f.conversation})
+		lists = append(lists, listOf(f.conversation))
+	}
+	if f.PrincipalID != "" {
+		lists = append(lists, f.principalList(tenantID))
 	}
 	if len(lists) == 0 {
-		return list{state.ListPrefix(tenantID)}, nil
+		return listOf(state.ListPrefix(tenantID)), nil
 	}
 	return lists[0], lists[1:]
 }
@@ -224,6 +236,12 @@ func (s *Service) List(ctx context.Context, r storage.Read, tenantID string, f F
 // few entries if any index has few: a tenant's running runs with a label are found among those running, not among all that ever
 // had the label.
 func (f *Filter) find(r storage.Reader, tenantID, before string, limit int) (entries []string, more string, err error) {
+	if f.PrincipalID != "" {
+		if f.unindexed, err = state.UnindexedBefore(r, tenantID); err != nil {
+			return nil, "", err
+		}
+	}
+
 	walk, also := f.index(tenantID)
 	size, first := lookAhead, firstEntry(f.From)
 	if end := firstEntry(f.To); end != "" && (before == "" || end < before) {
@@ -294,6 +312,9 @@ func (f *Filter) findAll(r storage.Reader, tenantID string, limit int) (entries 
 // matches applies to the run of an entry what no index covers: whether it waits, whether its
 // user is one of this organisation, who has forwarded it, its texts, and whether a call has failed.
 func (f *Filter) matches(r storage.Reader, tenantID, entry string) (ok bool, err error) {
+	if ok, err = f.matchesPrincipal(r, tenantID, entry); !ok {
+		return false, err
+	}
 	if f.Status != run.StatusWaiting && f.UserID == "" && !f.FailedCalls && f.ForwardedFrom == "" && f.Owner == "" &&
 		!f.searches() {
 		return true, nil

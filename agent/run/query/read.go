@@ -61,6 +61,7 @@ func (s *Service) GetForPeer(ctx context.Context, r storage.Read, tenantID, runI
 		out.ParentRunID, out.Children, out.TotalUsage = "", nil, nil // our runs above and below are none of its business
 		out.ReceiptID = ""                                           // it may be that of a further hop
 		out.Bounds = run.Bounds{}                                    // they include those of our grant
+		out.PrincipalID = ""
 	}
 	if err == nil && out.Waiting != nil && out.Waiting.For == run.ForCall {
 		err = s.store.View(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}, func(v storage.Snapshot) error {
@@ -121,6 +122,7 @@ func assemble(r storage.Reader, st *state.State, rec *state.Record, req *run.Req
 		ConversationID:   ownership.Conversation(rec.Auth.Owner(), req.ConversationID()),
 		ConversationName: req.ConversationID(),
 		CorrelationID:    rec.CorrelationID,
+		PrincipalID:      rec.Auth.Principal.ID,
 		Replaces:         rec.Replaces,
 		Candidate:        st.Candidate,
 		ReplayOf:         st.ReplayOf,

@@ -410,8 +410,11 @@ func (s *expirySearch) keyKeeps(r storage.Reader, st *state.State, one *service.
 		return false, fmt.Errorf("run: failed to read record: %w", err)
 	}
 	var rec struct {
-		Key     string `json:"key"`
-		Keyed   bool   `json:"keyed"`
+		Key   string `json:"key"`
+		Keyed bool   `json:"keyed"`
+		Auth  struct {
+			Principal tenancy.Principal `json:"principal"`
+		} `json:"auth"`
 		Request struct {
 			Context struct {
 				UserID string            `json:"user_id"`
@@ -426,6 +429,7 @@ func (s *expirySearch) keyKeeps(r storage.Reader, st *state.State, one *service.
 		keep, one.Key = st.CreatedMS+keyKept.Milliseconds() > s.nowMS, rec.Key
 	}
 	one.Lists = []string{state.AgentPrefix(s.tenantID, st.AgentID), state.StatusPrefix(s.tenantID, st.Status)}
+	one.Lists = append(one.Lists, state.PrincipalPrefix(s.tenantID, rec.Auth.Principal.ID))
 	for name, value := range rec.Request.Context.Labels {
 		one.Lists = append(one.Lists, state.LabelKeys(s.tenantID, name, value)...)
 	}

@@ -191,7 +191,7 @@ func (s *Service) newRun(a *CreateArgs, d *created, req *run.Request) *run.Run {
 		CreatedAt: state.TimeOf(d.CreatedMS), Deadline: state.TimeOf(d.DeadlineMS), EventsURL: query.EventsURL(a.RunID),
 		Options: d.Options, Labels: req.Context.Labels, Input: &req.Input, Bounds: req.Bounds(a.PolicyContext),
 		Placement: place, ConversationName: req.ConversationID(), CorrelationID: a.CorrelationID,
-		Candidate: a.Candidate != nil, ReplayOf: a.ReplayOf, ResumeOf: a.ResumeOf,
+		Candidate: a.Candidate != nil, ReplayOf: a.ReplayOf, ResumeOf: a.ResumeOf, PrincipalID: a.Principal,
 	}
 	if a.Conversation != nil {
 		r.ConversationID = a.Conversation.ID

@@ -179,6 +179,9 @@ func (a *CreateArgs) Write(tx storage.Tx, st *state.State, o *run.RunOptions, pe
 			return err
 		}
 	}
+	if err := st.IndexByPrincipal(tx, a.Principal); err != nil {
+		return err
+	}
 	entry := st.ListEntry()
 	tx.Set(state.ListPrefix(st.TenantID)+entry, nil)
 	tx.Set(state.AgentPrefix(st.TenantID, st.AgentID)+entry, nil)
@@ -363,7 +366,13 @@ func deleteOldChecks(tx storage.Tx, tenantID string) error {
 		if err != nil {
 			return err
 		}
-		old.Lists, old.Known = []string{prefix, state.StatusPrefix(tenantID, st.Status)}, state.NoteKey(&in.Origin, st.RunID)
+		rec, err := state.ReadRecord(tx, st.Keys)
+		if err != nil {
+			return err
+		}
+
+		old.Lists = []string{prefix, state.StatusPrefix(tenantID, st.Status), state.PrincipalPrefix(tenantID, rec.Auth.Principal.ID)}
+		old.Known = state.NoteKey(&in.Origin, st.RunID)
 		if _, err := DeleteRuns(tx, tenantID, []ExpiredRun{old}); err != nil {
 			return err
 		}

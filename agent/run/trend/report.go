@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -27,6 +28,8 @@ type Query struct {
 	// Money adds cost and revenue. For a tenant, it needs Buyers.
 	Money  bool
 	Buyers Buyers
+	// Organization is this cluster's. What tenants buy from it isn't owed to a peer.
+	Organization string
 }
 
 // Buyers names the buyers in usage records, as run.Origin.Buyer does.
@@ -43,6 +46,8 @@ type Report struct {
 	Series []*Sum `json:"series"`
 	Agents []*Sum `json:"agents"`
 	Buyers []*Sum `json:"buyers"`
+	// OwedUSD is the price of the runs that were bought from peers. It needs Money, and no filter.
+	OwedUSD *float64 `json:"owed_usd,omitempty"`
 }
 
 // Sum has the figures of a period, an agent or a buyer.
@@ -136,6 +141,9 @@ func Read(r storage.Reader, q Query) (*Report, error) {
 	if err == nil && q.Money {
 		err = b.addMoney(r)
 	}
+	if err == nil && q.Money && q.AgentID+q.Buyer == "" {
+		out.OwedUSD, err = b.owed(r)
+	}
 	out.Agents, out.Buyers = largest(b.agents), largest(b.buyers)
 	for _, s := range slices.Concat(out.Series, out.Agents, out.Buyers, []*Sum{out.Total}) {
 		s.P50MS, s.P95MS, s.CostUSD, s.RevenueUSD = s.percentile(50), s.percentile(95), quota.USD(s.cost), quota.USD(s.revenue)
@@ -164,6 +172,29 @@ func (b *builder) addMoney(r storage.Reader) error {
 		b.add(sale.Window, sale.AgentID, b.Buyers.OfSale(sale), func(s *Sum) { s.revenue += sale.ChargedNUSD })
 	}
 	return err
+}
+
+// owed sums the purchases from other organisations in the usage records of the tenant, or of all tenants.
+func (b *builder) owed(r storage.Reader) (_ *float64, err error) {
+	tenantIDs := []string{b.TenantID}
+	if b.TenantID == "" {
+		if tenantIDs, err = tenancy.TenantIDs(r); err != nil {
+			return nil, err
+		}
+	}
+
+	var sum int64
+	for _, tenantID := range tenantIDs {
+		err := quota.EachPurchase(r, tenantID, b.total.Start, b.Now, func(seller string, cost int64) {
+			if seller != b.Organization {
+				sum += cost
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return new(quota.USD(sum)), nil
 }
 
 // largest returns the groups with the most revenue, then runs, then cost.

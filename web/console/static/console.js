@@ -4,8 +4,8 @@
 "use strict";
 
 (() => {
-  const today = new Intl.DateTimeFormat(undefined, {hour: "2-digit", minute: "2-digit", second: "2-digit"});
-  const near = new Intl.DateTimeFormat(undefined, {day: "numeric", month: "short", hour: "2-digit", minute: "2-digit"});
+  const today = new Intl.DateTimeFormat(undefined, {hour: "2-digit", minute: "2-digit", second: "2-digit", timeZoneName: "short"});
+  const near = new Intl.DateTimeFormat(undefined, {day: "numeric", month: "short", hour: "2-digit", minute: "2-digit", timeZoneName: "short"});
   const earlier = new Intl.DateTimeFormat(undefined, {dateStyle: "medium"});
   const full = new Intl.DateTimeFormat(undefined, {dateStyle: "full", timeStyle: "long"});
 
@@ -361,11 +361,10 @@
     }
   });
 
-  // revealCurrent scrolls the menu. scrollIntoView would also move the point at which the Tab key starts.
+  // revealCurrent scrolls the menu's tabs. scrollIntoView would also move the point at which the Tab key starts.
   function revealCurrent() {
-    const current = document.querySelector(".side [aria-current]");
+    const current = document.querySelector(".top li [aria-current]");
     current?.closest("ul").scrollTo(current.offsetLeft - innerWidth / 3, 0);
-    current?.closest("nav").scrollTo(0, current.offsetTop - innerHeight / 2);
   }
   addEventListener("resize", revealCurrent);
 

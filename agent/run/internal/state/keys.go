@@ -142,6 +142,8 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"run-status/{status}/{ms}/{run}",
 		t+"run-label/{hash}/{ms}/{run}",
 		t+"run-user/{hash}/{ms}/{run}",
+		t+"run-principal/{hash}/{ms}/{run}",
+		t+"run-unindexed", // where the index by principal begins
 		t+"run-conversation/{first run}/{ms}/{run}",
 		t+"run-parent/{parent}/{ms}/{run}",
 		t+"run-call/{ms}/{run}/{call}",

@@ -114,11 +114,27 @@ func (a *App) AddContext(c NamedContext) (current bool, err error) {
 
 // DialAdmin returns a client for the admin listener of c, whatever flags and environment name.
 func (a *App) DialAdmin(c NamedContext) (*client.Client, error) {
-	o, err := a.clientOptions(target{apiURL: c.AdminURL, keyFile: c.AdminKeyFile, caFile: c.CAFile, publicURL: c.APIURL})
+	o, err := a.clientOptions(c.adminTarget())
 	if err != nil {
 		return nil, err
 	}
 	return client.New(*o)
+}
+
+// DialAdminOnce is DialAdmin for optional calls, which are neither retried nor reported.
+func (a *App) DialAdminOnce(c NamedContext) (*client.Client, error) {
+	o, err := a.clientOptions(c.adminTarget())
+	if err != nil {
+		return nil, err
+	}
+
+	o.Retries = -1
+	o.Delayed = nil
+	return client.New(*o)
+}
+
+func (c *NamedContext) adminTarget() target {
+	return target{apiURL: c.AdminURL, keyFile: c.AdminKeyFile, caFile: c.CAFile, publicURL: c.APIURL}
 }
 
 // selectedContext returns the context that applies to this command line, or nil. The file is read

@@ -119,6 +119,8 @@ const (
 // request for a run, the explanation has to be for that run.
 func (a *App) fitting(cmd *cobra.Command, hint string) string {
 	switch hint {
+	case hintConsole:
+		return a.consoleHint(cmd)
 	case hintNone:
 		if cmd != nil && cmd.CommandPath() == "agentos logs" && a.NamesCluster() {
 			return "production nodes log to standard error; use journalctl, docker logs or kubectl logs"

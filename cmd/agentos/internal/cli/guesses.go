@@ -49,6 +49,34 @@ var commandGuesses = map[string]string{
 	"contexts set-context": "contexts put",
 }
 
+// The hints for things that have no command of their own.
+const (
+	hintConsole = "every node serves the console at /console/ of its API address; in the demo, that is " +
+		"http://localhost:8420/console/"
+	hintPeople = "people are principals with API keys, which agentos keys manages; see agentos keys list --principal ID, " +
+		"and \"Remove a person\" in docs/how-to/tenants.md"
+)
+
+// topicGuesses maps the names of such things to their hints.
+var topicGuesses = map[string]string{
+	"ui": hintConsole, "gui": hintConsole, "web": hintConsole, "console": hintConsole, "dashboard": hintConsole,
+	"open": hintConsole,
+	"user": hintPeople, "users": hintPeople, "person": hintPeople, "people": hintPeople,
+	"principal": hintPeople, "principals": hintPeople, "account": hintPeople, "accounts": hintPeople,
+	"role": hintPeople, "roles": hintPeople,
+}
+
+// destructiveCommands and destructiveFlags delete, stop or replace something. A similar spelling never
+// suggests them: it may come from another word, and people run what a hint says.
+var (
+	destructiveCommands = []string{
+		"cancel", "decline", "delete", "deny", "disable", "disconnect", "down", "drain", "finalize", "forget", "logout",
+		"nuke", "pause", "prune", "recover", "redeploy", "release", "remove", "restart", "restore", "retire-ca", "revert",
+		"revoke", "rotate", "rotate-ca", "rotate-gossip-key", "suspend", "unload",
+	}
+	destructiveFlags = []string{"delete", "erase", "force", "hard", "none", "prune", "remove", "revoke-others", "yes-really"}
+)
+
 // nounGuesses maps other names of a group of commands to its own. Singular forms need no entry.
 var nounGuesses = map[string]string{
 	"nodes": "node", "server": "node", "servers": "node", "member": "node", "members": "node",

@@ -213,14 +213,22 @@ func (l Listing[T]) request(ctx context.Context, a *App, p Paging) (items []T, r
 	return items, raw, next, err
 }
 
-// enough returns the first page, and further ones while the caller needs more because some items are hidden.
+func (l Listing[T]) keeps(v T) bool { return l.Keep == nil || l.Keep(&v) }
+
+// enough returns the first page, and further ones while the caller needs more because some items are hidden,
+// or because a filter has selected nothing so far.
 func (l Listing[T]) enough(ctx context.Context, from *client.List[T], p Paging) iter.Seq2[*client.Page[T], error] {
 	const most = 20 // pages
 	return func(yield func(*client.Page[T], error) bool) {
 		for cursor, n := p.cursor, 1; ; n++ {
 			page, err := from.Page(ctx, cursor, p.limit)
-			p.limit = max(p.limit, 200) // for the further ones
-			if !yield(page, err) || err != nil || page.Next == "" || l.Hide == nil || n == most {
+			if l.Hide != nil {
+				p.limit = max(p.limit, 200) // for the further ones
+			}
+			if !yield(page, err) || err != nil || page.Next == "" || n == most {
+				return
+			}
+			if l.Hide == nil && slices.ContainsFunc(page.Items, l.keeps) {
 				return
 			}
 			cursor = page.Next

@@ -115,6 +115,10 @@ func Cell(c any) string {
 	return Escape(s)
 }
 
+// TimeOfDay formats the time of an event or a log entry. Like all printed times, it is in UTC, as the
+// filters of lists expect.
+func TimeOfDay(t time.Time) string { return t.UTC().Format("15:04:05.000Z") }
+
 // ReadableJSON returns a text that is JSON without its escapes of printable characters, such as \u0026, and any other as it is.
 func ReadableJSON(s string) string {
 	if !strings.Contains(s, `\u`) || !json.Valid([]byte(s)) {

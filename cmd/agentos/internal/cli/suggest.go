@@ -19,11 +19,23 @@ func unknownCommand(group *cobra.Command, words []string) error {
 
 // commandHint suggests the command line that words probably stand for, or returns "".
 func commandHint(group *cobra.Command, words []string) string {
+	if hint, ok := topicGuesses[strings.ToLower(topicOf(words))]; ok && !group.HasParent() {
+		return hint
+	}
+
 	meant := suggestCommand(group, words)
 	if meant == nil {
 		return ""
 	}
 	return "did you mean " + Escape(strings.Join(meant, " ")) + "?"
+}
+
+// topicOf returns the noun of a command line, which may follow its verb.
+func topicOf(words []string) string {
+	if len(words) > 1 && (isVerb(words[0]) || words[0] == "open") {
+		return words[1]
+	}
+	return words[0]
 }
 
 // suggestCommand returns the command line that words probably stand for below group, or nil. Known
@@ -43,10 +55,47 @@ func suggestCommand(group *cobra.Command, words []string) []string {
 	for distance := 1; distance <= 2; distance++ {
 		group.SuggestionsMinimumDistance = distance
 		if near := group.SuggestionsFor(words[0]); len(near) > 0 {
-			return suggestBelow(subcommand(group, near[0]), words[1:])
+			return suggestSimilar(group, near, words[1:])
 		}
 	}
 	return nil
+}
+
+// suggestSimilar returns the command line for the first of group's similarly spelled commands that
+// destroys nothing, or nil. If only its subcommand is destructive, it leaves that out.
+func suggestSimilar(group *cobra.Command, names, rest []string) []string {
+	for _, name := range names {
+		if slices.Contains(destructiveCommands, name) {
+			continue
+		}
+
+		cmd := subcommand(group, name)
+		meant := suggestBelow(cmd, rest)
+		if isDestructive(group.Root(), meant) {
+			return strings.Fields(cmd.CommandPath())
+		}
+		return meant
+	}
+	return nil
+}
+
+func isDestructive(root *cobra.Command, line []string) bool {
+	cmd, _, err := root.Find(line[1:])
+	return err == nil && slices.Contains(destructiveCommands, cmd.Name())
+}
+
+// consoleHint replaces hintConsole by the address of the console, if the deployment or the context has one.
+func (a *App) consoleHint(cmd *cobra.Command) string {
+	if a.globals(cmd) != nil {
+		return hintConsole
+	}
+
+	// A missing key doesn't matter, because the console asks for one.
+	at, _ := a.target(RoleAny)
+	if urls := splitURLs(at.apiURL); at.apiURL != "" && len(urls) > 0 {
+		return "the console is at " + Escape(strings.TrimRight(urls[0], "/")) + "/console/"
+	}
+	return hintConsole
 }
 
 // resolveGuess returns the command line that the tables of guesses give for words below group, or nil.
@@ -165,7 +214,8 @@ func (a *App) flagHint(cmd *cobra.Command, name string) string {
 			known = append(known, f.Name)
 		}
 	})
-	candidates = append(candidates, strictjson.Nearest(name, known))
+	harmless := slices.DeleteFunc(slices.Clone(known), func(flag string) bool { return slices.Contains(destructiveFlags, flag) })
+	candidates = append(candidates, strictjson.Nearest(name, harmless))
 
 	for _, candidate := range candidates {
 		if flag, _, _ := strings.Cut(candidate, " "); slices.Contains(known, flag) {

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -64,7 +63,7 @@ the platform's audit log records platform.recover. Other platform administrators
 				})
 				for _, k := range r.Others {
 					a.Say("still valid: %s of %s in %s, created %s; to revoke it: agentos keys delete %s --tenant %s",
-						k.ID, k.PrincipalID, k.TenantID, k.CreatedAt.Format(time.DateOnly), k.ID, k.TenantID)
+						k.ID, k.PrincipalID, k.TenantID, cli.Cell(k.CreatedAt), k.ID, k.TenantID)
 				}
 				return errors.Join(unwritten, err, replaceAdminKey(cmd.Context(), a, cmp.Or(dir, a.Getenv(node.EnvName("data-dir"), "")), secret, r.Revoked))
 			})

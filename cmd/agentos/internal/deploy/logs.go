@@ -144,7 +144,7 @@ func inPlainWords(id string, entry map[string]any, many bool) string {
 	}
 	when := take("time")
 	if t, err := time.Parse(time.RFC3339, when); err == nil {
-		when = t.Local().Format("15:04:05.000")
+		when = cli.TimeOfDay(t)
 	}
 	text := when + " " + take("level")
 	if take("stack_id"); many {

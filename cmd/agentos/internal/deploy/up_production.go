@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
@@ -22,6 +23,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/node"
 	membership "github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -30,7 +32,7 @@ import (
 type prepared struct {
 	Directory     string   `json:"directory"`
 	Created       []string `json:"created"`
-	CAFingerprint string   `json:"ca_fingerprint,omitempty"` // once the cluster exists
+	CAFingerprint string   `json:"ca_fingerprint,omitempty"` // once the cluster exists, if it has answered
 	Keep          []string `json:"keep,omitempty"`
 	Tenant        string   `json:"tenant_id,omitempty"`
 	Context       string   `json:"context,omitempty"`     // once it is saved
@@ -38,6 +40,7 @@ type prepared struct {
 	OwnerKeyFile  string   `json:"owner_key_file,omitempty"`
 
 	access  cli.NamedContext
+	exists  bool // whether the cluster has been created
 	current bool // whether commands use that context
 	local   bool // whether the only node runs from Directory
 }
@@ -72,8 +75,9 @@ func upProduction(a *cli.App, cmd *cobra.Command, f productionFlags) error {
 		return err
 	}
 	r := prepared{Directory: dir, Created: append([]string{}, made...), local: f.host != ""}
-	if text, err := textfile.ReadKey(filepath.Join(dir, production.CAFingerprint)); err == nil {
-		r.CAFingerprint = text
+	if _, err := os.Stat(filepath.Join(dir, production.CAFingerprint)); err == nil {
+		r.exists = true
+		r.CAFingerprint = currentFingerprint(cmd.Context(), a, dir, answers)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	} else if len(r.Created) == 0 { // otherwise no machine can have its settings yet
@@ -84,14 +88,47 @@ func upProduction(a *cli.App, cmd *cobra.Command, f productionFlags) error {
 			return err
 		}
 		r.Created = []string{production.AdminKey, production.CAFingerprint}
+		r.exists = true
 	}
-	if r.CAFingerprint != "" {
+	if r.exists {
 		if err := r.setUpAccess(cmd.Context(), a, answers); err != nil {
 			return err
 		}
 	}
 	return printPrepared(a, r, answers)
 }
+
+// currentFingerprint asks the cluster for the fingerprint of its CA, and updates the copy in dir, which a
+// rotation has outdated. It returns "" if the cluster doesn't answer here.
+func currentFingerprint(ctx context.Context, a *cli.App, dir string, answers production.Answers) string {
+	at, err := contextOf(dir, answers, "")
+	if err != nil {
+		return ""
+	}
+	c, err := a.DialAdminOnce(at)
+	if err != nil {
+		return ""
+	}
+	defer c.Close()
+
+	ctx, cancel := context.WithTimeout(ctx, fingerprintPatience)
+	defer cancel()
+	described, err := c.Cluster(ctx)
+	if err != nil || described.CA == nil {
+		return ""
+	}
+
+	name := filepath.Join(dir, production.CAFingerprint)
+	if saved, _ := textfile.ReadKey(name); saved != described.CA.Fingerprint {
+		if err := node.WriteFile(name, []byte(described.CA.Fingerprint+"\n"), 0o600); err != nil {
+			a.Say("warning: %s has the fingerprint of a former CA: %v", name, err)
+		}
+	}
+	return described.CA.Fingerprint
+}
+
+// fingerprintPatience is how long up waits for the cluster to name its CA.
+const fingerprintPatience = 5 * time.Second
 
 // warnOfFiles names the files in dir that don't fit the cluster file, or that clients will reject.
 func warnOfFiles(a *cli.App, dir string, answers production.Answers, made []string) error {
@@ -245,9 +282,12 @@ func explainInit(err error, dir string) error {
 func printPrepared(a *cli.App, r prepared, answers production.Answers) error {
 	apiCA := filepath.Join(r.Directory, production.APICA)
 	stackID, adminURL := answers.AdminURL()
-	if r.CAFingerprint != "" {
+	if r.exists {
 		r.ConsoleURL = adminURL + "/console/"
-		r.Keep = []string{filepath.Join(r.Directory, production.SealKey), filepath.Join(r.Directory, production.AdminKey), r.CAFingerprint}
+		r.Keep = []string{filepath.Join(r.Directory, production.SealKey), filepath.Join(r.Directory, production.AdminKey)}
+		if r.CAFingerprint != "" {
+			r.Keep = append(r.Keep, r.CAFingerprint)
+		}
 		if exists(apiCA) {
 			r.Keep = append(r.Keep, apiCA)
 		}
@@ -256,7 +296,7 @@ func printPrepared(a *cli.App, r prepared, answers production.Answers) error {
 		return a.PrintJSON(r)
 	}
 	t := a.NewTable()
-	if r.CAFingerprint == "" {
+	if !r.exists {
 		t.Row("prepared", r.Directory)
 		if r.local {
 			t.Row("next", "start the node: agentos node run --config "+filepath.Join(r.Directory, singleStackID+".yaml"))
@@ -273,7 +313,11 @@ func printPrepared(a *cli.App, r prepared, answers production.Answers) error {
 	} else {
 		t.Row("admin key", r.Keep[1]+" (grants full access)")
 	}
-	t.Row("CA fingerprint", r.CAFingerprint+" (identifies the organisation to peers)")
+	if r.CAFingerprint == "" {
+		t.Row("CA fingerprint", "unknown, because the admin API didn't answer here; see agentos cluster status -o yaml")
+	} else {
+		t.Row("CA fingerprint", r.CAFingerprint+" (identifies the organisation to peers)")
+	}
 	if exists(apiCA) {
 		t.Row("API CA", apiCA+" (required to add host names; no node needs it)")
 	}

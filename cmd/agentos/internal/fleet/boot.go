@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/gitignore"
 	"github.com/nexixai/agentos/internal/process"
 	"github.com/nexixai/agentos/node"
 )
@@ -27,6 +28,11 @@ func (f *Fleet) boot(ctx context.Context, p *phase) error {
 		return err
 	}
 	f.saved = true
+
+	if err := gitignore.Protect(f.o.StateDir, planName, accessName, lockName, keysName, nodesName); err != nil {
+		return err
+	}
+
 	p.Total = len(f.plan.nodes())
 	return f.each(func(org planOrg) error { return f.bootOrg(ctx, p, org) })
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/gitignore"
 	"github.com/nexixai/agentos/node"
 )
 
@@ -152,6 +153,9 @@ func (f *Fleet) remove(_ context.Context, p *phase) error {
 			return err
 		}
 	}
+	if err := gitignore.Remove(f.o.StateDir); err != nil {
+		return err
+	}
 	if err := os.Remove(f.o.StateDir); err != nil {
 		p.notice("kept %s: it is not empty", f.o.StateDir)
 	} else {
@@ -170,7 +174,7 @@ func (f *Fleet) clear(p *phase) error {
 	}
 	for _, e := range entries {
 		switch name := e.Name(); name {
-		case planName, lockName, removingName:
+		case planName, lockName, removingName, gitignore.Name:
 		case accessName, keysName, nodesName, planName + ".tmp", accessName + ".tmp":
 			if err := os.RemoveAll(f.path(name)); err != nil {
 				return err

@@ -23,7 +23,7 @@ func usageCommand(a *cli.App) *cobra.Command {
 		Long: `Show what the tenant has spent on models, and its budgets. Runs bought from another organisation appear
 as the model peer/ORG. Unpriced runs count in that organisation's own usage. "--group-by organization" shows whose runs
 they were and who executed them: what partners have used here, and what was bought from them. "--output csv" prints the
-rows for a spreadsheet.`,
+rows for a spreadsheet. Usage is recorded by UTC day, so a report always covers whole days, or whole months.`,
 		Example: `  agentos usage
   agentos usage --budgets --per user
   agentos usage --group-by model,principal --window month --output json
@@ -36,21 +36,29 @@ rows for a spreadsheet.`,
 			return errors.Join(cli.ParseTimeFlag("--from", from, &q.From), cli.ParseTimeFlag("--to", to, &q.To))
 		},
 		RunE: a.Connected(cli.RoleTenantAdmin, func(cmd *cobra.Command, c *cli.Conn, _ []string) error {
-			if a.Output == "csv" {
-				rows, err := c.UsageCSV(cmd.Context(), q)
-				if err == nil {
-					_, err = a.Out.Write(rows)
-				}
-				return err
-			}
 			u, err := c.Usage(cmd.Context(), q)
 			if err != nil {
 				return err
 			}
-			if a.Output == "json" {
+
+			switch a.Output {
+			case "json":
 				return a.PrintJSON(c.Body())
+			case "csv":
+				rows, err := c.UsageCSV(cmd.Context(), q)
+				if err != nil {
+					return err
+				}
+				a.Say("%s", usagePeriod(u))
+				_, err = a.Out.Write(rows)
+				return err
 			}
-			return printUsage(a, u)
+
+			if err := printUsage(a, u); err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(a.Out, "\n%s\n", usagePeriod(u))
+			return err
 		}),
 	}
 	cmd.Flags().StringSliceVar(&q.GroupBy, "group-by", []string{"model"}, "window, principal, agent, model, operation, organization or executor; several with commas")
@@ -61,6 +69,17 @@ rows for a spreadsheet.`,
 	cli.AliasFlag(cmd.Flags(), "to", "until")
 	addCounterFlags(a, cmd)
 	return cmd
+}
+
+// usagePeriod names the days of a report, which can be more than the flags have asked for.
+func usagePeriod(u *client.Usage) string {
+	switch {
+	case u.FirstDay == "": // a node of an earlier release
+		return fmt.Sprintf("This usage covers the whole UTC %ss from %s to %s.", u.Window, cli.Cell(u.From), cli.Cell(u.To))
+	case u.FirstDay == u.LastDay:
+		return "This usage covers the whole day " + u.FirstDay + " (UTC)."
+	}
+	return "This usage covers the whole days from " + u.FirstDay + " to " + u.LastDay + " (UTC)."
 }
 
 func printUsage(a *cli.App, u *client.Usage) error {

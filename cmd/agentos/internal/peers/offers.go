@@ -139,7 +139,7 @@ func prices(current client.Terms, announced *client.AnnouncedTerms) string {
 	case !time.Now().Before(announced.From):
 		return cli.FormatPrice(announced.Terms)
 	}
-	return cli.FormatPrice(current) + "; from " + announced.From.UTC().Format(time.DateOnly) + ": " + cli.FormatPrice(announced.Terms)
+	return cli.FormatPrice(current) + "; from " + announced.From.UTC().Format(time.DateOnly) + " (UTC): " + cli.FormatPrice(announced.Terms)
 }
 
 // entryState combines what the tenant has accepted with the offer's health. Only an offer that may work is

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/cmd/agentos/internal/gitignore"
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/peer/trust"
 )
@@ -41,6 +42,9 @@ func Prepare(dir string, a Answers) (made []string, err error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Join(dir, "keys"), 0o700); err != nil {
+		return nil, err
+	}
+	if err := gitignore.Protect(dir, a.ownNames()...); err != nil {
 		return nil, err
 	}
 	if _, err := os.Stat(filepath.Join(dir, CAFingerprint)); err == nil {
@@ -80,6 +84,16 @@ func Prepare(dir string, a Answers) (made []string, err error) {
 		put(id+".yaml", func() (string, error) { return a.settings(id), nil })
 	}
 	return made, err
+}
+
+// ownNames returns the patterns of what the set-up, and a single node, write into a cluster's directory.
+// Settings can contain secrets too, such as a database's password.
+func (a Answers) ownNames() []string {
+	names := []string{"keys", "data", "*.key", APICA, CAFingerprint}
+	for _, id := range a.ids() {
+		names = append(names, id+".yaml")
+	}
+	return names
 }
 
 // Differing returns the names of the configuration files in dir that say something else than the answers, because one or the other was changed.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -90,6 +91,9 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 	err := a.PrintResponse(c, func(t *cli.Table) {
 		t.Row("run", r.ID)
 		t.Row("agent", r.AgentID)
+		if r.PrincipalID != "" {
+			t.Row("principal", r.PrincipalID)
+		}
 		definitionRows(t, r)
 		if r.Waiting != nil && r.Waiting.For == "peer" { // it may well be running there
 			t.Row("status", r.Status)
@@ -293,15 +297,24 @@ func runsListCommand(a *cli.App) *cobra.Command {
 	var labels []string
 	var since, until, agent string
 	var name cli.AgentName
+	warnOfOldNode := sync.OnceFunc(func() {
+		a.Say("warning: this node runs an earlier release, which can't filter runs by principal")
+	})
+
 	list := cli.Listing[client.Run]{
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
-		Heads: []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer", "organisation"},
+		Heads: []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer", "organisation", "principal"},
 		Hide: func(r *client.Run) bool {
 			return r.ReplayOf != "" || fleet.IsProbe(r) && f.Labels[fleet.ProbeLabel] == ""
 		},
 		Hidden: "replays and the test runs of up and validate",
 		Keep: func(r *client.Run) bool {
 			if name.Organization != "" && r.Placement.Organization != name.Organization {
+				return false
+			}
+
+			if f.PrincipalID != "" && r.PrincipalID != f.PrincipalID {
+				warnOfOldNode()
 				return false
 			}
 
@@ -318,11 +331,11 @@ func runsListCommand(a *cli.App) *cobra.Command {
 				buyer = cmp.Or(r.Buyer, buyer)
 			}
 			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, outcome(&r), buyer,
-				executor(&r.Placement).Organization)
+				executor(&r.Placement).Organization, r.PrincipalID)
 		},
 		Terminal: &cli.View[client.Run]{
-			Heads:  []string{"run", "agent", "org", "buyer", "status", "created", "duration", "tokens", "outcome"},
-			Layout: cli.Layout{Optional: []string{"tokens", "duration", "created"}, Below: []string{"outcome"}, MaxLines: 1},
+			Heads:  []string{"run", "agent", "org", "buyer", "status", "principal", "created", "duration", "tokens", "outcome"},
+			Layout: cli.Layout{Optional: []string{"tokens", "duration", "principal", "created"}, Below: []string{"outcome"}, MaxLines: 1},
 			Row: func(t *cli.Table, r client.Run) {
 				var result any = outcome(&r)
 				if r.Error != nil {
@@ -330,7 +343,7 @@ func runsListCommand(a *cli.App) *cobra.Command {
 				}
 				buyer := cmp.Or(r.Buyer, r.Placement.ForwardedFrom)
 				organization := executor(&r.Placement).Organization
-				t.Row(r.ID, r.AgentID, organization, buyer, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
+				t.Row(r.ID, r.AgentID, organization, buyer, r.State(), r.PrincipalID, r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
 			},
 		},
 	}
@@ -358,11 +371,12 @@ unless you give --all. JSON output includes both.`,
 	cmd.Flags().StringVar(&agent, "agent", "", "only runs of this agent: AGENT or ORG/AGENT")
 	cmd.Flags().StringVar(&f.Status, "status", "", "only runs that are queued, running, waiting (for a person, a quota, …), completed, failed or canceled")
 	cmd.Flags().StringVar(&f.ConversationID, "conversation", "", "only runs of this conversation")
-	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs of this user")
+	cmd.Flags().StringVar(&f.UserID, "user", "", "only runs whose context names this user; see --principal for their creator")
+	cmd.Flags().StringVar(&f.PrincipalID, "principal", "", "only runs that this principal has created, with their child runs")
 	cmd.Flags().StringVar(&f.ForwardedFrom, "buyer", "", "only runs that this organisation or customer has sent here")
 	cli.AliasFlag(cmd.Flags(), "buyer", "partner") // as in receipts list
 	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only child runs of this run")
-	cmd.Flags().StringVar(&since, "since", "", "only runs created since this time or for this long, such as 2026-01-31, 2h or 7d")
+	cmd.Flags().StringVar(&since, "since", "", "only runs created since this time or for this long, such as 2026-01-31, 2h or 7d (UTC unless it has an offset)")
 	cmd.Flags().StringVar(&until, "until", "", "only runs created before this time")
 	cmd.Flags().BoolVar(&f.FailedCalls, "failed-calls", false, "only runs with a tool call that failed, timed out or was denied")
 	cmd.Flags().StringArrayVar(&labels, "label", nil, "only runs with this label, KEY=VALUE; may be repeated")

@@ -198,7 +198,7 @@ func printOutput(a *cli.App, r *client.Run) error {
 // to a few lines; 0 means that there is none.
 func eventLine(e *client.Event, columns int) string {
 	kind := strings.TrimPrefix(e.Type, "agentos.")
-	line, text := fmt.Sprintf("%s  %3d  %-20s  ", e.Time.Local().Format("15:04:05.000"), e.Sequence, cli.Escape(kind)), detail(kind, e.Payload)
+	line, text := fmt.Sprintf("%s  %3d  %-20s  ", cli.TimeOfDay(e.Time), e.Sequence, cli.Escape(kind)), detail(kind, e.Payload)
 	if room := max(columns-cli.TextWidth(line), cli.MinWidth); columns > 0 {
 		text = strings.Join(cli.WrapLines(text, room, 4), "\n"+strings.Repeat(" ", cli.TextWidth(line)))
 	}

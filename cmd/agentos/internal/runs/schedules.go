@@ -19,24 +19,29 @@ func schedulesCommand(a *cli.App) *cobra.Command {
 		ReadRole: cli.RoleUser, WriteRole: cli.RoleUser, Rows: scheduleRows,
 		Managed: (*client.Client).GetSchedule,
 	}
+	var principalID string
 	list := cli.Listing[client.Schedule]{
 		Role: cli.RoleUser, Plural: "schedules", From: (*client.Client).Schedules,
-		Heads:  []string{"schedule", "status", "cron", "time zone", "next", "last run"},
+		Heads:  []string{"schedule", "status", "cron", "time zone", "next", "last run", "runs as"},
+		Keep:   func(v *client.Schedule) bool { return principalID == "" || v.PrincipalID == principalID },
 		Layout: cli.Layout{Optional: []string{"time zone", "last run"}},
 		Row: func(t *cli.Table, v client.Schedule) {
 			if v.Event != nil {
 				v.Cron = "on event (" + v.Event.Verify + ")"
 				v.Timezone = ""
 			}
-			t.Row(v.ID, v.Status, v.Cron, v.Timezone, first(v.NextAt), v.LastRunID)
+			t.Row(v.ID, v.Status, v.Cron, v.Timezone, first(v.NextAt), v.LastRunID, v.PrincipalID)
 		},
 	}
+	listCmd := list.Command(a, &cobra.Command{Use: "list", Short: "List schedules", Example: "  agentos schedules list"})
+	listCmd.Flags().StringVar(&principalID, "principal", "", "only schedules and triggers that run as this principal")
+
 	return cli.Group(
 		&cobra.Command{
 			Use: "schedules", Short: "Manage schedules and triggers, which create runs",
 			Example: "  agentos schedules put sch_news --agent agt_brief --text 'News of today' --cron '0 8 * * 1-5' --timezone Europe/Berlin",
 		},
-		list.Command(a, &cobra.Command{Use: "list", Short: "List schedules", Example: "  agentos schedules list"}),
+		listCmd,
 		all.Get(a, &cobra.Command{Use: "get SCHEDULE", Short: "Show one schedule, with its next and its skipped runs", Example: "  agentos schedules get sch_news"}, (*client.Client).GetSchedule),
 		a.OrAsTenantAdmin(all.PutOrFlags(a, schedulesPutCommand(a, &all), func(v *client.Schedule) {
 			*v = client.Schedule{

@@ -35,6 +35,7 @@ func auditListCommand(a *cli.App) *cobra.Command {
 		Use:   "list",
 		Short: "List audit records of a tenant",
 		Example: `  agentos audit list --action run.create --from 2026-01-01T00:00:00Z
+  agentos audit list --principal usr_ann --newest
   agentos audit list --all --lines > audit.jsonl`,
 		Args: cli.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error {
@@ -47,6 +48,9 @@ func auditListCommand(a *cli.App) *cobra.Command {
 				Role: auditRole(a), Plural: "records", From: func(c *client.Client) *client.List[client.AuditRecord] { return c.Audit(f) },
 				Heads:  []string{"record", "time", "principal", "action", "resource", "outcome", "correlation", "peer", "reason"},
 				Layout: cli.Layout{Optional: []string{"correlation", "peer", "record"}, Below: []string{"resource", "reason"}},
+				Keep: func(r *client.AuditRecord) bool { // nodes of earlier releases ignore the filter
+					return f.PrincipalID == "" || r.Principal == f.PrincipalID
+				},
 				Row: func(t *cli.Table, r client.AuditRecord) {
 					t.Row(r.Sequence, cli.Cell(r.Time), r.Principal, r.Action, r.Resource, r.Outcome, r.CorrelationID, r.Peer, refusal(&r))
 				},
@@ -59,6 +63,7 @@ func auditListCommand(a *cli.App) *cobra.Command {
 	}
 	p.AddFlags(cmd)
 	cmd.Flags().StringVar(&f.Action, "action", "", "only this action, such as run.create")
+	cmd.Flags().StringVar(&f.PrincipalID, "principal", "", "only what this principal has done")
 	cmd.Flags().StringVar(&from, "from", "", "only from this date or time on, such as 2026-12-01 (UTC unless it has an offset)")
 	cmd.Flags().StringVar(&to, "to", "", "only before this date or time")
 	cli.AliasFlag(cmd.Flags(), "from", "since")

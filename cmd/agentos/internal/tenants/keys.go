@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,17 +18,16 @@ import (
 )
 
 func keysCommand(a *cli.App) *cobra.Command {
-	list := cli.Listing[client.Key]{
-		Role: cli.RolePlatformAdmin, Plural: "keys", From: func(c *client.Client) *client.List[client.Key] { return c.Keys(keysTenant(a)) },
-		Heads:  []string{"key", "principal", "roles", "scopes", "created", "expires"},
-		Layout: cli.Layout{Optional: []string{"scopes", "created", "expires"}},
-		Row: func(t *cli.Table, k client.Key) {
-			t.Row(k.ID, k.PrincipalID, k.Roles, len(k.Scopes), k.CreatedAt, k.ExpiresAt)
-		},
-	}
-	revoke := func(c *client.Client, ctx context.Context, keyID string) error {
-		return c.RevokeKey(ctx, keysTenant(a), keyID)
-	}
+	var principalID string
+	list := keysListing(a, &principalID)
+	listCmd := list.Command(a, &cobra.Command{
+		Use: "list", Short: "List the keys of a tenant",
+		Long: `List the keys of a tenant. The issuer of a key from an earlier release is unknown; "agentos audit list
+--action key." shows who issued or rotated it, unless retention has deleted those records.`,
+		Example: "  agentos keys list --tenant tnt_demo\n  agentos keys list --principal usr_ann",
+	})
+	listCmd.Flags().StringVar(&principalID, "principal", "", "only keys that this principal owns, has issued or has rotated")
+
 	group := cli.Group(
 		&cobra.Command{
 			Use: "keys", Short: "Issue, list, rotate and revoke API keys",
@@ -35,15 +35,12 @@ func keysCommand(a *cli.App) *cobra.Command {
 			Example: "  agentos keys create --principal svc_ci --out ci.key\n  agentos keys list --tenant tnt_demo",
 		},
 		keysIssueCommand(a),
-		list.Command(a, &cobra.Command{Use: "list", Short: "List the keys of a tenant", Example: "  agentos keys list --tenant tnt_demo"}),
+		listCmd,
 		list.Get(a, &cobra.Command{
 			Use: "get KEY", Short: "Show one key, without its secret", Example: "  agentos keys get key_01J...",
 		}, "key", func(k *client.Key) string { return k.ID }),
 		keysRotateCommand(a),
-		a.ActionCommand(&cobra.Command{
-			Use: "delete KEY", Aliases: []string{"revoke"},
-			Short: "Revoke a key at once", Example: "  agentos keys delete key_01J...",
-		}, cli.RolePlatformAdmin, "one key id", "revoked", revoke),
+		keysDeleteCommand(a),
 	)
 	for _, cmd := range group.Commands() {
 		run := cmd.RunE
@@ -58,6 +55,44 @@ func keysCommand(a *cli.App) *cobra.Command {
 		}
 	}
 	return group
+}
+
+func keysListing(a *cli.App, principalID *string) cli.Listing[client.Key] {
+	return cli.Listing[client.Key]{
+		Role: cli.RolePlatformAdmin, Plural: "keys",
+		From: func(c *client.Client) *client.List[client.Key] { return c.KeysOf(keysTenant(a), *principalID) },
+		Keep: func(k *client.Key) bool { // nodes of earlier releases ignore the filter
+			return *principalID == "" || k.PrincipalID == *principalID || k.IssuedBy == *principalID ||
+				slices.Contains(k.RotatedBy, *principalID)
+		},
+		Heads:  []string{"key", "principal", "roles", "scopes", "created", "expires", "issued by", "rotated by"},
+		Layout: cli.Layout{Optional: []string{"scopes", "created", "expires"}},
+		Row: func(t *cli.Table, k client.Key) {
+			t.Row(k.ID, k.PrincipalID, k.Roles, len(k.Scopes), k.CreatedAt, k.ExpiresAt, cmp.Or(k.IssuedBy, "unknown"), k.RotatedBy)
+		},
+	}
+}
+
+func keysDeleteCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "delete KEY", Aliases: []string{"revoke"}, Short: "Revoke a key at once",
+		Long: `Revoke a key at once. If its principal has no other key, the command names the schedules, triggers and
+runs that will stop, and the keys that the principal has issued, which stay valid.`,
+		Example: "  agentos keys delete key_01J...",
+		Args:    cli.ExactArgs(1, "one key id"),
+		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
+			warnings, err := c.RevokeKeyWithWarnings(cmd.Context(), keysTenant(a), args[0])
+			if err != nil {
+				return err
+			}
+
+			err = a.PrintDone("revoked", args[0])
+			for _, w := range warnings {
+				a.Say("warning: %s", cli.Escape(w))
+			}
+			return err
+		}),
+	}
 }
 
 // useContextTenant sets --tenant to the context's tenant if the cluster lacks the default one, as in
@@ -141,6 +176,7 @@ func newSecret(a *cli.App, file *cli.OutFile, make func(*cli.Conn) (*client.Key,
 			t.Row("key", k.ID)
 			t.Row("tenant", k.TenantID)
 			t.Row("principal", k.PrincipalID)
+			t.Row("issued by", cmp.Or(k.IssuedBy, "unknown"))
 			t.Row("scopes", k.Scopes)
 			t.Row("expires", k.ExpiresAt)
 			t.Row("secret", k.Secret)

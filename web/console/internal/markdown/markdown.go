@@ -32,6 +32,15 @@ func Render(text string) template.HTML {
 	if costly(text) {
 		return ""
 	}
+
+	var b bytes.Buffer
+	if converter().Convert([]byte(text), &b) != nil {
+		return ""
+	}
+	return template.HTML(b.String())
+}
+
+func converter() goldmark.Markdown {
 	// There are no parsers for HTML, and none for link definitions, which hide text and multiply it.
 	p := parser.NewParser(
 		parser.WithBlockParsers(inOrder(
@@ -45,16 +54,11 @@ func Render(text string) template.HTML {
 	)
 	// The content security policy allows no style attributes.
 	tables := extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
-	m := goldmark.New(
+	return goldmark.New(
 		goldmark.WithParser(p),
 		goldmark.WithExtensions(tables),
 		goldmark.WithRendererOptions(html.WithHardWraps(), renderer.WithNodeRenderers(inOrder(safeNodes{})...)),
 	)
-	var b bytes.Buffer
-	if m.Convert([]byte(text), &b) != nil {
-		return ""
-	}
-	return template.HTML(b.String())
 }
 
 func inOrder(values ...any) (list []util.PrioritizedValue) {

@@ -35,6 +35,12 @@ func (v *View) CostLabel() string {
 	return "Cost"
 }
 
+// Owes reports whether the report has the amount owed to peers.
+func (v *View) Owes() bool { return v.Money && v.OwedUSD != nil }
+
+// Owed is the price of the runs that were bought from peers in the period. It needs Owes.
+func (v *View) Owed() float64 { return *v.OwedUSD }
+
 // FailedPercent is the share of the ended runs that have failed.
 func (v *View) FailedPercent() float64 {
 	return ui.Percent(float64(v.Total.Failed), float64(v.Total.Ended()))

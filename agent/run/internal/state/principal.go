@@ -1,0 +1,61 @@
+package state
+
+import (
+	"strings"
+
+	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/storage"
+)
+
+// PrincipalPrefix returns the prefix of the index of a principal's runs.
+func PrincipalPrefix(tenantID, principalID string) string {
+	return "tenant/" + tenantID + "/run-principal/" + run.Hash(principalID)[:32] + "/"
+}
+
+// unindexedKey exists once a tenant's new runs are indexed by principal. Its value is a list entry that
+// is newer than those of all runs from before.
+func unindexedKey(tenantID string) string { return "tenant/" + tenantID + "/run-unindexed" }
+
+// UnindexedBefore returns the list entry before which runs may be missing in the index by principal,
+// or "" if all may be.
+func UnindexedBefore(r storage.Reader, tenantID string) (string, error) {
+	raw, err := r.Get(unindexedKey(tenantID))
+	return string(raw), err
+}
+
+// IndexByPrincipal adds a new run to the index by principal, once every member would also remove it
+// from there. Call it before the run is added to the list of all runs.
+func (st *State) IndexByPrincipal(tx storage.Tx, principalID string) error {
+	before, err := UnindexedBefore(tx, st.TenantID)
+	if err != nil {
+		return err
+	}
+
+	if before == "" {
+		if !feature.PrincipalIndex.Enabled(tx) {
+			return nil
+		}
+		if err := beginPrincipalIndex(tx, st.TenantID); err != nil {
+			return err
+		}
+	}
+
+	tx.Set(PrincipalPrefix(st.TenantID, principalID)+st.ListEntry(), nil)
+	return nil
+}
+
+// beginPrincipalIndex records where the index begins. It doesn't use the time, which may have gone back.
+func beginPrincipalIndex(tx storage.Tx, tenantID string) error {
+	all := storage.Prefix(ListPrefix(tenantID))
+	all.Reverse = true
+
+	before := "0"
+	err := tx.Scan(all, func(key string, _ []byte) bool {
+		before = strings.TrimPrefix(key, all.From) + "\x00"
+		return false
+	})
+
+	tx.Set(unindexedKey(tenantID), []byte(before))
+	return err
+}

@@ -1,0 +1,130 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+const uncheckedRevocation = "The key is revoked, but the node failed to check what will stop. List the schedules " +
+	"and the waiting runs of its principal."
+
+// maxNamed is how many objects of a kind a warning about a revoked key names.
+const maxNamed = 20
+
+// revocationWarnings names what stops because a key has been revoked, and the keys that its principal
+// may still hold. The node does this for the caller, who may have no key of the tenant.
+func (c *call) revocationWarnings(key *tenancy.Key) ([]string, error) {
+	tenantIDs, err := c.tenantsReachedBy(key)
+	if err != nil {
+		return nil, err
+	}
+
+	var schedules, runs []string
+	for _, tenantID := range tenantIDs {
+		stoppedSchedules, err := c.s.o.Schedules.WithoutRights(c.ctx(), tenantID, key.PrincipalID)
+		if err != nil {
+			return nil, err
+		}
+		stoppedRuns, err := c.runsWithoutRights(tenantID, key.PrincipalID)
+		if err != nil {
+			return nil, err
+		}
+
+		prefix := ""
+		if tenantID != key.TenantID {
+			prefix = tenantID + "/"
+		}
+		schedules = appendPrefixed(schedules, prefix, stoppedSchedules)
+		runs = appendPrefixed(runs, prefix, stoppedRuns)
+	}
+
+	issued, err := c.keysLeftBehind(key)
+	if err != nil {
+		return nil, err
+	}
+
+	var texts []string
+	warn := func(format string, ids []string) {
+		if len(ids) > maxNamed {
+			ids = append(ids[:maxNamed], "and more")
+		}
+		if len(ids) > 0 {
+			texts = append(texts, fmt.Sprintf(format, key.PrincipalID, strings.Join(ids, ", ")))
+		}
+	}
+	warn("These schedules and triggers run as %s, and will stop: %s. Put them again to take them over, or delete them.", schedules)
+	warn("These unfinished runs of %s will fail instead of continuing after a wait: %s.", runs)
+	warn("%s has no key left, but has issued or rotated these keys, which stay valid: %s. Revoke or rotate them.", issued)
+	return texts, nil
+}
+
+func appendPrefixed(list []string, prefix string, ids []string) []string {
+	for _, id := range ids {
+		list = append(list, prefix+id)
+	}
+	return list
+}
+
+// tenantsReachedBy returns the tenants in which a key may have started work: its own, or all if it can
+// act for others.
+func (c *call) tenantsReachedBy(key *tenancy.Key) (tenantIDs []string, err error) {
+	actsForOthers := key.PrincipalType == tenancy.Service && slices.Contains(key.Scopes, tenancy.PlatformAdmin)
+	if !actsForOthers {
+		return []string{key.TenantID}, nil
+	}
+
+	err = c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) (err error) {
+		tenantIDs, err = tenancy.TenantIDs(r)
+		return err
+	})
+	return tenantIDs, err
+}
+
+// runsWithoutRights returns the principal's newest unfinished runs that no key or sign-in rule sustains.
+func (c *call) runsWithoutRights(tenantID, principalID string) (runIDs []string, err error) {
+	unfinished, err := c.s.o.RunQueries.Unfinished(c.ctx(), tenantID, principalID, maxNamed+1)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, r := range unfinished {
+		auth, err := c.s.o.Tenants.Renew(c.ctx(), r.Auth)
+		if err != nil && !fault.Is(err, fault.Forbidden) {
+			return nil, err
+		}
+
+		lostScope := r.Auth.Has(tenancy.RunsCreate) && !auth.Has(tenancy.RunsCreate)
+		if err != nil || lostScope {
+			runIDs = append(runIDs, r.ID)
+		}
+	}
+	return runIDs, nil
+}
+
+// keysLeftBehind returns the valid keys that the principal of a revoked key has issued or rotated, unless
+// it still has a valid key of its own.
+func (c *call) keysLeftBehind(revoked *tenancy.Key) (names []string, err error) {
+	for cursor := ""; ; {
+		keys, next, _, err := c.s.o.Tenants.ListKeysOf(c.ctx(), storage.Read{}, revoked.TenantID, revoked.PrincipalID, cursor, 0)
+		for _, k := range keys {
+			switch {
+			case k.ExpiresAt != nil && k.ExpiresAt.Before(time.Now()):
+			case k.PrincipalID == revoked.PrincipalID:
+				return nil, nil
+			default:
+				names = append(names, k.ID+" of "+k.PrincipalID)
+			}
+		}
+
+		if err != nil || next == "" {
+			return names, err
+		}
+		cursor = next
+	}
+}
