@@ -2,10 +2,13 @@ package main
 
 import (
 	"bytes"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/spf13/cobra"
 )
 
 // TestGuesses: a command or a flag that users of other tools try is a usage error, whose hint names
@@ -83,6 +86,48 @@ func TestGuesses(t *testing.T) {
 		got := a.Err.(*bytes.Buffer).String()
 		if code != cli.ExitUsage || !strings.Contains(got, "hint: did you mean "+want+"?\n") {
 			t.Errorf("agentos %s: got code %d and %q, want code 2 and the suggestion %q", line, code, got, want)
+		}
+	}
+}
+
+// TestGuesses_NeverDestructive misspells each word of every command, and checks that no hint names a command
+// that destroys something.
+func TestGuesses_NeverDestructive(t *testing.T) {
+	destructive := regexp.MustCompile(`did you mean .*\b(delete|remove|nuke|down|cancel|forget|prune|disable|restore|retire-ca|hard)\b`)
+	lines := []string{"users delete x", "user rm x", "peerz delete x", "n", "nuke --hart"}
+	each(testApp().Root(), func(cmd *cobra.Command) {
+		words := strings.Fields(cmd.CommandPath())[1:]
+		if !destructive.MatchString("did you mean " + cmd.Name()) {
+			return
+		}
+		for i := range words {
+			misspelt := slices.Clone(words)
+			misspelt[i] += "x"
+			lines = append(lines, strings.Join(misspelt, " "))
+		}
+	})
+
+	for _, line := range lines {
+		a := testApp()
+		code := a.Run(t.Context(), strings.Fields(line))
+		if got := a.Err.(*bytes.Buffer).String(); code != cli.ExitUsage || destructive.MatchString(got) {
+			t.Errorf("agentos %s: got code %d and %q, want code 2 and no destructive suggestion", line, code, got)
+		}
+	}
+}
+
+// TestGuesses_Topics checks the hints for things that have no command.
+func TestGuesses_Topics(t *testing.T) {
+	for line, want := range map[string]string{
+		"users delete x": "agentos keys list --principal",
+		"delete user x":  "agentos keys list --principal",
+		"ui":             "http://localhost:8420/console/",
+		"dashboard --api-url https://a.example:1": "the console is at https://a.example:1/console/",
+	} {
+		a := testApp()
+		a.Run(t.Context(), strings.Fields(line))
+		if got := a.Err.(*bytes.Buffer).String(); !strings.Contains(got, want) {
+			t.Errorf("agentos %s: got %q, want %q in it", line, got, want)
 		}
 	}
 }

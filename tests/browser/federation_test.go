@@ -115,6 +115,7 @@ func (f *federation) review(t *testing.T) {
 		{"partner", "/console/partners/globex", true},
 		{"cluster", "/console/cluster", true},
 		{"overview", "/console/?of=tenant", true},
+		{"cluster-overview", "/console/", false},
 		{"usage", "/console/usage", true},
 		{"partners", "/console/partners", false},
 		{"node", "/console/peers/globex/stk_globex_2", false},

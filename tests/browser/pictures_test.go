@@ -119,7 +119,6 @@ func TestConsole_Pictures(t *testing.T) {
 		{"models", "/console/models", false},
 		{"policy", "/console/policies/pol_default", false},
 		{"keys", "/console/keys", false},
-		{"audit", "/console/audit?action=key.", false},
 		{"runs", "/console/runs", true},
 		{"run", "/console/runs/" + waits, true},
 		{"run-conversation", "/console/runs/" + waits + "/conversation", false},
@@ -141,7 +140,7 @@ func TestConsole_Pictures(t *testing.T) {
 			"?days=1", "?days=30&agent=agt_support", "agents", "agents/agt_support", "agents/agt_support/revisions", "tools", "tools/new",
 			"tools/new?kind=mcp", "tools/new?kind=a2a", "tools/new?kind=agent", "tools/new?kind=search", "tools/new?kind=worker",
 			"tools/new?editor=json", "models/builtin%2Fecho-1", "policies", "policies/new", "schedules/new", "webhooks", "webhooks/new",
-			"routes/new", "budgets/new", "budgets/user-month", "partners", "peers/globex", "peers/compare?first=acme&second=globex",
+			"routes/new", "budgets/new", "budgets/user-month", "audit", "partners", "peers/globex", "peers/compare?first=acme&second=globex",
 			"peers/explain?agent=agt_globex_summarizer_v1", "runs/" + waits + "/events/1", "runs?search=order",
 		} {
 			c.visit([]view{{"more-" + url.QueryEscape(strings.Replace(path, waits, "", 1)), "/console/" + path, false}})

@@ -16,7 +16,7 @@ const (
 )
 
 // version20 adds a route that withholds the client's tools, and an outside agent with OAuth and
-// failed_is_crash.
+// failed_is_crash. All its keys record their issuer, and its runs are indexed by principal.
 func (w *fixtureWriter) version20() {
 	w.put(w.tenant, "/v1/federation/routes/rte_chats", `{"route":{"match":{"labels":{"team":"chatting"}},
 		"targets":[{"organization":"hooli"}],"no_client_tools":true}}`)
@@ -27,6 +27,11 @@ func (w *fixtureWriter) version20() {
 			"token_url":"`+hosted+`/token","client_id":"agentos","client_secret":"`+hostedSecret+`"}}}}`)
 	w.put(w.tenant, "/v1/agents/agt_hosted", `{"agent":{"only_tool":"tool.hosted","run_defaults":{"max_wait_ms":60000}}}`)
 	w.finish(w.tenant.Ask(w.t, "agt_hosted", "say hello"))
+
+	keys := "/v1/admin/tenants/" + w.send(w.tenant, "GET", "/v1/whoami", nil).Str("tenant_id") + "/keys"
+	keyID := w.send(w.tenant, "POST", keys, `{"principal_id":"svc_rotated"}`).Str("key.key_id")
+	w.send(w.tenant, "POST", keys+"/"+keyID+":rotate", nil)
+	w.expect(w.tenant, keys+"?principal_id=svc_rotated")
 }
 
 // serveHosted serves an outside agent that needs a token. Tokens are announced to last a second.

@@ -75,6 +75,9 @@ type runLine struct {
 	Elsewhere string
 }
 
+// InputGist is the beginning of the input, without markup.
+func (l runLine) InputGist() string { return markdown.Plain(l.InputPreview) }
+
 // Cost is what the run and its child runs have cost, as on the run's page.
 func (l runLine) Cost() float64 {
 	if l.TotalUsage != nil {

@@ -123,6 +123,8 @@ type tenantView struct {
 	tenantLine
 	Keys     []client.Key
 	MoreKeys bool
+	// AboutKeys says that the page answers a form that issues or revokes a key.
+	AboutKeys bool
 	// Principal selects the keys that it owns, has issued or has rotated.
 	Principal string
 	// Typed has the fields of the form for a new key, after it was refused.
@@ -149,6 +151,8 @@ func (q *request) tenant(refused *partForm, issued *client.Key) error {
 	if slices.Contains(t.Metadata.Tags, "customer") {
 		v.Roles = slices.Insert(v.Roles, 0, "tenant_customer")
 	}
+
+	v.AboutKeys = q.form("do") == "issue" || q.form("do") == "revoke"
 	if q.problem != nil && q.form("do") == "issue" {
 		v.Typed = q.r.PostForm
 	}

@@ -5,7 +5,7 @@ import "github.com/nexixai/agentos/storage"
 // IndexKeys returns the keys of a run's entry in each index that f uses.
 func (f Filter) IndexKeys(tenantID, entry string) []string {
 	walk, also := f.index(tenantID)
-	out := []string{walk[0] + entry}
+	out := []string{walk[0].prefix + entry}
 	for _, list := range also {
 		out = append(out, list[0]+entry)
 	}

@@ -165,6 +165,10 @@ paths:
           in: query
           description: Only runs of this buyer, and those forwarded to this organisation. Pages are as with `search`.
           schema: {type: string}
+        - name: principal_id
+          in: query
+          description: Only runs that this principal has created, and the runs below them. A page may be empty and still have a cursor.
+          schema: {type: string}
         - name: failed_calls
           in: query
           description: Only runs with a tool call that has failed, timed out or been denied. A page may be empty and still have a cursor.
@@ -3698,6 +3702,10 @@ paths:
         - apiKey: []
       x-agentos-scope: tenants:admin
       parameters:
+        - name: principal_id
+          in: query
+          description: Only keys that this principal owns, has issued or has rotated.
+          schema: {type: string}
         - $ref: "../common.yaml#/components/parameters/Limit"
         - $ref: "../common.yaml#/components/parameters/Cursor"
         - $ref: "../common.yaml#/components/parameters/Consistency"
@@ -3802,10 +3810,26 @@ paths:
         - apiKey: []
       x-agentos-scope: tenants:admin
       parameters:
+        - name: warnings
+          in: query
+          description: Answer 200, with warnings that name what will stop.
+          schema: {type: boolean}
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
       responses:
+        "200":
+          description: It is gone, and the request has asked for warnings.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RevokedKeyAnswer"}
+              examples:
+                key: {externalValue: examples/keys-revoke.response.json}
         "204":
           description: It is gone, at every node.
           headers:
@@ -3902,6 +3926,10 @@ paths:
         - name: action
           in: query
           description: Only this action, such as `run.create`; with a dot at its end, such as `run.`, all that begin so.
+          schema: {type: string}
+        - name: principal_id
+          in: query
+          description: Only records of this principal.
           schema: {type: string}
         - name: order
           in: query
@@ -6748,6 +6776,7 @@ components:
         correlation_id: {type: string, description: Of the request that made it.}
         agent_revisions: {type: array, items: {type: integer, format: int64}, description: "All revisions by which it has worked, in order."}
         candidate: {type: boolean, description: It has its own definition in place of the agent's.}
+        principal_id: {type: string, description: "The principal that created it, or the run above it. Tenant members and customers get only their own."}
         resume_of: {type: string, description: The run that it continues.}
         input_preview: {type: string, description: "In lists: the first 200 bytes of the input's text."}
         buyer: {type: string, description: "In lists: the organisation, or `prg_local/TENANT`, that has sent the run or its root run."}
@@ -7152,6 +7181,7 @@ components:
         series: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
         agents: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
         buyers: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
+        owed_usd: {type: number, description: "What was bought from other organisations in the period. Needs `tenants:admin`, and no filter."}
     TrendsAnswer:
       type: object
       required: [trends, tenant_id, correlation_id]
@@ -9151,6 +9181,8 @@ components:
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
+        issued_by: {type: string, description: The principal that issued the key. Absent for keys from before store version 20.}
+        rotated_by: {type: array, items: {type: string}, description: The principals that got one of its current secrets by rotating it.}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         expires_at: {$ref: "#/components/schemas/TimeOrNull"}
@@ -9167,6 +9199,8 @@ components:
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
+        issued_by: {type: string, description: The principal that issued the key. Absent for keys from before store version 20.}
+        rotated_by: {type: array, items: {type: string}, description: The principals that got one of its current secrets by rotating it.}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         expires_at: {$ref: "#/components/schemas/TimeOrNull"}
@@ -9177,6 +9211,13 @@ components:
       properties:
         key: {$ref: "#/components/schemas/IssuedKey"}
         warnings: {type: array, items: {type: string}, description: "They name a member's agents that share their memory."}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    RevokedKeyAnswer:
+      type: object
+      required: [tenant_id, correlation_id]
+      properties:
+        warnings: {type: array, items: {type: string}, description: "They name what will stop, and the keys that the principal has issued."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     KeyList:

@@ -2557,6 +2557,8 @@ components:
             from: {$ref: "../common.yaml#/components/schemas/Time"}
             to: {$ref: "../common.yaml#/components/schemas/Time"}
             window: {type: string, enum: [day, month]}
+            first_day: {type: string, format: date, description: "The first UTC day that the report covers."}
+            last_day: {type: string, format: date, description: "The last UTC day that it covers."}
             group_by: {type: array, items: {$ref: "#/components/schemas/UsageGroup"}}
             rows: {type: array, description: "Sorted by their groups.", items: {$ref: "#/components/schemas/UsageRow"}}
             sales:

@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
-var memberIDs = []string{"usr_mia", "usr_max"}
+var memberIDs = []string{markID("member", 0), markID("member", 1)}
 
 // Two members of the first organisation's busy tenant use the same agents and the same conversation
 // id, upload files and store responses. Each reads every path with everybody's ids, while runs wait and
@@ -24,6 +24,7 @@ var _ = register(feature{
 	counters: []string{
 		seen("request", memberSink), seen("chat", memberSink), seen("upload", memberSink), seen("response", memberSink),
 		seen("chat", partnerSink), seen("chat", readerSink), seen("response", readerSink), // the export
+		seen("member", memberSink), seen("issuer", readerSink),
 		"answers of members", "child runs read by members", "expired runs of members",
 	},
 	setup:   func(*draw) step { return newStep(addMembers, "the busy tenant has the members %v", memberIDs) },
@@ -59,8 +60,9 @@ func (s sink) servesMember(principalID string) bool {
 
 func addMembers(w *world) {
 	all, o := stateOf[members](w), w.orgs[0]
+	issuer := o.addPrincipal(busyTenantID, markID("issuer", 0), "tenant_admin")
 	for _, principalID := range memberIDs {
-		key, err := o.operator.IssueKey(w.ctx(), busyTenantID, client.KeyCreate{
+		key, err := issuer.IssueKey(w.ctx(), busyTenantID, client.KeyCreate{
 			PrincipalID: principalID, Roles: []string{"tenant_member"}, AgentIDs: []string{agentOf(0), agentOf(1), agentOf(2)},
 		})
 		w.must(err)
@@ -148,6 +150,7 @@ func readAsMembers(w *world) {
 	templates, err := readablePaths()
 	w.must(err)
 	values := pathValues(w, o)
+	values["{creator}"] = memberIDs
 	values["{file_id}"], values["{response_id}"] = all.files, all.responses
 	for _, template := range templates {
 		for _, path := range expandPath(template, values) {

@@ -50,7 +50,10 @@ const searchesWithResults = "searches of runs with results"
 
 var readablePaths = sync.OnceValues(func() ([]string, error) {
 	// Every marker has a tilde, so the search matches each run that the reader must not find.
-	paths := map[string]bool{"/v1/runs?search=~": true, "/v1/runs?partner={organization}": true}
+	paths := map[string]bool{
+		"/v1/runs?search=~": true, "/v1/runs?partner={organization}": true,
+		"/v1/runs?principal_id={creator}": true,
+	}
 	for _, name := range []string{"stack-a", "stack-b", "federation"} {
 		var document struct {
 			Paths map[string]struct{ Get yaml.Node }

@@ -105,12 +105,16 @@ func mark(kind string, n ...int) string {
 	return "~" + kind + strings.Join(numbers, ".") + "~"
 }
 
+// markID is mark for an id, which can't contain a tilde.
+func markID(kind string, n int) string { return fmt.Sprintf("marked-%s%d", kind, n) }
+
 // seen returns the counter of a kind's markers that have rightly reached a kind of sink.
 func seen(kind string, at sinkKind) string { return kind + " markers at " + string(at) }
 
 // Each expression starts with a literal, which keeps the search fast.
 var (
 	markerPattern  = regexp.MustCompile(`~([a-z]+)(\d+(?:\.\d+)*)~`)
+	idPattern      = regexp.MustCompile(`marked-([a-z]+)(\d+)`)
 	secretPatterns = []*regexp.Regexp{
 		regexp.MustCompile(tenancy.SecretPrefix + `[\w-]{30}`), regexp.MustCompile(webhook.SecretPrefix + `[\w+/-]{30}`),
 	}
@@ -127,7 +131,7 @@ func (w *world) checkFlow(at sink, data []byte) {
 			}
 		}
 	}
-	for _, match := range markerPattern.FindAllSubmatchIndex(data, -1) {
+	for _, match := range append(markerPattern.FindAllSubmatchIndex(data, -1), idPattern.FindAllSubmatchIndex(data, -1)...) {
 		kind := string(data[match[2]:match[3]])
 		var n []int
 		for digits := range bytes.SplitSeq(data[match[4]:match[5]], []byte(".")) {
@@ -170,7 +174,7 @@ func (w *world) checkExport(o *org) {
 // record is checkFlow for any goroutine.
 func (w *world) record(at sink, data []byte) {
 	isSecret := func(p *regexp.Regexp) bool { return p.Match(data) }
-	if markerPattern.Match(data) || slices.ContainsFunc(secretPatterns, isSecret) {
+	if markerPattern.Match(data) || idPattern.Match(data) || slices.ContainsFunc(secretPatterns, isSecret) {
 		data = bytes.Clone(data)
 		w.observe(func(moment) { w.checkFlow(at, data) })
 	}

@@ -3,6 +3,7 @@ package runs
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/api/client"
 )
@@ -31,5 +32,13 @@ func TestDetail_redaction(t *testing.T) {
 		if got := detail("run.forwarded", []byte(`{"stack_id":"n","organization":"globex"`+field+`}`)); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+// The time of an event is printed in UTC, as the filters of lists read it, and says so.
+func TestEventLine_zone(t *testing.T) {
+	at := time.Date(2027, 1, 2, 2, 0, 0, 0, time.FixedZone("New York", -5*60*60))
+	if got := eventLine(&client.Event{Type: "agentos.run.created", Time: at}, 0); !strings.HasPrefix(got, "07:00:00.000Z ") {
+		t.Errorf("got %q, want it to begin with 07:00:00.000Z", got)
 	}
 }

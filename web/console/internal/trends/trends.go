@@ -35,8 +35,8 @@ func (v *View) CostLabel() string {
 	return "Cost"
 }
 
-// Owes reports whether the report has the amount owed to peers.
-func (v *View) Owes() bool { return v.Money && v.OwedUSD != nil }
+// Owes reports whether to show the amount owed to peers. The cluster's cost omits it, so there even 0 is shown.
+func (v *View) Owes() bool { return v.OwedUSD != nil && (v.OnlyModelCost || *v.OwedUSD > 0) }
 
 // Owed is the price of the runs that were bought from peers in the period. It needs Owes.
 func (v *View) Owed() float64 { return *v.OwedUSD }

@@ -1,0 +1,218 @@
+package nodetest_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/tests/form"
+)
+
+// newUpgradingShop returns a shop at store version 19, and a function that finalises its upgrade.
+func newUpgradingShop(t *testing.T) (s *shop, upgrade func()) {
+	version := 19
+	s = newShop(t, func(o *node.Options) {
+		o.StoreVersion = version
+		o.FinalizeAfter = time.Hour
+	})
+	s.put(t, "agt_plain", `"name":"Plain"`)
+
+	return s, func() {
+		version = 20
+		s.node.Restart()
+		eventually(t, time.Minute, func(ctx context.Context) error {
+			seen, err := s.node.Client().FinalizeUpgrade(ctx)
+			if err == nil && seen.StoreVersion != version {
+				err = fmt.Errorf("the store has version %d", seen.StoreVersion)
+			}
+			return err
+		})
+	}
+}
+
+func (s *shop) addPrincipal(t *testing.T, tenantID, principalID, role string) trader {
+	t.Helper()
+	key := result(s.IssueKey(t.Context(), tenantID, client.KeyCreate{PrincipalID: principalID, Roles: []string{role}}))(t)
+	return s.withKey(t, tenantID, key.Secret)
+}
+
+// TestPrincipals_AcrossUpgrade checks that the filter finds runs from before and after the index began,
+// on pages of any size, and that keys record their issuer only after the upgrade.
+func TestPrincipals_AcrossUpgrade(t *testing.T) {
+	t.Parallel()
+	s, upgrade := newUpgradingShop(t)
+	ann := s.addPrincipal(t, tenant, "usr_ann", "tenant_admin")
+	other := s.addPrincipal(t, tenant, "usr_ann2", "tenant_user")
+
+	var want []string
+	work := func() *client.Key {
+		for range 2 {
+			want = slices.Insert(want, 0, ann.run(t, "agt_plain", input("hello")).ID)
+			other.run(t, "agt_plain", client.RunCreate{Input: client.Text{Text: "hello"}, Context: &client.RunContext{UserID: "usr_ann"}})
+		}
+
+		for _, filter := range []client.RunFilter{{PrincipalID: "usr_ann"}, {PrincipalID: "usr_ann", AgentID: "agt_plain"}} {
+			for _, size := range []int{1, 50} {
+				if got := listRunIDs(t, ann.Client, filter, size); !slices.Equal(got, want) {
+					t.Errorf("%+v on pages of %d: got %v, want %v", filter, size, got, want)
+				}
+			}
+		}
+		return result(ann.IssueKey(t.Context(), tenant, client.KeyCreate{PrincipalID: "svc_x"}))(t)
+	}
+
+	old := work()
+	upgrade()
+	if recent := work(); old.IssuedBy != "" || recent.IssuedBy != "usr_ann" {
+		t.Errorf("got the issuers %q and %q, want none before the upgrade, and usr_ann after it", old.IssuedBy, recent.IssuedBy)
+	}
+
+	// Whoever has rotated a key is named for as long as the secret that they got is valid.
+	result(ann.RotateKey(t.Context(), tenant, old.ID, 0))(t)
+	for _, overlap := range []time.Duration{time.Hour, 0} {
+		rotated := result(s.RotateKey(t.Context(), tenant, old.ID, overlap))(t)
+		keys := result(s.KeysOf(tenant, "usr_ann").Page(t.Context(), "", 0))(t).Items
+		listed := slices.ContainsFunc(keys, func(k client.Key) bool { return k.ID == old.ID })
+		if want := overlap > 0; listed != want || slices.Contains(rotated.RotatedBy, "usr_ann") != want {
+			t.Errorf("with an overlap of %v: got listed %t and rotated_by %v, want usr_ann: %t", overlap, listed, rotated.RotatedBy, want)
+		}
+	}
+}
+
+func listRunIDs(t *testing.T, c *client.Client, filter client.RunFilter, size int) (ids []string) {
+	t.Helper()
+	for cursor := ""; ; {
+		page := result(c.Runs(filter).Page(t.Context(), cursor, size))(t)
+		for _, r := range page.Items {
+			ids = append(ids, r.ID)
+		}
+		if cursor = page.Next; cursor == "" {
+			return ids
+		}
+	}
+}
+
+// TestPrincipals_Customer checks that a customer can neither read nor probe who else has created a run.
+func TestPrincipals_Customer(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	s.put(t, "agt_plain", `"name":"Plain"`)
+	customer := s.addCustomer(t, "tnt_buyer", "agt_plain")
+	staff := s.addPrincipal(t, "tnt_buyer", "usr_staff", "tenant_user")
+
+	for creator, want := range map[trader]string{customer: "svc_customer", staff: ""} {
+		runID := creator.run(t, "agt_plain", input("hello")).ID
+		if got := result(customer.GetRun(t.Context(), runID))(t).PrincipalID; got != want {
+			t.Errorf("got the principal %q, want %q", got, want)
+		}
+	}
+
+	_, err := customer.Runs(client.RunFilter{PrincipalID: "usr_staff"}).Page(t.Context(), "", 0)
+	if !fault.Is(err, fault.Forbidden) {
+		t.Errorf("filtering by another principal: got %v, want forbidden", err)
+	}
+}
+
+// TestTrends_Owed checks that the cluster and the tenant show what was bought from a peer, and that the seller owes nothing.
+func TestTrends_Owed(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t)
+	result(m.seller.PutAgent(t.Context(), "agt_paid", client.Agent{Name: "Paid"}))(t)
+	m.sell(t, client.NewOffer{AgentID: "agt_paid", Terms: &client.Terms{PerRunUSD: 0.25}})
+	m.signedLine(t, m.order(t, "agt_paid", input("hello")))
+
+	for c, want := range map[*client.Client]float64{m.buyer: 0.25, m.seller: 0} {
+		cluster := result(c.ClusterActivity(t.Context(), 1))(t).Trends
+		own := result(c.RunTrends(t.Context(), client.TrendQuery{}))(t)
+		if *cluster.OwedUSD != want || *own.OwedUSD != want {
+			t.Errorf("got %v for the cluster and %v for the tenant, want %v", *cluster.OwedUSD, *own.OwedUSD, want)
+		}
+	}
+}
+
+// TestPrincipals_FirstPage measures the first page of 100,000 runs. With its index, the filter by principal
+// must keep up with the filter by user. Over runs of an earlier release, it must keep up with the slowest
+// filter that has no index.
+func TestPrincipals_FirstPage(t *testing.T) {
+	form.RequireLong(t)
+	for _, stored := range []string{"now", "earlier"} {
+		t.Run(stored, func(t *testing.T) {
+			s, upgrade := newUpgradingShop(t)
+			if stored == "now" {
+				upgrade()
+			}
+			liftRateLimits(t, s.node.Client(), tenant)
+			s.createMany(t, "usr_rare", 50) // the oldest runs
+			s.createMany(t, "usr_busy", 100_000)
+			if stored == "earlier" {
+				upgrade()
+				s.createMany(t, "usr_late", 1)
+			}
+
+			took := s.timeFirstPages(t, map[string]client.RunFilter{
+				"rare principal": {PrincipalID: "usr_rare"}, "busy principal": {PrincipalID: "usr_busy"},
+				"rare user": {UserID: "usr_rare"}, "busy user": {UserID: "usr_busy"}, "agent": {AgentID: "agt_plain"},
+				"buyer": {ForwardedFrom: "acme"}, "failed calls": {FailedCalls: true}, "search": {Search: "usr_rare"},
+			})
+			bound := max(took["rare user"], took["busy user"], took["agent"])
+			if stored == "earlier" {
+				bound = max(took["buyer"], took["failed calls"], took["search"])
+			}
+			if got := max(took["rare principal"], took["busy principal"]); got > bound*5/4 { // a quarter for noise
+				t.Errorf("got %v, want at most %v", got, bound)
+			}
+		})
+	}
+}
+
+// createMany creates and awaits runs whose principal is also their user.
+func (s *shop) createMany(t *testing.T, principalID string, count int64) {
+	creator := s.addPrincipal(t, tenant, principalID, "tenant_user")
+	create := client.RunCreate{Input: client.Text{Text: "hello"}, Context: &client.RunContext{UserID: principalID}}
+
+	var created atomic.Int64
+	var wg sync.WaitGroup
+	for range 64 {
+		wg.Go(func() {
+			for created.Add(1) <= count && !t.Failed() {
+				r, err := creator.CreateRun(t.Context(), "agt_plain", create)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				for range creator.Follow(t.Context(), r.ID, 0) {
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// timeFirstPages returns the median time of each filter. The filters take turns, so that load affects all alike.
+func (s *shop) timeFirstPages(t *testing.T, filters map[string]client.RunFilter) map[string]time.Duration {
+	const rounds = 41
+	times := map[string][]time.Duration{}
+	found := map[string]int{}
+	for range rounds {
+		for name, filter := range filters {
+			began := time.Now()
+			found[name] = len(result(s.Runs(filter).Page(t.Context(), "", 50))(t).Items)
+			times[name] = append(times[name], time.Since(began))
+		}
+	}
+
+	medians := map[string]time.Duration{}
+	for name, all := range times {
+		slices.Sort(all)
+		medians[name] = all[rounds/2]
+		t.Logf("%s: %d runs in %v", name, found[name], medians[name])
+	}
+	return medians
+}
