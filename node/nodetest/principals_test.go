@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,11 +17,12 @@ import (
 )
 
 // newUpgradingShop returns a shop at store version 19, and a function that finalises its upgrade.
-func newUpgradingShop(t *testing.T) (s *shop, upgrade func()) {
+func newUpgradingShop(t *testing.T, workers int) (s *shop, upgrade func()) {
 	version := 19
 	s = newShop(t, func(o *node.Options) {
 		o.StoreVersion = version
 		o.FinalizeAfter = time.Hour
+		o.Workers = workers
 	})
 	s.put(t, "agt_plain", `"name":"Plain"`)
 
@@ -47,7 +49,7 @@ func (s *shop) addPrincipal(t *testing.T, tenantID, principalID, role string) tr
 // on pages of any size, and that keys record their issuer only after the upgrade.
 func TestPrincipals_AcrossUpgrade(t *testing.T) {
 	t.Parallel()
-	s, upgrade := newUpgradingShop(t)
+	s, upgrade := newUpgradingShop(t, 8)
 	ann := s.addPrincipal(t, tenant, "usr_ann", "tenant_admin")
 	other := s.addPrincipal(t, tenant, "usr_ann2", "tenant_user")
 
@@ -144,11 +146,11 @@ func TestPrincipals_FirstPage(t *testing.T) {
 	form.RequireLong(t)
 	for _, stored := range []string{"now", "earlier"} {
 		t.Run(stored, func(t *testing.T) {
-			s, upgrade := newUpgradingShop(t)
+			s, upgrade := newUpgradingShop(t, 1)
 			if stored == "now" {
 				upgrade()
 			}
-			liftRateLimits(t, s.node.Client(), tenant)
+			result(s.PutQuotas(t.Context(), tenant, client.Quotas{}))(t)
 			s.createMany(t, "usr_rare", 50) // the oldest runs
 			s.createMany(t, "usr_busy", 100_000)
 			if stored == "earlier" {
@@ -172,32 +174,36 @@ func TestPrincipals_FirstPage(t *testing.T) {
 	}
 }
 
-// createMany creates and awaits runs whose principal is also their user.
+// createMany creates runs whose principal is also their user. The first one occupies the only worker, so
+// that the others stay queued, and no work disturbs the measurement.
 func (s *shop) createMany(t *testing.T, principalID string, count int64) {
 	creator := s.addPrincipal(t, tenant, principalID, "tenant_user")
-	create := client.RunCreate{Input: client.Text{Text: "hello"}, Context: &client.RunContext{UserID: principalID}}
+	create := client.RunCreate{
+		Input: client.Text{Text: strings.Repeat("/wait 1m\n", 30)}, Context: &client.RunContext{UserID: principalID},
+		Options: &client.RunOptions{TimeoutMS: time.Hour.Milliseconds()},
+	}
 
 	var created atomic.Int64
 	var wg sync.WaitGroup
 	for range 64 {
 		wg.Go(func() {
 			for created.Add(1) <= count && !t.Failed() {
-				r, err := creator.CreateRun(t.Context(), "agt_plain", create)
-				if err != nil {
+				if _, err := creator.CreateRun(t.Context(), "agt_plain", create); err != nil {
 					t.Error(err)
-					return
-				}
-				for range creator.Follow(t.Context(), r.ID, 0) {
 				}
 			}
 		})
 	}
 	wg.Wait()
+
+	if t.Failed() {
+		t.FailNow()
+	}
 }
 
 // timeFirstPages returns the median time of each filter. The filters take turns, so that load affects all alike.
 func (s *shop) timeFirstPages(t *testing.T, filters map[string]client.RunFilter) map[string]time.Duration {
-	const rounds = 41
+	const rounds = 15
 	times := map[string][]time.Duration{}
 	found := map[string]int{}
 	for range rounds {

@@ -159,6 +159,10 @@ func (r *CARetirement) apply(tx storage.Tx) error {
 	if err != nil {
 		return err
 	}
+	if err := deleteTokensUntil(tx, c.FormerCAs[0].ReplacedAt); err != nil {
+		return err
+	}
+
 	c.FormerCAs[0].RetiredAt = tx.Now()
 	return putAudited(tx, clusterKey, c, r.By, "cluster.ca.retire", "cluster/"+c.ID, map[string]any{"fingerprint": trust.Fingerprint(former)})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/peer/trust/trusttest"
@@ -116,5 +117,35 @@ func TestReplaceCA_invitation(t *testing.T) {
 	f.retire(next)
 	if _, err := f.join(hooli.request(late, "n1")); !fault.Is(err, fault.Forbidden) {
 		t.Errorf("an invitation that names a CA that was given up: %v", err)
+	}
+}
+
+// TestRetireCA_JoinTokens checks that the cluster itself refuses the tokens of a retired CA, whatever
+// fingerprint a node expects, and keeps those that were created after the rotation.
+func TestRetireCA_JoinTokens(t *testing.T) {
+	f := newFollower(t)
+	f.upgrade()
+	putToken := func(tokenID string) {
+		token := registry.JoinToken{ID: tokenID, Hash: "h", ExpiresAt: f.now.Add(time.Hour), UsesLeft: 1}
+		if _, _, err := f.members.PutToken.Do(t.Context(), f.store, "", registry.NewToken{JoinToken: token}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	putToken("jtk_old")
+	next, err := f.rotate(f.org)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.now = f.now.Add(time.Second)
+	putToken("jtk_new")
+	f.retire(next)
+
+	for tokenID, refused := range map[string]bool{"jtk_old": true, "jtk_new": false} {
+		m := registry.Member{StackID: "stk_h", ServerID: "stk_h.1", ClusterAddr: "b:1", StoreVersion: int(feature.CAReplacement)}
+		_, _, err := f.members.Join.Do(t.Context(), f.store, "", registry.Join{TokenID: tokenID, TokenHash: "h", PublicKey: "k", Member: m})
+		if fault.Is(err, fault.Unauthorized) != refused {
+			t.Errorf("%s: got %v, want refused: %t", tokenID, err, refused)
+		}
 	}
 }

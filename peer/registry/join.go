@@ -134,5 +134,17 @@ func deleteOldTokens(tx storage.Tx) error {
 	return err
 }
 
+// deleteTokensUntil deletes the tokens that were created up to a time. The fingerprint in a token of a
+// retired CA only stops an honest node: whoever has the token can replace the fingerprint.
+func deleteTokensUntil(tx storage.Tx, until time.Time) error {
+	all, err := Tokens(tx)
+	for i := range all {
+		if !all[i].CreatedAt.After(until) {
+			tx.Delete(tokenKeys + all[i].ID)
+		}
+	}
+	return err
+}
+
 // Tokens lists all join tokens, ordered by id.
 func Tokens(r storage.Reader) ([]JoinToken, error) { return list[JoinToken](r, tokenKeys, skip) }

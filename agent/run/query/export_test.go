@@ -7,7 +7,7 @@ func (f Filter) IndexKeys(tenantID, entry string) []string {
 	walk, also := f.index(tenantID)
 	out := []string{walk[0].prefix + entry}
 	for _, list := range also {
-		out = append(out, list[0]+entry)
+		out = append(out, list[0].prefix+entry)
 	}
 	return out
 }

@@ -18,6 +18,11 @@ func Describe(r storage.Reader, st *state.State) (*service.ExpiredRun, error) {
 	search := expirySearch{tenantID: st.TenantID}
 	if _, err := search.keyKeeps(r, st, one); state.Unreadable(err) {
 		one.Lists = []string{state.AgentPrefix(st.TenantID, st.AgentID), state.StatusPrefix(st.TenantID, st.Status)}
+		if prefix, err := st.FindPrincipalPrefix(r); err != nil {
+			return nil, err
+		} else if prefix != "" {
+			one.Lists = append(one.Lists, prefix)
+		}
 	} else if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,31 @@ import (
 
 // PrincipalPrefix returns the prefix of the index of a principal's runs.
 func PrincipalPrefix(tenantID, principalID string) string {
-	return "tenant/" + tenantID + "/run-principal/" + run.Hash(principalID)[:32] + "/"
+	return principalIndexes(tenantID) + run.Hash(principalID)[:32] + "/"
+}
+
+func principalIndexes(tenantID string) string { return "tenant/" + tenantID + "/run-principal/" }
+
+// FindPrincipalPrefix returns the prefix of the principal's index that lists the run, or "". It tries
+// each principal, and is for a run whose record is damaged.
+func (st *State) FindPrincipalPrefix(r storage.Reader) (string, error) {
+	root := principalIndexes(st.TenantID)
+	for rest := storage.Prefix(root); ; {
+		prefix := ""
+		err := r.Scan(rest, func(key string, _ []byte) bool {
+			hash, _, _ := strings.Cut(key[len(root):], "/")
+			prefix = root + hash + "/"
+			return false
+		})
+		if err != nil || prefix == "" {
+			return "", err
+		}
+
+		if listed, err := r.Get(prefix + st.ListEntry()); err != nil || listed != nil {
+			return prefix, err
+		}
+		rest.From = storage.PrefixEnd(prefix)
+	}
 }
 
 // unindexedKey exists once a tenant's new runs are indexed by principal. Its value is a list entry that
