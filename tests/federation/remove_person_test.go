@@ -118,12 +118,17 @@ func readLeaverList(command, table, principalID string, values map[string][]stri
 		owners := column(table, 1, "key_")
 		for i, keyID := range column(table, 0, "key_") {
 			placeholder := "UNUSED_KEY"
-			if owners[i] == principalID && principalID == "usr_ann" {
+			switch {
+			case owners[i] == "usr_ann":
 				placeholder = "HER_KEY"
-			} else if owners[i] == principalID { // it was reviewed as one of hers
+			case owners[i] == principalID: // it was reviewed as one that she had issued
 				continue
-			} else if others = append(others, owners[i]); strings.HasPrefix(owners[i], "svc_used") {
+			case strings.HasPrefix(owners[i], "svc_used"):
 				placeholder = "USED_KEY"
+			}
+
+			if placeholder != "HER_KEY" {
+				others = append(others, owners[i])
 			}
 			values[placeholder] = append(values[placeholder], keyID)
 		}

@@ -53,7 +53,7 @@ var commandGuesses = map[string]string{
 const (
 	hintConsole = "every node serves the console at /console/ of its API address; in the demo, that is " +
 		"http://localhost:8420/console/"
-	hintPeople = "people are principals with API keys, which agentos keys manages; see agentos keys list --principal ID, " +
+	hintPeople = "people are principals with API keys; see agentos keys list --principal ID, " +
 		"and \"Remove a person\" in docs/how-to/tenants.md"
 )
 

@@ -14,7 +14,7 @@ import (
 const Name = ".gitignore"
 
 const (
-	header     = "# agentos keeps secrets in this directory. Never commit them.\n"
+	header     = "# AgentOS keeps secrets in this directory. Never commit them.\n"
 	everything = header + "*\n"
 )
 
