@@ -2,6 +2,7 @@ package erasure
 
 import (
 	"encoding/json"
+	"strconv"
 	"strings"
 
 	"github.com/nexixai/agentos/agent/feed"
@@ -184,7 +185,7 @@ func clearMemory(tx storage.Tx, k state.Keys, buyer tenancy.LocalBuyer) error {
 	return nil
 }
 
-// deleteDamaged deletes the content of a run whose state can't be read. Its entries in the other
+// deleteDamaged deletes the content of a run whose state can't be read. Its entries in most
 // indexes can't be found, and their readers skip them.
 func deleteDamaged(tx storage.Tx, k state.Keys, entry string) (gone bool, err error) {
 	assumed := state.State{Keys: k}
@@ -198,6 +199,16 @@ func deleteDamaged(tx storage.Tx, k state.Keys, entry string) (gone bool, err er
 	}
 	if err := file.DeleteResults(tx, k.TenantID, k.RunID); err != nil {
 		return false, err
+	}
+
+	createdMS, _, _ := strings.Cut(entry, "/")
+	assumed.CreatedMS, _ = strconv.ParseInt(createdMS, 10, 64) // with a wrong time, nothing is found
+	prefix, err := assumed.FindPrincipalPrefix(tx)
+	if err != nil {
+		return false, err
+	}
+	if prefix != "" {
+		tx.Delete(prefix + entry)
 	}
 
 	tx.Delete(state.ListPrefix(k.TenantID) + entry)
