@@ -87,7 +87,7 @@ type seededFault struct {
 }
 
 // remedyCommand matches the arguments of a command in a remedy.
-var remedyCommand = regexp.MustCompile(`agentos ((?:peerings|offers) [^;',]+)`)
+var remedyCommand = regexp.MustCompile(`agentos ((?:peerings|offers|grants) (?:[^;',]|,\S)+)`)
 
 // applies returns a fix that runs the first command in the remedy at c, with placeholders replaced.
 func (c *tenantSite) applies(key string, placeholders ...string) func(*testing.T, string) {

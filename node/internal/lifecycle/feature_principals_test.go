@@ -55,7 +55,10 @@ func (o *org) addPrincipal(tenantID, principalID, role string) *client.Client {
 
 func openStaffedTenant(w *world) {
 	s, o := stateOf[staffed](w), w.orgs[0]
-	_, err := o.addTenant(staffedID).PutAgent(w.ctx(), shopAgent, client.Agent{Name: "Shop", ModelRef: "builtin/echo-1"})
+	const sellerID = staffedID + "_seller"
+	_, err := o.addTenant(sellerID).PutAgent(w.ctx(), shopAgent, client.Agent{Name: "Shop", ModelRef: "builtin/echo-1"})
+	w.must(err)
+	_, _, err = o.operator.AddCustomerOffer(w.ctx(), client.NewOffer{TenantID: sellerID, AgentID: shopAgent, CustomerID: staffedID})
 	w.must(err)
 
 	issuer := o.addPrincipal(staffedID, markID("issuer", 1), "tenant_admin")
