@@ -153,6 +153,9 @@ const (
 
 	SignedEvents Feature = 20 // a trigger's verify hmac with its header, and verify stripe
 	EventRetries Feature = 20 // a trigger's retry_failed, with which an event's key passes to a new run
+
+	KeyIssuers     Feature = 20 // who has issued and rotated a key
+	PrincipalIndex Feature = 20 // the index of runs by principal
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -174,7 +174,7 @@ type screen struct {
 	colours       string
 }
 
-var looks = []screen{{"", 1280, 800, "light"}, {"-phone", 390, 800, "dark"}}
+var looks = []screen{{"", 1366, 768, "light"}, {"-phone", 390, 800, "dark"}}
 
 // visit opens pages on a screen and on a phone.
 func (c *console) visit(pages []view) {
@@ -191,7 +191,7 @@ func (c *console) visit(pages []view) {
 func (b *tab) review(name string, documented bool) {
 	b.t.Helper()
 	defer b.freeze()()
-	others := []screen{{"-dark", 1280, 800, "dark"}, {"-phone-light", 390, 800, "light"}}
+	others := []screen{{"-dark", 1366, 768, "dark"}, {"-phone-light", 390, 800, "light"}}
 	for i, look := range slices.Concat(looks, form.Pick(nil, others)) {
 		b.look(look.width, look.height, look.colours)
 		b.inspect(name, look, documented && i < len(looks))
