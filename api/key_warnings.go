@@ -49,6 +49,11 @@ func (c *call) revocationWarnings(key *tenancy.Key) ([]string, error) {
 		return nil, err
 	}
 
+	issuedElsewhere, err := c.keysLeftElsewhere(key)
+	if err != nil {
+		return nil, err
+	}
+
 	var texts []string
 	warn := func(format string, ids []string) {
 		if len(ids) > maxNamed {
@@ -61,6 +66,8 @@ func (c *call) revocationWarnings(key *tenancy.Key) ([]string, error) {
 	warn("These schedules and triggers run as %s, and will stop: %s. Put them again to take them over, or delete them.", schedules)
 	warn("These unfinished runs of %s will fail instead of continuing after a wait: %s.", runs)
 	warn("%s has no key left, but has issued or rotated these keys, which stay valid: %s. Revoke or rotate them.", issued)
+	warn("%s has no platform administrator's key left, but has issued or rotated these keys of other tenants, which "+
+		"stay valid: %s. Revoke or rotate them.", issuedElsewhere)
 	return texts, nil
 }
 
@@ -78,7 +85,10 @@ func (c *call) tenantsReachedBy(key *tenancy.Key) (tenantIDs []string, err error
 	if !actsForOthers {
 		return []string{key.TenantID}, nil
 	}
+	return c.allTenantIDs()
+}
 
+func (c *call) allTenantIDs() (tenantIDs []string, err error) {
 	err = c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) (err error) {
 		tenantIDs, err = tenancy.TenantIDs(r)
 		return err
@@ -110,20 +120,66 @@ func (c *call) runsWithoutRights(tenantID, principalID string) (runIDs []string,
 // keysLeftBehind returns the valid keys that the principal of a revoked key has issued or rotated, unless
 // it still has a valid key of its own.
 func (c *call) keysLeftBehind(revoked *tenancy.Key) (names []string, err error) {
-	for cursor := ""; ; {
-		keys, next, _, err := c.s.o.Tenants.ListKeysOf(c.ctx(), storage.Read{}, revoked.TenantID, revoked.PrincipalID, cursor, 0)
+	keys, err := c.validKeysOf(revoked.TenantID, revoked.PrincipalID)
+	for _, k := range keys {
+		if k.PrincipalID == revoked.PrincipalID {
+			return nil, nil
+		}
+		names = append(names, k.ID+" of "+k.PrincipalID)
+	}
+	return names, err
+}
+
+// keysLeftElsewhere returns the valid keys that a platform administrator has issued or rotated in other
+// tenants, once their last such key is revoked. Only another platform administrator can revoke that key.
+func (c *call) keysLeftElsewhere(revoked *tenancy.Key) (names []string, err error) {
+	administers := func(k tenancy.Key) bool {
+		return k.PrincipalID == revoked.PrincipalID && slices.Contains(k.Scopes, tenancy.PlatformAdmin)
+	}
+	if !administers(*revoked) {
+		return nil, nil
+	}
+
+	own, err := c.validKeysOf(revoked.TenantID, revoked.PrincipalID)
+	if err != nil || slices.ContainsFunc(own, administers) {
+		return nil, err
+	}
+
+	tenantIDs, err := c.allTenantIDs()
+	if err != nil {
+		return nil, err
+	}
+
+	for _, tenantID := range tenantIDs {
+		if tenantID == revoked.TenantID {
+			continue
+		}
+
+		keys, err := c.validKeysOf(tenantID, revoked.PrincipalID)
+		if err != nil {
+			return nil, err
+		}
 		for _, k := range keys {
-			switch {
-			case k.ExpiresAt != nil && k.ExpiresAt.Before(time.Now()):
-			case k.PrincipalID == revoked.PrincipalID:
-				return nil, nil
-			default:
-				names = append(names, k.ID+" of "+k.PrincipalID)
+			if k.IssuedBy == revoked.PrincipalID || slices.Contains(k.RotatedBy, revoked.PrincipalID) {
+				names = append(names, tenantID+"/"+k.ID+" of "+k.PrincipalID)
+			}
+		}
+	}
+	return names, nil
+}
+
+// validKeysOf returns a tenant's unexpired keys that a principal owns, has issued or has rotated.
+func (c *call) validKeysOf(tenantID, principalID string) (valid []tenancy.Key, err error) {
+	for cursor := ""; ; {
+		keys, next, _, err := c.s.o.Tenants.ListKeysOf(c.ctx(), storage.Read{}, tenantID, principalID, cursor, 0)
+		for _, k := range keys {
+			if k.ExpiresAt == nil || k.ExpiresAt.After(time.Now()) {
+				valid = append(valid, k)
 			}
 		}
 
 		if err != nil || next == "" {
-			return names, err
+			return valid, err
 		}
 		cursor = next
 	}

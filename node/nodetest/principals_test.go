@@ -222,3 +222,26 @@ func (s *shop) timeFirstPages(t *testing.T, filters map[string]client.RunFilter)
 	}
 	return medians
 }
+
+// TestPrincipals_KeysInOtherTenants checks that revoking a platform administrator's last key names the
+// keys that they have issued in other tenants, even while they keep a key with fewer rights.
+func TestPrincipals_KeysInOtherTenants(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	s.put(t, "agt_plain", `"name":"Plain"`)
+	s.addCustomer(t, "tnt_buyer", "agt_plain")
+	s.addPrincipal(t, tenant, "usr_ann", "tenant_user")
+
+	create := client.KeyCreate{PrincipalID: "usr_ann", Roles: []string{"platform_admin"}}
+	first := result(s.IssueKey(t.Context(), tenant, create))(t)
+	last := result(s.IssueKey(t.Context(), tenant, create))(t)
+	ann := s.withKey(t, tenant, first.Secret)
+	issued := result(ann.IssueKey(t.Context(), "tnt_buyer", client.KeyCreate{PrincipalID: "usr_ann"}))(t)
+
+	for _, key := range []*client.Key{first, last} {
+		warnings := strings.Join(result(s.RevokeKeyWithWarnings(t.Context(), tenant, key.ID))(t), "\n")
+		if want := key == last; strings.Contains(warnings, "tnt_buyer/"+issued.ID) != want {
+			t.Errorf("got the warnings %q, want the key in tnt_buyer named: %t", warnings, want)
+		}
+	}
+}
