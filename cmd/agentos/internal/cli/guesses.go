@@ -74,7 +74,9 @@ var (
 		"nuke", "pause", "prune", "recover", "redeploy", "release", "remove", "restart", "restore", "retire-ca", "revert",
 		"revoke", "rotate", "rotate-ca", "rotate-gossip-key", "suspend", "unload",
 	}
-	destructiveFlags = []string{"delete", "erase", "force", "hard", "none", "prune", "remove", "revoke-others", "yes-really"}
+	destructiveFlags = []string{
+		"abandon", "delete", "erase", "force", "hard", "none", "prune", "remove", "revoke-others", "withdraw", "yes-really",
+	}
 )
 
 // nounGuesses maps other names of a group of commands to its own. Singular forms need no entry.

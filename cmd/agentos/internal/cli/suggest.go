@@ -164,10 +164,10 @@ func subcommand(group *cobra.Command, name string) *cobra.Command {
 }
 
 // findNoun returns the command of group that word names in the singular, the plural or by another
-// name, or nil.
+// name, or nil. A destructive command is no noun: "restarts" must not lead to "restart".
 func findNoun(group *cobra.Command, word string) *cobra.Command {
 	for _, name := range []string{word, word + "s", nounGuesses[word], strings.TrimSuffix(word, "s")} {
-		if cmd := subcommand(group, name); cmd != nil {
+		if cmd := subcommand(group, name); cmd != nil && !slices.Contains(destructiveCommands, cmd.Name()) {
 			return cmd
 		}
 	}
