@@ -20,7 +20,7 @@ const (
 
 // Protect makes git ignore the secrets in dir. own are the patterns of the names that agentos writes
 // there. If dir has nothing else, git ignores all of it, including later files. Otherwise it is also
-// somebody else's, and only own is added to its rules. Rules that were written earlier stay as they are.
+// somebody else's, and only own is added to its rules, as far as they lack it.
 func Protect(dir string, own ...string) error {
 	name := filepath.Join(dir, Name)
 	rules, err := os.ReadFile(name)
@@ -28,7 +28,7 @@ func Protect(dir string, own ...string) error {
 		return err
 	}
 	if strings.Contains(string(rules), strings.TrimSpace(header)) {
-		return nil
+		return addMissing(name, string(rules), own)
 	}
 
 	entries, err := os.ReadDir(dir)
@@ -50,6 +50,25 @@ func Protect(dir string, own ...string) error {
 	}
 	rules = append(rules, header+"/"+strings.Join(own, "\n/")+"\n"...)
 	return os.WriteFile(name, rules, 0o644)
+}
+
+// addMissing adds the patterns that earlier rules of Protect lack, such as the settings of a new node.
+func addMissing(name, rules string, own []string) error {
+	present := strings.Split(strings.ReplaceAll(rules, "\r", ""), "\n")
+	if slices.Contains(present, "*") {
+		return nil
+	}
+
+	missing := ""
+	for _, pattern := range own {
+		if !slices.Contains(present, "/"+pattern) {
+			missing += "/" + pattern + "\n"
+		}
+	}
+	if missing == "" {
+		return nil
+	}
+	return os.WriteFile(name, []byte(strings.TrimSuffix(rules, "\n")+"\n"+missing), 0o644)
 }
 
 // Remove deletes the file of Protect, if nothing else is left in dir.

@@ -87,9 +87,10 @@ func Prepare(dir string, a Answers) (made []string, err error) {
 }
 
 // ownNames returns the patterns of what the set-up, and a single node, write into a cluster's directory.
+// The recovery from a leak adds a backup and the former data directory.
 // Settings can contain secrets too, such as a database's password.
 func (a Answers) ownNames() []string {
-	names := []string{"keys", "data", "*.key", APICA, CAFingerprint}
+	names := []string{"keys", "data", "data.old", "*.backup", "*.key", APICA, CAFingerprint}
 	for _, id := range a.ids() {
 		names = append(names, id+".yaml")
 	}

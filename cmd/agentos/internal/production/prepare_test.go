@@ -78,6 +78,31 @@ func TestPrepare_again(t *testing.T) {
 	}
 }
 
+// TestPrepare_gitignore checks a directory that also has a user's files. Git must ignore what the recovery
+// from a leak puts there, and the settings of a node that is added later.
+func TestPrepare_gitignore(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "README.md"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	fewer := answers
+	fewer.Nodes = map[string]string{"stk_a": answers.Nodes["stk_a"]}
+	for _, a := range []production.Answers{fewer, answers} {
+		_ = os.Remove(filepath.Join(dir, production.JoinSecret)) // it admits only the earlier nodes
+		if _, err := production.Prepare(dir, a); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	rules, err := os.ReadFile(filepath.Join(dir, ".gitignore"))
+	for _, want := range []string{"/*.backup", "/data.old", "/stk_a.yaml", "/stk_b.yaml"} {
+		if err != nil || strings.Count(string(rules), "\n"+want+"\n") != 1 {
+			t.Errorf("got %q and %v, want the rule %s once", rules, err, want)
+		}
+	}
+}
+
 // TestPrepare_refuses names what is wrong in the answers, before it writes anything.
 func TestPrepare_refuses(t *testing.T) {
 	for want, a := range map[string]production.Answers{
