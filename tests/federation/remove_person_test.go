@@ -1,6 +1,8 @@
 package federation_test
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -60,9 +62,13 @@ func newLeaver(t *testing.T) *leaver {
 
 	ann, _ := l.issue(l.Client, "usr_ann")
 	l.issue(l.Client, "usr_ann")
-	l.issue(ann, "svc_used")
+	used, _ := l.issue(ann, "svc_used")
 	unused, _ := l.issue(ann, "svc_unused")
 	l.issue(unused, "svc_unused_too")
+
+	gone, goneID := l.issue(ann, "svc_gone")
+	l.issue(gone, "svc_unused_orphan")
+	ann.Want(t, 204, "DELETE", "/v1/admin/tenants/"+l.ID+"/keys/"+goneID, nil)
 
 	_, shared := l.issue(l.Client, "svc_used_by_all")
 	l.secrets = append(l.secrets, ann.Want(t, 200, "POST", "/v1/admin/tenants/"+l.ID+"/keys/"+shared+":rotate", nil).Str("key.secret"))
@@ -74,6 +80,12 @@ func newLeaver(t *testing.T) *leaver {
 	} {
 		ann.Want(t, 201, "PUT", "/v1/schedules/"+id, harness.JSON(`{"schedule":{"run_request":%s,%s}}`, request, start))
 	}
+
+	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(receiver.Close)
+	used.Want(t, 201, "PUT", "/v1/schedules/sch_used_by_service", harness.JSON(
+		`{"schedule":{"run_request":%s,"event":{"verify":"bearer","secret":"the-secret-that-ann-knows"}}}`, request))
+	ann.Want(t, 201, "PUT", "/v1/webhooks/whk_hers", `{"webhook":{"url":"`+receiver.URL+`"}}`)
 
 	ann.Want(t, 201, "PUT", "/v1/agents/agt_asks", `{"agent":{"tool_ids":["tool.ask"]}}`)
 	l.runs = []string{ann.Ask(t, "agt_asks", `/call tool.ask {"question":"Which?"}`, `"run_options":{"max_wait_ms":600000}`)}
@@ -132,6 +144,12 @@ func readLeaverList(command, table, principalID string, values map[string][]stri
 			}
 			values[placeholder] = append(values[placeholder], keyID)
 		}
+	case strings.Contains(command, "audit list"):
+		for _, issued := range regexp.MustCompile(`"principal_id":"(svc_\w+)"`).FindAllStringSubmatch(table, -1) {
+			others = append(others, issued[1])
+		}
+	case strings.Contains(command, "webhooks list"):
+		values["HER_WEBHOOK"] = column(table, 0, "whk_")
 	case strings.Contains(command, "schedules list"):
 		values["USED_SCHEDULE"] = column(table, 0, "sch_used")
 		values["UNUSED_SCHEDULE"] = column(table, 0, "sch_unused")
@@ -158,10 +176,12 @@ func TestHowTo_RemovePerson(t *testing.T) {
 		t.Errorf("got %d warnings about schedules, want one for the last of her two keys", n)
 	}
 
-	keySteps := steps[:slices.IndexFunc(steps, func(s tutorialStep) bool { return strings.Contains(s.command, "schedules") })]
-	for len(others) > 0 {
-		_, more := l.follow(keySteps, others[0])
-		others = append(others[1:], more...)
+	repeated := steps[:slices.IndexFunc(steps, func(s tutorialStep) bool { return strings.Contains(s.command, "runs list") })]
+	for i := 0; i < len(others); i++ {
+		if slices.Index(others, others[i]) == i {
+			_, more := l.follow(repeated, others[i])
+			others = append(others, more...)
+		}
 	}
 
 	for i, secret := range l.secrets {
@@ -179,6 +199,9 @@ func TestHowTo_RemovePerson(t *testing.T) {
 	if !harness.Poll(time.Minute, 50*time.Millisecond, canceled) {
 		t.Error("her run is still open")
 	}
+
+	l.Want(t, 404, "GET", "/v1/webhooks/whk_hers", nil)
+	l.As("the-secret-that-ann-knows").Want(t, 401, "POST", "/hooks/"+l.ID+"/sch_used_by_service", `{}`)
 
 	hook := "/hooks/" + l.ID + "/sch_used_trigger"
 	l.As("the-secret-that-ann-knows").Want(t, 401, "POST", hook, `{}`)
