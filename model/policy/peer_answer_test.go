@@ -2,6 +2,7 @@ package policy_test
 
 import (
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -94,6 +95,47 @@ func TestConcealer_KnownValues(t *testing.T) {
 	c.Keep(sent)
 	if got, want := c.Values(), []policy.Value{phone, {Type: policy.Email, Text: guardedValue}}; !slices.Equal(got, want) {
 		t.Errorf("got the values %v, want %v", got, want)
+	}
+}
+
+// A chat client sends a restored answer back in its next request. No part of a value passes then,
+// whatever the peer has written around its placeholder.
+func TestConcealer_RestoredAnswers(t *testing.T) {
+	t.Parallel()
+	const request = "Pay DE89 3704 0044 0532 0130 00 or 4111 1111 1111 1111, or call 030 1234567."
+	concealer := func(key string, known []policy.Value) *policy.Concealer {
+		c, err := policy.NewConcealer(policy.Default(), []byte(key), known)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+
+	first := concealer("first", nil)
+	names := placeholders.FindAllString(first.Redact(request), -1)
+	answers := policy.NewPeerAnswers([]byte("first"), first.Values())
+	parts := regexp.MustCompile(`3704|0130|1111|030 |1234567`)
+
+	for _, text := range []string{
+		"a@b.c$", "order $@x.example", "a@b.cDE89 a@b.c4111 a@b.c030 a@b.c$", `"\u00$ a@b.de"`, `"\u0$ a@b.de"`,
+		`["\"\\u0$ a@b.de\""]`,
+	} {
+		for _, name := range names {
+			said := strings.ReplaceAll(text, "$", name)
+			answer := answers.Text(said)
+
+			collecting := concealer("second", nil)
+			collecting.Redact(request)
+			collecting.Redact(answer)
+
+			sent := concealer("second", collecting.Values()).Redact(answer)
+			if own := len(parts.FindAllString(said, -1)); len(parts.FindAllString(sent, -1)) > own {
+				t.Errorf("%s is sent as %s", answer, sent)
+			}
+			if got := policy.NewPeerAnswers([]byte("second"), collecting.Values()).Text(sent); got != answer {
+				t.Errorf("%s comes back as %s", answer, got)
+			}
+		}
 	}
 }
 

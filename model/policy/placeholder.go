@@ -46,6 +46,8 @@ type vault struct {
 	// added has the values in the order of their arrival, and state is a hash of them and the key.
 	added []*hidden
 	state [sha256.Size]byte
+	// joins says that values which overlap get one placeholder.
+	joins bool
 }
 
 func newVault(key []byte) *vault {
@@ -135,6 +137,10 @@ func (v *vault) conceal(s string, found []model.Redaction) (string, []model.Reda
 	for i := range found {
 		found[i].Replacement = v.add(found[i].Type, s[found[i].Start:found[i].End]).Placeholder
 	}
+	if v.joins {
+		found = v.joinOverlaps(s, found)
+	}
+
 	var all []model.Redaction
 	for at := 0; at < len(s); {
 		end := len(s)

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
 )
@@ -172,6 +173,11 @@ func (t *urlTracker) idle() bool {
 }
 
 func (t *urlTracker) admits(value string) bool {
+	// If this text is sent again as JSON, decoding changes the value, which is then not recognised.
+	if t.links && t.recent.escapes(value) {
+		return false
+	}
+
 	if !t.inAddress() {
 		return true
 	}
@@ -273,6 +279,20 @@ func (r *recentText) endsWith(suffixes ...string) bool {
 		}
 	}
 	return false
+}
+
+// escapes reports whether the beginning of next would become a part of an escape sequence of JSON.
+func (r *recentText) escapes(next string) bool {
+	at := bytes.LastIndexByte(r[:], '\\')
+	if at < 0 || next == "" {
+		return false
+	}
+
+	sequence := r[at+1:]
+	if len(sequence) == 0 {
+		return strings.IndexByte(`"\/bfnrtu`, next[0]) >= 0
+	}
+	return sequence[0] == 'u' && len(sequence) < len("u0000") && is(next[0], cHex)
 }
 
 // endsWithWord is endsWith, but ignores white space at the end.
