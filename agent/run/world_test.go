@@ -50,6 +50,8 @@ type world struct {
 	// group executes many commands as one group, like an engine's writer.
 	group   storage.Call[[]storage.Command, struct{}]
 	writing time.Duration // spent in group
+	// ingest adds events that globex pushes.
+	ingest storage.Call[[]outbound.Pushed, []outbound.Verdict]
 }
 
 // services has the methods of all parts, since most tests follow a run through several of them.
@@ -137,6 +139,10 @@ func mustWorld(tb testing.TB, quotas tenancy.Quotas, change ...func(*wiring.Opti
 			}
 		}
 		return none, nil
+	})
+	w.ingest = storage.Define(w.reg, "test.ingest", func(tx storage.Tx, events []outbound.Pushed) ([]outbound.Verdict, error) {
+		by := outbound.Pusher{PeeringID: globex.PeeringID, TenantID: tenantID, TheirTenant: tenantID}
+		return w.commands.Outbound.Ingest(tx, by, events)
 	})
 	w.store = mem.New(mem.Options{Registry: w.reg, Now: func() time.Time { return time.Now().Add(time.Duration(w.ahead.Load())) }})
 	exporters := map[string]tenancy.Exporter{

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"encoding/json"
+	"math"
 	"strings"
 
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -9,12 +10,25 @@ import (
 
 // PeerAnswers restores values in what another organisation has written. That organisation chooses
 // every URL there, so no value is restored in any. It must be used by one goroutine only.
-type PeerAnswers struct{ vault *vault }
+type PeerAnswers struct {
+	vault *vault
+	size  int // of the values that it has restored
+	limit int // of size
+}
 
 // NewPeerAnswers returns the PeerAnswers for the placeholders of a Concealer with this key and values.
 func NewPeerAnswers(key []byte, values []Value) *PeerAnswers {
-	return &PeerAnswers{vault: vaultOf(key, values)}
+	return &PeerAnswers{vault: vaultOf(key, values), limit: math.MaxInt}
 }
+
+// Within returns a PeerAnswers that stops restoring once its values exceed limit bytes in total. A short
+// text can repeat the placeholder of a long value.
+func (a *PeerAnswers) Within(limit int) *PeerAnswers {
+	return &PeerAnswers{vault: a.vault, limit: limit}
+}
+
+// Size returns the bytes of the values that a has restored.
+func (a *PeerAnswers) Size() int { return a.size }
 
 func linkGuard() *urlGuard {
 	return &urlGuard{written: urlTracker{links: true}, decoded: urlTracker{links: true}}
@@ -22,8 +36,10 @@ func linkGuard() *urlGuard {
 
 // Text returns text with its values.
 func (a *PeerAnswers) Text(text string) string {
-	r := restorer{vault: a.vault, urls: linkGuard()}
-	return r.push(text, true)
+	r := restorer{vault: a.vault, urls: linkGuard(), size: a.size, limit: a.limit}
+	restored := r.push(text, true)
+	a.size = r.size
+	return restored
 }
 
 // JSON returns a document with its values. It is treated as one text, because that is how a chat
@@ -69,7 +85,7 @@ func NewPeerStream() *PeerStream { return &PeerStream{released: *linkGuard()} }
 // Begin starts the next answer, and discards what is left of the last. An address that was left open
 // stays so, because a reader may join the answers.
 func (s *PeerStream) Begin(a *PeerAnswers) {
-	s.restorer = restorer{vault: a.vault, urls: new(s.released)}
+	s.restorer = restorer{vault: a.vault, urls: new(s.released), limit: a.limit}
 	s.waiting.Reset()
 }
 

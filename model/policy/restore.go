@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 
@@ -22,6 +23,7 @@ type restorer struct {
 	json  quoting
 	urls  *urlGuard // nil if values are restored in addresses too
 	size  int       // of the values so far
+	limit int       // of size; 0 means maxRestored
 	// restored lists the values since the last call of take, each once.
 	restored []model.Restored
 	listed   map[*hidden]bool
@@ -40,7 +42,7 @@ func (r *restorer) push(piece string, final bool) string {
 		if more {
 			break
 		}
-		if h.hidden == nil || r.size > maxRestored {
+		if h.hidden == nil || r.size > cmp.Or(r.limit, maxRestored) {
 			r.skip(text[at : at+1])
 			at++
 			continue

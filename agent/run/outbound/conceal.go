@@ -162,7 +162,7 @@ func readAsReceived(r storage.Reader, st *state.State, sequence uint64) ([]byte,
 const (
 	// maxRestoringRelay is for the events of one append, with the room that their values may take.
 	maxRestoringRelay = 600 << 10
-	// maxRestoredIngest is for the restored events of one ingest.
+	// maxRestoredIngest is for the restored events of one ingest, and for the values that it handles.
 	maxRestoredIngest = 300 << 10
 )
 

@@ -234,6 +234,8 @@ type ingest struct {
 	at map[string]*ingested
 	// restored is the size of the events in which values were restored.
 	restored int
+	// values is the size of the values that were put into events, also into those that became too large.
+	values int
 }
 
 // ingested is a run that events were pushed for. st is nil if the pusher doesn't execute the run.
@@ -243,6 +245,8 @@ type ingested struct {
 	before  run.Status
 	waited  bool // for calls there, before the events
 	touched bool
+
+	restorer *placeholder.Restorer // nil if the run restores no values
 }
 
 // run returns the run, with a nil st unless the pusher executes it.
@@ -262,6 +266,7 @@ func (in *ingest) run(runID string) (*ingested, error) {
 	a, err := state.ReadForwarding(in.tx, st.Keys)
 	if err == nil && a.Phase != run.Held && a.Target().PeeringID == in.by.PeeringID && (!in.by.Only || a.Target().TenantID == in.by.TheirTenant) {
 		r.st, r.fwd, r.before, r.waited = st, a, st.Status, st.Phase() == state.AwaitingCalls
+		r.restorer = placeholder.NewRestorer(in.tx, st)
 	}
 	return r, err
 }
@@ -310,15 +315,22 @@ func (in *ingest) one(p *Pushed) (Verdict, error) {
 
 // add appends a checked event to the journal.
 func (in *ingest) add(r *ingested, sequence uint64, received []byte) (Verdict, error) {
-	restored, err := placeholder.NewRestorer(in.tx, r.st).Restore(received)
+	later := Verdict{Reason: event.Gap, Expected: sequence} // the pusher sends it again
+	if r.restorer != nil && in.values > maxRestoredIngest {
+		return later, nil
+	}
+
+	before := r.restorer.Size()
+	restored, err := r.restorer.Restore(received)
 	if err != nil {
 		return Verdict{}, err
 	}
+	in.values += r.restorer.Size() - before
 
 	kept := received
 	if restored != nil {
-		if in.restored+len(restored) > maxRestoredIngest { // the pusher sends it again
-			return Verdict{Reason: event.Gap, Expected: sequence}, nil
+		if in.restored+len(restored) > maxRestoredIngest {
+			return later, nil
 		}
 		in.restored += len(restored)
 		kept = restored

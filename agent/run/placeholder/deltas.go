@@ -38,7 +38,7 @@ func (d *Deltas) Follow(next event.Type, t *Table, send func(event.Delta)) {
 	if d.stream == nil {
 		d.stream = policy.NewPeerStream()
 	}
-	d.stream.Begin(policy.NewPeerAnswers(t.Key, t.Values()))
+	d.stream.Begin(policy.NewPeerAnswers(t.Key, t.Values()).Within(state.MaxPayload))
 	d.sent = 0
 }
 

@@ -20,6 +20,7 @@ type Restorer struct {
 	r       storage.Reader
 	st      *state.State
 	answers *policy.PeerAnswers // nil until an event needs it
+	size    int                 // of the values so far
 }
 
 // NewRestorer returns the Restorer of a run, or nil if the run restores no values.
@@ -64,13 +65,25 @@ func (x *Restorer) Restore(envelope []byte) ([]byte, error) {
 		return nil, err
 	}
 
+	x.answers = x.answers.Within(state.MaxPayload)
 	body := x.payload(event.Type(v.Type), v.Payload)
-	if bytes.Equal(body, v.Payload) || len(body) > state.MaxPayload {
+	x.size += x.answers.Size()
+
+	tooLarge := x.answers.Size() > state.MaxPayload || len(body) > state.MaxPayload
+	if tooLarge || bytes.Equal(body, v.Payload) {
 		return nil, nil
 	}
 
 	v.Payload = body
 	return v.AppendAs(nil, x.st.TenantID), nil
+}
+
+// Size returns the bytes of all values that x has put into events, even if these then stayed as they were.
+func (x *Restorer) Size() int {
+	if x == nil {
+		return 0
+	}
+	return x.size
 }
 
 // payload restores what is shown to a person. Calls of tools keep their placeholders: the executor
