@@ -290,6 +290,7 @@ func TestRestoreValues_Long(t *testing.T) {
 	t.Run("resume", b.resume)
 	t.Run("child", b.child)
 	t.Run("other agents in the conversation", b.mixedTurns)
+	t.Run("switched on in a conversation", b.switchedOn)
 	t.Run("sizes", b.sizes)
 	b.checkSeller(t)
 }
@@ -363,6 +364,21 @@ func (b restoringBuyer) mixedTurns(t *testing.T) {
 	result(0, b.seller.offer(t, b.trader, "agt_marks", `"terms":{"per_run_usd":0.01}`))(t)
 	result(b.UseOffer(t.Context(), "globex", "agt_marks", client.OfferUse{}))(t)
 	ask("agt_marks", "/say thanks")
+}
+
+// switchedOn has the seller guess a value while its route still writes marks.
+func (b restoringBuyer) switchedOn(t *testing.T) {
+	const agentID, conversationID, guess = "agt_switched", "cnv_switched", "w1 w2 w3"
+	b.seller.put(t, agentID, "")
+	result(0, b.seller.offer(t, b.trader, agentID, `"terms":{"per_run_usd":0.01}`))(t)
+	result(b.UseOffer(t.Context(), "globex", agentID, client.OfferUse{PolicyID: "pol_codes"}))(t)
+	b.turn(t, agentID, conversationID, "The code is w1 w2.\n/tokens 3", guess)
+
+	result(b.UseOffer(t.Context(), "globex", agentID, client.OfferUse{RestoreValues: true}))(t)
+	sent := b.turn(t, agentID, conversationID, "/say ok", "ok")
+	if got := sent.Messages[1].Content[0].Text; got != guess {
+		t.Errorf("the seller got its answer back as %q, want %q", got, guess)
+	}
 }
 
 func (b restoringBuyer) sizes(t *testing.T) {

@@ -26,7 +26,9 @@ func DialogueFor(r storage.Reader, st *state.State, policy tenancy.PolicyContext
 
 // chooseForm decides in which form the receiver gets the answers of an earlier turn.
 func (to *Receiver) chooseForm(r storage.Reader, turn *state.State, t *transcript) error {
-	if !to.Redacts || !turn.Remote.Restores() {
+	// The turn's own route may have had no restore_values: the option can change between turns, and
+	// between a run and the one that resumes it.
+	if !to.Redacts || !turn.Remote.ToPeer() {
 		return nil
 	}
 
@@ -41,7 +43,8 @@ func (to *Receiver) chooseForm(r storage.Reader, turn *state.State, t *transcrip
 	}
 
 	author := f.Target()
-	t.verbatim = author.ClusterKey() == to.Target.ClusterKey() && author.TenantID == to.Target.TenantID
+	returns := author.ClusterKey() == to.Target.ClusterKey() && author.TenantID == to.Target.TenantID
+	t.verbatim = returns && f.RulesetFor(author) != "" // otherwise its answers may have real values
 	t.received = t.verbatim
 	return nil
 }
