@@ -49,7 +49,6 @@ func NewConcealer(set Ruleset, key []byte, values []Value) (*Concealer, error) {
 	}
 
 	c := &Concealer{rules: &rules.in, vault: vaultOf(key, values), unused: make(map[*hidden]bool)}
-	c.vault.joins = true
 	for _, h := range c.vault.added {
 		c.unused[h] = true
 	}
@@ -66,39 +65,6 @@ func (c *Concealer) Redact(text string) string {
 func (c *Concealer) RedactJSON(document json.RawMessage) json.RawMessage {
 	p := pass{rules: c.rules, vault: c.vault}
 	return p.json(document, noPath)
-}
-
-// joinOverlaps returns the places of the found and the known values in s, with one for all that overlap.
-// A peer chooses the text around a restored value. In "a@b.cDE89 3704 …", a detector finds an address,
-// which would hide only the beginning of the IBAN.
-func (v *vault) joinOverlaps(s string, found []model.Redaction) (joined []model.Redaction) {
-	add := func(r model.Redaction) {
-		if len(joined) == 0 || r.Start >= joined[len(joined)-1].End {
-			joined = append(joined, r)
-			return
-		}
-
-		if last := &joined[len(joined)-1]; r.End > last.End {
-			last.End = r.End
-			last.Replacement = ""
-		}
-	}
-
-	for at := range len(s) {
-		for ; len(found) > 0 && found[0].Start <= at; found = found[1:] {
-			add(found[0])
-		}
-		if h, n := v.knownAt(s[at:]); h != nil {
-			add(model.Redaction{Type: h.typ, Start: at, End: at + n, Replacement: h.Placeholder})
-		}
-	}
-
-	for i := range joined {
-		if r := &joined[i]; r.Replacement == "" {
-			r.Replacement = v.add(r.Type, s[r.Start:r.End]).Placeholder
-		}
-	}
-	return joined
 }
 
 // Keep makes Values include the given values whose placeholders are in text.

@@ -46,8 +46,6 @@ type vault struct {
 	// added has the values in the order of their arrival, and state is a hash of them and the key.
 	added []*hidden
 	state [sha256.Size]byte
-	// joins says that values which overlap get one placeholder.
-	joins bool
 }
 
 func newVault(key []byte) *vault {
@@ -137,25 +135,8 @@ func (v *vault) conceal(s string, found []model.Redaction) (string, []model.Reda
 	for i := range found {
 		found[i].Replacement = v.add(found[i].Type, s[found[i].Start:found[i].End]).Placeholder
 	}
-	if v.joins {
-		found = v.joinOverlaps(s, found)
-	}
 
-	var all []model.Redaction
-	for at := 0; at < len(s); {
-		end := len(s)
-		if len(found) > 0 {
-			end = found[0].Start
-		}
-		if at >= end {
-			all, at, found = append(all, found[0]), found[0].End, found[1:]
-		} else if h, n := v.knownAt(s[at:end]); h != nil {
-			all = append(all, model.Redaction{Type: h.typ, Start: at, End: at + n, Replacement: h.Placeholder})
-			at += n
-		} else {
-			at++
-		}
-	}
+	all := v.joinOverlaps(s, found)
 	if len(all) == 0 {
 		return s, nil
 	}
@@ -168,4 +149,37 @@ func (v *vault) conceal(s string, found []model.Redaction) (string, []model.Reda
 	}
 	out.WriteString(s[copied:])
 	return out.String(), all
+}
+
+// joinOverlaps returns the places of the found and the known values in s, with one for all that overlap.
+// A peer or a model chooses the text around a restored value. In "a@b.cDE89 3704 …", a detector finds an address,
+// which would hide only the beginning of the IBAN.
+func (v *vault) joinOverlaps(s string, found []model.Redaction) (joined []model.Redaction) {
+	add := func(r model.Redaction) {
+		if len(joined) == 0 || r.Start >= joined[len(joined)-1].End {
+			joined = append(joined, r)
+			return
+		}
+
+		if last := &joined[len(joined)-1]; r.End > last.End {
+			last.End = r.End
+			last.Replacement = ""
+		}
+	}
+
+	for at := range len(s) {
+		for ; len(found) > 0 && found[0].Start <= at; found = found[1:] {
+			add(found[0])
+		}
+		if h, n := v.knownAt(s[at:]); h != nil {
+			add(model.Redaction{Type: h.typ, Start: at, End: at + n, Replacement: h.Placeholder})
+		}
+	}
+
+	for i := range joined {
+		if r := &joined[i]; r.Replacement == "" {
+			r.Replacement = v.add(r.Type, s[r.Start:r.End]).Placeholder
+		}
+	}
+	return joined
 }

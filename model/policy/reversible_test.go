@@ -36,6 +36,31 @@ func reversibleEngine(tb testing.TB, deny ...policy.Expression) *policy.Engine {
 	})
 }
 
+// A client sends a restored answer back in its next request. No part of a value reaches the model then,
+// whatever the model has written around its placeholder.
+func TestReversible_RestoredAnswers(t *testing.T) {
+	t.Parallel()
+	e := reversibleEngine(t)
+	request := model.Message{Role: "user", Content: "Pay DE89 3704 0044 0532 0130 00 or 4111 1111 1111 1111, or call 030 1234567."}
+	first := send(t, e, "tnt_a", model.ChatRequest{Messages: []model.Message{request}})
+	parts := regexp.MustCompile(`3704|0130|1111|1234567`)
+
+	for _, text := range []string{"a@b.c$", "order $@x.example", `"\u00$ a@b.de"`, `"\u0$ a@b.de"`} {
+		for _, name := range first.found {
+			answer, _, err := first.Answer(model.Message{Role: "assistant", Content: strings.ReplaceAll(text, "$", name)})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			returned := model.Message{Role: "assistant", Content: answer.Content}
+			second := send(t, e, "tnt_a", model.ChatRequest{Messages: []model.Message{request, returned}})
+			if sent := second.sent.Messages[1].Content; parts.MatchString(sent) {
+				t.Errorf("%s is sent as %s, want no part of a value", answer.Content, sent)
+			}
+		}
+	}
+}
+
 // exchange is one call under a reversible ruleset.
 type exchange struct {
 	model.Rules

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -174,7 +175,7 @@ func (t *urlTracker) idle() bool {
 
 func (t *urlTracker) admits(value string) bool {
 	// If this text is sent again as JSON, decoding changes the value, which is then not recognised.
-	if t.links && t.recent.escapes(value) {
+	if t.recent.continuesCodePoint(value) || (t.links && t.recent.startsEscape(value)) {
 		return false
 	}
 
@@ -281,18 +282,22 @@ func (r *recentText) endsWith(suffixes ...string) bool {
 	return false
 }
 
-// escapes reports whether the beginning of next would become a part of an escape sequence of JSON.
-func (r *recentText) escapes(next string) bool {
-	at := bytes.LastIndexByte(r[:], '\\')
+// startsEscape reports whether the first character of next would make an escape sequence of JSON with a
+// backslash before it. That changes only one letter, and paths such as C:\Users\ have such backslashes.
+func (r *recentText) startsEscape(next string) bool {
+	return r.last() == '\\' && next != "" && strings.IndexByte(`"\/bfnrtu`, next[0]) >= 0
+}
+
+// continuesCodePoint reports whether the beginning of next would become digits of an escape such as \u00e9.
+func (r *recentText) continuesCodePoint(next string) bool {
+	at := bytes.LastIndex(r[:], []byte(`\u`))
 	if at < 0 || next == "" {
 		return false
 	}
 
-	sequence := r[at+1:]
-	if len(sequence) == 0 {
-		return strings.IndexByte(`"\/bfnrtu`, next[0]) >= 0
-	}
-	return sequence[0] == 'u' && len(sequence) < len("u0000") && is(next[0], cHex)
+	digits := r[at+len(`\u`):]
+	isOpen := len(digits) < len("0000") && !slices.ContainsFunc(digits, func(c byte) bool { return !is(c, cHex) })
+	return isOpen && is(next[0], cHex)
 }
 
 // endsWithWord is endsWith, but ignores white space at the end.
