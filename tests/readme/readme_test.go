@@ -134,7 +134,7 @@ func TestReadme_mask(t *testing.T) {
 	const shown = "stk_acme_node_01  ready  17934  16s  1.02.0-dev  stk_acme_node_01\n01:09:15.815Z  2  ok in 1 ms, 21+6 tokens\n"
 	for edit, wantEqual := range map[[2]string]bool{
 		{"17934  16s", "7 1m2s"}:              true,
-		{"01:09:15.815Z", "23:59:00.001Z"}:     true,
+		{"01:09:15.815Z", "23:59:00.001Z"}:    true,
 		{"1 ms", "1204 ms"}:                   true,
 		{"dev  stk_acme_node_01", "dev none"}: false,
 		{"01  ready", "02  ready"}:            false,
