@@ -82,8 +82,8 @@ func offerAdvice(t *testing.T, m *market) {
 
 	day := time.Now().AddDate(0, 1, 0).Format(time.DateOnly)
 	echo(true, "--per-run", "0.10", "--from", day)
-	mentions(t, m.offers(t, true, "list"), "from "+day+": $0.10")
-	mentions(t, m.sell(t, true, "offers", "list", "--own"), "from "+day+": $0.10")
+	mentions(t, m.offers(t, true, "list"), "from "+day+" (UTC): $0.10")
+	mentions(t, m.sell(t, true, "offers", "list", "--own"), "from "+day+" (UTC): $0.10")
 	mentions(t, echo(true, "--per-run", "0.01"), "replaces the announced price of $0.10")
 
 	m.offers(t, true, "use", "globex/agt_tool_echo")

@@ -46,11 +46,14 @@ func TestRunSearchAndTrends(t *testing.T) {
 		t.Fatal("got no run of agt_last in the trends, want 1")
 	}
 	user := tn.Issue(t, "usr_a", []string{"tenant_user"}, nil)
-	for reader, want := range map[*harness.Client]string{tn.Client: "2 1 true", user: "2 1 false", other.Client: "0 0 false"} {
+	for reader, want := range map[*harness.Client]string{
+		tn.Client: "2 1 true 0", user: "2 1 false <nil>", other.Client: "0 0 false 0",
+	} {
 		a := reader.Want(t, 200, "GET", "/v1/run-trends", nil)
-		got := fmt.Sprint(a.Int("trends.total.completed"), a.Int("trends.total.failed"), strings.Contains(string(a.Body), "_usd"))
+		money := strings.Contains(strings.Replace(string(a.Body), `"owed_usd"`, "", 1), "_usd")
+		got := fmt.Sprint(a.Int("trends.total.completed"), a.Int("trends.total.failed"), money, a.At("trends.owed_usd"))
 		if got != want {
-			t.Errorf("completed, failed and money: got %s, want %s: %s", got, want, a.Body)
+			t.Errorf("completed, failed, other money and the amount owed: got %s, want %s: %s", got, want, a.Body)
 		}
 	}
 	export := string(root.Want(t, 200, "GET", "/v1/admin/tenants/"+tn.ID+"/export", nil).Body)
