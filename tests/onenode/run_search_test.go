@@ -51,7 +51,8 @@ func TestRunSearchAndTrends(t *testing.T) {
 	} {
 		a := reader.Want(t, 200, "GET", "/v1/run-trends", nil)
 		money := strings.Contains(strings.Replace(string(a.Body), `"owed_usd"`, "", 1), "_usd")
-		got := fmt.Sprint(a.Int("trends.total.completed"), a.Int("trends.total.failed"), money, a.At("trends.owed_usd"))
+		got := fmt.Sprintf("%d %d %t %v",
+			a.Int("trends.total.completed"), a.Int("trends.total.failed"), money, a.At("trends.owed_usd"))
 		if got != want {
 			t.Errorf("completed, failed, other money and the amount owed: got %s, want %s: %s", got, want, a.Body)
 		}
