@@ -31,6 +31,7 @@ type candidate struct {
 	cut     Cut    // what is left out of a run's history
 
 	inProcess  bool
+	movesNotes bool                // the backend gets the node's notes in the user's messages
 	implied    int64               // the limit that the adapter sends if it is told none; 0 if it sends none
 	watched    bool                // the answer is streamed even without a sink, so that clip stops it in time
 	reductions *outputlimit.Memory // of the backend; nil if the backend is gone
@@ -60,6 +61,7 @@ func (c *chatCall) boundRequest(m Info, req *ChatRequest) (candidate, error) {
 	b := c.candidateFor(m, req)
 	if e, err := c.g.catalog.find(m.Backend); err == nil {
 		b.inProcess = e.inProcess
+		b.movesNotes = !e.inProcess && c.caller.RunID != ""
 		b.reductions = &e.list.reductions
 		if p, ok := e.Provider.(defaultLimited); ok {
 			b.implied = p.DefaultOutput(m.Model)
@@ -126,16 +128,24 @@ func (c *chatCall) uncounted(b candidate) (candidate, bool) {
 	return b, ok && b.reserve == empty.reserve && b.sent == empty.sent
 }
 
+// asSent returns the request with the words that the backend gets, which its limits must cover.
+func (b *candidate) asSent() *ChatRequest {
+	if b.movesNotes {
+		return withNotesAsUser(b.req)
+	}
+	return b.req
+}
+
 // count counts the input tokens.
 func (b *candidate) count(m Meter) {
-	b.input, b.exact = m.CountRequest(b.Backend, b.Model, b.req)
+	b.input, b.exact = m.CountRequest(b.Backend, b.Model, b.asSent())
 	b.counted = true
 }
 
 // likelyInput returns the most accurate number of input tokens that the meter can give.
 func (b *candidate) likelyInput(m Meter) int64 {
 	if a, ok := m.(Approximator); ok && !b.exact {
-		return a.ApproximateRequest(b.Backend, b.Model, b.req)
+		return a.ApproximateRequest(b.Backend, b.Model, b.asSent())
 	}
 	if !b.counted {
 		b.count(m)

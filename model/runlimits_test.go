@@ -99,3 +99,37 @@ func TestGateway_HiddenReasoning(t *testing.T) {
 		}
 	}
 }
+
+// A run's limit covers the words that the backend gets, which differ where the history has a note.
+//
+// Requirements: B6.
+func TestGateway_RunLimitsWithNotes(t *testing.T) {
+	t.Parallel()
+	var asked []int64
+	far := &fake{name: "far", chat: func(_ context.Context, req *model.ChatRequest, _ func(model.Delta) error) (*model.ChatResponse, error) {
+		asked = append(asked, *req.MaxOutputTokens)
+		return &model.ChatResponse{Message: model.Message{Content: "x"}}, nil
+	}}
+	g := modeltest.MustGateway(t, model.Options{Providers: []model.Provider{far}})
+
+	history := []model.Message{{Role: "user", Content: "a"}, model.FailedBecause("No model."), {Role: "user", Content: "b"}}
+	for _, messages := range [][]model.Message{history, model.NotesAsUser(history)} {
+		caller := modeltest.Caller()
+		caller.RunID = "run_1"
+		caller.Limits = &model.RunLimits{Allowances: []model.Allowance{{
+			Left: 1000, Free: 1000, Share: 1000, Measure: func(u model.Usage) int64 { return u.TotalTokens },
+		}}}
+
+		call, err := g.Prepare(t.Context(), caller, &model.ChatRequest{ModelRef: "far/m", Messages: messages})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := call.Do(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if asked[0] != asked[1] {
+		t.Errorf("got the output limit %d, want %d as for the messages that were sent", asked[0], asked[1])
+	}
+}
