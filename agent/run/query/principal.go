@@ -17,10 +17,12 @@ const maxPrincipalText = 1024
 
 // principalList returns the index of the principal's runs, with all runs that are older than that index.
 func (f *Filter) principalList(tenantID string) list {
-	return list{
-		{prefix: state.PrincipalPrefix(tenantID, f.PrincipalID)},
-		{prefix: state.ListPrefix(tenantID), before: f.unindexed},
+	indexed := listOf(state.PrincipalPrefix(tenantID, f.PrincipalID))
+	if f.unindexed == state.NoneUnindexed {
+		return indexed
 	}
+
+	return append(indexed, listPart{prefix: state.ListPrefix(tenantID), before: f.unindexed})
 }
 
 // matchesPrincipal applies PrincipalID to a run that is older than the index by principal.

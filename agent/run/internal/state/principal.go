@@ -41,6 +41,9 @@ func (st *State) FindPrincipalPrefix(r storage.Reader) (string, error) {
 // is newer than those of all runs from before.
 func unindexedKey(tenantID string) string { return "tenant/" + tenantID + "/run-unindexed" }
 
+// NoneUnindexed is older than every list entry. It is where the index begins if it has all runs.
+const NoneUnindexed = "0"
+
 // UnindexedBefore returns the list entry before which runs may be missing in the index by principal,
 // or "" if all may be.
 func UnindexedBefore(r storage.Reader, tenantID string) (string, error) {
@@ -74,7 +77,7 @@ func beginPrincipalIndex(tx storage.Tx, tenantID string) error {
 	all := storage.Prefix(ListPrefix(tenantID))
 	all.Reverse = true
 
-	before := "0"
+	before := NoneUnindexed
 	err := tx.Scan(all, func(key string, _ []byte) bool {
 		before = strings.TrimPrefix(key, all.From) + "\x00"
 		return false
