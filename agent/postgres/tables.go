@@ -25,8 +25,9 @@ var (
 		name: "runs", keys: 3, sources: checkpointSource,
 		replaced: "excluded.last_sequence >= agentos.runs.last_sequence",
 		columns: []string{
-			"cluster_id text", "tenant_id text", "run_id text", "agent_id text", "status text", "created_at timestamptz", "started_at timestamptz",
-			"completed_at timestamptz", "organization text", "conversation_id text", "parent_run_id text", "steps bigint", "tool_calls bigint", "model_calls bigint",
+			"cluster_id text", "tenant_id text", "run_id text", "agent_id text", "status text", "created_at timestamptz",
+			"started_at timestamptz", "completed_at timestamptz", "organization text", "conversation_id text",
+			"parent_run_id text", "steps bigint", "tool_calls bigint", "model_calls bigint",
 			"input_tokens bigint", "output_tokens bigint", "cost_usd numeric", "error_code text", "last_sequence bigint",
 		},
 	}

@@ -93,7 +93,8 @@ func TestGuesses(t *testing.T) {
 // TestGuesses_NeverDestructive misspells each word of every command, and checks that no hint names a command
 // that destroys something.
 func TestGuesses_NeverDestructive(t *testing.T) {
-	destructive := regexp.MustCompile(`did you mean .*\b(delete|remove|nuke|down|cancel|forget|prune|disable|restore|retire-ca|hard|abandon|withdraw)\b`)
+	destructive := regexp.MustCompile(
+		`did you mean .*\b(delete|remove|nuke|down|cancel|forget|prune|disable|restore|retire-ca|hard|abandon|withdraw)\b`)
 	lines := []string{"users delete x", "user rm x", "peerz delete x", "n", "nuke --hart", "list restores"}
 	lines = append(lines, "cluster file-bucket delete --abandom", "peerings introduce --withdrew")
 	each(testApp().Root(), func(cmd *cobra.Command) {

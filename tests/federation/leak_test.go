@@ -87,7 +87,8 @@ func newSingleNodes(t *testing.T) *singleNodes {
 
 	invitation := filepath.Join(s.bin, "invitation")
 	s.run("acme agentos peerings create --out " + invitation)
-	s.run("globex agentos peerings accept --token-file " + invitation + " --expect-fingerprint $(cat " + s.home["acme"] + "/acme/ca.fingerprint)")
+	s.run("globex agentos peerings accept --token-file " + invitation +
+		" --expect-fingerprint $(cat " + s.home["acme"] + "/acme/ca.fingerprint)")
 	for seller, buyer := range map[string]string{"acme": "globex", "globex": "acme"} {
 		s.run(fmt.Sprintf("%s agentos offers put agt_%[1]s --to %s --per-run 0.25", seller, buyer))
 		s.await(fmt.Sprintf("%s agentos offers use %s/agt_%[2]s --max-class internal", buyer, seller))

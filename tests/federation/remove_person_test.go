@@ -91,7 +91,8 @@ func newLeaver(t *testing.T) *leaver {
 	l.runs = []string{ann.Ask(t, "agt_asks", `/call tool.ask {"question":"Which?"}`, `"run_options":{"max_wait_ms":600000}`)}
 
 	server := mcpserver.Protect(t, mcpserver.Start(t, mcpserver.Latest, mcpserver.Tool{Name: "search"}))
-	ann.Want(t, 201, "PUT", "/v1/tools/tool.wiki", harness.JSON(`{"tool":{"kind":"mcp","config":{"url":%q,"oauth":{"grant":"personal"}}}}`, server.URL))
+	ann.Want(t, 201, "PUT", "/v1/tools/tool.wiki",
+		harness.JSON(`{"tool":{"kind":"mcp","config":{"url":%q,"oauth":{"grant":"personal"}}}}`, server.URL))
 	login := ann.Want(t, 200, "POST", "/v1/tools/tool.wiki:login", `{"login":{"redirect_uri":"http://127.0.0.1/"}}`)
 	back := mcpserver.Consent(t, login.Str("login.authorization_url"))
 	ann.Want(t, 200, "POST", "/v1/tools/tool.wiki:complete-login", harness.JSON(`{"login":{"attempt":%q,"code":%q,"state":%q,"iss":%q}}`,
@@ -209,7 +210,8 @@ func TestHowTo_RemovePerson(t *testing.T) {
 	if got := l.Want(t, 200, "GET", "/v1/runs/"+runID, nil).Str("run.principal_id"); got != "usr_bob" {
 		t.Errorf("the trigger runs as %q, want usr_bob", got)
 	}
-	if got := l.sh("agentos audit list --principal usr_ann --all").Stdout; strings.Contains(got, "usr_bob") || !strings.Contains(got, "key.rotate") {
+	if got := l.sh("agentos audit list --principal usr_ann --all").Stdout; strings.Contains(got, "usr_bob") ||
+		!strings.Contains(got, "key.rotate") {
 		t.Errorf("got the audit records %s, want all and only hers", got)
 	}
 }

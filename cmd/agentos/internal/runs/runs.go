@@ -376,7 +376,8 @@ unless you give --all. JSON output includes both.`,
 	cmd.Flags().StringVar(&f.ForwardedFrom, "buyer", "", "only runs that this organisation or customer has sent here")
 	cli.AliasFlag(cmd.Flags(), "buyer", "partner") // as in receipts list
 	cmd.Flags().StringVar(&f.ParentRunID, "parent", "", "only child runs of this run")
-	cmd.Flags().StringVar(&since, "since", "", "only runs created since this time or for this long, such as 2026-01-31, 2h or 7d (UTC unless it has an offset)")
+	cmd.Flags().StringVar(&since, "since", "",
+		"only runs created since this time or for this long, such as 2026-01-31, 2h or 7d (UTC unless it has an offset)")
 	cmd.Flags().StringVar(&until, "until", "", "only runs created before this time")
 	cmd.Flags().BoolVar(&f.FailedCalls, "failed-calls", false, "only runs with a tool call that failed, timed out or was denied")
 	cmd.Flags().StringArrayVar(&labels, "label", nil, "only runs with this label, KEY=VALUE; may be repeated")
