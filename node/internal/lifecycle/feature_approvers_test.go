@@ -128,9 +128,22 @@ func checkTransferInput(w *world, got received) {
 	if input.Amount != a.amounts[key] || input.Amount < 0 {
 		w.violate("a tool gets the valid input that was approved", "%s has the amount %d, approved %d", call.ID, input.Amount, a.amounts[key])
 	}
-	by, _, _ := strings.Cut(a.by[key], "@")
+
 	r := w.byID[runKey{got.org, call.RunID}]
-	if by == "" || r != nil && r.root().creator != nil && r.root().creator.principalID == by {
+	if a.by[key] == "" || r != nil && isRequester(r, a.by[key]) {
 		w.violate("someone other than the requester approves", "%s was approved by %q", call.ID, a.by[key])
 	}
+}
+
+// isRequester reports whether a principal, as the journal of r names it, has created the root of r.
+// The administrators of all organisations have the same id, so the id alone doesn't tell.
+func isRequester(r *modelRun, principal string) bool {
+	root := r.root()
+	if root.creator == nil {
+		return false
+	}
+
+	id, _, isForeign := strings.Cut(principal, "@")
+	belongsToOrigin := isForeign || r.org.index == root.request.origin
+	return belongsToOrigin && id == root.creator.principalID
 }
