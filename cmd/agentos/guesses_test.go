@@ -30,6 +30,7 @@ func TestGuesses(t *testing.T) {
 		"peers add":                  "agentos peerings create",
 		"start":                      "agentos up",
 		"stop":                       "agentos down",
+		"reset":                      "agentos nuke",
 		"cluster join":               "agentos node run --join",
 		"join 127.0.0.1:1":           "agentos node run --join 127.0.0.1:1",
 		"server join 127.0.0.1:1":    "agentos node run --join 127.0.0.1:1",
@@ -97,6 +98,7 @@ func TestGuesses_NeverDestructive(t *testing.T) {
 		`did you mean .*\b(delete|remove|nuke|down|cancel|forget|prune|disable|restore|retire-ca|hard|abandon|withdraw)\b`)
 	lines := []string{"users delete x", "user rm x", "peerz delete x", "n", "nuke --hart", "list restores"}
 	lines = append(lines, "cluster file-bucket delete --abandom", "peerings introduce --withdrew")
+	lines = append(lines, "reset password", "destroy backups", "stop spending")
 	each(testApp().Root(), func(cmd *cobra.Command) {
 		words := strings.Fields(cmd.CommandPath())[1:]
 		if !destructive.MatchString("did you mean " + cmd.Name()) {

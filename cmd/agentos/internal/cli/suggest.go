@@ -27,6 +27,11 @@ func commandHint(group *cobra.Command, words []string) string {
 	if meant == nil {
 		return ""
 	}
+
+	// "reset" alone may mean "nuke", but "reset password" means something else.
+	if isDestructive(group.Root(), meant) && hasWrongArguments(group.Root(), meant) {
+		return ""
+	}
 	return "did you mean " + Escape(strings.Join(meant, " ")) + "?"
 }
 
@@ -82,6 +87,17 @@ func suggestSimilar(group *cobra.Command, names, rest []string) []string {
 func isDestructive(root *cobra.Command, line []string) bool {
 	cmd, _, err := root.Find(line[1:])
 	return err == nil && slices.Contains(destructiveCommands, cmd.Name())
+}
+
+// hasWrongArguments reports whether a command line has arguments, and its command refuses them.
+func hasWrongArguments(root *cobra.Command, line []string) bool {
+	cmd, args, err := root.Find(line[1:])
+	if err != nil {
+		return true
+	}
+
+	hasFlags := slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") })
+	return len(args) > 0 && !hasFlags && cmd.ValidateArgs(args) != nil
 }
 
 // consoleHint replaces hintConsole by the address of the console, if the deployment or the context has one.
