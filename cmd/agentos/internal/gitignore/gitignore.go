@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // Name is the name of the file.
@@ -20,8 +22,13 @@ const (
 
 // Protect makes git ignore the secrets in dir. own are the patterns of the names that agentos writes
 // there. If dir has nothing else, git ignores all of it, including later files. Otherwise it is also
-// somebody else's, and only own is added to its rules, as far as they lack it.
+// somebody else's, and only own is added to its rules, as far as they lack it. A read-only directory
+// is left as it is: it gets no new secrets, and its cluster must still start.
 func Protect(dir string, own ...string) error {
+	if isReadOnly(dir) {
+		return nil
+	}
+
 	name := filepath.Join(dir, Name)
 	rules, err := os.ReadFile(name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -50,6 +57,11 @@ func Protect(dir string, own ...string) error {
 	}
 	rules = append(rules, header+"/"+strings.Join(own, "\n/")+"\n"...)
 	return os.WriteFile(name, rules, 0o644)
+}
+
+func isReadOnly(dir string) bool {
+	err := unix.Faccessat(unix.AT_FDCWD, dir, unix.W_OK, unix.AT_EACCESS)
+	return errors.Is(err, unix.EACCES) || errors.Is(err, unix.EROFS)
 }
 
 // addMissing adds the patterns that earlier rules of Protect lack, such as the settings of a new node.
