@@ -30,6 +30,7 @@ func newHub(t *testing.T, binary string) *hub {
 	return h
 }
 
+// addSeller pairs a new organisation with the hub. It waits for the first poll, because `peers get` fails until then.
 func (h *hub) addSeller(t *testing.T, binary, name string, args ...string) *hubSeller {
 	t.Helper()
 	s := &hubSeller{Cluster: harness.NewOrganization(t, binary, &starter, name), hub: h}
@@ -37,6 +38,8 @@ func (h *hub) addSeller(t *testing.T, binary, name string, args ...string) *hubS
 	invite(t, h.Admin(t, 0), s.Admin(t, 0))
 	s.tenant = harness.NewTenant(t, s.Admin(t, 0), nil)
 	h.sellers = append(h.sellers, s)
+
+	h.awaitReport(t, s, "stk_"+name)
 	return s
 }
 
