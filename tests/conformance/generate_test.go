@@ -41,11 +41,34 @@ func careful() map[string]sample {
 	out[route] = func(w *world) request { // a route affects all runs of its tenant
 		return request{as: harness.NewTenant(w.t, w.Root, nil).Client, params: map[string]string{"route_id": "rte_x"}, body: samples()[route](w).body}
 	}
+	out["POST "+joinSecretsPath] = func(w *world) request {
+		w.after = []func(){w.revokeJoinSecrets} // once, however often the sample is taken
+		return samples()["POST "+joinSecretsPath](w)
+	}
 	out["PUT /v1/schedules/{schedule_id}"] = triggerSample // beside cron, event isn't validated
 	out["POST /v1/schedules/{schedule_id}:plan"] = triggerSample
 	out["POST /v1/federation/peerings"] = root(with(object{})) // the members may be given with or without a wrapper
 	out["POST /v1/chat/completions"] = with(object{"model": "builtin/echo-1", "messages": []any{object{"role": "user", "content": "x"}}, "stream": true, "stream_options": object{}})
 	return out
+}
+
+const joinSecretsPath = "/v1/admin/cluster/join-secrets"
+
+// revokeJoinSecrets makes room for other tests, because generated requests reach the cluster's limit.
+func (w *world) revokeJoinSecrets() {
+	var list struct {
+		Secrets []struct {
+			ID string `json:"secret_id"`
+		} `json:"join_secrets"`
+	}
+	listed := w.Root.Want(w.t, 200, "GET", joinSecretsPath+"?limit=500", nil)
+	if err := json.Unmarshal(listed.Body, &list); err != nil {
+		w.t.Fatal(err)
+	}
+
+	for _, secret := range list.Secrets {
+		w.Root.Want(w.t, 204, "DELETE", joinSecretsPath+"/"+secret.ID, nil)
+	}
 }
 
 // unread lists members that a node doesn't validate, with the reason. A name also covers everything below it.
