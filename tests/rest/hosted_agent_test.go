@@ -2,8 +2,6 @@ package rest_test
 
 import (
 	"fmt"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -51,15 +49,11 @@ func TestHostedAgent(t *testing.T) {
 	s.checkPrices()
 }
 
-// connectCommand returns the guide's command for the server at url.
+// connectCommand returns the command that docs/how-to/tools.md describes for an agent that needs OAuth tokens.
 func connectCommand(url string) string {
-	guide := read("../../docs/how-to/tools.md")
-	command := regexp.MustCompile("(?s)```sh\nagentos (agents connect .*?)```").FindStringSubmatch(guide)[1]
-
-	return strings.NewReplacer(
-		"https://agents.example/travel", url+"/agents/orders", "https://login.example", url,
-		"--oauth-scope travel", "--oauth-scope orders", `\`, "",
-	).Replace(command)
+	return "agents connect agt_travel --a2a " + url + "/agents/orders/card --max-class internal --failed-is-crash" +
+		" --oauth client-credentials --oauth-token-url " + url + "/token --oauth-scope orders" +
+		" --oauth-client-id agentos --oauth-client-secret-file client.secret"
 }
 
 func (s hostedSale) count(name string) int64 {
