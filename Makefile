@@ -246,7 +246,7 @@ part.clients      = -skip TestCoding_Programs ./tests/clients
 part.frameworks   = ./tests/frameworks
 part.trained      = -parallel 1 ./tests/trained
 part.coding       = -run TestCoding_Programs ./tests/clients
-part.programs     = -skip 'TestKubernetes_APIServer|TestKubernetes_Zones|TestSystemd_|TestKubelet_|TestGitHub' $(PROGRAMS:%=./tests/%)
+part.programs     = -skip 'TestKubernetes_(APIServer|Zones|ImportedAPI)|TestSystemd_|TestKubelet_|TestGitHub' $(PROGRAMS:%=./tests/%)
 part.libreoffice  = -run TestLibreOffice ./agent/document
 part.openapi      = -run TestGitHub ./tests/rest
 part.kubernetes   = -run TestKubernetes_ ./tests/deploy
