@@ -148,6 +148,11 @@ func (r *relay) append(a outbound.Relay) error {
 	})
 	switch {
 	case fault.Is(err, fault.InvalidRequest):
+		if a.Restores { // the events are stored in parts, so the journal may have some of them
+			if err := r.load(); err != nil {
+				return err
+			}
+		}
 		return &event.Rejection{Reason: event.TypeNotAllowed, Detail: fault.Of(err).Message}
 	case fault.Is(err, fault.Conflict): // the journal has advanced without this relay; start over from its current end
 		return errors.Join(err, r.load())

@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model/policy"
 )
 
 // TestForwarder_Hostile sends events that can't be part of the run.
@@ -67,4 +68,53 @@ func TestForwarder_Hostile(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Events that may have placeholders are stored in parts. If a later part is invalid, the run's error
+// names the last event of the parts before it.
+func TestForwarder_InvalidEventAfterStoredParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, toGlobex{redact: new(policy.Default().ID), noClientTools: true})
+
+		request := run.Request{Input: run.Input{Type: "text", Text: "Write to ann@example.com"}}
+		r, _, _, err := p.acme.runs.Service.Create(t.Context(), actor(), agentID, request, run.Meta{Traceparent: traceparent})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		started := `{"status":"running","stack_id":"stk_globex_1","attempt":1}`
+		answer := `{"model_ref":"m","operation":"chat","status":"ok","usage":{},"latency_ms":1,` +
+			`"policy_outcome":null,"route":null,"output":{"message":{"content":"Done."}}}`
+		drafts := []event.Draft{{Type: event.RunStarted, Payload: []byte(started)}}
+		for range 8 {
+			drafts = append(drafts, event.Draft{Type: event.ModelCompleted, Payload: []byte(answer)})
+		}
+
+		// Only the store refuses this event: the run has no client tools.
+		calls := `{"status":"completed","duration_ms":1,"output":{"type":"text","text":"",` +
+			`"tool_calls":[{"id":"call_1","name":"pay","arguments":"{}"}]}}`
+		drafts = append(drafts, event.Draft{Type: event.RunCompleted, Payload: []byte(calls)})
+
+		p.wire.frames = func(after uint64) io.Reader {
+			head := event.Head{TenantID: tenantID, AgentID: agentID, RunID: r.ID, Traceparent: traceparent}
+
+			var frames strings.Builder
+			for i, draft := range drafts {
+				sequence := after + 1 + uint64(i)
+				draft.ID = fmt.Sprint("evt_", sequence)
+				envelope := event.AppendEnvelope(nil, &head, &draft, sequence, time.Now())
+				fmt.Fprintf(&frames, "id: %d\nevent: agentos.event\ndata: %s\n\n", sequence, envelope)
+			}
+			return strings.NewReader(frames.String())
+		}
+
+		p.node(t, "stk_acme_1")
+		got := p.ended(t, r.ID)
+
+		kept := len(p.acme.journal(t, r.ID)) - 1 // without the final event
+		want := fmt.Sprintf("ended the run after event %d.", kept)
+		if got.Error == nil || !strings.Contains(got.Error.Message, want) {
+			t.Errorf("got the error %+v, want one that says %q", got.Error, want)
+		}
+	})
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/limiter"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/negotiation"
 	"github.com/nexixai/agentos/peer/forward"
 	"github.com/nexixai/agentos/peer/registry"
@@ -109,6 +110,7 @@ type toGlobex struct {
 	others         []run.Target
 	receipts       bool
 	noClientTools  bool
+	redact         *string            // the ID of a ruleset, whose values are restored in the answers
 	terms          *negotiation.Terms // that the route has accepted
 }
 
@@ -116,7 +118,7 @@ func (a toGlobex) Place(context.Context, run.Placing, bool) (*run.Placed, error)
 	return &run.Placed{RouteID: "rte_1", Live: a.live, Targets: append([]run.Target{{
 		PeeringID: "prg_1", Organization: "globex", ClusterID: "clu_globex", StackID: "stk_globex_1", TenantID: tenantID, LostAfterMS: a.lostAfterMS, FinalAck: a.finalAck, Waiting: a.waiting,
 		MultiHop: a.multiHop, Approving: a.multiHop, Receipts: a.receipts, Terms: a.terms, MaxHoldMS: a.maxHoldMS,
-		NoClientTools: a.noClientTools,
+		NoClientTools: a.noClientTools, Redact: a.redact, RestoreValues: a.redact != nil,
 	}}, a.others...)}, nil
 }
 
@@ -160,7 +162,7 @@ func newCell(t *testing.T, name string, placer run.Placer) *cell {
 	c.runs = wiring.New(wiring.Options{
 		Store: c.store, Commands: runCommands, QueueCommands: c.queue, StackID: "stk_" + name + "_1", Organization: name, Region: "r1",
 		Session: &c.asked, Placer: placer, Grace: grace, CheckValue: checkValue, ClusterID: "clu_" + name,
-		Peerings: forward.Grants{},
+		Peerings: forward.Grants{}, Rulesets: policy.New(policy.Options{}),
 	})
 	c.executor = c.through(c.store)
 	away := new(peers)
