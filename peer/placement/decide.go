@@ -46,7 +46,7 @@ func Decide(in *Input) *Decision {
 	d.checkSilent()
 	add := func(concerned bool) {
 		for i := range in.Peers {
-			if p := &in.Peers[i]; d.concerns(p) == concerned {
+			if p := &in.Peers[i]; d.concerns(p) == concerned && !d.superseded(p) {
 				d.options = append(d.options, d.remote(p))
 			}
 		}
@@ -99,6 +99,7 @@ type decision struct {
 	options  []*option
 
 	hostsPartners bool
+	paired        map[string]bool // see superseded; nil until it is needed
 }
 
 func newDecision(in *Input) *decision {

@@ -3,6 +3,7 @@ package placement_test
 import (
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -435,5 +436,55 @@ func TestDecide_namesake(t *testing.T) {
 	in.Routes[0].Targets[0].StackID = "stk_g1"
 	if p := placement.Decide(in); len(p.Targets) != 1 || p.Targets[0].Organization != "globex" {
 		t.Errorf("with the other one suspended it goes to %+v", p.Targets)
+	}
+}
+
+// After two organisations have paired again, a refusal explains the current peering, not the revoked one.
+func TestDecide_pairedAgain(t *testing.T) {
+	revoked := peer("globex", "stk_g1", func(p *placement.Peer) {
+		p.State = registry.PeerRevoked
+		p.PeeringID = "prg_earlier"
+		p.Peering.ID = "prg_earlier"
+		p.Peering.State = registry.PeeringRevoked
+		p.Peering.Imports = nil
+	})
+
+	cases := map[string]struct {
+		change  func(*placement.Input)
+		missing []string
+	}{
+		"suspended": {
+			change:  func(in *placement.Input) { in.Peers[0].Peering.State = registry.PeeringSuspended },
+			missing: []string{"peering:globex"},
+		},
+		"no grant yet": {
+			change:  func(in *placement.Input) { in.Peers[0].Peering.Imports = nil },
+			missing: []string{"grant:tnt_demo"},
+		},
+		"no node has responded": {
+			change: func(in *placement.Input) {
+				in.Peers = nil
+				in.Unmet = []registry.Peer{{Info: registry.Info{Organization: "globex"}, State: registry.PeerAdmitted}}
+			},
+			missing: []string{"live:globex"},
+		},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			want := placement.Decide(world(c.change))
+			if !slices.Equal(want.Missing, c.missing) {
+				t.Fatalf("without the revoked peering, %v is missing, want %v", want.Missing, c.missing)
+			}
+
+			got := placement.Decide(world(c.change, func(in *placement.Input) { in.Peers = append(in.Peers, revoked) }))
+			if !reflect.DeepEqual(got, want) {
+				t.Errorf("got %+v with the candidates %+v, want %+v", got, got.Candidates, want)
+			}
+		})
+	}
+
+	alone := placement.Decide(world(func(in *placement.Input) { in.Peers = []placement.Peer{revoked} }))
+	if !slices.Contains(failed(alone, "stk_g1"), "peering") {
+		t.Errorf("without a new peering, got the candidates %+v, want the revoked one", alone.Candidates)
 	}
 }

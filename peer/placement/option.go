@@ -144,6 +144,35 @@ func (d *decision) concerns(p *Peer) bool {
 	return slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.Organization == p.Organization || t.StackID == p.StackID })
 }
 
+// superseded reports whether p belongs to a revoked peering with an organisation that has paired again.
+// Such a node takes no run, and its reasons would hide those of the current peering.
+func (d *decision) superseded(p *Peer) bool {
+	isRevoked := p.Peering != nil && p.Peering.State == registry.PeeringRevoked
+	if !isRevoked || p.Peering.Local.SellerID != "" {
+		return false
+	}
+
+	if d.paired == nil {
+		d.paired = pairedOrganizations(d.in)
+	}
+	return d.paired[p.Organization]
+}
+
+// pairedOrganizations returns the organisations that have a peering that isn't revoked.
+func pairedOrganizations(in *Input) map[string]bool {
+	paired := make(map[string]bool)
+	for i := range in.Peers {
+		if p := &in.Peers[i]; p.Peering != nil && p.Peering.State != registry.PeeringRevoked {
+			paired[p.Organization] = true
+		}
+	}
+
+	for i := range in.Unmet {
+		paired[in.Unmet[i].Organization] = true
+	}
+	return paired
+}
+
 // namesake reports whether o is a node of another organisation whose name is also used by a node of somebody else. Owners choose
 // their nodes' names, so such a name proves nothing: a paired organisation could choose it to receive runs that are meant for
 // another.
