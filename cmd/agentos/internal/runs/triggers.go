@@ -43,7 +43,14 @@ func (f *eventFlags) check(a *cli.App, cmd *cobra.Command, args []string) error 
 				return cli.UsageError("--%s requires --verify", name)
 			}
 		}
-		return cli.RequireFlags("agent", "text", "cron")(cmd, args)
+		if err := cli.RequireFlags("agent", "text")(cmd, args); err != nil {
+			return err
+		}
+
+		if cmd.Flags().Lookup("cron").Value.String() == "" {
+			return cli.UsageError("%s requires --cron for a timed schedule, or --verify for a trigger", cmd.CommandPath())
+		}
+		return nil
 	}
 
 	for _, name := range []string{"cron", "timezone", "overlap", "catch-up"} {
