@@ -208,8 +208,11 @@ func (s *shop) timeFirstPages(t *testing.T, filters map[string]client.RunFilter)
 	found := map[string]int{}
 	for range rounds {
 		for name, filter := range filters {
-			began := time.Now()
+			// The first request fills the caches, which the filter before it may have emptied.
 			found[name] = len(result(s.Runs(filter).Page(t.Context(), "", 50))(t).Items)
+
+			began := time.Now()
+			result(s.Runs(filter).Page(t.Context(), "", 50))(t)
 			times[name] = append(times[name], time.Since(began))
 		}
 	}
