@@ -139,20 +139,17 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 
 // append adds events to the origin's journal. If the events themselves are refused, the error is an *event.Rejection.
 func (r *relay) append(a outbound.Relay) error {
-	err := r.store(func() error {
+	var last uint64
+	err := r.store(func() (err error) {
 		if err := r.valid(); err != nil {
 			return err
 		}
-		_, err := r.f.o.Runs.Relay(r.ctx, a)
+		last, err = r.f.o.Runs.Relay(r.ctx, a)
 		return err
 	})
 	switch {
 	case fault.Is(err, fault.InvalidRequest):
-		if a.Restores { // the events are stored in parts, so the journal may have some of them
-			if err := r.load(); err != nil {
-				return err
-			}
-		}
+		r.run.Last = max(r.run.Last, last) // the parts before the refused one are stored
 		return &event.Rejection{Reason: event.TypeNotAllowed, Detail: fault.Of(err).Message}
 	case fault.Is(err, fault.Conflict): // the journal has advanced without this relay; start over from its current end
 		return errors.Join(err, r.load())

@@ -254,7 +254,8 @@ func (s *Service) Withdraw(ctx context.Context, l run.Lease, attempt uint64, why
 }
 
 // Relay adds events from the executor to the journal and returns the journal's last sequence number. fault.Conflict has the same
-// meaning as for Append.
+// meaning as for Append. Events whose values are restored are stored in parts; with an error, last is
+// the sequence number before the part that failed.
 func (s *Service) Relay(ctx context.Context, r Relay) (last uint64, err error) {
 	for {
 		part := r
@@ -263,8 +264,11 @@ func (s *Service) Relay(ctx context.Context, r Relay) (last uint64, err error) {
 		}
 
 		last, _, err = s.commands.relay.Do(ctx, s.store, "", part)
-		if err != nil || len(part.Events) == len(r.Events) {
-			return last, err
+		if err != nil {
+			return r.After, err
+		}
+		if len(part.Events) == len(r.Events) {
+			return last, nil
 		}
 
 		r.After += uint64(len(part.Events))
