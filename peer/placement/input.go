@@ -51,3 +51,6 @@ type Peer struct {
 	// Peering is nil if there is none.
 	Peering *registry.Peering
 }
+
+// hasRemotePeering reports whether p has a peering, and isn't a seller in this cluster.
+func (p *Peer) hasRemotePeering() bool { return p.Peering != nil && p.Peering.Local.SellerID == "" }

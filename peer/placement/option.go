@@ -147,8 +147,7 @@ func (d *decision) concerns(p *Peer) bool {
 // superseded reports whether p belongs to a revoked peering with an organisation that has paired again.
 // Such a node takes no run, and its reasons would hide those of the current peering.
 func (d *decision) superseded(p *Peer) bool {
-	isRevoked := p.Peering != nil && p.Peering.State == registry.PeeringRevoked
-	if !isRevoked || p.Peering.Local.SellerID != "" {
+	if !p.hasRemotePeering() || p.Peering.State != registry.PeeringRevoked {
 		return false
 	}
 
@@ -162,7 +161,7 @@ func (d *decision) superseded(p *Peer) bool {
 func pairedOrganizations(in *Input) map[string]bool {
 	paired := make(map[string]bool)
 	for i := range in.Peers {
-		if p := &in.Peers[i]; p.Peering != nil && p.Peering.State != registry.PeeringRevoked {
+		if p := &in.Peers[i]; p.hasRemotePeering() && p.Peering.State != registry.PeeringRevoked {
 			paired[p.Organization] = true
 		}
 	}
