@@ -199,6 +199,8 @@ func checkFirstSale(t *testing.T, acme, globex *production) {
 	if statements[0] != statements[1] {
 		t.Errorf("got different statements, want the same:\n%s\n%s", statements[0], statements[1])
 	}
+
+	globex.open("") // the loop may have left the tab at acme
 	globex.switchTo(globex.operatorKey)
 	globex.reloadUntil("", "50 % of the runs")
 	b.has("#revenue", "$0.25")
