@@ -73,7 +73,7 @@ func (n *Node) startMembership(ctx context.Context) error {
 		return err
 	}
 	if n.drill() == nil { // a drill's settings may name production's members
-		n.down.background("search for members", func(ctx context.Context) { c.membership.Find(ctx, n.o.Join) })
+		n.down.background("search for members", n.findMembers)
 	}
 	first, cancel := context.WithTimeout(ctx, n.timing(3*time.Second, 5*time.Second))
 	defer cancel()
@@ -104,6 +104,14 @@ func (n *Node) startMembership(ctx context.Context) error {
 	c.members.Load().Subscribe(c.wakeMembership)
 	n.down.background("membership", n.maintainMembership)
 	return nil
+}
+
+// findMembers looks for the other members whenever the node knows no leader. It fails the node if
+// they have removed it.
+func (n *Node) findMembers(ctx context.Context) {
+	if err := n.cluster.membership.Find(ctx, n.o.Join); err != nil {
+		n.fail("membership", err)
+	}
 }
 
 // recordCluster writes the record and the first member of a new cluster, once.

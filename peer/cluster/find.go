@@ -26,7 +26,10 @@ const (
 // join, at those of the voters, and at those where the members that it finds have found others. Each member that it asks learns
 // this node's address in return. The connections to members then go to the addresses found; once there is a leader, each node
 // reports its new address to the member list.
-func (m *Membership) Find(ctx context.Context, join []string) {
+//
+// A member can be removed before its own store has got that entry, and then has no leader either.
+// Find returns fault.Forbidden once the others confirm the removal, and nil when ctx ends.
+func (m *Membership) Find(ctx context.Context, join []string) error {
 	wait := findMin
 	var seen []string
 	for next := time.Duration(0); retry.Wait(ctx, nil, next); {
@@ -35,14 +38,24 @@ func (m *Membership) Find(ctx context.Context, join []string) {
 			next = leaderCheck
 			continue
 		}
-		seen = m.findAt(ctx, slices.Concat(m.resolve(ctx, join), m.voterAddresses(), seen))
+
+		var refused bool
+		seen, refused = m.findAt(ctx, slices.Concat(m.resolve(ctx, join), m.voterAddresses(), seen))
+		if refused {
+			if err := m.confirmRemoval(ctx); err != nil {
+				return err
+			}
+		}
+
 		next = wait
 		wait = min(2*wait, findMax)
 	}
+	return nil
 }
 
-// findAt asks who is at each address, and returns the addresses that the answers contain.
-func (m *Membership) findAt(ctx context.Context, addrs []string) (seen []string) {
+// findAt asks who is at each address. It returns the addresses that the answers contain, and whether
+// a member has refused this node's certificate.
+func (m *Membership) findAt(ctx context.Context, addrs []string) (seen []string, refused bool) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	self := m.o.Self().ClusterAddr
@@ -55,15 +68,20 @@ func (m *Membership) findAt(ctx context.Context, addrs []string) (seen []string)
 		}
 		wg.Go(func() {
 			r, err := m.o.Transport.Call(ctx, addr, "", Request{Status: &StatusRequest{Address: self}})
+
+			mu.Lock()
+			defer mu.Unlock()
+
+			if refusedCertificate(err) {
+				refused = true
+			}
 			if err == nil && r.Status != nil {
-				mu.Lock()
 				seen = append(seen, r.Status.Addresses...)
-				mu.Unlock()
 			}
 		})
 	}
 	wg.Wait()
-	return seen
+	return seen, refused
 }
 
 // voterAddresses returns the addresses of the other voters in the log's configuration and in the member list.
