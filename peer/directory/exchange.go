@@ -155,7 +155,8 @@ func need(ours negotiation.Offer) negotiation.Need {
 	return n
 }
 
-// store negotiates, and stores the peer's report if it differs from the stored one.
+// store negotiates, and stores the peer's report if it differs from the stored one, or if that
+// deletes the report of a former node.
 func (p *poller) store(ctx context.Context, writes *rate.Limiter) error {
 	h := registry.Report{PeeringID: p.peering.Load().ID, StackID: p.stackID, Address: p.address, Info: p.info, Capabilities: p.caps}
 	ours := p.d.o.Offer()
@@ -170,7 +171,7 @@ func (p *poller) store(ctx context.Context, writes *rate.Limiter) error {
 	}
 	if kept, ok := p.d.report(p.r, h.StackID); ok {
 		h.Address = kept.Address // a node may have several addresses, and our nodes may reach different ones: that is no change
-		if kept.Same(&h) {
+		if kept.Same(&h) && !p.d.keepsFormerNode(p.r, &h) {
 			return nil
 		}
 		h.Address = p.address

@@ -248,6 +248,27 @@ func (d *Directory) report(r *relation, stackID string) (registry.Report, bool) 
 	return r.reports[i], true
 }
 
+// keepsFormerNode reports whether a node that latest omits still has a stored report, and answers
+// nowhere. While it answers, either of the two may have the outdated member list.
+func (d *Directory) keepsFormerNode(r *relation, latest *registry.Report) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	return slices.ContainsFunc(r.reports, func(stored registry.Report) bool {
+		return latest.Omits(stored.StackID) && !r.answers(stored.StackID)
+	})
+}
+
+// answers reports whether a node itself has answered the last poll of any listener.
+func (r *relation) answers(stackID string) bool {
+	for _, p := range r.pollers {
+		if p.last != nil && p.last.reachable && p.last.stackID == stackID {
+			return true
+		}
+	}
+	return false
+}
+
 // used reports whether runs may soon be sent to the peering. The caller must hold d.mu.
 func (d *Directory) used(r *relation) bool {
 	if !r.usedAt.IsZero() && time.Since(r.usedAt) < usedFor {

@@ -48,6 +48,12 @@ func (r *Report) Same(other *Report) bool {
 	return reflect.DeepEqual(a, b)
 }
 
+// Omits reports whether r lists the nodes of its cluster, and stackID isn't one of them.
+func (r *Report) Omits(stackID string) bool {
+	nodes := r.Capabilities.Nodes
+	return slices.Contains(nodes, r.StackID) && !slices.Contains(nodes, stackID)
+}
+
 // ReportCommands are the store commands that change peers' reports.
 type ReportCommands struct {
 	Put storage.Call[Report, bool]
@@ -95,9 +101,8 @@ func putReport(tx storage.Tx, r Report) (changed bool, err error) {
 	// only one that works.
 	listeners := slices.Compact(slices.Clone(r.Capabilities.Members)) // the nodes of a cluster may share one
 	adopt := !p.BehindIngress() && slices.Contains(listeners, r.Address) && trust.ValidAddresses(listeners) == nil
-	nodes := r.Capabilities.Nodes
 	for _, o := range old {
-		left := slices.Contains(nodes, r.StackID) && !slices.Contains(nodes, o.StackID) ||
+		left := r.Omits(o.StackID) ||
 			adopt && !slices.Contains(listeners, o.Address) // if it has not left, it will soon report again
 		if left && o.StackID != r.StackID {
 			tx.Delete(prefix + o.StackID)

@@ -161,6 +161,14 @@ func (m *machine) stop(signal syscall.Signal) {
 	m.node = nil
 }
 
+// awaitExpulsion waits until the node of a removed member has exited by itself.
+func (m *machine) awaitExpulsion() {
+	if code := m.node.Wait(m.w.t, bound); code == 0 {
+		m.w.t.Fatalf("%s: got the exit code 0 after the removal, want a failure", m.name)
+	}
+	m.node = nil
+}
+
 // cutPower kills the node without letting it close a connection.
 func (m *machine) cutPower() {
 	m.sh("nft 'add rule ip faults in iif eth0 drop; add rule ip faults out oif eth0 drop'")

@@ -300,6 +300,10 @@ func (w *world) membersAreReplaced() {
 		}
 		o.follow(removal)
 		w.await(bound, o.healthy)
+
+		if old.node != nil {
+			old.awaitExpulsion()
+		}
 	}
 	w.runsGetThrough()
 }
