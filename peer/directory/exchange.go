@@ -155,9 +155,8 @@ func need(ours negotiation.Offer) negotiation.Need {
 	return n
 }
 
-// store negotiates, and stores the peer's report if it differs from the stored one, or if that
-// deletes the report of a former node.
-func (p *poller) store(ctx context.Context, writes *rate.Limiter) error {
+// store negotiates, and stores the peer's report if it has news. a is the answer that it came with.
+func (p *poller) store(ctx context.Context, a *answer, writes *rate.Limiter) error {
 	h := registry.Report{PeeringID: p.peering.Load().ID, StackID: p.stackID, Address: p.address, Info: p.info, Capabilities: p.caps}
 	ours := p.d.o.Offer()
 	h.Agreement = negotiation.Negotiate(ours, negotiation.Offer{
@@ -169,14 +168,7 @@ func (p *poller) store(ctx context.Context, writes *rate.Limiter) error {
 	if !p.d.o.KeepsDetails() {
 		h.Capabilities.DropDetails()
 	}
-	if kept, ok := p.d.report(p.r, h.StackID); ok {
-		h.Address = kept.Address // a node may have several addresses, and our nodes may reach different ones: that is no change
-		if kept.Same(&h) && !p.d.keepsFormerNode(p.r, &h) {
-			return nil
-		}
-		h.Address = p.address
-	}
-	if !writes.Allow() {
+	if !p.d.hasNews(p.r, h, a.stale()) || !writes.Allow() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
@@ -212,6 +204,9 @@ func (a *answer) load(caps *registry.Capabilities) (ready bool, free int) {
 	}
 	return ready, max(free, 0)
 }
+
+// stale reports whether the node says that its view of its cluster may be out of date.
+func (a *answer) stale() bool { return a.head.Get("X-AgentOS-Stale") == "true" }
 
 // get makes one GET request, which may be conditional, and decodes the answer into v. r has a Header.
 // For an unexpected status, it returns both the answer and an error.

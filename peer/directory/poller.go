@@ -107,7 +107,7 @@ func (p *poller) run(ctx context.Context, first time.Duration) {
 		polled()
 
 		if err == nil {
-			err = p.store(ctx, writes)
+			err = p.store(ctx, a, writes)
 		}
 
 		next = p.recordPoll(a, err)

@@ -248,25 +248,25 @@ func (d *Directory) report(r *relation, stackID string) (registry.Report, bool) 
 	return r.reports[i], true
 }
 
-// keepsFormerNode reports whether a node that latest omits still has a stored report, and answers
-// nowhere. While it answers, either of the two may have the outdated member list.
-func (d *Directory) keepsFormerNode(r *relation, latest *registry.Report) bool {
+// hasNews reports whether latest should be stored. stale says that its node may be out of date.
+func (d *Directory) hasNews(r *relation, latest registry.Report, stale bool) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	return slices.ContainsFunc(r.reports, func(stored registry.Report) bool {
-		return latest.Omits(stored.StackID) && !r.answers(stored.StackID)
-	})
-}
-
-// answers reports whether a node itself has answered the last poll of any listener.
-func (r *relation) answers(stackID string) bool {
-	for _, p := range r.pollers {
-		if p.last != nil && p.last.reachable && p.last.stackID == stackID {
+	changed := true
+	for i := range r.reports {
+		stored := &r.reports[i]
+		switch {
+		case stale && stored.Omits(latest.StackID): // the node was probably removed
+			return false
+		case !stale && latest.Omits(stored.StackID): // storing it deletes the former node
 			return true
+		case stored.StackID == latest.StackID:
+			latest.Address = stored.Address // our nodes may reach a node at different addresses: that is no change
+			changed = !stored.Same(&latest)
 		}
 	}
-	return false
+	return changed
 }
 
 // used reports whether runs may soon be sent to the peering. The caller must hold d.mu.

@@ -36,44 +36,89 @@ func memberOf(name string, members ...string) *stub {
 	}
 }
 
-// TestDirectory_removedNodeReportsLast checks that the outdated member list of a removed node lasts
-// only as long as that node answers, although the reports of the others don't change any more.
+// markStale makes a node say that it may be out of date, as one without a leader does.
+func (s *stub) markStale() {
+	s.change(func() {
+		s.headers = http.Header{}
+		s.headers.Set("X-AgentOS-Stale", "true")
+	})
+}
+
+// meet returns a world that has polled the node stk_g of globex, and then stk_other.
+func meet(t *testing.T, g, other *stub) *world {
+	w := newWorld(t, g)
+	w.peers.Close()
+	w.links = listeners{"g:8421": g, "other:8421": other}
+	w.open()
+	pass(time.Minute + time.Second) // between two polls of stk_g
+
+	w.peers.RecordCall("prg_1", "other:8421", "g:8421")
+	pass(time.Second / 2)
+	if _, known := w.get("stk_other"); !known {
+		t.Fatal("got no report of stk_other, want the one that it has just sent")
+	}
+	return w
+}
+
+// wantLasting checks that the peering has exactly these nodes and their addresses, and that no
+// report is stored any more.
+func (w *world) wantLasting(names ...string) {
+	w.t.Helper()
+
+	before := w.store.Status().Applied
+	pass(time.Minute)
+	if writes := w.store.Status().Applied - before; writes > 0 {
+		w.t.Errorf("got %d writes in a minute without news, want none", writes)
+	}
+
+	var gotNodes, wantNodes, wantAddresses []string
+	for _, p := range w.peers.Peers() {
+		gotNodes = append(gotNodes, p.StackID)
+	}
+	for _, name := range names {
+		wantNodes = append(wantNodes, "stk_"+name)
+		wantAddresses = append(wantAddresses, name+":8421")
+	}
+
+	if !slices.Equal(gotNodes, wantNodes) {
+		w.t.Errorf("got the nodes %v, want %v", gotNodes, wantNodes)
+	}
+	if p, _ := w.peerings.ByID("prg_1"); !slices.Equal(p.Addresses, wantAddresses) {
+		w.t.Errorf("got the peering's addresses %v, want %v", p.Addresses, wantAddresses)
+	}
+}
+
+// TestDirectory_removedNodeReportsLast checks that the outdated member list of a removed node doesn't
+// last, although the report of the remaining node doesn't change any more.
 func TestDirectory_removedNodeReportsLast(t *testing.T) {
+	for name, notice := range map[string]func(*stub){
+		"it loses its leader": (*stub).markStale,
+		"it exits":            func(s *stub) { s.change(func() { s.down = true }) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				removed := memberOf("other", "g", "other")
+				w := meet(t, memberOf("g", "g"), removed)
+
+				notice(removed)
+				pass(time.Minute)
+				w.wantLasting("g")
+			})
+		})
+	}
+}
+
+// TestDirectory_isolatedNodeOmitsNewOne checks that a node that is cut off from its cluster doesn't
+// displace one that has joined since, even while that one is down.
+func TestDirectory_isolatedNodeOmitsNewOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		remaining := memberOf("g", "g")
-		removed := memberOf("old", "old", "g")
+		isolated := memberOf("g", "g")
+		isolated.markStale()
+		joined := memberOf("other", "g", "other")
+		w := meet(t, isolated, joined)
+		w.wantLasting("g", "other")
 
-		w := newWorld(t, remaining)
-		w.peers.Close()
-		w.links = listeners{"g:8421": remaining, "old:8421": removed}
-		w.open()
-		pass(time.Minute)
-
-		w.peers.RecordCall("prg_1", "old:8421", "g:8421")
-		pass(time.Minute)
-		if _, known := w.get("stk_old"); !known {
-			t.Fatal("got no report of stk_old, want the one that it has sent last")
-		}
-
-		changes := 0
-		w.peers.Subscribe(func([]string) { changes++ })
-		pass(time.Minute)
-		if changes != 1 { // the first call is that of the subscription
-			t.Errorf("got %d changes while both nodes answer, want none", changes-1)
-		}
-
-		removed.change(func() { removed.down = true })
-		w.peers.RecordCall("prg_1", "g:8421") // the poll of the remaining node
-		pass(time.Minute)
-
-		if _, known := w.get("stk_old"); known {
-			t.Error("got stk_old among the peers, want it forgotten")
-		}
-		if p, _ := w.peerings.ByID("prg_1"); !slices.Equal(p.Addresses, []string{"g:8421"}) {
-			t.Errorf("got the peering's addresses %v, want only g:8421", p.Addresses)
-		}
-		if missed := w.peers.Unreachable(); len(missed) > 0 {
-			t.Errorf("got the unreachable listeners %+v, want none", missed)
-		}
+		joined.change(func() { joined.down = true })
+		w.wantLasting("g", "other")
 	})
 }
