@@ -38,7 +38,6 @@ const offeredFee = 0.001
 // sales says whether the offer exists, and which fee the first organisation has accepted for each run.
 type sales struct {
 	offered  bool
-	since    tick // of the offer
 	accepted map[string]float64
 }
 
@@ -57,13 +56,9 @@ func recordAcceptedFee(w *world, c change) {
 func checkAcceptedFee(w *world, r *modelRun, e *journalEvent) {
 	s := stateOf[sales](w)
 	fee, bought := s.accepted[r.id]
-	startsAtSeller := e.Type == event.RunStarted && r.org.index == 1 && e.AgentID == agentOf(1)
-	// A run that the seller took before it made the offer stays free, also when it starts again after a wait.
-	takenUnderOffer := s.offered && r.created.tick > s.since
-	if !bought || !startsAtSeller || !takenUnderOffer {
+	if !s.offered || !bought || e.Type != event.RunStarted || r.org.index != 1 || e.AgentID != agentOf(1) {
 		return
 	}
-
 	if w.tally["priced runs"]++; fee < offeredFee {
 		w.violate("no run is taken above the accepted price", "%v has started for %v", r, fee)
 	}
@@ -90,10 +85,7 @@ func addOffers(w *world) {
 		granted := stateOf[grants](w)[seller.index]
 		w.grant(seller.index, granted[len(granted)-1].value) // without the scopes that the offer has added
 	}
-
-	s := stateOf[sales](w)
-	s.offered = true
-	s.since = w.tick()
+	stateOf[sales](w).offered = true
 }
 
 func (w *world) acceptTerms(buyer, host *org, fee float64) {

@@ -48,6 +48,7 @@ type world struct {
 	flows     map[string]flowRule
 	states    map[reflect.Type]any
 	alarms    []alarm
+	started   bool      // every feature is set up
 	disturbed time.Time // when a node, a leader or a connection was last missing
 	trace     []string
 	tally     map[string]int // how often the case got to what invariants are about
@@ -159,6 +160,7 @@ func (w *world) start() {
 			f.started(w)
 		}
 	}
+	w.started = true
 }
 
 // finish lets everything end, and then checks the invariants of a system at rest.
@@ -214,7 +216,8 @@ func (w *world) pass(d time.Duration) {
 	}
 }
 
-// after calls do at the first check after d.
+// after calls do at the first check after d. If setting up a feature takes longer, do waits for all
+// features, so that it never meets half of a configuration.
 func (w *world) after(d time.Duration, do func()) {
 	w.alarms = append(w.alarms, alarm{time.Now().Add(d), do, w.acting})
 }
@@ -229,7 +232,7 @@ func (w *world) check() {
 			f.check(w)
 		}
 	}
-	for {
+	for w.started {
 		i := slices.IndexFunc(w.alarms, func(a alarm) bool { return !a.at.After(time.Now()) })
 		if i < 0 {
 			return
