@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -122,7 +123,7 @@ func (w *world) completeRun(agentID string) {
 type costMeter struct {
 	mu      sync.Mutex // held during a command, so that its keys aren't mixed up with another's
 	cost    storeCost
-	written int // by the current command
+	written atomic.Int64 // by the current command; a test's own edits of the store don't hold mu
 }
 
 // do runs a command on the store that the meter watches.
@@ -130,12 +131,12 @@ func (m *costMeter) do(ctx context.Context, store storage.Store, cmd storage.Com
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	m.written = 0
+	m.written.Store(0)
 	result, index, err := store.Do(ctx, cmd)
 
 	if !slices.Contains(periodicCommands, cmd.Kind) {
 		m.cost.commands++
-		m.cost.keys += m.written
+		m.cost.keys += int(m.written.Load())
 		put(&m.cost.byKind, cmd.Kind, m.cost.byKind[cmd.Kind]+1)
 	}
 	return result, index, err
@@ -152,7 +153,7 @@ func (m *costMeter) take() storeCost {
 }
 
 // Applied implements storage.Watcher. The store calls it within the command.
-func (m *costMeter) Applied(_ uint64, changes []storage.Change) { m.written = len(changes) }
+func (m *costMeter) Applied(_ uint64, changes []storage.Change) { m.written.Store(int64(len(changes))) }
 
 // Jumped implements storage.Watcher.
 func (*costMeter) Jumped(uint64) {}
