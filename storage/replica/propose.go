@@ -73,6 +73,10 @@ func (s *Store) proposeOnce(p *proposal) (outcome, error) {
 		return outcome{}, err
 	}
 	if !submitted {
+		if !s.started.Load() { // other members' requests can arrive before raft exists
+			return outcome{retry: true}, nil
+		}
+
 		address, id := s.raft.LeaderWithID()
 		if s.o.Forward == nil || address == "" || string(id) == s.o.ServerID {
 			return outcome{retry: true}, nil

@@ -67,9 +67,13 @@ func (d *disk) hasRoom(n uint64) bool {
 	if !d.check() {
 		return true // a full disk will show in failing writes
 	}
-	if d.free.Load() < n && d.reserve.release(false) {
-		d.log.Warn("disk is nearly full; using the space reserved for emergencies")
-		d.check()
+	if d.free.Load() >= n {
+		return true
 	}
+
+	if d.reserve.release(false) {
+		d.log.Warn("disk is nearly full; using the space reserved for emergencies")
+	}
+	d.check() // another goroutine may have released the reserve since the first check
 	return d.free.Load() >= n
 }
