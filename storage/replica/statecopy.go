@@ -96,6 +96,9 @@ func (t trackedTransport) InstallSnapshot(
 	})
 	err := t.s.checkMemberRoom(string(id), req.Size)
 	if err == nil {
+		err = t.s.checkLogAfter(c.index)
+	}
+	if err == nil {
 		err = t.networkTransport.InstallSnapshot(id, target, req, resp, c)
 	}
 	if err != nil || !resp.Success {
@@ -119,6 +122,15 @@ func (s *Store) checkMemberRoom(id string, size int64) error {
 	}
 	if room, known := s.o.Room(id); known && room < size {
 		return fmt.Errorf("can't send the snapshot: the receiving node needs %d MiB more free disk space", (size-room)>>20+1)
+	}
+	return nil
+}
+
+// checkLogAfter fails if the log was truncated beyond index while a copy of that state was prepared.
+// The member would install the copy, only to need another one.
+func (s *Store) checkLogAfter(index uint64) error {
+	if first, _ := s.logs.FirstIndex(); first > index+1 {
+		return errors.New("snapshot transfer aborted: the Raft log was truncated while the snapshot was prepared")
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,6 +25,24 @@ type joining struct {
 	disk   *vfs.MemFS // of the first node
 	room   atomic.Int64
 	keys   int
+
+	checkpoints checkpointGate // around disk
+}
+
+// checkpointGate is a file system that can hold up a checkpoint after its files have been linked.
+type checkpointGate struct {
+	vfs.FS
+	next atomic.Pointer[func()] // is called once, when the next checkpoint is opened
+}
+
+// Lock implements vfs.FS.
+func (g *checkpointGate) Lock(name string) (io.Closer, error) {
+	if strings.Contains(name, "send-") {
+		if hold := g.next.Swap(nil); hold != nil {
+			(*hold)()
+		}
+	}
+	return g.FS.Lock(name)
 }
 
 const (
@@ -34,6 +53,7 @@ const (
 func newJoining(t *testing.T, voters int) *joining {
 	j := &joining{reg: storage.NewRegistry(), disk: vfs.NewMem()}
 	j.big = bulk(j.reg)
+	j.checkpoints.FS = j.disk
 	j.room.Store(1 << 40)
 	j.setFree(1 << 40)
 	j.cluster = mustCluster(t, voters, j.reg, j.options)
@@ -47,7 +67,7 @@ func (j *joining) options(i int, o *replica.Options) {
 	o.TrailingBytes, o.SnapshotBytes = joinTrailing, 128<<10
 	o.Room = func(string) (int64, bool) { return j.room.Load(), true }
 	if i == 0 {
-		o.Dir, o.FS, o.DiskFloorBytes = "node", j.disk, joinFloor
+		o.Dir, o.FS, o.DiskFloorBytes = "node", &j.checkpoints, joinFloor
 	}
 }
 
@@ -225,6 +245,34 @@ func TestCopy_NoRoom(t *testing.T) {
 		}
 		j.room.Store(1 << 40)
 		j.mustKeepUp(t, n, installs)
+	})
+}
+
+// TestCopy_SlowCheckpoint truncates the log while the leader prepares to repeat a failed copy. That
+// copy must not be sent, because the member couldn't catch up from it.
+func TestCopy_SlowCheckpoint(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		j := newJoining(t, 1)
+		j.room.Store(1 << 20)
+		n, installs := j.add(t)
+		j.awaitProblem(t, n, "the receiving node needs") // the log is no longer retained for it
+
+		held := make(chan struct{})
+		truncated, release := context.WithCancel(t.Context())
+		defer release()
+		j.checkpoints.next.Store(new(func() {
+			close(held)
+			<-truncated.Done()
+		}))
+		<-held
+
+		j.write(t, 4*joinTrailing)
+		j.awaitShortLog(t)
+		j.room.Store(1 << 40)
+		release()
+
+		j.mustKeepUp(t, n, installs)
+		j.mustAgree(t)
 	})
 }
 
