@@ -61,13 +61,13 @@ func (d *disk) watch(stop <-chan struct{}) {
 	}
 }
 
-// check compares the free space with the floor, and reports whether it is known. The periodic checks detect freed space; before
+// check compares the free space with the floor, and returns it if it is known. The periodic checks detect freed space; before
 // each write the space is checked anyway.
-func (d *disk) check() (known bool) {
+func (d *disk) check() (free uint64, known bool) {
 	d.unchecked.Store(0)
 	use, err := d.FS.GetDiskUsage(d.dir)
 	if err != nil {
-		return false
+		return 0, false
 	}
 	d.free.Store(use.AvailBytes)
 	low := use.AvailBytes < d.floor
@@ -79,7 +79,7 @@ func (d *disk) check() (known bool) {
 			d.log.Info("free disk space is back above the minimum", zap.Uint64("free_bytes", use.AvailBytes))
 		}
 	}
-	return true
+	return use.AvailBytes, true
 }
 
 func (d *disk) wrote(n int) {

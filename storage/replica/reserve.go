@@ -64,16 +64,18 @@ func (r *reserve) release(final bool) bool {
 
 // hasRoom reports whether n bytes are free. It gives up the reserve if they aren't.
 func (d *disk) hasRoom(n uint64) bool {
-	if !d.check() {
-		return true // a full disk will show in failing writes
-	}
-	if d.free.Load() >= n {
+	if d.hasFree(n) {
 		return true
 	}
 
 	if d.reserve.release(false) {
 		d.log.Warn("disk is nearly full; using the space reserved for emergencies")
 	}
-	d.check() // another goroutine may have released the reserve since the first check
-	return d.free.Load() >= n
+	return d.hasFree(n) // another goroutine may have released the reserve since the first check
+}
+
+// hasFree measures whether n bytes are free. d.free may hold another goroutine's older measurement.
+func (d *disk) hasFree(n uint64) bool {
+	free, known := d.check()
+	return !known || free >= n // if it is unknown, a full disk will show in failing writes
 }
