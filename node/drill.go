@@ -76,14 +76,7 @@ func runsInDrill(s *drill.State, task string) (runs, classified bool) {
 
 // admitTask implements leader.Monitor.Admit. No task sees the store before a pending renewal is in it.
 func (n *Node) admitTask(ctx context.Context, task string) bool {
-	if n.renewing != nil {
-		select {
-		case <-n.renewing:
-		case <-ctx.Done():
-			return false
-		}
-	}
-	if !n.awaitEligibility(ctx, task) {
+	if !n.awaitRenewal(ctx) || !n.awaitEligibility(ctx, task) {
 		return false
 	}
 	runs, _ := runsInDrill(n.drill(), task)

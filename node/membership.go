@@ -109,6 +109,10 @@ func (n *Node) startMembership(ctx context.Context) error {
 // findMembers looks for the other members whenever the node knows no leader. It fails the node if
 // they have removed it.
 func (n *Node) findMembers(ctx context.Context) {
+	if !n.awaitRenewal(ctx) { // until then the member list is that of the former cluster
+		return
+	}
+
 	if err := n.cluster.membership.Find(ctx, n.o.Join); err != nil {
 		n.fail("membership", err)
 	}

@@ -84,6 +84,20 @@ func (n *Node) renewed(ctx context.Context) error {
 	return nil
 }
 
+// awaitRenewal waits until a pending renewal is in the store. It reports false if ctx ends first.
+func (n *Node) awaitRenewal(ctx context.Context) bool {
+	if n.renewing == nil {
+		return true
+	}
+
+	select {
+	case <-n.renewing:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // findRenewal notes whether the node starts for the first time after a restore or a recovery.
 func (n *Node) findRenewal(context.Context) error {
 	if n.dir.id.RecoveringFrom != "" {
