@@ -45,7 +45,7 @@ type ExpirerOptions struct {
 	Store    storage.Store
 	Commands *Commands
 	// Changed, if set, is called at every node when a session has ended or can accept more runs than before, and when the store
-	// was replaced. It is called by the store's applier and must return immediately.
+	// was replaced. The store's applier may be the caller, so it must return immediately.
 	Changed func()
 	Logger  *zap.Logger
 }
@@ -86,7 +86,7 @@ func (w *SessionExpirer) Applied(_ uint64, changes []storage.Change) {
 			w.log.Error("failed to decode a node's heartbeat record", zap.String("key", c.Key), zap.Error(err))
 			continue
 		}
-		if s.Ended || s.Workers > w.sessions[id].workers {
+		if s.Ended {
 			w.changed()
 		}
 		if w.observe(s) {
@@ -98,6 +98,8 @@ func (w *SessionExpirer) Applied(_ uint64, changes []storage.Change) {
 // observe processes a session's record and reports whether the session was unknown. Because records also change for other reasons,
 // only a higher renewal count is a sign of life. A lower one is from a record that was read before a change was reported. The
 // caller holds w.mu.
+//
+// Either the watch or load may be the first to see that a session has more workers, so observe reports it.
 func (w *SessionExpirer) observe(s *Session) (unknown bool) {
 	known, ok := w.sessions[s.ID]
 	switch {
@@ -105,6 +107,9 @@ func (w *SessionExpirer) observe(s *Session) (unknown bool) {
 		delete(w.sessions, s.ID)
 		return false
 	case !ok || s.Renewals > known.renewals:
+		if s.Workers > known.workers {
+			w.changed()
+		}
 		w.sessions[s.ID] = lastSeen{renewals: s.Renewals, at: time.Now(), ttl: s.TTL, workers: s.Workers}
 	}
 	return !ok
@@ -112,6 +117,14 @@ func (w *SessionExpirer) observe(s *Session) (unknown bool) {
 
 // Jumped implements storage.Watcher.
 func (w *SessionExpirer) Jumped(uint64) {
+	// Any session may have been drained in the installed state.
+	w.mu.Lock()
+	for id, seen := range w.sessions {
+		seen.workers = 0
+		w.sessions[id] = seen
+	}
+	w.mu.Unlock()
+
 	w.task.Wake()
 	w.changed()
 }

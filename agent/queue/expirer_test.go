@@ -1,6 +1,7 @@
 package queue_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -89,5 +90,86 @@ func TestSessionExpirer_Damaged(t *testing.T) {
 			}
 			return err
 		})
+	})
+}
+
+// A change is visible to reads before the watch reports it. Runs that wait for a node would stay
+// queued if the expirer's own read made it miss that the node has begun to accept runs.
+func TestSessionExpirer_ReadBeforeWatch(t *testing.T) {
+	cases := map[string]func(d *desk, drained *queue.Sessions) (stop func()){
+		"a node registers": func(d *desk, _ *queue.Sessions) func() {
+			return open(d, &link{Store: d.Store}, newClock(), "stk_b").Close
+		},
+		"a drained node resumes": func(_ *desk, drained *queue.Sessions) func() {
+			drained.Resume()
+			return func() {}
+		},
+	}
+
+	for name, acceptRuns := range cases {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newDesk()
+				defer d.Close()
+
+				var changed atomic.Bool
+				member := &link{Store: d.Store}
+				w := queue.NewSessionExpirer(queue.ExpirerOptions{
+					Store: member, Commands: d.commands, Changed: func() { changed.Store(true) },
+				})
+				defer w.Close()
+
+				drained := open(d, &link{Store: d.Store}, newClock(), "stk_a")
+				defer drained.Close()
+				drained.Drain()
+				synctest.Wait()
+				changed.Store(false)
+
+				member.muted.Store(true)
+				stop := acceptRuns(d, drained)
+				defer stop()
+				synctest.Wait()
+
+				d.Start() // the first pass reads the change
+				synctest.Wait()
+				member.muted.Store(false)
+
+				time.Sleep(ttl / 2) // the watch reports a renewal
+				if !changed.Load() {
+					t.Error("Changed was not called")
+				}
+			})
+		})
+	}
+}
+
+// A member that has missed a drain, because it was part of an installed state, still notices its end.
+func TestSessionExpirer_DrainedWithinInstall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDesk()
+		defer d.Close()
+
+		var changed atomic.Bool
+		member := &link{Store: d.Store}
+		w := queue.NewSessionExpirer(queue.ExpirerOptions{
+			Store: member, Commands: d.commands, Changed: func() { changed.Store(true) },
+		})
+		defer w.Close()
+
+		s := open(d, &link{Store: d.Store}, newClock(), "stk_a")
+		defer s.Close()
+
+		member.muted.Store(true)
+		s.Drain()
+		synctest.Wait()
+		member.muted.Store(false)
+		member.Jumped(0)
+		changed.Store(false)
+
+		s.Resume()
+		synctest.Wait()
+		if !changed.Load() {
+			t.Error("Changed was not called")
+		}
 	})
 }
