@@ -65,7 +65,7 @@ const (
 	// Default reads the local replica, once it is at least as recent as every response this node has given and as
 	// Read.MinIndex.
 	Default Consistency = iota
-	// Stale reads the local replica as it is. It also works without a leader.
+	// Stale reads the local replica, once it is at least as recent as Read.MinIndex. It also works without a leader.
 	Stale
 	// Linearizable reads a state that contains every write acknowledged anywhere in the cluster before the read began.
 	Linearizable

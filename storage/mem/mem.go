@@ -169,7 +169,7 @@ func (s *Store) View(ctx context.Context, r storage.Read, read func(storage.Snap
 		if err != nil {
 			return err
 		}
-		if r.Consistency == storage.Stale || notified >= r.MinIndex {
+		if notified >= r.MinIndex {
 			return read(snap)
 		}
 		select {

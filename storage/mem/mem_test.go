@@ -1,10 +1,15 @@
 package mem_test
 
 import (
+	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"go.uber.org/goleak"
 
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/storage/storagetest"
 )
@@ -20,6 +25,23 @@ func TestStore(t *testing.T) {
 			Store: s,
 			Start: func(testing.TB) { s.Start() },
 			Close: func(testing.TB) { s.Close() },
+		}
+	})
+}
+
+func TestStore_StaleReadAtIndex(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := mem.New(mem.Options{Registry: storage.NewRegistry()})
+		defer s.Close()
+		s.Start()
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+
+		read := storage.Read{Consistency: storage.Stale, MinIndex: s.Status().Applied + 1}
+		err := s.View(ctx, read, func(storage.Snapshot) error { return nil })
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want the read to wait for its index", err)
 		}
 	})
 }

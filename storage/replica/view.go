@@ -19,21 +19,8 @@ func (s *Store) View(ctx context.Context, r storage.Read, read func(storage.Snap
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if r.Consistency != storage.Stale {
-		index := max(r.MinIndex, s.returned.Load())
-		if r.Consistency == storage.Linearizable {
-			o, err := s.propose(ctx, storage.Command{}, true)
-			if err != nil {
-				return err
-			}
-			if o.err != nil {
-				return o.err
-			}
-			index = max(index, o.index)
-		}
-		if err := cmp.Or(s.waitApplied(ctx, index), s.Diverged()); err != nil {
-			return err
-		}
+	if err := s.awaitReadable(ctx, r); err != nil {
+		return err
 	}
 	st := s.acquire()
 	if st == nil {
@@ -46,6 +33,27 @@ func (s *Store) View(ctx context.Context, r storage.Read, read func(storage.Snap
 		return err
 	}
 	return view.err
+}
+
+// awaitReadable blocks until the state is as recent as r requires.
+func (s *Store) awaitReadable(ctx context.Context, r storage.Read) error {
+	if r.Consistency == storage.Stale {
+		return s.waitApplied(ctx, r.MinIndex)
+	}
+
+	index := max(r.MinIndex, s.returned.Load())
+	if r.Consistency == storage.Linearizable {
+		o, err := s.propose(ctx, storage.Command{}, true)
+		if err != nil {
+			return err
+		}
+		if o.err != nil {
+			return o.err
+		}
+		index = max(index, o.index)
+	}
+
+	return cmp.Or(s.waitApplied(ctx, index), s.Diverged())
 }
 
 // waitApplied blocks until the state includes index.
