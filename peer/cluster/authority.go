@@ -77,7 +77,8 @@ func (m *Membership) RotateCA(ctx context.Context, by tenancy.Actor, force bool)
 	if err != nil {
 		return false, 0, err
 	}
-	return done.ID != r.ID, index, m.o.Members.Refresh(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index})
+	m.awaitCache(ctx, index)
+	return done.ID != r.ID, index, nil
 }
 
 // canRotate returns an error if the CA can't be replaced now.
@@ -111,7 +112,8 @@ func (m *Membership) RetireCA(ctx context.Context, by tenancy.Actor) (replayed b
 	if err != nil {
 		return false, 0, err
 	}
-	return done.ID != r.ID, index, m.o.Members.Refresh(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index})
+	m.awaitCache(ctx, index)
+	return done.ID != r.ID, index, nil
 }
 
 // finishRotation retires the former CA once all have followed, or once every certificate of it has expired. It is called by the leader.

@@ -434,5 +434,12 @@ func (m *Membership) Finalize(ctx context.Context, by tenancy.Actor) (replayed b
 	if err != nil {
 		return false, 0, err
 	}
-	return done.ID != f.ID, index, m.o.Members.Refresh(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index})
+	m.awaitCache(ctx, index)
+	return done.ID != f.ID, index, nil
+}
+
+// awaitCache makes this node show the change at index in the responses that follow. The change is
+// stored, so a node that has lost contact with the leader meanwhile must not report it as failed.
+func (m *Membership) awaitCache(ctx context.Context, index uint64) {
+	_ = m.o.Members.Refresh(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index})
 }

@@ -222,6 +222,7 @@ func (s *Service) SetAddresses(ctx context.Context, by tenancy.Actor, peeringID 
 	if err != nil {
 		return nil, 0, err
 	}
+	s.awaitCache(ctx, index)
 	return withoutBundle(p), index, nil
 }
 
@@ -236,6 +237,7 @@ func (s *Service) SetCA(ctx context.Context, by tenancy.Actor, peeringID, bundle
 	if err != nil {
 		return nil, 0, err
 	}
+	s.awaitCache(ctx, index)
 	return withoutBundle(p), index, nil
 }
 
@@ -274,6 +276,7 @@ func (s *Service) Reattach(ctx context.Context, by tenancy.Actor, peeringID, clu
 	if err != nil {
 		return nil, false, 0, err
 	}
+	s.awaitCache(ctx, index)
 	return withoutBundle(done.Peering), done.ID != a.ID, index, nil
 }
 

@@ -30,6 +30,8 @@ type site struct {
 	org   trusttest.Org
 	party trust.Party
 	store *mem.Store
+	// peerings has a change only once the service has waited for it, as on a follower that lags.
+	peerings *registry.PeeringCache
 	// twice makes the store lose the first answer to each command and repeat it, as after a change of leader.
 	twice bool
 
@@ -70,12 +72,19 @@ func newSite(tb testing.TB, organization string) *site {
 	if _, _, err := members.Init.Do(tb.Context(), s.store, "", record); err != nil {
 		tb.Fatal(err)
 	}
+	s.peerings = registry.NewPeeringCache(unwatched{s.store}, nil)
+	tb.Cleanup(s.peerings.Close)
 	s.Service = pairing.New(pairing.Options{
 		Store: repeating{s.store, &s.twice}, Commands: commands, Cluster: func() registry.Cluster { return record }, Addresses: func() []string { return s.party.Addresses },
-		Denials: s, Now: s.clock,
+		Denials: s, Now: s.clock, Peerings: s.peerings,
 	})
 	return s
 }
+
+// unwatched is a store that reports no changes.
+type unwatched struct{ storage.Store }
+
+func (unwatched) Watch(string, storage.Watcher) func() { return func() {} }
 
 type repeating struct {
 	storage.Store

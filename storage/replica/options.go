@@ -68,7 +68,7 @@ type Options struct {
 	// Fast shortens raft's timeouts to about a third, for tests and demonstrations.
 	Fast bool
 	// RequestTimeout bounds how long a command or a linearizable read is retried without a response from any leader; default 10 s,
-	// or 3 s with Fast.
+	// or 3 s with Fast. It also bounds a read's wait for an index.
 	RequestTimeout time.Duration
 
 	// DiskFloorBytes is the free disk space below which new commands are rejected; default 128 MiB, negative means no limit.
