@@ -19,15 +19,15 @@ import (
 )
 
 var (
-	historyRuns   = flag.Int("history-runs", 100_000, "runs in the store of TestHistoryLoad_Backfill; at least 10000")
+	historyRuns   = flag.Int("history-runs", 100_000, "runs in the store of TestHistoryLoad_BackfillOfRelease; at least 10000")
 	historyPeriod = flag.Duration("history-period", time.Minute, "retention period of TestHistoryLoad_LevelDisk")
 )
 
-// TestHistoryLoad_Backfill copies a store of the latest release while retention is on. The leader is
+// TestHistoryLoad_BackfillOfRelease copies a store of Preview 5 while retention is on. The leader is
 // killed twice and the database has an outage, first on a direct connection, and then again behind PgBouncer.
 //
 // Requirements: Q2, Q3.
-func TestHistoryLoad_Backfill(t *testing.T) {
+func TestHistoryLoad_BackfillOfRelease(t *testing.T) {
 	form.RequireLong(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the client shares its processors with the nodes
 

@@ -25,9 +25,15 @@ func TestRolling_LatestRelease(t *testing.T) {
 	rollWaitingRuns(t, harness.LatestRelease, harness.LatestStoreVersion)
 }
 
+// TestRolling_SixthRelease is the same for the release of store version 19.
+func TestRolling_SixthRelease(t *testing.T) {
+	form.RequireLong(t)
+	t.Parallel()
+	rollWaitingRuns(t, harness.SixthRelease, 19)
+}
+
 // TestRolling_FifthRelease is the same for the release of store version 18.
 func TestRolling_FifthRelease(t *testing.T) {
-	form.RequireLong(t)
 	t.Parallel()
 	rollWaitingRuns(t, harness.FifthRelease, 18)
 }

@@ -70,11 +70,11 @@ func TestLargeSeller(t *testing.T) {
 	mentions(t, outputAt(t, globex.Cluster, globex.tenant.Key, "peers get globex"), "only the first 500 agents")
 }
 
-// TestLargeSeller_LatestRelease checks that a released buyer never takes a partial list for a complete one.
-func TestLargeSeller_LatestRelease(t *testing.T) {
+// TestLargeSeller_SixthRelease checks that a buyer of Preview 6 never takes a partial list for a complete one.
+func TestLargeSeller_SixthRelease(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
-	h, unlimited := largeSeller(t, harness.ReleasedBinary(t, harness.LatestRelease))
+	h, unlimited := largeSeller(t, harness.ReleasedBinary(t, harness.SixthRelease))
 
 	mentions(t, outputAt(t, h.Cluster, unlimited.Key, "peers get globex"), "agents none disclosed")
 }

@@ -153,10 +153,10 @@ func (h *hub) marksSilentSeller(t *testing.T) {
 	mentions(t, h.command(t, "offers list"), "initech/agt_x - unreachable $0.01 per run")
 }
 
-// TestOfferHealth_LatestRelease runs the commands for inspection with a partner that runs the latest release.
-func TestOfferHealth_LatestRelease(t *testing.T) {
+// TestOfferHealth_SixthRelease runs the commands for inspection with a partner that runs Preview 6.
+func TestOfferHealth_SixthRelease(t *testing.T) {
 	t.Parallel()
-	today, released := suite.Binary(t), harness.ReleasedBinary(t, harness.LatestRelease)
+	today, released := suite.Binary(t), harness.ReleasedBinary(t, harness.SixthRelease)
 
 	prepare := func(t *testing.T, buyer, seller string) *hub {
 		h := newHub(t, buyer)

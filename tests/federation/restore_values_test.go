@@ -371,11 +371,11 @@ func TestRestoreValues_Pushed(t *testing.T) {
 	wantLetter(t, "the run", await(t, c.here.Client, runID, final).Str("run.output.text"))
 }
 
-// Routes and rulesets that the latest release has stored send the same bytes after the upgrade.
+// Routes and rulesets that Preview 6 has stored send the same bytes after the upgrade.
 func TestRestoreValues_ReleasedRoutes(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
-	c := pairOf(t, harness.ReleasedBinary(t, harness.LatestRelease), suite.Binary(t), 1)
+	c := pairOf(t, harness.ReleasedBinary(t, harness.SixthRelease), suite.Binary(t), 1)
 	c.here.Want(t, 201, "PUT", "/v1/policy/rulesets/pol_own",
 		`{"ruleset":{"redact":["email"],"reversible":true,"custom":[{"name":"order","pattern":"ORD-\\d{4}"}]}}`)
 	c.here.Want(t, 200, "PUT", "/v1/agents/"+c.here.Agent, `{"agent":{"policy_id":"pol_reversible"}}`)

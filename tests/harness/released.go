@@ -22,16 +22,17 @@ const (
 	ThirdRelease  = "f8dd628b"
 	FourthRelease = "0e9302c6"
 	FifthRelease  = "efe216b9"
-	LatestRelease = "a7703fec"
+	SixthRelease  = "a7703fec"
+	LatestRelease = "1fec6472"
 )
 
 // LatestStoreVersion is the store version of LatestRelease. TestRolling_LatestRelease compares it
 // with what that binary announces.
-const LatestStoreVersion = 19
+const LatestStoreVersion = 20
 
 // Releases returns all released commits, the oldest first.
 func Releases() []string {
-	return []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, LatestRelease}
+	return []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease, LatestRelease}
 }
 
 // ReleasesSince returns a released commit and all later ones.

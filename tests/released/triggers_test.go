@@ -12,7 +12,7 @@ import (
 func TestReleased_TriggersAndRules(t *testing.T) {
 	t.Parallel()
 	const (
-		preview6 = "a7703fec"
+		preview6 = harness.SixthRelease
 		alert    = `{"status":"firing"}`
 		firing   = `"when":{"required":["status"],"properties":{"status":{"type":"string","pattern":"^fir.*$"}}}`
 	)

@@ -69,8 +69,8 @@ func TestURLAlone(t *testing.T) {
 	w.cli(0, hint[2]+" order.yaml", "tool.order", "kind http")
 }
 
-// TestUpgrade: an import works at each stage of an upgrade from Preview 5, and widens no tool unasked.
-func TestUpgrade(t *testing.T) {
+// TestUpgradeFromRelease: an import works at each stage of an upgrade from Preview 5, and widens no tool unasked.
+func TestUpgradeFromRelease(t *testing.T) {
 	form.RequireLong(t)
 	t.Parallel()
 	const preview5 = harness.FifthRelease // the last release without extended imports

@@ -460,12 +460,13 @@ components:
         credential's own, and its scopes a subset, or the answer is 403.
       properties:
         tenant_id: {type: string, nullable: true}
-        principal:
-          type: object
-          nullable: true
-          properties:
-            principal_id: {type: string, nullable: true}
+        principal: {$ref: "#/components/schemas/ClaimedPrincipal"}
         scopes: {type: array, nullable: true, items: {type: string, nullable: true}}
+    ClaimedPrincipal:
+      type: object
+      nullable: true
+      properties:
+        principal_id: {type: string, nullable: true}
     ClaimedTenantId:
       x-agentos-untyped: ignored unless a string
       description: "`tenant_id` in a request's body: left out, or the credential's own; another tenant's is 403."

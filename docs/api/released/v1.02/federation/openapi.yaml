@@ -1852,6 +1852,7 @@ paths:
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: tenants:admin
       parameters:
+        - {name: health, in: query, description: "Also judge each offer, and set `unavailable`.", schema: {type: boolean, default: false}}
         - name: buyer
           in: query
           description: Only offers to this organisation, to `prg_local/TENANT`, or with `prg_local` to any tenant of this cluster.
@@ -1966,6 +1967,7 @@ paths:
       security: [{bearer: []}, {apiKey: []}]
       x-agentos-scope: agents:read
       parameters:
+        - {name: agent_id, in: query, description: Only the offers of this agent., schema: {$ref: "../common.yaml#/components/schemas/Name"}}
         - {$ref: "../common.yaml#/components/parameters/TenantHeader"}
         - {$ref: "../common.yaml#/components/parameters/Consistency"}
         - {$ref: "../common.yaml#/components/parameters/IndexHeader"}
@@ -3012,6 +3014,8 @@ components:
         limits: {$ref: "#/components/schemas/Limits"}
         models: {$ref: "#/components/schemas/ModelsOffered"}
         agents: {type: array, description: "All agents that the caller may run; absent where that isn't told.", items: {$ref: "#/components/schemas/AgentOffered"}}
+        other_agents: {type: array, description: "At the federation listener, in place of `agents` if there is `agents_omitted_for`: the agents for the caller's other tenants.", items: {$ref: "#/components/schemas/AgentOffered"}}
+        agents_omitted_for: {type: array, items: {type: string}, description: "The caller's tenants whose agents are too many to be listed."}
         routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
         exhausted_budgets: {type: array, items: {$ref: "#/components/schemas/ExhaustedBudget"}}
@@ -3061,6 +3065,7 @@ components:
         limits: {$ref: "#/components/schemas/Limits"}
         models: {$ref: "#/components/schemas/ModelsOffered"}
         agents: {type: array, items: {$ref: "#/components/schemas/AgentOffered"}}
+        agents_omitted_for: {type: array, items: {type: string}, description: "The caller's tenants whose agents are too many to be listed."}
         routed_agents: {type: array, items: {type: string}, description: "Further agents whose runs are passed on; `*` stands for those that aren't named."}
         tools: {type: array, items: {$ref: "#/components/schemas/ToolOffered"}}
         exhausted_budgets: {type: array, items: {$ref: "#/components/schemas/ExhaustedBudget"}}
@@ -3083,14 +3088,13 @@ components:
         contract: {type: string, description: Empty when there is none in common.}
         features: {type: array, items: {type: string}}
         limits: {$ref: "#/components/schemas/Limits"}
-        missing:
-          type: array
-          items:
-            type: object
-            required: [name, reason]
-            properties:
-              name: {type: string}
-              reason: {type: string}
+        missing: {type: array, items: {$ref: "#/components/schemas/MissingCapability"}}
+    MissingCapability:
+      type: object
+      required: [name, reason]
+      properties:
+        name: {type: string}
+        reason: {type: string}
     Peer:
       type: object
       required:
@@ -3897,7 +3901,7 @@ components:
       required: [peering, tenant_id, correlation_id]
       properties:
         peering: {$ref: "#/components/schemas/Peering"}
-        warnings: {type: array, items: {type: string}, description: "With a request and its acceptance. Addresses of this cluster that the other side probably can't dial."}
+        warnings: {type: array, items: {type: string}, description: "With a request and its acceptance: addresses of this cluster that the other side probably can't dial. When the peering is read: lists of agents that the other side doesn't get."}
         correlation_id: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
     PeeringsAnswer:
@@ -4034,6 +4038,7 @@ components:
         fixed_schema: {type: boolean, description: Answers must also fit the agent's own output_schema.}
         keep_grant: {type: boolean}
         listed: {type: boolean, description: The agent's name is on this organisation's card.}
+        unavailable: {type: boolean, description: "Whether the buyer is told that runs will fail. Only when one offer is read, and in a list with `health`."}
         granted: {type: boolean, description: False while the peering's grants don't let the partner run the agent.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -4087,6 +4092,7 @@ components:
         openai_url: {type: string}
         mcp_url: {type: string}
         a2a_url: {type: string}
+        a2a_whole_url: {type: string, description: "Like `a2a_url`, but its streams have each answer in one piece, which agent frameworks need."}
     OfferAnswer:
       type: object
       required: [offer, tenant_id, correlation_id]
@@ -4132,7 +4138,7 @@ components:
         journal: {type: string, enum: [withheld, full]}
         digest: {type: string, description: Identifies the details.}
         details: {$ref: "#/components/schemas/OfferDetails"}
-        unavailable: {type: boolean, description: "The agent's runs are known to fail. Only in the response for one `agent_id`."}
+        unavailable: {type: boolean, description: "Whether the agent's runs are known to fail. Absent if the seller doesn't say."}
     PublishedOffersAnswer:
       type: object
       required: [offers, next_cursor, correlation_id]
@@ -4155,6 +4161,7 @@ components:
         stale: {type: boolean, description: "The seller did not answer: the entry is as it was at `seen_at`, and has no details."}
         seen_at: {$ref: "../common.yaml#/components/schemas/Time"}
         state: {type: string, enum: [available, in_use, price_changed, details_changed]}
+        unavailable: {type: boolean, description: "Whether the seller expects runs to fail. Absent if the seller doesn't say, or did not answer."}
         route_id: {$ref: "../common.yaml#/components/schemas/Name"}
         accepted: {$ref: "../common.yaml#/components/schemas/Terms"}
     CatalogAnswer:
@@ -4186,6 +4193,8 @@ components:
             announced: {type: boolean, default: false, description: Also accepts the announced terms from their date on.}
             policy_id: {type: string, description: The ruleset that redacts what is sent to this partner; `pol_default` for a new route.}
             require_receipts: {type: boolean, description: Sets that member of the route.}
+            no_client_tools: {type: boolean, description: "`true` sets that member of the route. Otherwise the route keeps its value."}
+            restore_values: {type: boolean, description: "`true` sets that member of the route. Otherwise the route keeps its value. It must not be set with `no_redact`."}
             no_redact: {type: boolean, default: false}
             max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
             expect_terms: {$ref: "../common.yaml#/components/schemas/Terms"}
@@ -4257,6 +4266,8 @@ components:
         on_lost: {type: string, enum: [fail, replace]}
         max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable; absent if it waits for its deadline."}
         require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
+        no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them."}
+        restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions."}
         redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         updated_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -4292,6 +4303,8 @@ components:
             lost_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, default: 0, description: "0, or 1000 and more."}
             max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
+            no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them. Needs store version 20."}
+            restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions. Needs store version 20."}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}

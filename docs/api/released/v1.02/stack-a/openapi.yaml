@@ -165,6 +165,10 @@ paths:
           in: query
           description: Only runs of this buyer, and those forwarded to this organisation. Pages are as with `search`.
           schema: {type: string}
+        - name: principal_id
+          in: query
+          description: Only runs that this principal has created, and the runs below them. A page may be empty and still have a cursor.
+          schema: {type: string}
         - name: failed_calls
           in: query
           description: Only runs with a tool call that has failed, timed out or been denied. A page may be empty and still have a cursor.
@@ -3698,6 +3702,10 @@ paths:
         - apiKey: []
       x-agentos-scope: tenants:admin
       parameters:
+        - name: principal_id
+          in: query
+          description: Only keys that this principal owns, has issued or has rotated.
+          schema: {type: string}
         - $ref: "../common.yaml#/components/parameters/Limit"
         - $ref: "../common.yaml#/components/parameters/Cursor"
         - $ref: "../common.yaml#/components/parameters/Consistency"
@@ -3802,10 +3810,26 @@ paths:
         - apiKey: []
       x-agentos-scope: tenants:admin
       parameters:
+        - name: warnings
+          in: query
+          description: Answer 200, with warnings that name what will stop.
+          schema: {type: boolean}
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
       responses:
+        "200":
+          description: It is gone, and the request has asked for warnings.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RevokedKeyAnswer"}
+              examples:
+                key: {externalValue: examples/keys-revoke.response.json}
         "204":
           description: It is gone, at every node.
           headers:
@@ -3902,6 +3926,10 @@ paths:
         - name: action
           in: query
           description: Only this action, such as `run.create`; with a dot at its end, such as `run.`, all that begin so.
+          schema: {type: string}
+        - name: principal_id
+          in: query
+          description: Only records of this principal.
           schema: {type: string}
         - name: order
           in: query
@@ -5025,7 +5053,7 @@ paths:
       summary: Ask a model of the backend for one word
       description: >-
         This shows what a list of models doesn't: that the key is valid for calls, that the account has credit, and that the model works. It costs a few tokens, which no tenant pays.
-        The call is streamed and has the same output limit as a run's.
+        The call is streamed and has the same output limit as a run's. An embedding model is asked for the vector of one word instead.
       security:
         - bearer: []
         - apiKey: []
@@ -5948,7 +5976,7 @@ paths:
       summary: Speak to an agent by the Agent2Agent protocol
       description: >-
         JSON-RPC 2.0 with the methods of version 1.0 or, without the header `A2A-Version`, of 0.3. A body holds at most 32 MiB. What a
-        method does needs the same scopes as its call under `/v1`. An agent that its tenant doesn't offer answers 404.
+        method does needs the same scopes as its call under `/v1`. An agent that its tenant neither offers nor buys answers 404.
         The path may end in a slash. A malformed body or a wrong `Content-Type` gets an error of JSON-RPC with status 200.
       security:
         - bearer: []
@@ -6159,6 +6187,164 @@ paths:
               schema: {$ref: "#/components/schemas/AgentCard"}
               examples:
                 card: {externalValue: examples/agent-card-public.response.json}
+        "304":
+          description: The client has this card already.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+
+  /a2a/{agent_id}:whole:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
+    post:
+      operationId: a2aCallWhole
+      tags: [a2a]
+      summary: Speak to an agent whose streams have each answer in one piece
+      description: >-
+        Like `POST /a2a/{agent_id}`, but a stream has the artifact once, when it is complete, and an output by a schema is text.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:create
+      parameters:
+        - name: A2A-Version
+          in: header
+          description: The version of the protocol, `1.0` or `0.3`. Another one gets the error -32009.
+          schema: {type: string}
+          example: "1.0"
+        - name: Last-Event-ID
+          in: header
+          description: The `id:` of the last event that the client has of a task.
+          schema: {type: integer, format: int64, minimum: 0}
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/A2ARequest"}
+            examples:
+              send: {externalValue: examples/a2a-call-whole.request.json}
+      responses:
+        "200":
+          description: >-
+            The result or the error of the method, or the events of a task, each as such a response. The stream: frames of `data: <a
+            response on one line>`. Those with `id:` say up to where the client knows the run's journal; sent back as `Last-Event-ID`
+            with `SubscribeToTask`, the stream goes on there. A comment keeps a quiet stream open every 15 s.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Ignored-Fields: {$ref: "../common.yaml#/components/headers/IgnoredFields"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/A2AResponse"}
+              examples:
+                task: {externalValue: examples/a2a-call-whole.response.json}
+            text/event-stream:
+              schema: {$ref: "#/components/schemas/A2AResponse"}
+              x-agentos-event: A2AResponse
+              examples:
+                stream: {externalValue: examples/a2a-call-whole.response.sse}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "413": {$ref: "../common.yaml#/components/responses/PayloadTooLarge"}
+        "415": {$ref: "../common.yaml#/components/responses/UnsupportedMediaType"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /a2a/{agent_id}:whole/.well-known/agent-card.json:
+    parameters:
+      - $ref: "#/components/parameters/AgentId"
+    get:
+      operationId: agentCardGetWhole
+      tags: [a2a]
+      summary: Give the card of an offered agent, for answers in one piece
+      description: >-
+        Like the card without `:whole`, but its address for messages ends in `:whole`.
+      security:
+        - bearer: []
+        - apiKey: []
+        - {}
+      x-agentos-scope: runs:create
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The card.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AgentCard"}
+              examples:
+                card: {externalValue: examples/agent-card-get-whole.response.json}
+        "304":
+          description: The client has this card already.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+
+  /a2a/{tenant_id}/{agent_id}:whole/.well-known/agent-card.json:
+    parameters:
+      - {name: tenant_id, in: path, required: true, schema: {type: string}, example: tnt_demo}
+      - $ref: "#/components/parameters/AgentId"
+    get:
+      operationId: agentCardPublicWhole
+      tags: [a2a]
+      summary: Give the card of a public agent, for answers in one piece
+      description: >-
+        Like the card without `:whole`, but its address for messages ends in `:whole`.
+      security: []
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: The card.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+            ETag: {description: 'Of this card, for `If-None-Match`.', schema: {type: string}}
+            Last-Modified: {description: 'When the agent was changed, for `If-Modified-Since`.', schema: {type: string}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AgentCard"}
+              examples:
+                card: {externalValue: examples/agent-card-public-whole.response.json}
         "304":
           description: The client has this card already.
           headers:
@@ -6590,6 +6776,7 @@ components:
         correlation_id: {type: string, description: Of the request that made it.}
         agent_revisions: {type: array, items: {type: integer, format: int64}, description: "All revisions by which it has worked, in order."}
         candidate: {type: boolean, description: It has its own definition in place of the agent's.}
+        principal_id: {type: string, description: "The principal that created it, or the run above it. Tenant members and customers get only their own."}
         resume_of: {type: string, description: The run that it continues.}
         input_preview: {type: string, description: "In lists: the first 200 bytes of the input's text."}
         buyer: {type: string, description: "In lists: the organisation, or `prg_local/TENANT`, that has sent the run or its root run."}
@@ -6857,8 +7044,10 @@ components:
         text: {type: string}
         value: {x-agentos-untyped: any JSON, description: "The output of type `json` itself, which fits the run's `output_schema`."}
         tool_calls: {type: array, items: {$ref: "#/components/schemas/ClientCall"}, description: The calls of the client's tools with which the run has ended.}
-        artifacts: {type: array, items: {type: object, additionalProperties: true}, description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
+        artifacts: {type: array, items: {$ref: "#/components/schemas/RunArtifact"}, description: "The files that it has produced, each with `file_id`, `name`, `media_type`, `bytes` and `sha256`."}
         truncated: {type: boolean, description: "The text was longer than 256 KiB, or the model reached its output limit."}
+    RunArtifact: {type: object, additionalProperties: true}
+    RunFailureDetails: {type: object, additionalProperties: true}
     RunError:
       type: object
       required: [code, message, retryable, details]
@@ -6885,7 +7074,7 @@ components:
         code: {$ref: "../common.yaml#/components/schemas/ErrorCode"}
         message: {type: string}
         retryable: {type: boolean}
-        details: {type: object, additionalProperties: true}
+        details: {$ref: "#/components/schemas/RunFailureDetails"}
     Placement:
       type: object
       description: Where it runs.
@@ -6992,6 +7181,7 @@ components:
         series: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
         agents: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
         buyers: {type: array, items: {$ref: "#/components/schemas/TrendSum"}}
+        owed_usd: {type: number, description: "What was bought from other organisations in the period. Needs `tenants:admin`, and no filter."}
     TrendsAnswer:
       type: object
       required: [trends, tenant_id, correlation_id]
@@ -7621,7 +7811,7 @@ components:
             model: {type: string}
             node: {type: string}
             fallback_used: {type: boolean}
-            ignored_fields: {type: array, items: {type: string}, description: "The parameters that the model did not get."}
+            ignored_fields: {type: array, items: {type: string}, description: "The parameters that the model did not get; `tools` if it can't call tools."}
             attempts:
               type: array
               description: Tries that did not give the answer.
@@ -8050,7 +8240,7 @@ components:
           type: object
           nullable: true
           additionalProperties: true
-          description: "For `rest`, and `mcp` with a `url`: enables OAuth. For `mcp`, all fields of this object are optional. `grant` is `authorization_code` (the default, which needs a login), `personal` (each person or service has its own login, which only its runs use) or `client_credentials` (which needs `client_id` and a secret or key). If `client_id` is not set, the node registers a client with the authorization server. The client authenticates with `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM), which responses show as `********`. `scopes` lists at most 100 scopes, and defaults to the scopes that the server asks for. `issuer` names the only authorization server to accept. `prompt` is sent with a login; some servers issue a refresh token only if its value is `consent`. `token_url` is the token endpoint for `client_credentials`. A `rest` tool must use the grant `client_credentials` and set `token_url`."
+          description: "For `rest`, `a2a`, and `mcp` with a `url`: enables OAuth. For `mcp`, all fields of this object are optional. `grant` is `authorization_code` (the default, which needs a login), `personal` (each person or service has its own login, which only its runs use) or `client_credentials` (which needs `client_id` and a secret or key). If `client_id` is not set, the node registers a client with the authorization server. The client authenticates with `client_secret` or `private_key` (P-256 or RSA, PKCS #8 PEM), which responses show as `********`. `scopes` lists at most 100 scopes, and defaults to the scopes that the server asks for. `issuer` names the only authorization server to accept. `prompt` is sent with a login; some servers issue a refresh token only if its value is `consent`. `token_url` is the token endpoint for `client_credentials`. A `rest` or `a2a` tool must use the grant `client_credentials` and set `token_url`."
         operations: {type: array, nullable: true, items: {type: object, additionalProperties: true}, description: "For `rest`: 1 to 128 operations. They may total 256 KiB, and don't count towards the size limit of `config`. Each operation has `name`, `method` and `path` (a URI template), and may have `description`, `input_schema`, `encoding` (the format of the request body, such as `json` or `form`) and `arguments` (how individual arguments are sent, for example as a header or under another name)."}
         unchecked_body: {type: boolean, nullable: true, description: "For `rest`: with `true`, the node leaves the validation of request bodies to the API. The node still validates the other parameters, and still refuses body fields that the model must not set, such as the arguments that the node fills in (`bind`) and the parameters listed in `omit`. Default: `false`."}
         omit: {type: array, nullable: true, items: {type: string}, description: "For `rest`: the names of up to 32 parameters that the model must not set, and that are left out when an OpenAPI document is imported. A call is refused if its body, or an object in its query, has a top-level field with such a name."}
@@ -8059,6 +8249,7 @@ components:
         region: {type: string, nullable: true, description: "For `a2a`: the region where the agent keeps data. A run whose data must stay in a region can call the tool only if the two regions are the same."}
         allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: the hosts, besides the host of `url`, to which the agent's card (its published description) may direct calls. Write each as `host` or `host:port`. These hosts receive the `headers` too."}
         card_key: {type: string, nullable: true, description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. The agent's card (its published description) must have a signature that one of these keys verifies."}
+        failed_is_crash: {type: boolean, nullable: true, description: "For `a2a`: with `true`, every task that the agent ends in the state `failed` counts as a crash, so a buyer doesn't read its text and pays no fee. Otherwise, a failed task's text counts as an explanation for the buyer, unless the node recognises it as an exception. Default: `false`."}
         per_call_usd: {type: number, nullable: true, description: "For `a2a`: the price of one call in US dollars. It counts against run limits and budgets."}
         namespace: {type: string, nullable: true, description: "For `search`: the namespace to search, which is a named collection of documents or values in the tenant's memory. The name must not be `kv` or begin with `kv.`. If no namespace is set, the tool searches the run's memory, which the agent's `memory_owner` determines."}
         mode: {type: string, nullable: true, description: "For `search`: whether to search by words (`keyword`), by meaning (`vector`) or by both (`hybrid`). Default: `hybrid`."}
@@ -8093,6 +8284,7 @@ components:
         wait_ms: {type: integer, format: int64, minimum: 1}
         config:
           type: object
+          title: StoredToolConfig
           description: As it was put; of a builtin tool it is empty.
           additionalProperties: true
         offers:
@@ -8281,11 +8473,13 @@ components:
       description: Makes the schedule a trigger, whose runs are started by events. Changing a trigger needs the scope `tenants:admin`.
       required: [verify]
       properties:
-        verify: {type: string, enum: [github, standard, slack, bearer], description: How the sender proves that it has the secret.}
+        verify: {type: string, enum: [github, standard, slack, bearer, hmac, stripe], description: How the sender proves that it has the secret.}
+        header: {type: string, maxLength: 128, description: "The header that has the HMAC-SHA256 of the body, in hex or Base64 and after an optional prefix. Required if `verify` is `hmac`, and refused otherwise."}
         secret: {type: string, maxLength: 256, description: "At least 16 bytes. If a put omits it, the stored secret is kept, or a secret is generated and returned once."}
         when: {type: object, nullable: true, additionalProperties: true, description: "A JSON Schema that the body must match, with the restrictions of `auto_approve`."}
         conversation: {type: string, maxLength: 256, description: A JSON pointer. Events with the same value there share a conversation., example: /issue/id}
         max_per_hour: {type: integer, minimum: 0, maximum: 100000, default: 60, description: How many runs each node starts in any hour. 0 means the default.}
+        retry_failed: {type: boolean, default: false, description: "Lets an event that is recognised only by its body start a new run if it is repeated after its run has failed, unless that run was resumed, retried, cancelled or rejected."}
     ScheduleTrigger:
       type: object
       properties:
@@ -8334,7 +8528,7 @@ components:
       required: [schedule, tenant_id, correlation_id]
       properties:
         schedule: {$ref: "#/components/schemas/Schedule"}
-        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest, an ignored `event`, and a trigger's tools that need no approval."}
+        warnings: {type: array, items: {type: string}, description: "After a put: steps in `cron` that don't give the interval which they suggest, an ignored `event`, a trigger's tools that need no approval, and approvals without `max_wait_ms`. After a resume: an owner that lacks the rights for the runs."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     ScheduleList:
@@ -8601,6 +8795,7 @@ components:
         pending: {type: integer, description: Values that wait for one.}
         refused: {type: integer, description: "Values with text that get none, because of the model, a ruleset or a quota."}
         refused_values: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/RefusedValue"}}
+        last_error: {type: string, description: "Why values are pending, or why the model can't be used. Absent if no failure is known."}
     RefusedValue:
       type: object
       required: [key]
@@ -8644,6 +8839,7 @@ components:
               metadata: {type: object, additionalProperties: true}
               score: {type: number, description: Compares within one answer only.}
         model: {type: string, description: "The model whose vectors were compared; absent where only words were."}
+        note: {type: string, description: "Says that the tenant's connected model took no part in a `vector` or `hybrid` search."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
 
@@ -8987,6 +9183,8 @@ components:
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
+        issued_by: {type: string, description: The principal that issued the key. Absent for keys from before store version 20.}
+        rotated_by: {type: array, items: {type: string}, description: The principals that got one of its current secrets by rotating it.}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         expires_at: {$ref: "#/components/schemas/TimeOrNull"}
@@ -9003,6 +9201,8 @@ components:
         roles: {type: array, items: {$ref: "../common.yaml#/components/schemas/Role"}}
         scopes: {type: array, items: {$ref: "../common.yaml#/components/schemas/Scope"}}
         narrowed: {type: boolean, description: "Set if the key was issued with scopes of its own: it gets none that its roles gain later."}
+        issued_by: {type: string, description: The principal that issued the key. Absent for keys from before store version 20.}
+        rotated_by: {type: array, items: {type: string}, description: The principals that got one of its current secrets by rotating it.}
         policy_context: {$ref: "../common.yaml#/components/schemas/PolicyContext"}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
         expires_at: {$ref: "#/components/schemas/TimeOrNull"}
@@ -9013,6 +9213,13 @@ components:
       properties:
         key: {$ref: "#/components/schemas/IssuedKey"}
         warnings: {type: array, items: {type: string}, description: "They name a member's agents that share their memory."}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    RevokedKeyAnswer:
+      type: object
+      required: [tenant_id, correlation_id]
+      properties:
+        warnings: {type: array, items: {type: string}, description: "They name what will stop, and the keys that the principal has issued."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     KeyList:
@@ -9147,6 +9354,7 @@ components:
         - warnings
       properties:
         cluster_id: {type: string}
+        organization: {type: string, description: The organisation that the cluster belongs to.}
         store_epoch: {type: string, description: Changes when the store is restored from a backup.}
         store_version: {type: integer, description: The version of the store's form that is in use.}
         leader: {type: string, nullable: true, description: A stack_id; null while this node follows no leader.}
@@ -9412,7 +9620,7 @@ components:
         model_id: {type: string, description: "The full name, with the backend."}
         provider: {type: string, description: "The backend's name."}
         capabilities: {type: array, items: {type: string}, description: "`chat`, `embed`."}
-        unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image` and `file`, those that the model is known not to take; more may come. Others may be refused, too."}
+        unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image`, `file` and `tools`, those that the model is known not to take; more may come. Others may be refused, too."}
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: Absent when nobody knows.}
         tiers: {type: array, items: {type: string}, description: The tiers that it serves.}
@@ -9492,6 +9700,7 @@ components:
             reason: {type: string, description: Why it did not.}
             model: {type: string}
             latency_ms: {type: integer, format: int64, minimum: 0}
+        warnings: {type: array, items: {type: string}, description: "What the model can't do, such as calling tools."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     Tier:
@@ -9927,6 +10136,7 @@ components:
         held_runs: {type: integer, format: int64, description: The expired runs that retention keeps because the database may lack them.}
         refused_runs: {type: integer, format: int64, description: "The runs that could not be copied in full, counted up to 10,000."}
         refused: {type: array, items: {$ref: "#/components/schemas/PostgresRefusal"}, description: The first ten refused runs.}
+        runs_missing: {type: boolean, description: The database lacks runs that retention has deleted.}
         last_error: {$ref: "#/components/schemas/PostgresError"}
     PostgresRefusal:
       type: object
@@ -9947,7 +10157,7 @@ components:
       type: object
       required: [runs]
       properties:
-        runs: {type: string, enum: [refused, uncopied], description: "`uncopied` selects the refused runs and all other runs that have ended so far."}
+        runs: {type: string, enum: [refused, uncopied, missing], description: "`uncopied` selects the refused runs and all other runs that have ended so far. `missing` releases no run, and only ends `runs_missing`."}
         run_id: {type: string, description: Selects one refused run. Only with `refused`.}
     PostgresResolution:
       type: object

@@ -1323,7 +1323,7 @@ components:
           description: 'Only with `stream: true`.'
           properties:
             include_usage: {type: boolean, default: false, nullable: true, description: "A piece with the usage before the end; all others have `usage: null`."}
-            include_obfuscation: {type: boolean, enum: [false], nullable: true}
+            include_obfuscation: {type: boolean, nullable: true, description: "`true` is refused."}
         tools:
           type: array
           nullable: true
@@ -1362,7 +1362,7 @@ components:
             type: {type: string, enum: [text, json_object, json_schema]}
             json_schema: {x-agentos-untyped: passed to the backend, description: "As the model's own backend wants it."}
         n: {type: integer, enum: [1], nullable: true}
-        logprobs: {type: boolean, enum: [false], nullable: true}
+        logprobs: {type: boolean, nullable: true, description: "`true` is refused."}
         top_logprobs: {type: integer, enum: [0], nullable: true}
         logit_bias: {type: object, maxProperties: 0, additionalProperties: true, nullable: true}
         presence_penalty: {type: number, nullable: true, description: "From -2 to 2."}
@@ -1549,12 +1549,13 @@ components:
         What the vendor of the model wants back with a tool call. A client returns it as it got it; without it the conversation goes
         on, but some models then have forgotten what they thought.
       properties:
-        google:
-          type: object
-          nullable: true
-          additionalProperties: true
-          properties:
-            thought_signature: {type: string, nullable: true, description: "Opaque, and not only from Google's models."}
+        google: {$ref: "#/components/schemas/ThoughtState"}
+    ThoughtState:
+      type: object
+      nullable: true
+      additionalProperties: true
+      properties:
+        thought_signature: {type: string, nullable: true, description: "Opaque, and not only from Google's models."}
     ChatMessage:
       type: object
       description: An answer. Its vendor may add members of its own, such as `reasoning_details`, which a client returns with the message.
@@ -1967,7 +1968,7 @@ components:
             verbosity: {type: string, nullable: true}
             format: {$ref: "#/components/schemas/ResponseFormat"}
         include: {type: array, nullable: true, items: {type: string}, description: "`reasoning.encrypted_content` is always included."}
-        background: {type: boolean, enum: [false], nullable: true}
+        background: {type: boolean, nullable: true, description: "`true` is refused."}
         top_logprobs: {type: integer, enum: [0], nullable: true}
         presence_penalty: {type: number, nullable: true, description: "From -2 to 2."}
         frequency_penalty: {type: number, nullable: true, description: "From -2 to 2."}
@@ -2006,6 +2007,7 @@ components:
         type: {type: string, enum: [text, json_object, json_schema]}
     Response:
       type: object
+      title: ResponseObject
       description: Its other members repeat the request's settings, or their defaults in OpenAI's format.
       additionalProperties: true
       required: [id, object, created_at, completed_at, status, incomplete_details, error, model, output, usage, previous_response_id, store]
@@ -2085,7 +2087,7 @@ components:
         model_id: {type: string, description: "The full name, with the backend."}
         provider: {type: string, description: "The backend's name."}
         capabilities: {type: array, items: {$ref: "#/components/schemas/Capability"}}
-        unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image` and `file`, those that the model is known not to take; more may come. Others may be refused, too."}
+        unsupported_inputs: {type: array, minItems: 1, items: {type: string}, description: "Of `image`, `file` and `tools`, those that the model is known not to take; more may come. Others may be refused, too."}
         max_output_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
         context_window_tokens: {type: integer, format: int64, minimum: 1, description: "Absent when the backend does not say."}
         price:
@@ -2455,7 +2457,7 @@ components:
               type: array
               nullable: true
               maxItems: 7
-              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer."
+              description: "Built-in types of sensitive data to replace with `[REDACTED:<type>]`, in model input and output. With `reversible`, only the input is redacted, and each value gets its own placeholder, which the node turns back into the value in the model's answer. No type finds names, postal addresses or dates of birth."
               items: {$ref: "#/components/schemas/RedactionType"}
             custom:
               type: array
@@ -2479,7 +2481,7 @@ components:
               type: boolean
               nullable: true
               default: false
-              description: "With `true`, the model gets a placeholder for each redacted value, and the same value always has the same placeholder within a tenant. The values are restored in the model's answer and in the arguments of its tool calls. Some tool calls keep the placeholders, such as calls of the built-in `tool.http.fetch`, which fetches URLs, and calls to a partner to which your route sends redacted text."
+              description: "With `true`, the model gets a placeholder for each redacted value, and the same value always has the same placeholder within a tenant. The values are restored in the model's answer and in the arguments of its tool calls. Some tool calls keep the placeholders, such as calls of the built-in `tool.http.fetch`, which fetches URLs, and calls to a partner to which your route sends redacted text. So does the address of an image in an answer. On a route, this field has no effect: set the route's `restore_values`."
             report_only:
               type: boolean
               nullable: true
@@ -2555,6 +2557,8 @@ components:
             from: {$ref: "../common.yaml#/components/schemas/Time"}
             to: {$ref: "../common.yaml#/components/schemas/Time"}
             window: {type: string, enum: [day, month]}
+            first_day: {type: string, format: date, description: "The first UTC day that the report covers."}
+            last_day: {type: string, format: date, description: "The last UTC day that it covers."}
             group_by: {type: array, items: {$ref: "#/components/schemas/UsageGroup"}}
             rows: {type: array, description: "Sorted by their groups.", items: {$ref: "#/components/schemas/UsageRow"}}
             sales:
