@@ -844,7 +844,8 @@ paths:
           description: >-
             The stream. The stream: first `retry: 1000`. Then frames `id: <sequence>`, `event: agentos.event`, `data: <the envelope on
             one line>`, each with an empty line after it. Pieces of a model's answer on its way are such frames without `id:`, of type
-            `agentos.model.delta`; they are best effort, and never replayed. Where events are no longer kept, a frame `event:
+            `agentos.model.delta`; they are best effort, add up to a beginning of their call's text, and are never replayed once the
+            call has ended. Where events are no longer kept, a frame `event:
             agentos.gap` without `id:` says which. A comment keeps a quiet stream open every 3 s.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
@@ -7790,6 +7791,7 @@ components:
       properties:
         model_ref: {type: string}
         text: {type: string, description: What comes after the pieces before.}
+        offset: {type: integer, minimum: 0, description: "The number of UTF-8 bytes of the model call's text before `text`. Earlier releases omit it."}
     ModelCompletedPayload:
       type: object
       required: [model_ref, operation, status, usage, latency_ms, policy_outcome, route, output, error]
