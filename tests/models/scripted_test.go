@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // scripted is a backend whose answers a test writes byte by byte, and a tenant that may use it.
@@ -112,10 +113,13 @@ var helloAt = map[string]string{chatAPI: hello, messagesAPI: helloMessages, resp
 // events writes server-sent events with this data.
 func events(w http.ResponseWriter, data ...string) {
 	w.Header().Set("Content-Type", "text/event-stream")
+	bursts := vendors.NewBurstWriter(w, strings.Join(data, ""))
+	defer bursts.Drain()
+
 	for _, d := range data {
-		fmt.Fprintf(w, "data: %s\n\n", d)
+		fmt.Fprintf(bursts, "data: %s\n\n", d)
+		bursts.Flush()
 	}
-	_ = http.NewResponseController(w).Flush()
 }
 
 func refuse(w http.ResponseWriter, status int, message string) {

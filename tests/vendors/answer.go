@@ -22,6 +22,8 @@ type answer struct {
 	breaks   bool // the connection breaks in the middle
 	late     bool // the service fails in the middle
 	nonsense bool
+	pauses   []Pause
+	bursts   *BurstWriter // nil unless the answer is streamed in bursts
 }
 
 // sign returns the signature that a service gives to a text. It is checked when the text comes back.

@@ -128,8 +128,10 @@ func (s *Server) streamChat(w http.ResponseWriter, r *request, a *answer) {
 		s.addThoughts(thoughts, &answer{thoughts: a.thoughts, signature: a.signature})
 		c.delta(thoughts, nil)
 	}
-	first, second := halves(a.text)
-	for i, piece := range []string{first, second} {
+
+	written := 0
+	a.pauseAt(written)
+	for i, piece := range a.fragments(a.text) {
 		if i == 1 && a.breaks {
 			breakOff(w, nil)
 		}
@@ -140,7 +142,11 @@ func (s *Server) streamChat(w http.ResponseWriter, r *request, a *answer) {
 		if piece != "" {
 			c.delta(map[string]any{"content": piece}, nil)
 		}
+
+		written += len(piece)
+		a.pauseAt(written)
 	}
+
 	s.streamCalls(c, a)
 	end := s.service.end(a.end)
 	if a.end == "tool_calls" && traits.CallsEndWithStop {

@@ -210,8 +210,8 @@ func (s *Server) streamConverse(w http.ResponseWriter, a *answer, metadata map[s
 	if a.thoughts != "" {
 		part(nil, map[string]any{"reasoningContent": map[string]any{"text": a.thoughts}}, map[string]any{"reasoningContent": map[string]any{"signature": a.signature}})
 	}
-	first, second := halves(a.text)
 	if a.breaks || a.late {
+		first, _ := halves(a.text)
 		send("contentBlockDelta", map[string]any{"contentBlockIndex": index, "delta": map[string]any{"text": first}})
 	}
 	if a.breaks {
@@ -222,7 +222,11 @@ func (s *Server) streamConverse(w http.ResponseWriter, a *answer, metadata map[s
 		return
 	}
 	if a.text != "" {
-		part(nil, map[string]any{"text": first}, map[string]any{"text": second})
+		var deltas []map[string]any
+		for _, text := range a.fragments(a.text) {
+			deltas = append(deltas, map[string]any{"text": text})
+		}
+		part(nil, deltas...)
 	}
 	for _, c := range a.calls {
 		first, second := halves(c.arguments)

@@ -20,6 +20,9 @@
 //
 // Server.Play has a function of the test decide instead.
 //
+// A stream has about one token in each event, and is written in irregular bursts, which can end inside an
+// event or a character. They depend on AGENTOS_TEST_SEED and on the answer. Server.StreamEvenly turns that off.
+//
 // A server has no rate limits until Server.LimitAsEntryAccount or Server.SetLimits gives it some. A second
 // table (metering.go) says what each hosted service counts against them and how it refuses, and names
 // the sources.

@@ -134,6 +134,7 @@ func TestOllama_ToolLoop(t *testing.T) {
 func TestBedrock_Frames(t *testing.T) {
 	t.Parallel()
 	s := vendors.Start(t, "bedrock")
+	s.StreamEvenly()
 	_, raw := post(t, s, "/model/amazon.nova-pro-v1%3A0/converse-stream", object{"messages": []any{object{"role": "user", "content": []any{object{"text": "good morning"}}}}})
 	text, events := "", 0
 	for len(raw) > 0 {

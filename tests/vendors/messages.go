@@ -216,11 +216,11 @@ func blocks(a *answer) (list []block) {
 		})
 	}
 	if a.text != "" {
-		first, second := halves(a.text)
-		list = append(list, block{
-			start: map[string]any{"type": "text", "text": ""}, whole: map[string]any{"type": "text", "text": a.text},
-			deltas: []map[string]any{{"type": "text_delta", "text": first}, {"type": "text_delta", "text": second}},
-		})
+		b := block{start: map[string]any{"type": "text", "text": ""}, whole: map[string]any{"type": "text", "text": a.text}}
+		for _, text := range a.fragments(a.text) {
+			b.deltas = append(b.deltas, map[string]any{"type": "text_delta", "text": text})
+		}
+		list = append(list, b)
 	}
 	for _, c := range a.calls {
 		start := map[string]any{"type": "tool_use", "id": c.id, "name": c.name, "input": map[string]any{}}

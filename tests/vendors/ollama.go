@@ -108,16 +108,16 @@ func (s *Server) writeOllama(w http.ResponseWriter, r *request, a *answer) {
 		m["thinking"] = a.thoughts
 		send(piece(m, false))
 	}
-	first, second := halves(a.text)
-	send(piece(message(first), false))
-	if a.breaks {
-		breakOff(w, nil)
+	for _, text := range a.fragments(a.text) {
+		send(piece(message(text), false))
+		if a.breaks {
+			breakOff(w, nil)
+		}
+		if a.late {
+			send(map[string]any{"error": "llama runner process has terminated: exit status 2"})
+			return
+		}
 	}
-	if a.late {
-		send(map[string]any{"error": "llama runner process has terminated: exit status 2"})
-		return
-	}
-	send(piece(message(second), false))
 	if calls != nil {
 		m := message("")
 		m["tool_calls"] = calls

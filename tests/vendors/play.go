@@ -19,6 +19,16 @@ type ToolCall struct {
 type Reply struct {
 	Text  string
 	Calls []ToolCall
+	// Pauses interrupt Text, in this order, if it is streamed as a chat completion.
+	Pauses []Pause
+}
+
+// Pause lets a test act while a model is in the middle of its answer.
+type Pause struct {
+	// After is how many bytes of the text have been sent, at least.
+	After int
+	// Wait returns when the model is to continue.
+	Wait func()
 }
 
 // Rule is a played model. It gets the conversation and the names of the tools that it may call. It may be called by several requests at once.
@@ -42,7 +52,7 @@ func (s *Server) play(rule Rule, r *request) *answer {
 		tools[i] = t.name
 	}
 	reply := rule(conversation, tools)
-	a := &answer{text: reply.Text, end: "stop"}
+	a := &answer{text: reply.Text, end: "stop", pauses: reply.Pauses}
 	for _, c := range reply.Calls {
 		arguments, err := json.Marshal(c.Arguments)
 		if err != nil {

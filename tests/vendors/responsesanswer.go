@@ -114,8 +114,7 @@ func streamResponses(w http.ResponseWriter, body *responsesBody, a *answer) {
 			begun.Arguments, kind, text = new(""), "function_call_arguments.delta", *item.Arguments
 		}
 		send(responsesEvent{Type: "output_item.added", Index: &i, Item: &begun})
-		first, second := halves(text)
-		for n, piece := range []string{first, second} {
+		for n, piece := range a.fragments(text) {
 			if n == 1 && kind != "" && a.breaks {
 				breakOff(w, nil)
 			}

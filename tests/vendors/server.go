@@ -32,6 +32,7 @@ type Server struct {
 	wait    atomic.Int64 // seconds
 	delay   atomic.Int64 // nanoseconds
 	ids     atomic.Int64
+	even    atomic.Bool
 	rule    atomic.Pointer[Rule]
 	onList  atomic.Pointer[func() (status int)]
 
@@ -284,6 +285,12 @@ func (s *Server) chat(read func(*request) *refusal, write writer) handler {
 			return
 		}
 		s.note(Call{Path: r.URL.Path, Body: raw, Status: http.StatusOK, Files: req.files, Usage: a.usage, Reported: s.service.reported(a.usage)})
+
+		if req.stream && !s.even.Load() {
+			a.bursts = NewBurstWriter(w, a.text)
+			defer a.bursts.Drain() // also before the connection breaks
+			w = a.bursts
+		}
 		write(w, req, a)
 	}
 }
