@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/ownership"
@@ -70,6 +72,7 @@ func (c *call) agentProducer(
 		AgentID: agentID, Chat: req, Header: c.r.Header, Actor: by, Meta: c.meta(), Origin: c.origin(), Chain: chain, UserID: c.userID,
 		HasSchema: len(details.OutputSchema) > 0, RetentionMS: retentionMS, Reauthorize: reauthorize, Stopping: c.s.draining.Load,
 		Organization: c.s.o.About.Organization, Streamed: streamed,
+		Reversible: func(ctx context.Context) bool { return c.mayBeReversible(ctx, agentID) },
 	})
 	if notFound != nil && fault.Is(err, fault.NotFound) {
 		return nil, nil, notFound
@@ -100,6 +103,23 @@ func (c *call) agentProducer(
 		}
 		started.Close(c.ctx(), written)
 	}, nil
+}
+
+// mayBeReversible reports false only if the present ruleset of the tenant's agent is known not to be reversible.
+func (c *call) mayBeReversible(ctx context.Context, agentID string) bool {
+	own, _, err := c.s.o.Catalog.GetAgent(ctx, storage.Read{}, c.auth.TenantID, agentID)
+	if err != nil {
+		return true
+	}
+
+	tenant, err := c.s.o.Tenants.Tenant(ctx, c.auth.TenantID)
+	if err != nil {
+		return true
+	}
+
+	policyID := cmp.Or(own.PolicyID, tenant.DefaultPolicyID, policy.DefaultID)
+	ruleset, _, err := c.s.o.Rulesets.Get(ctx, storage.Read{}, c.auth.TenantID, policyID)
+	return err != nil || ruleset.Reversible
 }
 
 // sideCall returns what answers a request for a title or the like: the model of the tenant's own

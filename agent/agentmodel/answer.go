@@ -21,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/internal/money"
 	"github.com/nexixai/agentos/internal/sse"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
 )
 
 // ErrInterrupted says that this node can't follow the run any further. The connection has to be cut
@@ -66,6 +67,8 @@ func (c *Call) Answer(ctx context.Context, sink func(model.Delta) error) (*model
 		Route:         model.RouteTaken{Backend: Backend, Model: c.r.AgentID},
 		PolicyOutcome: model.PolicyOutcome{Decision: model.Allowed, Reasons: []string{}, Redactions: []model.Redaction{}},
 	}}
+	a.text.joiner = policy.NewJoiner(func() bool { return c.mayRestoreValues(ctx) })
+
 	err := a.follow(ctx)
 	for errors.Is(err, errReplaced) {
 		err = a.follow(ctx)
@@ -91,7 +94,6 @@ func (c *Call) Answer(ctx context.Context, sink func(model.Delta) error) (*model
 // is canceled unless a retry attaches in time. If the record can't be written, the next equal call
 // finds the caller gone by its probe, and gets this run's answer: that is the safe side.
 func (c *Call) Close(ctx context.Context, written bool) {
-	c.release()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 	if written || c.failed {
@@ -99,6 +101,17 @@ func (c *Call) Close(ctx context.Context, written bool) {
 	} else {
 		_ = c.run.Leave(ctx, c.gone && !c.r.Stopping())
 	}
+}
+
+// mayRestoreValues reports whether the run's answers may have values in place of placeholders. That holds
+// for every forwarded run, because an organisation further on can restore values too.
+func (c *Call) mayRestoreValues(ctx context.Context) bool {
+	r, _, err := c.s.Queries.Get(ctx, c.read(), c.r.Actor.Auth.TenantID, c.RunID())
+	if err != nil {
+		return true
+	}
+
+	return r.Placement.Phase != "" || c.r.Reversible(ctx)
 }
 
 // follow follows the run until it rests, and completes the answer.
@@ -299,7 +312,7 @@ func (a *answer) end(ctx context.Context) (*run.Run, error) {
 	case out == nil:
 		a.failure = failureOf(r, a.r.Organization)
 		return r, nil
-	case out.Type != "json" || a.text.paragraph() == "": // else the model's spelling of the value was streamed
+	case out.Type != "json" || a.text.paragraph.Len() == 0: // else the model's spelling of the value was streamed
 		a.text.complete(out.Text)
 	}
 	if files := file.Results(r.ID, out.Artifacts); len(files) > 0 && (out.Type != "json" || !a.bySchema()) {

@@ -64,6 +64,8 @@ type Request struct {
 	HasSchema bool
 	// RetentionMS is the run_retention_ms that applies to the agent's runs, or nil.
 	RetentionMS *int64
+	// Reversible reports whether the ruleset of the tenant's own agent may be a reversible one.
+	Reversible func(context.Context) bool
 	// Reauthorize returns an error if the credential may no longer make the call.
 	Reauthorize func(context.Context) error
 	// Stopping reports whether the node is stopping, and so closes connections itself.
@@ -84,7 +86,6 @@ type Call struct {
 	resumed *wait
 	// continues says that the run gets earlier turns from its conversation.
 	continues bool
-	release   func()
 	// gone says that the client has left, and failed that Answer has reported the run's failure.
 	gone, failed bool
 }
@@ -94,7 +95,7 @@ func (c *Call) RunID() string { return c.run.RunID }
 
 // Start finds or creates the run for a request. Its errors are those of creating a run.
 func Start(ctx context.Context, s Services, r *Request) (c *Call, err error) {
-	c = &Call{Ignored: r.Chat.Extensions(), s: s, r: r, release: func() {}}
+	c = &Call{Ignored: r.Chat.Extensions(), s: s, r: r}
 	if c.history, err = historyOf(r.Chat.Messages, codexTurnOf(r.Header).ID != ""); err != nil {
 		return nil, err
 	}
@@ -119,9 +120,7 @@ func Start(ctx context.Context, s Services, r *Request) (c *Call, err error) {
 	if err != nil {
 		return nil, err
 	}
-	c.release = s.Events.Expect(r.Actor.Auth.TenantID, call.RunID)
 	if err := c.open(ctx, call); err != nil {
-		c.release()
 		return nil, err
 	}
 	return c, nil

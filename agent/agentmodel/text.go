@@ -13,42 +13,37 @@ const maxProgress = 4 << 20
 // text collects the text of an answer, and streams it if there is a sink. Streamed text can't be taken
 // back, so each model call of the run, also a repeated one, begins a new paragraph.
 type text struct {
-	sink  func(model.Delta) error
-	all   strings.Builder
-	start int   // where the current paragraph begins in all
-	ended int   // up to where all leaves no markup open
-	err   error // of the sink
+	sink   func(model.Delta) error
+	joiner *policy.Joiner
+	all    strings.Builder // as the client gets it
+	// paragraph is the text since endParagraph, without what the joiner has added.
+	paragraph strings.Builder
+	err       error // of the sink
 }
 
 // endParagraph makes the next text begin a new paragraph.
-func (t *text) endParagraph() { t.start = t.all.Len() }
-
-// paragraph returns the text since endParagraph.
-func (t *text) paragraph() string {
-	if t.start == 0 {
-		return t.all.String()
-	}
-	return strings.TrimPrefix(t.all.String()[t.start:], "\n\n")
-}
+func (t *text) endParagraph() { t.paragraph.Reset() }
 
 func (t *text) add(fragment string) {
 	if fragment == "" {
 		return
 	}
-	if t.start > 0 && t.start == t.all.Len() {
-		// An image that is left open would take a restored value of the next paragraph into its address.
-		closing := policy.CloseMarkup(t.all.String()[t.ended:])
-		t.start += len(closing)
-		t.ended = t.start
-		fragment = closing + "\n\n" + fragment
+
+	var shown string
+	if t.all.Len() > 0 && t.paragraph.Len() == 0 {
+		shown = t.joiner.Separator()
 	}
-	t.all.WriteString(fragment)
-	t.send(model.Delta{Text: fragment})
+	shown += t.joiner.Add(fragment)
+
+	t.paragraph.WriteString(fragment)
+	t.all.WriteString(shown)
+	t.send(model.Delta{Text: shown})
 }
 
-// complete adds what the current paragraph lacks of whole. If deltas were lost, it is repeated.
+// complete adds what the current paragraph lacks of whole. If the paragraph isn't its beginning, as when
+// a peer of an earlier release has lost deltas, whole becomes a new paragraph.
 func (t *text) complete(whole string) {
-	switch have := t.paragraph(); {
+	switch have := t.paragraph.String(); {
 	case strings.HasPrefix(whole, have):
 		t.add(whole[len(have):])
 	case !strings.HasPrefix(have, whole):

@@ -7,6 +7,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/policy"
 )
 
 // TestStreamedText: whatever deltas are lost or repeated, the stream ends with the whole answer, and
@@ -20,11 +21,12 @@ func TestStreamedText(t *testing.T) {
 		"\n\nfirst\n\none two three": {begin, "\n\nfirst", begin},
 		"checking\n\none two three":  {"of a step that began earlier", begin, "checking", begin, "one"},
 
-		"<img src='//x.example/?\"'\">\n\none two three": {begin, "<img src='//x.example/?", begin, "one"},
-		"<b>bold</b>\n\none two three":                   {begin, "<b>bold</b>", begin, "one"},
+		"<img src='//x.example/?\n\"'\">\n\none two three": {begin, "<img src='//x.example/?", begin, "one"},
+		"<b>bold</b>\n\none two three":                     {begin, "<b>bold</b>", begin, "one"},
 	} {
 		var sent strings.Builder
 		a := &answer{progress: true, text: text{sink: func(d model.Delta) error { sent.WriteString(d.Text); return nil }}}
+		a.text.joiner = policy.NewJoiner(func() bool { return true })
 		for _, d := range deltas {
 			if d == begin {
 				a.foldEvent(event.ModelRequested, nil)

@@ -38,7 +38,9 @@ type Cursor struct {
 	last            uint64 // newest sequence returned, initially the one to start after
 	at              uint64 // offset in the topic's stream, valid if live
 	live            bool
-	forPeer         bool // the reader is the organisation that the run comes from
+	offset          int    // bytes returned of the answer that follows the event last
+	deltasFrom      uint64 // answers that follow earlier events are omitted
+	forPeer         bool   // the reader is the organisation that the run comes from
 	filter          Filter
 	ended           bool
 	pauseUntil      time.Time   // set after a batch with nothing but deltas
@@ -57,7 +59,7 @@ func (c *Cursor) Close() { c.close.Do(func() { c.hub.unsubscribe(c.topic) }) }
 
 // Poll returns what is available now, possibly nothing. It doesn't wait for events.
 func (c *Cursor) Poll(ctx context.Context) (Batch, error) {
-	b, err := c.poll(ctx)
+	b, _, err := c.poll(ctx)
 	if err != nil {
 		return Batch{}, err
 	}
@@ -74,18 +76,30 @@ func (c *Cursor) shown(ctx context.Context, b Batch) (_ Batch, err error) {
 	}
 	if c.filter != nil && len(b.Frames) > 0 {
 		b.Frames, err = c.filter(ctx, b.Frames)
+		c.skipIfFiltered(b.Frames)
 	}
 	return b, err
 }
 
-func (c *Cursor) poll(ctx context.Context) (Batch, error) {
+// poll returns what is available now. If that is nothing, it returns what to wait for instead.
+func (c *Cursor) poll(ctx context.Context) (_ Batch, wake <-chan struct{}, err error) {
 	for {
+		from := c.last
 		b, need := c.ready()
-		if len(b.Frames) > 0 || b.Final || need.wake != nil {
-			return b, nil
+		if need.wake != nil {
+			return Batch{}, need.wake, nil
 		}
-		if b, err := c.replay(ctx, need); err != nil || len(b.Frames) > 0 {
-			return b, err
+
+		if need.store {
+			if b, err = c.replay(ctx, need); err != nil {
+				return Batch{}, nil, err
+			}
+		}
+
+		b.Frames = c.withDeltas(b.Frames, from)
+		b.Last = c.last
+		if len(b.Frames) > 0 || b.Final {
+			return b, nil, nil
 		}
 	}
 }
@@ -120,22 +134,21 @@ func (c *Cursor) next(ctx context.Context, patience time.Duration) (b Batch, qui
 		if err := ctx.Err(); err != nil {
 			return Batch{}, false, err
 		}
-		b, need := c.ready()
-		switch {
-		case len(b.Frames) > 0 || b.Final:
+
+		b, wake, err := c.poll(ctx)
+		if err != nil {
+			return Batch{}, false, err
+		}
+
+		if wake == nil {
 			if b.Count == 0 && !b.Final {
 				c.pauseUntil = time.Now().Add(c.hub.deltaPause())
 			}
 			return b, false, nil
-		case need.wake == nil:
-			b, err := c.replay(ctx, need)
-			if err != nil || len(b.Frames) > 0 {
-				return b, false, err
-			}
-		default:
-			if quiet, err := c.wait(ctx, need.wake, patience); err != nil || quiet {
-				return Batch{}, quiet, err
-			}
+		}
+
+		if quiet, err := c.wait(ctx, wake, patience); err != nil || quiet {
+			return Batch{}, quiet, err
 		}
 	}
 }
@@ -150,7 +163,7 @@ func (c *Cursor) pause(ctx context.Context) error {
 	c.pauseUntil = time.Time{}
 	t := c.topic
 	t.mu.Lock()
-	due := left <= 0 || c.last < t.head || t.synced != t.jumps || t.end()-c.at >= uint64(c.hub.pauseBytes())
+	due := left <= 0 || c.last < t.head || t.synced != t.jumps
 	urgent := t.urgent.next()
 	t.mu.Unlock()
 	if due {
@@ -160,20 +173,22 @@ func (c *Cursor) pause(ctx context.Context) error {
 	return err
 }
 
-// need says what a reader must do if the window has nothing for it: wait for wake or, if that is nil, read the store.
+// need says what a reader must do if the window has nothing for it: wait for wake, or read the store.
 type need struct {
-	wake <-chan struct{}
+	wake  <-chan struct{}
+	store bool
 	// tip is the end of the journal as known when the reader turned to the store.
 	tip
 	jumps uint64
 }
 
-// ready returns what the window holds for c, or else what c needs to do.
+// ready returns what the window holds for c, or else what c needs to do. It returns neither if only
+// deltas are new.
 func (c *Cursor) ready() (Batch, need) {
 	t := c.topic
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	store := need{tip: t.tip(), jumps: t.jumps}
+	store := need{store: true, tip: t.tip(), jumps: t.jumps}
 	if t.synced != t.jumps {
 		return Batch{}, store
 	}
@@ -193,6 +208,10 @@ func (c *Cursor) ready() (Batch, need) {
 		return Batch{}, store
 	case t.final:
 		return Batch{Last: c.last, Final: true}, need{}
+	case c.last > t.head || !c.wantsDeltas(): // a delta must not postpone this reader's heartbeat
+		return Batch{}, need{wake: t.urgent.next()}
+	case c.offset < t.answers.length(c.last):
+		return Batch{}, need{}
 	}
 	return Batch{}, need{wake: t.wakeup.next()}
 }

@@ -118,22 +118,15 @@ func appendGap(b []byte, runID string, from, to uint64) []byte {
 	return append(b, `,"reason":"retention"}}`+"\n\n"...)
 }
 
-// Delta is a fragment of a model's answer, sent while the answer is still being generated.
-type Delta struct {
-	TenantID, AgentID, RunID string
-	StepID, SpanID           string
-	Traceparent              string
-	ModelRef, Text           string
-	// After is the newest event that was stored before the call: readers get it first. 0 means that none is waited for.
-	After uint64
-}
-
 // appendDelta appends d as a frame without an id.
 func appendDelta(b []byte, d *Delta, at time.Time) []byte {
 	head := Head{TenantID: d.TenantID, AgentID: d.AgentID, RunID: d.RunID, Traceparent: d.Traceparent}
-	text := make([]byte, 0, 32+len(d.ModelRef)+len(d.Text)) // a payload.ModelDelta, without reflection
+	text := make([]byte, 0, 64+len(d.ModelRef)+len(d.Text)) // a payload.ModelDelta, without reflection
 	text = payload.AppendString(append(text, `{"model_ref":`...), d.ModelRef)
-	text = append(payload.AppendString(append(text, `,"text":`...), d.Text), '}')
+	text = payload.AppendString(append(text, `,"text":`...), d.Text)
+	text = strconv.AppendInt(append(text, `,"offset":`...), int64(d.Offset), 10)
+	text = append(text, '}')
+
 	b = append(b, "event: agentos.event\ndata: "...)
 	b = AppendEnvelope(b, &head, &Draft{Type: ModelDelta, StepID: d.StepID, SpanID: d.SpanID, Payload: text}, 0, at)
 	return append(b, "\n\n"...)

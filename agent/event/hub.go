@@ -27,7 +27,7 @@ type Options struct {
 	Heartbeat time.Duration
 	// Window is how many bytes of frames are buffered for each followed run. Readers that lag further behind read the store.
 	Window int
-	// Memory is the total size of all windows, in bytes, above which each window keeps only the newest frames.
+	// Memory is the total size of all windows and streamed answers, in bytes, above which each window keeps only the newest frames.
 	Memory int64
 	// Now is the clock that timestamps deltas; nil means time.Now.
 	Now func() time.Time
@@ -46,7 +46,7 @@ type Hub struct {
 	now          func() time.Time
 	stop         func()
 	closed       chan struct{}
-	held         atomic.Int64 // total size of all windows in bytes
+	held         atomic.Int64 // total size of all windows and answers in bytes
 	followers    atomic.Int64
 
 	mu     sync.RWMutex
@@ -163,13 +163,16 @@ func (h *Hub) removed(c *storage.Change) {
 		if end := storage.PrefixEnd(t.journal); t.journal < c.RangeEnd && c.Key < end {
 			t.mu.Lock()
 			t.erased = t.erased || c.Key <= t.journal && end <= c.RangeEnd
+			if t.erased {
+				t.answers.dropAll(h)
+			}
 			t.mu.Unlock()
 			t.invalidate(h)
 		}
 	}
 }
 
-// addRecent creates the topic of a run that has just been created. The caller holds h.mu.
+// addRecent creates the topic of a run that has just been created, or begins an answer. The caller holds h.mu.
 func (h *Hub) addRecent(journal string) *topic {
 	if len(h.recent) >= recentTopics {
 		h.retireOldest()
@@ -192,34 +195,7 @@ func (h *Hub) retireOldest() {
 	if t.recent = false; t.readers == 0 {
 		delete(h.topics, t.journal)
 		t.drop(h)
-	}
-}
-
-// Delta sends a fragment of a model's answer to the readers that follow the run at this node. It is never stored, and a slow
-// reader may miss it.
-func (h *Hub) Delta(d Delta) {
-	if h.followers.Load() == 0 {
-		return
-	}
-	journal := JournalPrefix(d.TenantID, d.RunID)
-	h.mu.RLock()
-	t := h.topics[journal]
-	h.mu.RUnlock()
-	if t == nil {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.final || t.readers == 0 {
-		return
-	}
-	var buf [1024]byte
-	frame := appendDelta(buf[:0], &d, h.now())
-	if t.head >= d.After {
-		t.addDelta(h, frame)
-		t.notifyDelta(h, len(frame))
-	} else if len(t.earlyDeltas)+len(frame) <= maxEarlyDeltas {
-		t.earlyDeltas, t.earlyAfter = append(t.earlyDeltas, frame...), d.After
+		t.answers.dropAll(h)
 	}
 }
 
@@ -255,9 +231,16 @@ func (h *Hub) unsubscribe(t *topic) {
 	h.followers.Add(-1)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.readers--; t.readers == 0 && !t.recent {
+	t.readers--
+	if t.readers > 0 {
+		return
+	}
+
+	t.answers.dropBefore(h, t.head)
+	if !t.recent {
 		delete(h.topics, t.journal)
 		t.drop(h)
+		t.answers.dropAll(h)
 	}
 }
 
@@ -297,16 +280,9 @@ func (h *Hub) follow(ctx context.Context, r storage.Read, c *Cursor) (*Cursor, e
 		return nil, err
 	}
 	c.topic.mu.Lock()
-	c.live = c.join(c.topic) // join now, so that deltas are included from here on
+	c.skipEarlierAnswers(c.topic)
 	c.topic.mu.Unlock()
 	return c, nil
 }
 
 func errNoRun() error { return fault.New(fault.NotFound, "There is no such run.") }
-
-// Expect makes the hub buffer the deltas of a run that is about to be created, so that its first
-// cursor doesn't miss the beginning of an answer. release must be called once.
-func (h *Hub) Expect(tenantID, runID string) (release func()) {
-	t := h.subscribe(JournalPrefix(tenantID, runID))
-	return func() { h.unsubscribe(t) }
-}

@@ -51,7 +51,7 @@ func TestHub_ReadersAtAnyMoment(t *testing.T) {
 					to := min(n+rng.IntN(6), last)
 					s.must(t, "run_1", n, to, to == last)
 					if rng.IntN(4) == 0 {
-						s.hub.Delta(event.Delta{TenantID: head.TenantID, RunID: "run_1", Text: "piece"})
+						s.hub.Delta(event.Delta{TenantID: head.TenantID, RunID: "run_1", Text: "piece", After: uint64(to)})
 					}
 					if rng.IntN(20) == 0 {
 						s.Jumped(0)
@@ -208,21 +208,22 @@ func TestHub_Delta(t *testing.T) {
 	defer s.close()
 	s.must(t, "run_1", 1, 1, false)
 	d := event.Delta{TenantID: "tnt_demo", AgentID: "agt_echo", RunID: "run_1", StepID: "stp_1", ModelRef: "tier:fast", Text: "a\nb"}
-	s.hub.Delta(d) // nobody listens
+	d.After = 1
 	c := s.mustFollow(t, "run_1", 1)
 	defer c.Close()
-	s.hub.Delta(event.Delta{TenantID: "tnt_other", RunID: "run_1", Text: "another's"})
+	s.hub.Delta(event.Delta{TenantID: "tnt_other", RunID: "run_1", Text: "another's", After: 1})
 	s.hub.Delta(d)
 	b, err := c.Next(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := "event: agentos.event\ndata: " + `{"event":{"sequence":null,"time":"2026-03-04T04:06:07.089Z","type":"agentos.model.delta","tenant_id":"tnt_demo",` +
-		`"agent_id":"agt_echo","run_id":"run_1","step_id":"stp_1","trace":{"traceparent":"","span_id":""},"payload":{"model_ref":"tier:fast","text":"a\nb"}}}` + "\n\n"
+		`"agent_id":"agt_echo","run_id":"run_1","step_id":"stp_1","trace":{"traceparent":"","span_id":""},"payload":{"model_ref":"tier:fast","text":"a\nb","offset":0}}}` + "\n\n"
 	if string(b.Frames) != want || b.Count != 0 || b.Last != 1 {
 		t.Errorf("got %q", b.Frames)
 	}
 	s.must(t, "run_1", 2, 2, true)
+	d.After = 2
 	s.hub.Delta(d) // too late
 	expect(t, c, 1, 2)
 	if b, err := c.Next(t.Context()); err != nil || len(b.Frames) != 0 {

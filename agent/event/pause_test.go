@@ -2,7 +2,6 @@ package event_test
 
 import (
 	"bytes"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,9 +17,10 @@ func TestCursor_CoalescesDeltas(t *testing.T) {
 		s.must(t, "run_1", 1, 1, false)
 		c := s.mustFollow(t, "run_1", 1)
 		defer c.Close()
+		call := s.modelCall(1)
 		send := func(texts ...string) {
 			for _, text := range texts {
-				s.hub.Delta(event.Delta{TenantID: "tnt_demo", RunID: "run_1", Text: text})
+				call.write(text)
 				synctest.Wait()
 			}
 		}
@@ -39,8 +39,8 @@ func TestCursor_CoalescesDeltas(t *testing.T) {
 		}
 		check("the first", 1, 0, func() { send("a") })
 		check("a burst", 3, time.Millisecond, func() { send("b", "c", "d") })
-		check("much text", 2, 0, func() { send("e", strings.Repeat("f", event.DefaultWindow/4)) })
 		check("an event", 1, 0, func() { send("g"); s.must(t, "run_1", 2, 2, false) })
+		call = s.modelCall(2)
 		check("the first after an event", 1, 0, func() { send("h") })
 		for range 2000 {
 			defer s.mustFollow(t, "run_1", 2).Close()
@@ -55,8 +55,8 @@ func TestHub_DeltaAllocations(t *testing.T) {
 	defer s.close()
 	s.must(t, "run_1", 1, 1, false)
 	defer s.mustFollow(t, "run_1", 1).Close()
-	d := event.Delta{TenantID: "tnt_demo", AgentID: "agt_echo", RunID: "run_1", StepID: "stp_1", ModelRef: "a/b", Text: " word"}
-	if n := testing.AllocsPerRun(1000, func() { s.hub.Delta(d) }); n > 3 {
+	call := s.modelCall(1)
+	if n := testing.AllocsPerRun(1000, func() { call.write(" word") }); n > 3 {
 		t.Errorf("a delta takes %v allocations", n)
 	}
 }

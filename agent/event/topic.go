@@ -8,7 +8,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// topic buffers the newest frames of one run, in order. They form a byte stream that grows at the end and is truncated at the
+// topic buffers the frames of the newest events of one run, in order. They form a byte stream that grows at the end and is truncated at the
 // beginning. Bytes already written never change, so readers can share them.
 type topic struct {
 	journal string
@@ -28,12 +28,8 @@ type topic struct {
 	synced  uint64 // value of jumps as of which the store has been read again
 	erased  bool   // the whole journal was removed: who follows it may read on, but the run is gone
 	wakeup  signal // for any change
-	urgent  signal // for a change that ends a pause between deltas
-	paused  int    // bytes of deltas since urgent last fired
-	// earlyDeltas are pieces of an answer that came sooner than the event earlyAfter, which announces them: the store tells its watchers
-	// a moment later than whoever has written.
-	earlyDeltas []byte
-	earlyAfter  uint64
+	urgent  signal // for any change but a delta
+	answers answers
 }
 
 // tip describes the end of a journal.
@@ -80,6 +76,10 @@ const shortJournal = 12 << 10
 // keep holds a record for a later reader, in place of the older ones if there is no room. The caller
 // holds h.mu.
 func (t *topic) keep(h *Hub, r record) {
+	t.mu.Lock()
+	t.answers.dropBefore(h, r.last)
+	t.mu.Unlock()
+
 	n, window := len(r.value), min(h.window, recentWindow)
 	if n > window { // the reader gets it from the store
 		t.invalidate(h)
@@ -124,22 +124,6 @@ func (t *topic) add(h *Hub, sequence uint64, data []byte) {
 	h.held.Add(int64(len(t.buf) - before))
 	t.head = sequence
 	t.final = t.final || typeOf(data).Final()
-	if len(t.earlyDeltas) > 0 && sequence >= t.earlyAfter {
-		if sequence == t.earlyAfter {
-			t.addDelta(h, t.earlyDeltas)
-		}
-		t.earlyDeltas = nil
-	}
-}
-
-// maxEarlyDeltas is how many bytes of pieces wait for the event that announces them; what goes beyond is lost.
-const maxEarlyDeltas = 64 << 10
-
-// addDelta appends a frame that is no event's. t.mu is held.
-func (t *topic) addDelta(h *Hub, frame []byte) {
-	t.makeRoom(h, len(frame))
-	t.buf = append(t.buf, frame...)
-	h.held.Add(int64(len(frame)))
 }
 
 // offsetOf returns the stream offset of the event with this sequence; ok is false if the event isn't in the window.
@@ -169,19 +153,6 @@ func (t *topic) notify() {
 	t.wakeup.fire()
 	t.urgent.fire()
 }
-
-// notifyDelta wakes the readers for a delta of n bytes. Those that pause are only woken before
-// they would miss some because the window is full. The caller holds t.mu.
-func (t *topic) notifyDelta(h *Hub, n int) {
-	t.wakeup.fire()
-	if t.paused += n; t.paused >= h.pauseBytes() {
-		t.paused = 0
-		t.urgent.fire()
-	}
-}
-
-// pauseBytes is the most that a reader collects during a pause.
-func (h *Hub) pauseBytes() int { return h.window / 8 }
 
 // signal wakes all who wait for it. It is guarded by topic.mu.
 type signal struct{ ch chan struct{} }
@@ -215,7 +186,7 @@ func (t *topic) observe(h *Hub, p tip) {
 	defer t.mu.Unlock()
 	if p.head > t.head {
 		t.reset(h)
-		t.head, t.earlyDeltas = p.head, nil
+		t.head = p.head
 	}
 	t.final = t.final || p.final
 }

@@ -159,6 +159,7 @@ func (w *worker) sink(ref string, streamed *atomic.Bool) func(model.Delta) error
 		if piece.Text != "" {
 			d.Text = piece.Text
 			deltas(d)
+			d.Offset += len(piece.Text)
 		}
 		if strings.TrimSpace(piece.Text) != "" {
 			streamed.Store(true)

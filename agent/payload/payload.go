@@ -81,6 +81,8 @@ type InputSummary struct {
 type ModelDelta struct {
 	ModelRef string `json:"model_ref"`
 	Text     Text   `json:"text"`
+	// Offset is the number of bytes of the model call's text before Text.
+	Offset int `json:"offset"`
 }
 
 // ModelCompleted is the payload of model.completed. It contains the answer, so that a resumed run need not call the model again.

@@ -46,27 +46,6 @@ func (r *Rules) imageGuard() *urlGuard {
 	return &urlGuard{marked: &markedText{rules: &r.out}}
 }
 
-// CloseMarkup returns what ends the tag or the style sheet that text leaves open, or "". Whoever joins
-// answers puts it between them, because each was restored as if no address were open before it.
-func CloseMarkup(text string) (closing string) {
-	if !strings.Contains(text, "<") {
-		return ""
-	}
-
-	var t urlTracker
-	for i := range len(text) {
-		t.feed(text[i])
-	}
-
-	if t.html.inAddress() || t.html.inTag() {
-		closing = `"'">`
-	}
-	if t.html.style {
-		closing += "</style>"
-	}
-	return closing
-}
-
 // admits reports whether a value may follow the text so far and before. A nil guard admits all.
 func (g *urlGuard) admits(before, value string) bool {
 	if g == nil {

@@ -9,7 +9,6 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run/outbound"
-	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/sse"
 	"github.com/nexixai/agentos/peer/registry"
@@ -36,12 +35,11 @@ type group struct {
 	final  event.Type         // "" until the run's final event
 	files  []file.Description // of the run's output
 	turn   event.Type         // the last event that says whether the run waits, or ""
-	// values restores the partial answers of a run that was offered with placeholders; nil for others.
-	values *placeholder.Deltas
+	deltas *deltaRelay
 }
 
-// add checks one frame and adds its event. Partial answers go to deltas.
-func (g *group) add(f *frame, deltas func(event.Delta)) error {
+// add checks one frame and adds its event. Partial answers are passed on at once.
+func (g *group) add(f *frame) error {
 	switch {
 	case errors.Is(f.err, sse.ErrTooLong):
 		return &event.Rejection{Reason: event.Malformed, Detail: "a frame exceeds the maximum event size"}
@@ -50,9 +48,7 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 	case f.gap:
 		return &event.Rejection{Reason: event.Gap, Detail: "the peer no longer has all of the run's events"}
 	case f.delta:
-		if deltas != nil {
-			g.delta(f.data, deltas)
-		}
+		g.deltas.add(g.it, &g.theirs, g.last, f.data)
 		return nil
 	}
 	v, kept, err := event.CheckRelayed(f.data, &g.theirs, g.last, g.it.TenantID)
@@ -76,9 +72,7 @@ func (g *group) add(f *frame, deltas func(event.Delta)) error {
 	if event.Type(v.Type) == event.RunCompleted {
 		g.files = resultsOf(g.it.RunID, v.Payload)
 	}
-	if g.values != nil && deltas != nil {
-		g.values.Follow(event.Type(v.Type), g.it.Values, deltas)
-	}
+	g.deltas.follow(g.it, event.Type(v.Type))
 	g.Events = append(g.Events, kept)
 	g.last, g.lastID = v.Sequence, string(v.ID)
 	if t := event.Type(v.Type); t == event.RunWaiting || t == event.RunStarted {
@@ -95,15 +89,13 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 	it := r.run
 	g := group{Relay: outbound.Relay{Lease: r.lease, Attempt: it.Attempt, After: it.Last}, it: it, theirs: it.Head(), last: it.Last, lastID: it.LastID}
 	g.theirs.TenantID, g.check, g.Input = it.Target().TenantID, r.f.o.CheckOutput, r.input
-	if it.Values != nil {
-		g.Restores = true
-		g.values = &r.deltas
-	}
-	end := g.add(&first, r.f.o.Deltas)
+	g.Restores = it.Values != nil
+	g.deltas = &r.deltas
+	end := g.add(&first)
 	for more := true; more && end == nil && len(g.Events) < groupEvents && g.size < groupBytes; {
 		select {
 		case one := <-frames:
-			end = g.add(&one, r.f.o.Deltas)
+			end = g.add(&one)
 		default:
 			more = false
 		}
@@ -174,37 +166,4 @@ func drain(ctx context.Context, frames <-chan frame) {
 			return
 		}
 	}
-}
-
-// delta passes on a partial answer. Partial answers are not part of the journal, so malformed ones are simply dropped.
-func (g *group) delta(data []byte, deltas func(event.Delta)) {
-	if len(data) > 64<<10 {
-		return
-	}
-	var frame struct {
-		Event struct {
-			Type     event.Type  `json:"type"`
-			TenantID string      `json:"tenant_id"`
-			RunID    string      `json:"run_id"`
-			StepID   string      `json:"step_id"`
-			Trace    event.Trace `json:"trace"`
-			Payload  struct {
-				ModelRef string `json:"model_ref"`
-				Text     string `json:"text"`
-			} `json:"payload"`
-		} `json:"event"`
-	}
-	e := &frame.Event
-	if json.Unmarshal(data, &frame) != nil || e.Type != event.ModelDelta || e.TenantID != g.theirs.TenantID || e.RunID != g.theirs.RunID {
-		return
-	}
-	piece := event.Delta{
-		TenantID: g.it.TenantID, AgentID: g.it.AgentID, RunID: g.it.RunID, StepID: clip(e.StepID), SpanID: clip(e.Trace.SpanID),
-		Traceparent: g.it.Traceparent, ModelRef: clip(e.Payload.ModelRef), Text: e.Payload.Text, After: g.last,
-	}
-	if g.values != nil {
-		g.values.Push(piece, deltas)
-		return
-	}
-	deltas(piece)
 }

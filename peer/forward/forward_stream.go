@@ -23,6 +23,7 @@ func (r *relay) forward(peer *registry.Peer, body []byte) ([]byte, error) {
 	timeout := r.forwardTimeout(len(body))
 
 	agreed := peer.Agreement != nil && slices.Contains(peer.Agreement.Features, streamFeature)
+	r.deltas.justAccepted = !agreed                         // such a peer is asked for its stream as soon as it has answered
 	if !agreed || r.run.Last != uint64(len(r.run.Prefix)) { // the stream begins after the prefix
 		return r.f.exchangeWithin(r.ctx, c, timeout)
 	}
@@ -37,6 +38,7 @@ func (r *relay) forward(peer *registry.Peer, body []byte) ([]byte, error) {
 	if response.StatusCode == http.StatusOK && mediaType == "text/event-stream" {
 		r.opened = response
 		r.openedAt = *peer
+		r.deltas.justAccepted = true
 		return nil, nil
 	}
 	return readAnswer(response)
@@ -73,6 +75,7 @@ func (r *relay) closeOpened() {
 	if r.opened != nil {
 		_ = r.opened.Body.Close()
 		r.opened = nil
+		r.deltas.justAccepted = false
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/outbound"
-	"github.com/nexixai/agentos/agent/run/placeholder"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/limiter"
@@ -50,9 +49,8 @@ type relay struct {
 	unreachableSince time.Time
 
 	// input is the digest of the latest request's input, until it has been stored with the first events.
-	input *run.InputDigest
-	// deltas outlasts a stream, because the executor can cut one in the middle of a URL.
-	deltas placeholder.Deltas
+	input  *run.InputDigest
+	deltas deltaRelay
 	// opened is the event stream with which the executor has answered the forward, until follow reads it.
 	opened   *http.Response
 	openedAt registry.Peer

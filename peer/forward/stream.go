@@ -28,6 +28,7 @@ func (r *relay) stream(peer *registry.Peer) error {
 	ctx, cancel := context.WithCancel(r.ctx)
 	defer cancel()
 
+	r.deltas.beginStream(r.f.o.Deltas)
 	response, err := r.open(ctx, peer)
 	if err != nil {
 		return err

@@ -44,7 +44,7 @@ func (q *request) followRun() error {
 		return err
 	}
 	l := &live{
-		q: q, runID: runID, once: q.query("once"), after: after, out: pusher{q.w, http.NewResponseController(q.w)}, texts: make(map[string]string),
+		q: q, runID: runID, once: q.query("once"), after: after, out: pusher{q.w, http.NewResponseController(q.w)}, texts: make(map[string]writing),
 		t: timeline{keep: window, began: head.CreatedAt, at: head.Elsewhere}, file: "run.html",
 	}
 	if q.query("view") == "chat" {
@@ -92,7 +92,7 @@ type live struct {
 	t     timeline
 	// changed are the items to send, in order, and texts what models have written in unfinished ones, by the item's id.
 	changed []*item
-	texts   map[string]string
+	texts   map[string]writing
 	head    []byte // as it was sent last
 }
 
@@ -133,14 +133,7 @@ func (l *live) run(ctx context.Context, frames <-chan client.Frame, done <-chan 
 // add folds a frame into the timeline, and marks what the page doesn't have yet.
 func (l *live) add(f *client.Frame) {
 	if f.Delta() {
-		var p struct {
-			Text string `json:"text"`
-		}
-		if f.Event.StepID != nil && json.Unmarshal(f.Event.Payload, &p) == nil {
-			if i := l.t.open[*f.Event.StepID]; i != nil {
-				l.texts[i.ID()] += p.Text
-			}
-		}
+		l.addDelta(f.Event)
 		return
 	}
 	changed := l.t.add(f)
@@ -157,6 +150,37 @@ func (l *live) add(f *client.Frame) {
 	if extra := len(l.changed) - 2*window; extra > 0 {
 		l.changed = append([]*item(nil), l.changed[extra:]...)
 	}
+}
+
+// writing is what a model has written since the page was last updated.
+type writing struct {
+	ID   string `json:"id"` // of the item
+	Text string `json:"text"`
+	// Begins makes Text replace what the page has. A page that reconnects gets an answer from its beginning.
+	Begins bool `json:"begins"`
+}
+
+func (l *live) addDelta(e *client.Event) {
+	var delta struct {
+		Text   string `json:"text"`
+		Offset int    `json:"offset"`
+	}
+	if e.StepID == nil || json.Unmarshal(e.Payload, &delta) != nil {
+		return
+	}
+
+	i := l.t.open[*e.StepID]
+	if i == nil {
+		return
+	}
+
+	w := l.texts[i.ID()]
+	if delta.Offset == 0 {
+		w = writing{Begins: true}
+	}
+	w.ID = i.ID()
+	w.Text += delta.Text
+	l.texts[w.ID] = w
 }
 
 // flush sends what has changed, and returns false when the browser is gone.
@@ -179,8 +203,9 @@ func (l *live) flush(ctx context.Context) bool {
 			return false
 		}
 	}
-	for id, text := range l.texts {
-		raw, err := json.Marshal(map[string]string{"id": id, "text": string(visible([]byte(text)))})
+	for id, w := range l.texts {
+		w.Text = string(visible([]byte(w.Text)))
+		raw, err := json.Marshal(w)
 		if err != nil || !l.out.push("text", "", raw) {
 			return false
 		}

@@ -15,6 +15,7 @@ func TestDeltas(t *testing.T) {
 	const (
 		value      = "ann@example.com"
 		begin, end = string(event.ModelRequested), string(event.ModelCompleted)
+		cut        = "the link is cut"
 		opening    = "![](https://x.example/?u="
 	)
 
@@ -34,7 +35,9 @@ func TestDeltas(t *testing.T) {
 		{"the middle of an answer", []string{name + ")", end}, nil},
 		{"an event in an address", []string{begin, opening, string(event.StepStarted), name + ")", end}, nil},
 		{"an end that can be lost", []string{begin, opening, ") ", name + ") ", end}, []string{opening + ") ", value + ") "}},
-		{"two answers", []string{begin, opening, end, begin, name + ")", end}, []string{opening, name + ")"}},
+		{"two answers", []string{begin, opening, end, begin, name + ")", end}, []string{opening}},
+		{"a harmless first answer", []string{begin, "Wait.", end, begin, name, end}, []string{"Wait.", value}},
+		{"a cut in a placeholder", []string{begin, "To " + name[:9], cut, "later", end}, []string{"To "}},
 		{"an endless address", []string{begin, opening + strings.Repeat("a", 1<<20), ") ", end}, nil},
 	} {
 		var got []string
@@ -44,6 +47,8 @@ func TestDeltas(t *testing.T) {
 		for _, frame := range c.frames {
 			if strings.HasPrefix(frame, "agentos.") {
 				deltas.Follow(event.Type(frame), table, send)
+			} else if frame == cut {
+				deltas.Interrupt()
 			} else {
 				deltas.Push(event.Delta{Text: frame}, send)
 			}

@@ -159,7 +159,7 @@
     }
 
     // write shows what a model is writing, until the item comes that has the whole text.
-    function write({id, text}) {
+    function write({id, text, begins}) {
       const item = document.getElementById(id);
       if (!item) return;
       let e = item.querySelector(".writing");
@@ -169,6 +169,7 @@
         e.dir = "auto";
         item.querySelector(".event").append(e);
       }
+      if (begins) e.textContent = "";
       e.textContent = (e.textContent + text).slice(chat ? 0 : -2000);
     }
 
