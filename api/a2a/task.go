@@ -125,6 +125,9 @@ func (q *request) task(ctx context.Context, run *client.Run) (*task, error) {
 	case "completed":
 		t.Status.State = completed
 		t.Artifacts = []artifact{{ArtifactID: answerID, Parts: q.output(run)}}
+		if run.Output != nil && run.Output.Truncated {
+			t.Metadata = &taskMetadata{Truncated: true}
+		}
 	case "failed":
 		t.Status.State = failed
 		if run.Error != nil {
@@ -285,7 +288,7 @@ func (q *request) look(ctx context.Context, t *task, sequence uint64, emit emit)
 			return false, err
 		}
 	}
-	u := update{StatusUpdate: &statusUpdate{TaskID: t.ID, ContextID: t.ContextID, Status: now.Status}}
+	u := update{StatusUpdate: &statusUpdate{TaskID: t.ID, ContextID: t.ContextID, Status: now.Status, Metadata: now.Metadata}}
 	return now.Status.State.rests(), emit(sequence, u)
 }
 

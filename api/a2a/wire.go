@@ -96,15 +96,23 @@ func (m *message) check() error {
 
 // task is a run.
 type task struct {
-	Kind      string     `json:"kind,omitempty"`
-	ID        string     `json:"id"`
-	ContextID string     `json:"contextId"`
-	Status    status     `json:"status"`
-	Artifacts []artifact `json:"artifacts,omitempty"`
-	History   []message  `json:"history,omitempty"`
+	Kind      string        `json:"kind,omitempty"`
+	ID        string        `json:"id"`
+	ContextID string        `json:"contextId"`
+	Status    status        `json:"status"`
+	Artifacts []artifact    `json:"artifacts,omitempty"`
+	History   []message     `json:"history,omitempty"`
+	Metadata  *taskMetadata `json:"metadata,omitempty"`
 
 	runID     string // of the run that does the work, which differs from ID if that one was replaced
 	delegated bool   // the run waits for a child
+}
+
+// taskMetadata has what A2A has no member for. A status message would not do, because clients may show
+// that in place of the answer.
+type taskMetadata struct {
+	// Truncated says that the answer was cut, as by the model's output limit.
+	Truncated bool `json:"truncated"`
 }
 
 type status struct {
@@ -143,11 +151,12 @@ type update struct {
 }
 
 type statusUpdate struct {
-	Kind      string `json:"kind,omitempty"`
-	TaskID    string `json:"taskId"`
-	ContextID string `json:"contextId"`
-	Status    status `json:"status"`
-	Final     *bool  `json:"final,omitempty"` // in version 0.3: the stream ends
+	Kind      string        `json:"kind,omitempty"`
+	TaskID    string        `json:"taskId"`
+	ContextID string        `json:"contextId"`
+	Status    status        `json:"status"`
+	Final     *bool         `json:"final,omitempty"` // in version 0.3: the stream ends
+	Metadata  *taskMetadata `json:"metadata,omitempty"`
 }
 
 type artifactUpdate struct {
