@@ -164,6 +164,25 @@ func EscapeLines(s string) string {
 	return strings.Join(parts, "\n")
 }
 
+// EscapeAnswer is EscapeLines for what a model has written. It keeps the zero-width non-joiner and
+// joiner, which Persian, Indic scripts and emoji need.
+func EscapeAnswer(s string) string {
+	const nonJoiner, joiner = "\u200c", "\u200d"
+
+	var b strings.Builder
+	for {
+		i := strings.IndexAny(s, nonJoiner+joiner)
+		if i < 0 {
+			return b.String() + EscapeLines(s)
+		}
+
+		end := i + len(joiner)
+		b.WriteString(EscapeLines(s[:i]))
+		b.WriteString(s[i:end])
+		s = s[end:]
+	}
+}
+
 // SayWarnings prints the warnings of c's last response.
 func (a *App) SayWarnings(c *Conn) {
 	for _, w := range c.answer.Warnings() {

@@ -120,7 +120,7 @@ func chat(a *cli.App, cmd *cobra.Command, c *cli.Conn, req client.ChatRequest) e
 		}
 		for _, choice := range piece.Choices {
 			begun = begun || choice.Delta.Content != ""
-			if _, err := fmt.Fprint(a.Out, cli.EscapeLines(choice.Delta.Content)); err != nil {
+			if _, err := fmt.Fprint(a.Out, cli.EscapeAnswer(choice.Delta.Content)); err != nil {
 				return err
 			}
 		}

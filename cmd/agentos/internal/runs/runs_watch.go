@@ -184,7 +184,7 @@ func printOutcome(a *cli.App, r *client.Run) error {
 
 // printOutput prints a run's output, and says if it is incomplete.
 func printOutput(a *cli.App, r *client.Run) error {
-	_, err := fmt.Fprintln(a.Out, "\n"+cli.EscapeLines(cli.ReadableJSON(r.Output.Text)))
+	_, err := fmt.Fprintln(a.Out, "\n"+cli.EscapeAnswer(cli.ReadableJSON(r.Output.Text)))
 	for _, f := range file.Results(r.ID, r.Output.Artifacts) {
 		a.Say("the output has the file %s: agentos files get %s --out FILE", cli.Escape(f.Name), f.ID)
 	}
