@@ -55,7 +55,11 @@ func TestReadme(t *testing.T) {
 		for _, step := range readmeCommand.FindAllStringSubmatch(block[1], -1) {
 			command, shown := edit.Replace(step[1]), step[2]
 			if shown == "" {
-				outputs = append(outputs, shell(t, dir, command))
+				out := shell(t, dir, command)
+				outputs = append(outputs, out)
+				if strings.HasPrefix(step[1], "make up") {
+					checkAdvice(t, dir, out, string(readme))
+				}
 				continue
 			}
 
@@ -70,6 +74,26 @@ func TestReadme(t *testing.T) {
 		}
 	}
 	checkReadmeRuns(t, outputs)
+}
+
+// checkAdvice checks that the first command that "make up" suggests can be pasted, and that it names the
+// same key for the console as the README.
+func checkAdvice(t *testing.T, dir, printed, readme string) {
+	t.Helper()
+	key := regexp.MustCompile(`(?m)^key .*(\.agentos/keys/\S+)$`).FindStringSubmatch(printed)
+	if key == nil || !strings.Contains(readme, "sign in with the key in `"+key[1]+"`") {
+		t.Errorf("got\n%s\nwant the key that the README names for the console", printed)
+	}
+
+	next := regexp.MustCompile(`(?m)^next +(.*)$`).FindStringSubmatch(printed)
+	if next == nil {
+		t.Fatalf("got\n%s\nwant a suggested command", printed)
+	}
+
+	out := shell(t, dir, next[1])
+	if !strings.Contains(out, "run.forwarded") || !strings.Contains(out, "run.completed") {
+		t.Errorf("%s: got\n%s\nwant a forwarded run that completes", next[1], out)
+	}
 }
 
 // checkReadmeRuns checks that the runs of the README do what its text says.

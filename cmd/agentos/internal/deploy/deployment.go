@@ -51,6 +51,7 @@ func openFleet(a *cli.App, d deployment, shape func(*fleet.Options) error) (*fle
 		}
 	}
 	o := fleet.Options{StateDir: a.StateDir, ReportDir: d.reportDir, Env: env, Build: a.Build, Progress: newProgress(a, d.verbose).print}
+	o.Program = programName()
 	if shape != nil {
 		if err := shape(&o); err != nil {
 			return nil, err

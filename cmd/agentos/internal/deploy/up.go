@@ -118,8 +118,8 @@ func printUp(a *cli.App, r *fleet.Report) error {
 	if url := r.Access.ConsoleURL; url != nil {
 		lines = append(lines, "web    "+*url+"  sign in with this key:")
 	}
-	if name, err := first.Key(node.DefaultTenantID, cli.RoleUser); err == nil {
-		lines = append(lines, "key    "+node.DefaultTenantID+"  "+cli.RoleUser+"  "+a.ShortPath(name))
+	if name, err := first.Key(node.DefaultTenantID, cli.RoleTenantAdmin); err == nil {
+		lines = append(lines, "key    "+node.DefaultTenantID+"  "+cli.RoleTenantAdmin+"  "+a.ShortPath(name))
 	}
 	var next []string
 	for _, adv := range r.Advice {

@@ -160,7 +160,7 @@ func (f *Fleet) advice(ctx context.Context) []Advice {
 	add(false, "create a tenant", "tenants create tnt_mine --name Mine --plan standard")
 	add(false, "change quotas", "tenants quotas "+node.DefaultTenantID+" --file quotas.json")
 	list = append(list, Advice{"rotate a key", f.command("keys rotate KEY --out KEY_FILE") + " (KEY is an id from " +
-		"agentos keys list)", false})
+		f.command("keys list") + ")", false})
 	add(true, "show these details again", "status --verbose")
 	return list
 }

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -23,6 +24,8 @@ type Options struct {
 	ReportDir string
 	// Binary is the agentos binary to run the nodes with; "" means the running one.
 	Binary string
+	// Program is the first word of the commands that are suggested to the user; "" means agentos.
+	Program string
 	// Env holds variables to pass to the nodes where the environment doesn't set them.
 	Env map[string]string
 	// Ending allows opening a deployment whose plan is damaged or missing. Such a Fleet may be used for Nuke only.
@@ -172,10 +175,11 @@ func (f *Fleet) exists() error {
 
 // command returns a command for this deployment: it names the state directory unless that is the default one.
 func (f *Fleet) command(text string) string {
+	command := Quote(cmp.Or(f.o.Program, "agentos")) + " " + text
 	if dir, err := filepath.Abs(defaultStateDir); err == nil && f.o.StateDir == dir {
-		return "agentos " + text
+		return command
 	}
-	return "agentos " + text + " --state-dir " + Quote(f.o.StateDir)
+	return command + " --state-dir " + Quote(f.o.StateDir)
 }
 
 // Quote quotes a word for a shell, if necessary.
