@@ -194,6 +194,15 @@ func (c *conn) chunks(f func([]byte) bool) error {
 // follow opens an event stream and counts its stored frames until the end of the stream. It returns an error if there was no
 // final event. seen, unless nil, is called after each piece of data with the number of frames so far.
 func (c *conn) follow(path, key string, seen func(frames int)) (frames int, err error) {
+	return c.followData(path, key, func(_ []byte, frames int) {
+		if seen != nil {
+			seen(frames)
+		}
+	})
+}
+
+// followData is like follow, but also passes each piece of data to seen.
+func (c *conn) followData(path, key string, seen func(data []byte, frames int)) (frames int, err error) {
 	if err := c.send("GET", path, key, nil); err != nil {
 		c.close()
 		return 0, err
@@ -206,9 +215,7 @@ func (c *conn) follow(path, key string, seen func(frames int)) (frames int, err 
 	var m marks
 	err = c.chunks(func(p []byte) bool {
 		m.feed(p)
-		if seen != nil {
-			seen(m.frames)
-		}
+		seen(p, m.frames)
 		return true
 	})
 	if err != nil || c.last {

@@ -16,7 +16,7 @@ import (
 
 // order is the task of a load process, sent as JSON on its standard input.
 type order struct {
-	Do          string // post, alone, runs, result, turns, chat, fan, idle
+	Do          string // post, alone, runs, streams, result, turns, chat, fan, idle
 	Addr        string
 	Also        []string // further nodes: the connections are distributed over all of them
 	Path        string   // path of the POST or the stream
@@ -29,9 +29,10 @@ type order struct {
 	Watch       string // path prefix of a run, for streams
 	Connections int
 	Seconds     float64
-	Each        int // if set, each connection stops after this many operations
-	Frames      int // for fan: expected number of frames
-	Publish     int // for fan: number of frames to publish to the hub once all are watching
+	Each        int  // if set, each connection stops after this many operations
+	MayLose     bool // for streams: the build is known to lose deltas
+	Frames      int  // for fan: expected number of frames
+	Publish     int  // for fan: number of frames to publish to the hub once all are watching
 }
 
 // result is the result of a load process, sent as JSON on its standard output.
@@ -41,6 +42,7 @@ type result struct {
 	Elapsed time.Duration   `json:"elapsed"`
 	Errors  int             `json:"errors"`
 	First   string          `json:"first_error,omitempty"`
+	Partial int             `json:"partial,omitempty"` // for streams: those whose deltas lack a part of the text
 	Turns   [2]legs         `json:"turns"`
 }
 
@@ -68,6 +70,8 @@ func loadProcess() error {
 		l.each(l.alone)
 	case "runs":
 		l.each(l.complete)
+	case "streams":
+		l.each(l.streamed)
 	case "result":
 		l.each(l.result)
 	case "turns":

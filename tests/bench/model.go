@@ -97,13 +97,13 @@ func (c completion) tokens(r *http.Request) {
 	c.w.Header().Set("Content-Type", "text/event-stream")
 	tick := time.NewTicker(streamPause)
 	defer tick.Stop()
-	for range streamTokens {
+	for i := range streamTokens {
 		select {
 		case <-tick.C:
 		case <-r.Context().Done():
 			return
 		}
-		_, _ = io.WriteString(c.w, chunkStart+`[{"index":0,"delta":{"content":" word"},"finish_reason":null}]}`+"\n\n")
+		_, _ = io.WriteString(c.w, chunkStart+`[{"index":0,"delta":{"content":"`+streamToken(i)+`"},"finish_reason":null}]}`+"\n\n")
 		_ = http.NewResponseController(c.w).Flush()
 	}
 	c.finish(`{}`, "stop")

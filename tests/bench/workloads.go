@@ -32,8 +32,6 @@ func (b *bench) alternate(name, profile string, nodes int, peers []*peer, runs f
 
 func (b *bench) toolLoop() { b.agentRuns("20-turn tool loop, c=16", loopModel, 1, 16) }
 
-func (b *bench) streamingRuns() { b.agentRuns("streaming, c=1000", streamModel, 1, 1000) }
-
 func (b *bench) threeStepRuns() {
 	peers, stop := b.workflowPeers(64)
 	defer stop()
