@@ -54,15 +54,14 @@ var anchors = func() (a automaton) {
 	}
 
 	// An IBAN comes first, so that the byte before its word has the lowest bit.
-	beforeWord := oneOf(escapeLetters).or(func(c byte) bool { return !alnum(c) })
+	beforeWord := oneOf(escapeLetters).or(hex).or(func(c byte) bool { return !alnum(c) })
 	a.add(beforeWord, letter, letter, digit, digit)
 
 	a.add(inClass(cLocal).or(wide), oneOf("@"), inClass(cLabel).or(wide))
 
-	// Numbers have at least eight bytes, except for an IPv4 address of single digits.
+	// The shortest number is a phone number of five digits and a separator.
 	inNumber := digit.or(separator)
-	a.add(digit, inNumber, inNumber, inNumber, inNumber, inNumber, inNumber, inNumber)
-	a.add(oneOf("."), digit, oneOf("."))
+	a.add(digit, inNumber, inNumber, inNumber, inNumber, inNumber)
 
 	// An IPv6 address without "::" has at least six groups.
 	inGroups := hex.or(colon)

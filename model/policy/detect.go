@@ -2,6 +2,7 @@ package policy
 
 import (
 	"net/netip"
+	"strconv"
 	"strings"
 )
 
@@ -73,6 +74,8 @@ type window struct {
 	edge  int    // end of the last match; text right after it is treated as separate
 	label string // name of the member whose value begins with buf, if it is not in buf itself
 	value bool   // buf is a whole number of a JSON text
+	// member is the name of the JSON member in whose array a string begins at the present position.
+	member string
 
 	address address // the next email address, if whole addresses are looked for
 }
@@ -123,12 +126,31 @@ func (w *window) after(i int, bits uint8) bool {
 	return i > 0 && is(w.buf[i-1], bits) && !w.escape(i-1)
 }
 
+// withinWord reports whether the byte at i is a letter or a digit that begins no word.
+func (w *window) withinWord(i int) bool {
+	if !alnum(w.buf[i]) || i == 0 || i == w.edge {
+		return false
+	}
+	return w.after(i, cDigit|cLetter) || w.escape(i)
+}
+
 const escapeLetters = "bfnrt"
 
 // escape reports whether the byte at i ends an escape sequence such as \n, as in a text that contains JSON or code. The letter belongs to
 // no word then.
 func (w *window) escape(i int) bool {
+	if i >= 5 && w.buf[i-5] == '\\' && w.buf[i-4] == 'u' {
+		return separates(w.buf[i-3 : i+1])
+	}
 	return i >= 1 && w.buf[i-1] == '\\' && strings.IndexByte(escapeLetters, w.buf[i]) >= 0 && (i < 2 || w.buf[i-2] != '\\')
+}
+
+// separates reports whether the character with this hexadecimal code ends a word. Encoders of JSON
+// escape angle brackets, no-break spaces and much else.
+func separates(hex string) bool {
+	code, err := strconv.ParseUint(hex, 16, 16)
+	inWord := code < 0x80 && is(byte(code), cLocal)
+	return err == nil && !inWord && !wordChar(rune(code))
 }
 
 // ended returns the verdict for a match that is still undecided at the end of the window.
@@ -257,7 +279,8 @@ func topLevel(label string) bool {
 
 // ip detects IPv4 and IPv6 addresses.
 func (w *window) ip(i int) verdict {
-	if w.after(i, cHex|cLetter) || i > 0 && w.buf[i-1] == '_' {
+	inIdentifier := i > 0 && w.buf[i-1] == '_' && w.after(i-1, cDigit|cLetter)
+	if w.after(i, cHex|cLetter) || inIdentifier {
 		return none
 	}
 	c := w.buf[i]
@@ -318,8 +341,27 @@ func (w *window) ipv4(i int) verdict {
 
 const maxIPv6 = 45
 
+// afterGroup reports whether i is in the middle of groups like those of an IPv6 address. The colon of
+// a label, as in "IPv6:", or of a time doesn't count.
+func (w *window) afterGroup(i int) bool {
+	if i == 0 || w.buf[i-1] != ':' {
+		return false
+	}
+
+	start := i - 1
+	for start > max(0, i-maxIPv6) && w.after(start, cHex) {
+		start--
+	}
+
+	digits := i - 1 - start
+	if digits == 0 {
+		return start > 0 && w.buf[start-1] == ':'
+	}
+	return digits == 4 && !w.after(start, cLetter)
+}
+
 func (w *window) ipv6(i int) verdict {
-	if w.after(i, cHex) || i > 0 && w.buf[i-1] == ':' {
+	if w.after(i, cHex) || w.afterGroup(i) {
 		return none
 	}
 	j, colons := i, 0
@@ -340,7 +382,9 @@ func (w *window) ipv6(i int) verdict {
 	if j == len(w.buf) && !w.final {
 		return more
 	}
-	if colons < 2 || j < len(w.buf) && (is(w.buf[j], cLetter) || w.buf[j] == '_') {
+	beforeLetter := j < len(w.buf) && is(w.buf[j], cLetter)
+	inIdentifier := strings.HasPrefix(w.buf[j:], "_") && !strings.HasSuffix(w.buf[:i], "_") // _…_ is emphasis
+	if colons < 2 || beforeLetter || inIdentifier {
 		return none
 	}
 	for text := w.buf[i:j]; len(text) > 2; text = text[:len(text)-1] {

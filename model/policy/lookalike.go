@@ -22,7 +22,7 @@ func (w *window) ordinarySecret(i, n int) judgement {
 		body, ok := strings.CutPrefix(w.buf[i:i+n], s.prefix)
 		switch {
 		case !ok || s.plain || s.exact || n > longest:
-		case i+n == len(w.buf) && !w.final:
+		case i+n == len(w.buf) && !w.final, s.tail == tailJWT && w.buf[i+n:] == "." && !w.final:
 			return unsure
 		default:
 			return judge(identifier.MatchString(body))
@@ -168,4 +168,47 @@ func (w *window) thousands(i, end int) bool {
 	}
 	digits := strings.FieldsFunc(leading+w.buf[i:end], func(r rune) bool { return r < '0' || r > '9' })
 	return articleNumber(strings.Join(digits, ""))
+}
+
+// afterComma reports whether the text from i to end continues a number with a comma: as groups of
+// thousands, or as the fraction after "0,". Anything else is the next cell of a table.
+func (w *window) afterComma(i, end int) bool {
+	before, found := strings.CutSuffix(w.before(i), ",")
+	leading := before[len(strings.TrimRight(before, "0123456789")):]
+	if !found || leading == "" || len(leading) > 3 {
+		return false
+	}
+
+	text := w.buf[i:end]
+	fraction := leading == "0" && onlyDigits(text)
+	lastGroup := text[3] == '.' && onlyDigits(text[4:])
+	return fraction || lastGroup || laterGroups.MatchString(text)
+}
+
+func onlyDigits(s string) bool { return strings.Trim(s, "0123456789") == "" }
+
+var (
+	// dateOrDecimal matches what begins with a date, and ranges of years or hours, and decimal numbers.
+	dateOrDecimal = regexp.MustCompile(`^((19|20)\d\d[-./][01]?\d[-./][0-3]?\d|[0-3]?\d[-./][0-3]?\d[-./](19|20)\d\d)( |$)|` +
+		`^((19|20)\d\d[-–/](19|20)\d\d|\d\d?/\d\d?/\d\d|\d+\.\d\d[-–]\d+\.\d\d|\+?\d+\.\d+|\d{1,3}(\pZ\d{3})+\.\d\d)$`)
+	// amountForm matches a number with groups of thousands, or a range. unitAfter matches what makes it an amount.
+	amountForm = regexp.MustCompile(`^[1-9]\d{0,2}([\pZ.]\d{3})+$|^[1-9]\d*[-–]\d+$`)
+	unitAfter  = regexp.MustCompile(`^(,\d\d)?\pZ?([\p{Sc}%円元]|zł|Kč|(?i:` + strings.Join(units, "|") +
+		`|aud|brl|cad|chf|cny|czk|dkk|dollars|euros?|gbp|huf|inr|jpy|kr|nok|pln|sek|units|users|visits)\b)`)
+)
+
+// dateOrAmount reports whether the digits from i to end, which follow a word for a telephone, say when
+// it was bought or what it costs.
+func (w *window) dateOrAmount(i, end int) judgement {
+	const longestUnit = 20
+	text := w.buf[i:end]
+	switch {
+	case dateOrDecimal.MatchString(text):
+		return ordinary
+	case !amountForm.MatchString(text):
+		return personal
+	case end+longestUnit > len(w.buf) && !w.final:
+		return unsure
+	}
+	return judge(unitAfter.MatchString(w.buf[end:min(end+longestUnit, len(w.buf))]))
 }

@@ -5,10 +5,13 @@ const (
 	maxCard = 19
 )
 
+// beginsCard reports whether the numbers of an issuer begin with c.
+func beginsCard(c byte) bool { return c >= '2' && c <= '8' && c != '7' }
+
 // card detects payment card numbers: 13 to 19 digits of an issuer that exists, written in one piece or in the groups of a card, that pass
 // the Luhn check (ISO/IEC 7812-1, annex B).
 func (w *window) card(i int) verdict {
-	if c := w.buf[i]; c < '2' || c > '6' || w.after(i, cDigit|cLetter) || w.fraction(i) {
+	if !beginsCard(w.buf[i]) || w.after(i, cDigit|cLetter) || w.fraction(i) {
 		return none
 	}
 	var value [maxCard]byte
@@ -43,6 +46,13 @@ func (w *window) card(i int) verdict {
 		}
 		if !continued || sep != 0 && c != sep { // all groups are divided by the same separator
 			return verdict{n: found}
+		}
+		if found > 0 { // three more digits can make a longer card number by chance
+			if v := w.fixedForm(next); v.more {
+				return more
+			} else if v.n > 0 {
+				return verdict{n: found}
+			}
 		}
 		j, sep = next, c
 	}
@@ -101,12 +111,15 @@ func luhn(d []byte) bool {
 	return sum%10 == 0
 }
 
-// ssn detects US social security numbers, written in groups of three, two and four digits with the same separator.
+const ssnDigits = 9
+
+// ssn detects US social security numbers, written in groups of three, two and four digits with the same
+// separator or, after their label, in one piece.
 func (w *window) ssn(i int) verdict {
 	if w.after(i, cDigit|cLetter) || i >= 2 && w.buf[i-1] == '-' && is(w.buf[i-2], cDigit) {
 		return none
 	}
-	var digits [9]byte
+	var digits [ssnDigits]byte
 	n, j, sep := 0, i, byte(0)
 	for _, size := range [...]int{3, 2, 4} {
 		if n > 0 {
@@ -114,7 +127,7 @@ func (w *window) ssn(i int) verdict {
 			if open {
 				return more
 			}
-			if width == 0 || c == '.' || sep != 0 && c != sep {
+			if differs := n > 3 && c != sep; differs || c == '.' {
 				return none
 			}
 			j, sep = j+width, c
@@ -132,6 +145,9 @@ func (w *window) ssn(i int) verdict {
 		}
 	}
 	if area := string(digits[:3]); area == "000" || area == "666" || area[0] == '9' || string(digits[3:5]) == "00" || string(digits[5:]) == "0000" {
+		return none
+	}
+	if sep == 0 && !w.afterSSNLabel(i) {
 		return none
 	}
 	return w.closed(i, j-i)
@@ -228,6 +244,7 @@ var ibanLengths = map[[2]byte]int{
 	{'P', 'S'}: 29, {'P', 'T'}: 25, {'Q', 'A'}: 29, {'R', 'O'}: 24, {'R', 'S'}: 22, {'R', 'U'}: 33, {'S', 'A'}: 24, {'S', 'C'}: 31,
 	{'S', 'D'}: 18, {'S', 'E'}: 24, {'S', 'I'}: 19, {'S', 'K'}: 24, {'S', 'M'}: 27, {'S', 'O'}: 23, {'S', 'T'}: 25, {'S', 'V'}: 28,
 	{'T', 'L'}: 23, {'T', 'N'}: 24, {'T', 'R'}: 26, {'U', 'A'}: 29, {'V', 'A'}: 22, {'V', 'G'}: 24, {'X', 'K'}: 20, {'Y', 'E'}: 30,
+	{'H', 'N'}: 28,
 }
 
 func ibanLength(a, b byte) int { return ibanLengths[[2]byte{a, b}] }

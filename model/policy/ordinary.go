@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -73,30 +74,52 @@ func (w *window) fraction(i int) bool {
 	return i >= 2 && w.buf[i-1] == '.' && is(w.buf[i-2], cDigit)
 }
 
-// surrounded reports whether a match from i to end, whose groups have width digits, is part of a longer row of such groups, as in a hex
-// dump or a table of code points.
+// surrounded reports whether a match from i to end, whose groups have width digits, is part of a longer
+// row of such groups, as in a hex dump or a table of code points. Only groups in the same line count,
+// and none that belongs to another value, a date or a time.
 func (w *window) surrounded(i, end, width int) judgement {
 	const enough = 2
+	if !strings.Contains(w.buf[i:end], " ") {
+		return personal
+	}
+
 	n := 0
-	for k := i; n < enough && k-1-width >= max(0, i-lookBehind); k -= 1 + width {
-		if c := w.buf[k-1]; c != ' ' && c != '\n' || !hexGroup(w.buf[k-1-width:k-1], n) || k-2-width >= 0 && alnum(w.buf[k-2-width]) {
+	for k := i - 1 - width; n < enough && k >= max(0, w.edge); k -= 1 + width {
+		joined := k > 0 && joinsGroup(w.buf[k-1])
+		if w.buf[k+width] != ' ' || !hexGroup(w.buf[k:k+width], n) || joined {
 			break
 		}
 		n++
 	}
+
 	for j := end; n < enough; j += 1 + width {
+		after := j + 1 + width
 		switch {
-		case j < len(w.buf) && w.buf[j] != ' ' && w.buf[j] != '\n':
+		case j < len(w.buf) && w.buf[j] != ' ':
 			return personal
-		case j+1+width >= len(w.buf) && !w.final:
+		case after >= len(w.buf) && !w.final:
 			return unsure
-		case j+1+width > len(w.buf) || !hexGroup(w.buf[j+1:j+1+width], n) || j+1+width < len(w.buf) && alnum(w.buf[j+1+width]):
+		case after > len(w.buf), !hexGroup(w.buf[j+1:after], n), after < len(w.buf) && joinsGroup(w.buf[after]):
+			return personal
+		}
+
+		neighbour := cmp.Or(w.card(j+1), w.iban(j+1))
+		if neighbour == none && j == end { // five pairs have no checksum, so they must follow directly
+			neighbour = w.pairs(j + 1)
+		}
+		if neighbour.more {
+			return unsure
+		}
+		if neighbour.n > 0 {
 			return personal
 		}
 		n++
 	}
 	return ordinary
 }
+
+// joinsGroup reports whether c makes the digits next to it part of something longer.
+func joinsGroup(c byte) bool { return alnum(c) || c == '-' || c == ':' || c == '/' }
 
 // hexGroup reports whether s consists of hexadecimal digits. If it is the first such group, it must not be a word such as "de".
 func hexGroup(s string, before int) bool {
@@ -141,9 +164,14 @@ func (w *window) name(i int) (words []string, member bool) {
 	member = member || w.value
 	const between = " \t\"'`#:=.([<>*_-"
 	for range 3 {
-		text = strings.TrimRight(text, between)
+		gap := text[len(strings.TrimRight(text, between)):]
+		text = strings.TrimSuffix(text, gap)
 		at := strings.LastIndexFunc(text, func(r rune) bool { return r < 0x80 && !alnum(byte(r)) && r != '_' && r != '-' }) + 1
 		parts := nameParts(text[at:])
+		if endsSentence(parts, gap) || strings.HasSuffix(text[:at], "</") {
+			break
+		}
+
 		words = append(words, parts...)
 		if text = text[:at]; len(parts) != 1 || !slices.Contains(fillers, parts[0]) {
 			break
@@ -151,6 +179,33 @@ func (w *window) name(i int) (words []string, member bool) {
 	}
 	return words, member
 }
+
+// endsSentence reports whether gap ends a sentence, after an identifier with these parts.
+func endsSentence(parts []string, gap string) bool {
+	abbreviated := len(parts) > 0 && slices.Contains(abbreviations, parts[0])
+	return strings.Contains(gap, ".") && !strings.ContainsAny(gap, ":=#") && !abbreviated
+}
+
+// namesOther reports whether the words of a name, the nearest first, announce one of the others rather
+// than the type's own. The nearest decides, as in account_phone and phone_order; "id" only if no other does.
+func namesOther(words, own, others []string) bool {
+	for _, word := range words {
+		if slices.Contains(own, word) {
+			return false
+		}
+		if word != "id" && slices.Contains(others, word) {
+			return true
+		}
+	}
+	return anyOf(words, others)
+}
+
+// The words by which a name says that its value is of a type.
+var (
+	ownPhoneNames = slices.Concat(phoneLabels, []string{"callback", "caller", "sms"})
+	ownSSNNames   = []string{"itin", "social", "ssn", "ssns", "tax", "taxpayer", "tin"}
+	ownIPNames    = []string{"addr", "address", "host", "ip", "ips", "ipv4"}
+)
 
 // nameParts splits an identifier at its underscores, hyphens and capital letters, and returns the parts in lower case, the last one first.
 func nameParts(s string) (parts []string) {
@@ -175,10 +230,13 @@ func anyOf(words, list []string) bool {
 // ordinaryCard: a bare JSON number is a card number only if its name says so, and any other one unless its name says otherwise.
 func (w *window) ordinaryCard(i, n int) judgement {
 	words, member := w.name(i)
+	negative := i > 0 && w.buf[i-1] == '-' && !w.after(i-1, cDigit|cLetter)
+	number := onlyDigits(w.buf[i : i+n])
+
 	switch card := anyOf(words, cardNames); {
 	case card:
 		return personal
-	case member, anyOf(words, otherNames), i > 0 && w.buf[i-1] == '-' && !w.after(i-1, cDigit|cLetter): // a negative number
+	case number && member, number && negative, anyOf(words, otherNames):
 		return ordinary
 	case articleNumber(w.buf[i:i+n]) && w.buf[i] != '3': // of the cards that short, only Diners Club's are common
 		return ordinary
@@ -191,8 +249,12 @@ func (w *window) ordinaryCard(i, n int) judgement {
 
 // ordinarySSN: three numbers may be sizes, or part of a table.
 func (w *window) ordinarySSN(i, n int) judgement {
+	if w.afterSSNLabel(i) {
+		return personal
+	}
+
 	words, _ := w.name(i)
-	if anyOf(words, otherNames) {
+	if namesOther(words, ownSSNNames, otherNames) {
 		return ordinary
 	}
 	if j := w.quantity(i, i+n, words, ssnNames); j != personal {
@@ -244,7 +306,9 @@ func (w *window) ordinaryIP(i, n int) judgement {
 	text := w.buf[i : i+n]
 	if first, _, ok := strings.Cut(text, "."); ok && len(first) <= 3 {
 		words, _ := w.name(i)
-		return judge(slices.Contains([]string{"0", "127", "255"}, first) || strings.HasSuffix(text, ".0") || anyOf(words, versionNames) || w.afterDecimal(i) || w.artifact(i))
+		special := slices.Contains([]string{"0", "127", "255"}, first) || strings.HasSuffix(text, ".0")
+		artifact := w.artifact(i) && !anyOf(words, ownIPNames)
+		return judge(special || artifact || namesOther(words, ownIPNames, versionNames) || w.inDrawing(i) || w.section(i, n))
 	}
 	a, err := netip.ParseAddr(text)
 	if err != nil {
@@ -265,24 +329,47 @@ var versionNames = []string{
 func (w *window) artifact(i int) bool {
 	before := w.buf[max(0, i-lookBehind):i]
 	before = before[strings.LastIndexAny(before, " \t\r\n\"'`")+1:]
-	return strings.HasSuffix(before, ":") && strings.Count(before, ":") == 2
+	return strings.HasSuffix(before, ":") && artifactName.MatchString(before)
 }
 
-// afterDecimal reports whether a decimal number stands before i, as in the path of a drawing.
-func (w *window) afterDecimal(i int) bool {
-	before := strings.TrimRight(w.buf[max(0, i-lookBehind):i], " ,")
-	at := len(before)
-	for at > 0 && (is(before[at-1], cDigit) || before[at-1] == '.') {
-		at--
-	}
-	return strings.Count(before[at:], ".") == 1
+var artifactName = regexp.MustCompile(`^[^:]*[A-Za-z]\w*:[A-Za-z][\w.-]*:$`)
+
+// section reports whether four single digits are the number of a section or a version: they continue a
+// dotted name, as in libpng.so.2.1.0.9, or begin a sentence in a comment of source code.
+func (w *window) section(i, n int) bool {
+	before := w.before(i)
+	line := strings.TrimSpace(before[strings.LastIndexByte(before, '\n')+1:])
+	beginsRemark := strings.HasPrefix(line, "// ") && strings.HasSuffix(line, ".")
+	cited := beginsRemark || strings.HasSuffix(before, ".")
+	return cited && n == len("4.1.2.3")
 }
+
+// inDrawing reports whether i is in the path of an SVG drawing, where "3.51.98.32" is three numbers.
+func (w *window) inDrawing(i int) bool {
+	const commands = "MmLlHhVvCcSsQqTtAaZz"
+	before := w.before(i)
+	outside := strings.TrimRight(before, commands+"0123456789., -")
+	path := before[len(outside):]
+	if !strings.Contains(path, ".") || !strings.ContainsAny(path, commands) {
+		return false
+	}
+
+	quoted := strings.HasSuffix(outside, `"`) || strings.HasSuffix(outside, "'")
+	begins := quoted && pathStart.MatchString(path)
+	return begins || len(path) == lookBehind
+}
+
+var pathStart = regexp.MustCompile(`^[Mm] ?-?\.?\d`)
 
 // ordinaryPhone: dates, dumps, postal codes and numbers of another kind.
 func (w *window) ordinaryPhone(i, n int) judgement {
 	end := i + n
+	if w.afterPhoneLabel(i) && !decimal(w.buf[i:end]) {
+		return personal
+	}
+
 	switch {
-	case end < len(w.buf) && w.buf[end] == ':': // a time follows, as in 0001-01-01 00:00
+	case end < len(w.buf) && w.buf[end] == ':' && w.buf[end-3] == ' ': // a time follows, as in 0001-01-01 00:00
 		if end+1 == len(w.buf) && !w.final {
 			return unsure
 		}
@@ -294,13 +381,16 @@ func (w *window) ordinaryPhone(i, n int) judgement {
 	}
 	text := w.buf[i:end]
 	words, _ := w.name(i)
-	if anyOf(words, otherNames) || decimal(text) || codePoints(text) || zip(text, w.buf[max(0, i-lookBehind):i]) {
+	if namesOther(words, ownPhoneNames, otherNames) || decimal(text) || codePoints(text) || zip(text, w.before(i)) {
 		return ordinary
 	}
-	if (articleNumber(text) && w.amongArticles(i) || w.thousands(i, end)) && !w.announces(i, phoneNames) {
+
+	article := articleNumber(text) && w.amongArticles(i)
+	otherNumber := article || w.thousands(i, end) || w.afterComma(i, end)
+	if otherNumber && !w.announces(i, phoneNames) {
 		return ordinary
 	}
-	if len(text) > 2 && !is(text[2], cDigit) {
+	if text[0] == '0' && !is(text[2], cDigit) {
 		return w.surrounded(i, end, 2)
 	}
 	return w.quantity(i, end, words, phoneNames)

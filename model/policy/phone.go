@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 
@@ -15,10 +16,13 @@ import (
 //	415-555-0100             the same in three groups
 //	030 1234567, 0171/123…   a zero, at least two digits, a separator, 9 to 13 digits in total
 //	01 23 45 67 89           five pairs
+//	Phone: 612 34 56 78      after a word for a telephone, 5 to 15 digits in any groups
 
 const (
-	minE164 = 8
-	maxE164 = 15
+	minLabelled = 5
+	minTrunk    = 9
+	minE164     = 8
+	maxE164     = 15
 )
 
 // phone detects phone numbers.
@@ -27,13 +31,63 @@ func (w *window) phone(i int) verdict {
 	if c != '+' && c != '(' && !is(c, cDigit) || w.after(i, cDigit|cLetter) {
 		return none
 	}
+
+	// This quickly rules out most numbers: short ones, and dates.
+	if is(c, cDigit) && w.digitsAhead(i, minLabelled) == none {
+		return none
+	}
+	if v := w.form(i, "20dd-dd-dd"); v.more {
+		return more
+	} else if v.n > 0 && w.buf[i+4] == '-' {
+		return none
+	}
+
+	if v := w.phoneByForm(i); v != none {
+		return v
+	}
+	return w.phoneByLabel(i)
+}
+
+// phoneByLabel detects a number of any national format, which only its label tells from other numbers.
+func (w *window) phoneByLabel(i int) verdict {
+	first := i
+	if !is(w.buf[i], cDigit) {
+		first++
+	}
+
+	// This quickly rules out tables, and the later parts of dates.
+	inRow := i >= 2 && is(w.buf[i-2], cDigit) && strings.IndexByte(" -./,", w.buf[i-1]) >= 0
+	if inRow || w.digitsAhead(first, 1) == none {
+		return none
+	}
+
+	v := w.groups(i, first, minLabelled, maxE164, true)
+	ungrouped := v.n > 0 && onlyDigits(w.buf[first:i+v.n])
+	if v == none || ungrouped || !w.afterPhoneLabel(i) {
+		return none
+	}
+	if v.more {
+		return more
+	}
+	if w.buf[i] == '(' && !strings.Contains(w.buf[i:i+v.n], ")") {
+		return none // the number begins after the bracket
+	}
+
+	switch w.dateOrAmount(i, i+v.n) {
+	case ordinary:
+		return none
+	case unsure:
+		return more
+	}
+	return v
+}
+
+// phoneByForm detects the formats that need no label.
+func (w *window) phoneByForm(i int) verdict {
 	if i >= 2 && (w.buf[i-1] == '-' || w.buf[i-1] == '.') && alnum(w.buf[i-2]) {
 		return none // inside something longer with separators: a version, a UUID, a date
 	}
-	if i >= 2 && w.buf[i-1] == ',' && is(w.buf[i-2], cDigit) && is(c, cDigit) {
-		return none // thousands of a longer number
-	}
-	if c == '+' {
+	if w.buf[i] == '+' {
 		return w.international(i, i+1)
 	}
 	for _, form := range [...]func(*window, int) verdict{(*window).zeroZero, (*window).pairs, (*window).trunk, (*window).northAmerican} {
@@ -53,42 +107,115 @@ func (w *window) phoneGap(i int) (n int, open bool) {
 	return n, open
 }
 
-// groups scans digits and separators from j, with at most two separators in a row. It returns the number of digits and the end of
-// the last one. The scan stops after max digits or at a character that can't belong to a phone number.
-func (w *window) groups(j, max int) (n, end int, v verdict) {
-	seps := 0
-	last := j
-	for {
-		if j == len(w.buf) {
-			if !w.final {
-				return 0, 0, more
-			}
-			return n, last, none
+// nextGroup returns the group of digits at j, after at most two separators. It is empty if there is none,
+// and is cut if no phone number is that long. open means that more text is needed.
+func (w *window) nextGroup(j int) (from, to int, open bool) {
+	for range 2 {
+		if j < len(w.buf) && alnum(w.buf[j]) {
+			break
 		}
+
 		width, open := w.phoneGap(j)
 		if open {
-			return 0, 0, more
+			return 0, 0, true
 		}
-		switch c := w.buf[j]; {
-		case is(c, cDigit):
-			if n == max {
-				if seps == 0 {
-					return max + 1, last, none // one digit too many in the last group
-				}
-				return n, last, none
-			}
-			n++
-			j++
-			last, seps = j, 0
-		case width > 0 && seps < 2 && n < max:
-			seps++
-			j += width
-		case alnum(c) && seps == 0:
-			return -1, last, none // runs into letters
-		default:
-			return n, last, none
-		}
+		j += width
 	}
+
+	to = j
+	for to < len(w.buf) && to-j <= maxE164 && is(w.buf[to], cDigit) {
+		to++
+	}
+	return j, to, to == len(w.buf) && !w.final
+}
+
+// digitsAhead matches groups with at least n digits, the first of which is at i.
+func (w *window) digitsAhead(i, n int) verdict {
+	if i < len(w.buf) && !is(w.buf[i], cDigit) {
+		return none
+	}
+
+	end := i
+	for n > 0 {
+		from, to, open := w.nextGroup(end)
+		if open {
+			return more
+		}
+		if from == to {
+			return none
+		}
+
+		n -= to - from
+		end = to
+	}
+	return verdict{n: end - i}
+}
+
+// groups matches a number at i that has least to most digits in groups, from j on. In logs and lists,
+// other numbers follow after a space, so the match may end at a space. Groups of one size are rather a
+// table or a longer number, and are only cut if a plus sign or a label has announced a phone number.
+func (w *window) groups(i, j, least, most int, announced bool) verdict {
+	var whole, beforeSpace verdict
+	var size int // of the last group
+	mayCut := announced
+
+	for n := 0; n < most; {
+		from, to, open := w.nextGroup(j)
+		if open {
+			return more
+		}
+		if from == to {
+			break
+		}
+
+		if whole != none && strings.Contains(w.buf[j:from], " ") {
+			if v := w.nextValue(i, j+strings.LastIndexByte(w.buf[j:from], ' ')+1); v.more {
+				return more
+			} else if v.n > 0 && mayCut {
+				return whole
+			}
+			if mayCut {
+				beforeSpace = whole
+			}
+		}
+
+		n += to - from
+		beforeLetter := to < len(w.buf) && alnum(w.buf[to])
+		if n > most || beforeLetter {
+			return beforeSpace
+		}
+		if n >= least {
+			whole = verdict{n: to - i}
+		}
+
+		if size == 0 {
+			from = i // a leading "00" belongs to the first group
+		}
+		uneven := size != 0 && size != to-from
+		mayCut = mayCut || uneven
+		size = to - from
+		j = to
+	}
+	return whole
+}
+
+// nextValue matches the beginning of something at j that is no part of the phone number at i.
+func (w *window) nextValue(i, j int) verdict {
+	v := cmp.Or(w.fixedForm(j), w.card(j), w.form(j, "dd:dd"), w.form(j, "d:dd"))
+	if v == none && w.buf[i] == '0' && w.buf[j] == '0' {
+		return w.digitsAhead(j, minTrunk)
+	}
+	return v
+}
+
+// fixedForm matches a value at i that can't be the last groups of the number before it: an IPv4 address,
+// or a social security or phone number that isn't divided by spaces.
+func (w *window) fixedForm(i int) verdict {
+	v := cmp.Or(w.ipv4(i), w.form(i, "ddd-dd-dddd"), w.northAmerican(i))
+	if v.n > 0 && w.buf[i] != '(' && strings.Contains(w.buf[i:i+v.n], " ") {
+		return none
+	}
+	return v
 }
 
 // international detects an international number whose digits, after '+' or "00", begin at j.
@@ -113,14 +240,7 @@ func (w *window) international(i, j int) verdict {
 		}
 		return verdict{n: whole - i}
 	}
-	n, end, v := w.groups(j, maxE164)
-	if v == more {
-		return more
-	}
-	if n < minE164 || n > maxE164 {
-		return none
-	}
-	return verdict{n: end - i}
+	return w.groups(i, j, minE164, maxE164, w.buf[i] == '+')
 }
 
 func (w *window) zeroZero(i int) verdict {
@@ -201,7 +321,7 @@ func (w *window) pairs(i int) verdict {
 
 // trunk detects numbers with the national prefix 0.
 func (w *window) trunk(i int) verdict {
-	const minArea, minAll, maxAll = 3, 9, 13
+	const minArea, maxAll = 3, 13
 	if w.buf[i] != '0' || i+1 < len(w.buf) && w.buf[i+1] == '0' {
 		return none
 	}
@@ -222,14 +342,7 @@ func (w *window) trunk(i int) verdict {
 	if area-i < minArea || width == 0 || w.buf[area] == '.' {
 		return none
 	}
-	n, end, v := w.groups(i, maxAll)
-	if v == more {
-		return more
-	}
-	if n < minAll || n > maxAll || end <= area {
-		return none
-	}
-	return verdict{n: end - i}
+	return w.groups(i, i, minTrunk, maxAll, false)
 }
 
 // northAmerican detects ten digits in the usual groups.

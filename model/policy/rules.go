@@ -79,7 +79,7 @@ type pass struct {
 func (p *pass) text(s string, path func() string) string {
 	scan := scanner{rules: p.rules, label: p.label, value: p.value}
 	// A placeholder gets no quotes in place of a JSON number, so that restoring it gives the same text.
-	scan.json.begun = p.vault != nil
+	scan.verbatim = p.vault != nil
 	scan.scan(s)
 	p.denied = append(p.denied, scan.denied...)
 	changed, found := scan.take(), scan.redactions

@@ -352,6 +352,29 @@ func (s *searcher) at(i int) (name string, v verdict) {
 	return name, v
 }
 
+// across returns the first match that begins between i and end and extends beyond end, or else "" and
+// end. open means that more text is needed. A nil searcher finds nothing.
+func (s *searcher) across(i, end int) (name string, matchEnd int, open bool) {
+	if s == nil {
+		return "", end, false
+	}
+
+	// The scanner may still ask for the same positions.
+	var next [MaxExpressions]match
+	name, v := s.at(i)
+	copy(next[:], s.next)
+	defer copy(s.next, next[:])
+
+	for !v.more && i+v.n <= end {
+		i += max(v.n, 1)
+		if i == end {
+			return "", end, false
+		}
+		name, v = s.at(i)
+	}
+	return name, i + v.n, v.more
+}
+
 // find returns the first match at or after i.
 func (e *expression) find(text string, i int, begin bool) match {
 	if begin {

@@ -16,6 +16,10 @@ type scanner struct {
 	json  jsonState
 	// complete is set if buf is the whole text from the start.
 	complete bool
+	// anchored is set if every match in buf is near an anchor.
+	anchored bool
+	// verbatim is set if matches are replaced as they are, even if that makes JSON invalid.
+	verbatim bool
 
 	buf  string // the undecided text, preceded by its context
 	from int    // start of the undecided part in buf
@@ -32,7 +36,7 @@ type scanner struct {
 // push appends text to be scanned.
 func (s *scanner) push(text string) {
 	if keep := max(0, s.from-lookBehind); keep > 0 {
-		s.json.feed(s.buf, s.base, s.base+s.from)
+		s.syntaxAt(s.from)
 		s.buf, s.from, s.base, s.copied = s.buf[keep:], s.from-keep, s.base+keep, s.copied-keep
 	}
 	s.buf += text
@@ -52,7 +56,7 @@ func (s *scanner) decide(final bool) {
 	i := s.from
 	var from, to int // the next positions that are near an anchor
 	for i < len(w.buf) {
-		if s.complete && custom == nil {
+		if s.anchored {
 			if i >= to {
 				from, to = nextCandidates(w.buf, i)
 			}
@@ -60,27 +64,30 @@ func (s *scanner) decide(final bool) {
 				break
 			}
 		}
-		if end, open := s.number(&w, i); open {
-			break
-		} else if end > i {
-			s.bare(i, end)
-			i = end
-			w.edge = s.edge - s.base
-			continue
-		}
 		kinds := starts[w.buf[i]] & s.kinds
-		if kinds != 0 && alnum(w.buf[i]) && i > 0 && i != w.edge && (w.after(i, cDigit|cLetter) || w.escape(i)) {
-			kinds = 0 // no match begins within a word
+		beginsNumber := w.buf[i] == '-' || is(w.buf[i], cDigit)
+		if kinds != 0 && w.withinWord(i) { // no match begins there
+			kinds = 0
+			beginsNumber = false
 		}
 		if addresses {
 			if kinds &^= kEmail; w.beginsAddress(i) {
 				kinds |= kEmail
 			}
 		}
-		if kinds == 0 && custom == nil {
+		if kinds == 0 && custom == nil && !beginsNumber {
 			i++
 			continue
 		}
+		if end, open := s.scalar(&w, i, custom); open {
+			break
+		} else if end > i {
+			i = end
+			w.edge = s.edge - s.base
+			continue
+		}
+
+		w.member = s.memberAt(i)
 		name, v := at(&w, i, kinds, custom)
 		if v.more {
 			break
@@ -95,12 +102,13 @@ func (s *scanner) decide(final bool) {
 			i += v.n
 			continue
 		}
-		s.emitTo(i)
-		s.replace(name, i, i+v.n, v.tail)
-		i += v.n
+		end, open := s.replace(&w, name, i, v)
+		if open {
+			break
+		}
+		i = end
 		w.edge = i
 		s.edge = s.base + i
-		s.copied = i
 		if v.tail != tailNone {
 			break
 		}
@@ -172,16 +180,38 @@ func (s *scanner) emitTo(i int) {
 	}
 }
 
-func (s *scanner) replace(name string, from, to int, t tail) {
+// replace handles the match v at i, and returns where the scan continues. open means that more text is needed.
+func (s *scanner) replace(w *window, name string, i int, v verdict) (end int, open bool) {
+	end = i + v.n
 	if rule, ok := strings.CutPrefix(name, denyPrefix); ok {
 		s.denied = append(s.denied, rule)
-		s.out.WriteString(s.buf[from:to])
-		return
+		return end, false
 	}
-	text := replacement(name)
+
+	if strings.HasPrefix(name, customPrefix) {
+		inJSON, open := s.staysJSON(w, i, end)
+		if open {
+			return i, true
+		}
+		if inJSON {
+			return s.replaceTokens(w, name, i, end), false
+		}
+	}
+
+	s.write(name, s.skipEscape(i, end-1), end, replacement(name))
+	s.open = v.tail
+	return end, false
+}
+
+// write puts text in place of a value of the named type.
+func (s *scanner) write(name string, from, to int, text string) {
+	s.emitTo(from)
 	s.out.WriteString(text)
-	s.redactions = append(s.redactions, model.Redaction{Type: name, Path: s.path, Start: s.base + from, End: s.base + to, Replacement: text})
-	s.open = t
+	s.redactions = append(s.redactions,
+		model.Redaction{Type: name, Path: s.path, Start: s.base + from, End: s.base + to, Replacement: text})
+
+	s.copied = to
+	s.edge = s.base + to
 }
 
 // take returns the text decided since the last call.
@@ -201,6 +231,7 @@ func replacement(name string) string { return markPrefix + name + "]" }
 // scan applies the rules to a complete text. out is only written if something is redacted.
 func (s *scanner) scan(text string) {
 	s.buf, s.kinds, s.complete = text, s.rules.kinds, true
+	s.anchored = len(s.rules.custom) == 0 && !hasAWSName(text) && !hasAWSName(s.label)
 	if s.rules.wholeAddresses && !strings.Contains(text, "@") && !strings.Contains(text, "%40") && !strings.Contains(text, "%2540") {
 		s.kinds &^= kEmail
 	}
@@ -222,7 +253,7 @@ var starts = func() (t [256]kind) {
 		if is(b, cDigit) {
 			t[c] |= kSSN | kPhone
 		}
-		if '2' <= b && b <= '6' {
+		if beginsCard(b) {
 			t[c] |= kCard
 		}
 		if is(b, cHex) || b == ':' {
@@ -231,7 +262,7 @@ var starts = func() (t [256]kind) {
 		if b == '+' || b == '(' {
 			t[c] |= kPhone
 		}
-		if b == '-' || b == 'e' || len(shapesBy[b]) > 0 {
+		if b == '-' || inBase64(b) {
 			t[c] |= kSecret
 		}
 	}

@@ -1,21 +1,28 @@
 package policy
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // tail says how a match of variable length continues.
 type tail uint8
 
 const (
-	tailNone  tail = iota
-	tailToken      // letters, digits, '-' and '_'
-	tailJWT        // the same and '.', but not at the end
-	tailPEM        // up to the END line of a private key
+	tailNone   tail = iota
+	tailToken       // letters, digits, '-' and '_'
+	tailJWT         // the same and '.', but not at the end
+	tailBase64      // like tailToken, and '+', '/' and '='
+	tailPEM         // up to the END line of a private key
 )
 
 // secret detects credentials by their formats.
 func (w *window) secret(i int) verdict {
 	if w.after(i, cDigit|cLetter) {
 		return none
+	}
+	if v := w.awsKey(i); v != none {
+		return v
 	}
 	switch w.buf[i] {
 	case '-':
@@ -34,6 +41,48 @@ func (w *window) secret(i int) verdict {
 	return none
 }
 
+func inBase64(c byte) bool { return alnum(c) || c == '+' || c == '/' }
+
+// awsKey detects AWS's secret access key after its name. It has no prefix, and so no anchor.
+func (w *window) awsKey(i int) verdict {
+	const least, usual, most = 16, 40, 128 // compatible services have other lengths
+	if i > 0 && inBase64(w.buf[i-1]) && !w.escape(i-1) {
+		return none
+	}
+
+	end := i
+	for end < len(w.buf) && end-i < most && inBase64(w.buf[end]) {
+		end++
+	}
+
+	open := end == len(w.buf) && !w.final
+	if end-i < least && !open {
+		return none
+	}
+	if word, rest := w.labelAt(i); word != "key" || !endsAWSName(rest) {
+		return none
+	}
+	if open {
+		return more
+	}
+
+	// In source code, the name is followed by that of a variable.
+	key := w.buf[i:end]
+	random := strings.ContainsAny(key, "0123456789") && !identifier.MatchString(key)
+	if len(key) != usual && !random {
+		return none
+	}
+	return verdict{n: len(key)}
+}
+
+// continues reports whether c may stand anywhere in a token with this tail.
+func (t tail) continues(c byte) bool {
+	if c == '+' || c == '/' || c == '=' {
+		return t == tailBase64
+	}
+	return is(c, cToken)
+}
+
 // shape is a prefix followed by at least `least` letters, digits, '-' or '_'.
 type shape struct {
 	prefix string
@@ -42,10 +91,16 @@ type shape struct {
 	exact bool
 	// plain means that at least `least` letters and digits follow. With '-' or '_' among them, it would be a name.
 	plain bool
+	// tail says how the token continues, if not as tailToken.
+	tail tail
 }
 
 var shapes = [...]shape{
 	{prefix: "aos_", least: 16},
+	{prefix: "aiv_", least: 16},
+	{prefix: "ajs_", least: 16},
+	{prefix: "ajt_", least: 16, tail: tailJWT},
+	{prefix: "whsec_", least: 16, tail: tailBase64},
 	{prefix: "sk-", least: 16},
 	{prefix: "sk_live_", least: 10, plain: true},
 	{prefix: "sk_test_", least: 10, plain: true},
@@ -93,7 +148,7 @@ func (w *window) shaped(i int, s *shape) verdict {
 	n := 0
 	for n < len(body) && n < s.least {
 		c := body[n]
-		if !is(c, cToken) || s.plain && !alnum(c) || s.exact && !('A' <= c && c <= 'Z' || is(c, cDigit)) {
+		if !s.tail.continues(c) || s.plain && !alnum(c) || s.exact && !('A' <= c && c <= 'Z' || is(c, cDigit)) {
 			return none
 		}
 		n++
@@ -102,7 +157,7 @@ func (w *window) shaped(i int, s *shape) verdict {
 		return w.ended()
 	}
 	if !s.exact {
-		return w.token(i, len(s.prefix)+n, tailToken)
+		return w.token(i, len(s.prefix)+n, cmp.Or(s.tail, tailToken))
 	}
 	if n == len(body) && !w.final {
 		return more
@@ -157,7 +212,7 @@ func (t tail) end(buf string, from int, final bool) (end int, open bool) {
 		}
 	default:
 		for i := from; i < len(buf); i++ {
-			if !is(buf[i], cToken) {
+			if !t.continues(buf[i]) {
 				return i, false
 			}
 		}

@@ -19,6 +19,8 @@ var fragments = []string{
 	"\u202f", "\u2011", "\u2013", "4111\u202f1111\u202f1111\u202f1111", `{"`, `{"card": `, `"id": `, `"`, `\n`, `\\`, "[", "]", "}", "-4111111111111111", "12.5e3", "12345",
 	"order no. ", "version ", "git@github.com:", "ssh://", "ann@example.com:src/", "5120 5121 5122 5123", "01 02 03", "MA 02110-1301", "127.0.0.1", "::ffff:",
 	"768 512 4096", "213 417 1933", "+20481024", "+4294967296", " lines", "call ", "sk-toggleable-label", "-arrow",
+	"Phone: ", `{"phones":["`, `","`, "12 345", " EUR", "10:15", "SSN ", "536904399", "aws_secret_key=", awsKey, "whsec_", `\u003e`,
+	"ajt_some_long_name_of_words",
 }
 
 func rulesets(tb testing.TB) []*policy.Rules {
