@@ -346,6 +346,7 @@ func explainEnd(ctx, callCtx context.Context, err error) error {
 // merge combines the policy outcomes of the request and the answer.
 func merge(in, out PolicyOutcome) PolicyOutcome {
 	if len(out.Reasons) == 0 && out.Decision == Allowed {
+		in.Unrestored = out.Unrestored
 		return in
 	}
 	if len(in.Reasons) == 0 && in.Decision == Allowed {
@@ -361,6 +362,7 @@ func merge(in, out PolicyOutcome) PolicyOutcome {
 		}
 	}
 	both.Redactions = append(both.Redactions, out.Redactions...)
+	both.Unrestored = out.Unrestored
 	return both
 }
 

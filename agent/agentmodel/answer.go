@@ -54,6 +54,8 @@ type answer struct {
 	failure          error
 	// authorized and probed are when tick last checked the credential, and looked for a probe.
 	authorized, probed time.Time
+	// unrestoredInCalls counts the placeholders in the calls that the run waits for.
+	unrestoredInCalls int
 }
 
 // Answer waits until the run has ended or needs a person, and returns the answer. If sink isn't nil,
@@ -211,6 +213,10 @@ func (a *answer) foldEvent(t event.Type, raw json.RawMessage) {
 	switch t {
 	case event.RunStarted, event.RunWaiting:
 		a.waiting, a.elsewhere = t == event.RunWaiting, ""
+
+		var p payload.RunWaiting
+		_ = json.Unmarshal(raw, &p)
+		a.unrestoredInCalls = max(p.Unrestored, 0)
 	case event.ModelRequested:
 		a.inStep = shown
 		a.text.endParagraph()
@@ -227,6 +233,9 @@ func (a *answer) foldEvent(t event.Type, raw json.RawMessage) {
 		}
 		if p.PolicyOutcome != nil && p.PolicyOutcome.Decision == model.Redacted {
 			a.result.PolicyOutcome.Decision = model.Redacted
+		}
+		if shown && p.Output != nil && p.PolicyOutcome != nil {
+			a.result.PolicyOutcome.Unrestored += max(p.PolicyOutcome.Unrestored, 0)
 		}
 		if p.Status == "ok" && p.Summary == "" {
 			a.count(&p.Usage)
@@ -273,6 +282,7 @@ func (a *answer) askPerson(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	a.result.RunContext = r.PolicyContext
+	a.result.PolicyOutcome.Unrestored += a.unrestoredInCalls
 	a.text.say(prompt)
 	return true, nil
 }
@@ -306,6 +316,9 @@ func (a *answer) end(ctx context.Context) (*run.Run, error) {
 		a.text.endParagraph()
 		a.text.complete(file.Links(files))
 	}
+
+	// The steps that were shown may already include the output.
+	a.result.PolicyOutcome.Unrestored = max(a.result.PolicyOutcome.Unrestored, r.Unrestored)
 	if out.Truncated {
 		a.result.FinishReason = "length"
 	}

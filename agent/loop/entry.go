@@ -88,7 +88,10 @@ func policyOutcome(o *model.PolicyOutcome) *payload.PolicyOutcome {
 	if o.Decision == "" {
 		return nil
 	}
-	return &payload.PolicyOutcome{Decision: o.Decision, Reasons: payload.Fit(o.Reasons, maxList), Redactions: payload.Fit(o.Redactions, 3*maxList)}
+	return &payload.PolicyOutcome{
+		Decision: o.Decision, Reasons: payload.Fit(o.Reasons, maxList), Redactions: payload.Fit(o.Redactions, 3*maxList),
+		Unrestored: o.Unrestored,
+	}
 }
 
 // route returns r as journals have it, or nil if no backend was tried.

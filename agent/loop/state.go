@@ -160,7 +160,9 @@ type State struct {
 	// undecided holds the effect ids of calls that failed and that the model may make again, by effectOf.
 	undecided map[string]string
 	answer    *payload.Output
-	misfits   []string // why answers didn't fit the run's schema
+	// unrestored counts the placeholders in the text of the model's latest answer.
+	unrestored int
+	misfits    []string // why answers didn't fit the run's schema
 	// formatRefused is set if the model's backend takes no response format.
 	formatRefused bool
 	fatal         *payload.Error
@@ -323,6 +325,10 @@ func (s *State) foldAnswer(e *Entry, body *payload.ModelCompleted) {
 		return
 	}
 	s.unreported = false
+	if body.PolicyOutcome != nil {
+		s.unrestored = body.PolicyOutcome.Unrestored
+	}
+
 	said := body.Output.ForModel()
 	s.turns.restore(e.ID, &said)
 	s.messages = append(s.messages, said)

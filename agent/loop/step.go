@@ -131,7 +131,8 @@ func (s *State) proceed(now time.Time, running bool) (action Action, ok bool) {
 	case now.Before(s.waitUntil):
 		return s.pauseUntil(s.waitUntil, unanswered), true
 	case s.answer != nil:
-		action = s.finish(now, event.RunCompleted, &payload.RunCompleted{Status: "completed", Output: *s.answer})
+		completed := &payload.RunCompleted{Status: "completed", Output: *s.answer, Unrestored: s.unrestored}
+		action = s.finish(now, event.RunCompleted, completed)
 		action.KeepTurns = len(s.answer.ToolCalls) > 0 && s.turns.size > 0
 		return action, true
 	case spent && !running && (next != nil || !unanswered):

@@ -135,6 +135,8 @@ type PolicyOutcome struct {
 	Decision   string                `json:"decision"`
 	Reasons    List[string]          `json:"reasons"`
 	Redactions List[model.Redaction] `json:"redactions"`
+	// Unrestored counts the placeholders that the answer's text has in place of their values.
+	Unrestored int `json:"unrestored_placeholders,omitempty"`
 }
 
 // ModelOutput is a model's answer in the canonical format of the model gateway (Stack B).
@@ -214,6 +216,8 @@ type ToolCallAnswered struct {
 // RunWaiting is the payload of run.waiting. The run has no worker until its calls have their outcomes.
 type RunWaiting struct {
 	Calls []WaitingCall `json:"calls"`
+	// Unrestored counts the placeholders that the inputs of Calls have in place of their values.
+	Unrestored int `json:"unrestored_placeholders,omitempty"`
 	// Deadline is when a run from another organisation ends at the latest.
 	Deadline *time.Time `json:"deadline,omitempty"`
 }
@@ -258,6 +262,8 @@ type CancelRequested struct {
 type RunCompleted struct {
 	Status string `json:"status"` // completed
 	Output Output `json:"output"`
+	// Unrestored counts the placeholders that Output has in place of their values.
+	Unrestored int `json:"unrestored_placeholders,omitempty"`
 }
 
 // Output is the result of a run.

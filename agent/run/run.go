@@ -142,6 +142,9 @@ type Run struct {
 	PrincipalID string `json:"principal_id,omitempty"`
 	// ConversationName is the id in the request. For a tenant member, ConversationID is derived from it.
 	ConversationName string `json:"-"`
+
+	// Unrestored counts the placeholders that Output has in place of their values.
+	Unrestored int `json:"unrestored_placeholders,omitempty"`
 }
 
 // Bounds are what a run was created with beyond its input and options, so that another one can be bound alike.
@@ -230,6 +233,8 @@ type LateResult struct {
 type Outcome struct {
 	Output *Output `json:"output"`
 	Error  *Error  `json:"error"`
+	// Unrestored counts the placeholders that Output has in place of their values.
+	Unrestored int `json:"unrestored_placeholders,omitempty"`
 }
 
 // DecodeOutcome decodes the output or the error in the payload of a final event.

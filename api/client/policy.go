@@ -11,6 +11,8 @@ type PolicyOutcome struct {
 	Decision   string      `json:"decision"` // allowed, blocked or redacted
 	Reasons    []string    `json:"reasons"`
 	Redactions []Redaction `json:"redactions"`
+	// Unrestored counts the placeholders that the answer's text has in place of their values.
+	Unrestored int `json:"unrestored_placeholders,omitempty"`
 }
 
 // Redaction is one replaced span; Start and End are byte offsets in the original text.

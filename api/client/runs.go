@@ -191,6 +191,9 @@ type Run struct {
 	Buyer        string `json:"buyer,omitempty"`
 	// PrincipalID is the run's creator; "" if the caller may not see it.
 	PrincipalID string `json:"principal_id,omitempty"`
+
+	// Unrestored counts the placeholders that Output has in place of their values.
+	Unrestored int `json:"unrestored_placeholders,omitempty"`
 }
 
 // ChildRun is a run that a call of an agent created.

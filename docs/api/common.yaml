@@ -605,6 +605,7 @@ components:
         decision: {type: string, enum: [allowed, blocked, redacted]}
         reasons: {type: array, items: {type: string}}
         redactions: {type: array, items: {$ref: "#/components/schemas/Redaction"}}
+        unrestored_placeholders: {type: integer, minimum: 1, description: "How many placeholders the answer's text has in place of their values. Left out if there are none."}
     Redaction:
       type: object
       required: [type, path, start, end, replacement]

@@ -14,6 +14,8 @@ type PeerAnswers struct {
 	vault *vault
 	size  int // of the values that it has restored
 	limit int // of size
+
+	bySchema bool
 }
 
 // NewPeerAnswers returns the PeerAnswers for the placeholders of a Concealer with this key and values.
@@ -24,8 +26,17 @@ func NewPeerAnswers(key []byte, values []Value) *PeerAnswers {
 // Within returns a PeerAnswers that stops restoring once its values exceed limit bytes in total. A short
 // text can repeat the placeholder of a long value.
 func (a *PeerAnswers) Within(limit int) *PeerAnswers {
-	return &PeerAnswers{vault: a.vault, limit: limit}
+	return &PeerAnswers{vault: a.vault, limit: limit, bySchema: a.bySchema}
 }
+
+// BySchema returns a PeerAnswers for a run whose own request has an output schema, or has none. With a
+// schema, an escaped line break ends a bare URL.
+func (a *PeerAnswers) BySchema(has bool) *PeerAnswers {
+	return &PeerAnswers{vault: a.vault, limit: a.limit, bySchema: has}
+}
+
+// Unrestored counts the placeholders that are left in a restored text.
+func (a *PeerAnswers) Unrestored(text string) int { return a.vault.unrestored(text) }
 
 // Size returns the bytes of the values that a has restored.
 func (a *PeerAnswers) Size() int { return a.size }
@@ -37,6 +48,8 @@ func linkGuard() *urlGuard {
 // Text returns text with its values.
 func (a *PeerAnswers) Text(text string) string {
 	r := restorer{vault: a.vault, urls: linkGuard(), size: a.size, limit: a.limit}
+	r.urls.bySchema = a.bySchema
+
 	restored := r.push(text, true)
 	a.size = r.size
 	return restored
@@ -71,8 +84,9 @@ func leavesAddressOpen(document json.RawMessage) bool {
 	return false
 }
 
-// PeerStream restores the answers of one run piece by piece. Readers may lose pieces, so it releases
-// text only where no address is open: the loss of an address's end would put later values into it.
+// PeerStream restores the answers of one run piece by piece. It must get the beginning of each answer
+// without gaps. Readers may lose an answer's end, so it releases text only where no address is open:
+// the values of the next answer would become part of that address.
 type PeerStream struct {
 	restorer restorer
 	waiting  strings.Builder // restored, but not yet released
@@ -86,6 +100,7 @@ func NewPeerStream() *PeerStream { return &PeerStream{released: *linkGuard()} }
 // stays so, because a reader may join the answers.
 func (s *PeerStream) Begin(a *PeerAnswers) {
 	s.restorer = restorer{vault: a.vault, urls: new(s.released), limit: a.limit}
+	s.restorer.urls.bySchema = a.bySchema
 	s.waiting.Reset()
 }
 

@@ -78,6 +78,11 @@ func (r *reversible) Answer(m model.Message) (model.Message, model.PolicyOutcome
 	if err == nil && restore.size > 0 {
 		outcome.Reasons = append(slices.Clip(outcome.Reasons), ReasonRestored)
 	}
+
+	outcome.Unrestored = r.vault.unrestored(m.Content)
+	for _, text := range m.Commentary {
+		outcome.Unrestored += r.vault.unrestored(text)
+	}
 	return m, outcome, err
 }
 

@@ -21,6 +21,8 @@ type urlGuard struct {
 	escape           [len(`\u0000`)]byte
 	escapeLen        int
 	marked           *markedText // nil unless rules redact the restored answer
+	// bySchema says that the reader has asked for JSON, and so sees bare URLs only in decoded strings.
+	bySchema bool
 }
 
 // markedText follows an answer as it is after the rules for answers. Their marks have brackets, which
@@ -83,7 +85,7 @@ func (g *urlGuard) admits(before, value string) bool {
 	return ahead.written.admits(value) && ahead.decoded.admits(value)
 }
 
-// idle reports whether nothing in the text so far can make what follows a part of an address.
+// idle reports whether no address is open, or about to begin.
 func (g *urlGuard) idle() bool { return g.escapeLen == 0 && g.written.idle() && g.decoded.idle() }
 
 // feedValue is feed for a restored value, whose dots don't make it a host.
@@ -110,6 +112,11 @@ func (g *urlGuard) feed(text string) {
 		g.written.feed(text[i])
 		if c, complete := g.decode(text[i]); complete {
 			g.decoded.feed(c)
+		}
+
+		if g.bySchema {
+			g.written.bare = g.decoded.bare
+			g.written.dotted = g.decoded.dotted
 		}
 	}
 }
@@ -170,7 +177,7 @@ func (t *urlTracker) inAddress() bool { return t.bare || t.markdown.inAddress() 
 
 func (t *urlTracker) idle() bool {
 	opens := t.escaped || strings.IndexByte("]</", t.recent.last()) >= 0
-	return !opens && !t.inAddress() && !t.html.inTag()
+	return !opens && !t.inAddress()
 }
 
 func (t *urlTracker) admits(value string) bool {
@@ -225,7 +232,8 @@ func (t *urlTracker) feed(c byte) {
 	}
 }
 
-// feedBare follows URLs without markup, which last to the end of their word or of their JSON string.
+// feedBare follows URLs without markup, which last to the end of their word or of their JSON string,
+// or to the next tag.
 func (t *urlTracker) feedBare(c byte) {
 	if t.first == 0 && !blank(c) {
 		t.first = c
@@ -233,7 +241,8 @@ func (t *urlTracker) feedBare(c byte) {
 
 	isJSON := t.first == '{' || t.first == '['
 	afterString := isJSON && t.recent.last() == '"' && strings.IndexByte(",:]}", c) >= 0
-	if blank(c) || afterString {
+	beginsTag := c == '<' && !t.html.inTag()
+	if blank(c) || afterString || beginsTag {
 		t.bare = false
 		t.dotted = false
 		return

@@ -7,6 +7,8 @@ type htmlURLs struct {
 	awaited      bool // such a value begins with the next word
 	anchor       bool // the only open tag is <a>, whose href needs a click
 	style        bool // in a style element
+	styleName    bool // the last byte has completed "<style", which may be the beginning of another name
+	embeds       bool // an open tag is that of an element which fetches its src or data
 }
 
 // quotedSpan says in which ways the text may be inside something. Several can hold at once.
@@ -24,7 +26,9 @@ func (h *htmlURLs) feed(t *urlTracker, c byte) {
 		h.continueAddress(t, c)
 	}
 	if h.inTag() {
+		h.continueName(t, c)
 		h.continueTag(t, c)
+		h.embeds = h.embeds && h.inTag()
 	}
 
 	if t.recent.last() == '<' && is(c, cLetter) {
@@ -59,13 +63,31 @@ func (h *htmlURLs) continueAddress(t *urlTracker, c byte) {
 	}
 }
 
-func (h *htmlURLs) continueTag(t *urlTracker, c byte) {
+// embeddingTags begin the elements that fetch their attribute src or data, in browsers and mail programs.
+var embeddingTags = []string{
+	"<amp-anim", "<amp-img", "<audio", "<bgsound", "<embed", "<frame", "<iframe", "<image", "<img", "<input", "<mglyph",
+	"<mj-image", "<object", "<script", "<source", "<track", "<v:fill", "<v:image", "<v:imagedata", "<video",
+}
+
+// continueName follows the name of a tag.
+func (h *htmlURLs) continueName(t *urlTracker, c byte) {
 	if t.recent.endsWith("<a") && !blank(c) {
 		h.anchor = false
 	}
-	if c == 'e' && t.recent.endsWith("<styl") {
-		h.style = true
+
+	endsName := !is(c, cToken)
+	if endsName && t.recent.endsWith(embeddingTags...) {
+		h.embeds = true
 	}
+	if h.styleName {
+		h.style = endsName
+	}
+
+	h.styleName = !h.style && c == 'e' && t.recent.endsWith("<styl")
+	h.style = h.style || h.styleName
+}
+
+func (h *htmlURLs) continueTag(t *urlTracker, c byte) {
 	if c == '=' && h.fetches(t) {
 		h.awaited = true
 	}
@@ -92,5 +114,8 @@ func (h *htmlURLs) fetches(t *urlTracker) bool {
 	if t.recent.endsWithWord("action", "content") {
 		return t.links
 	}
-	return t.recent.endsWithWord("src", "srcset", "srcdoc", "poster", "background", "data", "style", "mask", "cursor")
+	if t.recent.endsWithWord("src", "data") {
+		return h.embeds
+	}
+	return t.recent.endsWithWord("srcset", "srcdoc", "poster", "background", "style", "mask", "cursor")
 }

@@ -98,6 +98,7 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 	if it.Values != nil {
 		g.Restores = true
 		g.values = &r.deltas
+		g.values.BySchema = len(it.Request.OutputSchema) > 0
 	}
 	end := g.add(&first, r.f.o.Deltas)
 	for more := true; more && end == nil && len(g.Events) < groupEvents && g.size < groupBytes; {

@@ -95,8 +95,9 @@ type journalPayload struct {
 		Ignored  []string `json:"ignored_fields"`
 	} `json:"route"`
 	Policy *struct {
-		Decision string   `json:"decision"`
-		Reasons  []string `json:"reasons"`
+		Decision   string   `json:"decision"`
+		Reasons    []string `json:"reasons"`
+		Unrestored int      `json:"unrestored_placeholders"`
 	} `json:"policy_outcome"`
 
 	CallID     string               `json:"tool_call_id"`
@@ -219,6 +220,9 @@ func (t *timeline) model(e *client.Event, p *journalPayload) []*item {
 	}
 	if p.Policy != nil && slices.Contains(p.Policy.Reasons, "tool_call_redacted") {
 		i.Notes = append(i.Notes, "a tool call contains a redaction placeholder instead of the original value")
+	}
+	if p.Policy != nil && p.Policy.Unrestored > 0 {
+		i.Notes = append(i.Notes, "the answer contains a placeholder whose value was not restored")
 	}
 	var answer struct {
 		Message struct {

@@ -14,6 +14,9 @@ type Deltas struct {
 	open bool
 	last event.Delta // the latest piece of the answer
 	sent int         // bytes of the answer
+
+	// BySchema says that the run's request has an output schema.
+	BySchema bool
 }
 
 // Push passes on what can be released after a piece.
@@ -38,7 +41,7 @@ func (d *Deltas) Follow(next event.Type, t *Table, send func(event.Delta)) {
 	if d.stream == nil {
 		d.stream = policy.NewPeerStream()
 	}
-	d.stream.Begin(policy.NewPeerAnswers(t.Key, t.Values()).Within(state.MaxPayload))
+	d.stream.Begin(policy.NewPeerAnswers(t.Key, t.Values()).BySchema(d.BySchema).Within(state.MaxPayload))
 	d.sent = 0
 }
 

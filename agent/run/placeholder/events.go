@@ -53,11 +53,9 @@ func (x *Restorer) Restore(envelope []byte) ([]byte, error) {
 	}
 
 	if x.answers == nil {
-		t, err := Read(x.r, x.st)
-		if err != nil {
+		if err := x.load(); err != nil {
 			return nil, err
 		}
-		x.answers = policy.NewPeerAnswers(t.Key, t.Values())
 	}
 
 	v, err := event.ScanOwn(envelope)
@@ -70,12 +68,37 @@ func (x *Restorer) Restore(envelope []byte) ([]byte, error) {
 	x.size += x.answers.Size()
 
 	tooLarge := x.answers.Size() > state.MaxPayload || len(body) > state.MaxPayload
-	if tooLarge || bytes.Equal(body, v.Payload) {
+	if tooLarge {
+		body = v.Payload
+	}
+	if counted := x.withCount(event.Type(v.Type), body); len(counted) <= state.MaxPayload {
+		body = counted
+	}
+	if bytes.Equal(body, v.Payload) {
 		return nil, nil
 	}
 
 	v.Payload = body
 	return v.AppendAs(nil, x.st.TenantID), nil
+}
+
+func (x *Restorer) load() error {
+	t, err := Read(x.r, x.st)
+	if err != nil {
+		return err
+	}
+
+	rec, err := state.ReadRecord(x.r, x.st.Keys)
+	if err != nil {
+		return err
+	}
+	request, err := rec.DecodeRequest()
+	if err != nil {
+		return err
+	}
+
+	x.answers = policy.NewPeerAnswers(t.Key, t.Values()).BySchema(len(request.OutputSchema) > 0)
+	return nil
 }
 
 // Size returns the bytes of all values that x has put into events, even if these then stayed as they were.
@@ -97,8 +120,27 @@ func (x *Restorer) payload(t event.Type, body json.RawMessage) json.RawMessage {
 		return member("output", member("tool_calls", elements(x.modelCall)))(body)
 	}
 
-	body = member("output", member("text", x.text))(body)
-	return member("output", member("value", x.answers.JSON))(body)
+	return member("output", x.output)(body)
+}
+
+// output restores a run's output. The text of a JSON output is derived from its value, so that they agree.
+func (x *Restorer) output(raw json.RawMessage) json.RawMessage {
+	var out run.Output
+	if json.Unmarshal(raw, &out) != nil {
+		return raw
+	}
+
+	value := x.answers.JSON(out.Value)
+	raw = member("value", replaceWith(value))(raw)
+
+	spellsValue := out.Type == "json" && len(out.Value) > 0 && json.Valid([]byte(out.Text))
+	switch {
+	case !spellsValue:
+		return member("text", x.text)(raw)
+	case bytes.Equal(value, out.Value):
+		return raw
+	}
+	return member("text", replaceWith(payload.AppendString(nil, string(value))))(raw)
 }
 
 func (x *Restorer) text(quoted json.RawMessage) json.RawMessage {
@@ -133,6 +175,10 @@ func (x *Restorer) waitingCall(raw json.RawMessage) json.RawMessage {
 
 // edit changes a JSON value. It returns the same bytes if there is nothing to change.
 type edit func(json.RawMessage) json.RawMessage
+
+func replaceWith(value json.RawMessage) edit {
+	return func(json.RawMessage) json.RawMessage { return value }
+}
 
 // member returns the edit of one member of an object. Members that this release doesn't know stay.
 func member(name string, change edit) edit {

@@ -206,6 +206,7 @@ func addOutcome(s storage.Reader, r *run.Run, st *state.State) error {
 		out.Error = &run.Error{Code: string(fault.Internal), Message: "Failed to read the run's result from its journal.", Details: map[string]any{}}
 	}
 	r.Output, r.Error = out.Output, out.Error
+	r.Unrestored = max(out.Unrestored, 0)
 	return nil
 }
 

@@ -6760,6 +6760,7 @@ components:
         waiting: {$ref: "#/components/schemas/Waiting"}
         summary: {$ref: "#/components/schemas/RunSummary"}
         output: {$ref: "#/components/schemas/RunOutputOrNull"}
+        unrestored_placeholders: {type: integer, minimum: 1, description: "How many placeholders the output has in place of their values. Left out if there are none."}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         placement: {$ref: "#/components/schemas/Placement"}
@@ -7763,6 +7764,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         calls: {type: array, items: {$ref: "#/components/schemas/WaitingCall"}}
         deadline: {type: string, format: date-time, pattern: "Z$", description: "Of a run from another organisation: when it ends at the latest."}
+        unrestored_placeholders: {type: integer, minimum: 1, description: "How many placeholders the inputs of the calls have in place of their values. Left out if there are none."}
     ModelRequestedPayload:
       type: object
       required: [model_ref, operation, requirements, input_summary]
@@ -7881,6 +7883,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [completed]}
         output: {$ref: "#/components/schemas/RunOutput"}
+        unrestored_placeholders: {type: integer, minimum: 1, description: "How many placeholders the output has in place of their values. Left out if there are none."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunFailedPayload:

@@ -191,7 +191,14 @@ func printOutput(a *cli.App, r *client.Run) error {
 	if r.Output.Truncated {
 		a.Say("the output was truncated by a token, cost or size limit")
 	}
+	if r.Unrestored > 0 {
+		a.Say("the output has %s", unrestoredNotice(r.Unrestored))
+	}
 	return err
+}
+
+func unrestoredNotice(n int) string {
+	return fmt.Sprintf("%d placeholder(s) whose value was not restored", n)
 }
 
 // eventLine formats an event for people: time, sequence, type, and what matters in it. On a terminal of so many columns, that is folded
@@ -234,10 +241,12 @@ type payload struct {
 		Output int64 `json:"output_tokens"`
 	} `json:"usage"`
 	Policy struct {
-		Decision string   `json:"decision"`
-		Reasons  []string `json:"reasons"`
+		Decision   string   `json:"decision"`
+		Reasons    []string `json:"reasons"`
+		Unrestored int      `json:"unrestored_placeholders"`
 	} `json:"policy_outcome"`
-	Route struct {
+	Unrestored int `json:"unrestored_placeholders"`
+	Route      struct {
 		Backend string   `json:"backend"`
 		Model   string   `json:"model"`
 		Ignored []string `json:"ignored_fields"`
@@ -326,6 +335,9 @@ func detail(kind string, raw json.RawMessage) string {
 	}
 	if p.Withheld {
 		text = withheldDetail(kind, &p, text)
+	}
+	if n := max(p.Unrestored, p.Policy.Unrestored); n > 0 {
+		text += "; " + unrestoredNotice(n)
 	}
 	if p.droppedTools() {
 		text += "; the tools were dropped, because the model can't call tools"
