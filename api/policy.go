@@ -28,6 +28,7 @@ func rulesets(c *call) resource[sentRuleset, policy.Stored] {
 		updated: func(v *policy.Stored) time.Time { return v.UpdatedAt },
 		owner:   func(set *sentRuleset) (id, tenantID *string) { return &set.ID, &set.TenantID },
 		plan:    c.rulesetPlanner(),
+		notices: (*policy.Stored).PatternWarnings,
 	}
 }
 

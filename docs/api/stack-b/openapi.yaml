@@ -2531,6 +2531,7 @@ components:
       required: [ruleset, tenant_id, correlation_id]
       properties:
         ruleset: {$ref: "#/components/schemas/Ruleset"}
+        warnings: {type: array, items: {type: string}, description: "The patterns that contain a backspace or end with a line break."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     RulesetList:
