@@ -20,6 +20,9 @@ type Deltas struct {
 	open bool
 	last event.Delta // the latest piece of the answer
 	sent int         // bytes of the answer
+
+	// BySchema says that the run's request has an output schema.
+	BySchema bool
 }
 
 // Push passes on what can be released after a piece.
@@ -45,7 +48,7 @@ func (d *Deltas) Follow(next event.Type, t *Table, send func(event.Delta)) {
 		return
 	}
 
-	answers := policy.NewPeerAnswers(t.Key, t.Values()).Within(state.MaxPayload)
+	answers := policy.NewPeerAnswers(t.Key, t.Values()).BySchema(d.BySchema).Within(state.MaxPayload)
 	if d.joined == nil {
 		d.joined = policy.NewPeerStream()
 	} else {
