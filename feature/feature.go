@@ -156,6 +156,8 @@ const (
 
 	KeyIssuers     Feature = 20 // who has issued and rotated a key
 	PrincipalIndex Feature = 20 // the index of runs by principal
+
+	SealedTools Feature = 21 // all secrets in a tool's config are sealed
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

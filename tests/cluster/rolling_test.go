@@ -15,7 +15,7 @@ import (
 )
 
 // newest is the store version that the current release supports.
-const newest = 20
+const newest = 21
 
 // stamped builds the binary as another release: with the given version, and support for store versions up to storeVersion.
 func stamped(t *testing.T, version string, storeVersion int) string {
