@@ -395,5 +395,5 @@ func (t *troubles) tell(log *zap.Logger, backend string, err error, now time.Tim
 		t.logged = make(map[trouble]time.Time)
 	}
 	t.logged[this] = now
-	log.Warn("model backend is failing", zap.String("backend", backend), zap.String("error", f.Message))
+	log.Warn("model backend is failing", zap.String("backend", backend), zap.String("error", cmp.Or(fault.Summary(err), f.Message)))
 }

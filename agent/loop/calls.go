@@ -3,6 +3,7 @@ package loop
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"runtime/debug"
 	"time"
 
@@ -13,6 +14,8 @@ import (
 	"github.com/nexixai/agentos/agent/internal/a2a"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/mcp"
 	"github.com/nexixai/agentos/tenancy/budget"
 )
 
@@ -72,10 +75,24 @@ func (w *worker) invoke(ctx context.Context, in tool.Invocation) Outcome {
 	began := time.Now()
 	in.Attachments = new(payload.Attachments)
 	output, truncated, err := w.r.o.Tools.Invoke(ctx, in)
+	if isInternalFailure(ctx, err) { // errorOf hides the cause from the tenant
+		w.r.log.Error("tool call failed with an internal error",
+			zap.String("tenant_id", in.Tool.TenantID), zap.String("run_id", in.RunID), zap.String("tool_id", in.Tool.ID),
+			zap.String("correlation_id", in.CorrelationID), zap.Error(fault.ForLog(err)))
+	}
+
 	return Outcome{
 		Kind: ToolReturned, Output: output, Truncated: truncated, Err: err, Took: time.Since(began), Interrupted: err != nil && ctx.Err() != nil,
 		Attachments: *in.Attachments, Exchange: *in.Exchange,
 	}
+}
+
+// isInternalFailure tells an internal error from the other errors without a code: those of a call that
+// goes on elsewhere, or that was interrupted.
+func isInternalFailure(ctx context.Context, err error) bool {
+	_, asks := errors.AsType[*mcp.Question](err)
+	_, pending := errors.AsType[*tool.Pending](err)
+	return fault.CodeOf(err) == fault.Internal && !asks && !pending && ctx.Err() == nil
 }
 
 // await waits for the next result of a tool call, or whatever else ends the action.

@@ -63,7 +63,7 @@ func (x *indexing) setFailure(ctx context.Context, tenantID string, f failure, c
 	}
 
 	x.s.log.Log(level, "failed to compute embeddings for memory entries; will retry",
-		zap.String("tenant_id", tenantID), zap.Error(cause))
+		zap.String("tenant_id", tenantID), zap.Error(fault.ForLog(cause)))
 }
 
 // storedFailure returns none if the store can't be read: a failure only informs.
@@ -105,7 +105,7 @@ func (s *Store) reportSearch(tenantID, model string, err error) {
 	}
 
 	s.log.Log(level, "embedding model unavailable; using the built-in model for memory search",
-		zap.String("tenant_id", tenantID), zap.Error(err))
+		zap.String("tenant_id", tenantID), zap.Error(fault.ForLog(err)))
 }
 
 // lastError returns Status.LastError.

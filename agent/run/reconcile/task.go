@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -41,11 +42,12 @@ type TaskPoller struct {
 	commands *Commands
 	agents   OutsideAgents
 	task     *leader.Task
+	log      *zap.Logger
 }
 
 // NewTaskPoller registers the task with store, which must not have been started. It must be closed.
 func NewTaskPoller(store storage.Store, commands *Commands, agents OutsideAgents, log *zap.Logger) *TaskPoller {
-	p := &TaskPoller{store: store, commands: commands, agents: agents}
+	p := &TaskPoller{store: store, commands: commands, agents: agents, log: cmp.Or(log, zap.NewNop())}
 	p.task = leader.Start(leader.Options{Store: store, Name: "a2a_tasks", Queue: state.TaskPolls, Pass: p.pass, Logger: log})
 	return p
 }
@@ -93,6 +95,12 @@ func (p *TaskPoller) handle(ctx context.Context, e leader.Entry) error {
 		args.Output, args.Truncated, args.Question, args.State = status.Output, status.Truncated, status.Question, status.State
 		if args.Unreachable = status.Unreachable; status.Err != nil {
 			args.Error = new(payload.ErrorOf(fault.Of(status.Err)))
+		}
+
+		if fault.CodeOf(status.Err) == fault.Internal && ctx.Err() == nil {
+			runID, _, _ := strings.Cut(e.ID, "/")
+			p.log.Error("tool call failed with an internal error", zap.String("tenant_id", e.TenantID),
+				zap.String("run_id", runID), zap.String("tool_id", q.ToolID), zap.Error(status.Err))
 		}
 	}
 	if ctx.Err() != nil { // the request was interrupted, and the next leader repeats it

@@ -141,6 +141,10 @@ func (c *Client) Error(f Failure) error {
 			e.With("reason", "answer")
 		}
 	}
+	if f.Reason != "" {
+		f.Cause = fault.Quoting(f.Cause, f.summary(name, e))
+	}
+
 	err := model.WithScope(e.Because(f.Cause), scope)
 	if limited {
 		err = ratelimit.Wrap(err, limit)
@@ -149,6 +153,23 @@ func (c *Client) Error(f Failure) error {
 		return model.TooLong(err)
 	}
 	return err
+}
+
+// summary describes the failure for the log, without the server's words, which may quote the request.
+func (f Failure) summary(backend string, e *fault.Error) string {
+	facts := string(e.Code)
+	if f.Status != 0 {
+		facts += fmt.Sprintf(", status %d", f.Status)
+	}
+	if reason := e.Details["reason"]; reason != nil {
+		facts += fmt.Sprintf(", reason %v", reason)
+	}
+
+	switch f.Kind {
+	case KeyRefused, KeyUnreadable, Denied, NoCredit, Garbled: // their messages quote nothing
+		return fmt.Sprintf("%s (%s)", e.Message, facts)
+	}
+	return fmt.Sprintf("The model backend %q reported an error (%s).", backend, facts)
 }
 
 func orUnknown(err error) error {
