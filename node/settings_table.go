@@ -124,7 +124,8 @@ var sections = []struct {
 		},
 		{
 			Name: "postgres-content",
-			Doc:  "Also copy each run's input, output, principal, user, labels and charge, unredacted, to the table run_content.",
+			Doc: "Also copy each run's input, output, principal, user, labels and charge, unredacted, to the table run_content. " +
+				"Even without it, the table events has answers, tool arguments and tool results.",
 		},
 	}},
 	{"Limits", []Setting{
