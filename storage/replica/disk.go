@@ -27,6 +27,7 @@ type disk struct {
 	log          *zap.Logger
 
 	reserve reserve
+	noReuse atomic.Bool // ReuseForWrite drops the old contents
 
 	low       atomic.Bool   // free space is below floor
 	free      atomic.Uint64 // bytes at the last check
@@ -137,6 +138,11 @@ func (d *disk) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.Open
 
 // ReuseForWrite implements vfs.FS.
 func (d *disk) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if d.noReuse.Load() {
+		d.failed(d.FS.Remove(from))
+		return d.Create(to, c)
+	}
+
 	f, err := d.FS.ReuseForWrite(from, to, c)
 	return d.guard(to, f, err)
 }

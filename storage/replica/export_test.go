@@ -150,3 +150,11 @@ func (s *Store) SpoilHash() {
 
 // Fail reports an error as an engine's background job does.
 func (s *Store) Fail(err error) { s.fail(err) }
+
+// CompactState moves the state's data to the last level, as a busy store would in time.
+func (s *Store) CompactState() error {
+	if err := s.cur.db.Flush(); err != nil {
+		return err
+	}
+	return s.cur.db.Compact(context.Background(), []byte(metaPrefix), []byte(dataEnd), false)
+}

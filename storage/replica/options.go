@@ -87,6 +87,13 @@ type Options struct {
 	// command, and needs HasRoom. Optional.
 	OthersFull func() bool
 
+	// ScrubAfter lists prefixes of keys. After a change of their records, the replica removes all values
+	// that were deleted or overwritten until then from its files, in the background.
+	ScrubAfter []string
+	// LeastApplied returns the last entry that all members have applied, or 0 if that is unknown. It may
+	// block for a few seconds. Without it, a replica with other members doesn't scrub its log.
+	LeastApplied func() uint64
+
 	// SnapshotInterval and SnapshotBytes set how often the state is flushed and the log truncated, whichever limit is reached
 	// first; default 30 s and 3 MiB of log. That is before the state's write buffer fills up by itself, and often enough that
 	// most of the log is truncated while it is still in the log's write buffer.

@@ -42,6 +42,8 @@ func (s *Store) BackupPatched(ctx context.Context, about []byte, patcher Patcher
 	if err := s.waitApplied(ctx, s.returned.Load()); err != nil {
 		return nil, err
 	}
+	s.awaitScrub(ctx)
+
 	s.backupMu.Lock()
 	m, r, err := s.openCheckpoint(about, patcher)
 	if err != nil {

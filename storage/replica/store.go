@@ -30,7 +30,8 @@ type Store struct {
 	cache *pebble.Cache
 	spans busySpans
 
-	deleted deletedRanges
+	deleted  deletedRanges
+	scrubber scrubber
 
 	logDB *pebble.DB
 	tail  *tail
@@ -118,6 +119,7 @@ func prepare(o Options) (*Store, error) {
 		cache:          newCache(&o),
 	}
 	s.queue.wake = make(chan struct{}, 1)
+	s.scrubber.hurry = make(chan struct{}, 1)
 	s.disk = newDisk(o, s.halt)
 	s.dir = directory{fs: s.disk, root: o.Dir}
 	s.fsm = &fsm{s: s}
@@ -166,6 +168,7 @@ func (s *Store) Start(ctx context.Context) error {
 	s.background.Go(s.snapshotLoop)
 	s.background.Go(s.reclaimLoop)
 	s.background.Go(s.purgeLoop)
+	s.startScrubbing()
 	s.background.Go(s.leaveIfDiverged)
 	s.background.Go(func() { s.disk.watch(s.stop) })
 	s.background.Go(s.watchDisk)

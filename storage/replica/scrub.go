@@ -1,0 +1,201 @@
+package replica
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/cockroachdb/pebble/v2"
+	"go.uber.org/zap"
+
+	"github.com/nexixai/agentos/internal/retry"
+	"github.com/nexixai/agentos/storage"
+)
+
+// A scrub removes deleted and overwritten values from this member's files. This file decides when;
+// see "Scrubbing" in DESIGN.md.
+
+const (
+	// scrubAgainAfter is when a scrub is repeated, for the saved results of commands that were still
+	// in the state.
+	scrubAgainAfter = storage.AnswerTTL + time.Minute
+	// scrubRestFactor makes the pause after a scrub this many times as long as the scrub.
+	scrubRestFactor = 4
+	// maxBackupDelay is how long a backup waits for a scrub that is due.
+	maxBackupDelay = 5 * time.Second
+)
+
+// scrubKey holds a scrubRecord. It isn't replicated, but is copied with the tables that it describes.
+var scrubKey = []byte(metaPrefix + "scrubbed")
+
+// scrubRecord describes the last scrub of a state.
+type scrubRecord struct {
+	// Digest is that of the records under Options.ScrubAfter, and Index the entry at which it was read.
+	Digest uint64 `json:"digest"`
+	Index  uint64 `json:"index"`
+	// Again is when the scrub has to be repeated, or zero.
+	Again time.Time `json:"again,omitzero"`
+}
+
+// scrubber is the state of scrubLoop.
+type scrubber struct {
+	// changes counts the changes under Options.ScrubAfter, and handled those that need no more scrub.
+	changes, handled atomic.Uint64
+	hurry            chan struct{} // capacity 1: a backup waits
+}
+
+// Applied implements storage.Watcher.
+func (c *scrubber) Applied(uint64, []storage.Change) { c.changes.Add(1) }
+
+// Jumped implements storage.Watcher.
+func (c *scrubber) Jumped(uint64) { c.changes.Add(1) }
+
+// startScrubbing starts scrubLoop, if the options ask for it.
+func (s *Store) startScrubbing() {
+	if len(s.o.ScrubAfter) == 0 {
+		return
+	}
+
+	for _, prefix := range s.o.ScrubAfter {
+		s.Watch(prefix, &s.scrubber) // for the life of the store
+	}
+	s.scrubber.changes.Add(1) // an earlier process may have left a scrub undone
+	s.background.Go(s.scrubLoop)
+}
+
+func (s *Store) scrubLoop() {
+	for pause := s.o.SnapshotInterval; ; {
+		select {
+		case <-time.After(pause):
+		case <-s.scrubber.hurry:
+		case <-s.stop:
+			return
+		}
+
+		began := time.Now()
+		index, err := s.scrubStateIfDue()
+		pause = max(s.o.SnapshotInterval, scrubRestFactor*time.Since(began))
+
+		if err == nil {
+			err = s.scrubLog(index)
+		}
+		if err != nil && !errors.Is(err, errScrubLater) && !s.stopped() {
+			s.log.Warn("failed to remove deleted data from the store's files; will retry", zap.Error(err))
+		}
+	}
+}
+
+// scrubStateIfDue returns the entry before which the log may hold what has been scrubbed from the state.
+func (s *Store) scrubStateIfDue() (index uint64, err error) {
+	changes := s.scrubber.changes.Load() // first, because an install replaces the state and then counts
+	st := s.acquire()
+	if st == nil {
+		return 0, storage.ErrClosed
+	}
+	defer st.release()
+
+	last, err := readScrubRecord(st.db)
+	if err != nil {
+		return 0, err
+	}
+
+	repeat := !last.Again.IsZero() && time.Now().After(last.Again)
+	if !repeat && changes == s.scrubber.handled.Load() {
+		return last.Index, nil
+	}
+
+	next, err := s.nextScrub(st, last)
+	if err != nil {
+		return 0, err
+	}
+	if repeat || next.Digest != last.Digest {
+		if err := s.scrubState(st, next); err != nil {
+			return 0, err
+		}
+	}
+
+	s.scrubber.handled.Store(changes)
+	return next.Index, nil
+}
+
+func readScrubRecord(db *pebble.DB) (record scrubRecord, err error) {
+	raw, err := get(db, scrubKey)
+	if err == nil && raw != nil {
+		err = json.Unmarshal(raw, &record)
+	}
+	return record, err
+}
+
+// nextScrub returns the record of a scrub that begins now.
+func (s *Store) nextScrub(st *state, last scrubRecord) (scrubRecord, error) {
+	view := &snapshot{state: st}
+	defer view.close()
+
+	var digest uint64 // 0 without records, as in a state that was never scrubbed
+	for _, prefix := range s.o.ScrubAfter {
+		err := view.Scan(storage.Prefix(prefix), func(key string, value []byte) bool {
+			digest += xxhash.Sum64String(key + "\x00" + string(value))
+			return true
+		})
+		if err != nil {
+			return last, err
+		}
+	}
+
+	if digest != last.Digest {
+		next := scrubRecord{Digest: digest, Index: view.Index(), Again: time.Now().Add(scrubAgainAfter)}
+		return next, view.err
+	}
+
+	// After an outage, results that have long expired may not have been removed yet.
+	expiry, saved, err := storage.NextAnswer(view)
+	next := scrubRecord{Digest: digest, Index: last.Index}
+	if saved && expiry.Before(last.Again.Add(storage.AnswerTTL-scrubAgainAfter)) {
+		next.Again = time.Now().Add(scrubAgainAfter)
+	}
+	return next, err
+}
+
+// scrubState rewrites the state's tables, and records that.
+func (s *Store) scrubState(st *state, record scrubRecord) error {
+	began := time.Now()
+	if err := s.awaitEarlierReaders(st); err != nil {
+		return err
+	}
+	if err := s.rewriteTables(st.db); err != nil {
+		return err
+	}
+
+	raw, err := json.Marshal(record)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(st.db.Set(scrubKey, raw, pebble.NoSync), st.db.Flush()); err != nil {
+		return err
+	}
+
+	s.log.Info("removed deleted data from the store's files", zap.Duration("took", time.Since(began)))
+	return nil
+}
+
+// awaitScrub starts a scrub that is due, and waits for it at most maxBackupDelay: a backup with
+// deleted data is better than none.
+func (s *Store) awaitScrub(ctx context.Context) {
+	changes := s.scrubber.changes.Load()
+	if s.scrubber.handled.Load() >= changes || s.disk.low.Load() {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, maxBackupDelay)
+	defer cancel()
+
+	retry.Signal(s.scrubber.hurry)
+	for s.scrubber.handled.Load() < changes && !s.stopped() {
+		if !retry.Wait(ctx, nil, scrubPoll) {
+			return
+		}
+	}
+}
