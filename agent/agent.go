@@ -118,6 +118,12 @@ type Tool struct {
 	// WaitMS is how long a call waits for its outcome from outside at most; 0 means as long as its run may.
 	WaitMS int64           `json:"wait_ms,omitempty"`
 	Config json.RawMessage `json:"config"`
+	// SealedSecrets are the encrypted secrets of a stored tool, whose Config has masks in their place. It
+	// is empty in a tool that a kind gets to invoke. Only the node sets it, and it is never shown.
+	SealedSecrets []byte `json:"sealed_secrets,omitempty"`
+	// IgnoresOAuth marks an outside agent whose config.oauth was stored by a release that ignored it.
+	// Only the node sets it, and it is never shown.
+	IgnoresOAuth bool `json:"ignores_oauth,omitempty"`
 	// RetryForMS is how long a call is retried while the tool is down; nil means 30 s if it is idempotent, else 0.
 	RetryForMS *int64 `json:"retry_for_ms,omitempty"`
 	// SendCaller tells the tool whom each call is made for, and Bind fills in arguments with that.

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/storage"
@@ -29,6 +30,10 @@ type Options struct {
 	PrepareTool func(context.Context, *Tool) error
 	// UnsealTool, if set, restores the secrets that PrepareTool has sealed, as far as it can.
 	UnsealTool func(*Tool)
+	// Seal encrypts and decrypts the secrets in the configs of tools. It is nil on a node without a seal key.
+	Seal credential.Seal
+	// MaySeal reports whether Seal is the cluster's key, and no member lacks it. It is required with Seal.
+	MaySeal func(context.Context) bool
 	// CheckOutputSchema, if set, rejects schemas that answers can't be checked against.
 	CheckOutputSchema func(schema json.RawMessage) error
 	// ToolWarnings, if set, returns what may keep a tool from working although its definition is accepted.
@@ -52,6 +57,8 @@ type Catalog struct {
 	check    func(*Tool) error
 	prepare  func(context.Context, *Tool) error
 	unseal   func(*Tool)
+	seal     credential.Seal
+	maySeal  func(context.Context) bool
 	schemas  func(json.RawMessage) error
 	warnings func(context.Context, *Tool) []string
 	offers   func(context.Context, *Tool) ([]Offer, []LeftOut, error)
@@ -64,6 +71,7 @@ func New(o Options) *Catalog {
 	c := &Catalog{
 		store: o.Store, commands: o.Commands, builtins: slices.Clone(o.Builtins), check: o.CheckTool, schemas: o.CheckOutputSchema,
 		warnings: o.ToolWarnings, offers: o.Offers, kinds: o.Kinds, prepare: o.PrepareTool, card: o.Card, unseal: o.UnsealTool,
+		seal: o.Seal, maySeal: o.MaySeal,
 		agents: tenancy.Records[Agent]{Table: &o.Commands.agents, Store: o.Store, Log: o.Logger},
 		tools:  tenancy.Records[Tool]{Table: &o.Commands.tools, Store: o.Store, Log: o.Logger},
 	}
@@ -105,7 +113,7 @@ func (c *Catalog) ToolsOf(ctx context.Context, a *Agent) (tools []Tool, err erro
 func (c *Catalog) readTools(r storage.Reader, tenantID string, toolIDs []string) ([]Tool, error) {
 	tools, builtins, cache := make([]Tool, 0, len(toolIDs)), c.builtinsOf(tenantID), offerCache{}
 	for _, toolID := range toolIDs {
-		found, err := c.commands.find(r, tenantID, toolID, builtins, cache)
+		found, err := c.commands.find(r, tenantID, toolID, builtins, cache, c.seal)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return nil, err
 		}
@@ -161,11 +169,11 @@ func (c *Catalog) DeleteAgent(ctx context.Context, by tenancy.Actor, agentID str
 func (c *Catalog) GetTool(ctx context.Context, r storage.Read, tenantID, toolID string) (*Tool, uint64, error) {
 	t, index, err := c.tools.Get(ctx, r, tenantID, toolID, c.builtinsOf(tenantID)...)
 	if !fault.Is(err, fault.NotFound) {
-		return t, index, err
+		return OpenTool(c.seal, t), index, err
 	}
 	err = storage.Find(ctx, c.store, r, func(s storage.Snapshot) error {
 		index = s.Index()
-		found, err := c.commands.findOffered(s, tenantID, toolID, offerCache{})
+		found, err := c.commands.findOffered(s, tenantID, toolID, offerCache{}, c.seal)
 		if err == nil {
 			t = &found[0]
 		}
@@ -184,6 +192,7 @@ func (c *Catalog) builtinsOf(tenantID string) []Tool {
 }
 
 // ListTools returns one page of the builtin tools and the tenant's own: see tenancy.Records.List.
+// It doesn't open sealed tools.
 func (c *Catalog) ListTools(ctx context.Context, r storage.Read, tenantID, cursor string, limit int) (list []Tool, next string, index uint64, err error) {
 	return c.tools.List(ctx, r, tenantID, cursor, limit, c.builtinsOf(tenantID)...)
 }
@@ -200,7 +209,13 @@ func (c *Catalog) PutTool(ctx context.Context, by tenancy.Actor, t Tool) (_ *Too
 	if err := t.checkApprovalNames(); err != nil {
 		return nil, false, 0, err
 	}
-	done, index, err := c.commands.putTool.Do(ctx, c.store, id.New(id.Command), putTool{By: by.ForTenant(), Tool: t})
+
+	stored, err := c.storedForm(ctx, &t)
+	if err != nil {
+		return nil, false, 0, err
+	}
+
+	done, index, err := c.commands.putTool.Do(ctx, c.store, id.New(id.Command), putTool{By: by.ForTenant(), Tool: *stored})
 	if err != nil {
 		return nil, false, index, err
 	}
@@ -248,16 +263,22 @@ func (c *Catalog) RefreshTool(ctx context.Context, by tenancy.Actor, toolID stri
 		return nil, 0, fault.New(fault.Conflict, "%s can't be refreshed: only MCP servers and A2A agents support refresh. "+
 			"To update a REST API, import its document again.", toolID).With("field", "tool_id")
 	}
-	former, updated := t.Offers, t.UpdatedAt
+
+	stored := *t
+	t = OpenTool(c.seal, t)
+	if err := CheckOpen(t); err != nil {
+		return nil, 0, err
+	}
+
 	if err := c.pin(withLister(ctx, by), t); err != nil {
 		return nil, 0, err
 	}
-	if err := t.checkApprovalNames(); err != nil && t.offersMoreThan(former) { // it may have been renamed
+	if err := t.checkApprovalNames(); err != nil && t.offersMoreThan(stored.Offers) { // it may have been renamed
 		return nil, 0, err
 	}
 	done, index, err := c.commands.refreshTool.Do(ctx, c.store, id.New(id.Command), refreshTool{
-		By: by.ForTenant(), ID: toolID, Config: t.Config, Offers: t.Offers, LeftOut: t.LeftOut,
-		Card: t.Card, Description: t.Description, UpdatedAt: updated,
+		By: by.ForTenant(), ID: toolID, Config: stored.Config, SealedSecrets: stored.SealedSecrets,
+		Offers: t.Offers, LeftOut: t.LeftOut, Card: t.Card, Description: t.Description, UpdatedAt: stored.UpdatedAt,
 	})
 	if err != nil {
 		return nil, index, err

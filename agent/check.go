@@ -66,6 +66,9 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 		return err
 	}
 	t.TenantID = by.Auth.TenantID
+	t.SealedSecrets = nil
+	t.IgnoresOAuth = false
+
 	if err := c.readOnly(t.ID); err != nil {
 		return err
 	}
@@ -107,6 +110,15 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 	return c.prepare(ctx, t)
 }
 
+// inEffect returns a copy of a stored tool as a put would have to define it to change nothing.
+func (c *Catalog) inEffect(stored *Tool) *Tool {
+	t := *OpenTool(c.seal, stored)
+	t.Config = EffectiveConfig(&t)
+	t.SealedSecrets = nil // if this node can't open them, they count as changed
+	t.IgnoresOAuth = false
+	return &t
+}
+
 // PlanTool validates t as PutTool does, but contacts no server. It returns the stored tool, or nil,
 // and what would replace it. Both have their secrets in the clear, so that they can be compared.
 // The names of the tool with the id replaced, which may be "", count as free.
@@ -125,7 +137,7 @@ func (c *Catalog) PlanTool(
 		}
 		stored, err := c.commands.Tool(s, t.TenantID, t.ID)
 		if err == nil {
-			before = new(*stored)
+			before = c.inEffect(stored)
 		} else if fault.Is(err, fault.NotFound) {
 			return nil
 		}

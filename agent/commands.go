@@ -38,9 +38,12 @@ func Define(reg *storage.Registry) *Commands {
 		},
 		tools: tenancy.Table[Tool]{
 			Part: "tools", Noun: "tool", Plural: "tools",
-			Upgrade: func(t *Tool) { t.NormalizeCase() },
-			ID:      func(t *Tool) string { return t.ID },
-			Dates:   func(t *Tool) (created, updated *time.Time) { return &t.CreatedAt, &t.UpdatedAt },
+			Upgrade: func(t *Tool) {
+				t.NormalizeCase()
+				t.markIgnoredOAuth()
+			},
+			ID:    func(t *Tool) string { return t.ID },
+			Dates: func(t *Tool) (created, updated *time.Time) { return &t.CreatedAt, &t.UpdatedAt },
 		},
 	}
 	c.putAgent = storage.Define(reg, "agent.put", c.evalPutAgent)
@@ -64,7 +67,7 @@ func Define(reg *storage.Registry) *Commands {
 		tenancy.ExportJSON(tenancy.Whole[Agent]))
 	c.tools.Declare(reg, "tool", tenancy.ExportJSON(func(t *Tool) *Tool {
 		t.NormalizeCase()
-		t.Config = ShownConfig(t)
+		Redact(t)
 		return t
 	}))
 	tenancy.Derived.Declare(reg, "tenant/{tenant}/tool-names/{name}", followedKey("{tenant}", "{agent}"))
@@ -79,14 +82,17 @@ func (c *Commands) Agent(r storage.Reader, tenantID, agentID string) (*Agent, er
 	return c.agents.Get(r, tenantID, agentID)
 }
 
-// Tool is like Agent, for a tool that the tenant has defined.
+// Tool is like Agent, for a tool that the tenant has defined. It may be sealed; see OpenTool.
 func (c *Commands) Tool(r storage.Reader, tenantID, toolID string) (*Tool, error) {
 	return c.tools.Get(r, tenantID, toolID)
 }
 
+// ToolTable returns the table of tools, for commands that change only their stored form.
+func (c *Commands) ToolTable() *tenancy.Table[Tool] { return &c.tools }
+
 // StoredTools returns the tenant's own tools that an id in an agent's list stands for.
 func (c *Commands) StoredTools(r storage.Reader, tenantID, toolID string) ([]Tool, error) {
-	return c.find(r, tenantID, toolID, nil, offerCache{})
+	return c.find(r, tenantID, toolID, nil, offerCache{}, nil)
 }
 
 // PutAgent validates an agent and stores it in by's tenant, as part of another package's command.

@@ -25,15 +25,19 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 	} else if err != nil {
 		return err
 	}
+	if err := CheckOpen(found); err != nil && bytes.Contains(t.Config, []byte(maskJSON)) {
+		return err
+	}
+
 	before := *found
-	shown, sent := membersOf(ShownConfig(&before)), membersOf(t.Config)
+	shown, sent := membersOf(shownConfig(&before)), membersOf(t.Config)
 	if c.unseal != nil {
 		c.unseal(&before)
 	}
 	stored, config, kept := membersOf(before.Config), maps.Clone(sent), ""
-	for _, name := range []string{"oauth", "signing_secret", "headers"} {
+	for _, name := range secretMembers() {
 		if sent[name] != nil && equalJSON(sent[name], shown[name]) && !equalJSON(shown[name], stored[name]) {
-			if name == "oauth" && bytes.Equal(before.Config, found.Config) {
+			if name == "oauth" && !found.IgnoresOAuth && bytes.Equal(before.Config, found.Config) {
 				return fault.Invalid("config.oauth",
 					"The secret in config.oauth must be entered again, because this node can't decrypt it.")
 			}

@@ -10,57 +10,97 @@ import (
 // ShownSecret is shown in place of secrets.
 const ShownSecret = "********"
 
-// RedactConfig returns a tool's config in a form that may be shown. It masks the signing and OAuth secrets and the values of all headers, any of
-// which may be a credential.
-func RedactConfig(config json.RawMessage) json.RawMessage {
-	var members map[string]json.RawMessage
-	var headers map[string]string
-	if json.Unmarshal(config, &members) != nil {
-		return config
-	}
-	_, signed := members["signing_secret"]
-	if raw, has := members["headers"]; has && json.Unmarshal(raw, &headers) != nil {
+// maskJSON is ShownSecret as a JSON value.
+const maskJSON = `"` + ShownSecret + `"`
+
+// secretMembers returns the members of a tool's config that hold secrets. It decides both what
+// responses mask and what the store seals.
+func secretMembers() []string { return []string{"oauth", "signing_secret", "headers"} }
+
+// maskMember returns a member of the config of a tool of the given kind with its secrets masked, or
+// nil if it is not a secret member.
+func maskMember(kind, name string, value json.RawMessage) json.RawMessage {
+	switch {
+	case !isSecretMember(kind, name):
 		return nil
+	case name == "headers":
+		return maskHeaders(value)
+	case name == "oauth":
+		return maskOAuth(value)
 	}
-	if oauth := redactOAuth(members); !oauth && !signed && len(headers) == 0 {
-		return config
-	}
-	if signed {
-		members["signing_secret"] = json.RawMessage(`"` + ShownSecret + `"`)
-	}
-	if len(headers) > 0 {
-		for name := range headers {
-			headers[name] = ShownSecret
-		}
-		members["headers"], _ = json.Marshal(headers) // strings always encode
-	}
-	out, err := json.Marshal(members)
-	if err != nil {
-		return nil
-	}
-	return out
+	return json.RawMessage(maskJSON)
 }
 
-// ShownConfig is RedactConfig for a tool's config. It also masks the ignored members that resemble a
-// secret member, such as header for headers. Kinds from extensions may give such names a meaning.
-func ShownConfig(t *Tool) json.RawMessage {
-	shown := RedactConfig(t.Config)
-	if !slices.Contains([]string{"http", "mcp", KindA2A}, t.Kind) {
-		return shown
+// isSecretMember includes the ignored members that resemble a secret member, such as header for
+// headers. Kinds from extensions may give such names a meaning.
+func isSecretMember(kind, name string) bool {
+	if slices.Contains(secretMembers(), name) {
+		return true
+	}
+	return slices.Contains([]string{"http", mcp, KindA2A}, kind) && strictjson.Nearest(name, secretMembers()) != ""
+}
+
+// maskHeaders masks the values of all headers, any of which may be a credential.
+func maskHeaders(value json.RawMessage) json.RawMessage {
+	var headers map[string]string
+	if json.Unmarshal(value, &headers) != nil {
+		return json.RawMessage(maskJSON)
+	}
+	if len(headers) == 0 {
+		return nil
 	}
 
-	secrets := []string{"headers", "signing_secret", "oauth"}
-	members := membersOf(shown)
-	masked := false
-	for name := range members {
-		if !slices.Contains(secrets, name) && strictjson.Nearest(name, secrets) != "" {
-			members[name] = json.RawMessage(`"` + ShownSecret + `"`)
-			masked = true
+	for name := range headers {
+		headers[name] = ShownSecret
+	}
+	masked, _ := json.Marshal(headers) // strings always encode
+	return masked
+}
+
+func maskOAuth(value json.RawMessage) json.RawMessage {
+	members := membersOf(value)
+	if members == nil {
+		return nil
+	}
+
+	for _, name := range []string{"client_secret", "private_key"} {
+		if members[name] != nil {
+			members[name] = json.RawMessage(maskJSON)
+		}
+	}
+	masked, _ := json.Marshal(members) // they were decoded from JSON
+	return masked
+}
+
+// RedactConfig returns a tool's config in a form that may be shown. It masks the signing and OAuth
+// secrets and the values of all headers.
+func RedactConfig(config json.RawMessage) json.RawMessage { return shownConfig(&Tool{Config: config}) }
+
+// shownConfig is RedactConfig for a tool whose kind is known.
+func shownConfig(t *Tool) json.RawMessage {
+	members := membersOf(t.Config)
+	changed := false
+	for name, value := range members {
+		if masked := maskMember(t.Kind, name, value); masked != nil {
+			members[name] = masked
+			changed = true
 		}
 	}
 
-	if masked {
-		shown, _ = json.Marshal(members) // they were decoded from JSON
+	switch {
+	case !changed:
+		return t.Config
+	case string(members["headers"]) == maskJSON: // malformed, so the rest may hold secrets too
+		return nil
 	}
+
+	shown, _ := json.Marshal(members) // they were decoded from JSON
 	return shown
+}
+
+// Redact changes t to the form that may be shown.
+func Redact(t *Tool) {
+	t.Config = shownConfig(t)
+	t.SealedSecrets = nil
+	t.IgnoresOAuth = false
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/internal/credential"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -62,6 +63,7 @@ func (t *Tool) Offered() []Tool {
 			ID: o.ToolID, TenantID: t.TenantID, Name: ToolName(o.ToolID), Kind: t.Kind, Description: o.Description, InputSchema: o.InputSchema,
 			Idempotent: t.Idempotent, Approval: t.Approval, WaitMS: t.WaitMS, Server: t.ID,
 			SeparateApprover: t.SeparateApprover, SendCaller: t.SendCaller, RetryForMS: t.RetryForMS, AutoApprove: t.AutoApprove,
+			SealedSecrets: t.SealedSecrets,
 		}
 		one.Bind, _ = t.Bind.Declared(o.InputSchema) // those that can't be bound were left out
 		if op, ok := operations[o.Name]; ok {
@@ -109,12 +111,16 @@ func (t *Tool) In(list []string) bool {
 type offerCache map[string][]Tool
 
 // find returns the tools that an id in a list stands for: the tool with this id, the one that a server offers under it, or all that a server
-// offers. It returns fault.NotFound if there is none.
-func (c *Commands) find(r storage.Reader, tenantID, toolID string, builtins []Tool, cache offerCache) ([]Tool, error) {
+// offers. It returns fault.NotFound if there is none. seal opens the tools, and may be nil.
+func (c *Commands) find(
+	r storage.Reader, tenantID, toolID string, builtins []Tool, cache offerCache, seal credential.Seal,
+) ([]Tool, error) {
 	t, err := c.tools.Get(r, tenantID, toolID, builtins...)
+	t = OpenTool(seal, t)
+
 	switch {
 	case fault.Is(err, fault.NotFound):
-		return c.findOffered(r, tenantID, toolID, cache)
+		return c.findOffered(r, tenantID, toolID, cache, seal)
 	case err != nil:
 		return nil, err
 	case t.IsServer():
@@ -124,7 +130,9 @@ func (c *Commands) find(r storage.Reader, tenantID, toolID string, builtins []To
 }
 
 // findOffered returns the tool that a server offers under an id, whose beginning is that of the server.
-func (c *Commands) findOffered(r storage.Reader, tenantID, toolID string, cache offerCache) ([]Tool, error) {
+func (c *Commands) findOffered(
+	r storage.Reader, tenantID, toolID string, cache offerCache, seal credential.Seal,
+) ([]Tool, error) {
 	for end := strings.LastIndexByte(toolID, '.'); end > len("tool"); end = strings.LastIndexByte(toolID[:end], '.') {
 		server, err := c.tools.Get(r, tenantID, toolID[:end])
 		if fault.Is(err, fault.NotFound) {
@@ -133,7 +141,7 @@ func (c *Commands) findOffered(r storage.Reader, tenantID, toolID string, cache 
 			return nil, err
 		}
 		if cache[server.ID] == nil {
-			cache[server.ID] = server.Offered()
+			cache[server.ID] = OpenTool(seal, server).Offered()
 		}
 		offered := cache[server.ID]
 		if i := slices.IndexFunc(offered, func(t Tool) bool { return t.ID == toolID }); i >= 0 {
@@ -148,13 +156,27 @@ type refreshTool struct {
 	By     tenancy.By `json:"by"`
 	ID     string     `json:"id"`
 	Offers []Offer    `json:"offers"`
-	// Config is that with which the server was asked.
-	Config  json.RawMessage `json:"config"`
-	LeftOut []LeftOut       `json:"left_out"`
+	// Config and SealedSecrets are those with which the server was asked, in their stored form.
+	Config        json.RawMessage `json:"config"`
+	SealedSecrets []byte          `json:"sealed_secrets,omitempty"`
+	LeftOut       []LeftOut       `json:"left_out"`
 	// Card and Description are set for an outside agent. UpdatedAt is that of the definition that was read.
 	Card        *Card     `json:"card,omitempty"`
 	Description string    `json:"description,omitempty"`
 	UpdatedAt   time.Time `json:"updated_at,omitzero"`
+}
+
+// outdatedBy reports whether the stored tool differs from the one with which the server was asked.
+func (r *refreshTool) outdatedBy(stored *Tool) bool {
+	if len(stored.SealedSecrets) > 0 && stored.UpdatedAt.Equal(r.UpdatedAt) {
+		return false // it may have been sealed meanwhile
+	}
+	if !bytes.Equal(stored.Config, r.Config) || !bytes.Equal(stored.SealedSecrets, r.SealedSecrets) {
+		return true
+	}
+
+	dependsOnMore := r.Card != nil || len(stored.Bind) > 0
+	return dependsOnMore && !stored.UpdatedAt.Equal(r.UpdatedAt)
 }
 
 // Refreshed is a server with its new definitions, and how they differ from the former ones. Its lists have the ids of tools.
@@ -170,7 +192,7 @@ func (c *Commands) evalRefreshTool(tx storage.Tx, r refreshTool) (Refreshed, err
 	if err != nil {
 		return Refreshed{}, err
 	}
-	if !bytes.Equal(former.Config, r.Config) || (r.Card != nil || len(former.Bind) > 0) && !former.UpdatedAt.Equal(r.UpdatedAt) {
+	if r.outdatedBy(former) {
 		return Refreshed{}, fault.New(fault.Conflict, "The tool was modified concurrently; try again.")
 	}
 	done := Refreshed{Tool: *former, Added: []string{}, Removed: []string{}, Changed: []string{}}
@@ -236,19 +258,4 @@ func (c *Catalog) awaitLogin(ctx context.Context, t *Tool, err error) error {
 
 	t.LeftOut = []LeftOut{{Name: "*", Reason: fault.Of(err).Message}}
 	return c.checkNames(t)
-}
-
-// redactOAuth masks the secrets in the member oauth of a config, and reports whether there is one.
-func redactOAuth(config map[string]json.RawMessage) bool {
-	var members map[string]json.RawMessage
-	if json.Unmarshal(config["oauth"], &members) != nil {
-		return false
-	}
-	for _, name := range []string{"client_secret", "private_key"} {
-		if members[name] != nil {
-			members[name] = json.RawMessage(`"` + ShownSecret + `"`)
-		}
-	}
-	config["oauth"], _ = json.Marshal(members) // raw messages always encode
-	return true
 }

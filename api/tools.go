@@ -88,10 +88,14 @@ func tools(c *call) resource[agent.Tool, agent.Tool] {
 			}
 			return slices.Concat(c.s.o.Catalog.ToolWarnings(c.ctx(), t), rule.ToolWarnings(t), c.agentToolWarnings(t), c.keptOffersWarnings(t))
 		},
-		notices:      c.unroutedToolWarnings,
+		notices:      c.toolNotices,
 		consequences: c.toolImpact,
 		plan:         c.toolPlanner(),
 	}
+}
+
+func (c *call) toolNotices(t *agent.Tool) []string {
+	return append(c.unroutedToolWarnings(t), c.s.o.Catalog.SecretNotices(c.ctx(), c.auth.TenantID, t.ID)...)
 }
 
 // agentToolWarnings warns of a tool that stands for an agent which isn't there, here or elsewhere. It may come later.
@@ -122,7 +126,7 @@ func (c *call) refreshTool() error {
 // redacted removes the secrets from a tool, which may be nil, and returns it.
 func redacted(t *agent.Tool) *agent.Tool {
 	if t != nil {
-		t.Config = agent.ShownConfig(t)
+		agent.Redact(t)
 	}
 	return t
 }

@@ -42,6 +42,7 @@ func (n *Node) openAgents(context.Context) error {
 	n.openToolAuth()
 	n.openTools()
 	n.openCatalog()
+	n.openToolSealing()
 	n.openHub()
 	n.openSessions()
 	n.openLedger()
@@ -173,7 +174,9 @@ func (n *Node) openOutsideAgents(withOAuth func(*agent.Tool) (tool.Doer, error))
 	kind.ScreenFile = func(ctx context.Context, tenantID, agentID, fileID string) error {
 		return n.w.runs.Outbound.ScreenMessageFile(ctx, tenantID, agentID, fileID)
 	}
-	poller := reconcile.NewTaskPoller(n.w.store, n.w.commands.run.Reconcile, kind, n.log.Named("run"))
+
+	agents := storedAgents{kind: kind, seal: n.toolSeal()}
+	poller := reconcile.NewTaskPoller(n.w.store, n.w.commands.run.Reconcile, agents, n.log.Named("run"))
 	n.down.close("tasks of outside agents", poller.Close)
 	return kind
 }
@@ -188,6 +191,8 @@ func (n *Node) openCatalog() {
 		CheckTool:         n.checkTool,
 		PrepareTool:       w.toolAuth.Prepare,
 		UnsealTool:        w.toolAuth.Unseal,
+		Seal:              n.toolSeal(),
+		MaySeal:           n.maySealPut,
 		CheckOutputSchema: n.checkOutputSchema,
 		ToolWarnings:      w.tools.Warnings,
 		Offers:            w.tools.Offers,

@@ -52,7 +52,7 @@ func (n *Node) drill() *drill.State { return n.dir.id.Drill }
 func runsInDrill(s *drill.State, task string) (runs, classified bool) {
 	switch task {
 	case "members", "session_expiry", "run_leases", "run_deadlines", "run_review", "tool_workers",
-		"receipt_lines", "tenant_deletion", "file_bucket", "run_trends", "tool_logins":
+		"receipt_lines", "tenant_deletion", "file_bucket", "run_trends", "tool_logins", "tool_sealing":
 		return true, true
 	case "sweep", "run_retention", "audit_retention", "inbound_notes", "feed_cleanup":
 		return false, true

@@ -20,6 +20,7 @@ import (
 // eligibilityParts keep work away from this node while its configuration would fail it.
 type eligibilityParts struct {
 	judge eligibility.Judge
+	keys  eligibility.Keys
 	wake  chan struct{} // capacity 1: a review is due; nil in a node without a cluster listener
 
 	mu     sync.Mutex

@@ -21,6 +21,7 @@ import (
 	"github.com/nexixai/agentos/agent/schedule"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/toolauth"
+	"github.com/nexixai/agentos/agent/toolseal"
 	"github.com/nexixai/agentos/agent/webhook"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/backup"
@@ -123,6 +124,7 @@ type commands struct {
 	queue    *queue.Commands
 	run      *wiring.Commands
 	toolAuth *toolauth.Commands
+	toolSeal *toolseal.Commands
 	budget   *budget.Commands
 	webhook  *webhook.Commands
 	schedule *schedule.Commands
@@ -167,6 +169,7 @@ func define() commands {
 	c.members = registry.Define(reg)
 	c.peerings = registry.DefinePeerings(reg)
 	c.toolAuth = toolauth.Define(reg, c.agent)
+	c.toolSeal = defineToolSealing(reg, c.agent)
 	c.routes = placement.Define(reg)
 	c.offers = offer.Define(reg, c.agent, c.routes)
 	c.reports = registry.DefineReports(reg)

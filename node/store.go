@@ -10,11 +10,13 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/nexixai/agentos/agent/toolseal"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // serviceStore is what the services need of the replica. The lifecycle test keeps it in memory.
@@ -44,7 +46,9 @@ func (n *Node) openStore(ctx context.Context) error {
 		Room:       func(serverID string) (int64, bool) { return n.cluster.membership.Room(serverID) },
 		OthersFull: func() bool { return n.cluster.membership.OthersFull() },
 		Fatal:      n.exitOnStoreFailure, OpenFiles: n.w.descriptors.perEngine,
-		MayLead: func(r storage.Reader) error { return readable(r, who.StackID, n.o.StoreVersion) },
+		ScrubAfter:   []string{tenancy.DeletionKeys, toolseal.DoneKey},
+		LeastApplied: func() uint64 { return n.cluster.membership.LeastApplied(context.Background()) },
+		MayLead:      func(r storage.Reader) error { return readable(r, who.StackID, n.o.StoreVersion) },
 	})
 	if err != nil {
 		return fmt.Errorf("store: %w", err)

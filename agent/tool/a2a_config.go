@@ -44,7 +44,7 @@ type A2AConfig struct {
 
 // A2AConfigOf returns the config of an outside agent, which is empty for any other tool, and for nil.
 func A2AConfigOf(t *agent.Tool) (c A2AConfig) {
-	if t == nil || t.Card == nil || strictjson.Decode(t.Config, &c) != nil {
+	if t == nil || t.Card == nil || strictjson.Decode(agent.EffectiveConfig(t), &c) != nil {
 		return A2AConfig{}
 	}
 	return c
@@ -102,7 +102,7 @@ func (k *A2A) options(t *agent.Tool) (a2a.Options, error) {
 // configured is options without the client for OAuth, whose settings are validated only after Check.
 func (k *A2A) configured(t *agent.Tool) (o a2a.Options, err error) {
 	var c A2AConfig
-	if err := strictjson.Decode(t.Config, &c); err != nil {
+	if err := strictjson.Decode(agent.EffectiveConfig(t), &c); err != nil {
 		return o, fault.New(fault.Internal, "invalid config for %s", t.ID).Because(err)
 	}
 	// A release may have stored these unchecked; see agent.Tool.NormalizeCase.

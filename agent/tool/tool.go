@@ -191,6 +191,9 @@ func (s *Set) Invoke(ctx context.Context, in Invocation) (output json.RawMessage
 	if err == nil && s.check != nil {
 		err = s.check(in.Tool.Kind)
 	}
+	if err == nil {
+		err = agent.CheckOpen(in.Tool)
+	}
 	if err != nil {
 		return nil, false, unsent(err)
 	}

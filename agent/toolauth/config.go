@@ -60,7 +60,7 @@ type serverConfig struct {
 // configOf returns the config of an MCP server, REST API or outside agent that uses OAuth, or nil for
 // any other tool.
 func configOf(t *agent.Tool) *serverConfig {
-	if t == nil {
+	if t == nil || t.IgnoresOAuth {
 		return nil
 	}
 

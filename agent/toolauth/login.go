@@ -51,6 +51,8 @@ func (s *Service) loginServer(ctx context.Context, auth *tenancy.Auth, toolID st
 	if err != nil {
 		return nil, tokens{}, err
 	}
+
+	t = agent.OpenTool(s.o.Seal, t)
 	c := configOf(t)
 	if c == nil || !c.interactive() {
 		return nil, tokens{}, fault.New(fault.Conflict,
@@ -63,6 +65,9 @@ func (s *Service) loginServer(ctx context.Context, auth *tenancy.Auth, toolID st
 	}
 
 	server, err := s.serverFor(t, c, agent.LoginOwner(auth))
+	if err == nil {
+		err = agent.CheckOpen(t)
+	}
 	if err != nil {
 		return nil, tokens{}, err
 	}

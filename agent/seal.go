@@ -1,0 +1,177 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/credential"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/internal/strictjson"
+	"github.com/nexixai/agentos/storage"
+)
+
+// A sealed tool has masks in its config, so commands can read it without the seal key. Opening it
+// restores the config byte for byte, because the approval of a call covers those bytes.
+
+// memberValues are values of an object's members, by their positions. A name may occur twice.
+type memberValues map[int]json.RawMessage
+
+// replaceIn returns the object with these values in place of its own.
+func (values memberValues) replaceIn(object json.RawMessage) (json.RawMessage, error) {
+	out := append(make([]byte, 0, len(object)), '{')
+	position := 0
+
+	err := rawjson.EachMember(object, func(name, value []byte) error {
+		if position > 0 {
+			out = append(out, ',')
+		}
+		if replacement, ok := values[position]; ok {
+			value = replacement
+		}
+		position++
+
+		out = fmt.Appendf(out, "%s:%s", name, value)
+		return nil
+	})
+	return append(out, '}'), err
+}
+
+// plainSecrets describes the members of a config that hold unmasked secrets.
+type plainSecrets struct {
+	names         []string
+	values, masks memberValues
+}
+
+func findSecrets(kind string, config json.RawMessage) plainSecrets {
+	found := plainSecrets{values: memberValues{}, masks: memberValues{}}
+	position := 0
+
+	_ = rawjson.EachMember(config, func(quoted, value []byte) error { // an empty config has no secrets
+		name := strictjson.Unquote(quoted)
+		if mask := maskMember(kind, name, value); mask != nil && !equalJSON(mask, value) {
+			found.names = append(found.names, name)
+			found.values[position] = value
+			found.masks[position] = mask
+		}
+		position++
+		return nil
+	})
+	return found
+}
+
+// NeedsSealing reports whether t's config has secrets that SealTool would move out of it.
+func NeedsSealing(t *Tool) bool {
+	return len(t.SealedSecrets) == 0 && len(findSecrets(t.Kind, t.Config).names) > 0
+}
+
+// sealPurpose ties sealed secrets to their tenant and tool.
+func sealPurpose(t *Tool) string { return "the secrets of " + t.TenantID + "/" + t.ID }
+
+// SealTool returns the stored form of a tool that NeedsSealing.
+func SealTool(seal credential.Seal, t *Tool) (*Tool, error) {
+	config, err := json.Marshal(t.Config) // as the store would encode it
+	if err != nil {
+		return nil, err
+	}
+
+	secrets := findSecrets(t.Kind, config)
+	plain, err := rawjson.Marshal(secrets.values)
+	if err != nil {
+		return nil, err
+	}
+
+	sealed := *t
+	if sealed.SealedSecrets, err = seal.Seal(sealPurpose(t), plain); err != nil {
+		return nil, err
+	}
+	sealed.Config, err = secrets.masks.replaceIn(config)
+	return &sealed, err
+}
+
+// OpenTool returns a stored tool with its secrets in its config. It returns t itself if that isn't
+// sealed, or if seal is nil or can't open it: call CheckOpen before the config is sent anywhere.
+func OpenTool(seal credential.Seal, t *Tool) *Tool {
+	if t == nil || len(t.SealedSecrets) == 0 || seal == nil {
+		return t
+	}
+
+	var values memberValues
+	plain, err := seal.Open(sealPurpose(t), t.SealedSecrets)
+	if err != nil || json.Unmarshal(plain, &values) != nil {
+		return t
+	}
+
+	opened := *t
+	opened.SealedSecrets = nil
+	if opened.Config, err = values.replaceIn(t.Config); err != nil {
+		return t
+	}
+	return &opened
+}
+
+// CheckOpen returns an error if t, which may be nil, has masks in place of its secrets.
+func CheckOpen(t *Tool) error {
+	if t == nil || len(t.SealedSecrets) == 0 {
+		return nil
+	}
+	return fault.New(fault.Unavailable,
+		"This node can't decrypt the secrets of %s. Restart it with the cluster's --seal-key-file, or put the tool again.",
+		t.ID).With("service", "seal")
+}
+
+// storedForm seals a tool that is being put, if the cluster is ready for that. Otherwise package
+// toolseal does it later.
+func (c *Catalog) storedForm(ctx context.Context, t *Tool) (*Tool, error) {
+	if c.seal == nil || !NeedsSealing(t) {
+		return t, nil
+	}
+
+	err := feature.SealedTools.Check(ctx, c.store, storage.Read{})
+	switch {
+	case fault.Is(err, fault.UnsupportedCapability):
+		return t, nil
+	case err != nil:
+		return nil, err
+	case !c.maySeal(ctx):
+		return t, nil
+	}
+	return SealTool(c.seal, t)
+}
+
+// SecretNotices says whether a stored tool's secrets are unencrypted or ignored.
+func (c *Catalog) SecretNotices(ctx context.Context, tenantID, toolID string) (notices []string) {
+	_ = c.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { // a tool that isn't stored has none
+		t, err := c.commands.Tool(s, tenantID, toolID)
+		if err != nil {
+			return err
+		}
+
+		if t.IgnoresOAuth {
+			notices = append(notices, ignoredOAuthNotice)
+		}
+		if c.maySeal == nil || !t.hasReadableSecrets() {
+			return nil
+		}
+
+		until := "the cluster's upgrade is finalised"
+		if feature.SealedTools.Enabled(s) {
+			until = "every member of the cluster is known to have its seal key"
+		}
+		notices = append(notices, "The tool's secrets are stored unencrypted, in backups too, until "+until+".")
+		return nil
+	})
+	return notices
+}
+
+// hasReadableSecrets is NeedsSealing without the OAuth secrets that Options.PrepareTool has encrypted.
+func (t *Tool) hasReadableSecrets() bool {
+	mayUseOAuth := t.IsServer() || t.Card != nil
+	prepared := mayUseOAuth && !t.IgnoresOAuth
+
+	readable := func(name string) bool { return name != "oauth" || !prepared }
+	return slices.ContainsFunc(findSecrets(t.Kind, t.Config).names, readable)
+}
