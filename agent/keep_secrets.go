@@ -37,7 +37,7 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 	stored, config, kept := membersOf(before.Config), maps.Clone(sent), ""
 	for _, name := range secretMembers() {
 		if sent[name] != nil && equalJSON(sent[name], shown[name]) && !equalJSON(shown[name], stored[name]) {
-			if name == "oauth" && !found.IgnoresOAuth && bytes.Equal(before.Config, found.Config) {
+			if name == "oauth" && found.usesOAuthMember() && bytes.Equal(before.Config, found.Config) {
 				return fault.Invalid("config.oauth",
 					"The secret in config.oauth must be entered again, because this node can't decrypt it.")
 			}

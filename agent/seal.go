@@ -167,11 +167,14 @@ func (c *Catalog) SecretNotices(ctx context.Context, tenantID, toolID string) (n
 	return notices
 }
 
+// usesOAuthMember reports whether a stored tool's config.oauth, if it has one, has passed Options.PrepareTool.
+func (t *Tool) usesOAuthMember() bool {
+	supported := t.IsServer() || t.Server != "" || t.Card != nil
+	return supported && !t.IgnoresOAuth
+}
+
 // hasReadableSecrets is NeedsSealing without the OAuth secrets that Options.PrepareTool has encrypted.
 func (t *Tool) hasReadableSecrets() bool {
-	mayUseOAuth := t.IsServer() || t.Card != nil
-	prepared := mayUseOAuth && !t.IgnoresOAuth
-
-	readable := func(name string) bool { return name != "oauth" || !prepared }
+	readable := func(name string) bool { return name != "oauth" || !t.usesOAuthMember() }
 	return slices.ContainsFunc(findSecrets(t.Kind, t.Config).names, readable)
 }

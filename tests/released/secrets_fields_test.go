@@ -21,7 +21,7 @@ var (
 
 // harmlessFields only look like secrets.
 var harmlessFields = regexp.MustCompile(strings.Join([]string{
-	`\.(idempotency_key|prompt_cache_key|public_key|card_key|response_headers|\w+_cost_per_token)$`,
+	`\.(idempotency_key|prompt_cache_key|public_key|card_key|header_names|response_headers|\w+_cost_per_token)$`,
 	`^(Memory|RefusedValue|MemoryResults\.results)\.key$`, // the name of a value
 	`^Backend\.key$|\.s3\.credentials$`,                   // where a secret comes from
 	// These are objects, whose own fields are examined.

@@ -120,7 +120,9 @@ func (w *secretsWorld) serve() {
 // headerValue has characters that JSON encoders may escape.
 func (w *secretsWorld) headerValue() string { return "<&> " + w.header }
 
-func (w *secretsWorld) hasHeader(r *http.Request) bool { return r.Header.Get("X-Key") == w.headerValue() }
+func (w *secretsWorld) hasHeader(r *http.Request) bool {
+	return r.Header.Get("X-Key") == w.headerValue()
+}
 
 func (w *secretsWorld) isSigned(r *http.Request) bool {
 	body, _ := io.ReadAll(r.Body) // a truncated body fails the check

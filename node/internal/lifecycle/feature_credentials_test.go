@@ -15,6 +15,7 @@ const guardedTool = "tool.guarded"
 var _ = register(feature{
 	name:     "credentials",
 	counters: []string{seen("toolkey", toolSink)},
+	sealed:   []string{"toolkey"},
 	setup: func(*draw) step {
 		return newStep(func(w *world) {
 			w.addTool(guardedTool, nil)
