@@ -1,0 +1,33 @@
+package released_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/nexixai/agentos/tests/harness"
+)
+
+const sealedHeader = "not-a-real-api-key"
+
+// version21 adds a tool whose server checks a header. The secrets of all its tools are sealed.
+func (w *fixtureWriter) version21() {
+	w.put(w.tenant, "/v1/tools/tool.sealed", `{"tool":{"kind":"http","config":{"url":"http://`+fixtureServer+`/sealed",
+		"headers":{"X-Key":"`+sealedHeader+`"},"signing_secret":"not-a-real-secret"}}}`)
+	w.put(w.tenant, "/v1/agents/agt_sealed", `{"agent":{"tool_ids":["tool.sealed"]}}`)
+}
+
+func serveSealed(w http.ResponseWriter, req *http.Request) {
+	fmt.Fprintf(w, `"authorized: %t"`, req.Header.Get("X-Key") == sealedHeader)
+}
+
+// checkSealedTool checks that the stored header still reaches the tool's server.
+func checkSealedTool(t *testing.T, tenant *harness.Client) {
+	t.Helper()
+	got := strings.Join(journal(t, tenant, tenant.Ask(t, "agt_sealed", "/call tool.sealed {}")), "\n")
+
+	if want := "authorized: true"; !strings.Contains(got, want) {
+		t.Errorf("got the journal %s, want %s in it", got, want)
+	}
+}
