@@ -158,6 +158,8 @@ const (
 	PrincipalIndex Feature = 20 // the index of runs by principal
 
 	SealedTools Feature = 21 // all secrets in a tool's config are sealed
+
+	RememberedTurns Feature = 21 // an executor gives its model its own steps of a partner's earlier turns
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -77,6 +77,7 @@ func (c *chatCall) boundRequest(m Info, req *ChatRequest) (candidate, error) {
 			c.shorten(&b, room)
 		}
 		c.makeRoom(&b)
+		c.dropRemembered(&b)
 	}
 	if err := b.exceeds(); err != nil {
 		return b, err

@@ -22,6 +22,9 @@ type History struct {
 	Pinned int
 	// Earlier is how many messages of the history belong to earlier runs. Task is the index of the task.
 	Earlier, Task int
+	// Remembered says that the steps of the earlier runs were added to what a partner has sent. They give
+	// way to the run's limits of cost and tokens.
+	Remembered bool
 	// Cut is that of the previous call.
 	Cut Cut
 	// Repeats says that the caller repeats a call whose answer is discarded because it has filled the

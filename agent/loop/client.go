@@ -12,15 +12,14 @@ import (
 	"github.com/nexixai/agentos/model"
 )
 
-// clientToolID stands for all of the client's tools in the journal.
-const clientToolID = "tool.client"
-
 // Client is what the run's creator adds to its model calls. The zero value adds nothing.
 type Client struct {
 	RunID string
 	// Tools are executed by the client, after the run has ended with their calls.
 	Tools      []model.Tool
 	ToolChoice string
+	// Names are those of the client's tools, even if it has chosen that none is called.
+	Names []string
 	// Steps are the tool calls and results that follow the user's last message in the input.
 	Steps []model.Message
 	// Turns are those of the runs whose tool calls are in the input.
@@ -51,12 +50,15 @@ func (w *worker) planClient(p *Plan, host *partner.Agent) (earlier []model.Messa
 	} else if added != "" {
 		p.Instructions = added
 	}
+	for _, t := range in.Tools {
+		p.Client.Names = append(p.Client.Names, t.Name)
+	}
 	if in.ToolChoice == "none" {
 		return input[:task], nil
 	}
 	for _, t := range in.Tools {
 		p.Client.Tools = append(p.Client.Tools, model.Tool{
-			ID: clientToolID, Name: t.Name, Description: t.Description, InputSchema: t.InputSchema, Strict: t.Strict,
+			ID: history.ClientToolID, Name: t.Name, Description: t.Description, InputSchema: t.InputSchema, Strict: t.Strict,
 		})
 	}
 	if (in.ToolChoice == "required" || p.Client.has(in.ToolChoice)) && in.ToolChoice != "auto" {

@@ -37,17 +37,38 @@ type contextState struct {
 // planContext adds the messages before the run's task to the plan. input has those of the run's
 // own input. If the model has more room than that of the latest call, it gets what that left out.
 func (w *worker) planContext(p *Plan, a *agent.Agent, input []model.Message) error {
-	h := w.work.History
+	h, err := w.history(p, input, false)
+	if err != nil {
+		return err
+	}
+
 	if h.Cut != (model.Cut{}) || h.Dropped > 0 {
 		// If there is no route, the first call reports it.
 		if room, err := w.r.o.Gateway.Room(w.r.ctx, w.caller, p.ModelRef); err == nil && !h.Cut.Fits(room) {
-			if h, err = w.r.o.History.WholeHistory(w.r.ctx, &w.work.Assignment); err != nil {
+			if h, err = w.history(p, input, true); err != nil {
 				return err
 			}
 		}
 	}
-	p.History, p.Window, p.Summarize = slices.Concat(h.Messages, input), h.Window, a.SummarizeContext
+
+	p.History, p.Window = h.Messages, h.Window
+	p.Summarize = a.SummarizeContext
 	return nil
+}
+
+// history returns all messages before the run's task. whole includes what earlier calls have left out.
+func (w *worker) history(p *Plan, input []model.Message, whole bool) (h history.History, err error) {
+	if w.work.PartnerTurn {
+		sent := history.Sent{Messages: input, ClientTools: p.Client.Names}
+		return w.r.o.History.PartnerHistory(w.r.ctx, &w.work.Assignment, sent, whole)
+	}
+
+	h = w.work.History
+	if whole {
+		h, err = w.r.o.History.WholeHistory(w.r.ctx, &w.work.Assignment)
+	}
+	h.Messages = slices.Concat(h.Messages, input)
+	return h, err
 }
 
 // plannedCut returns what a prepared call is going to leave out.
@@ -69,6 +90,7 @@ func (s *State) addMessages(request *model.ChatRequest) *model.History {
 	request.Memo = &c.memo
 	return &model.History{
 		Pinned: len(summary), Earlier: c.Earlier(), Task: len(s.plan.History), Cut: c.Cut, Repeats: true, Filled: s.filled,
+		Remembered: c.Remembered,
 	}
 }
 

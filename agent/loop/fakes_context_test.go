@@ -20,3 +20,7 @@ func (h *fakeNode) Room(context.Context, model.Caller, string) (int64, error) { 
 func (h *fakeNode) InputMessages(_ context.Context, a *run.Assignment) ([]model.Message, []run.Turn, error) {
 	return a.Request.Input.ForModel(), nil, nil
 }
+
+func (h *fakeNode) PartnerHistory(_ context.Context, _ *run.Assignment, sent history.Sent, _ bool) (history.History, error) {
+	return history.History{Messages: sent.Messages}, nil
+}

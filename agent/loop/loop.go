@@ -57,6 +57,8 @@ var _ Runs = (*service.Service)(nil)
 type History interface {
 	// WholeHistory is Work.History with what earlier model calls have left out.
 	WholeHistory(ctx context.Context, a *run.Assignment) (history.History, error)
+	// PartnerHistory takes the place of both for a run with Work.PartnerTurn.
+	PartnerHistory(ctx context.Context, a *run.Assignment, sent history.Sent, whole bool) (history.History, error)
 	// InputMessages returns the messages of an input with tool calls, with the steps and turns that led to them.
 	InputMessages(ctx context.Context, a *run.Assignment) ([]model.Message, []run.Turn, error)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -366,7 +367,7 @@ func boundName(name string) string {
 // resolve returns the id of the tool that a model means. The named tool may not have been offered, and may not even exist.
 func (s *State) resolve(c *model.ToolCall) string {
 	if s.plan.Client.has(c.Name) {
-		return clientToolID
+		return history.ClientToolID
 	}
 	for i := range s.plan.Tools {
 		t := &s.plan.Tools[i]

@@ -253,6 +253,9 @@ func NewMessage(role string, fileIDs []string, text string) InputMessage {
 // VerbatimAuthor is the name of an answer in a history that After makes Verbatim.
 const VerbatimAuthor = "receiver"
 
+// FilesStayNote ends an earlier message whose files another organisation doesn't get.
+const FilesStayNote = "[Files were here, which stay at their organisation.]"
+
 // After returns in with earlier messages before it, for an organisation that takes messages. Tool calls stay here. Of the files in history,
 // those among fileIDs go along, each once. If there is too much, the oldest messages are left out.
 func (in *Input) After(history []model.Message, fileIDs ...string) Input {
@@ -269,7 +272,7 @@ func (in *Input) After(history []model.Message, fileIDs ...string) Input {
 			}
 		}
 		if stay {
-			text = strings.TrimPrefix(text+"\n\n[Files were here, which stay at their organisation.]", "\n\n")
+			text = strings.TrimPrefix(text+"\n\n"+FilesStayNote, "\n\n")
 		}
 		if next := NewMessage(m.Role, placed[from:], text); m.Role != "tool" && len(next.Content) > 0 {
 			next.Verbatim = m.Role == "assistant" && m.Name == VerbatimAuthor

@@ -77,7 +77,7 @@ func (s *Service) Context(ctx context.Context, read storage.Read, tenantID, runI
 			return err
 		}
 		if policyID, err = s.policyOf(r, st); err == nil {
-			h, err = Resume(r, st, own.policy, false)
+			h, err = own.history(r, st)
 		}
 		return err
 	})
@@ -107,6 +107,25 @@ func (s *Service) Context(ctx context.Context, read storage.Read, tenantID, runI
 	c.count(&h, history[:sent]) // by the notes, before they move
 	c.Messages = slices.Concat(model.NotesAsUser(kept), history[sent:])
 	return c, index, nil
+}
+
+// history returns the messages before a run that executes here. Those that a partner has sent move there
+// from t, which has the run's own.
+func (t *transcript) history(r storage.Reader, st *state.State) (History, error) {
+	isPartners, err := IsPartnerTurn(r, st)
+	if err != nil {
+		return History{}, err
+	}
+	if !isPartners {
+		return Resume(r, st, t.policy, false)
+	}
+
+	sent := Sent{Messages: t.messages[:t.task], ClientTools: t.clientTools}
+	t.messages = t.messages[t.task:]
+	t.inputs -= t.task
+	t.accepted = max(t.accepted-t.task, 0)
+	t.task = 0
+	return resumePartner(r, st, sent, false)
 }
 
 // policyOf returns the id of the ruleset that applies to the model calls of a run now.

@@ -86,53 +86,73 @@ type historyLoader struct {
 	context         *payload.Context // of the latest model call that was answered; nil until it is found
 	summary         string           // the latest
 	summaryRestored []model.Restored
+
+	turns    []*transcript // read so far, the newest first
+	blocked  bool          // policy has refused a call whose new messages included the end of the next run
+	rejected int           // how many runs directly after the next one a backend has rejected
 }
 
 // load returns the messages of the latest runs. It ends before a run that policy, which is that of
 // the loader's run, doesn't cover. A new turn inherits the policy of all others, so that only
 // happens if a stricter one was put ahead of it.
 func (l *historyLoader) load(policy tenancy.PolicyContext) (History, error) {
-	var turns []*transcript
-	blocked := false // whether policy has refused a call whose new messages included the end of this run
-	rejected := 0    // how many runs directly after this one a backend has rejected
 	incomplete := false
-	for previous := l.of.Previous; previous != "" && l.needs(l.of.Earlier-1-int64(len(turns))); {
+	for previous := l.of.Previous; previous != "" && l.needs(l.of.Earlier-1-int64(len(l.turns))); {
 		one, t, err := l.read(previous)
 		if err != nil && !state.Unreadable(err) {
 			return History{}, err
 		}
-		if incomplete = err != nil; incomplete || t.dialogue > l.dialogue || !policy.Covers(t.policy) {
+
+		incomplete = err != nil
+		if incomplete || t.dialogue > l.dialogue || !policy.Covers(t.policy) {
 			break
 		}
-		switch {
-		case t.rejected():
-			rejected++
-		case one.Status == run.Completed && rejected >= 2: // different inputs have failed, so this answer is the likely cause
-			t.messages[len(t.messages)-1], rejected = model.Message{Role: "assistant", Content: model.RefusedNote}, 0
-		case one.Status == run.Completed:
-			rejected = 0
-		}
-		if blocked = t.blocked() || blocked && one.Status != run.Completed; blocked {
-			t.replaceUnanswered(model.BlockedNote)
-			blocked = t.accepted == 0
-		} else {
-			t.replaceRefused()
-		}
-		if l.of.ParentID != "" || one.Remote.ToPeer() && one.StartedMS == 0 {
-			t.dropFiles()
-		}
-		if l.summary == "" {
-			l.summary, l.summaryRestored = t.summary, t.summaryRestored
-		}
-		turns, previous = append(turns, t), one.Previous
-		l.dialogue, l.steps = l.dialogue-t.dialogue, l.steps-t.steps
-		if t.elided > 0 {
-			l.steps = 0
-		}
+
+		l.add(one, t)
+		previous = one.Previous
 	}
-	h := l.join(turns)
+
+	h := l.join()
 	h.Incomplete = incomplete
 	return h, nil
+}
+
+// add takes the messages of the next run, without what would make later calls fail too.
+func (l *historyLoader) add(one *state.State, t *transcript) {
+	completed := one.Status == run.Completed
+	switch {
+	case t.rejected():
+		l.rejected++
+	case completed && l.rejected >= 2: // different inputs have failed, so this answer is the likely cause
+		t.messages[len(t.messages)-1] = model.Message{Role: "assistant", Content: model.RefusedNote}
+		l.rejected = 0
+	case completed:
+		l.rejected = 0
+	}
+
+	blockedLater := l.blocked && !completed
+	if t.blocked() || blockedLater {
+		t.replaceUnanswered(model.BlockedNote)
+		l.blocked = t.accepted == 0
+	} else {
+		t.replaceRefused()
+		l.blocked = false
+	}
+
+	neverTaken := one.Remote.ToPeer() && one.StartedMS == 0
+	if l.of.ParentID != "" || neverTaken {
+		t.dropFiles()
+	}
+	if l.summary == "" {
+		l.summary, l.summaryRestored = t.summary, t.summaryRestored
+	}
+
+	l.turns = append(l.turns, t)
+	l.dialogue -= t.dialogue
+	l.steps -= t.steps
+	if t.elided > 0 {
+		l.steps = 0
+	}
 }
 
 // needs reports whether the run with this index is kept, or has yet to be summarised.
@@ -150,15 +170,27 @@ func (l *historyLoader) read(runID string) (*state.State, *transcript, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	t := &transcript{maxSteps: l.steps, dialogueOnly: l.steps <= 0, outbound: l.outbound}
-	if c := l.context; c != nil && (c.Summarized == nil || l.summary != "" && one.Earlier < c.Summarized.Run) {
-		t.dialogueOnly = t.dialogueOnly || one.Earlier < c.Steps.Run
-		t.shortened = one.Earlier < c.Results.Run
-	}
+	t := l.newTranscript(one.Earlier)
 	if err := l.to.chooseForm(l.r, one, t); err != nil {
 		return nil, nil, err
 	}
 	return one, t, t.read(l.r, one)
+}
+
+// newTranscript returns a transcript for as much of the run with this index as the model is going to get.
+func (l *historyLoader) newTranscript(index int64) *transcript {
+	t := &transcript{maxSteps: l.steps, dialogueOnly: l.steps <= 0, outbound: l.outbound}
+	c := l.context
+	if c == nil {
+		return t
+	}
+
+	summarized := c.Summarized != nil && l.summary != "" && index < c.Summarized.Run
+	if c.Summarized == nil || summarized {
+		t.dialogueOnly = t.dialogueOnly || index < c.Steps.Run
+		t.shortened = index < c.Results.Run
+	}
+	return t
 }
 
 // findContext looks in the journals of one and its sources for the latest model call that was answered.
@@ -208,10 +240,10 @@ func (l *historyLoader) searchJournal(one *state.State, own bool) error {
 	return nil
 }
 
-// join returns the history with these runs, of which the first is the newest.
-func (l *historyLoader) join(turns []*transcript) (h History) {
-	h.Dropped, h.Summary, h.SummaryRestored = l.of.Earlier-int64(len(turns)), l.summary, l.summaryRestored
-	for _, t := range slices.Backward(turns) {
+// join returns the history with the runs that were read.
+func (l *historyLoader) join() (h History) {
+	h.Dropped, h.Summary, h.SummaryRestored = l.of.Earlier-int64(len(l.turns)), l.summary, l.summaryRestored
+	for _, t := range slices.Backward(l.turns) {
 		start := len(h.Messages)
 		h.starts, h.Messages = append(h.starts, start), append(h.Messages, t.messages...)
 		h.skippedCalls += t.skippedCalls

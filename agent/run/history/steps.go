@@ -18,6 +18,9 @@ import (
 // client doesn't know these steps, and a model that doesn't see them would repeat their effects. So
 // the id of a client's call names its run, and a later input with that call gets the steps back.
 
+// ClientToolID stands for all of the client's tools in the journal.
+const ClientToolID = "tool.client"
+
 const (
 	clientCallPrefix = "call_"
 	// maxStepRuns limits the earlier runs whose steps one input gets back.

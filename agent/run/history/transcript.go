@@ -20,6 +20,9 @@ import (
 // refusedFilesNote replaces files that were refused. It doesn't quote the error, which may quote them.
 const refusedFilesNote = "[Files were here, which the model could not take.]"
 
+// plainCorrection asks a model to correct its answer, where the reason is unknown.
+const plainCorrection = "Your answer can't be used. Answer again, with the whole answer."
+
 // transcript collects a run's messages from its journal. They have the same indexes as those that
 // the run's worker builds, because the journal refers to them by index.
 type transcript struct {
@@ -55,10 +58,21 @@ type transcript struct {
 	begun    map[string]bool    // by the ids of calls that may have had their effect
 
 	edits map[string]json.RawMessage // the inputs that approvers have edited, by the calls' ids
+
+	clientTools []string        // the names of those in the input
+	clientCalls map[string]bool // the ids of the calls of a client's tools
 }
 
 // read collects the messages of a run.
 func (t *transcript) read(r storage.Reader, st *state.State) error {
+	if err := t.readInput(r, st); err != nil {
+		return err
+	}
+	return t.readJournals(r, st)
+}
+
+// readInput collects the messages of a run's input.
+func (t *transcript) readInput(r storage.Reader, st *state.State) error {
 	rec, err := state.ReadRecord(r, st.Keys)
 	if err != nil {
 		return err
@@ -67,10 +81,20 @@ func (t *transcript) read(r storage.Reader, st *state.State) error {
 	if err != nil {
 		return state.ErrDamaged("request", st.Keys, err)
 	}
-	t.policy, t.forwarded, t.suspect = rec.Auth.PolicyContext, st.Remote.ToPeer(), st.Status != run.Completed
-	t.outcomes, t.begun = make(map[string]string), make(map[string]bool)
+	t.policy = rec.Auth.PolicyContext
+	t.forwarded = st.Remote.ToPeer()
 	t.creator, t.origin, t.userID = rec.Auth.Principal.ID, rec.Origin, req.Context.UserID
+	for _, tool := range req.Input.Tools {
+		t.clientTools = append(t.clientTools, tool.Name)
+	}
+
 	input := req.Input.ForModel()
+	for _, m := range input {
+		for _, c := range m.ToolCalls {
+			t.markClientCall(c.ID)
+		}
+	}
+
 	if !t.ownOnly && !t.forwarded {
 		if input, err = (stepReader{r, st.TenantID, st.RunID, st.AgentID, rec.Origin, t.userID, &rec.Auth}).restore(input); err != nil {
 			return err
@@ -78,11 +102,33 @@ func (t *transcript) read(r storage.Reader, st *state.State) error {
 	}
 	t.add(input...)
 	t.task, t.inputs = run.TaskOf(input), len(input)
+	return nil
+}
+
+func (t *transcript) markClientCall(callID string) {
+	if t.clientCalls == nil {
+		t.clientCalls = make(map[string]bool)
+	}
+	t.clientCalls[callID] = true
+}
+
+// firstFinalEvent returns where the events begin with which a completed run ends: model.completed,
+// step.completed and run.completed. Only the first lists the restored values.
+func firstFinalEvent(st *state.State) uint64 {
+	const finalEvents = 3
+	return max(st.Sequence, finalEvents) - finalEvents + 1
+}
+
+// readJournals collects the messages that follow a run's input.
+func (t *transcript) readJournals(r storage.Reader, st *state.State) error {
+	t.suspect = st.Status != run.Completed
+	t.outcomes = make(map[string]string)
+	t.begun = make(map[string]bool)
+
 	first := uint64(1)
 	if t.dialogueOnly && st.Status == run.Completed && st.Summary.ToolCalls > 0 && st.ResumeOf == "" {
-		// model.completed, step.completed and run.completed. Only the first lists the restored values.
-		const finalEvents = 3
-		first, t.skippedCalls = max(st.Sequence, finalEvents)-finalEvents+1, st.Summary.ToolCalls
+		first = firstFinalEvent(st)
+		t.skippedCalls = st.Summary.ToolCalls
 	}
 	sources, err := st.Sources(r)
 	if err != nil {
@@ -201,6 +247,12 @@ func (t *transcript) fold(v *event.View) error {
 func (t *transcript) answer(o *payload.ModelOutput) model.Message {
 	m := o.ForModel()
 	m.Name = t.author()
+	for _, c := range o.ToolCalls {
+		if c.ToolID == ClientToolID {
+			t.markClientCall(c.CallID)
+		}
+	}
+
 	if t.forwarded {
 		m.Restored = nil
 		for i := range m.ToolCalls {
@@ -223,7 +275,7 @@ func (t *transcript) foldCorrection(requested *event.View) {
 	if last := &t.messages[len(t.messages)-1]; last.Role != "assistant" || len(last.ToolCalls) > 0 {
 		return
 	}
-	text := "Your answer can't be used. Answer again, with the whole answer."
+	text := plainCorrection
 	if !t.forwarded { // a peer doesn't speak for the user
 		text = cmp.Or(string(DecodePayload[payload.ModelRequested](requested).Correction), text)
 	}

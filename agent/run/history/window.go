@@ -24,7 +24,10 @@ type Window struct {
 	Suspects int
 	// Journaled is set if model calls may record their context in the journal.
 	Journaled bool
+	// Remembered is set if the messages are a partner's, with this cluster's steps of earlier turns.
+	Remembered bool
 
+	inputs     int   // how many of the last messages are a partner's input, and of no known turn
 	starts     []int // the index at which each loaded run begins, and then the run itself
 	unanswered []int // the indexes of messages that no model has accepted
 	stored     payload.Context
@@ -97,7 +100,7 @@ func (w *Window) Earlier() int {
 	if len(w.starts) == 0 {
 		return 0
 	}
-	return w.starts[len(w.starts)-1]
+	return w.starts[len(w.starts)-1] - w.inputs
 }
 
 // HasSuspects reports whether the earlier runs in history have something that could be why a call

@@ -5,6 +5,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -162,10 +163,8 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	if err := from.Save(tx, st.Keys); err != nil {
 		return err
 	}
-	if in.Turn != nil && feature.OutsideAgents.Enabled(tx) {
-		if err := st.ContinueTurns(tx, &in.Origin, in.Turn.Earlier); err != nil {
-			return err
-		}
+	if err := in.continueTurns(tx, st); err != nil {
+		return err
 	}
 	if err := limits.open(tx, st); err != nil {
 		return err
@@ -174,6 +173,21 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 		return err
 	}
 	return in.adoptFiles(tx, st)
+}
+
+// continueTurns links the run to the earlier turns of the partner's conversation, if it has one.
+func (in *Inbound) continueTurns(tx storage.Tx, st *state.State) (err error) {
+	if in.Turn == nil || !feature.OutsideAgents.Enabled(tx) {
+		return nil
+	}
+
+	var input *state.TurnInput
+	if feature.RememberedTurns.Enabled(tx) {
+		if input, err = history.DescribeTurn(in.Create.Record); err != nil {
+			return fault.New(fault.Internal, "Failed to read the record of the forwarded run.").Because(err)
+		}
+	}
+	return st.ContinueTurns(tx, &in.Origin, in.Turn.Earlier, input)
 }
 
 // prefix applies the journal that came with the run to st.

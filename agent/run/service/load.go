@@ -25,6 +25,8 @@ type Work struct {
 	Inherited []event.Envelope
 	// History has what the run's model gets of the conversation before the run.
 	History history.History
+	// PartnerTurn says that the conversation is a partner's, and that its history is in the input instead.
+	PartnerTurn bool
 	// Terms are those of the offer under which a partner's run was accepted, or nil.
 	Terms *negotiation.Terms
 	// Withheld is set for a partner's run whose work the partner may not see, and for the runs below it.
@@ -142,6 +144,9 @@ func (s *Service) Load(ctx context.Context, l run.Lease) (*Work, error) {
 			return err
 		}
 		if w.History, err = history.Resume(r, st, w.Auth.PolicyContext, false); err != nil {
+			return err
+		}
+		if w.PartnerTurn, err = history.IsPartnerTurn(r, st); err != nil {
 			return err
 		}
 		if err := w.readInherited(r, st); err != nil {

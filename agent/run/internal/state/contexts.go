@@ -6,6 +6,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/jsonkv"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 // PartnerTurn is what a partner's run has instead of a conversation, which stays with its origin. Each
@@ -15,6 +16,20 @@ type PartnerTurn struct {
 	Earlier []string `json:"earlier,omitempty"`
 	// ToolContexts is as in ConversationRecord.
 	ToolContexts map[string]json.RawMessage `json:"tool_contexts,omitempty"`
+	// Input is nil for a run that was accepted before the store had feature.RememberedTurns.
+	Input *TurnInput `json:"input,omitempty"`
+}
+
+// TurnInput is what a later turn needs of a run's record. Each record has the whole dialogue so far, so
+// reading them all would take quadratic time.
+type TurnInput struct {
+	// Task is a digest of the user's last message, and Exchanges the number of exchanges before it.
+	Task      string `json:"task"`
+	Exchanges int    `json:"exchanges,omitempty"`
+	// ClientSteps says that the input has calls of the client's tools.
+	ClientSteps bool `json:"client_steps,omitempty"`
+	// Policy is the run's.
+	Policy tenancy.PolicyContext `json:"policy"`
 }
 
 func (k Keys) partnerTurnKey() string { return k.join("/runs/", "/partner-turn") }
@@ -32,8 +47,8 @@ func (t *PartnerTurn) Save(tx storage.Tx, k Keys) error { return jsonkv.Set(tx, 
 
 // ContinueTurns makes a partner's new run follow the earlier runs that it names. Those that don't
 // exist or belong to another origin are ignored, so that no context is ever shared.
-func (k Keys) ContinueTurns(tx storage.Tx, from *run.Origin, earlier []string) error {
-	var next PartnerTurn
+func (k Keys) ContinueTurns(tx storage.Tx, from *run.Origin, earlier []string, input *TurnInput) error {
+	next := PartnerTurn{Input: input}
 	for _, runID := range earlier {
 		at := KeysOf(k.TenantID, runID)
 		in, err := FindRecord[InboundRecord](tx, at.OriginKey())
