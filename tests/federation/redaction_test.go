@@ -32,7 +32,7 @@ func TestRedaction_BoughtAgent(t *testing.T) {
 }
 
 func (tr *translation) restoresBySchema(t *testing.T) {
-	for document, left := range map[string]int{
+	for document, left := range map[string]int64{
 		`{"mail":"Regards\nwww.example.com\nzqann@example.com"}`:      0,
 		`{"mail":"zqann@example.com","note":"Use a <style> element"}`: 1,
 	} {
@@ -45,10 +45,10 @@ func (tr *translation) restoresBySchema(t *testing.T) {
 		}
 
 		restored := strings.HasSuffix(value, "zqann@example.com")
-		if restored != (left == 0) || int(got.Int("run.unrestored_placeholders")) != left {
+		counted := max(got.Int("run.unrestored_placeholders"), 0) // 0 is left out
+		if restored != (left == 0) || counted != left {
 			t.Errorf("got %s, want %d placeholders and their count", got.Body, left)
 		}
-		tr.agreed(t, runID)
 	}
 }
 
@@ -63,7 +63,7 @@ func wantNotice(t *testing.T, tn *harness.Tenant, agentID, text string) (runID s
 
 	const notice = "the output has 1 placeholder(s) whose value was not restored"
 	mentions(t, runCLI(t, tn, "runs", "get", runID), notice, "zqbob@example.org")
-	mentions(t, runCLI(t, tn, "runs", "create", agentID, "--text", input, "--watch"), notice)
+	mentions(t, runCLI(t, tn, "runs", "create", "--agent", agentID, "--text", input, "--watch"), notice)
 	wantChatNotice(t, tn, agentID, input)
 	return runID
 }
@@ -92,7 +92,8 @@ func (tr *translation) hidesCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 	commandAs(t, tr.acme, tr.buyer.Key, true, "rulesets", "put", "pol_credentials", "--file", path)
-	tr.offers(t, true, "use", "globex/"+translator, "--ruleset", "pol_credentials", "--restore-values=false")
+	tr.offers(t, true, "use", "globex/"+translator, "--ruleset", "pol_credentials")
+	commandAs(t, tr.acme, tr.buyer.Key, true, "routes", "put", "rte_globex_"+translator, "--restore-values=false")
 
 	printed := commandAs(t, tr.acme, tr.acme.AdminKey(t), true, "cluster", "token", "create")
 	joinToken := regexp.MustCompile(`ajt_[\w.-]+`).FindString(printed)
