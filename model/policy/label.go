@@ -73,7 +73,7 @@ func trimPunctuation(text string) string {
 			size = len("&nbsp;")
 		case r == '>':
 			size = layoutTagLen(text)
-		case unicode.IsLetter(r), !strings.ContainsRune("\t\r\n'`#=.()[*_-|\\\u00a0\u202f\u3000：–—", r):
+		case unicode.IsLetter(r), !strings.ContainsRune("\t\r\n'`#=.()[]*_-|\\\u00a0\u202f\u3000：–—", r):
 			return text
 		}
 		text = text[:len(text)-size]

@@ -190,7 +190,7 @@ func endsSentence(parts []string, gap string) bool {
 // than the type's own. The nearest decides, as in account_phone and phone_order; "id" only if no other does.
 func namesOther(words, own, others []string) bool {
 	for _, word := range words {
-		if slices.Contains(own, word) {
+		if slices.Contains(own, word) || slices.Contains(freeTextNames, word) {
 			return false
 		}
 		if word != "id" && slices.Contains(others, word) {
@@ -199,6 +199,9 @@ func namesOther(words, own, others []string) bool {
 	}
 	return anyOf(words, others)
 }
+
+// freeTextNames are words for a field that may have any type of value, as in ticket_text.
+var freeTextNames = []string{"body", "comment", "contact", "content", "description", "message", "note", "notes", "subject", "text"}
 
 // The words by which a name says that its value is of a type.
 var (
@@ -236,7 +239,7 @@ func (w *window) ordinaryCard(i, n int) judgement {
 	switch card := anyOf(words, cardNames); {
 	case card:
 		return personal
-	case number && member, number && negative, anyOf(words, otherNames):
+	case number && member, number && negative, namesOther(words, cardNames, otherNames):
 		return ordinary
 	case articleNumber(w.buf[i:i+n]) && w.buf[i] != '3': // of the cards that short, only Diners Club's are common
 		return ordinary

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/nexixai/agentos/model"
 )
@@ -107,10 +108,10 @@ func (w *window) phoneGap(i int) (n int, open bool) {
 	return n, open
 }
 
-// nextGroup returns the group of digits at j, after at most two separators. It is empty if there is none,
+// nextGroup returns the group of digits at j, after at most three separators. It is empty if there is none,
 // and is cut if no phone number is that long. open means that more text is needed.
 func (w *window) nextGroup(j int) (from, to int, open bool) {
-	for range 2 {
+	for range 3 {
 		if j < len(w.buf) && alnum(w.buf[j]) {
 			break
 		}
@@ -154,24 +155,30 @@ func (w *window) digitsAhead(i, n int) verdict {
 // groups matches a number at i that has least to most digits in groups, from j on. In logs and lists,
 // other numbers follow after a space, so the match may end at a space. Groups of one size are rather a
 // table or a longer number, and are only cut if a plus sign or a label has announced a phone number.
-func (w *window) groups(i, j, least, most int, announced bool) verdict {
+func (w *window) groups(i, j, least, most int, labelled bool) verdict {
 	var whole, beforeSpace verdict
 	var size int // of the last group
-	mayCut := announced
+	mayCut := labelled || w.buf[i] == '+'
 
 	for n := 0; n < most; {
 		from, to, open := w.nextGroup(j)
 		if open {
 			return more
 		}
-		if from == to {
+
+		// Three separators, as in "030 - 1234567", only follow the area code of a labelled number.
+		wide := utf8.RuneCountInString(w.buf[j:from]) > 2
+		afterAreaCode := labelled && n <= minLabelled
+		if from == to || (wide && !afterAreaCode) {
 			break
 		}
 
 		if whole != none && strings.Contains(w.buf[j:from], " ") {
-			if v := w.nextValue(i, j+strings.LastIndexByte(w.buf[j:from], ' ')+1); v.more {
+			next := w.nextValue(j+strings.LastIndexByte(w.buf[j:from], ' ')+1, mayCut && w.buf[i] == '0')
+			if next.more {
 				return more
-			} else if v.n > 0 && mayCut {
+			}
+			if next.n > 0 {
 				return whole
 			}
 			if mayCut {
@@ -180,7 +187,8 @@ func (w *window) groups(i, j, least, most int, announced bool) verdict {
 		}
 
 		n += to - from
-		beforeLetter := to < len(w.buf) && alnum(w.buf[to])
+		beforeExtension := labelled && to < len(w.buf) && w.buf[to] == 'x'
+		beforeLetter := to < len(w.buf) && alnum(w.buf[to]) && !beforeExtension
 		if n > most || beforeLetter {
 			return beforeSpace
 		}
@@ -199,10 +207,11 @@ func (w *window) groups(i, j, least, most int, announced bool) verdict {
 	return whole
 }
 
-// nextValue matches the beginning of something at j that is no part of the phone number at i.
-func (w *window) nextValue(i, j int) verdict {
+// nextValue matches the beginning of something at j that is no part of the phone number before it.
+// After a number with a leading zero, that may be another of its kind.
+func (w *window) nextValue(j int, leadingZero bool) verdict {
 	v := cmp.Or(w.fixedForm(j), w.card(j), w.form(j, "dd:dd"), w.form(j, "d:dd"))
-	if v == none && w.buf[i] == '0' && w.buf[j] == '0' {
+	if v == none && leadingZero && w.buf[j] == '0' {
 		return w.digitsAhead(j, minTrunk)
 	}
 	return v
@@ -240,7 +249,7 @@ func (w *window) international(i, j int) verdict {
 		}
 		return verdict{n: whole - i}
 	}
-	return w.groups(i, j, minE164, maxE164, w.buf[i] == '+')
+	return w.groups(i, j, minE164, maxE164, false)
 }
 
 func (w *window) zeroZero(i int) verdict {

@@ -185,7 +185,7 @@ func (t tail) end(buf string, from int, final bool) (end int, open bool) {
 	case tailPEM:
 		at, n := pemEnd(buf[from:])
 		if quote := strings.IndexAny(buf[from:], quotes); quote >= 0 && (at < 0 || quote < at) {
-			return from + quote, false
+			return from + len(strings.TrimRight(buf[from:from+quote], `\`)), false // an escaped quote stays escaped
 		}
 		if at >= 0 {
 			return from + at + n, false

@@ -223,6 +223,7 @@ func TestRules_Neighbours(t *testing.T) {
 			`{"phone":"«512 345 678»"}`, `{"homePhone2":"«512 345 678»"}`, `{"phones":["«512 345 678»","«512 345 679»"]}`,
 			`{"account_phone":"«+44 7700 900123»"}`, "caller_id=«202-555-0143»", "«+44 7700 900123» 2026-01-02",
 			"«030 1234567» 10115 Berlin", "«+44 7700 900123» «202-555-0143»", "«202-555-0143»:5060",
+			"Tel: «030 - 1234567» - 24 hours", "[Phone] «612 34 56 78»x12", "«030 123 456» 10:15", `{"ticket_text":"«202-555-0143»"}`,
 
 			"Order 612 345 678", "Total: 612 345 678 EUR", "order no. 202-555-0143", "phone_order_id: 202-555-0143",
 			"phone 2026-01-02 10:15", "Phone: 02.01.2026", "Phone: 1299.00", "Phone: 12 999 EUR", "Handy 12.999,00 €",
@@ -243,7 +244,7 @@ func TestRules_Neighbours(t *testing.T) {
 		policy.Secret: {
 			`{"SecretAccessKey": "«` + awsKey + `»"}`, "aws_secret_access_key = «" + awsKey + "»", "AWS secret key: «" + awsKey + "»",
 			"secretAccessKey: loadTheSecretFromVault", `{"next_page_token":"` + awsKey + `","access_token":"` + awsKey + `"}`,
-			"whsec_your_signing_secret",
+			"whsec_your_signing_secret", `["«-----BEGIN PRIVATE KEY-----\nMIIE»\" was cut"]`,
 		},
 	} {
 		for _, marked := range texts {
