@@ -4,6 +4,8 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"maps"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -185,7 +188,7 @@ func TestScrub(t *testing.T) {
 
 // Members keep their logs for one that lags, and then all remove the erased values.
 func TestScrub_LaggingMember(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		w := newScrubWorld(t)
 		var applied atomic.Uint64
 		var dirs []string
@@ -218,5 +221,52 @@ func TestScrub_LaggingMember(t *testing.T) {
 			w.want(harness.ReadFiles(t, dir), 0)
 		}
 		c.mustAgree(t)
+	})
+}
+
+// Scrubs that overlap with writes, range deletions and readers must change no live record.
+func TestScrub_UnderLoad(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		w := newScrubWorld(t)
+		w.options.SnapshotInterval = 100 * time.Millisecond
+		w.options.MemTableBytes = 512 << 10
+		w.start()
+		w.fill()
+
+		want := map[string]string{}
+		burst := func(round int) {
+			prefix := fmt.Sprintf("tenant/%d/runs/", round%5)
+			w.write(scrubWrite{Prefix: prefix + "1"})
+			maps.DeleteFunc(want, func(key, _ string) bool { return strings.HasPrefix(key, prefix+"1") })
+
+			for i := range 30 {
+				key := fmt.Sprint(prefix, (i*7+round)%101)
+				want[key] = strings.Repeat(rand.Text(), 400)
+				w.write(scrubWrite{Key: key, Value: want[key]})
+				time.Sleep(5 * time.Millisecond)
+			}
+			w.erase()
+		}
+
+		for round := range form.Pick(20, 200) {
+			w.must(w.store.View(t.Context(), storage.Read{}, func(r storage.Snapshot) error {
+				before := maps.Clone(want)
+				r.Index()
+				burst(round)
+
+				got := map[string]string{}
+				err := r.Scan(storage.Prefix("tenant/"), func(key string, value []byte) bool {
+					got[strings.Clone(key)] = string(value)
+					return true
+				})
+				if !maps.Equal(got, before) {
+					t.Fatalf("round %d: got %d records that differ from the %d written ones", round, len(got), len(before))
+				}
+				return err
+			}))
+		}
+
+		time.Sleep(5 * time.Second)
+		w.want(harness.ReadFiles(t, w.options.Dir), 0)
 	})
 }

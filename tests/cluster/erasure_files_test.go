@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"testing"
@@ -9,6 +10,18 @@ import (
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
+
+// fillerText returns random Cyrillic letters, which hardly compress, and which a search skips quickly.
+func fillerText(size int) string {
+	text := make([]byte, size)
+	_, _ = rand.Read(text) // never fails
+
+	for letter := range slices.Chunk(text, 2) {
+		letter[0] = 0xd0 | letter[0]&3
+		letter[1] = 0x80 | letter[1]&63
+	}
+	return string(text)
+}
 
 // TestErasure_Files erases a customer whose runs are in the store's tables. No member's new backup may
 // have their inputs, not even that of a member that was down. The long form uses a store of more than
@@ -30,11 +43,7 @@ func TestErasure_Files(t *testing.T) {
 		gone.Journal(t, gone.Ask(t, seller.Agent, input))
 
 		for range form.Pick(0, 4) {
-			var text []byte
-			for len(text) < 2600<<10 {
-				text = append(text, harness.Marker()...)
-			}
-			seller.Want(t, 201, "POST", fmt.Sprintf("/v1/files?name=%d.txt", i), string(text), "Content-Type", "text/plain")
+			seller.Want(t, 201, "POST", fmt.Sprintf("/v1/files?name=%d.txt", i), fillerText(2600<<10), "Content-Type", "text/plain")
 		}
 	}
 
