@@ -19,8 +19,8 @@ func DescribeTurn(record json.RawMessage) (*state.TurnInput, error) {
 		return nil, err
 	}
 
-	req, err := rec.DecodeRequest()
-	if err != nil {
+	var req run.Request // the record has no options yet
+	if err := json.Unmarshal(rec.Request, &req); err != nil {
 		return nil, err
 	}
 
