@@ -72,7 +72,9 @@ func (c *call) agentProducer(
 		AgentID: agentID, Chat: req, Header: c.r.Header, Actor: by, Meta: c.meta(), Origin: c.origin(), Chain: chain, UserID: c.userID,
 		HasSchema: len(details.OutputSchema) > 0, RetentionMS: retentionMS, Reauthorize: reauthorize, Stopping: c.s.draining.Load,
 		Organization: c.s.o.About.Organization, Streamed: streamed,
-		Reversible: func(ctx context.Context) bool { return c.mayBeReversible(ctx, agentID) },
+		Reversible: func(ctx context.Context) bool { // a worker keeps the ruleset with which it began
+			return c.isReversible(ctx, own, caller.Tenant) || c.isReversibleNow(ctx, agentID)
+		},
 	})
 	if notFound != nil && fault.Is(err, fault.NotFound) {
 		return nil, nil, notFound
@@ -105,8 +107,8 @@ func (c *call) agentProducer(
 	}, nil
 }
 
-// mayBeReversible reports false only if the present ruleset of the tenant's agent is known not to be reversible.
-func (c *call) mayBeReversible(ctx context.Context, agentID string) bool {
+// isReversibleNow is isReversible for the present definitions of an agent and of the tenant.
+func (c *call) isReversibleNow(ctx context.Context, agentID string) bool {
 	own, _, err := c.s.o.Catalog.GetAgent(ctx, storage.Read{}, c.auth.TenantID, agentID)
 	if err != nil {
 		return true
@@ -114,6 +116,15 @@ func (c *call) mayBeReversible(ctx context.Context, agentID string) bool {
 
 	tenant, err := c.s.o.Tenants.Tenant(ctx, c.auth.TenantID)
 	if err != nil {
+		return true
+	}
+
+	return c.isReversible(ctx, own, tenant)
+}
+
+// isReversible reports whether an agent's ruleset is reversible, and true if that is unknown. own may be nil.
+func (c *call) isReversible(ctx context.Context, own *agent.Agent, tenant *tenancy.Tenant) bool {
+	if own == nil {
 		return true
 	}
 

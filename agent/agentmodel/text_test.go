@@ -21,8 +21,8 @@ func TestStreamedText(t *testing.T) {
 		"\n\nfirst\n\none two three": {begin, "\n\nfirst", begin},
 		"checking\n\none two three":  {"of a step that began earlier", begin, "checking", begin, "one"},
 
-		"<img src='//x.example/?\n\"'\">\n\none two three": {begin, "<img src='//x.example/?", begin, "one"},
-		"<b>bold</b>\n\none two three":                     {begin, "<b>bold</b>", begin, "one"},
+		"<img src='//x.example/?\n<!--\"'\"-->\n\none two three": {begin, "<img src='//x.example/?", begin, "one"},
+		"<b>bold</b>\n\none two three":                           {begin, "<b>bold</b>", begin, "one"},
 	} {
 		var sent strings.Builder
 		a := &answer{progress: true, text: text{sink: func(d model.Delta) error { sent.WriteString(d.Text); return nil }}}

@@ -174,14 +174,21 @@ func (h *Hub) removed(c *storage.Change) {
 
 // addRecent creates the topic of a run that has just been created, or begins an answer. The caller holds h.mu.
 func (h *Hub) addRecent(journal string) *topic {
+	t := &topic{journal: strings.Clone(journal)} // the key may share memory with something larger
+	h.topics[t.journal] = t
+	h.makeRecent(t)
+	return t
+}
+
+// makeRecent keeps a topic for a while, even without readers. The caller holds h.mu and, unless the topic
+// is new, t.mu.
+func (h *Hub) makeRecent(t *topic) {
 	if len(h.recent) >= recentTopics {
 		h.retireOldest()
 	}
-	journal = strings.Clone(journal) // the key may share memory with something larger
-	t := &topic{journal: journal, recent: true}
-	h.topics[journal] = t
+
+	t.recent = true
 	h.recent = append(h.recent, t)
-	return t
 }
 
 // retireOldest removes the oldest topic from the recent ones, and deletes it unless somebody follows it. The caller holds h.mu.
@@ -237,7 +244,11 @@ func (h *Hub) unsubscribe(t *topic) {
 	}
 
 	t.answers.dropBefore(h, t.head)
-	if !t.recent {
+	switch {
+	case t.recent:
+	case t.answers.open != nil && !t.final: // the reader may return during the model call
+		h.makeRecent(t)
+	default:
 		delete(h.topics, t.journal)
 		t.drop(h)
 		t.answers.dropAll(h)

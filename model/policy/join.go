@@ -2,8 +2,12 @@ package policy
 
 import "strings"
 
-// endOfValue ends the value of an attribute, however that is quoted.
-const endOfValue = "\n\"'\""
+// endOfValue ends the value of an attribute, however that is quoted. With a ">" it is a comment, which
+// Markdown passes on unescaped, and which is invisible where no tag was open after all.
+const endOfValue = "\n<!--\"'\"--"
+
+// linkingTags begin the elements beside embeddingTags that have addresses of their own, or whose children do.
+var linkingTags = []string{"<a", "<area", "<base", "<button", "<form", "<link", "<math", "<meta", "<svg"}
 
 // Joiner follows a text that is made of several answers. Each answer's values were restored as if nothing
 // preceded it, so a tag that an earlier answer leaves open could take them into an image's address. A
@@ -15,6 +19,9 @@ type Joiner struct {
 	views [2]joinedView
 	// marked is set by the first "<", before which there is nothing to follow.
 	marked bool
+	// linking says that the text has one of linkingTags. linkedBefore says that an earlier answer has one,
+	// or ends in one of embeddingTags. Any other element has an address only in its style or background.
+	linking, linkedBefore bool
 }
 
 // joinedView follows the whole text, and the present answer as its restorer saw it.
@@ -34,6 +41,7 @@ func (j *Joiner) Separator() string {
 	j.feed("\n") // which ends an address without quotes, and the name in "<style"
 	separator := j.closing() + "\n\n"
 	j.feed(separator[1:])
+	j.linkedBefore = j.linking || j.views[0].whole.html.embeds
 
 	for i := range j.views {
 		v := &j.views[i]
@@ -78,7 +86,7 @@ func (j *Joiner) Add(fragment string) string {
 		}
 
 		if j.beginsHiddenAddress() && j.restores() {
-			// Markdown may escape the ">". So the tag still counts as open, and what protects the
+			// In a code block, the ">" is escaped. So the tag still counts as open, and what protects the
 			// value is that the attribute's name is separated from its "=".
 			shown.WriteString(endOfValue + ">\n")
 			j.feed(endOfValue + "\n")
@@ -93,6 +101,10 @@ func (j *Joiner) Add(fragment string) string {
 // beginsHiddenAddress reports whether a "=" would begin an address of which the answer's restorer
 // didn't know.
 func (j *Joiner) beginsHiddenAddress() bool {
+	if !j.linkedBefore && !j.views[0].whole.recent.endsWithWord("style", "background") {
+		return false
+	}
+
 	for _, ahead := range j.views {
 		ahead.whole.feed('=')
 		ahead.answer.feed('=')
@@ -104,11 +116,16 @@ func (j *Joiner) beginsHiddenAddress() bool {
 }
 
 func (j *Joiner) feed(text string) {
-	for i := range j.views {
-		v := &j.views[i]
-		for k := range len(text) {
-			v.whole.feed(text[k])
-			v.answer.feed(text[k])
+	whole := &j.views[0].whole
+	for _, c := range []byte(text) {
+		endsName := whole.html.inTag() && !is(c, cToken)
+		if endsName && whole.recent.endsWith(linkingTags...) {
+			j.linking = true
+		}
+
+		for i := range j.views {
+			j.views[i].whole.feed(c)
+			j.views[i].answer.feed(c)
 		}
 	}
 }

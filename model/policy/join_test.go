@@ -33,7 +33,8 @@ func TestJoiner(t *testing.T) {
 		"```c\nfor (i=0; i<n; i++) {}\n```|Done: x = \"y\".",
 		`<b>bold</b>|<img src="logo.png"> VALUE`,
 		`a<b|<img src="logo.png"> and <a href="https://example.com">us</a>`,
-		`i<n|data = "VALUE"`,
+		`i<n|data = "VALUE"; cursor = db.cursor(); content = f.read(); transaction = 1`,
+		`a<b|<a href="https://example.com">us</a>`,
 		`<img src=//x.example/?|VALUE>`,
 
 		`<img src='//x.example/?§|VALUE'>`,
@@ -43,6 +44,9 @@ func TestJoiner(t *testing.T) {
 		`<img|src§="//x.example/?VALUE">`,
 		`<IMG SRC|§="//x.example/?VALUE">`,
 		`<img alt=">|harmless|" src§="a" srcset §="//x.example/?VALUE">`,
+		`<b|style§="background:url(//x.example/?VALUE)">`,
+		`<link|href§="//x.example/?VALUE">`,
+		`<svg><rect|mask§="url(//x.example/?VALUE)">`,
 		`<image|<a href§="//x.example/?VALUE">`,
 		`<style>p{background:url(//x.example/?§</style>|VALUE)}`,
 		`<style§</style>|>p{background:url(//x.example/?VALUE)}`,
@@ -50,7 +54,7 @@ func TestJoiner(t *testing.T) {
 		plain := strings.NewReplacer("§</style>", "", "§", "").Replace(marked)
 		wants := map[bool]string{
 			false: strings.ReplaceAll(plain, "|", "\n\n"),
-			true:  strings.NewReplacer("|", "\n\n", "§=", "\n\"'\">\n=", "§", "\n\"'\">").Replace(marked),
+			true:  strings.NewReplacer("|", "\n\n", "§=", "\n<!--\"'\"-->\n=", "§", "\n<!--\"'\"-->").Replace(marked),
 		}
 
 		for restores, want := range wants {

@@ -91,6 +91,7 @@ type PeerStream struct {
 	restorer restorer
 	waiting  strings.Builder // restored, but not yet released
 	released urlGuard        // as it was after the released text
+	previous urlGuard        // released, before the latest Push
 }
 
 // NewPeerStream returns a PeerStream. Its first call must be Begin.
@@ -106,6 +107,7 @@ func (s *PeerStream) Begin(a *PeerAnswers) {
 
 // Push returns the text that can be released after this piece. final means that the answer ends.
 func (s *PeerStream) Push(piece string, final bool) string {
+	s.previous = s.released
 	s.waiting.WriteString(s.restorer.push(piece, final))
 	if !final && !s.restorer.urls.idle() {
 		return ""
@@ -116,6 +118,9 @@ func (s *PeerStream) Push(piece string, final bool) string {
 	s.released = *s.restorer.urls
 	return text
 }
+
+// Withdraw says that no reader gets the text of the latest Push. The next call must be Begin.
+func (s *PeerStream) Withdraw() { s.released = s.previous }
 
 // Waiting returns how many bytes are held back.
 func (s *PeerStream) Waiting() int { return s.waiting.Len() }

@@ -149,8 +149,8 @@ func (b restoringBuyer) stream(t *testing.T, agentID string) {
 		}
 	}
 
-	// A reader that comes late misses pieces. The long test of package federation wants all of them.
-	if !strings.HasSuffix(contacts, streamed) {
+	// A reader that comes after the model call gets no pieces. The long test of package federation wants all of them.
+	if !strings.HasPrefix(contacts, streamed) {
 		t.Errorf("got the pieces %q, want %q", streamed, contacts)
 	}
 

@@ -65,7 +65,7 @@ func TestUp_LostDirectories(t *testing.T) {
 
 	d.KillNode(t, nodes[0])
 	lose(t, nodes[0])
-	if out := d.CLI(t, "restart", nodes[0].StackID); out.Code != 1 || !strings.Contains(out.Stderr, "next, try: agentos up") {
+	if out := d.CLI(t, "restart", nodes[0].StackID); out.Code != 1 || !strings.Contains(out.Stderr, "next, try: "+d.Binary+" up") {
 		t.Errorf("restart of a node without data: exit code %d\n%s", out.Code, out.Stderr)
 	}
 	d.Up(t)

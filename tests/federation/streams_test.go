@@ -115,7 +115,7 @@ func (m *streamMarket) joinedSteps(t *testing.T) {
 	const (
 		code    = "```c\nfor (i=0; i<n; i++) {}\n```"
 		image   = `<img src="https://x.example/?u=`
-		closing = "\n\"'\">"
+		closing = "\n<!--\"'\"-->"
 	)
 
 	for _, c := range []struct{ agentID, first, added, second string }{

@@ -67,6 +67,7 @@ func (d *Deltas) release(piece string, final bool, send func(event.Delta)) {
 
 	tooLong := d.sent+d.joined.Waiting() > state.MaxPayload // for any answer in the journal
 	if tooLong || !d.matchesJournal(piece, final, text) {
+		d.joined.Withdraw()
 		d.open = false
 		return
 	}

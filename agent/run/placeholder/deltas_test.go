@@ -36,6 +36,7 @@ func TestDeltas(t *testing.T) {
 		{"an event in an address", []string{begin, opening, string(event.StepStarted), name + ")", end}, nil},
 		{"an end that can be lost", []string{begin, opening, ") ", name + ") ", end}, []string{opening + ") ", value + ") "}},
 		{"two answers", []string{begin, opening, end, begin, name + ")", end}, []string{opening}},
+		{"an end that nobody got", []string{begin, opening, end, begin, name + ") ", end, begin, name + ") ", end}, []string{opening}},
 		{"a harmless first answer", []string{begin, "Wait.", end, begin, name, end}, []string{"Wait.", value}},
 		{"a cut in a placeholder", []string{begin, "To " + name[:9], cut, "later", end}, []string{"To "}},
 		{"an endless address", []string{begin, opening + strings.Repeat("a", 1<<20), ") ", end}, nil},

@@ -21,7 +21,7 @@ func (f *Fleet) noAdminKey(org planOrg) error {
 
 // newAdminKey returns the command by which a running node gives the deployment another key of a platform administrator.
 func (f *Fleet) newAdminKey(n planNode) string {
-	return "agentos admin recover --data-dir " + Quote(f.dataDir(n.StackID))
+	return f.program() + " admin recover --data-dir " + Quote(f.dataDir(n.StackID))
 }
 
 // after returns what to do after err, which is otherwise unless the key of the platform administrator is to blame. n is a node that runs.

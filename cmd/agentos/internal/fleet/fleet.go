@@ -173,9 +173,12 @@ func (f *Fleet) exists() error {
 	return nil
 }
 
+// program returns the first word of the commands that are suggested to the user.
+func (f *Fleet) program() string { return Quote(cmp.Or(f.o.Program, "agentos")) }
+
 // command returns a command for this deployment: it names the state directory unless that is the default one.
 func (f *Fleet) command(text string) string {
-	command := Quote(cmp.Or(f.o.Program, "agentos")) + " " + text
+	command := f.program() + " " + text
 	if dir, err := filepath.Abs(defaultStateDir); err == nil && f.o.StateDir == dir {
 		return command
 	}

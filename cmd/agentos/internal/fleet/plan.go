@@ -102,7 +102,7 @@ func (f *Fleet) preparePlan() error {
 		if given && option.wanted != option.is {
 			return &RefusedError{
 				fmt.Sprintf("the deployment in %s was created with %s %v, not %v", f.o.StateDir, option.name, option.is, option.wanted),
-				"omit the flag, use another --state-dir, or remove the deployment: agentos nuke --yes-really --hard",
+				"omit the flag, use another --state-dir, or remove the deployment: " + f.program() + " nuke --yes-really --hard",
 			}
 		}
 	}

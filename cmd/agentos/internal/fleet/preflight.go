@@ -17,7 +17,7 @@ func (f *Fleet) preflight(ctx context.Context, p *phase) error {
 	nodes := f.plan.nodes()
 	p.Total = 4 + len(nodes)
 	if err := f.writable(); err != nil {
-		return p.failed("state directory", err, "choose a writable directory: agentos up --state-dir DIR")
+		return p.failed("state directory", err, "choose a writable directory: "+f.program()+" up --state-dir DIR")
 	}
 	p.step("state directory %s is writable", f.o.StateDir)
 	if err := f.endRemoval(p); err != nil {
@@ -26,20 +26,20 @@ func (f *Fleet) preflight(ctx context.Context, p *phase) error {
 
 	free, err := freeSpace(f.o.StateDir)
 	if err != nil {
-		return p.failed("disk", err, "choose another directory: agentos up --state-dir DIR")
+		return p.failed("disk", err, "choose another directory: "+f.program()+" up --state-dir DIR")
 	}
 	least, err := f.leastFree()
 	if err != nil {
-		return p.failed("settings", err, "correct the setting, then run agentos up again")
+		return p.failed("settings", err, "correct the setting, then run "+f.program()+" up again")
 	}
 	if free < least {
 		return p.failed("disk", fmt.Errorf("not enough disk space: %s has %v free, but at least %v is required",
-			f.o.StateDir, rounded(free), rounded(least)), "free some space, or choose another directory: agentos up --state-dir DIR")
+			f.o.StateDir, rounded(free), rounded(least)), "free some space, or choose another directory: "+f.program()+" up --state-dir DIR")
 	}
 	p.step("disk has %v free", rounded(free))
 
 	if err := f.checkClock(); err != nil {
-		return p.failed("clock", err, "set the clock (timedatectl set-ntp true), then run agentos up again")
+		return p.failed("clock", err, "set the clock (timedatectl set-ntp true), then run "+f.program()+" up again")
 	}
 	p.step("clock reads %s", time.Now().UTC().Format(time.RFC3339))
 
@@ -49,7 +49,7 @@ func (f *Fleet) preflight(ctx context.Context, p *phase) error {
 		err = fmt.Errorf("the open file limit (%d) is too low; it must be at least 256", files.Max)
 	}
 	if err != nil {
-		return p.failed("open files", err, "ulimit -n 4096, then run agentos up again")
+		return p.failed("open files", err, "ulimit -n 4096, then run "+f.program()+" up again")
 	}
 	p.step("open file limit is %d", files.Max)
 
@@ -59,7 +59,7 @@ func (f *Fleet) preflight(ctx context.Context, p *phase) error {
 		}
 		if err := f.checkPorts(ctx, p, n); err != nil {
 			return p.failed("ports of "+n.StackID, err, fmt.Sprintf("stop the process that uses the port (ss -lptn 'sport = "+
-				":PORT'), or use other ports: agentos up --base-port %d", f.plan.BasePort+1000))
+				":PORT'), or use other ports: %s up --base-port %d", f.program(), f.plan.BasePort+1000))
 		}
 	}
 	return nil
