@@ -22,8 +22,15 @@ func (c *ToolCallCompleted) ForModel() string {
 	if c.Error != nil {
 		return c.withNote(c.Error.ForModel())
 	}
-	return c.withNote(string(c.Output))
+
+	output := string(c.Output)
+	if c.Truncated { // the note comes first, so that it survives if the context builder shortens the result
+		output = `{"note":"` + truncationNote + `","outcome":` + cmp.Or(output, "null") + "}"
+	}
+	return c.withNote(output)
 }
+
+const truncationNote = "This result was truncated because it is too large. Only its beginning is shown."
 
 // ForModel returns what a model reads of a failed tool call.
 func (e *Error) ForModel() string {

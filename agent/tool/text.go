@@ -83,7 +83,17 @@ func Cut(raw json.RawMessage) (json.RawMessage, bool) {
 	if len(raw) <= MaxOutput && shallow {
 		return raw, false
 	}
+
+	var content string
+	if raw[0] == '"' && json.Unmarshal(raw, &content) == nil { // a string must not be encoded twice
+		if EncodedLen(content) <= MaxOutput { // only needless escapes have made it too long
+			return payload.AppendString(nil, content), false
+		}
+		raw = json.RawMessage(content)
+	}
+
 	// Policy can't decode the escapes of JSON that has lost its end, so they must not hide anything.
 	head, cut := CutText(string(strictjson.Readable(raw)), MaxOutput)
-	return payload.AppendString(nil, head), cut
+	mayLackEnd := len(content) >= maxResponse // even if it fits without its escapes
+	return payload.AppendString(nil, head), cut || mayLackEnd
 }

@@ -1,9 +1,13 @@
 package tool_test
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/tool"
 )
 
@@ -12,5 +16,34 @@ func TestCut_DecodesEscapes(t *testing.T) {
 	got, cut := tool.Cut([]byte(`["ann\u0040firm.de","` + strings.Repeat("x", tool.MaxOutput) + `"]`))
 	if !cut || len(got) > tool.MaxOutput || !strings.Contains(string(got), "ann@firm.de") {
 		t.Errorf("cut %v, %d bytes, beginning with %.40s", cut, len(got), got)
+	}
+}
+
+// The model reads the same beginning and note, whether or not the whole response was read.
+func TestCut_LargeResponses(t *testing.T) {
+	forModel := func(rows int) string {
+		row := `{"mail":"ann\u0040firm.de","text":"` + strings.Repeat("x", 280) + `"},`
+		body := strings.NewReader("[" + strings.Repeat(row, rows) + "{}]")
+		response := &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(body)}
+		output, err := tool.ReadOutput(t.Context(), httptest.NewRequest(http.MethodGet, "/", nil), response)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var call payload.ToolCallCompleted
+		call.Output, call.Truncated = tool.Cut(output)
+		return call.ForModel()
+	}
+
+	if whole := forModel(700); strings.Contains(whole, "truncated") {
+		t.Errorf("700 rows: got %.150s, want no note", whole)
+	}
+
+	want := forModel(1000)
+	if !strings.Contains(want, "was truncated") || !strings.Contains(want, `"[{\"mail\":\"ann@firm.de\"`) {
+		t.Errorf("1,000 rows: got %.150s, want a note and the first rows", want)
+	}
+	if got := forModel(4000); got != want {
+		t.Errorf("4,000 rows: got %d bytes (%.150s), want %d (%.150s)", len(got), got, len(want), want)
 	}
 }

@@ -136,12 +136,14 @@ func Sign(secret, timestamp string, body []byte) string {
 	return "v1=" + hex.EncodeToString(mac.Sum(nil))
 }
 
+// maxResponse is how many bytes of a response's body are read.
+const maxResponse = 4 * MaxOutput
+
 // ReadOutput returns the output or the error that an HTTP response stands for, from at most 1 MiB of
 // its body. The request's credentials and any further secrets are masked in an error.
 func ReadOutput(ctx context.Context, request *http.Request, response *http.Response, secrets ...string) (json.RawMessage, error) {
-	const most = 4 * MaxOutput
 	host := request.URL.Host
-	body, err := io.ReadAll(io.LimitReader(response.Body, most))
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponse))
 	if err != nil {
 		return nil, unreachable(ctx, host, err)
 	}
