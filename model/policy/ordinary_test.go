@@ -56,3 +56,21 @@ func TestRules_ScaledImages(t *testing.T) {
 		t.Errorf("got %q, and streamed %q", got, stream(t, rules, chunks(in, 1)))
 	}
 }
+
+// The markers of a diff are no local part, but an address behind them is still personal data.
+func TestRules_DecoratorsInDiffs(t *testing.T) {
+	t.Parallel()
+	rules := MustCompile(t, policy.Default())
+
+	const diff = "+@app.route('/')\n-@unittest.skipUnless(True, 'x')\n++@pytest.mark.slow\n +@app.get\n-+@app.post\n" +
+		`"x\n+@app.route('/')\n-@app.route"` + "\n"
+	in := diff + "+ann@firm.de"
+	got, _ := whole(t, rules, in)
+
+	if !strings.HasPrefix(got, diff) || !strings.HasSuffix(got, "[REDACTED:email]") {
+		t.Errorf("got %q, want %q and a redacted address", got, diff)
+	}
+	if streamed := stream(t, rules, chunks(in, 1)); streamed != got {
+		t.Errorf("streamed: got %q, want %q", streamed, got)
+	}
+}
