@@ -13,15 +13,15 @@ import (
 
 // The errors that the loop itself writes into a journal.
 
-func timedOut(timeoutMS int64) *payload.Error {
-	return errorOf(fault.RunTimedOut("%d ms timeout; increase run_options.timeout_ms.", timeoutMS).
-		With("timeout_ms", timeoutMS))
+func (p *Plan) timedOut() *payload.Error {
+	return errorOf(fault.RunTimedOut("%d ms timeout; %s.", p.TimeoutMS, p.LimitSources.TimeAdvice()).
+		With("timeout_ms", p.TimeoutMS))
 }
 
-func stepLimit(maxSteps int) *payload.Error {
+func (p *Plan) stepLimit() *payload.Error {
 	return errorOf(fault.New(fault.StepLimit,
-		"The run reached its limit of %d steps without an answer; increase run_options.max_steps.", maxSteps).
-		With("max_steps", maxSteps))
+		"The run reached its limit of %d steps without an answer; %s.", p.MaxSteps, p.LimitSources.StepsAdvice()).
+		With("max_steps", p.MaxSteps))
 }
 
 func lostWorker() *payload.Error {

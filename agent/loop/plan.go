@@ -64,10 +64,11 @@ func (w *worker) plan() (*Plan, error) {
 		TimeoutMS: work.Request.Options.TimeoutMS, Deadline: work.Deadline,
 		ToolTimeout: tools.Timeout, Repeatable: tools.Repeatable, CheckInput: tools.CheckInput, Source: w.r.src,
 		CanPark: work.CanPark, NoQuestions: work.NoQuestions, Withheld: work.Withheld, ForPartner: work.Origin != "",
-		RefinedFees: work.RefinedFees,
-		Caller:      work.Caller,
-		Limited:     work.Limited || work.Priced,
-		Approvals:   Approvals{Tools: work.Request.Tooling.RequireApproval, All: work.Request.Tooling.ApproveAll},
+		RefinedFees:  work.RefinedFees,
+		LimitSources: work.LimitSources,
+		Caller:       work.Caller,
+		Limited:      work.Limited || work.Priced,
+		Approvals:    Approvals{Tools: work.Request.Tooling.RequireApproval, All: work.Request.Tooling.ApproveAll},
 	}
 	if work.IsCheck() {
 		return p, nil

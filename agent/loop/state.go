@@ -63,6 +63,8 @@ type Plan struct {
 	ForPartner bool
 	// RefinedFees says that the partner's run is billed under that feature.
 	RefinedFees bool
+	// LimitSources says where the run's limits were set.
+	LimitSources run.LimitSources
 	// Caller is whom the run works for, or nil if that is unknown.
 	Caller *caller.Caller
 	// Terms are those of the offer under which a partner's run was accepted, or nil.

@@ -83,7 +83,7 @@ func (s *State) decide(now time.Time) Action {
 		case s.cancel != nil:
 			return s.finish(now, event.RunCanceled, &payload.RunCanceled{Status: "canceled", By: s.cancel.By})
 		case expired:
-			return s.fail(now, timedOut(s.plan.TimeoutMS))
+			return s.fail(now, s.plan.timedOut())
 		case s.fatal != nil:
 			return s.fail(now, s.fatal)
 		case s.leaving:
@@ -136,7 +136,7 @@ func (s *State) proceed(now time.Time, running bool) (action Action, ok bool) {
 		action.KeepTurns = len(s.answer.ToolCalls) > 0 && s.turns.size > 0
 		return action, true
 	case spent && !running && (next != nil || !unanswered):
-		s.fatal = stepLimit(s.plan.MaxSteps)
+		s.fatal = s.plan.stepLimit()
 		if s.find(func(c *toolCall) bool { return c.Unfit == cutOff }) != nil {
 			s.fatal.Message += " The last tool call was truncated at the model's output limit; increase that limit first."
 		}

@@ -219,7 +219,7 @@ func (s *State) toolReturned(in Outcome) {
 	status := statusOf(in.Err)
 	switch neverSent := tool.Unsent(in.Err) && !c.adopted && !c.uncertain; {
 	case in.Interrupted && s.expired && (neverSent || s.repeatable(c)):
-		status, body.Error = StatusTimeout, timedOut(s.plan.TimeoutMS)
+		status, body.Error = StatusTimeout, s.plan.timedOut()
 	case in.Interrupted && s.expired:
 		status = StatusTimeout
 		body.Error = errorOf(fault.New(fault.Timeout, "The tool call was stopped because the run timed out after %d ms. %s",

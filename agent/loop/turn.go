@@ -229,7 +229,7 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 	}
 	switch {
 	case in.Interrupted && s.expired:
-		body.Error = timedOut(s.plan.TimeoutMS)
+		body.Error = s.plan.timedOut()
 	case in.Interrupted && s.overtaken:
 		body.Error = errorOf(fault.New(fault.Conflict, "The model call was stopped because the run is being canceled."))
 		body.RetryInMS = new(int64)
@@ -244,8 +244,8 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 		if pause := s.retryIn(in, err); in.Now.Add(pause).Before(s.plan.Deadline) {
 			body.RetryInMS = new(untilRecheck(pause, in.Err).Milliseconds())
 		} else if passesSoon(in.Err) {
-			body.Error.Message += payload.Text(fmt.Sprintf(" The run's timeout of %d ms leaves no time to retry; increase "+
-				"run_options.timeout_ms.", s.plan.TimeoutMS))
+			body.Error.Message += payload.Text(fmt.Sprintf(" The run's timeout of %d ms leaves no time to retry; %s.",
+				s.plan.TimeoutMS, s.plan.LimitSources.TimeAdvice()))
 		}
 	}
 	if in.Interrupted && (in.Result == nil || in.Result.Usage.TotalTokens == 0) { // a call that was sent has used its input

@@ -114,7 +114,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	if err != nil {
 		return err
 	}
-	if options.TimeoutMS = min(options.TimeoutMS, in.RemainingMS); options.TimeoutMS <= 0 {
+	if in.RemainingMS <= 0 {
 		return fault.New(fault.Timeout, "The forwarded run was not started, because its deadline has passed.")
 	}
 	if err := c.applyRules(tx, in, &options); err != nil {
@@ -158,6 +158,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	from.FixedSchema = in.Offer != nil && in.Offer.FixedSchema
 	from.Stream = in.Offer != nil && in.Offer.Stream
 	from.PseudonymKey = in.PseudonymKey
+	from.LimitSources = in.sources
 	from.RefinedFees = in.RefinedFees && feature.RefinedFees.Enabled(tx)
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.Save(tx, st.Keys); err != nil {

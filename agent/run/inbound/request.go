@@ -48,7 +48,9 @@ func (c *Commands) applyRules(r storage.Reader, in *Inbound, o *run.RunOptions) 
 	if err != nil {
 		return err
 	}
-	*o = partner.Options(*o, defaults, in.Terms != nil)
+
+	in.boundOptions(o, defaults)
+
 	if in.Offer != nil && in.Offer.Stream { // an answer that breaks a schema is withheld, which is known only at its end
 		in.Offer.Stream = len(own.OutputSchema) == 0 && state.JSONMember(state.JSONMember(a.Record, "request"), "output_schema") == nil
 	}

@@ -125,6 +125,8 @@ type Inbound struct {
 	Create service.CreateArgs `json:"create"`
 	run.Brokering
 	inboundFiles
+
+	sources run.LimitSources // set by boundOptions
 }
 
 // Result is the answer to an inbound run.

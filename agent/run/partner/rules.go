@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -37,6 +38,24 @@ func Options(o run.RunOptions, own agent.RunDefaults, offered bool) run.RunOptio
 		o.Priority = highest
 	}
 	return o
+}
+
+// LimitSources returns whose limits a run has. o are its complete options, before the origin's
+// deadline has lowered them. A limit is the seller's if no request could raise it.
+func LimitSources(o *run.RunOptions, own agent.RunDefaults, offered bool) (sources run.LimitSources) {
+	unbounded := run.RunOptions{TimeoutMS: agent.MaxTimeoutMS, MaxWaitMS: agent.MaxWaitMS, MaxSteps: math.MaxInt}
+	most := Options(unbounded, own, offered)
+
+	if o.TimeoutMS >= most.TimeoutMS {
+		sources.Time = run.SetBySeller
+	}
+	if o.MaxWaitMS >= most.MaxWaitMS {
+		sources.Wait = run.SetBySeller
+	}
+	if o.MaxSteps >= most.MaxSteps {
+		sources.Steps = run.SetBySeller
+	}
+	return sources
 }
 
 func lower[T cmp.Ordered](option, most *T) {

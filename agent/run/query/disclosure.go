@@ -70,7 +70,7 @@ func (v *originView) withholding(r storage.Reader) (*withholding, error) {
 	}
 	w := &withholding{
 		r: r, st: st, organization: v.s.org, stackID: v.s.stackID, origin: &v.inbound.Origin, approves: v.grant.Approves,
-		streams: v.inbound.Stream,
+		streams: v.inbound.Stream, limits: v.inbound.LimitSources,
 	}
 	if w.approves && st.Remote.ToPeer() { // the organisations further on have to allow it too
 		f, err := state.ReadForwarding(r, v.Keys)

@@ -36,6 +36,7 @@ type withholding struct {
 	organization string // ours
 	stackID      string // this node's, which stands for that of a supplier
 	origin       *run.Origin
+	limits       run.LimitSources
 	approves     bool // the origin may approve calls
 	streams      bool // the origin gets the deltas
 }
@@ -287,10 +288,14 @@ func (w *withholding) explain(e, out *payload.Error) {
 	case reason == model.ReasonNoTools:
 		out.Details["reason"], message = reason, "The model of the agent at %s can't call tools."
 	case e.Code == fault.StepLimit:
-		message = "The run reached its step limit at %s; increase run_options.max_steps, up to the agent's own limit."
+		message = "The run reached its step limit at %s; " + w.limits.StepsAdvice() + caveat(w.limits.Steps) + "."
 	case e.RunTimedOut():
-		timedOut := fault.RunTimedOut(
-			"time limit at %s; increase run_options.timeout_ms or max_wait_ms, up to the agent's own limits.", w.organization)
+		advice := w.limits.TimeAdvice() + caveat(w.limits.Time)
+		if w.st.Phase() == state.AwaitingCalls {
+			advice = w.limits.WaitAdvice() + caveat(w.limits.Wait)
+		}
+
+		timedOut := fault.RunTimedOut("time limit at %s; %s.", w.organization, advice)
 		out.Message = payload.Text(timedOut.Message)
 		return
 	case e.Code == fault.ContextLengthExceeded, reason == string(fault.ContextLengthExceeded):
@@ -299,6 +304,14 @@ func (w *withholding) explain(e, out *payload.Error) {
 		return
 	}
 	out.Message = payload.Text(fmt.Sprintf(message, w.organization))
+}
+
+// caveat qualifies the advice to raise a limit in the request. A supplier's limit may have been lower.
+func caveat(source run.LimitSource) string {
+	if source != run.SetByRequest {
+		return ""
+	}
+	return ", up to the agent's own limit, which only the seller can raise"
 }
 
 func (w *withholding) principal(by payload.Text) payload.Text {

@@ -123,9 +123,13 @@ func (workers) Overdue(tx storage.Tx, st *state.State, eventID string, a Grace) 
 		return st.EndCanceled(tx, eventID)
 	case st.Phase() == state.AwaitingCalls && now >= st.EndMS():
 		took := time.Duration(st.EndMS()-st.CreatedMS) * time.Millisecond
-		failure := fault.RunTimedOut(
-			"%v timeout while waiting for a tool call; increase run_options.timeout_ms or max_wait_ms.",
-			took).With("timeout_ms", took.Milliseconds())
+		sources, err := st.LimitSources(tx)
+		if err != nil {
+			return err
+		}
+
+		failure := fault.RunTimedOut("%v timeout while waiting for a tool call; %s.", took, sources.WaitAdvice()).
+			With("timeout_ms", took.Milliseconds())
 		uncertain, err := st.HasUncertainCall(tx)
 		if err != nil {
 			return err
@@ -151,8 +155,12 @@ func (workers) Overdue(tx storage.Tx, st *state.State, eventID string, a Grace) 
 		return nil
 	}
 	took := time.Duration(st.DeadlineMS-st.CreatedMS) * time.Millisecond
-	failure := fault.RunTimedOut("%v timeout; increase run_options.timeout_ms.",
-		took).With("timeout_ms", took.Milliseconds())
+	sources, err := st.LimitSources(tx)
+	if err != nil {
+		return err
+	}
+
+	failure := fault.RunTimedOut("%v timeout; %s.", took, sources.TimeAdvice()).With("timeout_ms", took.Milliseconds())
 	if st.Phase() == state.AwaitingSlot {
 		failure.Message += " The run was held back by max_concurrent_runs or by its grant."
 	}

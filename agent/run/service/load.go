@@ -39,6 +39,8 @@ type Work struct {
 	FixedSchema bool
 	// RefinedFees is set for a partner's run that is billed under that feature, and for the runs below it.
 	RefinedFees bool
+	// LimitSources says where the run's limits were set.
+	LimitSources run.LimitSources
 	// FirstOrigin and AddedScopes are those of the partner's run that this one is, or is below.
 	FirstOrigin string
 	AddedScopes []tenancy.Scope
@@ -133,6 +135,9 @@ func (s *Service) Load(ctx context.Context, l run.Lease) (*Work, error) {
 				return err
 			}
 			w.Terms = in.Terms
+		}
+		if w.LimitSources, err = st.LimitSources(r); err != nil {
+			return err
 		}
 		if err := s.readRestrictions(r, st, w); err != nil {
 			return err

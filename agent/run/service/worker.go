@@ -169,8 +169,12 @@ func (c *Commands) evalAppend(tx storage.Tx, a Append) (last uint64, err error) 
 	for i := range a.Events {
 		d := &a.Events[i]
 		if d.Type == event.StepStarted && st.Summary.Steps >= st.MaxSteps {
-			return 0, fault.New(fault.StepLimit, "The run reached its limit of %d steps; increase run_options.max_steps.",
-				st.MaxSteps).With("max_steps", st.MaxSteps)
+			sources, err := st.LimitSources(tx)
+			if err != nil {
+				return 0, err
+			}
+			return 0, fault.New(fault.StepLimit, "The run reached its limit of %d steps; %s.",
+				st.MaxSteps, sources.StepsAdvice()).With("max_steps", st.MaxSteps)
 		}
 		if !oneLine(d.Payload) {
 			return 0, fault.Invalid("events", "An event's payload must be a single line.")

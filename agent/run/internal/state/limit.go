@@ -335,12 +335,16 @@ func (u Unit) number(n int64) any {
 func (c *Counter) Exceeded(u Unit, what string) *fault.Error {
 	whose, advice := "The run's limit", "increase run_options."+u.option()
 	switch c.Source[u] {
+	case ByRequest:
+		if !c.Inbound {
+			advice += ", or the agent's run_defaults." + u.option() + " if the request sets no limit"
+		}
 	case ByGrant:
 		whose, advice = "The grant's limit", "the executing organisation can increase it with --max-run-cost"
 	case ByOffer:
 		whose, advice = "The offer's cap", "split the work into smaller runs"
 	case ByHost:
-		whose, advice = "The agent's limit", "increase run_defaults."+u.option()
+		whose, advice = "The agent's limit", "only the seller can increase run_defaults."+u.option()
 	}
 	used := " (" + u.Format(c.Spent[u]) + " already spent)"
 	hidden := c.Inbound && u == Cost

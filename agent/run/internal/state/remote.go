@@ -58,6 +58,8 @@ type InboundRecord struct {
 	PseudonymKey string `json:"pseudonym_key,omitempty"`
 	// RefinedFees says that the run is billed under that feature.
 	RefinedFees bool `json:"refined_fees,omitempty"`
+	// LimitSources says whose limits the run has.
+	LimitSources run.LimitSources `json:"limit_sources,omitzero"`
 	// FixedSchema is that of the run's offer.
 	FixedSchema bool `json:"fixed_schema,omitempty"`
 	// InheritedTooling says that the origin didn't write the lists of tools for this run.

@@ -1,0 +1,44 @@
+package run
+
+// LimitSource says where a run's limit was set, and thereby who can raise it.
+type LimitSource string
+
+// The sources of a limit.
+const (
+	// SetByRequest: the request's run_options have set it, or can raise it.
+	SetByRequest LimitSource = ""
+	// SetByAgent: the request has left it to the run_defaults of an agent of the same tenant.
+	SetByAgent LimitSource = "agent"
+	// SetByParent: a child run has the time that its parent has left.
+	SetByParent LimitSource = "parent"
+	// SetBySeller: a partner's run has reached the maximum of the agent that it uses.
+	SetBySeller LimitSource = "seller"
+)
+
+// LimitSources has the sources of a run's timeout_ms, max_wait_ms and max_steps.
+type LimitSources struct {
+	Time  LimitSource `json:"time,omitempty"`
+	Wait  LimitSource `json:"wait,omitempty"`
+	Steps LimitSource `json:"steps,omitempty"`
+}
+
+// TimeAdvice returns the clause that ends the message of a run that has timed out.
+func (s LimitSources) TimeAdvice() string { return s.Time.advice("timeout_ms") }
+
+// WaitAdvice is TimeAdvice for a run that was waiting for a call.
+func (s LimitSources) WaitAdvice() string { return s.Wait.advice("max_wait_ms") }
+
+// StepsAdvice returns the clause that ends the message of a run that has used all of its steps.
+func (s LimitSources) StepsAdvice() string { return s.Steps.advice("max_steps") }
+
+func (s LimitSource) advice(option string) string {
+	switch s {
+	case SetByAgent:
+		return "an administrator of the tenant can increase the agent's run_defaults." + option
+	case SetByParent:
+		return "a child run has only the time that its parent has left, so increase the parent's " + option
+	case SetBySeller:
+		return "this is the seller's limit, and only the seller can raise it, in the agent's run_defaults." + option
+	}
+	return "increase run_options." + option
+}
