@@ -26,6 +26,7 @@ func gatedFeatures() map[string]feature.Feature {
 		"run_resume":     feature.ResumedRuns,
 		"settlement":     feature.Settlement,
 		"subcontracting": feature.Subcontracting,
+		"time_limits":    feature.TimeLimits,
 		"unknown_events": feature.UnknownEvents,
 
 		"edited_approvals": feature.EditedApprovals,

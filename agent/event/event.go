@@ -23,6 +23,7 @@ const (
 	ModelDelta        Type = "agentos.model.delta" // never stored
 	ModelCompleted    Type = "agentos.model.completed"
 	RunForwarded      Type = "agentos.run.forwarded"
+	RunExtended       Type = "agentos.run.extended"
 	CancelRequested   Type = "agentos.run.cancel_requested"
 	RunCompleted      Type = "agentos.run.completed"
 	RunFailed         Type = "agentos.run.failed"

@@ -26,6 +26,7 @@ var payloads = map[Type]reflect.Type{
 	ModelRequested:    reflect.TypeFor[payload.ModelRequested](),
 	ModelCompleted:    reflect.TypeFor[payload.ModelCompleted](),
 	RunForwarded:      reflect.TypeFor[payload.RunForwarded](),
+	RunExtended:       reflect.TypeFor[payload.RunExtended](),
 	CancelRequested:   reflect.TypeFor[payload.CancelRequested](),
 	RunCompleted:      reflect.TypeFor[payload.RunCompleted](),
 	RunFailed:         reflect.TypeFor[payload.RunFailed](),

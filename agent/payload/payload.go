@@ -240,6 +240,12 @@ type WaitingCall struct {
 	SeparateApprover bool `json:"separate_approver,omitempty"`
 }
 
+// RunExtended is the payload of run.extended, with which an executor reports its agent's time limit.
+type RunExtended struct {
+	// TimeoutMS is how long the run may take, from this event on.
+	TimeoutMS int64 `json:"timeout_ms"`
+}
+
 // RunForwarded is the payload of run.forwarded.
 type RunForwarded struct {
 	StackID      string `json:"stack_id"`

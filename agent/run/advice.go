@@ -13,6 +13,11 @@ const (
 	SetByParent LimitSource = "parent"
 	// SetBySeller: a partner's run has reached the maximum of the agent that it uses.
 	SetBySeller LimitSource = "seller"
+	// SetByRoute: a partner's run has its origin's default timeout, because a route lacks adopt_timeout.
+	SetByRoute LimitSource = "route"
+	// SetBySender: the sender adopts less than the agent allows, because it is a broker with a limit of
+	// its own, or because the run replaces another.
+	SetBySender LimitSource = "sender"
 )
 
 // LimitSources has the sources of a run's timeout_ms, max_wait_ms and max_steps.
@@ -39,6 +44,11 @@ func (s LimitSource) advice(option string) string {
 		return "a child run has only the time that its parent has left, so increase the parent's " + option
 	case SetBySeller:
 		return "this is the seller's limit, and only the seller can raise it, in the agent's run_defaults." + option
+	case SetByRoute:
+		return "this is the default of the buyer's route, whose administrator can accept the agent's limit " +
+			"by setting adopt_timeout ('agentos routes put ROUTE --adopt-timeout')"
+	case SetBySender:
+		return "the run had only the time that a replaced run had left, or that a broker allows in its run_defaults." + option
 	}
 	return "increase run_options." + option
 }

@@ -62,6 +62,10 @@ type Forwarding struct {
 	UnapprovedHop int    `json:"unapproved_hop,omitempty"`
 	// ExecutorDeadlineMS is when a waiting run ends at the latest according to its executor, or 0.
 	ExecutorDeadlineMS int64 `json:"executor_deadline_ms,omitempty"`
+	// AdoptedMS is the timeout that the run has adopted from its executor, or 0.
+	AdoptedMS int64 `json:"adopted_ms,omitempty"`
+	// KeepsDeadline says that the run has inherited an adopted deadline from the run that it replaces.
+	KeepsDeadline bool `json:"keeps_deadline,omitempty"`
 	// Refusals holds the last refusal of each target, by its index.
 	Refusals    map[int]Refusal `json:"refusals,omitempty"`
 	LastRefusal *Refusal        `json:"last,omitempty"`

@@ -66,6 +66,10 @@ type Target struct {
 	BuyerFaults bool `json:"buyer_faults,omitempty"`
 	// RefinedFees says that the peer has that feature.
 	RefinedFees bool `json:"refined_fees,omitempty"`
+	// TimeLimits says that the peer has that feature.
+	TimeLimits bool `json:"time_limits,omitempty"`
+	// AdoptTimeout says that a run without a timeout gets that of the peer's agent. It implies TimeLimits.
+	AdoptTimeout bool `json:"adopt_timeout,omitempty"`
 	// Waiting says that the run may wait for calls there.
 	Waiting bool `json:"run_waiting,omitempty"`
 	// Files says that the peer takes files.

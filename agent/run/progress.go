@@ -74,7 +74,7 @@ func transition(s Status, t event.Type) (next Status, ok bool) {
 		switch t {
 		case event.RunStarted:
 			return Running, true
-		case event.RunForwarded, event.CancelRequested:
+		case event.RunForwarded, event.RunExtended, event.CancelRequested:
 			return Queued, true
 		case event.RunFailed:
 			return Failed, true
@@ -83,7 +83,7 @@ func transition(s Status, t event.Type) (next Status, ok bool) {
 		}
 	case Running:
 		switch t {
-		case event.RunStarted, event.RunForwarded, event.CancelRequested, event.StepStarted, event.StepCompleted,
+		case event.RunStarted, event.RunForwarded, event.RunExtended, event.CancelRequested, event.StepStarted, event.StepCompleted,
 			event.ToolCallRequested, event.ToolCallDecided, event.ToolCallAnswered, event.ToolCallCompleted, event.ModelRequested, event.ModelCompleted, event.RunWaiting:
 			return Running, true
 		case event.RunCompleted:

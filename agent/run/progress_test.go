@@ -25,6 +25,7 @@ func TestTransition(t *testing.T) {
 		event.ModelDelta:        "------",
 		event.ModelCompleted:    "--r---",
 		event.RunForwarded:      "-qr---",
+		event.RunExtended:       "-qr---",
 		event.CancelRequested:   "-qr---",
 		event.RunCompleted:      "--C---",
 		event.RunFailed:         "-FF---",

@@ -232,6 +232,8 @@ type CatalogEntry struct {
 	State string `json:"state"`
 	// Unavailable says whether the seller expects runs to fail. It is nil if the seller doesn't say, or didn't answer.
 	Unavailable *bool `json:"unavailable,omitempty"`
+	// TimeoutMS is the time limit of the agent's runs, or 0 if the seller doesn't say.
+	TimeoutMS int64 `json:"timeout_ms,omitempty"`
 	// RouteID and Accepted are set unless State is available.
 	RouteID  string `json:"route_id,omitempty"`
 	Accepted *Terms `json:"accepted,omitempty"`

@@ -25,6 +25,8 @@ type Route struct {
 	// NoClientTools withholds the client's tools, with their calls and results, from all targets
 	// that aren't local.
 	NoClientTools bool `json:"no_client_tools,omitempty"`
+	// AdoptTimeout gives a run without a timeout the time limit of its executor's agent.
+	AdoptTimeout bool `json:"adopt_timeout,omitempty"`
 	// RestoreValues sends placeholders in place of redacted values, and restores them in the answers.
 	RestoreValues bool `json:"restore_values,omitempty"`
 	// MaxHoldMS is how long a run is held while no target can be reached; 0 holds it until its

@@ -188,6 +188,10 @@ func (e *Executor) checkSender(by *Caller, o *Sender) error {
 	case o.RemainingMS <= 0:
 		return fault.Invalid("forward.origin.remaining_ms", "remaining_ms must be greater than 0.")
 
+	case o.MaxTimeoutMS < 0, o.MaxTimeoutMS > 0 && !o.DefaultDeadline:
+		return fault.Invalid("forward.origin.max_timeout_ms",
+			"max_timeout_ms must not be negative, and must be omitted unless default_deadline is true.")
+
 	case o.FirstOrigin != "" && !id.Valid(o.FirstOrigin):
 		return fault.Invalid("forward.origin.first_origin",
 			"first_origin must be 1 to %d letters, digits, '.', '_' and '-'.", id.MaxLen)
@@ -235,6 +239,7 @@ func (e *Executor) arrival(by *Caller, req *Request, agentID string, create run.
 			Brokering:   run.Brokering{FirstOrigin: o.FirstOrigin, SeparateMemory: o.SeparateMemory && o.FirstOrigin != ""},
 			BuyerFaults: o.BuyerFaults,
 			RefinedFees: o.RefinedFees && o.BuyerFaults,
+			TimeLimit:   o.TimeLimit,
 		},
 		RunID: o.RunID, AgentID: agentID, By: tenancy.Actor{Auth: by.Auth, CorrelationID: meta.CorrelationID},
 		Request: create, Journal: o.Journal, Meta: meta,

@@ -94,7 +94,15 @@ func (r *relay) handleLateCompletion() error {
 		return err
 	}
 
-	return r.timeOut(fault.Timeout, "%s did not complete the run within the timeout of %v; increase run_options.timeout_ms.")
+	var sources run.LimitSources
+	if t := r.run.Target(); t.TimeLimits && r.run.Given&run.GivenTimeout == 0 {
+		sources.Time = run.SetByRoute
+		if t.AdoptTimeout {
+			sources.Time = run.SetBySeller
+		}
+	}
+
+	return r.timeOut(fault.Timeout, "%s did not complete the run within the timeout of %v; "+sources.TimeAdvice()+".")
 }
 
 // pauseBeforeReconnect waits for at most longest, or until changed is closed.

@@ -53,17 +53,20 @@ func (r *relay) request(peer *registry.Peer, c *content) ([]byte, error) {
 	for i := range it.Prefix {
 		journal[i] = it.Prefix[i]
 	}
+
+	now := time.Now()
 	return storage.Encode(map[string]Request{"forward": {
 		Selector: run.Selector{StackID: peer.StackID}, Run: c.run, Traceparent: it.Traceparent,
 		Origin: &Sender{
 			ClusterID: r.f.o.ClusterID, StackID: r.f.o.StackID, TenantID: it.TenantID, RunID: it.RunID, Attempt: it.Attempt,
-			RemainingMS: max(time.Until(it.Deadline).Milliseconds(), 1), CorrelationID: it.CorrelationID, FinalAck: it.Target().FinalAck,
+			RemainingMS: max(it.Deadline.Sub(now).Milliseconds(), 1), CorrelationID: it.CorrelationID, FinalAck: it.Target().FinalAck,
 			RunWaiting: it.Target().Waiting, Terms: it.Target().Terms, Journal: journal,
 			Files:           c.files,
 			ReceiptSalt:     c.salt,
 			Settlement:      it.Target().Settlement,
 			BuyerFaults:     it.Target().BuyerFaults,
 			RefinedFees:     it.Target().RefinedFees,
+			TimeLimit:       it.TimeLimit(now),
 			MultiHopWaiting: it.Target().Waiting && it.Target().MultiHop,
 			CheckApprovals:  it.ExplicitTooling,
 			Conversation:    it.Turn,

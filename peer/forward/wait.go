@@ -42,9 +42,10 @@ func (r *relay) letGo() error {
 	return r.load()
 }
 
-// extended reports whether the run has more time than this relay knew, because it has waited.
+// extended reports whether the run has more time than this relay knew, because it has waited or has
+// adopted its executor's timeout.
 func (r *relay) extended() (yes bool, err error) {
-	if !r.run.Target().Waiting {
+	if t := r.run.Target(); !t.Waiting && !t.AdoptTimeout {
 		return false, nil
 	}
 	err = r.store(func() error {

@@ -49,6 +49,7 @@ type Sender struct {
 	Attempt       uint64 `json:"attempt"`
 	RemainingMS   int64  `json:"remaining_ms"`
 	CorrelationID string `json:"correlation_id,omitempty"`
+	run.TimeLimit
 	// FinalAck says that the origin will report how the run ended there (Final).
 	FinalAck bool `json:"final_ack,omitempty"`
 	// ReceiptSalt asks for a receipt, and salts its hashes.

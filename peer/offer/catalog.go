@@ -83,6 +83,8 @@ type Entry struct {
 	State   string         `json:"state"`
 	// Unavailable says whether the seller expects runs to fail. It is nil if the seller doesn't say, or didn't answer.
 	Unavailable *bool `json:"unavailable,omitempty"`
+	// TimeoutMS is the time limit of the agent's runs, or 0 if the seller doesn't say.
+	TimeoutMS int64 `json:"timeout_ms,omitempty"`
 	// RouteID and Accepted are set if the tenant uses the offer.
 	RouteID  string             `json:"route_id,omitempty"`
 	Accepted *negotiation.Terms `json:"accepted,omitempty"`
@@ -98,6 +100,13 @@ func newEntry(organization string, o *registry.OfferSummary, details *agent.Deta
 	if !e.Stale {
 		e.Unavailable = o.Unavailable
 	}
+	return e
+}
+
+// entry returns the entry for an offer that its seller has just sent.
+func (o *Published) entry(organization string) Entry {
+	e := newEntry(organization, &o.OfferSummary, &o.Details, time.Now())
+	e.TimeoutMS = min(max(o.TimeoutMS, 0), agent.MaxTimeoutMS)
 	return e
 }
 
@@ -231,7 +240,7 @@ func (c *Catalog) entries(
 		return c.reported(p, tenantID), warnings
 	}
 	for i := range offers {
-		e := newEntry(p.Organization, &offers[i].OfferSummary, &offers[i].Details, time.Now())
+		e := offers[i].entry(p.Organization)
 		if e.compare(routes[e.AgentID]); e.State == DetailsChanged { // or the seller computes its digest differently
 			if whole, err := c.fetchOne(ctx, p, tenantID, e.AgentID); err == nil {
 				e.Digest = whole.Digest
@@ -292,7 +301,7 @@ func (c *Catalog) peerEntry(ctx context.Context, tenantID, organization, agentID
 	}
 	var entry Entry
 	if o, err := c.fetchOne(ctx, p, tenantID, agentID); err == nil {
-		entry = newEntry(p.Organization, &o.OfferSummary, &o.Details, time.Now())
+		entry = o.entry(p.Organization)
 		c.refreshReport(ctx, p, tenantID, entry)
 	} else {
 		stored := c.reported(p, tenantID)

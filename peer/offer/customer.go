@@ -158,6 +158,7 @@ func (c *Commands) routeCustomer(tx storage.Tx, by tenancy.By, o *registry.Offer
 	routeID := string(id.Route) + a.ID
 	target, err := c.routes.PutCustomerRoute(tx, by.In(o.PartnerTenantID), placement.Route{
 		ID: routeID[:min(len(routeID), id.MaxLen)], TenantID: o.PartnerTenantID, Match: placement.Match{AgentID: a.ID},
+		AdoptTimeout: feature.TimeLimits.Enabled(tx),
 		Targets: []placement.Target{{
 			Organization: o.Organization, SellerTenantID: o.TenantID, Terms: new(o.Terms), Pinned: new(c.details(tx, o.TenantID, a)),
 		}},

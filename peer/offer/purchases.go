@@ -64,7 +64,7 @@ func (c *Catalog) localEntries(ctx context.Context, tenantID string) (list []Ent
 			return nil, err
 		}
 		for i := range offers {
-			e := newEntry(p.Organization, &offers[i].OfferSummary, &offers[i].Details, time.Now())
+			e := offers[i].entry(p.Organization)
 			e.sellerID = p.Local.SellerID
 			list = append(list, e)
 		}

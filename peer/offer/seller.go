@@ -11,6 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/bill"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/cardtext"
@@ -338,6 +339,8 @@ func (s *Seller) Remove(ctx context.Context, by tenancy.Actor, tenantID, offerID
 type Published struct {
 	registry.OfferSummary
 	Details agent.Details `json:"details"`
+	// TimeoutMS is the time limit of the agent's runs, or 0 if the seller doesn't say.
+	TimeoutMS int64 `json:"timeout_ms,omitempty"`
 }
 
 // Published returns the offers that the partner of p can use now, ordered by its tenants and the agents.
@@ -356,7 +359,8 @@ func (s *Seller) Published(ctx context.Context, read storage.Read, p registry.Pe
 				continue
 			}
 			details := s.commands.details(r, o.TenantID, a)
-			list = append(list, Published{Details: details, OfferSummary: registry.OfferSummary{
+			timeoutMS := s.commands.timeoutMS(r, o.TenantID, a)
+			list = append(list, Published{Details: details, TimeoutMS: timeoutMS, OfferSummary: registry.OfferSummary{
 				TenantID: o.PartnerTenantID, AgentID: o.AgentID, Conditions: o.Conditions, Digest: details.Digest(),
 			}})
 		}
@@ -374,6 +378,22 @@ func (c *Commands) details(r storage.Reader, tenantID string, a *agent.Agent) ag
 		}
 	}
 	return details
+}
+
+// timeoutMS returns the time limit that buyers are told, or 0 if they can't adopt it yet, or if a
+// supplier decides it.
+func (c *Commands) timeoutMS(r storage.Reader, tenantID string, a *agent.Agent) int64 {
+	defaults, err := agent.ParseRunDefaults(a.RunDefaults)
+
+	switch {
+	case err != nil || !feature.TimeLimits.Enabled(r):
+		return 0
+	case defaults.TimeoutMS != nil:
+		return *defaults.TimeoutMS
+	case c.routes.MayAdoptTimeout(r, tenantID, a.ID):
+		return 0
+	}
+	return run.DefaultTimeoutMS
 }
 
 // Titles returns the sorted names of the agents that have a listed offer, for this organisation's card.

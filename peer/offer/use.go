@@ -179,7 +179,7 @@ func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID s
 		return nil, fault.New(fault.Unavailable, "The seller %s did not report %s within %v.", p.Organization, missing, refreshTimeout).
 			With("service", "peer").With("peer", p.Organization)
 	}
-	return new(newEntry(p.Organization, &o.OfferSummary, &o.Details, time.Now())), nil
+	return new(o.entry(p.Organization)), nil
 }
 
 // routeFor returns the route that uses the offer, and the edition of the stored one that it replaces.
@@ -193,6 +193,12 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 		return nil, "", err
 	}
 	route := placement.Route{ID: identifier(id.Route, e.Organization+"_"+e.AgentID), Match: placement.Match{AgentID: e.AgentID}}
+	unsupported := feature.TimeLimits.Check(ctx, c.o.Store, storage.Read{})
+	if unsupported != nil && !fault.Is(unsupported, fault.UnsupportedCapability) {
+		return nil, "", unsupported
+	}
+	route.AdoptTimeout = unsupported == nil
+
 	edition = tenancy.NoEdition
 	if old := routes[e.AgentID]; old != nil {
 		route, edition = *old, tenancy.Edition(old.UpdatedAt)

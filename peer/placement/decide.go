@@ -228,6 +228,7 @@ func (d *decision) addTarget(p *run.Placed, o *option) {
 	if d.route != nil {
 		o.target.LostAfterMS = d.route.LostAfterMS
 		o.target.MaxHoldMS = d.route.MaxHoldMS
+		o.target.AdoptTimeout = d.route.AdoptTimeout && o.target.TimeLimits
 		o.target.NoClientTools = d.route.NoClientTools && !o.local
 		o.target.RestoreValues = d.route.RestoreValues && !o.local
 	}

@@ -86,6 +86,7 @@ func (d *decision) option(p *Peer) *option {
 		o.target.Settlement = o.target.Receipts && slices.Contains(p.Agreement.Features, "settlement")
 		o.target.BuyerFaults = slices.Contains(p.Agreement.Features, "buyer_faults")
 		o.target.RefinedFees = slices.Contains(p.Agreement.Features, "refined_fees")
+		o.target.TimeLimits = slices.Contains(p.Agreement.Features, "time_limits")
 		o.target.Files = slices.Contains(p.Agreement.Features, "input_files")
 		o.target.EditedApprovals = slices.Contains(p.Agreement.Features, "edited_approvals")
 		o.target.MultiHop = slices.Contains(p.Agreement.Features, subcontracting)

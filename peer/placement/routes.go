@@ -158,6 +158,11 @@ func (r *Routes) Check(ctx context.Context, by tenancy.Actor, route *Route) erro
 			return err
 		}
 	}
+	if route.AdoptTimeout {
+		if err := feature.TimeLimits.Check(ctx, r.store, storage.Read{}); err != nil {
+			return err
+		}
+	}
 	if route.RestoreValues {
 		if err := feature.RestoreValues.Check(ctx, r.store, storage.Read{}); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/peerstate"
@@ -33,6 +34,9 @@ type catalogEntry struct{ *client.CatalogEntry }
 
 // Health says whether the entry's runs can be expected to work.
 func (e catalogEntry) Health() peerstate.Health { return peerstate.EntryHealth(e.CatalogEntry) }
+
+// TimeLimit returns how long a run may take, or 0 if the seller doesn't say.
+func (e catalogEntry) TimeLimit() time.Duration { return time.Duration(e.TimeoutMS) * time.Millisecond }
 
 // Badges returns the entry's state and health.
 func (e catalogEntry) Badges() []string { return partners.OfferBadges(e.State, e.Health()) }

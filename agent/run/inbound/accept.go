@@ -117,6 +117,9 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	if in.RemainingMS <= 0 {
 		return fault.New(fault.Timeout, "The forwarded run was not started, because its deadline has passed.")
 	}
+	if !feature.TimeLimits.Enabled(tx) {
+		in.TimeLimit = run.TimeLimit{}
+	}
 	if err := c.applyRules(tx, in, &options); err != nil {
 		return err
 	}
@@ -159,6 +162,7 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	from.Stream = in.Offer != nil && in.Offer.Stream
 	from.PseudonymKey = in.PseudonymKey
 	from.LimitSources = in.sources
+	from.Onward = in.onward
 	from.RefinedFees = in.RefinedFees && feature.RefinedFees.Enabled(tx)
 	from.LiftsCalls, from.MayApprove = in.LiftsCalls, in.LiftsCalls && in.MayApprove
 	if err := from.Save(tx, st.Keys); err != nil {
@@ -169,6 +173,11 @@ func (c *Commands) admitInbound(tx storage.Tx, in *Inbound) error {
 	}
 	if err := limits.open(tx, st); err != nil {
 		return err
+	}
+	if options.TimeoutMS > in.RemainingMS {
+		if err := outbound.ReportDeadline(tx, st, a.EventID); err != nil {
+			return err
+		}
 	}
 	if err := a.Write(tx, st, &options, outbound.Peer{}); err != nil || len(in.Files) == 0 {
 		return err

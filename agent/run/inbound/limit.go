@@ -149,10 +149,12 @@ func (c *Commands) buyersLimits(r storage.Reader, in *Inbound, options *run.RunO
 	}
 	// The origin's deadline binds too. If both sides have the same default, it is always a little earlier.
 	deadline := options.TimeoutMS >= in.RemainingMS && options.TimeoutMS < own.TimeoutMS/10*9
+	timeout := binds(run.GivenTimeout, options.TimeoutMS, min(asked.Options.TimeoutMS, in.RemainingMS), own.TimeoutMS)
+	originsTime := deadline || timeout
 	fixedSchema := in.Offer != nil && in.Offer.FixedSchema // the answer may have broken the seller's own
 	return bill.Buyer{
 		Steps:  binds(run.GivenSteps, int64(options.MaxSteps), int64(asked.Options.MaxSteps), int64(own.MaxSteps)),
-		Time:   deadline || binds(run.GivenTimeout, options.TimeoutMS, min(asked.Options.TimeoutMS, in.RemainingMS), own.TimeoutMS),
+		Time:   originsTime && !in.DefaultDeadline,
 		Wait:   binds(run.GivenWait, options.MaxWaitMS, asked.Options.MaxWaitMS, own.MaxWaitMS),
 		Tokens: ad.counter.Limit[state.Tokens] != state.Unlimited && ad.counter.Source[state.Tokens] == state.ByRequest,
 		Cost:   ad.Sale.Source == state.ByRequest,

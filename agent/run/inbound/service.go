@@ -81,6 +81,7 @@ type Inbound struct {
 	Prefix [][]byte `json:"prefix"`
 	// RemainingMS is how much time the origin still gives the run.
 	RemainingMS int64 `json:"remaining_ms"`
+	run.TimeLimit
 	// MaxRuns is the grant's limit on concurrent runs; nil means no limit.
 	MaxRuns *int64 `json:"max_runs,omitempty"`
 	// Terms are those that the origin has accepted when the run arrives, and those of the offer,
@@ -126,7 +127,9 @@ type Inbound struct {
 	run.Brokering
 	inboundFiles
 
-	sources run.LimitSources // set by boundOptions
+	// These are set by boundOptions.
+	sources run.LimitSources
+	onward  run.TimeLimit
 }
 
 // Result is the answer to an inbound run.

@@ -15,11 +15,11 @@ import (
 
 // reservePrice reserves the slice of a priced run in the buyer's budgets. It lowers the slice if that
 // is too large for a budget with lower_cap.
-func reservePrice(tx storage.Tx, st *state.State, s *state.Slice, organization, offerID string) error {
+func reservePrice(tx storage.Tx, st *state.State, s *state.Slice, t *run.Target, offerID string) error {
 	reserve := func() (err error) {
 		s.Reservation, err = st.ReservePrice(tx, quota.Reservation{
 			ID: id.Derive(id.Reservation, offerID, 0), CostNUSD: s.Limit[state.Cost],
-			Expires: state.TimeOf(st.HardDeadline()).Add(service.ReservationGrace), Model: quota.PeerModels + organization,
+			Expires: latestEnd(st, t).Add(service.ReservationGrace), Model: quota.PeerModels + t.Organization,
 		})
 		return err
 	}

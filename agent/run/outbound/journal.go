@@ -138,6 +138,11 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, st
 			return err
 		}
 	}
+	if event.Type(v.Type) == event.RunExtended {
+		if err := adoptDeadline(tx, st, f, v.Payload); err != nil {
+			return err
+		}
+	}
 	if err := st.FollowSlice(tx, f, event.Type(v.Type), v.Payload); err != nil {
 		return err
 	}

@@ -217,7 +217,13 @@ func (c *Commands) evalWithdraw(tx storage.Tx, a withdrawArgs) (none struct{}, e
 func (c *Commands) proceed(tx storage.Tx, st *state.State, f *run.Forwarding, eventID string) error {
 	left := true
 	if t := f.Target(); t.Local {
+		formerMS := st.DeadlineMS
 		err := c.executeHere(tx, st, f)
+		if err == nil && st.Remote.FromPeer() && st.DeadlineMS > formerMS {
+			if err := ReportDeadline(tx, st, eventID); err != nil {
+				return err
+			}
+		}
 		if err == nil {
 			return recordReturn(tx, st, f, eventID)
 		}
@@ -257,7 +263,9 @@ func (c *Commands) executeHere(tx storage.Tx, st *state.State, f *run.Forwarding
 		options.TimeoutMS = min(options.TimeoutMS, rec.Options.TimeoutMS)
 	}
 	if st.Remote.FromPeer() { // the origin's time limit is all that it has
-		options.TimeoutMS = min(options.TimeoutMS, st.DeadlineMS-st.CreatedMS)
+		if options.TimeoutMS, err = fallbackTimeoutMS(tx, st, options.TimeoutMS); err != nil {
+			return err
+		}
 		if limit, err = c.runs.AgentLimit(tx, args); err != nil { // a peer's limits don't replace the agent's
 			return err
 		}

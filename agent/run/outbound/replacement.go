@@ -194,7 +194,7 @@ func couldAfford(tx storage.Tx, st *state.State, counters []*state.Counter, shar
 	s, err := newSlice(shares, counters, t.Terms)
 	if err == nil {
 		err = storage.Attempt(tx, func() error {
-			if err := reservePrice(tx, st, s, t.Organization, st.RunID); err != nil {
+			if err := reservePrice(tx, st, s, t, st.RunID); err != nil {
 				return err
 			}
 			return undo
@@ -397,6 +397,7 @@ func remainingTargets(f *run.Forwarding, plan *replacementPlan) *run.Forwarding 
 	})
 	keepWithholding(f, next.Targets)
 	next.Given, next.Hops, next.Subcontracts = f.Given, f.Hops, f.Subcontracts
+	next.KeepsDeadline = f.KeepsDeadline || f.AdoptedMS > 0
 	next.Failover = &run.Failover{Earlier: f.Failover.Earlier + 1, Restrictions: f.Failover.Restrictions, Excluded: excluded}
 	return &next
 }

@@ -123,6 +123,8 @@ type Forward struct {
 
 	slice   *state.Amount   // the limits that the run is sent with, or nil
 	history []model.Message // of which Input has as much as fits
+
+	deadlineRule deadlineRule // set while the run is offered
 }
 
 // Head returns the fields that all of the run's events share.
@@ -162,6 +164,9 @@ func (s *Service) LoadForward(ctx context.Context, l run.Lease) (*Forward, error
 			return err
 		}
 		if f.Phase == run.Offered {
+			if f.deadlineRule, err = readDeadlineRule(r, st, fwd); err != nil {
+				return err
+			}
 			if f.Turn, err = turnAt(r, st, f.Target()); err != nil {
 				return err
 			}

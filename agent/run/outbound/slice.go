@@ -31,7 +31,7 @@ func reserveSlice(tx storage.Tx, st *state.State, t *run.Target, offerID string)
 
 	err = storage.Attempt(tx, func() error {
 		if a.Slice.Terms != nil {
-			if err := reservePrice(tx, st, a.Slice, t.Organization, offerID); err != nil {
+			if err := reservePrice(tx, st, a.Slice, t, offerID); err != nil {
 				return err
 			}
 		}

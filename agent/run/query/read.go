@@ -178,6 +178,9 @@ func addCrossings(s storage.Reader, r *run.Run, st *state.State) error {
 		if r.Placement = a.Placement(); a.Sent != nil && st.Status.Final() {
 			r.ReceiptID = OutboundCrossing(a, st.RunID).ReceiptID
 		}
+		if a.AdoptedMS > 0 {
+			r.Options.TimeoutMS = a.AdoptedMS
+		}
 		if a.Failover != nil {
 			r.ReplacedBy = a.Failover.ReplacedBy
 		}

@@ -96,6 +96,8 @@ func (w *withholding) progress(v *event.View) any {
 		return payload.RunForwarded{
 			StackID: WithheldName, Organization: WithheldName, RemoteRunID: w.st.RunID, Hop: p.Hop, ApprovalsElsewhere: p.ApprovalsElsewhere,
 		}
+	case event.RunExtended:
+		return payload.RunExtended{TimeoutMS: history.DecodePayload[payload.RunExtended](v).TimeoutMS}
 	case event.CancelRequested:
 		return payload.CancelRequested{By: w.optionalPrincipal(history.DecodePayload[payload.CancelRequested](v).By)}
 	case event.StepStarted:

@@ -3269,6 +3269,8 @@ components:
         settlement: {type: boolean, default: false, description: The run is billed by the rules of the feature `settlement`.}
         buyer_faults: {type: boolean, default: false, description: The run is billed by the rules of the feature `buyer_faults`.}
         refined_fees: {type: boolean, default: false, description: The run is billed by the rules of the feature `refined_fees`.}
+        default_deadline: {type: boolean, default: false, description: "With the feature `time_limits`: the buyer hasn't chosen the deadline, so it doesn't count as the buyer's limit."}
+        max_timeout_ms: {type: integer, format: int64, minimum: 0, description: "With `default_deadline`: the longest timeout that the origin adopts from `run.extended`. If it is absent or 0, the origin adopts none."}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
         files:
           type: array
@@ -4139,6 +4141,7 @@ components:
         digest: {type: string, description: Identifies the details.}
         details: {$ref: "#/components/schemas/OfferDetails"}
         unavailable: {type: boolean, description: "Whether the agent's runs are known to fail. Absent if the seller doesn't say."}
+        timeout_ms: {type: integer, format: int64, description: "The time limit of the agent's runs. Absent if the seller doesn't say."}
     PublishedOffersAnswer:
       type: object
       required: [offers, next_cursor, correlation_id]
@@ -4162,6 +4165,7 @@ components:
         seen_at: {$ref: "../common.yaml#/components/schemas/Time"}
         state: {type: string, enum: [available, in_use, price_changed, details_changed]}
         unavailable: {type: boolean, description: "Whether the seller expects runs to fail. Absent if the seller doesn't say, or did not answer."}
+        timeout_ms: {type: integer, format: int64, description: "The time limit of the agent's runs. Absent if the seller doesn't say."}
         route_id: {$ref: "../common.yaml#/components/schemas/Name"}
         accepted: {$ref: "../common.yaml#/components/schemas/Terms"}
     CatalogAnswer:
@@ -4267,6 +4271,7 @@ components:
         max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable; absent if it waits for its deadline."}
         require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
         no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them."}
+        adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes."}
         restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions."}
         redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -4304,6 +4309,7 @@ components:
             max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
             no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them. Needs store version 20."}
+            adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes."}
             restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions. Needs store version 20."}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}

@@ -7385,6 +7385,7 @@ components:
             - $ref: "#/components/schemas/ModelDeltaEvent"
             - $ref: "#/components/schemas/ModelCompletedEvent"
             - $ref: "#/components/schemas/RunForwardedEvent"
+            - $ref: "#/components/schemas/RunExtendedEvent"
             - $ref: "#/components/schemas/CancelRequestedEvent"
             - $ref: "#/components/schemas/RunCompletedEvent"
             - $ref: "#/components/schemas/RunFailedEvent"
@@ -7405,6 +7406,7 @@ components:
               agentos.model.delta: "#/components/schemas/ModelDeltaEvent"
               agentos.model.completed: "#/components/schemas/ModelCompletedEvent"
               agentos.run.forwarded: "#/components/schemas/RunForwardedEvent"
+              agentos.run.extended: "#/components/schemas/RunExtendedEvent"
               agentos.run.cancel_requested: "#/components/schemas/CancelRequestedEvent"
               agentos.run.completed: "#/components/schemas/RunCompletedEvent"
               agentos.run.failed: "#/components/schemas/RunFailedEvent"
@@ -7597,6 +7599,20 @@ components:
         step_id: {type: string, nullable: true}
         trace: {$ref: "#/components/schemas/EventTrace"}
         payload: {$ref: "#/components/schemas/RunForwardedPayload"}
+    RunExtendedEvent:
+      type: object
+      required: [event_id, sequence, time, type, tenant_id, agent_id, run_id, step_id, trace, payload]
+      properties:
+        event_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        sequence: {type: integer, format: int64, minimum: 1, description: "Its place in the run, without gaps."}
+        time: {$ref: "../common.yaml#/components/schemas/Time"}
+        type: {type: string, enum: [agentos.run.extended]}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        step_id: {type: string, nullable: true}
+        trace: {$ref: "#/components/schemas/EventTrace"}
+        payload: {$ref: "#/components/schemas/RunExtendedPayload"}
     CancelRequestedEvent:
       type: object
       required: [event_id, sequence, time, type, tenant_id, agent_id, run_id, step_id, trace, payload]
@@ -7860,6 +7876,12 @@ components:
         summary_restored: {$ref: "#/components/schemas/RestoredValues"}
         context: {type: object, additionalProperties: true, description: Where the history was trimmed for this call. Its members are the node's own; read the run's context instead.}
         lost: {type: boolean, description: "Its worker was lost, so nobody knows what the model said."}
+    RunExtendedPayload:
+      type: object
+      required: [timeout_ms]
+      properties:
+        timeout_ms: {type: integer, format: int64, description: "How long the executor lets the run take, from this event on."}
+        withheld: {type: boolean}
     RunForwardedPayload:
       type: object
       required: [stack_id, organization, route_id, remote_run_id]

@@ -60,6 +60,8 @@ type InboundRecord struct {
 	RefinedFees bool `json:"refined_fees,omitempty"`
 	// LimitSources says whose limits the run has.
 	LimitSources run.LimitSources `json:"limit_sources,omitzero"`
+	// Onward is what a supplier is told about the deadline. Its timeout counts from the run's arrival.
+	Onward run.TimeLimit `json:"onward,omitzero"`
 	// FixedSchema is that of the run's offer.
 	FixedSchema bool `json:"fixed_schema,omitempty"`
 	// InheritedTooling says that the origin didn't write the lists of tools for this run.

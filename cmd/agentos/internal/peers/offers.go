@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
@@ -126,6 +127,9 @@ func usedOfferRows(t *cli.Table, used *client.UsedOffer) {
 		t.Row("max class", class)
 	}
 	t.Row("client tools", cli.FormatClientTools(used.Route.NoClientTools))
+	if !used.Route.AdoptTimeout && used.Entry.TimeoutMS > run.DefaultTimeoutMS {
+		t.Row("your timeout", "3m0s by default; accept the time limit with 'agentos routes put "+used.Route.ID+" --adopt-timeout'")
+	}
 	if used.Tool != nil {
 		t.Row("tool", used.Tool.ID)
 	}
@@ -244,6 +248,11 @@ func entryRows(t *cli.Table, e *client.CatalogEntry) {
 		}
 	}
 	termsRows(t, e.Terms, e.Announced, e.Journal)
+	if e.TimeoutMS > 0 {
+		t.Row("time limit", (time.Duration(e.TimeoutMS)*time.Millisecond).String()+" for each run")
+	} else {
+		t.Row("time limit", "not stated by the seller")
+	}
 	t.Row("state", entryState(e))
 	if health := peerstate.EntryHealth(e); health != peerstate.Healthy {
 		t.Row("health", health.Explain(e.Organization))

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +21,7 @@ type routeFlags struct {
 	labels, capabilities, to         []string
 	lostAfter, maxHold               time.Duration
 	requireReceipts, noClientTools   bool
-	restoreValues                    bool
+	restoreValues, adoptTimeout      bool
 }
 
 func routesPutCommand(a *cli.App) *cobra.Command {
@@ -35,8 +36,8 @@ lost_after_ms, …). They stand at the top level or under "route", as "routes ge
 its share of the runs (default 1). A target of weight 0 is only a fallback.
 
 If the route has accepted an offer from a target for the same agent, it keeps that offer and its redaction. With only
---max-class, --no-client-tools, --restore-values, --require-receipts, --max-hold, --lost-after or --on-lost, an existing
-route keeps everything else.
+--max-class, --no-client-tools, --restore-values, --require-receipts, --max-hold, --adopt-timeout, --lost-after or
+--on-lost, an existing route keeps everything else.
 
 ` + cli.RedactionHelp + `
 
@@ -71,6 +72,9 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 				if v.RestoreValues && !put.RestoreValues {
 					return cli.ErrValuesNotRestored
 				}
+				if v.AdoptTimeout && !put.AdoptTimeout {
+					return errors.New("the route was saved, but --adopt-timeout was ignored; upgrade the node, and retry")
+				}
 				err = a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) })
 				if err == nil {
 					a.WarnOfApply(put.ID, put.ManagedBy)
@@ -95,6 +99,8 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 	flags.BoolVar(&f.requireReceipts, "require-receipts", false, "send no priced run to a peer that issues no receipts")
 	flags.BoolVar(&f.noClientTools, "no-client-tools", false, cli.NoClientToolsUsage)
 	flags.BoolVar(&f.restoreValues, "restore-values", false, cli.RestoreValuesUsage)
+	flags.BoolVar(&f.adoptTimeout, "adopt-timeout", false,
+		"give runs without a timeout the time limit of the partner's agent; an existing route keeps its setting when left out")
 	flags.DurationVar(&f.lostAfter, "lost-after", 0, "how long a peer may be unreachable before its runs fail; 0 waits for each run's deadline")
 	flags.DurationVar(&f.maxHold, "max-hold", 0,
 		"how long a run that no peer has accepted waits while no target is reachable, 1s to 24h; 0 waits for its deadline")
@@ -108,7 +114,7 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	if f.file != "" {
 		for _, name := range []string{
 			"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset", "max-class",
-			"require-receipts", "max-hold", "no-client-tools", "restore-values",
+			"require-receipts", "max-hold", "no-client-tools", "restore-values", "adopt-timeout",
 		} {
 			if cmd.Flags().Changed(name) {
 				return v, cli.UsageError("%s: --file can't be used with --%s; set the value in the file",
@@ -124,7 +130,9 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	}
 	matching := []string{"agent", "label", "tier", "region", "class", "capability", "ruleset"}
 	changed := cmd.Flags().Changed
-	partial := []string{"lost-after", "on-lost", "max-class", "require-receipts", "max-hold", "no-client-tools", "restore-values"}
+	partial := []string{
+		"lost-after", "on-lost", "max-class", "require-receipts", "max-hold", "no-client-tools", "restore-values", "adopt-timeout",
+	}
 	if len(f.to) == 0 && (!slices.ContainsFunc(partial, changed) || slices.ContainsFunc(matching, changed)) {
 		return v, cli.UsageError("%s requires --to or --file", cmd.CommandPath())
 	}
@@ -142,6 +150,7 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	v.MaxHoldMS = f.maxHold.Milliseconds()
 	v.NoClientTools = f.noClientTools
 	v.RestoreValues = f.restoreValues
+	v.AdoptTimeout = f.adoptTimeout
 	v.Redact, v.OnLost, v.RequireReceipts = f.redact, f.onLost, f.requireReceipts
 	for _, text := range f.to {
 		t, err := targetFlag(text)
@@ -218,6 +227,11 @@ func putRoute(a *cli.App, cmd *cobra.Command, c *cli.Conn, routeID string, v cli
 		stored.RestoreValues = v.RestoreValues
 	}
 	v.RestoreValues = stored.RestoreValues
+
+	if changed("adopt-timeout") {
+		stored.AdoptTimeout = v.AdoptTimeout
+	}
+	v.AdoptTimeout = stored.AdoptTimeout
 
 	switch {
 	case len(f.to) == 0:

@@ -224,6 +224,7 @@ type payload struct {
 	Message      string          `json:"message"`
 	DurationMS   int64           `json:"duration_ms"`
 	LatencyMS    int64           `json:"latency_ms"`
+	TimeoutMS    int64           `json:"timeout_ms"`
 	ToolID       string          `json:"tool_id"`
 	ChildRunID   string          `json:"child_run_id"`
 	AutoApproved bool            `json:"auto_approved"`
@@ -282,6 +283,8 @@ func detail(kind string, raw json.RawMessage) string {
 		if p.RedactedBy != nil { // earlier releases didn't record it
 			text += ", " + redactionExposure(*p.RedactedBy)
 		}
+	case "run.extended":
+		text = fmt.Sprintf("the agent's time limit is %v", time.Duration(p.TimeoutMS)*time.Millisecond)
 	case "run.step.started":
 		text = strings.TrimSpace(fmt.Sprintf("%s %s %s", p.StepKind, p.Name, p.Message))
 	case "run.step.completed":

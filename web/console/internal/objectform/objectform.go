@@ -166,6 +166,10 @@ func Route(definition json.RawMessage) form.Fields {
 			Hint: "Such tools can read a user’s notes and other chats. A coding agent needs them.",
 		},
 		{
+			Name: "adopt_timeout", Label: "Accept the time limit of the partner’s agent", Kind: form.Flag, Advanced: true,
+			Hint: "Otherwise a run that sets no timeout ends after three minutes.",
+		},
+		{
 			Name: "lost_after_ms", Label: "Timeout for an unresponsive peer (seconds)", Kind: form.Number, Unit: 1000,
 			Advanced: true, Default: "0",
 			Hint: "A forwarded run counts as lost if the peer doesn’t respond for this long. " +
