@@ -31,7 +31,15 @@ type LimitSources struct {
 func (s LimitSources) TimeAdvice() string { return s.Time.advice("timeout_ms") }
 
 // WaitAdvice is TimeAdvice for a run that was waiting for a call.
-func (s LimitSources) WaitAdvice() string { return s.Wait.advice("max_wait_ms") }
+func (s LimitSources) WaitAdvice() string {
+	switch s.Wait {
+	case s.Time:
+		return s.TimeAdvice() + " or max_wait_ms"
+	case SetByRequest:
+		return s.TimeAdvice() + ". To allow more time for waiting, increase run_options.max_wait_ms"
+	}
+	return s.TimeAdvice()
+}
 
 // StepsAdvice returns the clause that ends the message of a run that has used all of its steps.
 func (s LimitSources) StepsAdvice() string { return s.Steps.advice("max_steps") }

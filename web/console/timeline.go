@@ -73,6 +73,8 @@ type journalPayload struct {
 	HistoryDropped int64  `json:"history_dropped"`
 	// RedactedBy is nil if the event doesn't say whether a forwarded run was redacted.
 	RedactedBy *string `json:"redacted_by"`
+	// TimeoutMS is the time limit that run.extended reports.
+	TimeoutMS int64 `json:"timeout_ms"`
 	// Terms are those of a partner's offer. Withheld marks an event whose content its executor keeps to itself.
 	Terms        *client.Terms `json:"terms"`
 	Withheld     bool          `json:"withheld"`
@@ -349,6 +351,8 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 			i.Notes = append(i.Notes, describeRedaction(*p.RedactedBy))
 		}
 		t.at = p.Organization
+	case "run extended":
+		i.Title = "Time limit extended to " + (time.Duration(p.TimeoutMS) * time.Millisecond).String()
 	case "run cancel_requested":
 		i.Title = "Cancel requested"
 		i.Notes = append(i.Notes, "by "+t.actor(p.By))

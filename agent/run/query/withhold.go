@@ -292,12 +292,12 @@ func (w *withholding) explain(e, out *payload.Error) {
 	case e.Code == fault.StepLimit:
 		message = "The run reached its step limit at %s; " + w.limits.StepsAdvice() + caveat(w.limits.Steps) + "."
 	case e.RunTimedOut():
-		advice := w.limits.TimeAdvice() + caveat(w.limits.Time)
+		advice := w.limits.TimeAdvice()
 		if w.st.Phase() == state.AwaitingCalls {
-			advice = w.limits.WaitAdvice() + caveat(w.limits.Wait)
+			advice = w.limits.WaitAdvice()
 		}
 
-		timedOut := fault.RunTimedOut("time limit at %s; %s.", w.organization, advice)
+		timedOut := fault.RunTimedOut("time limit at %s; %s.", w.organization, advice+caveat(w.limits.Time))
 		out.Message = payload.Text(timedOut.Message)
 		return
 	case e.Code == fault.ContextLengthExceeded, reason == string(fault.ContextLengthExceeded):
