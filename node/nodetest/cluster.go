@@ -127,6 +127,21 @@ func (c *Cluster) WaitLeader() (leader *Node) {
 	return leader
 }
 
+// WaitFollower waits for a leader, and returns the first running node that isn't the leader.
+func (c *Cluster) WaitFollower() *Node {
+	c.tb.Helper()
+
+	leader := c.WaitLeader()
+	for _, m := range c.members {
+		if m != leader && m.running() {
+			return m
+		}
+	}
+
+	c.tb.Fatalf("nodetest: %s has no follower", c.Organization)
+	return nil
+}
+
 // WaitEqual waits until all running nodes have the same state, judging by applied index and running hash.
 func (c *Cluster) WaitEqual() {
 	c.tb.Helper()

@@ -27,7 +27,8 @@ type Network struct {
 	wg     sync.WaitGroup // connections
 }
 
-// path is one direction of traffic between two addresses.
+// path is one direction of traffic between two addresses. Without from, it is all that arrives at
+// the listener to, which then has a port.
 type path struct{ from, to string }
 
 // state is the condition of a path.
@@ -138,8 +139,8 @@ func (r reach) DialContext(ctx context.Context, network, addr string) (net.Conn,
 		return nil, err
 	}
 	near, inner := net.Pipe()
-	r.carry(out, inner, far)
-	r.carry(back, far, inner)
+	r.carry(inner, far, out, path{to: addr})
+	r.carry(far, inner, back)
 	return end{near, far.LocalAddr(), far.RemoteAddr()}, nil
 }
 
@@ -161,8 +162,8 @@ type chunk struct {
 // window is the maximum number of chunks in flight on a connection.
 const window = 256
 
-// carry forwards everything that is read from one connection to the other along p, including the end of the stream.
-func (n *Network) carry(p path, from, to net.Conn) {
+// carry forwards everything that is read from one connection to the other along paths, including the end of the stream.
+func (n *Network) carry(from, to net.Conn, paths ...path) {
 	under := make(chan chunk, window)
 	ctx, cancel := context.WithCancel(n.ctx)
 	stop := context.AfterFunc(n.ctx, func() { _ = from.Close() })
@@ -192,7 +193,12 @@ func (n *Network) carry(p path, from, to net.Conn) {
 			if !open {
 				u.sent = time.Now() // the end of the stream is delayed like data
 			}
-			if n.pass(ctx, p, u.sent) != nil || !open {
+			for _, p := range paths {
+				if n.pass(ctx, p, u.sent) != nil {
+					return
+				}
+			}
+			if !open {
 				return
 			}
 			if _, err := to.Write(u.bytes); err != nil {

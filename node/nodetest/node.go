@@ -136,6 +136,14 @@ func (m *Node) Delay(other *Node, d time.Duration) {
 	m.c.both(m, other, func(s *state) { s.delay = d })
 }
 
+// Lag delays by d what the node receives on its cluster listener, until the network heals. A
+// follower's copy of the store then trails the leader's, while its own calls are answered at once.
+// It loses its leader unless d is well below the heartbeat timeout: 300 ms, or 1 s with normal timing.
+func (m *Node) Lag(d time.Duration) {
+	listener := path{to: fmt.Sprintf("%s:%d", m.addr, portCluster)}
+	m.c.change(func(paths map[path]state) { paths[listener] = state{delay: d} })
+}
+
 func (n *Network) all() (out []*Node) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
