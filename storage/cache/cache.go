@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -59,6 +60,10 @@ type Cache[T any] struct {
 	damaged *zaplog.Limiter
 	syncs   syncs
 
+	reloading chan struct{} // capacity 1: held during a requested full read
+	requested atomic.Uint64 // counts the requests for a full read
+	served    atomic.Uint64 // requested at the start of the last such read that has ended
+
 	mu          sync.Mutex // held to change the value
 	subscribers []func()
 	era         uint64          // incremented to invalidate reads in progress
@@ -89,13 +94,17 @@ func New[T any](o Options[T]) *Cache[T] {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Cache[T]{
 		o: o, reload: make(chan struct{}, 1), changed: make(chan struct{}, 1), cancel: cancel, damaged: zaplog.NewLimiter(time.Minute),
-		syncs: syncs{requested: make(chan struct{}, 1), closed: ctx.Done()},
+		syncs:     syncs{requested: make(chan struct{}, 1), closed: ctx.Done()},
+		reloading: make(chan struct{}, 1),
 	}
 	c.current.Store(&state[T]{value: o.Empty})
 	for _, prefix := range o.Prefixes {
 		c.stops = append(c.stops, o.Store.Watch(prefix, c))
 	}
-	retry.Signal(c.reload)
+	if group, ok := o.Store.(grouped); ok {
+		c.stops = append(c.stops, group.add(c))
+	}
+	c.requestReload()
 	c.done.Go(func() { c.follow(ctx) })
 	c.done.Go(func() { c.syncs.serve(ctx, c.o.What, c.Refresh) })
 	return c
@@ -200,7 +209,7 @@ func (c *Cache[T]) Applied(index uint64, changes []storage.Change) {
 		}
 	}
 	if c.o.Apply == nil {
-		retry.Signal(c.reload)
+		c.requestReload()
 		return
 	}
 	c.mu.Lock()
@@ -253,7 +262,44 @@ func (c *Cache[T]) invalidate() {
 	if c.o.Apply != nil {
 		c.current.Store(&state[T]{value: c.o.Empty})
 	}
+	c.requestReload()
+}
+
+func (c *Cache[T]) requestReload() {
+	c.requested.Add(1)
 	retry.Signal(c.reload)
+}
+
+// awaitReload returns once the full reads that were requested so far have been attempted.
+func (c *Cache[T]) awaitReload(ctx context.Context) error {
+	request := c.requested.Load()
+	if c.served.Load() >= request {
+		return nil
+	}
+
+	_ = c.reloadUpTo(ctx, request) // follow repeats a failed read
+	return ctx.Err()
+}
+
+// reloadUpTo does a full read, unless another caller's has served the request with this number.
+func (c *Cache[T]) reloadUpTo(ctx context.Context, request uint64) error {
+	select {
+	case c.reloading <- struct{}{}:
+		defer func() { <-c.reloading }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+
+	if c.served.Load() >= request {
+		return nil
+	}
+
+	latest := c.requested.Load()
+	err := c.Refresh(ctx, storage.Read{Consistency: storage.Stale})
+	if ctx.Err() == nil {
+		c.served.Store(latest)
+	}
+	return err
 }
 
 // logDamage logs, at most once a minute, that the store can be read but the data can't.
@@ -280,7 +326,7 @@ func (c *Cache[T]) follow(ctx context.Context) {
 		case <-c.reload:
 		case <-again.C:
 		}
-		err := c.Refresh(ctx, storage.Read{Consistency: storage.Stale})
+		err := c.reloadUpTo(ctx, math.MaxUint64) // also after another caller's read, which may have failed
 		switch {
 		case err == nil:
 			failing = false

@@ -82,8 +82,14 @@ func (s *Store) emptyAppend(to raft.Server, term uint64, req *raft.AppendEntries
 	self := s.trans.EncodePeer(raft.ServerID(s.o.ServerID), s.trans.LocalAddr())
 	req.RPCHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.o.ServerID), Addr: self}
 	req.Term = term
+
+	send := s.trans.AppendEntries
+	if tracked, ok := s.trans.(trackedTransport); ok {
+		send = tracked.appendOnce // the callers decide about another attempt
+	}
+
 	var resp raft.AppendEntriesResponse
-	err := s.trans.AppendEntries(to.ID, to.Address, req, &resp)
+	err := send(to.ID, to.Address, req, &resp)
 	return err == nil && resp.Success
 }
 

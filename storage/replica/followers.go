@@ -44,6 +44,8 @@ type follower struct {
 	began  time.Time // start of the current round
 	steady time.Time // start of the present series of short rounds; zero before the first round's end
 
+	contacted time.Time // when the latest message was sent that it has answered in this term
+
 	// A follower is catching up from its first response in a term, and from the start of a copy, until
 	// it completes a short round. Meanwhile the log is retained for it.
 	catchingUp bool
@@ -70,6 +72,15 @@ func (fs *followers) get(id raft.ServerID, term, lastIndex uint64) *follower {
 	}
 	fs.all[id] = f
 	return f
+}
+
+// contactedSince reports whether a follower has answered a message of term that was sent after since.
+func (fs *followers) contactedSince(id raft.ServerID, term uint64, since time.Time) bool {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+
+	f := fs.all[id]
+	return f != nil && f.term == term && f.contacted.After(since)
 }
 
 // responded records a response to anything but a heartbeat.
@@ -135,8 +146,55 @@ func (t trackedTransport) update(id raft.ServerID, term uint64, change func(f *f
 	}
 }
 
-// AppendEntries implements raft.Transport.
+// AppendEntries implements raft.Transport. It repeats a failed replication itself, because raft's
+// pause between attempts grows to ten seconds, and goes on after the member has returned.
 func (t trackedTransport) AppendEntries(
+	id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
+	for {
+		err := t.appendOnce(id, target, req, resp)
+		pause := t.retryPause(req, resp, err)
+		if pause == 0 {
+			return err
+		}
+
+		select {
+		case <-time.After(pause):
+		case <-t.s.stop:
+			return err
+		}
+
+		if !t.s.replicatesTo(id, target, req.Term) {
+			return err
+		}
+		*resp = raft.AppendEntriesResponse{}
+	}
+}
+
+// retryPause returns after how long an append is repeated, or 0 if raft gets its result.
+func (t trackedTransport) retryPause(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, err error) time.Duration {
+	isHeartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0
+	notStored := !resp.Success && !resp.NoRetryBackoff && resp.Term == req.Term
+
+	switch {
+	case isHeartbeat:
+		return 0
+	case err != nil:
+		return t.s.o.timeouts().heartbeat / 4
+	case notStored: // its disk is full, and each attempt transfers the entries
+		return t.s.o.timeouts().heartbeat
+	}
+	return 0
+}
+
+// replicatesTo reports whether this member still leads in term, and id is still a member at target.
+func (s *Store) replicatesTo(id raft.ServerID, target raft.ServerAddress, term uint64) bool {
+	leads := s.started.Load() && s.raft.State() == raft.Leader && s.raft.CurrentTerm() == term
+	return leads && s.addressOf(id) == string(target)
+}
+
+// appendOnce sends req, and records the result.
+func (t trackedTransport) appendOnce(
 	id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	index := req.PrevLogEntry + uint64(len(req.Entries)) // 0 in heartbeats
@@ -145,8 +203,14 @@ func (t trackedTransport) AppendEntries(
 	if copying && index > 0 {
 		return errCopying
 	}
+
+	sent := time.Now()
 	err := t.networkTransport.AppendEntries(id, target, req, resp)
 	t.update(id, req.Term, func(f *follower, lastIndex uint64) {
+		if err == nil && resp.Term <= req.Term && sent.After(f.contacted) {
+			f.contacted = sent
+		}
+
 		switch {
 		case index == 0 && err == nil && !f.located: // it may be busy with a copy from the former leader
 			f.catchingUp, f.failing = true, time.Time{}

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -12,6 +13,8 @@ import (
 // leaderClient sends proposals to the leader on another node. Only one request is in flight at a time; proposals that arrive in the
 // meantime go into the next batch. Thus no proposal is ever delayed to fill a batch.
 type leaderClient struct {
+	pause time.Duration // after each request
+
 	mu      sync.Mutex
 	waiting []*proposal
 	running bool
@@ -48,6 +51,9 @@ func (c *leaderClient) submit(s *Store, p *proposal) (err error) {
 		s.background.Go(func() {
 			for batch := c.next(); batch != nil; batch = c.next() {
 				c.send(s, batch)
+				if c.pause > 0 {
+					<-time.After(c.pause)
+				}
 			}
 		})
 	}
@@ -80,6 +86,12 @@ func (c *leaderClient) send(s *Store, batch []*proposal) {
 			live = append(live, p)
 		}
 	}
+
+	if len(live) > 0 && live[0].isIndexQuery() {
+		c.sendQuery(s, live)
+		return
+	}
+
 	applied := s.position.Load().index
 	outcomes, err := c.request(s, live)
 	for i, p := range live {
@@ -91,6 +103,19 @@ func (c *leaderClient) send(s *Store, batch []*proposal) {
 		} else {
 			p.complete(outcomes[i])
 		}
+	}
+}
+
+// sendQuery sends one index query for a batch of them. Its answer has not passed through the log,
+// so it is no evidence for checkOutcome.
+func (c *leaderClient) sendQuery(s *Store, batch []*proposal) {
+	answer := outcome{retry: true}
+	if outcomes, err := c.request(s, batch[:1]); err == nil {
+		answer = outcomes[0]
+	}
+
+	for _, p := range batch {
+		p.complete(answer)
 	}
 }
 

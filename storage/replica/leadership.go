@@ -53,6 +53,7 @@ func (s *Store) leaderLoop(leads <-chan bool, duties *duties) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &leadership{s: s, id: randomWord(), last: s.position.Load().version, commits: newCommitNotifier(ctx, s, term)}
+	s.barrierIndex.Store(s.raft.CommitIndex())
 	s.updateAddress()
 	s.leading.Store(term)
 	s.queue.setOpen(true)

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,9 +19,14 @@ func (s *Store) Do(ctx context.Context, cmd storage.Command) (any, uint64, error
 	if err != nil {
 		return nil, 0, err
 	}
-	for old := s.returned.Load(); o.index > old && !s.returned.CompareAndSwap(old, o.index); old = s.returned.Load() {
-	}
+	raise(&s.returned, o.index)
 	return o.result, o.index, o.err
+}
+
+// raise sets v to n, unless it is higher already.
+func raise(v *atomic.Uint64, n uint64) {
+	for old := v.Load(); n > old && !v.CompareAndSwap(old, n); old = v.Load() {
+	}
 }
 
 // Acknowledged returns the highest index that a command of this node has been answered with.
@@ -81,7 +87,7 @@ func (s *Store) proposeOnce(p *proposal) (outcome, error) {
 		if s.o.Forward == nil || address == "" || string(id) == s.o.ServerID {
 			return outcome{retry: true}, nil
 		}
-		if err := s.leader.submit(s, p); err != nil {
+		if err := s.clientFor(p).submit(s, p); err != nil {
 			return outcome{}, err
 		}
 	}
@@ -93,8 +99,24 @@ func (s *Store) proposeOnce(p *proposal) (outcome, error) {
 	}
 }
 
-// submit passes p to the local writer if this node is the leader.
+// clientFor returns the client that takes p to the leader.
+func (s *Store) clientFor(p *proposal) *leaderClient {
+	if !p.isIndexQuery() {
+		return &s.leader
+	}
+	return pick(p.cmd.Kind == pacedIndexKind, &s.pacedQueries, &s.queries)
+}
+
+// submit passes p to the local writer if this node is the leader. It answers an index query itself.
 func (s *Store) submit(p *proposal) (submitted bool, err error) {
+	if p.isIndexQuery() {
+		index, leads := s.committedIndex()
+		if leads {
+			p.complete(outcome{index: index})
+		}
+		return leads, nil
+	}
+
 	if err := s.checkRoom(p); err != nil && s.queue.isOpen() {
 		return false, err
 	}

@@ -102,7 +102,10 @@ func (s *Store) observe() {
 	ch := make(chan raft.Observation, 16)
 	o := raft.NewObserver(ch, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
-		case raft.LeaderObservation, raft.PeerObservation, raft.ResumedHeartbeatObservation:
+		case raft.LeaderObservation:
+			s.leaderChanges.Add(1) // here, because the channel is read later and may drop it
+			return true
+		case raft.PeerObservation, raft.ResumedHeartbeatObservation:
 			return true
 		}
 		return false

@@ -63,6 +63,12 @@ type Store struct {
 	leaderChanged broadcaster   // signals a change of leadership
 	leading       atomic.Uint64 // term in which this node is the writer; 0 if it isn't
 
+	queries       leaderClient  // index queries, which must not wait behind commands
+	pacedQueries  leaderClient  // those for callers without a known credential
+	barrierIndex  atomic.Uint64 // commit index at the start of this node's latest leadership
+	leaderChanges atomic.Uint64 // counts the start, and each loss or change of the leader
+	caughtUpAfter atomic.Uint64 // leaderChanges at the start of the latest successful AwaitCurrent
+
 	duties       []func(context.Context)
 	transferring time.Time // start of a pending leadership transfer; owned by monitorLeadership
 
@@ -118,6 +124,8 @@ func prepare(o Options) (*Store, error) {
 		cache:          newCache(&o),
 	}
 	s.queue.wake = make(chan struct{}, 1)
+	s.pacedQueries.pause = queryPace
+	s.leaderChanges.Store(1)
 	s.disk = newDisk(o, s.halt)
 	s.dir = directory{fs: s.disk, root: o.Dir}
 	s.fsm = &fsm{s: s}
@@ -163,6 +171,7 @@ func (s *Store) Start(ctx context.Context) error {
 	s.started.Store(true)
 	s.background.Go(s.monitorLeadership)
 	s.background.Go(s.observe)
+	s.background.Go(s.catchUpLoop)
 	s.background.Go(s.snapshotLoop)
 	s.background.Go(s.reclaimLoop)
 	s.background.Go(s.purgeLoop)
@@ -175,7 +184,11 @@ func (s *Store) Start(ctx context.Context) error {
 // Ready blocks until this replica can serve requests: a leader is known, and the local state contains everything acknowledged
 // before the call.
 func (s *Store) Ready(ctx context.Context) error {
-	return s.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(storage.Snapshot) error { return nil })
+	err := s.View(ctx, storage.Read{Consistency: storage.Linearizable}, func(storage.Snapshot) error { return nil })
+	if err != nil || s.CaughtUp() {
+		return err
+	}
+	return s.AwaitCurrent(ctx, false)
 }
 
 // Close stops the duties, completes pending requests, and closes the files. It waits for active readers.
@@ -194,6 +207,8 @@ func (s *Store) Close() error {
 	var err error
 	if s.started.Load() {
 		s.leader.close()
+		s.queries.close()
+		s.pacedQueries.close()
 		select { // pending commands may still succeed if the quorum responds
 		case <-s.leadershipDone:
 		case <-time.After(s.o.timeouts().election):
