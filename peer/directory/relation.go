@@ -253,6 +253,10 @@ func (d *Directory) hasNews(r *relation, latest registry.Report, stale bool) boo
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	if r.peering != nil && len(r.reports) > 0 && latest.ChangesImports(r.peering) {
+		return !stale // a current node corrects the grants, and an outdated one can't change them
+	}
+
 	changed := true
 	for i := range r.reports {
 		stored := &r.reports[i]

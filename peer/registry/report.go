@@ -54,6 +54,15 @@ func (r *Report) Omits(stackID string) bool {
 	return slices.Contains(nodes, r.StackID) && !slices.Contains(nodes, stackID)
 }
 
+// ChangesImports reports whether storing r would change the grants that p has at the peer.
+func (r *Report) ChangesImports(p *Peering) bool {
+	grants := r.Capabilities.Grants
+	if grants == nil || len(grants)+len(p.Imports) == 0 {
+		return false
+	}
+	return !reflect.DeepEqual(ReverseGrants(grants), p.Imports)
+}
+
 // ReportCommands are the store commands that change peers' reports.
 type ReportCommands struct {
 	Put storage.Call[Report, bool]
@@ -120,7 +129,8 @@ func putReport(tx storage.Tx, r Report) (changed bool, err error) {
 
 // adopt changes the peering p by what the peer says of itself: what we may do there, and its CAs.
 func (r *Report) adopt(tx storage.Tx, p *Peering, by tenancy.By) (changed bool, err error) {
-	if imports := ReverseGrants(r.Capabilities.Grants); r.Capabilities.Grants != nil && !reflect.DeepEqual(imports, p.Imports) {
+	if r.ChangesImports(p) {
+		imports := ReverseGrants(r.Capabilities.Grants)
 		if *p, err = setImports(tx, PeeringChange{PeeringID: p.ID, Grants: imports, By: by}); err != nil {
 			return false, err
 		}
