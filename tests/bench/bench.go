@@ -75,6 +75,7 @@ func (b *bench) measures() []measure {
 		{"result", b.resultRuns, false},
 		{"steps3", b.threeStepRunsOnThree, false},
 		{"chat", b.gateway, false},
+		{"chat3", b.gatewayOnThree, false},
 		{"budgets", b.budgets, false},
 		{"formats", b.formats, false},
 		{"stored", b.storedResponses, false},

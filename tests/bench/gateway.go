@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/nexixai/agentos/tests/harness"
 )
 
 // saltMark stands in every message of a chat call. The load process replaces it for each call, so that
@@ -44,6 +46,30 @@ func (b *bench) gateway() {
 		b.table.add(name+": CPU", "ms", cpu[0], bare, "bare proxy")
 		b.compareSubjects(name+": CPU", fmt.Sprintf(".chat%d", size), 1, calls)
 	}
+}
+
+// gatewayOnThree measures small chat calls at a follower, which asks the leader before each one,
+// compared with the same calls at the leader.
+func (b *bench) gatewayOnThree() {
+	s := b.subjects(3)[0]
+
+	var latency, cpu series
+	for range b.rounds {
+		for i, n := range []*harness.Node{s.Leader(b.stage), s.Follower(b.stage)} {
+			calls := b.chatOrder(strings.TrimPrefix(n.URL(), "http://"), s.tenant.Key, "fake/"+chatModel, 1)
+			_, each := b.costing(calls, s.pids()...)
+			cpu[i] = append(cpu[i], each)
+
+			calls.Connections = 1
+			latency[i] = append(latency[i], ms(median(b.load(calls).Took)))
+		}
+	}
+
+	const name = "three nodes: chat call of 1 KB at "
+	b.table.add(name+"the leader, c=1, p50", "ms", latency[0], nil, "")
+	b.table.add(name+"a follower, c=1, p50", "ms", latency[1], latency[0], "the leader")
+	b.table.add(name+"the leader, c=16: CPU", "ms", cpu[0], nil, "")
+	b.table.add(name+"a follower, c=16: CPU", "ms", cpu[1], cpu[0], "the leader")
 }
 
 // budgets measures small chat calls under a budget per user, compared with the same calls without one.
