@@ -21,6 +21,8 @@ type A2A interface {
 	Card(a *agent.Agent, outside *agent.Outside, url string) any
 	// Answer answers a request. It returns when there is a result, for which the client may have to wait as long as a run goes on.
 	Answer(ctx context.Context, r *A2ARequest) *A2AAnswer
+	// Acts reports whether a method of any version may start or change a run.
+	Acts(method string) bool
 }
 
 // A2ARequest is a request of JSON-RPC 2.0 to an agent.
@@ -71,12 +73,34 @@ func (c *call) callAgent() error {
 		return err
 	}
 
+	var after uint64
+	var malformed *RPCError
+	message, err := c.readRPC()
+	if err == nil {
+		after, err = c.resumeAt()
+	}
+	switch {
+	case err == nil, errors.As(err, &malformed):
+	case fault.Is(err, fault.UnsupportedMediaType), fault.Is(err, fault.InvalidRequest):
+		c.dropBody()
+		malformed = &RPCError{rpcInvalidRequest, err}
+	default:
+		return err
+	}
+
+	if c.s.o.A2A.Acts(message.Method) {
+		if err := c.awaitMessage(); err != nil {
+			return err
+		}
+	}
+
 	served, _, err := c.shownAgent(c.auth.TenantID, agentID, isOffered)
 	if err != nil {
 		return err
 	}
 
 	in := A2ARequest{
+		RPCRequest: message, Malformed: malformed, After: after,
 		Version: c.r.Header.Get("A2A-Version"), AgentID: agentID, TenantID: c.auth.TenantID, PrincipalID: c.auth.Principal.ID,
 		MayApprove: c.auth.Has(tenancy.CallsApprove),
 		Whole:      served.whole || c.wantsWhole(),
@@ -88,17 +112,7 @@ func (c *call) callAgent() error {
 			return c.s.o.RunQueries.ListBriefs(ctx, c.auth.TenantID, f, limit)
 		},
 	}
-	if in.RPCRequest, err = c.readRPC(); err == nil {
-		in.After, err = c.resumeAt()
-	}
-	switch {
-	case err == nil, errors.As(err, &in.Malformed):
-	case fault.Is(err, fault.UnsupportedMediaType), fault.Is(err, fault.InvalidRequest):
-		c.dropBody()
-		in.Malformed = &RPCError{rpcInvalidRequest, err}
-	default:
-		return err
-	}
+
 	answer := c.s.o.A2A.Answer(c.ctx(), &in)
 	if answer.Stream != nil {
 		return c.a2aStream(answer.Stream)

@@ -43,6 +43,10 @@ type call struct {
 	index uint64
 	stale bool
 	wrote bool // the response has been started
+	// catchingUp is set if this node had not caught up with its leader before the call read anything.
+	catchingUp bool
+	// waited is set once a JSON-RPC message has waited for the cluster's changes.
+	waited *outerWait
 	// userID is the user for whom the call is made: a tenant member itself, or else whom the headers name, or "".
 	userID string
 	// hijacked is set once the connection has been taken over: nothing may be written through w any more.
@@ -127,7 +131,7 @@ func (c *call) read() (storage.Read, error) {
 		}
 		r.MinIndex = n
 	}
-	c.stale = r.Consistency == storage.Stale
+	c.stale = c.stale || r.Consistency == storage.Stale
 	return r, nil
 }
 

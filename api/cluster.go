@@ -163,8 +163,8 @@ func setMember(state registry.MemberState) func(*call) error {
 
 // joinRoutes are the routes that the cluster listener serves to nodes that aren't members yet.
 var joinRoutes = []Route{
-	{Method: "POST", Template: cluster.JoinPath, Open: true, MaxBody: cluster.MaxJoinBody, serve: (*call).joinCluster},
-	{Method: "POST", Template: cluster.InitPath, Open: true, MaxBody: cluster.MaxJoinBody, serve: (*call).initCluster},
+	{Method: "POST", Template: cluster.JoinPath, Open: true, MaxBody: cluster.MaxJoinBody, wait: never, serve: (*call).joinCluster},
+	{Method: "POST", Template: cluster.InitPath, Open: true, MaxBody: cluster.MaxJoinBody, wait: never, serve: (*call).initCluster},
 }
 
 // JoinHandler serves the join requests of new nodes, which need no certificate.

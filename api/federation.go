@@ -75,14 +75,14 @@ var federationRoutes = []Route{
 	{Method: "POST", Template: "/v1/federation/events:ingest", Scope: tenancy.EventsIngest, MaxBody: ingestBody, serve: (*call).ingestEvents},
 	at("GET", "/v1/federation/runs/{run_id}", tenancy.RunsRead, (*call).forwardedRun),
 	at("GET", "/v1/federation/runs/{run_id}/events", tenancy.RunsRead, (*call).forwardedEvents),
-	at("POST", "/v1/federation/runs/{run_id}:cancel", tenancy.RunsCancel, (*call).cancelForwarded),
+	at("POST", "/v1/federation/runs/{run_id}:cancel", tenancy.RunsCancel, (*call).cancelForwarded).waits(unlessDiskFull),
 	at("POST", "/v1/federation/runs/{run_id}:conclude", tenancy.RunsRead, (*call).concludeForwarded),
 	at("POST", "/v1/federation/runs/{run_id}/calls/{tool_call_id}:resolve", tenancy.RunsRead, (*call).resolveForwarded),
 	{Method: "PUT", Template: "/v1/federation/runs/{run_id}/files/{file_id}", Scope: tenancy.RunsCreate, MaxBody: file.PieceBytes, serve: (*call).receivePiece},
 	at("GET", "/v1/federation/runs/{run_id}/files/{file_id}", tenancy.RunsRead, (*call).sendResult),
 	{Method: "POST", Template: "/v1/federation/runs:notify", Node: true, serve: (*call).notifyRuns},
 	{Method: "POST", Template: ledger.SyncPath, Node: true, MaxBody: ledger.MaxRequest, serve: (*call).syncLedger},
-	{Method: "POST", Template: check.WayBackPath, Node: true, serve: (*call).probeWayBack},
+	{Method: "POST", Template: check.WayBackPath, Node: true, wait: never, serve: (*call).probeWayBack},
 	{Method: "GET", Template: "/v1/federation/health", Open: true, serve: (*call).federationHealth},
 	{Method: "POST", Template: pairing.JoinPath, Open: true, MaxBody: pairing.MaxJoinBody, serve: (*call).joinPeering},
 	{Method: "POST", Template: introduction.MessagePath, Node: true, MaxBody: introduction.MaxMessage, serve: (*call).takeIntroduction},
@@ -90,8 +90,8 @@ var federationRoutes = []Route{
 	peerNode(offer.Path, (*call).publishedOffers),
 	peerNode("/v1/peer/info", (*call).peerInfo),
 	peerNode("/v1/federation/peer", (*call).peerInfo),
-	peerNode("/v1/peer/capabilities", (*call).peerCapabilities),
-	peerNode("/v1/federation/peer/capabilities", (*call).peerCapabilities),
+	peerNode("/v1/peer/capabilities", (*call).peerCapabilities).waits(ifPossible),
+	peerNode("/v1/federation/peer/capabilities", (*call).peerCapabilities).waits(ifPossible),
 }
 
 // FederationHandler serves the federation listener. It relies on TLS having verified every certificate that a client presents.

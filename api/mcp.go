@@ -15,6 +15,8 @@ import (
 type MCP interface {
 	// Serve responds to q, which was read from the body of r. It blocks for up to q.Wait.
 	Serve(w http.ResponseWriter, r *http.Request, q *MCPRequest)
+	// Acts reports whether a message may start or change a run.
+	Acts(m *RPCRequest) bool
 }
 
 // MCPRequest is an authenticated message of an MCP client.
@@ -67,6 +69,13 @@ func (c *call) serveMCP() error {
 	if q.RPCRequest, err = c.readRPC(); err != nil && !errors.As(err, &q.Malformed) {
 		return err
 	}
+
+	if c.s.o.MCP.Acts(&q.RPCRequest) {
+		if err := c.awaitMessage(); err != nil {
+			return err
+		}
+	}
+
 	c.outHeaders()
 	c.s.o.MCP.Serve(&recordedWriter{c: c, rc: http.NewResponseController(c.w)}, c.r, q)
 	if !c.wrote {

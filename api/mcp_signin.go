@@ -18,6 +18,9 @@ func (c *call) viaMCP() bool {
 
 // innerContext returns ctx for a request that is made as a part of the call.
 func (c *call) innerContext(ctx context.Context) context.Context {
+	if c.waited != nil {
+		ctx = context.WithValue(ctx, outerWaitKey{}, c.waited)
+	}
 	if c.viaMCP() {
 		return context.WithValue(ctx, partOfMCP{}, true)
 	}

@@ -12,6 +12,7 @@ import (
 
 // Tenants authenticates callers, and administers tenants and their keys.
 type Tenants interface {
+	Recognizes(ctx context.Context, secret string) bool
 	Authenticate(ctx context.Context, secret string, src tenancy.Source) (*tenancy.Auth, error)
 	Admits(ctx context.Context, auth *tenancy.Auth) error
 	ActFor(auth *tenancy.Auth, tenantID string) (*tenancy.Auth, error)

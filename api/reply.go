@@ -105,8 +105,10 @@ func (c *call) outHeaders() {
 	if names := ignoredFields(c.ignored); names != "" {
 		h.Set("X-AgentOS-Ignored-Fields", names)
 	}
-	if c.stale || c.r.Method == http.MethodGet && (c.s.o.Store.Status().Leader == "" || c.s.o.Behind() != nil) {
-		h.Set("X-AgentOS-Stale", "true") // without a leader, it's unknown whether this copy is up to date
+
+	outdatedRead := c.r.Method == http.MethodGet && c.mayBeOutdated()
+	if c.stale || outdatedRead {
+		h.Set("X-AgentOS-Stale", "true")
 	}
 }
 

@@ -54,15 +54,24 @@ func (c *call) run(rt *router) error {
 	if c.r.URL.RawQuery != "" {
 		c.query, broken = url.ParseQuery(c.r.URL.RawQuery)
 	}
-	if !c.route.Open {
-		if err := c.s.o.Diverged(); err != nil && rt != c.s.federation && !c.route.showsCluster() {
+
+	fromPeer := rt == c.s.federation
+	if !c.route.Open && !fromPeer && !c.route.showsCluster() {
+		if err := c.s.o.Diverged(); err != nil {
 			return err
 		}
+	}
+
+	if err := c.awaitCurrent(fromPeer); err != nil {
+		return err
+	}
+
+	if !c.route.Open {
 		if h := c.r.Header; c.route.anonymous != nil && h.Get("Authorization") == "" && h.Get("X-API-Key") == "" {
 			return c.route.anonymous(c)
 		}
 		prove := c.authenticate
-		if rt == c.s.federation {
+		if fromPeer {
 			prove = c.admitPeer
 		}
 		if err := prove(); err != nil {
@@ -74,22 +83,37 @@ func (c *call) run(rt *router) error {
 		if broken != nil { // ignoring it would return a list without its filter, or a stream from its beginning
 			return fault.Invalid("query", "Invalid query string: parameters must be percent-encoded and separated by '&'.").Because(broken)
 		}
-		if rt != c.s.federation {
-			if err := cmp.Or(c.checkOwnership(), c.checkCustomer()); err != nil {
-				return err
-			}
-		}
-		if scope := c.route.Scope; scope != "" && !c.auth.Has(scope) && (c.route.Or == "" || !c.auth.Has(c.route.Or)) {
-			return errScope(scope)
+		if err := c.authorize(); err != nil {
+			return err
 		}
 	}
-	if c.s.draining.Load() && !c.route.Open && c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
+	if c.refusedWhileStopping() {
 		return fault.New(fault.Unavailable, "This node is stopping; try another node, or retry later.").With("service", "node").After(time.Second)
 	}
 	if err := c.preconditions(); err != nil {
 		return err
 	}
 	return c.route.serve(c)
+}
+
+// authorize checks that the authenticated caller may use the route.
+func (c *call) authorize() error {
+	if c.peer == nil {
+		if err := cmp.Or(c.checkOwnership(), c.checkCustomer()); err != nil {
+			return err
+		}
+	}
+
+	hasOther := c.route.Or != "" && c.auth.Has(c.route.Or)
+	if scope := c.route.Scope; scope != "" && !c.auth.Has(scope) && !hasOther {
+		return errScope(scope)
+	}
+	return nil
+}
+
+// refusedWhileStopping reports whether the node is stopping, and the request is new work.
+func (c *call) refusedWhileStopping() bool {
+	return c.s.draining.Load() && !c.route.Open && c.route.Method != http.MethodGet
 }
 
 // find looks up the request's route.

@@ -67,6 +67,8 @@ const (
 type Options struct {
 	Store   storage.Store
 	Tenants Tenants
+	// Replica brings Store up to date; nil means that Store never lags.
+	Replica Replica
 	// Preconditions returns an error while a member of the cluster would ignore those of changes; nil means that none does. It is called for each
 	// definition that is read, and should answer from memory.
 	Preconditions func(context.Context) error
@@ -272,7 +274,7 @@ func New(o Options) (*Server, error) {
 // validate returns an error that names a missing service, so that it's noticed at startup and not by the first request that needs
 // it.
 func (o *Options) validate() error {
-	optional := []string{"Drill", "Federation", "Denials", "Logger"}
+	optional := []string{"Drill", "Federation", "Denials", "Logger", "Replica"}
 
 	// Every other pointer or interface is a required service, so that a new one can't be forgotten here.
 	for field, value := range reflect.ValueOf(*o).Fields() {

@@ -9,7 +9,7 @@ import (
 // socketRoutes are the routes that only the socket in the node's data directory serves. Whoever can open it owns the store, so that a
 // credential would prove nothing more.
 var socketRoutes = []Route{
-	{Method: "POST", Template: "/v1/admin:recover", Open: true, serve: (*call).recoverAdmin},
+	{Method: "POST", Template: "/v1/admin:recover", Open: true, wait: never, serve: (*call).recoverAdmin},
 }
 
 // SocketHandler serves the socket in the node's data directory: what needs no credential elsewhere, the state of the cluster, and the

@@ -25,11 +25,7 @@ func (c *call) deliverEvent() error {
 	}
 
 	result, err := c.receiveEvent()
-	final := fault.Is(err, fault.Unauthorized) || fault.Is(err, fault.Conflict)
-
 	switch {
-	case final && c.s.o.Behind() != nil: // this node's copy of the trigger may be outdated
-		return errNotReadyForEvents()
 	case err != nil:
 		return err
 	case result.Challenge != "":

@@ -36,6 +36,8 @@ type Route struct {
 	MaxBody int64
 
 	serve func(*call) error
+	// wait says whether a request waits until this node has every acknowledged change.
+	wait waitRule
 	// takes is set on routes that accept forwarded runs: their errors say if the run has certainly not been accepted
 	// (call.handed).
 	takes bool

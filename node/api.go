@@ -31,6 +31,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		MediumBodyMemory: medium,
 		Preconditions:    n.preconditions,
 		Store:            w.store,
+		Replica:          w.store,
 		Tenants:          w.directory,
 		Issuers:          w.issuers,
 		Runs:             w.runs.Service,

@@ -18,7 +18,6 @@ import (
 	"github.com/nexixai/agentos/peer/gossip"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/replica"
 )
 
@@ -37,6 +36,7 @@ type clusterParts struct {
 	membership   *cluster.Membership
 	caughtUp     atomic.Bool
 	missedChecks atomic.Int64   // for how many checks in a row this node was behind; see watchLeader
+	awaited      atomic.Uint64  // the index that the next of those checks requires
 	wasListed    atomic.Bool    // the cached members have included this server; see predatesJoin
 	changed      chan struct{}  // capacity 1: this node's entry in the member list may have to change
 	serving      sync.WaitGroup // the goroutines that answer the cluster listener's callers; they end when it closes
@@ -116,12 +116,12 @@ func (n *Node) openCluster(ctx context.Context) error {
 	n.eligibility.wake = make(chan struct{}, 1)
 
 	log := n.log.Named("members")
-	members := registry.NewMemberCache(n.w.replica, log)
+	members := registry.NewMemberCache(n.w.store, log)
 	c.members.Store(members)
 	n.down.close("member list", members.Close)
 	n.resolveMembers(members)
 
-	c.peerings = registry.NewPeeringCache(n.w.replica, n.log.Named("peerings"))
+	c.peerings = registry.NewPeeringCache(n.w.store, n.log.Named("peerings"))
 	n.down.close("peerings", c.peerings.Close)
 
 	c.membership = n.newMembership(members, log)
@@ -147,7 +147,7 @@ func (n *Node) newMembership(members *registry.MemberCache, log *zap.Logger) *cl
 	c := &n.cluster
 
 	// The reconciler's tasks wait for a renewal like all others, but are not part of the node's task health.
-	gated := &monitoredStore{n.w.replica, leader.Monitor{Admit: n.admitTask}}
+	gated := n.monitor(n.w.replica)
 
 	// The sources are opened before anybody can ask.
 	warnings := func() []string {

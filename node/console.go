@@ -27,14 +27,15 @@ import (
 func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 	o := console.Options{
 		API: s.Handler(), Seal: n.cluster.credentials.seal, ClusterID: n.dir.id.ClusterID, Organization: n.o.Organization, Operators: n.o.Mode != Prod,
-		AdminURL:    n.adminConsoleBase(),
-		Banner:      n.drill().Notice(),
-		VerifyAudit: n.verifyAudit,
-		Reader:      n.reader,
-		Issuers:     n.w.issuers,
-		Sessions:    session.Sessions{Store: n.w.store, Commands: n.w.commands.session},
-		CellFormats: n.o.CellFormats,
-		Logger:      n.log.Named("console"),
+		AwaitCurrent: s.AwaitCurrent,
+		AdminURL:     n.adminConsoleBase(),
+		Banner:       n.drill().Notice(),
+		VerifyAudit:  n.verifyAudit,
+		Reader:       n.reader,
+		Issuers:      n.w.issuers,
+		Sessions:     session.Sessions{Store: n.w.store, Commands: n.w.commands.session},
+		CellFormats:  n.o.CellFormats,
+		Logger:       n.log.Named("console"),
 		CanLowerCaps: func(ctx context.Context) bool {
 			return feature.BudgetWaits.Check(ctx, n.w.store, storage.Read{Consistency: storage.Stale}) == nil
 		},

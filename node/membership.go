@@ -217,13 +217,12 @@ const behindAfter = 8
 func (n *Node) watchLeader(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	for awaited := uint64(0); ; {
-		st := n.w.store.Status()
-		if st.Leader != "" {
+	for {
+		if n.w.store.Status().Leader != "" {
 			n.federation.ledAt.Store(time.Now().UnixNano())
 		}
-		if st.Leader != "" && st.Applied >= awaited {
-			awaited = n.w.store.Acknowledged()
+		if n.inSync() {
+			n.cluster.awaited.Store(n.w.store.Acknowledged())
 			n.cluster.missedChecks.Store(0)
 		} else {
 			n.cluster.missedChecks.Add(1)
@@ -236,13 +235,19 @@ func (n *Node) watchLeader(ctx context.Context) {
 	}
 }
 
+// inSync reports whether this node would pass the check of watchLeader now.
+func (n *Node) inSync() bool {
+	st := n.w.store.Status()
+	return st.Leader != "" && n.w.store.CaughtUp() && st.Applied >= n.cluster.awaited.Load()
+}
+
 // behind returns an error while this node doesn't learn what happens in its cluster: it is cut off, the
 // cluster has no quorum, or the node can't store entries as fast as they come.
 func (n *Node) behind() error {
 	if err := n.w.store.Diverged(); err != nil {
 		return err
 	}
-	if n.cluster.missedChecks.Load() < behindAfter {
+	if n.cluster.missedChecks.Load() < behindAfter || n.inSync() {
 		return nil
 	}
 	return fault.New(fault.Unavailable,

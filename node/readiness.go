@@ -12,11 +12,13 @@ import (
 // /readyz must not put load on what it checks.
 func (n *Node) dependencies(context.Context) map[string]error {
 	deps := map[string]error{"store": n.behind(), "session": n.w.sessions.Err(), "disk": n.w.store.CheckDisk(), "node": nil}
-	if n.w.store.Status().Leader == "" {
+	leaderless := n.w.store.Status().Leader == ""
+	if leaderless {
 		deps["store"] = fault.New(fault.Unavailable, "The cluster has no leader at the moment, or this node can't reach it.").
 			With("service", "quorum")
 	}
-	if !n.cluster.caughtUp.Load() {
+	returning := !leaderless && !n.w.store.CaughtUp()
+	if returning || !n.cluster.caughtUp.Load() {
 		deps["store"] = fault.New(fault.Unavailable, "This node has not caught up with its cluster yet.").With("service", "quorum")
 	}
 	if err := n.w.store.Diverged(); err != nil {

@@ -73,16 +73,16 @@ func (s *Simulation) Assemble(ctx context.Context) (*Simulated, error) {
 	booted := time.Now()
 	replaced := func(context.Context) error {
 		w, c := &n.w, &n.cluster
-		w.store = &monitoredStore{s.Store, leader.Monitor{Admit: n.admitTask}}
+		w.store = n.monitor(s.Store)
 		w.fetchClient, w.toolClient, w.webhookClient, w.serverClient = s.Outside, s.Outside, s.Outside, s.Outside
 		w.objects, w.transport = s.Bucket, s.Transport
 		w.database = s.Database
 		w.bootClock = func() time.Duration { return time.Since(booted) }
 		c.credentials, c.gossiping = &credentials{tls: s.Credentials, seal: s.Seal}, s.Gossip
 		c.membership = new(cluster.Membership) // the test makes no calls about the cluster
-		c.members.Store(registry.NewMemberCache(s.Store, n.log))
+		c.members.Store(registry.NewMemberCache(w.store, n.log))
 		n.down.close("member list", c.members.Load().Close)
-		c.peerings = registry.NewPeeringCache(s.Store, n.log)
+		c.peerings = registry.NewPeeringCache(w.store, n.log)
 		n.down.close("peerings", c.peerings.Close)
 		c.caughtUp.Store(true)
 		return nil

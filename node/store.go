@@ -13,6 +13,7 @@ import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/storage/cache"
 	"github.com/nexixai/agentos/storage/leader"
 	"github.com/nexixai/agentos/storage/replica"
 )
@@ -23,6 +24,8 @@ type serviceStore interface {
 	CheckDisk() error
 	Diverged() error
 	Acknowledged() uint64
+	AwaitCurrent(ctx context.Context, paced bool) error
+	CaughtUp() bool
 }
 
 // openStore opens the store, or creates it in a directory that doesn't have one yet.
@@ -49,7 +52,8 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
-	n.w.store, n.w.replica = &monitoredStore{store, leader.Monitor{Admit: n.admitTask}}, store
+	n.w.store = n.monitor(store)
+	n.w.replica = store
 	n.down.push("store", func(context.Context) error { return store.Close() })
 	if err := n.checkVersion(ctx); err != nil { // before this node writes, votes or answers
 		return err
@@ -142,8 +146,21 @@ func sameDevice(a, b string) bool {
 	return err == nil && first.Sys().(*syscall.Stat_t).Dev == second.Sys().(*syscall.Stat_t).Dev
 }
 
-// monitoredStore is the node's store. It collects the leader tasks that are started with it.
+// monitoredStore is the node's store. It collects the leader tasks and the caches that are started with it.
 type monitoredStore struct {
 	serviceStore
 	leader.Monitor
+	cache.Group
+}
+
+func (n *Node) monitor(store serviceStore) *monitoredStore {
+	return &monitoredStore{serviceStore: store, Monitor: leader.Monitor{Admit: n.admitTask}}
+}
+
+// AwaitCurrent implements api.Replica.
+func (s *monitoredStore) AwaitCurrent(ctx context.Context, paced bool) error {
+	if err := s.serviceStore.AwaitCurrent(ctx, paced); err != nil {
+		return err
+	}
+	return s.AwaitCaches(ctx)
 }

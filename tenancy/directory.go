@@ -103,7 +103,7 @@ type Source struct {
 //   - fault.RateLimited: too many credentials from src have failed. Valid secrets are never limited, whatever else came from src.
 //   - fault.Unavailable: the secret isn't in memory and the store can't be reached, or the token's issuer hasn't answered yet.
 func (d *Directory) Authenticate(ctx context.Context, secret string, src Source) (*Auth, error) {
-	if d.tokens != nil && strings.Count(secret, ".") == 2 { // no API key has a dot
+	if d.isToken(secret) {
 		return d.authenticateToken(ctx, secret, src)
 	}
 	if len(secret) > maxCredential {
@@ -129,13 +129,36 @@ func (d *Directory) Authenticate(ctx context.Context, secret string, src Source)
 			return nil, d.refuse(src, "")
 		}
 	}
-	if !e.ends.IsZero() && !d.now().Before(e.ends) {
+	if e.expired(d.now()) {
 		if wait := d.failed.wait(src.IP, e.auth.KeyID); wait > 0 {
 			return nil, tooMany(wait)
 		}
 		return nil, d.refuse(src, e.auth.KeyID)
 	}
 	return d.admit(ctx, e.auth, src)
+}
+
+func (d *Directory) isToken(secret string) bool {
+	return d.tokens != nil && strings.Count(secret, ".") == 2 // no API key has a dot
+}
+
+// Recognizes reports whether secret is a valid credential of an active tenant, according to this
+// node's memory. It grants nothing, doesn't ask the leader, and counts no failure.
+func (d *Directory) Recognizes(ctx context.Context, secret string) bool {
+	known, _ := d.memory.Get()
+
+	var auth *Auth
+	if d.isToken(secret) {
+		auth, _ = d.tokens.Authenticate(ctx, secret)
+	} else if e := known.entry(sha256.Sum256([]byte(secret))); e != nil && !e.expired(d.now()) {
+		auth = e.auth
+	}
+	if auth == nil {
+		return false
+	}
+
+	t := known.tenant(auth.TenantID)
+	return t != nil && t.Status == Active
 }
 
 // admit returns auth unless its tenant lets nobody in.
@@ -171,6 +194,8 @@ type entry struct {
 	auth *Auth
 	ends time.Time // zero: never expires
 }
+
+func (e *entry) expired(now time.Time) bool { return !e.ends.IsZero() && !now.Before(e.ends) }
 
 func newEntry(raw []byte) (*entry, error) {
 	var c credential

@@ -24,6 +24,7 @@ const recordTimeout = time.Second
 
 // Deliver verifies a delivery to a trigger, and creates the run of its event. It doesn't wait for
 // the run. Its errors are meant for the sender, and an unverified delivery changes nothing.
+// The caller has waited until this node's copy of the store is current.
 func (s *Service) Deliver(
 	ctx context.Context, tenantID, scheduleID string, d trigger.Delivery, meta run.Meta,
 ) (none trigger.Result, err error) {
@@ -31,7 +32,8 @@ func (s *Service) Deliver(
 		return none, trigger.Unverified()
 	}
 
-	v, err := s.localTrigger(ctx, tenantID, scheduleID)
+	// A default read of a missing trigger would append an entry, which an unverified sender must not cause.
+	v, err := s.findTrigger(ctx, storage.Read{Consistency: storage.Stale}, tenantID, scheduleID)
 	if err != nil {
 		return none, err
 	}
@@ -66,18 +68,8 @@ func (s *Service) Deliver(
 	return result, nil
 }
 
-// localTrigger returns a trigger from this node's copy of the store, or nil. Unlike a get, it never
-// asks the leader: that appends an entry to the log, which an unverified sender must not cause.
-func (s *Service) localTrigger(ctx context.Context, tenantID, scheduleID string) (*stored, error) {
-	awaitOwnWrites := func(storage.Snapshot) error { return nil }
-	if err := s.o.Store.View(ctx, storage.Read{}, awaitOwnWrites); err != nil {
-		return nil, err
-	}
-	return s.findTrigger(ctx, storage.Read{Consistency: storage.Stale}, tenantID, scheduleID)
-}
-
-// confirm refuses an event if the local copy v is outdated, and the trigger has since been deleted,
-// paused or given another secret.
+// confirm refuses an event if the trigger v has been deleted, paused or given another secret while
+// the event was arriving.
 func (s *Service) confirm(ctx context.Context, v *stored) error {
 	current, err := s.findTrigger(ctx, latest(), v.TenantID, v.ID)
 	if err != nil {

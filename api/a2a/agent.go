@@ -59,6 +59,14 @@ func (Protocol) Answer(ctx context.Context, r *api.A2ARequest) *api.A2AAnswer {
 	return answer
 }
 
+// Acts implements api.A2A.
+func (Protocol) Acts(method string) bool {
+	if current, ok := formerMethods[method]; ok {
+		method = current
+	}
+	return method == "SendMessage" || method == "SendStreamingMessage" || method == "CancelTask"
+}
+
 // check checks what all requests have.
 func (q *request) check() (err error) {
 	if len(q.ID) > 0 {

@@ -178,9 +178,6 @@ func (m *message) text() string {
 
 // resume gives a run the input that it needs.
 func (q *request) resume(ctx context.Context, m *message) (taskID string, err error) {
-	if err := runwatch.CatchUp(ctx, q.api, m.TaskID); err != nil {
-		return "", err
-	}
 	run, err := q.run(ctx, m.TaskID)
 	if err != nil {
 		return "", err

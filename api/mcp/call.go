@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/runwatch"
 	"github.com/nexixai/agentos/internal/fault"
@@ -27,6 +28,19 @@ const (
 	cancelAttempts = 5
 	cancelPause    = 200 * time.Millisecond
 )
+
+// Acts implements api.MCP.
+func (Protocol) Acts(m *api.RPCRequest) bool {
+	if m.Method != "tools/call" {
+		return m.Method == "notifications/cancelled"
+	}
+
+	var params struct {
+		Name string `json:"name"`
+	}
+	_ = json.Unmarshal(m.Params, &params) // Serve reports what is wrong with them
+	return params.Name != waitTool
+}
 
 // callAgent creates a run of the tool's agent, and waits for it.
 func (t *tools) callAgent(ctx context.Context, call *server.Call) (*server.Result, error) {
@@ -204,9 +218,6 @@ func (t *tools) answerQuestion(ctx context.Context, call *server.Call) (*server.
 	}
 	if args.Answer == nil {
 		return nil, fault.Invalid("arguments.answer", "The argument \"answer\" is required.")
-	}
-	if err := runwatch.CatchUp(ctx, t.api, args.RunID); err != nil {
-		return nil, err
 	}
 	w, err := t.watchOf(ctx, call, args.RunID)
 	if err != nil {

@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/id"
 )
 
 // NewClient returns a client for an in-process transport. It never retries, because there is no
@@ -56,19 +54,6 @@ func Frames(ctx context.Context, api *client.Client, runID string, after uint64)
 			}
 		}
 	}
-}
-
-// CatchUp waits until this node knows all that has happened to a run. It precedes an answer, whose
-// question the client may have got from another node. A missing run is left to the next read.
-func CatchUp(ctx context.Context, api *client.Client, runID string) error {
-	if !id.Valid(runID) {
-		return nil
-	}
-	_, err := api.With(client.Call{Consistency: client.Linearizable}).GetRun(ctx, runID)
-	if fault.Is(err, fault.NotFound) {
-		return nil
-	}
-	return err
 }
 
 // Delegated reports whether a run waits for a child.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -34,6 +35,7 @@ type path struct{ from, to string }
 // state is the condition of a path.
 type state struct {
 	cut   bool
+	reset bool // with cut: connections fail instead of waiting
 	delay time.Duration
 }
 
@@ -80,6 +82,10 @@ func (n *Network) look(p path) (state, <-chan struct{}) {
 func (n *Network) pass(ctx context.Context, p path, sent time.Time) error {
 	for {
 		s, changed := n.look(p)
+		if s.reset {
+			return syscall.ECONNRESET
+		}
+
 		wait := time.Until(sent.Add(s.delay))
 		if !s.cut && wait <= 0 {
 			return ctx.Err()

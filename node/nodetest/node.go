@@ -113,6 +113,14 @@ func (m *Node) Restart() {
 // Cut cuts the connection to another node in both directions, until the network heals.
 func (m *Node) Cut(other *Node) { m.c.both(m, other, func(s *state) { s.cut = true }) }
 
+// Reject is like Cut, but connections fail at once, as behind a firewall that rejects packets.
+func (m *Node) Reject(other *Node) {
+	m.c.both(m, other, func(s *state) { *s = state{cut: true, reset: true} })
+}
+
+// Reconnect heals only the connection to another node.
+func (m *Node) Reconnect(other *Node) { m.c.both(m, other, func(s *state) { *s = state{} }) }
+
 // Mute blocks what the node sends to another, until the network heals; the other direction still works.
 func (m *Node) Mute(other *Node) {
 	m.c.change(func(paths map[path]state) {

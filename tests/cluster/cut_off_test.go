@@ -70,6 +70,8 @@ func TestCutOff_FullDisk(t *testing.T) {
 	c, disks := clusterOnDisks(t, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	waits := tn.Create(t, "/wait 10m", nil)
+	tn.Want(t, 201, "PUT", "/v1/memory/notes/one", `{"value":1}`)
+	c.Equal(t)
 	at := c.Nodes[2].Client(tn.Key)
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
 		disks[2].FillTo(t, smallFloor/8) // again after the node has given up its reserve
@@ -82,4 +84,10 @@ func TestCutOff_FullDisk(t *testing.T) {
 	if frames, _ := stream.Rest(bound); len(frames) == 0 || stream.End() != harness.Cut {
 		t.Errorf("the stream has %d frames, and ends as %v", len(frames), stream.End())
 	}
+
+	// Its copy can't advance, so it refuses new work, but still passes deletions on.
+	disks[2].FillTo(t, smallFloor/8)
+	at.Want(t, 503, "PUT", "/v1/memory/notes/two", `{"value":2}`)
+	at.Want(t, 204, "DELETE", "/v1/memory/notes/one", nil)
+	tn.Want(t, 404, "GET", "/v1/memory/notes/one?consistency=linearizable", nil)
 }

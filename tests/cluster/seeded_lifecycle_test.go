@@ -34,6 +34,9 @@ var lifecycleBugs = []struct {
 	}, {
 		"agent/run/reconcile/reconciler.go", "const deadlinesPerTenant = 8", "const deadlinesPerTenant = state.BatchSize",
 	}}},
+	{"a member acts on its outdated copy", "acknowledged change", "lag,forwarding,triggers,revocation,faults", []edit{
+		{"node/store.go", "s.serviceStore.AwaitCurrent(ctx, paced)", "ctx.Err()"},
+	}},
 	{"a turn is not bound like its history", "data class|region", "forwarding,conversations,policy", []edit{
 		{"agent/run/service/create.go", "conversationID, &meta.Constraints)", "conversationID, new(run.Constraints))"},
 		{"agent/run/service/conversation.go", "c.Policy != nil && !a.PolicyContext.Covers(*c.Policy)", "false"},

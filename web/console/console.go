@@ -37,6 +37,9 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 type Options struct {
 	// API serves the calls that the pages make.
 	API http.Handler
+	// AwaitCurrent waits until the node has every acknowledged change, and returns the context for
+	// the calls of API that follow. It may be nil.
+	AwaitCurrent func(context.Context) context.Context
 	// Seal encrypts sessions. The nodes of a cluster share its key, so that a session counts on each of them.
 	Seal Seal
 	// ClusterID tells the sessions of different clusters apart, which may be at different ports of one host.
@@ -140,6 +143,13 @@ func (c *Console) handler(p page) http.HandlerFunc {
 // run checks the request, and serves its page.
 func (q *request) run() error {
 	q.session = q.c.session(q.r)
+
+	// A form depends on its stored session, and on what it reads before its change.
+	acts := q.r.Method == http.MethodPost && !q.page.reads
+	if acts && q.session != nil && q.c.o.AwaitCurrent != nil {
+		q.r = q.r.WithContext(q.c.o.AwaitCurrent(q.r.Context()))
+	}
+
 	if err := q.loadTokens(); err != nil {
 		return err
 	}

@@ -21,18 +21,19 @@ type page struct {
 	serve   func(*request) error
 	open    bool // it needs no session
 	files   bool // its form may have files
+	reads   bool // its form needs no current copy of the store, and works without a quorum
 }
 
 // pages are the addresses that this package serves. One that changes something has the method POST.
 var pages = []page{
 	{pattern: "GET /{$}", serve: (*request).showOverview},
-	{pattern: "POST /first-steps", serve: (*request).hideFirstSteps},
+	{pattern: "POST /first-steps", serve: (*request).hideFirstSteps, reads: true},
 	{pattern: "GET /sign-in", serve: (*request).showSignIn, open: true},
-	{pattern: "POST /sign-in", serve: (*request).signIn, open: true},
+	{pattern: "POST /sign-in", serve: (*request).signIn, open: true, reads: true},
 	{pattern: "GET /sign-in/with/{issuer}", serve: (*request).askIssuer, open: true},
 	{pattern: "GET /signed-in", serve: (*request).signedIn, open: true},
-	{pattern: "POST /session", serve: (*request).checkSession},
-	{pattern: "POST /sign-out", serve: (*request).endSession},
+	{pattern: "POST /session", serve: (*request).checkSession, reads: true},
+	{pattern: "POST /sign-out", serve: (*request).endSession, reads: true},
 
 	{pattern: "GET /runs", serve: (*request).listRuns},
 	{pattern: "GET /runs/new", serve: (*request).showNewRun},
@@ -84,7 +85,7 @@ var pages = []page{
 	{pattern: "POST /policies/new", serve: policies.put},
 	{pattern: "GET /policies/{id}", serve: policies.get},
 	{pattern: "POST /policies/{id}", serve: policies.put},
-	{pattern: "POST /policies/{id}/try", serve: policies.tryOut},
+	{pattern: "POST /policies/{id}/try", serve: policies.tryOut, reads: true},
 	{pattern: "GET /models", serve: models.list},
 	{pattern: "GET /models/{id}", serve: models.get},
 	{pattern: "POST /models/{id}/try", serve: models.tryOut},
@@ -133,7 +134,7 @@ var pages = []page{
 	{pattern: "POST /issuers/new", serve: issuers.put},
 	{pattern: "GET /issuers/{id}", serve: issuers.get},
 	{pattern: "POST /issuers/{id}", serve: issuers.put},
-	{pattern: "POST /issuers/{id}/try", serve: issuers.tryOut},
+	{pattern: "POST /issuers/{id}/try", serve: issuers.tryOut, reads: true},
 
 	{pattern: "GET /backups", serve: backups.list},
 	{pattern: "GET /backups/new", serve: backups.blank},

@@ -109,9 +109,6 @@ func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *CreateArgs, 
 	auth.PolicyContext = a.PolicyContext
 	asked := new(run.Constraints).Constrain(run.Placing{Auth: &auth, AgentID: a.AgentID, Request: req, Features: a.features(req), Explain: true})
 	placed, err := s.placer.Place(ctx, asked, false)
-	if fault.Is(err, fault.NotFound) {
-		placed, err = s.placer.Place(ctx, asked, true)
-	}
 	nowhere := fault.Is(err, fault.UnsupportedCapability) && placed != nil
 	if err != nil && !nowhere {
 		return nil, err

@@ -127,12 +127,11 @@ func (s *Service) createdBefore(ctx context.Context, a *CreateArgs) (runID strin
 }
 
 // createPlaced places a run and creates it. If the run can't be placed, it may still have been created earlier with the same key.
+// Its callers are requests that have waited for the cluster's changes, and tasks of the leader.
 func (s *Service) createPlaced(ctx context.Context, args *CreateArgs, by *tenancy.Auth, req *run.Request, meta *run.Meta) (created, uint64, error) {
 	err := s.checkFiles(ctx, args, &req.Input)
 	if err == nil {
-		if err = s.Place(ctx, args, by, req, meta, false); fault.Is(err, fault.NotFound) {
-			err = s.Place(ctx, args, by, req, meta, true)
-		}
+		err = s.Place(ctx, args, by, req, meta, false)
 	}
 	if err != nil {
 		runID, index, other := s.createdBefore(ctx, args)
@@ -142,17 +141,6 @@ func (s *Service) createPlaced(ctx context.Context, args *CreateArgs, by *tenanc
 			err = nil
 		}
 		return created{RunID: runID, Replayed: true}, index, err
-	}
-	done, index, err := s.commands.create.Do(ctx, s.store, "", *args)
-	if s.placer == nil || args.Forwarding != nil || !fault.Is(err, fault.NotFound) {
-		return done, index, err
-	}
-	// The agent doesn't exist here, but another node may have just created a route to one.
-	switch again := s.Place(ctx, args, by, req, meta, true); {
-	case again != nil && !fault.Is(again, fault.NotFound): // there is a route, and it refuses the run
-		return created{}, 0, again
-	case again != nil || args.Forwarding == nil:
-		return done, index, err
 	}
 	return s.commands.create.Do(ctx, s.store, "", *args)
 }

@@ -87,7 +87,7 @@ func runDrill(w *world) {
 		w.must(err)
 	}
 	alive, kill := context.WithCancel(context.Background())
-	member := &storeMember{sharedStore: store, name: o.stackID(0), alive: alive, committed: func() {}}
+	member := &storeMember{sharedStore: store, view: store.Store, name: o.stackID(0), alive: alive, committed: func() {}}
 	const unused = "127.0.0.1:0"
 	simulation := node.Simulation{
 		Options: node.Options{

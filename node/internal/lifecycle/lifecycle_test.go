@@ -56,6 +56,7 @@ var pinnedCases = []struct {
 	{"forwarding,questions,revocation", 2},
 	{"forwarding,privacy,questions,values", 1},
 	{"forwarding,timers,revocation", 4},
+	{"lag,forwarding,triggers,revocation,faults", 1},
 	{"limits,approvals,webhooks", 15},
 	{"limits,webhooks", 1},
 	{"logins,triggers,members,forwarding,children,questions,retention", 1},

@@ -118,6 +118,7 @@ func (o *org) assemble(i int) *process {
 			p.kill()
 		}
 	}}
+	p.store.view = o.viewOf(i, p.store)
 	core, logs := observer.New(zap.WarnLevel)
 	o.w.logs = append(o.w.logs, processLog{p, logs})
 	const unused = "127.0.0.1:0"
@@ -154,7 +155,7 @@ func (o *org) assemble(i int) *process {
 
 // serve lets an assembled process work until it is killed.
 func (o *org) serve(i int, p *process) {
-	o.w.must(p.node.Serve(o.tapFederation))
+	o.w.must(p.node.Serve(func(h http.Handler) http.Handler { return o.tapFederation(p.checkOrdering(h)) }))
 	o.nodes[i].Store(p)
 	o.w.listeners.Store(o.address(i), p)
 }
@@ -191,7 +192,8 @@ func (o *org) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Header.Del("Idempotency-Key")
 	}
 	o.turn++
-	to := inprocess.Transport{Handler: running[o.turn%len(running)].node.Handler(), RemoteAddr: "127.0.0.1:1"}
+	p := running[o.turn%len(running)]
+	to := inprocess.Transport{Handler: p.checkOrdering(p.node.Handler()), RemoteAddr: "127.0.0.1:1"}
 	response, err := to.RoundTrip(r)
 	if err == nil && r.Method != http.MethodGet && response.StatusCode < http.StatusMultipleChoices {
 		o.w.tookEffect()

@@ -126,13 +126,14 @@ const stepsPerCase = 60
 
 // drawPlan draws a case by swarm testing: each one leaves out some features and stresses some
 // actions, so that it goes deeper into the others than a uniform mix would. If focus isn't nil, the
-// case has exactly those optional features.
-func drawPlan(seed uint64, focus []string) *plan {
+// case has exactly those optional features. The required ones are added in either case.
+func drawPlan(seed uint64, focus []string, required ...string) *plan {
 	return rapid.Custom(func(t *rapid.T) *plan {
 		d := &draw{t: t, plan: &plan{seed: seed, regions: []string{"us"}, nodes: 1}, habits: map[string]int{}}
 		var actions []action
 		for _, f := range features {
-			if f.always || focus == nil && d.chance(65) || slices.Contains(focus, f.name) {
+			drawn := !f.always && focus == nil && d.chance(65)
+			if f.always || drawn || slices.Contains(focus, f.name) || slices.Contains(required, f.name) {
 				d.enabled, d.plan.features = append(d.enabled, f), append(d.plan.features, f.name)
 				actions = append(actions, stressSome(d, f.namedActions())...)
 				d.directives = append(d.directives, stressSome(d, f.directives)...)

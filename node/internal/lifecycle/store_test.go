@@ -25,6 +25,8 @@ type sharedStore struct {
 	meter    costMeter
 	// appointments counts the leaderships so far.
 	appointments atomic.Int32
+	// acknowledged is the highest index that any member's command has been answered with.
+	acknowledged atomic.Uint64
 
 	mu      sync.Mutex
 	leader  *storeMember  // nil while there is none
@@ -85,10 +87,14 @@ type storeMember struct {
 	// committed is called between a command's commit and its answer.
 	committed func()
 	duties    []func(context.Context)
+	view      view
+	returned  atomic.Uint64 // the highest index that its commands have been answered with
 }
 
 // Do implements storage.Store.
 func (m *storeMember) Do(ctx context.Context, cmd storage.Command) (any, uint64, error) {
+	checkCommand(ctx)
+
 	leader, err := m.awaitLeader(ctx)
 	if err != nil {
 		return nil, 0, err
@@ -106,10 +112,19 @@ func (m *storeMember) Do(ctx context.Context, cmd storage.Command) (any, uint64,
 	if err == nil && leader != m && m.takeRepeat() {
 		result, index, err = m.sharedStore.Do(ctx, cmd)
 	}
+	_ = leader.awaitIndex(m.alive, index) // a leader applies an entry before it answers
 	if m.committed(); m.alive.Err() != nil {
 		return nil, 0, storage.Closed()
 	}
+
+	raise(&m.returned, index)
+	raise(&m.acknowledged, index)
 	return result, index, err
+}
+
+func raise(v *atomic.Uint64, n uint64) {
+	for old := v.Load(); n > old && !v.CompareAndSwap(old, n); old = v.Load() {
+	}
 }
 
 // View implements storage.Store.
@@ -121,8 +136,32 @@ func (m *storeMember) View(ctx context.Context, r storage.Read, read func(storag
 		if _, err := m.awaitLeader(ctx); err != nil {
 			return err
 		}
+		r.MinIndex = max(r.MinIndex, m.Store.Status().Applied)
 	}
-	return m.Store.View(ctx, r, read)
+	if r.Consistency == storage.Default {
+		r.MinIndex = max(r.MinIndex, m.returned.Load())
+	}
+	return m.view.View(ctx, r, read)
+}
+
+// Watch implements storage.Store.
+func (m *storeMember) Watch(prefix string, w storage.Watcher) (stop func()) {
+	return m.view.Watch(prefix, w)
+}
+
+// AwaitCurrent waits for a leader, and for all that it has committed.
+func (m *storeMember) AwaitCurrent(ctx context.Context, _ bool) error {
+	if _, err := m.awaitLeader(ctx); err != nil {
+		return err
+	}
+	return m.awaitIndex(ctx, m.Store.Status().Applied)
+}
+
+// CaughtUp is true, because a view goes on while there is no leader.
+func (*storeMember) CaughtUp() bool { return true }
+
+func (m *storeMember) awaitIndex(ctx context.Context, index uint64) error {
+	return m.view.View(ctx, storage.Read{MinIndex: index}, func(storage.Snapshot) error { return nil })
 }
 
 func (m *storeMember) awaitLeader(ctx context.Context) (*storeMember, error) {
@@ -148,7 +187,7 @@ func (m *storeMember) Lead(duty func(context.Context)) { m.duties = append(m.dut
 
 // Status implements storage.Store.
 func (m *storeMember) Status() storage.Status {
-	status := m.Store.Status()
+	status := m.view.Status()
 	status.Role, status.Leader = storage.Follower, ""
 	if leader, _ := m.currentLeader(); leader != nil {
 		status.Leader = leader.name
@@ -164,7 +203,7 @@ func (*storeMember) CheckDisk() error { return nil }
 
 func (*storeMember) Diverged() error { return nil }
 
-func (*storeMember) Acknowledged() uint64 { return 0 }
+func (m *storeMember) Acknowledged() uint64 { return m.returned.Load() }
 
 // runDuties runs the leader tasks during each term of m, until the process is killed.
 func (m *storeMember) runDuties() {
@@ -173,6 +212,7 @@ func (m *storeMember) runDuties() {
 		term, end := context.WithCancel(m.alive)
 		var running sync.WaitGroup
 		if leader == m {
+			_ = m.awaitIndex(term, m.Store.Status().Applied) // the barrier of a new leadership
 			for _, duty := range m.duties {
 				running.Go(func() { duty(term) })
 			}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,6 +38,7 @@ type world struct {
 	outside   a2aserver.Agent
 	processes sync.WaitGroup
 	logs      []processLog
+	lagging   atomic.Bool // set during the steps, in which the views of followers may lag
 
 	mu           sync.Mutex
 	ticks        tick
@@ -117,6 +119,7 @@ func execute(t *testing.T, p *plan) *world {
 		defer w.close()
 		w.start()
 		w.pass(peersLearn)
+		w.lagging.Store(true)
 		for _, s := range p.steps {
 			if w.violation != nil {
 				return
@@ -166,6 +169,11 @@ func (w *world) start() {
 // finish lets everything end, and then checks the invariants of a system at rest.
 func (w *world) finish() {
 	w.log("no more steps")
+	w.lagging.Store(false)
+	if w.plan.has("lag") {
+		w.pass(maxApplyLag + maxNotifyLag)
+	}
+
 	await := func(done func(*world) bool) {
 		for giveUp := time.Now().Add(time.Hour); w.violation == nil && !done(w); w.pass(checkEvery) {
 			if time.Now().After(giveUp) {
