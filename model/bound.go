@@ -178,7 +178,7 @@ func (c *chatCall) limit(b *candidate) error {
 		b.bound, b.reserve = lowest(b.bound, *limit-b.input), lowest(b.reserve, *limit-b.input)
 	}
 	if p := c.g.catalog.bounded(b.Backend); p != nil {
-		if known := p.MaxOutput(b.Model, c.req); known < b.reserve || b.reserve == 0 {
+		if known := p.MaxOutput(b.Model, b.asSent()); known < b.reserve || b.reserve == 0 {
 			b.reserve, usual = known, false
 		}
 	}

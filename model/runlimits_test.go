@@ -133,3 +133,34 @@ func TestGateway_RunLimitsWithNotes(t *testing.T) {
 		t.Errorf("got the output limit %d, want %d as for the messages that were sent", asked[0], asked[1])
 	}
 }
+
+// repeatingBackend knows that its answer has a token for each byte of the last message.
+type repeatingBackend struct{ *fake }
+
+func (repeatingBackend) MaxOutput(_ string, req *model.ChatRequest) int64 {
+	return int64(len(req.Messages[len(req.Messages)-1].Content))
+}
+
+// A backend that knows the length of its answer must be asked about the messages that it gets.
+// Otherwise too little is reserved, and the run exceeds its limit.
+func TestGateway_KnownOutputWithNotes(t *testing.T) {
+	t.Parallel()
+	g := modeltest.MustGateway(t, model.Options{Providers: []model.Provider{repeatingBackend{&fake{name: "far"}}}})
+	caller := modeltest.Caller()
+	caller.RunID = "run_1"
+	caller.Limits = new(model.RunLimits)
+
+	var reserved []int64
+	history := []model.Message{{Role: "user", Content: "a"}, model.FailedBecause("No model."), {Role: "user", Content: "b"}}
+	for _, messages := range [][]model.Message{history, model.NotesAsUser(history)} {
+		call, err := g.Prepare(t.Context(), caller, &model.ChatRequest{ModelRef: "far/m", Messages: messages})
+		if err != nil {
+			t.Fatal(err)
+		}
+		reserved = append(reserved, call.Reservation().Tokens)
+	}
+
+	if reserved[0] != reserved[1] {
+		t.Errorf("got a reservation of %d tokens, want %d as for the messages that are sent", reserved[0], reserved[1])
+	}
+}
