@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -218,7 +219,7 @@ func (d *Directory) takeChanges() (peeringIDs []string, subscribers []func([]str
 func same(a, b *registry.Peering) bool {
 	return a.UpdatedAt.Equal(b.UpdatedAt) &&
 		a.State == b.State && a.Organization == b.Organization && a.TrustDomain == b.TrustDomain &&
-		a.ClusterID == b.ClusterID && slices.Equal(a.Addresses, b.Addresses)
+		a.ClusterID == b.ClusterID && slices.Equal(a.Addresses, b.Addresses) && reflect.DeepEqual(a.Imports, b.Imports)
 }
 
 // identical reports whether two lists of reports are the same one; the cache replaces the list of a peering when a report changes.
