@@ -81,6 +81,8 @@ type InputSummary struct {
 type ModelDelta struct {
 	ModelRef string `json:"model_ref"`
 	Text     Text   `json:"text"`
+	// Offset is the number of bytes of the model call's text before Text.
+	Offset int `json:"offset"`
 }
 
 // ModelCompleted is the payload of model.completed. It contains the answer, so that a resumed run need not call the model again.
@@ -135,6 +137,8 @@ type PolicyOutcome struct {
 	Decision   string                `json:"decision"`
 	Reasons    List[string]          `json:"reasons"`
 	Redactions List[model.Redaction] `json:"redactions"`
+	// Unrestored counts the placeholders that the answer's text has in place of their values.
+	Unrestored int `json:"unrestored_placeholders,omitempty"`
 }
 
 // ModelOutput is a model's answer in the canonical format of the model gateway (Stack B).
@@ -214,6 +218,8 @@ type ToolCallAnswered struct {
 // RunWaiting is the payload of run.waiting. The run has no worker until its calls have their outcomes.
 type RunWaiting struct {
 	Calls []WaitingCall `json:"calls"`
+	// Unrestored counts the placeholders that the inputs of Calls have in place of their values.
+	Unrestored int `json:"unrestored_placeholders,omitempty"`
 	// Deadline is when a run from another organisation ends at the latest.
 	Deadline *time.Time `json:"deadline,omitempty"`
 }
@@ -258,6 +264,8 @@ type CancelRequested struct {
 type RunCompleted struct {
 	Status string `json:"status"` // completed
 	Output Output `json:"output"`
+	// Unrestored counts the placeholders that Output has in place of their values.
+	Unrestored int `json:"unrestored_placeholders,omitempty"`
 }
 
 // Output is the result of a run.

@@ -844,7 +844,8 @@ paths:
           description: >-
             The stream. The stream: first `retry: 1000`. Then frames `id: <sequence>`, `event: agentos.event`, `data: <the envelope on
             one line>`, each with an empty line after it. Pieces of a model's answer on its way are such frames without `id:`, of type
-            `agentos.model.delta`; they are best effort, and never replayed. Where events are no longer kept, a frame `event:
+            `agentos.model.delta`; they are best effort, add up to a beginning of their call's text, and are never replayed once the
+            call has ended. Where events are no longer kept, a frame `event:
             agentos.gap` without `id:` says which. A comment keeps a quiet stream open every 3 s.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
@@ -6760,6 +6761,7 @@ components:
         waiting: {$ref: "#/components/schemas/Waiting"}
         summary: {$ref: "#/components/schemas/RunSummary"}
         output: {$ref: "#/components/schemas/RunOutputOrNull"}
+        unrestored_placeholders: {type: integer, minimum: 1, description: "How many placeholders the output has in place of their values. Left out if there are none."}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         placement: {$ref: "#/components/schemas/Placement"}
@@ -7763,6 +7765,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         calls: {type: array, items: {$ref: "#/components/schemas/WaitingCall"}}
         deadline: {type: string, format: date-time, pattern: "Z$", description: "Of a run from another organisation: when it ends at the latest."}
+        unrestored_placeholders: {type: integer, minimum: 1, description: "How many placeholders the inputs of the calls have in place of their values. Left out if there are none."}
     ModelRequestedPayload:
       type: object
       required: [model_ref, operation, requirements, input_summary]
@@ -7790,6 +7793,7 @@ components:
       properties:
         model_ref: {type: string}
         text: {type: string, description: What comes after the pieces before.}
+        offset: {type: integer, minimum: 0, description: "The number of UTF-8 bytes of the model call's text before `text`. Earlier releases omit it."}
     ModelCompletedPayload:
       type: object
       required: [model_ref, operation, status, usage, latency_ms, policy_outcome, route, output, error]
@@ -7881,6 +7885,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [completed]}
         output: {$ref: "#/components/schemas/RunOutput"}
+        unrestored_placeholders: {type: integer, minimum: 1, description: "How many placeholders the output has in place of their values. Left out if there are none."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunFailedPayload:
