@@ -25,6 +25,7 @@ func terminal(t *testing.T, dir string, columns int, args ...string) []string {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(dir, "agentos"), args...)
 	cmd.Dir = dir
+	cmd.Args[0] = "bin/agentos" // as make up starts it; suggested commands begin with this
 	screen, err := pty.StartWithSize(cmd, &pty.Winsize{Rows: 50, Cols: uint16(columns)})
 	if err != nil {
 		t.Fatal(err)

@@ -36,10 +36,13 @@ func TestParity_Episodes(t *testing.T) {
 	if dir == "" {
 		t.Skip("needs recorded conversations: EPISODES=DIR")
 	}
+	if !filepath.IsAbs(dir) {
+		dir = filepath.Join("..", "..", dir) // from the root of the repository
+	}
 
 	files, err := filepath.Glob(filepath.Join(dir, "*.jsonl"))
 	if err != nil || len(files) == 0 {
-		t.Fatalf("got %v and the error %v, want files of episodes in the absolute path EPISODES", files, err)
+		t.Fatalf("got %v and the error %v, want files of episodes in EPISODES", files, err)
 	}
 
 	for _, file := range files {

@@ -21,27 +21,28 @@ func TestParity(t *testing.T) {
 		name, members string
 		turns         int
 		viaChat       bool
-		// shows is a text that the model must get in some turn, so that the case tests what it is for.
-		shows string
+		// remains says whether the last prompt has text. That shows that the case tests what it is for.
+		text    string
+		remains bool
 	}{
-		{"whole", `"model_ref":"` + largeModel + `"`, form.Pick(12, 30), false, "row 1 of 0"},
-		{"chat", `"model_ref":"` + largeModel + `"`, form.Pick(4, 30), true, "row 1 of 0"},
-		{"trimmed", `"model_ref":"` + smallModel + `"`, 30, false, "left out"},
-		{"summarised", `"model_ref":"` + smallModel + `","summarize_context":true`, form.Pick(12, 30), false, "A summary of"},
+		{"whole", `"model_ref":"` + largeModel + `"`, form.Pick(12, 30), false, "What about order 0?", true},
+		{"chat", `"model_ref":"` + largeModel + `"`, form.Pick(4, 30), true, "What about order 0?", true},
+		{"trimmed", `"model_ref":"` + smallModel + `"`, 30, false, "What about order 0?", false},
+		{"summarised", `"model_ref":"` + smallModel + `","summarize_context":true`, form.Pick(12, 30), false, "A summary of", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w.publishDesk(t, "agt_"+c.name, c.members)
 			turns := generateTurns(seed.Rand(t), c.turns, c.viaChat)
 
-			shown := false
-			for i, played := range w.wantParity(t, "agt_"+c.name, turns, c.viaChat) {
-				shown = shown || strings.Contains(strings.Join(played.model, ""), c.shows)
+			local := w.wantParity(t, "agt_"+c.name, turns, c.viaChat)
+			for i, played := range local {
 				if outcome := played.user[len(played.user)-1]; strings.Contains(outcome, "The script has ended") {
 					t.Errorf("turn %d: got %s, want the script's answer", i+1, outcome)
 				}
 			}
-			if !shown {
-				t.Errorf("the model never got %q", c.shows)
+
+			if got := strings.Contains(local[len(local)-1].prompt(), c.text); got != c.remains {
+				t.Errorf("got %t for whether the last prompt has %q, want %t", got, c.text, c.remains)
 			}
 		})
 	}
@@ -107,7 +108,9 @@ func withFailingCall(turn *scriptedTurn, _ int) {
 // withLargeResult exceeds the limit of a tool's output.
 func withLargeResult(turn *scriptedTurn, n int) { turn.steps[0].calls[0] = lookupCall(n, 6000) }
 
-func withAttachment(turn *scriptedTurn, n int) { turn.file = vendors.LongText(fmt.Sprint("file", n), 200) }
+func withAttachment(turn *scriptedTurn, n int) {
+	turn.file = vendors.LongText(fmt.Sprint("file", n), 200)
+}
 
 // withSchema lets the model correct its answer once.
 func withSchema(turn *scriptedTurn, n int) {

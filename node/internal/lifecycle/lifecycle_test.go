@@ -61,6 +61,7 @@ var pinnedCases = []struct {
 	{"limits,webhooks", 1},
 	{"logins,triggers,members,forwarding,children,questions,retention", 1},
 	{"pseudonyms", 1},
+	{"remembered,withheld", 1},
 	{"reservations", 1},
 }
 

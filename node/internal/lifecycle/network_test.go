@@ -157,6 +157,7 @@ func (p *process) RoundTrip(r *http.Request) (*http.Response, error) {
 	p.org.w.record(got.sink(), got.wire())
 	response := httptest.NewRecorder()
 	if r.URL.Host != collectorHost {
+		p.org.w.observe(func(moment) { p.org.w.checkRemembered(p.org, body) })
 		serveAccount(response, r, body)
 	}
 	if err := cmp.Or(p.alive.Err(), r.Context().Err()); err != nil {
