@@ -44,6 +44,8 @@ type Buyer struct {
 	Approvals bool `json:"approvals,omitempty"`
 	// Cancel says that the buyer has canceled the run.
 	Cancel bool `json:"cancel,omitempty"`
+	// Expired says that the cancel came at a deadline that the buyer hasn't chosen.
+	Expired bool `json:"-"`
 	// Streamed says that the buyer gets the model's text as it is generated. Once there is any, no limit
 	// waives the fee: the buyer could ask for its answer, and then for work until the limit.
 	Streamed bool `json:"streamed,omitempty"`
@@ -100,7 +102,7 @@ func (j *Journal) cause(b Buyer) cause {
 	case j.end == event.RunCompleted:
 		return buyer
 	case j.end == event.RunCanceled && b.Cancel:
-		c = buyer
+		c = limitOf(!b.Expired || j.unanswered(b))
 	case j.end == event.RunFailed && j.failure != nil:
 		c = j.causeOf(j.failure, b)
 	}

@@ -55,6 +55,7 @@ func (c *Commands) admitLimits(tx storage.Tx, in *Inbound, options *run.RunOptio
 	if ad.Sale != nil {
 		limit[state.Cost], ad.Sale.Settlement = ad.Sale.LimitNUSD, in.Settlement
 		ad.Sale.BuyerFaults = in.BuyerFaults
+		ad.Sale.DefaultDeadline = in.DefaultDeadline
 		if ad.Sale.Causes, err = c.buyersLimits(tx, in, options, ad); err != nil {
 			return nil, err
 		}

@@ -4,9 +4,9 @@ package lifecycle_test
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
-	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/api/client"
 )
 
@@ -17,31 +17,32 @@ var _ = register(feature{
 	counters: []string{"adopted time limits"},
 	setup:    func(*draw) step { return newStep(sellPatientAgent, "a customer buys an agent with a long time limit") },
 	actions:  []action{{1, buyPatientRun}},
-	onEvent:  checkEarlyTimeout,
-	check:    checkAdoptedDeadlines,
+	windDown: awaitPatientRuns,
+	atRest:   checkAdoptedLimits,
 })
 
 const (
-	patientAgentID = "agt_patient"
-	patientLimit   = 200 * time.Second
+	patientSellerID = shopID + "_patient"
+	patientBuyerID  = shopID + "_unhurried"
+	patientAgentID  = "agt_patient"
+	patientLimit    = 200 * time.Second
 )
 
 type patientSales struct {
 	customer *client.Client
-	adopted  map[*modelRun]time.Time // when each open run was extended
+	runIDs   []string
 }
 
 func sellPatientAgent(w *world) {
-	const tenantID = "tnt_patient"
 	o := w.orgs[0]
 
-	_, err := o.addTenant(tenantID).PutAgent(w.ctx(), patientAgentID, client.Agent{
+	_, err := o.addTenant(patientSellerID).PutAgent(w.ctx(), patientAgentID, client.Agent{
 		ModelRef: "builtin/echo-1", RunDefaults: fmt.Appendf(nil, `{"timeout_ms":%d}`, patientLimit.Milliseconds()),
 	})
 	w.must(err)
 
 	_, access, err := o.operator.AddCustomerOffer(w.ctx(), client.NewOffer{
-		TenantID: tenantID, AgentID: patientAgentID, CustomerID: "tnt_unhurried",
+		TenantID: patientSellerID, AgentID: patientAgentID, CustomerID: patientBuyerID,
 	})
 	w.must(err)
 	stateOf[patientSales](w).customer = o.client(access.Secret)
@@ -52,33 +53,43 @@ func buyPatientRun(d *draw) step {
 
 	return newStep(func(w *world) {
 		create := client.RunCreate{Input: client.Text{Type: "text", Text: text}}
-		_, err := stateOf[patientSales](w).customer.CreateRun(w.ctx(), patientAgentID, create)
-		w.accepted(err)
+		sales := stateOf[patientSales](w)
+
+		created, err := sales.customer.CreateRun(w.ctx(), patientAgentID, create)
+		if w.accepted(err) {
+			sales.runIDs = append(sales.runIDs, created.ID)
+		}
 	}, "buy %q without a timeout", text)
 }
 
-func checkEarlyTimeout(w *world, r *modelRun, e *journalEvent) {
-	sales := stateOf[patientSales](w)
-	if e.Type == event.RunExtended && e.AgentID == patientAgentID {
-		w.tally["adopted time limits"]++
-		put(&sales.adopted, r, e.time)
-	}
-
-	if _, adopted := sales.adopted[r]; !adopted || !e.Type.Final() {
-		return
-	}
-	delete(sales.adopted, r)
-
-	took := e.time.Sub(r.created.time)
-	if e.Payload.Error.Code == "timeout" && took < patientLimit-time.Second {
-		w.violate("a run gets the time that it has adopted", "%v: got a timeout after %v, want %v", r, took, patientLimit)
-	}
+func awaitPatientRuns(w *world) bool {
+	open := stateOf[shop](w).open
+	return !slices.ContainsFunc(stateOf[patientSales](w).runIDs, func(runID string) bool {
+		return open[patientSellerID+"/"+runID] || open[patientBuyerID+"/"+runID]
+	})
 }
 
-func checkAdoptedDeadlines(w *world) {
-	for r, since := range stateOf[patientSales](w).adopted {
-		if deadline := since.Add(patientLimit); w.late(deadline, grace+time.Second) {
-			w.violate("a run ends by its adopted deadline", "%v is %v overdue", r, time.Since(deadline))
+func checkAdoptedLimits(w *world) {
+	sales := stateOf[patientSales](w)
+	for _, runID := range sales.runIDs {
+		r, err := sales.customer.GetRun(w.ctx(), runID)
+		if !w.accepted(err) || r.StartedAt == nil {
+			continue
+		}
+		w.tally["adopted time limits"]++
+
+		if r.Options.TimeoutMS != patientLimit.Milliseconds() || r.CompletedAt == nil {
+			w.violate("a customer's run adopts its agent's limit, and ends", "got %s, want a limit of %v", toJSON(r), patientLimit)
+			return
+		}
+
+		took := r.CompletedAt.Sub(r.CreatedAt)
+		timedOut := r.Error != nil && r.Error.Code == "timeout"
+		if timedOut && took < patientLimit-time.Second {
+			w.violate("a run gets the time that it has adopted", "%s: got a timeout after %v, want %v", runID, took, patientLimit)
+		}
+		if r.Status == "completed" && r.CompletedAt.After(r.Deadline.Add(time.Second)) {
+			w.violate("no run completes after its adopted deadline", "%s took %v, want at most %v", runID, took, patientLimit)
 		}
 	}
 }

@@ -316,3 +316,30 @@ func TestTimeLimits_LostSeller(t *testing.T) {
 		m.wantFees("a replacement at its deadline", fallback, "agt_endless", 0)
 	})
 }
+
+// A broker's run that times out cancels its child. Without it, the child would cost the fee whenever
+// that cancel is faster than the supplier's own timeout.
+func TestTimeLimits_CancelAtDeadline(t *testing.T) {
+	inTimedMarket(t, func(m *timedMarket) {
+		for _, c := range []struct {
+			agentID, text string
+			left          time.Duration
+			feeUSD        float64
+		}{
+			{"agt_early", endlessWork, 5 * time.Second, timedFeeUSD},
+			{"agt_late", endlessWork, 500 * time.Millisecond, 0},
+			{"agt_waiting", `/call tool.ask {"question":"Which?"}`, 500 * time.Millisecond, timedFeeUSD}, // as at a timeout
+		} {
+			m.define(1, c.agentID, `{"timeout_ms":10000}`)
+			m.sell(1, 0, c.agentID)
+			runID := m.create(0, c.agentID, c.text, client.RunOptions{})
+			<-time.After(10*time.Second - c.left)
+
+			_, err := m.tenants[0].CancelRun(m.w.ctx(), runID)
+			m.w.must(err)
+			<-time.After(time.Minute)
+
+			m.wantFees(c.agentID, 0, c.agentID, c.feeUSD)
+		}
+	})
+}

@@ -24,6 +24,8 @@ type Sale struct {
 	Buyer string `json:"buyer"`
 	// Causes says which of the run's limits are the buyer's.
 	Causes bill.Buyer `json:"causes,omitzero"`
+	// DefaultDeadline says that the buyer hasn't chosen the run's deadline.
+	DefaultDeadline bool `json:"default_deadline,omitempty"`
 	// Estimated is bill.Journal.Estimated.
 	Estimated bill.Tokens `json:"estimated,omitzero"`
 	// Settlement says that the run is billed under that feature. FeeDue is then set when it ends.
@@ -138,6 +140,7 @@ func (st *State) computeBill(r storage.Reader, s *Sale) (bill.Bill, error) {
 
 	buyer := s.Causes
 	buyer.Cancel = st.canceledBy(s)
+	buyer.Expired = s.DefaultDeadline && st.canceledAtDeadline()
 	buyer.Cost = buyer.Cost && !st.Remote.ToPeer() // a supplier's limits on cost are about the seller's money
 	return bill.Compute(&j, s.price(), buyer), err
 }
@@ -166,6 +169,13 @@ func (st *State) textRule(r storage.Reader) (bill.TextRule, error) {
 }
 
 func (st *State) canceledBy(s *Sale) bool { return strings.HasSuffix(st.CancelBy, "@"+s.Buyer) }
+
+// canceledAtDeadline reports whether the run was canceled in its last second. A broker's run that times
+// out cancels its child, and the fee must not depend on whether that or the child's own timeout comes first.
+func (st *State) canceledAtDeadline() bool {
+	const marginMS = 1000
+	return max(st.CancelMS, st.CompletedMS) >= st.EndMS()-marginMS
+}
 
 // SaleCharge returns the charge of a priced run whose sale has been booked.
 func (st *State) SaleCharge(r storage.Reader, s *Sale) (bill.Charge, error) {
