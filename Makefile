@@ -211,7 +211,7 @@ bench: build
 PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket history backfill upgrades releases cluster onenode federation network suites browser clients frameworks trained coding programs openapi libreoffice kubernetes kubelet systemd race race-packages macos
 
 # These measure delays or memory, so no other test runs beside them.
-ALONE        = TestNoisyNeighbour|TestManyWaiting|TestOverload$$|TestManyPartners|TestLargeSeller_IdleCPU|TestRemembered_CPU
+ALONE        = TestNoisyNeighbour|TestManyWaiting|TestOverload$$|TestManyPartners|TestLargeSeller_IdleCPU|TestRemembered_CPU|TestOrdering_ChangesApplyAtOnce
 LIFECYCLE    = ^TestLifecycle
 LINEARIZABLE = TestLinear_|TestSeededBugs$$
 KILLS        = TestKill_|TestCluster_|TestSchedules_|TestWaiting_|TestWorkers_

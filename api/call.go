@@ -45,6 +45,8 @@ type call struct {
 	wrote bool // the response has been started
 	// catchingUp is set if this node had not caught up with its leader before the call read anything.
 	catchingUp bool
+	// waitDeferred says that the wait for acknowledged changes is left to the handler.
+	waitDeferred bool
 	// waited is set once a JSON-RPC message has waited for the cluster's changes.
 	waited *outerWait
 	// userID is the user for whom the call is made: a tenant member itself, or else whom the headers name, or "".

@@ -42,6 +42,8 @@ const (
 	unlessBlocked
 	// byMessage is for JSON-RPC. The handler calls awaitMessage if the body names a method that acts.
 	byMessage
+	// unlessDryRun is always, but without a leader the handler calls awaitUnlessDryRun with the body.
+	unlessDryRun
 )
 
 // readPatience bounds the wait of a read, which has to work during an election.
@@ -112,6 +114,11 @@ func (c *call) awaitReplica(fromPeer bool) error {
 			c.tryToCatchUp(true)
 		}
 		return nil
+	case unlessDryRun:
+		c.waitDeferred = c.s.o.Store.Status().Leader == "" && !c.isPaced(fromPeer)
+		if c.waitDeferred {
+			return nil
+		}
 	}
 
 	if err := c.checkConnected(fromPeer); err != nil { // the peer should try another node at once
@@ -122,7 +129,7 @@ func (c *call) awaitReplica(fromPeer bool) error {
 
 // excuse returns the error of a wait, or nil if the rule admits the request in spite of it.
 func (c *call) excuse(rule waitRule, err error) error {
-	if err == nil || rule == always {
+	if err == nil || rule == always || rule == unlessDryRun {
 		return err
 	}
 
@@ -130,7 +137,28 @@ func (c *call) excuse(rule waitRule, err error) error {
 	if blockedLeader || isDiskFull(err) {
 		return nil
 	}
+
+	if rule == unlessBlocked && fault.Of(err).Details["service"] == "quorum" {
+		return fault.New(fault.Unavailable,
+			"The request was not applied, because this node can't reach a quorum. Restart the voters that are down. If they "+
+				"are permanently lost, run 'agentos cluster recover' on a surviving node.").
+			With("service", "quorum").After(time.Second).Because(err)
+	}
 	return err
+}
+
+// awaitUnlessDryRun makes up for a wait that was deferred. A dry run only reads, so it needs no leader.
+func (c *call) awaitUnlessDryRun(dryRun bool) error {
+	if !c.waitDeferred {
+		return nil
+	}
+	if dryRun {
+		c.stale = true
+		return nil
+	}
+
+	refused := c.awaitMessage()
+	return cmp.Or(c.waited.err, refused)
 }
 
 func isDiskFull(err error) bool { return fault.Of(err).Details["service"] == "disk" }

@@ -152,7 +152,11 @@ func TestCurrent_Follower(t *testing.T) {
 				}
 
 				wantFailure := c.waits > 0 && replica.service != ""
-				if strings.Contains(string(a.raw), notCurrent) != wantFailure {
+				message := notCurrent
+				if strings.HasSuffix(c.path, ":drain") {
+					message = "agentos cluster recover"
+				}
+				if strings.Contains(string(a.raw), message) != wantFailure {
 					t.Errorf("%s %s: got %s, want the wait's error: %t", c.path, c.body, a.raw, wantFailure)
 				}
 			}
@@ -167,4 +171,34 @@ func TestCurrent_Follower(t *testing.T) {
 		future := http.Header{"X-Agentos-Index": {"1000000"}}
 		w.want(504, request{method: "DELETE", path: "/v1/agents/agt_a", key: key, header: future})
 	})
+}
+
+// leaderlessStore claims to know no leader.
+type leaderlessStore struct{ followerStore }
+
+func (s leaderlessStore) Status() storage.Status {
+	status := s.followerStore.Status()
+	status.Leader = ""
+	return status
+}
+
+// A dry run only reads, so it works without a quorum. A real run at the same route doesn't.
+func TestCurrent_DryRun(t *testing.T) {
+	replica := new(countingReplica)
+	w := newWorld(t, func(o *api.Options) {
+		o.Replica = replica
+		o.Store = leaderlessStore{followerStore{o.Store}}
+	})
+	key, _ := w.key("tnt_a", tenancy.RoleTenantAdmin)
+	create := func(dryRun bool) request {
+		body := fmt.Sprintf(`{"input":{"type":"text","text":"hi"},"run_options":{"dry_run":%t}}`, dryRun)
+		return request{method: "POST", path: "/v1/agents/agt_a/runs", key: key, body: body}
+	}
+	w.want(201, create(false))
+
+	replica.service = "quorum"
+	w.want(503, create(false))
+	if got := w.want(200, create(true)).Header.Get("X-AgentOS-Stale"); got != "true" {
+		t.Errorf("got X-AgentOS-Stale %q for the dry run, want true", got)
+	}
 }

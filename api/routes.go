@@ -67,7 +67,7 @@ var apiRoutes = []Route{
 	open("GET", "/.well-known/oauth-protected-resource/mcp", (*call).mcpMetadata),
 
 	at("GET", "/v1/whoami", "", (*call).whoAmI).members(ownership.Filtered), // any credential will do
-	at("POST", "/v1/agents/{agent_id}/runs", tenancy.RunsCreate, (*call).createRun).members(ownership.Agent),
+	at("POST", "/v1/agents/{agent_id}/runs", tenancy.RunsCreate, (*call).createRun).members(ownership.Agent).waits(unlessDryRun),
 	at("GET", "/v1/runs", tenancy.RunsRead, (*call).listRuns).members(ownership.Filtered),
 	at("GET", "/v1/runs/{run_id}", tenancy.RunsRead, (*call).getRun).members(ownership.Run),
 	at("GET", "/v1/run-stats", tenancy.RunsRead, (*call).runStats),

@@ -21,6 +21,9 @@ func (c *call) createRun() error {
 	if err := c.body(&req); err != nil {
 		return err
 	}
+	if err := c.awaitUnlessDryRun(req.Options.DryRun); err != nil {
+		return err
+	}
 	return c.create(agentID, req, c.meta())
 }
 

@@ -406,7 +406,7 @@ func (o *ordering) checkReturn(t *testing.T, outage time.Duration, leave, comeBa
 func TestOrdering_OutdatedSeller(t *testing.T) {
 	t.Parallel()
 	network := nodetest.NewNetwork(t)
-	acme, globex := network.NewOrg("acme", 1), network.NewOrg("globex", 3)
+	acme, globex := network.NewOrg("acme", 1), network.NewOrg("globex", 3, standardTiming)
 	befriend(t, acme, globex)
 
 	buyer := acme.Node(0)
