@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// rememberedShare is the part of what is left of a limit that remembered steps may take in one call. Each
-// further call of the run pays for them again.
+// rememberedShare is the part of what is left of a limit that remembered steps may take in a run's calls so
+// far. Each call pays for them again, and nobody knows how many will follow.
 const rememberedShare = 8
 
 // dropRemembered leaves out the oldest steps of earlier runs while they endanger the run at a limit of
@@ -43,12 +43,24 @@ func (c *chatCall) withoutStepsBefore(b candidate, index int) candidate {
 func (c *chatCall) affordsRemembered(b, without candidate) bool {
 	output := lowest(cmp.Or(deref(c.req.MaxOutputTokens), usualOutput), c.rules.Limits().MaxOutput)
 	output = lowest(output, b.MaxOutputTokens)
+	calls := 1 + c.answeredCalls()
 
 	return !slices.ContainsFunc(c.caller.Limits.Allowances, func(a Allowance) bool {
 		needed := a.Measure(c.worstCase(&b, output))
 		extra := needed - a.Measure(c.worstCase(&without, output))
 
-		tight := needed > a.Left || extra > a.Left/rememberedShare
+		tight := needed > a.Left || extra > a.Left/rememberedShare/calls
 		return extra > 0 && tight
 	})
+}
+
+// answeredCalls returns how many answers of the model follow the run's task.
+func (c *chatCall) answeredCalls() (n int64) {
+	start, task := c.caller.locate(c.req.Messages)
+	for _, m := range c.req.Messages[start+task+1:] {
+		if m.Role == "assistant" {
+			n++
+		}
+	}
+	return n
 }

@@ -67,7 +67,7 @@ func (s *State) prepareSummary(cut model.Cut) Action {
 	return Action{
 		Kind:    PrepareModel,
 		Request: &model.ChatRequest{RequestID: s.plan.Source.ID(id.Request), ModelRef: s.plan.ModelRef, Messages: messages, Memo: &c.memo},
-		History: &model.History{Pinned: len(pinned), Earlier: task, Task: task},
+		History: &model.History{Pinned: len(pinned), Earlier: task, Task: task, Remembered: c.Remembered},
 	}
 }
 

@@ -47,6 +47,7 @@ func TestRemembered(t *testing.T) {
 	t.Run("deleted turn", w.skipsDeletedTurn)
 	t.Run("failed turn", w.remembersFailedTurn)
 	t.Run("limit of tokens", w.dropsResultsAtLimit)
+	t.Run("limit of a long run", w.dropsResultsInLongRun)
 	t.Run("client's tools", w.omitsClientTools)
 	t.Run("forged turns", w.ignoresForgedTurns)
 	t.Run("second seller", w.continuesElsewhere)
@@ -107,8 +108,30 @@ func (w *parityWorld) remembersFailedTurn(t *testing.T) {
 		failing.members = []string{`"run_options":{"max_steps":2}`}
 		mentions(t, c.play(t, failing).user[0], "failed step_limit")
 
-		wantResults(t, c.play(t, lookupTurn(2, 3)).prompt(), 1)
+		unfit := lookupTurn(2, 3)
+		unfit.members = []string{`"output_schema":{"type":"object"}`}
+		mentions(t, c.play(t, unfit).user[0], "failed")
+
+		wantResults(t, c.play(t, lookupTurn(3, 3)).prompt(), 1, 2)
 	}
+}
+
+// dropsResultsInLongRun has a limit that would pay for the remembered result in a few calls, but not in all.
+func (w *parityWorld) dropsResultsInLongRun(t *testing.T) {
+	long := lookupTurn(2, 1)
+	long.text += strings.Repeat(" Please check it again.", 600)
+	long.steps = append(slices.Repeat(long.steps[:1], 13), long.steps[1])
+
+	alone := w.converse(w.offered, deskAgent).play(t, long)
+	needed := w.offered.Want(t, 200, "GET", "/v1/runs/"+alone.runID, nil).Int("run.usage.total_tokens")
+	long.members = []string{fmt.Sprintf(`"run_options":{"max_tokens":%d}`, needed+needed/4)}
+
+	c := w.converse(w.offered, deskAgent)
+	c.play(t, lookupTurn(1, 150))
+
+	played := c.play(t, long)
+	wantResults(t, played.prompt(), 1)
+	mentions(t, played.user[0], "completed", "Order 2 is on its way.")
 }
 
 func (w *parityWorld) dropsResultsAtLimit(t *testing.T) {

@@ -74,7 +74,22 @@ func resumePartner(r storage.Reader, st *state.State, sent Sent, whole bool) (Hi
 		return History{}, err
 	}
 
-	return l.load(newTurnFinder(r, turn))
+	inherits := l.context == nil
+	afresh := l
+	h, err := l.load(newTurnFinder(r, turn))
+	if err != nil || !inherits || !l.lacksSummary() {
+		return h, err
+	}
+
+	afresh.context = new(payload.Context)
+	return afresh.load(newTurnFinder(r, turn))
+}
+
+// lacksSummary reports whether the context leaves exchanges to a summary whose turn wasn't found. The
+// partner has sent their texts, so they needn't be lost with that turn.
+func (l *partnerLoader) lacksSummary() bool {
+	c := l.context
+	return l.summary == "" && c != nil && c.Summarized != nil && *c.Summarized != payload.Position{}
 }
 
 func (l *partnerLoader) load(finder *turnFinder) (History, error) {
@@ -115,7 +130,7 @@ func (l *partnerLoader) remember(index int, turn *partnerTurn) error {
 
 	t := l.newTranscript(int64(index))
 	t.add(l.exchanges[index][0])
-	if turn.input.ClientSteps && l.steps > 0 {
+	if turn.input.ClientSteps && !t.dialogueOnly {
 		afterTask, err := l.restoreInput(index, turn)
 		if err != nil {
 			return err

@@ -69,15 +69,20 @@ func (t *partnerTurn) mayRemember(earlier *partnerTurn) bool {
 
 // endsAs reports whether an answer in the partner's dialogue is the one with which the turn has ended here.
 func (t *partnerTurn) endsAs(r storage.Reader, sent string) (same bool, err error) {
-	switch t.Status {
-	case run.Failed:
-		return sent == model.FailedAnswer || sent == model.RefusedResults, nil
-	case run.Canceled:
-		return sent == model.CanceledAnswer, nil
+	switch sent {
+	case model.FailedAnswer, model.RefusedResults:
+		return t.Status == run.Failed, nil
+	case model.CanceledAnswer:
+		return t.Status == run.Canceled, nil
+	}
+
+	first := firstFinalEvent(t.State)
+	if t.Status != run.Completed { // it can have ended after an answer, such as one that breaks a schema
+		first = 1
 	}
 
 	// The partner has the model's words if it has seen the journal, and otherwise the output.
-	err = t.ReadEvents(r, firstFinalEvent(t.State), t.Sequence, func(v *event.View) error {
+	err = t.ReadEvents(r, first, t.Sequence, func(v *event.View) error {
 		switch event.Type(v.Type) {
 		case event.ModelCompleted:
 			if out := DecodePayload[payload.ModelCompleted](v).Output; out != nil {

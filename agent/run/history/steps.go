@@ -119,6 +119,9 @@ func (s stepReader) continues(runID, creator, origin, userID string, policy tena
 		if err != nil {
 			return false, err
 		}
+		if in != nil && in.Superseded && one == runID { // its work is void
+			return false, nil
+		}
 		if in != nil {
 			firstOrigins[i] = in.FirstOriginName()
 		}
