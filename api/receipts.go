@@ -44,7 +44,7 @@ func (c *call) runReceipt() error {
 	}
 	receipts, err := record.Page.Receipts(record.Certificates, record.Position)
 	if err == nil && withContent {
-		receipts[0].Content, err = c.receiptContent(read, runID, record.Ledger.Role)
+		receipts[0].Content, err = c.receiptContent(read, runID, record.Ledger.Role, receipts[0].Summary.Input)
 	}
 	if err != nil {
 		return err
@@ -94,10 +94,10 @@ func (c *call) findReceipt(read storage.Read, runID string, role run.Side) (*led
 	return absent("pending", "The run has no receipt yet: its ledger entry is waiting to be signed. Retry in a few seconds.")
 }
 
-func (c *call) receiptContent(read storage.Read, runID string, role run.Side) (*receipt.Content, error) {
+func (c *call) receiptContent(read storage.Read, runID string, role run.Side, input receipt.Hash) (*receipt.Content, error) {
 	var content *facts.Content
 	err := c.s.o.Store.View(c.ctx(), read, func(s storage.Snapshot) (err error) {
-		content, err = facts.ReadContent(s, c.auth.TenantID, runID, role)
+		content, err = facts.ReadContent(s, c.auth.TenantID, runID, role, input.String())
 		return err
 	})
 	if fault.Is(err, fault.NotFound) {

@@ -23,7 +23,8 @@ const (
 // SentOffer is the origin's record of an offer to a peer with receipts.
 type SentOffer struct {
 	Attempt uint64 `json:"attempt"`
-	// Input is nil until the relay that sent the run appends its first event.
+	// Input is nil until the relay that sent the run appends its first event. It stays nil if the
+	// executor has the run from another relay, whose input may have differed.
 	Input *InputDigest `json:"input,omitempty"`
 }
 

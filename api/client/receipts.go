@@ -60,7 +60,7 @@ type ReceiptSignature struct {
 	Value       []byte `json:"sig"`
 }
 
-// ReceiptContent is what a receipt's hashes are of. Input is nil if parts of it have been deleted.
+// ReceiptContent is what a receipt's hashes are of. Input is nil if the origin can't rebuild it.
 type ReceiptContent struct {
 	Salt   []byte  `json:"salt"`
 	Input  *string `json:"input,omitempty"`

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"go.uber.org/zap"
@@ -205,11 +206,29 @@ func (r *relay) handleRefusal(peer *registry.Peer, began time.Time, refused *ref
 	case refused.reason == TenantDeleted: // it may have taken the run before
 		return r.giveUp(r.errDeleted())
 
+	case refused.code == fault.Conflict:
+		return r.followEarlierRequest(peer, err)
+
 	case !refused.sure():
 		r.delivery = maybeDelivered
 	}
 
 	return r.pauseBeforeResend(peer, err)
+}
+
+// followEarlierRequest follows the run if the peer has it from an earlier request with other content:
+// a member of another release may have redacted it differently. The peer serves the events only if its
+// journal continues ours.
+func (r *relay) followEarlierRequest(peer *registry.Peer, conflict error) error {
+	r.input = r.firstInput
+	if _, err := r.f.call(r.ctx, r.run, peer, http.MethodGet, runPath+r.run.RunID, nil); err != nil {
+		return r.pauseBeforeResend(peer, errors.Join(conflict, err))
+	}
+
+	r.tries = 0
+	r.deltas.justAccepted = false
+	r.markAccepted(peer)
+	return nil
 }
 
 // handleNoResponse acts on a request that has failed without a response.

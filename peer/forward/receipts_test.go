@@ -207,7 +207,7 @@ func TestReceipts_SameFacts(t *testing.T) {
 						t.Errorf("the run at %s has the receipt %q, want %q", at.name, got, ours.ReceiptID)
 					}
 					checkContent(t, view(t, at, func(r storage.Reader) (*facts.Content, error) {
-						return facts.ReadContent(r, tenantID, runID, side)
+						return facts.ReadContent(r, tenantID, runID, side, ours.InputSHA256)
 					}), &ours)
 				}
 			})

@@ -49,8 +49,10 @@ type relay struct {
 	unreachableSince time.Time
 
 	// input is the digest of the latest request's input, until it has been stored with the first events.
-	input  *run.InputDigest
-	deltas deltaRelay
+	input *run.InputDigest
+	// firstInput is that of the first request that may have been delivered; nil if another node sent it.
+	firstInput *run.InputDigest
+	deltas     deltaRelay
 	// opened is the event stream with which the executor has answered the forward, until follow reads it.
 	opened   *http.Response
 	openedAt registry.Peer

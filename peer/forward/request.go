@@ -43,6 +43,9 @@ func (r *relay) prepare(c *content) error {
 
 	c.files = r.upload.describeFiles()
 	c.salt, r.input, err = it.DigestInput(&out.Input, c.files)
+	if r.delivery == notDelivered {
+		r.firstInput = r.input
+	}
 	return err
 }
 

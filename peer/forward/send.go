@@ -119,11 +119,17 @@ func (r *relay) accepted(peer *registry.Peer, answer []byte) error {
 			"Failed to forward the run: forwarded.run_id in the response from peer %s must be the run's id.", target.Organization).
 			With("service", "peer").With("peer", target.Organization))
 	}
+
+	r.markAccepted(peer)
+	return nil
+}
+
+func (r *relay) markAccepted(peer *registry.Peer) {
+	target := r.run.Target()
 	r.f.observe(target.Organization, "accepted", r.run.CreatedAt)
 	r.log().Info("peer accepted forwarded run",
 		zap.String("organization", target.Organization), zap.String("peer_stack_id", peer.StackID))
 	r.run.Phase = run.Accepted // the store is updated with the first event that comes back
-	return nil
 }
 
 // sendCancel sends a cancel to the executor until that confirms it, or the relay ends. If the executor doesn't serve the run's origin any more, the

@@ -111,6 +111,7 @@ type toGlobex struct {
 	receipts       bool
 	noClientTools  bool
 	redact         *string            // the ID of a ruleset, whose values are restored in the answers
+	marks          bool               // the values of redact are not restored
 	terms          *negotiation.Terms // that the route has accepted
 }
 
@@ -118,7 +119,7 @@ func (a toGlobex) Place(context.Context, run.Placing, bool) (*run.Placed, error)
 	return &run.Placed{RouteID: "rte_1", Live: a.live, Targets: append([]run.Target{{
 		PeeringID: "prg_1", Organization: "globex", ClusterID: "clu_globex", StackID: "stk_globex_1", TenantID: tenantID, LostAfterMS: a.lostAfterMS, FinalAck: a.finalAck, Waiting: a.waiting,
 		MultiHop: a.multiHop, Approving: a.multiHop, Receipts: a.receipts, Terms: a.terms, MaxHoldMS: a.maxHoldMS,
-		NoClientTools: a.noClientTools, Redact: a.redact, RestoreValues: a.redact != nil,
+		NoClientTools: a.noClientTools, Redact: a.redact, RestoreValues: a.redact != nil && !a.marks,
 	}}, a.others...)}, nil
 }
 

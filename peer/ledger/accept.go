@@ -268,6 +268,9 @@ func (c *comparison) match(l *Ledger, own *entry, line *receipt.Line, position i
 		}
 		return reason
 	}
+	if own.InputUnknown {
+		expected.Input = line.Input
+	}
 	if own.Estimate.Covers(amount) {
 		expected.Amount = line.Amount
 	}

@@ -31,7 +31,7 @@ func (e *entry) continued(theirs *receipt.Line) receipt.Line {
 	line.Status, line.CompletedAt, line.Output, line.Events = theirs.Status, theirs.CompletedAt, theirs.Output, theirs.Events
 	line.InputTokens = max(line.InputTokens, theirs.InputTokens)
 	line.OutputTokens = max(line.OutputTokens, theirs.OutputTokens)
-	if e.Unconfirmed { // the input's hash was taken from what the store still had
+	if e.Unconfirmed || e.InputUnknown { // the input's hash was taken from what the store still had
 		line.Input = theirs.Input
 	}
 	type amount = negotiation.Amount

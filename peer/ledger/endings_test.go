@@ -2,6 +2,7 @@ package ledger_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -168,4 +169,25 @@ func TestRevoke_Sales(t *testing.T) {
 			return err
 		})
 	})
+}
+
+// The buyer accepts another hash of the input only if it doesn't know what it has sent.
+func TestInputUnknown(t *testing.T) {
+	t.Parallel()
+	for unknown, want := range map[bool]receipt.State{true: receipt.Agreed, false: receipt.Disputed} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			theirs := p.facts(1)[0]
+			ours := theirs
+			ours.InputSHA256 = strings.Repeat("cd", 32)
+			ours.InputUnknown = unknown
+
+			p.buyer.mark(run.AsOrigin, ours)
+			p.seller.mark(run.AsExecutor, theirs)
+			pass(10 * time.Second)
+			if got := p.record(p.seller, theirs); got.State != want {
+				t.Errorf("InputUnknown %t: got %s (%s), want %s", unknown, got.State, got.Reason, want)
+			}
+		})
+	}
 }

@@ -36,6 +36,9 @@ type entry struct {
 	Unconfirmed bool          `json:"unconfirmed,omitempty"`
 	Estimate    *run.Estimate `json:"estimate,omitempty"`
 	Corrected   bool          `json:"corrected,omitempty"`
+
+	// InputUnknown says that the executor's hash of the input counts; see facts.Facts.
+	InputUnknown bool `json:"input_unknown,omitempty"`
 }
 
 // runRef names a run by its tenant at this cluster.

@@ -126,6 +126,7 @@ func (b *batch) add(r storage.Reader, f *facts.Facts, line *receipt.Line) error 
 	if f.Side == Origin {
 		own.Superseded, own.Unconfirmed, own.Estimate = f.Superseded, f.Unconfirmed, f.Estimate
 		own.Ending, own.Purchase, own.Unstarted = f.Ending, f.Purchase, f.Ending != "" && f.StartedMS == 0
+		own.InputUnknown = f.InputUnknown
 	}
 	if f.Repeated {
 		own.Line = nil

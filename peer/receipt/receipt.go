@@ -76,7 +76,7 @@ type Proof struct {
 // Each hash is SHA-256 of the salt, the word "input" or "output", a zero byte, and the text.
 type Content struct {
 	Salt []byte `json:"salt"`
-	// Input is nil if it can't be rebuilt, because earlier turns of its conversation are deleted.
+	// Input is nil if it can't be rebuilt: earlier turns are deleted, or another release has redacted it.
 	Input  *string `json:"input,omitempty"`
 	Output string  `json:"output"`
 }

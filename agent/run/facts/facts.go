@@ -16,7 +16,7 @@ import (
 
 // Facts are what one side knows of a run that has crossed between two clusters and ended. Honest
 // sides have the same values from ReceiptID to EventsSHA256, except for PeeringID, unless the origin's
-// Superseded is set or its Estimate covers the executor's amount.
+// Superseded or InputUnknown is set, or its Estimate covers the executor's amount.
 type Facts struct {
 	Marker
 	ReceiptID string `json:"receipt_id"`
@@ -53,6 +53,9 @@ type Facts struct {
 	// come from there, so that the executor may never have had the run.
 	Lost        bool `json:"lost,omitempty"`
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	// InputUnknown says that the member that redacted and sent the input stopped before it stored the
+	// hash. Its detectors may have differed from those that InputSHA256 is computed with.
+	InputUnknown bool `json:"input_unknown,omitempty"`
 	// Estimate is set at the origin if only the executor knows the exact amount.
 	Estimate *run.Estimate `json:"estimate,omitempty"`
 	// Ending says what is owed for a run that is Superseded at its origin. Purchase is set if it has a
@@ -153,6 +156,9 @@ func (f *Facts) readOrigin(r storage.Reader, st *state.State, b *state.PurchaseR
 		return err
 	} else {
 		f.InputSHA256 = outbound.SaltedHash(fwd.Salt, outbound.InputLabel, input)
+
+		relayed := fwd.Phase == run.Accepted && fwd.Pushed == 0 // the executor decides whether it pushes
+		f.InputUnknown = relayed && fwd.Redaction != nil
 	}
 	f.EventsSHA256, f.OutputSHA256, err = hashJournal(r, st, run.AsOrigin, fwd.Salt)
 	return err

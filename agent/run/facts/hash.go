@@ -104,13 +104,14 @@ func hashJournal(r storage.Reader, st *state.State, side run.Side, salt []byte) 
 // the word "input" or "output", a zero byte, and the content.
 type Content struct {
 	Salt []byte
-	// Input is nil if parts of it have been deleted. Output is empty unless the run has completed.
+	// Input is nil if it can't be rebuilt. Output is empty unless the run has completed.
 	Input, Output []byte
 }
 
 // ReadContent returns the content of the receipt of one side of a run. The error is fault.NotFound if
-// the run has been deleted, hasn't ended, or has no such receipt.
-func ReadContent(r storage.Reader, tenantID, runID string, side run.Side) (*Content, error) {
+// the run has been deleted, hasn't ended, or has no such receipt. signedInput is the receipt's hash of
+// the input, which counts if the origin has stored none.
+func ReadContent(r storage.Reader, tenantID, runID string, side run.Side, signedInput string) (*Content, error) {
 	if !id.Valid(runID) {
 		return nil, state.ErrNoRun()
 	}
@@ -130,22 +131,51 @@ func ReadContent(r storage.Reader, tenantID, runID string, side run.Side) (*Cont
 		return nil, err
 	}
 	if side == run.AsOrigin {
-		return c, readSentInput(r, st, c)
+		return c, readSentInput(r, st, c, signedInput)
 	}
 	return c, readReceivedInput(r, st, c)
 }
 
-func readSentInput(r storage.Reader, st *state.State, c *Content) error {
+func readSentInput(r storage.Reader, st *state.State, c *Content, hash string) error {
 	f, err := readSent(r, st.Keys)
 	if err != nil {
 		return err
 	}
 	c.Salt = f.Salt
-	c.Input, err = rebuildInput(r, st, f)
-	if digest := f.Sent.Input; digest != nil && digest.SHA256 != outbound.SaltedHash(c.Salt, outbound.InputLabel, c.Input) {
-		c.Input = nil
+	if f.Sent.Input != nil {
+		hash = f.Sent.Input.SHA256
 	}
-	return err
+
+	for _, redaction := range possibleRedactions(f.Redaction) {
+		f.Redaction = redaction
+		input, err := rebuildInput(r, st, f)
+		if err != nil {
+			return err
+		}
+
+		if outbound.SaltedHash(c.Salt, outbound.InputLabel, input) == hash {
+			c.Input = input
+			break
+		}
+	}
+	return nil
+}
+
+// possibleRedactions returns an offer's redaction, and what it may have amounted to under the detectors
+// of an earlier release: they found nothing, or nothing of one type.
+func possibleRedactions(offered *run.Redaction) []*run.Redaction {
+	if offered == nil {
+		return []*run.Redaction{nil}
+	}
+
+	all := []*run.Redaction{offered, nil}
+	types := offered.Ruleset.Redact
+	for i := range types {
+		fewer := *offered
+		fewer.Ruleset.Redact = slices.Concat(types[:i], types[i+1:])
+		all = append(all, &fewer)
+	}
+	return all
 }
 
 func readReceivedInput(r storage.Reader, st *state.State, c *Content) error {

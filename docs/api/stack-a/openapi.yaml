@@ -7339,7 +7339,7 @@ components:
           required: [salt, output]
           properties:
             salt: {type: string, format: byte}
-            input: {type: string, description: Absent if earlier turns of its conversation have been deleted.}
+            input: {type: string, description: Absent at the origin if earlier turns of its conversation have been deleted or if another release has redacted it differently.}
             output: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}

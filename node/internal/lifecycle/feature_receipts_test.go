@@ -131,7 +131,7 @@ func checkLines(w *world) {
 func checkContent(at runKey, record *ledger.Record, tenantID string) {
 	w := at.org.w
 	at.org.read(func(r storage.Snapshot) error {
-		c, err := facts.ReadContent(r, tenantID, at.id, record.Ledger.Role)
+		c, err := facts.ReadContent(r, tenantID, at.id, record.Ledger.Role, record.Line.Input.String())
 		if fault.Is(err, fault.NotFound) || err == nil && (c.Input == nil || record.State != receipt.Agreed) {
 			return nil
 		}

@@ -63,6 +63,10 @@ holds no input or output, only their salted hashes, unless you add them with --c
 				if r.Summary.State == string(receipt.Unsettled) && !r.Summary.SingleSigner {
 					a.Say("the origin has not countersigned the receipt yet; retry later to get both signatures")
 				}
+				if r.Content != nil && r.Content.Input == nil {
+					a.Say("the input is left out: earlier turns were deleted, or another release redacted it differently; " +
+						"ask the executor for its copy of the receipt")
+				}
 				return a.PrintResponse(c, func(t *cli.Table) { receiptRows(t, &r.Summary) })
 			})
 		},
