@@ -74,7 +74,7 @@ type window struct {
 	edge  int    // end of the last match; text right after it is treated as separate
 	label string // name of the member whose value begins with buf, if it is not in buf itself
 	value bool   // buf is a whole number of a JSON text
-	// member is the name of the JSON member in whose array a string begins at the present position.
+	// member is the result of scanner.memberAt for the present position.
 	member string
 
 	address address // the next email address, if whole addresses are looked for

@@ -66,18 +66,29 @@ func (s *scanner) syntaxAt(i int) *jsonSyntax {
 	return &s.json.syntax
 }
 
-// memberAt returns the name of the member in whose array a string with a number begins at i, or "".
+// memberAt returns the label of a number at i, near the beginning of a string in an array: the name of
+// the array's member, a colon, and the string so far. Elsewhere it returns "".
 func (s *scanner) memberAt(i int) string {
-	if i == 0 || s.buf[i-1] != '"' || starts[s.buf[i]]&kPhone == 0 {
+	if starts[s.buf[i]]&kPhone == 0 {
 		return ""
 	}
-	if before := s.buf[:i-1]; strings.HasSuffix(before, ":") || strings.HasSuffix(before, ": ") {
+
+	before := s.buf[max(0, i-lookBehind):i]
+	quote := strings.LastIndexByte(before, '"')
+	if quote < 0 {
 		return ""
 	}
-	if syntax := s.syntaxAt(i); syntax.at != inString || !syntax.inArray() {
+
+	outside := strings.TrimRight(before[:quote], " \t\r\n")
+	beginsElement := outside == "" || strings.HasSuffix(outside, ",") || strings.HasSuffix(outside, "[")
+	if !beginsElement {
 		return ""
 	}
-	return s.json.key()
+
+	if syntax := s.syntaxAt(i); syntax.at != inString || !syntax.inArray() || s.json.nameLen == 0 {
+		return ""
+	}
+	return s.json.key() + ":" + before[quote+1:]
 }
 
 // maxNumber limits how far the scanner reads ahead to find the end of a number and what follows it.

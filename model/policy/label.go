@@ -25,9 +25,9 @@ func (w *window) before(i int) string { return w.buf[max(0, i-lookBehind):i] }
 func (w *window) labelAt(i int) (word, rest string) {
 	switch {
 	case w.member != "":
-		rest = w.member + ":"
-	case i == 0:
-		rest = w.label + ":"
+		rest = w.member
+	case w.label != "" && i <= lookBehind:
+		rest = w.label + ":" + w.before(i)
 	default:
 		rest = w.before(i)
 	}

@@ -30,7 +30,7 @@ func (a *PeerAnswers) Within(limit int) *PeerAnswers {
 }
 
 // BySchema returns a PeerAnswers for a run whose own request has an output schema, or has none. With a
-// schema, an escaped line break ends a bare URL.
+// schema, an escaped line break in a JSON string ends a bare URL.
 func (a *PeerAnswers) BySchema(has bool) *PeerAnswers {
 	return &PeerAnswers{vault: a.vault, limit: a.limit, bySchema: has}
 }
@@ -101,7 +101,7 @@ func NewPeerStream() *PeerStream { return &PeerStream{released: *linkGuard()} }
 // stays so, because a reader may join the answers.
 func (s *PeerStream) Begin(a *PeerAnswers) {
 	s.restorer = restorer{vault: a.vault, urls: new(s.released), limit: a.limit}
-	s.restorer.urls.bySchema = a.bySchema
+	s.restorer.urls.beginAnswer(a.bySchema)
 	s.waiting.Reset()
 }
 

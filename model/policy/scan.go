@@ -87,7 +87,11 @@ func (s *scanner) decide(final bool) {
 			continue
 		}
 
-		w.member = s.memberAt(i)
+		w.member = ""
+		if kinds != 0 {
+			w.member = s.memberAt(i)
+		}
+
 		name, v := at(&w, i, kinds, custom)
 		if v.more {
 			break

@@ -88,3 +88,36 @@ func TestReversible_CountsUnrestored(t *testing.T) {
 		check("Ask $ or "+altered+".", 1)
 	}
 }
+
+// Quotes and escapes end a URL only where they are the syntax of JSON.
+func TestPeerAnswers_OnlyLooksLikeJSON(t *testing.T) {
+	t.Parallel()
+	placeholder, answers := concealed(t)
+
+	for _, text := range []string{
+		`https://x.example/x\n$`, `See "https://x.example/x\u0020$"`, `[1] "https://x.example/x\n$"`,
+		`[Note] https://x.example/","$`, `{"a":"https://x.example/\",$"}`, `{"a":"https://x.example/\u0022,$"}`,
+		`["https://x.example/",$`, `["https://x.example/"]$`, `["https://x.example/":"$"]`, `["https://x.example/\n\q$"]`,
+	} {
+		kept := strings.ReplaceAll(text, "$", placeholder)
+		wantPeerText(t, answers, kept, kept)
+		wantPeerText(t, answers.BySchema(true), kept, kept)
+	}
+}
+
+// An answer to a schema is JSON after a step in prose too, unless that has left a URL open.
+func TestPeerStream_JSONAfterProse(t *testing.T) {
+	t.Parallel()
+	placeholder, answers := concealed(t)
+
+	for step, want := range map[string]string{"One moment.": guardedValue, "https://x.example/": placeholder} {
+		stream := policy.NewPeerStream()
+		stream.Begin(answers.BySchema(true))
+		stream.Push(step, true)
+
+		stream.Begin(answers.BySchema(true))
+		if got := stream.Push(`{"a":"www.example.com\n`+placeholder+`"}`, true); !strings.Contains(got, want) {
+			t.Errorf("after %q: got %s, want %s in it", step, got, want)
+		}
+	}
+}

@@ -23,6 +23,9 @@ type urlGuard struct {
 	marked           *markedText // nil unless rules redact the restored answer
 	// bySchema says that the reader has asked for JSON, and so sees bare URLs only in decoded strings.
 	bySchema bool
+	syntax   jsonSyntax // followed only for links
+	// endedByJSON says that the present word has a bare URL, which has ended only for a reader of JSON.
+	endedByJSON bool
 }
 
 // markedText follows an answer as it is after the rules for answers. Their marks have brackets, which
@@ -61,6 +64,9 @@ func (g *urlGuard) admits(before, value string) bool {
 	ahead := *g
 	ahead.marked = nil
 	ahead.feed(before)
+	if ahead.endedByJSON && !ahead.inJSONString() {
+		return false
+	}
 	return ahead.written.admits(value) && ahead.decoded.admits(value)
 }
 
@@ -93,10 +99,43 @@ func (g *urlGuard) feed(text string) {
 			g.decoded.feed(c)
 		}
 
-		if g.bySchema {
-			g.written.bare = g.decoded.bare
-			g.written.dotted = g.decoded.dotted
+		if g.written.links {
+			g.feedJSON(text[i])
 		}
+	}
+}
+
+// feedJSON ends a bare URL with its JSON string or, by a schema, where it ends in the decoded string.
+func (g *urlGuard) feedJSON(c byte) {
+	wasBare := g.written.bare || g.decoded.bare
+	afterToken := g.syntax.at == afterValue || g.syntax.at == afterName
+	g.syntax.feed(c)
+
+	switch {
+	case afterToken && g.syntax.at != notJSON:
+		g.written.endWord()
+		g.decoded.endWord()
+	case g.bySchema && g.inJSONString():
+		g.written.bare = g.decoded.bare
+		g.written.dotted = g.decoded.dotted
+	}
+
+	if blank(c) {
+		g.endedByJSON = false
+	} else if wasBare && !g.written.bare {
+		g.endedByJSON = true
+	}
+}
+
+func (g *urlGuard) inJSONString() bool { return g.syntax.at == inString && g.syntax.depth > 0 }
+
+// beginAnswer lets the answer to a schema be JSON after earlier steps in prose, unless it continues a URL.
+func (g *urlGuard) beginAnswer(bySchema bool) {
+	g.bySchema = bySchema
+
+	inURL := g.written.bare || g.decoded.bare || g.endedByJSON
+	if bySchema && !inURL {
+		g.syntax = jsonSyntax{}
 	}
 }
 
@@ -147,7 +186,6 @@ type urlTracker struct {
 	markdown markdownURLs
 	html     htmlURLs
 
-	first  byte // of the text, apart from white space
 	bare   bool // in a word that has turned out to be a URL
 	dotted bool // the word has a dot before a letter, as a host has
 }
@@ -211,19 +249,11 @@ func (t *urlTracker) feed(c byte) {
 	}
 }
 
-// feedBare follows URLs without markup, which last to the end of their word or of their JSON string,
-// or to the next tag.
+// feedBare follows URLs without markup, which last to the end of their word or to the next tag.
 func (t *urlTracker) feedBare(c byte) {
-	if t.first == 0 && !blank(c) {
-		t.first = c
-	}
-
-	isJSON := t.first == '{' || t.first == '['
-	afterString := isJSON && t.recent.last() == '"' && strings.IndexByte(",:]}", c) >= 0
 	beginsTag := c == '<' && !t.html.inTag()
-	if blank(c) || afterString || beginsTag {
-		t.bare = false
-		t.dotted = false
+	if blank(c) || beginsTag {
+		t.endWord()
 		return
 	}
 
@@ -240,6 +270,11 @@ func (t *urlTracker) feedBare(c byte) {
 		afterDot := t.recent.last() == '.' && is(c, cLetter)
 		t.dotted = t.dotted || afterDot
 	}
+}
+
+func (t *urlTracker) endWord() {
+	t.bare = false
+	t.dotted = false
 }
 
 func blank(c byte) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r' || c == '\f' }
