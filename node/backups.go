@@ -39,7 +39,7 @@ type BackupNote struct {
 // openBackups opens the backup targets.
 func (n *Node) openBackups() {
 	o := backup.Options{
-		Store: n.w.store, Commands: n.w.commands.backup, Backup: n.backup, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID, Logger: n.log.Named("backup"),
+		Store: n.w.store, Commands: n.w.commands.backup, Backup: n.scheduledBackup, ClusterID: n.dir.id.ClusterID, StackID: n.dir.id.StackID, Logger: n.log.Named("backup"),
 		Outbound: n.outboundFor(drill.Backups), CheckRoom: n.checkBackupRoom, Epoch: readStoreEpoch, Drill: n.drill() != nil,
 		Archive: func(ctx context.Context, names []string, put func(string, []byte) error) error {
 			return n.w.ledger.Archive(ctx, names, put) // which is opened later
@@ -51,6 +51,14 @@ func (n *Node) openBackups() {
 	n.w.backups = backup.New(o)
 	n.down.close("backup targets", n.w.backups.Close)
 	n.w.metrics.Registry.MustRegister(backupMetrics{n.w.backups.States})
+}
+
+// scheduledScrubWait is how long a backup to a target waits for deleted data to leave the store's files.
+const scheduledScrubWait = 5 * time.Minute
+
+func (n *Node) scheduledBackup(ctx context.Context, request backup.Request) (*replica.Backup, error) {
+	n.w.replica.AwaitScrub(ctx, scheduledScrubWait) // the backup warns if that wasn't enough
+	return n.backup(ctx, request)
 }
 
 // backup returns a copy of the whole store, with a note.

@@ -3,6 +3,8 @@ package tenancy
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/feature"
@@ -51,6 +53,12 @@ type UnendedRuns struct {
 	// Peer is the organisation that works on them, or has to be told how they ended; "" for this one. Until is when it isn't waited for any more.
 	Peer  string     `json:"peer,omitempty"`
 	Until *time.Time `json:"until,omitempty"`
+}
+
+// IsPendingDeletion reports whether a record of the store is a Deletion that has deleted no data yet.
+func IsPendingDeletion(key string, value []byte) bool {
+	var d Deletion
+	return strings.HasPrefix(key, DeletionKeys) && json.Unmarshal(value, &d) == nil && d.Status == DeletionEnding
 }
 
 func readDeletion(r storage.Reader, tenantID string) (*Deletion, error) {

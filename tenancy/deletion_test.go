@@ -233,3 +233,13 @@ func TestDeleter_awaitsAudit(t *testing.T) {
 		}
 	})
 }
+
+func TestIsPendingDeletion(t *testing.T) {
+	t.Parallel()
+	for _, status := range []tenancy.DeletionStatus{tenancy.DeletionEnding, tenancy.DeletionRemoving, tenancy.DeletionDone} {
+		got := tenancy.IsPendingDeletion(tenancy.DeletionKeys+"tnt_a", []byte(`{"status":"`+status+`"}`))
+		if want := status == tenancy.DeletionEnding; got != want {
+			t.Errorf("%s: got %t, want %t", status, got, want)
+		}
+	}
+}

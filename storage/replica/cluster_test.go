@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -127,6 +128,9 @@ func (c *cluster) mustNode(tb testing.TB, i int, reg *storage.Registry, change f
 	}
 	if change != nil {
 		change(i, &n.o)
+	}
+	if n.o.FS == nil && !filepath.IsAbs(n.o.Dir) {
+		tb.Fatalf("the store %q would be written into the source tree", n.o.Dir)
 	}
 	c.nodes = append(c.nodes, n)
 	n.set(c.mustOpen(tb, n))

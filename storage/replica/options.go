@@ -90,6 +90,8 @@ type Options struct {
 	// ScrubAfter lists prefixes of keys. After a change of their records, the replica removes all values
 	// that were deleted or overwritten until then from its files, in the background.
 	ScrubAfter []string
+	// ScrubIgnores, if set, reports whether a record under ScrubAfter counts as absent.
+	ScrubIgnores func(key string, value []byte) bool
 	// LeastApplied returns the last entry that all members have applied, or 0 if that is unknown. It may
 	// block for a few seconds. Without it, a replica with other members doesn't scrub its log.
 	LeastApplied func() uint64

@@ -42,7 +42,9 @@ func (s *Store) BackupPatched(ctx context.Context, about []byte, patcher Patcher
 	if err := s.waitApplied(ctx, s.returned.Load()); err != nil {
 		return nil, err
 	}
-	s.awaitScrub(ctx)
+	if !s.AwaitScrub(ctx, maxBackupDelay) { // such a backup is better than none
+		s.log.Warn("backup may contain deleted data or unencrypted secrets, because the store's files are not compacted yet")
+	}
 
 	s.backupMu.Lock()
 	m, r, err := s.openCheckpoint(about, patcher)

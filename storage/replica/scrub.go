@@ -22,7 +22,7 @@ const (
 	// scrubAgainAfter is when a scrub is repeated, for the saved results of commands that were still
 	// in the state.
 	scrubAgainAfter = storage.AnswerTTL + time.Minute
-	// scrubRestFactor makes the pause after a scrub this many times as long as the scrub.
+	// scrubRestFactor makes the pause after a scrub this many times as long as its compactions.
 	scrubRestFactor = 4
 	// maxBackupDelay is how long a backup waits for a scrub that is due.
 	maxBackupDelay = 5 * time.Second
@@ -45,6 +45,9 @@ type scrubber struct {
 	// changes counts the changes under Options.ScrubAfter, and handled those that need no more scrub.
 	changes, handled atomic.Uint64
 	hurry            chan struct{} // capacity 1: a backup waits
+	failures         atomic.Uint64
+	// rewriting is how long the present pass has compacted. Only scrubLoop uses it.
+	rewriting time.Duration
 }
 
 // Applied implements storage.Watcher.
@@ -75,12 +78,14 @@ func (s *Store) scrubLoop() {
 			return
 		}
 
-		began := time.Now()
+		s.scrubber.rewriting = 0
 		index, err := s.scrubStateIfDue()
-		pause = max(s.o.SnapshotInterval, scrubRestFactor*time.Since(began))
+		pause = max(s.o.SnapshotInterval, scrubRestFactor*s.scrubber.rewriting)
 
 		if err == nil {
 			err = s.scrubLog(index)
+		} else {
+			s.scrubber.failures.Add(1)
 		}
 		if err != nil && !errors.Is(err, errScrubLater) && !s.stopped() {
 			s.log.Warn("failed to remove deleted data from the store's files; will retry", zap.Error(err))
@@ -137,7 +142,9 @@ func (s *Store) nextScrub(st *state, last scrubRecord) (scrubRecord, error) {
 	var digest uint64 // 0 without records, as in a state that was never scrubbed
 	for _, prefix := range s.o.ScrubAfter {
 		err := view.Scan(storage.Prefix(prefix), func(key string, value []byte) bool {
-			digest += xxhash.Sum64String(key + "\x00" + string(value))
+			if s.o.ScrubIgnores == nil || !s.o.ScrubIgnores(key, value) {
+				digest += xxhash.Sum64String(key + "\x00" + string(value))
+			}
 			return true
 		})
 		if err != nil {
@@ -161,11 +168,14 @@ func (s *Store) nextScrub(st *state, last scrubRecord) (scrubRecord, error) {
 
 // scrubState rewrites the state's tables, and records that.
 func (s *Store) scrubState(st *state, record scrubRecord) error {
-	began := time.Now()
 	if err := s.awaitEarlierReaders(st); err != nil {
 		return err
 	}
-	if err := s.rewriteTables(st.db); err != nil {
+
+	began := time.Now()
+	err := s.rewriteTables(st.db)
+	s.scrubber.rewriting = time.Since(began)
+	if err != nil {
 		return err
 	}
 
@@ -177,25 +187,28 @@ func (s *Store) scrubState(st *state, record scrubRecord) error {
 		return err
 	}
 
-	s.log.Info("removed deleted data from the store's files", zap.Duration("took", time.Since(began)))
+	s.log.Info("removed deleted data from the store's files", zap.Duration("took", s.scrubber.rewriting))
 	return nil
 }
 
-// awaitScrub starts a scrub that is due, and waits for it at most maxBackupDelay: a backup with
-// deleted data is better than none.
-func (s *Store) awaitScrub(ctx context.Context) {
+// AwaitScrub starts a scrub that is due, and waits until that has ended or failed, at most for limit.
+// It reports whether the deletions before the call need no more scrub.
+func (s *Store) AwaitScrub(ctx context.Context, limit time.Duration) bool {
 	changes := s.scrubber.changes.Load()
-	if s.scrubber.handled.Load() >= changes || s.disk.low.Load() {
-		return
+	failures := s.scrubber.failures.Load()
+	done := func() bool { return s.scrubber.handled.Load() >= changes }
+	if done() {
+		return true
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, maxBackupDelay)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	retry.Signal(s.scrubber.hurry)
-	for s.scrubber.handled.Load() < changes && !s.stopped() {
+	for !done() && s.scrubber.failures.Load() == failures && !s.stopped() {
 		if !retry.Wait(ctx, nil, scrubPoll) {
-			return
+			break
 		}
 	}
+	return done()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -41,6 +42,8 @@ func newScrubWorld(t *testing.T) *scrubWorld {
 	w.options = replica.Options{
 		Dir: t.TempDir(), Registry: reg, Bootstrap: true, ScrubAfter: []string{"erasures/"}, Logger: zap.New(core),
 	}
+
+	w.options.ScrubIgnores = func(_ string, value []byte) bool { return string(value) == "pending" }
 
 	w.sweep = storage.Define(reg, "sweep", storage.SweepAnswers)
 	w.command = storage.Define(reg, "write", func(tx storage.Tx, a scrubWrite) (string, error) {
@@ -125,6 +128,44 @@ func (w *scrubWorld) wantAfter(wait time.Duration, doomed, scrubs int) {
 	}
 }
 
+// eraseWhileReading erases, and calls then, while an earlier view is open.
+func (w *scrubWorld) eraseWhileReading(then func()) {
+	w.must(w.store.View(w.Context(), storage.Read{}, func(r storage.Snapshot) error {
+		r.Index()
+		w.erase()
+		then()
+		return nil
+	}))
+}
+
+func (w *scrubWorld) wantBackup(doomed, warnings int) {
+	w.Helper()
+	backup, err := w.store.Backup(w.Context())
+	w.must(err)
+	defer backup.Close()
+
+	data, err := io.ReadAll(backup)
+	w.must(err)
+	w.want(data, doomed)
+
+	if got := w.logs.FilterMessageSnippet("backup may contain deleted data").Len(); got != warnings {
+		w.Errorf("got %d warnings, want %d", got, warnings)
+	}
+}
+
+// awaitScrubbed polls until dir has only the kept value. One reading can miss a file that is being compacted.
+func (w *scrubWorld) awaitScrubbed(dir string) {
+	w.Helper()
+	var data []byte
+	has := func(marker string) bool { return harness.HasMarker(data, marker) }
+
+	harness.Poll(time.Minute, time.Second, func() bool {
+		data = harness.ReadFiles(w.T, dir)
+		return has(w.kept) && !slices.ContainsFunc(w.doomed, has)
+	})
+	w.want(data, 0)
+}
+
 // Erased values must leave all files of a quiet store, at the cost of one compaction for many erasures.
 func TestScrub(t *testing.T) {
 	for name, scenario := range map[string]func(*scrubWorld){
@@ -155,13 +196,33 @@ func TestScrub(t *testing.T) {
 		},
 		"a backup right afterwards": func(w *scrubWorld) {
 			w.erase()
-			backup, err := w.store.Backup(w.Context())
-			w.must(err)
-			defer backup.Close()
+			w.wantBackup(0, 0)
+		},
+		"a backup overtakes the scrub": func(w *scrubWorld) {
+			w.eraseWhileReading(func() { w.wantBackup(3, 1) })
+		},
+		"a backup waits longer": func(w *scrubWorld) {
+			scrubbed := make(chan bool)
+			w.eraseWhileReading(func() {
+				go func() { scrubbed <- w.store.AwaitScrub(w.Context(), time.Minute) }()
+				time.Sleep(30 * time.Second)
+			})
 
-			data, err := io.ReadAll(backup)
-			w.must(err)
-			w.want(data, 0)
+			if !<-scrubbed {
+				w.Error("got no scrub, want one after the reader has ended")
+			}
+			w.wantBackup(0, 0)
+		},
+		"waiting for a reader doesn't lengthen the rest": func(w *scrubWorld) {
+			w.eraseWhileReading(func() { time.Sleep(2 * time.Minute) })
+			time.Sleep(time.Second)
+			w.erase()
+			w.wantAfter(time.Minute, 0, 2)
+		},
+		"an erasure that has deleted nothing yet": func(w *scrubWorld) {
+			w.write(scrubWrite{Key: "erasures/a", Value: "pending"})
+			w.wantBackup(3, 0)
+			w.wantAfter(time.Minute, 3, 0)
 		},
 		"a saved result": func(w *scrubWorld) {
 			_, _, err := w.command.Do(w.Context(), w.store, "cmd_1", scrubWrite{Key: "data/1/deleted", Value: w.doomed[0]})
@@ -216,9 +277,8 @@ func TestScrub_LaggingMember(t *testing.T) {
 		c.mustAgree(t)
 		applied.Store(w.store.LastIndex())
 
-		time.Sleep(10 * time.Second)
 		for _, dir := range dirs {
-			w.want(harness.ReadFiles(t, dir), 0)
+			w.awaitScrubbed(dir)
 		}
 		c.mustAgree(t)
 	})
@@ -266,7 +326,6 @@ func TestScrub_UnderLoad(t *testing.T) {
 			}))
 		}
 
-		time.Sleep(5 * time.Second)
-		w.want(harness.ReadFiles(t, w.options.Dir), 0)
+		w.awaitScrubbed(w.options.Dir)
 	})
 }
