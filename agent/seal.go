@@ -153,18 +153,37 @@ func (c *Catalog) SecretNotices(ctx context.Context, tenantID, toolID string) (n
 		if t.IgnoresOAuth {
 			notices = append(notices, ignoredOAuthNotice)
 		}
-		if c.maySeal == nil || !t.hasReadableSecrets() {
+		if c.maySeal == nil || !t.hasReadableSecrets(t.usesOAuthMember()) {
 			return nil
 		}
 
-		until := "the cluster's upgrade is finalised"
-		if feature.SealedTools.Enabled(s) {
-			until = "every member of the cluster is known to have its seal key"
-		}
-		notices = append(notices, "The tool's secrets are stored unencrypted, in backups too, until "+until+".")
+		notices = append(notices, unencryptedNotice(feature.SealedTools.Enabled(s)))
 		return nil
 	})
 	return notices
+}
+
+// PlannedSecretNotices returns what SecretNotices would after a put of t, which is a result of PlanTool.
+func (c *Catalog) PlannedSecretNotices(ctx context.Context, t *Tool) []string {
+	preparesOAuth := t.usesOAuthMember() || t.isA2A(c.kinds) // a plan fetches no card
+	if c.maySeal == nil || !t.hasReadableSecrets(preparesOAuth) {
+		return nil
+	}
+
+	err := feature.SealedTools.Check(ctx, c.store, storage.Read{})
+	finalised := !fault.Is(err, fault.UnsupportedCapability)
+	if finalised && c.seal != nil && c.maySeal(ctx) {
+		return nil
+	}
+	return []string{unencryptedNotice(finalised)}
+}
+
+func unencryptedNotice(finalised bool) string {
+	until := "the cluster's upgrade is finalised"
+	if finalised {
+		until = "every member of the cluster is known to have its seal key"
+	}
+	return "The tool's secrets are stored unencrypted, in backups too, until " + until + "."
 }
 
 // usesOAuthMember reports whether a stored tool's config.oauth, if it has one, has passed Options.PrepareTool.
@@ -174,7 +193,7 @@ func (t *Tool) usesOAuthMember() bool {
 }
 
 // hasReadableSecrets is NeedsSealing without the OAuth secrets that Options.PrepareTool has encrypted.
-func (t *Tool) hasReadableSecrets() bool {
-	readable := func(name string) bool { return name != "oauth" || !t.usesOAuthMember() }
+func (t *Tool) hasReadableSecrets(preparedOAuth bool) bool {
+	readable := func(name string) bool { return name != "oauth" || !preparedOAuth }
 	return slices.ContainsFunc(findSecrets(t.Kind, t.Config).names, readable)
 }

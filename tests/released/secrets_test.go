@@ -85,11 +85,17 @@ func TestSecrets_WrongSealKey(t *testing.T) {
 			}
 
 			for _, n := range []*harness.Node{odd, first} {
+				plan := n.Client(w.tenant.Key).Want(t, 200, "POST", "/v1/tools/tool.hook:plan", w.tools["tool.hook"])
+				w.wantText(plan, unencrypted, true)
+
 				put := n.Client(w.tenant.Key).Want(t, 200, "PUT", "/v1/tools/tool.hook", w.tools["tool.hook"])
 				w.wantText(put, unencrypted, true)
 				w.call(first, "tool.hook {}")
 			}
 			w.wantText(w.tenant.Want(t, 200, "GET", "/v1/tools/tool.hook", nil), unencrypted, true)
+
+			const withoutSecrets = `{"tool":{"kind":"worker","config":{"queue":"jobs"}}}`
+			w.wantText(w.tenant.Want(t, 200, "POST", "/v1/tools/tool.hook:plan", withoutSecrets), unencrypted, false)
 
 			must(t, os.WriteFile(sealKeyPath(odd), rightKey, 0o600))
 			w.upgrade(odd)
