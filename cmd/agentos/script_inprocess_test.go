@@ -13,10 +13,12 @@ import (
 )
 
 // needsProcess reports whether a command has to run in the binary: it deals with the processes or
-// the settings of nodes, or uses the standard streams of the process.
+// the settings of nodes, or uses the name or the standard streams of the process.
 func needsProcess(args []string) bool {
 	commands := []string{"up", "down", "nuke", "redeploy", "restart", "validate", "node", "restore", "completion"}
-	return len(args) == 0 || slices.Contains(commands, args[0]) || slices.Contains(args, "-")
+	suggestsCommands := slices.Contains(args, "status") && slices.Contains(args, "--verbose")
+
+	return len(args) == 0 || suggestsCommands || slices.Contains(commands, args[0]) || slices.Contains(args, "-")
 }
 
 // workingDirectory guards this process's working directory, which parallel scripts share.

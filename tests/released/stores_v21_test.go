@@ -16,6 +16,9 @@ func (w *fixtureWriter) version21() {
 	w.put(w.tenant, "/v1/tools/tool.sealed", `{"tool":{"kind":"http","config":{"url":"http://`+fixtureServer+`/sealed",
 		"headers":{"X-Key":"`+sealedHeader+`"},"signing_secret":"not-a-real-secret"}}}`)
 	w.put(w.tenant, "/v1/agents/agt_sealed", `{"agent":{"tool_ids":["tool.sealed"]}}`)
+
+	w.put(w.tenant, "/v1/federation/routes/rte_patient", `{"route":{"match":{"labels":{"team":"patient"}},
+		"targets":[{"organization":"hooli"}],"adopt_timeout":true}}`)
 }
 
 func serveSealed(w http.ResponseWriter, req *http.Request) {
