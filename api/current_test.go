@@ -121,6 +121,7 @@ func TestCurrent_Follower(t *testing.T) {
 			o.Store = followerStore{o.Store}
 		})
 		key, _ := w.key("tnt_a", tenancy.RoleTenantAdmin)
+		synctest.Wait() // for the cache of keys
 
 		rpc := func(method, params string) string {
 			return fmt.Sprintf(`{"jsonrpc":"2.0","id":1,"method":%q,"params":%s}`, method, params)
@@ -183,13 +184,17 @@ func (s leaderlessStore) Status() storage.Status {
 }
 
 // A dry run only reads, so it works without a quorum. A real run at the same route doesn't.
-func TestCurrent_DryRun(t *testing.T) {
+func TestCurrent_DryRun(t *testing.T) { synctest.Test(t, dryRunWithoutLeader) }
+
+func dryRunWithoutLeader(t *testing.T) {
 	replica := new(countingReplica)
 	w := newWorld(t, func(o *api.Options) {
 		o.Replica = replica
 		o.Store = leaderlessStore{followerStore{o.Store}}
 	})
 	key, _ := w.key("tnt_a", tenancy.RoleTenantAdmin)
+	synctest.Wait() // for the cache of keys
+
 	create := func(dryRun bool) request {
 		body := fmt.Sprintf(`{"input":{"type":"text","text":"hi"},"run_options":{"dry_run":%t}}`, dryRun)
 		return request{method: "POST", path: "/v1/agents/agt_a/runs", key: key, body: body}
