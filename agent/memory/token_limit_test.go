@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,6 +46,9 @@ func (p *meteredProvider) Embed(ctx context.Context, name string, req *model.Emb
 type throughGateway struct {
 	*clever
 	gateway *model.Gateway
+	// samples counts the values that are embedded again to check the model. The leader does that if the
+	// first batch has left no tokens for the probe.
+	samples *atomic.Int64
 }
 
 func (g throughGateway) Embed(ctx context.Context, req memory.EmbedRequest) ([][]float32, error) {
@@ -53,6 +57,9 @@ func (g throughGateway) Embed(ctx context.Context, req memory.EmbedRequest) ([][
 		return nil, err
 	}
 
+	if !req.Deferrable && strings.HasPrefix(req.Texts[0], "car") {
+		g.samples.Add(1)
+	}
 	return r.Vectors, nil
 }
 
@@ -69,7 +76,8 @@ func TestStore_Connected_tokenLimit(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := &clever{model: "far/m"}
 				provider := &meteredProvider{words: rate.NewLimiter(perMinute/60.0, perMinute), limit: limit, vectors: c}
-				embedder := throughGateway{c, modeltest.MustGateway(t, model.Options{Providers: []model.Provider{provider}})}
+				gateway := modeltest.MustGateway(t, model.Options{Providers: []model.Provider{provider}})
+				embedder := throughGateway{c, gateway, new(atomic.Int64)}
 				w := newConnected(t, &letters{model: "letters"}, embedder, 1<<24)
 				w.store.Start()
 
@@ -86,8 +94,13 @@ func TestStore_Connected_tokenLimit(t *testing.T) {
 					}
 				}
 
+				samples := int(embedder.samples.Load())
+				if samples > 1 {
+					t.Errorf("got %d checks of the model with a value, want at most one", samples)
+				}
+
 				status, _, err := w.memory.Status(t.Context(), storage.Read{}, "tnt_a", "n")
-				if paid := c.embedded() - queries; status.Embedded != values || paid != values {
+				if paid := c.embedded() - queries - samples; status.Embedded != values || paid != values {
 					t.Errorf("after 12 minutes: got %+v (%v) and %d paid texts, want %d embedded and paid", status, err, paid, values)
 				}
 			})
