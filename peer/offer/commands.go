@@ -135,7 +135,9 @@ func (c *Commands) offeredAgent(tx storage.Tx, a *addArgs) (*agent.Agent, error)
 	existing, err := c.agents.Agent(tx, tenantID, agentID)
 	switch missing := fault.Is(err, fault.NotFound); {
 	case missing && a.Agent == nil:
-		return nil, fault.New(fault.NotFound, "The tenant %s has no agent %s.", tenantID, agentID).With("field", "offer.agent_id")
+		return nil, fault.New(fault.NotFound, "The tenant %s has no agent %s. To resell a supplier's agent, "+
+			"run 'agentos offers use', create an agent with the same id, and offer it with --subcontracts.",
+			tenantID, agentID).With("field", "offer.agent_id")
 	case a.Agent == nil || err != nil && !missing:
 		return existing, err
 	case missing:
