@@ -14,8 +14,7 @@ import (
 const unprobedFields = `agent.name agent.description agent.version agent.status agent.input_schema agent.only_tool
 	agent.timezone agent.run_retention_ms agent.a2a agent.pin_runs agent.managed_by max_wait_ms max_parallel_calls dry_run
 	input.messages.tool_calls.tool_call_id input.messages.tool_calls.name input.messages.tool_calls.arguments
-	input.messages.tool_call_id conversation.if_busy idempotency_key policy_context.purpose policy_context.consent_tags
-	input.tool_choice`
+	input.messages.tool_call_id conversation.if_busy idempotency_key policy_context.purpose policy_context.consent_tags`
 
 // generatedFields take effect in the conversations of TestParity.
 const generatedFields = `agent.model_ref agent.tool_ids agent.summarize_context input.type input.text input.messages.role
