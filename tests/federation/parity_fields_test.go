@@ -10,12 +10,6 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// unprobedFields have neither a probe nor a row yet. Don't add to them.
-const unprobedFields = `agent.name agent.description agent.version agent.status agent.input_schema agent.only_tool
-	agent.timezone agent.run_retention_ms agent.a2a agent.pin_runs agent.managed_by max_wait_ms max_parallel_calls dry_run
-	input.messages.tool_calls.tool_call_id input.messages.tool_calls.name input.messages.tool_calls.arguments
-	input.messages.tool_call_id conversation.if_busy idempotency_key policy_context.purpose policy_context.consent_tags`
-
 // generatedFields take effect in the conversations of TestParity.
 const generatedFields = `agent.model_ref agent.tool_ids agent.summarize_context input.type input.text input.messages.role
 	input.messages.content.type input.messages.content.text input.messages.content.file_id output_schema`
@@ -35,15 +29,18 @@ func TestParity_EveryField(t *testing.T) {
 	all := document.Components.Schemas
 	fields := append(all["AgentPut"].Properties["agent"].leaves(all, "agent"), all["RunCreate"].leaves(all, "")...)
 
-	known := append(documentedDifferences(t), strings.Fields(unprobedFields+" "+generatedFields)...)
+	known := append(documentedDifferences(t), strings.Fields(generatedFields)...)
 	for _, probe := range fieldProbes() {
+		known = append(known, strings.Fields(probe.fields)...)
+	}
+	for _, probe := range behaviourProbes() {
 		known = append(known, strings.Fields(probe.fields)...)
 	}
 
 	used := map[string]bool{}
 	for _, field := range fields {
 		name := strings.NewReplacer("agent.run_defaults.", "", "run_options.", "").Replace(field)
-		i := slices.IndexFunc(known, func(entry string) bool { return strings.HasPrefix(name+".", entry+".") })
+		i := slices.Index(known, name)
 		if i < 0 {
 			t.Errorf("%s needs a probe, or a row in \"How a forwarded run differs\"", field)
 			continue

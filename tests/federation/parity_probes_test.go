@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // fieldProbe sets fields in the agent, the request or its input, as JSON members.
@@ -17,7 +18,16 @@ type fieldProbe struct {
 
 func fieldProbes() []fieldProbe {
 	steps, tokens := []string{"step_limit"}, []string{"quota_exceeded"}
+	now := time.Now().UTC()
+	noon := fmt.Sprintf("Etc/GMT%+d", now.Hour()-12) // so that the date doesn't change between the paths
+
 	return []fieldProbe{
+		{
+			// All but the first are labels, which must change nothing on any path.
+			fields:  "agent.timezone agent.name agent.description agent.version agent.managed_by",
+			agent:   []string{`"timezone":"` + noon + `","name":"Desk","description":"Helps.","version":"2","managed_by":"shop"`},
+			effects: []string{now.Format("2006")},
+		},
 		{
 			fields:  "agent.instructions agent.temperature agent.reasoning_effort",
 			agent:   []string{`"instructions":"Be brief.","temperature":0.25,"reasoning_effort":"low"`},
