@@ -11,7 +11,8 @@ import (
 
 const sealedHeader = "not-a-real-api-key"
 
-// version21 adds a tool whose server checks a header. The secrets of all its tools are sealed.
+// version21 adds a tool whose server checks a header, and a route that adopts time limits.
+// The secrets of all its tools are sealed.
 func (w *fixtureWriter) version21() {
 	w.put(w.tenant, "/v1/tools/tool.sealed", `{"tool":{"kind":"http","config":{"url":"http://`+fixtureServer+`/sealed",
 		"headers":{"X-Key":"`+sealedHeader+`"},"signing_secret":"not-a-real-secret"}}}`)
