@@ -38,6 +38,11 @@ func readDeadlineRule(r storage.Reader, st *state.State, f *run.Forwarding) (rul
 	limit := run.TimeLimit{DefaultDeadline: omitted, MaxTimeoutMS: agent.MaxTimeoutMS}
 	if in != nil {
 		limit = in.Onward
+	} else if st.ParentID != "" {
+		limit.DefaultDeadline, err = inheritsDefault(r, st)
+		if err != nil && !state.Unreadable(err) {
+			return rule, err
+		}
 	}
 	rule.isDefault = limit.DefaultDeadline
 
@@ -49,6 +54,28 @@ func readDeadlineRule(r storage.Reader, st *state.State, f *run.Forwarding) (rul
 		rule.latestMS = st.CreatedMS + st.WaitedMS + limit.MaxTimeoutMS
 	}
 	return rule, nil
+}
+
+// inheritsDefault reports whether a child of this organisation's own run has what is left of the
+// platform's default timeout.
+func inheritsDefault(r storage.Reader, st *state.State) (_ bool, err error) {
+	root := st
+	for root.ParentID != "" {
+		if root, err = state.ReadState(r, state.KeysOf(st.TenantID, root.ParentID)); err != nil {
+			return false, err
+		}
+	}
+
+	sources, err := root.LimitSources(r)
+	if err != nil || sources.Time != run.SetByAgent {
+		return false, err
+	}
+
+	record, err := state.ReadRecord(r, root.Keys)
+	if err != nil {
+		return false, err
+	}
+	return record.Options.TimeoutMS == run.DefaultTimeoutMS, nil
 }
 
 // TimeLimit returns what the executor is told about the deadline of a run that is sent at now.
@@ -70,12 +97,13 @@ func ReportDeadline(tx storage.Tx, st *state.State, eventID string) error {
 	return st.Append(tx, &event.Draft{ID: id.Derive(id.Event, eventID, 1), Type: event.RunExtended, Payload: body})
 }
 
-// adoptDeadline applies an executor's run.extended event, once, and only as far as the run allows it.
+// adoptDeadline applies an executor's run.extended event, once, before the run starts, and only as far as
+// the run allows it.
 // The timeout counts from now, because the executor's clock may differ. The leader finds the new
 // deadline when it checks the run at the old one. f is saved.
 func adoptDeadline(tx storage.Tx, st *state.State, f *run.Forwarding, body []byte) error {
 	var reported payload.RunExtended
-	if json.Unmarshal(body, &reported) != nil || f.AdoptedMS > 0 {
+	if json.Unmarshal(body, &reported) != nil || f.AdoptedMS > 0 || st.StartedMS != 0 {
 		return nil //nolint:nilerr // the run keeps its deadline
 	}
 

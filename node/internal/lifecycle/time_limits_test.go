@@ -343,3 +343,32 @@ func TestTimeLimits_CancelAtDeadline(t *testing.T) {
 		}
 	})
 }
+
+// A buyer that uses an offer as a tool hasn't chosen the default deadline of its own agent either.
+func TestTimeLimits_AsTool(t *testing.T) {
+	inTimedMarket(t, func(m *timedMarket) {
+		for _, c := range []struct {
+			agentID, defaults string
+			options           client.RunOptions
+			feeUSD            float64
+		}{
+			{"agt_default", "", client.RunOptions{}, 0},
+			{"agt_own_limit", `{"timeout_ms":60000}`, client.RunOptions{}, timedFeeUSD},
+			{"agt_requested", "", client.RunOptions{TimeoutMS: 180_000}, timedFeeUSD},
+		} {
+			m.define(1, c.agentID, halfAnHour)
+			m.sell(1, 0, c.agentID)
+
+			parent := client.Agent{OnlyTool: "tool." + c.agentID, RunDefaults: json.RawMessage(c.defaults)}
+			_, err := m.tenants[0].PutAgent(m.w.ctx(), "agt_parent", parent)
+			m.w.must(err)
+			<-time.After(time.Second)
+
+			m.create(0, "agt_parent", slowWork, c.options)
+			<-time.After(5 * time.Minute)
+
+			m.wantFees(c.agentID, 0, c.agentID, c.feeUSD)
+			m.wantFees(c.agentID, 1, c.agentID, c.feeUSD)
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -174,7 +175,7 @@ func (st *State) canceledBy(s *Sale) bool { return strings.HasSuffix(st.CancelBy
 // out cancels its child, and the fee must not depend on whether that or the child's own timeout comes first.
 func (st *State) canceledAtDeadline() bool {
 	const marginMS = 1000
-	return max(st.CancelMS, st.CompletedMS) >= st.EndMS()-marginMS
+	return cmp.Or(st.CancelMS, st.CompletedMS) >= st.EndMS()-marginMS
 }
 
 // SaleCharge returns the charge of a priced run whose sale has been booked.
