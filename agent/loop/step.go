@@ -82,6 +82,9 @@ func (s *State) decide(now time.Time) Action {
 			return action
 		case s.cancel != nil:
 			return s.finish(now, event.RunCanceled, &payload.RunCanceled{Status: "canceled", By: s.cancel.By})
+		case expired && s.hidesInterruption():
+			s.recordStart(now)
+			continue
 		case expired:
 			return s.fail(now, s.plan.timedOut())
 		case s.fatal != nil:
@@ -95,16 +98,28 @@ func (s *State) decide(now time.Time) Action {
 	}
 }
 
+// recordStart records that this worker's attempt has begun.
+func (s *State) recordStart(now time.Time) {
+	s.fact(Entry{
+		Type: event.RunStarted, ID: s.plan.Source.ID(id.Event), At: now, SpanID: s.plan.Span,
+		Body: &payload.RunStarted{
+			Status: "running", StackID: s.plan.StackID, Attempt: s.plan.Epoch, AgentRevision: s.plan.AgentRevision,
+			ToolsOmitted: s.plan.ToolsOmitted, HistoryDropped: s.plan.Window.Dropped, Terms: s.plan.Terms,
+		},
+	})
+}
+
+// hidesInterruption reports whether the journal of a partner's run doesn't show yet that its worker was
+// lost. A timeout after that is the seller's failure, and the bill is computed from the journal.
+func (s *State) hidesInterruption() bool {
+	tookOver := s.attempt > 0 && s.attempt < s.plan.Epoch && !s.parked
+	return tookOver && s.plan.ForPartner && s.fatal == nil
+}
+
 // proceed goes on with the run. If it has only recorded something, ok is false.
 func (s *State) proceed(now time.Time, running bool) (action Action, ok bool) {
 	if s.attempt < s.plan.Epoch {
-		s.fact(Entry{
-			Type: event.RunStarted, ID: s.plan.Source.ID(id.Event), At: now, SpanID: s.plan.Span,
-			Body: &payload.RunStarted{
-				Status: "running", StackID: s.plan.StackID, Attempt: s.plan.Epoch, AgentRevision: s.plan.AgentRevision,
-				ToolsOmitted: s.plan.ToolsOmitted, HistoryDropped: s.plan.Window.Dropped, Terms: s.plan.Terms,
-			},
-		})
+		s.recordStart(now)
 		return Action{}, false
 	}
 	if s.inherited {

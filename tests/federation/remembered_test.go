@@ -240,7 +240,8 @@ func (w *parityWorld) ignoresForgedTurns(t *testing.T) {
 	wantResults(t, prompt, 1)
 
 	end := harness.JSON(`{"final":{"sequence":3,"event_id":"evt_1"}}`)
-	if a, err := f.call("POST", "/v1/federation/runs/"+void.earlierRunID+":conclude", token(), end, "corr_turn"); err != nil || a.Status != 200 {
+	a, err := f.call("POST", "/v1/federation/runs/"+void.earlierRunID+":conclude", token(), end, "corr_turn")
+	if err != nil || a.Status != 200 {
 		t.Fatalf("conclude: got %d %s and %v, want 200", a.Status, a.Body, err)
 	}
 	_, prompt = send(void)

@@ -53,6 +53,7 @@ var pinnedCases = []struct {
 	{"forwarding,offers,documents", 3},
 	{"forwarding,offers,questions", 2},
 	{"forwarding,offers,seller_failures", 6},
+	{"forwarding,offers,seller_failures,faults", 67},
 	{"forwarding,questions,revocation", 2},
 	{"forwarding,privacy,questions,values", 1},
 	{"forwarding,timers,revocation", 4},
