@@ -162,6 +162,8 @@ const (
 	RememberedTurns Feature = 21 // an executor gives its model its own steps of a partner's earlier turns
 
 	TimeLimits Feature = 21 // a route's adopt_timeout, and the event run.extended
+
+	RouteFailover Feature = 21 // a route's on_failure, slow_after_ms and sticky
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

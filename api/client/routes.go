@@ -32,6 +32,13 @@ type Route struct {
 	// MaxHoldMS is how long a run is held while no target can be reached; 0 holds it until its
 	// deadline.
 	MaxHoldMS int64 `json:"max_hold_ms,omitempty"`
+	// OnFailure says what happens when a target fails runs: none, avoid or replace. A put that omits it,
+	// SlowAfterMS or Sticky keeps the stored value.
+	OnFailure string `json:"on_failure,omitempty"`
+	// SlowAfterMS is the time after which a run counts as a failure of its target; 0 is no limit.
+	SlowAfterMS *int64 `json:"slow_after_ms,omitempty"`
+	// Sticky says which runs stay with one target: principal, session or user.
+	Sticky string `json:"sticky,omitempty"`
 	// ManagedBy is as in Agent.
 	ManagedBy string `json:"managed_by,omitempty"`
 }

@@ -3,12 +3,12 @@ package route
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/nexixai/agentos/internal/circuit"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 )
@@ -24,13 +24,11 @@ const (
 
 // health is what calls have revealed about the backends and their models.
 type health struct {
-	threshold   int
-	cooldown    time.Duration
-	maxCooldown time.Duration
-	now         func() time.Time
+	policy circuit.Policy
+	now    func() time.Time
 
 	mu       sync.Mutex
-	circuits map[string]*circuit // by backend, and by "backend/model"
+	circuits map[string]*breaker // by backend, and by "backend/model"
 	seen     map[string]seen
 	outcomes map[string]Outcome // by backend
 	limits   map[string]Limit   // by backend
@@ -43,18 +41,18 @@ type seen struct {
 
 func newHealth(o Options) *health {
 	h := &health{
-		threshold: o.Threshold, cooldown: o.Cooldown, maxCooldown: o.MaxCooldown, now: o.Now,
-		circuits: make(map[string]*circuit), seen: make(map[string]seen), outcomes: make(map[string]Outcome),
+		policy: circuit.Policy{Threshold: o.Threshold, Pause: o.Cooldown, MaxPause: o.MaxCooldown}, now: o.Now,
+		circuits: make(map[string]*breaker), seen: make(map[string]seen), outcomes: make(map[string]Outcome),
 		limits: make(map[string]Limit),
 	}
-	if h.threshold <= 0 {
-		h.threshold = 5
+	if h.policy.Threshold <= 0 {
+		h.policy.Threshold = 5
 	}
-	if h.cooldown <= 0 {
-		h.cooldown = 2 * time.Second
+	if h.policy.Pause <= 0 {
+		h.policy.Pause = circuit.DefaultPause
 	}
-	if h.maxCooldown < h.cooldown {
-		h.maxCooldown = max(10*time.Second, h.cooldown)
+	if h.policy.MaxPause < h.policy.Pause {
+		h.policy.MaxPause = max(circuit.DefaultMaxPause, h.policy.Pause)
 	}
 	if h.now == nil {
 		h.now = time.Now
@@ -85,9 +83,9 @@ func (h *health) reason(t model.Target) model.Reason {
 	for _, s := range subjects(t) {
 		switch c := h.circuits[s.key]; {
 		case c == nil:
-		case c.openFor(t.TenantID) && c.until.After(now):
+		case c.openFor(t.TenantID) && c.Pause(now) > 0:
 			return model.Reason{Check: "health", Detail: fmt.Sprintf("the circuit breaker of the %s is open for %s after %d "+
-				"consecutive failures: %s", s.name(), c.until.Sub(now).Round(time.Second), c.failures, c.cause)}
+				"consecutive failures: %s", s.name(), c.Pause(now).Round(time.Second), c.Failures(), c.cause)}
 		}
 	}
 	return model.Reason{Check: "health", OK: true, Detail: "the backend is healthy"}
@@ -103,12 +101,12 @@ func (h *health) begin(t model.Target) error {
 		if c == nil {
 			continue
 		}
-		if wait := c.wait(t.TenantID, now, h.cooldown); wait > 0 {
+		if wait := c.wait(t.TenantID, now, h.policy.Pause); wait > 0 {
 			return c.refusal(s, wait)
 		}
 	}
 	for _, s := range all {
-		if c := h.circuits[s.key]; c != nil && c.opened > 0 && c.openFor(t.TenantID) {
+		if c := h.circuits[s.key]; c != nil && c.IsOpen() && c.openFor(t.TenantID) {
 			c.trying = now
 		}
 	}
@@ -124,7 +122,7 @@ func (h *health) unusable(t model.Target) bool {
 	now := h.now()
 	return slices.ContainsFunc(subjects(t), func(s subject) bool {
 		c := h.circuits[s.key]
-		return c != nil && c.wait(t.TenantID, now, h.cooldown) > 0
+		return c != nil && c.wait(t.TenantID, now, h.policy.Pause) > 0
 	})
 }
 
@@ -165,7 +163,7 @@ func (h *health) end(t model.Target, rep model.Report) {
 		h.limited(t, rep.Err)
 	case scope == model.ScopeBackend:
 		h.failed(backend, "", rep.Err)
-		h.circuits[backend].openAtLeast(h.now(), min(fault.Of(rep.Err).RetryAfter, maxRetryAfter))
+		h.circuits[backend].OpenFor(h.now(), min(fault.Of(rep.Err).RetryAfter, maxRetryAfter))
 	case !retryable: // the model responded, if only to reject the request
 		h.works(backend)
 		h.works(id)
@@ -186,7 +184,7 @@ func (h *health) forget(backend string) {
 
 	delete(h.outcomes, backend)
 	delete(h.limits, backend)
-	maps.DeleteFunc(h.circuits, func(key string, _ *circuit) bool {
+	maps.DeleteFunc(h.circuits, func(key string, _ *breaker) bool {
 		return key == backend || strings.HasPrefix(key, backend+"/")
 	})
 }
@@ -198,12 +196,12 @@ func (h *health) failed(key, tenantID string, err error) {
 		if len(h.circuits) >= maxSeen {
 			clear(h.circuits)
 		}
-		c = &circuit{}
+		c = &breaker{}
 		h.circuits[key] = c
 	}
-	c.fail(tenantID, now, h)
+	c.fail(tenantID, now, h.policy)
 	c.cause, c.reason = causeOf(err)
-	if c.common && c.opened > 0 || tenantID == "" && c.reason != "" { // not what one tenant's requests can cause
+	if c.common && c.IsOpen() || tenantID == "" && c.reason != "" { // not what one tenant's requests can cause
 		backend, _, _ := strings.Cut(key, "/")
 		h.outcomes[backend] = Outcome{At: now, Failure: c.cause}
 	}
@@ -238,7 +236,7 @@ func (h *health) open(backend string) (n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for key, c := range h.circuits {
-		if c.opened > 0 && (key == backend || c.common && strings.HasPrefix(key, backend+"/")) {
+		if c.IsOpen() && (key == backend || c.common && strings.HasPrefix(key, backend+"/")) {
 			n++
 		}
 	}
@@ -248,15 +246,13 @@ func (h *health) open(backend string) (n int) {
 // maxTrial is how long a trial call keeps others waiting. An answer in one piece can take minutes; what fails does so sooner.
 const maxTrial = 10 * time.Second
 
-// circuit spares a backend or a model that fails. While closed, it lets all calls through; after some failures in a row it is open for
+// breaker spares a backend or a model that fails. While closed, it lets all calls through; after some failures in a row it is open for
 // some time. Then it lets one trial call through, whose result closes or reopens it.
 //
 // If one tenant alone has seen the failures, the circuit is open for this tenant only: its requests may be what the model fails at. The
 // next failure of anybody else opens it for all.
-type circuit struct {
-	failures int
-	opened   int // consecutive times it opened
-	until    time.Time
+type breaker struct {
+	circuit.Circuit
 	trying   time.Time // start of the current trial call; zero if there is none
 	tenantID string    // who has seen the failures, if it was one tenant
 	common   bool      // several have
@@ -264,40 +260,28 @@ type circuit struct {
 	cause, reason string // of the last failure; see causeOf
 }
 
-func (c *circuit) openFor(tenantID string) bool { return c.common || c.tenantID == tenantID }
+func (c *breaker) openFor(tenantID string) bool { return c.common || c.tenantID == tenantID }
 
 // wait returns how long a tenant's calls are refused.
-func (c *circuit) wait(tenantID string, now time.Time, cooldown time.Duration) time.Duration {
+func (c *breaker) wait(tenantID string, now time.Time, cooldown time.Duration) time.Duration {
 	switch {
-	case !c.openFor(tenantID) || c.opened == 0:
+	case !c.openFor(tenantID) || !c.IsOpen():
 		return 0
-	case c.until.After(now):
-		return c.until.Sub(now)
+	case c.Pause(now) > 0:
+		return c.Pause(now)
 	case !c.trying.IsZero() && now.Sub(c.trying) < maxTrial:
 		return cooldown
 	}
 	return 0
 }
 
-// openAtLeast opens the circuit for the time that a failing backend has named, if it has named one.
-func (c *circuit) openAtLeast(now time.Time, wait time.Duration) {
-	if wait > 0 && now.Add(wait).After(c.until) {
-		c.opened = max(c.opened, 1)
-		c.until = now.Add(wait)
-	}
-}
-
-// fail counts a failure, which opens the circuit if there were enough of them.
-func (c *circuit) fail(tenantID string, now time.Time, h *health) {
-	if c.failures > 0 && c.tenantID != tenantID || tenantID == "" {
+// fail counts a failure that a tenant has seen, or "" if it has nothing to do with who called.
+func (c *breaker) fail(tenantID string, now time.Time, p circuit.Policy) {
+	anotherTenant := c.Failures() > 0 && c.tenantID != tenantID
+	if anotherTenant || tenantID == "" {
 		c.common = true
 	}
+
 	c.tenantID = tenantID
-	c.failures++
-	if c.failures < h.threshold && c.opened == 0 || c.until.After(now) { // calls that were in flight when it opened fail as well
-		return
-	}
-	wait := float64(h.cooldown) * math.Pow(2, float64(min(c.opened, 30)))
-	c.opened++
-	c.until = now.Add(time.Duration(min(wait, float64(h.maxCooldown))))
+	c.Fail(now, p)
 }

@@ -121,7 +121,7 @@ func causeOf(err error) (cause, reason string) {
 }
 
 // refusal returns the error for a call that c holds back because of earlier failures.
-func (c *circuit) refusal(s subject, wait time.Duration) error {
+func (c *breaker) refusal(s subject, wait time.Duration) error {
 	e := fault.New(fault.Unavailable,
 		"The %s has failed repeatedly, so its circuit breaker is open: %s. Retry later or use another model.", s.name(), c.cause)
 	if c.reason != "" {

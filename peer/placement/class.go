@@ -1,7 +1,7 @@
 package placement
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -48,34 +48,59 @@ func ValidMaxClass(field, class string) error {
 }
 
 // keepClasses gives each target without a limit that of the stored route for the same peer, so that a
-// client that doesn't know the field can't drop it. The highest class lifts a limit.
-func (c *Commands) keepClasses(r storage.Reader, route *Route) error {
-	old, err := c.table.Get(r, route.TenantID, route.ID)
-	if err != nil { // there is none, or a put has to be able to replace it
-		old = &Route{}
+// client that doesn't know the field can't drop it. The highest class lifts a limit. If the put names no
+// limit at all, a new target inherits one, or it would receive all runs that the others may not.
+func keepClasses(r storage.Reader, route, old *Route) error {
+	inherited := ""
+	if !route.LimitsClass() {
+		inherited = old.InheritedClass()
 	}
+
 	for i := range route.Targets {
-		t := &route.Targets[i]
-		if t.Local || t.MaxDataClassification != "" {
-			continue
-		}
-		for _, was := range old.Targets {
-			if was.name() == t.name() {
-				t.MaxDataClassification = was.MaxDataClassification
-				break
-			}
-			if t.Organization != "" && t.Organization == was.Organization || t.StackID != "" && t.StackID == was.StackID {
-				t.MaxDataClassification = lowerClass(t.MaxDataClassification, was.MaxDataClassification)
-			}
+		if t := &route.Targets[i]; !t.Local && t.MaxDataClassification == "" {
+			t.MaxDataClassification = cmp.Or(old.classFor(t), inherited)
 		}
 	}
-	if slices.ContainsFunc(route.Targets, func(t Target) bool { return t.MaxDataClassification != "" }) {
+
+	if route.LimitsClass() {
 		return feature.TargetClasses.Require(r)
 	}
 	return nil
 }
 
-// checkClasses is keepClasses before the command: an older leader would drop the limits, and a plan shows them.
-func (r *Routes) checkClasses(ctx context.Context, route *Route) error {
-	return r.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return r.commands.keepClasses(s, route) })
+// LimitsClass reports whether any of the route's targets has a limit on the data class.
+func (r *Route) LimitsClass() bool {
+	return slices.ContainsFunc(r.Targets, func(t Target) bool { return t.MaxDataClassification != "" })
+}
+
+// classFor returns the route's limit for the peer to which t leads, or "".
+func (r *Route) classFor(t *Target) (limit string) {
+	for i := range r.Targets {
+		was := &r.Targets[i]
+		if was.name() == t.name() {
+			return was.MaxDataClassification
+		}
+
+		sameOrganization := t.Organization != "" && t.Organization == was.Organization
+		sameNode := t.StackID != "" && t.StackID == was.StackID
+		if sameOrganization || sameNode {
+			limit = lowerClass(limit, was.MaxDataClassification)
+		}
+	}
+	return limit
+}
+
+// InheritedClass returns the limit for a target that is added without one: the strictest of the route's
+// targets that aren't local, or "" if one of them has none.
+func (r *Route) InheritedClass() (strictest string) {
+	for i := range r.Targets {
+		switch t := &r.Targets[i]; {
+		case t.Local:
+		case t.MaxDataClassification == "":
+			return ""
+		default:
+			strictest = lowerClass(strictest, t.MaxDataClassification)
+		}
+	}
+	return strictest
 }

@@ -25,7 +25,7 @@ func Define(reg *storage.Registry) *Commands {
 		Dates: func(r *Route) (created, updated *time.Time) { return &r.CreatedAt, &r.UpdatedAt },
 	}}
 	c.put = storage.Define(reg, "route.put", func(tx storage.Tx, p putRoute) (routePut, error) {
-		if err := c.keepClasses(tx, &p.Route); err != nil {
+		if err := c.keepOmitted(tx, &p.Route); err != nil {
 			return routePut{}, err
 		}
 		targets := make([]string, len(p.Route.Targets))
@@ -46,6 +46,19 @@ func Define(reg *storage.Registry) *Commands {
 	c.table.DefineManage(reg, func(r *Route) *string { return &r.ManagedBy })
 	c.table.Declare(reg, "route", tenancy.ExportJSON(tenancy.Whole[Route]))
 	return c
+}
+
+// keepOmitted completes a route that is put with those settings of the stored one that a put keeps.
+func (c *Commands) keepOmitted(r storage.Reader, route *Route) error {
+	old, err := c.table.Get(r, route.TenantID, route.ID)
+	if err != nil { // there is none, or a put has to be able to replace it
+		old = &Route{}
+	}
+
+	if err := keepClasses(r, route, old); err != nil {
+		return err
+	}
+	return keepFailover(r, route, old)
 }
 
 type putRoute struct {

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/placement/breaker"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 )
@@ -60,6 +62,8 @@ type Options struct {
 	// StackID is this node's id, Organization its organisation's name, and Supports its features.
 	StackID, Organization string
 	Supports              func() map[string]bool
+	// Circuits says which targets are avoided; nil means a new set.
+	Circuits *breaker.Set
 }
 
 // Placer decides where runs go, based on what this node knows. It is safe for concurrent use.
@@ -73,8 +77,13 @@ var _ run.Placer = (*Placer)(nil)
 
 // New returns a Placer.
 func New(o Options) *Placer {
+	o.Circuits = cmp.Or(o.Circuits, new(breaker.Set))
 	return &Placer{o: o, here: &run.Placed{Local: true}}
 }
+
+// Avoided lists the targets whose circuits are open for a tenant at this node. Only routes for which
+// Route.Avoids is true obey them.
+func (p *Placer) Avoided(tenantID string) []breaker.Key { return p.o.Circuits.Avoided(tenantID) }
 
 // Place implements run.Placer.
 func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Placed, error) {

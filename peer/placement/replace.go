@@ -42,12 +42,21 @@ func (r *Route) validateReplace() error {
 		return fault.Invalid("route.on_lost",
 			"lost_after_ms (--lost-after) must be set when on_lost is \"replace\".")
 	}
+	return r.requireRepeatable("on_lost", OnLostFail)
+}
+
+// requireRepeatable returns an error if an accepted offer forbids that field has the value "replace".
+func (r *Route) requireRepeatable(field, instead string) error {
 	for i := range r.Targets {
-		if t := &r.Targets[i]; t.Terms != nil && !t.Terms.Repeatable || t.Announced != nil && !t.Announced.Terms.Repeatable {
-			return fault.Invalid("route.on_lost",
-				"Route %s can't set on_lost to \"replace\": a run could execute twice, which the offer from %s does not allow. Set "+
-					"on_lost to \"fail\". Alternatively, ask the seller to mark the offer --repeatable, then rerun 'agentos offers use'.",
-				r.ID, t.Organization)
+		t := &r.Targets[i]
+		forbidsNow := t.Terms != nil && !t.Terms.Repeatable
+		forbidsLater := t.Announced != nil && !t.Announced.Terms.Repeatable
+
+		if forbidsNow || forbidsLater {
+			return fault.Invalid("route."+field,
+				"Route %s can't set %s to \"replace\": a run could execute twice, which the offer from %s does not allow. Set "+
+					"%[2]s to %[4]q. Alternatively, ask the seller to mark the offer --repeatable, then rerun 'agentos offers use'.",
+				r.ID, field, t.Organization, instead)
 		}
 	}
 	return nil

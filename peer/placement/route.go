@@ -61,6 +61,13 @@ type Route struct {
 	// MaxHoldMS is how long a run is held while no target can be reached; 0 holds it until its
 	// deadline.
 	MaxHoldMS int64 `json:"max_hold_ms,omitempty"`
+	// OnFailure says what happens when a target fails runs: none, avoid or replace. A put that omits it,
+	// SlowAfterMS or Sticky keeps the stored value.
+	OnFailure string `json:"on_failure,omitempty"`
+	// SlowAfterMS is the time after which a run counts as a failure of its target; 0 is no limit.
+	SlowAfterMS *int64 `json:"slow_after_ms,omitempty"`
+	// Sticky says which runs stay with one target: principal, session or user.
+	Sticky string `json:"sticky,omitempty"`
 	// ManagedBy is the set of "agentos apply" that it belongs to, or "".
 	ManagedBy string `json:"managed_by,omitempty"`
 }
@@ -196,7 +203,7 @@ func (r *Route) normalize() error {
 	case len(r.Targets) == 0 || len(r.Targets) > MaxTargets:
 		return fault.Invalid("route.targets", "route.targets must contain 1 to %d targets.", MaxTargets)
 	}
-	if err := r.Match.validate(); err != nil {
+	if err := cmp.Or(r.validateFailover(), r.Match.validate()); err != nil {
 		return err
 	}
 	seen := make(map[string]bool, len(r.Targets))

@@ -168,9 +168,13 @@ func (r *Routes) Check(ctx context.Context, by tenancy.Actor, route *Route) erro
 			return err
 		}
 	}
-	if err := r.checkClasses(ctx, route); err != nil {
+
+	// The command does this again, but an older leader would drop the settings, and a plan shows them.
+	err := r.store.View(ctx, storage.Read{}, func(s storage.Snapshot) error { return r.commands.keepOmitted(s, route) })
+	if err != nil {
 		return err
 	}
+
 	return r.checkOffers(ctx, route)
 }
 

@@ -7894,6 +7894,7 @@ components:
         redacted_by: {type: string, description: "The ruleset that redacted the request; empty if it was sent unredacted, and absent if that is not recorded."}
         hop: {type: integer, minimum: 1, description: "Of a run that is passed on: which border it crosses."}
         approvals_elsewhere: {type: boolean, description: "With `hop`: the grant for this border lacks `calls:approve`."}
+        moved: {type: boolean, description: "The route keeps conversations at their executors, but this turn goes to another one than the last."}
     CancelRequestedPayload:
       type: object
       required: [by]
