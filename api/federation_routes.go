@@ -17,12 +17,23 @@ import (
 
 func routes(c *call) resource[placement.Route, placement.Route] {
 	o := c.s.o.Routes
+	namesLimit := false // the body of a put has a limit on the data class
+
 	return resource[placement.Route, placement.Route]{
 		noun: "route", plural: "routes", param: "route_id", get: o.Get, put: o.Put, delete: o.Delete,
 		updated: func(v *placement.Route) time.Time { return v.UpdatedAt },
 		owner:   func(r *placement.Route) (id, tenantID *string) { return &r.ID, &r.TenantID },
-		check:   c.checkRedaction, notices: c.routeWarnings, plan: c.routePlanner(),
-		consequences: c.routeImpact,
+		notices: c.routeWarnings, plan: c.routePlanner(),
+		check: func(r *placement.Route) error {
+			namesLimit = r.LimitsClass()
+			return c.checkRedaction(r)
+		},
+		consequences: func(before, after *placement.Route) []string {
+			if namesLimit {
+				return c.routeImpact(before, after)
+			}
+			return append(placement.InheritanceWarnings(before, after), c.routeImpact(before, after)...)
+		},
 	}
 }
 
@@ -132,6 +143,12 @@ func (c *call) explainRoute() error {
 	}
 	if placed.Replace {
 		members = append(members, member{"on_lost", placement.OnLostReplace})
+	}
+	if placed.ReplaceFailed {
+		members = append(members, member{"on_failure", placement.OnFailureReplace})
+	}
+	if len(placed.Shares) > 0 {
+		members = append(members, member{"shares", placed.Shares})
 	}
 	return c.reply(http.StatusOK, members...)
 }

@@ -68,8 +68,7 @@ func (c *call) routeImpact(before, after *placement.Route) []string {
 	}
 
 	found := c.impactWarnings(c.auth.TenantID, func(k *impact.Checker) []string { return k.OfRoute(after) })
-	found = append(c.s.o.Placement.ClientToolWarnings(before, after), found...)
-	return append(c.s.o.Placement.LostRedactionWarnings(before, after), found...)
+	return append(c.s.o.Placement.ChangeWarnings(before, after), found...)
 }
 
 // schemaReplaced reports whether two schemas differ in more than their formatting.

@@ -284,7 +284,8 @@ func (c *call) useOffer() error {
 
 	c.judgeLocalEntries(withProbe, &used.Entry)
 
-	found := slices.Concat(entryWarnings(&used.Entry), c.protectionWarnings(used.Route), c.routeImpact(nil, used.Route))
+	found := slices.Concat(
+		entryWarnings(&used.Entry), used.Warnings, c.protectionWarnings(used.Route), c.routeImpact(nil, used.Route))
 	if used.Entry.Terms.Priced() || used.Entry.Announced != nil {
 		found = append(found, c.s.o.Offered.ReceiptWarnings(used.Entry.Organization)...)
 	}

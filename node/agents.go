@@ -246,7 +246,9 @@ func (n *Node) openSessions() {
 
 func (n *Node) openRuns() {
 	w := &n.w
-	w.placer = n.newPlacer()
+	placer, monitor := n.newPlacer()
+	w.placer = placer
+
 	w.runs = wiring.New(wiring.Options{
 		Store:         w.store,
 		Commands:      w.commands.run,
@@ -275,6 +277,9 @@ func (n *Node) openRuns() {
 		Logger:      n.log.Named("run"),
 	})
 	n.down.close("runs", w.runs.Close)
+
+	monitor.Start(w.runs.Query)
+	n.down.close("monitor of targets", monitor.Close)
 }
 
 func (n *Node) openDeleter() {

@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/peer/placement"
+	"github.com/nexixai/agentos/peer/placement/breaker"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
@@ -56,15 +57,20 @@ func (n *Node) features() map[string]bool {
 	return supports
 }
 
-// newPlacer returns what decides where runs are executed.
-func (n *Node) newPlacer() *placement.Placer {
-	return placement.New(placement.Options{
+// newPlacer returns what decides where runs are executed, and the monitor from which it learns how they end.
+func (n *Node) newPlacer() (*placement.Placer, *breaker.Monitor) {
+	circuits := new(breaker.Set)
+	monitor := breaker.NewMonitor(circuits)
+
+	placer := placement.New(placement.Options{
+		Circuits: circuits, Monitor: monitor, FreeSlots: n.freeSlots,
 		Routes: n.w.routes, Agents: n.w.catalog, Nodes: placedNodes{n}, Peers: n.federation.peers, Peerings: n.cluster.peerings,
 		Unmet:   n.federation.peers.Unmet,
 		Confirm: n.federation.peers.Confirm,
 		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: n.features,
 		LedgerStopped: n.w.ledger.Stopped, Local: n.cluster.peerings, LocalNodes: n.federation.local.Nodes,
 	})
+	return placer, monitor
 }
 
 // placedNodes adapts this cluster's nodes to placement.Nodes.

@@ -259,6 +259,8 @@ type RunForwarded struct {
 	// RedactedBy is the ruleset that redacted the request, or "" if it was sent unredacted. It is nil
 	// if that is withheld or wasn't recorded.
 	RedactedBy *string `json:"redacted_by,omitempty"`
+	// Moved says that the run's conversation leaves the executor that its route would have kept it at.
+	Moved bool `json:"moved,omitempty"`
 }
 
 // CancelRequested is the payload of run.cancel_requested.

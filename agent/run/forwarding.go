@@ -81,7 +81,7 @@ type Forwarding struct {
 	Salt      []byte     `json:"salt,omitempty"`
 	ClusterID string     `json:"cluster_id,omitempty"`
 	Sent      *SentOffer `json:"sent,omitempty"`
-	// Failover is set if the run's route replaces runs whose peer is lost.
+	// Failover is set if the run's route replaces runs that are lost or have failed.
 	Failover *Failover `json:"failover,omitempty"`
 }
 
@@ -188,6 +188,10 @@ func (f *Forwarding) Redacts() bool {
 
 // Failover is the part of a Forwarding that only runs have whose route replaces them.
 type Failover struct {
+	// OnFailure says that the run is replaced if it fails at its executor, and KeepsLost that it isn't if
+	// its executor is lost.
+	OnFailure bool `json:"on_failure,omitempty"`
+	KeepsLost bool `json:"keeps_lost,omitempty"`
 	// Earlier is the number of runs that were replaced before this one.
 	Earlier int `json:"earlier,omitempty"`
 	// Obstacle is set once something has happened that must not happen twice.
@@ -200,6 +204,12 @@ type Failover struct {
 	// ReplacedBy is the id of the run that has replaced this one.
 	ReplacedBy string `json:"replaced_by,omitempty"`
 }
+
+// ReplacesLost reports whether the run's route replaces it if its executor is lost.
+func (f *Forwarding) ReplacesLost() bool { return f.Failover != nil && !f.Failover.KeepsLost }
+
+// ReplacesFailed reports whether the run's route replaces it if it fails at its executor.
+func (f *Forwarding) ReplacesFailed() bool { return f.Failover != nil && f.Failover.OnFailure }
 
 // Obstacle is the reason why a lost run is not replaced, as details.not_replaced names it.
 type Obstacle string

@@ -14,6 +14,8 @@ type Placing struct {
 	Auth    *tenancy.Auth // with the policy context tightened by the request
 	AgentID string
 	Request *Request
+	// RunID is set if the run is going to be created, other than as a replacement.
+	RunID string
 	// Selector restricts where the run may go, in addition to the tenant's routes; nil adds no restriction.
 	Selector *Selector
 	// Hops is how many more organisations the run may cross; 0 keeps it here.
@@ -31,6 +33,10 @@ type Placing struct {
 	StepsAt *string
 	// Lost is set for a replacement, and is the target of the run that it replaces.
 	Lost *Target
+	// OnlyHealthy leaves out the targets that are avoided or accept no runs.
+	OnlyHealthy bool
+	// Home, if set, is the executor of the conversation's last turn, in the form of StepsAt.
+	Home *string
 	// Explain asks for the candidates even if there is nothing to choose between.
 	Explain bool
 }
@@ -93,6 +99,10 @@ type Target struct {
 	NoClientTools bool `json:"no_client_tools,omitempty"`
 	// RestoreValues says that the peer gets placeholders in place of marks, which are restored in its answers.
 	RestoreValues bool `json:"restore_values,omitempty"`
+	// Tier keeps the run from this target while one with a lower tier is merely busy.
+	Tier int `json:"tier,omitempty"`
+	// Moved says that the run prefers the executor of its conversation's last turn, which is another.
+	Moved bool `json:"moved,omitempty"`
 }
 
 // Placed says where a run goes, and why.
@@ -113,11 +123,19 @@ type Placed struct {
 	MaxHops *int
 	// Redact is the ruleset that the route redacts with for the first of Targets.
 	Redact string
-	// Replace says that the route replaces a run whose peer is lost.
-	Replace bool
+	// Replace says that the route replaces a run whose peer is lost, and ReplaceFailed one that fails there.
+	Replace, ReplaceFailed bool
+	// Shares are set in the explanation of a run that is drawn by its own id.
+	Shares []Share
 	// Candidates explain the choice: every place that was considered, the chosen one first. They are omitted if the run stays
 	// here because no route says otherwise, unless Placing.Explain is set.
 	Candidates []Candidate
+}
+
+// Share is the part of the runs, from 0 to 1, that one of a route's targets gets.
+type Share struct {
+	Target string  `json:"target"`
+	Share  float64 `json:"share"`
 }
 
 // Placer decides where a run goes. It answers from memory.

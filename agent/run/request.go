@@ -341,6 +341,8 @@ type Meta struct {
 	// tool. NoResale keeps the run from the offers that the tenant has accepted.
 	ExplicitTooling, NoResale bool
 	UnknownTool               error
+	// LastTurn is the run that the partner names as the previous turn of its conversation, or "".
+	LastTurn string
 
 	Chat *ChatKey // set by OpenChat
 	// EventKey identifies a trigger's event. A tenant gets one run for it, whatever the request.

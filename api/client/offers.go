@@ -277,6 +277,8 @@ type OfferUse struct {
 	NoClientTools bool `json:"no_client_tools,omitempty"`
 	// RestoreValues sets that field of the route; false keeps it.
 	RestoreValues bool `json:"restore_values,omitempty"`
+	// OnFailure sets that field of the route; "" keeps it.
+	OnFailure string `json:"on_failure,omitempty"`
 	// NoFiles keeps the calling run's files from the tool. History makes its calls in one run a conversation.
 	NoFiles bool `json:"no_files,omitempty"`
 	History bool `json:"history,omitempty"`

@@ -152,10 +152,20 @@ type RouteExplanation struct {
 	Candidates []Candidate `json:"candidates"`
 	// OnLost is "replace" if the run would start again at the next target when its peer is lost.
 	OnLost string `json:"on_lost,omitempty"`
+	// OnFailure is "replace" if the run would start again at the next target when it fails at its peer.
+	OnFailure string `json:"on_failure,omitempty"`
+	// Shares are set if such a run is drawn by its own id, so that Decision is only one possible result.
+	Shares []RouteShare `json:"shares,omitempty"`
 	// Warnings say if the ruleset in Redact redacts nothing.
 	Warnings []string `json:"warnings,omitempty"`
 	// NonRedactingRulesets says the same to programs.
 	NonRedactingRulesets NonRedactingRulesets `json:"non_redacting_rulesets,omitempty"`
+}
+
+// RouteShare is the part of the runs, from 0 to 1, that one of a route's targets gets.
+type RouteShare struct {
+	Target string  `json:"target"`
+	Share  float64 `json:"share"`
 }
 
 // NonRedactingRulesets are the ids of rulesets that change nothing in what a route sends.

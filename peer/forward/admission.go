@@ -1,15 +1,22 @@
 package forward
 
 import (
+	"math"
+	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/limiter"
 	"github.com/nexixai/agentos/peer/registry"
 )
 
 // maxRequeues is how often a refused run returns to the queue without a backoff.
 const maxRequeues = 12
+
+// patience is how many requests a run makes before it leaves an unavailable target for one of a higher
+// tier. Their pauses outlast an election at the target.
+const patience = 6
 
 const busyMessage = "The peer has reached its limit for this tenant's runs; retry later."
 
@@ -39,12 +46,8 @@ func (r *relay) returnTicket() {
 // choose returns the next target that has room and a node that can be asked, starting with the
 // current target. If there is none, it returns -1 and the grants that only lack room.
 func (r *relay) choose() (target int, peer registry.Peer, busy []limiter.Key) {
-	for i := range r.run.Targets {
-		target = (r.run.Next + i) % len(r.run.Targets)
+	for _, target = range r.candidates() {
 		t := &r.run.Targets[target]
-		if r.run.Refusals[target].Permanent {
-			continue
-		}
 		if t.Local { // offering it to this cluster queues it here
 			return target, registry.Peer{}, nil
 		}
@@ -56,6 +59,52 @@ func (r *relay) choose() (target int, peer registry.Peer, busy []limiter.Key) {
 	}
 	r.returnTicket()
 	return -1, registry.Peer{}, busy
+}
+
+// candidates returns the targets that may be asked now, starting with the current one. They are those of
+// the lowest tier that has a target worth waiting for, or all if there is none.
+func (r *relay) candidates() (targets []int) {
+	lowest := math.MaxInt
+	tiered := false
+
+	for i := range r.run.Targets {
+		target := (r.run.Next + i) % len(r.run.Targets)
+		if r.run.Refusals[target].Permanent {
+			continue
+		}
+
+		tier := r.run.Targets[target].Tier
+		tiered = tiered || tier > 0
+		targets = append(targets, target)
+		if r.worthWaiting(target) {
+			lowest = min(lowest, tier)
+		}
+	}
+
+	switch {
+	case !tiered:
+		return targets
+	case lowest == math.MaxInt: // a refusal doesn't move the run on to another tier, so they take turns here
+		slices.Sort(targets)
+		first := r.tries % len(targets)
+		return slices.Concat(targets[first:], targets[:first])
+	}
+	return slices.DeleteFunc(targets, func(target int) bool { return r.run.Targets[target].Tier != lowest })
+}
+
+// worthWaiting reports whether a target is at most busy, or hasn't been unavailable for long.
+func (r *relay) worthWaiting(target int) bool {
+	t := &r.run.Targets[target]
+	if t.Local {
+		return true
+	}
+
+	refusal, refused := r.run.Refusals[target]
+	unavailable := refused && refusal.Code != fault.RateLimited
+	if unavailable && r.tries >= patience {
+		return false
+	}
+	return slices.ContainsFunc(r.f.nodes(t), func(p registry.Peer) bool { return p.Ready })
 }
 
 // queue waits until one of the grants has room, or until the run or the peers change.

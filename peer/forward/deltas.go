@@ -14,6 +14,8 @@ type deltaRelay struct {
 	send func(event.Delta) // nil if nobody wants deltas
 	// received and sent are bytes of the present model call. They differ if values are restored.
 	received, sent int
+	// hadText says that a delta of any of the run's model calls has arrived.
+	hadText bool
 	// justAccepted says that the next stream is opened as the run begins.
 	justAccepted bool
 	// joining says that the stream was opened later, and has had no delta yet. An executor of an earlier
@@ -84,6 +86,8 @@ func (d *deltaRelay) add(fwd *outbound.Forward, theirs *event.Head, after uint64
 	if e.Type != event.ModelDelta { // the protocol may gain other kinds of frames
 		return
 	}
+
+	d.hadText = true
 
 	wellFormed := err == nil && e.TenantID == theirs.TenantID && e.RunID == theirs.RunID
 	continues := d.continuesAt(e.Payload.Offset)

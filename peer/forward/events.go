@@ -8,6 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/sse"
@@ -36,6 +37,9 @@ type group struct {
 	files  []file.Description // of the run's output
 	turn   event.Type         // the last event that says whether the run waits, or ""
 	deltas *deltaRelay
+
+	// modelFailed says that a model call has failed on the executor's side, if the route replaces such runs.
+	modelFailed bool
 }
 
 // add checks one frame and adds its event. Partial answers are passed on at once.
@@ -72,6 +76,9 @@ func (g *group) add(f *frame) error {
 	if event.Type(v.Type) == event.RunCompleted {
 		g.files = resultsOf(g.it.RunID, v.Payload)
 	}
+	if event.Type(v.Type) == event.ModelCompleted && g.it.ReplacesFailed() {
+		g.modelFailed = g.modelFailed || run.Blame{}.OnExecutor(event.ModelCompleted, v.Payload)
+	}
 	g.deltas.follow(g.it, event.Type(v.Type))
 	g.Events = append(g.Events, kept)
 	g.last, g.lastID = v.Sequence, string(v.ID)
@@ -107,6 +114,7 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 		return err
 	}
 	if len(g.Events) > 0 {
+		g.MayReplace = g.final == event.RunFailed && it.ReplacesFailed()
 		if err := r.append(g.Relay); err != nil {
 			return err
 		}
@@ -116,6 +124,11 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 		r.input = nil
 		if g.turn != "" {
 			r.setWaits(g.turn == event.RunWaiting && it.Target().Waiting)
+		}
+	}
+	if g.final == "" && g.modelFailed {
+		if err := r.abandon(); err != nil {
+			return err
 		}
 	}
 	if g.final == "" {

@@ -27,6 +27,7 @@ type Runs interface {
 	Withdraw(ctx context.Context, l run.Lease, attempt uint64, why run.Refusal) error
 	Relay(ctx context.Context, r outbound.Relay) (last uint64, err error)
 	GiveUp(ctx context.Context, l run.Lease, attempt uint64, failure *fault.Error) error
+	Abandon(ctx context.Context, l run.Lease, attempt, last uint64) (replaced bool, err error)
 	RecordAck(ctx context.Context, l run.Lease, late *run.LateResult) error
 	RecordNoLine(ctx context.Context, l run.Lease, neverArrived bool) error
 	LetGo(ctx context.Context, l run.Lease, after uint64) (gone bool, err error)

@@ -42,6 +42,8 @@ type Use struct {
 	NoClientTools bool `json:"no_client_tools"`
 	// RestoreValues sets that field of the route; false keeps it.
 	RestoreValues bool `json:"restore_values"`
+	// OnFailure sets that field of the route; "" keeps it.
+	OnFailure string `json:"on_failure"`
 	// NoFiles and History are options of a tool: see tool.AgentConfig.
 	NoFiles bool `json:"no_files"`
 	History bool `json:"history"`
@@ -56,6 +58,8 @@ type Used struct {
 	Entry Entry            `json:"entry"`
 	Route *placement.Route `json:"route"`
 	Tool  *agent.Tool      `json:"tool,omitempty"`
+	// Warnings say if the seller has inherited a class limit from the route's other targets.
+	Warnings []string `json:"-"`
 }
 
 // Use accepts an offer for by's tenant: it writes a route with the offer's terms and details, and the
@@ -93,6 +97,12 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 			return nil, 0, err
 		}
 	}
+	if u.OnFailure != "" {
+		invalid := placement.ValidOnFailure("use.on_failure", u.OnFailure)
+		if err := cmp.Or(invalid, feature.RouteFailover.Check(ctx, c.o.Store, storage.Read{})); err != nil {
+			return nil, 0, err
+		}
+	}
 	entry, err := c.localEntry(ctx, by.Auth, organization, agentID)
 	if entry == nil && err == nil {
 		entry, err = c.current(ctx, by.Auth.TenantID, organization, agentID)
@@ -103,15 +113,24 @@ func (c *Catalog) Use(ctx context.Context, by tenancy.Actor, organization, agent
 	if err := u.unchanged(entry); err != nil {
 		return nil, 0, err
 	}
-	route, edition, err := c.routeFor(ctx, by.Auth.TenantID, entry, &u)
+	route, old, err := c.routeFor(ctx, by.Auth.TenantID, entry, &u)
 	if err != nil {
 		return nil, 0, err
 	}
+
 	used := &Used{Entry: *entry}
+	if u.MaxDataClassification == "" {
+		used.Warnings = placement.InheritanceWarnings(old, route)
+	}
 	if used.Tool, err = c.putTool(ctx, by, entry, &route.Targets[entry.targetIn(route)], &u); err != nil {
 		return nil, 0, err
 	}
-	by.Editions = edition
+
+	by.Editions = tenancy.NoEdition
+	if old != nil {
+		by.Editions = tenancy.Edition(old.UpdatedAt)
+	}
+
 	stored, _, index, err := c.o.Routes.Put(ctx, by, *route)
 	used.Route = stored
 	used.Entry.compare(stored)
@@ -182,26 +201,25 @@ func (c *Catalog) current(ctx context.Context, tenantID, organization, agentID s
 	return new(o.entry(p.Organization)), nil
 }
 
-// routeFor returns the route that uses the offer, and the edition of the stored one that it replaces.
-func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Use) (_ *placement.Route, edition string, err error) {
+// routeFor returns the route that uses the offer, and the stored one that it replaces, or nil.
+func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Use) (_, old *placement.Route, err error) {
 	routes, err := c.o.Routes.ForAgents(ctx, tenantID)
 	if err != nil {
-		return nil, "", err
+		return nil, nil, err
 	}
 	_, _, err = c.o.Agents.GetAgent(ctx, storage.Read{}, tenantID, e.AgentID)
 	if err != nil && !fault.Is(err, fault.NotFound) {
-		return nil, "", err
+		return nil, nil, err
 	}
 	route := placement.Route{ID: identifier(id.Route, e.Organization+"_"+e.AgentID), Match: placement.Match{AgentID: e.AgentID}}
 	unsupported := feature.TimeLimits.Check(ctx, c.o.Store, storage.Read{})
 	if unsupported != nil && !fault.Is(unsupported, fault.UnsupportedCapability) {
-		return nil, "", unsupported
+		return nil, nil, unsupported
 	}
 	route.AdoptTimeout = unsupported == nil
 
-	edition = tenancy.NoEdition
-	if old := routes[e.AgentID]; old != nil {
-		route, edition = *old, tenancy.Edition(old.UpdatedAt)
+	if old = routes[e.AgentID]; old != nil {
+		route = *old
 		route.Targets = slices.Clone(old.Targets)
 	} else if err == nil {
 		route.Targets = []placement.Target{{Local: true}}
@@ -209,12 +227,15 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	i := e.targetIn(&route)
 	if i < 0 {
 		if i = len(route.Targets); i > 0 && !u.Also {
-			return nil, "", fault.New(fault.Conflict,
+			return nil, nil, fault.New(fault.Conflict,
 				"Cannot accept the offer: the tenant already runs agent %s locally or through a route; use --also to add seller "+
 					"%s as another destination.",
 				e.AgentID, e.Organization).With("field", "use.also")
 		}
-		route.Targets = append(route.Targets, placement.Target{Organization: e.Organization, SellerTenantID: e.sellerID})
+
+		added := placement.Target{Organization: e.Organization, SellerTenantID: e.sellerID}
+		added.MaxDataClassification = route.InheritedClass()
+		route.Targets = append(route.Targets, added)
 	}
 	t := &route.Targets[i]
 	switch {
@@ -231,7 +252,12 @@ func (c *Catalog) routeFor(ctx context.Context, tenantID string, e *Entry, u *Us
 	if u.Announced {
 		t.Announced = e.Announced
 	}
-	return &route, edition, nil
+
+	if u.OnFailure != "" {
+		route.OnFailure = u.OnFailure
+		route.SlowAfterMS = nil // the put keeps it if it still applies
+	}
+	return &route, old, nil
 }
 
 // putTool creates the tool that u asks for, or updates the one that an earlier use has created, and notes

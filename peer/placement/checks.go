@@ -298,6 +298,11 @@ func (d *decision) checkDistance(o *option) {
 // would wait for it.
 func (d *decision) checkLoad(o *option, p *Peer) {
 	switch {
+	case p.Reachable && p.Ready && reportsUnavailable(&p.Peer, &d.in.Asked):
+		if p.FreeSlots <= 0 {
+			o.idle = 1
+		}
+		o.check("live", true, "", "The node accepts runs, but has marked its offer as unavailable: runs will probably fail.")
 	case p.Reachable && p.Ready && p.FreeSlots > 0:
 		o.check("live", true, "", "The node is healthy and has capacity for %d more runs.", p.FreeSlots)
 	case p.Reachable && p.Ready:

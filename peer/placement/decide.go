@@ -23,6 +23,10 @@ type Decision struct {
 	noHops string
 	// cause is a sentence without its full stop that explains Missing, or "".
 	cause string
+
+	route *Route // nil if none matches
+	// passed are the peerings of the avoided targets that would have got the run.
+	passed []string
 }
 
 // found reports whether there is a place for the run.
@@ -35,9 +39,9 @@ func (d *Decision) found() bool { return d.Local || len(d.Targets) > 0 }
 // places. Without a matching route, that is this cluster or, if the caller has a selector, every place. Places that the selector,
 // the agreement, the grant, the data class or the region doesn't allow are removed.
 //
-// The others are ordered. Places with free capacity go before those without, and places that respond before those that don't.
-// Then come the preferred tier and the weights, which are applied by a hash of the conversation, the session, the user or the principal, so that
-// the same caller stays at the same place. In a tie, this cluster goes first.
+// The others are ordered. Places that accept runs go before those that don't, and among them, avoided ones go last. Then come the
+// executor of the conversation's last turn, free capacity, the preferred tier and the weights. Those are applied by a hash of the
+// run's key, so that runs with the same key stay at the same place. In a tie, this cluster goes first.
 func Decide(in *Input) *Decision {
 	d := newDecision(in)
 	for i := range in.Here.Nodes {
@@ -55,9 +59,10 @@ func Decide(in *Input) *Decision {
 	if in.Asked.Explain || !slices.ContainsFunc(d.options, func(o *option) bool { return o.ok }) { // a refusal explains, too
 		add(false)
 	}
+	d.rankByHistory()
 	d.unknown()
 	slices.SortFunc(d.options, (*option).compare)
-	made := &Decision{Placed: d.placed(), agent: in.Here.Agent}
+	made := &Decision{Placed: d.placed(), agent: in.Here.Agent, route: d.route, passed: d.passedOver()}
 	if !made.found() {
 		made.Missing = []string{}
 		made.resale = in.Asked.NoResale && d.route != nil && slices.ContainsFunc(d.route.Targets, func(t Target) bool { return t.Terms != nil })
@@ -96,6 +101,7 @@ type decision struct {
 	route    *Route // nil if none matches
 	required []string
 	key      string
+	drawn    bool // key is the run's own id
 	options  []*option
 
 	hostsPartners bool
@@ -123,7 +129,8 @@ func newDecision(in *Input) *decision {
 	}
 	slices.Sort(d.required)
 	d.required = slices.Compact(d.required)
-	d.key, d.hostsPartners = d.sticky(), hostsPartners(in)
+	d.key, d.drawn = d.sticky()
+	d.hostsPartners = hostsPartners(in)
 	return d
 }
 
@@ -155,16 +162,17 @@ func (m *Match) is(a *run.Placing, tier string) bool {
 	return true
 }
 
-// sticky returns the key that runs share if they are to stay at one place: the conversation, else the session, else the user, else StickyLabel, else the
-// agent and the principal. It includes the tenant and the route, so that two canary routes don't select the same callers.
-func (d *decision) sticky() string {
+// sticky returns the key that runs share if they are to stay at one place: the conversation, else the session, else the user, else
+// StickyLabel, else the agent and the principal. Route.Sticky can put the user first, and replace the last by the run's own id. The key
+// includes the tenant and the route, so that two canary routes don't select the same callers.
+func (d *decision) sticky() (key string, drawn bool) {
 	a, c := &d.in.Asked, &d.in.Asked.Request.Context
-	routeID := ""
-	if d.route != nil {
-		routeID = d.route.ID
-	}
+	route := cmp.Or(d.route, &Route{})
+
 	kind, value := "principal", a.AgentID+"\x00"+a.Auth.Principal.ID
 	switch label := c.Labels[StickyLabel]; {
+	case route.Sticky == StickyUser && c.UserID != "":
+		kind, value = "user", c.UserID
 	case a.Request.Conversation != nil:
 		kind, value = "session", a.Request.Conversation.ID
 	case c.SessionID != "":
@@ -173,8 +181,11 @@ func (d *decision) sticky() string {
 		kind, value = "user", c.UserID
 	case label != "":
 		kind, value = "label", norm.NFC.String(label)
+	case route.splits():
+		kind, value = "run", a.RunID
 	}
-	return d.tenantID + "\x00" + routeID + "\x00" + kind + "\x00" + value
+
+	return d.tenantID + "\x00" + route.ID + "\x00" + kind + "\x00" + value, kind == "run"
 }
 
 // placed builds the result from the ordered options.
@@ -209,9 +220,13 @@ func (d *decision) placed() *run.Placed {
 		d.addTarget(p, o)
 	}
 
-	replaces := d.route != nil && d.route.OnLost == OnLostReplace
-	p.Replace = replaces && (len(p.Targets) > 0 || d.in.Asked.Lost != nil)
+	forwarded := len(p.Targets) > 0 || d.in.Asked.Lost != nil
+	if d.route != nil && forwarded {
+		p.Replace = d.route.OnLost == OnLostReplace
+		p.ReplaceFailed = d.route.OnFailure == OnFailureReplace
+	}
 
+	p.Shares = d.shares()
 	return p
 }
 
@@ -231,6 +246,8 @@ func (d *decision) addTarget(p *run.Placed, o *option) {
 		o.target.AdoptTimeout = d.route.AdoptTimeout && o.target.TimeLimits
 		o.target.NoClientTools = d.route.NoClientTools && !o.local
 		o.target.RestoreValues = d.route.RestoreValues && !o.local
+		o.target.Tier = d.tierOf(o)
+		o.target.Moved = d.hasHome() && !o.home
 	}
 
 	switch {

@@ -22,6 +22,8 @@ type Input struct {
 	Peers  []Peer
 	// Unmet are paired organisations none of whose nodes has ever answered. They only serve to explain.
 	Unmet []registry.Peer
+	// Avoided says whose circuits are open for the run's tenant and agent, by peering; "" is this cluster.
+	Avoided map[string]bool
 }
 
 // Here describes this cluster, as seen from one of its nodes.
@@ -32,6 +34,8 @@ type Here struct {
 	Agent bool
 	Tier  string
 	Nodes []Node
+	// Full says that no member has a free worker.
+	Full bool
 	// Supports returns the features of this cluster; nil means none.
 	Supports func() map[string]bool
 	// LedgerStopped is Options.LedgerStopped, and may be nil.

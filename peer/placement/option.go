@@ -35,6 +35,10 @@ type option struct {
 	score  float64
 	draw   float64
 	tie    float64 // decides between nodes of one name, whose draws are equal
+
+	via     *Target // the route's target that has determined the score
+	avoided bool    // its circuit is open
+	home    bool    // it has executed the conversation's last turn
 }
 
 // compare orders options by preference, the best first.
@@ -46,8 +50,20 @@ func (o *option) compare(p *option) int {
 		return cmp.Or(order(o.led, p.led), order(o.local, p.local), o.byName(p))
 	}
 	return cmp.Or(
-		cmp.Compare(o.idle, p.idle), order(!o.second, !p.second), order(!o.spare, !p.spare), cmp.Compare(o.score, p.score),
+		o.rank(p), cmp.Compare(o.score, p.score),
 		order(o.local, p.local), cmp.Compare(o.draw, p.draw), cmp.Compare(o.tie, p.tie), o.byName(p),
+	)
+}
+
+// rank compares two eligible options by everything that comes before the weights.
+func (o *option) rank(p *option) int {
+	return cmp.Or(
+		cmp.Compare(max(o.idle, 1), max(p.idle, 1)), // whether they accept runs
+		order(!o.avoided, !p.avoided),
+		order(o.home, p.home),
+		cmp.Compare(o.idle, p.idle),
+		order(!o.second, !p.second),
+		order(!o.spare, !p.spare),
 	)
 }
 
@@ -127,6 +143,7 @@ func (d *decision) weigh(o *option) bool {
 		}
 		if better := !led || o.spare && !spare || o.spare == spare && score < o.score; better {
 			o.spare, o.score, o.named = spare, score, t.StackID != ""
+			o.via = t
 		}
 		if t.Terms != nil && !o.local {
 			o.target.Terms, o.pinned = t.TermsAt(d.in.Now), t.Pinned

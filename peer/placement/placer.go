@@ -43,7 +43,7 @@ type Agents interface {
 
 var _ Agents = (*agent.Catalog)(nil)
 
-// Options configure a Placer. All fields but Unmet, LedgerStopped, Confirm, Local and LocalNodes are required.
+// Options configure a Placer. Routes, Agents, Nodes, Peers, Peerings and this node's description are required.
 type Options struct {
 	Routes   *Routes
 	Agents   Agents
@@ -64,6 +64,10 @@ type Options struct {
 	Supports              func() map[string]bool
 	// Circuits says which targets are avoided; nil means a new set.
 	Circuits *breaker.Set
+	// Monitor, if set, reports the results of the placed runs to Circuits.
+	Monitor *breaker.Monitor
+	// FreeSlots, if set, returns how many runs each member could start now.
+	FreeSlots func() map[string]int
 }
 
 // Placer decides where runs go, based on what this node knows. It is safe for concurrent use.
@@ -80,10 +84,6 @@ func New(o Options) *Placer {
 	o.Circuits = cmp.Or(o.Circuits, new(breaker.Set))
 	return &Placer{o: o, here: &run.Placed{Local: true}}
 }
-
-// Avoided lists the targets whose circuits are open for a tenant at this node. Only routes for which
-// Route.Avoids is true obey them.
-func (p *Placer) Avoided(tenantID string) []breaker.Key { return p.o.Circuits.Avoided(tenantID) }
 
 // Place implements run.Placer.
 func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Placed, error) {
@@ -105,6 +105,7 @@ func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Pla
 	case made.found() && a.Lost != nil:
 		return p.onlyRepeatable(&a, made.Placed)
 	case made.found():
+		p.watch(&a, made)
 		return made.Placed, nil
 	case made.resale, p.isCustomer(a.Auth) && made.withdrawn(), !made.agent && made.RouteID == "" && a.Selector == nil:
 		return nil, fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for a list.")
@@ -171,9 +172,11 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 	case !fault.Is(err, fault.NotFound):
 		return nil, err
 	}
+	p.addHealth(in)
 	made := Decide(in)
 	if (a.Explain || !made.found()) && p.confirm(ctx, a, routes) {
 		in.Peers, complete = p.peers(a, routes)
+		p.addHealth(in)
 		made = Decide(in)
 	}
 	if a.Explain || !made.found() {
@@ -182,6 +185,8 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 		}
 		made = Decide(in)
 	}
+
+	made = p.tryAvoided(in, made)
 	made.MaxHops = maxHops
 	return made, nil
 }

@@ -45,40 +45,6 @@ func (p *Placer) OverlapWarnings(ctx context.Context, tenantID string, given ...
 	return warnings
 }
 
-// LostRedactionWarnings names the targets that get unredacted runs since a route was replaced.
-func (p *Placer) LostRedactionWarnings(before, after *Route) (warnings []string) {
-	if before == nil { // the route is new
-		return nil
-	}
-
-	members := p.o.Nodes.Nodes()
-	earlier := before.remoteTargets(members)
-
-	for _, target := range after.remoteTargets(members) {
-		ruleset := before.Redact
-		if i := slices.IndexFunc(earlier, target.samePeer); i >= 0 {
-			ruleset = before.RedactionOf(earlier[i])
-		}
-
-		if ruleset != "" && after.RedactionOf(target) == "" {
-			warnings = append(warnings, fmt.Sprintf("Route %s no longer applies the ruleset %s: runs go to %s unredacted. "+
-				"To keep the redaction, put the route again with that ruleset.", after.ID, ruleset, target.place()))
-		}
-	}
-	return warnings
-}
-
-// ClientToolWarnings warns if a route has stopped withholding the client's tools since it was replaced.
-func (p *Placer) ClientToolWarnings(before, after *Route) []string {
-	withheld := before != nil && before.NoClientTools
-	if !withheld || after.NoClientTools || len(after.remoteTargets(p.o.Nodes.Nodes())) == 0 {
-		return nil
-	}
-
-	return []string{fmt.Sprintf("Route %s no longer withholds the client's tools: its partners can call them. "+
-		"To prevent that, put the route again with no_client_tools (--no-client-tools).", after.ID)}
-}
-
 // UnroutedWarnings warns if a tool that names an organisation can send an agent's runs there without
 // a route, and therefore without any of a route's protection.
 func (p *Placer) UnroutedWarnings(ctx context.Context, tenantID, agentID, organization string) []string {
@@ -117,6 +83,9 @@ func (p *Placer) TargetWarnings(ctx context.Context, by *tenancy.Auth, route *Ro
 	if route.OnLost == OnLostReplace && len(route.Targets) == 1 {
 		warnings = append(warnings, fmt.Sprintf(
 			"Route %s has only one target, so lost runs can't be replaced; add a second target.", route.ID))
+	} else if route.Avoids() && len(route.Targets) == 1 {
+		warnings = append(warnings, fmt.Sprintf(
+			"Route %s has only one target, so it can't avoid a failing one; add a second target.", route.ID))
 	}
 	return warnings
 }

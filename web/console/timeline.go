@@ -73,6 +73,8 @@ type journalPayload struct {
 	HistoryDropped int64  `json:"history_dropped"`
 	// RedactedBy is nil if the event doesn't say whether a forwarded run was redacted.
 	RedactedBy *string `json:"redacted_by"`
+	// Moved says that a forwarded turn has left the executor of its conversation.
+	Moved bool `json:"moved"`
 	// TimeoutMS is the time limit that run.extended reports.
 	TimeoutMS int64 `json:"timeout_ms"`
 	// Terms are those of a partner's offer. Withheld marks an event whose content its executor keeps to itself.
@@ -344,6 +346,9 @@ func (t *timeline) ofRun(e *client.Event, p *journalPayload, kind string) *item 
 
 		i.Title = "Forwarded to " + p.Organization
 		i.Notes = append(i.Notes, p.StackID)
+		if p.Moved {
+			i.Notes = append(i.Notes, "the conversation has moved")
+		}
 		if p.RouteID != "" {
 			i.Notes = append(i.Notes, "by the route "+p.RouteID)
 		}

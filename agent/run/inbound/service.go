@@ -212,6 +212,9 @@ func (s *Service) PrepareInbound(ctx context.Context, a *Arrival) (*Inbound, err
 	if s.session != nil {
 		args.Session = s.session.ID()
 	}
+	if a.Turn != nil && len(a.Turn.Earlier) > 0 {
+		a.Meta.LastTurn = a.Turn.Earlier[0]
+	}
 	if err := s.runs.Place(ctx, args, a.By.Auth, &a.Request, &a.Meta, false); err != nil {
 		if fault.Is(err, fault.UnsupportedCapability) { // others must not learn where else our runs could go, and why not
 			err = fault.New(fault.UnsupportedCapability, "No eligible node can execute this run.").Because(err)

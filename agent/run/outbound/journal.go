@@ -26,6 +26,12 @@ type Relay struct {
 	Input *run.InputDigest `json:"input,omitempty"`
 	// Restores says that the run was offered with placeholders, so that its events may grow.
 	Restores bool `json:"-"`
+	// MayReplace says that the last event is run.failed, and that the run's route replaces failed runs.
+	MayReplace bool `json:"-"`
+	// Replacement is set for such an event, which is then the only one. The new run's id is derived from
+	// SeedID, because the executor has chosen the event's id.
+	Replacement *replacementPlan `json:"replacement,omitempty"`
+	SeedID      string           `json:"seed_id,omitempty"`
 }
 
 // maxJournal limits the number of events in the journal of a run that another organisation executes.
@@ -65,7 +71,7 @@ func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
 			}
 		}
 		for _, raw := range events {
-			if err := copyEvent(tx, st, f, raw, packed); err != nil {
+			if err := copyEvent(tx, st, f, raw, packed, &a); err != nil {
 				return err
 			}
 		}
@@ -97,7 +103,8 @@ func CompletedLate(deadline, ended, came time.Time) bool {
 }
 
 // copyEvent adds an envelope to the journal unchanged, unless it is stored already, and applies it to the run.
-func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, stored bool) error {
+// relayed is nil for an event that was pushed.
+func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, stored bool, relayed *Relay) error {
 	v, err := event.ScanOwn(raw)
 	if err != nil {
 		return fault.Invalid("events", "An event is malformed.").Because(err)
@@ -152,10 +159,15 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, st
 	if err := followWait(tx, st, f, event.Type(v.Type), v.Payload, at); err != nil {
 		return err
 	}
-	if err := st.Notify(tx, string(v.ID), event.Type(v.Type), at); err != nil {
+	if err := st.AddSpendToAncestors(tx, before); err != nil {
 		return err
 	}
-	return st.AddSpendToAncestors(tx, before)
+	if relayed != nil && relayed.Replacement != nil { // before webhooks are told, which name the replacement
+		if err := replaceFailed(tx, st, f, relayed, raw); err != nil {
+			return err
+		}
+	}
+	return st.Notify(tx, string(v.ID), event.Type(v.Type), at)
 }
 
 // CheckReadable refuses payloads from other organisations that readers of the run could not use: a final event has to say how the run
@@ -341,7 +353,7 @@ func (in *ingest) add(r *ingested, sequence uint64, received []byte) (Verdict, e
 		kept = restored
 	}
 
-	if err := copyEvent(in.tx, r.st, r.fwd, kept, false); err != nil {
+	if err := copyEvent(in.tx, r.st, r.fwd, kept, false, nil); err != nil {
 		return Verdict{Reason: event.TypeNotAllowed}, nil //nolint:nilerr // the verdict is the answer
 	}
 	if restored != nil {

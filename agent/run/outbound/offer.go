@@ -340,15 +340,18 @@ func evalGiveUp(tx storage.Tx, a giveUpArgs) (none struct{}, err error) {
 }
 
 // recordRefusal records why the current target does not take the run, and moves on to the next one that has not permanently refused. It
-// returns false if there is none.
+// returns false if there is none. After a temporary refusal, only the relay moves on to a higher tier.
 func recordRefusal(f *run.Forwarding, why run.Refusal) bool {
 	if f.Refusals == nil {
 		f.Refusals = make(map[int]run.Refusal)
 	}
 	f.Refusals[f.Next], f.LastRefusal = why, &why
+
+	tier := f.Target().Tier
 	for range f.Targets {
 		f.Next = (f.Next + 1) % len(f.Targets)
-		if !f.Refusals[f.Next].Permanent {
+		inTier := why.Permanent || f.Target().Tier <= tier
+		if inTier && !f.Refusals[f.Next].Permanent {
 			return true
 		}
 	}

@@ -33,6 +33,7 @@ func forwardedEvent(f *run.Forwarding, runID string) *payload.RunForwarded {
 	t := f.Target()
 	p := &payload.RunForwarded{StackID: t.StackID, Organization: t.Organization, RouteID: f.RouteID, RemoteRunID: runID}
 	p.RedactedBy = new(f.RedactedBy())
+	p.Moved = t.Moved
 	if len(f.Via) > 0 {
 		p.Hop, p.ApprovalsElsewhere = hopNumber(f), !t.Approving
 	}

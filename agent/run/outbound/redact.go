@@ -92,9 +92,11 @@ func forTarget(f *run.Forwarding, raw []byte) ([]byte, error) {
 		p.RedactedBy = nil
 	case p.Organization == t.Organization && t.Terms != nil && !strings.Contains(p.RouteID, t.Organization):
 		p.RouteID = ""
-	default:
+	case !p.Moved:
 		return slices.Clone(raw), nil
 	}
+
+	p.Moved = false
 	body, err := payload.Encode(&p)
 	return bytes.Replace(raw, v.Payload, body, 1), err
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
-// If its route says so, a run whose peer is lost is replaced: the command that fails it creates a
-// new run, which is placed anew. The new run's record is a copy, so it has the same Constraints.
+// If its route says so, a run that is lost or has failed is replaced: the command that fails it
+// creates a new run, which is placed anew. The new run's record is a copy, so it has the same Constraints.
 
 const (
 	// maxReplacements limits how often the work of one request is started again.
@@ -33,37 +33,55 @@ const (
 // endLost fails a run whose peer is lost, and replaces it if its route says so and nothing is in
 // the way. The error says which of the two has happened.
 func endLost(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replacementPlan, eventID string, why *fault.Error) error {
-	if f.Failover == nil {
+	if !f.ReplacesLost() {
 		return st.EndFailed(tx, eventID, why)
 	}
 	if err := st.AbandonAccount(tx); err != nil { // what it has spent is not left for the replacement
 		return err
 	}
-	runID := id.Derive(id.Run, eventID, 0)
-	err := storage.Attempt(tx, func() error { return replaceRun(tx, st, f, plan, runID) })
-	if state.Unreadable(err) { // the run has to end all the same
-		err = run.ObstacleRefused
-	}
+
+	runID, err := replace(tx, st, f, plan, eventID)
 	if o, ok := errors.AsType[run.Obstacle](err); ok {
-		why.Message += " The run was not replaced, because " + o.Error() + "."
+		why.Message += notReplaced(o)
 		return st.EndFailed(tx, eventID, why.With("not_replaced", string(o)))
 	}
 	if err != nil {
 		return err
 	}
+
+	why.Message = f.Target().Organization + " became unreachable and may have started the run; any later result will be ignored." +
+		replacedBy(runID)
+	return st.EndFailed(tx, eventID, why.With("replaced_by", runID))
+}
+
+func notReplaced(o run.Obstacle) string {
+	return " The run was not replaced, because " + o.Error() + "."
+}
+
+func replacedBy(runID string) string {
+	return " The run was replaced by " + runID + ", so its work may be done twice."
+}
+
+// replace creates and records the replacement of a run, whose id it derives from seedID. If the error is
+// an obstacle, nothing has been written.
+func replace(tx storage.Tx, st *state.State, f *run.Forwarding, plan *replacementPlan, seedID string) (runID string, err error) {
+	runID = id.Derive(id.Run, seedID, 0)
+	err = storage.Attempt(tx, func() error { return replaceRun(tx, st, f, plan, runID) })
+	if state.Unreadable(err) { // the run has to end all the same
+		err = run.ObstacleRefused
+	}
+	if err != nil {
+		return "", err
+	}
+
 	f.Failover.ReplacedBy = runID
 	if err := st.SaveForwarding(tx, f); err != nil {
-		return err
+		return "", err
 	}
-	peer := f.Target().Organization
+
 	by := tenancy.By{TenantID: st.TenantID, Principal: tenancy.NodePrincipal}
-	err = by.Audit(tx, "run.replace", "run/"+st.RunID, map[string]any{"replaced_by": runID, "organization": peer})
-	if err != nil {
-		return err
-	}
-	why.Message = peer + " became unreachable and may have started the run; any later result will be ignored. " +
-		"The run was replaced by " + runID + ", so its work may be done twice."
-	return st.EndFailed(tx, eventID, why.With("replaced_by", runID))
+	details := map[string]any{"replaced_by": runID, "organization": f.Target().Organization}
+	return runID, by.Audit(tx, "run.replace", "run/"+st.RunID, details)
 }
 
 // replaceRun creates the run that takes the place of st, which is about to fail. The error is an
@@ -327,24 +345,50 @@ type replacementPlan struct {
 	Obstacle run.Obstacle    `json:"obstacle,omitempty"`
 }
 
-// planReplacement places the replacement of a run that is about to be given up as lost. It returns
-// nil if the run's route didn't replace runs when it was placed.
-func (s *Service) planReplacement(ctx context.Context, l run.Lease) (*replacementPlan, error) {
+// cause is why a run is to be replaced.
+type cause int
+
+const (
+	peerLost    cause = iota
+	runFailed         // the executor has reported that
+	modelFailed       // the executor would go on retrying
+)
+
+// planReplacement places the replacement of a run that is about to end. It returns nil if the run's route
+// didn't replace runs for that cause when it was placed.
+func (s *Service) planReplacement(ctx context.Context, l run.Lease, why cause) (*replacementPlan, error) {
 	var a run.Assignment
 	var f *run.Forwarding
+	var home *string
+	wanted := false
+
 	err := s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
 		var st *state.State
-		if st, f, err = readRelayed(r, l); err == nil && f.Failover != nil {
-			a, err = service.ReadAssignment(r, st)
+		if st, f, err = readRelayed(r, l); err != nil {
+			return err
 		}
+
+		wanted = f.ReplacesFailed()
+		if why == peerLost {
+			wanted = f.ReplacesLost()
+		}
+		if !wanted {
+			return nil
+		}
+
+		if home, err = state.LastExecutor(r, st.TenantID, st.AgentID, st.Previous); err != nil {
+			return err
+		}
+		a, err = service.ReadAssignment(r, st)
 		return err
 	})
-	if err == nil && f.Failover == nil {
+	if err == nil && !wanted {
 		return nil, nil
 	}
+
 	plan := new(replacementPlan)
 	if err == nil {
-		plan.Next, err = s.placeAgain(ctx, &a, f)
+		plan.Next, err = s.placeAgain(ctx, &a, f, home, why)
 	}
 	switch o, ok := errors.AsType[run.Obstacle](err); {
 	case ok:
@@ -358,17 +402,22 @@ func (s *Service) planReplacement(ctx context.Context, l run.Lease) (*replacemen
 }
 
 // placeAgain returns the forwarding of a new run like a, whose own is f.
-func (s *Service) placeAgain(ctx context.Context, a *run.Assignment, f *run.Forwarding) (*run.Forwarding, error) {
-	asked := run.Placing{Auth: &a.Auth, AgentID: a.AgentID, Request: &a.Request, Hops: f.Hops + 1, Lost: f.Target()}
+func (s *Service) placeAgain(ctx context.Context, a *run.Assignment, f *run.Forwarding, home *string, why cause) (*run.Forwarding, error) {
+	asked := run.Placing{
+		Auth: &a.Auth, AgentID: a.AgentID, Request: &a.Request, Hops: f.Hops + 1, Lost: f.Target(),
+		Home: home, OnlyHealthy: why == modelFailed,
+	}
 	if r := f.Failover.Restrictions; r != nil {
 		asked.Selector, asked.Features, asked.StepsAt = r.Selector, r.Features, r.StepsAt
 	}
 	placed, err := s.placer.Place(ctx, asked, true)
 	switch {
-	case fault.Is(err, fault.NotFound), fault.Is(err, fault.UnsupportedCapability), err == nil && !placed.Replace:
+	case fault.Is(err, fault.NotFound), fault.Is(err, fault.UnsupportedCapability):
 		return nil, run.ObstacleNoTarget
 	case err != nil:
 		return nil, err
+	case why == peerLost && !placed.Replace, why != peerLost && !placed.ReplaceFailed:
+		return nil, run.ObstacleNoTarget
 	}
 	next := &run.Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact}
 	if placed.Local {
@@ -398,6 +447,9 @@ func remainingTargets(f *run.Forwarding, plan *replacementPlan) *run.Forwarding 
 	keepWithholding(f, next.Targets)
 	next.Given, next.Hops, next.Subcontracts = f.Given, f.Hops, f.Subcontracts
 	next.KeepsDeadline = f.KeepsDeadline || f.AdoptedMS > 0
-	next.Failover = &run.Failover{Earlier: f.Failover.Earlier + 1, Restrictions: f.Failover.Restrictions, Excluded: excluded}
+	next.Failover = &run.Failover{
+		OnFailure: f.Failover.OnFailure, KeepsLost: f.Failover.KeepsLost,
+		Earlier: f.Failover.Earlier + 1, Restrictions: f.Failover.Restrictions, Excluded: excluded,
+	}
 	return &next
 }

@@ -55,8 +55,12 @@ func NewScreener(o ScreenerOptions) *Screener {
 func (s *Screener) PlanForwarding(ctx context.Context, c *run.Constraints, asked *run.Placing, placed *run.Placed) (*run.Forwarding, error) {
 	f := &run.Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact}
 	prepareReceipts(f, s.clusterID)
-	if placed.Replace {
-		f.Failover = &run.Failover{Restrictions: &run.Restrictions{Selector: asked.Selector, Features: asked.Features, StepsAt: asked.StepsAt}}
+	if placed.Replace || placed.ReplaceFailed {
+		f.Failover = &run.Failover{
+			OnFailure:    placed.ReplaceFailed,
+			KeepsLost:    !placed.Replace,
+			Restrictions: &run.Restrictions{Selector: asked.Selector, Features: asked.Features, StepsAt: asked.StepsAt},
+		}
 	}
 	forwardHops(f, c, asked, placed)
 	return f, s.agreeToWait(ctx, f, c.MultiHopWaiting)

@@ -28,6 +28,7 @@ type Commands struct {
 	withdraw storage.Call[withdrawArgs, struct{}]
 	relay    storage.Call[Relay, uint64]
 	giveUp   storage.Call[giveUpArgs, struct{}]
+	abandon  storage.Call[abandonArgs, struct{}]
 	ackEnd   storage.Call[ackArgs, struct{}]
 	letGo    storage.Call[letGoArgs, bool]
 	reopen   storage.Call[reopenArgs, struct{}]
@@ -40,6 +41,7 @@ func Define(reg *storage.Registry, runs *service.Commands) *Commands {
 	c.withdraw = storage.Define(reg, "run.withdraw", c.evalWithdraw)
 	c.relay = storage.Define(reg, "run.relay", evalRelay)
 	c.giveUp = storage.Define(reg, "run.give_up", evalGiveUp)
+	c.abandon = storage.Define(reg, "run.abandon", evalAbandon)
 	c.ackEnd = storage.Define(reg, "run.told", evalAck)
 	c.letGo = storage.Define(reg, "run.let_go", evalLetGo)
 	c.reopen = storage.Define(reg, "run.reopen_call", evalReopen)
@@ -53,7 +55,7 @@ type Options struct {
 	// Screener also provides the store, the files and the cluster's id.
 	Screener     *Screener
 	Organization string
-	// Placer places the replacements of lost runs.
+	// Placer places the replacements of runs.
 	Placer run.Placer
 	// CheckValue, if set, checks the answers of other organisations against the schemas of their runs.
 	CheckValue func(schema, value json.RawMessage) error
@@ -262,6 +264,13 @@ func (s *Service) Withdraw(ctx context.Context, l run.Lease, attempt uint64, why
 // meaning as for Append. Events whose values are restored are stored in parts; with an error, last is
 // the sequence number before the part that failed.
 func (s *Service) Relay(ctx context.Context, r Relay) (last uint64, err error) {
+	if r.MayReplace {
+		return s.relayFailure(ctx, r)
+	}
+	return s.relayParts(ctx, r)
+}
+
+func (s *Service) relayParts(ctx context.Context, r Relay) (last uint64, err error) {
 	for {
 		part := r
 		if r.Restores {
@@ -289,7 +298,7 @@ func (s *Service) GiveUp(ctx context.Context, l run.Lease, attempt uint64, failu
 	}
 	var err error
 	if failure == nil || failure.Details["peer_lost"] == true {
-		if args.Replacement, err = s.planReplacement(ctx, l); err != nil {
+		if args.Replacement, err = s.planReplacement(ctx, l, peerLost); err != nil {
 			return err
 		}
 	}

@@ -52,9 +52,13 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 		}
 		stepsAt = &f.Target().PeeringID
 	}
+	home, err := s.lastExecutor(ctx, a, meta)
+	if err != nil {
+		return err
+	}
 	asked := meta.Constrain(run.Placing{
 		Auth: &auth, AgentID: a.AgentID, Request: req, Selector: meta.Selector, Features: a.features(req),
-		NoResale: meta.NoResale, StepsAt: stepsAt,
+		NoResale: meta.NoResale, StepsAt: stepsAt, RunID: a.RunID, Home: home,
 	})
 	placed, err := s.placer.Place(ctx, asked, fresh)
 	if err != nil {
@@ -81,6 +85,28 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 		a.OfferID = id.New(id.Event)
 	}
 	return nil
+}
+
+// lastExecutor returns Placing.Home.
+func (s *Service) lastExecutor(ctx context.Context, a *CreateArgs, meta *run.Meta) (peeringID *string, err error) {
+	if a.Conversation == nil && meta.LastTurn == "" {
+		return nil, nil
+	}
+
+	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
+		runID := meta.LastTurn
+		if a.Conversation != nil {
+			c, err := state.ReadConversation(r, a.TenantID, a.Conversation.ID)
+			if err != nil || c == nil {
+				return err
+			}
+			runID = c.LastRunID
+		}
+
+		peeringID, err = state.LastExecutor(r, a.TenantID, a.AgentID, runID)
+		return err
+	})
+	return peeringID, err
 }
 
 // runWaiting is the feature of organisations whose runs wait for calls. Others would make a call without the approval that it needs.

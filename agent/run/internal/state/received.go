@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/storage"
 )
 
@@ -15,14 +16,16 @@ func (k Keys) receivedKey(sequence uint64) string {
 	return k.join("/runs/", "/received/"+strconv.FormatUint(sequence, 10))
 }
 
-// SaveReceived keeps an envelope as the executor sent it, because the journal has it with values.
+// SaveReceived keeps an envelope as the executor sent it, because the journal has it with values or
+// with a replacement.
 func (k Keys) SaveReceived(tx storage.Tx, sequence uint64, envelope []byte) {
 	tx.Set(k.receivedKey(sequence), envelope)
 }
 
 // ReadReceived returns an envelope as the executor sent it, or nil if the journal has the same.
 func (st *State) ReadReceived(r storage.Reader, sequence uint64) ([]byte, error) {
-	if !st.Remote.Restores() {
+	mayNameReplacement := st.Status == run.Failed && sequence == st.Sequence && st.Remote.ToPeer()
+	if !st.Remote.Restores() && !mayNameReplacement {
 		return nil, nil
 	}
 

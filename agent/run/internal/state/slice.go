@@ -102,6 +102,20 @@ func (st *State) abandonSlice(tx storage.Tx) error {
 	return st.settleSlice(tx, a, f.Lost || a.Bought != nil && a.Bought.Open != nil)
 }
 
+// SettleReportedSlice settles the slice of a run whose executor's final event has just been applied.
+// Finish does so otherwise.
+func (st *State) SettleReportedSlice(tx storage.Tx) error {
+	if !st.HasAccount {
+		return nil
+	}
+
+	a, err := st.ReadAccount(tx)
+	if err != nil {
+		return err
+	}
+	return st.settleSlice(tx, a, false)
+}
+
 // settleSlice replaces the slice, if the run has one, by what the executor has reported, which counts
 // up to the slice. If the executor is lost, all of the slice counts. It saves a.
 func (st *State) settleSlice(tx storage.Tx, a *Account, lost bool) error {

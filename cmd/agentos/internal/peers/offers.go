@@ -77,7 +77,13 @@ flag out only for an agent that needs the client's tools, such as a coding agent
 			}
 			return cli.Fetch(a, cli.RoleTenantAdmin, usedOfferRows, func(c *cli.Conn) (*client.UsedOffer, error) {
 				used, err := c.UseOffer(cmd.Context(), organization, agentID, u)
+				if err == nil && u.Also && len(used.Route.Targets) == 2 {
+					a.SuggestOnFailure(&used.Route)
+				}
+
 				switch {
+				case err == nil && cli.IgnoredOnFailure(u.OnFailure, &used.Route):
+					err = cli.ErrNoFailover
 				case err == nil && u.RequireReceipts && !used.Route.RequireReceipts:
 					err = cli.ErrNoRequiredReceipts
 				case err == nil && u.NoClientTools && !used.Route.NoClientTools:
@@ -103,6 +109,7 @@ flag out only for an agent that needs the client's tools, such as a coding agent
 	flags.BoolVar(&u.NoFiles, "no-files", false, "with --as-tool: don't send the calling run's files")
 	flags.BoolVar(&u.History, "history", false, "with --as-tool: make the calls of one run a conversation")
 	flags.BoolVar(&u.Also, "also", false, "split the runs between the partner and your existing agent or route with this id")
+	flags.StringVar(&u.OnFailure, "on-failure", "", cli.OnFailureUsage)
 	flags.BoolVar(&u.Announced, "announced", false, "also accept the price that the partner has announced, from its date on")
 	flags.StringVar(&u.PolicyID, "ruleset", "", "ruleset that redacts what is sent; pol_default when left out")
 	cli.AliasFlag(flags, "ruleset", "policy")

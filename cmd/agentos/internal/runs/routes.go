@@ -95,6 +95,7 @@ func routeRows(t *cli.Table, v *client.Route) {
 	t.Row("max hold", waitLimit(v.MaxHoldMS))
 	t.Row("lost after", waitLimit(v.LostAfterMS))
 	t.Row("on lost", onLost(v.OnLost))
+	failoverRows(t, v)
 	t.Row("updated", v.UpdatedAt)
 }
 

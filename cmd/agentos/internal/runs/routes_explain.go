@@ -124,13 +124,13 @@ func printExplanation(a *cli.App, c *cli.Conn, e *client.RouteExplanation) error
 		groupRows(head, e.Candidates)
 		head.Row("route", route)
 		redactionRow(head, e.Candidates, e.Redact)
-		onLostRow(head, e)
+		explainedFailoverRows(head, e)
 		return head.Flush()
 	}
 	head.Row("target", target)
 	head.Row("route", route)
 	redactionRow(head, e.Candidates, e.Redact)
-	onLostRow(head, e)
+	explainedFailoverRows(head, e)
 	if err := head.Flush(); err != nil {
 		return err
 	}
@@ -223,12 +223,5 @@ func redactionRow(t *cli.Table, candidates []client.Candidate, policyID string) 
 		if c.Chosen && slices.ContainsFunc(c.Reasons, func(r client.Reason) bool { return r.Check == "grant" }) {
 			t.Row("sent", redactionExposure(t.Redaction(policyID)))
 		}
-	}
-}
-
-// onLostRow says that the explained run would be replaced, if it would.
-func onLostRow(t *cli.Table, e *client.RouteExplanation) {
-	if e.OnLost != "" {
-		t.Row("on lost", onLost(e.OnLost))
 	}
 }

@@ -18,8 +18,10 @@ import (
 type routeFlags struct {
 	file, agent, tier, region, class string
 	redact, onLost, maxClass         string
+	onFailure, sticky                string
 	labels, capabilities, to         []string
-	lostAfter, maxHold               time.Duration
+	weights                          []string
+	lostAfter, maxHold, slowAfter    time.Duration
 	requireReceipts, noClientTools   bool
 	restoreValues, adoptTimeout      bool
 }
@@ -27,7 +29,7 @@ type routeFlags struct {
 func routesPutCommand(a *cli.App) *cobra.Command {
 	var f routeFlags
 	cmd := &cobra.Command{
-		Use:   "put ROUTE (--to TARGET | --file FILE | --on-lost ACTION)",
+		Use:   "put ROUTE (--to TARGET | --file FILE | --weight TARGET=WEIGHT | --on-failure ACTION)",
 		Short: "Create or replace a route",
 		Long: `Create or replace a route, from flags or from a JSON or YAML file with its fields (match, targets,
 lost_after_ms, …). They stand at the top level or under "route", as "routes get --output json" prints them.
@@ -35,18 +37,23 @@ lost_after_ms, …). They stand at the top level or under "route", as "routes ge
 --to names a target and may be repeated: an organisation, "ORG/NODE", "node:NODE" or "local". Append "=WEIGHT" to set
 its share of the runs (default 1). A target of weight 0 is only a fallback.
 
-If the route has accepted an offer from a target for the same agent, it keeps that offer and its redaction. With only
---max-class, --no-client-tools, --restore-values, --require-receipts, --max-hold, --adopt-timeout, --lost-after or
---on-lost, an existing route keeps everything else.
+If the route has accepted an offer from a target for the same agent, it keeps that offer and its redaction. Without
+--to, --ruleset and the flags that match runs, an existing route keeps everything that you don't name.
 
 ` + cli.RedactionHelp + `
 
 If several routes match a run, only the winner's ruleset and class limit apply. A warning names the winner.
 
-With --on-lost replace, a run whose peer is lost starts again at the next target, so its work may be done twice.`,
+With --on-failure avoid, a target that fails three runs in a row gets only trials until one completes. With
+--on-failure replace, a run that fails at a peer also starts again at the next target. --on-lost replace does that for
+a run whose peer is lost. A replaced run's work may be done twice.
+
+--on-failure implies --sticky session, unless --sticky is given or stored. One caller's runs then follow the weights,
+and a conversation stays with its executor.`,
 		Example: `  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex --ruleset pol_default
-  agentos routes put rte_canary --agent agt_triage --to local=95 --to globex=5 --ruleset pol_default
-  agentos routes put rte_globex_agt_summarizer --lost-after 30s --on-lost replace
+  agentos routes put rte_canary --agent agt_triage --to local=95 --to globex=5 --on-failure avoid --ruleset pol_default
+  agentos routes put rte_canary --weight local=50 --weight globex=50
+  agentos routes put rte_globex_agt_summarizer --on-failure replace --lost-after 30s --on-lost replace
   agentos routes put rte_eu --file route.yaml`,
 		Args: cli.ExactArgs(1, "one route id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -55,29 +62,20 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 				return err
 			}
 			return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
-				put, err := putRoute(a, cmd, c, args[0], v, &f)
+				put, hadTargets, err := putRoute(cmd, c, args[0], v, &f)
 				if err != nil {
 					return err
 				}
-				unlimited := func(t client.RouteTarget) bool { return !t.Local && t.MaxDataClassification == "" }
-				if f.maxClass != "" && slices.ContainsFunc(put.Targets, unlimited) {
-					return cli.ErrNoMaxClass
+				if err := f.checkStored(&v, put); err != nil {
+					return err
 				}
-				if v.RequireReceipts && !put.RequireReceipts {
-					return cli.ErrNoRequiredReceipts
-				}
-				if v.NoClientTools && !put.NoClientTools {
-					return cli.ErrClientToolsSent
-				}
-				if v.RestoreValues && !put.RestoreValues {
-					return cli.ErrValuesNotRestored
-				}
-				if v.AdoptTimeout && !put.AdoptTimeout {
-					return errors.New("the route was saved, but --adopt-timeout was ignored; upgrade the node, and retry")
-				}
+
 				err = a.PrintResponse(c, func(t *cli.Table) { routeRows(t, put) })
 				if err == nil {
 					a.WarnOfApply(put.ID, put.ManagedBy)
+				}
+				if err == nil && hadTargets < 2 && len(f.to) >= 2 {
+					a.SuggestOnFailure(put)
 				}
 				return err
 			})
@@ -105,7 +103,36 @@ With --on-lost replace, a run whose peer is lost starts again at the next target
 	flags.DurationVar(&f.maxHold, "max-hold", 0,
 		"how long a run that no peer has accepted waits while no target is reachable, 1s to 24h; 0 waits for its deadline")
 	flags.StringVar(&f.onLost, "on-lost", "", "what happens to a run whose peer is lost: fail (the default) or replace")
+	flags.StringArrayVar(&f.weights, "weight", nil, "new weight of one of the route's targets, TARGET=WEIGHT; may be repeated")
+	flags.StringVar(&f.onFailure, "on-failure", "", cli.OnFailureUsage)
+	flags.DurationVar(&f.slowAfter, "slow-after", 0,
+		"with --on-failure: how long a run may take before it counts as a failure of its target; 0 turns that off")
+	flags.StringVar(&f.sticky, "sticky", "",
+		"which runs stay with one target: session, user or principal; an existing route keeps its setting when left out")
 	return cmd
+}
+
+// checkStored returns an error if a node of an earlier release has dropped a setting of the route that was asked for.
+func (f *routeFlags) checkStored(asked, stored *client.Route) error {
+	unlimited := func(t client.RouteTarget) bool { return !t.Local && t.MaxDataClassification == "" }
+	splits := asked.Sticky != "" && asked.Sticky != "principal"
+	slow := asked.SlowAfterMS != nil && *asked.SlowAfterMS > 0
+
+	switch {
+	case f.maxClass != "" && slices.ContainsFunc(stored.Targets, unlimited):
+		return cli.ErrNoMaxClass
+	case asked.RequireReceipts && !stored.RequireReceipts:
+		return cli.ErrNoRequiredReceipts
+	case asked.NoClientTools && !stored.NoClientTools:
+		return cli.ErrClientToolsSent
+	case asked.RestoreValues && !stored.RestoreValues:
+		return cli.ErrValuesNotRestored
+	case asked.AdoptTimeout && !stored.AdoptTimeout:
+		return errors.New("the route was saved, but --adopt-timeout was ignored; upgrade the node, and retry")
+	case cli.IgnoredOnFailure(asked.OnFailure, stored), splits && stored.Sticky == "", slow && stored.SlowAfterMS == nil:
+		return cli.ErrNoFailover
+	}
+	return nil
 }
 
 // routeOf returns the route that the flags or the file describe.
@@ -114,7 +141,8 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	if f.file != "" {
 		for _, name := range []string{
 			"to", "agent", "label", "tier", "region", "class", "capability", "lost-after", "on-lost", "ruleset", "max-class",
-			"require-receipts", "max-hold", "no-client-tools", "restore-values", "adopt-timeout",
+			"require-receipts", "max-hold", "no-client-tools", "restore-values", "adopt-timeout", "weight", "on-failure",
+			"slow-after", "sticky",
 		} {
 			if cmd.Flags().Changed(name) {
 				return v, cli.UsageError("%s: --file can't be used with --%s; set the value in the file",
@@ -132,12 +160,19 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	changed := cmd.Flags().Changed
 	partial := []string{
 		"lost-after", "on-lost", "max-class", "require-receipts", "max-hold", "no-client-tools", "restore-values", "adopt-timeout",
+		"weight", "on-failure", "slow-after", "sticky",
+	}
+	if len(f.to) > 0 && len(f.weights) > 0 {
+		return v, cli.UsageError("%s: --weight can't be used with --to; append =WEIGHT to each --to", cmd.CommandPath())
 	}
 	if len(f.to) == 0 && (!slices.ContainsFunc(partial, changed) || slices.ContainsFunc(matching, changed)) {
 		return v, cli.UsageError("%s requires --to or --file", cmd.CommandPath())
 	}
 	if f.maxHold != 0 && f.maxHold < time.Second {
 		return v, cli.UsageError("invalid --max-hold %v: must be at least 1s, or 0 to wait for the deadline", f.maxHold)
+	}
+	if f.slowAfter != 0 && f.slowAfter < 100*time.Millisecond {
+		return v, cli.UsageError("invalid --slow-after %v: must be at least 100ms, or 0 for no limit", f.slowAfter)
 	}
 	labels, err := labelFlags(f.labels)
 	if err != nil {
@@ -152,8 +187,13 @@ func routeOf(a *cli.App, cmd *cobra.Command, f *routeFlags) (client.Route, error
 	v.RestoreValues = f.restoreValues
 	v.AdoptTimeout = f.adoptTimeout
 	v.Redact, v.OnLost, v.RequireReceipts = f.redact, f.onLost, f.requireReceipts
+	v.OnFailure = f.onFailure
+	v.Sticky = f.sticky
+	if changed("slow-after") {
+		v.SlowAfterMS = new(f.slowAfter.Milliseconds())
+	}
 	for _, text := range f.to {
-		t, err := targetFlag(text)
+		t, err := targetFlag("--to", text)
 		if err != nil {
 			return v, err
 		}
@@ -173,12 +213,12 @@ func (f *routeFlags) limit(targets []client.RouteTarget) {
 }
 
 // targetFlag parses a target: ORG, ORG/NODE, node:NODE or local, with =WEIGHT.
-func targetFlag(text string) (t client.RouteTarget, err error) {
+func targetFlag(flag, text string) (t client.RouteTarget, err error) {
 	name, share, weighted := strings.Cut(text, "=")
 	if weighted {
 		weight := 0
 		if _, err := fmt.Sscanf(share, "%d", &weight); err != nil || fmt.Sprint(weight) != share {
-			return t, cli.UsageError("invalid --to %q: the weight %q must be an integer", text, share)
+			return t, cli.UsageError("invalid %s %q: the weight %q must be an integer", flag, text, share)
 		}
 		t.Weight = &weight
 	}
@@ -186,7 +226,7 @@ func targetFlag(text string) (t client.RouteTarget, err error) {
 	owner, owned, qualified := strings.Cut(stack, "/")
 	switch {
 	case owner == "" || qualified && owned == "":
-		return t, cli.UsageError("invalid --to %q: must be ORG, ORG/NODE, node:NODE or local", text)
+		return t, cli.UsageError("invalid %s %q: must be ORG, ORG/NODE, node:NODE or local", flag, text)
 	case qualified:
 		t.Organization, t.StackID = owner, owned
 	case node:
@@ -199,19 +239,39 @@ func targetFlag(text string) (t client.RouteTarget, err error) {
 	return t, nil
 }
 
-// putRoute stores the route that the flags describe. What "offers use" has written into the stored one
-// is kept, and the put fails if somebody else changes the route in between.
-func putRoute(a *cli.App, cmd *cobra.Command, c *cli.Conn, routeID string, v client.Route, f *routeFlags) (*client.Route, error) {
-	if f.file != "" {
-		return c.PutRoute(cmd.Context(), routeID, v)
+// putRoute stores the route that the flags describe, and returns how many targets the stored one had.
+func putRoute(cmd *cobra.Command, c *cli.Conn, routeID string, v client.Route, f *routeFlags) (put *client.Route, hadTargets int, err error) {
+	weighted, err := weightFlags(f.weights)
+	if err != nil {
+		return nil, 0, err
 	}
-	stored, err := c.GetRoute(cmd.Context(), routeID)
-	if fault.Is(err, fault.NotFound) && len(f.to) > 0 {
-		return c.PutRoute(cmd.Context(), routeID, v)
+
+	var stored *client.Route
+	if f.file == "" {
+		stored, err = c.GetRoute(cmd.Context(), routeID)
+	}
+
+	isNew := fault.Is(err, fault.NotFound) && len(f.to) > 0
+	if f.file != "" || isNew {
+		put, err = c.PutRoute(cmd.Context(), routeID, v)
+		return put, 0, err
 	}
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
+
+	if err := setWeights(stored, weighted); err != nil {
+		return nil, 0, err
+	}
+
+	put, err = replaceRoute(cmd, c, v, stored, f)
+	return put, len(stored.Targets), err
+}
+
+// replaceRoute puts v in the place of a stored route. What "offers use" has written into that is kept,
+// and the put fails if somebody else changes the route in between.
+func replaceRoute(cmd *cobra.Command, c *cli.Conn, v client.Route, stored *client.Route, f *routeFlags) (*client.Route, error) {
+	routeID := stored.ID
 	changed := cmd.Flags().Changed
 	if changed("require-receipts") {
 		stored.RequireReceipts = v.RequireReceipts
@@ -244,6 +304,12 @@ func putRoute(a *cli.App, cmd *cobra.Command, c *cli.Conn, routeID string, v cli
 		if changed("on-lost") {
 			stored.OnLost = v.OnLost
 		}
+
+		// The node keeps those of these that are omitted.
+		stored.OnFailure = v.OnFailure
+		stored.SlowAfterMS = v.SlowAfterMS
+		stored.Sticky = v.Sticky
+
 		v = *stored
 		f.limit(v.Targets)
 	case !keepTerms(&v, stored):

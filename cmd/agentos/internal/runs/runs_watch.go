@@ -233,6 +233,7 @@ type payload struct {
 	ModelRef     string          `json:"model_ref"`
 	Purpose      string          `json:"purpose"`
 	RedactedBy   *string         `json:"redacted_by"`
+	Moved        bool            `json:"moved"`
 	By           string          `json:"by"`
 	Summary      struct {
 		Messages int `json:"messages"`
@@ -282,6 +283,9 @@ func detail(kind string, raw json.RawMessage) string {
 		}
 		if p.RedactedBy != nil { // earlier releases didn't record it
 			text += ", " + redactionExposure(*p.RedactedBy)
+		}
+		if p.Moved {
+			text += "; the conversation has moved"
 		}
 	case "run.extended":
 		text = fmt.Sprintf("the agent's time limit is %v", time.Duration(p.TimeoutMS)*time.Millisecond)

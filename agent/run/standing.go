@@ -1,0 +1,69 @@
+package run
+
+import (
+	"encoding/json"
+
+	"github.com/nexixai/agentos/agent/event"
+	"github.com/nexixai/agentos/agent/payload"
+	"github.com/nexixai/agentos/internal/fault"
+)
+
+// Standing is what a run says about the target that has it.
+type Standing struct {
+	Status Status
+	// Sequence is that of the last event that was read.
+	Sequence uint64
+	// PeeringID is the target's peering, or "" if the run is executed by its own tenant.
+	PeeringID string
+	// Working says that the target has the run, which waits neither for a person nor for a timer.
+	Working bool
+	// Failed says that a model call or the run has failed on the executor's side, in the events that were read.
+	Failed bool
+	// ReplacedBy is the run that has replaced this one, or "".
+	ReplacedBy string
+}
+
+// Blame tells an executor's failures from those that a run's request has caused.
+type Blame struct {
+	// Local says that the run's own tenant executes it, so that all budgets are its own.
+	Local bool
+	// Timeout says that a timeout of the run is the executor's failure.
+	Timeout bool
+}
+
+// OnExecutor reports whether an event is a model call or a run that has failed on the executor's side.
+// The payload may come from another organisation; one that can't be decoded is no failure.
+func (b Blame) OnExecutor(t event.Type, body []byte) bool {
+	if t != event.ModelCompleted && t != event.RunFailed {
+		return false
+	}
+
+	var p struct {
+		Error       *payload.Error `json:"error"`
+		Unreachable bool           `json:"unreachable"`
+	}
+	if json.Unmarshal(body, &p) != nil || p.Error == nil {
+		return false
+	}
+
+	if p.Error.RunTimedOut() { // a model call that the deadline has stopped is judged with its run
+		executors := b.Timeout || p.Unreachable
+		return t == event.RunFailed && executors
+	}
+	return b.ofExecutor(p.Error)
+}
+
+func (b Blame) ofExecutor(e *payload.Error) bool {
+	unusableAnswer := e.Details["reason"] == "output_schema" || e.Details["reason"] == "empty_answer"
+	if e.Cause() != "" || event.CallersLimit(e.Details) || e.ApprovalExpired() || unusableAnswer {
+		return false
+	}
+
+	switch e.Code {
+	case fault.Unavailable, fault.Timeout, fault.Internal, fault.RateLimited:
+		return true
+	case fault.QuotaExceeded:
+		return !b.Local
+	}
+	return e.LacksSetup() || e.OfTool()
+}
