@@ -202,7 +202,7 @@ release-contract:
 
 # All of it takes nearly an hour; ONLY=raft,gossip takes some measures only, ROUNDS=2 makes it shorter.
 # BASE=commit compares the agent and gateway workloads with a build of that commit, and BASE=baseline with Preview 6.
-# PEERS=1 compares them with Restate, DBOS, Portkey and LiteLLM.
+# PEERS=1 compares them with Restate, DBOS, Portkey and LiteLLM, and routing with HAProxy and LiteLLM.
 bench: build
 	$(TEST_BINARY) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(BASE),-base $(BASE)) \
 	$(if $(PEERS),-peers) $(if $(CRANFIELD),-cranfield $(abspath $(CRANFIELD)))

@@ -81,6 +81,7 @@ func (b *bench) measures() []measure {
 		{"stored", b.storedResponses, false},
 		{"routed", b.routedRuns, false},
 		{"limits", b.limits, false},
+		{"failover", b.failover, false},
 		{"parties", b.parties, false},
 		{"tokens", b.tokens, false},
 		{"distant", b.distant, false},

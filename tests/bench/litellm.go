@@ -35,8 +35,12 @@ func (b *bench) liteLLMProgram() string {
 // startLiteLLM starts LiteLLM's proxy with one worker for each processor. It has no database, so it
 // keeps no budget and records no spending.
 func (b *bench) startLiteLLM() (addr string, stop func()) {
+	return b.startLiteLLMWith(fmt.Appendf(nil, liteLLMConfig, chatModel, b.modelServer()), runtime.NumCPU())
+}
+
+func (b *bench) startLiteLLMWith(settings []byte, workers int) (addr string, stop func()) {
 	config := filepath.Join(b.stage.TempDir(), "config.yaml")
-	b.check(os.WriteFile(config, fmt.Appendf(nil, liteLLMConfig, chatModel, b.modelServer()), 0o600))
+	b.check(os.WriteFile(config, settings, 0o600))
 
 	addr, port := b.freeAddress()
 	env := []string{
@@ -46,7 +50,7 @@ func (b *bench) startLiteLLM() (addr string, stop func()) {
 	}
 	stop = b.startPeer(addr, env, b.liteLLMProgram(),
 		"--config", config, "--host", "127.0.0.1", "--port", port,
-		"--num_workers", strconv.Itoa(runtime.NumCPU()), "--telemetry", "False")
+		"--num_workers", strconv.Itoa(workers), "--telemetry", "False")
 
 	// The port is open long before a worker serves it.
 	client := &http.Client{Timeout: 3 * time.Minute}

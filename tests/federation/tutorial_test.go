@@ -47,6 +47,11 @@ func followTutorial(t *testing.T, name string) {
 	if want := strings.Count(string(page), "\n$ "); len(steps) != want || want == 0 {
 		t.Fatalf("found %d of the page's %d commands", len(steps), want)
 	}
+	followSteps(t, steps)
+}
+
+// followSteps runs commands in an empty directory, and compares their output with what their page shows.
+func followSteps(t *testing.T, steps []tutorialStep) {
 	d, bin := harness.NewDeployment(t, suite.Binary(t)), t.TempDir()
 	if err := os.Symlink(d.Binary, filepath.Join(bin, "agentos")); err != nil {
 		t.Fatal(err)
@@ -61,7 +66,8 @@ func followTutorial(t *testing.T, name string) {
 			return out.Code == 0 && harness.Shows(out.Stdout, step.shown)
 		}
 		ok := run()
-		if !ok && strings.HasPrefix(step.command, "agentos receipts list") { // the page says to repeat it
+		repeatable := strings.HasPrefix(step.command, "agentos receipts list") || strings.HasPrefix(step.command, "agentos routes get")
+		if !ok && repeatable { // what they show takes a moment
 			ok = harness.Poll(bound, 200*time.Millisecond, run)
 		}
 		if !ok {

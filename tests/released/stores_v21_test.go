@@ -11,7 +11,7 @@ import (
 
 const sealedHeader = "not-a-real-api-key"
 
-// version21 adds a tool whose server checks a header, and a route that adopts time limits.
+// version21 adds a tool whose server checks a header, and routes that adopt time limits and replace failed runs.
 // The secrets of all its tools are sealed.
 func (w *fixtureWriter) version21() {
 	w.put(w.tenant, "/v1/tools/tool.sealed", `{"tool":{"kind":"http","config":{"url":"http://`+fixtureServer+`/sealed",
@@ -20,6 +20,9 @@ func (w *fixtureWriter) version21() {
 
 	w.put(w.tenant, "/v1/federation/routes/rte_patient", `{"route":{"match":{"labels":{"team":"patient"}},
 		"targets":[{"organization":"hooli"}],"adopt_timeout":true}}`)
+
+	w.put(w.tenant, "/v1/federation/routes/rte_failing", `{"route":{"match":{"labels":{"team":"failing"}},
+		"targets":[{"organization":"hooli"},{"local":true,"weight":0}],"on_failure":"replace","slow_after_ms":2000,"sticky":"user"}}`)
 }
 
 func serveSealed(w http.ResponseWriter, req *http.Request) {

@@ -31,26 +31,40 @@ func (s *Service) relayFailure(ctx context.Context, r Relay) (last uint64, err e
 	earlier := len(r.Events) - 1
 	if earlier > 0 {
 		part := r
-		part.Events = r.Events[:earlier]
-		if last, err = s.relayParts(ctx, part); err != nil {
+		part.Events, part.MayReplace = r.Events[:earlier], false
+		if last, err = s.Relay(ctx, part); err != nil {
 			return last, err
 		}
 	}
 
 	r.After += uint64(earlier)
 	r.Events = r.Events[earlier:]
-	if r.Replacement, err = s.planReplacement(ctx, r.Lease, runFailed); err != nil {
+	plan, err := s.planReplacement(ctx, r.Lease, runFailed)
+	if err != nil {
 		return r.After, err
 	}
 
-	r.SeedID = id.New(id.Event)
-	return s.relayParts(ctx, r)
+	args := failureArgs{Relay: r, Replacement: plan, SeedID: id.New(id.Event)}
+	if last, _, err = s.commands.relayFailure.Do(ctx, s.store, "", args); err != nil {
+		return r.After, err
+	}
+	return last, nil
 }
+
+type failureArgs struct {
+	Relay
+	Replacement *replacementPlan `json:"replacement"`
+	// SeedID is what the new run's id is derived from. The event's id won't do, because the executor has chosen it.
+	SeedID string `json:"seed_id"`
+}
+
+// evalRelayFailure is evalRelay for a single run.failed event, and may replace the run.
+func evalRelayFailure(tx storage.Tx, a failureArgs) (last uint64, err error) { return a.apply(tx, &a) }
 
 // replaceFailed replaces a run whose executor has reported its failure, unless the request has caused
 // that. The final event, raw, has just been stored, and st has not been finished. The journal then has the
 // event with the result, as for a lost run, because clients follow a replacement by it.
-func replaceFailed(tx storage.Tx, st *state.State, f *run.Forwarding, a *Relay, raw []byte) error {
+func replaceFailed(tx storage.Tx, st *state.State, f *run.Forwarding, a *failureArgs, raw []byte) error {
 	v, err := event.ScanOwn(raw)
 	if err != nil {
 		return err

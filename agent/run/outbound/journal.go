@@ -28,17 +28,16 @@ type Relay struct {
 	Restores bool `json:"-"`
 	// MayReplace says that the last event is run.failed, and that the run's route replaces failed runs.
 	MayReplace bool `json:"-"`
-	// Replacement is set for such an event, which is then the only one. The new run's id is derived from
-	// SeedID, because the executor has chosen the event's id.
-	Replacement *replacementPlan `json:"replacement,omitempty"`
-	SeedID      string           `json:"seed_id,omitempty"`
 }
 
 // maxJournal limits the number of events in the journal of a run that another organisation executes.
 const maxJournal = 100_000
 
 // evalRelay adds events from the executor to the origin's journal. Retrying with the same events returns the same answer.
-func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
+func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) { return a.apply(tx, nil) }
+
+// apply is evalRelay. failure is set if the only event is a failure that may lead to a replacement.
+func (a *Relay) apply(tx storage.Tx, failure *failureArgs) (last uint64, err error) {
 	if st, err := state.ReadState(tx, state.KeysOf(a.TenantID, a.RunID)); err != nil {
 		return 0, err
 	} else if a.After < st.Sequence && a.inJournal(tx, st) {
@@ -71,7 +70,7 @@ func evalRelay(tx storage.Tx, a Relay) (last uint64, err error) {
 			}
 		}
 		for _, raw := range events {
-			if err := copyEvent(tx, st, f, raw, packed, &a); err != nil {
+			if err := copyEvent(tx, st, f, raw, packed, failure); err != nil {
 				return err
 			}
 		}
@@ -103,8 +102,7 @@ func CompletedLate(deadline, ended, came time.Time) bool {
 }
 
 // copyEvent adds an envelope to the journal unchanged, unless it is stored already, and applies it to the run.
-// relayed is nil for an event that was pushed.
-func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, stored bool, relayed *Relay) error {
+func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, stored bool, failure *failureArgs) error {
 	v, err := event.ScanOwn(raw)
 	if err != nil {
 		return fault.Invalid("events", "An event is malformed.").Because(err)
@@ -162,8 +160,8 @@ func copyEvent(tx storage.Tx, st *state.State, f *run.Forwarding, raw []byte, st
 	if err := st.AddSpendToAncestors(tx, before); err != nil {
 		return err
 	}
-	if relayed != nil && relayed.Replacement != nil { // before webhooks are told, which name the replacement
-		if err := replaceFailed(tx, st, f, relayed, raw); err != nil {
+	if failure != nil { // before webhooks are told, which name the replacement
+		if err := replaceFailed(tx, st, f, failure, raw); err != nil {
 			return err
 		}
 	}

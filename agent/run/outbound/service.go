@@ -28,10 +28,12 @@ type Commands struct {
 	withdraw storage.Call[withdrawArgs, struct{}]
 	relay    storage.Call[Relay, uint64]
 	giveUp   storage.Call[giveUpArgs, struct{}]
-	abandon  storage.Call[abandonArgs, struct{}]
 	ackEnd   storage.Call[ackArgs, struct{}]
 	letGo    storage.Call[letGoArgs, bool]
 	reopen   storage.Call[reopenArgs, struct{}]
+
+	relayFailure storage.Call[failureArgs, uint64]
+	abandon      storage.Call[abandonArgs, struct{}]
 }
 
 // Define adds the commands to reg. runs must belong to the same registry.
@@ -42,6 +44,7 @@ func Define(reg *storage.Registry, runs *service.Commands) *Commands {
 	c.relay = storage.Define(reg, "run.relay", evalRelay)
 	c.giveUp = storage.Define(reg, "run.give_up", evalGiveUp)
 	c.abandon = storage.Define(reg, "run.abandon", evalAbandon)
+	c.relayFailure = storage.Define(reg, "run.relay_failure", evalRelayFailure)
 	c.ackEnd = storage.Define(reg, "run.told", evalAck)
 	c.letGo = storage.Define(reg, "run.let_go", evalLetGo)
 	c.reopen = storage.Define(reg, "run.reopen_call", evalReopen)
@@ -267,10 +270,7 @@ func (s *Service) Relay(ctx context.Context, r Relay) (last uint64, err error) {
 	if r.MayReplace {
 		return s.relayFailure(ctx, r)
 	}
-	return s.relayParts(ctx, r)
-}
 
-func (s *Service) relayParts(ctx context.Context, r Relay) (last uint64, err error) {
 	for {
 		part := r
 		if r.Restores {

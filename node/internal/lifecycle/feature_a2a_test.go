@@ -77,6 +77,9 @@ func (w *world) serveOutside(o *org, r *http.Request) (*http.Response, error) {
 		if r.Header.Get(diesHeader) != "" && r.Method == http.MethodPost && !bytes.Contains(body, []byte("SendMessage")) {
 			return nil, errRefused
 		}
+		if r.Header.Get(closesHeader) != "" && r.Method == http.MethodPost {
+			return nil, io.ErrUnexpectedEOF
+		}
 		w.observe(func(at moment) { w.onReceived(received{at, o, r.URL, r.Header, body}) })
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}

@@ -27,6 +27,9 @@ var _ = register(feature{
 // diesHeader makes the outside agent unreachable once it has taken a task.
 const diesHeader = "X-Dies"
 
+// closesHeader makes the outside agent close the connection of each message.
+const closesHeader = "X-Closes"
+
 // soldTool is a tool that the second organisation sells as an agent.
 type soldTool struct{ name, kind, config string }
 

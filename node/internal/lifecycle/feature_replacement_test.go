@@ -14,13 +14,14 @@ import (
 )
 
 // Runs with a certain label have routes that replace them, by a run in their own organisation, when
-// their peer is lost. A replacement is bound like the run before it, and exists only where the rules allow.
+// their peer is lost or fails them. A replacement is bound like the run before it, and exists only where the
+// rules allow.
 var _ = register(feature{
 	name:     "replacement",
 	needs:    []string{"forwarding"},
 	counters: []string{"replacements"},
 	setup:    routeWithFailover,
-	actions:  []action{{3, losePeer}},
+	actions:  []action{{3, losePeer}, {3, failAtPeer}},
 	shape: func(d *draw, r *request) {
 		if r.create.Context.Labels == nil && d.chance(30) {
 			r.create.Context.Labels = failoverLabels
@@ -37,6 +38,7 @@ func routeWithFailover(d *draw) step {
 	if !d.has("forwarding") {
 		return newStep(func(*world) {}, "there is no peer to lose")
 	}
+	onFailure := oneOf(d, "none", "avoid", "replace", "replace")
 	return newStep(func(w *world) {
 		for _, origin := range w.orgs[:len(w.orgs)-1] {
 			for _, host := range w.orgs[origin.index+1:] {
@@ -45,11 +47,12 @@ func routeWithFailover(d *draw) step {
 				route.ID, route.Match.Labels = "rte_failover_"+host.name, failoverLabels
 				route.Targets = append(route.Targets, client.RouteTarget{Local: true, Weight: new(0)})
 				route.LostAfterMS, route.OnLost = 2000, "replace"
+				route.OnFailure = onFailure
 				_, err = origin.admin.PutRoute(w.ctx(), route.ID, *route)
 				w.must(err)
 			}
 		}
-	}, "runs with %v are replaced", failoverLabels)
+	}, "runs with %v are replaced, and on_failure is %s", failoverLabels, onFailure)
 }
 
 // losePeer creates a run with failover, and disconnects an organisation a moment later.
@@ -76,6 +79,22 @@ func losePeer(d *draw) step {
 			w.pass(6 * time.Second)
 		}
 	}, "create %v, and disconnect %s after %v", r, orgNames[org], pause)
+}
+
+// failAtPeer creates a run with failover whose model fails, at once or after some work.
+func failAtPeer(d *draw) step {
+	if !d.has("forwarding") {
+		return instead(passTime(d))
+	}
+
+	org := d.executor()
+	r := d.newRequestWith(func(r *request) {
+		r.origin, r.host, r.create.Context.Labels = oneOf(d, 0, org-1), org, failoverLabels
+	})
+	work := oneOf(d, "\n/error dependency_unavailable\n", "\n/call tool.echo {}\n/error internal_error\n", "\n/cut 3\n")
+	r.create.Input.Text = strings.Replace(r.create.Input.Text, "\n", work, 1)
+
+	return newStep(func(w *world) { w.submit(r) }, "create %v, whose model fails", r)
 }
 
 // runRecord has the members of a run's stored record that a replacement has to keep.

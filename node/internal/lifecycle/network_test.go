@@ -153,6 +153,9 @@ func (p *process) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := cmp.Or(p.alive.Err(), r.Context().Err()); err != nil {
 		return nil, err
 	}
+	if faulty, ok := p.org.w.faultyModels.Load(r.URL.Host); ok {
+		return faulty.(*faultyModel).serve(r, body)
+	}
 	got := received{org: p.org, url: r.URL, header: r.Header, body: body}
 	p.org.w.record(got.sink(), got.wire())
 	response := httptest.NewRecorder()

@@ -74,7 +74,12 @@ type process struct {
 }
 
 func newOrg(w *world, index int, region string, nodes int) *org {
-	name := orgNames[index]
+	names := w.plan.names
+	if names == nil {
+		names = orgNames
+	}
+
+	name := names[index]
 	o := &org{
 		w: w, index: index, name: name, region: region, store: newSharedStore(), seal: new(trust.NewSealKey()),
 		ca: trusttest.New(w.t, name+".invalid"), nodes: make([]atomic.Pointer[process], nodes),
@@ -132,6 +137,9 @@ func (o *org) assemble(i int) *process {
 		},
 		Store: p.store, Cluster: o.record, Credentials: o.ca.Node(o.stackID(i)), Seal: o.seal,
 		Gossip: o.gossip, Outside: p, Transport: p, Federation: p.listener, Bucket: &o.bucket,
+	}
+	if o.index == 0 {
+		simulation.Options.Workers = o.w.plan.buyerWorkers
 	}
 	simulation.Models = o.models()
 	if history := o.w.plan.has("history"); history || o.w.plan.plainCopy {

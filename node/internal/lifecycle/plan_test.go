@@ -102,6 +102,9 @@ type plan struct {
 	steps    []step
 	requests []*request
 
+	names        []string // of the organisations, in place of orgNames
+	buyerWorkers int      // of each node of the first organisation; 0 is the default
+
 	collector     string // the URL to which nodes send traces
 	tracedContent bool   // traces have prompts and the data of tools
 	plainCopy     bool   // nodes have a database, but no backfill

@@ -40,6 +40,8 @@ type world struct {
 	logs      []processLog
 	lagging   atomic.Bool // set during the steps, in which the views of followers may lag
 
+	faultyModels sync.Map // *faultyModel by host
+
 	mu           sync.Mutex
 	ticks        tick
 	observations []func()

@@ -1,0 +1,83 @@
+package nodetest_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/node/nodetest"
+)
+
+// A target that is added without a limit must not receive the runs that the others may not have.
+func TestRoute_InheritedClass(t *testing.T) {
+	t.Parallel()
+	m, ctx := newMarket(t), t.Context()
+	result(m.seller.PutAgent(ctx, "agt_sold", client.Agent{Name: "Sold"}))(t)
+	m.sell(t, client.NewOffer{AgentID: "agt_sold"})
+
+	limited := func(organization, class string) client.RouteTarget {
+		return client.RouteTarget{Organization: organization, MaxDataClassification: class}
+	}
+	put := func(targets ...client.RouteTarget) *client.Route {
+		route := client.Route{Match: client.RouteMatch{AgentID: "agt_sold"}, Targets: targets}
+		return result(m.buyer.PutRoute(ctx, "rte_sold", route))(t)
+	}
+
+	type targets = []client.RouteTarget
+	for name, c := range map[string]struct {
+		stored, added targets
+		want          string
+	}{
+		"the strictest":       {targets{limited("a", "confidential"), limited("b", "public"), {Local: true}}, targets{limited("a", "")}, "public"},
+		"in place of another": {targets{limited("a", "internal")}, nil, "internal"},
+		"one has no limit":    {targets{limited("a", "internal"), limited("b", "")}, targets{limited("a", "")}, ""},
+		"the put names one":   {targets{limited("a", "internal")}, targets{limited("a", "internal")}, ""},
+		"only local":          {targets{{Local: true}}, nil, ""},
+	} {
+		put(c.stored...)
+		if got := put(append(c.added, limited("globex", ""))...).MaxClassFor("globex"); got != c.want {
+			t.Errorf("%s: got the limit %q, want %q", name, got, c.want)
+		}
+
+		if err := m.buyer.DeleteRoute(ctx, "rte_sold"); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	put(limited("initech", "internal"))
+	var answer client.Answer
+	used := result(m.buyer.With(client.Call{Answer: &answer}).UseOffer(ctx, "globex", "agt_sold", client.OfferUse{Also: true}))(t)
+	if got := used.Route.MaxClassFor("globex"); got != "internal" || !strings.Contains(string(answer.Body), "to restricted") {
+		t.Errorf("an added seller: got %s, want the limit internal, and how to lift it", answer.Body)
+	}
+
+	if _, err := m.buyer.CreateRun(ctx, "agt_sold", classed("confidential", "secret")); !fault.Is(err, fault.UnsupportedCapability) {
+		t.Errorf("a confidential run: got %v, want a refusal", err)
+	}
+
+	_, err := m.buyer.UseOffer(ctx, "globex", "agt_sold", client.OfferUse{OnFailure: "replace"})
+	if err == nil || !strings.Contains(err.Error(), "--repeatable") {
+		t.Errorf("replace for an offer that isn't repeatable: got %v, want a refusal", err)
+	}
+}
+
+// A member of an earlier release would drop the options, which is harmless only if they are off.
+func TestRoute_FailoverOldStore(t *testing.T) {
+	t.Parallel()
+	admin := nodetest.New(t, 1, func(o *node.Options) { o.StoreVersion = int(feature.RouteFailover) - 1 }).Node(0).Client()
+	targets := []client.RouteTarget{{Organization: "globex"}}
+
+	for _, route := range []client.Route{{Targets: targets, OnFailure: "avoid"}, {Targets: targets, Sticky: "user"}} {
+		if _, err := admin.PutRoute(t.Context(), "rte_x", route); !fault.Is(err, fault.UnsupportedCapability) {
+			t.Errorf("%+v: got %v, want unsupported_capability", route, err)
+		}
+	}
+
+	off := client.Route{Targets: targets, OnFailure: "none", Sticky: "principal", SlowAfterMS: new(int64(0))}
+	if got := result(admin.PutRoute(t.Context(), "rte_x", off))(t); got.OnFailure != "" || got.Sticky != "" || got.SlowAfterMS != nil {
+		t.Errorf("got %+v, want a route without the options", got)
+	}
+}
