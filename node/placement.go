@@ -2,8 +2,8 @@ package node
 
 import (
 	"github.com/nexixai/agentos/feature"
+	"github.com/nexixai/agentos/peer/breaker"
 	"github.com/nexixai/agentos/peer/placement"
-	"github.com/nexixai/agentos/peer/placement/breaker"
 	"github.com/nexixai/agentos/peer/registry"
 )
 

@@ -18,12 +18,19 @@ func TestRoute_InheritedClass(t *testing.T) {
 	result(m.seller.PutAgent(ctx, "agt_sold", client.Agent{Name: "Sold"}))(t)
 	m.sell(t, client.NewOffer{AgentID: "agt_sold"})
 
+	const routeID = "rte_globex_agt_sold"
+	deleteRoute := func() {
+		if err := m.buyer.DeleteRoute(ctx, routeID); err != nil {
+			t.Fatal(err)
+		}
+	}
+
 	limited := func(organization, class string) client.RouteTarget {
 		return client.RouteTarget{Organization: organization, MaxDataClassification: class}
 	}
 	put := func(targets ...client.RouteTarget) *client.Route {
 		route := client.Route{Match: client.RouteMatch{AgentID: "agt_sold"}, Targets: targets}
-		return result(m.buyer.PutRoute(ctx, "rte_sold", route))(t)
+		return result(m.buyer.PutRoute(ctx, routeID, route))(t)
 	}
 
 	type targets = []client.RouteTarget
@@ -37,16 +44,15 @@ func TestRoute_InheritedClass(t *testing.T) {
 		"the put names one":   {targets{limited("a", "internal")}, targets{limited("a", "internal")}, ""},
 		"only local":          {targets{{Local: true}}, nil, ""},
 	} {
+		deleteRoute()
 		put(c.stored...)
+
 		if got := put(append(c.added, limited("globex", ""))...).MaxClassFor("globex"); got != c.want {
 			t.Errorf("%s: got the limit %q, want %q", name, got, c.want)
 		}
-
-		if err := m.buyer.DeleteRoute(ctx, "rte_sold"); err != nil {
-			t.Fatal(err)
-		}
 	}
 
+	deleteRoute()
 	put(limited("initech", "internal"))
 	var answer client.Answer
 	used := result(m.buyer.With(client.Call{Answer: &answer}).UseOffer(ctx, "globex", "agt_sold", client.OfferUse{Also: true}))(t)

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/nexixai/agentos/agent/run"
-	"github.com/nexixai/agentos/peer/placement/breaker"
+	"github.com/nexixai/agentos/peer/breaker"
 	"github.com/nexixai/agentos/peer/registry"
 )
 

@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"time"
-
-	"github.com/nexixai/agentos/internal/retry"
 )
 
 // modelFault is how a model server treats chat calls. It completes the sentence "the primary …".
@@ -76,5 +74,10 @@ func (f modelFault) admit(w http.ResponseWriter, r *http.Request) bool {
 		latency = 4 * time.Second
 	}
 
-	return retry.Wait(r.Context(), nil, latency)
+	select {
+	case <-time.After(latency):
+		return true
+	case <-r.Context().Done():
+		return false
+	}
 }

@@ -124,7 +124,7 @@ func TestRouting_ReleasedChoices(t *testing.T) {
 		admin := c.acme.Admin(t, 0)
 		admin.Want(t, 201, "POST", "/v1/admin/tenants", harness.JSON(`{"tenant_create":{"tenant_id":%q,"name":"Split","plan_tier":"enterprise"}}`, tenantID))
 
-		tenant := &harness.Tenant{Root: admin, ID: tenantID}
+		tenant := &harness.Tenant{Client: admin, Root: admin, ID: tenantID}
 		tenant.Client = tenant.Issue(t, "usr_ann", []string{"tenant_admin"}, nil)
 		m := &market{couple: c, buyer: tenant, seller: c.there}
 		m.offerPriced(t, "--per-run", "0.25")
