@@ -109,6 +109,27 @@ type Refusal struct {
 // Target returns the target that has the run, or is asked next.
 func (f *Forwarding) Target() *Target { return &f.Targets[f.Next%len(f.Targets)] }
 
+// Prefer makes a target the one that the conversation of a held run stays with, and reports whether that
+// has changed anything. It does nothing unless the run was placed with such a preference for another.
+func (f *Forwarding) Prefer(peeringID string) (changed bool) {
+	home := slices.IndexFunc(f.Targets, func(t Target) bool { return t.PeeringID == peeringID && t.Moved })
+	if home < 0 || f.Phase != Held {
+		return false
+	}
+
+	for i := range f.Targets {
+		switch t := &f.Targets[i]; {
+		case i == home:
+			t.Tier, t.Moved = 0, false
+		case !t.Moved:
+			t.Tier, t.Moved = t.Tier+1, true
+		}
+	}
+
+	f.Next = home
+	return true
+}
+
 // Placement returns the run's placement at its current target.
 func (f *Forwarding) Placement() Placement {
 	t := f.Target()

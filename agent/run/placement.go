@@ -14,8 +14,10 @@ type Placing struct {
 	Auth    *tenancy.Auth // with the policy context tightened by the request
 	AgentID string
 	Request *Request
-	// RunID is set if the run is going to be created, other than as a replacement.
+	// RunID is the run's id or, for a replacement, that of the run that it replaces. It is "" in an explanation.
 	RunID string
+	// New says that a run with that id is about to be created, and so can tell how its target works.
+	New bool
 	// Selector restricts where the run may go, in addition to the tenant's routes; nil adds no restriction.
 	Selector *Selector
 	// Hops is how many more organisations the run may cross; 0 keeps it here.

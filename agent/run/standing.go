@@ -6,6 +6,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/outputlimit"
 )
 
 // Standing is what a run says about the target that has it.
@@ -27,8 +28,8 @@ type Standing struct {
 type Blame struct {
 	// Local says that the run's own tenant executes it, so that all budgets are its own.
 	Local bool
-	// Timeout says that a timeout of the run is the executor's failure.
-	Timeout bool
+	// TimeoutBelowMS makes a timeout of the run the executor's failure if its limit was below this.
+	TimeoutBelowMS int64
 }
 
 // OnExecutor reports whether an event is a model call or a run that has failed on the executor's side.
@@ -47,14 +48,16 @@ func (b Blame) OnExecutor(t event.Type, body []byte) bool {
 	}
 
 	if p.Error.RunTimedOut() { // a model call that the deadline has stopped is judged with its run
-		executors := b.Timeout || p.Unreachable
+		limitMS, _ := p.Error.Details["timeout_ms"].(float64)
+		executors := limitMS < float64(b.TimeoutBelowMS) || p.Unreachable
 		return t == event.RunFailed && executors
 	}
 	return b.ofExecutor(p.Error)
 }
 
 func (b Blame) ofExecutor(e *payload.Error) bool {
-	unusableAnswer := e.Details["reason"] == "output_schema" || e.Details["reason"] == "empty_answer"
+	reason := e.Details["reason"]
+	unusableAnswer := reason == "output_schema" || reason == outputlimit.ReasonDiscarded
 	if e.Cause() != "" || event.CallersLimit(e.Details) || e.ApprovalExpired() || unusableAnswer {
 		return false
 	}

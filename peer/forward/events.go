@@ -126,11 +126,7 @@ func (r *relay) appendFrames(peer *registry.Peer, first frame, frames <-chan fra
 			r.setWaits(g.turn == event.RunWaiting && it.Target().Waiting)
 		}
 	}
-	if g.final == "" && g.modelFailed {
-		if err := r.abandon(); err != nil {
-			return err
-		}
-	}
+	r.modelFailed = r.modelFailed || g.modelFailed
 	if g.final == "" {
 		return end
 	}

@@ -1,12 +1,32 @@
 package forward
 
-import "go.uber.org/zap"
+import (
+	"time"
 
-// abandon gives up a run whose executor's model has just failed, if its route replaces such runs. It
-// returns errDone if the run was replaced. Otherwise the executor goes on retrying its model.
-func (r *relay) abandon() error {
-	// Text that a reader may have seen must be paid for, and a run that is given up is free.
-	if !r.run.ReplacesFailed() || r.deltas.hadText {
+	"go.uber.org/zap"
+)
+
+// settleTime is how long a stream must be quiet after a failed model call before its run is given up. A
+// relay that is behind its executor may be about to read a successful retry, or the run's completion.
+const settleTime = 50 * time.Millisecond
+
+// failureSettled returns a channel that receives when it is time to call abandon, or nil.
+func (r *relay) failureSettled() <-chan time.Time {
+	if !r.modelFailed {
+		return nil
+	}
+	return time.After(settleTime)
+}
+
+// abandon gives up a run whose executor's model has failed. It returns errDone if the run was replaced.
+// Otherwise the executor goes on retrying its model.
+func (r *relay) abandon(s *eventStream) error {
+	if len(s.frames) > 0 {
+		return nil
+	}
+	r.modelFailed = false
+
+	if r.deltas.hadText { // a reader may have seen it, and a run that is given up is free
 		return nil
 	}
 

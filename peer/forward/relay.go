@@ -53,6 +53,8 @@ type relay struct {
 	// firstInput is that of the first request that may have been delivered; nil if another node sent it.
 	firstInput *run.InputDigest
 	deltas     deltaRelay
+	// modelFailed says that a model call has failed at the executor, and that abandon has yet to act on that.
+	modelFailed bool
 	// opened is the event stream with which the executor has answered the forward, until follow reads it.
 	opened   *http.Response
 	openedAt registry.Peer

@@ -71,6 +71,11 @@ func (r *relay) consume(ctx context.Context, s *eventStream) error {
 		case <-ctx.Done():
 			return errDone
 
+		case <-r.failureSettled():
+			if err := r.abandon(s); err != nil {
+				return err
+			}
+
 		case <-r.wake:
 			if err := r.load(); err != nil || r.run.Ended {
 				return errors.Join(err, errDone)

@@ -26,10 +26,12 @@ func (p *Placer) addHealth(in *Input) {
 	}
 
 	in.Avoided = map[string]bool{"": p.o.Circuits.Avoids(circuitOf(a, ""))}
-	for peeringID, node := range latestReports(in.Peers) {
-		key := circuitOf(a, peeringID)
-		p.o.Circuits.Mark(key, reportsUnavailable(node, a))
-		in.Avoided[peeringID] = p.o.Circuits.Avoids(key)
+	for peeringID, unavailable := range marks(in.Peers, a) {
+		p.o.Circuits.Mark(circuitOf(a, peeringID), unavailable)
+	}
+	for i := range in.Peers {
+		peeringID := in.Peers[i].PeeringID
+		in.Avoided[peeringID] = p.o.Circuits.Avoids(circuitOf(a, peeringID))
 	}
 
 	if p.o.FreeSlots != nil && in.Here.Agent {
@@ -38,40 +40,38 @@ func (p *Placer) addHealth(in *Input) {
 	}
 }
 
-// latestReports returns, for each peering, the node that has reported last.
-func latestReports(peers []Peer) map[string]*registry.Peer {
-	latest := make(map[string]*registry.Peer)
+// marks returns, for each peering that reports the health of its offer for a run, whether a reachable node
+// has marked it as unavailable. Nodes that disagree thus don't produce one new mark after another.
+func marks(peers []Peer, a *run.Placing) map[string]bool {
+	marked := make(map[string]bool)
 	for i := range peers {
 		node := &peers[i].Peer
-		if node.PeeringID == "" {
-			continue
-		}
-
-		if known := latest[node.PeeringID]; known == nil || reportedAfter(node, known) {
-			latest[node.PeeringID] = node
+		if unavailable, reported := markOf(node, a); reported && node.Reachable && node.PeeringID != "" {
+			marked[node.PeeringID] = marked[node.PeeringID] || unavailable
 		}
 	}
-	return latest
+	return marked
 }
 
-func reportedAfter(a, b *registry.Peer) bool {
-	if a.LastExchangeAt == nil || b.LastExchangeAt == nil {
-		return a.LastExchangeAt != nil
+// markOf returns what a node reports about the health of its offer for a run.
+func markOf(node *registry.Peer, a *run.Placing) (unavailable, reported bool) {
+	if node.Capabilities == nil {
+		return false, false
 	}
-	return a.LastExchangeAt.After(*b.LastExchangeAt)
-}
 
-// reportsUnavailable reports whether a node has marked its offer for a run as unavailable.
-func reportsUnavailable(node *registry.Peer, a *run.Placing) bool {
-	return node.Capabilities != nil && slices.ContainsFunc(node.Capabilities.Offers, func(o registry.OfferSummary) bool {
-		return o.TenantID == a.Auth.TenantID && o.AgentID == a.AgentID && o.Unavailable != nil && *o.Unavailable
-	})
+	for i := range node.Capabilities.Offers {
+		o := &node.Capabilities.Offers[i]
+		if o.TenantID == a.Auth.TenantID && o.AgentID == a.AgentID && o.Unavailable != nil {
+			return *o.Unavailable, true
+		}
+	}
+	return false, false
 }
 
 // tryAvoided decides again in favour of an avoided target that made has passed over, if the run is to
 // be its trial.
 func (p *Placer) tryAvoided(in *Input, made *Decision) *Decision {
-	if in.Asked.RunID == "" { // explanations, dry runs and replacements are no trials
+	if !in.Asked.New { // explanations, dry runs and replacements are no trials
 		return made
 	}
 
@@ -86,7 +86,7 @@ func (p *Placer) tryAvoided(in *Input, made *Decision) *Decision {
 
 // watch has the result of a new run reported to the circuits, if its route obeys them.
 func (p *Placer) watch(a *run.Placing, made *Decision) {
-	if p.o.Monitor == nil || a.RunID == "" || made.route == nil || !made.route.Avoids() {
+	if p.o.Monitor == nil || !a.New || made.route == nil || !made.route.Avoids() {
 		return
 	}
 

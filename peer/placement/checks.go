@@ -297,8 +297,10 @@ func (d *decision) checkDistance(o *option) {
 // checkLoad records whether the peer could take the run now. A peer that can't remains a candidate, after those that can; the run
 // would wait for it.
 func (d *decision) checkLoad(o *option, p *Peer) {
+	unavailable, _ := markOf(&p.Peer, &d.in.Asked)
+
 	switch {
-	case p.Reachable && p.Ready && reportsUnavailable(&p.Peer, &d.in.Asked):
+	case p.Reachable && p.Ready && unavailable:
 		if p.FreeSlots <= 0 {
 			o.idle = 1
 		}

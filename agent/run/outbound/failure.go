@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/payload"
@@ -69,7 +70,9 @@ func replaceFailed(tx storage.Tx, st *state.State, f *run.Forwarding, a *failure
 	if err != nil {
 		return err
 	}
-	if !f.ReplacesFailed() || st.CancelMS != 0 || !st.Blame(f).OnExecutor(event.Type(v.Type), v.Payload) {
+
+	wanted := f.ReplacesFailed() && st.CancelMS == 0 && !st.Remote.FromPeer() // a broker's buyer decides for itself
+	if !wanted || !st.Blame(f).OnExecutor(event.Type(v.Type), v.Payload) {
 		return nil
 	}
 
@@ -89,6 +92,7 @@ func replaceFailed(tx storage.Tx, st *state.State, f *run.Forwarding, a *failure
 		return err
 	default:
 		why = *why.With("replaced_by", runID)
+		delete(why.Details, "not_replaced") // the executor's word
 		why.Message += payload.Text(replacedBy(runID))
 	}
 
@@ -149,7 +153,8 @@ func (s *Service) Abandon(ctx context.Context, l run.Lease, attempt, last uint64
 }
 
 // mayAbandon reports whether giving a run up takes nothing from its executor and costs its buyer nothing:
-// no call has succeeded, and no model has produced text.
+// no call has succeeded, and no model has produced text. A conversation doesn't leave its executor
+// because of a single failed call.
 func mayAbandon(r storage.Reader, st *state.State, f *run.Forwarding) (bool, error) {
 	t := f.Target()
 	free := t.Settlement || !t.Terms.Priced() // without that feature, a lost run costs its cap
@@ -157,18 +162,24 @@ func mayAbandon(r storage.Reader, st *state.State, f *run.Forwarding) (bool, err
 		return false, nil
 	}
 
-	achieved := false
+	achieved, calls := false, 0
 	err := st.ReadEvents(r, 1, st.Sequence, func(v *event.View) error {
 		switch event.Type(v.Type) {
 		case event.ModelCompleted:
 			call := history.DecodePayload[payload.ModelCompleted](v)
 			achieved = achieved || call.Error == nil || call.StreamedText || call.Lost
+			calls++
 		case event.ToolCallRequested:
 			achieved = true
 		}
 		return nil
 	})
-	return err == nil && !achieved, err
+	if err != nil || achieved {
+		return false, err
+	}
+
+	atHome := !t.Moved && slices.ContainsFunc(f.Targets, func(other run.Target) bool { return other.Moved })
+	return !atHome || calls > 1, nil
 }
 
 // reasonKept is the details.reason with which evalAbandon leaves a run to its executor.

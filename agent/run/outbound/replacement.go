@@ -405,7 +405,7 @@ func (s *Service) planReplacement(ctx context.Context, l run.Lease, why cause) (
 func (s *Service) placeAgain(ctx context.Context, a *run.Assignment, f *run.Forwarding, home *string, why cause) (*run.Forwarding, error) {
 	asked := run.Placing{
 		Auth: &a.Auth, AgentID: a.AgentID, Request: &a.Request, Hops: f.Hops + 1, Lost: f.Target(),
-		Home: home, OnlyHealthy: why == modelFailed,
+		RunID: a.RunID, Home: home, OnlyHealthy: why == modelFailed,
 	}
 	if r := f.Failover.Restrictions; r != nil {
 		asked.Selector, asked.Features, asked.StepsAt = r.Selector, r.Features, r.StepsAt

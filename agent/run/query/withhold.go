@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/outputlimit"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/quota"
@@ -287,6 +288,8 @@ func (w *withholding) explain(e, out *payload.Error) {
 		message = "The agent is unavailable because of a configuration problem at %s; your request did not cause this error."
 	case e.Code == fault.PolicyBlocked && (reason == "data_classification" || reason == "region"):
 		out.Details["reason"], message = reason, "The agent at %s does not accept data with the run's "+fmt.Sprint(reason)+"."
+	case reason == outputlimit.ReasonDiscarded: // the origin must not take it for an outage
+		out.Details["reason"], message = reason, "An answer at %s reached a reduced output limit, and was discarded."
 	case reason == model.ReasonNoTools:
 		out.Details["reason"], message = reason, "The model of the agent at %s can't call tools."
 	case e.Code == fault.StepLimit:

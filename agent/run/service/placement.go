@@ -52,14 +52,13 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 		}
 		stepsAt = &f.Target().PeeringID
 	}
-	home, err := s.lastExecutor(ctx, a, meta)
-	if err != nil {
-		return err
-	}
 	asked := meta.Constrain(run.Placing{
 		Auth: &auth, AgentID: a.AgentID, Request: req, Selector: meta.Selector, Features: a.features(req),
-		NoResale: meta.NoResale, StepsAt: stepsAt, RunID: a.RunID, Home: home,
+		NoResale: meta.NoResale, StepsAt: stepsAt, RunID: a.RunID,
 	})
+	if err := s.addEarlierRuns(ctx, &asked, a, meta); err != nil {
+		return err
+	}
 	placed, err := s.placer.Place(ctx, asked, fresh)
 	if err != nil {
 		return a.keptByFiles(err)
@@ -87,26 +86,31 @@ func (s *Service) Place(ctx context.Context, a *CreateArgs, by *tenancy.Auth, re
 	return nil
 }
 
-// lastExecutor returns Placing.Home.
-func (s *Service) lastExecutor(ctx context.Context, a *CreateArgs, meta *run.Meta) (peeringID *string, err error) {
-	if a.Conversation == nil && meta.LastTurn == "" {
-		return nil, nil
+// addEarlierRuns sets the fields New and Home of asked.
+func (s *Service) addEarlierRuns(ctx context.Context, asked *run.Placing, a *CreateArgs, meta *run.Meta) error {
+	asked.New = true
+	if a.Conversation == nil && a.Peer == "" {
+		return nil
 	}
 
-	err = s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		runID := meta.LastTurn
+	return s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) (err error) {
+		lastTurn := meta.LastTurn
 		if a.Conversation != nil {
 			c, err := state.ReadConversation(r, a.TenantID, a.Conversation.ID)
 			if err != nil || c == nil {
 				return err
 			}
-			runID = c.LastRunID
+			lastTurn = c.LastRunID
 		}
 
-		peeringID, err = state.LastExecutor(r, a.TenantID, a.AgentID, runID)
+		if a.Peer != "" { // a partner chooses the id, and may send a run again
+			_, err := state.ReadState(r, state.KeysOf(a.TenantID, a.RunID))
+			asked.New = fault.Is(err, fault.NotFound)
+		}
+
+		asked.Home, err = state.LastExecutor(r, a.TenantID, a.AgentID, lastTurn)
 		return err
 	})
-	return peeringID, err
 }
 
 // runWaiting is the feature of organisations whose runs wait for calls. Others would make a call without the approval that it needs.

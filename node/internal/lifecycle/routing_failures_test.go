@@ -274,6 +274,25 @@ func TestRouting_SellerRetries(t *testing.T) {
 	}
 }
 
+// A relay that catches up reads the failed call first, but the seller has earned its fee by then.
+func TestRouting_CompletedMeanwhile(t *testing.T) {
+	inRoutingMarket(t, plan{}, func(m *routingMarket) {
+		globex, _ := m.trade(onFailure("replace"), 1, 0)
+		globex.model.set(failsOnce)
+		runID := m.create(m.buyer, client.RunCreate{Input: order("hello").Input})
+
+		<-time.After(modelLatency / 2)
+		globex.org.uplink.Load().cut()
+
+		<-time.After(10 * time.Second)
+		globex.org.connect()
+
+		if first, _ := m.result(m.buyer, runID); first.Status != "completed" || globex.model.received("hello") != 2 {
+			t.Errorf("got %s, want the result of globex's retry", toJSON(first))
+		}
+	})
+}
+
 func TestRouting_LocalTarget(t *testing.T) {
 	setUp := func(m *routingMarket, action string) {
 		globex := m.parties["globex"]

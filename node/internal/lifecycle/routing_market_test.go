@@ -42,6 +42,7 @@ const (
 	takes4s      modelFault = "takes 4 s"
 	rejects      modelFault = "rejects inputs"
 	breaksOff    modelFault = "breaks off its answers"
+	failsOnce    modelFault = "returns 500 once, after a moment"
 	failsResults modelFault = "fails after a tool call"
 )
 
@@ -103,6 +104,10 @@ func (m *faultyModel) serve(r *http.Request, body []byte) (*http.Response, error
 	latency := modelLatency
 	switch m.take(body) {
 	case returns500:
+		return refuse(http.StatusInternalServerError, "server_error")
+	case failsOnce:
+		m.set(healthy)
+		<-time.After(modelLatency)
 		return refuse(http.StatusInternalServerError, "server_error")
 	case noCredit:
 		return refuse(http.StatusTooManyRequests, "insufficient_quota")

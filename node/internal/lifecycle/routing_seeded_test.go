@@ -189,7 +189,9 @@ func (s *seededRouting) checkBills() {
 
 		free := r.Status == "completed" && receipt.CostUSD == 0
 		if free || receipt.CostUSD > routedFeeUSD || receipt.CostUSD != r.Usage.CostUSD {
-			t.Errorf("got the receipt %+v for %s, want its cost, and the accepted price for an answer", receipt, toJSON(r))
+			t.Errorf("%s: got a receipt for $%v that is %s, for a run that is %s and cost $%v (%s); "+
+				"want its cost, and the accepted price for an answer",
+				runID, receipt.CostUSD, receipt.State, r.Status, r.Usage.CostUSD, toJSON(r.Error))
 		}
 	}
 }

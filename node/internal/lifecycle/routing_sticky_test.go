@@ -132,7 +132,10 @@ func TestSticky_Moves(t *testing.T) {
 			seller.model.set(returns500)
 			m.steady(3)
 		},
-		"unreachable": func(_ *routingMarket, seller *party) { seller.org.uplink.Load().cut() },
+		"unreachable": func(_ *routingMarket, seller *party) {
+			seller.org.uplink.Load().cut()
+			<-time.After(time.Second) // a request on a connection that is just breaking may have arrived
+		},
 		"removed": func(m *routingMarket, _ *party) {
 			m.edit(func(r *client.Route) { r.Targets = r.Targets[1:] })
 		},
@@ -164,6 +167,33 @@ func TestSticky_Moves(t *testing.T) {
 			})
 		})
 	}
+}
+
+// One failed call doesn't move a conversation. If a turn is replaced, those that are queued behind it follow.
+func TestSticky_ReplacedTurn(t *testing.T) {
+	inRoutingMarket(t, plan{}, func(m *routingMarket) {
+		globex, _ := m.trade(onFailure("replace"), 1, 0)
+		m.turns(1, "lamp")
+
+		globex.model.set(failsOnce)
+		retried := m.create(m.buyer, turnOf(0, "bulb"))
+
+		if first, _ := m.result(m.buyer, retried); first.Status != "completed" {
+			t.Errorf("got %s, want that globex completes the turn with a retry", toJSON(first))
+		}
+
+		globex.model.set(returns500)
+		replaced := m.create(m.buyer, turnOf(0, "desk"))
+		create := turnOf(0, "chair")
+		create.Conversation.IfBusy = "enqueue"
+		queued := m.create(m.buyer, create)
+
+		_, last := m.result(m.buyer, replaced)
+		next, _ := m.result(m.buyer, queued)
+		if last.Placement.Organization != "initech" || next.Status != "completed" || globex.model.received("chair") > 0 {
+			t.Errorf("got %s and then %s, want both turns completed by initech", toJSON(last), toJSON(next))
+		}
+	})
 }
 
 // A broker has no conversation of its own, but knows which runs were the earlier turns.

@@ -95,6 +95,9 @@ func (st *State) leaveConversation(tx storage.Tx) error {
 	if err := c.Save(tx, st.TenantID, st.ConversationID); err != nil {
 		return err
 	}
+	if err := next.followTurn(tx, st); err != nil {
+		return err
+	}
 	if err := next.Wake(tx); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"math"
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
@@ -14,12 +15,21 @@ func (st *State) Blame(f *run.Forwarding) run.Blame {
 		return run.Blame{Local: true}
 	}
 
-	inherited := st.ParentID != "" || st.Remote.FromPeer()
-	chosen := f.Given&run.GivenTimeout != 0 || inherited
-	early := st.Status.Final() && st.CompletedMS < st.DeadlineMS-time.Second.Milliseconds() // at the executor's own limit
-	executorsLimit := !chosen || early
+	if st.Phase() == AwaitingCalls {
+		return run.Blame{}
+	}
 
-	return run.Blame{Timeout: executorsLimit && st.Phase() != AwaitingCalls}
+	inherited := st.ParentID != "" || st.Remote.FromPeer()
+	if f.Given&run.GivenTimeout == 0 && !inherited {
+		return run.Blame{TimeoutBelowMS: math.MaxInt64}
+	}
+
+	// The executor has a limit of its own if the run has ended early by both its clock and its duration.
+	margin := time.Second.Milliseconds()
+	if st.CompletedMS >= st.DeadlineMS-margin {
+		return run.Blame{}
+	}
+	return run.Blame{TimeoutBelowMS: st.DeadlineMS - st.CreatedMS - st.WaitedMS - margin}
 }
 
 // LastExecutor returns who has executed the last completed one of an agent's turns, from runID back: a
@@ -27,7 +37,11 @@ func (st *State) Blame(f *run.Forwarding) run.Blame {
 // or else nil.
 func LastExecutor(r storage.Reader, tenantID, agentID, runID string) (peeringID *string, err error) {
 	for i := 0; i < run.MaxEarlierTurns && runID != ""; i++ {
-		st, executor, err := readExecutor(r, KeysOf(tenantID, runID))
+		executor := ""
+		st, err := ReadState(r, KeysOf(tenantID, runID))
+		if err == nil {
+			executor, err = st.executor(r)
+		}
 		if Unreadable(err) {
 			break
 		}
@@ -50,16 +64,38 @@ func LastExecutor(r storage.Reader, tenantID, agentID, runID string) (peeringID 
 	return peeringID, nil
 }
 
-func readExecutor(r storage.Reader, k Keys) (st *State, peeringID string, err error) {
-	if st, err = ReadState(r, k); err != nil || !st.Remote.ToPeer() {
-		return st, "", err
+// followTurn makes a forwarded run that has waited for its turn prefer the executor of the turn before it,
+// if its route keeps conversations in place. That turn may have moved since the run was placed.
+func (st *State) followTurn(tx storage.Tx, previous *State) error {
+	if !st.Remote.ToPeer() || previous.Status != run.Completed || previous.AgentID != st.AgentID {
+		return nil
 	}
 
-	f, err := ReadForwarding(r, k)
-	if err != nil {
-		return nil, "", err
+	f, err := ReadForwarding(tx, st.Keys)
+	peeringID := ""
+	if err == nil {
+		peeringID, err = previous.executor(tx)
 	}
-	return st, f.Target().PeeringID, nil
+	if Unreadable(err) { // the conversation has to go on all the same
+		return nil
+	}
+	if err != nil || !f.Prefer(peeringID) {
+		return err
+	}
+	return st.SaveForwarding(tx, f)
+}
+
+// executor returns the peering of the run's target, or "" if the run isn't forwarded.
+func (st *State) executor(r storage.Reader) (peeringID string, err error) {
+	if !st.Remote.ToPeer() {
+		return "", nil
+	}
+
+	f, err := ReadForwarding(r, st.Keys)
+	if err != nil {
+		return "", err
+	}
+	return f.Target().PeeringID, nil
 }
 
 // previousTurn returns the run before this one in its conversation or in a partner's, or "".
