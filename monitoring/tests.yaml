@@ -232,10 +232,22 @@ tests:
       - {eval_time: 65m, expr: 'count by (tool) (ALERTS{alertname="AgentOSToolErrors", alertstate="firing"})', exp_samples: [{labels: '{tool="tool.dead"}', value: 1}]}
   - interval: 1m
     input_series:
-      - {series: 'agentos_peers_unreachable{job="agentos", instance="a"}', values: '0x10 1x40'}
+      - {series: 'agentos_peer_unreachable_listeners{job="agentos", instance="a", organization="globex"}', values: '0x10 1x40'}
+      - {series: 'agentos_peer_unreachable_listeners{job="agentos", instance="a", organization="initech"}', values: '0x50'}
     promql_expr_test:
       - {eval_time: 10m, expr: 'count(ALERTS{alertname="AgentOSPeerUnreachable", alertstate="firing"})', exp_samples: []}
-      - {eval_time: 35m, expr: 'count(ALERTS{alertname="AgentOSPeerUnreachable", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 35m, expr: 'count by (organization) (ALERTS{alertname="AgentOSPeerUnreachable", alertstate="firing"})', exp_samples: [{labels: '{organization="globex"}', value: 1}]}
+  # globex breaks after 20 minutes and then gets only trials. initech fails one run in 61, and hooli one in all.
+  - interval: 1m
+    input_series:
+      - {series: 'agentos_sent_runs_total{job="agentos", instance="a", organization="globex", status="completed"}', values: '0+60x20 1200x40'}
+      - {series: 'agentos_sent_runs_total{job="agentos", instance="a", organization="globex", status="failed"}', values: '0x20 3+3x40'}
+      - {series: 'agentos_sent_runs_total{job="agentos", instance="a", organization="initech", status="completed"}', values: '0+60x60'}
+      - {series: 'agentos_sent_runs_total{job="agentos", instance="a", organization="initech", status="failed"}', values: '0+1x60'}
+      - {series: 'agentos_sent_runs_total{job="agentos", instance="a", organization="hooli", status="failed"}', values: '0x28 1x30'}
+    promql_expr_test:
+      - {eval_time: 20m, expr: 'count by (organization) (ALERTS{alertname="AgentOSSentRunsFailing", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 33m, expr: 'count by (organization) (ALERTS{alertname="AgentOSSentRunsFailing", alertstate="firing"})', exp_samples: [{labels: '{organization="globex"}', value: 1}]}
   - interval: 1m
     input_series:
       - {series: 'agentos_forwards_total{job="agentos", instance="a", organization="globex", outcome="lost"}', values: '0x20 1x20'}

@@ -60,17 +60,20 @@ func newTenantMetrics(n *Node) *tenantMetrics {
 func (t *tenantMetrics) collect(set metric.Set) {
 	f := t.figures()
 	for tenant, one := range f.tenants {
-		set("tenant_active_runs", "Runs of a tenant that have been admitted and have not ended.", one.activeRuns, "tenant", tenant)
+		set("tenant_active_runs", "Run slots that a tenant uses; a run that waits for a person has none.", one.activeRuns, "tenant", tenant)
 		set("tenant_run_storage_bytes", "Estimated disk space used by a tenant's runs on this node.", float64(one.runBytes), "tenant", tenant)
 		for name, used := range one.quotas {
 			set("tenant_quota_used_ratio", "Fraction of a tenant's quota that is used.", used, "tenant", tenant, "quota", name)
 		}
 	}
+	unreachable := t.n.federation.peers.UnreachableByOrganization()
 	seen := map[string]bool{"": true} // an invitation has no organisation yet
 	for _, p := range t.n.cluster.peerings.All() {
 		if name := p.Organization; !seen[name] {
 			seen[name] = true
 			t.n.w.metrics.KnownPeer(name)
+			set("peer_unreachable_listeners", "Federation listeners of a peer that don't respond to this node.",
+				float64(unreachable[name]), "organization", name)
 			set("month_sales_usd", "What a peer was charged this month.", quota.USD(f.sold[name]), "organization", name)
 			set("month_purchases_usd", "What a peer has charged this month.", quota.USD(f.bought[name]), "organization", name)
 		}

@@ -247,11 +247,11 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.tool }} of {{ $labels.tenant }} fail."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSToolErrors'
       - alert: AgentOSPeerUnreachable
-        expr: max by (job) (agentos_peers_unreachable) > 0
+        expr: max by (job, organization) (agentos_peer_unreachable_listeners) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} federation listeners of other organisations don't respond to {{ $labels.job }}."
+          summary: "{{ $value }} federation listeners of {{ $labels.organization }} don't respond to {{ $labels.job }}."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSPeerUnreachable'
       - alert: AgentOSForwardsLost
         expr: sum by (job, organization) (increase(agentos_forwards_total{outcome=~"lost|disbelieved"}[15m])) > 0
@@ -259,6 +259,13 @@ groups:
         annotations:
           summary: "{{ $labels.organization }} stopped responding during runs, or sent impossible events."
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSForwardsLost'
+      - alert: AgentOSSentRunsFailing
+        expr: (sum by (job, organization) (increase(agentos_sent_runs_total{status="failed"}[10m])) >= 3) / sum by (job, organization) (increase(agentos_sent_runs_total{status!="canceled"}[10m])) > 0.25
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the runs that {{ $labels.job }} sends to {{ $labels.organization }} fail."
+          runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSSentRunsFailing'
       - alert: AgentOSLedgerDisputed
         expr: max by (job, problem) (agentos_ledger_problems{problem=~"disputed|missing"}) > 0
         labels: {severity: warning}

@@ -213,6 +213,21 @@ func (d *Directory) Count() (reachable, unreachable int) {
 	return d.reachable, d.unreachable
 }
 
+// UnreachableByOrganization splits the second result of Count by organisation. Organisations all of whose
+// listeners and nodes answer are left out.
+func (d *Directory) UnreachableByOrganization() map[string]int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	counts := make(map[string]int, len(d.silent))
+	for _, r := range d.silent {
+		for i := range r.unreachable {
+			counts[r.unreachable[i].Organization]++
+		}
+	}
+	return counts
+}
+
 // RecordCall reports that a node of the peering has called this cluster, or has answered an extra request. Those of the peering's
 // listeners that did not answer last time are then tried again immediately instead of at their next scheduled attempt.
 //

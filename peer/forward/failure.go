@@ -22,5 +22,6 @@ func (r *relay) abandon() error {
 	organization := r.run.Target().Organization
 	r.log().Info("replaced forwarded run: the peer's model failed", zap.String("organization", organization))
 	r.f.observe(organization, "ended", r.run.CreatedAt)
+	r.f.givenUp(r.run)
 	return errDone
 }

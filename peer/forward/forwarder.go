@@ -61,6 +61,8 @@ type Observer interface {
 	// Forwarded reports the outcome of forwarding a run to a peer, such as accepted, refused, unreachable or lost, and how long
 	// that took.
 	Forwarded(organization, outcome string, took time.Duration)
+	// Sent reports the end of a run that was sent to a peer. A run that is given up has failed.
+	Sent(organization string, status run.Status)
 	// Run reports that this node has relayed the end of a run.
 	Run(a *run.Assignment, status run.Status)
 }
@@ -249,5 +251,19 @@ func (f *Forwarder) ended(it *outbound.Forward, final event.Type) {
 	if f.o.Observer != nil {
 		status := map[event.Type]run.Status{event.RunCompleted: run.Completed, event.RunFailed: run.Failed, event.RunCanceled: run.Canceled}[final]
 		f.o.Observer.Run(&it.Assignment, status)
+		f.o.Observer.Sent(it.Target().Organization, status)
 	}
+}
+
+// givenUp reports to the Observer that this cluster has ended a run without its executor.
+func (f *Forwarder) givenUp(it *outbound.Forward) {
+	if f.o.Observer == nil || it.Phase == run.Held {
+		return
+	}
+
+	status := run.Failed
+	if it.Canceled {
+		status = run.Canceled
+	}
+	f.o.Observer.Sent(it.Target().Organization, status)
 }

@@ -102,7 +102,14 @@ func (r *relay) work() {
 
 // advance takes the run through its phases, to the end.
 func (r *relay) advance() error {
+	isNew := r.run == nil
 	err := r.load()
+
+	// The leader ends a run whose peer is silent at the deadline, and gives it a new relay. An older end
+	// has been reported by the relay that had the run before a restart.
+	if err == nil && isNew && r.run.Ended && r.run.Lost && time.Since(r.run.CompletedAt) < time.Minute {
+		r.f.givenUp(r.run)
+	}
 
 	// Another node may have sent the run, and crashed before recording more. Unsent rules that out: the
 	// run was created and offered under this very lease.
@@ -350,5 +357,6 @@ func (r *relay) endHere(outcome string, failure *fault.Error) error {
 		return err
 	}
 	r.f.observe(r.run.Target().Organization, outcome, r.run.CreatedAt)
+	r.f.givenUp(r.run)
 	return errDone
 }

@@ -44,6 +44,7 @@ type Metrics struct {
 	refusals    *prometheus.CounterVec
 	forwards    *prometheus.CounterVec
 	forwardTime *prometheus.HistogramVec
+	sentRuns    *prometheus.CounterVec
 
 	receivedForwards, receivedRuns, tenantToolCalls *prometheus.CounterVec
 	// series has the *requestSeries of each requestRoute that has been requested.
@@ -87,6 +88,7 @@ func New(version, gitSHA string, organizationOf func(trustDomain string) string)
 	m.refusals = m.counter("auth_failures_total", "auth_failure_count", "Requests refused as unauthorized or forbidden.", "code")
 	m.forwards = m.counter("forwards_total", "forward_count", "Attempts to forward runs to peers, by outcome: accepted, refused, unreachable, lost, disbelieved, ended.", "organization", "outcome")
 	m.forwardTime = m.duration("forward_duration_seconds", "forward_latency_ms", "Time until the outcome of a forward was known; for accepted and ended, since the run's creation.", "outcome")
+	m.sentRuns = m.counter("sent_runs_total", "", "Runs that were sent to peers and ended on this node.", "organization", "status")
 	m.receivedForwards = m.counter("received_forwards_total", "", "Forwards from peers: accepted or refused.", "organization", "outcome")
 	m.receivedRuns = m.counter("received_runs_total", "", "Runs from peers that ended on this node.", "organization", "status")
 	m.tenantToolCalls = m.counter("tenant_tool_calls_total", "", "Calls of tenants' tools: ok or failed.", "tenant", "tool", "outcome")
@@ -210,11 +212,24 @@ func (m *Metrics) Run(a *run.Assignment, status run.Status) {
 
 // Forwarded implements forward.Observer. The number of organisations is bounded: an operator has paired each of them.
 func (m *Metrics) Forwarded(organization, outcome string, took time.Duration) {
-	for _, known := range []string{"accepted", "refused", "unreachable", "lost", "disbelieved", "ended"} {
-		m.forwards.WithLabelValues(organization, known)
-	}
+	m.knownTarget(organization)
 	m.forwards.WithLabelValues(organization, outcome).Inc()
 	m.forwardTime.WithLabelValues(outcome).Observe(took.Seconds())
+}
+
+// Sent implements forward.Observer.
+func (m *Metrics) Sent(organization string, status run.Status) {
+	m.sentRuns.WithLabelValues(organization, string(status)).Inc()
+}
+
+// knownTarget makes the counters of what is sent to an organisation begin at 0.
+func (m *Metrics) knownTarget(organization string) {
+	for _, outcome := range []string{"accepted", "refused", "unreachable", "lost", "disbelieved", "ended"} {
+		m.forwards.WithLabelValues(organization, outcome)
+	}
+	for _, status := range finalStatuses {
+		m.sentRuns.WithLabelValues(organization, string(status))
+	}
 }
 
 // Received counts a peer's forward.
@@ -222,8 +237,10 @@ func (m *Metrics) Received(organization, outcome string) {
 	m.receivedForwards.WithLabelValues(organization, outcome).Inc()
 }
 
-// KnownPeer makes the counters of what a peer sends begin at 0.
+// KnownPeer makes the counters of what a peer sends and is sent begin at 0.
 func (m *Metrics) KnownPeer(organization string) {
+	m.knownTarget(organization)
+
 	m.receivedForwards.WithLabelValues(organization, "accepted")
 	m.receivedForwards.WithLabelValues(organization, "refused")
 	for _, status := range finalStatuses {
