@@ -54,7 +54,7 @@ func (c *call) listRoutes() error {
 		listed[i] = &page[i]
 	}
 
-	found := append(c.protectionWarnings(listed...), c.acceptedOfferWarnings(listed...)...)
+	found := append(c.protectionWarnings(listed...), c.targetHealthWarnings(listed...)...)
 	members := append([]member{listOf("routes", page), cursorOf(next)}, c.warningFields(found)...)
 	return c.result(index, nil, http.StatusOK, members...)
 }

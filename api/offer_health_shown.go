@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -86,24 +87,55 @@ func entryWarnings(e *offer.Entry) []string {
 		e.Organization, e.AgentID)}
 }
 
-// acceptedOfferWarnings names the accepted offers of routes whose sellers are unreachable, or have last
-// reported them as unavailable. It contacts no peer.
-func (c *call) acceptedOfferWarnings(routes ...*placement.Route) (found []string) {
-	var entries []*offer.Entry
-	for _, e := range c.s.o.Offered.Accepted(c.ctx(), c.auth.TenantID, routes...) {
-		entries = append(entries, &e)
+// targetStatus returns a function that says what is known about a target of one of the routes. It
+// contacts no peer.
+func (c *call) targetStatus(routes []*placement.Route) func(*placement.Route, *placement.Target) placement.TargetStatus {
+	var local []*offer.Entry
+	for _, e := range c.s.o.Offered.AcceptedLocally(c.ctx(), c.auth.TenantID, routes...) {
+		local = append(local, &e)
 	}
-	c.judgeLocalEntries(forList, entries...)
+	c.judgeLocalEntries(forList, local...)
 
-	for _, e := range entries {
-		uses := fmt.Sprintf("Route %s uses the offer %s/%s", e.RouteID, e.Organization, e.AgentID)
+	return func(route *placement.Route, t *placement.Target) placement.TargetStatus {
+		status := c.s.o.Placement.Status(route, t)
+		for _, e := range local {
+			if e.RouteID == route.ID && e.LocalSeller() == t.SellerTenantID {
+				status.Unavailable = e.Unavailable != nil && *e.Unavailable
+			}
+		}
+		return status
+	}
+}
 
-		switch {
-		case e.Stale:
-			found = append(found, uses+", whose seller is unreachable.")
-		case e.Unavailable != nil && *e.Unavailable:
-			found = append(found, uses+", which is unavailable.")
+// targetHealthWarnings names the targets of routes that are unreachable or avoided, or that have last
+// reported the route's agent as unavailable.
+func (c *call) targetHealthWarnings(routes ...*placement.Route) (found []string) {
+	statusOf := c.targetStatus(routes)
+
+	for _, route := range routes {
+		for i := range route.Targets {
+			t := &route.Targets[i]
+			if warning := targetHealthWarning(route, t, statusOf(route, t)); warning != "" {
+				found = append(found, warning)
+			}
 		}
 	}
 	return found
+}
+
+// targetHealthWarning returns "" for a target without a known fault.
+func targetHealthWarning(route *placement.Route, t *placement.Target, status placement.TargetStatus) string {
+	uses := fmt.Sprintf("Route %s uses the offer %s/%s", route.ID, cmp.Or(t.Organization, status.Organization), route.Match.AgentID)
+
+	switch {
+	case status.Unreachable && t.Terms != nil:
+		return uses + ", whose seller is unreachable."
+	case status.Unreachable:
+		return fmt.Sprintf("Route %s leads to %s, which is unreachable.", route.ID, t.Label())
+	case status.Unavailable:
+		return uses + ", which is unavailable."
+	case status.Avoided:
+		return fmt.Sprintf("Route %s avoids %s, because its runs have failed or were too slow.", route.ID, t.Label())
+	}
+	return ""
 }

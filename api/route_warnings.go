@@ -13,7 +13,7 @@ import (
 // routeWarnings returns everything that may be wrong with one route.
 func (c *call) routeWarnings(route *placement.Route) []string {
 	return slices.Concat(
-		c.protectionWarnings(route), c.s.o.Placement.TargetWarnings(c.ctx(), c.auth, route), c.acceptedOfferWarnings(route))
+		c.protectionWarnings(route), c.s.o.Placement.TargetWarnings(c.ctx(), c.auth, route), c.targetHealthWarnings(route))
 }
 
 // protectionWarnings says where routes don't protect data as their definitions suggest. Every

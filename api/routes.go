@@ -71,6 +71,7 @@ var apiRoutes = []Route{
 	at("GET", "/v1/runs", tenancy.RunsRead, (*call).listRuns).members(ownership.Filtered),
 	at("GET", "/v1/runs/{run_id}", tenancy.RunsRead, (*call).getRun).members(ownership.Run),
 	at("GET", "/v1/run-stats", tenancy.RunsRead, (*call).runStats),
+	at("GET", "/v1/route-stats", tenancy.RunsRead, (*call).routeStats),
 	at("GET", "/v1/run-trends", tenancy.RunsRead, (*call).runTrends),
 	at("GET", "/v1/cluster-activity", tenancy.PlatformAdmin, (*call).clusterActivity),
 	at("POST", "/v1/runs/{run_id}:cancel", tenancy.RunsCancel, (*call).cancelRun).members(ownership.Run).waits(unlessDiskFull),

@@ -42,6 +42,7 @@ var samples = map[string]sample{
 	"GET /docs/":                                {status: 200},
 	"GET /v1/run-trends":                        {status: 200},
 	"GET /v1/cluster-activity":                  {status: 200},
+	"GET /v1/route-stats":                       {status: 200},
 	"GET /v1/run-stats":                         {status: 200},
 	"GET /v1/runs":                              {status: 200},
 	"GET /v1/agents":                            {status: 200},

@@ -67,6 +67,7 @@ func schemaNames() map[string]string {
 		"RequestAcceptance":  "PeeringRequestAccept",
 		"Resolve":            "CallResolve.resolve",
 		"RouteExplanation":   "ExplainAnswer",
+		"RouteStats":         "RouteStatsAnswer.route_stats",
 		"RunMessages":        "RunContextAnswer.context",
 		"RunStats":           "RunStatsAnswer.run_stats",
 		"SignIn":             "SignInList.sign_ins",

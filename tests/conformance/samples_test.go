@@ -102,6 +102,7 @@ func runSamples() map[string]sample {
 		"GET /v1/runs":                  func(w *world) request { w.run("x"); return request{query: "status=completed&limit=1"} },
 		"GET /v1/run-trends":            func(w *world) request { w.run("x"); return request{} },
 		"GET /v1/cluster-activity":      root(func(*world) request { return request{} }),
+		"GET /v1/route-stats":           func(*world) request { return request{} },
 		"GET /v1/run-stats":             func(w *world) request { w.run("x"); return request{} },
 		"GET /v1/runs/{run_id}":         done,
 		"POST /v1/runs/{run_id}:cancel": live,

@@ -258,6 +258,49 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/route-stats:
+    get:
+      operationId: routeStatsGet
+      tags: [runs]
+      summary: Report the state of each target of the tenant's routes, and the results of its runs
+      description: The figures cover each route's newest 200 runs. Cost, and targets without runs, need the scope `tenants:admin`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - name: route_id
+          in: query
+          description: Only this route.
+          schema: {type: string}
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The statistics.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RouteStatsAnswer"}
+              examples:
+                stats: {externalValue: examples/route-stats-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/run-trends:
     get:
       operationId: runTrendsGet
@@ -7134,6 +7177,40 @@ components:
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    RouteStatsAnswer:
+      type: object
+      required: [route_stats, tenant_id, correlation_id]
+      properties:
+        route_stats:
+          type: array
+          items:
+            type: object
+            required: [route_id, runs, targets]
+            properties:
+              route_id: {type: string, nullable: true, description: Null for the runs that went to peers without a route.}
+              agent_id: {type: string, description: The agent that the route matches; absent if it matches every agent.}
+              runs: {type: integer, minimum: 0, maximum: 200, description: The number of runs that the figures cover.}
+              targets: {type: array, items: {$ref: "#/components/schemas/TargetStats"}}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    TargetStats:
+      type: object
+      required: [name, states, runs, share, completed, failed, canceled, p50_ms, p95_ms]
+      properties:
+        name: {type: string, description: "`local`, `ORG`, `NODE` or `ORG/NODE`."}
+        organization: {type: string, description: Set if the target is a peer.}
+        states:
+          type: array
+          items: {type: string}
+          description: "`healthy`, or those that apply of `unreachable`, `ineligible`, `avoided`, `unavailable` and `failing`. More may come."
+        runs: {type: integer, minimum: 0, description: Includes unfinished runs.}
+        share: {type: number, minimum: 0, maximum: 1, description: The target's fraction of the route's runs.}
+        completed: {type: integer, minimum: 0}
+        failed: {type: integer, minimum: 0, description: Includes runs that were replaced.}
+        canceled: {type: integer, minimum: 0}
+        p50_ms: {type: integer, format: int64, minimum: 0, description: The median duration of the completed runs.}
+        p95_ms: {type: integer, format: int64, minimum: 0, description: The 95th percentile of that duration.}
+        cost_usd: {type: number, minimum: 0, description: "The cost of the runs, with their child runs. Needs the scope `tenants:admin`."}
     RunStatsAnswer:
       type: object
       required: [run_stats, tenant_id, correlation_id]

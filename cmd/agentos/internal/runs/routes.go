@@ -43,7 +43,7 @@ cluster, unless its request or its tool names an organisation: then it goes ther
 			Example: "  agentos routes list\n  agentos routes put rte_summaries --agent agt_globex_summarizer_v1 --to globex\n  agentos routes explain --agent agt_globex_summarizer_v1",
 		},
 		list.Command(a, &cobra.Command{Use: "list", Short: "List routes", Example: "  agentos routes list"}),
-		routes.Get(a, &cobra.Command{Use: "get ROUTE", Short: "Show one route", Example: "  agentos routes get rte_globex"}, (*client.Client).GetRoute),
+		routesGetCommand(a),
 		routesPutCommand(a),
 		routes.Delete(a, &cobra.Command{
 			Use: "delete ROUTE", Short: "Delete a route; runs that it has placed stay where they are", Example: "  agentos routes delete rte_globex",

@@ -1,0 +1,4 @@
+package routestats
+
+// IsFailing is for tests.
+var IsFailing = isFailing
