@@ -39,6 +39,9 @@ func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 		CanLowerCaps: func(ctx context.Context) bool {
 			return feature.BudgetWaits.Check(ctx, n.w.store, storage.Read{Consistency: storage.Stale}) == nil
 		},
+		CanAvoidTargets: func(ctx context.Context) bool {
+			return feature.RouteFailover.Check(ctx, n.w.store, storage.Read{Consistency: storage.Stale}) == nil
+		},
 	}
 	if n.cluster.credentials.seal == nil { // sessions then count on this node only, until it stops
 		o.Seal = trust.NewSealKey()

@@ -18,7 +18,7 @@ func TestConsole_Partners(t *testing.T) {
 	c := signedIn(t, p.acme.Tenant)
 	for _, step := range []func(*testing.T, *console){
 		p.useOffer, p.namesakes, p.approvals, p.waitingChild, p.usage, p.looks, p.hostileOffer, p.otherTenant, p.operate,
-		p.compareSellers, p.failover,
+		p.compareSellers, p.outage, p.routeOptions, p.failover,
 	} {
 		step(t, c)
 	}

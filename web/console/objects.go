@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/resourcekind"
 	"github.com/nexixai/agentos/web/console/internal/form"
+	"github.com/nexixai/agentos/web/console/internal/targets"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -48,6 +49,8 @@ type objects struct {
 	// beside reads what the page of one shows beside its definition; nil means nothing. acts are its further buttons, by the value of do.
 	beside func(q *request, v *objectView, raw json.RawMessage) error
 	acts   map[string]action
+	// annotate adds to the list what the objects' definitions don't say; nil means nothing.
+	annotate func(q *request, v *objectsView)
 	// page shows one; nil means object.html.
 	page func(q *request, v *objectView) error
 }
@@ -61,6 +64,7 @@ type objectLine struct {
 	ID, Name, Gist, Status string
 	Price                  string
 	Tags                   []string
+	Faults                 []string   // tags that say what doesn't work
 	Last, Next             *time.Time // when it has done something by itself, and when it will
 }
 
@@ -77,6 +81,8 @@ type objectsView struct {
 	New      bool // the reader can make one
 	Pages    paging
 	Warnings []string
+	// Faulty are the targets of routes that aren't healthy.
+	Faulty *targets.Table
 }
 
 // objectView is the view of object.html.
@@ -137,6 +143,9 @@ func (o *objects) list(q *request) error {
 		l, _ := o.line(raw, nonRedacting)
 		v.Lines = append(v.Lines, l)
 	}
+	if o.annotate != nil {
+		o.annotate(q, &v)
+	}
 	return q.show("objects.html", o.Title, v)
 }
 
@@ -153,6 +162,11 @@ func (o *objects) show(q *request, v *objectView) error {
 	if o.page != nil {
 		return o.page(q, v)
 	}
+	return o.showDefinition(q, v)
+}
+
+// showDefinition shows an object with object.html.
+func (o *objects) showDefinition(q *request, v *objectView) error {
 	v.Once = id.New(id.Idempotency)
 	o.addForm(q, v)
 	return q.show("object.html", cmp.Or(v.ID, "New "+o.One), v)

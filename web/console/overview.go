@@ -86,7 +86,9 @@ func (q *request) showOverview() error {
 	})
 	v.Cluster.load(q, &wg, "", q.clusterHealth)
 	v.Partners.load(q, &wg, "peers:read", func(context.Context) (partners.Directory, error) {
-		return partners.ReadDirectory(u, 1)
+		d, err := partners.ReadDirectory(u, 1)
+		d.MarkFaults(u)
+		return d, err
 	})
 	wg.Wait()
 
@@ -103,6 +105,12 @@ func (q *request) showOverview() error {
 		v.Steps = firststeps.Read(u, v.Load, v.Partners.Problem != nil || len(v.Partners.Data.Partners) > 0)
 	}
 	return q.show("overview.html", "Overview", v)
+}
+
+// Impaired reports whether the cluster or a peer has a problem. Their cards then come first.
+func (v *overviewView) Impaired() bool {
+	clusterImpaired := v.Cluster.Shown && (v.Cluster.Problem != nil || v.Cluster.Data.State != "healthy")
+	return clusterImpaired || v.Partners.Data.Impaired()
 }
 
 // chosenDays returns the period that the address asks for, or 0 if it names none.

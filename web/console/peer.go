@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/web/console/internal/partners"
+	"github.com/nexixai/agentos/web/console/internal/targets"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -24,6 +25,8 @@ type peerView struct {
 	// Lacks are the features that the peer doesn't offer, and Limits what was agreed on.
 	Lacks  []string
 	Limits []pair
+	// Targets are those of the tenant's routes that lead to the node's organisation.
+	Targets *targets.Table
 }
 
 // pair is a name with its value.
@@ -43,6 +46,9 @@ func (q *request) showPeer() error {
 		return q.redirect(ui.Path("peers") + "?organization=" + url.QueryEscape(p.Organization))
 	}
 	v := peerView{peerLine: lineOf(p), Partner: &partners.Partner{Name: p.Organization, Nodes: []client.KnownPeer{*p}}}
+	if p.PeeringID != "" {
+		v.Targets = targets.Read(q.ui(), "").AtPeer(p.Organization)
+	}
 	if p.PeeringID != "" && p.State == "suspended" {
 		v.Advice = "agentos peerings resume " + shellQuote(p.PeeringID)
 	}

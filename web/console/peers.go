@@ -10,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/targets"
 )
 
 const (
@@ -42,6 +43,8 @@ type peerLine struct {
 	Status string
 	// Gist says what is in the way, or else what the node can do.
 	Gist string
+	// Fault is that of the node's organisation.
+	Fault string
 }
 
 // Bad reports whether the node has a problem. A missing grant is no problem: a peer may only send us runs.
@@ -55,6 +58,8 @@ type organization struct {
 	Out    int // runs that work there
 	In     int // runs from there that work here
 	Usable int // nodes without a problem
+	// Fault is set if the tenant's runs fail there although the nodes respond.
+	Fault string
 }
 
 func (q *request) listPeers() error {
@@ -77,6 +82,7 @@ func (q *request) listPeers() error {
 	if v.Runs, v.MoreRuns, err = q.flows(ctx, orgs); err != nil {
 		return err
 	}
+	q.markFaults(orgs[1:])
 	for _, o := range orgs {
 		if v.Chosen == "" || o.Name == v.Chosen {
 			v.Peers = append(v.Peers, o.Nodes...)
@@ -86,6 +92,21 @@ func (q *request) listPeers() error {
 	v.Alone = len(orgs) == 1
 	v.Maps, v.Others = drawMaps(orgs)
 	return q.show("peers.html", "Map", v)
+}
+
+// markFaults marks the organisations at which the tenant's runs fail, and their nodes.
+func (q *request) markFaults(orgs []*organization) {
+	if len(orgs) == 0 {
+		return
+	}
+
+	results := targets.Read(q.ui(), "")
+	for _, o := range orgs {
+		o.Fault = results.PeerFault(o.Name)
+		for i := range o.Nodes {
+			o.Nodes[i].Fault = o.Fault
+		}
+	}
 }
 
 // peers returns the nodes that this node knows, and the addresses that don't respond.

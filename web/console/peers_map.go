@@ -9,8 +9,8 @@ import (
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
-// onMap is how many other organisations the map shows: those with the most runs, and then those with nodes that can't be used. The others
-// stand below it.
+// onMap is how many other organisations the map shows: those at which runs fail, those with the most runs, and
+// then those with nodes that can't be used. The others stand below it.
 const onMap = 10
 
 // peerMap is the drawing of this organisation on the left, the others on the right, and what flows between them. All measures are in the
@@ -56,6 +56,8 @@ type mapLink struct {
 	Middle, Bend int
 	Label        string
 	Weight       float64
+	// Failing says that the runs on the line fail.
+	Failing bool
 }
 
 // mapSize is how much room a map has.
@@ -89,7 +91,11 @@ const (
 func drawMaps(orgs []*organization) (maps []peerMap, others []*organization) {
 	busy := slices.Clone(orgs[1:])
 	slices.SortStableFunc(busy, func(a, b *organization) int {
-		return cmp.Or(cmp.Compare(b.Out+b.In, a.Out+a.In), order(a.Usable == len(a.Nodes), b.Usable == len(b.Nodes)))
+		return cmp.Or(
+			order(a.Fault == "", b.Fault == ""),
+			cmp.Compare(b.Out+b.In, a.Out+a.In),
+			order(a.Usable == len(a.Nodes), b.Usable == len(b.Nodes)),
+		)
 	})
 	if len(busy) > onMap {
 		busy, others = busy[:onMap], busy[onMap:]
@@ -149,6 +155,7 @@ func (s mapSize) linksOf(b *mapBox, x, y int) (links []mapLink) {
 	if b.Out > 0 {
 		out := flow("out", "sent", b.Out, -1)
 		out.X2 -= arrowLength
+		out.Failing = b.Fault != ""
 		links = append(links, out)
 	}
 	if b.In > 0 {
@@ -169,6 +176,9 @@ func (s mapSize) box(o *organization, x, y, w int) mapBox {
 	b.Subtitle = o.flow()
 	if s.caption > 0 && len(o.Nodes) > 0 {
 		b.Subtitle = fit(o.summary(), float64(w-2*boxPad)/s.charNode)
+	}
+	if o.Fault != "" {
+		b.Subtitle = o.faultText()
 	}
 
 	columns := (w - 2*boxPad) / markStep
@@ -242,6 +252,17 @@ func (o *organization) flow() string {
 		return "doesn’t respond"
 	}
 	return "no recent runs"
+}
+
+// faultText describes the organisation's Fault.
+func (o *organization) faultText() string {
+	switch o.Fault {
+	case "unavailable":
+		return "✕ offer unavailable"
+	case "avoided":
+		return "✕ avoided by routes"
+	}
+	return "✕ runs are failing"
 }
 
 // summary counts an organisation's nodes, and names the contract that was negotiated with them.

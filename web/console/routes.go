@@ -9,7 +9,9 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/resourcekind"
+	"github.com/nexixai/agentos/web/console/internal/form"
 	"github.com/nexixai/agentos/web/console/internal/objectform"
+	"github.com/nexixai/agentos/web/console/internal/targets"
 )
 
 // routes are the tenant's rules for where runs are placed.
@@ -24,12 +26,45 @@ var routes = &objects{
   "redact": "pol_default",
   "on_lost": "fail"
 }`,
-	line: routeLine, fields: objectform.Route,
+	begin: withFailover,
+	line:  routeLine, fields: objectform.Route,
 	beside: func(q *request, v *objectView, raw json.RawMessage) error {
 		v.Route = newRouteCard(raw, v.nonRedacting)
 		v.Route.Exists = q.exists
 		return nil
 	},
+	annotate: markFaultyRoutes,
+	page:     showRoute,
+}
+
+// withFailover presets the options with which a new route avoids failing targets, unless a member of an
+// earlier release would make the cluster refuse them.
+func withFailover(q *request, blank string) string {
+	if q.c.o.CanAvoidTargets == nil || !q.c.o.CanAvoidTargets(q.r.Context()) {
+		return blank
+	}
+
+	route := form.Set(json.RawMessage(blank), "on_failure", json.RawMessage(`"avoid"`))
+	route = form.Set(route, "sticky", json.RawMessage(`"session"`))
+	return definition(route, nil)
+}
+
+// markFaultyRoutes adds the targets that aren't healthy to the list of routes.
+func markFaultyRoutes(q *request, v *objectsView) {
+	all := targets.Read(q.ui(), "")
+
+	v.Faulty = all.Faulty()
+	for i := range v.Lines {
+		v.Lines[i].Faults = all.RouteFaults(v.Lines[i].ID)
+	}
+}
+
+// showRoute shows a route, with the states of its targets if it is stored.
+func showRoute(q *request, v *objectView) error {
+	if v.Route != nil {
+		v.Route.Results = targets.Read(q.ui(), v.ID)
+	}
+	return v.showDefinition(q, v)
 }
 
 // routeCard describes a route in words.
@@ -37,6 +72,8 @@ type routeCard struct {
 	client.Route
 	// Exists reports whether the reader can open an object that the route names.
 	Exists func(section, objectID string) bool
+	// Results is nil if the reader may not see runs.
+	Results *targets.Table
 }
 
 // newRouteCard describes a route without the rulesets that redact nothing.
@@ -114,6 +151,14 @@ func (r routeCard) Matches() string {
 
 // MaxHold returns how long a run waits while no target is reachable; 0 means until its deadline.
 func (r routeCard) MaxHold() time.Duration { return time.Duration(r.MaxHoldMS) * time.Millisecond }
+
+// SlowAfter returns the duration after which a run counts as a failure of its target; 0 means never.
+func (r routeCard) SlowAfter() time.Duration {
+	if r.SlowAfterMS == nil {
+		return 0
+	}
+	return time.Duration(*r.SlowAfterMS) * time.Millisecond
+}
 
 // Place names a target.
 func (routeCard) Place(t client.RouteTarget) string {

@@ -48,6 +48,8 @@ type Field struct {
 	// Null says that emptying the field sets it to null, and Anchor that this removes its item from
 	// a list. Otherwise only the field is removed.
 	Null, Anchor bool
+	// Zero says that emptying a number sets it to 0, for definitions that keep what a put omits.
+	Zero bool
 	// Half fields share a row, and Advanced ones are folded away.
 	Half, Advanced bool
 	// Default is the preselected value of an advanced field. Any other value unfolds the advanced fields.
@@ -137,6 +139,8 @@ func (f Field) encode(values []string) (value json.RawMessage, want string) {
 	switch {
 	case trimmed == "" && f.Null:
 		return json.RawMessage("null"), ""
+	case trimmed == "" && f.Zero:
+		return json.RawMessage("0"), ""
 	case trimmed == "":
 		return nil, ""
 	case f.Kind == Text:

@@ -152,6 +152,8 @@ func Route(definition json.RawMessage) form.Fields {
 			})
 		}
 	}
+
+	fields = append(fields, failoverFields(definition)...)
 	return append(fields, form.Fields{
 		{
 			Name: "redact", Label: "Redaction ruleset", Placeholder: "no redaction", Options: form.Options("pol_default"),
@@ -189,6 +191,44 @@ func Route(definition json.RawMessage) form.Fields {
 				"If this field is empty, the run waits until its own deadline.",
 		},
 	}...)
+}
+
+// failoverFields returns a route's fields for failing targets and affinity. A put keeps those that it omits,
+// so the form turns a stored one off by value.
+func failoverFields(definition json.RawMessage) form.Fields {
+	keepUsing := "none"
+	if form.Get(definition, "on_failure") == nil {
+		keepUsing = ""
+	}
+
+	return form.Fields{
+		{
+			Name: "on_failure", Label: "Action when a target’s runs fail", Kind: form.Select,
+			Options: []form.Option{
+				{Value: keepUsing, Label: "keep using the target"},
+				{Value: "avoid", Label: "prefer the other targets"},
+				{Value: "replace", Label: "prefer the other targets, and start failed runs again"},
+			},
+			Hint: "An avoided target gets a few trial runs, and its share back when it works. " +
+				"A run that starts again may do its work twice, so the offers must be safe to repeat.",
+		},
+		{
+			Name: "slow_after_ms", Label: "Duration after which a run counts as a failure (seconds)", Kind: form.Number,
+			Unit: 1000, Zero: true, Advanced: true, Default: "0",
+			Hint: "This lets the route avoid a target that hangs or is slow. The run itself continues. " +
+				"If this field is empty or 0, no run counts as too slow.",
+		},
+		{
+			Name: "sticky", Label: "Runs that stay at one target", Kind: form.Select,
+			Placeholder: "automatic: by session if failing targets are avoided",
+			Options: []form.Option{
+				{Value: "principal", Label: "those of one conversation, user or API key’s principal"},
+				{Value: "session", Label: "those of one conversation or session"},
+				{Value: "user", Label: "those of one user, for agents that remember users"},
+			},
+			Hint: "By principal, an application that names no conversation or user sends all its runs to one target.",
+		},
+	}
 }
 
 // Budget returns the fields of a budget for users, principals, agents or buyers.

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/api/peerstate"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/web/console/internal/targets"
 	"github.com/nexixai/agentos/web/console/internal/trends"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
@@ -36,6 +37,8 @@ type partnerView struct {
 	Statements           []client.Statement
 	Failures             []failure
 	Trends               *trends.View
+	// Targets are those of the tenant's routes that lead to the partner.
+	Targets *targets.Table
 	// Warnings are those of the peerings.
 	Warnings []string
 	// Problems say which parts could not be read.
@@ -155,6 +158,7 @@ func showPartner(q *ui.Request) error {
 		v.ok("the offers", err)
 	}
 	v.readBought(q)
+	v.Targets = targets.Read(q, "").AtPeer(name)
 	return v.show(q, peerings)
 }
 

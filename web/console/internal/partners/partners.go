@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/web/console/internal/targets"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
 
@@ -55,6 +56,8 @@ type Partner struct {
 	Name  string
 	Nodes []client.KnownPeer
 	Away  []client.AwayPeer
+	// Fault is set by MarkFaults if the tenant's runs fail there.
+	Fault string
 }
 
 func usable(n client.KnownPeer) bool {
@@ -135,6 +138,31 @@ func ReadDirectory(q *ui.Request, pages int) (d Directory, err error) {
 	return d, nil
 }
 
+// MarkFaults marks the partners at which the tenant's runs fail, and lists them with those that have a problem.
+func (d *Directory) MarkFaults(q *ui.Request) {
+	if len(d.Partners) == 0 {
+		return
+	}
+
+	results := targets.Read(q, "")
+	var impaired, others []*Partner
+
+	for _, p := range d.Partners {
+		p.Fault = results.PeerFault(p.Name)
+		if p.impaired() {
+			impaired = append(impaired, p)
+		} else {
+			others = append(others, p)
+		}
+	}
+	d.Partners = append(impaired, others...)
+}
+
+// Impaired reports whether a partner can't be used, or fails runs.
+func (d Directory) Impaired() bool { return slices.ContainsFunc(d.Partners, (*Partner).impaired) }
+
+func (p *Partner) impaired() bool { return p.Health() != "reachable" || p.Fault != "" }
+
 // The pages about partners read directoryPages of nodes, and the overview one.
 const directoryPages, directoryPage = 10, 100
 
@@ -153,6 +181,8 @@ func listPartners(q *ui.Request) (err error) {
 	if v.Directory, err = ReadDirectory(q, directoryPages); err != nil {
 		return err
 	}
+	v.MarkFaults(q)
+
 	if q.Operator() {
 		page, err := q.API.Peerings().Page(q.Context(), "", client.MaxLimit)
 		if err != nil {
