@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -54,10 +55,13 @@ func (p *partners) outage(t *testing.T, c *console) {
 	} {
 		c.open(page.path)
 		c.showsWithoutScrolling(page.name, page.selector)
-		c.review(page.name, false)
+		if form.Long() {
+			c.review(page.name, false)
+		}
 	}
 
 	c.open("routes/" + outageRoute)
+	c.review("outage-route", false)
 	c.has(failingRow, "50 %", "3")
 	c.has(`#targets tr[data-target="initech"]`, "healthy", "50 %", "$0.06")
 	c.open("partners/initech")
