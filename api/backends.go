@@ -2,16 +2,12 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/backend"
-	"github.com/nexixai/agentos/model/route"
-	"github.com/nexixai/agentos/peer/eligibility"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 )
@@ -26,7 +22,7 @@ func (c *call) backends() error {
 		return err
 	}
 	health := c.s.o.Models.Health(c.ctx())
-	outcomes := c.backendOutcomes()
+	outcomes, members := c.s.backendOutcomes(c.ctx(), true)
 	gaps := c.backendGaps()
 	type listed struct {
 		Name    string `json:"name"`
@@ -39,18 +35,14 @@ func (c *call) backends() error {
 		if !c.auth.Has(tenancy.PlatformAdmin) && !c.s.o.Models.MayUse(t, name) { // which can bear the name of another tenant
 			continue
 		}
-		b := listed{Name: name, Healthy: err == nil, Kind: c.s.o.Backends.Kind(name)}
-		if err != nil {
-			b.Reason = fault.Of(err).Message
-		} else if last := outcomes[name]; last.Failure != "" {
-			b.Healthy, b.Reason = false, fmt.Sprintf("The last call failed at %s: %s. After the repair, run 'agentos models test %s'.",
-				last.At.UTC().Format(time.RFC3339), last.Failure, name)
-		} else if gap, ok := gaps[name]; ok {
-			b.Healthy, b.Reason = gap.Excluded, gap.String()
-		} else if last.Limit.Name != "" {
-			b.Healthy = !last.Limit.Exhausted || last.At.After(last.Limit.At)
-			b.Reason = c.describeLimit(last.Limit)
+
+		facts := backendFacts{name: name, probed: err, last: outcomes[name], inCluster: members > 1}
+		if gap, ok := gaps[name]; ok {
+			facts.gap = &gap
 		}
+
+		b := listed{Name: name, Kind: c.s.o.Backends.Kind(name)}
+		b.Healthy, b.Reason = c.judgeBackend(facts)
 		out = append(out, b)
 	}
 	page, next, err := pageOf(c, "backends", limit, out, func(b listed) string { return b.Name })
@@ -58,64 +50,6 @@ func (c *call) backends() error {
 		return err
 	}
 	return c.reply(http.StatusOK, listOf("backends", page), cursorOf(next))
-}
-
-// backendGaps returns, by backend, a member that can't use it. It prefers one at which runs fail.
-func (c *call) backendGaps() map[string]eligibility.Gap {
-	if c.s.o.BackendGaps == nil {
-		return nil
-	}
-
-	gaps := make(map[string]eligibility.Gap)
-	for _, gap := range c.s.o.BackendGaps(c.ctx()) {
-		if _, found := gaps[gap.Backend]; !found || !gap.Excluded {
-			gaps[gap.Backend] = gap
-		}
-	}
-	return gaps
-}
-
-// describeLimit says which limit a backend has hit. Only operators read the model, which is another tenant's choice.
-func (c *call) describeLimit(l route.Limit) string {
-	subject := "A model"
-	if c.auth.Has(tenancy.PlatformAdmin) {
-		subject = fmt.Sprintf("The model %.200q", l.Model)
-	}
-
-	text := fmt.Sprintf("%s reached its %s at %s.", subject, l.Name, l.At.UTC().Format(time.RFC3339))
-
-	switch {
-	case !l.Until.IsZero():
-		return text + " The provider asked to wait until " + l.Until.UTC().Format(time.RFC3339) + "."
-	case l.Exhausted:
-		return text + " The provider didn't say when the limit ends."
-	}
-	return text
-}
-
-// backendOutcomes returns each backend's last outcome in the cluster. A failure is left out if the backend
-// has been changed since.
-func (c *call) backendOutcomes() map[string]route.Outcome {
-	if c.s.o.BackendOutcomes == nil {
-		return nil
-	}
-
-	last := make(map[string]route.Outcome)
-	for _, outcomes := range c.s.o.BackendOutcomes(c.ctx()) {
-		for name, o := range outcomes {
-			last[name] = last[name].Merge(o)
-		}
-	}
-
-	for name, o := range last {
-		d, _, err := c.s.o.Backends.Get(c.ctx(), storage.Read{Consistency: storage.Stale}, name)
-		if err == nil && d.UpdatedAt != nil && d.UpdatedAt.After(o.At) {
-			o.Failure = ""
-			last[name] = o
-		}
-	}
-
-	return last
 }
 
 func (c *call) getBackend() error {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/nexixai/agentos/api/internal/offerhealth"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/offer"
 	"github.com/nexixai/agentos/peer/placement"
@@ -22,58 +23,58 @@ type soldOffer struct {
 
 // judgeStored sets the health of offers whose grants it reads from the store. Only the peering's id and
 // the offer are set in sales.
-func (c *call) judgeStored(depth healthDepth, sales []sale) {
+func (c *call) judgeStored(depth offerhealth.Depth, sales []offerhealth.Sale) {
 	if len(sales) == 0 {
 		return
 	}
 
-	var granted []sale
+	var granted []offerhealth.Sale
 	_ = c.s.o.Store.View(c.ctx(), storage.Read{}, func(r storage.Snapshot) error { // or the health stays unknown
 		var p registry.Peering
 		for _, s := range sales {
-			if p.ID != s.peeringID {
-				p, _ = registry.GetPeering(r, s.peeringID)
+			if p.ID != s.PeeringID {
+				p, _ = registry.GetPeering(r, s.PeeringID)
 			}
-			if grant, ok := p.Export(s.offer.TenantID); ok {
-				granted = append(granted, newSale(&p, grant, s.offer))
+			if grant, ok := p.Export(s.Offer.TenantID); ok {
+				granted = append(granted, offerhealth.NewSale(&p, grant, s.Offer))
 			}
 		}
 		return nil
 	})
-	c.judgeSales(c.ctx(), depth, granted)
+	c.s.offerHealth.Mark(c.ctx(), depth, granted)
 }
 
 // judgeOwn sets the health of this cluster's offers.
 func (c *call) judgeOwn(offers []soldOffer) {
 	summaries := make([]registry.OfferSummary, len(offers))
-	var sales []sale
+	var sales []offerhealth.Sale
 	for i := range offers {
 		o := &offers[i]
 		summaries[i] = registry.OfferSummary{TenantID: o.PartnerTenantID, AgentID: o.AgentID, Conditions: o.Conditions}
 		if o.Granted {
-			sales = append(sales, sale{peeringID: o.PeeringID, offer: &summaries[i]})
+			sales = append(sales, offerhealth.Sale{PeeringID: o.PeeringID, Offer: &summaries[i]})
 		}
 	}
 
-	c.judgeStored(forList, sales)
+	c.judgeStored(offerhealth.ForList, sales)
 	for i := range offers {
 		offers[i].Unavailable = summaries[i].Unavailable
 	}
 }
 
 // judgeLocalEntries sets the health of those entries whose seller is a tenant of this cluster.
-func (c *call) judgeLocalEntries(depth healthDepth, entries ...*offer.Entry) {
+func (c *call) judgeLocalEntries(depth offerhealth.Depth, entries ...*offer.Entry) {
 	entries = slices.DeleteFunc(slices.Clone(entries), func(e *offer.Entry) bool { return e.LocalSeller() == "" })
 
-	sales := make([]sale, len(entries))
+	sales := make([]offerhealth.Sale, len(entries))
 	for i, e := range entries {
-		sales[i].peeringID = id.OfLocalPeering(e.LocalSeller(), c.auth.TenantID)
-		sales[i].offer = &registry.OfferSummary{TenantID: c.auth.TenantID, AgentID: e.AgentID, Conditions: e.Conditions}
+		sales[i].PeeringID = id.OfLocalPeering(e.LocalSeller(), c.auth.TenantID)
+		sales[i].Offer = &registry.OfferSummary{TenantID: c.auth.TenantID, AgentID: e.AgentID, Conditions: e.Conditions}
 	}
 
 	c.judgeStored(depth, sales)
 	for i, e := range entries {
-		e.Unavailable = sales[i].offer.Unavailable
+		e.Unavailable = sales[i].Offer.Unavailable
 	}
 }
 
@@ -93,7 +94,7 @@ func (c *call) acceptedOfferWarnings(routes ...*placement.Route) (found []string
 	for _, e := range c.s.o.Offered.Accepted(c.ctx(), c.auth.TenantID, routes...) {
 		entries = append(entries, &e)
 	}
-	c.judgeLocalEntries(forList, entries...)
+	c.judgeLocalEntries(offerhealth.ForList, entries...)
 
 	for _, e := range entries {
 		uses := fmt.Sprintf("Route %s uses the offer %s/%s", e.RouteID, e.Organization, e.AgentID)

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/api/internal/impact"
+	"github.com/nexixai/agentos/api/internal/offerhealth"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/peer/offer"
@@ -172,13 +173,13 @@ func (c *call) publishedOffers() error {
 		page[i].Details.InputSchema, page[i].Details.OutputSchema = nil, nil
 	}
 
-	depth := forList
+	depth := offerhealth.ForList
 	if agentID != "" {
-		depth = withProbe
+		depth = offerhealth.WithProbe
 	}
-	sales := make([]sale, len(page))
+	sales := make([]offerhealth.Sale, len(page))
 	for i := range page {
-		sales[i] = sale{peeringID: c.peer.peering.ID, offer: &page[i].OfferSummary}
+		sales[i] = offerhealth.Sale{PeeringID: c.peer.peering.ID, Offer: &page[i].OfferSummary}
 	}
 	c.judgeStored(depth, sales)
 
@@ -193,12 +194,12 @@ func (c *call) reportOffers(judging context.Context, read storage.Read, caps *re
 		caps.Offers = append(caps.Offers, all[i].OfferSummary)
 	}
 
-	sales := make([]sale, len(caps.Offers))
+	sales := make([]offerhealth.Sale, len(caps.Offers))
 	for i := range caps.Offers {
 		grant, _ := c.peer.peering.Export(caps.Offers[i].TenantID) // a published offer has one
-		sales[i] = newSale(&c.peer.peering, grant, &caps.Offers[i])
+		sales[i] = offerhealth.NewSale(&c.peer.peering, grant, &caps.Offers[i])
 	}
-	c.judgeSales(judging, forPoll, sales)
+	c.s.offerHealth.Mark(judging, offerhealth.ForPoll, sales)
 
 	budgeted := func(g registry.Grant) bool { return g.Budget() != nil }
 	if err != nil || !slices.ContainsFunc(c.peer.peering.Exports, budgeted) {
@@ -229,7 +230,7 @@ func (c *call) listCatalog() error {
 	for i := range entries {
 		listed[i] = &entries[i]
 	}
-	c.judgeLocalEntries(forList, listed...)
+	c.judgeLocalEntries(offerhealth.ForList, listed...)
 
 	return c.result(0, err, http.StatusOK, append([]member{listOf("entries", entries), cursorOf(next)}, warnings(invalid)...)...)
 }
@@ -252,7 +253,7 @@ func (c *call) getCatalogEntry() error {
 		return err
 	}
 
-	c.judgeLocalEntries(withProbe, entry)
+	c.judgeLocalEntries(offerhealth.WithProbe, entry)
 	return c.result(0, nil, http.StatusOK, member{"entry", entry})
 }
 
@@ -282,7 +283,7 @@ func (c *call) useOffer() error {
 		return c.result(index, err, http.StatusOK)
 	}
 
-	c.judgeLocalEntries(withProbe, &used.Entry)
+	c.judgeLocalEntries(offerhealth.WithProbe, &used.Entry)
 
 	found := slices.Concat(
 		entryWarnings(&used.Entry), used.Warnings, c.protectionWarnings(used.Route), c.routeImpact(nil, used.Route))

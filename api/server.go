@@ -30,6 +30,7 @@ import (
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/agent/trigger"
 	"github.com/nexixai/agentos/agent/webhook"
+	"github.com/nexixai/agentos/api/internal/offerhealth"
 	"github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/internal/connlimit"
 	"github.com/nexixai/agentos/internal/fault"
@@ -136,8 +137,9 @@ type Options struct {
 	A2A A2A
 	// MCP serves agents as tools of the Model Context Protocol.
 	MCP MCP
-	// BackendOutcomes returns the results of each member's last model calls. It may be nil.
-	BackendOutcomes func(context.Context) []map[string]route.Outcome
+	// BackendOutcomes returns the results of each member's last model calls, by stack id and backend. With
+	// thorough, they include single models, and members try again the backends that they couldn't reach. It may be nil.
+	BackendOutcomes func(ctx context.Context, thorough bool) map[string]map[string]route.Outcome
 	// BackendGaps returns the backends that some members can't use. It may be nil.
 	BackendGaps func(context.Context) []eligibility.Gap
 	// Received counts a peer's forward as accepted or refused. It may be nil.
@@ -220,7 +222,7 @@ type Server struct {
 	refusals *zaplog.Limiter // limits the log lines about peers that are refused without a reason in the response
 
 	refusedRuns refusal.Limiter
-	health      healthMemory
+	offerHealth *offerhealth.Judge
 	bodies      atomic.Int64 // bytes reserved of Options.BodyMemory
 	draining    atomic.Bool
 
@@ -244,6 +246,8 @@ func New(o Options) (*Server, error) {
 		pages: sync.OnceValues(loadPages), refusals: zaplog.NewLimiter(time.Minute),
 		guard: ownership.Guard{ownership.Run: o.RunQueries, ownership.File: o.Files, ownership.Response: o.Responses},
 	}
+	s.offerHealth = s.newOfferJudge()
+
 	var err error
 	s.routes = apiRoutes
 	public, admin := s.pageRoutes(), s.pageRoutes()

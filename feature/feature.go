@@ -163,6 +163,8 @@ const (
 
 	TimeLimits Feature = 21 // a route's adopt_timeout, and the event run.extended
 
+	MovedRuns Feature = 21 // a run leaves a member that can't reach its model or a tool
+
 	RouteFailover Feature = 21 // a route's on_failure, slow_after_ms and sticky
 )
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -78,6 +79,10 @@ func (c *chatCall) route(ctx context.Context, explain bool) error {
 		most, err := c.bound(m)
 		return most.most(), err
 	})
+
+	if fault.Is(err, fault.NotFound) && c.g.catalog.mayHide(c.req.ModelRef, c.caller.Tenant.Entitlements.ModelBackendsAllowed) {
+		return sending.MarkUnreachable(err)
+	}
 	return err
 }
 

@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/feature"
@@ -19,7 +17,6 @@ import (
 	"github.com/nexixai/agentos/model/provider/builtin"
 	"github.com/nexixai/agentos/model/provider/transport"
 	"github.com/nexixai/agentos/model/route"
-	"github.com/nexixai/agentos/peer/cluster"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/audit"
@@ -173,34 +170,4 @@ func (n *Node) backendPutAgain() {
 	if m := n.openedMemory.Load(); m != nil {
 		m.BackendsChanged()
 	}
-}
-
-// backendOutcomes returns the outcomes of model calls at each member that reports them within a second.
-func (n *Node) backendOutcomes(ctx context.Context) (all []map[string]route.Outcome) {
-	for _, answer := range n.callMembers(ctx, cluster.Request{BackendOutcomes: &struct{}{}}) {
-		var outcomes map[string]route.Outcome
-		_ = json.Unmarshal(answer, &outcomes) // an earlier release reports nothing
-		all = append(all, outcomes)
-	}
-	return append(all, n.w.router.Outcomes())
-}
-
-// callMembers sends q to the other members, and returns each Response.Probed that arrives within a second.
-func (n *Node) callMembers(ctx context.Context, q cluster.Request) []json.RawMessage {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	names := n.nodeNames()
-	all := make([]json.RawMessage, len(names))
-	var wg sync.WaitGroup
-	for i, name := range names {
-		if m, _ := n.cluster.members.Load().Member(name); name != n.dir.id.StackID && n.cluster.transport != nil {
-			wg.Go(func() {
-				if a, err := n.cluster.transport.Call(ctx, m.ClusterAddr, name, q); err == nil {
-					all[i] = a.Probed
-				}
-			})
-		}
-	}
-	wg.Wait()
-	return all
 }

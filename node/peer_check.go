@@ -47,7 +47,7 @@ func (n *Node) latestPeering(ctx context.Context, peeringID string) (registry.Pe
 
 // handleRequest answers another member's request.
 func (n *Node) handleRequest(ctx context.Context, caller trust.ID, leaf *x509.Certificate, q cluster.Request) (*cluster.Response, error) {
-	if q.ProbePeer == nil && q.BackendOutcomes == nil && q.Limiter == nil && q.RelayFor == "" {
+	if q.ProbePeer == nil && q.BackendOutcomes == nil && q.Task == nil && q.Limiter == nil && q.RelayFor == "" {
 		return n.cluster.membership.Handle(ctx, caller, leaf, q)
 	}
 	checker := n.federation.checker.Load()
@@ -64,8 +64,12 @@ func (n *Node) handleRequest(ctx context.Context, caller trust.ID, leaf *x509.Ce
 		return &cluster.Response{}, nil
 	}
 	if q.BackendOutcomes != nil {
-		outcomes, err := json.Marshal(n.w.router.Outcomes())
+		outcomes, err := json.Marshal(n.ownOutcomes(ctx, q.BackendOutcomes))
 		return &cluster.Response{Probed: outcomes}, err
+	}
+	if q.Task != nil {
+		status, err := n.w.outsideAgents.serve(ctx, q.Task)
+		return &cluster.Response{Probed: status}, err
 	}
 	var r check.ProbeRequest
 	if err := json.Unmarshal(q.ProbePeer, &r); err != nil {

@@ -84,6 +84,7 @@ type services struct {
 	runMemory      *capacity.Budget // nil if workers is set
 	backends       *backend.Backends
 	router         *route.Router
+	outsideAgents  clusterAgents
 	modelLimiter   *limiter.Set
 	limiters       []*limiter.Set
 	gateway        *model.Gateway

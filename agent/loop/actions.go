@@ -113,7 +113,7 @@ func (w *worker) prepareModel(request *model.ChatRequest) Outcome {
 	}
 	call, err := w.r.o.Gateway.Prepare(w.ctx, w.caller, request)
 	if err != nil {
-		return Outcome{Kind: ModelPrepared, Err: err, Interrupted: w.ctx.Err() != nil}
+		return Outcome{Kind: ModelPrepared, Err: err, Interrupted: w.ctx.Err() != nil, Moves: w.movesAfter(err)}
 	}
 	if !w.admit(call) {
 		return Outcome{Kind: ModelLimited, Err: w.errLimited(), ModelRef: call.ModelRef(), Cut: plannedCut(call)}
@@ -136,6 +136,7 @@ func (w *worker) callModel() (Outcome, error) {
 	return Outcome{
 		Kind: ModelReturned, Result: result, Err: err, Took: time.Since(began), StreamedText: streamed.Load(),
 		Interrupted: err != nil && w.ctx.Err() != nil,
+		Moves:       w.movesAfter(err),
 		Advice:      w.admission.Advice, RetryAfter: w.admission.RetryAfter,
 	}, nil
 }

@@ -50,6 +50,15 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 		input := in.Input
 		in.MayRetry = func() bool { return leases.Valid(lease) == nil && byRule(t, input) }
 	}
+
+	moves := false
+	if action.MayMove {
+		in.TriedElsewhere = func() bool {
+			moves = w.canMove()
+			return moves
+		}
+	}
+
 	caller, checkOutput := w.caller, w.state.plan.CheckOutput
 	w.calls.Go(func() {
 		result := Outcome{Kind: WorkerFailed, CallID: callID, Err: errPanic}
@@ -61,6 +70,7 @@ func (w *worker) callTool(action *Action) (Outcome, error) {
 		}()
 		spender := budget.Spender{UserID: caller.UserID, AgentID: caller.AgentID, Exempt: caller.Exempt, BuyerID: caller.BuyerID}
 		result = w.invoke(budget.WithSpender(ctx, spender), in)
+		result.Moves = moves
 		if result.Err == nil && len(result.Output) > 0 { // before the journal has it, which a partner may read
 			if result.Err = deniedOutput(checkOutput, result.Output); result.Err != nil {
 				result.Output = nil

@@ -247,6 +247,12 @@ func (h *fakeNode) Release(_ context.Context, leases ...run.Lease) error {
 	return nil
 }
 
+func (h *fakeNode) CanMove(context.Context, run.Lease) (bool, error) { return false, nil }
+
+func (h *fakeNode) Move(context.Context, run.Lease, []run.UnsentCall) error {
+	return errors.New("these tests have one member")
+}
+
 func (h *fakeNode) Settle(_ context.Context, _ string, _ run.Lease, settle ...quota.Settlement) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -49,6 +49,10 @@ func (w *worker) end(effect Action) error {
 	if !effect.Release {
 		return nil
 	}
+	if effect.Move {
+		return w.move(effect.Unsent)
+	}
+
 	ctx, cancel := context.WithTimeout(w.r.ctx, brief)
 	defer cancel()
 	return w.r.o.Runs.Release(ctx, w.lease)

@@ -47,6 +47,10 @@ type Runs interface {
 	Limits(ctx context.Context, l run.Lease, after uint64) (*model.RunLimits, error)
 	// Release ends the leases of unfinished runs, so that other nodes can continue them.
 	Release(ctx context.Context, leases ...run.Lease) error
+	// CanMove reports whether a member that hasn't tried the run may continue it.
+	CanMove(ctx context.Context, l run.Lease) (bool, error)
+	// Move ends a lease, so that such a member continues the run and makes its unsent calls.
+	Move(ctx context.Context, l run.Lease, unsent []run.UnsentCall) error
 	// Settle records what was spent by an attempt that may no longer write to its journal.
 	Settle(ctx context.Context, commandID string, l run.Lease, settle ...quota.Settlement) error
 }

@@ -171,7 +171,7 @@ func (s *State) leave(now time.Time, c *toolCall, open service.OpenCall) Action 
 		c.outside.Until = &until
 	}
 	action := Action{Open: []service.OpenCall{open}, ToolCall: open.Needs == run.NeedsResult}
-	if s.find(func(c *toolCall) bool { return c.running || c.soon() }) == nil && s.startable() == nil {
+	if s.find(func(c *toolCall) bool { return c.running || c.unsent || c.soon() }) == nil && s.startable() == nil {
 		return s.park(now, action)
 	}
 	return s.appendAction(action)

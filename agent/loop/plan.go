@@ -45,6 +45,7 @@ func (w *worker) load() (Action, error) {
 		planErr = err
 	}
 	w.state.Resume(w.work.Reserved)
+	w.state.Unsent(w.work.Unsent)
 	if w.work.IsCheck() {
 		w.state.answerCheck(&w.work.Assignment)
 	}

@@ -178,6 +178,7 @@ type State struct {
 	signaled    bool // somebody interrupts this worker's effects, and the journal says why
 	overtaken   bool // the journal has events that this worker hasn't seen
 	leaving     bool // the worker must stop at the next step boundary
+	moving      bool // the run continues at another member once its calls in progress have ended
 	facts       []Entry
 	factsFirst  bool // together with an intent, the facts are too large for one append
 	settle      []quota.Settlement

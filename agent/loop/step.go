@@ -76,6 +76,9 @@ func (s *State) decide(now time.Time) Action {
 			return s.appendAction(Action{})
 		case running && (ends || s.leaving): // what the calls have come to belongs into the journal
 			return Action{Kind: Await, Interrupt: ends}
+		case ends && s.find(func(c *toolCall) bool { return c.unsent }) != nil:
+			s.closeUnsent(now)
+			continue
 		case s.cancel != nil && !expired && s.awaitsCancels(now):
 			action := s.pauseUntil(s.tasks.cancelUntil, true)
 			action.Ending = true
@@ -89,6 +92,8 @@ func (s *State) decide(now time.Time) Action {
 			return s.fail(now, s.plan.timedOut())
 		case s.fatal != nil:
 			return s.fail(now, s.fatal)
+		case s.leaving && s.moving:
+			return s.depart()
 		case s.leaving:
 			return Action{Kind: Stop, Release: true}
 		}
@@ -130,13 +135,17 @@ func (s *State) proceed(now time.Time, running bool) (action Action, ok bool) {
 	if c := s.find(func(c *toolCall) bool { return c.open() && c.asks != nil && c.outside == nil }); c != nil {
 		return s.registerQuestion(now, c), true
 	}
-	if c := s.find(func(c *toolCall) bool { return c.open() && c.outside == nil && !c.running }); c != nil {
+	if c := s.find(func(c *toolCall) bool { return c.open() && c.outside == nil && !c.running && !s.leftToNext(c) }); c != nil {
 		return s.adopt(now, c)
 	}
 	if c := s.find(func(c *toolCall) bool { return c.answer != nil && c.step.id != "" }); c != nil { // the outcome came from outside
 		s.closeStep(now, &c.step, c.status)
 		return Action{}, false
 	}
+	if s.moving {
+		return s.depart(), true
+	}
+
 	next, unanswered := s.startable(), s.find(func(c *toolCall) bool { return c.answer == nil }) != nil
 	spent := s.step.id == "" && s.plan.MaxSteps > 0 && s.steps >= s.plan.MaxSteps
 	switch {
@@ -184,6 +193,10 @@ func (s *State) pauseUntil(until time.Time, calls bool) Action {
 
 // adopt continues a tool call whose tool has an answer or whose worker was lost, or records that its outcome is unknown.
 func (s *State) adopt(now time.Time, c *toolCall) (Action, bool) {
+	if c.unsent {
+		return s.resend(now, c)
+	}
+
 	switch c.adopted = true; {
 	case c.workers == 1 && s.refusal(c) != nil: // the tool or the right to call it went while its question waited
 		s.refuse(now, c, s.refusal(c))
@@ -196,23 +209,32 @@ func (s *State) adopt(now time.Time, c *toolCall) (Action, bool) {
 		s.toolDone(now, c, StatusError, &payload.ToolCallCompleted{Error: unknownOutcome("The call was not continued, " +
 			"because it now needs a person's approval.")})
 		return Action{}, false
-	case len(s.facts) == 0:
-		return s.run(c), true
 	}
+	return s.continueCall(c), true
+}
+
+// continueCall makes a call that is open in the journal, once everything that has happened is there too.
+func (s *State) continueCall(c *toolCall) Action {
+	if len(s.facts) == 0 {
+		return s.run(c)
+	}
+
 	s.next, s.starting = CallTool, c
-	return s.appendAction(Action{}), true
+	return s.appendAction(Action{})
 }
 
 // run returns the action that makes a tool call.
 func (s *State) run(c *toolCall) Action {
 	c.running = true
+	c.unsent = false
+
 	exchange := tool.Exchange{Context: s.plan.Contexts[c.ToolID]}
 	if s.plan.OnlyCall != nil { // an outside agent stands in for the model
 		exchange.Files, exchange.Earlier = s.plan.Files, s.plan.History
 	}
 	return Action{
 		Kind: CallTool, Tool: s.allowed(c.ToolID), Requested: c.requested, EffectID: c.effectID, Span: c.step.span,
-		Question: c.asked, Answer: c.reply, Exchange: exchange, Restored: c.Restored,
+		Question: c.asked, Answer: c.reply, Exchange: exchange, Restored: c.Restored, MayMove: c.neverArrived(),
 	}
 }
 

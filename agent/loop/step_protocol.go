@@ -84,6 +84,11 @@ type Action struct {
 	Ending bool
 	// Release is set on a Stop that leaves the run unfinished.
 	Release bool
+	// Move goes with Release if the run has to continue at another member, which makes the Unsent calls.
+	Move   bool
+	Unsent []run.UnsentCall
+	// MayMove is set on a CallTool if the run may move in case the tool can't be reached.
+	MayMove bool
 }
 
 // unfinished reports whether e leaves something to do that needs the run's lease.
@@ -144,6 +149,8 @@ type Outcome struct {
 	StreamedText bool
 	// Interrupted is set if the worker itself interrupted the action, because of a cancel, the deadline or a drain.
 	Interrupted bool
+	// Moves says that this member can't reach the model or the tool, and that another is to try.
+	Moves bool
 	// Advice and RetryAfter are those of the model call's admission. Shed says that the call has left
 	// the limiter's queue without one.
 	Advice     limiter.Advice

@@ -26,6 +26,7 @@ type toolCall struct {
 	outside   *run.WaitingCall // set while somebody else is to give the outcome
 	running   bool             // this worker is making the call
 	adopted   bool             // it began at another worker, or before a question
+	unsent    bool             // it is open, and has certainly not reached its tool
 	unbound   error            // why its bound arguments can't be filled in
 	question
 	edit
@@ -73,6 +74,7 @@ func (s *State) foldOutput(body *payload.ToolCallCompleted) {
 	if s.plan.Recording != nil {
 		s.plan.Recording.Take(s.recorded(c))
 	}
+	c.unsent = false
 	c.running, c.outside, c.status, c.outcome = false, nil, StatusOK, body
 	if body.Status != StatusOK {
 		c.status = StatusError
@@ -204,6 +206,12 @@ func (s *State) refuse(now time.Time, c *toolCall, why error) {
 func (s *State) toolReturned(in Outcome) {
 	c := s.call(in.CallID)
 	c.running = false
+	if in.Moves {
+		c.unsent = true
+		s.moving = true
+		return
+	}
+
 	if s.delegated(c, &in) {
 		return
 	}
@@ -246,7 +254,7 @@ func (s *State) toolReturned(in Outcome) {
 // toolDone records the end of an open tool call and of its step.
 func (s *State) toolDone(now time.Time, c *toolCall, status string, body *payload.ToolCallCompleted) {
 	body.CallID, body.ToolID, body.Status = c.CallID, c.ToolID, status
-	s.settlePrice(c, true) // it is still reserved if the call's worker was lost
+	s.settlePrice(c, !c.unsent) // it is still reserved if the call's worker was lost, or if the run has moved
 	s.fact(s.entryOf(&c.step, now, event.ToolCallCompleted, body))
 	s.closeStep(now, &c.step, c.status)
 }

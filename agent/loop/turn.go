@@ -235,6 +235,9 @@ func (s *State) recordModelError(body *payload.ModelCompleted, in Outcome) {
 		body.RetryInMS = new(int64)
 	case in.Interrupted:
 		body.Error, body.Lost, body.RetryInMS = lostWorker(), true, new(int64)
+	case in.Moves:
+		body.RetryInMS = new(int64)
+		s.moving = true
 	case refusesFormat(body.Error) && len(s.plan.OutputSchema) > 0 && !s.formatRefused:
 		body.RetryInMS = new(int64)
 	case answerDiscarded(body.Error), filledContext(body), s.withdrawSuspects(body):

@@ -62,6 +62,8 @@ type world struct {
 	questions map[string]json.RawMessage
 	// pause is how long the run waits for its model without a worker.
 	pause time.Duration
+	// unsent are the calls for which the run has moved, until its next run.started.
+	unsent []run.UnsentCall
 }
 
 // turn is one answer of the scripted model.
@@ -116,6 +118,9 @@ func (w *world) append(entries []loop.Entry) {
 			v.StepID = &step
 		}
 		w.journal = append(w.journal, v)
+		if e.Type == event.RunStarted {
+			w.unsent = nil
+		}
 		if body, ok := e.Body.(*payload.ModelCompleted); ok && body.Status == loop.StatusOK {
 			w.answers[len(w.answers)] = true
 		}
@@ -160,6 +165,7 @@ func (w *world) live(epoch uint64) (loop.Action, error) {
 	}
 	w.fold(s)
 	s.Resume(w.reserved)
+	s.Unsent(w.unsent)
 	in := loop.Outcome{Kind: loop.Loaded, Now: w.now}
 	for range 10_000 {
 		effect := s.Step(in)

@@ -44,8 +44,8 @@ type lastSeen struct {
 type ExpirerOptions struct {
 	Store    storage.Store
 	Commands *Commands
-	// Changed, if set, is called at every node when a session has ended or can accept more runs than before, and when the store
-	// was replaced. The store's applier may be the caller, so it must return immediately.
+	// Changed, if set, is called at every node when a session has ended, is drained or can accept more runs than before, and when
+	// the store was replaced. The store's applier may be the caller, so it must return immediately.
 	Changed func()
 	Logger  *zap.Logger
 }
@@ -107,7 +107,8 @@ func (w *SessionExpirer) observe(s *Session) (unknown bool) {
 		delete(w.sessions, s.ID)
 		return false
 	case !ok || s.Renewals > known.renewals:
-		if s.Workers > known.workers {
+		drained := s.Workers == 0 && known.workers > 0 // runs that waited for it may now go to nodes that they avoid
+		if s.Workers > known.workers || drained {
 			w.changed()
 		}
 		w.sessions[s.ID] = lastSeen{renewals: s.Renewals, at: time.Now(), ttl: s.TTL, workers: s.Workers}

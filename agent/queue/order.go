@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -39,6 +40,8 @@ type Item struct {
 	Priority        Priority
 	// Region, if set, is the only region whose nodes may take the item.
 	Region string
+	// Avoid has the stack ids of nodes that take the item only if no other in its region accepts runs.
+	Avoid []string
 	// CreatedMS is the creation time in Unix milliseconds. It orders items that are otherwise equal.
 	CreatedMS int64
 	// Party, if set, makes Push give the item a turn among the tenant's parties. It has no slash.
@@ -129,15 +132,20 @@ func Remove(tx storage.Tx, place string, weight int) error {
 	return resize(tx, it.region(), it.Priority, -1)
 }
 
-// Pop removes and returns the next item for a node in region; ok is false if nothing is waiting for such a node.
-func Pop(tx storage.Tx, region string) (it Item, ok bool, err error) {
-	place, err := first(tx, region)
+// Pop removes and returns the next item for a session; ok is false if nothing is waiting for it.
+func Pop(tx storage.Tx, s *Session) (it Item, ok bool, err error) {
+	place, err := first(tx, s)
 	if err != nil || place == "" {
 		return Item{}, false, err
 	}
 	it, tag, err := parsePlace(place)
 	if err != nil {
 		return Item{}, false, err
+	}
+
+	region := s.Region
+	if len(it.Avoid) > 0 {
+		region = it.region()
 	}
 	past, err := virtualTime(tx, region, it.Priority)
 	if err != nil {
@@ -152,8 +160,11 @@ func Pop(tx storage.Tx, region string) (it Item, ok bool, err error) {
 	return it, true, resize(tx, it.region(), it.Priority, -1)
 }
 
-// lines returns the lines that a node in region serves.
+// lines returns the lines that share their virtual time with that of region. A node there serves them all.
 func lines(region string) []string {
+	if isAvoiding(region) {
+		return []string{region}
+	}
 	if region == "" || region == anywhere {
 		return []string{anywhere}
 	}
@@ -173,41 +184,66 @@ func virtualTime(r storage.Reader, region string, rank Priority) (latest uint64,
 	return latest, nil
 }
 
-// first returns the place of the next item for region, or "".
-func first(r storage.Reader, region string) (string, error) {
-	lines := lines(region)
+// first returns the place of the next item for a session, or "".
+func first(r storage.Reader, s *Session) (string, error) {
+	avoiding, err := avoidingLines(r, s)
+	if err != nil {
+		return "", err
+	}
+
+	moved, movedRank, err := firstIn(r, avoiding)
+	if err != nil {
+		return "", err
+	}
+
+	place, rank, err := firstIn(r, lines(s.Region))
+	if movedRank <= rank {
+		return moved, err
+	}
+	return place, err
+}
+
+// firstIn returns the place and the rank of the next item in some lines, or "" and ranks.
+func firstIn(r storage.Reader, lines []string) (string, Priority, error) {
 	sizes := make([][ranks]uint64, len(lines))
 	for i, line := range lines {
 		var err error
 		if sizes[i], err = readSize(r, line); err != nil {
-			return "", err
+			return "", ranks, err
 		}
 	}
+
 	for rank := range ranks {
 		best, bestTurn := "", ""
 		for i, line := range lines {
 			if sizes[i][rank] == 0 {
 				continue
 			}
+
 			prefix := lineKeys + lineOf(line, rank) + "/"
 			err := r.Scan(storage.Prefix(prefix), func(key string, _ []byte) bool {
-				if turn := key[len(prefix):]; best == "" || turn < bestTurn { // by tag, then by age
+				turn := key[len(prefix):] // by tag, then by age
+				if isAvoiding(line) {     // the tags of two such lines can't be compared
+					_, turn, _ = strings.Cut(turn, "/")
+				}
+				if best == "" || turn < bestTurn {
 					best, bestTurn = key, turn
 				}
 				return false
 			})
 			if err != nil {
-				return "", err
+				return "", ranks, err
 			}
 		}
 		if best != "" {
-			return best, nil
+			return best, rank, nil
 		}
 	}
-	return "", nil
+	return "", ranks, nil
 }
 
 // HasWaiting reports whether an item that a node in region may take is waiting with priority rank or higher.
+// Items that avoid nodes don't count.
 func HasWaiting(r storage.Reader, region string, rank Priority) (bool, error) {
 	for _, line := range lines(region) {
 		size, err := readSize(r, line)
@@ -237,11 +273,13 @@ func Depth(r storage.Reader) (high, normal, low uint64, err error) {
 	return high, normal, low, err
 }
 
+// region returns what stands for the item's region in keys.
 func (it *Item) region() string {
-	if it.Region == "" {
-		return anywhere
+	region := cmp.Or(it.Region, anywhere)
+	if len(it.Avoid) > 0 {
+		return avoidingLine(region, it.Avoid)
 	}
-	return it.Region
+	return region
 }
 
 // line returns the line in which it waits, as keys have it.
@@ -257,9 +295,7 @@ func parsePlace(place string) (it Item, tag uint64, err error) {
 		return it, 0, fmt.Errorf("queue: corrupt key %q in the run queue", place)
 	}
 	it = Item{Priority: Priority(part[1][0] - '0'), TenantID: part[4], RunID: part[5]}
-	if part[0] != anywhere {
-		it.Region = part[0]
-	}
+	it.Region, it.Avoid = parseLine(part[0])
 	if tag, err = strconv.ParseUint(part[2], 10, 64); err == nil {
 		it.CreatedMS, err = strconv.ParseInt(part[3], 10, 64)
 	}
@@ -295,6 +331,11 @@ func resize(tx storage.Tx, line string, rank Priority, by int) error {
 			line, rank)
 	}
 	size[rank] += uint64(by)
+	if isAvoiding(line) && size == [ranks]uint64{} { // avoidingLines finds the lines by their sizes
+		tx.Delete(sizeKeys + line)
+		return nil
+	}
+
 	b := make([]byte, 0, 16)
 	for _, n := range size {
 		b = field.Uint(b, n)

@@ -3,6 +3,7 @@ package queue_test
 import (
 	"encoding/binary"
 	"fmt"
+	"reflect"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -52,7 +53,7 @@ func (d *desk) take(t testing.TB, region string) string {
 	t.Helper()
 	var run string
 	d.must(t, func(tx storage.Tx) error {
-		it, ok, err := queue.Pop(tx, region)
+		it, ok, err := queue.Pop(tx, &queue.Session{Region: region})
 		if ok {
 			run = it.RunID
 		}
@@ -245,7 +246,7 @@ func TestQueue_Model(t *testing.T) {
 				var ok, waits bool
 				do(func(tx storage.Tx) (err error) {
 					if waits, err = queue.HasWaiting(tx, region, queue.Low); err == nil {
-						got, ok, err = queue.Pop(tx, region)
+						got, ok, err = queue.Pop(tx, &queue.Session{Region: region})
 					}
 					return err
 				})
@@ -261,7 +262,7 @@ func TestQueue_Model(t *testing.T) {
 				if !ok {
 					return
 				}
-				if w, known := there[got.RunID]; !known || w.item != got || got.Priority != best {
+				if w, known := there[got.RunID]; !known || !reflect.DeepEqual(w.item, got) || got.Priority != best {
 					r.Fatalf("took %+v, of which the model knows %+v; best rank %d", got, w, best)
 				}
 				delete(there, got.RunID)

@@ -28,7 +28,7 @@ func TestTurns(t *testing.T) {
 		var got []string
 		for range want {
 			d.must(t, func(tx storage.Tx) error {
-				it, _, err := queue.Pop(tx, "")
+				it, _, err := queue.Pop(tx, &queue.Session{})
 				got = append(got, it.RunID)
 				places[it.Overtaken.RunID] = it.Overtaken.Place
 				return err

@@ -53,9 +53,10 @@ func retryFor(in *Invocation) time.Duration {
 // invokeWithRetries makes attempts until one succeeds, another could repeat an effect, or the time is up.
 func (s *Set) invokeWithRetries(ctx context.Context, kind Kind, in *Invocation) (json.RawMessage, bool, error) {
 	window := retryFor(in)
-	if window == 0 {
+	if !isRemote(in.Tool) {
 		return s.attempt(ctx, kind, in)
 	}
+
 	began, limit := time.Now(), window
 	if deadline, ok := ctx.Deadline(); ok { // the run needs time to do without the tool
 		limit = min(limit, deadline.Sub(began)/2)
@@ -70,6 +71,9 @@ func (s *Set) invokeWithRetries(ctx context.Context, kind Kind, in *Invocation) 
 		output, truncated, err := s.attempt(ctx, kind, in)
 		if failure == nil || Unsent(failure) || !Unsent(err) { // a call that was delivered once stays so
 			failure = err
+		}
+		if leftToOthers(ctx, in, failure) || window == 0 {
+			return output, truncated, failure
 		}
 		if err == nil || fault.Is(err, fault.InvalidRequest) && !Unsent(err) { // the tool has answered
 			s.outages.end(key)
@@ -104,6 +108,18 @@ func (s *Set) invokeWithRetries(ctx context.Context, kind Kind, in *Invocation) 
 			return nil, false, failure
 		}
 	}
+}
+
+// leftToOthers reports whether another node makes a call that has failed with err, which may be nil. A
+// refusal of the address, the input or the credentials has another code, and would only be repeated.
+func leftToOthers(ctx context.Context, in *Invocation, err error) bool {
+	if !Unsent(err) || in.TriedElsewhere == nil || !isRemote(in.Tool) || ctx.Err() != nil {
+		return false
+	}
+
+	f := fault.Of(err)
+	down := f.Code == fault.Unavailable || f.Code == fault.Timeout
+	return down && f.Details["status"] == nil && in.TriedElsewhere()
 }
 
 // gaveUp adds to a call's failure how often it was retried, and what limited that.

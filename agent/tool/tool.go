@@ -58,6 +58,9 @@ type Invocation struct {
 	// MayRetry, unless nil, lets Set.Invoke retry the call while its tool is down. It is asked before each
 	// further attempt. Timeout then applies to each attempt.
 	MayRetry func() bool
+	// TriedElsewhere, unless nil, is asked when the tool's server can't be reached and no attempt has
+	// been delivered. If it returns true, the call is left to another node, and fails at once.
+	TriedElsewhere func() bool
 }
 
 // User identifies whom a run is for.

@@ -257,6 +257,7 @@ type breaker struct {
 	tenantID string    // who has seen the failures, if it was one tenant
 	common   bool      // several have
 
+	failedAt      time.Time
 	cause, reason string // of the last failure; see causeOf
 }
 
@@ -283,5 +284,6 @@ func (c *breaker) fail(tenantID string, now time.Time, p circuit.Policy) {
 	}
 
 	c.tenantID = tenantID
+	c.failedAt = now
 	c.Fail(now, p)
 }

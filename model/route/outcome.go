@@ -2,10 +2,12 @@ package route
 
 import (
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/ratelimit"
+	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/model"
 )
 
@@ -19,19 +21,19 @@ type Outcome struct {
 	Failure string `json:"failure,omitempty"`
 	// Limit is the limit that the backend has hit lately, if any. It doesn't affect At.
 	Limit Limit `json:"limit,omitzero"`
+	// Unreachable says that the member's last attempt had no connection, even if no circuit is open yet.
+	Unreachable bool `json:"unreachable,omitempty"`
+	// Models are the backend's ModelOutcomes, if they were asked for.
+	Models []ModelOutcome `json:"models,omitempty"`
 }
 
-// Merge combines the outcomes of one backend at two members.
-func (o Outcome) Merge(other Outcome) Outcome {
-	if other.At.After(o.At) {
-		o.At = other.At
-		o.Failure = other.Failure
-	}
-	if other.Limit.supersedes(o.Limit) {
-		o.Limit = other.Limit
-	}
-
-	return o
+// ModelOutcome is a model's last answer, or the last failure of one whose circuit is open for one tenant.
+type ModelOutcome struct {
+	Model string    `json:"model"`
+	At    time.Time `json:"at"`
+	// Failure and TenantID are "" for an answer.
+	Failure  string `json:"failure,omitempty"`
+	TenantID string `json:"tenant_id,omitempty"`
 }
 
 // limitMemory is the least time for which a limit is reported after its last refusal.
@@ -101,8 +103,47 @@ func (r *Router) Outcomes() map[string]Outcome {
 		outcomes[backend] = o
 	}
 
+	for backend, c := range h.circuits {
+		if c.cause == causeUnreachable { // never that of a model
+			o := outcomes[backend]
+			o.Unreachable = true
+			outcomes[backend] = o
+		}
+	}
+
 	return outcomes
 }
+
+// modelMemory is how long a ModelOutcome is reported. A tenant may never call a model again that has failed.
+const modelMemory = time.Hour
+
+// ModelOutcomes returns the recent outcomes of single models, by backend.
+func (r *Router) ModelOutcomes() map[string][]ModelOutcome {
+	h := r.health
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	outcomes := make(map[string][]ModelOutcome)
+	add := func(id string, o ModelOutcome) {
+		backend, name, isModel := strings.Cut(id, "/")
+		if isModel && h.now().Sub(o.At) <= modelMemory {
+			o.Model = name
+			outcomes[backend] = append(outcomes[backend], o)
+		}
+	}
+
+	for id, s := range h.seen {
+		add(id, ModelOutcome{At: s.at})
+	}
+	for id, c := range h.circuits {
+		if c.IsOpen() && !c.common {
+			add(id, ModelOutcome{At: c.failedAt, Failure: c.cause, TenantID: c.tenantID})
+		}
+	}
+	return outcomes
+}
+
+const causeUnreachable = "the server is unreachable"
 
 // causeOf describes a failure to any tenant. The error's own message may quote a prompt. reason is
 // set if the failure lasts until an operator acts.
@@ -115,7 +156,7 @@ func causeOf(err error) (cause, reason string) {
 	case f.Code == fault.Timeout:
 		return "calls time out", ""
 	case model.ScopeOf(err) == model.ScopeBackend:
-		return "the server is unreachable", ""
+		return causeUnreachable, ""
 	}
 	return "the server returns errors", ""
 }
@@ -127,5 +168,10 @@ func (c *breaker) refusal(s subject, wait time.Duration) error {
 	if c.reason != "" {
 		e = e.With("reason", c.reason)
 	}
-	return e.With("service", s.backend).After(wait)
+	e = e.With("service", s.backend).After(wait)
+
+	if c.cause == causeUnreachable {
+		return sending.MarkUnreachable(e)
+	}
+	return e
 }

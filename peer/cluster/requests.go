@@ -48,16 +48,19 @@ type Request struct {
 	// ProbePeer asks the other member to test its path to another organisation. Package peer/check defines it, and Response.Probed.
 	ProbePeer json.RawMessage `json:"probe_peer,omitempty"`
 	// BackendOutcomes asks for the results of the other member's last model calls, in Response.Probed.
-	BackendOutcomes *struct{} `json:"backend_outcomes,omitempty"`
+	BackendOutcomes *OutcomesRequest `json:"backend_outcomes,omitempty"`
+	// Task asks the other member to poll or cancel the task of an outside agent that the caller can't reach.
+	// Package node defines it, and Response.Probed.
+	Task json.RawMessage `json:"task,omitempty"`
 	// Limiter says that the caller wants or leaves a share of a limited model or grant.
 	Limiter *limiter.Notice `json:"limiter,omitempty"`
 	// RelayFor asks whether the other member can relay runs to the peer of this peering; see package handover.
 	RelayFor string `json:"relay_for,omitempty"`
 }
 
-// timeout limits the request. A probe or a claim has to outlast the other member's attempt to connect.
+// timeout limits the request. A probe, a claim or a poll has to outlast the other member's attempt to connect.
 func (q *Request) timeout() time.Duration {
-	if q.ProbePeer != nil || q.Claim != nil {
+	if q.ProbePeer != nil || q.Claim != nil || q.Task != nil {
 		return 3 * requestTimeout
 	}
 	return requestTimeout
@@ -67,6 +70,12 @@ func (q *Request) timeout() time.Duration {
 type StatusRequest struct {
 	// Address is where the caller can be reached. The answer then contains Status.Addresses.
 	Address string `json:"address,omitempty"`
+}
+
+// OutcomesRequest says how much the answer may cost.
+type OutcomesRequest struct {
+	// Thorough asks for the outcomes of single models too, and to try again the backends that were unreachable.
+	Thorough bool `json:"thorough,omitempty"`
 }
 
 // RenewRequest contains what a new certificate should have in addition to the name and key of the old one.

@@ -16,6 +16,10 @@ import (
 // RecentFailures reads at most so many runs, and so many of the last events of each.
 const recentRuns, recentEvents = 20, 64
 
+// maxWaitingRuns is how far it looks for a buyer's runs while the model answers none. The newest runs
+// of a model that hangs have no result yet.
+const maxWaitingRuns = 1000
+
 // Result is the end of a call or a run. Error is nil unless its host has failed.
 type Result struct {
 	At    time.Time
@@ -38,31 +42,84 @@ type Failures struct {
 	Tools map[string]Result
 	// Outside is that of a run that depended on a tool worker or a supplier.
 	Outside Result
+	// Unanswered is nil unless the model has answered none of the buyer's last runs.
+	Unanswered *Unanswered
 }
 
-// RecentFailures returns what an agent's recent runs say about its ability to serve a peering. A tool's
-// failure that an input may have caused counts only in the runs of that peering.
-func (s *Service) RecentFailures(ctx context.Context, tenantID, agentID, peeringID string) (*Failures, error) {
-	f := &Failures{Tools: make(map[string]Result)}
-	return f, s.store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		entries, err := listOf(state.AgentPrefix(tenantID, agentID)).older(r, "", recentRuns)
-		for i := 0; i < len(entries) && err == nil; i++ {
-			_, runID, _ := strings.Cut(entries[i], "/")
-			st, unread := state.ReadState(r, state.KeysOf(tenantID, runID))
-			if unread != nil || st.Candidate || st.ReplayOf != "" {
-				continue
-			}
-			_, in, _ := st.InboundRoot(r)
-			first := max(st.Sequence, recentEvents) - recentEvents + 1
-			err = event.Read(r, tenantID, runID, first, st.Sequence, func(_ uint64, raw []byte) bool {
-				if v, err := event.Scan(raw); err == nil {
-					f.add(&v, in != nil && in.PeeringID == peeringID, st.Remote.ToPeer())
-				}
-				return true
-			})
-		}
+// Purchase names an agent, and a buyer that uses it through a peering.
+type Purchase struct{ TenantID, AgentID, PeeringID, BuyerID string }
+
+// RecentFailures returns what an agent's recent runs say about its ability to serve a buyer. A failure that
+// an input may have caused counts only in the runs of that buyer or, for a tool, of its peering.
+func (s *Service) RecentFailures(ctx context.Context, p Purchase) (*Failures, error) {
+	scan := &failureScan{Purchase: p, found: Failures{Tools: make(map[string]Result)}}
+	err := s.store.View(ctx, storage.Read{}, scan.read)
+
+	scan.found.Unanswered = scan.streak.result()
+	return &scan.found, err
+}
+
+// failureScan reads an agent's runs, newest first.
+type failureScan struct {
+	Purchase
+	found  Failures
+	streak streak
+	// called and answered say that any of the runs has called its model, and has got an answer.
+	called, answered bool
+}
+
+func (s *failureScan) read(r storage.Snapshot) error {
+	runs := listOf(state.AgentPrefix(s.TenantID, s.AgentID))
+	entries, err := runs.older(r, "", recentRuns)
+	for i := 0; i < len(entries) && err == nil; i++ {
+		err = s.readRun(r, entries[i], true)
+	}
+
+	lookFurther := func() bool { return err == nil && s.called && !s.answered && !s.streak.decided() }
+	if len(entries) < recentRuns || !lookFurther() {
 		return err
+	}
+
+	entries, err = runs.older(r, entries[len(entries)-1], maxWaitingRuns)
+	for i := 0; i < len(entries) && lookFurther(); i++ {
+		err = s.readRun(r, entries[i], false)
+	}
+	return err
+}
+
+// readRun reads the run of an index entry. Unless it is recent, it counts only for the streak.
+func (s *failureScan) readRun(r storage.Reader, entry string, recent bool) error {
+	_, runID, _ := strings.Cut(entry, "/")
+	st, unread := state.ReadState(r, state.KeysOf(s.TenantID, runID))
+	if unread != nil || st.Candidate || st.ReplayOf != "" {
+		return nil
+	}
+
+	_, in, _ := st.InboundRoot(r)
+	ofPeering := in != nil && in.PeeringID == s.PeeringID
+	passedOn := st.Remote.ToPeer()
+
+	var use modelUse
+	first := max(st.Sequence, recentEvents) - recentEvents + 1
+	err := event.Read(r, s.TenantID, runID, first, st.Sequence, func(_ uint64, raw []byte) bool {
+		if v, err := event.Scan(raw); err == nil {
+			use.add(&v)
+			if recent {
+				s.found.add(&v, ofPeering, passedOn)
+			}
+		}
+		return true
 	})
+	if err != nil || passedOn {
+		return err
+	}
+
+	s.called = s.called || st.Summary.ModelCalls > 0
+	s.answered = s.answered || use.answered
+	if ofPeering && in.BuyerID() == s.BuyerID {
+		s.streak.add(use)
+	}
+	return nil
 }
 
 func (f *Failures) add(v *event.View, own, passedOn bool) {

@@ -109,8 +109,7 @@ func (workers) Released(tx storage.Tx, st *state.State, _, eventID string) error
 		return st.EndFailed(tx, eventID, fault.New(fault.Internal,
 			"The run failed after %d attempts that made no progress. The run may be causing a crash; check the node logs.", st.Stalled))
 	}
-	st.Place, err = queue.Requeue(tx, st.QueueItem())
-	return err
+	return st.Requeue(tx)
 }
 
 // Overdue leaves a leased run to its worker for the grace period, because the worker can say what was going on.
@@ -168,7 +167,7 @@ func (workers) Overdue(tx storage.Tx, st *state.State, eventID string, a Grace) 
 	if err != nil {
 		return err
 	}
-	if event.Type(last.Type) == event.ToolCallRequested {
+	if event.Type(last.Type) == event.ToolCallRequested && len(st.Unsent) == 0 {
 		failure.Message += inCall
 		failure = failure.Unknown()
 	}

@@ -50,6 +50,8 @@ type Work struct {
 	Turns []run.Turn
 	// Reserved is the reservation for the model call that is still open in the journal, or nil if there is none.
 	Reserved *quota.Reservation
+	// Unsent are the open calls of the journal for which the run has moved here.
+	Unsent []run.UnsentCall
 	// CanPark is set if the run may leave calls to others. Open are those calls that have no outcome yet, and Approved has the digests of
 	// the calls that were approved, by their ids.
 	CanPark bool
@@ -119,6 +121,7 @@ func (s *Service) Load(ctx context.Context, l run.Lease) (*Work, error) {
 		if w.Assignment, err = ReadAssignment(r, st); err != nil {
 			return err
 		}
+		w.Unsent = st.Unsent
 		if st.Reserved != "" {
 			if w.Reserved, err = quota.GetReservation(r, k.TenantID, st.Reserved); err != nil {
 				return err

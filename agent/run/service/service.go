@@ -108,6 +108,7 @@ type Commands struct {
 	settle      storage.Call[settleArgs, struct{}]
 	cancel      storage.Call[CancelArgs, string]
 	release     storage.Call[releaseArgs, struct{}]
+	move        storage.Call[moveArgs, struct{}]
 	wait        storage.Call[waitArgs, struct{}]
 	resolve     storage.Call[Resolving, run.Call]
 	forget      storage.Call[forgetArgs, struct{}]
@@ -123,6 +124,7 @@ func Define(reg *storage.Registry, tenants *tenancy.Commands, agents *agent.Comm
 	c.settle = storage.Define(reg, "run.settle", evalSettle)
 	c.cancel = storage.Define(reg, "run.cancel", c.evalCancel)
 	c.release = storage.Define(reg, "run.hand_back", c.evalRelease)
+	c.move = storage.Define(reg, "run.move", c.evalMove)
 	c.wait = storage.Define(reg, "run.wait", evalWait)
 	c.resolve = storage.Define(reg, "run.resolve", c.Resolve)
 	c.forget = storage.Define(reg, "run.forget_conversation", evalForget)

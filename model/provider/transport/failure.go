@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/ratelimit"
 	"github.com/nexixai/agentos/internal/safehttp"
+	"github.com/nexixai/agentos/internal/sending"
 	"github.com/nexixai/agentos/internal/truncate"
 	"github.com/nexixai/agentos/model"
 )
@@ -214,14 +215,17 @@ func (c *Client) broken(ctx context.Context, err error, before bool) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	scope := model.ScopeRequest
-	if before {
-		scope = model.ScopeBackend
-	}
-	return model.WithScope(fault.New(fault.Unavailable,
-		"The connection to the model backend %q failed%s; retry or use another model.",
+
+	failure := fault.New(fault.Unavailable, "The connection to the model backend %q failed%s; retry or use another model.",
 		c.o.Name, after(safehttp.Trouble(err))).
-		With("service", c.o.Name).Because(err), scope)
+		With("service", c.o.Name).Because(err)
+	if !before {
+		return model.WithScope(failure, model.ScopeRequest)
+	}
+	if fault.Is(err, fault.Forbidden) { // the address isn't allowed
+		return model.WithScope(failure, model.ScopeBackend)
+	}
+	return model.WithScope(sending.MarkUnreachable(failure), model.ScopeBackend)
 }
 
 // Refusal is an answer whose status isn't 200. It is an error without the body's text, which may quote the key.

@@ -80,6 +80,7 @@ type journalEvent struct {
 	Sequence uint64     `json:"sequence"`
 	Payload  struct {
 		CallID     string          `json:"tool_call_id"`
+		StackID    string          `json:"stack_id"`
 		ToolID     string          `json:"tool_id"`
 		ChildRunID string          `json:"child_run_id"`
 		Purpose    string          `json:"purpose"`

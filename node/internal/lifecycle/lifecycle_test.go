@@ -61,6 +61,7 @@ var pinnedCases = []struct {
 	{"limits,approvals,webhooks", 15},
 	{"limits,webhooks", 1},
 	{"logins,triggers,members,forwarding,children,questions,retention", 1},
+	{"moves,accounts,a2a,forwarding,conversations,approvals", 1},
 	{"pseudonyms", 1},
 	{"remembered,withheld", 1},
 	{"reservations", 1},

@@ -116,7 +116,7 @@ func endpoint(path string, status int, delay time.Duration) string {
 
 // Do records a request to an endpoint, and answers as its URL says.
 func (p *process) Do(r *http.Request) (*http.Response, error) {
-	if err := cmp.Or(p.alive.Err(), r.Context().Err()); err != nil {
+	if err := cmp.Or(p.alive.Err(), r.Context().Err(), p.connect(r)); err != nil {
 		return nil, err
 	}
 	if r.URL.Host == outsideHost {
@@ -150,7 +150,7 @@ func (p *process) RoundTrip(r *http.Request) (*http.Response, error) {
 		defer r.Body.Close()
 		body, _ = io.ReadAll(r.Body) // it is in memory
 	}
-	if err := cmp.Or(p.alive.Err(), r.Context().Err()); err != nil {
+	if err := cmp.Or(p.alive.Err(), r.Context().Err(), p.connect(r)); err != nil {
 		return nil, err
 	}
 	if faulty, ok := p.org.w.faultyModels.Load(r.URL.Host); ok {

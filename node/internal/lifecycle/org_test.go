@@ -39,6 +39,7 @@ type org struct {
 	record       registry.Cluster
 	nodes        []atomic.Pointer[process] // the latest process of each node
 	uplink       atomic.Pointer[uplink]
+	cutOff       atomic.Pointer[cutOff]
 	turn         int // which node gets the next call of the API
 
 	// operator is the platform administrator, and admin the administrator of the busy tenant.

@@ -14,6 +14,9 @@ import (
 
 // end appends a final event and finishes the run.
 func (st *State) end(tx storage.Tx, d *event.Draft) error {
+	if err := st.closeUnsent(tx, d.ID); err != nil {
+		return err
+	}
 	if err := st.SettleCharges(tx, nil); err != nil {
 		return err
 	}
@@ -42,25 +45,31 @@ func (st *State) closeCalls(tx storage.Tx, finalID string) error {
 			continue
 		}
 		took := tx.Now().Sub(c.RequestedAt).Milliseconds()
-		for j, one := range []struct {
-			t    event.Type
-			body any
-		}{
-			{event.ToolCallCompleted, &payload.ToolCallCompleted{
-				CallID: c.ID, ToolID: c.ToolID, Status: "error", DurationMS: took, Error: c.endedFirst(),
-			}},
-			{event.StepCompleted, &payload.StepCompleted{Status: "error", DurationMS: took}},
-		} {
-			raw, err := payload.Encode(one.body)
-			if err != nil {
-				return err
-			}
-			if err := st.Append(tx, &event.Draft{ID: id.Derive(id.Event, finalID, 2*i+j), Type: one.t, StepID: c.StepID, SpanID: c.SpanID, Payload: raw}); err != nil {
-				return err
-			}
+		ended := &payload.ToolCallCompleted{CallID: c.ID, ToolID: c.ToolID, Status: "error", DurationMS: took, Error: c.endedFirst()}
+		first := event.Draft{ID: id.Derive(id.Event, finalID, 2*i), StepID: c.StepID, SpanID: c.SpanID}
+		if err := st.appendFailedCall(tx, first, id.Derive(id.Event, finalID, 2*i+1), ended); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// appendFailedCall journals the end of a tool call and of its step. d has the ids of the first event, and
+// stepEndID is that of the second.
+func (st *State) appendFailedCall(tx storage.Tx, d event.Draft, stepEndID string, call *payload.ToolCallCompleted) (err error) {
+	d.Type = event.ToolCallCompleted
+	if d.Payload, err = payload.Encode(call); err != nil {
+		return err
+	}
+	if err := st.Append(tx, &d); err != nil {
+		return err
+	}
+
+	stepEnd := event.Draft{ID: stepEndID, Type: event.StepCompleted, StepID: d.StepID, SpanID: d.SpanID}
+	if stepEnd.Payload, err = payload.Encode(&payload.StepCompleted{Status: "error", DurationMS: call.DurationMS}); err != nil {
+		return err
+	}
+	return st.Append(tx, &stepEnd)
 }
 
 // EndCanceled ends the run with run.canceled.
@@ -77,6 +86,9 @@ func (st *State) EndFailed(tx storage.Tx, eventID string, why *fault.Error) erro
 // the queue, its lease, its deadline and its reservation.
 func (st *State) Finish(tx storage.Tx) error {
 	if err := st.ForfeitReservation(tx); err != nil {
+		return err
+	}
+	if err := st.releaseUnsent(tx); err != nil { // of a worker that couldn't even plan the run
 		return err
 	}
 	if err := st.SettleCharges(tx, nil); err != nil {

@@ -11,6 +11,10 @@ const BatchSize = 64
 // LeaseOrQueue queues st, or leases it immediately if nothing of equal or higher priority is waiting and a session has a free worker.
 // The named session is preferred if it is suitable, otherwise the one with the most free workers.
 func LeaseOrQueue(tx storage.Tx, st *State, session string) error {
+	if avoid := st.avoided(); len(avoid) > 0 {
+		return st.leaseElsewhere(tx, session, avoid)
+	}
+
 	s, err := queue.GetSession(tx, session)
 	if err != nil {
 		return err
@@ -52,7 +56,7 @@ func (st *State) assign(tx storage.Tx, s *queue.Session) {
 func fill(tx storage.Tx, s *queue.Session, limit int) (int, error) {
 	n := 0
 	for n < limit && s.Free() > 0 {
-		it, ok, err := queue.Pop(tx, s.Region)
+		it, ok, err := queue.Pop(tx, s)
 		if err != nil || !ok {
 			return n, err
 		}

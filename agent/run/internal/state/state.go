@@ -59,6 +59,7 @@ type State struct {
 	billing
 	variant
 	resumption
+	moves
 
 	// KeepTurns tells Finish not to delete the run's turns. It isn't stored.
 	KeepTurns bool
@@ -109,7 +110,7 @@ func (st *State) encode() []byte {
 		b = field.Int(b, n)
 	}
 	b = field.Uint(b, uint64(st.Remote.flags))
-	resumes := st.resumption != (resumption{})
+	resumes := st.resumption != (resumption{}) || st.hasMoved()
 	varies := st.variant != (variant{}) || resumes
 	if st.wait == (wait{}) && st.Position == (Position{}) && st.family == (family{}) && !st.HasAccount && !varies &&
 		!st.Slotless && !st.HasCalls && !st.hasFiles && st.AgentRevision == 0 && st.MemoryOfRun == "" {
@@ -138,6 +139,9 @@ func (st *State) encode() []byte {
 	}
 	if resumes {
 		b = field.String(field.String(b, st.ResumeOf), st.ResumedBy)
+	}
+	if st.hasMoved() {
+		b = st.appendTo(b)
 	}
 	return b
 }
@@ -169,6 +173,7 @@ func decodeState(k Keys, raw []byte) (*State, error) {
 	st.billing = billing{in.Bool(), in.Bool(), in.Int()}
 	st.variant = variant{in.Bool(), in.Bool(), in.String(), in.Bool()}
 	st.resumption = resumption{in.String(), in.String()}
+	st.moves = readMoves(&in)
 	if err := in.Err(); err != nil || st.Status == "" {
 		return nil, ErrDamaged("state", k, err)
 	}
@@ -250,7 +255,10 @@ func (st *State) Head() event.Head {
 
 // QueueItem returns the run as an item of the queue.
 func (st *State) QueueItem() queue.Item {
-	return queue.Item{TenantID: st.TenantID, RunID: st.RunID, Priority: st.Priority, Region: st.Region, CreatedMS: st.CreatedMS}
+	return queue.Item{
+		TenantID: st.TenantID, RunID: st.RunID, Priority: st.Priority, CreatedMS: st.CreatedMS,
+		Region: st.Region, Avoid: st.avoided(),
+	}
 }
 
 // Append adds one event to the journal and updates the progress.
@@ -287,11 +295,15 @@ func (st *State) Append(tx storage.Tx, d *event.Draft) error {
 	case event.StepCompleted, event.ToolCallCompleted, event.ModelCompleted, event.ToolCallDecided, event.ToolCallAnswered:
 		st.Stalled = 0
 	case event.RunStarted:
+		st.arrive()
 		if !st.Remote.ToPeer() {
 			if err := st.useRevision(tx, revisionOf(d.Payload)); err != nil {
 				return err
 			}
 		}
+	}
+	if d.Type == event.ToolCallCompleted {
+		st.forgetUnsent(d.Payload)
 	}
 	st.storeEvent(tx, d)
 	if err := st.NoteResults(tx, d.Type, d.Payload); err != nil {

@@ -1,4 +1,4 @@
-package api
+package offerhealth
 
 import (
 	"context"
@@ -12,7 +12,11 @@ import (
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/model"
+	"github.com/nexixai/agentos/model/backend"
+	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/model/route"
+	"github.com/nexixai/agentos/peer/placement"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
@@ -30,45 +34,80 @@ const (
 	judgedAtOnce = 8
 )
 
-// healthDepth is how much a judgement of offers may cost.
-type healthDepth int
+// Depth is how much a judgement of offers may cost.
+type Depth int
 
+// The depths of a judgement.
 const (
-	// forPoll is like forList, but reuses what earlier polls have read about runs and calls.
-	forPoll healthDepth = iota
-	// forList uses what the cluster already knows.
-	forList
-	// withProbe also makes a test call to a model that has failed.
-	withProbe
+	// ForPoll is like ForList, but reuses what earlier polls have read about runs and calls.
+	ForPoll Depth = iota
+	// ForList uses what the cluster already knows.
+	ForList
+	// WithProbe also makes a test call to a model that has failed.
+	WithProbe
 )
 
-// sale is one of this cluster's offers, with the grant under which it runs.
-type sale struct {
-	peeringID string
-	grant     registry.Grant
-	offer     *registry.OfferSummary
+// Sale is one of this cluster's offers. NewSale adds the grant under which it runs.
+type Sale struct {
+	PeeringID string
+	Offer     *registry.OfferSummary
+
+	grant registry.Grant
 	// buyerID is the buyer's id in the seller's budgets.
 	buyerID string
 }
 
-func newSale(p *registry.Peering, grant registry.Grant, o *registry.OfferSummary) sale {
+// NewSale returns a Sale that can be judged.
+func NewSale(p *registry.Peering, grant registry.Grant, o *registry.OfferSummary) Sale {
 	origin := run.Origin{PeeringID: p.ID, Organization: p.Organization, TenantID: grant.TenantID}
-	return sale{peeringID: p.ID, grant: grant, offer: o, buyerID: origin.BuyerID()}
+	return Sale{PeeringID: p.ID, Offer: o, grant: grant, buyerID: origin.BuyerID()}
 }
 
-// healthMemory is what a node keeps between judgements. The zero value is ready for use.
-type healthMemory struct {
-	probes        modelProbes
-	failures      recentValues[[3]string, *query.Failures] // by tenant, agent and peering
-	outcomes      recentValues[struct{}, map[string]route.Outcome]
-	missingModels recentValues[missingModel, bool]
+// Tenants looks up tenants.
+type Tenants interface {
+	Tenant(ctx context.Context, tenantID string) (*tenancy.Tenant, error)
 }
 
-// healthCheck judges the offers of one request.
-type healthCheck struct {
-	*Server
-	depth    healthDepth
-	outcomes func() map[string]route.Outcome
+// Models is the model gateway.
+type Models interface {
+	Models(ctx context.Context, t *tenancy.Tenant) ([]model.Info, error)
+	Explain(ctx context.Context, caller model.Caller, req *model.ChatRequest) (*model.Explanation, error)
+	Chat(ctx context.Context, caller model.Caller, req *model.ChatRequest, sink func(model.Delta) error) (*model.ChatResult, error)
+}
+
+// Options configures a Judge. All fields are required.
+type Options struct {
+	Store      storage.Store
+	Tenants    Tenants
+	Catalog    *agent.Catalog
+	Runs       *query.Service
+	ToolLogins *toolauth.Service
+	Models     Models
+	Backends   *backend.Backends
+	Rulesets   *policy.Rulesets
+	Placement  *placement.Placer
+	// Outcomes returns the last outcomes of the backends in the cluster. It costs a call to each member.
+	Outcomes func(context.Context) map[string]route.ClusterOutcome
+}
+
+// Judge judges offers, and keeps what later judgements can reuse. It is safe for concurrent use.
+type Judge struct {
+	o Options
+
+	probes         modelProbes
+	failures       recentValues[query.Purchase, *query.Failures]
+	polledOutcomes recentValues[struct{}, map[string]route.ClusterOutcome]
+	missingModels  recentValues[missingModel, bool]
+}
+
+// New returns a Judge.
+func New(o Options) *Judge { return &Judge{o: o} }
+
+// check judges the offers of one request.
+type check struct {
+	*Judge
+	depth    Depth
+	outcomes func() map[string]route.ClusterOutcome
 }
 
 // sellingTenant is what the offers of one tenant have in common.
@@ -81,26 +120,17 @@ type sellingTenant struct {
 	budgets []quota.Budget
 }
 
-// judgeSales sets Unavailable in each offer whose health can be found out. Runs are accepted regardless, so
+// Mark sets Unavailable in each offer whose health can be found out. Runs are accepted regardless, so
 // that a successful one can show the repair.
-func (c *call) judgeSales(ctx context.Context, depth healthDepth, sales []sale) {
-	if depth != withProbe {
+func (j *Judge) Mark(ctx context.Context, depth Depth, sales []Sale) {
+	if depth != WithProbe {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, healthTimeout)
 		defer cancel()
 	}
 
-	h := &healthCheck{Server: c.s, depth: depth, outcomes: sync.OnceValue(c.backendOutcomes)}
-	if depth == forPoll { // the outcomes cost a call to each member
-		h.outcomes = sync.OnceValue(func() map[string]route.Outcome {
-			outcomes, ok := c.s.health.outcomes.get(struct{}{})
-			if !ok {
-				outcomes = c.backendOutcomes()
-				c.s.health.outcomes.put(struct{}{}, outcomes, reportedFailuresFor)
-			}
-			return outcomes
-		})
-	}
+	h := &check{Judge: j, depth: depth}
+	h.outcomes = sync.OnceValue(func() map[string]route.ClusterOutcome { return h.readOutcomes(ctx) })
 
 	var judging errgroup.Group
 	judging.SetLimit(judgedAtOnce)
@@ -118,7 +148,7 @@ func (c *call) judgeSales(ctx context.Context, depth healthDepth, sales []sale) 
 
 		judging.Go(func() error {
 			if unavailable, err := h.cannotServe(ctx, tenant, s); err == nil {
-				s.offer.Unavailable = &unavailable
+				s.Offer.Unavailable = &unavailable
 			}
 			return nil
 		})
@@ -126,7 +156,21 @@ func (c *call) judgeSales(ctx context.Context, depth healthDepth, sales []sale) 
 	_ = judging.Wait()
 }
 
-func (h *healthCheck) readTenant(ctx context.Context, tenantID string) (*sellingTenant, error) {
+func (h *check) readOutcomes(ctx context.Context) map[string]route.ClusterOutcome {
+	ctx = context.WithoutCancel(ctx) // polls share the result, so it must be whole
+	if h.depth != ForPoll {
+		return h.o.Outcomes(ctx)
+	}
+
+	outcomes, ok := h.polledOutcomes.get(struct{}{})
+	if !ok {
+		outcomes = h.o.Outcomes(ctx)
+		h.polledOutcomes.put(struct{}{}, outcomes, reportedFailuresFor)
+	}
+	return outcomes
+}
+
+func (h *check) readTenant(ctx context.Context, tenantID string) (*sellingTenant, error) {
 	tenant, err := h.o.Tenants.Tenant(ctx, tenantID)
 	if err != nil {
 		return nil, err
@@ -157,12 +201,12 @@ func (h *healthCheck) readTenant(ctx context.Context, tenantID string) (*selling
 }
 
 // cannotServe reports whether the buyer's runs of an offer are known to fail.
-func (h *healthCheck) cannotServe(ctx context.Context, t *sellingTenant, s sale) (bool, error) {
+func (h *check) cannotServe(ctx context.Context, t *sellingTenant, s Sale) (bool, error) {
 	if refused, err := h.grantRefuses(ctx, s); refused || err != nil {
 		return refused, err
 	}
 
-	a, _, err := h.o.Catalog.GetAgent(ctx, storage.Read{}, t.ID, s.offer.AgentID)
+	a, _, err := h.o.Catalog.GetAgent(ctx, storage.Read{}, t.ID, s.Offer.AgentID)
 	if err != nil {
 		return false, err
 	}
@@ -170,7 +214,7 @@ func (h *healthCheck) cannotServe(ctx context.Context, t *sellingTenant, s sale)
 		return true, nil
 	}
 
-	recent, err := h.recentFailures(ctx, a, s.peeringID)
+	recent, err := h.recentFailures(ctx, query.Purchase{TenantID: a.TenantID, AgentID: a.ID, PeeringID: s.PeeringID, BuyerID: s.buyerID})
 	if err != nil {
 		return false, err
 	}
@@ -184,7 +228,7 @@ func (h *healthCheck) cannotServe(ctx context.Context, t *sellingTenant, s sale)
 	}
 
 	if a.OnlyTool == "" {
-		return h.modelFails(ctx, t, s.buyerID, a, recent.Model)
+		return h.modelFails(ctx, t, s.buyerID, a, recent)
 	}
 
 	_, _, err = h.o.Catalog.GetTool(ctx, storage.Read{}, t.ID, a.OnlyTool)
@@ -199,8 +243,8 @@ func (h *healthCheck) cannotServe(ctx context.Context, t *sellingTenant, s sale)
 
 // passesOn reports whether a route sends an agent's runs to a supplier. Only a check with probes waits for
 // the poll of an idle supplier: two brokers that poll each other must not wait for each other.
-func (h *healthCheck) passesOn(ctx context.Context, t *sellingTenant, agentID string) (bool, error) {
-	if t.passedOn[agentID] || h.depth != withProbe {
+func (h *check) passesOn(ctx context.Context, t *sellingTenant, agentID string) (bool, error) {
+	if t.passedOn[agentID] || h.depth != WithProbe {
 		return t.passedOn[agentID], nil
 	}
 
@@ -210,43 +254,42 @@ func (h *healthCheck) passesOn(ctx context.Context, t *sellingTenant, agentID st
 
 // grantRefuses reports whether the grant's limits leave no room for a run of the offer. Capabilities name
 // an exhausted budget only when it has no room for any agent.
-func (h *healthCheck) grantRefuses(ctx context.Context, s sale) (refuses bool, err error) {
+func (h *check) grantRefuses(ctx context.Context, s Sale) (refuses bool, err error) {
 	g := s.grant
 	if g.Quotas == nil {
 		return false, nil
 	}
 
 	noRuns := g.Quotas.MaxConcurrentRuns != nil && *g.Quotas.MaxConcurrentRuns == 0
-	belowFee := g.MaxRunCost() != nil && quota.NUSD(*g.MaxRunCost()) < int64(s.offer.At(time.Now()).Terms.Fee)
+	belowFee := g.MaxRunCost() != nil && quota.NUSD(*g.MaxRunCost()) < int64(s.Offer.At(time.Now()).Terms.Fee)
 	if noRuns || belowFee || g.Budget() == nil {
 		return noRuns || belowFee, nil
 	}
 
-	g.Agents = []string{s.offer.AgentID}
-	p := registry.Peering{ID: s.peeringID, Exports: []registry.Grant{g}}
+	g.Agents = []string{s.Offer.AgentID}
+	p := registry.Peering{ID: s.PeeringID, Exports: []registry.Grant{g}}
 	err = h.o.Store.View(ctx, storage.Read{}, func(r storage.Snapshot) error {
-		exhausted, err := p.ExhaustedBudgets(r, []registry.OfferSummary{*s.offer}, time.Now())
+		exhausted, err := p.ExhaustedBudgets(r, []registry.OfferSummary{*s.Offer}, time.Now())
 		refuses = len(exhausted) > 0
 		return err
 	})
 	return refuses, err
 }
 
-func (h *healthCheck) recentFailures(ctx context.Context, a *agent.Agent, peeringID string) (*query.Failures, error) {
-	key := [3]string{a.TenantID, a.ID, peeringID}
-	if recent, ok := h.health.failures.get(key); ok && h.depth == forPoll {
+func (h *check) recentFailures(ctx context.Context, key query.Purchase) (*query.Failures, error) {
+	if recent, ok := h.failures.get(key); ok && h.depth == ForPoll {
 		return recent, nil
 	}
 
-	recent, err := h.o.RunQueries.RecentFailures(ctx, a.TenantID, a.ID, peeringID)
+	recent, err := h.o.Runs.RecentFailures(ctx, key)
 	if err == nil {
-		h.health.failures.put(key, recent, reportedFailuresFor)
+		h.failures.put(key, recent, reportedFailuresFor)
 	}
 	return recent, err
 }
 
 // toolFails reports whether a tool, worker or supplier of a has failed last, and nothing was changed since.
-func (h *healthCheck) toolFails(ctx context.Context, a *agent.Agent, recent *query.Failures) bool {
+func (h *check) toolFails(ctx context.Context, a *agent.Agent, recent *query.Failures) bool {
 	counts := func(r query.Result) bool { return r.FailedSince(a.UpdatedAt) && time.Since(r.At) < failureMemory }
 	for toolID, last := range recent.Tools {
 		if !counts(last) {

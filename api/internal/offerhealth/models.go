@@ -1,4 +1,4 @@
-package api
+package offerhealth
 
 import (
 	"context"
@@ -35,8 +35,8 @@ type missingModel struct {
 // modelFails reports whether a's model or ruleset is missing, a budget has no room for a call, or its model
 // fails. After a failure of the agent or its backend, a probe tells a lasting fault from a repaired one and
 // from a bad request.
-func (h *healthCheck) modelFails(
-	ctx context.Context, t *sellingTenant, buyerID string, a *agent.Agent, last query.Result,
+func (h *check) modelFails(
+	ctx context.Context, t *sellingTenant, buyerID string, a *agent.Agent, recent *query.Failures,
 ) (bool, error) {
 	caller := model.Caller{Auth: t.auth, Tenant: t.Tenant, AgentID: a.ID, PolicyID: a.PolicyID, Exempt: true}
 	probe := &model.ChatRequest{
@@ -58,21 +58,27 @@ func (h *healthCheck) modelFails(
 	candidates := plan.Decision.Candidates
 	outcome := h.outcomes()[candidates[0].Backend]
 	var failedAt time.Time
-	if outcome.Failure != "" {
+	if outcome.FailsRuns() {
 		failedAt = outcome.At
 	}
 
+	last := recent.Model
 	agentFailed := last.FailedSince(failedAt) && time.Since(last.At) < failureMemory
 	if agentFailed {
 		failedAt = last.At
+	}
+
+	unanswered := recent.Unanswered != nil && time.Since(recent.Unanswered.Last) < failureMemory
+	if unanswered && recent.Unanswered.Last.After(failedAt) {
+		failedAt = recent.Unanswered.Last
 	}
 	if failedAt.IsZero() {
 		return false, nil
 	}
 
 	key := a.TenantID + "/" + a.ID
-	if h.depth == withProbe {
-		return h.health.probes.fails(key, failedAt, func() bool {
+	if h.depth == WithProbe {
+		return h.probes.fails(key, failedAt, func() bool {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
 			defer cancel()
 			_, err := h.o.Models.Chat(ctx, caller, probe, nil)
@@ -83,16 +89,20 @@ func (h *healthCheck) modelFails(
 	// A change may be the repair. Buyers avoid a marked offer, so no run would show that.
 	changedAt := h.lastChange(ctx, a, candidates[0].Backend)
 
-	probed := h.health.probes.last(key)
+	probed := h.probes.last(key)
 	if probed.ended.After(failedAt) && probed.ended.After(changedAt) {
 		return probed.failed && time.Since(probed.ended) < failureMemory, nil
+	}
+
+	if unanswered && recent.Unanswered.First.After(changedAt) {
+		return true, nil
 	}
 
 	// Without a probe, a call that the backend has rejected doesn't count: one buyer's input could otherwise
 	// mark the offer for all.
 	mayAnswer := func(m model.Info) bool {
 		o := h.outcomes()[m.Backend]
-		return o.Failure == "" || time.Since(o.At) >= failureMemory
+		return !o.FailsRuns() || time.Since(o.At) >= failureMemory
 	}
 	allFailed := !slices.ContainsFunc(candidates, mayAnswer)
 	failedAsDefined := agentFailed && last.At.After(changedAt)
@@ -102,7 +112,7 @@ func (h *healthCheck) modelFails(
 
 // exceedsBudget reports whether the tenant's budget, or its budget for the buyer, has no room even for the
 // short call of a plan. Calls are refused before a budget is spent entirely, and a free model needs no money.
-func (h *healthCheck) exceedsBudget(
+func (h *check) exceedsBudget(
 	ctx context.Context, t *sellingTenant, buyerID string, plan *model.Explanation,
 ) (exceeds bool, err error) {
 	for _, b := range t.budgets {
@@ -124,7 +134,7 @@ func (h *healthCheck) exceedsBudget(
 }
 
 // lastChange returns when the definition of an agent or of a backend was last changed.
-func (h *healthCheck) lastChange(ctx context.Context, a *agent.Agent, backend string) time.Time {
+func (h *check) lastChange(ctx context.Context, a *agent.Agent, backend string) time.Time {
 	d, _, err := h.o.Backends.Get(ctx, storage.Read{Consistency: storage.Stale}, backend)
 	if err == nil && d.UpdatedAt != nil && d.UpdatedAt.After(a.UpdatedAt) {
 		return *d.UpdatedAt
@@ -136,20 +146,20 @@ func (h *healthCheck) lastChange(ctx context.Context, a *agent.Agent, backend st
 //
 // Looking for a missing model makes the gateway ask its backends. Lists and polls therefore remember that a
 // model is missing, until the tenant's models change.
-func (h *healthCheck) planFor(ctx context.Context, caller model.Caller, req *model.ChatRequest) (*model.Explanation, error) {
+func (h *check) planFor(ctx context.Context, caller model.Caller, req *model.ChatRequest) (*model.Explanation, error) {
 	models, err := h.o.Models.Models(ctx, caller.Tenant)
 	if err != nil {
 		return nil, err
 	}
 
 	missing := missingModel{caller.Tenant.ID, req.ModelRef, hashModels(models)}
-	if known, _ := h.health.missingModels.get(missing); known && h.depth != withProbe {
+	if known, _ := h.missingModels.get(missing); known && h.depth != WithProbe {
 		return nil, nil
 	}
 
 	plan, err := h.o.Models.Explain(ctx, caller, req)
 	if fault.Is(err, fault.NotFound) {
-		h.health.missingModels.put(missing, fault.Of(err).Details["param"] == "model", missingModelFor)
+		h.missingModels.put(missing, fault.Of(err).Details["param"] == "model", missingModelFor)
 		return nil, nil
 	}
 	return plan, err
