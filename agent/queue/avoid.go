@@ -36,13 +36,13 @@ func parseLine(line string) (region string, avoid []string) {
 	return region, avoid
 }
 
-// InRegion reports whether the session may take items of a region; "" means any region.
-func (s *Session) InRegion(region string) bool { return region == "" || s.Region == region }
+// inRegion reports whether the session may take items of a region; "" means any region.
+func (s *Session) inRegion(region string) bool { return region == "" || s.Region == region }
 
 // HasOther reports whether a node of region that isn't in avoid accepts runs, even if it is busy.
 func HasOther(r storage.Reader, region string, avoid []string) (found bool, err error) {
 	err = EachSession(r, func(s *Session) bool {
-		found = !s.Ended && s.Workers > 0 && s.InRegion(region) && !slices.Contains(avoid, s.StackID)
+		found = !s.Ended && s.Workers > 0 && s.inRegion(region) && !slices.Contains(avoid, s.StackID)
 		return !found
 	})
 	return found, err
@@ -63,7 +63,7 @@ func avoidingLines(r storage.Reader, s *Session) ([]string, error) {
 	var served []string
 	for _, line := range all {
 		region, avoid := parseLine(line)
-		if !s.InRegion(region) {
+		if !s.inRegion(region) {
 			continue
 		}
 
@@ -78,4 +78,26 @@ func avoidingLines(r storage.Reader, s *Session) ([]string, error) {
 		}
 	}
 	return served, nil
+}
+
+// FreeSessionFor returns a session with a free worker that may take an item, or nil. That is the preferred
+// one, or else the one with the most free workers.
+func FreeSessionFor(r storage.Reader, it Item, preferred string) (best *Session, err error) {
+	hasOther, err := HasOther(r, it.Region, it.Avoid)
+	if err != nil {
+		return nil, err
+	}
+
+	err = EachSession(r, func(s *Session) bool {
+		avoided := hasOther && slices.Contains(it.Avoid, s.StackID)
+		if avoided || s.Free() == 0 || !s.inRegion(it.Region) {
+			return true
+		}
+
+		if best == nil || s.Free() > best.Free() || s.ID == preferred {
+			best = s
+		}
+		return s.ID != preferred
+	})
+	return best, err
 }

@@ -121,7 +121,7 @@ func eachSession(r storage.Reader, visit func(*Session) bool, broken func(id str
 // or nil.
 func FreeSession(r storage.Reader, region string) (best *Session, err error) {
 	err = EachSession(r, func(s *Session) bool {
-		if s.InRegion(region) && s.Free() > 0 && (best == nil || s.Free() > best.Free()) {
+		if s.inRegion(region) && s.Free() > 0 && (best == nil || s.Free() > best.Free()) {
 			best = s
 		}
 		return true

@@ -167,7 +167,7 @@ func (workers) Overdue(tx storage.Tx, st *state.State, eventID string, a Grace) 
 	if err != nil {
 		return err
 	}
-	if event.Type(last.Type) == event.ToolCallRequested && len(st.Unsent) == 0 {
+	if event.Type(last.Type) == event.ToolCallRequested && len(st.Moves.Unsent) == 0 {
 		failure.Message += inCall
 		failure = failure.Unknown()
 	}

@@ -121,7 +121,7 @@ func (s *Service) Load(ctx context.Context, l run.Lease) (*Work, error) {
 		if w.Assignment, err = ReadAssignment(r, st); err != nil {
 			return err
 		}
-		w.Unsent = st.Unsent
+		w.Unsent = st.Moves.Unsent
 		if st.Reserved != "" {
 			if w.Reserved, err = quota.GetReservation(r, k.TenantID, st.Reserved); err != nil {
 				return err

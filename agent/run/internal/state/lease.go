@@ -11,8 +11,8 @@ const BatchSize = 64
 // LeaseOrQueue queues st, or leases it immediately if nothing of equal or higher priority is waiting and a session has a free worker.
 // The named session is preferred if it is suitable, otherwise the one with the most free workers.
 func LeaseOrQueue(tx storage.Tx, st *State, session string) error {
-	if avoid := st.avoided(); len(avoid) > 0 {
-		return st.leaseElsewhere(tx, session, avoid)
+	if len(st.Moves.Avoided()) > 0 {
+		return st.leaseElsewhere(tx, session)
 	}
 
 	s, err := queue.GetSession(tx, session)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/agent/event"
@@ -59,7 +60,7 @@ type State struct {
 	billing
 	variant
 	resumption
-	moves
+	Moves run.Moves
 
 	// KeepTurns tells Finish not to delete the run's turns. It isn't stored.
 	KeepTurns bool
@@ -110,7 +111,7 @@ func (st *State) encode() []byte {
 		b = field.Int(b, n)
 	}
 	b = field.Uint(b, uint64(st.Remote.flags))
-	resumes := st.resumption != (resumption{}) || st.hasMoved()
+	resumes := st.resumption != (resumption{}) || st.Moves.Any()
 	varies := st.variant != (variant{}) || resumes
 	if st.wait == (wait{}) && st.Position == (Position{}) && st.family == (family{}) && !st.HasAccount && !varies &&
 		!st.Slotless && !st.HasCalls && !st.hasFiles && st.AgentRevision == 0 && st.MemoryOfRun == "" {
@@ -140,8 +141,8 @@ func (st *State) encode() []byte {
 	if resumes {
 		b = field.String(field.String(b, st.ResumeOf), st.ResumedBy)
 	}
-	if st.hasMoved() {
-		b = st.appendTo(b)
+	if st.Moves.Any() {
+		b = st.Moves.AppendTo(b)
 	}
 	return b
 }
@@ -173,7 +174,7 @@ func decodeState(k Keys, raw []byte) (*State, error) {
 	st.billing = billing{in.Bool(), in.Bool(), in.Int()}
 	st.variant = variant{in.Bool(), in.Bool(), in.String(), in.Bool()}
 	st.resumption = resumption{in.String(), in.String()}
-	st.moves = readMoves(&in)
+	st.Moves = run.ReadMoves(&in)
 	if err := in.Err(); err != nil || st.Status == "" {
 		return nil, ErrDamaged("state", k, err)
 	}
@@ -257,7 +258,7 @@ func (st *State) Head() event.Head {
 func (st *State) QueueItem() queue.Item {
 	return queue.Item{
 		TenantID: st.TenantID, RunID: st.RunID, Priority: st.Priority, CreatedMS: st.CreatedMS,
-		Region: st.Region, Avoid: st.avoided(),
+		Region: st.Region, Avoid: st.Moves.Avoided(),
 	}
 }
 
@@ -295,15 +296,15 @@ func (st *State) Append(tx storage.Tx, d *event.Draft) error {
 	case event.StepCompleted, event.ToolCallCompleted, event.ModelCompleted, event.ToolCallDecided, event.ToolCallAnswered:
 		st.Stalled = 0
 	case event.RunStarted:
-		st.arrive()
+		st.Moves.Arrive()
 		if !st.Remote.ToPeer() {
 			if err := st.useRevision(tx, revisionOf(d.Payload)); err != nil {
 				return err
 			}
 		}
 	}
-	if d.Type == event.ToolCallCompleted {
-		st.forgetUnsent(d.Payload)
+	if d.Type == event.ToolCallCompleted && st.Moves.Moving {
+		st.Moves.EndCall(strings.Trim(string(JSONMember(d.Payload, "tool_call_id")), `"`))
 	}
 	st.storeEvent(tx, d)
 	if err := st.NoteResults(tx, d.Type, d.Payload); err != nil {
