@@ -21,9 +21,7 @@ func TestSet_ThreeInARow(t *testing.T) {
 		record func(breaker.Key)
 		avoids bool
 	}{
-		{s.Fail, false}, {s.Fail, false}, {s.Succeed, false},
-		{s.Fail, false}, {s.Fail, false}, {s.Fail, true},
-		{s.Succeed, false},
+		{s.Fail, false}, {s.Fail, false}, {s.Succeed, false}, {s.Fail, false}, {s.Fail, false}, {s.Fail, true}, {s.Succeed, false},
 	} {
 		step.record(k)
 		if got := s.Avoids(k); got != step.avoids || s.Avoids(key("tnt_b")) || len(s.Avoided("tnt_b")) > 0 {

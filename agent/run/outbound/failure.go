@@ -12,6 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/rawjson"
@@ -72,7 +73,7 @@ func replaceFailed(tx storage.Tx, st *state.State, f *run.Forwarding, a *failure
 	}
 
 	wanted := f.ReplacesFailed() && st.CancelMS == 0 && !st.Remote.FromPeer() // a broker's buyer decides for itself
-	if !wanted || !st.Blame(f).OnExecutor(event.Type(v.Type), v.Payload) {
+	if !wanted || !query.BlameOf(st, f).OnExecutor(event.Type(v.Type), v.Payload) {
 		return nil
 	}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/payload"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/internal/state"
+	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -376,7 +377,7 @@ func (s *Service) planReplacement(ctx context.Context, l run.Lease, why cause) (
 			return nil
 		}
 
-		if home, err = state.LastExecutor(r, st.TenantID, st.AgentID, st.Previous); err != nil {
+		if home, err = query.LastExecutor(r, st.TenantID, st.AgentID, st.Previous); err != nil {
 			return err
 		}
 		a, err = service.ReadAssignment(r, st)

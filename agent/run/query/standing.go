@@ -2,6 +2,8 @@ package query
 
 import (
 	"context"
+	"math"
+	"time"
 
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
@@ -49,12 +51,35 @@ func readStanding(r storage.Reader, st *state.State, after uint64) (standing run
 		return standing, nil
 	}
 
-	blame := st.Blame(f)
+	blame := BlameOf(st, f)
 	err = st.ReadEvents(r, after+1, st.Sequence, func(v *event.View) error {
 		standing.Failed = standing.Failed || blame.OnExecutor(event.Type(v.Type), v.Payload)
 		return nil
 	})
 	return standing, err
+}
+
+// BlameOf returns how the failures of a run are judged. f is nil unless the run is forwarded.
+func BlameOf(st *state.State, f *run.Forwarding) run.Blame {
+	if f == nil {
+		return run.Blame{Local: true}
+	}
+
+	if st.Phase() == state.AwaitingCalls {
+		return run.Blame{}
+	}
+
+	inherited := st.ParentID != "" || st.Remote.FromPeer()
+	if f.Given&run.GivenTimeout == 0 && !inherited {
+		return run.Blame{TimeoutBelowMS: math.MaxInt64}
+	}
+
+	// The executor has a limit of its own if the run has ended early by both its clock and its duration.
+	margin := time.Second.Milliseconds()
+	if st.CompletedMS >= st.DeadlineMS-margin {
+		return run.Blame{}
+	}
+	return run.Blame{TimeoutBelowMS: st.DeadlineMS - st.CreatedMS - st.WaitedMS - margin}
 }
 
 // isWorking reports whether an unfinished run waits for nothing but its executor's work.

@@ -108,7 +108,7 @@ func (s *Service) addEarlierRuns(ctx context.Context, asked *run.Placing, a *Cre
 			asked.New = fault.Is(err, fault.NotFound)
 		}
 
-		asked.Home, err = state.LastExecutor(r, a.TenantID, a.AgentID, lastTurn)
+		asked.Home, err = query.LastExecutor(r, a.TenantID, a.AgentID, lastTurn)
 		return err
 	})
 }
