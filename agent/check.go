@@ -98,6 +98,7 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 		{t.isREST(c.kinds) && t.usesRESTOptions(), feature.RESTOptions},
 		{t.isA2A(c.kinds) && t.setsOption("failed_is_crash"), feature.FailedIsCrash},
 		{t.isA2A(c.kinds) && t.setsOption("oauth"), feature.A2AOAuth},
+		{t.isA2A(c.kinds) && t.setsOption("share_memory"), feature.BuyerResources},
 		{t.RetryForMS != nil, feature.ToolRetries},
 		{t.Bind.UsesOrigin(), feature.FirstOrigins},
 		{t.Kind == KindSearch && !slices.Contains(c.kinds, KindSearch), feature.SearchTools},

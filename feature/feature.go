@@ -162,6 +162,8 @@ const (
 	RememberedTurns Feature = 21 // an executor gives its model its own steps of a partner's earlier turns
 
 	TimeLimits Feature = 21 // a route's adopt_timeout, and the event run.extended
+
+	BuyerResources Feature = 21 // the resourceId that an outside agent gets for a buyer, and share_memory
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -28,6 +28,8 @@ type A2A struct {
 	OAuth func(*agent.Tool) (Doer, error)
 	// Usable, if set, returns why the cluster can't store such tools yet, or nil.
 	Usable func() error
+	// ResourcesUsable, if set, returns why the cluster can't store a resource with a context yet, or nil.
+	ResourcesUsable func() error
 	// Screen, if set, returns why the tenant's policy doesn't let an agent's run send text, or nil.
 	Screen func(ctx context.Context, tenantID, agentID, text string) error
 	// Files, if set, lets messages and results have files. ScreenFile, if set, is like Screen for those.
@@ -61,12 +63,14 @@ type Exchange struct {
 	Earlier []model.Message
 }
 
-// a2aState is the content of Pending.State and, with only its first two members, of Exchange.Context.
+// a2aState is the content of Pending.State and, with only its first three members, of Exchange.Context.
 type a2aState struct {
 	// Target identifies the interface that has issued the ids. They are sent to no other.
 	Target    string `json:"target"`
 	ContextID string `json:"context_id,omitempty"`
-	TaskID    string `json:"task_id,omitempty"`
+	// Resource is the resourceId of all messages in the context, or "" if they have none.
+	Resource string `json:"resource,omitempty"`
+	TaskID   string `json:"task_id,omitempty"`
 	// Answers counts the answers that were sent, and SentMS is when the last message was.
 	Answers int   `json:"answers,omitempty"`
 	SentMS  int64 `json:"sent_ms,omitempty"`
@@ -126,8 +130,14 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 	} else if err != nil {
 		return nil, err
 	}
-	m.Metadata = metadataOf(in)
-	send := func() (*a2a.Task, error) {
+	send := func() (_ *a2a.Task, err error) {
+		if m.ContextID == "" && in.Answer == nil {
+			if c.state.Resource, err = k.newResource(in); err != nil {
+				return nil, unsent(err)
+			}
+		}
+		m.Metadata = metadataOf(in, c.state.Resource)
+
 		if m.ContextID == "" && m.Data == nil && in.Answer == nil {
 			m.Transcript = transcript(exchange.Earlier)
 		}
@@ -156,7 +166,7 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 	}
 	if task.ContextID != "" {
 		c.state.ContextID = task.ContextID
-		exchange.Context = a2aState{Target: c.state.Target, ContextID: task.ContextID}.encode()
+		exchange.Context = a2aState{Target: c.state.Target, ContextID: task.ContextID, Resource: c.state.Resource}.encode()
 	}
 	if task.State.Final() {
 		output, err := c.outcome(ctx, task)
@@ -231,6 +241,7 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	var former a2aState
 	if in.Exchange != nil && json.Unmarshal(in.Exchange.Context, &former) == nil && former.Target == c.state.Target {
 		c.state.ContextID = former.ContextID
+		c.state.Resource = former.Resource
 	}
 	m = a2a.Message{ID: in.EffectID, ContextID: c.state.ContextID, Text: AgentInput(in.Input)}
 	if m.Text == string(in.Input) {

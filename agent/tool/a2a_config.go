@@ -38,6 +38,8 @@ type A2AConfig struct {
 	PerCallUSD float64 `json:"per_call_usd,omitempty"`
 	// FailedIsCrash makes every failed task the seller's failure, whose text a buyer doesn't get.
 	FailedIsCrash bool `json:"failed_is_crash,omitempty"`
+	// ShareMemory omits the resourceId by which an agent keeps the memories of buyers apart.
+	ShareMemory bool `json:"share_memory,omitempty"`
 	// TimeoutMS limits the wait for the response to a message, not the task; 0 means as long as the run may.
 	TimeoutMS int64 `json:"timeout_ms,omitempty"`
 }

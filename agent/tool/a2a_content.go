@@ -11,7 +11,6 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/internal/a2a"
-	"github.com/nexixai/agentos/internal/caller"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/truncate"
@@ -76,16 +75,6 @@ func (k *A2A) attach(ctx context.Context, m *a2a.Message, in *Invocation) error 
 		m.Files = append(m.Files, a2a.File{ID: f.ID, Name: f.Name, MediaType: f.MediaType, Content: f.Data})
 	}
 	return nil
-}
-
-// metadataOf returns the metadata of a call's messages, which is nil unless the tool is told its caller.
-func metadataOf(in *Invocation) map[string]json.RawMessage {
-	if in.Caller == nil {
-		return nil
-	}
-	return map[string]json.RawMessage{
-		caller.MetaKey: rawjson.MustMarshal(in.Caller), "agentos/run_id": rawjson.Quote(in.RunID), "traceparent": rawjson.Quote(in.Traceparent),
-	}
 }
 
 // transcript returns the latest of a conversation's earlier messages as one text, or "".

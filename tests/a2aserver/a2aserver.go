@@ -13,7 +13,8 @@
 //	restart TEXT like say, but refuses a message that has a context
 //	refuse       responds with an error that quotes the credentials
 //
-// Replay is a second agent, which responds with tasks that real frameworks have sent.
+// Replay is a second agent, which responds with tasks that real frameworks have sent. Echo is a
+// third, which shows what an agent remembers.
 package a2aserver
 
 import (
@@ -35,6 +36,7 @@ type Message struct {
 		Text, MediaType string
 		Data            json.RawMessage
 	}
+	Metadata      struct{ ResourceID string }
 	Authorization string `json:"-"`
 }
 

@@ -90,7 +90,8 @@ func withKindFor(field, body string) string {
 		kind, instead = "agent", `"agent_id":"agt_x"`
 	case "queue", "oauth", "tools":
 		kind = "mcp"
-	case "max_data_classification", "region", "allowed_hosts", "card_key", "per_call_usd", "failed_is_crash":
+	case "max_data_classification", "region", "allowed_hosts", "card_key", "per_call_usd", "failed_is_crash",
+		"share_memory":
 		kind = "a2a"
 	case "operations", "unchecked_body", "omit", "response_headers":
 		kind = "rest"

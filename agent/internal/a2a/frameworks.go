@@ -11,8 +11,13 @@ import (
 	"github.com/nexixai/agentos/internal/truncate"
 )
 
-// This file has all that is particular to a framework: Google's ADK, Strands, Pydantic AI and the
-// JavaScript SDK. The protocol has no terms for these things, so each has its own conventions.
+// This file has all that is particular to a framework: Google's ADK, Strands, Pydantic AI, Mastra,
+// LangGraph and the JavaScript SDK. The protocol has no terms for these things, so each has its own
+// conventions.
+
+// ResourceKey is the name in a message's metadata under which Mastra expects the owner of its working
+// memory. Without it, all callers are one user.
+const ResourceKey = "resourceId"
 
 // Names in ADK's metadata.
 const (

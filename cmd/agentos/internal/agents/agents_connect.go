@@ -66,6 +66,8 @@ and the other flags again. The agent keeps what "agentos agents put" has set.`,
 	f.Float64Var(&o.config.PerCallUSD, "per-call", 0, "price of a call, counted against limits and budgets, in `USD`")
 	f.BoolVar(&o.config.FailedIsCrash, "failed-is-crash", false,
 		"treat every failed task as a crash, so that a buyer neither reads its text nor pays")
+	f.BoolVar(&o.config.ShareMemory, "share-memory", false,
+		"send no resourceId, so that all buyers share the memory of an agent that keeps one for each resource")
 	f.StringVar(&o.keyFile, "card-key", "", "`FILE` with the public key (PEM or JWK) that must have signed the card")
 	f.StringSliceVar(&o.config.AllowedHosts, "allow-host", nil, "another `HOST[:PORT]` that the card may name; it gets the headers too")
 	f.DurationVar(&o.maxWait, "max-wait", 24*time.Hour, "how long the agent's runs may wait for the task and for answers")

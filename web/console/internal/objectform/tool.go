@@ -87,6 +87,9 @@ func Tool(definition json.RawMessage) form.Fields {
 			Name: "config.failed_is_crash", Label: "Treat every failed task as a crash", Kind: form.Flag,
 			Hint: "If you sell the agent, a buyer then doesn’t read the text of a failed task, which may be an exception, " +
 				"and doesn’t pay for the run.",
+		}, form.Field{
+			Name: "config.share_memory", Label: "Let buyers share the agent’s memory", Kind: form.Flag, Advanced: true,
+			Hint: "Messages then have no resourceId, by which Mastra keeps the working memories of buyers apart.",
 		})
 	case kind == "agent":
 		fields = append(fields, form.Fields{
