@@ -77,6 +77,8 @@ type a2aState struct {
 	// Asked identifies the last question.
 	Asked       string `json:"asked,omitempty"`
 	NoQuestions bool   `json:"no_questions,omitempty"`
+	// Kept is the question in the response to the last message, which a poll may lack, or nil.
+	Kept *keptQuestion `json:"kept,omitempty"`
 	// Prompts are those of the last question, with the answers that have not been sent yet.
 	Prompts a2a.Prompts `json:"prompts,omitempty"`
 	// RunID, Owner and ForPartner say for whom the files of the result are stored. WithFiles says that the message had some.
@@ -86,6 +88,12 @@ type a2aState struct {
 	WithFiles  bool   `json:"with_files,omitempty"`
 	// SharedErrors says that the partner can read the call's error in full.
 	SharedErrors bool `json:"shared_errors,omitempty"`
+}
+
+// keptQuestion is a question in words, with its a2a.Task.StatusID.
+type keptQuestion struct {
+	ID   string `json:"id"`
+	Text string `json:"text"`
 }
 
 func (s a2aState) encode() json.RawMessage {
@@ -175,6 +183,8 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 		}
 		return output, err
 	}
+
+	c.keepQuestion(task)
 	c.state.TaskID, c.state.SentMS, c.state.NoQuestions = task.ID, time.Now().UnixMilli(), in.NoQuestions
 	return nil, &Pending{State: c.state.encode()}
 }

@@ -41,6 +41,15 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 		get = c.GetWithoutFiles
 	}
 	task, err := get(bounded, c.state.TaskID)
+
+	kept := c.state.Kept
+	if err != nil || task.Explained {
+		kept = nil
+	}
+	if kept != nil {
+		task.StatusID = kept.ID
+	}
+
 	switch {
 	case err != nil && fault.CodeOf(err).Retryable() && !errors.Is(err, a2a.ErrBadResponse):
 		status.Unreachable = true
@@ -56,7 +65,7 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 		c.state.Prompts = task.Prompts
 		c.state.Asked = task.StatusID
 		status.State = c.state.encode()
-		status.Question, status.Err = questionOf(task)
+		status.Question, status.Err = questionOf(task, kept)
 	case task.State == a2a.InputRequired, task.State == a2a.AuthRequired:
 		c.cancel(ctx) // nobody can give the agent what it waits for
 		fallthrough
@@ -72,11 +81,25 @@ func (k *A2A) Poll(ctx context.Context, t *agent.Tool, state json.RawMessage) (s
 	return status
 }
 
-// questionOf returns the input of a call that needs an answer, which may be any JSON.
-func questionOf(task *a2a.Task) (json.RawMessage, error) {
-	text := cmp.Or(task.Prompts.Question(), task.Status.Text)
-	if text == "" && len(task.Status.Data) > 0 {
-		text = string(task.Status.Data[0])
+// keepQuestion stores the question in the response to a message, in place of an earlier one.
+func (c *a2aCall) keepQuestion(task *a2a.Task) {
+	c.state.Kept = nil
+
+	former := c.state.Answers > 0 && task.StatusID == c.state.Asked // the agent hasn't read the answer yet
+	if task.State != a2a.InputRequired || former {
+		return
+	}
+
+	if text, _ := CutText(task.OwnQuestion(), maxAgentQuestion); text != "" {
+		c.state.Kept = &keptQuestion{ID: task.StatusID, Text: text}
+	}
+}
+
+// questionOf returns the input of a call that needs an answer, which may be any JSON. kept may be nil.
+func questionOf(task *a2a.Task, kept *keptQuestion) (json.RawMessage, error) {
+	text := task.Question()
+	if kept != nil {
+		text = kept.Text
 	}
 
 	text, _ = CutText(cmp.Or(text, "The agent needs more input."), maxAgentQuestion)

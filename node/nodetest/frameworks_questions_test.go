@@ -104,3 +104,31 @@ func TestFrameworks_Questions(t *testing.T) {
 		}
 	})
 }
+
+// A question that only the response to a message has is kept, and a tool's result never takes its place.
+//
+// Requirements: P10.
+func TestFrameworks_QuestionsWithoutStatus(t *testing.T) {
+	const several = `{"id":"i1","value":"Colour?"}` + "\n" + `{"id":"i2","value":"Size?"}`
+	questions := map[string]string{
+		"artifact-question data-in-history":     "Which colour?",
+		"artifact-question draft-and-question":  "Which colour?",
+		"question-with-thought data-in-history": "Which colour?",
+		"artifact-questions data-in-history":    several,
+		"working artifact-questions":            several,
+		"working draft-and-question":            "Shall I book it?",
+		"result-and-question":                   "Shall I book it?",
+		"data-in-history":                       "The agent needs more input.",
+	}
+
+	forEachSale(t, func(t *testing.T, s *frameworkSale) {
+		runIDs := orderAll(t, s, questions)
+		for name, question := range questions {
+			s.answer(t, runIDs[name], exchange{question, `"blue"`})
+		}
+
+		for name, runID := range runIDs {
+			wantOutput(t, name, s.finish(t, name, runID, soldFee), "Done.", false)
+		}
+	})
+}

@@ -97,7 +97,7 @@ func (c *Client) Send(ctx context.Context, m Message) (*Task, error) {
 	task, err := c.call(func(t transport, params a2aclient.ServiceParams) (sdk.SendMessageResult, error) {
 		return t.SendMessage(ctx, params, request)
 	})
-	if err == nil && len(m.Files) > 0 && task.lacksMessage() {
+	if err == nil && len(m.Files) > 0 && task.lacksMessage() && task.ArtifactQuestion == "" {
 		if whole, err := c.Get(ctx, task.ID); err == nil {
 			return whole, nil
 		}

@@ -196,6 +196,21 @@ func strandsPrompts(data []byte, text string) (prompts Prompts) {
 	return prompts
 }
 
+// interruptText returns data parts as a question. LangGraph has a part for each interrupt, with the
+// question in value. Several stay JSON, because an answer has to name their ids.
+func interruptText(data []json.RawMessage) string {
+	var only struct{ Value string }
+	if len(data) == 1 && json.Unmarshal(data[0], &only) == nil && only.Value != "" {
+		return only.Value
+	}
+
+	lines := make([]string, len(data))
+	for i, part := range data {
+		lines[i] = string(part)
+	}
+	return strings.Join(lines, "\n")
+}
+
 // reply returns the part with the answer to a prompt.
 func (p *Prompt) reply() *sdk.Part {
 	if p.Kind == strandsInterrupt {

@@ -1,8 +1,6 @@
 package a2a
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -34,11 +32,15 @@ func (s State) Final() bool { return s == Completed || s == Failed || s == Cance
 type Task struct {
 	ID, ContextID string
 	State         State
-	// Status is the agent's message about the state, such as its question. StatusID is a digest of it.
+	// Status is the agent's message about the state, such as its question. StatusID is a digest of it,
+	// and of ArtifactQuestion.
 	Status   Content
 	StatusID string
 	// Explained says that Status came with the state, and isn't an earlier message.
 	Explained bool
+	// ArtifactQuestion is the data of the last artifact in words, if the task requires input and
+	// isn't Explained.
+	ArtifactQuestion string
 	// Prompts are the questions in Status that take only a reply that names them.
 	Prompts Prompts
 	// Crashed says that the task has failed with an exception, or without an explanation.
@@ -97,12 +99,11 @@ func (o *Options) taskOf(card *Card, result sdk.SendMessageResult) *Task {
 	said := lastMessage(from)
 	if said != nil {
 		t.Status = o.statusOf(t.State, said.Parts)
-		sum := sha256.Sum256([]byte(said.ID + "\n" + contentOf(said.Parts).Text))
-		t.StatusID = hex.EncodeToString(sum[:16])
+		t.StatusID = digest(said.ID, contentOf(said.Parts).Text)
 	}
 
-	if t.State == InputRequired && said != nil {
-		t.Prompts = promptsOf(said.Parts, contentOf(partsForCaller(said.Parts)).Text)
+	if t.State == InputRequired {
+		o.readQuestion(t, from)
 	}
 
 	if t.State == Failed {
