@@ -57,6 +57,35 @@ func TestClient_WrongVersionInCard(t *testing.T) {
 	}
 }
 
+// acceptRecorder is a responder that records the header Accept.
+type acceptRecorder struct {
+	responder
+	accept string
+}
+
+func (r *acceptRecorder) Do(request *http.Request) (*http.Response, error) {
+	r.accept = request.Header.Get("Accept")
+	return r.responder.Do(request)
+}
+
+// LangGraph refuses every message that doesn't accept JSON.
+func TestClient_Accept(t *testing.T) {
+	for want, headers := range map[string]map[string]string{"application/json": nil, "*/*": {"accept": "*/*"}} {
+		for _, version := range []string{"1.0", "0.3"} {
+			recorder := &acceptRecorder{responder: func(string) (int, string) { return 500, "" }}
+			o := optionsOf(nil)
+			o.Client = recorder
+			o.Headers = headers
+
+			card := &a2a.Card{URL: home + "/rpc", Binding: "JSONRPC", ProtocolVersion: version}
+			_, _ = a2a.New(o, card).Send(t.Context(), a2a.Message{Text: "hello"}) // only the request matters
+			if recorder.accept != want {
+				t.Errorf("version %s: got Accept %q, want %q", version, recorder.accept, want)
+			}
+		}
+	}
+}
+
 func TestClient_Errors(t *testing.T) {
 	for _, c := range []struct {
 		binding string

@@ -72,7 +72,6 @@ func (o *Options) fetchFirst(ctx context.Context, places ...*url.URL) (*Card, er
 			return nil, err
 		}
 		request.Header.Set(versionHeader, version1)
-		request.Header.Set("Accept", "application/json")
 
 		response, body, err := o.do(request, MaxCard)
 		switch {

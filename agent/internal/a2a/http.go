@@ -67,6 +67,9 @@ func (o *Options) do(request *http.Request, limit int64) (*http.Response, []byte
 	}
 
 	request.Header.Set("User-Agent", "agentos-a2a")
+	if request.Header.Get("Accept") == "" { // LangGraph refuses a request without it
+		request.Header.Set("Accept", "application/json")
+	}
 	for name, value := range o.Headers {
 		request.Header.Set(name, value)
 	}
