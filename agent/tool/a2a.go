@@ -116,10 +116,25 @@ func (s *Set) Card(ctx context.Context, t *agent.Tool) (*agent.Card, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	card, err := a2a.FetchCard(ctx, o)
+	card, err := fetchCard(ctx, o, fault.Unavailable)
 	return (*agent.Card)(card), err
+}
+
+// fetchCard returns an agent's card. If that is late, the error has the code ifLate, and is not
+// mistaken for the timeout of the call.
+func fetchCard(ctx context.Context, o a2a.Options, ifLate fault.Code) (*a2a.Card, error) {
+	bounded, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+
+	card, err := a2a.FetchCard(bounded, o)
+	if err == nil || bounded.Err() == nil || ctx.Err() != nil {
+		return card, err
+	}
+
+	const text = "The remote A2A agent did not send its Agent Card within %d ms. Its server must respond while the agent works."
+	late := fault.New(ifLate, text, listTimeout.Milliseconds())
+	late.Details = fault.Of(err).Details
+	return nil, late.With("timeout_ms", listTimeout.Milliseconds())
 }
 
 // Repeatable implements Kind: the tenant declares that the agent recognises a repeated message.
@@ -232,9 +247,7 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	}
 
 	o.HideCrashes = a2a.SharesErrors(ctx) // the request for the card may fail too
-	bounded, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	card, err := a2a.FetchCard(bounded, o)
+	card, err := fetchCard(ctx, o, fault.Timeout)
 	if err != nil {
 		return nil, m, err
 	}

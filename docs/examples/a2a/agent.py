@@ -1,5 +1,7 @@
 """Serves an agent over A2A. Replace `reply` with a call of your own agent."""
 
+import asyncio
+
 import uvicorn
 from a2a.helpers import new_text_message
 from a2a.server.agent_execution import AgentExecutor
@@ -22,7 +24,8 @@ def reply(text: str, context_id: str, caller: dict) -> str:
 class Executor(AgentExecutor):
     async def execute(self, context, event_queue):
         caller = MessageToDict(context.message.metadata).get("agentos/caller", {})
-        text = reply(context.message.parts[0].text, context.context_id, caller)
+        # In a thread, so that the server answers other buyers meanwhile.
+        text = await asyncio.to_thread(reply, context.message.parts[0].text, context.context_id, caller)
         await event_queue.enqueue_event(new_text_message(text, context_id=context.context_id))
 
     async def cancel(self, context, event_queue):
