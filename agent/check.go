@@ -99,6 +99,8 @@ func (c *Catalog) checkTool(ctx context.Context, by tenancy.Actor, t *Tool) (err
 		{t.isA2A(c.kinds) && t.setsOption("failed_is_crash"), feature.FailedIsCrash},
 		{t.isA2A(c.kinds) && t.setsOption("oauth"), feature.A2AOAuth},
 		{t.isA2A(c.kinds) && t.setsOption("share_memory"), feature.BuyerResources},
+		{t.isA2A(c.kinds) && t.setsOption("stateless"), feature.Transcripts},
+		{t.isA2A(c.kinds) && t.setsOption("repeat_message"), feature.Transcripts},
 		{t.RetryForMS != nil, feature.ToolRetries},
 		{t.Bind.UsesOrigin(), feature.FirstOrigins},
 		{t.Kind == KindSearch && !slices.Contains(c.kinds, KindSearch), feature.SearchTools},

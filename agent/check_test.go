@@ -57,6 +57,8 @@ func gatedFields() []gatedField {
 		{"tool", "RESTOptions", 19, `{"kind":"rest","config":{"operations":[{"arguments":{"a":{"deep":true}}}]}}`},
 		{"tool", "FailedIsCrash", 20, `{"kind":"a2a","config":{"failed_is_crash":true}}`},
 		{"tool", "BuyerResources", 21, `{"kind":"a2a","config":{"share_memory":true}}`},
+		{"tool", "Transcripts", 21, `{"kind":"a2a","config":{"stateless":true}}`},
+		{"tool", "Transcripts", 21, `{"kind":"a2a","config":{"repeat_message":true}}`},
 		{"tool", "A2AOAuth", 20, `{"kind":"a2a","config":{"oauth":{"grant":"client_credentials"}}}`},
 		{"tool", "SearchTools", 12, `{"kind":"search"}`},
 	}

@@ -49,7 +49,7 @@ func (c *Catalog) KeepSecrets(ctx context.Context, by *tenancy.Actor, t *Tool) e
 	}
 	for _, harmless := range []string{
 		"signing_secret", "headers", "timeout_ms", "tools", "max_data_classification", "failed_is_crash",
-		"share_memory",
+		"share_memory", "stateless", "repeat_message",
 	} {
 		delete(sent, harmless)
 		delete(shown, harmless)

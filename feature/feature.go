@@ -164,6 +164,7 @@ const (
 	TimeLimits Feature = 21 // a route's adopt_timeout, and the event run.extended
 
 	BuyerResources Feature = 21 // the resourceId that an outside agent gets for a buyer, and share_memory
+	Transcripts    Feature = 21 // stateless and repeat_message in the config of an outside agent
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -163,6 +163,9 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 
 		if m.ContextID == "" && m.Data == nil && in.Answer == nil {
 			m.Transcript = transcript(exchange.Earlier)
+			if m.Transcript != "" && A2AConfigOf(in.Tool).RepeatMessage {
+				m.Transcript += "\n\nThe new message is:\n\n" + m.Text
+			}
 		}
 		if err := k.screen(ctx, in, &m); err != nil {
 			return nil, unsent(err)
@@ -262,7 +265,8 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	c.connect(o, card)
 
 	var former a2aState
-	if in.Exchange != nil && json.Unmarshal(in.Exchange.Context, &former) == nil && former.Target == c.state.Target {
+	continues := in.Exchange != nil && !A2AConfigOf(in.Tool).Stateless
+	if continues && json.Unmarshal(in.Exchange.Context, &former) == nil && former.Target == c.state.Target {
 		c.state.ContextID = former.ContextID
 		c.state.Resource = former.Resource
 	}

@@ -40,6 +40,10 @@ type A2AConfig struct {
 	FailedIsCrash bool `json:"failed_is_crash,omitempty"`
 	// ShareMemory omits the resourceId by which an agent keeps the memories of buyers apart.
 	ShareMemory bool `json:"share_memory,omitempty"`
+	// Stateless gives each turn a new context, and so the transcript of its conversation.
+	Stateless bool `json:"stateless,omitempty"`
+	// RepeatMessage ends a transcript with the new message, for an agent that reads only the last part.
+	RepeatMessage bool `json:"repeat_message,omitempty"`
 	// TimeoutMS limits the wait for the response to a message, not the task; 0 means as long as the run may.
 	TimeoutMS int64 `json:"timeout_ms,omitempty"`
 }

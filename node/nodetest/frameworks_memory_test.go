@@ -119,3 +119,31 @@ func TestFrameworks_ResourcesOldStore(t *testing.T) {
 		t.Errorf("got the resources %q, want one message without", got)
 	}
 }
+
+const firstTurn = "Before this message, the conversation was:\n\nuser: one\n\nassistant: one"
+
+// An agent that stores nothing under its contexts gets both turns, whichever parts it reads.
+//
+// Requirements: P10.
+func TestFrameworks_Stateless(t *testing.T) {
+	t.Parallel()
+	s := newEchoSale(t, new(a2aserver.Echo))
+
+	for i, c := range []struct {
+		reads         a2aserver.Reading
+		options, want string
+	}{
+		{a2aserver.AllParts, "", "two"},
+		{a2aserver.AllParts, `,"stateless":true`, "two\n" + firstTurn},
+		{a2aserver.FirstPart, `,"stateless":true,"repeat_message":true`, "two"},
+		{a2aserver.LastPart, `,"stateless":true,"repeat_message":true`, firstTurn + "\n\nThe new message is:\n\ntwo"},
+	} {
+		s.url = (&a2aserver.Echo{Reads: c.reads}).Start(t)
+		s.connect(t, client.Tool{}, c.options)
+
+		for _, buyer := range []*market{s.peer, s.customer} {
+			wantText(t, buyer.say(t, fmt.Sprint("cnv_", i), "one"), "one")
+			wantText(t, buyer.say(t, fmt.Sprint("cnv_", i), "two"), c.want)
+		}
+	}
+}

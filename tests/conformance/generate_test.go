@@ -91,7 +91,7 @@ func withKindFor(field, body string) string {
 	case "queue", "oauth", "tools":
 		kind = "mcp"
 	case "max_data_classification", "region", "allowed_hosts", "card_key", "per_call_usd", "failed_is_crash",
-		"share_memory":
+		"share_memory", "stateless", "repeat_message":
 		kind = "a2a"
 	case "operations", "unchecked_body", "omit", "response_headers":
 		kind = "rest"

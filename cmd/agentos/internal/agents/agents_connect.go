@@ -66,6 +66,10 @@ and the other flags again. The agent keeps what "agentos agents put" has set.`,
 	f.Float64Var(&o.config.PerCallUSD, "per-call", 0, "price of a call, counted against limits and budgets, in `USD`")
 	f.BoolVar(&o.config.FailedIsCrash, "failed-is-crash", false,
 		"treat every failed task as a crash, so that a buyer neither reads its text nor pays")
+	f.BoolVar(&o.config.Stateless, "stateless", false,
+		"the agent remembers nothing, so give each turn a new context and the conversation's transcript")
+	f.BoolVar(&o.config.RepeatMessage, "repeat-message", false,
+		"end a transcript with the new message, for an agent that reads only a message's last text part")
 	f.BoolVar(&o.config.ShareMemory, "share-memory", false,
 		"send no resourceId, so that all buyers share the memory of an agent that keeps one for each resource")
 	f.StringVar(&o.keyFile, "card-key", "", "`FILE` with the public key (PEM or JWK) that must have signed the card")

@@ -88,6 +88,12 @@ func Tool(definition json.RawMessage) form.Fields {
 			Hint: "If you sell the agent, a buyer then doesn’t read the text of a failed task, which may be an exception, " +
 				"and doesn’t pay for the run.",
 		}, form.Field{
+			Name: "config.stateless", Label: "Send the transcript with each turn", Kind: form.Flag,
+			Hint: "Select this option if the agent remembers nothing between messages.",
+		}, form.Field{
+			Name: "config.repeat_message", Label: "Repeat the new message after a transcript", Kind: form.Flag,
+			Hint: "Select this option if the agent reads only the last text part of a message.",
+		}, form.Field{
 			Name: "config.share_memory", Label: "Let buyers share the agent’s memory", Kind: form.Flag, Advanced: true,
 			Hint: "Messages then have no resourceId, by which Mastra keeps the working memories of buyers apart.",
 		})
