@@ -61,7 +61,7 @@ func (f *offerFlags) putForCustomer(ctx context.Context, a *cli.App, c *cli.Conn
 		t.Row("mcp url", access.MCPURL)
 		t.Row("a2a url", access.A2AURL)
 		if access.A2AWholeURL != "" {
-			t.Row("a2a whole", access.A2AWholeURL+" (for ADK, Strands and CrewAI)")
+			t.Row("a2a whole", access.A2AWholeURL+" (for the A2A clients of frameworks)")
 		}
 		if strings.HasPrefix(access.OpenAIURL, "https:") {
 			t.Row("certificate", "also send keys/api.crt, unless a public CA issued it; use it as in curl --cacert api.crt")
