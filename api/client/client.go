@@ -58,6 +58,8 @@ type Options struct {
 	// Behind is called for a response from a node that has no leader or is behind its cluster, unless the
 	// call asked for Stale data.
 	Behind func()
+	// Wrote is called with the response to each successful call whose method is neither GET nor HEAD.
+	Wrote func(*Answer)
 	// Patience is how long Follow keeps reconnecting without receiving anything new; negative means until its context ends.
 	Patience time.Duration
 }

@@ -125,6 +125,9 @@ func (c *Client) Do(ctx context.Context, r Request) (*Answer, error) {
 		if err == nil && c.o.Behind != nil && c.call.Consistency != Stale && a.Stale() {
 			c.o.Behind()
 		}
+		if err == nil && c.o.Wrote != nil && r.Method != http.MethodGet && r.Method != http.MethodHead {
+			c.o.Wrote(a)
+		}
 		if err == nil || try >= c.o.Retries || !c.repeatable(r) || !passing(err) {
 			return a, err
 		}

@@ -55,6 +55,8 @@ func (o *options) run(a *cli.App, cmd *cobra.Command, then func(*session, contex
 	if len(objects) == 0 {
 		return cli.UsageError("no objects found in the input; in a directory, only .yaml, .yml and .json files are read")
 	}
+
+	a.PrintsOwnWarnings() // with their objects, and without secrets
 	return a.WithConn(cli.RoleTenantAdmin, func(c *cli.Conn) error {
 		s := &session{a: a, c: c, options: *o}
 		if err := s.plan(cmd.Context(), objects); err != nil {

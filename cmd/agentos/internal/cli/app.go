@@ -54,6 +54,7 @@ type App struct {
 
 	// nonRedacting are the rulesets of which SayWarnings has warned.
 	nonRedacting client.NonRedactingRulesets
+	warnings     nodeWarnings
 
 	needsTenantAdmin bool // see NeedTenantAdmin
 }
@@ -63,6 +64,7 @@ func (a *App) Run(ctx context.Context, args []string) int {
 	root := a.Root()
 	root.SetArgs(args)
 	a.args = args
+	a.warnings = nodeWarnings{}
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)

@@ -184,6 +184,7 @@ func (a *App) clientOptions(at target) (o *client.Options, err error) {
 	o.Behind = sync.OnceFunc(func() {
 		a.Say("warning: this node has no leader or lags behind the cluster; results may be stale")
 	})
+	o.Wrote = a.wrote
 	if a.pinged != "" {
 		o.Retries = -1
 		o.Delayed = func(error) { a.Say("no response from %s yet", Escape(a.pinged)) }
@@ -236,6 +237,7 @@ func (a *App) DialAll(fallbacks []string) (nodes []*client.Client, done func(), 
 		}
 	}
 	o.Delayed = nil // a fetch waits by itself
+	o.Wrote = nil
 	urls := slices.Concat([]string{o.BaseURL}, fallbacks, o.Fallbacks)
 	o.Fallbacks = nil // a worker chooses the node itself
 	for _, o.BaseURL = range urls {

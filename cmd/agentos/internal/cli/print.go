@@ -183,18 +183,6 @@ func EscapeAnswer(s string) string {
 	}
 }
 
-// SayWarnings prints the warnings of c's last response.
-func (a *App) SayWarnings(c *Conn) {
-	for _, w := range c.answer.Warnings() {
-		a.Say("warning: %s", Escape(w))
-	}
-	a.nonRedacting = append(a.nonRedacting, c.answer.NonRedactingRulesets()...)
-
-	if names := c.answer.Ignored(); len(names) > 0 {
-		a.Say("warning: the node ignored unknown fields: %s", Escape(strings.Join(names, ", ")))
-	}
-}
-
 // PrintResponse prints a node's response: unchanged as JSON, or else as the table that rows fills. What the node warns of comes first.
 func (a *App) PrintResponse(c *Conn, rows func(*Table), heads ...string) error {
 	a.SayWarnings(c)

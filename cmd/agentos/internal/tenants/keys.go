@@ -81,16 +81,10 @@ runs that will stop, and the keys that the principal has issued, which stay vali
 		Example: "  agentos keys delete key_01J...",
 		Args:    cli.ExactArgs(1, "one key id"),
 		RunE: a.Connected(cli.RolePlatformAdmin, func(cmd *cobra.Command, c *cli.Conn, args []string) error {
-			warnings, err := c.RevokeKeyWithWarnings(cmd.Context(), keysTenant(a), args[0])
-			if err != nil {
+			if _, err := c.RevokeKeyWithWarnings(cmd.Context(), keysTenant(a), args[0]); err != nil {
 				return err
 			}
-
-			err = a.PrintDone("revoked", args[0])
-			for _, w := range warnings {
-				a.Say("warning: %s", cli.Escape(w))
-			}
-			return err
+			return a.PrintDone("revoked", args[0])
 		}),
 	}
 }
