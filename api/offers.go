@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/api/internal/impact"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
@@ -25,6 +26,12 @@ func (c *call) offerScope() string {
 		return ""
 	}
 	return c.auth.TenantID
+}
+
+// publishedOffer is an offer with the description that its buyer reads.
+type publishedOffer struct {
+	offer.Listed
+	Description string `json:"description,omitempty"`
 }
 
 func (c *call) addOffer() error {
@@ -45,7 +52,13 @@ func (c *call) addOffer() error {
 	}
 
 	c.edition(added.Offer.UpdatedAt)
-	members := append([]member{{"offer", added.Offer}}, warnings(slices.Concat(added.Warnings, c.offerWarnings(&added.Offer)))...)
+	published := publishedOffer{Listed: added.Offer}
+	if a, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{MinIndex: index}, added.Offer.TenantID, added.Offer.AgentID); err == nil {
+		published.Description = a.Description
+		added.Warnings = slices.Concat(added.Warnings, c.offerWarnings(&added.Offer, a), c.exceptionWarnings(a))
+	}
+
+	members := append([]member{{"offer", published}}, warnings(added.Warnings)...)
 	if id.IsLocalPeering(added.Offer.PeeringID) {
 		_ = c.s.o.Offered.Sync(c.ctx()) // the offer is stored in any case
 	}
@@ -56,11 +69,7 @@ func (c *call) addOffer() error {
 }
 
 // offerWarnings returns the warnings about the offered agent, as its own tenant would get them.
-func (c *call) offerWarnings(o *offer.Listed) []string {
-	a, _, err := c.s.o.Catalog.GetAgent(c.ctx(), storage.Read{}, o.TenantID, o.AgentID)
-	if err != nil {
-		return nil
-	}
+func (c *call) offerWarnings(o *offer.Listed, a *agent.Agent) []string {
 	own, acting := c.auth, *c.auth
 	acting.TenantID, c.auth = o.TenantID, &acting
 	defer func() { c.auth = own }()
@@ -69,6 +78,25 @@ func (c *call) offerWarnings(o *offer.Listed) []string {
 		return slices.Concat(k.OfOffer(o.Offer), k.OfCap(&o.Offer), k.OfPrice(&o.Offer, a))
 	})
 	return append(c.agentWarnings(a), found...)
+}
+
+// exceptionWarnings warns of the outside agents that a calls, and whose exceptions may reach a buyer.
+func (c *call) exceptionWarnings(a *agent.Agent) (out []string) {
+	toolIDs := a.ToolIDs
+	if a.OnlyTool != "" {
+		toolIDs = []string{a.OnlyTool}
+	}
+
+	for _, toolID := range toolIDs {
+		t, _, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, a.TenantID, toolID)
+		if err != nil || t.Card == nil || tool.A2AConfigOf(t).FailedIsCrash {
+			continue
+		}
+		out = append(out, fmt.Sprintf(
+			"If a task of %s fails, the buyer may read its text, which can be an exception with your secrets, and pay for the run. "+
+				"To prevent that, set config.failed_is_crash (agents connect --failed-is-crash).", toolID))
+	}
+	return out
 }
 
 // tokenPriceWarnings warns of the offers that charge only for tokens of a, which has none. It tells

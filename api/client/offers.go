@@ -53,6 +53,8 @@ type Offer struct {
 	Granted   bool      `json:"granted"`
 	CreatedAt time.Time `json:"created_at"`
 	UpdatedAt time.Time `json:"updated_at"`
+	// Description is the agent's, which the buyer reads. Only AddOffer and AddCustomerOffer set it.
+	Description string `json:"description,omitempty"`
 	// Unavailable is the health that the buyer is told. Only GetOffer and OffersWithHealth set it.
 	Unavailable *bool `json:"unavailable,omitempty"`
 	// ShareMemory and KeepGrant are as in NewOffer.

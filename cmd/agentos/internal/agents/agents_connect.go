@@ -77,7 +77,8 @@ and the other flags again. The agent keeps what "agentos agents put" has set.`,
 	f.DurationVar(&o.maxWait, "max-wait", 24*time.Hour, "how long the agent's runs may wait for the task and for answers")
 	f.DurationVar(&o.timeout, "timeout", 0, "how long the agent may take to respond to a message, up to 10m; by default as long as the run may")
 	f.BoolVar(&o.tool.SendCaller, "send-caller", false, "tell the agent the organisation, tenant, principal, user, run and trace of each message")
-	f.StringVar(&o.tool.Description, "description", "", "description for models; by default the card's")
+	f.StringVar(&o.tool.Description, "description", "",
+		"description that buyers and models read; by default the card's, which may be the system prompt")
 	f.StringVar(&o.tool.Approval, "approval", "", "whether each call needs a person's approval: always or never")
 	f.BoolVar(&o.tool.Idempotent, "idempotent", false, "the agent deduplicates messages, so retries are safe")
 	o.oauth.registerClientCredentials(cmd)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/cardtext"
 	"github.com/nexixai/agentos/internal/fault"
 )
 
@@ -174,6 +175,8 @@ func removedSettings(before, after *client.Tool) (names []string) {
 	}
 	if before.Description != "" && after.Description == "" {
 		names = append(names, "description")
+	} else if before.Description != "" && !describedByCard(before) && describedByCard(after) {
+		names = append(names, "description (the card's replaces it, also for buyers)")
 	}
 	if before.Kind != after.Kind && before.AutoApprove != nil && after.AutoApprove == nil {
 		names = append(names, "auto_approve")
@@ -185,6 +188,11 @@ func removedSettings(before, after *client.Tool) (names []string) {
 		names = append(names, "input_schema")
 	}
 	return names
+}
+
+// describedByCard reports whether a tool has the description of an outside agent's card.
+func describedByCard(t *client.Tool) bool {
+	return t.Card != nil && t.Description == cardtext.ForTool(t.Card.Description, t.Card.Skills)
 }
 
 // configMembers returns the members of a tool's config, and none if it has no config.

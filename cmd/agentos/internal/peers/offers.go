@@ -198,6 +198,9 @@ func offerRows(t *cli.Table, o *client.Offer) {
 	t.Row("agent", o.AgentID)
 	t.Row("tenant", o.TenantID)
 	t.Row("to", partner(o))
+	if o.Description != "" {
+		t.Row("buyer reads", o.Description)
+	}
 	termsRows(t, o.Terms, o.Announced, o.Journal)
 	if o.SharesAnyNamespace() {
 		t.Row("shared memory", "any namespace; put the offer again after the cluster's upgrade is finalised")

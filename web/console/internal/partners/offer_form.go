@@ -226,6 +226,9 @@ func saveOffer(q *ui.Request, r client.NewOffer, customerName string) (err error
 		return err
 	}
 	notes := answer.Warnings()
+	if o.Description != "" {
+		notes = append(notes, "The buyer reads this description: "+o.Description)
+	}
 	if r.Budget != nil && o.Terms.PerRunUSD > r.Budget.MaxCostUSD {
 		notes = append(notes, "The price of a single run is higher than the buyer’s whole budget.")
 	}
