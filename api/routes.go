@@ -97,6 +97,7 @@ var apiRoutes = []Route{
 	at("POST", "/v1/tools/{tool_id}:plan", tenancy.ToolsWrite, plan(tools)),
 	at("DELETE", "/v1/tools/{tool_id}", tenancy.ToolsWrite, remove(tools)),
 	at("POST", "/v1/tools/{tool_id}:refresh", tenancy.ToolsWrite, (*call).refreshTool),
+	at("POST", "/v1/tools/{tool_id}:check", tenancy.ToolsWrite, inDrill(drill.Tools, (*call).checkTool)),
 	at("POST", "/v1/tools/{tool_id}:login", tenancy.ToolsWrite, (*call).beginToolLogin).loginOwners(),
 	at("POST", "/v1/tools/{tool_id}:complete-login", tenancy.ToolsWrite, (*call).completeToolLogin).loginOwners(),
 	at("POST", "/v1/tools/{tool_id}:logout", tenancy.ToolsWrite, (*call).logOutOfTool).loginOwners(),

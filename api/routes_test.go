@@ -119,6 +119,7 @@ var samples = map[string]sample{
 	"POST /v1/agents/{agent_id}/runs":                   {status: 201, body: `{"input":{"type":"text","text":"x"}}`, foreign: "agent_id"},
 	"PUT /v1/agents/{agent_id}":                         {status: 200, body: `{"agent":{"name":"n","model_ref":"tier:fast"}}`},
 	"POST /v1/tools/{tool_id}:refresh":                  {status: 409, foreign: "tool_id"},
+	"POST /v1/tools/{tool_id}:check":                    {status: 409, foreign: "tool_id"},
 	"POST /v1/tools/{tool_id}:login":                    {status: 409, foreign: "tool_id", body: `{"login":{}}`},
 	"POST /v1/tools/{tool_id}:complete-login":           {status: 409, foreign: "tool_id", body: `{"login":{}}`},
 	"POST /v1/tools/{tool_id}:logout":                   {status: 409, foreign: "tool_id"},

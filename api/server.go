@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/agentcheck"
 	"github.com/nexixai/agentos/agent/bucket"
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/feed"
@@ -86,6 +87,8 @@ type Options struct {
 	Catalog    *agent.Catalog
 	// ToolLogins logs in to MCP servers that use OAuth.
 	ToolLogins *toolauth.Service
+	// AgentChecker tries outside agents for their sellers.
+	AgentChecker agentcheck.Checker
 	// Budgets stores the budgets of principals, users and agents.
 	Budgets *budget.Service
 	// Webhooks stores who is told of runs, and tells them.

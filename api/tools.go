@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent"
+	"github.com/nexixai/agentos/agent/agentcheck"
 	"github.com/nexixai/agentos/agent/rule"
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/internal/fault"
@@ -124,6 +125,27 @@ func (c *call) refreshTool() error {
 	members := []member{{"tool", redacted(&done.Tool)}, {"changes", changes}}
 	members = append(members, warnings(rule.ToolWarnings(&done.Tool))...)
 	return c.result(index, nil, http.StatusOK, members...)
+}
+
+// checkTool tries an outside agent as its buyers would meet it.
+func (c *call) checkTool() error {
+	toolID, err := c.ident("tool_id")
+	if err != nil {
+		return err
+	}
+
+	t, index, err := c.s.o.Catalog.GetTool(c.ctx(), storage.Read{}, c.auth.TenantID, toolID)
+	if err != nil {
+		return err
+	}
+
+	tenant, err := c.s.o.Tenants.Tenant(c.ctx(), c.auth.TenantID)
+	if err != nil {
+		return err
+	}
+
+	report, err := c.s.o.AgentChecker.Check(c.ctx(), agentcheck.Request{Auth: c.auth, Tenant: tenant, Tool: t, Traceparent: c.traceparent})
+	return c.result(index, err, http.StatusOK, member{"check", report})
 }
 
 // redacted removes the secrets from a tool, which may be nil, and returns it.

@@ -138,6 +138,7 @@ func (n *Node) openTools() {
 		},
 	})
 	n.down.close("MCP servers", servers.Close)
+	w.outsideAgents = n.openOutsideAgents(withOAuth)
 	w.tools = tool.New(tool.Options{
 		Kinds: n.o.withToolKinds(map[string]tool.Kind{
 			tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), w.fetchClient),
@@ -145,7 +146,7 @@ func (n *Node) openTools() {
 			tool.KindWorker:  &tool.Worker{Usable: n.gate(feature.ToolWorkers)},
 			tool.KindAgent:   tool.Agents{OptionsUsable: n.gate(feature.ToolConversations), CheckSchema: n.checkOutputSchema},
 			tool.KindMCP:     servers,
-			tool.KindA2A:     n.openOutsideAgents(withOAuth),
+			tool.KindA2A:     w.outsideAgents,
 			agent.KindREST:   &rest.Kind{Client: w.serverClient, OAuth: withOAuth},
 			agent.KindSearch: tool.Search{Memory: w.memory},
 		}),

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/nexixai/agentos/agent/agentcheck"
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/api/a2a"
 	anthropicwire "github.com/nexixai/agentos/api/anthropic"
@@ -44,6 +45,7 @@ func (n *Node) newAPI() (*api.Server, error) {
 		Events:           w.hub,
 		Catalog:          w.catalog,
 		ToolLogins:       w.toolAuth,
+		AgentChecker:     agentcheck.Checker{Tools: w.tools, Tasks: w.outsideAgents},
 		Budgets:          budget.New(budget.Options{Store: w.store, Commands: w.commands.budget, Logger: n.log}),
 		Webhooks:         w.webhooks,
 		Schedules:        w.schedules,

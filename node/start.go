@@ -78,6 +78,7 @@ type services struct {
 	webhookClient  webhook.Client // for a tenant's webhooks
 	serverClient   webhook.Client // like toolClient, for MCP servers and outside agents, which may take long
 	tools          *tool.Set
+	outsideAgents  *tool.A2A
 	hub            *event.Hub
 	sessions       *queue.Sessions
 	maxRuns        int

@@ -1,6 +1,7 @@
 package a2aserver
 
 import (
+	"cmp"
 	_ "embed"
 	"encoding/json"
 	"fmt"
@@ -35,6 +36,7 @@ type Replay struct {
 	tasks   map[string]wireTask
 
 	mu      sync.Mutex
+	always  string              // see Always
 	polled  map[string]string   // the name of the task that a poll returns, by task id
 	replies map[string][]string // see Replies
 }
@@ -52,6 +54,13 @@ func StartReplay(tb testing.TB, version string) *Replay {
 	tb.Cleanup(server.Close)
 	r.URL = server.URL
 	return r
+}
+
+// Always makes the agent take these words for those of every message.
+func (r *Replay) Always(words string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.always = words
 }
 
 // Replies returns the parts of each message that has continued a task of this name, as JSON of
@@ -106,7 +115,7 @@ func (r *Replay) receive(m *wireMessage) (taskID, name string) {
 		return m.TaskID, asked // as the frameworks do, which start to work after their response
 	}
 
-	names := strings.Split(m.Parts[0].Text, " ")
+	names := strings.Split(cmp.Or(r.always, m.Parts[0].Text), " ")
 	taskID = fmt.Sprint("task-", len(r.polled))
 	r.polled[taskID] = names[len(names)-1]
 	return taskID, names[0]

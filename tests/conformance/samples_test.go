@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/a2aserver"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/issuer"
 	"github.com/nexixai/agentos/tests/mcpserver"
@@ -131,6 +132,12 @@ func runSamples() map[string]sample {
 		"POST /v1/tools/{tool_id}:refresh": func(w *world) request {
 			id, server := "tool."+fresh("x"), mcpserver.Start(w.t, mcpserver.Latest, mcpserver.Tool{Name: "find"})
 			w.Want(w.t, 201, "PUT", "/v1/tools/"+id, object{"tool": object{"kind": "mcp", "config": object{"url": server.URL}}})
+			return request{params: map[string]string{"tool_id": id}}
+		},
+		"POST /v1/tools/{tool_id}:check": func(w *world) request {
+			id := "tool." + fresh("x")
+			config := object{"url": new(a2aserver.Echo).Start(w.t), "max_data_classification": "internal"}
+			w.Want(w.t, 201, "PUT", "/v1/tools/"+id, object{"tool": object{"kind": "a2a", "config": config}})
 			return request{params: map[string]string{"tool_id": id}}
 		},
 		"POST /v1/tools:fetch":                     with(object{"fetch": object{"worker_id": "wrk_sample", "queue": "office", "max": 1, "wait_ms": 0, "holding": []string{}}}),

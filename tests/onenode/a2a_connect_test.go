@@ -3,6 +3,8 @@ package onenode_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/tests/a2aserver"
 )
 
 // The card's description may be the system prompt, so it must not replace the seller's silently.
@@ -13,4 +15,21 @@ func TestA2A_DescriptionRemoved(t *testing.T) {
 	if out := v.connect(0); strings.Contains(out, "removed") {
 		t.Errorf("got\n%s\nwant no warning the second time", out)
 	}
+}
+
+// The check ends with a complete command, after which it has nothing left to recommend.
+//
+// Requirements: P10.
+func TestA2A_Check(t *testing.T) {
+	v := newTravel(t)
+	url := new(a2aserver.Echo).Start(t)
+
+	out := v.connect(0, "--a2a", url, "--check", "--description", "Bob's trips", "--allow-host", "a.invalid,b.invalid",
+		"--stateless=false", "--send-caller=false")
+	v.contains(out, "description Bob's trips", "Message 4: another buyer", "The agent forgot the code word",
+		"\nagentos agents connect agt_travel --a2a "+url+` --allow-host a.invalid --allow-host b.invalid --description 'Bob'\''s trips'`+
+			" --header-file auth --max-class internal --send-caller=false --stateless --failed-is-crash\n")
+
+	out = v.connect(0, "--a2a", url, "--check", "--stateless", "--failed-is-crash", "--output", "json")
+	v.contains(out, `"agent_id": "agt_travel"`, `"recommended": []`, `"recommended_command": "agentos agents connect`)
 }

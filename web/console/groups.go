@@ -15,6 +15,7 @@ import (
 	"github.com/nexixai/agentos/web/console/internal/connections"
 	"github.com/nexixai/agentos/web/console/internal/documents"
 	"github.com/nexixai/agentos/web/console/internal/partners"
+	"github.com/nexixai/agentos/web/console/internal/toolcheck"
 	"github.com/nexixai/agentos/web/console/internal/trends"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
@@ -24,7 +25,7 @@ func groups() []ui.Group {
 	converters := ui.NewConverters()
 	return []ui.Group{
 		backends.Group(), apiimport.Group(converters), documents.Group(converters), partners.Group(), trends.Group(),
-		connections.Group(),
+		connections.Group(), toolcheck.Group(),
 	}
 }
 

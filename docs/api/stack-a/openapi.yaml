@@ -1531,6 +1531,47 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/tools/{tool_id}:check:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsCheck
+      tags: [tools]
+      summary: Try an outside agent as its buyers would meet it
+      description: >-
+        Sends up to five messages to the agent, which may have effects there, and recommends settings. Nothing is stored or billed.
+        The caller also needs the scope `tools:invoke`. A tool of another kind than `a2a` is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: What the check has found, also if the agent has failed.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ToolCheckResponse"}
+              examples:
+                check: {externalValue: examples/tools-check.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/tools/{tool_id}:login:
     parameters:
       - $ref: "#/components/parameters/ToolId"
@@ -8372,6 +8413,43 @@ components:
         warnings: {type: array, items: {type: string}, description: "Present if an `auto_approve` doesn't fit the server's tools."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    ToolCheckResponse:
+      type: object
+      required: [check, tenant_id, correlation_id]
+      properties:
+        check: {$ref: "#/components/schemas/ToolCheck"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    ToolCheck:
+      type: object
+      required: [description, steps, findings, recommended]
+      properties:
+        description: {type: string, description: What an offer of the tool publishes.}
+        steps: {type: array, items: {$ref: "#/components/schemas/ToolCheckStep"}}
+        findings: {type: array, items: {$ref: "#/components/schemas/ToolCheckFinding"}}
+        recommended: {type: array, items: {type: string}, description: "The members of the tool's `config` that should be `true`, and aren't."}
+    ToolCheckStep:
+      type: object
+      required: [title, message]
+      properties:
+        title: {type: string, description: "Who sends the message, and how, in words."}
+        message: {type: string}
+        answer: {type: string, description: The beginning of the answer that a buyer gets.}
+        question: {type: string, description: The beginning of the question that a buyer is asked instead.}
+        error: {$ref: "#/components/schemas/ToolCheckError"}
+    ToolCheckError:
+      type: object
+      required: [code, message]
+      properties:
+        code: {type: string}
+        message: {type: string, description: The error as the seller reads it.}
+        for_buyer: {type: string, description: "The part of it that a buyer reads, and pays for."}
+    ToolCheckFinding:
+      type: object
+      required: [message]
+      properties:
+        message: {type: string}
+        warning: {type: boolean, description: "The seller should act, or look for itself."}
     PersonalLogin:
       type: object
       required: [tool_id, principal_id, state]

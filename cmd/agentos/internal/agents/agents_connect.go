@@ -31,6 +31,7 @@ type connectFlags struct {
 	oauth               oauthFlags
 	headerFile, keyFile string
 	maxWait, timeout    time.Duration
+	check               bool
 }
 
 func agentsConnectCommand(a *cli.App) *cobra.Command {
@@ -44,6 +45,9 @@ agents can call, and an agent that only calls this tool: agt_travel gets tool.tr
 The node reads the agent's card and pins it. If more than its version changes, calls fail until "agentos tools refresh".
 
 If you sell the agent, pass --failed-is-crash. Otherwise a buyer reads the text of a failed task, which may be an exception.
+
+With --check, the node then tries the agent, prints what buyers would see, and recommends a command. Nobody is billed, but
+the messages may have effects at the agent. The check only advises: what it finds doesn't change the exit code.
 
 Repeating the command replaces the tool's settings except for its approval and --send-caller, so give the headers
 and the other flags again. The agent keeps what "agentos agents put" has set.`,
@@ -81,6 +85,7 @@ and the other flags again. The agent keeps what "agentos agents put" has set.`,
 		"description that buyers and models read; by default the card's, which may be the system prompt")
 	f.StringVar(&o.tool.Approval, "approval", "", "whether each call needs a person's approval: always or never")
 	f.BoolVar(&o.tool.Idempotent, "idempotent", false, "the agent deduplicates messages, so retries are safe")
+	f.BoolVar(&o.check, "check", false, "then send the agent up to five messages as buyers would, and recommend options")
 	o.oauth.registerClientCredentials(cmd)
 	return cmd
 }
@@ -170,10 +175,26 @@ func connectAgent(a *cli.App, cmd *cobra.Command, c *cli.Conn, agentID string, o
 	if _, err := c.With(call).PutAgent(ctx, agentID, *v); err != nil {
 		return err
 	}
-	if err := a.PrintResponse(c, func(t *cli.Table) { t.Row("agent", agentID); toolRows(t, stored) }); err != nil {
+
+	connected := connection{agentID: agentID, description: v.Description, tool: stored}
+	if o.check {
+		return connected.check(a, cmd, c)
+	}
+	return connected.print(a, cmd, c)
+}
+
+// connection is what "agents connect" has stored. description is the agent's.
+type connection struct {
+	agentID, description string
+	tool                 *client.Tool
+}
+
+// print prints the connection, or as JSON the last response.
+func (n connection) print(a *cli.App, cmd *cobra.Command, c *cli.Conn) error {
+	if err := a.PrintResponse(c, func(t *cli.Table) { t.Row("agent", n.agentID); toolRows(t, n.tool) }); err != nil {
 		return err
 	}
-	warnOfEntitlement(ctx, a, c.Client, stored)
+	warnOfEntitlement(cmd.Context(), a, c.Client, n.tool)
 	return nil
 }
 
