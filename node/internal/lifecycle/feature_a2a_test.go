@@ -26,13 +26,13 @@ const (
 
 // Runs call an outside agent, whose tasks end, ask, or go on for ever. No message is sent twice or
 // against policy, and no task that a run has waited for is left open. The agent's reasoning appears
-// only for a run of the organisation that has called it.
+// only for a run of the organisation that has called it. No two buyers have the same resource.
 var _ = register(feature{
 	name:  "a2a",
 	needs: []string{"forwarding", "conversations"},
 	counters: []string{
 		"messages to outside agents", "continued contexts", "continued contexts of partners", resultsOf + outsideTool,
-		"reasoning for partners", seen("thought", journalSink),
+		"resources of buyers", "reasoning for partners", seen("thought", journalSink),
 	},
 	flows: map[string]flowRule{"thought": func(w *world, n []int, at sink) bool {
 		callingOrg := n[1]
@@ -65,6 +65,8 @@ var _ = register(feature{
 type outsideCalls struct {
 	sent    map[string]bool
 	awaited map[string]*modelRun
+	// buyers has the origin of the request that has first sent each resource.
+	buyers map[string]int
 }
 
 // serveOutside lets the outside agent answer a request.
@@ -117,6 +119,7 @@ func checkOutsideMessage(w *world, r received) {
 	w.tally["messages to outside agents"]++
 	for _, request := range w.requestsIn(r.body) {
 		checkContext(w, r.org, request, call.Params.Message.ContextID)
+		checkResource(w, request, call.Params.Message)
 		if b := request.bounds(); b.Region != "" || b.DataClassification == "restricted" {
 			w.violate("policy binds outside agents", "request %d is bound by %+v, and was sent", request.number, b)
 		}
@@ -137,6 +140,26 @@ func checkContext(w *world, at *org, now *request, contextID string) {
 			w.violate("a context belongs to one conversation", "request %d continues the context of request %d", now.number, first.number)
 		}
 	}
+}
+
+// checkResource fails if a message has the resource of another buyer, or another one than its context.
+func checkResource(w *world, now *request, m a2aserver.Message) {
+	resource := m.Metadata.ResourceID
+	if n, err := strconv.Atoi(strings.TrimPrefix(m.ContextID, "context-")); err == nil {
+		if first := w.outside.Messages()[n-1].Metadata.ResourceID; first != resource {
+			w.violate("a context keeps its resource", "request %d sends %q after %q", now.number, resource, first)
+		}
+	}
+	if resource == "" {
+		return
+	}
+
+	w.tally["resources of buyers"]++
+	calls := stateOf[outsideCalls](w)
+	if origin, known := calls.buyers[resource]; known && origin != now.origin {
+		w.violate("a resource belongs to one buyer", "request %d sends that of organisation %d", now.number, origin)
+	}
+	put(&calls.buyers, resource, now.origin)
 }
 
 // outsideTasksSettled reports whether the leaders have no task left to poll or cancel.
