@@ -19,7 +19,7 @@ const (
 )
 
 // sellersSecrets matches the markers in the reasoning, tool calls, tool results, exceptions and skills of a2aserver.Replay.
-var sellersSecrets = regexp.MustCompile(`THOUGHT|PREAMBLE|ARGUMENT|lookup|TOOLSECRET|hunter2|sk-SELLER|DOCSTRING`)
+var sellersSecrets = regexp.MustCompile(`THOUGHT|PREAMBLE|ARGUMENT|lookup|TOOLSECRET|hunter2|sk-SELLER|DOCSTRING|ConnectionError`)
 
 // frameworkSale is an a2aserver.Replay that is sold as frameworkAgent for soldFee.
 type frameworkSale struct {

@@ -14,7 +14,8 @@ import (
 )
 
 var (
-	// recorded has tasks of ADK 2.13.0, Strands 1.72.0, fasta2a 2.1.1 and a2a-sdk 1.3.0, by name.
+	// recorded has tasks of ADK 2.13.0, Strands 1.72.0, fasta2a 2.1.1, a2a-sdk 1.3.0, langgraph-api 0.16.7,
+	// Agent Framework 1.26.0 and Mastra 1.85.0, by name.
 	//
 	//go:embed testdata/recorded.json
 	recorded []byte

@@ -35,7 +35,12 @@ type market struct {
 // further settings of the nodes.
 func openMarket(t *testing.T, name string, env ...string) *market {
 	t.Helper()
-	python := harness.Python(t, filepath.Join("python", name+".txt"))
+	return openMarketWith(t, harness.Python(t, filepath.Join("python", name+".txt")), env...)
+}
+
+// openMarketWith is openMarket with an interpreter, which is "" for a test that needs none.
+func openMarketWith(t *testing.T, python string, env ...string) *market {
+	t.Helper()
 	if !harness.InNamespace(t, suite.Binary(t), 10*time.Minute) {
 		return nil
 	}
@@ -97,6 +102,7 @@ func cleanEnvironment(t *testing.T, env ...string) []string {
 	argv := []string{
 		"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "PYTHONDONTWRITEBYTECODE=1",
 		"DO_NOT_TRACK=1", "OTEL_SDK_DISABLED=true", "CREWAI_DISABLE_TELEMETRY=true", "CREWAI_TRACING_ENABLED=false",
+		"LANGGRAPH_CLI_NO_ANALYTICS=1", "LANGSMITH_TRACING=false", "MASTRA_TELEMETRY_DISABLED=1",
 	}
 	return append(argv, env...)
 }

@@ -20,7 +20,7 @@ const (
 )
 
 // sellersSecrets matches the markers of python/script.py, which no buyer may read.
-var sellersSecrets = regexp.MustCompile(`THOUGHT|ARGUMENT|TOOLSECRET|hunter2|DOCSTRING`)
+var sellersSecrets = regexp.MustCompile(`THOUGHT|ARGUMENT|TOOLSECRET|hunter2|DOCSTRING|INSTRUCTIONS|ConnectionError`)
 
 // sale is an agent of a framework that acme has bought. Its model follows python/script.py.
 type sale struct {
@@ -96,6 +96,7 @@ func (s *sale) try(t *testing.T, names ...string) {
 	scenarios := map[string]func(*testing.T){
 		"answer": s.answer, "crash": s.crash, "question": s.question, "confirmation": s.confirmation,
 		"sent file": s.sentFile, "returned file": s.returnedFile,
+		"review": s.review, "conversation": s.conversation, "transcript": s.transcript, "two buyers": s.twoBuyers,
 	}
 
 	var running sync.WaitGroup

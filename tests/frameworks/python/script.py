@@ -6,8 +6,12 @@ ask     asks for a colour, and repeats the answer
 order   calls a tool that needs a confirmation
 read    repeats the file that came with the message
 report  returns a file and a remark
+review  calls the tool lookup, and then asks for a colour
 long    takes ten seconds
 slow    takes a minute
+
+The models of LangGraph, Agent Framework and Mastra answer any other message with all that users have
+told them, which shows what the agent remembers.
 
 The words in capitals, and the password, are secrets of the seller.
 """
@@ -47,3 +51,8 @@ async def pieces(text: str):
     for word in re.findall(r"\S+\s*", text):
         await asyncio.sleep(0.2)
         yield word
+
+
+def recall(texts: list[str]) -> str:
+    """Returns the answer of a model whose prompt has these messages of users."""
+    return "I was told: " + " | ".join(texts)
