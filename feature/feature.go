@@ -165,6 +165,8 @@ const (
 
 	BuyerResources Feature = 21 // the resourceId that an outside agent gets for a buyer, and share_memory
 	Transcripts    Feature = 21 // stateless and repeat_message in the config of an outside agent
+
+	RouteFailover Feature = 21 // a route's on_failure, slow_after_ms and sticky
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

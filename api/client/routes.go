@@ -32,6 +32,13 @@ type Route struct {
 	// MaxHoldMS is how long a run is held while no target can be reached; 0 holds it until its
 	// deadline.
 	MaxHoldMS int64 `json:"max_hold_ms,omitempty"`
+	// OnFailure says what happens when a target fails runs: none, avoid or replace. A put that omits it,
+	// SlowAfterMS or Sticky keeps the stored value.
+	OnFailure string `json:"on_failure,omitempty"`
+	// SlowAfterMS is the time after which a run counts as a failure of its target; 0 is no limit.
+	SlowAfterMS *int64 `json:"slow_after_ms,omitempty"`
+	// Sticky says which runs stay with one target: principal, session or user.
+	Sticky string `json:"sticky,omitempty"`
 	// ManagedBy is as in Agent.
 	ManagedBy string `json:"managed_by,omitempty"`
 }
@@ -145,10 +152,20 @@ type RouteExplanation struct {
 	Candidates []Candidate `json:"candidates"`
 	// OnLost is "replace" if the run would start again at the next target when its peer is lost.
 	OnLost string `json:"on_lost,omitempty"`
+	// OnFailure is "replace" if the run would start again at the next target when it fails at its peer.
+	OnFailure string `json:"on_failure,omitempty"`
+	// Shares are set if such a run is drawn by its own id, so that Decision is only one possible result.
+	Shares []RouteShare `json:"shares,omitempty"`
 	// Warnings say if the ruleset in Redact redacts nothing.
 	Warnings []string `json:"warnings,omitempty"`
 	// NonRedactingRulesets says the same to programs.
 	NonRedactingRulesets NonRedactingRulesets `json:"non_redacting_rulesets,omitempty"`
+}
+
+// RouteShare is the part of the runs, from 0 to 1, that one of a route's targets gets.
+type RouteShare struct {
+	Target string  `json:"target"`
+	Share  float64 `json:"share"`
 }
 
 // NonRedactingRulesets are the ids of rulesets that change nothing in what a route sends.

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/nexixai/agentos/agent"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/peer/placement/breaker"
 	"github.com/nexixai/agentos/peer/registry"
 	"github.com/nexixai/agentos/storage"
 )
@@ -41,7 +43,7 @@ type Agents interface {
 
 var _ Agents = (*agent.Catalog)(nil)
 
-// Options configure a Placer. All fields but Unmet, LedgerStopped, Confirm, Local and LocalNodes are required.
+// Options configure a Placer. Routes, Agents, Nodes, Peers, Peerings and this node's description are required.
 type Options struct {
 	Routes   *Routes
 	Agents   Agents
@@ -60,6 +62,12 @@ type Options struct {
 	// StackID is this node's id, Organization its organisation's name, and Supports its features.
 	StackID, Organization string
 	Supports              func() map[string]bool
+	// Circuits says which targets are avoided; nil means a new set.
+	Circuits *breaker.Set
+	// Monitor, if set, reports the results of the placed runs to Circuits.
+	Monitor *breaker.Monitor
+	// FreeSlots, if set, returns how many runs each member could start now.
+	FreeSlots func() map[string]int
 }
 
 // Placer decides where runs go, based on what this node knows. It is safe for concurrent use.
@@ -73,6 +81,7 @@ var _ run.Placer = (*Placer)(nil)
 
 // New returns a Placer.
 func New(o Options) *Placer {
+	o.Circuits = cmp.Or(o.Circuits, new(breaker.Set))
 	return &Placer{o: o, here: &run.Placed{Local: true}}
 }
 
@@ -96,6 +105,7 @@ func (p *Placer) Place(ctx context.Context, a run.Placing, fresh bool) (*run.Pla
 	case made.found() && a.Lost != nil:
 		return p.onlyRepeatable(&a, made.Placed)
 	case made.found():
+		p.watch(&a, made)
 		return made.Placed, nil
 	case made.resale, p.isCustomer(a.Auth) && made.withdrawn(), !made.agent && made.RouteID == "" && a.Selector == nil:
 		return nil, fault.New(fault.NotFound, "There is no such agent; see GET /v1/agents for a list.")
@@ -162,9 +172,11 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 	case !fault.Is(err, fault.NotFound):
 		return nil, err
 	}
+	p.addHealth(in)
 	made := Decide(in)
 	if (a.Explain || !made.found()) && p.confirm(ctx, a, routes) {
 		in.Peers, complete = p.peers(a, routes)
+		p.addHealth(in)
 		made = Decide(in)
 	}
 	if a.Explain || !made.found() {
@@ -173,6 +185,8 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 		}
 		made = Decide(in)
 	}
+
+	made = p.tryAvoided(in, made)
 	made.MaxHops = maxHops
 	return made, nil
 }
