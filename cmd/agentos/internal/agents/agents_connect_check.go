@@ -13,6 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/fault"
 )
 
 // checkedConnection is the JSON output of "agents connect --check".
@@ -36,8 +37,12 @@ func (n connection) check(a *cli.App, cmd *cobra.Command, c *cli.Conn) (err erro
 	}
 
 	a.Say("checking %s with up to five messages", n.agentID)
-	if result.Check, err = c.CheckTool(cmd.Context(), n.tool.ID); err != nil {
-		a.Say("%s is connected, but the node has not checked it; a node of an earlier release can't", n.agentID)
+	result.Check, err = c.CheckTool(cmd.Context(), n.tool.ID)
+	if fault.Is(err, fault.NotFound) { // the tool has just been stored
+		return fault.New(fault.UnsupportedCapability,
+			"The agent was connected, but --check was ignored because the node's AgentOS version doesn't support it; upgrade the node.")
+	} else if err != nil {
+		a.Say("%s is connected, but was not checked", n.agentID)
 		return err
 	}
 
