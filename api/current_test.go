@@ -52,6 +52,8 @@ func servedIfOutdated(r api.Route, service string) bool {
 	switch {
 	case r.Method == "GET":
 		return !hasSuffix(r, "/export")
+	case hasSuffix(r, "{tool_id}:check"): // unlike the other checks, it sends messages
+		return false
 	case hasSuffix(r, ":search", ":explain", "check", "/count_tokens", ":ping", check.WayBackPath):
 		return true
 	case hasSuffix(r, "/mcp") || strings.HasPrefix(r.Template, "/a2a/"): // the message decides
