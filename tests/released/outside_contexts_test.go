@@ -1,6 +1,7 @@
 package released_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -20,12 +21,16 @@ func TestReleased_OutsideContexts(t *testing.T) {
 	offer := w.tenant.Root.Want(t, 201, "POST", "/v1/federation/offers", harness.JSON(
 		`{"offer":{"tenant_id":%q,"tool_id":"tool.lamps","agent_id":"agt_lamps","customer_id":"tnt_buyer"}}`, w.tenant.ID))
 
+	histories := map[string]string{} // a call that doesn't repeat its history begins the conversation anew
 	say := func(conversation, text, want string) {
 		t.Helper()
 		buyer := w.cluster.Nodes[0].Client(offer.Str("customer.secret"))
 		defer buyer.Close()
 
-		request := harness.JSON(`{"model":"agent/agt_lamps","messages":[{"role":"user","content":%q}]}`, text)
+		messages := histories[conversation] + fmt.Sprintf(`{"role":"user","content":%q}`, text)
+		histories[conversation] = messages + fmt.Sprintf(`,{"role":"assistant","content":%q},`, want)
+
+		request := harness.JSON(`{"model":"agent/agt_lamps","messages":[%s]}`, messages)
 		answer := buyer.Want(t, 200, "POST", "/v1/chat/completions", request, "X-AgentOS-Conversation-Id", conversation)
 		if got := answer.Str("choices.0.message.content"); got != want {
 			t.Errorf("got the answer %q, want %q", got, want)
