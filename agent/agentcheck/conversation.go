@@ -129,7 +129,8 @@ func (c *check) await(ctx context.Context, t *agent.Tool, task json.RawMessage, 
 
 	c.Tasks.Cancel(context.WithoutCancel(ctx), t, task, false)
 	if status.Question == nil {
-		status.Err = fault.New(fault.Timeout, "The agent's task did not end within the %d ms that a check waits.", stepTimeout.Milliseconds())
+		status.Err = fault.New(fault.Timeout,
+			"The agent's task did not end within the %d ms that a check waits.", stepTimeout.Milliseconds())
 	}
 	return status
 }
