@@ -53,6 +53,8 @@ type relay struct {
 	// firstInput is that of the first request that may have been delivered; nil if another node sent it.
 	firstInput *run.InputDigest
 	deltas     deltaRelay
+	// modelFailed says that a model call has failed at the executor, and that abandon has yet to act on that.
+	modelFailed bool
 	// opened is the event stream with which the executor has answered the forward, until follow reads it.
 	opened   *http.Response
 	openedAt registry.Peer
@@ -102,7 +104,14 @@ func (r *relay) work() {
 
 // advance takes the run through its phases, to the end.
 func (r *relay) advance() error {
+	isNew := r.run == nil
 	err := r.load()
+
+	// The leader ends a run whose peer is silent at the deadline, and gives it a new relay. An older end
+	// has been reported by the relay that had the run before a restart.
+	if err == nil && isNew && r.run.Ended && r.run.Lost && time.Since(r.run.CompletedAt) < time.Minute {
+		r.f.givenUp(r.run)
+	}
 
 	// Another node may have sent the run, and crashed before recording more. Unsent rules that out: the
 	// run was created and offered under this very lease.
@@ -350,5 +359,6 @@ func (r *relay) endHere(outcome string, failure *fault.Error) error {
 		return err
 	}
 	r.f.observe(r.run.Target().Organization, outcome, r.run.CreatedAt)
+	r.f.givenUp(r.run)
 	return errDone
 }
