@@ -165,6 +165,9 @@ const (
 
 	MovedRuns Feature = 21 // a run leaves a member that can't reach its model or a tool
 
+	BuyerResources Feature = 21 // the resourceId that an outside agent gets for a buyer, and share_memory
+	Transcripts    Feature = 21 // stateless and repeat_message in the config of an outside agent
+
 	RouteFailover Feature = 21 // a route's on_failure, slow_after_ms and sticky
 )
 

@@ -138,6 +138,7 @@ func (n *Node) openTools() {
 		},
 	})
 	n.down.close("MCP servers", servers.Close)
+	w.outsideAgents = n.openOutsideAgents(withOAuth)
 	w.tools = tool.New(tool.Options{
 		Kinds: n.o.withToolKinds(map[string]tool.Kind{
 			tool.KindBuiltin: tool.NewBuiltin(tool.MemoryKV(w.memory), w.fetchClient),
@@ -145,7 +146,7 @@ func (n *Node) openTools() {
 			tool.KindWorker:  &tool.Worker{Usable: n.gate(feature.ToolWorkers)},
 			tool.KindAgent:   tool.Agents{OptionsUsable: n.gate(feature.ToolConversations), CheckSchema: n.checkOutputSchema},
 			tool.KindMCP:     servers,
-			tool.KindA2A:     n.openOutsideAgents(withOAuth),
+			tool.KindA2A:     w.outsideAgents,
 			agent.KindREST:   &rest.Kind{Client: w.serverClient, OAuth: withOAuth},
 			agent.KindSearch: tool.Search{Memory: w.memory},
 		}),
@@ -168,6 +169,7 @@ func (n *Node) reportedTools(ctx context.Context, tenantID, queue string) ([]mcp
 func (n *Node) openOutsideAgents(withOAuth func(*agent.Tool) (tool.Doer, error)) *tool.A2A {
 	kind := &tool.A2A{Client: n.w.serverClient, Usable: n.gate(feature.A2ATools), Files: file.AnyType{Service: n.w.files}}
 	kind.OAuth = withOAuth
+	kind.ResourcesUsable = n.gate(feature.BuyerResources)
 	kind.Screen = func(ctx context.Context, tenantID, agentID, text string) error {
 		return n.w.runs.Outbound.ScreenMessage(ctx, tenantID, agentID, text) // runs are opened after tools
 	}

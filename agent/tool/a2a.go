@@ -28,6 +28,8 @@ type A2A struct {
 	OAuth func(*agent.Tool) (Doer, error)
 	// Usable, if set, returns why the cluster can't store such tools yet, or nil.
 	Usable func() error
+	// ResourcesUsable, if set, returns why the cluster can't store a resource with a context yet, or nil.
+	ResourcesUsable func() error
 	// Screen, if set, returns why the tenant's policy doesn't let an agent's run send text, or nil.
 	Screen func(ctx context.Context, tenantID, agentID, text string) error
 	// Files, if set, lets messages and results have files. ScreenFile, if set, is like Screen for those.
@@ -61,18 +63,22 @@ type Exchange struct {
 	Earlier []model.Message
 }
 
-// a2aState is the content of Pending.State and, with only its first two members, of Exchange.Context.
+// a2aState is the content of Pending.State and, with only its first three members, of Exchange.Context.
 type a2aState struct {
 	// Target identifies the interface that has issued the ids. They are sent to no other.
 	Target    string `json:"target"`
 	ContextID string `json:"context_id,omitempty"`
-	TaskID    string `json:"task_id,omitempty"`
+	// Resource is the resourceId of all messages in the context, or "" if they have none.
+	Resource string `json:"resource,omitempty"`
+	TaskID   string `json:"task_id,omitempty"`
 	// Answers counts the answers that were sent, and SentMS is when the last message was.
 	Answers int   `json:"answers,omitempty"`
 	SentMS  int64 `json:"sent_ms,omitempty"`
 	// Asked identifies the last question.
 	Asked       string `json:"asked,omitempty"`
 	NoQuestions bool   `json:"no_questions,omitempty"`
+	// Kept is the question in the response to the last message, which a poll may lack, or nil.
+	Kept *keptQuestion `json:"kept,omitempty"`
 	// Prompts are those of the last question, with the answers that have not been sent yet.
 	Prompts a2a.Prompts `json:"prompts,omitempty"`
 	// RunID, Owner and ForPartner say for whom the files of the result are stored. WithFiles says that the message had some.
@@ -82,6 +88,12 @@ type a2aState struct {
 	WithFiles  bool   `json:"with_files,omitempty"`
 	// SharedErrors says that the partner can read the call's error in full.
 	SharedErrors bool `json:"shared_errors,omitempty"`
+}
+
+// keptQuestion is a question in words, with its a2a.Task.StatusID.
+type keptQuestion struct {
+	ID   string `json:"id"`
+	Text string `json:"text"`
 }
 
 func (s a2aState) encode() json.RawMessage {
@@ -104,10 +116,25 @@ func (s *Set) Card(ctx context.Context, t *agent.Tool) (*agent.Card, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	card, err := a2a.FetchCard(ctx, o)
+	card, err := fetchCard(ctx, o, fault.Unavailable)
 	return (*agent.Card)(card), err
+}
+
+// fetchCard returns an agent's card. If that is late, the error has the code ifLate, and is not
+// mistaken for the timeout of the call.
+func fetchCard(ctx context.Context, o a2a.Options, ifLate fault.Code) (*a2a.Card, error) {
+	bounded, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+
+	card, err := a2a.FetchCard(bounded, o)
+	if err == nil || bounded.Err() == nil || ctx.Err() != nil {
+		return card, err
+	}
+
+	const text = "The remote A2A agent did not send its Agent Card within %d ms. Its server must respond while the agent works."
+	late := fault.New(ifLate, text, listTimeout.Milliseconds())
+	late.Details = fault.Of(err).Details
+	return nil, late.With("timeout_ms", listTimeout.Milliseconds())
 }
 
 // Repeatable implements Kind: the tenant declares that the agent recognises a repeated message.
@@ -126,10 +153,19 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 	} else if err != nil {
 		return nil, err
 	}
-	m.Metadata = metadataOf(in)
-	send := func() (*a2a.Task, error) {
+	send := func() (_ *a2a.Task, err error) {
+		if m.ContextID == "" && in.Answer == nil {
+			if c.state.Resource, err = k.newResource(in); err != nil {
+				return nil, unsent(err)
+			}
+		}
+		m.Metadata = metadataOf(in, c.state.Resource)
+
 		if m.ContextID == "" && m.Data == nil && in.Answer == nil {
 			m.Transcript = transcript(exchange.Earlier)
+			if m.Transcript != "" && A2AConfigOf(in.Tool).RepeatMessage {
+				m.Transcript += "\n\nThe new message is:\n\n" + m.Text
+			}
 		}
 		if err := k.screen(ctx, in, &m); err != nil {
 			return nil, unsent(err)
@@ -156,7 +192,7 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 	}
 	if task.ContextID != "" {
 		c.state.ContextID = task.ContextID
-		exchange.Context = a2aState{Target: c.state.Target, ContextID: task.ContextID}.encode()
+		exchange.Context = a2aState{Target: c.state.Target, ContextID: task.ContextID, Resource: c.state.Resource}.encode()
 	}
 	if task.State.Final() {
 		output, err := c.outcome(ctx, task)
@@ -165,6 +201,8 @@ func (k *A2A) Invoke(ctx context.Context, in *Invocation) (json.RawMessage, erro
 		}
 		return output, err
 	}
+
+	c.keepQuestion(task)
 	c.state.TaskID, c.state.SentMS, c.state.NoQuestions = task.ID, time.Now().UnixMilli(), in.NoQuestions
 	return nil, &Pending{State: c.state.encode()}
 }
@@ -212,9 +250,7 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	}
 
 	o.HideCrashes = a2a.SharesErrors(ctx) // the request for the card may fail too
-	bounded, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	card, err := a2a.FetchCard(bounded, o)
+	card, err := fetchCard(ctx, o, fault.Timeout)
 	if err != nil {
 		return nil, m, err
 	}
@@ -229,8 +265,10 @@ func (k *A2A) begin(ctx context.Context, in *Invocation) (c *a2aCall, m a2a.Mess
 	c.connect(o, card)
 
 	var former a2aState
-	if in.Exchange != nil && json.Unmarshal(in.Exchange.Context, &former) == nil && former.Target == c.state.Target {
+	continues := in.Exchange != nil && !A2AConfigOf(in.Tool).Stateless
+	if continues && json.Unmarshal(in.Exchange.Context, &former) == nil && former.Target == c.state.Target {
 		c.state.ContextID = former.ContextID
+		c.state.Resource = former.Resource
 	}
 	m = a2a.Message{ID: in.EffectID, ContextID: c.state.ContextID, Text: AgentInput(in.Input)}
 	if m.Text == string(in.Input) {

@@ -16,6 +16,7 @@ import (
 	"github.com/nexixai/agentos/web/console/internal/documents"
 	"github.com/nexixai/agentos/web/console/internal/partners"
 	"github.com/nexixai/agentos/web/console/internal/targets"
+	"github.com/nexixai/agentos/web/console/internal/toolcheck"
 	"github.com/nexixai/agentos/web/console/internal/trends"
 	"github.com/nexixai/agentos/web/console/internal/ui"
 )
@@ -25,7 +26,7 @@ func groups() []ui.Group {
 	converters := ui.NewConverters()
 	return []ui.Group{
 		backends.Group(), apiimport.Group(converters), documents.Group(converters), partners.Group(), trends.Group(),
-		connections.Group(), targets.Group(),
+		connections.Group(), targets.Group(), toolcheck.Group(),
 	}
 }
 

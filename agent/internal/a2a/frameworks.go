@@ -11,8 +11,13 @@ import (
 	"github.com/nexixai/agentos/internal/truncate"
 )
 
-// This file has all that is particular to a framework: Google's ADK, Strands, Pydantic AI and the
-// JavaScript SDK. The protocol has no terms for these things, so each has its own conventions.
+// This file has all that is particular to a framework: Google's ADK, Strands, Pydantic AI, Mastra,
+// LangGraph and the JavaScript SDK. The protocol has no terms for these things, so each has its own
+// conventions.
+
+// ResourceKey is the name in a message's metadata under which Mastra expects the owner of its working
+// memory. Without it, all callers are one user.
+const ResourceKey = "resourceId"
 
 // Names in ADK's metadata.
 const (
@@ -189,6 +194,21 @@ func strandsPrompts(data []byte, text string) (prompts Prompts) {
 		prompts = append(prompts, p)
 	}
 	return prompts
+}
+
+// interruptText returns data parts as a question. LangGraph has a part for each interrupt, with the
+// question in value. Several stay JSON, because an answer has to name their ids.
+func interruptText(data []json.RawMessage) string {
+	var only struct{ Value string }
+	if len(data) == 1 && json.Unmarshal(data[0], &only) == nil && only.Value != "" {
+		return only.Value
+	}
+
+	lines := make([]string, len(data))
+	for i, part := range data {
+		lines[i] = string(part)
+	}
+	return strings.Join(lines, "\n")
 }
 
 // reply returns the part with the answer to a prompt.

@@ -1574,6 +1574,47 @@ paths:
         "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
         "504": {$ref: "../common.yaml#/components/responses/Timeout"}
 
+  /v1/tools/{tool_id}:check:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsCheck
+      tags: [tools]
+      summary: Try an outside agent as its buyers would meet it
+      description: >-
+        Sends up to five messages to the agent, which may have effects there, and recommends settings. Nothing is stored or billed.
+        The caller also needs the scope `tools:invoke`. A tool of another kind than `a2a` is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: What the check has found, also if the agent has failed.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ToolCheckResponse"}
+              examples:
+                check: {externalValue: examples/tools-check.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
   /v1/tools/{tool_id}:login:
     parameters:
       - $ref: "#/components/parameters/ToolId"
@@ -8355,6 +8396,9 @@ components:
         allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: the hosts, besides the host of `url`, to which the agent's card (its published description) may direct calls. Write each as `host` or `host:port`. These hosts receive the `headers` too."}
         card_key: {type: string, nullable: true, description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. The agent's card (its published description) must have a signature that one of these keys verifies."}
         failed_is_crash: {type: boolean, nullable: true, description: "For `a2a`: with `true`, every task that the agent ends in the state `failed` counts as a crash, so a buyer doesn't read its text and pays no fee. Otherwise, a failed task's text counts as an explanation for the buyer, unless the node recognises it as an exception. Default: `false`."}
+        share_memory: {type: boolean, nullable: true, description: "For `a2a`: with `true`, a buyer's messages have no `resourceId` in their metadata, so all buyers share the memory of an agent that keeps one for each resource, as Mastra does. Default: `false`."}
+        stateless: {type: boolean, nullable: true, description: "For `a2a`: with `true`, each turn of a conversation has a new context at the agent, and the earlier messages as a second text part. Use it for an agent that remembers nothing. Default: `false`."}
+        repeat_message: {type: boolean, nullable: true, description: "For `a2a`: with `true`, the text part with the earlier messages ends with the new message. Use it for an agent that reads only the last text part. Default: `false`."}
         per_call_usd: {type: number, nullable: true, description: "For `a2a`: the price of one call in US dollars. It counts against run limits and budgets."}
         namespace: {type: string, nullable: true, description: "For `search`: the namespace to search, which is a named collection of documents or values in the tenant's memory. The name must not be `kv` or begin with `kv.`. If no namespace is set, the tool searches the run's memory, which the agent's `memory_owner` determines."}
         mode: {type: string, nullable: true, description: "For `search`: whether to search by words (`keyword`), by meaning (`vector`) or by both (`hybrid`). Default: `hybrid`."}
@@ -8447,6 +8491,43 @@ components:
         warnings: {type: array, items: {type: string}, description: "Present if an `auto_approve` doesn't fit the server's tools."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    ToolCheckResponse:
+      type: object
+      required: [check, tenant_id, correlation_id]
+      properties:
+        check: {$ref: "#/components/schemas/ToolCheck"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    ToolCheck:
+      type: object
+      required: [description, steps, findings, recommended]
+      properties:
+        description: {type: string, description: What an offer of the tool publishes.}
+        steps: {type: array, items: {$ref: "#/components/schemas/ToolCheckStep"}}
+        findings: {type: array, items: {$ref: "#/components/schemas/ToolCheckFinding"}}
+        recommended: {type: array, items: {type: string}, description: "The members of the tool's `config` that should be `true`, and aren't."}
+    ToolCheckStep:
+      type: object
+      required: [title, message]
+      properties:
+        title: {type: string, description: "Who sends the message, and how, in words."}
+        message: {type: string}
+        answer: {type: string, description: The beginning of the answer that a buyer gets.}
+        question: {type: string, description: The beginning of the question that a buyer is asked instead.}
+        error: {$ref: "#/components/schemas/ToolCheckError"}
+    ToolCheckError:
+      type: object
+      required: [code, message]
+      properties:
+        code: {type: string}
+        message: {type: string, description: The error as the seller reads it.}
+        for_buyer: {type: string, description: "The part of it that a buyer reads, and pays for."}
+    ToolCheckFinding:
+      type: object
+      required: [message]
+      properties:
+        message: {type: string}
+        warning: {type: boolean, description: "The seller should act, or look for itself."}
     PersonalLogin:
       type: object
       required: [tool_id, principal_id, state]
