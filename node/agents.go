@@ -177,8 +177,8 @@ func (n *Node) openOutsideAgents(withOAuth func(*agent.Tool) (tool.Doer, error))
 		return n.w.runs.Outbound.ScreenMessageFile(ctx, tenantID, agentID, fileID)
 	}
 
-	n.w.outsideAgents = clusterAgents{n: n, own: storedAgents{kind: kind, seal: n.toolSeal()}}
-	poller := reconcile.NewTaskPoller(n.w.store, n.w.commands.run.Reconcile, n.w.outsideAgents, n.log.Named("run"))
+	n.w.outsideTasks = clusterAgents{n: n, own: storedAgents{kind: kind, seal: n.toolSeal()}}
+	poller := reconcile.NewTaskPoller(n.w.store, n.w.commands.run.Reconcile, n.w.outsideTasks, n.log.Named("run"))
 	n.down.close("tasks of outside agents", poller.Close)
 	return kind
 }

@@ -68,7 +68,7 @@ func (n *Node) handleRequest(ctx context.Context, caller trust.ID, leaf *x509.Ce
 		return &cluster.Response{Probed: outcomes}, err
 	}
 	if q.Task != nil {
-		status, err := n.w.outsideAgents.serve(ctx, q.Task)
+		status, err := n.w.outsideTasks.serve(ctx, q.Task)
 		return &cluster.Response{Probed: status}, err
 	}
 	var r check.ProbeRequest

@@ -85,7 +85,7 @@ type services struct {
 	runMemory      *capacity.Budget // nil if workers is set
 	backends       *backend.Backends
 	router         *route.Router
-	outsideAgents  clusterAgents
+	outsideTasks   clusterAgents
 	modelLimiter   *limiter.Set
 	limiters       []*limiter.Set
 	gateway        *model.Gateway

@@ -11,12 +11,14 @@ import (
 
 const sealedHeader = "not-a-real-api-key"
 
-// version21 adds a tool whose server checks a header, and routes that adopt time limits and replace failed runs.
-// The secrets of all its tools are sealed.
+// version21 adds a tool whose server checks a header, an outside agent without memory, and routes that adopt
+// time limits and replace failed runs. The secrets of all its tools are sealed.
 func (w *fixtureWriter) version21() {
 	w.put(w.tenant, "/v1/tools/tool.sealed", `{"tool":{"kind":"http","config":{"url":"http://`+fixtureServer+`/sealed",
 		"headers":{"X-Key":"`+sealedHeader+`"},"signing_secret":"not-a-real-secret"}}}`)
 	w.put(w.tenant, "/v1/agents/agt_sealed", `{"agent":{"tool_ids":["tool.sealed"]}}`)
+	w.put(w.tenant, "/v1/tools/tool.forgetful", `{"tool":{"kind":"a2a","config":{"url":"http://`+fixtureServer+`",
+		"max_data_classification":"internal","stateless":true,"repeat_message":true,"share_memory":true}}}`)
 
 	w.put(w.tenant, "/v1/federation/routes/rte_patient", `{"route":{"match":{"labels":{"team":"patient"}},
 		"targets":[{"organization":"hooli"}],"adopt_timeout":true}}`)

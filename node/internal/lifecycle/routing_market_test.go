@@ -353,6 +353,7 @@ func (m *routingMarket) steady(count int) tally {
 }
 
 // receipts waits until the ledgers are signed, and returns a party's receipts by run. None may be in doubt.
+// A void receipt has the amount that the seller would have charged; here it has what is owed, which is nothing.
 func (m *routingMarket) receipts(p *party) map[string]client.ReceiptSummary {
 	<-time.After(time.Minute)
 
@@ -361,6 +362,10 @@ func (m *routingMarket) receipts(p *party) map[string]client.ReceiptSummary {
 		m.w.must(err)
 
 		s := receipt.Summary
+		if s.State == "void" {
+			s.CostUSD = 0
+		}
+
 		all[s.RunID] = s
 		if s.State != "agreed" && s.State != "void" {
 			m.w.t.Errorf("%s: got the receipt %+v, want one that is agreed or void", p.org.name, s)
