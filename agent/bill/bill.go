@@ -120,6 +120,8 @@ func (j *Journal) causeOf(e *payload.Error, b Buyer) cause {
 	switch {
 	case j.interrupted && (e.RunTimedOut() || marked == quota.MaxTokens), e.RunTimedOut() && j.stalled() && !j.unanswered(b):
 		return sellerFault // its failure has used up the time or the tokens
+	case j.moved && e.RunTimedOut() && !j.unanswered(b):
+		return sellerLimit // the move has cost time, but a buyer can provoke one
 	case e.RunTimedOut():
 		return limitOf(b.Time || j.waiting && (b.Wait || j.unanswered(b)))
 	case marked == payload.CauseTime:

@@ -25,6 +25,7 @@ func TestCompute(t *testing.T) {
 	)
 	var (
 		started     = entry{event.RunStarted, `{}`}
+		moved       = entry{event.RunStarted, `{"moved":true}`}
 		requested   = entry{event.ModelRequested, `{}`}
 		answered    = entry{event.ModelCompleted, `{"status":"ok"}`}
 		refused     = entry{event.ModelCompleted, `{"error":{"code":"quota_exceeded"}}`}
@@ -70,6 +71,9 @@ func TestCompute(t *testing.T) {
 		"time after a crash":          {[]entry{answered, started, timeout}, all, waived},
 		"time during a crash":         {[]entry{answered, requested, timeout}, all, waived},
 		"tokens after a crash":        {[]entry{answered, started, noTokens}, all, waived},
+		"time after a move":           {[]entry{answered, moved, timeout}, all, counted},
+		"streamed text after a move":  {[]entry{answered, moved, timeout}, bill.Buyer{Time: true, Streamed: true}, owed},
+		"tokens after a move":         {[]entry{answered, moved, noTokens}, all, owed},
 		"buyer's tokens":              {[]entry{answered, noTokens}, bill.Buyer{Tokens: true}, owed},
 		"buyer's money":               {[]entry{answered, noMoney}, bill.Buyer{Cost: true}, owed},
 		"limit before the first call": {[]entry{refused, noMoney}, all, waived},

@@ -56,8 +56,9 @@ type Journal struct {
 	answered bool
 	// These say that a model's text was sent in deltas, and that an answer in the journal has text.
 	streamedText, journaledText bool
-	// interrupted says that an attempt has ended although the run didn't wait for a call.
-	interrupted bool
+	// interrupted says that an attempt has ended although the run didn't wait for a call, and
+	// moved that one has ended in good order, at a member that couldn't reach the model or a tool.
+	interrupted, moved bool
 	// waiting says that the run waits for calls, and the others what these need.
 	waiting, needsAnswer, needsApproval bool
 
@@ -73,7 +74,11 @@ func (j *Journal) Add(t event.Type, body []byte) {
 	case !t.Known():
 		return
 	case t == event.RunStarted:
-		j.interrupted = j.interrupted || j.started && !j.waiting
+		moved := decode[struct{ Moved bool }](body).Moved
+		crashed := j.started && !j.waiting && !moved
+
+		j.moved = j.moved || moved
+		j.interrupted = j.interrupted || crashed
 		j.started, j.waiting = true, false
 	case t == event.RunWaiting:
 		j.waiting, j.needsAnswer, j.needsApproval = true, false, false

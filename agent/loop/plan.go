@@ -46,6 +46,7 @@ func (w *worker) load() (Action, error) {
 	}
 	w.state.Resume(w.work.Reserved)
 	w.state.Unsent(w.work.Unsent)
+	w.state.moved = w.work.Moved
 	if w.work.IsCheck() {
 		w.state.answerCheck(&w.work.Assignment)
 	}

@@ -179,6 +179,7 @@ type State struct {
 	overtaken   bool // the journal has events that this worker hasn't seen
 	leaving     bool // the worker must stop at the next step boundary
 	moving      bool // the run continues at another member once its calls in progress have ended
+	moved       bool // the run has come from another member in that way
 	facts       []Entry
 	factsFirst  bool // together with an intent, the facts are too large for one append
 	settle      []quota.Settlement

@@ -109,7 +109,7 @@ func (s *State) recordStart(now time.Time) {
 		Type: event.RunStarted, ID: s.plan.Source.ID(id.Event), At: now, SpanID: s.plan.Span,
 		Body: &payload.RunStarted{
 			Status: "running", StackID: s.plan.StackID, Attempt: s.plan.Epoch, AgentRevision: s.plan.AgentRevision,
-			ToolsOmitted: s.plan.ToolsOmitted, HistoryDropped: s.plan.Window.Dropped, Terms: s.plan.Terms,
+			ToolsOmitted: s.plan.ToolsOmitted, HistoryDropped: s.plan.Window.Dropped, Terms: s.plan.Terms, Moved: s.moved,
 		},
 	})
 }

@@ -25,6 +25,8 @@ type RunStarted struct {
 	Status  string `json:"status"` // running
 	StackID string `json:"stack_id"`
 	Attempt uint64 `json:"attempt"`
+	// Moved says that the former attempt has left a member that couldn't reach the model or a tool.
+	Moved bool `json:"moved,omitempty"`
 	// AgentRevision is that of the definition by which the attempt works.
 	AgentRevision int64 `json:"agent_revision,omitempty"`
 	// ToolsOmitted are tools that the agent or the request names and that the run can't call.

@@ -47,6 +47,14 @@ func (m *Moves) Begin(stackID string, unsent []UnsentCall) {
 	m.Unsent = unsent
 }
 
+// End uses up the moves of a run that has moved and now waits for its model. The member that it has left
+// may be the only one that reaches the model, and must not be avoided any longer.
+func (m *Moves) End(stackID string) {
+	for m.Any() && len(m.Left) < MaxMoves {
+		m.Left = append(m.Left, stackID)
+	}
+}
+
 // Arrive records that a worker has begun to work on the run.
 func (m *Moves) Arrive() {
 	m.Moving = false

@@ -121,3 +121,19 @@ func TestMove_Timeout(t *testing.T) {
 		}
 	})
 }
+
+// In a cluster of two, the member that a run has left may be the only one that reaches its model.
+func TestMoves_End(t *testing.T) {
+	var m run.Moves
+	m.End("stk_a")
+	if m.Any() {
+		t.Errorf("got %+v for a run that has never moved, want that it still may", m)
+	}
+
+	m.Begin("stk_a", nil)
+	m.Arrive()
+	m.End("stk_b")
+	if m.Avoided() != nil {
+		t.Errorf("got %v, want that no member is avoided", m.Avoided())
+	}
+}

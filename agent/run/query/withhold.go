@@ -91,7 +91,9 @@ func (w *withholding) progress(v *event.View) any {
 		if w.st.Remote.ToPeer() {
 			p.StackID = w.stackID
 		}
-		return payload.RunStarted{Status: p.Status, StackID: p.StackID, Attempt: p.Attempt, HistoryDropped: p.HistoryDropped}
+		return payload.RunStarted{
+			Status: p.Status, StackID: p.StackID, Attempt: p.Attempt, Moved: p.Moved, HistoryDropped: p.HistoryDropped,
+		}
 	case event.RunForwarded: // the host's suppliers are part of its work
 		p := history.DecodePayload[payload.RunForwarded](v)
 		return payload.RunForwarded{

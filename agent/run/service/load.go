@@ -52,6 +52,8 @@ type Work struct {
 	Reserved *quota.Reservation
 	// Unsent are the open calls of the journal for which the run has moved here.
 	Unsent []run.UnsentCall
+	// Moved says that the run has moved here, with or without such calls.
+	Moved bool
 	// CanPark is set if the run may leave calls to others. Open are those calls that have no outcome yet, and Approved has the digests of
 	// the calls that were approved, by their ids.
 	CanPark bool
@@ -122,6 +124,7 @@ func (s *Service) Load(ctx context.Context, l run.Lease) (*Work, error) {
 			return err
 		}
 		w.Unsent = st.Moves.Unsent
+		w.Moved = st.Moves.Moving
 		if st.Reserved != "" {
 			if w.Reserved, err = quota.GetReservation(r, k.TenantID, st.Reserved); err != nil {
 				return err

@@ -7804,6 +7804,7 @@ components:
         status: {type: string, enum: [running]}
         stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
         attempt: {type: integer, format: int64, minimum: 1, description: How often a worker has begun it.}
+        moved: {type: boolean, description: "The former attempt has left a member that couldn't reach the model or a tool."}
         agent_revision: {type: integer, format: int64, minimum: 1, description: The revision of the agent by which this attempt works.}
         tools_omitted:
           type: array

@@ -61,6 +61,7 @@ func (st *State) Park(reason WaitPhase, at time.Time) {
 		st.held = true
 	case AwaitingModel:
 		st.resumeMS = at.UnixMilli()
+		st.Moves.End(st.StackID)
 	default:
 		st.sinceMS = at.UnixMilli()
 	}

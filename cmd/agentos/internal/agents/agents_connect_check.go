@@ -95,6 +95,10 @@ func (r *checkedConnection) text() string {
 		row(label, f.Message)
 	}
 
+	if len(r.Check.Steps) > 0 && r.Check.Steps[0].Error != nil {
+		b.WriteString("\nThe agent has failed, and no option repairs that. Fix it, and check it again before you offer it.\n")
+	}
+
 	if len(r.Check.Recommended) == 0 {
 		b.WriteString("\nThe check recommends no further option. The agent is connected as by this command:\n")
 	} else {
