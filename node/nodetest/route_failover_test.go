@@ -38,7 +38,9 @@ func TestRoute_InheritedClass(t *testing.T) {
 		stored, added targets
 		want          string
 	}{
-		"the strictest":       {targets{limited("a", "confidential"), limited("b", "public"), {Local: true}}, targets{limited("a", "")}, "public"},
+		"the strictest": {
+			targets{limited("a", "confidential"), limited("b", "public"), {Local: true}}, targets{limited("a", "")}, "public",
+		},
 		"in place of another": {targets{limited("a", "internal")}, nil, "internal"},
 		"one has no limit":    {targets{limited("a", "internal"), limited("b", "")}, targets{limited("a", "")}, ""},
 		"the put names one":   {targets{limited("a", "internal")}, targets{limited("a", "internal")}, ""},

@@ -60,7 +60,8 @@ func run() error {
 	flag.StringVar(&b.profile, "profile", "", "write a CPU profile of the node under 64 callers to this file")
 	flag.StringVar(&b.only, "only", "", "take these measures only; docs/benchmarks.md lists them")
 	flag.StringVar(&b.base, "base", "", "compare the agent and gateway workloads with a build of this commit, or with "+baselineName)
-	flag.BoolVar(&b.peers, "peers", false, "also measure Restate, DBOS, Portkey, LiteLLM and HAProxy; needs root, npm, Python and PostgreSQL")
+	flag.BoolVar(&b.peers, "peers", false,
+		"also measure Restate, DBOS, Portkey, LiteLLM and HAProxy; needs root, npm, Python and PostgreSQL")
 	flag.StringVar(&b.cranfield, "cranfield", "", "directory of the Cranfield collection, for the measure ranking")
 	flag.Parse()
 	b.base = commitOf(b.base)

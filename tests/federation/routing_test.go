@@ -122,7 +122,8 @@ func TestRouting_ReleasedChoices(t *testing.T) {
 	choices := func(binary string) (organizations []string) {
 		c := pairOf(t, binary, suite.Binary(t), 1)
 		admin := c.acme.Admin(t, 0)
-		admin.Want(t, 201, "POST", "/v1/admin/tenants", harness.JSON(`{"tenant_create":{"tenant_id":%q,"name":"Split","plan_tier":"enterprise"}}`, tenantID))
+		admin.Want(t, 201, "POST", "/v1/admin/tenants",
+			harness.JSON(`{"tenant_create":{"tenant_id":%q,"name":"Split","plan_tier":"enterprise"}}`, tenantID))
 
 		tenant := &harness.Tenant{Client: admin, Root: admin, ID: tenantID}
 		tenant.Client = tenant.Issue(t, "usr_ann", []string{"tenant_admin"}, nil)
@@ -130,7 +131,8 @@ func TestRouting_ReleasedChoices(t *testing.T) {
 		m.offerPriced(t, "--per-run", "0.25")
 		putAgent(t, tenant, pricedAgent, offeredAgent{Description: "The same."})
 
-		tenant.Want(t, 201, "PUT", "/v1/federation/routes/rte_split", harness.JSON(`{"route":{"match":{"agent_id":%q,"labels":{"split":"yes"}},
+		tenant.Want(t, 201, "PUT", "/v1/federation/routes/rte_split", harness.JSON(`{"route":{
+			"match":{"agent_id":%q,"labels":{"split":"yes"}},
 			"targets":[{"local":true,"weight":6},{"organization":"globex","weight":4,"terms":{"per_run_usd":0.25}}]}}`, pricedAgent))
 
 		for i := range 40 {

@@ -21,8 +21,8 @@ import (
 
 // This file replaces the runs that fail at their executor, for routes with on_failure "replace".
 
-// ReasonModelFailed is the details.reason of a run that was given up because its executor's model failed.
-const ReasonModelFailed = "model_failed"
+// reasonModelFailed is the details.reason of a run that was given up because its executor's model failed.
+const reasonModelFailed = "model_failed"
 
 // maxUnanswered limits the events that are searched for an answer. A run with more isn't given up.
 const maxUnanswered = 4 * MaxPrefix
@@ -225,7 +225,7 @@ func evalAbandon(tx storage.Tx, a abandonArgs) (none struct{}, err error) {
 
 		peer := f.Target().Organization
 		why := fault.New(fault.Unavailable, "The model at %s failed before it gave any answer. The run was replaced by %s.", peer, runID).
-			With("service", "peer").With("peer", peer).With("peer_lost", true).With("reason", ReasonModelFailed).
+			With("service", "peer").With("peer", peer).With("peer_lost", true).With("reason", reasonModelFailed).
 			With("last_sequence", st.Sequence).With("replaced_by", runID)
 		return st.EndFailed(tx, a.EventID, why.Unknown())
 	})

@@ -417,9 +417,16 @@ func (s *Service) placeAgain(ctx context.Context, a *run.Assignment, f *run.Forw
 		return nil, run.ObstacleNoTarget
 	case err != nil:
 		return nil, err
-	case why == peerLost && !placed.Replace, why != peerLost && !placed.ReplaceFailed:
+	}
+
+	stillWanted := placed.ReplaceFailed
+	if why == peerLost {
+		stillWanted = placed.Replace
+	}
+	if !stillWanted {
 		return nil, run.ObstacleNoTarget
 	}
+
 	next := &run.Forwarding{Targets: slices.Clone(placed.Targets), RouteID: placed.RouteID, Redact: placed.Redact}
 	if placed.Local {
 		next.Targets = []run.Target{{Local: true, Organization: s.org, StackID: placed.StackID}}

@@ -61,7 +61,7 @@ func TestRouting_FaultyPrimary(t *testing.T) {
 func TestRouting_BrokenAgent(t *testing.T) {
 	for name, damage := range map[string]func(*routingMarket, *party){
 		"its A2A agent closes connections": func(m *routingMarket, seller *party) {
-			m.sellTool(seller, "a2a", `{"url":"https://`+outsideHost+`","max_data_classification":"internal","headers":{"`+closesHeader+`":"1"}}`)
+			m.sellOutsideAgent(seller, closesHeader)
 		},
 		"its model is missing": func(m *routingMarket, seller *party) {
 			_, err := seller.PutAgent(m.w.ctx(), routedAgentID, client.Agent{ModelRef: "gone/chat"})

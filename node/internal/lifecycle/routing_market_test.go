@@ -3,7 +3,6 @@
 package lifecycle_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -374,9 +373,10 @@ func (m *routingMarket) receipts(p *party) map[string]client.ReceiptSummary {
 	return all
 }
 
-// sellTool replaces a seller's agent by one that only calls a tool.
-func (m *routingMarket) sellTool(seller *party, kind, config string) {
-	_, err := seller.PutTool(m.w.ctx(), "tool.sold", client.Tool{Kind: kind, Config: json.RawMessage(config)})
+// sellOutsideAgent replaces a seller's agent by an outside one, whose messages have a header.
+func (m *routingMarket) sellOutsideAgent(seller *party, header string) {
+	config := fmt.Appendf(nil, `{"url":"https://%s","max_data_classification":"internal","headers":{%q:"1"}}`, outsideHost, header)
+	_, err := seller.PutTool(m.w.ctx(), "tool.sold", client.Tool{Kind: "a2a", Config: config})
 	m.w.must(err)
 
 	_, err = seller.PutAgent(m.w.ctx(), routedAgentID, client.Agent{OnlyTool: "tool.sold"})

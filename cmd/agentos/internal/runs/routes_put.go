@@ -240,7 +240,9 @@ func targetFlag(flag, text string) (t client.RouteTarget, err error) {
 }
 
 // putRoute stores the route that the flags describe, and returns how many targets the stored one had.
-func putRoute(cmd *cobra.Command, c *cli.Conn, routeID string, v client.Route, f *routeFlags) (put *client.Route, hadTargets int, err error) {
+func putRoute(
+	cmd *cobra.Command, c *cli.Conn, routeID string, v client.Route, f *routeFlags,
+) (put *client.Route, hadTargets int, err error) {
 	weighted, err := weightFlags(f.weights)
 	if err != nil {
 		return nil, 0, err
