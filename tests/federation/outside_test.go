@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -176,7 +177,9 @@ func (o *outsideTrade) identify(t *testing.T) {
 	for _, agentID := range []string{"agt_rpc", "agt_old"} {
 		mentions(t, o.say(t, acme, agentID, "echo", asAnn), `"organization":"acme"`, acme.ID, `"user_id":"ann"`, `"agentos/run_id":"run_`, `"traceparent":"00-`)
 	}
-	if got := o.say(t, acme, "agt_rest", "echo", asAnn); got != `{"parts":[{"text":"echo"}]}` {
+
+	anonymous := regexp.MustCompile(`^\{"parts":\[\{"text":"echo"\}\],"metadata":\{"resourceId":"[0-9a-f]{32}"\}\}$`)
+	if got := o.say(t, acme, "agt_rest", "echo", asAnn); !anonymous.MatchString(got) {
 		t.Errorf("without --send-caller, the agent gets %s", got)
 	}
 	total := o.ended(t, acme, acme.Ask(t, "agt_rpc", "total", `"output_schema":{"type":"object","required":["total"]}`), 0.02)
