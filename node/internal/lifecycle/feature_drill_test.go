@@ -5,6 +5,7 @@ package lifecycle_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"net"
 	"net/http"
@@ -124,10 +125,31 @@ func runDrill(w *world) {
 		w.violate(drillIsConfined, "the drill of %s has called %s", o.name, address)
 	}
 	kept := keysOf(w, store)
+	erasing := image.erasesPatient(w)
 	for key := range image.keys {
 		parts := strings.Split(key, "/")
-		if parts[0] == "tenant" && strings.Contains(key, "/events/") && kept[tenancy.DeletionKeys+parts[1]] == nil && kept[key] == nil {
+		isEvent := parts[0] == "tenant" && strings.Contains(key, "/events/")
+		if !isEvent || kept[key] != nil {
+			continue
+		}
+
+		// A drill completes the deletions and erasures that were under way in its copy.
+		deleted := kept[tenancy.DeletionKeys+parts[1]] != nil
+		soldToErased := erasing && (parts[1] == clinicID || parts[1] == labID)
+		if !deleted && !soldToErased {
 			w.violate(drillIsConfined, "the drill of %s has deleted %s", o.name, key)
 		}
 	}
+}
+
+// erasesPatient reports whether the copy was taken during the erasure of the leaving patient.
+func (image *drillImage) erasesPatient(w *world) bool {
+	record := image.keys[tenancy.DeletionKeys+patientID(leaving)]
+	if record == nil {
+		return false
+	}
+
+	var deletion tenancy.Deletion
+	w.must(json.Unmarshal(record, &deletion))
+	return deletion.Erase && deletion.Status != tenancy.DeletionDone
 }

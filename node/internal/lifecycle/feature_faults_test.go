@@ -2,7 +2,13 @@
 
 package lifecycle_test
 
-import "time"
+import (
+	"bytes"
+	"time"
+
+	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
+)
 
 // Leaders change, nodes are killed and start again, and organisations lose their connection.
 var _ = register(feature{
@@ -11,7 +17,29 @@ var _ = register(feature{
 	counters:  []string{"kills"},
 	configure: func(d *draw) { d.plan.nodes = oneOf(d, 1, 2) },
 	actions:   []action{{1, changeLeader}, {2, killNode}, {1, disconnect}},
+	windDown:  awaitLostEmbeddings,
 })
+
+// awaitLostEmbeddings waits until the reservations of embedding calls on killed nodes have expired.
+// Such a call belongs to no step of a run, so no other node settles it.
+func awaitLostEmbeddings(w *world) bool {
+	if w.tally["kills"] == 0 {
+		return true
+	}
+
+	reserved := false
+	for _, o := range w.orgs {
+		o.read(func(s storage.Snapshot) error {
+			reservations := storage.Prefix(tenancy.TenantKey(busyTenantID, "reservation", ""))
+			return s.Scan(reservations, func(_ string, record []byte) bool {
+				reserved = reserved || bytes.Contains(record, []byte("/embed"))
+				return !reserved
+			})
+		})
+	}
+
+	return !reserved
+}
 
 // elect makes a running node the leader, if there is one.
 func (o *org) elect(choice int) {

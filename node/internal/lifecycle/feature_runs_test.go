@@ -119,9 +119,9 @@ func checkNothingHeld(w *world) {
 				count("slots of "+tenantID, slots, err)
 				waiting, err := quota.WaitingRuns(s, tenantID)
 				count("waiting runs of "+tenantID, waiting, err)
-				w.must(s.Scan(storage.Prefix(tenancy.TenantKey(tenantID, "reservation", "")), func(key string, _ []byte) bool {
+				w.must(s.Scan(storage.Prefix(tenancy.TenantKey(tenantID, "reservation", "")), func(key string, held []byte) bool {
 					if !awaitsLine {
-						w.violate(invariant, "%s has %s", o.name, key)
+						w.violate(invariant, "%s has %s = %q", o.name, key, held)
 					}
 					return false
 				}))
