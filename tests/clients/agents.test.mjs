@@ -89,13 +89,16 @@ describe("agents as models", { concurrency: true }, () => {
   });
 
   test("an unmarked retry attaches; after the whole answer, the same call is a new run", async () => {
-    const messages = [user('/call tool.pay {"order":3}\n/wait 3s\n/say paid')];
+    // The shop holds the payment, so that the run can't end before the connection is cut.
+    const messages = [user('/call tool.pay {"order":3,"hold":true}\n/wait 3s\n/say paid')];
     const stop = new AbortController();
     const cut = client.chat.completions.create({ model: desk, messages, stream: true }, { signal: stop.signal });
     await until(() => paid(3));
     stop.abort();
     await cut.catch(() => {});
-    const retried = await ask(desk, messages, { via: otherNode });
+    const retry = ask(desk, messages, { via: otherNode });
+    await fetch(env.SHOP_URL, { method: "PUT" });
+    const retried = await retry;
     assert.deepEqual([retried.text, await paid(3)], ["paid", 1]);
     assert.notEqual((await ask(desk, messages)).run, retried.run);
     assert.equal(await paid(3), 2);

@@ -19,21 +19,46 @@ import (
 type shop struct {
 	mu   sync.Mutex
 	paid map[string]int
+	// released is closed by a PUT. Until then, a payment with "hold" is counted but not answered.
+	released chan struct{}
 }
 
 func (s *shop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r.Method == http.MethodGet {
+	switch r.Method {
+	case http.MethodGet:
+		s.mu.Lock()
+		defer s.mu.Unlock()
 		fmt.Fprint(w, s.paid[r.URL.Path])
-		return
+	case http.MethodPut:
+		close(s.released)
+	default:
+		s.pay(w, r)
 	}
-	var call struct{ Input struct{ Order int } }
+}
+
+func (s *shop) pay(w http.ResponseWriter, r *http.Request) {
+	var call struct {
+		Input struct {
+			Order int
+			Hold  bool
+		}
+	}
 	if err := json.NewDecoder(r.Body).Decode(&call); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
+	s.mu.Lock()
 	s.paid[fmt.Sprint("/", call.Input.Order)]++
+	s.mu.Unlock()
+
+	if call.Input.Hold {
+		select {
+		case <-s.released:
+		case <-r.Context().Done():
+		}
+	}
+
 	fmt.Fprintf(w, `{"receipt":"R-%d"}`, call.Input.Order)
 }
 
@@ -95,7 +120,7 @@ func TestAgentsAsModels(t *testing.T) {
 	if !harness.InNamespace(t, suite.Binary(t), 5*time.Minute) {
 		return
 	}
-	payments := httptest.NewServer(&shop{paid: map[string]int{}})
+	payments := httptest.NewServer(&shop{paid: map[string]int{}, released: make(chan struct{})})
 	defer payments.Close()
 	d := harness.NewDeployment(t, suite.Binary(t))
 	d.Shape = []string{}
