@@ -86,12 +86,12 @@ nuke: build
 MODULE  = github.com/nexixai/agentos
 PRODUCT = $(filter-out ./tests/%,$(patsubst $(MODULE)/%,./%,$(shell $(GO) list $(TAGS) ./...)))
 # The slow suites of test-slow, the longest first.
-SLOW    = federation cluster onenode conformance faults released
+SLOW    = federation cluster onenode conformance onenode/faults released
 # Those of test-clients, which drive a browser, client libraries, agent frameworks and trained models.
-CLIENTS = browser clients frameworks trained
+CLIENTS = $(addprefix interop/,browser clients frameworks trained)
 # Those that only the part `programs` of `faults` runs, because they drive large outside programs.
-PROGRAMS = deploy mcpconformance llamacpp tools monitoring rest bench
-SUITES  = $(filter-out $(patsubst %,./tests/%/...,$(SLOW) $(CLIENTS) $(PROGRAMS) network),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)))))
+PROGRAMS = $(addprefix interop/,deploy mcpconformance llamacpp tools monitoring rest) bench
+SUITES  = $(filter-out $(patsubst %,./tests/%/...,$(SLOW) $(CLIENTS) $(PROGRAMS) network),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)) tests/fake/)))
 # What `test` runs: the packages that prove the three main uses, and the README's commands.
 MAIN_USES = ./negotiation% ./peer% ./tenancy% ./storage% ./node/nodetest ./tests/readme/...
 # Packages that start processes or clusters, which `quick` leaves out.
@@ -237,21 +237,21 @@ part.backfill     = -run TestHistoryLoad_Backfill ./tests/cluster
 part.upgrades     = -run '$(UPGRADES)' -skip '$(RELEASES)' ./tests/cluster
 part.releases     = -run '$(RELEASES)' -skip TestHistoryLoad_Backfill $(addprefix ./tests/,cluster federation released)
 part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|TestFileBucket_|TestHistory|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)|$(RELEASES)' ./tests/cluster
-part.onenode      = ./tests/faults
+part.onenode      = ./tests/onenode/faults
 part.federation   = -skip '$(ALONE)|$(RELEASES)' ./tests/federation
 part.network      = ./tests/network
 part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk models readme)
-part.browser      = ./tests/browser
-part.clients      = -skip TestCoding_Programs ./tests/clients
-part.frameworks   = ./tests/frameworks
-part.trained      = -parallel 1 ./tests/trained
-part.coding       = -run TestCoding_Programs ./tests/clients
+part.browser      = ./tests/interop/browser
+part.clients      = -skip TestCoding_Programs ./tests/interop/clients
+part.frameworks   = ./tests/interop/frameworks
+part.trained      = -parallel 1 ./tests/interop/trained
+part.coding       = -run TestCoding_Programs ./tests/interop/clients
 part.programs     = -skip 'TestKubernetes_(APIServer|Zones|ImportedAPI)|TestSystemd_|TestKubelet_|TestGitHub' $(PROGRAMS:%=./tests/%)
 part.libreoffice  = -run TestLibreOffice ./agent/document
-part.openapi      = -run TestGitHub ./tests/rest
-part.kubernetes   = -run TestKubernetes_ ./tests/deploy
-part.kubelet      = -run TestKubelet_ ./tests/deploy
-part.systemd      = -run TestSystemd_ ./tests/deploy
+part.openapi      = -run TestGitHub ./tests/interop/rest
+part.kubernetes   = -run TestKubernetes_ ./tests/interop/deploy
+part.kubelet      = -run TestKubelet_ ./tests/interop/deploy
+part.systemd      = -run TestSystemd_ ./tests/interop/deploy
 part.race         = -p 1 -run 'TestCluster_|TestKill_Leader|TestDesk|TestFaults_UnderWay|TestChat' $(addprefix ./tests/,cluster desk federation models)
 
 comma  := ,
@@ -304,7 +304,7 @@ faults.macos:
 
 soak: build
 	@for round in $$(seq 20); do $(FRESH_SEED); \
-	$(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m $(ALL_TESTS) -skip '$(ALONE)' ./tests/faults/... ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
+	$(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m $(ALL_TESTS) -skip '$(ALONE)' ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
 
 clean:
 	rm -rf bin dist

@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/api"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tests/s3server"
+	"github.com/nexixai/agentos/tests/fake/s3server"
 )
 
 // conditional returns a request with a precondition.

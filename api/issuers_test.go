@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tests/issuer"
+	"github.com/nexixai/agentos/tests/fake/issuer"
 )
 
 // A token isn't explained as accepted when its tenant lets nobody in.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tests/issuer"
+	"github.com/nexixai/agentos/tests/fake/issuer"
 )
 
 // The metadata and the challenge have the configured URL, and a token for that URL opens no other route.

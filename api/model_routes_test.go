@@ -15,7 +15,7 @@ import (
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
-	"github.com/nexixai/agentos/tests/vendors"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
 // modelRoute says how to use a route that takes a prompt.

@@ -16,9 +16,9 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/oidc"
+	"github.com/nexixai/agentos/tests/fake/s3server"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/ports"
-	"github.com/nexixai/agentos/tests/s3server"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // sample is a request for one route that succeeds.

@@ -58,7 +58,7 @@ import (
 	"github.com/nexixai/agentos/tenancy/audit"
 	"github.com/nexixai/agentos/tenancy/budget"
 	"github.com/nexixai/agentos/tenancy/oidc"
-	"github.com/nexixai/agentos/tests/s3server"
+	"github.com/nexixai/agentos/tests/fake/s3server"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

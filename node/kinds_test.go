@@ -14,10 +14,10 @@ import (
 	"github.com/nexixai/agentos/node/nodetest"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tests/collector"
-	"github.com/nexixai/agentos/tests/issuer"
-	"github.com/nexixai/agentos/tests/s3server"
-	"github.com/nexixai/agentos/tests/vendors"
+	"github.com/nexixai/agentos/tests/fake/collector"
+	"github.com/nexixai/agentos/tests/fake/issuer"
+	"github.com/nexixai/agentos/tests/fake/s3server"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
 // writtenKeys is a storage.Reader of every key that a store has had, however briefly.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/node/nodetest"
-	"github.com/nexixai/agentos/tests/vendors"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
 // A run that another process continues returns all its reasoning to the Responses API, with the

@@ -22,7 +22,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tests/s3server"
+	"github.com/nexixai/agentos/tests/fake/s3server"
 )
 
 // slowBucket delays its requests.

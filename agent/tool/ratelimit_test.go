@@ -11,7 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/tooltest"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/tests/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 )
 
 // Each protocol takes a 403 with a wait for a rate limit, doesn't call again too early, and names the wait.

@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/agent/tool/tooltest"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/tests/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 )
 
 // servers returns the kind mcp.

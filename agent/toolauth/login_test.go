@@ -11,7 +11,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/toolauth"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tests/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tests/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 )
 
 const (

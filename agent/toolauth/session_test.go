@@ -6,7 +6,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/tool"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tests/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 )
 
 // Some servers answer 401 for a session that they don't know. That calls for a new session, not a login.

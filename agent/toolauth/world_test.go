@@ -20,7 +20,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/tests/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

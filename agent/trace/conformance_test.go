@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/agent/feed/feedtest"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/trace"
-	"github.com/nexixai/agentos/tests/collector"
+	"github.com/nexixai/agentos/tests/fake/collector"
 )
 
 // TestExporter_conformance uses a collector that answers 500 to every request with a certain run.

@@ -15,7 +15,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/agent/trace"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/tests/collector"
+	"github.com/nexixai/agentos/tests/fake/collector"
 	"github.com/nexixai/agentos/tests/ports"
 )
 

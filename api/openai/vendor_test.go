@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/model"
 	provider "github.com/nexixai/agentos/model/provider/openai"
 	"github.com/nexixai/agentos/model/provider/transport"
-	"github.com/nexixai/agentos/tests/vendors"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
 type object = map[string]any

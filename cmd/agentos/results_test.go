@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/tests/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 )
 
 func (d trial) charsets(t *testing.T) {

@@ -51,8 +51,8 @@ var importers = []struct{ library, pkg, why string }{
 
 // shared are the packages of tests that any test may use, since they import nothing of the product.
 var shared = []string{
-	"tests/vendors", "tests/ports", "tests/seed", "tests/form", "tests/mcpserver", "tests/a2aserver",
-	"tests/s3server", "tests/collector", "tests/issuer", "tests/harness", "tests/chromium",
+	"tests/fake/vendors", "tests/ports", "tests/seed", "tests/form", "tests/fake/mcpserver", "tests/fake/a2aserver",
+	"tests/fake/s3server", "tests/fake/collector", "tests/fake/issuer", "tests/harness", "tests/chromium",
 }
 
 func TestDirection(t *testing.T) {
@@ -128,9 +128,9 @@ func TestDirection_refuses(t *testing.T) {
 		{"cmd/agentos", "cmd/agentos/internal/unlisted", false, true},
 		{"tests/onenode", "api/client", true, true},
 		{"tests/onenode", "tests/harness", true, false},
-		{"model/provider/openai", "tests/vendors", true, false},
-		{"model/provider/openai", "tests/vendors", false, true},
-		{"tests/vendors", "model", false, true},
+		{"model/provider/openai", "tests/fake/vendors", true, false},
+		{"model/provider/openai", "tests/fake/vendors", false, true},
+		{"tests/fake/vendors", "model", false, true},
 		{"internal/zaplog", "internal/fault", false, false},
 		{"web/console", "api/client", false, false},
 		{"api", "api/internal/apidocs", false, false},

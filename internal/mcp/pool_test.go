@@ -13,7 +13,7 @@ import (
 
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/mcp"
-	"github.com/nexixai/agentos/tests/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 )
 
 // caller calls the tools of a stateful server through a pool.

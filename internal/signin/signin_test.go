@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/signin"
-	"github.com/nexixai/agentos/tests/issuer"
+	"github.com/nexixai/agentos/tests/fake/issuer"
 )
 
 func provider(t *testing.T, i *issuer.Issuer) *signin.Provider {

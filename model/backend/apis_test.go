@@ -6,7 +6,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/model/backend"
-	"github.com/nexixai/agentos/tests/vendors"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
 // A model's api reaches the adapter, and is refused where it would be ignored.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/model/backend"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tests/vendors"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
 // follower is the store of a node that isn't the leader: its copy gets a change when a read requires it, which is later than the

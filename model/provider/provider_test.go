@@ -14,7 +14,7 @@ import (
 	"github.com/nexixai/agentos/model/provider/bedrock"
 	"github.com/nexixai/agentos/model/provider/ollama"
 	"github.com/nexixai/agentos/model/provider/transport"
-	"github.com/nexixai/agentos/tests/vendors"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -15,8 +15,8 @@ import (
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/node"
 	"github.com/nexixai/agentos/node/nodetest"
-	"github.com/nexixai/agentos/tests/a2aserver"
-	"github.com/nexixai/agentos/tests/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 )
 
 const soldFee = 0.4

@@ -15,8 +15,8 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/form"
-	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 // loopingModel always calls a tool. Before that, it writes what follows the colon in the user's message.

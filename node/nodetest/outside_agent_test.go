@@ -9,7 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/tests/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/a2aserver"
 )
 
 const outsideTool = "tool.travel"

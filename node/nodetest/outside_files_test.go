@@ -11,7 +11,7 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/tests/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/a2aserver"
 )
 
 // awaitFiles waits until a tenant has a number of files.

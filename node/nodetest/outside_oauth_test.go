@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/tests/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/a2aserver"
 )
 
 const agentToken = "token-for-the-travel-agent"

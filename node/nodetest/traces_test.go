@@ -8,7 +8,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/node"
-	"github.com/nexixai/agentos/tests/collector"
+	"github.com/nexixai/agentos/tests/fake/collector"
 )
 
 // Viewers show an answer only with its finish reason, find prices by the requested model, and add

@@ -9,7 +9,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/oidc"
-	"github.com/nexixai/agentos/tests/issuer"
+	"github.com/nexixai/agentos/tests/fake/issuer"
 )
 
 // keeps waits until the cluster has kept n sets of keys.

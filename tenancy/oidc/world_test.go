@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/storage/mem"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/oidc"
-	"github.com/nexixai/agentos/tests/issuer"
+	"github.com/nexixai/agentos/tests/fake/issuer"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

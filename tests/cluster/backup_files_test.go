@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/s3server"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/s3server"
 )
 
 // Backups survive a bucket that fails, a small disk, a copy of the cluster and an upgrade.

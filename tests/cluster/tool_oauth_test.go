@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 // TestToolOAuth logs in to an MCP server through two nodes, and has runs on all nodes find the token

@@ -21,8 +21,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/tests/a2aserver"
 	"github.com/nexixai/agentos/tests/conformance"
+	"github.com/nexixai/agentos/tests/fake/a2aserver"
 	"github.com/nexixai/agentos/tests/harness"
 )
 

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"net/http/httptest"
 
-	"github.com/nexixai/agentos/tests/s3server"
+	"github.com/nexixai/agentos/tests/fake/s3server"
 )
 
 // fileBucketSamples set a bucket, and remove it afterwards. A move would keep it in use for good, so

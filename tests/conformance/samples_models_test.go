@@ -1,7 +1,7 @@
 package conformance_test
 
 import (
-	"github.com/nexixai/agentos/tests/vendors"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
 // prices sets the prices to their current values.

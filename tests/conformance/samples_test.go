@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/tests/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/issuer"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/issuer"
-	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 type object = map[string]any

@@ -1,8 +1,8 @@
 package conformance_test
 
 import (
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 func toolLoginSamples() map[string]sample {

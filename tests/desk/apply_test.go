@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/issuer"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/issuer"
-	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // team is the support desk: a tenant on a cluster of three nodes, with an agent, the shop's tools and a model that plays by simple rules.

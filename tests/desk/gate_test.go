@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // gate is a repository with an MCP server, and a model that obeys the instruction "Refuse".

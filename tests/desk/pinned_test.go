@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // reciter calls tool.echo twice, and then answers with its instructions, its tools and the last result.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 // world is the support desk with all that it may have beside: a tool worker, an MCP server, a schedule, and agents that call others, also at

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 const refundRule = `"approval":"always","auto_approve":{"description":"house limit","required":["amount"],

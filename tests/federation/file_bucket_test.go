@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/s3server"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/s3server"
 )
 
 // Files go from the origin's bucket to the executor's, and are deleted there with their run. While either

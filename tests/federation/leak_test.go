@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/ports"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // singleNodes are the two companies of single-node.md, each with a directory and a production node.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 // modelSeller is a seller whose agents can use the paid model of a backend that the test controls.

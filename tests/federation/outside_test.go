@@ -62,7 +62,7 @@ func TestTutorial_ExistingAgent(t *testing.T) {
 func TestTutorial_ExistingAgentInPython(t *testing.T) {
 	t.Parallel()
 	harness.Needs(t, "curl", "jq")
-	python := harness.Python(t, filepath.Join("..", "frameworks", "python", "adk.txt")) // which has a2a-sdk
+	python := harness.Python(t, filepath.Join("..", "interop", "frameworks", "python", "adk.txt")) // which has a2a-sdk
 	if !harness.InNamespace(t, suite.Binary(t), 12*time.Minute) {
 		return
 	}

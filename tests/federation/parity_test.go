@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/seed"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // TestParity plays generated conversations with a local agent, under a grant, through an offer, as a

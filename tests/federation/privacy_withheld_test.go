@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/tests/collector"
+	"github.com/nexixai/agentos/tests/fake/collector"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // hostMarkers end the markers in the host's work; each begins with the prefix of its test.

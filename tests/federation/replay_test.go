@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // replayDesk is a buyer whose agent remembers a name, pays an approved refund and calls a priced agent.

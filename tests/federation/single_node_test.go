@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/ports"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // TestHowTo_SingleNode runs the page that takes two production companies from empty directories to a

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/seed"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // heldBack is more than the redaction and the restoring of values hold back of these answers, in bytes.

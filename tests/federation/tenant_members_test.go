@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/tests/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/issuer"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/issuer"
 )
 
 // TestTenantMembers lets people use an agent with a bound tool, at its host and from a partner.

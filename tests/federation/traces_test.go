@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/tests/collector"
+	"github.com/nexixai/agentos/tests/fake/collector"
 	"github.com/nexixai/agentos/tests/harness"
 )
 

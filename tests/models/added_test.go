@@ -3,7 +3,7 @@ package models_test
 import (
 	"testing"
 
-	"github.com/nexixai/agentos/tests/vendors"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
 // TestNewModel uses a model right after it was added to the server.

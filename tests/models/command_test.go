@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // TestCommand connects a model server to a new deployment by command line. The sample agents are then answered by its model. A connection

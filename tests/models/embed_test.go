@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // TestEmbed_Tokens embeds texts that arrive as numbers of a vocabulary, as LangChain for Python sends them. They are filtered like texts, and

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // outcomes is what callers see of each class of failures. The order is that of the test: the last two make the node wait.

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // TestJavaScript runs the published Vercel AI SDK and LangChain (install them with `npm ci --prefix tests/js`) against a model that wants its

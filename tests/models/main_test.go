@@ -1,5 +1,5 @@
 // Package models_test connects the built binary to fake servers of the services that people use, and checks that chats and agents work with
-// each. The fakes (tests/vendors) refuse what the services refuse.
+// each. The fakes (tests/fake/vendors) refuse what the services refuse.
 package models_test
 
 import (
@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 var (

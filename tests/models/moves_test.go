@@ -3,8 +3,8 @@ package models_test
 import (
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // TestChat_Moves continues one conversation with tools at every service in turn. Each sees the calls, ids and thoughts of those before it.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // A tenant with backends of its own isn't sent to another's, and nobody else reaches an exclusive one.

@@ -14,10 +14,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/seed"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // A said is a message of a generated conversation. Its blocks are texts; those of the assistant may

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 const totalSchema = `"output_schema":{"type":"object","properties":{"total":{"type":"integer"}},"required":["total"]}`

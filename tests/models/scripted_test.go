@@ -12,8 +12,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // scripted is a backend whose answers a test writes byte by byte, and a tenant that may use it.

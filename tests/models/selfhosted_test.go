@@ -13,7 +13,7 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-// These tests use a fake of llama.cpp. tests/trained has the same cases with the real server and a
+// These tests use a fake of llama.cpp. tests/interop/trained has the same cases with the real server and a
 // trained model.
 
 const busyError = `{"error":{"code":500,"message":"Context size has been exceeded.","type":"server_error"}}`

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
 	"github.com/nexixai/agentos/tests/ports"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 const refund500 = `/call tool.refund {"amount":500}`

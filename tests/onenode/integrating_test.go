@@ -116,8 +116,8 @@ func runDocument(t *testing.T, document string, leastCommands, leastPrograms int
 				printed(t, b, out.Stdout)
 			})
 		case "js": // TestClients_JavaScript
-		case "ts": // TestTypeScriptClients in tests/tools
-		case "bash": // TestCoding in tests/clients
+		case "ts": // TestTypeScriptClients in tests/interop/tools
+		case "bash": // TestCoding in tests/interop/clients
 		default:
 			t.Errorf("docs/%s:%d: nothing runs a block of %s", document, b.line, b.language)
 		}

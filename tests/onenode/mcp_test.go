@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 // TestMCP adds a server with one command, has a run call its tools, and changes what it offers behind the tenant's back: nothing changes until

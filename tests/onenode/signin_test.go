@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/issuer"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/issuer"
 )
 
 // trustIssuer lets the people of an issuer in, and returns a file with it.

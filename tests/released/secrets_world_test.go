@@ -20,10 +20,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/tests/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/s3server"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
-	"github.com/nexixai/agentos/tests/s3server"
 )
 
 // secretsWorld is a cluster with markers for secrets, and a server for its tools that demands them.

@@ -18,10 +18,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nexixai/agentos/tests/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
+	"github.com/nexixai/agentos/tests/fake/s3server"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
-	"github.com/nexixai/agentos/tests/s3server"
 )
 
 // storeCommits are the commits whose binaries wrote the fixtures of store versions 1, 2, and so on.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nexixai/agentos/tests/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/a2aserver"
 	"github.com/nexixai/agentos/tests/harness"
 )
 

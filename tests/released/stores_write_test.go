@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/fake/s3server"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/s3server"
 )
 
 // fixtureLifeMS is how long the records of a fixture stay valid: fifty years.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/fake/mcpserver"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/mcpserver"
 )
 
 // TestReleased_ToolConfigCase: fields that a release has stored in the wrong letter case keep working, and are

@@ -13,7 +13,7 @@ import (
 )
 
 // Bookmarks, and forms that are open during an upgrade, still reach their pages. The file lists all
-// routes, so that tests/browser can open each page without importing this package.
+// routes, so that tests/interop/browser can open each page without importing this package.
 func TestReleasedAddresses(t *testing.T) {
 	released, err := os.ReadFile("testdata/released-routes.txt")
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/signin"
-	"github.com/nexixai/agentos/tests/issuer"
+	"github.com/nexixai/agentos/tests/fake/issuer"
 	"github.com/nexixai/agentos/web/console"
 )
 

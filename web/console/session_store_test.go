@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/tests/issuer"
+	"github.com/nexixai/agentos/tests/fake/issuer"
 	"github.com/nexixai/agentos/web/console"
 )
 

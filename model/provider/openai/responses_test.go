@@ -16,8 +16,8 @@ import (
 	"github.com/nexixai/agentos/model/modeltest"
 	"github.com/nexixai/agentos/model/provider/openai"
 	"github.com/nexixai/agentos/model/provider/transport"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 	"github.com/nexixai/agentos/tests/harness"
-	"github.com/nexixai/agentos/tests/vendors"
 )
 
 // currentModels starts the fake of a service with models that need the Responses API.

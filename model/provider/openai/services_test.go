@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/model/modeltest"
 	"github.com/nexixai/agentos/model/provider/openai"
 	"github.com/nexixai/agentos/model/provider/transport"
-	"github.com/nexixai/agentos/tests/vendors"
+	"github.com/nexixai/agentos/tests/fake/vendors"
 )
 
 // service is a running fake and a provider for it.

@@ -12,7 +12,7 @@ import (
 	backups "github.com/nexixai/agentos/backup"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/storage/replica"
-	"github.com/nexixai/agentos/tests/s3server"
+	"github.com/nexixai/agentos/tests/fake/s3server"
 )
 
 // checkFileBackups backs each bucket up, and restores it into another. Whatever has happened to the

@@ -22,7 +22,7 @@ import (
 	"github.com/nexixai/agentos/peer/trust"
 	"github.com/nexixai/agentos/peer/trust/trusttest"
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tests/s3server"
+	"github.com/nexixai/agentos/tests/fake/s3server"
 )
 
 // orgNames are the organisations in the order in which runs are forwarded.

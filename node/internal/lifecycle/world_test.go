@@ -19,7 +19,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/tests/a2aserver"
+	"github.com/nexixai/agentos/tests/fake/a2aserver"
 )
 
 // busyTenantID is the tenant, in each organisation, on which the drawn steps act.
