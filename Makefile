@@ -46,13 +46,15 @@ TEST_BINARY = AGENTOS_TEST_BINARY="$$PWD"/$(BIN)
 # Flags of every test run: no test may hang, and none may depend on another's order. Go doesn't cache the results of
 # shuffled tests, so they are shuffled only in CI and with SEED=N.
 TESTFLAGS ?= -timeout 20m $(if $(CI)$(SEED),-count=1 -shuffle=$(or $(SEED),1))
+# The timeout of one package's long form. It allows for tests/federation with all releases on a slow machine.
+LONG_MINUTES = 90
 
 # The `test` targets have a fixed seed, so that their result depends on the code alone. `faults` and `soak` draw fresh ones, and print them.
 # SEED=N sets it for all. SEEDS hands the shell variable seed to tests/seed and to the rapid library.
 FRESH_SEED = seed=$(or $(SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')); echo "SEED=$$seed"
 SEEDS      = AGENTOS_TEST_SEED=$$seed RAPID_SEED=$$seed
 
-.PHONY: build build-race released-binaries release image binaries up nuke quick test test-all test-race test-clients test-slow repeat stress check govulncheck fmt release-contract bench coding-programs faults soak clean
+.PHONY: build build-race released-binaries release image binaries up nuke quick test test-all test-race test-clients test-slow repeat stress check govulncheck fmt generate release-contract bench coding-programs faults soak clean
 
 build:
 	$(NO_GC) CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/agentos
@@ -85,15 +87,23 @@ nuke: build
 # The packages of the product. The suites in tests/ run the built binary.
 MODULE  = github.com/nexixai/agentos
 PRODUCT = $(filter-out ./tests/%,$(patsubst $(MODULE)/%,./%,$(shell $(GO) list $(TAGS) ./...)))
-# The slow suites of test-slow, the longest first.
-SLOW    = federation cluster onenode conformance onenode/faults released
-# Those of test-clients, which drive a browser, client libraries, agent frameworks and trained models.
-CLIENTS = $(addprefix interop/,browser clients frameworks trained)
-# Those that only the part `programs` of `faults` runs, because they drive large outside programs.
-PROGRAMS = $(addprefix interop/,deploy mcpconformance llamacpp tools monitoring rest) bench
-SUITES  = $(filter-out $(patsubst %,./tests/%/...,$(SLOW) $(CLIENTS) $(PROGRAMS) network),$(patsubst %/,./%/...,$(sort $(dir $(wildcard tests/*/*.go)) tests/fake/)))
+# The folders of tests/ that have tests (tests/README.md).
+HAS_TESTS    = '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}'
+TEST_FOLDERS = $(patsubst $(MODULE)/%,./%,$(shell $(GO) list $(TAGS) -f $(HAS_TESTS) ./tests/...))
+
+# $(call folders-with,PATTERN,ROOTS) lists the packages that have a test file with the pattern.
+GREP_TESTS   = grep -rE --include='*_test.go' --exclude-dir=node_modules
+folders-with = $(sort $(patsubst %/,./%,$(dir $(shell $(GREP_TESTS) -l '$(1)' $(2)))))
+
+# A suite names the target that runs it in its harness.Suite. One that names none belongs to test-all.
+suites-of = $(call folders-with,Target: +"$(1),tests)
+SUITES    = $(filter-out $(call suites-of,make ),$(TEST_FOLDERS))
+CLIENTS   = $(call suites-of,make test-clients)
+# The longest comes first, so that the others run beside it.
+SLOW      = ./tests/federation $(filter-out ./tests/federation,$(call suites-of,make test-slow))
+
 # What `test` runs: the packages that prove the three main uses, and the README's commands.
-MAIN_USES = ./negotiation% ./peer% ./tenancy% ./storage% ./node/nodetest ./tests/readme/...
+MAIN_USES = ./negotiation% ./peer% ./tenancy% ./storage% ./node/nodetest ./tests/readme
 # Packages that start processes or clusters, which `quick` leaves out.
 STARTERS = ./cmd/agentos ./cmd/agentos/internal/fleet ./node ./node/nodetest ./node/internal/lifecycle ./storage/replica \
 	./peer/cluster ./peer/gossip
@@ -126,7 +136,7 @@ test: build
 test-all: build
 	$(call test-packages,$(filter-out $(if $(REST),$(MAIN_USES)),$(SUITES) $(PRODUCT)))
 
-# The packages whose goroutines share the most state, the slowest first. The part `race-packages` of `faults` has the others.
+# The packages whose goroutines share the most state, the slowest first. The part `race` of `faults` has the others.
 # Those include storage/replica, api, agent/loop and node/nodetest, whose tests take minutes with the race detector.
 CONCURRENT = $(addprefix ./,peer/forward model internal/limiter agent/event agent/queue peer/cluster peer/gossip peer/link \
 	peer/tunnel storage storage/cache storage/jsonkv storage/leader storage/mem)
@@ -144,11 +154,10 @@ test-race: build
 released-binaries: build
 	$(call run-tests,$(GOTEST) -count=1 -timeout 20m -run '^TestReleased_Binaries$$' ./tests/released)
 
-# $(call test-suites,NAMES) runs two suites at a time, because more would starve those that watch the clock. In each, it
+# $(call test-suites,PACKAGES) runs two suites at a time, because more would starve those that watch the clock. In each, it
 # runs one test more than there are processors, because tests often wait. The suites inherit LESS_GC, which is a node's
 # default anyway, and saves a third of the CPU time of each command that they run.
-test-suites = $(call run-tests,$(GOTEST) -exec "env $(MEASURE)" $(TESTFLAGS) -count=1 $(ALL_TESTS) -p 2 -parallel $$(($$(nproc) + 1)) \
-	$(1:%=./tests/%/...))
+test-suites = $(call run-tests,$(GOTEST) -exec "env $(MEASURE)" $(TESTFLAGS) -count=1 $(ALL_TESTS) -p 2 -parallel $$(($$(nproc) + 1)) $(1))
 
 test-clients: build
 	$(call test-suites,$(CLIENTS))
@@ -162,7 +171,7 @@ ONE_PKG     = ./$(PKG:./%=%)
 RACE_BINARY = $(and $(RACE),$(filter ./tests/%,$(ONE_PKG)),-race)
 ONE_ENV     = $(if $(PKG),,$(error PKG must name a package, such as PKG=./node))$(TEST_BINARY)$(RACE_BINARY) \
 	$(if $(RACE),CGO_ENABLED=1 GORACE=halt_on_error=1) $(if $(LONG),AGENTOS_FAULTS=full)
-ONE_FLAGS   = $(if $(RACE),-race) -count=1 -shuffle=$$seed -timeout 45m -run '$(subst ','\'',$(or $(value RUN),.))'
+ONE_FLAGS   = $(if $(RACE),-race) -count=1 -shuffle=$$seed -timeout $(LONG_MINUTES)m -run '$(subst ','\'',$(or $(value RUN),.))'
 
 repeat: build$(RACE_BINARY)
 	$(call run-tests,$(ONE_ENV) $(GOTEST_USUAL_GC) $(ONE_FLAGS) -v $(ONE_PKG))
@@ -178,7 +187,7 @@ stress: repeat bin/stress
 	$(call run-tests,load=; trap 'kill $$load' EXIT; trap 'exit 130' INT TERM; \
 	for cpu in $$(seq $$(nproc)); do yes >/dev/null & load="$$load $$!"; done; \
 	$(ONE_ENV) $(GO) test -vet=off $(TAGS) $(ONE_FLAGS) -v \
-	-exec "'$$PWD/bin/stress' -p $(COPIES) -count $(COUNT) -timeout 46m" $(ONE_PKG))
+	-exec "'$$PWD/bin/stress' -p $(COPIES) -count $(COUNT) -timeout $$(($(LONG_MINUTES) + 1))m" $(ONE_PKG))
 
 check:
 	@unformatted="$$($(GO) run $(GOFUMPT) -l .)"; if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
@@ -195,6 +204,12 @@ govulncheck:
 fmt:
 	$(GO) run $(GOFUMPT) -l -w .
 
+# Writes the generated documents: commands, settings, fields, quoted examples and traceability.
+generate:
+	$(GO) test -count=1 ./cmd/agentos ./node -run documented -update
+	$(GO) test -count=1 ./docs -update
+	$(GO) test -count=1 ./tests/conformance -run Traceability -update
+
 # Adds what is new to the released contracts and lists, unless that took something back that was promised.
 release-contract:
 	$(GO) test -count=1 ./tests/conformance -run Released -update
@@ -207,104 +222,101 @@ bench: build
 	$(TEST_BINARY) $(GO) run ./tests/bench $(if $(ONLY),-only $(ONLY)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(BASE),-base $(BASE)) \
 	$(if $(PEERS),-peers) $(if $(CRANFIELD),-cranfield $(abspath $(CRANFIELD)))
 
-# The parts of `faults`, each with its arguments of `go test` (docs/faults.md#parts). PART=kills,store selects some.
-PARTS = alone packages store mutants lifecycle fuzz operations joins linearizable kills bucket history backfill upgrades releases cluster onenode federation network suites browser clients frameworks trained coding programs openapi libreoffice kubernetes kubelet systemd race race-packages macos
+# The packages of the product whose tests are randomized or have a long form. The two largest are parts of their own.
+RANDOMIZED = $(filter-out ./tests/%,$(call folders-with,"(pgregory.net/rapid|.*/tests/(seed|form))",*))
+LARGEST    = ./node/internal/lifecycle ./storage/replica
 
-# These measure delays or memory, so no other test runs beside them.
-ALONE        = TestNoisyNeighbour|TestManyWaiting|TestOverload$$|TestManyPartners|TestLargeSeller_IdleCPU|TestRemembered_CPU|TestOrdering_ChangesApplyAtOnce
-LIFECYCLE    = ^TestLifecycle
-LINEARIZABLE = TestLinear_|TestSeededBugs$$
-KILLS        = TestKill_|TestCluster_|TestSchedules_|TestWaiting_|TestWorkers_
-UPGRADES     = TestRolling_|TestRounds_|TestRetention
-# Only the long form builds the releases before the two latest, for tests with such a name (tests/harness/released.go).
-RELEASES     = Release
-GREP_TESTS   = grep -rE --include='*_test.go' --exclude-dir=node_modules
-# The packages of the product whose tests are randomized or have a long form.
-RANDOMIZED = $(patsubst %/,./%,$(sort $(dir $(shell $(GREP_TESTS) -l --exclude-dir=tests '"(pgregory.net/rapid|.*/tests/(seed|form))"' *))))
+# A part of `faults` is the long form of one folder, or has a rule of its own below (tests/README.md#long-tests).
+OWN_RULES = packages mutants fuzz race macos
+PARTS     = $(filter-out $(OWN_RULES),$(TEST_FOLDERS:./tests/%=%)) $(LARGEST:./%=%) $(OWN_RULES)
 
-part.alone        = -p 1 -run '$(ALONE)' ./tests/cluster ./tests/desk ./tests/federation ./tests/onenode
-part.packages     = -skip '$(LIFECYCLE)|TestLibreOffice' $(filter-out ./storage/replica,$(RANDOMIZED))
-part.store        = -skip TestMutants ./storage/replica
-part.mutants      = -run TestMutants ./storage/replica
-part.lifecycle    = -p 1 -run '$(LIFECYCLE)|TestSeededBugs_Lifecycle' ./node/internal/lifecycle ./tests/cluster
-part.operations   = -run TestOperations ./tests/cluster
-part.joins        = -parallel 1 -run TestJoin_ ./tests/cluster
-part.linearizable = -run '$(LINEARIZABLE)' ./tests/cluster
-part.kills        = -run '$(KILLS)' ./tests/cluster
-part.bucket       = -run TestFileBucket_ ./tests/cluster
-part.history      = -run 'TestHistory_|TestHistoryLoad_LevelDisk' ./tests/cluster
-part.backfill     = -run TestHistoryLoad_Backfill ./tests/cluster
-part.upgrades     = -run '$(UPGRADES)' -skip '$(RELEASES)' ./tests/cluster
-part.releases     = -run '$(RELEASES)' -skip TestHistoryLoad_Backfill $(addprefix ./tests/,cluster federation released)
-part.cluster      = -skip '$(ALONE)|TestSeededBugs_Lifecycle|TestOperations|TestJoin_|TestFileBucket_|TestHistory|$(LINEARIZABLE)|$(KILLS)|$(UPGRADES)|$(RELEASES)' ./tests/cluster
-part.onenode      = ./tests/onenode/faults
-part.federation   = -skip '$(ALONE)|$(RELEASES)' ./tests/federation
-part.network      = ./tests/network
-part.suites       = -skip '$(ALONE)' $(addprefix ./tests/,conformance desk models readme)
-part.browser      = ./tests/interop/browser
-part.clients      = -skip TestCoding_Programs ./tests/interop/clients
-part.frameworks   = ./tests/interop/frameworks
-part.trained      = -parallel 1 ./tests/interop/trained
-part.coding       = -run TestCoding_Programs ./tests/interop/clients
-part.programs     = -skip 'TestKubernetes_(APIServer|Zones|ImportedAPI)|TestSystemd_|TestKubelet_|TestGitHub' $(PROGRAMS:%=./tests/%)
-part.libreoffice  = -run TestLibreOffice ./agent/document
-part.openapi      = -run TestGitHub ./tests/interop/rest
-part.kubernetes   = -run TestKubernetes_ ./tests/interop/deploy
-part.kubelet      = -run TestKubelet_ ./tests/interop/deploy
-part.systemd      = -run TestSystemd_ ./tests/interop/deploy
-part.race         = -p 1 -run 'TestCluster_|TestKill_Leader|TestDesk|TestFaults_UnderWay|TestChat' $(addprefix ./tests/,cluster desk federation models)
+# PART=cluster/history,fuzz selects some parts, and FROM=federation omits those before one.
+empty   :=
+space   := $(empty) $(empty)
+comma   := ,
+CHOSEN   = $(or $(subst $(comma), ,$(PART)),$(PARTS))
+UNKNOWN  = $(filter-out $(PARTS) $(RANDOMIZED:./%=%),$(CHOSEN))
+CONTINUE = $(strip make faults $(if $(PART),PART=$(PART)) $(if $(SEED),SEED=$(SEED)) MINUTES=$(MINUTES))
 
-comma  := ,
-CHOSEN  = $(or $(subst $(comma), ,$(PART)),$(PARTS))
-UNKNOWN = $(filter-out $(PARTS),$(CHOSEN))
-
+# With MINUTES=40, no further part starts after that time.
 faults:
 	$(if $(UNKNOWN),$(error There is no part $(UNKNOWN); there are $(PARTS)))
-	@$(FRESH_SEED); failed=; \
-	for part in $(CHOSEN); do began=$$(date +%s); \
-	$(MAKE) --no-print-directory SEED=$$seed faults.$$part || failed="$$failed $$part"; \
-	echo "$$part took $$(($$(date +%s) - began)) s"; done; \
+	$(if $(filter-out $(CHOSEN),$(FROM)),$(error FROM must be one of $(CHOSEN)))
+	@case "$(MINUTES)" in *[!0-9]*) echo "MINUTES must be a whole number."; exit 2;; esac
+	@$(FRESH_SEED); start=$$(date +%s); failed=; late=; \
+	set -- $(CHOSEN); \
+	while [ "$$1" != "$(or $(FROM),$$1)" ]; do shift; done; \
+	for part; do \
+		if [ -n "$$late" ]; then echo "To continue: $(CONTINUE) FROM=$$part"; break; fi; \
+		began=$$(date +%s); \
+		$(MAKE) --no-print-directory SEED=$$seed faults/$$part || failed="$$failed $$part"; \
+		ended=$$(date +%s); \
+		echo "$$part took $$((ended - began)) s"; \
+		if [ -n "$(MINUTES)" ] && [ $$(((ended - start) / 60)) -ge "$(MINUTES)" ]; then late=1; fi; \
+	done; \
 	if [ -n "$$failed" ]; then echo "Failed with SEED=$$seed:$$failed"; exit 1; fi
 
-faults.%: build
-	@seed=$(SEED); $(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) -count=1 -shuffle=$${seed:-on} -v -timeout 45m $(ALL_TESTS) $(part.$*)
+# $(call long-form,ARGUMENTS) runs the long form of tests.
+PART_FLAGS = -count=1 -shuffle=$${seed:-on} -v -timeout $(LONG_MINUTES)m
+long-form  = seed=$(SEED); $(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GOTEST_USUAL_GC) $(PART_FLAGS) $(ALL_TESTS) $(1)
+
+# A part is one package, so a test without t.Parallel has the machine to itself. A slow suite that runs releases gets all
+# of them built first.
+PART_FOLDER   = $(or $(filter ./tests/$*,$(TEST_FOLDERS)),./$*)
+USES_RELEASES = $(filter $(SLOW),$(call folders-with,harness\.ReleasedBinary,tests))
+
+faults/%: build
+	@$(if $(filter $(PART_FOLDER),$(USES_RELEASES)),AGENTOS_FAULTS=full $(MAKE) --no-print-directory released-binaries)
+	@$(call long-form,$(PART_FOLDER))
 
 # Codex, opencode and Claude Code. The lock file lacks their packages for some other platforms, which `npm ci` refuses.
 coding-programs:
 	npm install --no-save --silent --ignore-scripts --prefix tests/js/coding
 
-faults.coding: coding-programs
+faults/interop/coding: coding-programs
 
-faults.releases: export AGENTOS_FAULTS = full
-faults.releases: released-binaries
+faults/packages: build
+	@$(call long-form,$(filter-out $(LARGEST),$(RANDOMIZED)))
 
-# Short forms, on a binary with the race detector. A process that finds a race writes a file, whatever its test makes of it.
-faults.race: build-race
+# The tests that call form.RequireMutants. They stay in the packages whose checks they use.
+MUTANT_CALL    = form\.RequireMutants\(t\)
+MUTANT_FOLDERS = $(call folders-with,$(MUTANT_CALL),*)
+MUTANT_TESTS   = $(shell cat $(MUTANT_FOLDERS:%=%/*_test.go) | \
+	awk '/^func / { match($$2, /[A-Za-z0-9_]+/); name = substr($$2, 1, RLENGTH) } /$(MUTANT_CALL)/ { print name }')
+
+faults/mutants: build
+	@export AGENTOS_TEST_MUTANTS=1; $(call long-form,-p 1 -run '^($(subst $(space),|,$(MUTANT_TESTS)))$$' $(MUTANT_FOLDERS))
+
+# First some short forms of the suites, on a binary with the race detector. A process that finds a race writes a file,
+# whatever its test makes of it. Then the packages that `test-race` omits.
+RACE_SUITES = -run 'TestCluster_|TestKill_Leader|TestDesk|TestFaults_UnderWay|TestChat' $(addprefix ./tests/,cluster desk federation models)
+
+faults/race: build-race
 	@seed=$(SEED); races=$$(mktemp -d); code=0; \
 	$(SEEDS) AGENTOS_TEST_RACE=1 $(TEST_BINARY)-race GORACE="log_path=$$races/race atexit_sleep_ms=0" \
-	$(GOTEST_USUAL_GC) -count=1 -shuffle=$${seed:-on} -v -timeout 45m $(part.race) || code=1; \
-	if [ -n "$$(ls $$races)" ]; then cat $$races/*; code=1; fi; rm -rf $$races; exit $$code
-
-faults.race-packages: build
-	$(call race-tests,$(filter-out $(CONCURRENT),$(PRODUCT)))
+	$(GOTEST_USUAL_GC) $(PART_FLAGS) -p 1 $(RACE_SUITES) || code=1; \
+	if [ -n "$$(ls $$races)" ]; then cat $$races/*; code=1; fi; rm -rf $$races; \
+	$(MAKE) --no-print-directory test-race PACKAGES='$(filter-out $(CONCURRENT),$(PRODUCT))' || code=1; exit $$code
 
 # Each fuzz function gets FUZZTIME inputs. A duration works too, but Go sometimes reports its end as a failure. A failing
 # input is saved in the package's testdata/fuzz, and then runs with the other tests.
 FUZZTIME ?= 20000x
 
-faults.fuzz:
+faults/fuzz:
 	@found=$$($(GREP_TESTS) -o '^func Fuzz\w+' *) || exit 1; failed=; \
 	for target in $$(echo "$$found" | sed -E 's,/[^/]*:func ,:,'); do \
 	echo "$$target"; $(GOTEST_USUAL_GC) -run '^$$' -fuzz "^$${target#*:}\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 200x \
 	"./$${target%:*}" || failed="$$failed $$target"; done; \
 	if [ -n "$$failed" ]; then echo "Failed:$$failed"; exit 1; fi
 
-faults.macos:
+faults/macos:
 	$(LESS_GC) GOOS=darwin GOARCH=arm64 $(GO) build -gcflags='all=-N -l -dwarf=false' -o /dev/null ./cmd/agentos
 
-soak: build
-	@for round in $$(seq 20); do $(FRESH_SEED); \
-	$(SEEDS) $(TEST_BINARY) AGENTOS_FAULTS=full $(GO) test -count=1 -timeout 90m $(ALL_TESTS) -skip '$(ALONE)' ./tests/cluster ./tests/federation ./tests/onenode/... ./storage/replica || exit 1; done
+# Twenty rounds of the parts that inject faults into nodes and clusters, each with a fresh seed.
+SOAKED = $(filter onenode% cluster% federation storage/replica,$(PARTS))
+
+soak:
+	@for round in $$(seq 20); do $(MAKE) --no-print-directory faults PART=$(subst $(space),$(comma),$(SOAKED)) || exit 1; done
 
 clean:
 	rm -rf bin dist

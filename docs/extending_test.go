@@ -14,7 +14,7 @@ var update = flag.Bool("update", false, "quote the examples in the manual anew")
 const most = 100
 
 // The manual must quote exactly the code that passes the conformance suites, and each example must stay short. To
-// update the quotes: go test ./docs -update
+// update the quotes: make generate
 //
 // Requirements: V3.
 func TestExtending_Quotes(t *testing.T) {
@@ -48,7 +48,7 @@ func checkQuotes(t *testing.T, name string) int {
 		return quoted
 	}
 	if !*update {
-		t.Fatalf("docs/%s quotes another code than docs/examples holds: go test ./docs -update", name)
+		t.Fatalf("docs/%s quotes another code than docs/examples holds: make generate", name)
 	}
 	if err := os.WriteFile(name, []byte(want), 0o644); err != nil {
 		t.Fatal(err)

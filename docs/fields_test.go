@@ -15,7 +15,7 @@ import (
 
 const fieldsIntro = `# Fields of agents, tools and rulesets
 
-<!-- Generated from the OpenAPI documents by: go test ./docs -run Fields -update -->
+<!-- Generated from the OpenAPI documents by: make generate -->
 
 The ` + "`put`" + ` commands read these fields from a JSON or YAML file. A field is optional unless it is marked as required.
 A put creates the object, or replaces its whole definition. Fields whose names end in ` + "`_ms`" + ` are in milliseconds.
@@ -25,7 +25,7 @@ The [built-in tools](runs.md#tools) need no definition.
 `
 
 // TestFields_documented checks docs/reference/fields.md against the OpenAPI documents, and that they describe every
-// field. To regenerate the page: go test ./docs -run Fields -update
+// field. To regenerate the page: make generate
 func TestFields_documented(t *testing.T) {
 	const name = "reference/fields.md"
 	page := &fieldsPage{t: t, components: map[string]map[string]yaml.Node{}}
@@ -57,7 +57,7 @@ func TestFields_documented(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Errorf("docs/%s differs from the OpenAPI documents; run: go test ./docs -run Fields -update", name)
+		t.Errorf("docs/%s differs from the OpenAPI documents; run: make generate", name)
 	}
 }
 

@@ -15,7 +15,7 @@ var update = flag.Bool("update", false, "write docs/configuration.md anew")
 const configurationDoc = "../docs/configuration.md"
 
 // TestSettings_documented checks that docs/configuration.md matches the table of settings. To regenerate the file:
-// go test ./node -run documented -update
+// make generate
 //
 // Requirements: O1.
 func TestSettings_documented(t *testing.T) {
@@ -30,7 +30,7 @@ func TestSettings_documented(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Errorf("%s is not what the table of settings says; run: go test ./node -run documented -update", configurationDoc)
+		t.Errorf("%s is not what the table of settings says; run: make generate", configurationDoc)
 	}
 }
 
@@ -38,7 +38,7 @@ func configuration() string {
 	var b strings.Builder
 	b.WriteString(`# Configuration of a node
 
-<!-- Written from the table of settings in node/settings_table.go by: go test ./node -run documented -update -->
+<!-- Written from the table of settings in node/settings_table.go by: make generate -->
 
 Every setting can be given as a flag of ` + "`agentos node run`" + `, as an environment variable, or as a key of one YAML file
 (` + "`--config FILE`" + ` or ` + "`AGENTOS_CONFIG`" + `). If it is set in several places, the first of these wins: flag, environment, environment

@@ -19,7 +19,8 @@ import (
 // itself flattens exponents in plain text, CSV and a spreadsheet's HTML, so the CSV has only the table.
 func TestLibreOffice_formats(t *testing.T) {
 	form.RequireLong(t)
-	harness.Needs(t, "soffice", "pdftotext")
+	harness.NeedsOptional(t, "soffice")
+	harness.Needs(t, "pdftotext")
 
 	const scripts, notice, clause, note = "Limit 10^6 cycles, mask 101_2.", "Notice ~~30~~ 60 days.", "2.1 Due in 14 days", "19 percent tax"
 	numbers := strings.Fields("10 6 101 2 30 60 500 1 19 2.1 14 120.25 340.75 77 88")

@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "write docs/cli.md anew")
 
 const cliDoc = "../../docs/cli.md"
 
-// TestCommands_documented checks docs/cli.md against the commands; go test ./cmd/agentos -run documented -update regenerates it.
+// TestCommands_documented checks docs/cli.md against the commands; make generate regenerates it.
 //
 // Requirements: O1.
 func TestCommands_documented(t *testing.T) {
@@ -35,7 +35,7 @@ func TestCommands_documented(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Errorf("%s is not what the commands say; run: go test ./cmd/agentos -run documented -update", cliDoc)
+		t.Errorf("%s is not what the commands say; run: make generate", cliDoc)
 	}
 }
 
@@ -77,7 +77,7 @@ func cliText() string {
 	var b strings.Builder
 	b.WriteString(`# The command line
 
-<!-- Written from the commands themselves by: go test ./cmd/agentos -run documented -update -->
+<!-- Written from the commands themselves by: make generate -->
 
 Standard output carries data, as a table or, with ` + "`--output json` or `yaml`" + `, as JSON or YAML; standard error carries progress,
 ` + "`agentos: error: …`" + ` and hints. ` + "`agentos completion bash|zsh|fish|powershell`" + ` prints completions:

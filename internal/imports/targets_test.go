@@ -5,7 +5,6 @@ import (
 	"go/types"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,88 +33,100 @@ func expand(t *testing.T, expression string) []string {
 // makePackages returns the directories of the packages in an expression of the Makefile.
 func makePackages(t *testing.T, expression string) []string {
 	t.Helper()
-	return packagesIn(expand(t, expression))
-}
-
-// packagesIn returns the directories of the packages among the arguments of go test.
-func packagesIn(args []string) []string {
 	var dirs []string
-	for _, word := range args {
-		if strings.HasPrefix(word, "./") {
-			dirs = append(dirs, filepath.Clean(strings.TrimSuffix(word, "/...")))
-		}
+	for _, word := range expand(t, expression) {
+		dirs = append(dirs, filepath.Clean(word))
 	}
 	return dirs
 }
 
-// part is the selection of tests that a part of `make faults` runs.
-type part struct {
-	dirs      []string
-	run, skip *regexp.Regexp // nil if the part lacks the flag
-}
-
-// parts returns the parts that run long forms.
-func parts(t *testing.T) []part {
-	var all []part
-	const separator = "PART"
-	words := expand(t, "$(foreach part,$(filter-out race,$(PARTS)),"+separator+" $(part.$(part)))")
-	for _, text := range strings.Split(strings.Join(words, " "), separator)[1:] {
-		args := strings.Fields(text)
-		all = append(all, part{dirs: packagesIn(args), run: patternOf(args, "-run"), skip: patternOf(args, "-skip")})
+// partFolders returns the directories whose long form a part of `make faults` runs.
+func partFolders(t *testing.T) []string {
+	t.Helper()
+	dirs := makePackages(t, "$(RANDOMIZED)")
+	for _, part := range expand(t, "$(PARTS)") {
+		dirs = append(dirs, "tests/"+part)
 	}
-	return all
+	return dirs
 }
 
-// patternOf returns the regular expression that follows a flag, or nil.
-func patternOf(args []string, flag string) *regexp.Regexp {
-	i := slices.Index(args, flag)
-	if i < 0 {
-		return nil
-	}
-	return regexp.MustCompile(strings.Trim(args[i+1], "'"))
+// Every test runs in CI or in a part of `make faults`, and every long form runs in a part.
+func TestTargets_longForms(t *testing.T) {
+	t.Run("folders", everyFolderRuns)
+	t.Run("mutants", everyMutantRuns)
+	t.Run("in instalments", everyPartIsReached)
 }
 
-func (p part) selects(dir, test string) bool {
-	wanted := p.run == nil || p.run.MatchString(test)
-	skipped := p.skip != nil && p.skip.MatchString(test)
-	return slices.Contains(p.dirs, dir) && wanted && !skipped
-}
-
-// testsOf returns the names of the tests in a file.
-func testsOf(f file) []string {
-	var names []string
-	for _, declaration := range f.ast.Decls {
-		function, ok := declaration.(*ast.FuncDecl)
-		if !ok || function.Recv != nil {
+func everyFolderRuns(t *testing.T) {
+	inCI := makePackages(t, "$(PRODUCT) $(SUITES) $(CLIENTS) $(SLOW)")
+	inParts := partFolders(t)
+	for _, f := range parse(t) {
+		if !f.test || slices.Contains(inParts, f.dir) {
 			continue
 		}
 
-		if name := function.Name.Name; strings.HasPrefix(name, "Test") && name != "TestMain" {
-			names = append(names, name)
+		if !slices.Contains(inCI, f.dir) {
+			t.Errorf("CI or a part of make faults must run %s", f.path)
+		}
+		if slices.Contains(f.imports, module+"/tests/form") {
+			t.Errorf("%s has a long form, so a part of make faults must run ./%s", f.path, f.dir)
+		}
+	}
+}
+
+// The Makefile searches the text for form.RequireMutants. A test that it misses would skip in every part.
+func everyMutantRuns(t *testing.T) {
+	tests := expand(t, "$(MUTANT_TESTS)")
+	dirs := makePackages(t, "$(MUTANT_FOLDERS)")
+	for _, f := range parse(t) {
+		for _, name := range callersOf(f, "form.RequireMutants") {
+			selected := slices.Contains(tests, name) && slices.Contains(dirs, f.dir)
+			if !selected || !strings.HasPrefix(name, "Test") {
+				t.Errorf("%s of %s must be a test that the part mutants selects; got %v in %v", name, f.path, tests, dirs)
+			}
+		}
+	}
+}
+
+// callersOf returns the names of the functions in f that call another.
+func callersOf(f file, callee string) []string {
+	var names []string
+	for _, declaration := range f.ast.Decls {
+		function, ok := declaration.(*ast.FuncDecl)
+		if !ok {
+			continue
+		}
+
+		for n := range ast.Preorder(function) {
+			if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == callee {
+				names = append(names, function.Name.Name)
+			}
 		}
 	}
 	return names
 }
 
-// A long form, or a test of a suite that CI omits, is never tested unless a part of `make faults` selects it.
-func TestTargets_longForms(t *testing.T) {
-	all := parts(t)
-	outsideCI := makePackages(t, "$(PROGRAMS:%=./tests/%) ./tests/network")
-	for _, f := range parse(t) {
-		hasLongForm := slices.Contains(f.imports, module+"/tests/form")
-		needsPart := hasLongForm || slices.Contains(outsideCI, f.dir)
-		if !f.test || !needsPart {
-			continue
+// With MINUTES, `make faults` stops between two parts, and its command continues with the next one.
+func everyPartIsReached(t *testing.T) {
+	var ran []string
+	command := "make faults PART=cluster/history,fuzz,agent/document MINUTES=0"
+	for round := 0; command != "" && round < 5; round++ {
+		argv := append(strings.Fields(command), "MAKE=echo") // prints each part instead of running it
+		out := harness.Command(t, time.Minute, root, []string{"MAKEFLAGS=", "FROM="}, argv...)
+		if out.Code != 0 {
+			t.Fatalf("%s: got the exit code %d, want 0\n%s", command, out.Code, out.Stderr)
 		}
 
-		if !slices.ContainsFunc(all, func(p part) bool { return slices.Contains(p.dirs, f.dir) }) {
-			t.Errorf("%s has a long form, so a part of make faults must run ./%s", f.path, f.dir)
-		}
-		for _, test := range testsOf(f) {
-			if !slices.ContainsFunc(all, func(p part) bool { return p.selects(f.dir, test) }) {
-				t.Errorf("a part of make faults must select %s of %s", test, f.path)
-			}
-		}
+		_, part, _ := strings.Cut(out.Stdout, " faults/")
+		part, _, _ = strings.Cut(part, "\n")
+		ran = append(ran, part)
+
+		_, command, _ = strings.Cut(out.Stdout, "To continue: ")
+		command, _, _ = strings.Cut(command, "\n")
+	}
+
+	if want := []string{"cluster/history", "fuzz", "agent/document"}; !slices.Equal(ran, want) {
+		t.Errorf("got the parts %q, want %q", ran, want)
 	}
 }
 
@@ -145,26 +156,21 @@ func TestTargets_suites(t *testing.T) {
 		}
 	}
 
-	suitesOf := map[string]string{
-		"make test-slow":    "$(SLOW:%=./tests/%)",
-		"make test-clients": "$(CLIENTS:%=./tests/%)",
+	suitesOf := map[string][]string{
+		"":                  makePackages(t, "$(SUITES)"),
+		"make test-slow":    makePackages(t, "$(SLOW)"),
+		"make test-clients": makePackages(t, "$(CLIENTS)"),
 	}
-	quick := makePackages(t, "$(SUITES)")
 	for dir, target := range declared {
-		inMakeTest := slices.ContainsFunc(quick, func(suite string) bool { return within(dir, suite) })
-		if inMakeTest != (target == "") {
-			t.Errorf("%s: got the Target %q, want one exactly if make test-all omits the suite", dir, target)
-		}
-		if target == "" {
-			continue
+		ownPart := "make faults PART=" + strings.TrimPrefix(dir, "tests/")
+		if _, inCI := suitesOf[target]; !inCI && target != ownPart {
+			t.Errorf(`%s: got the Target %q, want none, "make test-slow", "make test-clients" or %q`, dir, target, ownPart)
 		}
 
-		expression := suitesOf[target]
-		if part, isPart := strings.CutPrefix(target, "make faults PART="); isPart {
-			expression = "$(if $(filter " + part + ",$(PARTS)),$(part." + part + "))"
-		}
-		if got := makePackages(t, expression); !slices.Contains(got, dir) {
-			t.Errorf("%s: got the suites %v, want %s among them", target, got, dir)
+		for other, suites := range suitesOf {
+			if got, want := slices.Contains(suites, dir), other == target; got != want {
+				t.Errorf("%s has the Target %q, but the Makefile's suites for %q are %v", dir, target, other, suites)
+			}
 		}
 	}
 }

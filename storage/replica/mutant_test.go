@@ -59,7 +59,7 @@ var mutants = []struct{ name, file, is, was, test string }{
 	},
 }
 
-// TestMutants checks that each mutation still applies to the code and, in the long version, that its test detects it.
+// TestMutants checks that each mutation still applies to the code and, in the part `mutants`, that its test detects it.
 func TestMutants(t *testing.T) {
 	here, err := os.Getwd()
 	if err != nil {
@@ -75,7 +75,7 @@ func TestMutants(t *testing.T) {
 			if n := strings.Count(string(raw), m.is); n != 1 {
 				t.Fatalf("%s holds %q %d times", m.file, m.is, n)
 			}
-			form.RequireLong(t)
+			form.RequireMutants(t)
 			dir := t.TempDir()
 			changed, overlay := filepath.Join(dir, m.file), filepath.Join(dir, "overlay.json")
 			text, err := json.Marshal(map[string]any{"Replace": map[string]string{path: changed}})

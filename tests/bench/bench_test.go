@@ -18,7 +18,7 @@ import (
 // TestMain runs the program's child process roles if the process is one of them, and otherwise the tests.
 func TestMain(m *testing.M) {
 	if os.Getenv(envRole) == "" {
-		suite := harness.Suite{Target: "make faults PART=programs"}
+		suite := harness.Suite{Target: "make faults PART=bench"}
 		os.Exit(suite.Run(m))
 	}
 	if err := run(); err != nil {

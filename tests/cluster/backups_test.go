@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -21,7 +22,7 @@ import (
 // Requirements: N7.
 func TestBackups_S3(t *testing.T) {
 	t.Parallel()
-	s := newS3(t)
+	s := clustertest.NewS3(t, suite.Binary(t), &starter)
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 1)
 	at := c.Nodes[0]
 	tn, gone := harness.NewTenant(t, c.Admin(t, 0), nil), harness.NewTenant(t, c.Admin(t, 0), nil)
@@ -67,7 +68,7 @@ func TestBackups_S3(t *testing.T) {
 	if got := s.Objects(t, "acme"); len(got) != 1 || got[0] != last.Str("backup_target.last_backup.name") {
 		t.Errorf("the bucket has %q, the target says %s", got, last.Body)
 	}
-	shown := agentos(t, append([]string{"backup", "targets", "get", "offsite", "--output", "json"}, adminFlags(t, c, 0)...)...)
+	shown := agentos(t, append([]string{"backup", "targets", "get", "offsite", "--output", "json"}, clustertest.AdminFlags(t, c, 0)...)...)
 	for _, text := range []string{shown, string(last.Body), at.Output()} {
 		if strings.Contains(text, "not-to-be-seen") {
 			t.Errorf("the secret is in an output:\n%s", text)
@@ -89,7 +90,7 @@ func TestBackups_S3(t *testing.T) {
 	restored.Launch(t)
 	restored.AwaitReady(t)
 	restored.Client(tn.Key).Journal(t, kept)
-	if list := agentos(t, append([]string{"backup", "targets", "list"}, adminFlagsOf(t, restored, key)...)...); !strings.Contains(list, "agentos backup targets run offsite") {
+	if list := agentos(t, append([]string{"backup", "targets", "list"}, clustertest.AdminFlagsOf(t, restored, key)...)...); !strings.Contains(list, "agentos backup targets run offsite") {
 		t.Errorf("the list doesn't say that the target is paused, and how to resume it:\n%s", list)
 	}
 	if a := restored.Client(gone.Key).Do(t, "GET", "/v1/runs", nil); a.Status != 401 && a.Status != 403 {
@@ -98,7 +99,7 @@ func TestBackups_S3(t *testing.T) {
 	if got := s.Objects(t, "acme"); len(got) != 2 {
 		t.Errorf("the restored cluster writes among the backups of the former one: %q", got)
 	}
-	agentos(t, append([]string{"backup", "targets", "run", "offsite"}, adminFlagsOf(t, restored, key)...)...)
+	agentos(t, append([]string{"backup", "targets", "run", "offsite"}, clustertest.AdminFlagsOf(t, restored, key)...)...)
 	if got := s.Objects(t, "acme"); len(got) != 4 { // a backup and a list of each cluster
 		t.Errorf("after it was resumed, the bucket has %q", got)
 	}
@@ -115,7 +116,7 @@ func TestBackups_Directory(t *testing.T) {
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	tn.Journal(t, tn.Create(t, "/say kept", nil))
 	dir := t.TempDir()
-	admin := adminFlags(t, c, 1)
+	admin := clustertest.AdminFlags(t, c, 1)
 	agentos(t, append([]string{"backup", "targets", "put", "nightly", "--dir", dir, "--keep-last", "1"}, admin...)...)
 	agentos(t, append([]string{"backup", "targets", "run", "nightly"}, admin...)...)
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
@@ -209,7 +210,7 @@ func TestBackups_WrongSealKey(t *testing.T) {
 	give("A")
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 1, "--seal-key-file="+key)
 	at, dir := c.Nodes[0], t.TempDir()
-	admin := adminFlags(t, c, 0)
+	admin := clustertest.AdminFlags(t, c, 0)
 	at.Kill(t)
 	give("I")
 	at.Launch(t)

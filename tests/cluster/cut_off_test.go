@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -44,13 +45,13 @@ func TestCutOff_Streams(t *testing.T) {
 	}
 	chat := harness.JSON(`{"model":"agent/%s","messages":[{"role":"user","content":"hello"}]}`, tn.Agent)
 	at.Want(t, 503, "POST", "/v1/chat/completions", chat)
-	argv := append([]string{suite.Binary(t), "runs", "watch", waits, "--patience=2s"}, adminFlagsOf(t, alone, tn.Key)...)
+	argv := append([]string{suite.Binary(t), "runs", "watch", waits, "--patience=2s"}, clustertest.AdminFlagsOf(t, alone, tn.Key)...)
 	watch := alone.Machine.Run(t, bound, t.TempDir(), nil, argv...)
 	if watch.Code == 0 || !strings.Contains(watch.Stderr, "out of sync with the cluster") {
 		t.Errorf("runs watch ends with code %d, and says: %s", watch.Code, watch.Stderr)
 	}
 
-	argv = append([]string{suite.Binary(t), "runs", "list"}, adminFlagsOf(t, alone, tn.Key)...)
+	argv = append([]string{suite.Binary(t), "runs", "list"}, clustertest.AdminFlagsOf(t, alone, tn.Key)...)
 	if list := alone.Machine.Run(t, bound, t.TempDir(), nil, argv...); !strings.Contains(list.Stderr, "may be stale") {
 		t.Errorf("runs list ends with code %d, and says: %s", list.Code, list.Stderr)
 	}
@@ -67,14 +68,14 @@ func TestCutOff_FullDisk(t *testing.T) {
 	if !harness.InNamespace(t, suite.Binary(t), 5*time.Minute) {
 		return
 	}
-	c, disks := clusterOnDisks(t, 3)
+	c, disks := clustertest.ClusterOnDisks(t, suite.Binary(t), &starter, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	waits := tn.Create(t, "/wait 10m", nil)
 	tn.Want(t, 201, "PUT", "/v1/memory/notes/one", `{"value":1}`)
 	c.Equal(t)
 	at := c.Nodes[2].Client(tn.Key)
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
-		disks[2].FillTo(t, smallFloor/8) // again after the node has given up its reserve
+		disks[2].FillTo(t, clustertest.SmallFloor/8) // again after the node has given up its reserve
 		return at.Do(t, "GET", "/v1/runs/"+waits+"?consistency=stale", nil).Status == 200 &&
 			strings.Contains(at.Do(t, "GET", "/readyz", nil).Str("dependencies.store"), "not in sync")
 	}) {
@@ -86,7 +87,7 @@ func TestCutOff_FullDisk(t *testing.T) {
 	}
 
 	// Its copy can't advance, so it refuses new work, but still passes deletions on.
-	disks[2].FillTo(t, smallFloor/8)
+	disks[2].FillTo(t, clustertest.SmallFloor/8)
 	at.Want(t, 503, "PUT", "/v1/memory/notes/two", `{"value":2}`)
 	at.Want(t, 204, "DELETE", "/v1/memory/notes/one", nil)
 	tn.Want(t, 404, "GET", "/v1/memory/notes/one?consistency=linearizable", nil)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -23,7 +24,7 @@ func TestDeleteTenant(t *testing.T) {
 	stays.Journal(t, kept)
 	fill(t, tn)
 	dir := t.TempDir()
-	admin := adminFlags(t, c, 0)
+	admin := clustertest.AdminFlags(t, c, 0)
 	cli := func(args ...string) string { t.Helper(); return agentos(t, append(args, admin...)...) }
 	before := filepath.Join(dir, "before.backup")
 	cli("backup", "--out", before)

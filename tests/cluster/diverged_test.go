@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -67,7 +68,7 @@ func TestDiverged(t *testing.T) {
 				t.Errorf("%s: the status at node %d doesn't name it: %s", start, at, status.Body)
 			}
 		}
-		if out := statusOutput(t, "cluster", adminFlags(t, c, 1)...); !strings.Contains(out, "diverged") {
+		if out := statusOutput(t, "cluster", clustertest.AdminFlags(t, c, 1)...); !strings.Contains(out, "diverged") {
 			t.Errorf("%s: cluster status doesn't name it:\n%s", start, out)
 		}
 		absent.Client(tn.Key).Want(t, 201, "POST", "/v1/agents/"+tn.Agent+"/runs", harness.Body("/say "+start, nil))

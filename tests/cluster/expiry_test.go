@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -75,7 +76,7 @@ func TestExpiry_Members(t *testing.T) {
 
 	last.Kill(t)
 	c.AwaitVoters(t, 2)
-	agentos(t, append([]string{"cluster", "remove", last.Name, "--yes-really"}, adminFlags(t, c, 0)...)...)
+	agentos(t, append([]string{"cluster", "remove", last.Name, "--yes-really"}, clustertest.AdminFlags(t, c, 0)...)...)
 	ca.Redate(t, last, -100*day)
 	expired := last.Certificate(t).Leaf.Raw
 	last.Launch(t)
@@ -148,7 +149,7 @@ func TestExpiry_Suspended(t *testing.T) {
 	t.Parallel()
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 3, "--certificate-life=12s")
 	tn, n := harness.NewTenant(t, c.Admin(t, 0), nil), c.Nodes[2]
-	agentos(t, append([]string{"cluster", "transfer", c.Nodes[0].Name}, adminFlags(t, c, 0)...)...)
+	agentos(t, append([]string{"cluster", "transfer", c.Nodes[0].Name}, clustertest.AdminFlags(t, c, 0)...)...)
 	n.Signal(t, syscall.SIGSTOP)
 	for range 5 { // a certificate comes with four endorsements
 		c.Admin(t, 0).Want(t, 200, "POST", "/v1/admin/cluster:rotate-ca", nil)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -201,7 +202,7 @@ func TestFormation_EarlierRelease(t *testing.T) {
 	harness.NeedsRelease(t, harness.FirstRelease)
 	t.Parallel()
 	current := suite.Binary(t)
-	c := harness.NewCluster(t, compile(t, harness.Checkout(t, harness.FirstRelease), "1.01.9", 1), &starter, 1)
+	c := harness.NewCluster(t, clustertest.Compile(t, harness.Checkout(t, harness.FirstRelease), "1.01.9", 1), &starter, 1)
 	other := harness.NewSecretCluster(t, current, &starter, "stk_late")
 	late := other.Nodes[0]
 	late.Join = c.Addresses()

@@ -2,8 +2,6 @@ package cluster_test
 
 import (
 	"context"
-	"crypto/rand"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,60 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
-
-// The floor of the disks in these tests, and the flag that sets it.
-const (
-	smallFloor     = 64 << 20
-	smallFloorFlag = "--disk-floor=64MiB"
-)
-
-// clusterOnDisks starts a cluster whose nodes each have a small disk.
-func clusterOnDisks(t *testing.T, count int, args ...string) (*harness.Cluster, []harness.Disk) {
-	t.Helper()
-	c := harness.NewOrganization(t, suite.Binary(t), &starter, "acme")
-	var disks []harness.Disk
-	for i := range count {
-		name := fmt.Sprintf("stk_n%d", i+1)
-		disks = append(disks, c.MountDisk(t, name, "400m"))
-		c.AddNode(t, name, append(args, smallFloorFlag)...)
-	}
-	c.AwaitVoters(t, count)
-	return c, disks
-}
-
-// randomText returns text that the store can hardly compress.
-func randomText(size int) string {
-	var b strings.Builder
-	for b.Len() < size {
-		b.WriteString(rand.Text())
-	}
-	return b.String()[:size]
-}
-
-// storeFiles uploads count files of 8 MiB, and returns their paths.
-func storeFiles(t *testing.T, tn *harness.Tenant, count int) (paths []string) {
-	t.Helper()
-	for range count {
-		a := tn.Want(t, 201, "POST", "/v1/files?name=data.txt", randomText(8<<20), "Content-Type", "text/plain")
-		paths = append(paths, "/v1/files/"+a.Str("file.file_id"))
-	}
-	return paths
-}
-
-// awaitCreate repeats the creation of a run until it is answered with status.
-func awaitCreate(t *testing.T, tn *harness.Tenant, status int, why string) {
-	t.Helper()
-	var last harness.Answer
-	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
-		last = tn.Do(t, "POST", "/v1/agents/"+tn.Agent+"/runs", harness.Body("/say hello", nil))
-		return last.Status == status && (status != 503 || last.Str("error.details.service") == "disk")
-	}) {
-		t.Fatalf("%s: creating a run gives %d, want %d: %s", why, last.Status, status, last.Body)
-	}
-}
 
 // TestFullDisk_Deletion frees a full disk in each way that the runbook names, and requires that work goes on.
 //
@@ -77,21 +25,21 @@ func TestFullDisk_Deletion(t *testing.T) {
 	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
 		return
 	}
-	c, disks := clusterOnDisks(t, 1)
+	c, disks := clustertest.ClusterOnDisks(t, suite.Binary(t), &starter, 1)
 	disk, root := disks[0], c.Admin(t, 0)
 	tn, doomed := harness.NewTenant(t, root, nil), harness.NewTenant(t, root, nil)
-	files := storeFiles(t, tn, 3)
-	storeFiles(t, doomed, 3)
+	files := clustertest.StoreFiles(t, tn, 3)
+	clustertest.StoreFiles(t, doomed, 3)
 	fill(t, doomed)
 	for range 100 {
-		tn.Journal(t, tn.Create(t, "/say done\n"+randomText(200<<10), nil))
+		tn.Journal(t, tn.Create(t, "/say done\n"+clustertest.RandomText(200<<10), nil))
 	}
 	for _, way := range []struct {
 		name string
 		free func()
 	}{
 		{"a tenant with unfinished runs is deleted", func() {
-			admin := adminFlags(t, c, 0)
+			admin := clustertest.AdminFlags(t, c, 0)
 			agentos(t, append([]string{"tenants", "disable", doomed.ID}, admin...)...)
 			agentos(t, append([]string{"tenants", "delete", doomed.ID, "--yes-really"}, admin...)...)
 			if !harness.Poll(bound, 100*time.Millisecond, func() bool {
@@ -102,7 +50,7 @@ func TestFullDisk_Deletion(t *testing.T) {
 		}},
 		{"the node is restarted, and files are deleted", func() {
 			c.Nodes[0].Kill(t)
-			disk.FillTo(t, smallFloor-2<<20) // the end of the process has freed its reserve
+			disk.FillTo(t, clustertest.SmallFloor-2<<20) // the end of the process has freed its reserve
 			c.Nodes[0].Launch(t)
 			if !harness.Poll(bound, 50*time.Millisecond, func() bool {
 				_, err := tn.Try(t.Context(), "GET", "/healthz", nil)
@@ -119,13 +67,13 @@ func TestFullDisk_Deletion(t *testing.T) {
 		}},
 	} {
 		if !harness.Poll(bound, 100*time.Millisecond, func() bool {
-			disk.FillTo(t, smallFloor-2<<20) // again, if the previous deletion is still freeing space
+			disk.FillTo(t, clustertest.SmallFloor-2<<20) // again, if the previous deletion is still freeing space
 			return tn.Do(t, "PUT", "/v1/memory/notes/one", `{"value":1}`).Str("error.details.service") == "disk"
 		}) {
 			t.Fatalf("before %s: the full disk refuses nothing", way.name)
 		}
 		way.free()
-		awaitCreate(t, tn, 201, way.name)
+		clustertest.AwaitCreate(t, tn, 201, way.name)
 	}
 }
 
@@ -138,26 +86,26 @@ func TestFullDisk_MoveToBucket(t *testing.T) {
 	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
 		return
 	}
-	server := newS3(t)
-	c, disks := clusterOnDisks(t, 1)
+	server := clustertest.NewS3(t, suite.Binary(t), &starter)
+	c, disks := clustertest.ClusterOnDisks(t, suite.Binary(t), &starter, 1)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
-	files := storedFiles{}
+	files := clustertest.StoredFiles{}
 	for range 3 {
-		files.upload(t, 8<<20, tn.Client)
+		files.Upload(t, 8<<20, tn.Client)
 	}
 
 	if !harness.Poll(bound, 100*time.Millisecond, func() bool {
-		disks[0].FillTo(t, smallFloor-2<<20) // again, if a compaction has freed space
+		disks[0].FillTo(t, clustertest.SmallFloor-2<<20) // again, if a compaction has freed space
 		return tn.Do(t, "PUT", "/v1/memory/notes/one", `{"value":1}`).Str("error.details.service") == "disk"
 	}) {
 		t.Fatal("got no refusal from the full disk, want one")
 	}
 
-	admin := adminFlags(t, c, 0)
-	server.useForFiles(t, server.Endpoint, admin)
+	admin := clustertest.AdminFlags(t, c, 0)
+	server.UseForFiles(t, server.Endpoint, admin)
 	agentos(t, append([]string{"cluster", "file-bucket", "move"}, admin...)...)
-	awaitCreate(t, tn, 201, "after the move")
-	files.verify(t, tn.Client)
+	clustertest.AwaitCreate(t, tn, 201, "after the move")
+	files.Verify(t, tn.Client)
 }
 
 // fillLeaderLast fills all disks without causing a change of leader. A full leader would hand over
@@ -194,15 +142,15 @@ func TestFullDisk_NoByteLeft(t *testing.T) {
 	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
 		return
 	}
-	c, disks := clusterOnDisks(t, 3)
+	c, disks := clustertest.ClusterOnDisks(t, suite.Binary(t), &starter, 3)
 	root := c.Admin(t, 0)
 	tn := harness.NewTenant(t, root, nil)
-	file := storeFiles(t, tn, 1)[0]
+	file := clustertest.StoreFiles(t, tn, 1)[0]
 	c.Equal(t)
 	fillLeaderLast(t, c, disks)
-	awaitCreate(t, tn, 503, "on full disks")
+	clustertest.AwaitCreate(t, tn, 503, "on full disks")
 	saved := filepath.Join(t.TempDir(), "full.backup")
-	agentos(t, append([]string{"backup", "--out", saved}, adminFlags(t, c, 0)...)...)
+	agentos(t, append([]string{"backup", "--out", saved}, clustertest.AdminFlags(t, c, 0)...)...)
 	if info, err := os.Stat(saved); err != nil || info.Size() < 4<<20 {
 		t.Errorf("the backup lacks the file: %v, %v", info, err)
 	}
@@ -229,7 +177,7 @@ func TestFullDisk_NoByteLeft(t *testing.T) {
 	for _, disk := range disks {
 		disk.Clear(t)
 	}
-	awaitCreate(t, tn, 201, "with space again")
+	clustertest.AwaitCreate(t, tn, 201, "with space again")
 	c.AwaitVoters(t, 3)
 	c.Equal(t)
 }
@@ -243,17 +191,17 @@ func TestFullDisk_Followers(t *testing.T) {
 	if !harness.InNamespace(t, suite.Binary(t), 8*time.Minute) {
 		return
 	}
-	c, disks := clusterOnDisks(t, 3)
+	c, disks := clustertest.ClusterOnDisks(t, suite.Binary(t), &starter, 3)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
-	files := storeFiles(t, tn, 1)
+	files := clustertest.StoreFiles(t, tn, 1)
 	c.Equal(t)
 	leader := c.Leader(t)
 	for i, disk := range disks {
 		if c.Nodes[i] != leader {
-			disk.FillTo(t, smallFloor-32<<20)
+			disk.FillTo(t, clustertest.SmallFloor-32<<20)
 		}
 	}
-	awaitCreate(t, tn, 503, "with two full followers")
+	clustertest.AwaitCreate(t, tn, 503, "with two full followers")
 	tn.Want(t, 204, "DELETE", files[0], nil)
 	for i, disk := range disks {
 		if c.Nodes[i] != leader {
@@ -261,7 +209,7 @@ func TestFullDisk_Followers(t *testing.T) {
 			break
 		}
 	}
-	awaitCreate(t, tn, 201, "with one full follower")
+	clustertest.AwaitCreate(t, tn, 201, "with one full follower")
 }
 
 // TestFullDisk_Webhook fills the disk during a delivery. If its success weren't recorded, it would be sent
@@ -281,7 +229,7 @@ func TestFullDisk_Webhook(t *testing.T) {
 	}))
 	defer receiver.Close()
 	defer release()
-	c, disks := clusterOnDisks(t, 1, "--tool-networks=127.0.0.1")
+	c, disks := clustertest.ClusterOnDisks(t, suite.Binary(t), &starter, 1, "--tool-networks=127.0.0.1")
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	tn.Want(t, 201, "PUT", "/v1/webhooks/whk_ends",
 		harness.JSON(`{"webhook":{"url":%q,"events":["agentos.run.completed"]}}`, receiver.URL))
@@ -289,7 +237,7 @@ func TestFullDisk_Webhook(t *testing.T) {
 	if !harness.Poll(bound, 10*time.Millisecond, func() bool { return received.Load() > 0 }) {
 		t.Fatal("no delivery")
 	}
-	disks[0].FillTo(t, smallFloor/2)
+	disks[0].FillTo(t, clustertest.SmallFloor/2)
 	if !harness.Poll(bound, 50*time.Millisecond, func() bool {
 		return tn.Do(t, "PUT", "/v1/memory/notes/one", `{"value":1}`).Str("error.details.service") == "disk"
 	}) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -45,7 +46,7 @@ func pelted(t *testing.T, prepare func(c *harness.Cluster) []func(rnd *rand.Rand
 		pids, rss = append(pids, n.Pid()), append(rss, got)
 	}
 	rnd := seeded(t)
-	l := newLoad(c, tn, "storm", func(int, int) string { return "/say on" })
+	l := clustertest.NewLoad(c, tn, "storm", func(int, int) string { return "/say on" })
 	ctx, cancel := context.WithTimeout(context.Background(), storm())
 	defer cancel()
 	began := time.Now()
@@ -54,7 +55,7 @@ func pelted(t *testing.T, prepare func(c *harness.Cluster) []func(rnd *rand.Rand
 		wg.Go(func() {
 			pace := time.Tick(stormRunInterval)
 			for i := 0; ctx.Err() == nil; i++ {
-				l.create(t, worker, i)
+				l.Create(t, worker, i)
 				<-pace
 			}
 		})
@@ -81,14 +82,14 @@ func pelted(t *testing.T, prepare func(c *harness.Cluster) []func(rnd *rand.Rand
 			t.Errorf("%s has logged %d KiB", n.Name, size>>10)
 		}
 	}
-	if gap := l.gap(began); gap > 5*time.Second {
+	if gap := l.Gap(began); gap > 5*time.Second {
 		t.Errorf("for %v no run could be made", gap)
 	}
-	t.Logf("%d runs were made, longest silence %v", l.acks, l.gap(began).Round(time.Millisecond))
+	t.Logf("%d runs were made, longest silence %v", l.Acks, l.Gap(began).Round(time.Millisecond))
 	if got := c.Describe(t, 0); got.Str("cluster.leader") != leader || got.Int("cluster.term") != term {
 		t.Errorf("%s led term %d; now %s leads term %d", leader, term, got.Str("cluster.leader"), got.Int("cluster.term"))
 	}
-	l.check(t)
+	l.Check(t)
 	unmoved(t, c, tn, before, pids)
 	return c
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -135,7 +136,7 @@ func (h *history) client(ctx context.Context, id int, c *harness.Client, agent s
 			id += 1000 // the checker allows a client only one pending operation
 		}
 		cancel()
-		pause(time.Duration(chance.IntN(60)) * time.Millisecond)
+		clustertest.Pause(time.Duration(chance.IntN(60)) * time.Millisecond)
 	}
 }
 
@@ -156,31 +157,31 @@ func TestLinear_Registers(t *testing.T) {
 		name string
 		do   func(*harness.Node)
 	}{
-		{"cut off", func(n *harness.Node) { n.Machine.Isolate(); pause(3 * time.Second); n.Machine.Rejoin() }},
+		{"cut off", func(n *harness.Node) { n.Machine.Isolate(); clustertest.Pause(3 * time.Second); n.Machine.Rejoin() }},
 		{"its words are lost", func(n *harness.Node) {
 			mute(network, true)(n.Machine)
-			pause(3 * time.Second)
+			clustertest.Pause(3 * time.Second)
 			unmute(network, true)(n.Machine)
 		}},
 		{"it hears nobody", func(n *harness.Node) {
 			mute(network, false)(n.Machine)
-			pause(3 * time.Second)
+			clustertest.Pause(3 * time.Second)
 			unmute(network, false)(n.Machine)
 		}},
 		{"flapping", func(n *harness.Node) {
 			for range 6 {
 				n.Machine.Isolate()
-				pause(300 * time.Millisecond)
+				clustertest.Pause(300 * time.Millisecond)
 				n.Machine.Rejoin()
-				pause(200 * time.Millisecond)
+				clustertest.Pause(200 * time.Millisecond)
 			}
 		}},
 		{"frozen", func(n *harness.Node) {
 			n.Signal(t, syscall.SIGSTOP)
-			pause(3 * time.Second)
+			clustertest.Pause(3 * time.Second)
 			n.Signal(t, syscall.SIGCONT)
 		}},
-		{"killed", func(n *harness.Node) { n.Kill(t); pause(time.Second); n.Launch(t); n.AwaitReady(t) }},
+		{"killed", func(n *harness.Node) { n.Kill(t); clustertest.Pause(time.Second); n.Launch(t); n.AwaitReady(t) }},
 	}
 	for round := range form.Pick(3, 24) {
 		fault := faults[(round+int(chance.Uint32()))%len(faults)]
@@ -194,9 +195,9 @@ func TestLinear_Registers(t *testing.T) {
 			own := rand.New(rand.NewPCG(chance.Uint64(), uint64(i)))
 			wg.Go(func() { h.client(ctx, i, c.Nodes[i%3].Client(tn.Key), tn.Agent, round, own) })
 		}
-		pause(time.Second)
+		clustertest.Pause(time.Second)
 		fault.do(c.Leader(t))
-		pause(1500 * time.Millisecond)
+		clustertest.Pause(1500 * time.Millisecond)
 		cancel()
 		wg.Wait()
 		rate := float64(len(h.ops)) / time.Since(h.began).Seconds()
@@ -245,9 +246,4 @@ func TestLinear_modelRefuses(t *testing.T) {
 	if !porcupine.CheckOperations(register, []porcupine.Operation{at(1, w("a"), "", 0, math.MaxInt64), at(2, read, "", 1, 2), at(3, read, "a", 3, 4)}) {
 		t.Error("a write of unknown outcome that came late: found not linearizable")
 	}
-}
-
-func pause(d time.Duration) {
-	timer := time.NewTimer(d)
-	<-timer.C
 }

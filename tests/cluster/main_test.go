@@ -1,5 +1,5 @@
-// Package cluster_test tests clusters of three nodes from outside, with the built binary. It covers each guarantee of a
-// cluster.
+// Package cluster_test tests clusters of three nodes from outside, with the built binary. Together with the suites
+// below it, it covers each guarantee of a cluster.
 package cluster_test
 
 import (
@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/harness"
 	"github.com/nexixai/agentos/tests/seed"
 )
@@ -26,4 +27,10 @@ const bound = 60 * time.Second
 func seeded(t *testing.T) *rand.Rand {
 	t.Helper()
 	return seed.Rand(t)
+}
+
+// agentos runs a command, and fails the test if the command fails.
+func agentos(t *testing.T, args ...string) string {
+	t.Helper()
+	return clustertest.Run(t, suite.Binary(t), args...)
 }

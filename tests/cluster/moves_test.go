@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/fake/a2aserver"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
@@ -201,7 +202,7 @@ func TestMoves(t *testing.T) {
 // backendAt returns the health of the outpost's model, as a member reports it.
 func (m *moving) backendAt(t *testing.T, n *harness.Node) string {
 	t.Helper()
-	argv := append([]string{suite.Binary(t), "models", "backends"}, adminFlagsOf(t, n, m.tenant.Key)...)
+	argv := append([]string{suite.Binary(t), "models", "backends"}, clustertest.AdminFlagsOf(t, n, m.tenant.Key)...)
 	out := n.Machine.Run(t, bound, t.TempDir(), nil, argv...)
 	return strings.Join(strings.Fields(out.Stdout+out.Stderr), " ")
 }

@@ -13,39 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/harness"
 )
-
-// agentos runs a command, and fails the test if the command fails.
-func agentos(t *testing.T, args ...string) string {
-	t.Helper()
-	return agentosOf(t, suite.Binary(t), args...)
-}
-
-// agentosOf is like agentos, for the binary of another release.
-func agentosOf(t *testing.T, binary string, args ...string) string {
-	t.Helper()
-	out := harness.Command(t, 2*time.Minute, t.TempDir(), nil, append([]string{binary}, args...)...)
-	if out.Code != 0 {
-		t.Fatalf("agentos %v: exit code %d\n%s\n%s", args, out.Code, out.Stdout, out.Stderr)
-	}
-	return out.Stdout
-}
-
-// adminFlags returns the flags that select node i and the administrator's key.
-func adminFlags(t *testing.T, c *harness.Cluster, i int) []string {
-	t.Helper()
-	return adminFlagsOf(t, c.Nodes[i], c.AdminKey(t))
-}
-
-func adminFlagsOf(t *testing.T, n *harness.Node, key string) []string {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "admin.key")
-	if err := os.WriteFile(file, []byte(key), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return []string{"--api-url", n.URL(), "--key-file", file}
-}
 
 // TestRestore_NewCluster restores a backup taken during operation. The new cluster must have the keys, agents and runs of
 // the old one, and other nodes must be able to join it.
@@ -60,7 +30,7 @@ func TestRestore_NewCluster(t *testing.T) {
 	awaitTrend(t, c.Nodes[1].Client(tn.Key), 1)
 	before := c.Describe(t, 0)
 	file := filepath.Join(t.TempDir(), "acme.backup")
-	agentos(t, append([]string{"backup", "--out", file}, adminFlags(t, c, 1)...)...)
+	agentos(t, append([]string{"backup", "--out", file}, clustertest.AdminFlags(t, c, 1)...)...)
 	late := tn.Create(t, "/say too late", nil)
 	tn.Journal(t, late)
 	admin := c.AdminKey(t)
@@ -139,15 +109,15 @@ func notStarted(t *testing.T, binary, dir string) {
 // Requirements: N7.
 func TestRestore_Refused(t *testing.T) {
 	t.Parallel()
-	later, old := stamped(t, "3.00.0", newest+1), suite.Binary(t)
+	later, old := clustertest.Stamped(t, "3.00.0", clustertest.NewestStoreVersion+1), suite.Binary(t)
 	c := harness.NewCluster(t, later, &starter, 1)
 	tn := harness.NewTenant(t, c.Admin(t, 0), nil)
 	kept := tn.Create(t, "/say kept", nil)
 	tn.Journal(t, kept)
-	announced(t, c, 0, newest+1, newest+1)
+	clustertest.AwaitStoreVersions(t, c, 0, clustertest.NewestStoreVersion+1, clustertest.NewestStoreVersion+1)
 	dir := t.TempDir()
 	file, cut, wrong := filepath.Join(dir, "acme.backup"), filepath.Join(dir, "cut.backup"), filepath.Join(dir, "wrong.key")
-	agentos(t, append([]string{"backup", "--out", file}, adminFlags(t, c, 0)...)...)
+	agentos(t, append([]string{"backup", "--out", file}, clustertest.AdminFlags(t, c, 0)...)...)
 	whole, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -162,7 +132,7 @@ func TestRestore_Refused(t *testing.T) {
 
 	restored := c.Restored(t, "stk_new")
 	at := restored.DataDir
-	refusedRestore(t, old, at, 5, fmt.Sprintf("requires store version %d", newest+1), "--from", file, "--seal-key-file", seal)
+	refusedRestore(t, old, at, 5, fmt.Sprintf("requires store version %d", clustertest.NewestStoreVersion+1), "--from", file, "--seal-key-file", seal)
 	refusedRestore(t, later, at, 4, "does not match the backup", "--from", file, "--seal-key-file", wrong)
 	refusedRestore(t, later, at, 1, "the file is damaged, truncated", "--from", cut, "--seal-key-file", seal)
 
@@ -189,7 +159,7 @@ func TestRestore_Refused(t *testing.T) {
 	notStarted(t, later, at)
 
 	restored.Binary = later
-	agentosOf(t, later, "restore", "--from", file, "--data-dir", at, "--seal-key-file", seal, "--stack-id", "stk_new")
+	clustertest.Run(t, later, "restore", "--from", file, "--data-dir", at, "--seal-key-file", seal, "--stack-id", "stk_new")
 	restored.Launch(t)
 	restored.AwaitReady(t)
 	restored.Client(tn.Key).Journal(t, kept)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -41,7 +42,7 @@ func TestRotation_CertificatesAndGossip(t *testing.T) {
 	}
 	away := c.Nodes[2]
 	away.Kill(t)
-	agentos(t, append([]string{"cluster", "rotate-gossip-key"}, adminFlags(t, c, 0)...)...)
+	agentos(t, append([]string{"cluster", "rotate-gossip-key"}, clustertest.AdminFlags(t, c, 0)...)...)
 	away.Launch(t)
 	away.AwaitReady(t)
 	seen := 0
@@ -60,7 +61,7 @@ func TestRotation_CertificatesAndGossip(t *testing.T) {
 			}
 		}
 	}
-	agentos(t, append([]string{"cluster", "rotate-gossip-key"}, adminFlags(t, c, 1)...)...)
+	agentos(t, append([]string{"cluster", "rotate-gossip-key"}, clustertest.AdminFlags(t, c, 1)...)...)
 	c.AwaitVoters(t, 3)
 	c.Equal(t)
 	// Gossip works again: a node that stops gracefully is reported as left, not as dead.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -89,7 +90,7 @@ func TestSeededBugs(t *testing.T) {
 			if !harness.InsideNamespace() {
 				harness.Overlay(t, append(b.rig[:len(b.rig):len(b.rig)], b.seed...)) // even if the bug isn't tested, the edits must still apply
 			}
-			form.RequireLong(t)
+			form.RequireMutants(t)
 			t.Run("sound", func(t *testing.T) { b.try(t, b.rig, false) })
 			t.Run("seeded", func(t *testing.T) { b.try(t, append(b.rig[:len(b.rig):len(b.rig)], b.seed...), true) })
 		})
@@ -271,7 +272,7 @@ func (x *trial) cutWithSilent() {
 			}
 		})
 	}
-	pause(1500 * time.Millisecond)
+	clustertest.Pause(1500 * time.Millisecond)
 	close(done)
 	x.network.Heal()
 	wg.Wait()

@@ -31,7 +31,7 @@ func lose(t *testing.T, n harness.AccessNode) {
 // Requirements: N5, O3.
 func TestUp_EarlierRelease(t *testing.T) {
 	t.Parallel()
-	d := harness.NewDeployment(t, released(t))
+	d := harness.NewDeployment(t, harness.ReleasedBinary(t, harness.FirstRelease))
 	d.Shape = []string{"--orgs", "1", "--nodes", "3"}
 	d.Up(t)
 	nodes := d.Org(t, "acme").Nodes

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nexixai/agentos/tests/cluster/internal/clustertest"
 	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
@@ -109,7 +110,7 @@ func TestWaiting_Restored(t *testing.T) {
 	run := refund(t, tn.Client, tn.Agent, 1)
 	paths := awaitCalls(t, tn.Client, []string{run})
 	file := filepath.Join(t.TempDir(), "acme.backup")
-	agentos(t, append([]string{"backup", "--out", file}, adminFlags(t, c, 0)...)...)
+	agentos(t, append([]string{"backup", "--out", file}, clustertest.AdminFlags(t, c, 0)...)...)
 	c.Nodes[0].Kill(t)
 	restored := c.Restored(t, "stk_new")
 	agentos(t, "restore", "--from", file, "--data-dir", restored.DataDir, "--seal-key-file", filepath.Join(c.Nodes[0].DataDir, "trust", "seal.key"), "--stack-id", "stk_new")

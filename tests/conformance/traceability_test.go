@@ -73,7 +73,7 @@ func TestTraceability_document(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Errorf("%s is stale; run: go test ./tests/conformance -run Traceability -update", traceabilityDoc)
+		t.Errorf("%s is stale; run: make generate", traceabilityDoc)
 	}
 }
 
@@ -222,7 +222,7 @@ func traceability(requirements []requirement, citations []citation) string {
 	var b strings.Builder
 	b.WriteString(`# Which tests show which requirement
 
-<!-- Written from the PRS and the tests' own comments by: go test ./tests/conformance -run Traceability -update -->
+<!-- Written from the PRS and the tests' own comments by: make generate -->
 
 The requirements are those of the [PRS](product/agentos-prs/v1.02-prs.md). A test says in the last line of its comment which of
 them it shows (` + "`Requirements: N3, P5.`" + `); a check holds this page to that, and fails when something is called built or partly

@@ -26,3 +26,20 @@ func RequireLong(tb testing.TB) {
 		tb.Skip("needs the long form, which make faults runs")
 	}
 }
+
+// RequireMutants skips a test that builds bugs into the product, except in `make faults PART=mutants`.
+// That part finds its tests by this call, which must be in the test's own function.
+func RequireMutants(tb testing.TB) {
+	tb.Helper()
+	if !Long() || os.Getenv("AGENTOS_TEST_MUTANTS") == "" {
+		tb.Skip("builds bugs into the product, which make faults PART=mutants does")
+	}
+}
+
+// ParallelIfShort runs the short form of a test in parallel with others. The long form then has the
+// machine to itself, because `make faults` runs one suite at a time.
+func ParallelIfShort(t *testing.T) {
+	if !Long() {
+		t.Parallel()
+	}
+}

@@ -35,6 +35,15 @@ func Needs(tb testing.TB, tools ...string) {
 	}
 }
 
+// NeedsOptional is like Needs, but skips in every form. It is for a large tool that one test of a
+// product's package needs, whose other tests must pass without it.
+func NeedsOptional(tb testing.TB, tool string) {
+	tb.Helper()
+	if _, err := exec.LookPath(tool); err != nil {
+		tb.Skip("needs " + tool)
+	}
+}
+
 // NeedsFile is like Needs for a file that is not a program, such as a package of another language.
 func NeedsFile(tb testing.TB, path string) {
 	tb.Helper()

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -44,21 +43,14 @@ func ReleasesSince(commit string) []string {
 // recentReleases is the number of releases that the short form tests. It bounds the time of CI.
 const recentReleases = 2
 
-// NeedsRelease skips the short form of a test that uses a release before the recent ones. The part
-// "releases" of `make faults` selects those tests by name, so any other name fails. ReleasedBinary
-// calls NeedsRelease itself.
+// NeedsRelease skips the short form of a test that uses a release before the recent ones.
+// ReleasedBinary calls it itself.
 func NeedsRelease(tb testing.TB, commit string) {
 	tb.Helper()
 	all := Releases()
-	if !slices.Contains(all[:len(all)-recentReleases], commit) {
-		return
-	}
-
-	if test, _, _ := strings.Cut(tb.Name(), "/"); !strings.Contains(test, "Release") {
-		tb.Fatalf(`the name of %s must contain "Release", because it uses the older release %s`, test, commit)
-	}
-	if !form.Long() {
-		tb.Skip("needs an older release, which make faults PART=releases builds")
+	isOlder := slices.Contains(all[:len(all)-recentReleases], commit)
+	if isOlder && !form.Long() {
+		tb.Skip("needs an older release, which make faults builds")
 	}
 }
 

@@ -88,8 +88,11 @@ type Suite struct {
 	Build Build
 	// Shape is the Shape of the deployment; nil means one organisation with one node.
 	Shape []string
-	// Target is the command that runs a slow suite, such as "make test-slow"; it is empty for a suite
-	// of `make test-all`. A slow suite runs only the tests that the flag -run selects, so that
+	// Target is the command that runs a slow suite: "make test-slow", "make test-clients" or, for one
+	// that CI omits, "make faults PART=FOLDER". It is empty for a suite of `make test-all`. The
+	// Makefile finds its suites by this text.
+	//
+	// A slow suite runs only the tests that the flag -run selects, so that
 	// `go test ./...` skips it. A flag is part of the key of Go's test cache, which a variable that
 	// TestMain reads is not.
 	Target string

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/nexixai/agentos/tests/form"
 	"github.com/nexixai/agentos/tests/harness"
 )
 
@@ -42,6 +43,7 @@ var revertedFixes = []struct {
 
 // TestRevertedFixes shows that the checks of TestNetwork can fail.
 func TestRevertedFixes(t *testing.T) {
+	form.RequireMutants(t)
 	harness.NeedsRoot(t)
 	self, err := os.Executable()
 	if err != nil {

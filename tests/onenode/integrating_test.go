@@ -117,7 +117,7 @@ func runDocument(t *testing.T, document string, leastCommands, leastPrograms int
 			})
 		case "js": // TestClients_JavaScript
 		case "ts": // TestTypeScriptClients in tests/interop/tools
-		case "bash": // TestCoding in tests/interop/clients
+		case "bash": // TestCoding in tests/interop/coding
 		default:
 			t.Errorf("docs/%s:%d: nothing runs a block of %s", document, b.line, b.language)
 		}

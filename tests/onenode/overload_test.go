@@ -134,10 +134,10 @@ func (o *overload) finish(t *testing.T) {
 }
 
 // By default, memory bounds the runs that a node executes at once. The others wait in the queue,
-// whether runs are many, are large, or grow after they have begun.
+// whether runs are many, are large, or grow after they have begun. The test measures memory, so it
+// runs alone.
 func TestOverload(t *testing.T) {
 	form.RequireLong(t)
-	t.Parallel()
 	const limit, program = 192 << 20, 96 << 20 // the limit doesn't count the program's code
 	var starter harness.Starter
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 1, "--session-ttl=1m", fmt.Sprintf("--memory-limit=%d", limit))

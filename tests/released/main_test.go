@@ -1,6 +1,6 @@
 // Package released_test runs today's binary together with the released ones, their programs against
 // today's packages and nodes, and today's binary on a store of each version. Clusters whose members
-// run different releases are tested by tests/cluster.
+// run different releases are tested by tests/cluster/upgrade.
 package released_test
 
 import (

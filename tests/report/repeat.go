@@ -19,7 +19,7 @@ type options struct {
 
 func optionsOf(args []string, getenv func(string) string) options {
 	prefix := ""
-	for _, name := range []string{"AGENTOS_LIFECYCLE_FEATURES", "AGENTOS_LIFECYCLE_TIME"} {
+	for _, name := range []string{"AGENTOS_LIFECYCLE_FEATURES", "AGENTOS_LIFECYCLE_TIME", "AGENTOS_TEST_MUTANTS"} {
 		if value := getenv(name); value != "" {
 			prefix += name + "=" + value + " "
 		}

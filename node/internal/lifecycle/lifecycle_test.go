@@ -33,7 +33,7 @@ import (
 	"github.com/nexixai/agentos/tests/seed"
 )
 
-// pinnedCases together find every bug of TestSeededBugs_Lifecycle in tests/cluster, which names the case
+// pinnedCases together find every bug of TestSeededBugs_Lifecycle in tests/mutants, which names the case
 // to add if they don't. A case changes only with its own features and those that are always enabled.
 var pinnedCases = []struct {
 	features string

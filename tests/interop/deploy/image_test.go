@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/interop/deploy/internal/deploytest"
 	"github.com/nexixai/agentos/tests/ports"
 )
 
@@ -32,7 +33,7 @@ func TestImage(t *testing.T) {
 	harness.Needs(t, "umoci", "runc")
 	harness.NeedsRoot(t)
 	dir := t.TempDir()
-	archive := build(t, dir, "1.2.0", "image") + ".image.tar"
+	archive := deploytest.Build(t, suite.Binary(t), dir, "1.2.0", "image") + ".image.tar"
 	index, err := layout.ImageIndexFromPath(filepath.Join(dir, "image"))
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +41,7 @@ func TestImage(t *testing.T) {
 	if err := validate.Index(index); err != nil {
 		t.Errorf("the layout: %v", err)
 	}
-	if err := validate.Image(must(tarball.ImageFromPath(archive, nil))); err != nil {
+	if err := validate.Image(deploytest.Must(tarball.ImageFromPath(archive, nil))); err != nil {
 		t.Errorf("the archive: %v", err)
 	}
 	bundle := filepath.Join(dir, "bundle")
@@ -52,7 +53,7 @@ func TestImage(t *testing.T) {
 		t.Fatal(err)
 	}
 	addBackup(t, filepath.Join(bundle, "rootfs"))
-	port := must(ports.Free(5))
+	port := deploytest.Must(ports.Free(5))
 	adapt(t, filepath.Join(bundle, "config.json"), port)
 	c := runContainer(t, bundle)
 	harness.Poll(bound, 50*time.Millisecond, func() bool {
@@ -87,7 +88,7 @@ func addBackup(t *testing.T, root string) {
 	if out.Code != 0 {
 		t.Fatalf("backup: exit code %d\n%s", out.Code, out.Stderr)
 	}
-	err := os.WriteFile(key, must(os.ReadFile(filepath.Join(d.Node().DataDir, "trust", "seal.key"))), 0o600)
+	err := os.WriteFile(key, deploytest.Must(os.ReadFile(filepath.Join(d.Node().DataDir, "trust", "seal.key"))), 0o600)
 	if err := errors.Join(err, os.Chown(backup, 65532, 65532), os.Chown(key, 65532, 65532)); err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +105,7 @@ type mount struct {
 // emptyDirs returns the emptyDir volumes that the StatefulSet mounts in a node's container.
 func emptyDirs(t *testing.T) (mounts []any) {
 	t.Helper()
-	set := must(newKinds(t).check(documents(t, files+"kubernetes/nodes.yaml")[0]))
+	set := deploytest.Must(newKinds(t).check(documents(t, files+"kubernetes/nodes.yaml")[0]))
 	for _, volume := range harness.At(set, "spec.template.spec.volumes").([]any) {
 		for _, m := range harness.At(set, "spec.template.spec.containers.0.volumeMounts").([]any) {
 			if harness.At(volume, "emptyDir") != nil && harness.At(volume, "name") == harness.At(m, "name") {
@@ -120,7 +121,7 @@ func emptyDirs(t *testing.T) (mounts []any) {
 func adapt(t *testing.T, name string, port int) {
 	t.Helper()
 	var config map[string]any
-	if err := json.Unmarshal(must(os.ReadFile(name)), &config); err != nil {
+	if err := json.Unmarshal(deploytest.Must(os.ReadFile(name)), &config); err != nil {
 		t.Fatal(err)
 	}
 	process := config["process"].(map[string]any)
@@ -139,7 +140,7 @@ func adapt(t *testing.T, name string, port int) {
 	config["linux"] = map[string]any{"namespaces": []any{ // not that of the network, so that the test reaches the node on loopback
 		map[string]any{"type": "mount"}, map[string]any{"type": "pid"}, map[string]any{"type": "ipc"}, map[string]any{"type": "uts"},
 	}}
-	if err := os.WriteFile(name, must(json.Marshal(config)), 0o600); err != nil {
+	if err := os.WriteFile(name, deploytest.Must(json.Marshal(config)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -181,7 +182,7 @@ func (c *container) user(t *testing.T) string {
 	if err := json.Unmarshal([]byte(out.Stdout), &state); err != nil {
 		t.Fatalf("runc state: %v\n%s", err, out.Stderr)
 	}
-	status := string(must(os.ReadFile(fmt.Sprintf("/proc/%d/status", state.Pid))))
+	status := string(deploytest.Must(os.ReadFile(fmt.Sprintf("/proc/%d/status", state.Pid))))
 	if uid := regexp.MustCompile(`(?m)^Uid:\s+(\d+)`).FindStringSubmatch(status); uid != nil {
 		return uid[1]
 	}

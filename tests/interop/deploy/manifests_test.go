@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/interop/deploy/internal/deploytest"
 )
 
 // The modules that hold the schemas. They are fetched like any module, and are no part of the program.
@@ -65,7 +66,7 @@ func TestScalingKeepsData(t *testing.T) {
 			} `yaml:"persistentVolumeClaimRetentionPolicy"`
 		}
 	}
-	if err := yaml.Unmarshal(must(os.ReadFile(files+"kubernetes/nodes.yaml")), &nodes); err != nil {
+	if err := yaml.Unmarshal(deploytest.Must(os.ReadFile(files+"kubernetes/nodes.yaml")), &nodes); err != nil {
 		t.Fatal(err)
 	}
 	if r := nodes.Spec.Retention; r.Scaled != "Retain" || r.Deleted != "Retain" {
@@ -78,9 +79,9 @@ func TestScalingKeepsData(t *testing.T) {
 // Requirements: N7, O8.
 func TestCompose(t *testing.T) {
 	t.Parallel()
-	text := must(os.ReadFile(files + "compose/compose.yaml"))
+	text := deploytest.Must(os.ReadFile(files + "compose/compose.yaml"))
 	c := jsonschema.NewCompiler()
-	schema := must(c.Compile(filepath.Join(module(t, composeGo), "schema/compose-spec.json")))
+	schema := deploytest.Must(c.Compile(filepath.Join(module(t, composeGo), "schema/compose-spec.json")))
 	var file any
 	if err := yaml.Unmarshal(text, &file); err != nil {
 		t.Fatal(err)
@@ -121,13 +122,13 @@ func TestCompose(t *testing.T) {
 func resources(t *testing.T, dir string) (names []string) {
 	t.Helper()
 	var kustomization struct{ Resources []string }
-	if err := yaml.Unmarshal(must(os.ReadFile(dir+"/kustomization.yaml")), &kustomization); err != nil {
+	if err := yaml.Unmarshal(deploytest.Must(os.ReadFile(dir+"/kustomization.yaml")), &kustomization); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range kustomization.Resources {
 		names = append(names, dir+"/"+name)
 	}
-	if found := must(filepath.Glob(dir + "/*.yaml")); len(names) == 0 || len(found) != len(names)+1 {
+	if found := deploytest.Must(filepath.Glob(dir + "/*.yaml")); len(names) == 0 || len(found) != len(names)+1 {
 		t.Errorf("the kustomization names %v, and the files are %v", names, found)
 	}
 	return names
@@ -147,7 +148,7 @@ func module(t *testing.T, version string) string {
 // documents returns the YAML documents of a file.
 func documents(t *testing.T, name string) (all [][]byte) {
 	t.Helper()
-	for text := range bytes.SplitSeq(must(os.ReadFile(name)), []byte("\n---\n")) {
+	for text := range bytes.SplitSeq(deploytest.Must(os.ReadFile(name)), []byte("\n---\n")) {
 		all = append(all, text)
 	}
 	return all
@@ -156,7 +157,7 @@ func documents(t *testing.T, name string) (all [][]byte) {
 // plain returns a value as JSON would have it, which is what schemas describe.
 func plain(t *testing.T, v any) any {
 	t.Helper()
-	return must(jsonschema.UnmarshalJSON(bytes.NewReader(must(json.Marshal(v)))))
+	return deploytest.Must(jsonschema.UnmarshalJSON(bytes.NewReader(deploytest.Must(json.Marshal(v)))))
 }
 
 // kinds compiles the schemas of Kubernetes' objects.
@@ -189,7 +190,7 @@ func (k kinds) check(text []byte) (map[string]any, error) {
 		}
 		k.compiled[version+kind] = schema
 	}
-	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(must(json.Marshal(object))))
+	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(deploytest.Must(json.Marshal(object))))
 	if err != nil {
 		return nil, err
 	}
@@ -227,7 +228,7 @@ func (k kinds) compile(version, kind string) (*jsonschema.Schema, error) {
 		return nil, fmt.Errorf("%s has no %s", version, kind)
 	}
 	c := jsonschema.NewCompiler()
-	strict := must(jsonschema.UnmarshalJSON(bytes.NewReader(must(json.Marshal(api)))))
+	strict := deploytest.Must(jsonschema.UnmarshalJSON(bytes.NewReader(deploytest.Must(json.Marshal(api)))))
 	if err := c.AddResource("memory:///"+name, strict); err != nil {
 		return nil, err
 	}

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/interop/deploy/internal/deploytest"
 )
 
 // TestPackages makes the packages, and installs, upgrades, removes and purges them with dpkg and rpm. A package that restarted the
@@ -24,7 +24,8 @@ func TestPackages(t *testing.T) {
 	harness.Needs(t, "dpkg", "rpm", "lintian", "useradd", "ldd", "chroot")
 	harness.NeedsRoot(t)
 	dir := t.TempDir()
-	before, after := build(t, dir, "1.2.0-rc1", "deb,rpm,tar"), build(t, dir, "1.2.0", "deb,rpm")
+	before := deploytest.Build(t, suite.Binary(t), dir, "1.2.0-rc1", "deb,rpm,tar")
+	after := deploytest.Build(t, suite.Binary(t), dir, "1.2.0", "deb,rpm")
 	t.Run("lintian", func(t *testing.T) {
 		t.Parallel()
 		if out := harness.Command(t, 5*time.Minute, "", nil, "lintian", "--fail-on", "error,warning", before+".deb"); out.Code != 0 {
@@ -33,14 +34,14 @@ func TestPackages(t *testing.T) {
 	})
 	t.Run("deb", func(t *testing.T) {
 		m := newMachine(t, "dpkg", "dpkg-deb", "dpkg-split", "tar", "rm", "diff", "install", "ldconfig", "start-stop-daemon")
-		m.write("/before.deb", string(must(os.ReadFile(before+".deb"))), 0o644)
-		m.write("/after.deb", string(must(os.ReadFile(after+".deb"))), 0o644)
+		m.write("/before.deb", string(deploytest.Must(os.ReadFile(before+".deb"))), 0o644)
+		m.write("/after.deb", string(deploytest.Must(os.ReadFile(after+".deb"))), 0o644)
 		dpkg := []string{"chroot", m.root, "dpkg", "--force-depends"} // its option --root would take users and groups from this machine
 		m.live(append(dpkg, "-i", "/before.deb"), append(dpkg, "-i", "/after.deb"), append(dpkg, "-r", "agentos"), append(dpkg, "-P", "agentos"))
 	})
 	t.Run("deb with linked data", func(t *testing.T) {
 		m := newMachine(t, "dpkg", "dpkg-deb", "dpkg-split", "tar", "rm", "diff", "install", "ldconfig", "start-stop-daemon")
-		m.write("/after.deb", string(must(os.ReadFile(after+".deb"))), 0o644)
+		m.write("/after.deb", string(deploytest.Must(os.ReadFile(after+".deb"))), 0o644)
 		m.write("/disk/data", "data", 0o600)
 		if err := os.Symlink("../../disk", filepath.Join(m.root, "/var/lib/agentos")); err != nil {
 			t.Fatal(err)
@@ -60,29 +61,12 @@ func TestPackages(t *testing.T) {
 		m.live(append(rpm, "-i", "--nodeps", before+".rpm"), append(rpm, "-U", "--nodeps", after+".rpm"), append(rpm, "-e", "agentos"), nil)
 	})
 	t.Run("again", func(t *testing.T) {
-		again := build(t, t.TempDir(), "1.2.0-rc1", "deb")
-		if !bytes.Equal(must(os.ReadFile(before+".deb")), must(os.ReadFile(again+".deb"))) {
+		again := deploytest.Build(t, suite.Binary(t), t.TempDir(), "1.2.0-rc1", "deb")
+		if !bytes.Equal(deploytest.Must(os.ReadFile(before+".deb")), deploytest.Must(os.ReadFile(again+".deb"))) {
 			t.Error("the same binary gives another package")
 		}
 	})
 	t.Run("tar", func(t *testing.T) { checkTar(t, dir, before+".tar.gz") })
-}
-
-// build makes the packages of one version from the binary under test, and returns their paths without the ending.
-func build(t *testing.T, dir, version, formats string) string {
-	t.Helper()
-	return buildFrom(t, must(harness.Root()), suite.Binary(t), dir, version, formats)
-}
-
-// buildFrom is build for another source tree and its binary.
-func buildFrom(t *testing.T, root, binary, dir, version, formats string) string {
-	t.Helper()
-	out := harness.Command(t, 10*time.Minute, root, nil, "go", "run", "./deploy/release", "-version", version, "-time", "2026-07-01T12:00:00Z",
-		"-maintainer", "AgentOS <agentos@localhost>", "-program", binary, "-formats", formats, "-out", dir, binary)
-	if out.Code != 0 {
-		t.Fatalf("release: exit code %d\n%s", out.Code, out.Stderr)
-	}
-	return filepath.Join(dir, "agentos-"+version+"-linux-"+runtime.GOARCH)
 }
 
 // checkTar compares the checksum, starts the program, and looks for the licences of all modules that it contains.
@@ -96,7 +80,7 @@ func checkTar(t *testing.T, dir, archive string) {
 			t.Fatalf("%v: exit code %d\n%s", argv, out.Code, out.Stderr)
 		}
 	}
-	notices := must(os.ReadFile(filepath.Join(into, "THIRD_PARTY_NOTICES")))
+	notices := deploytest.Must(os.ReadFile(filepath.Join(into, "THIRD_PARTY_NOTICES")))
 	info, err := buildinfo.ReadFile(filepath.Join(into, "agentos"))
 	if err != nil || len(info.Deps) == 0 {
 		t.Fatalf("the binary names no modules: %v", err)
@@ -125,11 +109,11 @@ func newMachine(t *testing.T, programs ...string) *machine {
 		}
 		for _, file := range strings.Fields(ldd.Stdout) {
 			if filepath.IsAbs(file) {
-				m.write(file, string(must(os.ReadFile(file))), 0o755)
+				m.write(file, string(deploytest.Must(os.ReadFile(file))), 0o755)
 			}
 		}
 	}
-	m.write("/bin/sh", string(must(os.ReadFile("/bin/sh"))), 0o755) // which command -v may find elsewhere
+	m.write("/bin/sh", string(deploytest.Must(os.ReadFile("/bin/sh"))), 0o755) // which command -v may find elsewhere
 	m.write("/usr/bin/systemctl", "#!/bin/sh\necho \"$*\" >>/called\n", 0o755)
 	m.write("/etc/passwd", "root:x:0:0:root:/root:/bin/sh\n", 0o644)
 	m.write("/etc/group", "root:x:0:\n", 0o644)
@@ -182,14 +166,14 @@ func (m *machine) live(install, upgrade, remove, purge []string) {
 	m.run("install", "systemctl enable --now agentos", "daemon-reload\n", install...)
 	m.run("check the settings", "", "", "chroot", m.root, "/usr/bin/agentos", "node", "config", "--check", "--config", settings)
 	for name, mode := range map[string]os.FileMode{filepath.Dir(settings): 0o750, settings: 0o640} {
-		info := must(os.Stat(filepath.Join(m.root, name)))
+		info := deploytest.Must(os.Stat(filepath.Join(m.root, name)))
 		stat := info.Sys().(*syscall.Stat_t)
 		if group := fmt.Sprintf("\nagentos:x:%d:", stat.Gid); info.Mode().Perm() != mode || stat.Uid != 0 || !strings.Contains(m.read("/etc/group"), group) {
 			t.Errorf("%s has mode %o and belongs to %d:%d", name, info.Mode().Perm(), stat.Uid, stat.Gid)
 		}
 	}
 
-	data := must(os.Stat(filepath.Join(m.root, "/var/lib/agentos")))
+	data := deploytest.Must(os.Stat(filepath.Join(m.root, "/var/lib/agentos")))
 	owner := fmt.Sprintf("\nagentos:!:%d:", data.Sys().(*syscall.Stat_t).Uid) // the machine has no /etc/shadow
 	if data.Mode().Perm() != 0o700 || !strings.Contains(m.read("/etc/passwd"), owner) {
 		t.Errorf("got a data directory with the mode %o of the user %q, want 700 of agentos", data.Mode().Perm(), owner)

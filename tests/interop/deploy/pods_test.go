@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/interop/deploy/internal/deploytest"
 	"github.com/nexixai/agentos/tests/ports"
 )
 
@@ -38,7 +39,7 @@ func TestKubernetes_Pods(t *testing.T) {
 	p := &pods{keys: filepath.Join(dir, "acme/keys"), data: dir}
 	answers := "organization: acme\nnodes:\n"
 	for _, name := range names {
-		p.ports = append(p.ports, must(ports.Free(7)))
+		p.ports = append(p.ports, deploytest.Must(ports.Free(7)))
 		answers += "  " + name + ": " + name + ".agentos-members\n"
 	}
 	if err := os.WriteFile(filepath.Join(dir, "acme.yaml"), []byte(answers), 0o600); err != nil {
@@ -54,12 +55,12 @@ func TestKubernetes_Pods(t *testing.T) {
 	}
 	run("up", "--mode", "prod", "--answers", "acme.yaml")
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(must(os.ReadFile(filepath.Join(p.keys, "api.crt"))))
+	roots.AppendCertsFromPEM(deploytest.Must(os.ReadFile(filepath.Join(p.keys, "api.crt"))))
 	p.https = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}, Timeout: 5 * time.Second}
 
 	schemas := newKinds(t)
-	p.args = arguments(must(schemas.check(documents(t, files+"kubernetes/nodes.yaml")[0])))[0]
-	job := arguments(must(schemas.check(documents(t, files+"kubernetes/init/job.yaml")[0])))[0]
+	p.args = arguments(deploytest.Must(schemas.check(documents(t, files+"kubernetes/nodes.yaml")[0])))[0]
+	job := arguments(deploytest.Must(schemas.check(documents(t, files+"kubernetes/init/job.yaml")[0])))[0]
 	nodes := p.start(t, names)
 	harness.Poll(bound, 200*time.Millisecond, func() bool { // as the job tries again
 		out := harness.Command(t, bound, dir, nil, append([]string{suite.Binary(t)}, p.onLoopback(job, 0)...)...)
@@ -95,7 +96,7 @@ func TestKubernetes_Pods(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		job := arguments(must(schemas.check(documents(t, files+"kubernetes/"+procedure.job+"/job.yaml")[0])))[0]
+		job := arguments(deploytest.Must(schemas.check(documents(t, files+"kubernetes/"+procedure.job+"/job.yaml")[0])))[0]
 		argv := append([]string{"sh", "-c", `cat acme.backup | "$@"`, "sh", suite.Binary(t)}, p.onLoopback(job, 0)...)
 		if out := harness.Command(t, bound, dir, []string{"AGENTOS_DATA_DIR=" + names[0]}, argv...); out.Code != 0 {
 			t.Fatalf("the job %s: exit code %d\n%s", procedure.job, out.Code, out.Stderr)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/tests/harness"
+	"github.com/nexixai/agentos/tests/interop/deploy/internal/deploytest"
 )
 
 const unit = files + "package/agentos.service"
@@ -39,7 +40,7 @@ func TestUnit(t *testing.T) {
 	if said := verify(strings.Replace(string(text), "Restart=", "Restrt=", 1)); !strings.Contains(said, "Restrt") {
 		t.Errorf("a misspelt option is not noticed: %q", said)
 	}
-	out := harness.Command(t, bound, t.TempDir(), nil, "systemd-analyze", "security", "--offline=true", "--threshold=20", must(filepath.Abs(unit)))
+	out := harness.Command(t, bound, t.TempDir(), nil, "systemd-analyze", "security", "--offline=true", "--threshold=20", deploytest.Must(filepath.Abs(unit)))
 	if out.Code != 0 {
 		t.Errorf("systemd-analyze security: exit code %d\n%s%s", out.Code, out.Stdout, out.Stderr)
 	}
@@ -81,7 +82,7 @@ func TestUnit_SystemCalls(t *testing.T) {
 	n.Stop(t)
 	var used []string // strace writes them after the node has ended
 	harness.Poll(bound, 50*time.Millisecond, func() bool {
-		used = strings.Fields(string(must(os.ReadFile(trace))))
+		used = strings.Fields(string(deploytest.Must(os.ReadFile(trace))))
 		return slices.Contains(used, "total")
 	})
 	if !slices.Contains(used, "fdatasync") && !slices.Contains(used, "fsync") {
@@ -112,11 +113,4 @@ func systemCalls(t *testing.T, set string) (calls []string) {
 		}
 	}
 	return calls
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }

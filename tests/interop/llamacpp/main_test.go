@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	suite   = harness.Suite{Target: "make faults PART=programs"}
+	suite   = harness.Suite{Target: "make faults PART=interop/llamacpp"}
 	starter harness.Starter
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-var suite = harness.Suite{Target: "make faults PART=programs"}
+var suite = harness.Suite{Target: "make faults PART=interop/mcpconformance"}
 
 func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
 

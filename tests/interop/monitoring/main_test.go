@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	suite   = harness.Suite{Target: "make faults PART=programs"}
+	suite   = harness.Suite{Target: "make faults PART=interop/monitoring"}
 	starter harness.Starter
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/nexixai/agentos/tests/harness"
 )
 
-var suite = harness.Suite{Target: "make faults PART=programs"}
+var suite = harness.Suite{Target: "make faults PART=interop/tools"}
 
 func TestMain(m *testing.M) { os.Exit(suite.Run(m)) }
 
