@@ -10,7 +10,7 @@ import (
 // layers lists the top-level directories, and a package that has its own place: a package may import only from its own layer and from
 // those before it. The reason is that of the layer's place.
 var layers = []struct{ name, why string }{
-	{"internal", "it knows nothing of the domain"},
+	{"internal", "several layers share it"},
 	{"fault", "it only makes the error type public"},
 	{"storage", "it stores bytes and must not know what they mean"},
 	{"feature", "every package that writes to the store asks it what the cluster's members can read"},
