@@ -135,6 +135,7 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"runs/{run}/definition",    // its candidate, which is exported with the run, or its pinned revision
 		t+"runs/{run}/revisions",     // the revisions that it has used before the latest
 		t+"runs/{run}/values",        // what the placeholders stand for that its executor has got
+		t+"runs/{run}/names",         // of those who have resolved its calls, which are exported with the run
 		t+"runs/{run}/received/{sequence}",
 		t+"runs/{run}/replays/{ms}/{replay}",
 		t+"runs/{run}/ended-calls/{call}",
@@ -149,7 +150,8 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"run-conversation/{first run}/{ms}/{run}",
 		t+"run-parent/{parent}/{ms}/{run}",
 		t+"run-call/{ms}/{run}/{call}",
-		t+"run-key/{hash}", // idempotency keys
+		t+"run-key/{hash}",   // idempotency keys
+		t+"run-retry/{hash}", // the runs of events with one input, which a client may send again
 		t+"quota/grant/{peering}/{origin tenant}",
 		t+"grant-run/{peering}/{origin tenant}/{child or held or upload}/{ms}/{run}",
 		t+"tool-offers/{queue}",
