@@ -104,7 +104,7 @@ func TestCellFormat(t *testing.T) {
 // Each value that LibreOffice displays in a workbook is in the passages.
 func TestLibreOffice_displayedValues(t *testing.T) {
 	form.RequireLong(t)
-	harness.Needs(t, "soffice")
+	harness.NeedsOptional(t, "soffice")
 
 	var codes, styles, rows string
 	for i, c := range displayedNumbers {

@@ -35,8 +35,8 @@ func Needs(tb testing.TB, tools ...string) {
 	}
 }
 
-// NeedsOptional is like Needs, but skips in every form. It is for a large tool that one test of a
-// product's package needs, whose other tests must pass without it.
+// NeedsOptional is like Needs, but skips in every form. It is for a large tool that a few tests of a
+// product's package need, whose other tests must pass without it.
 func NeedsOptional(tb testing.TB, tool string) {
 	tb.Helper()
 	if _, err := exec.LookPath(tool); err != nil {
