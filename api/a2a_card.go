@@ -104,7 +104,7 @@ func (c *call) card(tenantID, agentID string, shown func(*agent.Agent) bool) err
 	}
 	h, etag := c.w.Header(), fmt.Sprintf(`"%x"`, sum[:16])
 	h.Set("Cache-Control", fmt.Sprintf("%s, max-age=%d", audience, cardMaxAge))
-	h.Add("Vary", "Authorization, X-API-Key, X-Tenant-Id, X-Forwarded-Proto")
+	h.Add("Vary", "Authorization, X-API-Key, X-Tenant-Id, X-Forwarded-Proto, X-Forwarded-Host")
 	h.Set("ETag", etag)
 	h.Set("Last-Modified", a.modified.UTC().Format(http.TimeFormat))
 	if c.notModified(etag) || c.notModifiedSince(a.modified) {

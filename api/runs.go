@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
@@ -24,7 +25,35 @@ func (c *call) createRun() error {
 	if err := c.awaitUnlessDryRun(req.Options.DryRun); err != nil {
 		return err
 	}
-	return c.create(agentID, req, c.meta())
+
+	meta := c.meta()
+	meta.Retries = c.query.Get("retry_of")
+	if meta.Retries != "" {
+		if err := c.checkRetried(agentID, meta.Retries); err != nil {
+			return err
+		}
+	}
+	return c.create(agentID, req, meta)
+}
+
+// checkRetried returns an error unless the caller may name a run as the one that it retries.
+func (c *call) checkRetried(agentID, runID string) error {
+	owner, err := c.s.o.RunQueries.Owner(c.ctx(), storage.Read{}, c.auth.TenantID, runID)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	if err != nil || !ownership.Sees(c.auth, owner) {
+		return fault.New(fault.NotFound, "retry_of must name an existing run.").With("field", "retry_of")
+	}
+
+	earlier, _, err := c.s.o.RunQueries.Get(c.ctx(), storage.Read{}, c.auth.TenantID, runID)
+	if err != nil {
+		return err
+	}
+	if earlier.AgentID != agentID {
+		return fault.Invalid("retry_of", "retry_of must name a run of the same agent.")
+	}
+	return nil
 }
 
 // create responds with the run that a decoded request creates, or with its dry run.

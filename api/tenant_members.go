@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -35,7 +36,7 @@ func (c *call) checkOwnership() (err error) {
 }
 
 // shownRun gives a turn of the caller's own conversation the id that the caller has chosen, and removes
-// a principal that the caller may not see. r may be nil.
+// the principals that the caller may not see. r may be nil.
 func (c *call) shownRun(r *run.Run) *run.Run {
 	if r == nil {
 		return nil
@@ -44,9 +45,12 @@ func (c *call) shownRun(r *run.Run) *run.Run {
 	if query.KnowsByName(c.auth, r) {
 		r.ConversationID = r.ConversationName
 	}
-	if c.peer != nil || !c.auth.SeesPrincipal(r.PrincipalID) {
-		r.PrincipalID = ""
+
+	hidden := func(principalID, _ string) bool { return c.peer != nil || !c.auth.SeesPrincipal(principalID) }
+	if hidden(r.PrincipalID, r.PrincipalName) {
+		r.PrincipalID, r.PrincipalName = "", ""
 	}
+	maps.DeleteFunc(r.ApproverNames, hidden)
 	return r
 }
 

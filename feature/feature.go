@@ -169,6 +169,10 @@ const (
 	Transcripts    Feature = 21 // stateless and repeat_message in the config of an outside agent
 
 	RouteFailover Feature = 21 // a route's on_failure, slow_after_ms and sticky
+
+	RetryLinks     Feature = 21 // a run names the run that has retried it
+	ApproverNames  Feature = 21 // a run keeps the names of those who have resolved its calls
+	PurchaseTotals Feature = 21 // the cluster's purchases from peers are summed by day
 )
 
 // The keys that a gate reads. Package peer/registry writes them.

@@ -120,6 +120,14 @@ tests:
     promql_expr_test:
       - {eval_time: 50m, expr: 'count(ALERTS{alertname="AgentOSCertificateExpiring", alertstate="firing"})', exp_samples: []}
       - {eval_time: 80m, expr: 'count(ALERTS{alertname="AgentOSCertificateExpiring", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+  - interval: 1m # a certificate of 72 hours, which has 18 hours left after the first hour, and is then renewed
+    input_series:
+      - {series: 'agentos_certificate_expiration_timestamp_seconds{job="agentos", instance="a", certificate="api"}', values: '68400x90 264600x30'}
+      - {series: 'agentos_certificate_lifetime_seconds{job="agentos", instance="a", certificate="api"}', values: '259200x120'}
+    promql_expr_test:
+      - {eval_time: 50m, expr: 'count(ALERTS{alertname="AgentOSCertificateExpiring", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 80m, expr: 'count(ALERTS{alertname="AgentOSCertificateExpiring", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 100m, expr: 'count(ALERTS{alertname="AgentOSCertificateExpiring", alertstate="firing"})', exp_samples: []}
   - interval: 1m
     input_series:
       - {series: 'agentos_backup_last_success_timestamp_seconds{job="agentos", instance="a", target="nightly"}', values: '0x200'}

@@ -119,3 +119,19 @@ func (n *Node) caWarnings() []string {
 		"joining nodes will reject the CA. If the clock is correct, replace the CA: agentos cluster rotate-ca", n.dir.id.StackID,
 		authorities[0].NotBefore.Format(time.RFC3339), authorities[0].NotAfter.Format(time.RFC3339))}
 }
+
+// renewalWarnings returns a warning if the node should have renewed its certificate by now. It allows
+// for an election, or for a tenth of the remaining time if that is less.
+func (n *Node) renewalWarnings() []string {
+	credentials := n.cluster.credentials.tls
+	due := credentials.RenewAt()
+	expires := credentials.Leaf().NotAfter
+
+	grace := min(time.Minute, expires.Sub(due)/10)
+	caIsInvalid := len(n.caWarnings()) > 0 // no renewal would help
+	if time.Since(due) < grace || caIsInvalid {
+		return nil
+	}
+	return []string{fmt.Sprintf("Node %s should have renewed its certificate at %s, and it is valid until %s. "+
+		"The node's log has the reason.", n.dir.id.StackID, due.Format(time.RFC3339), expires.Format(time.RFC3339))}
+}

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/id"
 	"github.com/nexixai/agentos/internal/textfile"
 	"github.com/nexixai/agentos/node/internal/datadir"
@@ -235,34 +234,6 @@ func (n *Node) issueCredentials(ca *trust.Authority, record *registry.Cluster, k
 		return err
 	}
 	return n.writeCredentials(append(cert, record.Endorsements()...), record.Bundle(), gossipKeys)
-}
-
-// authority creates the organisation's CA, or reads the configured one.
-func (n *Node) authority() (*trust.Authority, error) {
-	if n.o.CACertFile == "" {
-		return trust.NewAuthority(n.o.Organization, n.o.TrustDomain, time.Now())
-	}
-	if n.o.CAKeyFile == "" {
-		return nil, &FieldError{"ca-key-file", "is required with --ca-cert-file on the first node, which signs the other " +
-			"nodes' certificates", ""}
-	}
-	cert, err := textfile.Read(n.o.CACertFile)
-	if err != nil {
-		return nil, &FieldError{"ca-cert-file", err.Error(), ""}
-	}
-	key, err := n.readSecret("ca-key-file", n.o.CAKeyFile)
-	if err != nil {
-		return nil, err
-	}
-	a, err := trust.OpenAuthority(cert, key)
-	if err != nil {
-		return nil, &FieldError{"ca-cert-file", fault.Of(err).Message, ""}
-	}
-	if a.TrustDomain() != n.o.TrustDomain {
-		return nil, &FieldError{"trust-domain", fmt.Sprintf("%q doesn't match the CA's trust domain %q",
-			n.o.TrustDomain, a.TrustDomain()), "use --trust-domain " + a.TrustDomain()}
-	}
-	return a, nil
 }
 
 func (n *Node) firstGossipKey() ([]byte, error) {

@@ -100,12 +100,23 @@ func (w *uninitialized) initialize(ctx context.Context, call *initCall) bool {
 			return true
 		}
 		w.n.log.Error("failed to create cluster", zap.Error(err))
-		err = fault.New(fault.Unavailable, "Node %s failed to create the cluster; see its log.",
-			w.req.Member.StackID).With("service", "cluster").Because(err)
+		err = w.creationError(err)
 	}
 	w.initializing.Store(false)
 	call.refuse(err)
 	return false
+}
+
+// creationError returns what the operator is told when the cluster could not be created. The errors of
+// settings for secrets may quote a command's output, so only the log has those.
+func (w *uninitialized) creationError(cause error) error {
+	stackID := w.req.Member.StackID
+	if invalid := w.n.o.CheckCA(); invalid != nil {
+		return fault.New(fault.InvalidRequest, "Node %s can't create the cluster: %v.", stackID, invalid).Because(cause)
+	}
+
+	return fault.New(fault.Unavailable, "Node %s failed to create the cluster; see its log.", stackID).
+		With("service", "cluster").Because(cause)
 }
 
 // checkNoCluster returns an error unless all other nodes have proved that they belong to no cluster. The node says that it is initializing

@@ -74,25 +74,38 @@ func (n *Node) certificateMetrics(set metric.Set) {
 		set("certificate_expiration_timestamp_seconds", "Unix time at which a certificate expires: the node's, the CA's or the API's.",
 			float64(at.Unix()), "certificate", certificate)
 	}
+	lasts := func(certificate string, cert *x509.Certificate) {
+		set("certificate_lifetime_seconds", "Length of a certificate's validity period: the node's, the CA's or the API's.",
+			float64(cert.NotAfter.Unix()-cert.NotBefore.Unix()), "certificate", certificate)
+	}
+
 	credentials := n.cluster.credentials.tls
 	ends("node", credentials.Leaf().NotAfter)
+	lasts("node", credentials.Leaf())
 	set("certificate_renewal_timestamp_seconds", "Unix time at which this node's certificate is due for renewal.", float64(credentials.RenewAt().Unix()), "certificate", "node")
-	if end := latestEnd(credentials.BundlePEM()); !end.IsZero() {
-		ends("ca", end)
+	if ca := lastToExpire(credentials.BundlePEM()); ca != nil {
+		ends("ca", ca.NotAfter)
+		lasts("ca", ca)
 	}
 	if n.certs != nil {
-		ends("api", n.certs.current.Load().Leaf.NotAfter)
+		leaf := n.certs.current.Load().Leaf
+		ends("api", leaf.NotAfter)
+		lasts("api", leaf)
 	}
 }
 
-// latestEnd returns when the last certificate of a bundle ends. The bundle keeps former ones.
-func latestEnd(bundle []byte) (end time.Time) {
+// lastToExpire returns the certificate of a bundle that ends last, or nil. The bundle keeps former ones.
+func lastToExpire(bundle []byte) (last *x509.Certificate) {
 	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && cert.NotAfter.After(end) {
-			end = cert.NotAfter
+		cert, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			continue
+		}
+		if last == nil || cert.NotAfter.After(last.NotAfter) {
+			last = cert
 		}
 	}
-	return end
+	return last
 }
 
 func (n *Node) clusterMetrics() {

@@ -38,9 +38,10 @@ type tenantFigures struct {
 }
 
 type tenantFigure struct {
-	activeRuns float64
-	runBytes   int64
-	quotas     map[string]float64 // the share of each limit that is used; the highest, if several tenants have the label
+	activeRuns  float64
+	waitingRuns int64
+	runBytes    int64
+	quotas      map[string]float64 // the share of each limit that is used; the highest, if several tenants have the label
 }
 
 func newTenantMetrics(n *Node) *tenantMetrics {
@@ -61,6 +62,8 @@ func (t *tenantMetrics) collect(set metric.Set) {
 	f := t.figures()
 	for tenant, one := range f.tenants {
 		set("tenant_active_runs", "Run slots that a tenant uses; a run that waits for a person has none.", one.activeRuns, "tenant", tenant)
+		set("tenant_waiting_runs", "Runs of a tenant that wait without a slot, for example for a person.",
+			float64(one.waitingRuns), "tenant", tenant)
 		set("tenant_run_storage_bytes", "Estimated disk space used by a tenant's runs on this node.", float64(one.runBytes), "tenant", tenant)
 		for name, used := range one.quotas {
 			set("tenant_quota_used_ratio", "Fraction of a tenant's quota that is used.", used, "tenant", tenant, "quota", name)
@@ -148,6 +151,13 @@ func (t *tenantMetrics) add(f *tenantFigures, r storage.Reader, tenant *tenancy.
 	if exhausted {
 		f.exhausted++
 	}
+
+	waiting, err := quota.WaitingRuns(r, tenant.ID)
+	if err != nil {
+		return err
+	}
+	one.waitingRuns += waiting
+
 	size, err := t.n.w.replica.Size(run.KeyRange(tenant.ID))
 	if err != nil {
 		return err

@@ -46,7 +46,8 @@ var sections = []struct {
 		{
 			Name: "trusted-proxies",
 			Doc: "Addresses or networks of reverse proxies, separated by commas. For their requests, the client's " +
-				"address in the audit log and in rate limits comes from X-Forwarded-For. None when left out.",
+				"address in the audit log and in rate limits comes from X-Forwarded-For. If a proxy has " +
+				"replaced Host with the node's own address, links use X-Forwarded-Host. None when left out.",
 		},
 		{Name: "federation-listen", Default: ":8421", Doc: "Address for the nodes of other organisations. Mutual TLS only."},
 		{Name: "federation-advertise", Doc: "HOST:PORT at which peers reach the federation listener, or none if they can't: the node then opens a tunnel to each peer."},

@@ -114,7 +114,7 @@ var (
 		"tenancy.tenant.export", "tenancy.tenant.status", "tenancy.tenant.entries", "tenancy.tenant.again",
 		// Ending runs, which keep their files and their tenant from being deleted.
 		"run.cancel", "run.overrun", "run.hand_back", "run.take_back", "run.let_go", "run.give_up", "run.told",
-		"run.origin_told", "session.end", "forward.cancel", "run.count_trends",
+		"run.origin_told", "session.end", "forward.cancel", "run.count_trends", "run.sum_purchases",
 		// The results of calls that were in progress, which would otherwise be overcharged, repeated or lost.
 		"model.settle", "model.block", "run.settle", "webhook.record", "tool.tokens.swap",
 		// Moving files to a bucket.

@@ -97,6 +97,8 @@ type Requester struct {
 	Organization string `json:"organization"`
 	// PrincipalID is the run's creator. For a peer's run it ends with "@" and the peer's trust domain.
 	PrincipalID string `json:"principal_id"`
+	// PrincipalName is the name that the creator's credential gave it. Peers send none.
+	PrincipalName string `json:"principal_name,omitempty"`
 	// UserID is the user_id of the run's context, which the creator chooses freely.
 	UserID string `json:"user_id,omitempty"`
 }

@@ -349,6 +349,12 @@ type Meta struct {
 	EventKey string
 	// RetryOf is the event's failed run, from which the new run takes EventKey over.
 	RetryOf string
+	// TriggerID is the event's trigger. EventMayRetry says that a repetition of the event may retry the run.
+	TriggerID     string
+	EventMayRetry bool
+	// Retries is the ended run whose work the new one does again. Whoever sets it has checked that the
+	// caller may see that run.
+	Retries string
 
 	// Candidate is a valid definition that takes the place of the agent's, and Replay makes the run a
 	// replay. Either keeps the run in this cluster. Neither is part of Request, which partners send.

@@ -140,6 +140,13 @@ type Run struct {
 	Buyer        string `json:"buyer,omitempty"`
 	// PrincipalID is the creator of the run, or of the run above it.
 	PrincipalID string `json:"principal_id,omitempty"`
+	// PrincipalName is the name that its credential gave it then.
+	PrincipalName string `json:"principal_name,omitempty"`
+	// ApproverNames has the names of those who have resolved the run's calls, by principal id. Set by Get only.
+	ApproverNames map[string]string `json:"approver_names,omitempty"`
+	// TriggerID is the trigger whose event has started the run, and RetriedBy the run that does its work again.
+	TriggerID string `json:"trigger_id,omitempty"`
+	RetriedBy string `json:"retried_by,omitempty"`
 	// ConversationName is the id in the request. For a tenant member, ConversationID is derived from it.
 	ConversationName string `json:"-"`
 

@@ -95,9 +95,11 @@ func (s *Service) confirm(ctx context.Context, v *stored) error {
 // accept creates the run of a verified event, unless the event is a duplicate or doesn't match.
 func (s *Service) accept(ctx context.Context, v *stored, e *trigger.Event, meta run.Meta) (result trigger.Result, err error) {
 	meta.EventKey = e.Key(v.ID)
+	meta.TriggerID = v.ID
+	meta.EventMayRetry = e.MayRetry(v.Event)
 	matches := s.match(v, e) == nil
 
-	earlier, retries, err := s.earlierRun(ctx, v, meta.EventKey, matches && e.MayRetry(v.Event))
+	earlier, retries, err := s.earlierRun(ctx, v, meta.EventKey, matches && meta.EventMayRetry)
 	switch {
 	case err != nil:
 		return result, err

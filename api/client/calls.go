@@ -44,6 +44,8 @@ type Requester struct {
 	Organization string `json:"organization"` // the peer that forwarded the run, or the node's own
 	PrincipalID  string `json:"principal_id"`
 	UserID       string `json:"user_id"` // from the run's context, as its creator states it; may be ""
+	// PrincipalName is the creator's name, if it has one. People may choose their names, so show the id beside it.
+	PrincipalName string `json:"principal_name,omitempty"`
 }
 
 // Resolution is the outcome that somebody gave a call.

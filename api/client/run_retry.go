@@ -1,6 +1,26 @@
 package client
 
-import "strings"
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+)
+
+// RetryRun creates a run with r's Request, and makes it r's RetriedBy. r has to come from GetRun.
+func (c *Client) RetryRun(ctx context.Context, r *Run) (*Run, error) {
+	body := r.Request()
+	body.Input.Type = cmp.Or(body.Input.Type, "text")
+
+	create, err := at(http.MethodPost, "/v1/agents/{agent_id}/runs", body, r.AgentID)
+	if err != nil {
+		return nil, err
+	}
+
+	create.Query = url.Values{"retry_of": {r.ID}}
+	return request[Run](ctx, c.keyed(), create, "run")
+}
 
 // Request returns the request that creates another run like r, with the same restrictions on its tools,
 // cost and data. r has to come from GetRun, because lists leave these out.

@@ -191,6 +191,13 @@ type Run struct {
 	Buyer        string `json:"buyer,omitempty"`
 	// PrincipalID is the run's creator; "" if the caller may not see it.
 	PrincipalID string `json:"principal_id,omitempty"`
+	// PrincipalName is its name, if it has one. People may choose their names, so show the id beside it.
+	PrincipalName string `json:"principal_name,omitempty"`
+	// ApproverNames has the names of those who have resolved the run's calls, by principal id; not included in lists.
+	ApproverNames map[string]string `json:"approver_names,omitempty"`
+	// TriggerID is the trigger whose event has started the run, and RetriedBy the run that does its work again.
+	TriggerID string `json:"trigger_id,omitempty"`
+	RetriedBy string `json:"retried_by,omitempty"`
 
 	// Unrestored counts the placeholders that Output has in place of their values.
 	Unrestored int `json:"unrestored_placeholders,omitempty"`

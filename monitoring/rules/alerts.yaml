@@ -110,8 +110,11 @@ groups:
           runbook_url: '{{ with query "agentos_api_info" }}{{ . | first | label "url" }}{{ end }}/runbooks/AgentOSCertificateNotRenewed'
       - alert: AgentOSCertificateExpiring
         expr: |-
-          agentos_certificate_expiration_timestamp_seconds{certificate="api"} - time() < 14 * 86400
-          or agentos_certificate_expiration_timestamp_seconds{certificate="ca"} - time() < 180 * 86400
+          (
+            agentos_certificate_expiration_timestamp_seconds{certificate="api"} - time() < 14 * 86400
+            or agentos_certificate_expiration_timestamp_seconds{certificate="ca"} - time() < 180 * 86400
+          )
+          unless agentos_certificate_expiration_timestamp_seconds - time() > agentos_certificate_lifetime_seconds / 4
         for: 10m
         labels: {severity: warning}
         annotations:

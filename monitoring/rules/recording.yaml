@@ -27,5 +27,7 @@ groups:
         expr: max by (job) (agentos_queue_depth)
       - record: job_tenant:agentos_tenant_active_runs:max
         expr: max by (job, tenant) (agentos_tenant_active_runs)
+      - record: job_tenant:agentos_tenant_waiting_runs:max
+        expr: max by (job, tenant) (agentos_tenant_waiting_runs)
       - record: job_tenant_quota:agentos_tenant_quota_used_ratio:max
         expr: max by (job, tenant, quota) (agentos_tenant_quota_used_ratio)

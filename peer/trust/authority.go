@@ -12,7 +12,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
-	"net"
 	"net/url"
 	"strings"
 	"time"
@@ -105,6 +104,15 @@ func authorityDomain(cert *x509.Certificate) (string, error) {
 	return cert.URIs[0].Host, nil
 }
 
+// TrustDomainOf returns the trust domain of a CA's PEM certificate.
+func TrustDomainOf(certPEM []byte) (string, error) {
+	cert, err := ParseCertificate(certPEM)
+	if err != nil {
+		return "", err
+	}
+	return authorityDomain(cert)
+}
+
 // TrustDomain returns the domain this authority signs for.
 func (a *Authority) TrustDomain() string { return a.trustDomain }
 
@@ -127,7 +135,8 @@ type Request struct {
 	ID ID
 	// Public is the subject's public key; the private key never leaves the subject.
 	Public crypto.PublicKey
-	// Hosts are the names and addresses that others dial; only used for nodes.
+	// Hosts are the names and addresses that others dial; only used for nodes. Those that the
+	// CA's name constraints forbid are omitted, because they would make the certificate invalid.
 	Hosts []string
 	// Life is how long the certificate is valid; zero means CertificateLife.
 	Life time.Duration
@@ -161,11 +170,9 @@ func (a *Authority) Sign(r Request, now time.Time) ([]byte, error) {
 	}
 	if r.ID.Role == Node {
 		tmpl.ExtKeyUsage = append(tmpl.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
-		for _, h := range r.Hosts {
-			if ip := net.ParseIP(h); ip != nil {
-				tmpl.IPAddresses = append(tmpl.IPAddresses, ip)
-			} else if h != "" {
-				tmpl.DNSNames = append(tmpl.DNSNames, h)
+		for _, host := range r.Hosts {
+			if a.permits(host) {
+				addHost(tmpl, host)
 			}
 		}
 	}

@@ -61,8 +61,13 @@ func (c *Charge) Lower(tx storage.Tx, costNUSD int64) error {
 		return err
 	}
 	excess := max(c.Usage.CostNUSD-max(costNUSD, 0), 0)
+	before := row.cost
 	row.remove(tally{cost: excess, estimated: tallyOf(&c.Usage).estimated})
 	row.write(tx, key)
+	if err := notePurchase(tx, c.TenantID, cmp.Or(c.Booked, c.Made), &c.Usage, row.cost-before); err != nil {
+		return err
+	}
+
 	if err := c.Holds.Settle(tx, c.TenantID, c.Usage.PrincipalID, 0, -excess); err != nil {
 		return err
 	}
@@ -130,6 +135,9 @@ func Rebook(tx storage.Tx, tenantID string, at time.Time, u *Usage, buyer budget
 		if err := principal.Adjust(tx, by, at, -part); err != nil {
 			return err
 		}
+	}
+	if err := notePurchase(tx, tenantID, at, u, -taken); err != nil {
+		return err
 	}
 	return cmp.Or(err, h.refund(tx, tenantID, func(s *spend) { s.cost = max(s.cost-taken, 0) }), adjust(-taken))
 }

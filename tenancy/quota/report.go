@@ -97,7 +97,7 @@ func DeclareKinds(reg *storage.Registry) {
 	const t = "tenant/{tenant}/"
 	tenancy.DeclareExported(reg, "usage", t+"usage/day/{day}/{principal}/{agent}/{model}/{operation}", exportRow)
 	tenancy.DeclareExported(reg, "sale", t+salesPattern, exportSale)
-	tenancy.Platform.Declare(reg, totalKeys+"{day}")
+	tenancy.Platform.Declare(reg, totalKeys+"{day}", purchaseKeys+"{day}/{seller}", summedKey)
 	tenancy.Derived.Declare(reg, t+"budget/{window}/{label}", t+"reservation/{id}",
 		t+"quota/runs", t+"quota/waiting", t+"quota/tools", t+"quota/models", t+"quota/files", t+"quota/responses",
 		t+"quota/grant-budget/{peering}/{origin tenant}")

@@ -1,8 +1,6 @@
 package quota
 
 import (
-	"path"
-	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/storage"
@@ -30,22 +28,6 @@ func EachTotal(r storage.Reader, from, to time.Time, visit func(day string, cost
 		var cost, revenue int64
 		if parseNumbers(value, &cost, &revenue) == nil {
 			visit(key[len(totalKeys):], cost, revenue)
-		}
-		return true
-	})
-}
-
-// EachPurchase visits what a tenant has bought from peers, in nano-dollars, from the day of from to that of to.
-func EachPurchase(r storage.Reader, tenantID string, from, to time.Time, visit func(seller string, cost int64)) error {
-	return r.Scan(rows(tenantID, from.UTC(), windowAt("day", to).end), func(key string, value []byte) bool {
-		key, bought := strings.CutSuffix(key, "/"+BoughtRun)
-		if !bought {
-			return true
-		}
-
-		if seller, ok := strings.CutPrefix(nameOf(path.Base(key)), PeerModels); ok {
-			t, _ := parseTally(value) // usage reports name a damaged row
-			visit(seller, t.cost)
 		}
 		return true
 	})

@@ -64,9 +64,11 @@ func book(tx storage.Tx, tenantID string, at time.Time, u *Usage) error {
 	if err != nil {
 		return err
 	}
+
+	before := t.cost
 	t.add(tallyOf(u))
 	t.write(tx, key)
-	return nil
+	return notePurchase(tx, tenantID, at, u, t.cost-before)
 }
 
 // unbook removes u from its row, and the row if nothing is left.
@@ -76,12 +78,15 @@ func unbook(tx storage.Tx, tenantID string, at time.Time, u *Usage) error {
 	if err != nil {
 		return err
 	}
-	if t.remove(tallyOf(u)); t == (tally{}) {
+
+	before := t.cost
+	t.remove(tallyOf(u))
+	if t == (tally{}) {
 		tx.Delete(key)
-		return nil
+	} else {
+		t.write(tx, key)
 	}
-	t.write(tx, key)
-	return nil
+	return notePurchase(tx, tenantID, at, u, t.cost-before)
 }
 
 func rowKey(tenantID string, at time.Time, u *Usage) string {

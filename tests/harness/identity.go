@@ -32,13 +32,14 @@ func NewAuthority(tb testing.TB, domain string) *Authority {
 }
 
 // NewDatedAuthority is like NewAuthority, with the CA's validity period.
-func NewDatedAuthority(tb testing.TB, domain string, from, until time.Time) *Authority {
+// With permitted, it may sign only for host names in those DNS domains.
+func NewDatedAuthority(tb testing.TB, domain string, from, until time.Time, permitted ...string) *Authority {
 	tb.Helper()
 	key := must(tb)(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	tmpl := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "a test's CA"}, NotBefore: from, NotAfter: until,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
-		URIs: []*url.URL{{Scheme: "spiffe", Host: domain}},
+		URIs: []*url.URL{{Scheme: "spiffe", Host: domain}}, PermittedDNSDomains: permitted,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, tmpl, key.Public(), key)
 	if err != nil {

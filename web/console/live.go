@@ -47,6 +47,7 @@ func (q *request) followRun() error {
 		q: q, runID: runID, once: q.query("once"), after: after, out: pusher{q.w, http.NewResponseController(q.w)}, texts: make(map[string]writing),
 		t: timeline{keep: window, began: head.CreatedAt, at: head.Elsewhere}, file: "run.html",
 	}
+	l.t.nameOf = q.liveNames(ctx, runID)
 	if q.query("view") == "chat" {
 		l.file, l.t.chat = "agent.html", runID
 	}
@@ -64,6 +65,24 @@ func (q *request) followRun() error {
 		done <- q.read(ctx, runID, min(from, after), frames)
 	}()
 	return l.run(ctx, frames, done)
+}
+
+// liveNames returns a timeline's nameOf for a run that others may still act on. It reads the run once
+// for each principal.
+func (q *request) liveNames(ctx context.Context, runID string) func(string) string {
+	names := make(map[string]string)
+	return func(principalID string) string {
+		if name, known := names[principalID]; known {
+			return name
+		}
+
+		r, err := q.api.GetRun(ctx, runID)
+		if err != nil {
+			return ""
+		}
+		names[principalID] = r.NameOf(principalID)
+		return names[principalID]
+	}
 }
 
 // read passes a run's journal on to frames, until the run has ended or an error occurs.

@@ -100,7 +100,7 @@ func (q *request) showRun() error {
 	if err != nil {
 		return err
 	}
-	t := timeline{keep: window, began: head.CreatedAt}
+	t := timeline{keep: window, began: head.CreatedAt, nameOf: head.NameOf}
 	if err := q.readJournal(ctx, &t, head.Run, before); err != nil {
 		return err
 	}
@@ -270,7 +270,7 @@ func (q *request) runAgain() error {
 	if why := r.RetryObstacle(); why != "" {
 		return fault.New(fault.Conflict, "This run can’t be retried: %s.", why)
 	}
-	made, err := q.api.With(client.Call{IdempotencyKey: q.form("once")}).CreateRun(ctx, r.AgentID, r.Request())
+	made, err := q.api.With(client.Call{IdempotencyKey: q.form("once")}).RetryRun(ctx, r)
 	if err != nil {
 		return q.again(err, ui.Path("runs", runID), (*request).showRun)
 	}

@@ -26,6 +26,8 @@ type timeline struct {
 	at    string
 	// chat is the run's id if the timeline is a turn of a chat, where it keeps the ids of items unique.
 	chat string
+	// nameOf returns the name of a principal in an event, or "". It may be nil.
+	nameOf func(principalID string) string
 }
 
 // item is one line of a timeline.

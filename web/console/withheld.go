@@ -1,6 +1,10 @@
 package console
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/nexixai/agentos/internal/person"
+)
 
 // A peer that withholds its journal reports these placeholders instead of names. Pages describe
 // what is withheld in words.
@@ -22,5 +26,8 @@ func (t *timeline) actor(principalID string) string {
 	if principalID == withheldName {
 		return cmp.Or(t.at, "the executing organisation")
 	}
-	return principalID
+	if t.nameOf == nil {
+		return principalID
+	}
+	return person.Label(principalID, t.nameOf(principalID))
 }

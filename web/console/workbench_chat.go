@@ -106,7 +106,7 @@ func (q *request) readTurns(c *chatView) error {
 		if err != nil {
 			return err
 		}
-		t := timeline{keep: window, began: head.CreatedAt, chat: r.ID}
+		t := timeline{keep: window, began: head.CreatedAt, chat: r.ID, nameOf: head.NameOf}
 		if err := q.readJournal(ctx, &t, head.Run, 0); err != nil {
 			return err
 		}

@@ -182,6 +182,8 @@ func readRequester(r storage.Reader, k state.Keys) (*run.Requester, error) {
 		return nil, state.ErrDamaged("request", k, err)
 	}
 	by := &run.Requester{Organization: rec.Organization, PrincipalID: rec.Auth.Principal.ID, UserID: req.Context.UserID}
+	by.PrincipalName = rec.Auth.Principal.DisplayName
+
 	root, err := state.ReadState(r, k)
 	for err == nil && root.ParentID != "" {
 		root, err = state.ReadState(r, state.KeysOf(k.TenantID, root.ParentID))

@@ -61,7 +61,7 @@ func (s *Service) GetForPeer(ctx context.Context, r storage.Read, tenantID, runI
 		out.ParentRunID, out.Children, out.TotalUsage = "", nil, nil // our runs above and below are none of its business
 		out.ReceiptID = ""                                           // it may be that of a further hop
 		out.Bounds = run.Bounds{}                                    // they include those of our grant
-		out.PrincipalID = ""
+		out.PrincipalID, out.PrincipalName, out.ApproverNames = "", "", nil
 	}
 	if err == nil && out.Waiting != nil && out.Waiting.For == run.ForCall {
 		err = s.store.View(ctx, storage.Read{Consistency: storage.Stale, MinIndex: index}, func(v storage.Snapshot) error {
@@ -123,6 +123,9 @@ func assemble(r storage.Reader, st *state.State, rec *state.Record, req *run.Req
 		ConversationName: req.ConversationID(),
 		CorrelationID:    rec.CorrelationID,
 		PrincipalID:      rec.Auth.Principal.ID,
+		PrincipalName:    rec.Auth.Principal.DisplayName,
+		TriggerID:        rec.TriggerID,
+		RetriedBy:        st.RetriedBy,
 		Replaces:         rec.Replaces,
 		Candidate:        st.Candidate,
 		ReplayOf:         st.ReplayOf,
@@ -156,6 +159,9 @@ func assemble(r storage.Reader, st *state.State, rec *state.Record, req *run.Req
 	}
 	if withInput {
 		out.Input, out.Bounds = &req.Input, req.Bounds(rec.Auth.PolicyContext)
+		if out.ApproverNames, err = ApproverNames(r, k); err != nil {
+			return nil, err
+		}
 	}
 	if st.Status.Final() {
 		err = addOutcome(r, out, st)

@@ -51,7 +51,10 @@ func (s *Service) Create(ctx context.Context, by tenancy.Actor, agentID string, 
 		r, at, err := s.queries.Get(ctx, storage.Read{MinIndex: index}, args.TenantID, done.RunID)
 		return r, done.RunID != args.RunID, max(index, at), err
 	}
-	return s.newRun(args, &done, &req), false, index, nil
+
+	r := s.newRun(args, &done, &req)
+	r.PrincipalName, r.TriggerID = by.Auth.Principal.DisplayName, meta.TriggerID
+	return r, false, index, nil
 }
 
 // prepareCreate prepares a run that a principal asks for. It may be a turn of a conversation.
@@ -146,6 +149,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 		HasMessages: req.Input.Type == run.MessagesInput, Files: req.Input.FileIDs(),
 	}
 	args.Limited, args.ResumeOf = meta.Limited, meta.ResumeOf
+	args.Retries = meta.Retries
 	if req.IdempotencyKey != "" {
 		if args.Hash, err = req.Hash(); err != nil {
 			return nil, err
@@ -158,6 +162,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 	if meta.EventKey != "" {
 		args.setEventKey(meta.EventKey)
 		args.RetryOf = meta.RetryOf
+		args.EventMayRetry = meta.EventMayRetry
 	}
 	if k := meta.Chat; k != nil {
 		args.RunID, args.Key, args.Hash = k.RunID, k.Key, k.Hash
@@ -166,7 +171,7 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 	rec := state.Record{
 		AgentID: agentID, Auth: auth, HomeTenantID: auth.HomeTenantID, Traceparent: meta.Traceparent, ParentSpan: meta.ParentSpan,
 		CorrelationID: meta.CorrelationID, StackID: s.stackID, Organization: s.org, Key: args.Key, Origin: meta.Origin,
-		Chain: meta.HopChain(), Author: meta.Author, Replay: meta.Replay,
+		Chain: meta.HopChain(), Author: meta.Author, Replay: meta.Replay, TriggerID: meta.TriggerID,
 	}
 	body := *req
 	body.IdempotencyKey = ""
@@ -176,6 +181,8 @@ func (s *Service) Prepare(by tenancy.Actor, agentID string, req *run.Request, me
 	if err != nil {
 		return nil, fmt.Errorf("run: failed to encode record: %w", err)
 	}
+
+	args.InputHash = inputHash(agentID, rec.Request)
 	return args, nil
 }
 

@@ -72,6 +72,10 @@ type CreateArgs struct {
 	ResumeOf string `json:"resume_of,omitempty"`
 	// RetryOf is Meta.RetryOf.
 	RetryOf string `json:"retry_of,omitempty"`
+	// Retries and EventMayRetry are those of Meta. InputHash selects the run's inputIndex.
+	Retries       string `json:"retries,omitempty"`
+	EventMayRetry bool   `json:"event_may_retry,omitempty"`
+	InputHash     string `json:"input_hash,omitempty"`
 
 	source  *state.State // of a resumed run, set by Admit
 	carried *agent.Agent // set by Admit if the run keeps its definition
@@ -181,6 +185,9 @@ func (a *CreateArgs) Write(tx storage.Tx, st *state.State, o *run.RunOptions, pe
 			return err
 		}
 	}
+	if err := a.linkRetry(tx, st); err != nil {
+		return err
+	}
 	if err := st.IndexByPrincipal(tx, a.Principal); err != nil {
 		return err
 	}
@@ -248,7 +255,7 @@ func findByKey(tx storage.Reader, a *CreateArgs) (runID string, err error) {
 	if err != nil || failed != nil {
 		return "", err
 	}
-	return runID, nil // somebody has resumed it meanwhile
+	return runID, nil // somebody has resumed or retried it meanwhile
 }
 
 // Admit checks that the agent exists and that the run can be executed here, and returns the complete options.

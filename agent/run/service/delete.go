@@ -81,6 +81,9 @@ func (e *ExpiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 		tx.Delete(state.ConversationKey(tenantID, e.ConversationID))
 	}
 	st.UnlinkFromSource(tx)
+	if err := leaveInputIndex(tx, st); err != nil {
+		return false, err
+	}
 	if err := file.DeleteResults(tx, tenantID, st.RunID); err != nil {
 		return false, err
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 )
 
-// maxLaterRuns is how many of an agent's runs are searched for somebody's retry of a failed run.
+// maxLaterRuns is how many of an agent's runs are searched for the retry of a run that isn't indexed.
 const maxLaterRuns = 10_000
 
 // RetryOfEvent is RunOfEvent, and also reports whether the event may start another run. That is so if
@@ -45,7 +45,16 @@ func mayRetry(r storage.Reader, k state.Keys) (bool, error) {
 		return false, err
 	}
 
-	for _, obstacle := range []func(storage.Reader, *state.State) (bool, error){wasRefused, hasDenial, wasRetried} {
+	first, err := state.ReadState(r, k)
+	if err != nil {
+		return false, err
+	}
+
+	obstacles := []func(storage.Reader, *state.State) (bool, error){wasRefused, hasDenial}
+	if !first.InputIndexed {
+		obstacles = append(obstacles, wasRetriedUnlinked)
+	}
+	for _, obstacle := range obstacles {
 		if found, err := obstacle(r, failed); err != nil || found {
 			return false, err
 		}
@@ -54,13 +63,13 @@ func mayRetry(r storage.Reader, k state.Keys) (bool, error) {
 }
 
 // abandonedAttempt returns a run, or its last replacement, if that has failed and nobody has canceled,
-// continued or completed its work. Otherwise it returns nil.
+// continued, retried or completed its work. Otherwise it returns nil.
 func abandonedAttempt(r storage.Reader, k state.Keys) (*state.State, error) {
 	st, err := ReadLatest(r, k)
 	if state.Unreadable(err) {
 		return nil, nil
 	}
-	if err != nil || st.Status != run.Failed || st.CancelMS != 0 {
+	if err != nil || st.Status != run.Failed || st.CancelMS != 0 || st.RetriedBy != "" {
 		return nil, err
 	}
 
@@ -132,9 +141,10 @@ func hasDenial(r storage.Reader, root *state.State) (denied bool, err error) {
 	return denied, nil
 }
 
-// wasRetried reports whether the agent has got a failed run's input again since the failure. Clients
-// retry a run by sending its request again, so nothing else links the two runs.
-func wasRetried(r storage.Reader, failed *state.State) (bool, error) {
+// wasRetriedUnlinked reports whether the agent has got a failed run's input again since the failure. It
+// is for runs that aren't in the index of inputs: those from before store version 21, and those that
+// started before their trigger had retry_failed.
+func wasRetriedUnlinked(r storage.Reader, failed *state.State) (bool, error) {
 	input, err := storedInput(r, failed.Keys)
 	if err != nil {
 		return false, err

@@ -157,6 +157,7 @@ func (s *Service) PrepareResolve(ctx context.Context, by tenancy.Actor, runID, c
 	}
 	attachments := s.attachments(ctx, by, stored, &r)
 	out := &Resolving{Attachments: attachments, By: by.ForTenant(), RunID: runID, CallID: callID, EventID: id.New(id.Event), Resolve: r}
+	out.ByName = by.Auth.Principal.DisplayName
 	if concealed != nil {
 		out.Values = concealed.Values
 	}
@@ -174,6 +175,8 @@ type Resolving struct {
 	Attachments payload.Attachments `json:"attachments,omitzero"`
 	// Values are what the new placeholders in Resolve stand for.
 	Values []policy.Value `json:"values,omitempty"`
+	// ByName is the name of By's principal, if it has one.
+	ByName string `json:"by_name,omitempty"`
 }
 
 // Resolve gives a call its outcome. If another organisation executes the run, the outcome is kept until it is there.
@@ -222,6 +225,11 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 		return run.Call{}, err
 	}
 	st.Save(tx)
+
+	if err := keepApproverName(tx, st.Keys, a.By.Principal, a.ByName); err != nil {
+		return run.Call{}, err
+	}
+
 	details := map[string]any{"tool_call_id": c.ID, "tool_id": c.ToolID, "needs": string(c.Needs)}
 	if r.Decision != "" {
 		details["decision"] = r.Decision

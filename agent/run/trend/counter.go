@@ -30,21 +30,27 @@ const (
 
 // Commands are the store commands of this package.
 type Commands struct {
-	count storage.Call[[]state.Keys, struct{}]
+	count        storage.Call[[]state.Keys, struct{}]
+	sumPurchases storage.Call[struct{}, struct{}]
 }
 
-// Define adds the command and the keys of this package to reg.
+// Define adds the commands and the keys of this package to reg.
 func Define(reg *storage.Registry) *Commands {
 	tenancy.Derived.Declare(reg, "tenant/{tenant}/run-trend/{window}/{start}/{agent}/{buyer...}")
 	tenancy.Platform.Declare(reg, "run-trend/{window}/{start}")
-	return &Commands{storage.Define(reg, "run.count_trends", func(tx storage.Tx, runs []state.Keys) (none struct{}, _ error) {
-		for _, k := range runs {
-			if err := countStored(tx, k); err != nil && !state.Unreadable(err) {
-				return none, err
-			}
+	return &Commands{
+		count:        storage.Define(reg, "run.count_trends", evalCount),
+		sumPurchases: storage.Define(reg, "run.sum_purchases", evalSumPurchases),
+	}
+}
+
+func evalCount(tx storage.Tx, runs []state.Keys) (none struct{}, _ error) {
+	for _, k := range runs {
+		if err := countStored(tx, k); err != nil && !state.Unreadable(err) {
+			return none, err
 		}
-		return none, nil
-	})}
+	}
+	return none, nil
 }
 
 // countStored counts a run, unless it is a test. A buyer's label makes none, or buyers could hide their runs.
@@ -152,7 +158,7 @@ func (c *Counter) waiting() int {
 func (c *Counter) pass(ctx context.Context) (time.Duration, error) {
 	if c.batch == nil {
 		if n := c.waiting(); n == 0 {
-			return leader.Idle, nil
+			return c.sumPurchases(ctx)
 		} else if n < batchSize {
 			retry.Wait(ctx, nil, gather)
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/storage"
-	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/quota"
 )
 
@@ -174,27 +173,15 @@ func (b *builder) addMoney(r storage.Reader) error {
 	return err
 }
 
-// owed sums the purchases from other organisations in the usage records of the tenant, or of all tenants.
+// owed sums the purchases of the tenant, or of all tenants, from other organisations.
 func (b *builder) owed(r storage.Reader) (_ *float64, err error) {
-	tenantIDs := []string{b.TenantID}
-	if b.TenantID == "" {
-		if tenantIDs, err = tenancy.TenantIDs(r); err != nil {
-			return nil, err
-		}
-	}
-
 	var sum int64
-	for _, tenantID := range tenantIDs {
-		err := quota.EachPurchase(r, tenantID, b.total.Start, b.Now, func(seller string, cost int64) {
-			if seller != b.Organization {
-				sum += cost
-			}
-		})
-		if err != nil {
-			return nil, err
-		}
+	if b.TenantID == "" {
+		sum, err = quota.OwedByAll(r, b.Organization, b.total.Start, b.Now)
+	} else {
+		sum, err = quota.Owed(r, b.TenantID, b.Organization, b.total.Start, b.Now)
 	}
-	return new(quota.USD(sum)), nil
+	return new(quota.USD(sum)), err
 }
 
 // largest returns the groups with the most revenue, then runs, then cost.

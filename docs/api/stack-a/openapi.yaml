@@ -58,6 +58,10 @@ paths:
       x-agentos-scope: runs:create
       parameters:
         - $ref: "#/components/parameters/AgentId"
+        - name: retry_of
+          in: query
+          description: An ended run of this agent whose work the new run does again. That run gets `retried_by`.
+          schema: {$ref: "../common.yaml#/components/schemas/Id"}
         - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
         - $ref: "../common.yaml#/components/parameters/Prefer"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
@@ -6863,6 +6867,10 @@ components:
         agent_revisions: {type: array, items: {type: integer, format: int64}, description: "All revisions by which it has worked, in order."}
         candidate: {type: boolean, description: It has its own definition in place of the agent's.}
         principal_id: {type: string, description: "The principal that created it, or the run above it. Tenant members and customers get only their own."}
+        principal_name: {type: string, description: "The name of that principal, as its credential gave it. People may choose their names, so show the id beside it."}
+        approver_names: {type: object, additionalProperties: {type: string}, description: "Not in lists: the names of those who have resolved its calls, by principal id."}
+        trigger_id: {type: string, description: The trigger whose event has started it.}
+        retried_by: {type: string, description: The latest run that was created to do its work again.}
         resume_of: {type: string, description: The run that it continues.}
         input_preview: {type: string, description: "In lists: the first 200 bytes of the input's text."}
         buyer: {type: string, description: "In lists: the organisation, or `prg_local/TENANT`, that has sent the run or its root run."}
@@ -6976,6 +6984,7 @@ components:
           properties:
             organization: {type: string, description: "The peer that forwarded the run, or this organisation."}
             principal_id: {type: string, description: "Of a peer's run: with `@` and the peer's trust domain."}
+            principal_name: {type: string, description: "The name of that principal, if it has one. Peers send none."}
             user_id: {type: string, description: "From the run's `context`, as its creator states it."}
         first: {type: boolean, description: "In lists with `run_id`: no other approval, or no other question, has had its outcome in that run or below it."}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}

@@ -231,7 +231,7 @@ func (o *org) addTenant(tenantID string) *client.Client {
 	_, err := o.operator.CreateTenant(o.w.ctx(), create)
 	o.w.must(err)
 	key, err := o.operator.IssueKey(o.w.ctx(), tenantID, client.KeyCreate{
-		PrincipalID: adminID, PrincipalType: "user", Roles: []string{"tenant_admin"},
+		PrincipalID: adminID, PrincipalType: "user", Roles: []string{"tenant_admin"}, DisplayName: mark("name", o.index),
 	})
 	o.w.must(err)
 	return o.client(key.Secret)

@@ -147,7 +147,7 @@ func (w *world) user(org, index int) (u *user, ok bool) {
 	all.issued++
 	key, err := o.operator.IssueKey(w.ctx(), busyTenantID, client.KeyCreate{
 		PrincipalID: fmt.Sprint("usr_", all.issued), PrincipalType: "user", Roles: []string{"tenant_user"},
-		PolicyContext: &userPolicies[index],
+		PolicyContext: &userPolicies[index], DisplayName: mark("name", org),
 	})
 	if !w.accepted(err) {
 		return nil, false

@@ -69,8 +69,8 @@ func New(version, gitSHA string, organizationOf func(trustDomain string) string)
 	m.former("run_success", m.runs, prometheus.Labels{"status": string(run.Completed)})
 	m.former("run_failure", m.runs, prometheus.Labels{"status": string(run.Failed)})
 	m.tenantRuns = m.counter("tenant_runs_total", "", "Runs that ended on this node, by tenant and final status.", "tenant", "status")
-	m.runWait = m.duration("run_wait_duration_seconds", "", "Time from a run's creation until a worker starts it.").WithLabelValues()
-	m.runTime = m.duration("run_duration_seconds", "run_latency_ms", "Time from a run's creation to its end.", "status")
+	m.runWait = m.runDuration("run_wait_duration_seconds", "", "Time from a run's creation until a worker starts it.").WithLabelValues()
+	m.runTime = m.runDuration("run_duration_seconds", "run_latency_ms", "Time from a run's creation to its end.", "status")
 	m.stepTime = m.duration("step_duration_seconds", "step_latency_ms", "Duration of a step.", "kind", "status")
 	m.toolTime = m.duration("tool_duration_seconds", "tool_latency_ms", "Duration of a tool call.", "tool")
 	m.toolCalls = m.counter("tool_calls_total", "tool_call_count", "Tool calls, by final status.", "tool", "status")
@@ -87,7 +87,8 @@ func New(version, gitSHA string, organizationOf func(trustDomain string) string)
 	m.requestTime = m.duration("http_request_duration_seconds", "http_request_latency_ms", "Duration of an HTTP request; for an event stream, the time until it starts.", "route")
 	m.refusals = m.counter("auth_failures_total", "auth_failure_count", "Requests refused as unauthorized or forbidden.", "code")
 	m.forwards = m.counter("forwards_total", "forward_count", "Attempts to forward runs to peers, by outcome: accepted, refused, unreachable, lost, disbelieved, ended.", "organization", "outcome")
-	m.forwardTime = m.duration("forward_duration_seconds", "forward_latency_ms", "Time until the outcome of a forward was known; for accepted and ended, since the run's creation.", "outcome")
+	m.forwardTime = m.runDuration("forward_duration_seconds", "forward_latency_ms",
+		"Time until the outcome of a forward was known; for accepted and ended, since the run's creation.", "outcome")
 	m.sentRuns = m.counter("sent_runs_total", "", "Runs that were sent to peers and ended on this node.", "organization", "status")
 	m.receivedForwards = m.counter("received_forwards_total", "", "Forwards from peers: accepted or refused.", "organization", "outcome")
 	m.receivedRuns = m.counter("received_runs_total", "", "Runs from peers that ended on this node.", "organization", "status")
@@ -120,10 +121,24 @@ func (m *Metrics) counter(name, former, help string, labels ...string) *promethe
 
 // duration registers a histogram of times, also under its former name if it has one, which is in milliseconds.
 func (m *Metrics) duration(name, former, help string, labels ...string) *prometheus.HistogramVec {
-	h := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Namespace: metric.Namespace, Name: name, Help: help,
-		Buckets: []float64{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 180},
-	}, labels)
+	return m.histogram(name, former, help, callBuckets(), labels)
+}
+
+// runDuration is like duration, for times that can be as long as a run that waits for a person.
+func (m *Metrics) runDuration(name, former, help string, labels ...string) *prometheus.HistogramVec {
+	const minute, hour = 60, 3600
+	buckets := append(callBuckets(), 5*minute, 10*minute, 20*minute, 30*minute, hour, 3*hour, 8*hour, 24*hour)
+	return m.histogram(name, former, help, buckets, labels)
+}
+
+// callBuckets returns the bounds in seconds that every histogram of times has.
+func callBuckets() []float64 {
+	return []float64{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 180}
+}
+
+func (m *Metrics) histogram(name, former, help string, buckets []float64, labels []string) *prometheus.HistogramVec {
+	options := prometheus.HistogramOpts{Namespace: metric.Namespace, Name: name, Help: help, Buckets: buckets}
+	h := prometheus.NewHistogramVec(options, labels)
 	m.Registry.MustRegister(h)
 	if former != "" {
 		m.Registry.MustRegister(&metric.Renamed{Of: h, Name: metric.Namespace + "_" + former, Help: FormerHelp, Scale: 1000})

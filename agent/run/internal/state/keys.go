@@ -42,6 +42,9 @@ func (k Keys) ForwardKey() string { return k.join("/runs/", "/forward") }
 // OriginKey returns the key of the run's InboundRecord.
 func (k Keys) OriginKey() string { return k.join("/runs/", "/origin") }
 
+// NamesKey returns the key of the names of those who have resolved the run's calls.
+func (k Keys) NamesKey() string { return k.join("/runs/", "/names") }
+
 func (k Keys) firstOriginKey() string { return k.join("/runs/", "/first-origin") }
 
 func (k Keys) hiddenKey() string { return k.join("/runs/", "/veil") }
@@ -135,6 +138,7 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"runs/{run}/definition",    // its candidate, which is exported with the run, or its pinned revision
 		t+"runs/{run}/revisions",     // the revisions that it has used before the latest
 		t+"runs/{run}/values",        // what the placeholders stand for that its executor has got
+		t+"runs/{run}/names",         // of those who have resolved its calls, which are exported with the run
 		t+"runs/{run}/received/{sequence}",
 		t+"runs/{run}/replays/{ms}/{replay}",
 		t+"runs/{run}/ended-calls/{call}",
@@ -149,7 +153,8 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"run-conversation/{first run}/{ms}/{run}",
 		t+"run-parent/{parent}/{ms}/{run}",
 		t+"run-call/{ms}/{run}/{call}",
-		t+"run-key/{hash}", // idempotency keys
+		t+"run-key/{hash}",   // idempotency keys
+		t+"run-retry/{hash}", // the runs of events with one input, which a client may send again
 		t+"quota/grant/{peering}/{origin tenant}",
 		t+"grant-run/{peering}/{origin tenant}/{child or held or upload}/{ms}/{run}",
 		t+"tool-offers/{queue}",

@@ -35,6 +35,8 @@ type Record struct {
 	Keyed    bool   `json:"keyed,omitempty"`
 	// Replay is set if the run is one.
 	Replay *run.Replay `json:"replay,omitempty"`
+	// TriggerID is the trigger whose event has started the run.
+	TriggerID string `json:"trigger_id,omitempty"`
 }
 
 // EncodeRecord completes an encoded record with the times and the options, which it puts in front.

@@ -23,6 +23,14 @@ type resumption struct {
 	ResumeOf, ResumedBy string
 }
 
+// retries is the part of a state that links a run to a later one with the same work.
+type retries struct {
+	// RetriedBy is the latest run that was created to do this one's work again.
+	RetriedBy string
+	// InputIndexed says that the run was put into the index of inputs, so that every retry sets RetriedBy.
+	InputIndexed bool
+}
+
 // ErrNotResumable returns the conflict for a run that can't be resumed.
 func ErrNotResumable(reason, why string) *fault.Error {
 	return fault.New(fault.Conflict, "The run can't be resumed: %s.", why).With("reason", reason)

@@ -60,6 +60,7 @@ type State struct {
 	billing
 	variant
 	resumption
+	retries
 	Moves run.Moves
 
 	// KeepTurns tells Finish not to delete the run's turns. It isn't stored.
@@ -111,7 +112,8 @@ func (st *State) encode() []byte {
 		b = field.Int(b, n)
 	}
 	b = field.Uint(b, uint64(st.Remote.flags))
-	resumes := st.resumption != (resumption{}) || st.Moves.Any()
+	hasRetries := st.retries != (retries{})
+	resumes := st.resumption != (resumption{}) || st.Moves.Any() || hasRetries
 	varies := st.variant != (variant{}) || resumes
 	if st.wait == (wait{}) && st.Position == (Position{}) && st.family == (family{}) && !st.HasAccount && !varies &&
 		!st.Slotless && !st.HasCalls && !st.hasFiles && st.AgentRevision == 0 && st.MemoryOfRun == "" {
@@ -141,8 +143,11 @@ func (st *State) encode() []byte {
 	if resumes {
 		b = field.String(field.String(b, st.ResumeOf), st.ResumedBy)
 	}
-	if st.Moves.Any() {
+	if st.Moves.Any() || hasRetries {
 		b = st.Moves.AppendTo(b)
+	}
+	if hasRetries {
+		b = field.Bool(field.String(b, st.RetriedBy), st.InputIndexed)
 	}
 	return b
 }
@@ -175,6 +180,7 @@ func decodeState(k Keys, raw []byte) (*State, error) {
 	st.variant = variant{in.Bool(), in.Bool(), in.String(), in.Bool()}
 	st.resumption = resumption{in.String(), in.String()}
 	st.Moves = run.ReadMoves(&in)
+	st.retries = retries{RetriedBy: in.String(), InputIndexed: in.Bool()}
 	if err := in.Err(); err != nil || st.Status == "" {
 		return nil, ErrDamaged("state", k, err)
 	}

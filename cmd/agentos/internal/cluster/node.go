@@ -91,6 +91,9 @@ func nodeConfigCommand(a *cli.App) *cobra.Command {
 			if err := config.Options.Validate(); err != nil {
 				return cli.Fail(cli.ExitUsage, err, "see docs/configuration.md for the valid settings")
 			}
+			if err := config.Options.CheckCA(); err != nil {
+				return cli.Fail(cli.ExitUsage, err, "see docs/how-to/certificates.md for what a CA needs")
+			}
 			if a.Output == "json" {
 				return a.PrintJSON(map[string]any{"valid": true})
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/internal/person"
 )
 
 // callIDHelp explains when the commands that resolve a call need its id.
@@ -62,13 +63,15 @@ func findCall(ctx context.Context, c *cli.Conn, args []string, needs, command st
 // doesn't report them.
 func requester(c *client.OpenCall) (organization, user string) {
 	by := c.RequestedBy
-	switch {
-	case by == nil:
+	if by == nil {
 		return "", ""
-	case by.UserID == "" || by.UserID == by.PrincipalID:
-		return by.Organization, by.PrincipalID
 	}
-	return by.Organization, by.PrincipalID + " for " + by.UserID
+
+	user = person.Label(by.PrincipalID, by.PrincipalName)
+	if by.UserID != "" && by.UserID != by.PrincipalID {
+		user += " for " + by.UserID
+	}
+	return by.Organization, user
 }
 
 // childNeeds lists the approvals and answers that runs below a run wait for, with their commands.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/person"
 )
 
 // Commands returns the top-level commands of this group.
@@ -92,7 +95,16 @@ func printRun(ctx context.Context, a *cli.App, c *cli.Conn, r *client.Run) error
 		t.Row("run", r.ID)
 		t.Row("agent", r.AgentID)
 		if r.PrincipalID != "" {
-			t.Row("principal", r.PrincipalID)
+			t.Row("principal", person.Label(r.PrincipalID, r.PrincipalName))
+		}
+		for _, principalID := range slices.Sorted(maps.Keys(r.ApproverNames)) {
+			t.Row("calls resolved by", person.Label(principalID, r.ApproverNames[principalID]))
+		}
+		if r.TriggerID != "" {
+			t.Row("trigger", r.TriggerID)
+		}
+		if r.RetriedBy != "" {
+			t.Row("retried by", r.RetriedBy)
 		}
 		definitionRows(t, r)
 		if r.Waiting != nil && r.Waiting.For == "peer" { // it may well be running there
@@ -303,7 +315,7 @@ func runsListCommand(a *cli.App) *cobra.Command {
 
 	list := cli.Listing[client.Run]{
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
-		Heads: []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer", "organisation", "principal"},
+		Heads: []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer", "organisation", "principal", "name"},
 		Hide: func(r *client.Run) bool {
 			return r.ReplayOf != "" || fleet.IsProbe(r) && f.Labels[fleet.ProbeLabel] == ""
 		},
@@ -331,7 +343,7 @@ func runsListCommand(a *cli.App) *cobra.Command {
 				buyer = cmp.Or(r.Buyer, buyer)
 			}
 			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, outcome(&r), buyer,
-				executor(&r.Placement).Organization, r.PrincipalID)
+				executor(&r.Placement).Organization, r.PrincipalID, r.PrincipalName)
 		},
 		Terminal: &cli.View[client.Run]{
 			Heads:  []string{"run", "agent", "org", "buyer", "status", "principal", "created", "duration", "tokens", "outcome"},
@@ -343,7 +355,8 @@ func runsListCommand(a *cli.App) *cobra.Command {
 				}
 				buyer := cmp.Or(r.Buyer, r.Placement.ForwardedFrom)
 				organization := executor(&r.Placement).Organization
-				t.Row(r.ID, r.AgentID, organization, buyer, r.State(), r.PrincipalID, r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
+				principal := person.Label(r.PrincipalID, r.PrincipalName)
+				t.Row(r.ID, r.AgentID, organization, buyer, r.State(), principal, r.CreatedAt, took(&r), r.Usage.TotalTokens, result)
 			},
 		},
 	}

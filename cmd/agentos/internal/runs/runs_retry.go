@@ -43,9 +43,15 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 					old.ID, cli.Escape(old.Error.Message)),
 					"to retry anyway, add --yes-really")
 			}
-			r, err := c.With(client.Call{IdempotencyKey: f.key}).CreateRun(cmd.Context(), old.AgentID, old.Request())
+
+			r, err := c.With(client.Call{IdempotencyKey: f.key}).RetryRun(cmd.Context(), old)
 			if err != nil {
 				return err
+			}
+
+			if old.RetriedBy != "" && old.RetriedBy != r.ID {
+				a.Say("warning: run %s was already retried as %s; to stop the new run: agentos runs cancel %s",
+					old.ID, cli.Escape(old.RetriedBy), r.ID)
 			}
 			return f.show(cmd.Context(), a, c, r)
 		},

@@ -78,7 +78,7 @@ func watch(ctx context.Context, a *cli.App, c *cli.Conn, runID string) error {
 		if a.Output == "json" {
 			err = a.PrintJSONLines(json.RawMessage(f.Data))
 		} else {
-			_, err = fmt.Fprintln(a.Out, eventLine(f.Event, cli.TerminalWidth(a.Out)))
+			_, err = fmt.Fprintln(a.Out, eventLine(withName(ctx, c, runID, f.Event), cli.TerminalWidth(a.Out)))
 		}
 		if err != nil {
 			return err
