@@ -135,7 +135,7 @@ func runDrill(w *world) {
 
 		// A drill completes the deletions and erasures that were under way in its copy.
 		deleted := kept[tenancy.DeletionKeys+parts[1]] != nil
-		soldToErased := erasing && (parts[1] == clinicID || parts[1] == labID)
+		soldToErased := erasing && image.servesLeavingPatient(parts[1], parts[3])
 		if !deleted && !soldToErased {
 			w.violate(drillIsConfined, "the drill of %s has deleted %s", o.name, key)
 		}
@@ -152,4 +152,11 @@ func (image *drillImage) erasesPatient(w *world) bool {
 	var deletion tenancy.Deletion
 	w.must(json.Unmarshal(record, &deletion))
 	return deletion.Erase && deletion.Status != tenancy.DeletionDone
+}
+
+// servesLeavingPatient reports whether a run of the copy is work for the leaving patient.
+func (image *drillImage) servesLeavingPatient(tenantID, runID string) bool {
+	isSeller := tenantID == clinicID || tenantID == labID
+	record := image.keys["tenant/"+tenantID+"/runs/"+runID]
+	return isSeller && hasSymptom(record, leaving)
 }

@@ -15,7 +15,11 @@ var _ = register(feature{
 	always:   true,
 	counters: []string{seen("name", readerSink), "runs with the names of approvers"},
 	flows: map[string]flowRule{
-		"name": func(_ *world, n []int, at sink) bool { return at.kind == readerSink && at.org.index == n[0] },
+		"name": func(_ *world, n []int, at sink) bool {
+			// The feature "erasure" checks a run's other stored records as if they were its journal.
+			storedWithRun := at.kind == journalSink && at.run == nil && !strings.Contains(at.name, "/events/")
+			return at.org.index == n[0] && (at.kind == readerSink || storedWithRun)
+		},
 	},
 	atRest: func(w *world) {
 		for _, o := range w.orgs {
