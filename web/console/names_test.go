@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -14,15 +15,20 @@ func TestNames(t *testing.T) {
 		"trigger_id":"sch_alerts","retried_by":"run_2"}`
 	const call = `{"tool_call_id":"c","run_id":"run_1","needs":"approval",
 		"requested_by":{"organization":"acme","principal_id":"work.ann","principal_name":"Ann <b>Lee"}}`
-	const decision = "id: 1\nevent: agentos.event\n" + `data: {"event":{"sequence":1,"type":"agentos.tool.call.decided",` +
-		`"payload":{"tool_call_id":"c","decision":"deny","by":"work.bob"}}}` + "\n\n"
-	const end = "id: 2\nevent: agentos.event\n" +
-		`data: {"event":{"sequence":2,"type":"agentos.run.failed","payload":{}}}` + "\n\n"
+
+	var journal strings.Builder
+	for i, event := range []string{
+		`"type":"agentos.tool.call.requested","payload":{"tool_call_id":"c","tool_id":"tool.pay","needs":"approval"}`,
+		`"type":"agentos.tool.call.decided","payload":{"tool_call_id":"c","decision":"deny","by":"work.bob"}`,
+		`"type":"agentos.run.failed","payload":{}`,
+	} {
+		fmt.Fprintf(&journal, "id: %d\nevent: agentos.event\ndata: {\"event\":{\"sequence\":%[1]d,%s}}\n\n", i+1, event)
+	}
 
 	b, base := signedIn(t, of(map[string]string{
 		"GET /v1/runs":              `{"runs":[` + run + `],"next_cursor":null}`,
 		"GET /v1/runs/run_1":        `{"run":` + run + `}`,
-		"GET /v1/runs/run_1/events": decision + end,
+		"GET /v1/runs/run_1/events": journal.String(),
 		"GET /v1/calls":             `{"calls":[` + call + `],"next_cursor":null}`,
 	}))
 
