@@ -71,7 +71,7 @@ func TestCompanyCA_NameConstraints(t *testing.T) {
 	t.Parallel()
 	ca := harness.NewDatedAuthority(t, "acme.agentos.internal", time.Now().Add(-time.Hour), time.Now().Add(time.Hour), "acme.internal")
 	c := harness.NewCluster(t, suite.Binary(t), &starter, 1, "--ca-cert-file="+ca.CertFile, "--ca-key-file="+ca.KeyFile,
-		"--certificate-life=3s", "--api-advertise=agents.acme.example:443", "--federation-advertise=a.acme.internal:8421")
+		"--certificate-life=6s", "--api-advertise=agents.acme.example:443", "--federation-advertise=a.acme.internal:8421")
 
 	node := c.Nodes[0]
 	first := node.Certificate(t).Leaf
@@ -88,7 +88,7 @@ func TestCompanyCA_NameConstraints(t *testing.T) {
 // because no member has the seal key.
 func TestCompanyCA_OverdueRenewal(t *testing.T) {
 	t.Parallel()
-	c := harness.NewCluster(t, suite.Binary(t), &starter, 1, "--certificate-life=3s")
+	c := harness.NewCluster(t, suite.Binary(t), &starter, 1, "--certificate-life=6s")
 	node := c.Nodes[0]
 	node.Stop(t)
 	if err := os.Remove(filepath.Join(node.DataDir, "trust", "seal.key")); err != nil {

@@ -159,7 +159,7 @@ func assemble(r storage.Reader, st *state.State, rec *state.Record, req *run.Req
 	}
 	if withInput {
 		out.Input, out.Bounds = &req.Input, req.Bounds(rec.Auth.PolicyContext)
-		if out.ApproverNames, err = k.ApproverNames(r); err != nil {
+		if out.ApproverNames, err = ApproverNames(r, k); err != nil {
 			return nil, err
 		}
 	}

@@ -72,7 +72,7 @@ type CreateArgs struct {
 	ResumeOf string `json:"resume_of,omitempty"`
 	// RetryOf is Meta.RetryOf.
 	RetryOf string `json:"retry_of,omitempty"`
-	// Retries and EventMayRetry are those of Meta. InputHash is the run's state.InputHash.
+	// Retries and EventMayRetry are those of Meta. InputHash selects the run's inputIndex.
 	Retries       string `json:"retries,omitempty"`
 	EventMayRetry bool   `json:"event_may_retry,omitempty"`
 	InputHash     string `json:"input_hash,omitempty"`

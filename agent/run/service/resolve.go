@@ -226,7 +226,7 @@ func resolveCall(tx storage.Tx, a Resolving, peer Peer) (run.Call, error) {
 	}
 	st.Save(tx)
 
-	if err := st.KeepApproverName(tx, a.By.Principal, a.ByName); err != nil {
+	if err := keepApproverName(tx, st.Keys, a.By.Principal, a.ByName); err != nil {
 		return run.Call{}, err
 	}
 

@@ -21,8 +21,8 @@ func (a *CreateArgs) linkRetry(tx storage.Tx, st *state.State) error {
 		return nil
 	}
 
-	index := state.InputIndexOf(a.TenantID, a.InputHash)
-	indexed, err := index.Read(tx)
+	index := inputIndexOf(a.TenantID, a.InputHash)
+	indexed, err := index.read(tx)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (a *CreateArgs) linkRetry(tx storage.Tx, st *state.State) error {
 	}
 
 	if !slices.Equal(unfinished, indexed) {
-		index.Write(tx, unfinished)
+		index.write(tx, unfinished)
 	}
 	return nil
 }

@@ -42,6 +42,9 @@ func (k Keys) ForwardKey() string { return k.join("/runs/", "/forward") }
 // OriginKey returns the key of the run's InboundRecord.
 func (k Keys) OriginKey() string { return k.join("/runs/", "/origin") }
 
+// NamesKey returns the key of the names of those who have resolved the run's calls.
+func (k Keys) NamesKey() string { return k.join("/runs/", "/names") }
+
 func (k Keys) firstOriginKey() string { return k.join("/runs/", "/first-origin") }
 
 func (k Keys) hiddenKey() string { return k.join("/runs/", "/veil") }
