@@ -16,6 +16,11 @@ func (c *call) listCalls() error {
 	f := query.CallFilter{Needs: run.Needs(c.query.Get("needs")), RunID: c.query.Get("run_id"), AgentID: c.query.Get("agent_id")}
 	f.Owner = c.auth.Owner()
 	calls, next, index, err := c.s.o.RunQueries.ListCalls(c.ctx(), read, c.auth.TenantID, f, cursor, limit)
+	for i := range calls {
+		if by := calls[i].RequestedBy; by != nil && !c.auth.SeesPrincipal(by.PrincipalID) {
+			calls[i].RequestedBy = nil
+		}
+	}
 	return c.result(index, err, http.StatusOK, listOf("calls", calls), cursorOf(next))
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/nexixai/agentos/agent/run/query"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
+	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/ownership"
 )
 
@@ -38,6 +39,11 @@ func (c *call) createRun() error {
 
 // checkRetried returns an error unless the caller may name a run as the one that it retries.
 func (c *call) checkRetried(agentID, runID string) error {
+	if !c.auth.Has(tenancy.RunsRead) {
+		return fault.New(fault.Forbidden, "The credential lacks the scope runs:read, which retry_of requires.").
+			With("scope", string(tenancy.RunsRead))
+	}
+
 	owner, err := c.s.o.RunQueries.Owner(c.ctx(), storage.Read{}, c.auth.TenantID, runID)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return err
@@ -46,12 +52,16 @@ func (c *call) checkRetried(agentID, runID string) error {
 		return fault.New(fault.NotFound, "retry_of must name an existing run.").With("field", "retry_of")
 	}
 
-	earlier, _, err := c.s.o.RunQueries.Get(c.ctx(), storage.Read{}, c.auth.TenantID, runID)
+	// The client may have seen the run's end at another member.
+	earlier, _, err := c.s.o.RunQueries.Get(c.ctx(), storage.Read{Consistency: storage.Linearizable}, c.auth.TenantID, runID)
 	if err != nil {
 		return err
 	}
 	if earlier.AgentID != agentID {
 		return fault.Invalid("retry_of", "retry_of must name a run of the same agent.")
+	}
+	if !earlier.Status.Final() {
+		return fault.New(fault.Conflict, "retry_of must name a run that has ended.").With("field", "retry_of")
 	}
 	return nil
 }

@@ -40,10 +40,12 @@ func (n *Node) authority() (*trust.Authority, error) {
 
 // CheckCA returns a *FieldError if a cluster can't be created with the CA that the settings name.
 // It ignores files that it can't read, which may exist only on the node's machine, and runs no command.
-// It accepts any CA if the node belongs to a cluster or has a join token, because it never reads the files.
+// It accepts any CA if the node belongs to a cluster or can only join one, because it never reads the files.
 func (o Options) CheckCA() error {
 	o = o.withDefaults()
-	onlyJoins := o.JoinToken != "" || o.JoinTokenFile != ""
+	hasToken := o.JoinToken != "" || o.JoinTokenFile != ""
+	waitsWithoutKey := o.JoinSecretFile != "" && o.CAKeyFile == ""
+	onlyJoins := hasToken || waitsWithoutKey
 	if o.CACertFile == "" || onlyJoins || isMember(o.DataDir) {
 		return nil
 	}

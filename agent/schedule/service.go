@@ -270,6 +270,10 @@ func (s *Service) TriggerWithEvent(
 	if err != nil {
 		return nil, index, err
 	}
+	if v.Event != nil {
+		meta.TriggerID = v.ID
+	}
+
 	req.IdempotencyKey, by.Idem = key, nil
 	r, _, index, err := s.o.Runs.Create(ctx, by, agentID, req, meta)
 	return r, index, err

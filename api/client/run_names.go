@@ -1,20 +1,24 @@
 package client
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // NameOf returns the name of a principal that one of the run's events names in "by", or "" if the run
-// has none. In a forwarded run, the executor has added "@" and a trust domain to the id.
+// has none.
 func (r *Run) NameOf(by string) string {
-	principalID := by
-	if r.Placement.Phase != "" {
-		principalID, _, _ = strings.Cut(by, "@")
+	if r.Placement.Phase == "" {
+		if by == r.PrincipalID {
+			return cmp.Or(r.ApproverNames[by], r.PrincipalName)
+		}
+		return r.ApproverNames[by]
 	}
 
-	if name := r.ApproverNames[principalID]; name != "" {
-		return name
+	// The executor of a forwarded run adds "@" and a trust domain to our ids. Ids without are its own.
+	principalID, _, isOurs := strings.Cut(by, "@")
+	if !isOurs {
+		return ""
 	}
-	if principalID == r.PrincipalID {
-		return r.PrincipalName
-	}
-	return ""
+	return r.ApproverNames[principalID]
 }

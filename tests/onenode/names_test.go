@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nexixai/agentos/tests/fake/issuer"
 	"github.com/nexixai/agentos/tests/harness"
@@ -84,4 +85,27 @@ func TestNames(t *testing.T) {
 	if got := member.Want(t, 200, "GET", "/v1/runs/"+runID, nil); strings.Contains(string(got.Body), "bob") {
 		t.Errorf("a tenant member got %s, want no other principal", got.Body)
 	}
+}
+
+// A customer learns neither the id nor the name of an employee who starts a run in its tenant.
+func TestNames_Customer(t *testing.T) {
+	t.Parallel()
+	seller := harness.NewSeller(t, suite.Tenant(t, nil).Root, nil)
+	seller.Want(t, 200, "PUT", "/v1/agents/"+seller.Agent, harness.JSON(`{"agent":{"tool_ids":["tool.ask"]}}`))
+	customer := seller.Customer(t, seller.ID+"_customer")
+
+	key := seller.Root.Want(t, 201, "POST", "/v1/admin/tenants/"+customer.ID+"/keys",
+		harness.JSON(`{"principal_id":"usr_staff","display_name":"Staff Member","roles":["tenant_user"]}`))
+	staff := customer.As(key.Str("key.secret"))
+	staff.Ask(t, seller.Agent, `/call tool.ask {"question":"Why?"}`)
+
+	var calls harness.Answer
+	harness.Poll(soon, 20*time.Millisecond, func() bool {
+		calls = customer.Want(t, 200, "GET", "/v1/calls", nil)
+		return calls.At("calls.0") != nil
+	})
+	if calls.At("calls.0") == nil || calls.At("calls.0.requested_by") != nil {
+		t.Errorf("got %s, want a call without its requester", calls.Body)
+	}
+	wantText(t, string(staff.Want(t, 200, "GET", "/v1/calls", nil).Body), "Staff Member")
 }

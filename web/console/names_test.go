@@ -1,7 +1,7 @@
 package console_test
 
 import (
-	"fmt"
+	"encoding/json"
 	"strings"
 	"testing"
 )
@@ -10,34 +10,33 @@ import (
 // also shows its trigger and its retry.
 func TestNames(t *testing.T) {
 	const requester, approver = "Ann &lt;b&gt;Lee", "work.bob (Bob &lt;i&gt;)"
-	const run = `{"run_id":"run_1","agent_id":"agt_a","status":"failed","input":{"type":"text","text":"x"},
-		"principal_id":"work.ann","principal_name":"Ann <b>Lee","approver_names":{"work.bob":"Bob <i>"},
-		"trigger_id":"sch_alerts","retried_by":"run_2"}`
-	const call = `{"tool_call_id":"c","run_id":"run_1","needs":"approval",
-		"requested_by":{"organization":"acme","principal_id":"work.ann","principal_name":"Ann <b>Lee"}}`
 
-	var journal strings.Builder
-	for i, event := range []string{
-		`"type":"agentos.tool.call.requested","payload":{"tool_call_id":"c","tool_id":"tool.pay","needs":"approval"}`,
-		`"type":"agentos.tool.call.decided","payload":{"tool_call_id":"c","decision":"deny","by":"work.bob"}`,
-		`"type":"agentos.run.failed","payload":{}`,
-	} {
-		fmt.Fprintf(&journal, "id: %d\nevent: agentos.event\ndata: {\"event\":{\"sequence\":%[1]d,%s}}\n\n", i+1, event)
+	api := newAPI()
+	api.add("tnt_red", "run_1", nil,
+		`tool.call.requested {"tool_call_id":"c","tool_id":"tool.pay","needs":"approval"}`,
+		`tool.call.decided {"tool_call_id":"c","decision":"deny","by":"work.bob"}`,
+		`run.completed {}`)
+	run := api.runs["run_1"]
+	run["principal_id"], run["principal_name"] = "work.ann", "Ann <b>Lee"
+	run["approver_names"] = map[string]string{"work.bob": "Bob <i>"}
+	run["trigger_id"], run["retried_by"] = "sch_alerts", "run_2"
+
+	const calls = `[{"tool_call_id":"c","run_id":"run_1","needs":"approval",
+		"requested_by":{"organization":"acme","principal_id":"work.ann","principal_name":"Ann <b>Lee"}}]`
+	if err := json.Unmarshal([]byte(calls), &api.calls); err != nil {
+		t.Fatal(err)
 	}
 
-	b, base := signedIn(t, of(map[string]string{
-		"GET /v1/runs":              `{"runs":[` + run + `],"next_cursor":null}`,
-		"GET /v1/runs/run_1":        `{"run":` + run + `}`,
-		"GET /v1/runs/run_1/events": journal.String(),
-		"GET /v1/calls":             `{"calls":[` + call + `],"next_cursor":null}`,
-	}))
+	server := serve(t, api, "k")
+	b := newBrowser(t)
+	b.signIn(server.URL, "aos_ann")
 
 	for path, wanted := range map[string][]string{
 		"/runs/run_1": {"work.ann", requester, approver, "sch_alerts", "already retried as run_2"},
 		"/runs":       {"work.ann", requester},
 		"/calls":      {"work.ann", requester},
 	} {
-		page := b.page(base + path)
+		page := b.page(server.URL + "/console" + path)
 		for _, want := range wanted {
 			if !strings.Contains(page, want) {
 				t.Errorf("%s: got %s\nwant %q in it", path, page, want)

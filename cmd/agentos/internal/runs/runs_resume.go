@@ -34,6 +34,10 @@ The new run has the same limits, which count only its own work. Flags replace th
 			if err != nil {
 				return err
 			}
+
+			if old, err := c.Concurrent(new(client.Answer)).GetRun(cmd.Context(), args[0]); err == nil {
+				warnIfRetried(a, old, r)
+			}
 			return f.show(cmd.Context(), a, c, r)
 		},
 	}

@@ -49,10 +49,7 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 				return err
 			}
 
-			if old.RetriedBy != "" && old.RetriedBy != r.ID {
-				a.Say("warning: run %s was already retried as %s; to stop the new run: agentos runs cancel %s",
-					old.ID, cli.Escape(old.RetriedBy), r.ID)
-			}
+			warnIfRetried(a, old, r)
 			return f.show(cmd.Context(), a, c, r)
 		},
 	}
@@ -61,6 +58,14 @@ Candidates, replays, child runs and runs that a peer has sent can't be retried: 
 	cmd.Flags().BoolVar(&confirmed, "yes-really", false, "also retry a run whose outcome is unknown")
 	patienceFlag(cmd, &f.patience)
 	return cmd
+}
+
+// warnIfRetried warns that a new run repeats work which an earlier retry of old has taken on.
+func warnIfRetried(a *cli.App, old, created *client.Run) {
+	if old.RetriedBy != "" && old.RetriedBy != created.ID {
+		a.Say("warning: run %s was already retried as %s; to stop the new run: agentos runs cancel %s",
+			old.ID, cli.Escape(old.RetriedBy), created.ID)
+	}
 }
 
 // getExactRun gets a run without rounding the numbers in its metadata, which may be ids.
