@@ -2547,6 +2547,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
         - $ref: "#/components/parameters/KeepPaused"
+        - $ref: "#/components/parameters/Paused"
         - $ref: "../common.yaml#/components/parameters/IfMatch"
         - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
       requestBody:
@@ -2648,6 +2649,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
         - $ref: "#/components/parameters/KeepPaused"
+        - $ref: "#/components/parameters/Paused"
       requestBody:
         required: true
         content:
@@ -3533,7 +3535,7 @@ paths:
       description: >-
         Takes `platform:admin`. One JSON object a line, whose only member says what it is: `tenant`, `key`, `usage`, `sale`, `agent`,
         `agent_revision`, `tool`, `run`, `event`, `call`, `conversation`, `memory`, `file`, `file_content`, `response`, `response_content`,
-        `schedule`, `webhook`, `delivery`,
+        `customer_memory`, `budget`, `schedule`, `webhook`, `delivery`,
         `ruleset`, `route`, `offer`, `audit_retention` or `audit_record`; `unreadable` names a damaged record. Secrets are left out. The
         last line is the `audit_head`; without it, the copy broke off, and an `error` in the last line says why. The audit log records the export.
       security:
@@ -6595,6 +6597,11 @@ components:
       in: query
       description: A paused schedule stays paused. Otherwise a put resumes it.
       schema: {type: boolean, default: false}
+    Paused:
+      name: paused
+      in: query
+      description: The schedule is stored as paused, even if it is new or active.
+      schema: {type: boolean, default: false}
     ScheduleId:
       name: schedule_id
       in: path
@@ -9272,7 +9279,7 @@ components:
       type: object
       required: [tenant, tenant_id, correlation_id]
       properties:
-        warnings: {type: array, items: {type: string}, description: Present if an update sets a retention that deletes runs which the PostgreSQL copy may lack.}
+        warnings: {type: array, items: {type: string}, description: "Present if an update sets a retention that deletes runs which the PostgreSQL copy may lack, or if an enabled tenant has schedules that were paused while it was disabled."}
         tenant: {$ref: "#/components/schemas/Tenant"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
