@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -59,14 +60,15 @@ func (c *call) agentWarnings(a *agent.Agent) []string {
 			warn("The tenant may not use the tool %s; the agent will run without it.", toolID)
 		}
 	}
-	if a.PolicyID != "" {
-		if _, _, err := c.s.o.Rulesets.Get(c.ctx(), storage.Read{}, a.TenantID, a.PolicyID); fault.Is(err, fault.NotFound) {
-			if !c.planned.hasRuleset(a.PolicyID) {
-				warn("Ruleset %s not found; runs of this agent will fail until the ruleset is created.", a.PolicyID)
-			}
-			caller.PolicyID = "" // so that only a missing model fails the lookup
+
+	policyID := cmp.Or(a.PolicyID, caller.Tenant.DefaultPolicyID)
+	if _, _, err := c.s.o.Rulesets.Get(c.ctx(), storage.Read{}, a.TenantID, policyID); fault.Is(err, fault.NotFound) {
+		if !c.planned.hasRuleset(policyID) {
+			warn("Ruleset %s not found; runs of this agent will fail until the ruleset is created.", policyID)
 		}
+		caller.PolicyID = tenancy.DefaultPolicy // so that only a missing model fails the lookup
 	}
+
 	if a.OnlyTool != "" { // it calls no model
 		return append(out, c.tokenPriceWarnings(a)...)
 	}

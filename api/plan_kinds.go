@@ -141,6 +141,8 @@ func (c *call) schedulePlanner() *planner[schedule.Schedule, schedule.Schedule] 
 		effects: func(before, after *schedule.Schedule, _ []jsondiff.Change) (effects []string) {
 			if c.keepsPaused(before) {
 				effects = append(effects, "The schedule stays paused.")
+			} else if c.putsPaused() {
+				effects = append(effects, "The schedule will be paused.")
 			} else if before.Status == schedule.Paused {
 				effects = append(effects, "The paused schedule will be resumed.")
 			}

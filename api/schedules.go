@@ -25,8 +25,9 @@ func schedules(c *call) resource[schedule.Schedule, schedule.Schedule] {
 				c.bodyWarnings = append(c.bodyWarnings, "event is ignored, because cron is set. Remove cron to create a trigger.")
 			}
 
-			_, err := c.flag("keep_paused")
-			return cmp.Or(err, c.checkScheduleApprovals(v))
+			_, errKeep := c.flag("keep_paused")
+			_, errPaused := c.flag("paused")
+			return cmp.Or(errKeep, errPaused, c.checkScheduleApprovals(v))
 		},
 	}
 }
@@ -57,6 +58,8 @@ func (c *call) putSchedule(
 	put := c.s.o.Schedules.Put
 	if c.keepsPaused(before) {
 		put, v.PausedBecause = c.s.o.Schedules.PutPaused, before.PausedBecause
+	} else if c.putsPaused() {
+		put, v.PausedBecause = c.s.o.Schedules.PutPaused, ""
 	}
 	after, isNew, index, err := put(ctx, by, v)
 	if err == nil && before != nil {
@@ -70,7 +73,14 @@ func (c *call) putSchedule(
 // keepsPaused reports whether the put leaves a stored schedule, which may be nil, paused.
 func (c *call) keepsPaused(stored *schedule.Schedule) bool {
 	keep, _ := c.flag("keep_paused") // the resource's check has accepted it
-	return keep && stored != nil && stored.Status == schedule.Paused
+	wanted := keep || c.putsPaused()
+	return wanted && stored != nil && stored.Status == schedule.Paused
+}
+
+// putsPaused reports whether the put asks for a paused schedule, whatever is stored.
+func (c *call) putsPaused() bool {
+	paused, _ := c.flag("paused") // the resource's check has accepted it
+	return paused
 }
 
 func (c *call) pauseSchedule() error { return c.changeSchedule(c.s.o.Schedules.Pause) }

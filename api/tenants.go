@@ -94,7 +94,12 @@ func setTenantStatus(status tenancy.TenantStatus) func(*call) error {
 			return err
 		}
 		t, replayed, index, err := c.s.o.Tenants.SetTenantStatus(c.ctx(), c.actor(), tenantID, status)
-		return c.result(index, err, c.replayed(replayed), member{"tenant", t})
+		members := []member{{"tenant", t}}
+		if err == nil && status == tenancy.Active {
+			found := c.s.o.Schedules.DisabledWarnings(c.ctx(), storage.Read{MinIndex: index}, tenantID)
+			members = append(members, warnings(found)...)
+		}
+		return c.result(index, err, c.replayed(replayed), members...)
 	}
 }
 

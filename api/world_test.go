@@ -154,7 +154,10 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		Store: w.store, Commands: bucket.Define(reg), ClusterID: "clu_a", Seal: trust.NewSealKey(), Objects: new(s3server.Bucket),
 	})
 	w.files = file.New(file.Options{Store: w.store, Commands: file.Define(reg), Bucket: w.bucket})
-	exporters := map[string]tenancy.Exporter{file.ExportedContent: w.files.ExportContent}
+	exporters := map[string]tenancy.Exporter{
+		file.ExportedContent:  w.files.ExportContent,
+		memory.ExportedBuyers: memory.ExportBuyers(w.store),
+	}
 	w.tenants = tenancy.New(tenancy.Options{Store: w.store, Commands: tenantCommands, Tokens: w.issuers, Exporters: exporters})
 	w.periods = audit.NewRetention(audit.RetentionOptions{Store: w.store, Commands: audit.Define(reg), Signer: unsigned{}})
 	w.memory = memory.New(memory.Options{Store: w.store, Commands: memoryCommands})

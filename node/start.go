@@ -236,12 +236,16 @@ func (n *Node) openTenancy(context.Context) error {
 	w.metrics.Total("issuer_fetches_total", "Successful fetches of issuer keys.", func() int64 { answered, _ := w.issuers.Fetches(); return answered })
 	w.metrics.Total("issuer_fetch_failures_total", "Failed fetches of issuer keys.", func() int64 { _, failed := w.issuers.Fetches(); return failed })
 	n.openFiles()
+	exporters := map[string]tenancy.Exporter{
+		file.ExportedContent:  w.files.ExportContent,
+		memory.ExportedBuyers: memory.ExportBuyers(w.store),
+	}
 	w.directory = tenancy.New(tenancy.Options{
 		Store:       w.store,
 		Commands:    w.commands.tenancy,
 		Tokens:      w.issuers,
 		Unended:     retention.Unended,
-		Exporters:   map[string]tenancy.Exporter{file.ExportedContent: w.files.ExportContent},
+		Exporters:   exporters,
 		AuditCopied: n.o.PostgresURLFile != "",
 		Logger:      n.log.Named("tenancy"),
 	})

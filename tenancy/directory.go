@@ -175,7 +175,7 @@ func (d *Directory) admit(ctx context.Context, auth *Auth, src Source) (*Auth, e
 	}
 	// A platform admin keeps its rights while its home tenant is disabled; otherwise nobody could enable it again.
 	if t.Status == Disabled && !auth.Has(PlatformAdmin) {
-		return nil, fault.New(fault.Forbidden, "The tenant is disabled; ask a platform administrator to enable it.")
+		return nil, fault.TenantDisabled("")
 	}
 	return auth, nil
 }
@@ -277,7 +277,7 @@ func (d *Directory) Renew(ctx context.Context, auth Auth) (Auth, error) {
 			return auth, err
 		}
 		if t.Status == Disabled && !auth.Has(PlatformAdmin) {
-			return auth, fault.New(fault.Forbidden, "The tenant %s is disabled; ask a platform administrator to enable it.", tenantID)
+			return auth, fault.TenantDisabled(tenantID)
 		}
 	}
 	return auth, nil

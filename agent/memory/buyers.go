@@ -3,6 +3,7 @@ package memory
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"strings"
 
@@ -23,6 +24,41 @@ func BuyerPrefix(tenantID string, b tenancy.LocalBuyer) string {
 		return tenancy.TenantKey(tenantID, "memory_buyers", b.TenantID, "")
 	}
 	return tenancy.TenantKey(tenantID, "memory_buyers", b.TenantID, b.FirstOrigin, "")
+}
+
+// ExportedBuyers names the lines of an export that list the namespaces of local buyers.
+const ExportedBuyers = "customer_memory"
+
+// namespacesPerLine bounds a line of ExportedBuyers.
+const namespacesPerLine = 1000
+
+// BuyerNamespaces is a line of ExportedBuyers.
+type BuyerNamespaces struct {
+	Namespaces []string `json:"namespaces"`
+}
+
+// ExportBuyers returns the exporter of ExportedBuyers. It writes a line even for an empty list, which
+// tells its export from that of a release without the list.
+func ExportBuyers(store storage.Store) tenancy.Exporter {
+	return func(ctx context.Context, read storage.Read, tenantID string, emit func(any) error) error {
+		span := storage.Prefix(tenancy.TenantKey(tenantID, "memory_buyers", ""))
+		for {
+			line := BuyerNamespaces{Namespaces: []string{}}
+			err := store.View(ctx, read, func(s storage.Snapshot) error {
+				return s.Scan(span, func(key string, namespace []byte) bool {
+					line.Namespaces = append(line.Namespaces, string(namespace))
+					span.From = key + "\x00"
+					return len(line.Namespaces) < namespacesPerLine
+				})
+			})
+			if err == nil {
+				err = emit(line)
+			}
+			if err != nil || len(line.Namespaces) < namespacesPerLine {
+				return err
+			}
+		}
+	}
 }
 
 // recordPut audits a write, and lists a private namespace under its buyer.

@@ -26,11 +26,13 @@ type Commands struct {
 // Define registers the commands with reg.
 func Define(reg *storage.Registry) *Commands {
 	const t = "tenant/{tenant}/"
+	// The list comes before the values, so that an erasure during an export can't leave values unlisted.
+	tenancy.DeclareExported(reg, ExportedBuyers, t+"memory_buyers/{buyer}/{first origin}/{namespace}", nil)
 	tenancy.DeclareExported(reg, "memory", t+"memory/{namespace}/{key}", func(e tenancy.Entry) (any, error) {
 		return decodeItem(e.TenantID, e.Parts[0], e.Parts[1], e.Value)
 	})
 	tenancy.Derived.Declare(reg, t+"memory_vectors/{namespace}/{key}", t+"memory_connected/{namespace}/{key}",
-		t+"memory_screened/{namespace}/{key}", t+"memory_model", t+"memory_buyers/{buyer}/{first origin}/{namespace}",
+		t+"memory_screened/{namespace}/{key}", t+"memory_model",
 		t+"memory_vector_state", t+"memory_failure",
 		t+"quota/memory_bytes", t+"quota/memory_vector_bytes", t+"quota/memory_connected_bytes")
 	return &Commands{

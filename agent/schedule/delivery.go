@@ -173,7 +173,7 @@ func (s *Service) refuse(ctx context.Context, v *stored, cause error) error {
 		return cause
 	}
 	if f.Code == fault.Forbidden {
-		s.recordDelivery(ctx, v, recordArgs{Pause: f.Message})
+		s.recordDelivery(ctx, v, recordArgs{Pause: pauseReason(f.Message)})
 		return errPaused()
 	}
 

@@ -134,7 +134,7 @@ func (s *stored) missed(l *line, now time.Time, a *recordArgs) (newest time.Time
 func (s *Service) create(ctx context.Context, v *stored, at time.Time, a *recordArgs) error {
 	by, err := s.owner(ctx, v)
 	if fault.Is(err, fault.Forbidden) {
-		a.Pause = fault.Of(err).Message
+		a.Pause = pauseReason(fault.Of(err).Message)
 		return nil
 	}
 	if err != nil {
@@ -159,7 +159,7 @@ func (s *Service) create(ctx context.Context, v *stored, at time.Time, a *record
 	case ctx.Err() != nil:
 		return err
 	case fault.Is(err, fault.Forbidden):
-		a.Pause = fault.Of(err).Message
+		a.Pause = pauseReason(fault.Of(err).Message)
 	case (retry.Transient(err) || fault.Is(err, fault.RateLimited)) && time.Since(at) < max(time.Duration(*v.CatchUpMS)*time.Millisecond, late):
 		a.QueuedMS = at.UnixMilli()
 	default:

@@ -169,6 +169,7 @@ func (s *Schedule) checkScopes(auth *tenancy.Auth) error {
 // show fills in what isn't stored in s. key is the policy context of the rights with which s is stored.
 func (s *Schedule) show(now time.Time, key tenancy.PolicyContext) {
 	s.showPolicy(key)
+	s.PausedBecause = pauseReason(s.PausedBecause) // an earlier release may have stored it
 	s.NextAt = []time.Time{}
 	l, err := parse(s.Cron, s.Timezone)
 	if err != nil || s.Status != Active {

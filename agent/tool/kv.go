@@ -28,6 +28,9 @@ const (
 	userNamespaces    = kvNamespace + ".user-"
 )
 
+// namedUserNamespaces is the prefix of the namespaces whose names have their user's id.
+const namedUserNamespaces = kvNamespace + ".user."
+
 // PartnerNamespace returns the namespace with the memory of the user's origin.
 func (u User) PartnerNamespace() string {
 	owner := u.Origin
@@ -40,7 +43,7 @@ func (u User) PartnerNamespace() string {
 // Namespace returns the namespace with the user's memory.
 func (u User) Namespace() string {
 	if u.Origin == "" && id.Valid(u.ID) {
-		return kvNamespace + ".user." + u.ID
+		return namedUserNamespaces + u.ID
 	}
 	return fmt.Sprintf("%s%x", userNamespaces, sha256.Sum256([]byte(u.Origin+"\x00"+u.ID)))
 }
@@ -49,6 +52,11 @@ func (u User) Namespace() string {
 // alone, and outlasts the run.
 func IsBuyerNamespace(namespace string) bool {
 	return strings.HasPrefix(namespace, partnerNamespaces) || strings.HasPrefix(namespace, userNamespaces)
+}
+
+// IsPrivateNamespace reports whether a namespace has the memory of one user or one partner.
+func IsPrivateNamespace(namespace string) bool {
+	return IsBuyerNamespace(namespace) || strings.HasPrefix(namespace, namedUserNamespaces)
 }
 
 // IsRunMemory reports whether runs write to a namespace.

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/retry"
 )
 
@@ -104,7 +105,7 @@ func (c *Client) Do(ctx context.Context, r Request) (*Answer, error) {
 	body := r.plain
 	if r.Body != nil {
 		var err error
-		if body, err = json.Marshal(r.Body); err != nil {
+		if body, err = encodeBody(r.Body); err != nil {
 			return nil, fmt.Errorf("%s %s: %w", r.Method, r.Path, err)
 		}
 	}
@@ -142,6 +143,15 @@ func (c *Client) Do(ctx context.Context, r Request) (*Answer, error) {
 			return a, err
 		}
 	}
+}
+
+// encodeBody encodes the body of a request. It doesn't escape <, > and & in raw JSON: a node stores
+// some values as they are sent, and counts their bytes.
+func encodeBody(body any) ([]byte, error) {
+	if raw, ok := body.(json.RawMessage); ok {
+		return rawjson.Marshal(raw)
+	}
+	return json.Marshal(body)
 }
 
 // notice calls report once if a call is still unfinished after Notice. end stops that; it waits for a call in

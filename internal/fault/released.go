@@ -18,6 +18,7 @@ const (
 	peerRefused        = " does not take the run: "
 	listHint           = "; see GET "
 	adviceSeparator    = ";"
+	tenantDisabled     = " is disabled; ask a platform administrator to enable it."
 )
 
 // RunTimedOut returns the error of a run that has reached its deadline. The format continues the
@@ -90,3 +91,12 @@ func WithoutAdvice(message string) string {
 	cause, _, _ := strings.Cut(strings.TrimSuffix(message, "."), adviceSeparator)
 	return cause
 }
+
+// TenantDisabled returns the error for work of a disabled tenant. tenantID may be "" for the caller's own.
+func TenantDisabled(tenantID string) *Error {
+	return &Error{Code: Forbidden, Message: strings.TrimSpace("The tenant "+tenantID) + tenantDisabled}
+}
+
+// IsTenantDisabled recognises TenantDisabled, which earlier releases have stored as the reason for
+// pausing a schedule.
+func IsTenantDisabled(message string) bool { return strings.HasSuffix(message, tenantDisabled) }

@@ -4,6 +4,7 @@
 package textfile
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 )
 
@@ -23,24 +25,52 @@ const (
 // Decode returns text in UTF-8 without a byte order mark. It recognises UTF-16 by its mark or, since text contains no NUL, by a
 // NUL among the first two bytes. Text in any other encoding is returned unchanged; Check rejects it.
 func Decode(text []byte) []byte {
+	if rest, marked := bytes.CutPrefix(text, []byte(utf8Mark)); marked {
+		return rest
+	}
+
+	decoder := utf16Decoder(text)
+	if decoder == nil {
+		return text
+	}
+
+	decoded, err := decoder.Bytes(text)
+	if err != nil {
+		return text
+	}
+	return decoded
+}
+
+// NewReader is Decode for a text that may be too large for memory.
+func NewReader(from io.Reader) io.Reader {
+	r := bufio.NewReader(from)
+	start, _ := r.Peek(len(utf8Mark)) // the first read reports an error again
+
+	if string(start) == utf8Mark {
+		_, _ = r.Discard(len(utf8Mark)) // they are buffered
+	} else if decoder := utf16Decoder(start); decoder != nil {
+		return decoder.Reader(r)
+	}
+	return r
+}
+
+// utf8Mark is the byte order mark of UTF-8.
+const utf8Mark = "\xef\xbb\xbf"
+
+// utf16Decoder returns the decoder of a text that begins as UTF-16 does, or nil.
+func utf16Decoder(text []byte) *encoding.Decoder {
 	order, marked := unicode.LittleEndian, unicode.UseBOM
 	switch {
-	case bytes.HasPrefix(text, []byte("\xef\xbb\xbf")):
-		return text[3:]
 	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("\xfe\xff")):
 	case len(text) < 2 || (text[0] == 0) == (text[1] == 0):
-		return text
+		return nil
 	default:
 		marked = unicode.IgnoreBOM
 		if text[0] == 0 {
 			order = unicode.BigEndian
 		}
 	}
-	decoded, err := unicode.UTF16(order, marked).NewDecoder().Bytes(text)
-	if err != nil {
-		return text
-	}
-	return decoded
+	return unicode.UTF16(order, marked).NewDecoder()
 }
 
 // Check returns an error that names the first line of a decoded text which isn't UTF-8.

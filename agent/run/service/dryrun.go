@@ -134,5 +134,5 @@ func (s *Service) explain(ctx context.Context, by tenancy.Actor, a *CreateArgs, 
 
 // ErrTenantDisabled returns the error for a tenant that is not active.
 func ErrTenantDisabled() error {
-	return fault.New(fault.Forbidden, "The tenant is disabled; ask a platform administrator to enable it.")
+	return fault.TenantDisabled("")
 }
