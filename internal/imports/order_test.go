@@ -28,7 +28,8 @@ var orders = []order{
 	{"cmd/agentos", []string{
 		"internal/gitignore",
 		"internal/fleet", "internal/production", "internal/cli", "internal/apply", "internal/replay", "internal/documents", "internal/runs",
-		"internal/agents", "internal/models", "internal/tenants", "internal/peers", "internal/cluster",
+		"internal/agents", "internal/models", "internal/exportdir", "internal/tenantimport", "internal/tenants",
+		"internal/peers", "internal/cluster",
 		"internal/alertmanager", "internal/deploy", ".",
 	}},
 }

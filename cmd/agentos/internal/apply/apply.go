@@ -100,6 +100,7 @@ func (s *session) write(ctx context.Context, one *step) error {
 	}
 
 	one.Applied = true
+	one.answer = answer.Body
 	if one.Action != remove {
 		one.Warnings = s.warningsAfterPut(ctx, one, answer)
 	}
@@ -153,7 +154,7 @@ func (s *session) secretFile(one *step) string {
 
 // lostSecret says what to do about an object whose secret nobody has.
 func (s *step) lostSecret() string {
-	return "delete the " + s.Kind + " and apply again to get a new secret"
+	return "delete the " + s.Kind + " and run the command again to get a new secret"
 }
 
 // checkSecretFiles makes sure that each generated secret can be saved, since a node shows it once.
@@ -172,7 +173,7 @@ func (s *session) checkSecretFiles() error {
 		info, err := os.Stat(s.secretFile(one))
 		switch {
 		case err == nil && info.Size() == 0 && !one.generatesSecret():
-			one.note("An earlier apply stopped before saving the secret; " + one.lostSecret() + ".")
+			one.note("An earlier command stopped before saving the secret; " + one.lostSecret() + ".")
 		case !one.generatesSecret():
 		case err == nil && info.Size() > 0:
 			return cli.Fail(cli.ExitConflict, fmt.Errorf("refusing to overwrite %s: the file may contain a secret", s.secretFile(one)),

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/internal/objectfile"
 	"github.com/nexixai/agentos/internal/rawjson"
 	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/tenancy"
 )
 
 func exportCommand(a *cli.App) *cobra.Command {
@@ -44,9 +46,28 @@ contain one; "agentos tools get" and "agentos webhooks get" show its value. No f
 			if err := e.write(); err != nil {
 				return err
 			}
+			warnOfDefaultRuleset(cmd.Context(), a, c)
 			return e.print(a, len(stored))
 		}),
 	}
+}
+
+// warnOfDefaultRuleset names the tenant's default ruleset, which is a setting of the tenant and so in
+// none of the files. It says nothing if the tenant can't be read.
+func warnOfDefaultRuleset(ctx context.Context, a *cli.App, c *cli.Conn) {
+	who, err := c.WhoAmI(ctx)
+	if err != nil {
+		return
+	}
+
+	_ = a.ReadTenantSettings(c, func(c *cli.Conn) error {
+		t, err := c.GetTenant(ctx, who.Auth.TenantID)
+		if err == nil && t.DefaultPolicyID != tenancy.DefaultPolicy {
+			a.Say("warning: the default ruleset of %s is %s, but that setting is not exported; "+
+				"set default_policy_id in any other tenant that gets these files", cli.Escape(t.ID), cli.Escape(t.DefaultPolicyID))
+		}
+		return err
+	})
 }
 
 // export collects the files of an export.
@@ -86,8 +107,8 @@ func (e *export) add(a *cli.App, o storedObject) error {
 	})
 	definition, err := rewrite(definition, func(f *field) (err error) {
 		switch text := decoded[string](f.value); {
-		case f.typ == secretField, f.typ == urlField && hasSecretURL(text):
-			variable := e.unique(variableName(o.id + "_" + strings.NewReplacer("config.headers.", "", "config.", "").Replace(f.path)))
+		case f.holdsSecret():
+			variable := e.variable(o.id, f.path)
 			e.Variables = append(e.Variables, variable)
 			f.value, err = json.Marshal(source{FromEnv: variable})
 		case isOperationDescription(f.path): // links to an API's documentation look like tokens
@@ -108,6 +129,18 @@ func (e *export) add(a *cli.App, o storedObject) error {
 	text, err := objectfile.YAML(members{{o.noun, definition.encode()}}.encode())
 	e.addFile(base+".yaml", text)
 	return err
+}
+
+// holdsSecret reports whether an export writes a variable in place of f.
+func (f *field) holdsSecret() bool {
+	secretURL := f.typ == urlField && hasSecretURL(decoded[string](f.value))
+	return f.typ == secretField || secretURL
+}
+
+// variable returns a new name for the environment variable of an object's secret.
+func (e *export) variable(objectID, path string) string {
+	short := strings.NewReplacer("config.headers.", "", "config.", "").Replace(path)
+	return e.unique(variableName(objectID + "_" + short))
 }
 
 func isOperationDescription(path string) bool {

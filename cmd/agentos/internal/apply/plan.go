@@ -42,6 +42,7 @@ type step struct {
 	Applied bool `json:"applied"`
 
 	object *object // nil for a deletion
+	answer []byte  // the body of the response to its put
 	etag   string
 	server bool     // an MCP server is deleted
 	owner  string   // the set that the stored object belongs to
@@ -85,14 +86,7 @@ func (s *session) plan(ctx context.Context, objects []*object) error {
 	defer bar.Clear()
 	for i, o := range objects {
 		bar.Show(i, "planning "+o.name.String())
-		var first planned
-		lists := map[string]*[]string{nounAgent: &first.Agents, nounTool: &first.Tools, nounRuleset: &first.Rulesets}
-		for _, ref := range needs(o.noun, o.definition) {
-			if by, ok := input.find(ref); ok && !settled[by] {
-				*lists[ref.noun] = append(*lists[ref.noun], ref.id)
-			}
-		}
-		one, err := s.planObject(ctx, o, first)
+		one, err := s.planObject(ctx, o, input.plannedFor(o, settled))
 		if err == nil {
 			err = cmp.Or(s.checkOwner(one), s.checkStatus(ctx, one))
 		}
@@ -113,6 +107,17 @@ type planned struct {
 	ReplacedTool string   `json:"replaced_tool,omitempty"`
 }
 
+// plannedFor returns what o refers to among p, except for the settled objects, which won't be put.
+func (p providers) plannedFor(o *object, settled map[name]bool) (first planned) {
+	lists := map[string]*[]string{nounAgent: &first.Agents, nounTool: &first.Tools, nounRuleset: &first.Rulesets}
+	for _, ref := range needs(o.noun, o.definition) {
+		if by, ok := p.find(ref); ok && !settled[by] {
+			*lists[ref.noun] = append(*lists[ref.noun], ref.id)
+		}
+	}
+	return first
+}
+
 // releasedBy returns the tool whose function name err is about, if this apply frees that name.
 func (s *session) releasedBy(err error) (toolID string, ok bool) {
 	if err != nil {
@@ -129,6 +134,9 @@ func (s *session) releasedBy(err error) (toolID string, ok bool) {
 
 // query returns the parameters of o's put and its plan.
 func (o *object) query() url.Values {
+	if o.paused {
+		return url.Values{"paused": {"true"}}
+	}
 	if o.noun == nounSchedule && o.status == "paused" {
 		return url.Values{"keep_paused": {"true"}}
 	}
@@ -138,10 +146,11 @@ func (o *object) query() url.Values {
 // body returns the body of o's put.
 func (s *session) body(o *object) members {
 	definition := o.definition
-	if set := s.set; set != "" || s.adopt {
-		if set == "" {
-			set = tenancy.Unmanaged
-		}
+	set := cmp.Or(o.set, s.set)
+	if s.adopt {
+		set = cmp.Or(set, tenancy.Unmanaged)
+	}
+	if set != "" {
 		definition = append(slices.Clip(definition), member{"managed_by", rawjson.Quote(set)})
 	}
 	return members{{o.noun, definition.encode()}}

@@ -36,10 +36,18 @@ type object struct {
 	status     string   // what the document says, if the node sets it
 	hidden     []field  // the URLs that come from a variable or a file
 	warnings   []string // about the document
+
+	// These are set for a record of a tenant's export, which has no document.
+	line   int
+	set    string // its own managed_by
+	paused bool   // it is a new schedule, which must not start
 }
 
 // at returns the file and line of a member, whose path may begin with the noun.
 func (o *object) at(path string) string {
+	if o.line > 0 {
+		return fmt.Sprintf("%s:%d", cli.Escape(o.file), o.line)
+	}
 	return fmt.Sprintf("%s:%d", cli.Escape(cli.SourceName(o.file)), o.document.Line(strings.TrimPrefix(path, o.noun+".")))
 }
 

@@ -20,8 +20,8 @@ func DefinitionFlags(cmd *cobra.Command, file *string, what string) {
 
 // ReadDefinition is ReadObject for the object that the command's argument names. v points to a struct
 // with a field ID. Without --copy, a file with another id is refused: it would overwrite the wrong object.
-func (a *App) ReadDefinition(cmd *cobra.Command, file, noun string, v any) error {
-	if err := a.ReadObject(cmd, file, noun, v); err != nil {
+func (a *App) ReadDefinition(cmd *cobra.Command, file, noun string, v any, otherNouns ...string) error {
+	if err := a.ReadObject(cmd, file, noun, v, otherNouns...); err != nil {
 		return err
 	}
 	inFile, named := reflect.ValueOf(v).Elem().FieldByName("ID").String(), cmd.Flags().Arg(0)

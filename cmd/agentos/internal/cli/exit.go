@@ -63,6 +63,12 @@ func WithHint(err error, hint string) error {
 	return Fail(code, err, hint)
 }
 
+// HasHint reports whether err comes with a hint at what to do next.
+func HasHint(err error) bool {
+	_, hint := judge(err)
+	return hint != ""
+}
+
 // Annotate returns err with its own exit code and hint, and with what it is about before its text.
 func (a *App) Annotate(about string, err error) error {
 	if errors.Is(err, context.Canceled) {

@@ -6,6 +6,7 @@ import (
 	"net/textproto"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -83,8 +84,8 @@ func (a *App) ReadTextFlag(cmd *cobra.Command, value string) (string, error) {
 
 // ReadObject reads a JSON or YAML object from file, the value of --file, into v. It may be wrapped in a member called noun, as
 // --output json prints it. Unlike a node, which has to accept what newer clients send, ReadObject rejects a member that v doesn't
-// have: in a file written by hand, that's a typo.
-func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any) error {
+// have: in a file written by hand, that's a typo. otherNouns may wrap it too.
+func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any, otherNouns ...string) error {
 	if file == "" {
 		return UsageError("%s requires --file (use - for standard input)", cmd.CommandPath())
 	}
@@ -92,6 +93,14 @@ func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any) error {
 	if err != nil {
 		return err
 	}
+
+	documents, _ := objectfile.Documents(raw) // Decode reports the error
+	for _, other := range otherNouns {
+		if len(documents) > 0 && slices.Contains(documents[0].Names(), other) {
+			noun = other
+		}
+	}
+
 	const onlyApply = "from_file and from_env are supported only by apply: agentos apply --file "
 	if err := objectfile.Decode(raw, noun, v); err != nil {
 		if applyReference.Match(raw) {
@@ -102,7 +111,7 @@ func (a *App) ReadObject(cmd *cobra.Command, file, noun string, v any) error {
 	if schemaReference.Match(raw) {
 		a.Say("warning: %s", onlyApply+ShellQuote(file))
 	}
-	if documents, _ := objectfile.Documents(raw); len(documents) > 0 {
+	if len(documents) > 0 {
 		for _, warning := range documents[0].Warnings() {
 			a.Say("warning: %s: %s", Escape(SourceName(file)), warning)
 		}

@@ -45,7 +45,7 @@ func keysCommand(a *cli.App) *cobra.Command {
 	for _, cmd := range group.Commands() {
 		run := cmd.RunE
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
-			useContextTenant(cmd.Context(), a)
+			useOwnTenant(cmd.Context(), a)
 			if cmd.Name() == "list" {
 				if err := checkTenant(cmd.Context(), a); err != nil && !fault.Is(err, fault.Forbidden) {
 					return err
@@ -89,16 +89,24 @@ runs that will stop, and the keys that the principal has issued, which stay vali
 	}
 }
 
-// useContextTenant sets --tenant to the context's tenant if the cluster lacks the default one, as in
-// production. It leaves errors to the command's own call.
-func useContextTenant(ctx context.Context, a *cli.App) {
-	own, _ := a.DefaultTenant(ctx)
-	if own == "" || own == keysTenant(a) {
+// useOwnTenant sets --tenant to the tenant of the context or the key if the default tenant can't be
+// used: the cluster lacks it, as in production, or the key belongs to another tenant. It leaves errors
+// to the command's own call.
+func useOwnTenant(ctx context.Context, a *cli.App) {
+	if a.Tenant != "" {
 		return
 	}
+
 	_ = a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
-		if _, err := c.GetTenant(ctx, node.DefaultTenantID); fault.Is(err, fault.NotFound) {
+		if _, err := c.GetTenant(ctx, node.DefaultTenantID); !fault.Is(err, fault.NotFound) {
+			return nil
+		}
+
+		own, _ := a.DefaultTenant(ctx)
+		if own != "" && own != node.DefaultTenantID {
 			a.Tenant = own
+		} else if who, err := c.WhoAmI(ctx); err == nil {
+			a.Tenant = who.Auth.TenantID
 		}
 		return nil
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/tenantimport"
 )
 
 // Commands returns the top-level commands of this group.
@@ -28,8 +29,23 @@ func tenantRows(t *cli.Table, v *client.Tenant) {
 	t.Row("name", v.Name)
 	t.Row("status", v.Status)
 	t.Row("plan", v.PlanTier)
+	t.Row("default ruleset", v.DefaultPolicyID)
+	t.Row("model tiers", formatAllowed(v.Entitlements.ModelTiersAllowed))
+	t.Row("model backends", formatAllowed(v.Entitlements.ModelBackendsAllowed))
+	t.Row("tools", formatAllowed(v.Entitlements.ToolIDsAllowed))
 	t.Row("run retention", cli.FormatRetention(v.RunRetentionMS))
 	quotaRows(t, &v.Quotas)
+}
+
+// formatAllowed formats an entitlement, in which nil allows everything and an empty list nothing.
+func formatAllowed(ids []string) string {
+	switch {
+	case ids == nil:
+		return "all"
+	case len(ids) == 0:
+		return "none"
+	}
+	return strings.Join(ids, ", ")
 }
 
 func tenantsCommand(a *cli.App) *cobra.Command {
@@ -47,12 +63,15 @@ func tenantsCommand(a *cli.App) *cobra.Command {
 		tenantResource().Get(a, &cobra.Command{Use: "get TENANT", Short: "Show one tenant", Example: "  agentos tenants get tnt_demo"}, (*client.Client).GetTenant),
 		tenantsCreateCommand(a), tenantsUpdateCommand(a), tenantsQuotasCommand(a),
 		tenantResource().Change(a, &cobra.Command{
-			Use: "enable TENANT", Short: "Enable a disabled tenant", Example: "  agentos tenants enable tnt_mine",
+			Use: "enable TENANT", Short: "Enable a disabled tenant",
+			Long: `Enable a disabled tenant. A schedule or trigger that was due while the tenant was disabled stays paused;
+the command names each one.`,
+			Example: "  agentos tenants enable tnt_mine",
 		}, (*client.Client).EnableTenant),
 		tenantResource().Change(a, &cobra.Command{
 			Use: "disable TENANT", Short: "Disable a tenant; its data is kept", Example: "  agentos tenants disable tnt_mine",
 		}, (*client.Client).DisableTenant),
-		tenantsExportCommand(a), tenantsDeleteCommand(a), tenantsDeletionsCommand(a),
+		tenantsExportCommand(a), tenantimport.Command(a), tenantsDeleteCommand(a), tenantsDeletionsCommand(a),
 	)
 }
 
@@ -75,18 +94,28 @@ func quotaRows(t *cli.Table, q *client.Quotas) {
 	t.Row("max_file_bytes", cli.FormatLimit(q.MaxFileBytes))
 }
 
+// printedTenant is a tenant to create, with the fields that a node sets and prints.
+type printedTenant struct {
+	client.TenantCreate
+	Status    string `json:"status"`
+	CreatedAt string `json:"created_at"`
+	UpdatedAt string `json:"updated_at"`
+}
+
 func tenantsCreateCommand(a *cli.App) *cobra.Command {
 	var name, plan, file string
 	var retention time.Duration
 	cmd := &cobra.Command{
 		Use: "create TENANT", Short: "Create a tenant",
-		Long:    `Create a tenant. Settings that no flag or file gives come from the plan's defaults.`,
-		Example: "  agentos tenants create tnt_mine --name Mine --plan standard",
+		Long: `Create a tenant. Settings that no flag or file gives come from the plan's defaults. The file may be what
+"agentos tenants get" prints as JSON or YAML, or the tenant.jsonl of an export. Its status and times are ignored.`,
+		Example: "  agentos tenants create tnt_mine --name Mine --plan standard\n" +
+			"  agentos tenants create tnt_new --copy --file tnt_mine.export/tenant.jsonl",
 	}
-	var t client.TenantCreate
+	var t printedTenant
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if file != "" {
-			if err := a.ReadDefinition(cmd, file, "tenant_create", &t); err != nil {
+			if err := a.ReadDefinition(cmd, file, "tenant_create", &t, "tenant"); err != nil {
 				return err
 			}
 		}
@@ -105,7 +134,7 @@ func tenantsCreateCommand(a *cli.App) *cobra.Command {
 	cli.DefinitionFlags(cmd, &file, "JSON or YAML file with fields of the tenant")
 	return tenantResource().Change(a, cmd, func(c *client.Client, ctx context.Context, tenantID string) (*client.Tenant, error) {
 		t.ID = tenantID
-		return c.CreateTenant(ctx, t)
+		return c.CreateTenant(ctx, t.TenantCreate)
 	})
 }
 

@@ -12,38 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/cli"
+	"github.com/nexixai/agentos/cmd/agentos/internal/exportdir"
 )
-
-// exportFiles are the files of an export, by what a node calls their lines, in the order in which they are listed.
-var exportFiles = [...]struct{ member, file string }{
-	{"tenant", "tenant.jsonl"},
-	{"agent", "agents.jsonl"},
-	{"agent_revision", "agent-revisions.jsonl"},
-	{"tool", "tools.jsonl"},
-	{"run", "runs.jsonl"},
-	{"event", "events.jsonl"},
-	{"call", "calls.jsonl"},
-	{"conversation", "conversations.jsonl"},
-	{"memory", "memory.jsonl"},
-	{"file", "files.jsonl"},
-	{"file_content", "file-contents.jsonl"},
-	{"response", "responses.jsonl"},
-	{"response_content", "response-contents.jsonl"},
-	{"schedule", "schedules.jsonl"},
-	{"budget", "budgets.jsonl"},
-	{"webhook", "webhooks.jsonl"},
-	{"delivery", "deliveries.jsonl"},
-	{"ruleset", "rulesets.jsonl"},
-	{"route", "routes.jsonl"},
-	{"offer", "offers.jsonl"},
-	{"key", "keys.jsonl"},
-	{"usage", "usage.jsonl"},
-	{"sale", "sales.jsonl"},
-	{"audit_retention", "audit-retention.jsonl"},
-	{"audit_record", "audit.jsonl"},
-	{"audit_head", "audit-head.jsonl"},
-	{"unreadable", "unreadable.jsonl"},
-}
 
 func tenantsExportCommand(a *cli.App) *cobra.Command {
 	var dir string
@@ -51,7 +21,8 @@ func tenantsExportCommand(a *cli.App) *cobra.Command {
 		Use: "export TENANT --out DIR", Short: "Export a tenant's data to files",
 		Long: `Copy everything that deleting the tenant would destroy, except for secrets, into a new directory: one
 file for each kind of record, one JSON object per line. The directory appears only when it is complete. "agentos audit
-verify --file DIR/audit.jsonl" verifies the audit log without a node; its head is in audit-head.jsonl.`,
+verify --file DIR/audit.jsonl" verifies the audit log without a node; its head is in audit-head.jsonl.
+"agentos tenants import" reads the directory.`,
 		Example: "  agentos tenants export tnt_mine --out tnt_mine.export",
 		Args:    cli.ExactArgs(1, "one tenant id"),
 		PreRunE: cli.RequireFlags("out"),
@@ -83,8 +54,8 @@ verify --file DIR/audit.jsonl" verifies the audit log without a node; its head i
 				a.Say("warning: skipped unreadable records (%d); see unreadable.jsonl", n)
 			}
 			return a.PrintResult(map[string]any{"directory": dir, "lines": lines}, func(t *cli.Table) {
-				for _, f := range exportFiles {
-					t.Row(filepath.Join(dir, f.file), lines[f.member])
+				for _, f := range exportdir.Kinds() {
+					t.Row(filepath.Join(dir, f.File), lines[f.Member])
 				}
 			}, "file", "lines")
 		},
@@ -95,14 +66,14 @@ verify --file DIR/audit.jsonl" verifies the audit log without a node; its head i
 
 // writeExport writes the lines that a node sends to one file for each kind, and returns how many there were.
 func writeExport(dir string, send func(io.Writer) error) (lines map[string]int, err error) {
-	files := make(map[string]*bufio.Writer, len(exportFiles))
-	for _, f := range exportFiles {
-		file, err := os.OpenFile(filepath.Join(dir, f.file), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	files := make(map[string]*bufio.Writer)
+	for _, f := range exportdir.Kinds() {
+		file, err := os.OpenFile(filepath.Join(dir, f.File), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if err != nil {
 			return nil, err
 		}
 		defer file.Close()
-		files[f.member] = bufio.NewWriter(file)
+		files[f.Member] = bufio.NewWriter(file)
 	}
 	from, to := io.Pipe()
 	go func() { to.CloseWithError(send(to)) }()

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/nexixai/agentos/cmd/agentos/internal/exportdir"
 )
 
 // An export that a node gives up is an error that says why.
@@ -41,7 +43,7 @@ func TestWriteExport_AllMembers(t *testing.T) {
 		_, err := io.WriteString(w, `{"`+strings.Join(members, `":{}}{"`)+`":{}}`)
 		return err
 	})
-	if err != nil || len(lines) != len(members) || len(members) != len(exportFiles) {
-		t.Errorf("of the members %q, %v were written to %d files: %v", members, lines, len(exportFiles), err)
+	if err != nil || len(lines) != len(members) || len(members) != len(exportdir.Kinds()) {
+		t.Errorf("of the members %q, %v were written to %d files: %v", members, lines, len(exportdir.Kinds()), err)
 	}
 }

@@ -1,0 +1,144 @@
+package apply
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/nexixai/agentos/agent/schedule"
+	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/id"
+	"github.com/nexixai/agentos/internal/jsondiff"
+	"github.com/nexixai/agentos/internal/rawjson"
+	"github.com/nexixai/agentos/tenancy"
+)
+
+// statusPaused is the status of a paused schedule or webhook.
+const statusPaused = "paused"
+
+// Definition is a ruleset, tool, agent, route, schedule or webhook of a tenant's export. Unlike a
+// document of apply, it is only data: from_file and from_env mean nothing in it.
+type Definition struct {
+	Noun string
+	// ID is a valid id, and so safe to print and to use as the name of a file.
+	ID string
+
+	// Selected says that it is to be imported, and Named that it was selected by its id.
+	Selected, Named bool
+
+	// Outcome is set by PlanImport. So is Paused, which says that a schedule is paused after the import.
+	Outcome Outcome
+	Paused  bool
+
+	object   *object
+	exported members // the whole record
+	// wanted is what a get should show after the import: the object's definition, without its secrets.
+	wanted       members
+	variables    map[string]string // by the path of their secret
+	lacksSecrets bool
+	step         *step
+	// precedesAgent says that it is a tool which calls an agent that is written later.
+	precedesAgent bool
+}
+
+// NewDefinition returns the definition in a line of an export, which must be a JSON object.
+func NewDefinition(noun, file string, line int, record []byte) (*Definition, error) {
+	k := kindOf(noun)
+	all := parseMembers(record)
+	o := &object{
+		name: name{noun, all.text(k.IDField)}, kind: k, file: file, line: line,
+		definition: k.definition(all), set: all.text("managed_by"),
+	}
+
+	switch {
+	case !id.Valid(o.id):
+		return nil, fmt.Errorf("%s must be 1 to %d letters, digits, '.', '_' or '-'", k.IDField, id.MaxLen)
+	case noun == nounTool && !id.ValidTool(o.id): // the prefix also keeps an export from naming any variable
+		return nil, fmt.Errorf("%s must be \"tool.\" and a dotted name", k.IDField)
+	case len(o.definition.encode()) > maxObject:
+		return nil, fmt.Errorf("the %s must be at most %d MiB", noun, maxObject>>20)
+	}
+
+	d := &Definition{Noun: noun, ID: o.id, object: o, exported: all}
+	d.wanted = slices.Clone(o.definition)
+	return d, nil
+}
+
+// WasActive reports whether d is a schedule that nobody had paused when it was exported.
+func (d *Definition) WasActive() bool {
+	running := d.exported.text("status") != statusPaused || schedule.PausedByDisabling(d.exported.text("paused_because"))
+	return d.Noun == nounSchedule && running
+}
+
+func (d *Definition) writes() bool { return d.Outcome == Created || d.Outcome == Replaced }
+
+// differences returns the members in which an object, as a node shows it, differs from d.
+func (d *Definition) differences(stored members) (paths []string) {
+	want := d.wanted.encode()
+	got := d.object.kind.definition(stored).encode()
+
+	for _, c := range jsondiff.Compare(jsondiff.Value{Whole: want, Shown: want}, jsondiff.Value{Whole: got, Shown: got}, nil) {
+		if c.Member != triggerSecret {
+			paths = append(paths, c.Member)
+		}
+	}
+
+	if stored.text("managed_by") != d.exported.text("managed_by") {
+		paths = append(paths, "managed_by")
+	}
+	return paths
+}
+
+// prepareToReplace makes a put of d replace the whole stored object. A node keeps some stored settings
+// that a put omits, but the export omits them because they were off.
+func (d *Definition) prepareToReplace(stored members) {
+	o := d.object
+	if o.set == "" && stored.text("managed_by") != "" {
+		o.set = tenancy.Unmanaged
+	}
+
+	switch d.Noun {
+	case nounSchedule:
+		o.status = statusPaused // which keeps a paused one paused, and leaves an active one active
+	case nounRoute:
+		d.turnOffRouteSettings(stored)
+		d.liftClassLimits(decoded[client.Route](stored.encode()))
+		o.definition = slices.Clone(d.wanted)
+	}
+}
+
+func (d *Definition) turnOffRouteSettings(stored members) {
+	off := members{
+		{"on_failure", rawjson.Quote("none")},
+		{"sticky", rawjson.Quote("principal")},
+		{"slow_after_ms", json.RawMessage("0")},
+	}
+
+	for _, m := range off {
+		if d.wanted.find(m.name) == nil && stored.find(m.name) != nil {
+			d.wanted = append(d.wanted, m)
+		}
+	}
+}
+
+// liftClassLimits gives the highest class to each target that would otherwise inherit a stored limit.
+func (d *Definition) liftClassLimits(stored client.Route) {
+	list := d.wanted.find("targets")
+	limited := slices.ContainsFunc(stored.Targets, func(t client.RouteTarget) bool { return t.MaxDataClassification != "" })
+	if list == nil || !limited {
+		return
+	}
+
+	targets := decoded[[]json.RawMessage](list.value)
+	for i, raw := range targets {
+		t := decoded[client.RouteTarget](raw)
+		storedWithoutLimit := slices.ContainsFunc(stored.Targets, func(was client.RouteTarget) bool {
+			return was.Organization == t.Organization && was.StackID == t.StackID && was.MaxDataClassification == ""
+		})
+
+		if !t.Local && t.MaxDataClassification == "" && !storedWithoutLimit {
+			targets[i] = append(parseMembers(raw), member{"max_data_classification", rawjson.Quote("restricted")}).encode()
+		}
+	}
+	list.value = rawjson.MustMarshal(targets)
+}
