@@ -134,18 +134,26 @@ func (n *tenant) importFrom(t *testing.T, dir string, wantCode int, flags ...str
 	return n.run(t, wantCode, append([]string{"tenants", "import", n.ID, "--from", dir}, flags...)...)
 }
 
-// lastAudit returns the last record of the tenant's audit log, which every write changes.
-func (n *tenant) lastAudit(t *testing.T) string {
+// lastWrite returns the last record of a success in the tenant's audit log. A node records refusals
+// later, so they don't count.
+func (n *tenant) lastWrite(t *testing.T) string {
 	t.Helper()
-	return n.operate(t, 0, "audit", "list", "--tenant", n.ID, "--newest", "--limit", "1", "--lines").Stdout
+	for line := range strings.Lines(n.operate(t, 0, "audit", "list", "--tenant", n.ID, "--newest", "--limit", "100", "--lines").Stdout) {
+		if strings.Contains(line, `"outcome":"ok"`) {
+			return line
+		}
+	}
+
+	t.Fatal("the audit log's last page has no success")
+	return ""
 }
 
-// writesNothing checks that do adds nothing to the tenant's audit log.
+// writesNothing checks that do adds no write to the tenant's audit log.
 func (n *tenant) writesNothing(t *testing.T, do func()) {
 	t.Helper()
-	before := n.lastAudit(t)
+	before := n.lastWrite(t)
 	do()
-	if after := n.lastAudit(t); after != before {
+	if after := n.lastWrite(t); after != before {
 		t.Errorf("got the new audit record %s, want none", after)
 	}
 }
