@@ -43,6 +43,10 @@ func keysCommand(a *cli.App) *cobra.Command {
 		keysDeleteCommand(a),
 	)
 	for _, cmd := range group.Commands() {
+		if cmd.Flags().Lookup("out") != nil { // newSecret finds the tenant, once the file is open
+			continue
+		}
+
 		run := cmd.RunE
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			useOwnTenant(cmd.Context(), a)
@@ -148,7 +152,7 @@ func keysIssueCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return newSecret(a, file, func(c *cli.Conn) (*client.Key, error) { return c.IssueKey(cmd.Context(), keysTenant(a), k) })
+			return newSecret(cmd.Context(), a, file, func(c *cli.Conn) (*client.Key, error) { return c.IssueKey(cmd.Context(), keysTenant(a), k) })
 		},
 	}
 	cmd.Flags().StringVar(&k.PrincipalID, "principal", "", "principal that owns the key, such as svc_ci or usr_ann")
@@ -163,8 +167,10 @@ func keysIssueCommand(a *cli.App) *cobra.Command {
 
 // newSecret makes a call that returns a key, and outputs the key's secret once: to the file that --out names, or to standard
 // output.
-func newSecret(a *cli.App, file *cli.OutFile, make func(*cli.Conn) (*client.Key, error)) error {
+func newSecret(ctx context.Context, a *cli.App, file *cli.OutFile, make func(*cli.Conn) (*client.Key, error)) error {
 	defer file.Discard()
+	useOwnTenant(ctx, a)
+
 	return a.WithConn(cli.RolePlatformAdmin, func(c *cli.Conn) error {
 		k, err := make(c)
 		if err != nil {
@@ -199,7 +205,7 @@ func keysRotateCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return newSecret(a, file, func(c *cli.Conn) (*client.Key, error) {
+			return newSecret(cmd.Context(), a, file, func(c *cli.Conn) (*client.Key, error) {
 				return c.RotateKey(cmd.Context(), keysTenant(a), args[0], overlap)
 			})
 		},
