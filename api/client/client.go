@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -36,6 +37,10 @@ type Options struct {
 	Fallbacks []string
 	// Key is the API key. Without one, only public endpoints can be called.
 	Key string
+	// Token, if set, is called before each request, and returns the credential to send in place of Key.
+	// Use it for tokens that expire. It must be safe for concurrent use. Its error fails the request,
+	// and counts as temporary unless it is a *fault.Error that isn't retryable.
+	Token func(ctx context.Context) (string, error)
 	// HTTP makes the requests. Redirects are never followed, whatever its CheckRedirect says. If it is nil, the Client creates
 	// one with its own connections, which Close closes.
 	HTTP *http.Client
@@ -124,6 +129,9 @@ func New(o Options) (*Client, error) {
 	if strings.ContainsAny(o.Key, " \t\r\n") {
 		return nil, fmt.Errorf("client: the API key must not contain whitespace")
 	}
+	if o.Key != "" && o.Token != nil {
+		return nil, fmt.Errorf("client: only one of Key and Token must be set")
+	}
 	o.UserAgent = cmp.Or(o.UserAgent, DefaultUserAgent)
 	o.Retries = cmp.Or(o.Retries, DefaultRetries)
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
@@ -166,6 +174,14 @@ func (c *Client) Close() {
 
 // BaseURL returns the address of the node that c calls.
 func (c *Client) BaseURL() string { return c.nodes.urls[c.nodes.current.Load()] }
+
+// credential returns the bearer token of the next request, or "" if there is none.
+func (c *Client) credential(ctx context.Context) (string, error) {
+	if c.o.Token == nil {
+		return c.o.Key, nil
+	}
+	return c.o.Token(ctx)
+}
 
 // With returns a client for the same node and key that makes its calls with the given settings. It shares c's connections, which
 // only c can close.

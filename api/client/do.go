@@ -216,7 +216,7 @@ func (c *Client) try(ctx context.Context, r Request, body []byte) (*Answer, erro
 }
 
 // sendTo is send for one node.
-func (c *Client) sendTo(ctx context.Context, base string, r Request, body []byte, accept string) (*http.Response, error) {
+func (c *Client) sendTo(ctx context.Context, base, credential string, r Request, body []byte, accept string) (*http.Response, error) {
 	target := base + r.Path
 	query := r.Query
 	if c.call.Consistency != "" && r.Method == http.MethodGet {
@@ -245,8 +245,8 @@ func (c *Client) sendTo(ctx context.Context, base string, r Request, body []byte
 	set("X-Tenant-Id", c.call.TenantID)
 	set("X-Correlation-Id", c.call.CorrelationID)
 	set("traceparent", c.call.Traceparent)
-	if c.o.Key != "" {
-		set("Authorization", "Bearer "+c.o.Key)
+	if credential != "" {
+		set("Authorization", "Bearer "+credential)
 	}
 	switch {
 	case r.plain != nil:

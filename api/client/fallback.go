@@ -18,9 +18,14 @@ type nodes struct {
 // send makes the request and returns the response with its body unread. The caller closes the body.
 // If the node fails, later requests go to the next. This one does only if it was never sent.
 func (c *Client) send(ctx context.Context, r Request, body []byte, accept string) (*http.Response, error) {
+	credential, err := c.credential(ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	for left := len(c.nodes.urls) - 1; ; left-- {
 		i := c.nodes.current.Load()
-		resp, err := c.sendTo(ctx, c.nodes.urls[i], r, body, accept)
+		resp, err := c.sendTo(ctx, c.nodes.urls[i], credential, r, body, accept)
 		check := func(err error) {
 			if c.nodeFailed(ctx, resp, err) {
 				c.nodes.current.CompareAndSwap(i, (i+1)%int32(len(c.nodes.urls)))

@@ -110,6 +110,8 @@ type follower struct {
 	up    time.Duration // how long the last connection lasted
 	yield func(Frame, error) bool
 	done  bool // the final event was passed on, or the caller stopped reading
+
+	authorization string // the header with which the last stream was opened
 }
 
 // errWrong means that the stream is not the run's journal; reconnecting would return the same.
@@ -119,6 +121,7 @@ func (s *follower) follow(ctx context.Context) error {
 	progress := time.Now() // advanced by new events, and by the time that connections lasted
 	for try := 0; ; try++ {
 		before := s.last
+		authorization := s.authorization
 		err := s.listen(ctx)
 		if s.done {
 			return nil
@@ -132,9 +135,14 @@ func (s *follower) follow(ctx context.Context) error {
 		if f, ok := errors.AsType[*fault.Error](err); ok && !f.Retryable() {
 			return err
 		}
-		if progress = progress.Add(s.up); s.last > before {
+
+		// A node closes a stream whose token has expired. Those reconnections must not use up the patience.
+		renewed := authorization != "" && authorization != s.authorization
+		progress = progress.Add(s.up)
+		if s.last > before || renewed {
 			progress, try = time.Now(), 0
 		}
+
 		lost := fmt.Errorf("%w: %w", ErrCut, err)
 		if s.c.o.Patience > 0 && time.Since(progress) > s.c.o.Patience || !passing(err) {
 			return lost
@@ -163,6 +171,9 @@ func (s *follower) listen(ctx context.Context) error {
 	if resp.StatusCode == http.StatusNoContent { // the last event seen was the final one
 		s.done = true
 		return nil
+	}
+	if resp.Request != nil { // a custom transport need not set it
+		s.authorization = resp.Request.Header.Get("Authorization")
 	}
 	began := time.Now()
 	defer func() { s.up = time.Since(began) }()
