@@ -159,6 +159,8 @@ const (
 
 	SealedTools Feature = 21 // all secrets in a tool's config are sealed
 
+	AdminConsoleLogin Feature = 21 // an issuer's login.admin_console_url
+
 	RememberedTurns Feature = 21 // an executor gives its model its own steps of a partner's earlier turns
 
 	TimeLimits Feature = 21 // a route's adopt_timeout, and the event run.extended

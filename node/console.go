@@ -17,6 +17,7 @@ import (
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
 	"github.com/nexixai/agentos/tenancy/audit"
+	"github.com/nexixai/agentos/tenancy/oidc"
 	"github.com/nexixai/agentos/tenancy/ownership"
 	"github.com/nexixai/agentos/tenancy/session"
 	"github.com/nexixai/agentos/web/console"
@@ -51,6 +52,7 @@ func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 		return nil, nil, err
 	}
 	o.Operators = true
+	o.Issuers = adminIssuers{n.w.issuers}
 	o.API = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/v1/admin/") {
 			s.AdminHandler().ServeHTTP(w, r)
@@ -65,6 +67,12 @@ func (n *Node) consoles(s *api.Server) (public, admin http.Handler, err error) {
 	n.down.close("console", func() { onAPI.Close(); onAdmin.Close() })
 	return onAPI.Beside(s.Handler()), onAdmin.Beside(s.AdminHandler()), nil
 }
+
+// adminIssuers are the issuers of the admin listener's console, which has its own return address.
+type adminIssuers struct{ *oidc.Issuers }
+
+// Consoles implements console.Issuers.
+func (i adminIssuers) Consoles() map[string]string { return i.AdminConsoles() }
 
 // adminConsoleBase returns the URL at which a browser on this machine reaches the admin listener.
 func (n *Node) adminConsoleBase() string {

@@ -27,6 +27,8 @@ type IssuerLogin struct {
 	Scopes   []string `json:"scopes,omitempty"` // beside openid and profile
 	// ConsoleURL is where browsers find the console; "" offers the issuer at the command line alone.
 	ConsoleURL string `json:"console_url,omitempty"`
+	// AdminConsoleURL is where browsers find the admin listener's console; "" sends them to ConsoleURL.
+	AdminConsoleURL string `json:"admin_console_url,omitempty"`
 	// Prompt is sent when a browser signs in, such as "consent".
 	Prompt string `json:"prompt,omitempty"`
 }

@@ -41,3 +41,45 @@ func TestProvider(t *testing.T) {
 		}
 	}
 }
+
+// The admin listener has its own return address, which an earlier release's leader would drop.
+func TestAdminConsoles(t *testing.T) {
+	const public, admin = "https://agents.example", "https://127.0.0.1:8424"
+	w := newWorld(t)
+	put := func(console, adminConsole string) error {
+		return w.put("work", func(i *oidc.Issuer) {
+			i.Login = &oidc.Login{ClientID: "agentos", ConsoleURL: console, AdminConsoleURL: adminConsole}
+		})
+	}
+
+	for _, c := range []struct{ console, adminConsole, want string }{
+		{public, "", public},
+		{public, admin + "/", admin},
+		{"", admin, admin},
+	} {
+		w.ok(put(c.console, c.adminConsole))
+		if got := w.issuers.AdminConsoles()["work"]; got != c.want {
+			t.Errorf("%+v: got %q on the admin listener", c, got)
+		}
+		if got := w.issuers.Consoles()["work"]; got != c.console {
+			t.Errorf("%+v: got %q on the public listener", c, got)
+		}
+
+		_, err := w.issuers.Provider(t.Context(), "work")
+		w.ok(err)
+	}
+
+	for _, address := range []string{admin + "/console/", "http://admin.example", "javascript:alert(1)"} {
+		err := put(public, address)
+		if err == nil || fault.Of(err).Details["field"] != "issuer.login.admin_console_url" {
+			t.Errorf("%s: got %v, want an error that names the field", address, err)
+		}
+	}
+
+	_, _, err := w.setVersion.Do(t.Context(), w.store, "cmd_version", "20")
+	w.ok(err)
+	w.ok(put(public, ""))
+	if err := put(public, admin); !fault.Is(err, fault.UnsupportedCapability) {
+		t.Errorf("at store version 20: got %v, want unsupported_capability", err)
+	}
+}

@@ -1,6 +1,7 @@
 package oidc
 
 import (
+	"cmp"
 	"crypto/x509"
 	"fmt"
 	"net/url"
@@ -62,6 +63,8 @@ type Login struct {
 	Scopes []string `json:"scopes,omitempty"`
 	// ConsoleURL is where browsers find the console, without its path; "" offers the issuer at the command line alone.
 	ConsoleURL string `json:"console_url,omitempty"`
+	// AdminConsoleURL is the same for the console of the admin listener; "" sends its browsers to ConsoleURL.
+	AdminConsoleURL string `json:"admin_console_url,omitempty"`
 	// Prompt is sent when a browser signs in. Some issuers grant offline_access only with "consent".
 	Prompt string `json:"prompt,omitempty"`
 }
@@ -76,18 +79,25 @@ func (l *Login) validate(audiences []string) error {
 	if err := signin.CheckPrompt("issuer.login.prompt", l.Prompt); err != nil {
 		return err
 	}
-	if l.ConsoleURL != "" {
-		return checkConsole(l.ConsoleURL)
+	if err := checkConsole("console_url", l.ConsoleURL, "https://agentos.example.com"); err != nil {
+		return err
 	}
-	return nil
+	return checkConsole("admin_console_url", l.AdminConsoleURL, "https://127.0.0.1:8424")
 }
 
+// adminConsole returns where people who sign in on the admin listener come back to, or "".
+func (l *Login) adminConsole() string { return cmp.Or(l.AdminConsoleURL, l.ConsoleURL) }
+
 // checkConsole accepts addresses to which an issuer can send people back with a code that only the console may see.
-func checkConsole(text string) error {
-	const field = "issuer.login.console_url"
+func checkConsole(name, text, example string) error {
+	if text == "" {
+		return nil
+	}
+
+	field := "issuer.login." + name
 	u, err := url.Parse(text)
 	if err != nil || strings.Trim(u.Path, "/") != "" {
-		return fault.Invalid(field, "console_url must be the console's URL without a path, such as https://agentos.example.com.")
+		return fault.Invalid(field, "%s must be the console's URL without a path, such as %s.", name, example)
 	}
 	return checkURL(field, text)
 }

@@ -191,6 +191,11 @@ func (s *Issuers) Put(ctx context.Context, by tenancy.Actor, i Issuer) (_ *Issue
 			return nil, false, 0, err
 		}
 	}
+	if i.Login != nil && i.Login.AdminConsoleURL != "" {
+		if err := feature.AdminConsoleLogin.Check(ctx, s.o.Store, storage.Read{}); err != nil {
+			return nil, false, 0, err
+		}
+	}
 	done, index, err := s.o.Commands.put.Do(ctx, s.o.Store, id.New(id.Command), putArgs{By: by.ForPlatform(), Issuer: i})
 	if err != nil {
 		return nil, false, index, err
@@ -274,10 +279,17 @@ type provider struct {
 
 // Consoles returns the URLs of the console by the issuers with which people can sign in there.
 func (s *Issuers) Consoles() map[string]string {
+	return s.consoles(func(l *Login) string { return l.ConsoleURL })
+}
+
+// AdminConsoles is Consoles for people who sign in on the admin listener.
+func (s *Issuers) AdminConsoles() map[string]string { return s.consoles((*Login).adminConsole) }
+
+func (s *Issuers) consoles(address func(*Login) string) map[string]string {
 	all := map[string]string{}
 	for _, o := range *s.current.Load() {
-		if o.Login != nil && o.Login.ConsoleURL != "" {
-			all[o.ID] = strings.TrimSuffix(o.Login.ConsoleURL, "/")
+		if o.Login != nil && address(o.Login) != "" {
+			all[o.ID] = strings.TrimSuffix(address(o.Login), "/")
 		}
 	}
 	return all
@@ -287,7 +299,7 @@ func (s *Issuers) Consoles() map[string]string {
 // an hour at most while it answers.
 func (s *Issuers) Provider(ctx context.Context, issuerID string) (*signin.Provider, error) {
 	for _, o := range *s.current.Load() {
-		if o.ID != issuerID || o.Login == nil || o.Login.ConsoleURL == "" {
+		if o.ID != issuerID || o.Login == nil || o.Login.adminConsole() == "" {
 			continue
 		}
 		if p := o.provider.Load(); p != nil && time.Since(p.readAt) < refreshEvery {

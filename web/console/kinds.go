@@ -206,7 +206,7 @@ var issuers = &objects{
 	line: func(raw json.RawMessage, _ client.NonRedactingRulesets) (objectLine, bool) {
 		i := decoded[client.Issuer](raw)
 		l := objectLine{ID: i.ID, Gist: i.URL, Tags: []string{ui.Plural(len(i.Rules), "rule")}}
-		if i.Login != nil && i.Login.ConsoleURL != "" {
+		if i.Login != nil && i.Login.ConsoleURL+i.Login.AdminConsoleURL != "" {
 			l.Tags = append(l.Tags, "sign-in enabled")
 		}
 		return l, true

@@ -9945,6 +9945,7 @@ components:
             client_id: {type: string}
             scopes: {type: array, items: {type: string}}
             console_url: {type: string}
+            admin_console_url: {type: string}
             prompt: {type: string}
         mcp:
           type: object
@@ -9987,6 +9988,10 @@ components:
                   type: string
                   maxLength: 1024
                   description: "Where browsers find the console, such as `https://agentos.example.com`. Left out: people sign in at the command line alone."
+                admin_console_url:
+                  type: string
+                  maxLength: 1024
+                  description: "Where browsers find the console of the admin listener, such as `https://127.0.0.1:8424`. Left out: a sign-in there ends at `console_url`. Needs store version 21."
                 scopes:
                   type: array
                   nullable: true
