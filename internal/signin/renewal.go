@@ -1,6 +1,9 @@
 package signin
 
 import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,4 +41,29 @@ func NotRenewable(ends time.Time, setting string) string {
 func WantsScope(refusal string) bool {
 	refusal = strings.ToLower(refusal)
 	return strings.Contains(refusal, "scope") || strings.Contains(refusal, "aadsts90009")
+}
+
+// Ended reports whether an error of Renew says that the provider has ended the session. After any other
+// error, such as an outage, a later renewal may succeed.
+func Ended(err error) bool {
+	refusal, ok := errors.AsType[*Refusal](err)
+	return ok && refusal.Code == "invalid_grant"
+}
+
+// Subject returns the claim sub of the session's token, unverified, or "" if that can't be read.
+func (s *Session) Subject() string {
+	_, rest, _ := strings.Cut(s.Token, ".")
+	payload, _, _ := strings.Cut(rest, ".")
+	raw, err := base64.RawURLEncoding.DecodeString(payload)
+	if err != nil {
+		return ""
+	}
+
+	var claims struct {
+		Subject string `json:"sub"`
+	}
+	if err := json.Unmarshal(raw, &claims); err != nil {
+		return ""
+	}
+	return claims.Subject
 }

@@ -1,4 +1,4 @@
-// Package signin signs people in with an OpenID provider, by a browser or by another device, and renews what they got.
+// Package signin signs people in with an OpenID provider, by a browser or by another device, and renews and revokes what they got.
 //
 // It judges no token: whoever gets it does.
 package signin
@@ -39,6 +39,8 @@ type Provider struct {
 	config oauth2.Config
 	http   *http.Client
 	prompt string
+	// revocationURL is where tokens are revoked; "" if the provider names no such endpoint.
+	revocationURL string
 }
 
 // Session is what somebody who has signed in has.
@@ -92,7 +94,7 @@ func Discover(ctx context.Context, o Options) (*Provider, error) {
 		endpoints.AuthStyle = oauth2.AuthStyleInParams
 	}
 	config := oauth2.Config{ClientID: o.ClientID, ClientSecret: o.ClientSecret, Scopes: o.Scopes, Endpoint: endpoints}
-	return &Provider{http: o.HTTP, config: config, prompt: o.Prompt}, nil
+	return &Provider{http: o.HTTP, config: config, prompt: o.Prompt, revocationURL: revocationEndpoint(raw)}, nil
 }
 
 // takesFormOnly reports whether a discovery document wants secrets in the form, and not in the header.

@@ -56,6 +56,7 @@ func Start(tb testing.TB) *Issuer {
 	mux.HandleFunc("POST /authorize", i.agree)
 	mux.HandleFunc("POST /token", i.token)
 	mux.HandleFunc("POST /device", i.device)
+	mux.HandleFunc("POST /revoke", i.revoke)
 	i.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		i.mu.Lock()
 		i.asked[r.URL.Path]++
@@ -140,7 +141,7 @@ func Sign(algorithm jose.SignatureAlgorithm, key any, claims map[string]any) str
 func (i *Issuer) document(w http.ResponseWriter, _ *http.Request) {
 	answer(w, http.StatusOK, map[string]any{
 		"issuer": i.URL, "jwks_uri": i.URL + "/keys", "authorization_endpoint": i.URL + "/authorize", "token_endpoint": i.URL + "/token",
-		"device_authorization_endpoint": i.URL + "/device",
+		"device_authorization_endpoint": i.URL + "/device", "revocation_endpoint": i.URL + "/revoke",
 	})
 }
 

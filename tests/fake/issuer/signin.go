@@ -110,3 +110,34 @@ func (i *Issuer) token(w http.ResponseWriter, r *http.Request) {
 
 // Refused returns how many requests for a token were refused.
 func (i *Issuer) Refused() int64 { return i.refused.Load() }
+
+// revoke makes a refresh token invalid, as in RFC 7009.
+func (i *Issuer) revoke(w http.ResponseWriter, r *http.Request) {
+	if r.PostFormValue("client_id") != i.ClientID {
+		answer(w, http.StatusUnauthorized, map[string]string{"error": "invalid_client"})
+		return
+	}
+
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	delete(i.grants, r.PostFormValue("token"))
+}
+
+// Sessions returns how many of a person's refresh tokens and codes are valid.
+func (i *Issuer) Sessions(person string) (n int) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, g := range i.grants {
+		if g.person == person {
+			n++
+		}
+	}
+	return n
+}
+
+// EndSessions makes all of a person's refresh tokens invalid.
+func (i *Issuer) EndSessions(person string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	maps.DeleteFunc(i.grants, func(_ string, g grant) bool { return g.person == person })
+}

@@ -46,6 +46,8 @@ func (a *App) forCredential(hint string) string {
 		return "sign in again: agentos login; if your identity provider has just changed its keys, wait a minute first"
 	case hint == otherKey:
 		return hint
+	case lacksRole && a.loginOverridesKey:
+		return "your login lacks the role " + role + "; to use the context's key instead, add --as " + role
 	case lacksRole && (a.keyFile != "" || a.calledContext != "" || a.byToken):
 		hint = "this command requires a key with the role " + role + "; pass it with --key-file, or create a key: " +
 			"agentos keys create --principal PRINCIPAL --role " + role + adminKey

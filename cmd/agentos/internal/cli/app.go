@@ -46,6 +46,9 @@ type App struct {
 	adminOnly bool // see RequireAdminListener
 	daemon    bool // whether the command runs a node
 
+	// loginOverridesKey says that the last call used a login in place of a context's key.
+	loginOverridesKey bool
+
 	args    []string
 	tree    *cobra.Command // all commands
 	address []string       // flags for suggested commands, see addressed

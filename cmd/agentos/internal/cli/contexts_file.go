@@ -39,6 +39,40 @@ type contexts struct {
 
 func (c *contexts) names() []string { return slices.Sorted(maps.Keys(c.Contexts)) }
 
+// readContexts returns the saved contexts.
+func (a *App) readContexts() (*contexts, error) {
+	all := new(contexts)
+	err := a.readConfig(contextsFile, all)
+	return all, err
+}
+
+// loginURLs returns the URLs at which a login counts for a context. An admin URL that another cluster's
+// context has too is left out: it is the end of a tunnel, and the login may be for that cluster.
+func (c *contexts) loginURLs(named *NamedContext) []string {
+	own := loginKeys(named.APIURL)
+	admin := loginKeys(named.AdminURL)
+	if len(own) == 0 {
+		return admin
+	}
+
+	for _, other := range c.Contexts {
+		if other.APIURL == "" || overlap(own, loginKeys(other.APIURL)) {
+			continue
+		}
+		shared := loginKeys(other.AdminURL)
+		admin = slices.DeleteFunc(admin, func(url string) bool { return slices.Contains(shared, url) })
+	}
+	return slices.Concat(own, admin)
+}
+
+// overlap reports whether two lists have a URL in common.
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(url string) bool { return slices.Contains(b, url) })
+}
+
+// hasKey reports whether the context names any key.
+func (c *NamedContext) hasKey() bool { return c.KeyFile != "" || c.AdminKeyFile != "" }
+
 // get returns a context, or an error that lists those that exist.
 func (c *contexts) get(name string) (NamedContext, error) {
 	found, ok := c.Contexts[name]
@@ -87,10 +121,20 @@ func (a *App) chooseContext(flags *pflag.FlagSet) error {
 // ContextGiven reports whether the command line has --context.
 func (a *App) ContextGiven() bool { return a.tree.PersistentFlags().Changed("context") }
 
-// NamesCluster reports whether a context or a URL applies, instead of the deployment.
+// NamesCluster reports whether a context, a URL or the only saved login applies, instead of the deployment.
 func (a *App) NamesCluster() bool {
 	c, err := a.selectedContext()
-	return c != nil || err != nil || a.apiURL != ""
+	if c != nil || err != nil || a.apiURL != "" {
+		return true
+	}
+
+	_, err = fleet.ReadAccess(a.StateDir)
+	if !errors.Is(err, fleet.ErrNoDeployment) {
+		return false
+	}
+
+	at, _ := a.target(RoleAny)
+	return at.signedIn != nil
 }
 
 // AddContext saves c unless its name is taken by a different context. A new one becomes the current
@@ -193,12 +237,21 @@ func (c *NamedContext) errNoKey(role string) error {
 		fmt.Sprintf("add a key with agentos contexts put %s %s FILE, or sign in with agentos login", c.Name, flag))
 }
 
-// DefaultTenant returns the tenant of --tenant, of the context or of the deployment, or "".
+// DefaultTenant returns the tenant of --tenant, of the context, of the login or of the deployment, or "".
 func (a *App) DefaultTenant(ctx context.Context) (tenantID string, err error) {
 	named, err := a.selectedContext()
-	switch {
-	case err != nil || a.Tenant != "":
+	if err != nil || a.Tenant != "" {
 		return a.Tenant, err
+	}
+
+	if named == nil || named.Tenant == "" {
+		tenantID, err = a.loginTenant(ctx)
+		if tenantID != "" || err != nil {
+			return tenantID, err
+		}
+	}
+
+	switch {
 	case named == nil && a.apiURL == "":
 		return node.DefaultTenantID, nil
 	case named == nil:
@@ -209,6 +262,24 @@ func (a *App) DefaultTenant(ctx context.Context) (tenantID string, err error) {
 	err = a.WithConn(RoleUser, func(c *Conn) error {
 		who, err := c.WhoAmI(ctx)
 		if err == nil && !slices.Contains(who.Auth.Roles, RolePlatformAdmin) {
+			tenantID = who.Auth.TenantID
+		}
+		return err
+	})
+	return tenantID, err
+}
+
+// loginTenant returns the tenant of the person who is signed in. It returns "" if commands use a key or
+// a login of an earlier release, and for the platform's own tenant.
+func (a *App) loginTenant(ctx context.Context) (tenantID string, err error) {
+	at, _ := a.target(RoleAny)
+	if at.signedIn == nil || at.signedIn.SignedInAt.IsZero() {
+		return "", nil
+	}
+
+	err = a.WithConn(RoleAny, func(c *Conn) error {
+		who, err := c.WhoAmI(ctx)
+		if err == nil && who.Auth.TenantID != node.PlatformTenantID {
 			tenantID = who.Auth.TenantID
 		}
 		return err

@@ -2,17 +2,16 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
-	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
 	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/internal/textfile"
 )
@@ -57,94 +56,6 @@ func (a *App) Dial(role string, patience time.Duration) (*Conn, error) {
 	return c, nil
 }
 
-// target is the node that a command calls, with the files of the key and of the CA certificates for it.
-// apiURL may list several members, with commas between them.
-type target struct {
-	apiURL, keyFile, caFile string
-	tenant                  string
-	publicURL               string    // the context's API URL, which names the cluster's hosts
-	signedIn                *signedIn // in the place of keyFile
-}
-
-// target finds in the context, or else in the deployment, what neither flags nor the environment name.
-func (a *App) target(role string) (target, error) {
-	anyKey := role == RoleAny
-	if anyKey {
-		role = RoleUser
-	}
-	if role == RoleUser && a.needsTenantAdmin {
-		role = RoleTenantAdmin
-	}
-
-	at := target{apiURL: a.apiURL, keyFile: a.keyFile, caFile: a.caFile, tenant: a.Tenant}
-	named, err := a.selectedContext()
-	if err != nil {
-		return at, err
-	}
-	if named != nil {
-		if a.admin {
-			at.apiURL = cmp.Or(at.apiURL, named.AdminURL)
-		}
-		named.fill(&at, role, a.as)
-		a.calledContext = named.Name
-	}
-	role = cmp.Or(a.as, role)
-	if at.keyFile == "" && a.as == "" {
-		if at.signedIn, err = a.signedInAt(at.apiURL); err != nil {
-			return at, err
-		}
-		if anyKey && named != nil && at.signedIn == nil {
-			at.keyFile = named.AdminKeyFile
-			at.tenant = a.Tenant // the context's tenant belongs to its other key
-		}
-	}
-	if at.apiURL != "" && (at.keyFile != "" || at.signedIn != nil) {
-		return at, nil
-	}
-	if named != nil {
-		return at, named.errNoKey(role)
-	}
-	access, err := fleet.ReadAccess(a.StateDir)
-	if err != nil {
-		return at, a.hintAtContexts(err)
-	}
-	org, err := access.Organization(a.Org)
-	if err != nil {
-		return at, UsageError("%w", err)
-	}
-	if at.apiURL == "" {
-		if len(org.Nodes) == 0 {
-			return at, fmt.Errorf("organisation %s has no node", org.Name)
-		}
-		var urls []string
-		for _, n := range org.Nodes {
-			if a.adminOnly {
-				n.APIURL = n.AdminURL
-			}
-			urls = append(urls, n.APIURL)
-		}
-		at.apiURL = strings.Join(urls, ",")
-		if at.caFile == "" && org.CAFile != nil {
-			at.caFile = *org.CAFile
-		}
-	}
-	if at.signedIn == nil && at.keyFile == "" && a.as == "" {
-		if at.signedIn, err = a.signedInAt(at.apiURL); err != nil {
-			return at, err
-		}
-	}
-	if at.keyFile == "" && at.signedIn == nil {
-		tenant := a.Tenant
-		if role == RolePlatformAdmin {
-			tenant = ""
-		}
-		if at.keyFile, err = org.Key(tenant, role); err != nil {
-			return at, Fail(ExitNotFound, err, "pass a key with --key-file, or create a key with agentos keys create")
-		}
-	}
-	return at, nil
-}
-
 // anonymousOptions returns the options for calls without a key.
 func (a *App) anonymousOptions(at target) (*client.Options, error) {
 	roots, err := trusted(at.caFile)
@@ -166,8 +77,12 @@ func (a *App) clientOptions(at target) (o *client.Options, err error) {
 	if o, err = a.anonymousOptions(at); err != nil {
 		return nil, err
 	}
-	if a.byToken = at.signedIn != nil; a.byToken {
-		o.Key, err = a.token(at.signedIn)
+
+	a.byToken = at.signedIn != nil
+	a.loginOverridesKey = at.overridesKey
+	if a.byToken {
+		o.Token = a.tokenSource(at).token
+		_, err = o.Token(context.Background()) // an ended login fails the command before it begins
 	} else {
 		o.Key, err = readKey(at.keyFile)
 	}

@@ -10,81 +10,188 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/internal/signin"
 )
 
+// loginFlags are the flags of "agentos login".
+type loginFlags struct {
+	device, noBrowser bool
+	secretFile        string
+	port              uint16
+}
+
 func (a *App) loginCommand() *cobra.Command {
-	var device, noBrowser bool
-	var secretFile string
-	var port uint16
+	var f loginFlags
 	cmd := &cobra.Command{
 		Use:   "login [ISSUER]",
 		Short: "Sign in with your identity provider; later commands need no key",
-		Long: `Sign in with your identity provider, in a browser on this machine. Later commands for the same node then
-act in your name, until "agentos logout" or until the identity provider ends the session. --key-file and --as still
-choose a key.`,
+		Long: `Sign in with your identity provider, in a browser on this machine. Later commands for the same node or
+context then act in your name until "agentos logout", even if the context has keys. If the identity provider ends the
+session, they fail. --key-file, AGENTOS_KEY_FILE and --as still choose a key.`,
 		Example: "  agentos login --api-url https://agentos.example.com\n  agentos login keycloak --device",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if device && port != 0 {
+			if f.device && f.port != 0 {
 				return UsageError("--port can't be used with --device")
 			}
-			at, err := a.nodeURL()
-			if err != nil {
-				return err
-			}
-			s := &signedIn{url: loginKeys(at.apiURL)[0]}
-			if secretFile != "" {
-				source, err := secret.Parse(secretFile)
-				if s.SecretFile = secretFile; err == nil && source.Path != "" { // later commands may run in another directory
-					s.SecretFile, err = filepath.Abs(source.Path)
-				}
-				if err != nil {
-					return UsageError("--client-secret-file: %w", err)
-				}
-			}
-			if s.Issuer, err = a.chooseIssuer(cmd.Context(), at, append(args, "")[0]); err != nil {
-				return err
-			}
-			p, err := s.provider(cmd.Context())
-			if err != nil {
-				return err
-			}
-			var session *signin.Session
-			if device {
-				session, err = p.Device(cmd.Context(), func(address, code string) {
-					a.Say("open %s and enter the code %s",
-						Escape(address), Escape(code))
-				})
-			} else {
-				session, err = a.signInByBrowser(cmd.Context(), p, port, !noBrowser)
-			}
-			if err != nil {
-				return fmt.Errorf("failed to sign in: %w", err)
-			}
-			s.Session = *session
-			if err := a.changeLogins(func(all map[string]*signedIn) error { all[s.url] = s; return nil }); err != nil {
-				return err
-			}
-			a.keyFile, a.as = "", ""
-			if err = a.whoami(cmd); err == nil && session.Refresh == "" {
-				a.Say("warning: %s", signin.NotRenewable(session.Ends, "the issuer's login.prompt"))
-			}
-			return err
+			return a.login(cmd, append(args, "")[0], f)
 		},
 	}
-	cmd.Flags().BoolVar(&device, "device", false, "sign in on another device, where you type a code; some identity providers don't allow it")
-	cmd.Flags().Uint16Var(&port, "port", 0, "port of the redirect URI http://127.0.0.1:PORT/; a free one when left out")
-	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address to open on this machine")
-	cmd.Flags().StringVar(&secretFile, "client-secret-file", "", "file with the client secret, for identity providers that require one, such as Google")
+	cmd.Flags().BoolVar(&f.device, "device", false, "sign in on another device, where you type a code; some identity providers don't allow it")
+	cmd.Flags().Uint16Var(&f.port, "port", 0, "port of the redirect URI http://127.0.0.1:PORT/; a free one when left out")
+	cmd.Flags().BoolVar(&f.noBrowser, "no-browser", false, "only print the address to open on this machine")
+	cmd.Flags().StringVar(&f.secretFile, "client-secret-file", "", "file with the client secret, for identity providers that require one, such as Google")
 	return cmd
+}
+
+// login signs in with an issuer, saves the login, and shows whose it is.
+func (a *App) login(cmd *cobra.Command, issuerID string, f loginFlags) error {
+	ctx := cmd.Context()
+	keyInEnvironment := a.ignoreKey(cmd)
+	at, err := a.nodeURL()
+	if err != nil {
+		return err
+	}
+
+	s, err := newLogin(at, f.secretFile)
+	if err != nil {
+		return err
+	}
+	s.Issuer, err = a.chooseIssuer(ctx, at, issuerID)
+	if err != nil {
+		return err
+	}
+	p, err := s.provider(ctx)
+	if err != nil {
+		return err
+	}
+
+	session, err := a.signIn(ctx, p, f)
+	if err != nil {
+		return fmt.Errorf("failed to sign in: %w", err)
+	}
+	if err := a.checkAccepted(ctx, at, session.Token); err != nil {
+		return err
+	}
+
+	// The login that this one replaces isn't revoked: at Keycloak, both may belong to one session.
+	s.Session = *session
+	s.SignedInAt = time.Now().UTC()
+	if err := a.changeLogins(func(all logins) error { all[s.url] = s; return nil }); err != nil {
+		return err
+	}
+	if err := a.whoami(cmd); err != nil {
+		return err
+	}
+
+	if session.Refresh == "" {
+		a.Say("warning: %s", signin.NotRenewable(session.Ends, "the issuer's login.prompt"))
+	}
+	if keyInEnvironment {
+		a.Say("warning: AGENTOS_KEY_FILE is set, so commands use that key instead of this login")
+		return nil
+	}
+	a.sayWhereLoginApplies(s)
+	return nil
+}
+
+// ignoreKey makes login and logout disregard a chosen key. It reports whether the environment names
+// one, which later commands then use.
+func (a *App) ignoreKey(cmd *cobra.Command) (inEnvironment bool) {
+	inEnvironment = a.keyFile != "" && !cmd.Flags().Changed("key-file")
+	a.keyFile = ""
+	a.as = ""
+	return inEnvironment
+}
+
+// newLogin returns a login for a node, without its issuer and session. Its paths are absolute, because
+// later commands may run in another directory.
+func newLogin(at target, secretFile string) (s *signedIn, err error) {
+	s = &signedIn{url: loginKeys(at.apiURL)[0], SecretFile: secretFile}
+	if at.caFile != "" {
+		s.CAFile, err = filepath.Abs(at.caFile)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if secretFile == "" {
+		return s, nil
+	}
+
+	source, err := secret.Parse(secretFile)
+	if err == nil && source.Path != "" {
+		s.SecretFile, err = filepath.Abs(source.Path)
+	}
+	if err != nil {
+		return nil, UsageError("--client-secret-file: %w", err)
+	}
+	return s, nil
+}
+
+// signIn waits until somebody has signed in at the provider.
+func (a *App) signIn(ctx context.Context, p *signin.Provider, f loginFlags) (*signin.Session, error) {
+	if !f.device {
+		return a.signInByBrowser(ctx, p, f.port, !f.noBrowser)
+	}
+	return p.Device(ctx, func(address, code string) {
+		a.Say("open %s and enter the code %s", Escape(address), Escape(code))
+	})
+}
+
+// checkAccepted returns the node's refusal of a new token. Such a login isn't saved, because it would
+// replace a key or a login that works.
+func (a *App) checkAccepted(ctx context.Context, at target, token string) error {
+	o, err := a.anonymousOptions(at)
+	if err != nil {
+		return err
+	}
+
+	o.Key = token
+	c, err := client.New(*o)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
+	a.byToken = true
+	_, err = c.WhoAmI(ctx)
+	if fault.Is(err, fault.Unauthorized) || fault.Is(err, fault.Forbidden) {
+		return err
+	}
+	return nil
+}
+
+// sayWhereLoginApplies says which contexts use a new login in place of their keys, and warns if the
+// current context doesn't use it.
+func (a *App) sayWhereLoginApplies(s *signedIn) {
+	all, err := a.readContexts()
+	if err != nil {
+		return // commands that need the file report this
+	}
+
+	current := a.Getenv("AGENTOS_CONTEXT", all.Current)
+	for _, name := range all.names() {
+		named := all.Contexts[name]
+		applies := slices.Contains(all.loginURLs(&named), s.url)
+
+		switch {
+		case applies && named.hasKey():
+			a.Say("commands with context %s now act as you, instead of using its keys; to use a key, which "+
+				"schedules require, add --as ROLE or --key-file FILE", Escape(name))
+		case !applies && name == current && a.calledContext == "":
+			a.Say("warning: the current context %s doesn't use this login; pass --api-url %s to each command, or "+
+				"sign in without that flag", Escape(name), Escape(s.url))
+		}
+	}
 }
 
 // chooseIssuer returns the issuer with this name, or the only one.
@@ -200,29 +307,6 @@ func openBrowser(ctx context.Context, address string) error {
 		program = "open"
 	}
 	return exec.CommandContext(ctx, program, address).Run()
-}
-
-func (a *App) logoutCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "logout", Short: "Sign out from a node", Example: "  agentos logout", Args: NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			at, err := a.nodeURL()
-			if err != nil {
-				return err
-			}
-			names := loginKeys(at.apiURL)
-			err = a.changeLogins(func(all map[string]*signedIn) error {
-				for _, name := range names {
-					delete(all, name)
-				}
-				return nil
-			})
-			if err != nil {
-				return err
-			}
-			return a.PrintDone("signed out of", names[0])
-		},
-	}
 }
 
 func (a *App) whoamiCommand() *cobra.Command {

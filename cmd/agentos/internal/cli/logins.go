@@ -4,15 +4,21 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
-	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/internal/signin"
 )
+
+// loginsFile holds what "agentos login" has left, by the URLs of nodes.
+const loginsFile = "logins.json"
+
+// providerTimeout bounds a renewal or a revocation at the identity provider.
+const providerTimeout = 20 * time.Second
 
 // signedIn is what "agentos login" leaves for one node's URL.
 type signedIn struct {
@@ -21,78 +27,80 @@ type signedIn struct {
 	// SecretFile names the file with the secret of the client, for issuers that want one.
 	SecretFile string         `json:"client_secret_file,omitempty"`
 	Session    signin.Session `json:"session"`
+	// CAFile names the certificates with which the node was verified; "" means the system's.
+	CAFile string `json:"ca_file,omitempty"`
+	// SignedInAt is zero in a login of Preview 7 or earlier. Such a login applies only at its own URL,
+	// and only if no context has a key, because scripts may rely on that.
+	SignedInAt time.Time `json:"signed_in_at,omitzero"`
 }
 
-// loginsFile holds what "agentos login" has left, by the URLs of nodes.
-const loginsFile = "logins.json"
+// logins is the content of loginsFile.
+type logins map[string]*signedIn
 
-// changeLogins changes that file. Commands that run at the same time wait for each other: many
+// readLogins returns the saved logins. It needs no lock, because the file is replaced atomically.
+func (a *App) readLogins() (logins, error) {
+	var all logins
+	err := a.readConfig(loginsFile, &all)
+	all.setURLs()
+	return all, err
+}
+
+// changeLogins changes the saved logins. Commands that run at the same time wait for each other: many
 // issuers take a refresh token only once.
-func (a *App) changeLogins(change func(all map[string]*signedIn) error) error {
-	all := map[string]*signedIn{}
-	return a.changeConfig(loginsFile, &all, func() error { return change(all) })
+func (a *App) changeLogins(change func(all logins) error) error {
+	all := logins{}
+	return a.changeConfig(loginsFile, &all, func() error {
+		all.setURLs()
+		return change(all)
+	})
 }
 
-// signedInAt returns the sign-in for a node's URL, or nil if there is none.
-func (a *App) signedInAt(apiURL string) (*signedIn, error) {
-	if apiURL == "" {
-		return nil, nil
+// setURLs completes the logins after they were decoded.
+func (all logins) setURLs() {
+	maps.DeleteFunc(all, func(_ string, s *signedIn) bool { return s == nil })
+	for url, s := range all {
+		s.url = url
 	}
-	var all map[string]*signedIn
-	if err := a.readConfig(loginsFile, &all); err != nil {
-		return nil, err
-	}
-	for _, key := range loginKeys(apiURL) {
-		if s := all[key]; s != nil {
-			s.url = key
-			return s, nil
+}
+
+func (all logins) urls() []string { return slices.Sorted(maps.Keys(all)) }
+
+// first returns the login of the first URL that has one, or nil.
+func (all logins) first(urls []string) *signedIn {
+	for _, url := range urls {
+		if s := all[url]; s != nil {
+			return s
 		}
 	}
-	return nil, nil
+	return nil
 }
 
-// loginKeys returns the keys under which a sign-in for these members may be stored. It holds at all of them.
-func loginKeys(apiURL string) (keys []string) {
-	for _, u := range splitURLs(apiURL) {
-		keys = append(keys, strings.TrimRight(u, "/"))
+// latest returns the most recent login at these URLs, or nil. It ignores those of earlier releases.
+func (all logins) latest(urls []string) *signedIn {
+	var found *signedIn
+	for _, url := range urls {
+		s := all[url]
+		if s == nil || s.SignedInAt.IsZero() {
+			continue
+		}
+		if found == nil || s.SignedInAt.After(found.SignedInAt) {
+			found = s
+		}
+	}
+	return found
+}
+
+// loginKeys returns the keys under which a login may be stored, for lists of members' URLs.
+func loginKeys(lists ...string) (keys []string) {
+	for _, list := range lists {
+		if list == "" {
+			continue
+		}
+		for _, u := range splitURLs(list) {
+			keys = append(keys, strings.TrimRight(u, "/"))
+		}
 	}
 	return keys
-}
-
-// early is how long before its end a token is renewed, so that it doesn't end on its way.
-const early = 30 * time.Second
-
-// token returns the token of a sign-in, which it renews if that is about to end.
-func (a *App) token(s *signedIn) (string, error) {
-	if left := time.Until(s.Session.Ends); left > early || left > 0 && s.Session.Refresh == "" {
-		return s.Session.Token, nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	token := ""
-	err := a.changeLogins(func(all map[string]*signedIn) error {
-		now := all[s.url]
-		if now == nil {
-			return errors.New("another agentos command signed you out")
-		}
-		if time.Until(now.Session.Ends) <= early { // and no other command has renewed it meanwhile
-			p, err := now.provider(ctx)
-			if err != nil {
-				return err
-			}
-			next, err := p.Renew(ctx, &now.Session)
-			if err != nil {
-				return err
-			}
-			now.Session = *next
-		}
-		token = now.Session.Token
-		return nil
-	})
-	if err != nil {
-		return "", Fail(ExitForbidden, fmt.Errorf("you are no longer signed in: %w", err), "agentos login")
-	}
-	return token, nil
 }
 
 // provider returns the issuer of a sign-in.
@@ -104,7 +112,7 @@ func (s *signedIn) provider(ctx context.Context) (*signin.Provider, error) {
 		roots.AppendCertsFromPEM([]byte(s.Issuer.CACertificate))
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
-	o.HTTP = &http.Client{Transport: transport, Timeout: 20 * time.Second}
+	o.HTTP = &http.Client{Transport: transport, Timeout: providerTimeout}
 	if s.SecretFile != "" {
 		var err error
 		if o.ClientSecret, err = readKey(s.SecretFile); err != nil {
@@ -112,13 +120,4 @@ func (s *signedIn) provider(ctx context.Context) (*signin.Provider, error) {
 		}
 	}
 	return signin.Discover(ctx, o)
-}
-
-// nodeURL returns the URL of the node that a command calls, without a key for it.
-func (a *App) nodeURL() (target, error) {
-	at, err := a.target(RoleUser)
-	if at.apiURL != "" {
-		return at, nil // it doesn't matter that there is no key
-	}
-	return at, err
 }
