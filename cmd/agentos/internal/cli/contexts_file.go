@@ -273,7 +273,7 @@ func (a *App) DefaultTenant(ctx context.Context) (tenantID string, err error) {
 // a login of an earlier release, and for the platform's own tenant.
 func (a *App) loginTenant(ctx context.Context) (tenantID string, err error) {
 	at, _ := a.target(RoleAny)
-	if at.signedIn == nil || at.signedIn.SignedInAt.IsZero() {
+	if at.signedIn == nil || at.signedIn.Legacy() {
 		return "", nil
 	}
 

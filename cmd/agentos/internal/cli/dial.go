@@ -81,7 +81,7 @@ func (a *App) clientOptions(at target) (o *client.Options, err error) {
 	a.byToken = at.signedIn != nil
 	a.loginOverridesKey = at.overridesKey
 	if a.byToken {
-		o.Token = a.tokenSource(at).token
+		o.Token = a.tokenSource(at)
 		_, err = o.Token(context.Background()) // an ended login fails the command before it begins
 	} else {
 		o.Key, err = readKey(at.keyFile)

@@ -2,14 +2,9 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
-	"net/http"
 	"net/url"
-	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/logins"
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/internal/signin"
@@ -70,7 +66,7 @@ func (a *App) login(cmd *cobra.Command, issuerID string, f loginFlags) error {
 	if err != nil {
 		return err
 	}
-	p, err := s.provider(ctx)
+	p, err := a.logins().Provider(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -86,7 +82,7 @@ func (a *App) login(cmd *cobra.Command, issuerID string, f loginFlags) error {
 	// The login that this one replaces isn't revoked: at Keycloak, both may belong to one session.
 	s.Session = *session
 	s.SignedInAt = time.Now().UTC()
-	if err := a.changeLogins(func(all logins) error { all[s.url] = s; return nil }); err != nil {
+	if err := a.logins().Update(func(all logins.Saved) error { all[s.URL] = s; return nil }); err != nil {
 		return err
 	}
 	if err := a.whoami(cmd); err != nil {
@@ -115,8 +111,8 @@ func (a *App) ignoreKey(cmd *cobra.Command) (inEnvironment bool) {
 
 // newLogin returns a login for a node, without its issuer and session. Its paths are absolute, because
 // later commands may run in another directory.
-func newLogin(at target, secretFile string) (s *signedIn, err error) {
-	s = &signedIn{url: loginKeys(at.apiURL)[0], SecretFile: secretFile}
+func newLogin(at target, secretFile string) (s *logins.Login, err error) {
+	s = &logins.Login{URL: loginKeys(at.apiURL)[0], SecretFile: secretFile}
 	if at.caFile != "" {
 		s.CAFile, err = filepath.Abs(at.caFile)
 		if err != nil {
@@ -172,7 +168,7 @@ func (a *App) checkAccepted(ctx context.Context, at target, token string) error 
 
 // sayWhereLoginApplies says which contexts use a new login in place of their keys, and warns if the
 // current context doesn't use it.
-func (a *App) sayWhereLoginApplies(s *signedIn) {
+func (a *App) sayWhereLoginApplies(s *logins.Login) {
 	all, err := a.readContexts()
 	if err != nil {
 		return // commands that need the file report this
@@ -181,7 +177,7 @@ func (a *App) sayWhereLoginApplies(s *signedIn) {
 	current := a.Getenv("AGENTOS_CONTEXT", all.Current)
 	for _, name := range all.names() {
 		named := all.Contexts[name]
-		applies := slices.Contains(all.loginURLs(&named), s.url)
+		applies := slices.Contains(all.loginURLs(&named), s.URL)
 
 		switch {
 		case applies && named.hasKey():
@@ -189,7 +185,7 @@ func (a *App) sayWhereLoginApplies(s *signedIn) {
 				"schedules require, add --as ROLE or --key-file FILE", Escape(name))
 		case !applies && name == current && a.calledContext == "":
 			a.Say("warning: the current context %s doesn't use this login; pass --api-url %s to each command, or "+
-				"sign in without that flag", Escape(name), Escape(s.url))
+				"sign in without that flag", Escape(name), Escape(s.URL))
 		}
 	}
 }
@@ -244,69 +240,13 @@ func (a *App) signInByBrowser(ctx context.Context, p *signin.Provider, port uint
 func (a *App) AwaitRedirect(
 	ctx context.Context, port uint16, open bool, begin func(redirect string) (address, state string, err error),
 ) (url.Values, error) {
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", port))
-	if err != nil {
-		return nil, err
-	}
-	defer ln.Close()
-	address, state, err := begin("http://" + ln.Addr().String() + "/")
-	if err != nil {
-		return nil, err
-	}
-	back := make(chan url.Values, 1)
-	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if q := r.URL.Query(); r.URL.Path == "/" && q.Get("state") == state { // anybody on this machine can ask
-			select {
-			case back <- q:
-			default:
-			}
-			w.Header().Set("Content-Type", "text/html; charset=utf-8")
-			_, _ = w.Write([]byte(redirectPage(q)))
-			return
+	return logins.AwaitRedirect(ctx, port, begin, func(address string) {
+		if open && logins.OpenBrowser(ctx, address) == nil {
+			a.Say("sign in with your browser; if it didn't open, visit %s", Escape(address))
+		} else {
+			a.Say("to sign in, open %s", Escape(address))
 		}
-		http.NotFound(w, r)
-	})}
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(ln) }()
-	defer func() {
-		stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second) // so that the page arrives
-		defer cancel()
-		_ = server.Shutdown(stop)
-		_ = server.Close()
-		<-served
-	}()
-	if open && openBrowser(ctx, address) == nil {
-		a.Say("sign in with your browser; if it didn't open, visit %s", Escape(address))
-	} else {
-		a.Say("to sign in, open %s", Escape(address))
-	}
-	select {
-	case q := <-back:
-		return q, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case <-time.After(10 * time.Minute):
-		return nil, errors.New("sign-in timed out after 10 minutes")
-	}
-}
-
-// redirectPage returns the page for a browser that comes back with the parameters q. It shows none
-// of them, since they are another server's text.
-func redirectPage(q url.Values) string {
-	text := "You can close this page and return to the command line."
-	if q.Get("error") != "" {
-		text = "The login was denied or has failed. The command line shows the reason."
-	}
-	return "<!doctype html><title>AgentOS</title><main>" + text + "</main>"
-}
-
-// openBrowser opens an address in the browser that people use.
-func openBrowser(ctx context.Context, address string) error {
-	program := "xdg-open"
-	if runtime.GOOS == "darwin" {
-		program = "open"
-	}
-	return exec.CommandContext(ctx, program, address).Run()
+	})
 }
 
 func (a *App) whoamiCommand() *cobra.Command {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/logins"
 )
 
 func (a *App) logoutCommand() *cobra.Command {
@@ -31,16 +31,16 @@ func (a *App) logout(cmd *cobra.Command) error {
 		return err
 	}
 
-	var ended []*signedIn
+	var ended []*logins.Login
 	var remaining []string
-	err = a.changeLogins(func(all logins) error {
+	err = a.logins().Update(func(all logins.Saved) error {
 		for _, url := range urls {
 			if s := all[url]; s != nil {
 				ended = append(ended, s)
 				delete(all, url)
 			}
 		}
-		remaining = all.urls()
+		remaining = all.URLs()
 		return nil
 	})
 	if err != nil {
@@ -48,9 +48,9 @@ func (a *App) logout(cmd *cobra.Command) error {
 	}
 
 	for _, s := range ended {
-		if err := s.revoke(cmd.Context()); err != nil {
+		if err := a.logins().Revoke(cmd.Context(), s); err != nil {
 			a.Say("warning: the login for %s was deleted, but not revoked: %s; end its session at the identity provider",
-				Escape(s.url), Escape(err.Error()))
+				Escape(s.URL), Escape(err.Error()))
 		}
 	}
 	if err := a.PrintDone("signed out of", urls[0]); err != nil {
@@ -71,9 +71,9 @@ func (a *App) logout(cmd *cobra.Command) error {
 func (a *App) logoutURLs() ([]string, error) {
 	at, err := a.nodeURL()
 	if errors.Is(err, fleet.ErrNoDeployment) && a.context.current {
-		saved, _ := a.readLogins() // nodeURL has read them without an error
+		saved, _ := a.logins().List() // nodeURL has read them without an error
 		if len(saved) > 0 {
-			return saved.urls(), nil
+			return saved.URLs(), nil
 		}
 	}
 	if err != nil {
@@ -115,20 +115,4 @@ func (a *App) sayContextsWithKeys(urls []string) {
 			a.Say("commands with context %s still work, with its keys", Escape(named.Name))
 		}
 	}
-}
-
-// revoke makes the login's refresh token invalid, if it has one.
-func (s *signedIn) revoke(ctx context.Context) error {
-	if s.Session.Refresh == "" {
-		return nil
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
-	defer cancel()
-
-	p, err := s.provider(ctx)
-	if err != nil {
-		return err
-	}
-	return p.Revoke(ctx, &s.Session)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/cmd/agentos/internal/fleet"
+	"github.com/nexixai/agentos/cmd/agentos/internal/logins"
 )
 
 // target is the node that a command calls, with the files of the key and of the CA certificates for it.
@@ -17,7 +18,7 @@ type target struct {
 	tenant                  string
 	publicURL               string // the context's API URL, which names the cluster's hosts
 
-	signedIn *signedIn // in the place of keyFile
+	signedIn *logins.Login // in the place of keyFile
 	// overridesKey says that the context has a key, which signedIn replaces.
 	overridesKey bool
 	// clusterURLs are all known URLs of the cluster, in the form of loginKeys.
@@ -41,9 +42,9 @@ func (a *App) target(role string) (target, error) {
 		return at, err
 	}
 
-	var saved logins // stays empty if the user has asked for a key
+	var saved logins.Saved // stays empty if the user has asked for a key
 	if !a.keyChosen() {
-		saved, err = a.readLogins()
+		saved, err = a.logins().List()
 		if err != nil {
 			return at, err
 		}
@@ -84,8 +85,8 @@ func (at *target) complete() bool {
 
 // useLogin chooses the latest login at the given URLs, in place of any key. A login of an earlier
 // release is chosen only for the URL that is called, and only if there is no key.
-func (at *target) useLogin(saved logins, urls []string) {
-	at.signedIn = saved.latest(urls)
+func (at *target) useLogin(saved logins.Saved, urls []string) {
+	at.signedIn = saved.Latest(urls)
 	if at.signedIn != nil {
 		at.keyFile = ""
 		at.caFile = cmp.Or(at.caFile, at.signedIn.CAFile)
@@ -93,12 +94,12 @@ func (at *target) useLogin(saved logins, urls []string) {
 	}
 
 	if at.keyFile == "" {
-		at.signedIn = saved.first(loginKeys(at.apiURL))
+		at.signedIn = saved.First(loginKeys(at.apiURL))
 	}
 }
 
 // fillFromContext completes the target from a context. anyKey says that the command's role is RoleAny.
-func (a *App) fillFromContext(at *target, named *NamedContext, saved logins, role string, anyKey bool) error {
+func (a *App) fillFromContext(at *target, named *NamedContext, saved logins.Saved, role string, anyKey bool) error {
 	if a.admin {
 		at.apiURL = cmp.Or(at.apiURL, named.AdminURL)
 	}
@@ -112,7 +113,7 @@ func (a *App) fillFromContext(at *target, named *NamedContext, saved logins, rol
 	}
 	at.useLogin(saved, slices.Concat(loginKeys(a.apiURL), all.loginURLs(named)))
 
-	isCurrentLogin := at.signedIn != nil && !at.signedIn.SignedInAt.IsZero()
+	isCurrentLogin := at.signedIn != nil && !at.signedIn.Legacy()
 	at.overridesKey = isCurrentLogin && named.hasKey()
 	if anyKey && isCurrentLogin {
 		at.tenant = a.Tenant // whoami must work for a person of another tenant
@@ -130,31 +131,31 @@ func (a *App) fillFromContext(at *target, named *NamedContext, saved logins, rol
 
 // fillFromOnlyLogin completes the target from the only saved login, if nothing else can name a cluster.
 // Otherwise it returns noDeployment, with a hint.
-func (a *App) fillFromOnlyLogin(at *target, saved logins, noDeployment error) error {
+func (a *App) fillFromOnlyLogin(at *target, saved logins.Saved, noDeployment error) error {
 	all, err := a.readContexts()
 	if err != nil || !a.context.current || len(all.Contexts) > 0 {
 		return a.hintAtContexts(noDeployment)
 	}
 
 	if len(saved) > 1 {
-		hint := "you are signed in at " + Escape(strings.Join(saved.urls(), " and ")) +
+		hint := "you are signed in at " + Escape(strings.Join(saved.URLs(), " and ")) +
 			": choose one with --api-url, or save a context with agentos contexts put"
 		return Fail(ExitNotFound, noDeployment, hint)
 	}
 
-	only := saved.latest(saved.urls())
+	only := saved.Latest(saved.URLs())
 	if only == nil {
 		return noDeployment
 	}
 
-	at.apiURL = only.url
-	at.clusterURLs = saved.urls()
+	at.apiURL = only.URL
+	at.clusterURLs = saved.URLs()
 	at.useLogin(saved, at.clusterURLs)
 	return nil
 }
 
 // fillFromDeployment completes the target from the deployment of "agentos up".
-func (a *App) fillFromDeployment(at *target, access *fleet.Access, saved logins, role string) error {
+func (a *App) fillFromDeployment(at *target, access *fleet.Access, saved logins.Saved, role string) error {
 	org, err := access.Organization(a.Org)
 	if err != nil {
 		return UsageError("%w", err)

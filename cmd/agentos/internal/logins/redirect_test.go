@@ -1,4 +1,4 @@
-package cli
+package logins
 
 import (
 	"net/url"

@@ -1,4 +1,4 @@
-package cli
+package logins
 
 import (
 	"context"
@@ -13,14 +13,12 @@ import (
 // early is how long before its end a token is renewed, so that it doesn't end on its way.
 const early = 30 * time.Second
 
-// tokenSource supplies the tokens of a saved login for as long as a command runs. It reads the file for
+// TokenSource supplies the tokens of a saved login for as long as a command runs. It reads the file for
 // each request, because another command may have renewed or ended the login.
-type tokenSource struct {
-	a *App
+type TokenSource struct {
+	store Store
 	// began is the login with which the command began. Its tokens may be out of date.
-	began *signedIn
-	// hint says what to do once the login has ended.
-	hint string
+	began *Login
 
 	mu sync.Mutex
 	// kept is a token that isn't renewed before keptUntil, although it ends soon.
@@ -28,20 +26,16 @@ type tokenSource struct {
 	keptUntil time.Time
 }
 
-func (a *App) tokenSource(at target) *tokenSource {
-	source := &tokenSource{a: a, began: at.signedIn, hint: "sign in again with agentos login"}
-	if at.overridesKey {
-		source.hint += "; to use the context's keys instead, run agentos logout"
-	}
-	return source
-}
+// Tokens returns the source of a login's tokens.
+func (st Store) Tokens(s *Login) *TokenSource { return &TokenSource{store: st, began: s} }
 
-// token implements client.Options.Token.
-func (t *tokenSource) token(ctx context.Context) (string, error) {
+// Token returns a valid token. If the login is over, the error is a fault.Unauthorized, which a client
+// doesn't retry.
+func (t *TokenSource) Token(ctx context.Context) (string, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	all, err := t.a.readLogins()
+	all, err := t.store.List()
 	if err != nil {
 		return "", err
 	}
@@ -53,7 +47,7 @@ func (t *tokenSource) token(ctx context.Context) (string, error) {
 		return s.Session.Token, nil
 	}
 
-	err = t.a.changeLogins(func(all logins) error {
+	err = t.store.Update(func(all Saved) error {
 		seen := s.Session.Token
 		s, err = t.find(all)
 		if err != nil {
@@ -77,19 +71,19 @@ func (t *tokenSource) token(ctx context.Context) (string, error) {
 }
 
 // find returns the saved login. A command never continues in another person's name.
-func (t *tokenSource) find(all logins) (*signedIn, error) {
-	s := all[t.began.url]
+func (t *TokenSource) find(all Saved) (*Login, error) {
+	s := all[t.began.URL]
 	if s == nil {
-		return nil, t.ended("another agentos command signed you out")
+		return nil, ended("another agentos command signed you out")
 	}
 	if s.Issuer.URL != t.began.Issuer.URL || s.Session.Subject() != t.began.Session.Subject() {
-		return nil, t.ended("another agentos command signed in with a different account")
+		return nil, ended("another agentos command signed in with a different account")
 	}
 	return s, nil
 }
 
 // due reports whether a session must be renewed before the next request.
-func (t *tokenSource) due(s *signin.Session) bool {
+func (t *TokenSource) due(s *signin.Session) bool {
 	left := time.Until(s.Ends)
 	switch {
 	case left > early:
@@ -101,9 +95,9 @@ func (t *tokenSource) due(s *signin.Session) bool {
 }
 
 // renew replaces the session of s. If the provider fails, a token that is still valid stays.
-func (t *tokenSource) renew(ctx context.Context, s *signedIn) error {
+func (t *TokenSource) renew(ctx context.Context, s *Login) error {
 	if s.Session.Refresh == "" {
-		return t.ended("the login has expired")
+		return ended("the login has expired")
 	}
 
 	// An interrupted renewal would lose the next refresh token, after the provider has spent this one.
@@ -111,7 +105,7 @@ func (t *tokenSource) renew(ctx context.Context, s *signedIn) error {
 	defer cancel()
 
 	var next *signin.Session
-	p, err := s.provider(ctx)
+	p, err := t.store.Provider(ctx, s)
 	if err == nil {
 		next, err = p.Renew(ctx, &s.Session)
 	}
@@ -121,14 +115,14 @@ func (t *tokenSource) renew(ctx context.Context, s *signedIn) error {
 		s.Session = *next
 		return nil
 	case signin.Ended(err):
-		return t.ended(err.Error())
+		return ended(err.Error())
 	case time.Now().Before(s.Session.Ends):
 		return nil
 	}
-	return Fail(ExitForbidden, fmt.Errorf("failed to renew your login: %w", err), "try again later, or "+t.hint)
+	return fmt.Errorf("failed to renew your login: %w", err)
 }
 
-// ended returns the error for a login that is over. It is a fault, so that the client doesn't retry.
-func (t *tokenSource) ended(reason string) error {
-	return Fail(ExitForbidden, fault.New(fault.Unauthorized, "you are no longer signed in: %s", reason), t.hint)
+// ended returns the error for a login that is over.
+func ended(reason string) error {
+	return fault.New(fault.Unauthorized, "you are no longer signed in: %s", reason)
 }
