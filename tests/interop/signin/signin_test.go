@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	suite   = harness.Suite{Target: "make faults PART=signin"}
+	suite   = harness.Suite{Target: "make faults PART=interop/signin"}
 	starter harness.Starter
 )
 

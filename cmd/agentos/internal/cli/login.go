@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/nexixai/agentos/api/client"
 	"github.com/nexixai/agentos/cmd/agentos/internal/logins"
 	"github.com/nexixai/agentos/internal/fault"
-	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/internal/signin"
 )
 
@@ -58,9 +56,9 @@ func (a *App) login(cmd *cobra.Command, issuerID string, f loginFlags) error {
 		return err
 	}
 
-	s, err := newLogin(at, f.secretFile)
+	s, err := logins.New(loginKeys(at.apiURL)[0], at.caFile, f.secretFile)
 	if err != nil {
-		return err
+		return UsageError("%w", err)
 	}
 	s.Issuer, err = a.chooseIssuer(ctx, at, issuerID)
 	if err != nil {
@@ -107,30 +105,6 @@ func (a *App) ignoreKey(cmd *cobra.Command) (inEnvironment bool) {
 	a.keyFile = ""
 	a.as = ""
 	return inEnvironment
-}
-
-// newLogin returns a login for a node, without its issuer and session. Its paths are absolute, because
-// later commands may run in another directory.
-func newLogin(at target, secretFile string) (s *logins.Login, err error) {
-	s = &logins.Login{URL: loginKeys(at.apiURL)[0], SecretFile: secretFile}
-	if at.caFile != "" {
-		s.CAFile, err = filepath.Abs(at.caFile)
-		if err != nil {
-			return nil, err
-		}
-	}
-	if secretFile == "" {
-		return s, nil
-	}
-
-	source, err := secret.Parse(secretFile)
-	if err == nil && source.Path != "" {
-		s.SecretFile, err = filepath.Abs(source.Path)
-	}
-	if err != nil {
-		return nil, UsageError("--client-secret-file: %w", err)
-	}
-	return s, nil
 }
 
 // signIn waits until somebody has signed in at the provider.

@@ -6,12 +6,15 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"maps"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/internal/secret"
 	"github.com/nexixai/agentos/internal/signin"
 )
 
@@ -30,6 +33,30 @@ type Login struct {
 	// SignedInAt is zero in a login of Preview 7 or earlier. Such a login applies only at its own URL,
 	// and only if no context has a key, because scripts may rely on that.
 	SignedInAt time.Time `json:"signed_in_at,omitzero"`
+}
+
+// New returns a login for a node's URL, without its issuer and session. Either file may be "". Their
+// paths are made absolute, because later commands may run in another directory.
+func New(url, caFile, secretFile string) (s *Login, err error) {
+	s = &Login{URL: url, SecretFile: secretFile}
+	if caFile != "" {
+		s.CAFile, err = filepath.Abs(caFile)
+		if err != nil {
+			return nil, fmt.Errorf("--ca-file: %w", err)
+		}
+	}
+	if secretFile == "" {
+		return s, nil
+	}
+
+	source, err := secret.Parse(secretFile)
+	if err == nil && source.Path != "" {
+		s.SecretFile, err = filepath.Abs(source.Path)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--client-secret-file: %w", err)
+	}
+	return s, nil
 }
 
 // Legacy reports whether an earlier release has saved the login.
