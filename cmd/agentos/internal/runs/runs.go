@@ -315,7 +315,7 @@ func runsListCommand(a *cli.App) *cobra.Command {
 
 	list := cli.Listing[client.Run]{
 		Role: cli.RoleUser, Plural: "runs", From: func(c *client.Client) *client.List[client.Run] { return c.Runs(f) },
-		Heads: []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer", "organisation", "principal", "name"},
+		Heads: []string{"run", "agent", "status", "created", "duration", "tokens", "outcome", "buyer", "organisation", "principal"},
 		Hide: func(r *client.Run) bool {
 			return r.ReplayOf != "" || fleet.IsProbe(r) && f.Labels[fleet.ProbeLabel] == ""
 		},
@@ -343,7 +343,7 @@ func runsListCommand(a *cli.App) *cobra.Command {
 				buyer = cmp.Or(r.Buyer, buyer)
 			}
 			t.Row(r.ID, r.AgentID, r.State(), r.CreatedAt, took(&r), r.Usage.TotalTokens, outcome(&r), buyer,
-				executor(&r.Placement).Organization, r.PrincipalID, r.PrincipalName)
+				executor(&r.Placement).Organization, person.Label(r.PrincipalID, r.PrincipalName))
 		},
 		Terminal: &cli.View[client.Run]{
 			Heads:  []string{"run", "agent", "org", "buyer", "status", "principal", "created", "duration", "tokens", "outcome"},
