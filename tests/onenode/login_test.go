@@ -287,6 +287,14 @@ func (c *company) sharedTunnel(t *testing.T) {
 		t.Errorf("got %q, want a warning about the current context", printed)
 	}
 	w.want(3, "has no API key", "whoami", "--context", "globex")
+
+	// Nor does it go to the public URL of the only context with that tunnel.
+	w = c.withKeys(t)
+	printed = w.login("olga", "--api-url", c.adminURL, "--ca-file", c.caFile)
+	if !strings.Contains(printed, "admin commands with context acme") {
+		t.Errorf("got %q, want it to say that only admin commands use the login", printed)
+	}
+	w.want(0, keyOwner, "whoami")
 }
 
 func (c *company) providerDown(t *testing.T) {

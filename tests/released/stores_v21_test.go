@@ -27,7 +27,7 @@ func (w *fixtureWriter) version21() {
 		"targets":[{"organization":"hooli"},{"local":true,"weight":0}],"on_failure":"replace","slow_after_ms":2000,"sticky":"user"}}`)
 
 	w.put(w.admin, "/v1/admin/issuers/operators", `{"issuer":{"url":"http://`+fixtureServer+`","audiences":["operators"],
-		"login":{"client_id":"operators","admin_console_url":"https://127.0.0.1:8424/console/"},
+		"login":{"client_id":"operators","console_url":"https://agentos.example.com","admin_console_url":"https://127.0.0.1:8424"},
 		"rules":[{"name":"operators","claims":{"groups":["operators"]},"tenant_id":"tnt_fixture","roles":["tenant_user"]}]}}`)
 
 	w.namedAndRetriedRun()

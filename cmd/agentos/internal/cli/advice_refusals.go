@@ -42,6 +42,8 @@ func roleHint(e *fault.Error) string {
 func (a *App) forCredential(hint string) string {
 	role, lacksRole := strings.CutPrefix(hint, otherRole)
 	switch {
+	case hint == otherKey && a.loginOverridesKey:
+		return "sign in again: agentos login; to use the context's key instead, add --as ROLE, or run agentos logout"
 	case hint == otherKey && a.byToken:
 		return "sign in again: agentos login; if your identity provider has just changed its keys, wait a minute first"
 	case hint == otherKey:

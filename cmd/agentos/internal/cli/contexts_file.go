@@ -56,7 +56,7 @@ func (c *contexts) loginURLs(named *NamedContext) []string {
 	}
 
 	for _, other := range c.Contexts {
-		if other.APIURL == "" || overlap(own, loginKeys(other.APIURL)) {
+		if overlap(own, loginKeys(other.APIURL)) {
 			continue
 		}
 		shared := loginKeys(other.AdminURL)

@@ -145,6 +145,12 @@ func (a *App) DialAll(fallbacks []string) (nodes []*client.Client, done func(), 
 	if err != nil {
 		return nil, nil, err
 	}
+
+	tenantID := a.Tenant // a context's key implies its tenant, but a login doesn't
+	if at.signedIn != nil && !at.signedIn.Legacy() {
+		tenantID = at.tenant
+	}
+
 	var all []*client.Client
 	done = func() {
 		for _, c := range all {
@@ -163,7 +169,7 @@ func (a *App) DialAll(fallbacks []string) (nodes []*client.Client, done func(), 
 			done()
 			return nil, nil, UsageError("%w", err)
 		}
-		all, nodes = append(all, c), append(nodes, c.With(client.Call{TenantID: a.Tenant}))
+		all, nodes = append(all, c), append(nodes, c.With(client.Call{TenantID: tenantID}))
 	}
 	return nodes, done, nil
 }

@@ -56,6 +56,10 @@ func (a *App) login(cmd *cobra.Command, issuerID string, f loginFlags) error {
 		return err
 	}
 
+	if at.signedIn != nil && at.caFile == at.signedIn.LostCAFile() {
+		at.caFile = ""
+	}
+
 	s, err := logins.New(loginKeys(at.apiURL)[0], at.caFile, f.secretFile)
 	if err != nil {
 		return UsageError("%w", err)
@@ -153,10 +157,15 @@ func (a *App) sayWhereLoginApplies(s *logins.Login) {
 		named := all.Contexts[name]
 		applies := slices.Contains(all.loginURLs(&named), s.URL)
 
+		commands := "commands"
+		if named.APIURL != "" && !slices.Contains(loginKeys(named.APIURL), s.URL) {
+			commands = "admin commands"
+		}
+
 		switch {
 		case applies && named.hasKey():
-			a.Say("commands with context %s now act as you, instead of using its keys; to use a key, which "+
-				"schedules require, add --as ROLE or --key-file FILE", Escape(name))
+			a.Say("%s with context %s now act as you, instead of using its keys; to use a key, which "+
+				"schedules require, add --as ROLE or --key-file FILE", commands, Escape(name))
 		case !applies && name == current && a.calledContext == "":
 			a.Say("warning: the current context %s doesn't use this login; pass --api-url %s to each command, or "+
 				"sign in without that flag", Escape(name), Escape(s.URL))

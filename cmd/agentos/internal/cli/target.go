@@ -46,7 +46,7 @@ func (a *App) target(role string) (target, error) {
 	if !a.keyChosen() {
 		saved, err = a.logins().List()
 		if err != nil {
-			return at, err
+			return at, Fail(ExitFailed, err, "delete that file to sign out, or choose a key with --as or --key-file")
 		}
 	}
 
@@ -111,7 +111,13 @@ func (a *App) fillFromContext(at *target, named *NamedContext, saved logins.Save
 	if err != nil {
 		return err
 	}
-	at.useLogin(saved, slices.Concat(loginKeys(a.apiURL), all.loginURLs(named)))
+
+	// An admin URL may be a tunnel that has led to another cluster, so its login goes to no other URL.
+	urls := all.loginURLs(named)
+	if !overlap(loginKeys(at.apiURL), loginKeys(named.AdminURL)) {
+		urls = loginKeys(named.APIURL)
+	}
+	at.useLogin(saved, slices.Concat(loginKeys(a.apiURL), urls))
 
 	isCurrentLogin := at.signedIn != nil && !at.signedIn.Legacy()
 	at.overridesKey = isCurrentLogin && named.hasKey()

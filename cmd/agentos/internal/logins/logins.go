@@ -6,9 +6,12 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -61,6 +64,14 @@ func New(url, caFile, secretFile string) (s *Login, err error) {
 
 // Legacy reports whether an earlier release has saved the login.
 func (s *Login) Legacy() bool { return s.SignedInAt.IsZero() }
+
+// LostCAFile returns the login's CAFile if that no longer exists, and otherwise "". A new login does without it.
+func (s *Login) LostCAFile() string {
+	if _, err := os.Stat(s.CAFile); errors.Is(err, fs.ErrNotExist) {
+		return s.CAFile
+	}
+	return ""
+}
 
 // Saved are logins by their URLs.
 type Saved map[string]*Login
