@@ -28,7 +28,7 @@ import (
 var storeCommits = []string{
 	harness.FirstRelease, "17366f2", "ab6c66b", "27d159f", harness.SecondRelease, "476a9328", "8d4ab5c4", "848e1f21",
 	"37a82de0", "fc487da1", "8832a2ec", "69412261", "34b76c48", "1a0dfc2b", "0ec9ca6e", "e9ef616a", "b908835b",
-	"3dcad1ab", "988f1a30", "f7e66514", "f987a357",
+	"3dcad1ab", "988f1a30", "f7e66514", "c7815dd6",
 }
 
 const (
