@@ -26,7 +26,7 @@ var orders = []order{
 		"outbound", "inbound", "facts", "retention", "erasure", "trend", "reconcile", "wiring",
 	}},
 	{"cmd/agentos", []string{
-		"internal/gitignore", "internal/logins",
+		"internal/gitignore", "internal/cafile", "internal/logins",
 		"internal/fleet", "internal/production", "internal/cli", "internal/apply", "internal/replay", "internal/documents", "internal/runs",
 		"internal/agents", "internal/models", "internal/exportdir", "internal/tenantimport", "internal/tenants",
 		"internal/peers", "internal/cluster",

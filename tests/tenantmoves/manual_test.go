@@ -87,6 +87,16 @@ func checkForwarding(t *testing.T, buyer, seller *harness.Tenant) {
 	t.Helper()
 	awaitOffer(t, buyer)
 	const agentID = "agt_translator"
+
+	// The catalog asks the seller, but placement learns of the offer's grant only from its next poll.
+	dryRun := harness.Question("x", `"run_options":{"dry_run":true}`, `"policy_context":{"data_classification":"internal"}`)
+	granted := func() bool {
+		return !strings.Contains(string(buyer.Do(t, "POST", "/v1/agents/"+agentID+"/runs", dryRun).Body), "grant:"+buyer.ID)
+	}
+	if !harness.Poll(bound, bound/1000, granted) {
+		t.Fatal("the grant didn't arrive")
+	}
+
 	public, private := harness.Marker(), harness.Marker()
 
 	run := finish(t, buyer, agentID, public[:8]+" from "+private+"@example.com", `"policy_context":{"data_classification":"internal"}`)

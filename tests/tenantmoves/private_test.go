@@ -2,6 +2,7 @@ package tenantmoves_test
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -96,4 +97,37 @@ func TestImport_PrivateMemory(t *testing.T) {
 	moved := n.site.newTenant(t)
 	moved.importFrom(t, dir, 0, "--all").says("skipped memory/" + namespaces["of-customer"] + ": the memory of a customer")
 	wantMemory(t, moved, "of-all", "of-ann", "of-bob")
+}
+
+// A customer's memory from before the list existed is found through the customer's runs.
+func TestImport_UnlistedCustomer(t *testing.T) {
+	t.Parallel()
+	n := sharedSite(t).newTenant(t)
+	storePrivateMemory(t, n)
+	put(t, n.Tenant, "ruleset", "pol_names", `"redact":["email"]`)
+	dir := n.export(t)
+
+	expireAudit(t, dir)
+	if err := os.WriteFile(filepath.Join(dir, "customer-memory.jsonl"), []byte(`{"namespaces":[]}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	moved := n.site.newTenant(t)
+	moved.importFrom(t, dir, 0, "--only", "memory", "--dry-run").says("lacks the export's rulesets pol_names")
+	moved.importFrom(t, dir, 0, "--all").says("the memory of a customer").omits("lacks the export's rulesets")
+	wantMemory(t, moved, "of-all", "of-ann", "of-bob")
+}
+
+// Two tools whose secrets' variables would have one name never read each other's.
+func TestImport_CollidingVariables(t *testing.T) {
+	t.Parallel()
+	n := sharedSite(t).newTenant(t)
+	for toolID, header := range map[string]string{"tool.crm": "api-key", "tool.crm.api": "key"} {
+		n.Want(t, 201, "PUT", "/v1/tools/"+toolID, harness.JSON(
+			`{"tool":{"kind":"http","config":{"url":"http://127.0.0.1:1/","headers":{%q:"not-a-real-key"}}}}`, header))
+	}
+
+	moved := n.site.newTenant(t)
+	moved.env = []string{"TOOL_CRM_API_KEY=not-a-real-key"}
+	moved.importFrom(t, n.export(t), 2, "--only", "tool").says("tool.crm:", "tool.crm.api:", "TOOL_CRM_API_KEY_")
 }

@@ -139,8 +139,13 @@ func (f *field) holdsSecret() bool {
 
 // variable returns a new name for the environment variable of an object's secret.
 func (e *export) variable(objectID, path string) string {
+	return e.unique(secretVariable(objectID, path))
+}
+
+// secretVariable returns the name of the variable for a secret. Different secrets can have the same.
+func secretVariable(objectID, path string) string {
 	short := strings.NewReplacer("config.headers.", "", "config.", "").Replace(path)
-	return e.unique(variableName(objectID + "_" + short))
+	return variableName(objectID + "_" + short)
 }
 
 func isOperationDescription(path string) bool {

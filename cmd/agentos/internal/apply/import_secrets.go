@@ -2,6 +2,7 @@ package apply
 
 import (
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 
@@ -18,6 +19,7 @@ const triggerSecret = "event.secret"
 // names for it. A tenant's export has whole URLs, so those need none, but they stay out of messages.
 func nameVariables(all []*Definition) {
 	e := &export{taken: make(map[string]bool)}
+	contested := contestedVariables(all)
 
 	for _, d := range all {
 		d.variables = make(map[string]string)
@@ -28,6 +30,10 @@ func nameVariables(all []*Definition) {
 			}
 
 			variable := e.variable(d.ID, f.path)
+			if name := secretVariable(d.ID, f.path); contested[name] {
+				variable = fmt.Sprintf("%s_%08X", name, crc32.ChecksumIEEE([]byte(d.ID+" "+f.path)))
+			}
+
 			if f.typ == urlField {
 				d.object.hidden = append(d.object.hidden, *f)
 			} else if d.Noun == nounTool {
@@ -36,6 +42,29 @@ func nameVariables(all []*Definition) {
 			return nil
 		})
 	}
+}
+
+// contestedVariables returns the names that the secrets of several tools would have. Numbering those
+// would let a tool read another's secret, once the other's line is removed from the export.
+func contestedVariables(all []*Definition) map[string]bool {
+	owners := make(map[string]*Definition)
+	contested := make(map[string]bool)
+
+	for _, d := range all {
+		_, _ = rewrite(d.object.definition, func(f *field) error {
+			if d.Noun != nounTool || !f.holdsSecret() || f.typ == urlField {
+				return nil
+			}
+
+			name := secretVariable(d.ID, f.path)
+			if owner := owners[name]; owner != nil && owner != d {
+				contested[name] = true
+			}
+			owners[name] = d
+			return nil
+		})
+	}
+	return contested
 }
 
 // readSecrets puts the values of d's variables into its definition, and returns an error for each

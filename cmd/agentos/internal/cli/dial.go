@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/api/client"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cafile"
 	"github.com/nexixai/agentos/internal/secret"
-	"github.com/nexixai/agentos/internal/textfile"
 )
 
 // These are the roles for which a deployment stores keys.
@@ -119,20 +119,13 @@ func readKey(name string) (string, error) {
 	return key, nil
 }
 
-// trusted reads the CA certificates in a file; without a file it returns nil, which means the system's.
+// trusted is cafile.Roots, with the exit code for a file without certificates.
 func trusted(caFile string) (*x509.CertPool, error) {
-	if caFile == "" {
-		return nil, nil
+	roots, err := cafile.Roots(caFile)
+	if errors.Is(err, cafile.ErrEmpty) {
+		return nil, UsageError("%w", err)
 	}
-	pem, err := textfile.Read(caFile)
-	if err != nil {
-		return nil, fmt.Errorf("failed to read the CA certificates: %w", err)
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(pem) {
-		return nil, UsageError("no CA certificates found in %s", caFile)
-	}
-	return roots, nil
+	return roots, err
 }
 
 // DialAll returns clients for the nodes that a worker may ask: all those of the deployment, or those that the user names.

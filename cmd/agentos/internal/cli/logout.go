@@ -53,7 +53,9 @@ func (a *App) logout(cmd *cobra.Command) error {
 				Escape(s.URL), Escape(err.Error()))
 		}
 	}
-	if err := a.PrintDone("signed out of", urls[0]); err != nil {
+	if len(ended) == 0 && a.Output != "json" {
+		a.Say("you were not signed in at %s", Escape(urls[0]))
+	} else if err := a.PrintDone("signed out of", urls[0]); err != nil {
 		return err
 	}
 

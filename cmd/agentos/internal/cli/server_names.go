@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"net/url"
 	"slices"
 
-	"github.com/nexixai/agentos/internal/textfile"
+	"github.com/nexixai/agentos/cmd/agentos/internal/cafile"
 )
 
 // serverNames returns the names for which a node's certificate may be valid, or nil if only the host
@@ -20,7 +18,7 @@ func (at target) serverNames() []string {
 		}
 	}
 
-	return slices.Concat(called, hostsOf(at.publicURL), certifiedNames(at.caFile))
+	return slices.Concat(called, hostsOf(at.publicURL), cafile.HostNames(at.caFile))
 }
 
 // hostsOf returns the hosts in a list of URLs.
@@ -31,24 +29,4 @@ func hostsOf(list string) (hosts []string) {
 		}
 	}
 	return hosts
-}
-
-// certifiedNames returns the host names of a file's first certificate, which in api.crt is the
-// node's own. Errors in the file are reported when it is read for its CAs.
-func certifiedNames(file string) []string {
-	text, err := textfile.Read(file)
-	if err != nil {
-		return nil
-	}
-
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return nil
-	}
-
-	certificate, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return nil
-	}
-	return certificate.DNSNames
 }

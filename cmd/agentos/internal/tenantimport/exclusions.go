@@ -49,6 +49,11 @@ func (s *source) excludeNamespaces(ctx context.Context) error {
 			return err
 		}
 	}
+	if mayHaveCustomers && !s.audit.complete {
+		if err := s.excludeCustomersOfRuns(ctx); err != nil {
+			return err
+		}
+	}
 	canTell := listed || s.audit.complete
 
 	for name, ns := range s.namespaces {
@@ -88,6 +93,30 @@ func (s *source) readCustomerList(ctx context.Context) (listed bool, err error) 
 		return nil
 	})
 	return listed, err
+}
+
+// excludeCustomersOfRuns excludes the namespaces that customers' runs can have used. An erasure finds
+// them in the same way, if neither the list nor the audit log has them.
+func (s *source) excludeCustomersOfRuns(ctx context.Context) error {
+	return s.dir.Each(ctx, "run", func(r exportdir.Record) error {
+		var run struct {
+			PrincipalID string `json:"principal_id"`
+			Context     struct {
+				UserID string `json:"user_id"`
+			} `json:"context"`
+		}
+		if err := r.Decode(&run); err != nil {
+			return err
+		}
+
+		_, domain, _ := strings.Cut(run.PrincipalID, "@")
+		if customerID, local := strings.CutSuffix(domain, tenancy.LocalDomainSuffix); local {
+			user := tool.User{ID: run.Context.UserID, Origin: tenancy.LocalBuyer{TenantID: customerID}.Origin()}
+			s.excludeCustomer(user.Namespace())
+			s.excludeCustomer(user.PartnerNamespace())
+		}
+		return nil
+	})
 }
 
 // readAuditLog sets s.audit, and excludes the namespaces of the customers in the log. The list lacks

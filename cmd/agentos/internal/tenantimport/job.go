@@ -61,6 +61,10 @@ func (j *job) plan(ctx context.Context) (err error) {
 		}
 	}
 
+	if err := j.warnOfUnscreenedMemory(ctx); err != nil {
+		return err
+	}
+
 	if j.DryRun {
 		return nil
 	}

@@ -109,7 +109,12 @@ func useOwnTenant(ctx context.Context, a *cli.App) {
 		own, _ := a.DefaultTenant(ctx)
 		if own != "" && own != node.DefaultTenantID {
 			a.Tenant = own
-		} else if who, err := c.WhoAmI(ctx); err == nil {
+			return nil
+		}
+
+		// Whoever omits --tenant doesn't mean the home of the platform's administrators.
+		who, err := c.WhoAmI(ctx)
+		if err == nil && who.Auth.TenantID != node.PlatformTenantID {
 			a.Tenant = who.Auth.TenantID
 		}
 		return nil
