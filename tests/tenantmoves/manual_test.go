@@ -91,7 +91,7 @@ func checkForwarding(t *testing.T, buyer, seller *harness.Tenant) {
 	// The catalog asks the seller, but placement learns of the offer's grant only from its next poll.
 	dryRun := harness.Question("x", `"run_options":{"dry_run":true}`, `"policy_context":{"data_classification":"internal"}`)
 	granted := func() bool {
-		return !strings.Contains(string(buyer.Do(t, "POST", "/v1/agents/"+agentID+"/runs", dryRun).Body), "grant:"+buyer.ID)
+		return buyer.Want(t, 200, "POST", "/v1/agents/"+agentID+"/runs", dryRun).Str("dry_run.decision.target") != ""
 	}
 	if !harness.Poll(bound, bound/1000, granted) {
 		t.Fatal("the grant didn't arrive")
