@@ -90,7 +90,8 @@ func TestBackups_S3(t *testing.T) {
 	restored.Launch(t)
 	restored.AwaitReady(t)
 	restored.Client(tn.Key).Journal(t, kept)
-	if list := agentos(t, append([]string{"backup", "targets", "list"}, clustertest.AdminFlagsOf(t, restored, key)...)...); !strings.Contains(list, "agentos backup targets run offsite") {
+	list := agentos(t, append([]string{"backup", "targets", "list"}, clustertest.AdminFlagsOf(t, restored, key)...)...)
+	if !strings.Contains(list, "agentos backup targets run offsite") {
 		t.Errorf("the list doesn't say that the target is paused, and how to resume it:\n%s", list)
 	}
 	if a := restored.Client(gone.Key).Do(t, "GET", "/v1/runs", nil); a.Status != 401 && a.Status != 403 {

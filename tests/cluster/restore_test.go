@@ -132,7 +132,8 @@ func TestRestore_Refused(t *testing.T) {
 
 	restored := c.Restored(t, "stk_new")
 	at := restored.DataDir
-	refusedRestore(t, old, at, 5, fmt.Sprintf("requires store version %d", clustertest.NewestStoreVersion+1), "--from", file, "--seal-key-file", seal)
+	refusedRestore(t, old, at, 5, fmt.Sprintf("requires store version %d", clustertest.NewestStoreVersion+1),
+		"--from", file, "--seal-key-file", seal)
 	refusedRestore(t, later, at, 4, "does not match the backup", "--from", file, "--seal-key-file", wrong)
 	refusedRestore(t, later, at, 1, "the file is damaged, truncated", "--from", cut, "--seal-key-file", seal)
 

@@ -205,7 +205,8 @@ func TestImport_Overwrite(t *testing.T) {
 "targets":[{"organization":"globex","max_data_classification":"public"}]`)
 	put(t, n.Tenant, "budget", "bud_day", `"per":"principal","max_cost_usd":50,"window":"day"`)
 	put(t, n.Tenant, "tool", "tool.crm", `"kind":"search","description":"Changed.","config":{"namespace":"manual"}`)
-	put(t, n.Tenant, "schedule", "sch_report", `"cron":"0 4 29 2 *","run_request":{"agent_id":"agt_report","input":{"type":"text","text":"x"}}`)
+	put(t, n.Tenant, "schedule", "sch_report",
+		`"cron":"0 4 29 2 *","run_request":{"agent_id":"agt_report","input":{"type":"text","text":"x"}}`)
 	n.Want(t, 200, "POST", "/v1/schedules/sch_report:pause", nil)
 
 	only := []string{"--only", "route", "--only", "budget", "--only", "tool", "--only", "schedule"}
@@ -270,9 +271,15 @@ func TestImport_BadExport(t *testing.T) {
 		{"memory.jsonl", `{"namespace":"..","key":"agents","value":1}`, "memory ../agents: namespace and key must be"},
 		{"memory.jsonl", `{"namespace":"a\u001b[2J","key":"k","value":1}`, `memory a\u001b[2J/k`},
 		{"memory.jsonl", `{"tenant_id":"tnt_other","namespace":"a","key":"k","value":1}`, "tenant_id must be that of the export"},
-		{"memory.jsonl", `{"namespace":"a","key":"k","value":"` + strings.Repeat("x", 17<<20) + `"}`, "memory.jsonl:1: a line must be at most 16 MiB"},
+		{
+			"memory.jsonl", `{"namespace":"a","key":"k","value":"` + strings.Repeat("x", 17<<20) + `"}`,
+			"memory.jsonl:1: a line must be at most 16 MiB",
+		},
 		{"budgets.jsonl", `{"budget_id":"b","per":"user","max_cost_usd":1,"window":"day","max_calls":1}`, `budget b: unknown field "max_calls"`},
-		{"webhooks.jsonl", `{"webhook_id":"../out","url":"http://127.0.0.1:1/","events":["agentos.run.completed"]}`, "webhook ../out: webhook_id must be"},
+		{
+			"webhooks.jsonl", `{"webhook_id":"../out","url":"http://127.0.0.1:1/","events":["agentos.run.completed"]}`,
+			"webhook ../out: webhook_id must be",
+		},
 		{"tools.jsonl", `{"tool_id":"private","kind":"http","config":{"headers":{"Value":"********"}}}`, "tool private: tool_id must be"},
 		{"agents.jsonl", agent + `,"instructions":{"from_file":"private"}}`, "agents.jsonl:1: agent agt_a"},
 		{"agents.jsonl", agent + `,"later\u001b[2J":1}`, "agents.jsonl:1"},

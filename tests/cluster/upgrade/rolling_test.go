@@ -71,7 +71,8 @@ func roll(t *testing.T, c *harness.Cluster, l *clustertest.Load, binary string) 
 		for _, plan := range []string{"demo", "standard"} { // with defaults that the other release may not know
 			c.Admin(t, i).Want(t, 201, "POST", "/v1/admin/tenants", map[string]any{"tenant_create": map[string]any{"plan_tier": plan}})
 		}
-		t.Logf("%s runs %s after %v; longest silence %v", n.Name, filepath.Base(binary), time.Since(began).Round(time.Millisecond), l.Gap(began).Round(time.Millisecond))
+		t.Logf("%s runs %s after %v; longest silence %v", n.Name, filepath.Base(binary),
+			time.Since(began).Round(time.Millisecond), l.Gap(began).Round(time.Millisecond))
 	}
 }
 

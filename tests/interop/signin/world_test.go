@@ -80,7 +80,8 @@ func (w *world) install(t *testing.T) {
 		m.eventually(command)
 	}
 
-	m.write("helper.yaml", "model_ref: builtin/echo-1\na2a: public\ntool_ids: [tool.echo, tool.refund]\nrun_defaults: {max_wait_ms: 3600000}\n")
+	m.write("helper.yaml",
+		"model_ref: builtin/echo-1\na2a: public\ntool_ids: [tool.echo, tool.refund]\nrun_defaults: {max_wait_ms: 3600000}\n")
 	m.write("refund.yaml", "kind: http\napproval: always\nconfig: {url: \"http://10.20.0.1/refund\"}\n") // never approved
 	m.sh("agentos tools put tool.refund --file refund.yaml")
 	m.sh("agentos agents put agt_helper --file helper.yaml")

@@ -43,7 +43,8 @@ session, they fail. --key-file, AGENTOS_KEY_FILE and --as still choose a key.`,
 	cmd.Flags().BoolVar(&f.device, "device", false, "sign in on another device, where you type a code; some identity providers don't allow it")
 	cmd.Flags().Uint16Var(&f.port, "port", 0, "port of the redirect URI http://127.0.0.1:PORT/; a free one when left out")
 	cmd.Flags().BoolVar(&f.noBrowser, "no-browser", false, "only print the address to open on this machine")
-	cmd.Flags().StringVar(&f.secretFile, "client-secret-file", "", "file with the client secret, for identity providers that require one, such as Google")
+	cmd.Flags().StringVar(&f.secretFile, "client-secret-file", "",
+		"file with the client secret, for identity providers that require one, such as Google")
 	return cmd
 }
 

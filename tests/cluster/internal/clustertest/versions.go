@@ -41,7 +41,8 @@ func Stamped(t *testing.T, version string, storeVersion int) string {
 // Compile is Stamped for the source in root.
 func Compile(t *testing.T, root, version string, storeVersion int) string {
 	t.Helper()
-	return harness.Compile(t, root, "./cmd/agentos", "agentos-"+version, fmt.Sprintf("-X main.version=%s -X main.storeVersion=%d", version, storeVersion))
+	linkerFlags := fmt.Sprintf("-X main.version=%s -X main.storeVersion=%d", version, storeVersion)
+	return harness.Compile(t, root, "./cmd/agentos", "agentos-"+version, linkerFlags)
 }
 
 // StartWith starts a stopped node with another binary.
