@@ -13,6 +13,7 @@ import (
 var _ = register(feature{
 	name:     "names",
 	always:   true,
+	needs:    []string{"approvers", "forwarding", "readers"},
 	counters: []string{seen("name", readerSink), "runs with the names of approvers"},
 	flows: map[string]flowRule{
 		"name": func(_ *world, n []int, at sink) bool {
