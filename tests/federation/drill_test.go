@@ -180,6 +180,8 @@ func (p *production) restoreAsDocumented(t *testing.T, b savedCluster) *harness.
 		t.Fatal(err)
 	}
 	_, section, _ := strings.Cut(string(manual), "## Rehearse a recovery")
+	section, _, _ = strings.Cut(section, "\n## ")
+
 	n, dir := harness.NewOrganization(t, suite.Binary(t), &starter, "globex").PlaceNode(p.network.AddHost(t), "drill"), t.TempDir()
 	for name, target := range map[string]string{"acme.backup": b.file, "seal.key": b.sealKey} {
 		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
