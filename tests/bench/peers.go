@@ -36,6 +36,8 @@ func (b *bench) isolate() {
 	b.command(dir, "npm", "ci", "--silent", "--ignore-scripts")
 	b.command(filepath.Join(source, "dbos"), "go", "build", "-o", filepath.Join(dir, "dbos"), ".")
 	b.liteLLMProgram()
+	b.command(root, "go", "mod", "download") // some measures compile tests, whose modules a build doesn't fetch
+
 	env := []string{envPeers + "=" + dir, harness.EnvBinary + "=" + b.binaryOf("")}
 	if b.base != "" {
 		env = append(env, envBase+"="+b.binaryOf(b.base))
