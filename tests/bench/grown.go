@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -122,25 +121,22 @@ func (g *grown) drain(drained bool) {
 	g.admin.Want(g.b.stage, 200, "POST", "/v1/admin/cluster/members/"+g.Nodes[0].Name+verb, nil)
 }
 
-// queued returns how many runs wait.
-func (g *grown) queued() int {
-	metrics := harness.NewClient(g.Nodes[0].AdminURL(), "")
-	defer metrics.Close()
-	for line := range strings.Lines(string(metrics.Want(g.b.stage, 200, "GET", "/metrics", nil).Body)) {
-		if name, value, _ := strings.Cut(strings.TrimSpace(line), " "); strings.HasSuffix(name, "queue_depth") {
-			n, err := strconv.ParseFloat(value, 64)
-			g.b.check(err)
-			return int(n)
-		}
+// unfinished returns how many runs haven't ended. It reads the tenant's quota in a dry run, whose cost doesn't depend
+// on the store. The metrics have the number too, but reading them takes time for every peering.
+func (g *grown) unfinished() int {
+	request := json.RawMessage(`{"input":{"type":"text","text":"hello"},"run_options":{"dry_run":true}}`)
+	answer := g.tenant.Want(g.b.stage, 200, "POST", "/v1/agents/"+g.tenant.Agent+"/runs", request)
+
+	if answer.Str("dry_run.quotas.0.name") != "max_concurrent_runs" {
+		g.b.stage.Fatalf("the dry run doesn't report the concurrent runs first: %s", answer.Body)
 	}
-	g.b.stage.Fatal("no queue_depth among the metrics")
-	return 0
+	return int(answer.Int("dry_run.quotas.0.used"))
 }
 
-// await waits until at most n runs are queued.
+// await waits until at most n runs are unfinished.
 func (g *grown) await(n int) {
-	if !harness.Poll(5*time.Minute, 20*time.Millisecond, func() bool { return g.queued() <= n }) {
-		g.b.stage.Fatalf("%d runs stay queued", g.queued())
+	if !harness.Poll(5*time.Minute, 20*time.Millisecond, func() bool { return g.unfinished() <= n }) {
+		g.b.stage.Fatalf("%d runs don't end", g.unfinished())
 	}
 }
 

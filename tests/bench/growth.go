@@ -30,6 +30,7 @@ func (b *bench) growth() {
 			both[1].settle(both[0])
 		}
 	}
+	b.compare("scrape the metrics", both, (*grown).scrape)
 	b.compare("dispatch a queued run", both, (*grown).dispatch)
 	for _, g := range both {
 		g.drain(false)
@@ -141,10 +142,20 @@ func (g *grown) cost(q question, seconds float64) float64 {
 	return ms(g.cpu()-before) / float64(count)
 }
 
+// scrape returns the CPU time that the node spends on one request for its metrics, in milliseconds.
+func (g *grown) scrape() float64 {
+	metrics := harness.NewClient(g.Nodes[0].AdminURL(), "")
+	defer metrics.Close()
+
+	before := g.cpu()
+	metrics.Want(g.b.stage, 200, "GET", "/metrics", nil)
+	return ms(g.cpu() - before)
+}
+
 // dispatch lets the node work on its queue for a moment. It returns the CPU time per run, in milliseconds.
 func (g *grown) dispatch() float64 {
 	const some = manyQueued / 100
-	waiting := g.queued()
+	waiting := g.unfinished()
 	if waiting < some {
 		g.enqueue(some - waiting)
 		waiting = some
@@ -165,5 +176,5 @@ func (g *grown) dispatch() float64 {
 	}) {
 		g.b.stage.Fatal("runs stay running")
 	}
-	return ms(g.cpu()-before) / float64(waiting-g.queued())
+	return ms(g.cpu()-before) / float64(waiting-g.unfinished())
 }
