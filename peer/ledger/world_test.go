@@ -254,7 +254,11 @@ func connect(buyer, seller *org) *pair {
 	return p
 }
 
+// use changes the network. It first lets the ledgers make the calls that are due, so that the
+// scheduler doesn't decide which network a call meets.
 func (p *pair) use(n network) {
+	synctest.Wait()
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.network = n
