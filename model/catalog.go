@@ -142,7 +142,7 @@ func (c *catalog) listFor(ctx context.Context, ref string, allowed []string) (*l
 		}
 		entries := l.mayServe(ref, allowed)
 		if !found && !isTier(ref) { // a placeholder serves a tier meanwhile
-			retry.Wait(ctx, c.ctx.Done(), c.nextQuery(entries, arrived).Sub(c.now()))
+			retry.Wait(ctx, c.ctx.Done(), c.nextQuery(ref, entries, arrived).Sub(c.now()))
 		}
 		if err := await(ctx, c.query(entries, found, arrived)); err != nil {
 			return nil, err
@@ -175,9 +175,15 @@ func (c *catalog) query(entries []*entry, found bool, arrived time.Time) (loadin
 }
 
 // nextQuery returns when those of the backends may be queried again whose lists are older than a call.
-func (c *catalog) nextQuery(entries []*entry, arrived time.Time) (next time.Time) {
+// It returns the zero time if ref has been listed since the call read its listing.
+func (c *catalog) nextQuery(ref string, entries []*entry, arrived time.Time) (next time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	if c.shown.Load().has(ref) {
+		return time.Time{}
+	}
+
 	for _, e := range entries {
 		if at := e.list.asked.Add(askAgain); !e.list.hung && !e.list.asked.After(arrived) && at.After(next) {
 			next = at

@@ -80,3 +80,42 @@ func TestGateway_Catalog(t *testing.T) {
 		step(2, "m", "")
 	})
 }
+
+// A call must not wait for the next query if its model is listed while the call is being routed.
+func TestGateway_ListedMeanwhile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		answer := make(chan struct{})
+		far := &lister{fake: *says("far", "x"), list: func(context.Context) ([]model.Info, error) {
+			<-answer
+			return []model.Info{{ID: "far/m", Backend: "far", Model: "m", Capabilities: []string{"chat"}}}, nil
+		}}
+
+		// The catalog asks for the connected backends just after it has read its listing.
+		var answersNow atomic.Bool
+		connected := func() *model.Connected {
+			if answersNow.Swap(false) {
+				close(answer)
+				synctest.Wait()
+			}
+			return nil
+		}
+		g := modeltest.MustGateway(t, model.Options{Providers: []model.Provider{far}, Connected: connected})
+
+		req := modeltest.Say("x")
+		req.ModelRef = "far/m"
+
+		impatient, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		if _, err := g.Chat(impatient, modeltest.Caller(), req, nil); err == nil {
+			t.Fatal("the first call has not waited for the backend's list")
+		}
+
+		answersNow.Store(true)
+		began := time.Now()
+		_, err := g.Chat(t.Context(), modeltest.Caller(), req, nil)
+		if waited := time.Since(began); err != nil || waited != 0 {
+			t.Errorf("got the error %v after %s, want an answer at once", err, waited)
+		}
+	})
+}
