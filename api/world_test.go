@@ -190,7 +190,11 @@ func newWorldOf(t testing.TB, organization string, change func(*api.Options)) *w
 		Routes: w.routes, Agents: w.catalog, Nodes: w.others, Peers: w.others, Peerings: w.others, StackID: "stk_a", Organization: "acme",
 	})
 	hub := event.New(event.Options{Store: w.store, Heartbeat: heartbeat})
-	sessions := queue.New(queue.Options{Store: w.store, Commands: queueCommands, StackID: "stk_a", Region: "local", Workers: 16})
+	booted := time.Now()
+	sessions := queue.New(queue.Options{
+		Store: w.store, Commands: queueCommands, StackID: "stk_a", Region: "local", Workers: 16,
+		Boot: func() time.Duration { return time.Since(booted) }, // the machine's clock ignores virtual time
+	})
 	w.runs = wiring.New(wiring.Options{
 		Store: w.store, Commands: runCommands, QueueCommands: queueCommands, StackID: "stk_a", Organization: "acme", Region: "local", Session: sessions, Policy: gateway, Placer: placer, Files: w.files,
 	})

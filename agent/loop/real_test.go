@@ -141,7 +141,11 @@ func (n *node) actor() tenancy.Actor {
 
 // work starts a session and a runtime under a stack id, and returns functions to end them; kill simulates a crash.
 func (n *node) work(tb testing.TB, stackID string, change func(*loop.Options)) (r *loop.Runtime, stop func()) {
-	sessions := queue.New(queue.Options{Store: n.store, Commands: n.queue, StackID: stackID, Region: "usw2", Workers: 64})
+	booted := time.Now()
+	sessions := queue.New(queue.Options{
+		Store: n.store, Commands: n.queue, StackID: stackID, Region: "usw2", Workers: 64,
+		Boot: func() time.Duration { return time.Since(booted) }, // the machine's clock ignores virtual time
+	})
 	o := loop.Options{
 		StackID: stackID, Runs: n.runs.Service, History: n.runs.History, Leases: sessions, Agents: n.catalog, Tenants: n.tenants, Gateway: n.gateway,
 		Tools: n.tools, Deltas: n.hub.Delta,
