@@ -132,10 +132,12 @@ func (h *fakeNode) lease(rec *record) {
 	l := rec.work.Lease
 	l.Epoch = rec.epoch
 	h.mu.Unlock()
-	h.leases <- l
+
+	// The signal is for the former worker. A later one could interrupt the new worker's model call.
 	if l.Epoch > 1 {
 		h.signal(l.TenantID, l.RunID)
 	}
+	h.leases <- l
 }
 
 func (h *fakeNode) cancel(rec *record) {
