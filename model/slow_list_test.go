@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/modeltest"
 	"github.com/nexixai/agentos/model/provider/builtin"
@@ -31,9 +32,7 @@ func newSlowBackend(t *testing.T, takes time.Duration, tiers map[string][]string
 	b.takes.Store(int64(takes))
 	chat := []string{model.OpChat}
 	far := &lister{fake: *says("far", "x"), list: func(ctx context.Context) ([]model.Info, error) {
-		select {
-		case <-time.After(time.Duration(b.takes.Load())):
-		case <-ctx.Done():
+		if !retry.Wait(ctx, nil, time.Duration(b.takes.Load())) {
 			return nil, ctx.Err()
 		}
 		if b.absent.Load() {

@@ -22,6 +22,7 @@ import (
 	"github.com/nexixai/agentos/internal/fault"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/tests/fake/s3server"
 )
 
@@ -38,10 +39,7 @@ type slowBucket struct {
 func (b *slowBucket) setDelay(d time.Duration) { b.delay.Store(int64(d)) }
 
 func (b *slowBucket) wait(ctx context.Context) error {
-	select {
-	case <-time.After(time.Duration(b.delay.Load())):
-	case <-ctx.Done():
-	}
+	retry.Wait(ctx, nil, time.Duration(b.delay.Load()))
 	return ctx.Err()
 }
 

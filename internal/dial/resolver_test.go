@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/internal/dial"
+	"github.com/nexixai/agentos/internal/retry"
 )
 
 // Nothing is sent to these addresses. deadIP never responds.
@@ -46,9 +47,7 @@ func newNetwork(t *testing.T, first answer) *fakeNetwork {
 
 func (n *fakeNetwork) lookup(ctx context.Context, host string) ([]string, error) {
 	a := n.answer.Load()
-	select {
-	case <-time.After(a.after):
-	case <-ctx.Done():
+	if !retry.Wait(ctx, nil, a.after) {
 		return nil, ctx.Err()
 	}
 

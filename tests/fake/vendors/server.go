@@ -310,8 +310,13 @@ func (s *Server) work(ctx context.Context, h http.Header, req *request) (*answer
 	}
 	defer settle(a.usage)
 
+	delay := a.silence + time.Duration(s.delay.Load())
+	if delay == 0 {
+		return a, nil
+	}
+
 	select {
-	case <-time.After(a.silence + time.Duration(s.delay.Load())):
+	case <-time.After(delay):
 		return a, nil
 	case <-ctx.Done():
 		return nil, nil
