@@ -14,11 +14,14 @@ import (
 	"github.com/nexixai/agentos/model/modeltest"
 	"github.com/nexixai/agentos/model/policy"
 	"github.com/nexixai/agentos/model/route"
+	"github.com/nexixai/agentos/tests/form"
 )
 
 // A late step allocates hardly more than an early one. Every long text has something to redact and to
 // escape, so scanning or encoding any of them again would allocate its size.
 func TestRuntime_stepCost(t *testing.T) {
+	form.RequireReliablePools(t)
+
 	type variant struct {
 		name    string
 		kind    backendKind

@@ -4,8 +4,6 @@ import (
 	"net"
 	"os"
 	"runtime"
-	"runtime/debug"
-	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -36,7 +34,7 @@ func parallelIfLong(t *testing.T) {
 
 // inVirtualTime runs test in a synctest bubble. t must not be parallel.
 func inVirtualTime(t *testing.T, test func(t *testing.T)) {
-	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if form.RaceDetector() {
 		// The race detector of Go 1.26 has one context for all timers of a bubble, and crashes if two
 		// threads run timers at once.
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))

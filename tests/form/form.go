@@ -4,6 +4,8 @@ package form
 
 import (
 	"os"
+	"runtime/debug"
+	"slices"
 	"testing"
 )
 
@@ -33,6 +35,21 @@ func RequireMutants(tb testing.TB) {
 	tb.Helper()
 	if !Long() || os.Getenv("AGENTOS_TEST_MUTANTS") == "" {
 		tb.Skip("builds bugs into the product, which make faults PART=mutants does")
+	}
+}
+
+// RaceDetector reports whether the test was built with the race detector.
+func RaceDetector() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
+// RequireReliablePools skips a test of allocations under the race detector, with which a sync.Pool
+// drops objects at random.
+func RequireReliablePools(tb testing.TB) {
+	tb.Helper()
+	if RaceDetector() {
+		tb.Skip("measures allocations, which the race detector changes")
 	}
 }
 

@@ -23,7 +23,6 @@ import (
 	"math"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -119,7 +118,7 @@ func parseFeatures(t *testing.T, list string) (names []string) {
 // avoidRaceDetectorCrash limits the test to one thread under the race detector. That of Go 1.26 has one
 // context for all timers of a bubble, and crashes if two threads run timers at once.
 func avoidRaceDetectorCrash(t *testing.T) {
-	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if form.RaceDetector() {
 		threads := runtime.GOMAXPROCS(1)
 		t.Cleanup(func() { runtime.GOMAXPROCS(threads) })
 	}
