@@ -20,9 +20,9 @@ import (
 
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/internal/fault"
+	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/storage"
 	"github.com/nexixai/agentos/tenancy"
-	"github.com/nexixai/agentos/internal/retry"
 	"github.com/nexixai/agentos/tests/fake/s3server"
 )
 
