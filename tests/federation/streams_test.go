@@ -44,11 +44,11 @@ func TestStreams(t *testing.T) {
 	t.Run("cut between steps", func(t *testing.T) { m.cutBetweenSteps(t, true) })
 }
 
-// TestStreams_LatestRelease checks the same with a seller that sends no offsets. Its bursts are short
+// TestStreams_SeventhRelease checks the same with a seller that sends no offsets. Its bursts are short
 // enough for that seller to lose nothing itself.
-func TestStreams_LatestRelease(t *testing.T) {
+func TestStreams_SeventhRelease(t *testing.T) {
 	t.Parallel()
-	m := newStreamMarket(t, suite.Binary(t), harness.ReleasedBinary(t, harness.LatestRelease))
+	m := newStreamMarket(t, suite.Binary(t), harness.ReleasedBinary(t, harness.SeventhRelease))
 
 	for _, agentID := range []string{withheldWriter, restoredWriter} {
 		t.Run(agentID, func(t *testing.T) { m.cutLink(t, harness.ChatAPI, agentID, 200) })

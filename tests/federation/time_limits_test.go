@@ -16,7 +16,7 @@ import (
 func TestTimeLimits_WithRelease(t *testing.T) {
 	t.Parallel()
 	today := suite.Binary(t)
-	released := harness.ReleasedBinary(t, harness.LatestRelease)
+	released := harness.ReleasedBinary(t, harness.SeventhRelease)
 
 	for name, c := range map[string]struct {
 		buyer, seller string

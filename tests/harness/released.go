@@ -16,22 +16,26 @@ import (
 // The released commits, whose binaries, data and messages later versions have to work with
 // (docs/stability.md).
 const (
-	FirstRelease  = "1402a29"
-	SecondRelease = "7bed3b09"
-	ThirdRelease  = "f8dd628b"
-	FourthRelease = "0e9302c6"
-	FifthRelease  = "efe216b9"
-	SixthRelease  = "a7703fec"
-	LatestRelease = "1fec6472"
+	FirstRelease   = "1402a29"
+	SecondRelease  = "7bed3b09"
+	ThirdRelease   = "f8dd628b"
+	FourthRelease  = "0e9302c6"
+	FifthRelease   = "efe216b9"
+	SixthRelease   = "a7703fec"
+	SeventhRelease = "1fec6472"
+	LatestRelease  = "828db05a"
 )
 
 // LatestStoreVersion is the store version of LatestRelease. TestRolling_LatestRelease compares it
 // with what that binary announces.
-const LatestStoreVersion = 20
+const LatestStoreVersion = 21
 
 // Releases returns all released commits, the oldest first.
 func Releases() []string {
-	return []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease, LatestRelease}
+	return []string{
+		FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease, SeventhRelease,
+		LatestRelease,
+	}
 }
 
 // ReleasesSince returns a released commit and all later ones.

@@ -26,6 +26,13 @@ func TestRolling_LatestRelease(t *testing.T) {
 	rollWaitingRuns(t, harness.LatestRelease, harness.LatestStoreVersion)
 }
 
+// TestRolling_SeventhRelease is the same for the release of store version 20.
+func TestRolling_SeventhRelease(t *testing.T) {
+	form.RequireLong(t)
+	t.Parallel()
+	rollWaitingRuns(t, harness.SeventhRelease, 20)
+}
+
 // TestRolling_SixthRelease is the same for the release of store version 19.
 func TestRolling_SixthRelease(t *testing.T) {
 	form.RequireLong(t)

@@ -605,6 +605,7 @@ components:
         decision: {type: string, enum: [allowed, blocked, redacted]}
         reasons: {type: array, items: {type: string}}
         redactions: {type: array, items: {$ref: "#/components/schemas/Redaction"}}
+        unrestored_placeholders: {type: integer, minimum: 1, description: "How many placeholders the answer's text has in place of their values. Left out if there are none."}
     Redaction:
       type: object
       required: [type, path, start, end, replacement]
@@ -653,7 +654,7 @@ components:
             etag: {type: string, description: "That of the stored object, for `If-Match`."}
             managed_by: {type: string, description: The set that the stored object belongs to.}
         warnings: {type: array, items: {type: string}}
-        notices: {type: array, items: {type: string}, description: "Warnings about routing, which a client should show but not treat as errors."}
+        notices: {type: array, items: {type: string}, description: "Warnings, such as those about routing, which a client should show but not treat as errors."}
         tenant_id: {$ref: "#/components/schemas/Name"}
         correlation_id: {type: string}
     NonRedactingRulesets:

@@ -3269,6 +3269,8 @@ components:
         settlement: {type: boolean, default: false, description: The run is billed by the rules of the feature `settlement`.}
         buyer_faults: {type: boolean, default: false, description: The run is billed by the rules of the feature `buyer_faults`.}
         refined_fees: {type: boolean, default: false, description: The run is billed by the rules of the feature `refined_fees`.}
+        default_deadline: {type: boolean, default: false, description: "With the feature `time_limits`: the buyer hasn't chosen the deadline, so it doesn't count as the buyer's limit."}
+        max_timeout_ms: {type: integer, format: int64, minimum: 0, description: "With `default_deadline`: the longest timeout that the origin adopts from `run.extended`. If it is absent or 0, the origin adopts none."}
         run_waiting: {type: boolean, default: false, description: The run may wait for calls at its executor.}
         files:
           type: array
@@ -4038,6 +4040,7 @@ components:
         fixed_schema: {type: boolean, description: Answers must also fit the agent's own output_schema.}
         keep_grant: {type: boolean}
         listed: {type: boolean, description: The agent's name is on this organisation's card.}
+        description: {type: string, description: "The agent's description, which the buyer reads. Only in the response to a `POST`."}
         unavailable: {type: boolean, description: "Whether the buyer is told that runs will fail. Only when one offer is read, and in a list with `health`."}
         granted: {type: boolean, description: False while the peering's grants don't let the partner run the agent.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -4139,6 +4142,7 @@ components:
         digest: {type: string, description: Identifies the details.}
         details: {$ref: "#/components/schemas/OfferDetails"}
         unavailable: {type: boolean, description: "Whether the agent's runs are known to fail. Absent if the seller doesn't say."}
+        timeout_ms: {type: integer, format: int64, description: "The time limit of the agent's runs. Absent if the seller doesn't say."}
     PublishedOffersAnswer:
       type: object
       required: [offers, next_cursor, correlation_id]
@@ -4162,6 +4166,7 @@ components:
         seen_at: {$ref: "../common.yaml#/components/schemas/Time"}
         state: {type: string, enum: [available, in_use, price_changed, details_changed]}
         unavailable: {type: boolean, description: "Whether the seller expects runs to fail. Absent if the seller doesn't say, or did not answer."}
+        timeout_ms: {type: integer, format: int64, description: "The time limit of the agent's runs. Absent if the seller doesn't say."}
         route_id: {$ref: "../common.yaml#/components/schemas/Name"}
         accepted: {$ref: "../common.yaml#/components/schemas/Terms"}
     CatalogAnswer:
@@ -4194,6 +4199,7 @@ components:
             policy_id: {type: string, description: The ruleset that redacts what is sent to this partner; `pol_default` for a new route.}
             require_receipts: {type: boolean, description: Sets that member of the route.}
             no_client_tools: {type: boolean, description: "`true` sets that member of the route. Otherwise the route keeps its value."}
+            on_failure: {type: string, enum: [none, avoid, replace], description: "Sets that field of the route. Omitted, the route keeps its value."}
             restore_values: {type: boolean, description: "`true` sets that member of the route. Otherwise the route keeps its value. It must not be set with `no_redact`."}
             no_redact: {type: boolean, default: false}
             max_data_classification: {$ref: "../common.yaml#/components/schemas/DataClassification"}
@@ -4264,9 +4270,13 @@ components:
           maximum: 86400000
           description: How long a peer may be silent before a run there is given up; 0 waits for the run's own deadline.
         on_lost: {type: string, enum: [fail, replace]}
+        on_failure: {type: string, enum: [none, avoid, replace], description: "What happens when a target accepts runs and fails them. Absent means `none`."}
+        slow_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "The time after which a run counts as a failure of its target. Absent or 0 is no limit."}
+        sticky: {type: string, enum: [principal, session, user], description: "Which runs stay with one target. Absent means `principal`."}
         max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable; absent if it waits for its deadline."}
         require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
         no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them."}
+        adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes."}
         restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions."}
         redact: {type: string, description: The ruleset that redacts what is sent to another organisation; absent if there is none.}
         created_at: {$ref: "../common.yaml#/components/schemas/Time"}
@@ -4304,7 +4314,11 @@ components:
             max_hold_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "How long a run is held while no target is reachable: 1000 and more, or 0 to wait for its deadline."}
             require_receipts: {type: boolean, description: Priced runs go only to peers with the feature `receipts`.}
             no_client_tools: {type: boolean, description: "Runs leave without the client's tools, and without earlier calls and results of these tools. Local targets still get them. Needs store version 20."}
+            adopt_timeout: {type: boolean, description: "A run without `timeout_ms` gets the time limit of its executor's agent, if that is longer than three minutes."}
             restore_values: {type: boolean, description: "A target whose ruleset redacts gets a placeholder for each value instead of a mark, and the values are restored in its answers and questions. Needs store version 20."}
+            on_failure: {type: string, enum: [none, avoid, replace], description: "With `avoid`, a target that fails runs is ranked after the others. `replace` also replaces a forwarded run that fails there, and needs `repeatable` in all accepted terms. Omitted, it keeps its stored value. Needs store version 21."}
+            slow_after_ms: {type: integer, format: int64, minimum: 0, maximum: 86400000, description: "With `on_failure`: the time after which a run counts as a failure of its target, 100 and more, or 0 for no limit. Omitted, it keeps its stored value."}
+            sticky: {type: string, enum: [principal, session, user], description: "Which runs stay with one target. Omitted, it keeps its stored value; without one, `on_failure` implies `session`. Needs store version 21."}
             on_lost: {type: string, enum: [fail, replace], default: fail, description: "With `replace`, a run whose peer is lost is replaced by a new run at the next target, so its work may be done twice. It needs `lost_after_ms`, and `repeatable` in all accepted terms."}
             redact: {type: string, description: "The id of a ruleset of the tenant, such as `pol_default`, that redacts what is sent to another organisation."}
             managed_by: {type: string, pattern: "^[A-Za-z0-9._-]{0,128}$", description: "The name of the set that this object belongs to. A set is a group of objects that `agentos apply --set NAME` manages together. If a put omits this field, the stored name is kept. The value `none` removes the object from its set."}
@@ -4389,6 +4403,16 @@ components:
             route_id: {type: string, nullable: true, description: The route that decided; null when none matches.}
         redact: {type: string, description: The ruleset that would redact what is sent to another organisation; absent if none.}
         on_lost: {type: string, enum: [replace], description: "Present if the run would be replaced when its peer is lost, so that its work may be done twice."}
+        on_failure: {type: string, enum: [replace], description: "Present if the run would be replaced when it fails at its peer, so that its work may be done twice."}
+        shares:
+          type: array
+          description: Present if such a run is drawn by its own id, and more than one target may get it. `decision` is then only one of the possible results.
+          items:
+            type: object
+            required: [target, share]
+            properties:
+              target: {type: string, description: "`local`, `ORG`, `NODE` or `ORG/NODE`, as the route names it."}
+              share: {type: number, minimum: 0, maximum: 1}
         candidates: {type: array, items: {$ref: "#/components/schemas/Candidate"}}
         warnings: {type: array, items: {type: string}, description: "Present if the ruleset in `redact` redacts nothing."}
         non_redacting_rulesets: {$ref: "../common.yaml#/components/schemas/NonRedactingRulesets"}

@@ -58,6 +58,10 @@ paths:
       x-agentos-scope: runs:create
       parameters:
         - $ref: "#/components/parameters/AgentId"
+        - name: retry_of
+          in: query
+          description: An ended run of this agent whose work the new run does again. That run gets `retried_by`.
+          schema: {$ref: "../common.yaml#/components/schemas/Id"}
         - $ref: "../common.yaml#/components/parameters/IdempotencyKey"
         - $ref: "../common.yaml#/components/parameters/Prefer"
         - $ref: "../common.yaml#/components/parameters/TenantHeader"
@@ -249,6 +253,49 @@ paths:
               schema: {$ref: "#/components/schemas/RunStatsAnswer"}
               examples:
                 stats: {externalValue: examples/run-stats-get.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/route-stats:
+    get:
+      operationId: routeStatsGet
+      tags: [runs]
+      summary: Report the state of each target of the tenant's routes, and the results of its runs
+      description: The figures cover each route's newest 200 runs. Cost, and targets without runs, need the scope `tenants:admin`.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: runs:read
+      parameters:
+        - name: route_id
+          in: query
+          description: Only this route.
+          schema: {type: string}
+        - $ref: "../common.yaml#/components/parameters/Consistency"
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+        - $ref: "../common.yaml#/components/parameters/IndexHeader"
+      responses:
+        "200":
+          description: The statistics.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+            X-AgentOS-Stale: {$ref: "../common.yaml#/components/headers/Stale"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RouteStatsAnswer"}
+              examples:
+                stats: {externalValue: examples/route-stats-get.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -844,7 +891,8 @@ paths:
           description: >-
             The stream. The stream: first `retry: 1000`. Then frames `id: <sequence>`, `event: agentos.event`, `data: <the envelope on
             one line>`, each with an empty line after it. Pieces of a model's answer on its way are such frames without `id:`, of type
-            `agentos.model.delta`; they are best effort, and never replayed. Where events are no longer kept, a frame `event:
+            `agentos.model.delta`; they are best effort, add up to a beginning of their call's text, and are never replayed once the
+            call has ended. Where events are no longer kept, a frame `event:
             agentos.gap` without `id:` says which. A comment keeps a quiet stream open every 3 s.
           headers:
             X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
@@ -1520,6 +1568,47 @@ paths:
               schema: {$ref: "#/components/schemas/ToolRefresh"}
               examples:
                 refresh: {externalValue: examples/tools-refresh.response.json}
+        "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
+        "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
+        "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
+        "404": {$ref: "../common.yaml#/components/responses/NotFound"}
+        "409": {$ref: "../common.yaml#/components/responses/Conflict"}
+        "429": {$ref: "../common.yaml#/components/responses/TooManyRequests"}
+        "500": {$ref: "../common.yaml#/components/responses/InternalError"}
+        "503": {$ref: "../common.yaml#/components/responses/Unavailable"}
+        "504": {$ref: "../common.yaml#/components/responses/Timeout"}
+
+  /v1/tools/{tool_id}:check:
+    parameters:
+      - $ref: "#/components/parameters/ToolId"
+    post:
+      operationId: toolsCheck
+      tags: [tools]
+      summary: Try an outside agent as its buyers would meet it
+      description: >-
+        Sends up to five messages to the agent, which may have effects there, and recommends settings. Nothing is stored or billed.
+        The caller also needs the scope `tools:invoke`. A tool of another kind than `a2a` is 409.
+      security:
+        - bearer: []
+        - apiKey: []
+      x-agentos-scope: tools:write
+      parameters:
+        - $ref: "../common.yaml#/components/parameters/TenantHeader"
+        - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
+        - $ref: "../common.yaml#/components/parameters/Traceparent"
+      responses:
+        "200":
+          description: What the check has found, also if the agent has failed.
+          headers:
+            X-Request-Id: {$ref: "../common.yaml#/components/headers/RequestId"}
+            X-Correlation-Id: {$ref: "../common.yaml#/components/headers/CorrelationId"}
+            X-AgentOS-Index: {$ref: "../common.yaml#/components/headers/Index"}
+            X-Tenant-Id: {$ref: "../common.yaml#/components/headers/TenantId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ToolCheckResponse"}
+              examples:
+                check: {externalValue: examples/tools-check.response.json}
         "400": {$ref: "../common.yaml#/components/responses/BadRequest"}
         "401": {$ref: "../common.yaml#/components/responses/Unauthorized"}
         "403": {$ref: "../common.yaml#/components/responses/Forbidden"}
@@ -2458,6 +2547,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
         - $ref: "#/components/parameters/KeepPaused"
+        - $ref: "#/components/parameters/Paused"
         - $ref: "../common.yaml#/components/parameters/IfMatch"
         - $ref: "../common.yaml#/components/parameters/IfNoneMatch"
       requestBody:
@@ -2559,6 +2649,7 @@ paths:
         - $ref: "../common.yaml#/components/parameters/CorrelationHeader"
         - $ref: "../common.yaml#/components/parameters/Traceparent"
         - $ref: "#/components/parameters/KeepPaused"
+        - $ref: "#/components/parameters/Paused"
       requestBody:
         required: true
         content:
@@ -3444,7 +3535,7 @@ paths:
       description: >-
         Takes `platform:admin`. One JSON object a line, whose only member says what it is: `tenant`, `key`, `usage`, `sale`, `agent`,
         `agent_revision`, `tool`, `run`, `event`, `call`, `conversation`, `memory`, `file`, `file_content`, `response`, `response_content`,
-        `schedule`, `webhook`, `delivery`,
+        `customer_memory`, `budget`, `schedule`, `webhook`, `delivery`,
         `ruleset`, `route`, `offer`, `audit_retention` or `audit_record`; `unreadable` names a damaged record. Secrets are left out. The
         last line is the `audit_head`; without it, the copy broke off, and an `error` in the last line says why. The audit log records the export.
       security:
@@ -6506,6 +6597,11 @@ components:
       in: query
       description: A paused schedule stays paused. Otherwise a put resumes it.
       schema: {type: boolean, default: false}
+    Paused:
+      name: paused
+      in: query
+      description: The schedule is stored as paused, even if it is new or active.
+      schema: {type: boolean, default: false}
     ScheduleId:
       name: schedule_id
       in: path
@@ -6760,6 +6856,7 @@ components:
         waiting: {$ref: "#/components/schemas/Waiting"}
         summary: {$ref: "#/components/schemas/RunSummary"}
         output: {$ref: "#/components/schemas/RunOutputOrNull"}
+        unrestored_placeholders: {type: integer, minimum: 1, description: "How many placeholders the output has in place of their values. Left out if there are none."}
         error: {$ref: "#/components/schemas/RunErrorOrNull"}
         usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         placement: {$ref: "#/components/schemas/Placement"}
@@ -6777,6 +6874,10 @@ components:
         agent_revisions: {type: array, items: {type: integer, format: int64}, description: "All revisions by which it has worked, in order."}
         candidate: {type: boolean, description: It has its own definition in place of the agent's.}
         principal_id: {type: string, description: "The principal that created it, or the run above it. Tenant members and customers get only their own."}
+        principal_name: {type: string, description: "The name of that principal, as its credential gave it. People may choose their names, so show the id beside it."}
+        approver_names: {type: object, additionalProperties: {type: string}, description: "Not in lists: the names of those who have resolved its calls, by principal id."}
+        trigger_id: {type: string, description: The trigger whose event has started it.}
+        retried_by: {type: string, description: The latest run that was created to do its work again.}
         resume_of: {type: string, description: The run that it continues.}
         input_preview: {type: string, description: "In lists: the first 200 bytes of the input's text."}
         buyer: {type: string, description: "In lists: the organisation, or `prg_local/TENANT`, that has sent the run or its root run."}
@@ -6890,6 +6991,7 @@ components:
           properties:
             organization: {type: string, description: "The peer that forwarded the run, or this organisation."}
             principal_id: {type: string, description: "Of a peer's run: with `@` and the peer's trust domain."}
+            principal_name: {type: string, description: "The name of that principal, if it has one. Peers send none."}
             user_id: {type: string, description: "From the run's `context`, as its creator states it."}
         first: {type: boolean, description: "In lists with `run_id`: no other approval, or no other question, has had its outcome in that run or below it."}
         child_run_id: {$ref: "../common.yaml#/components/schemas/Id"}
@@ -7132,6 +7234,40 @@ components:
         next_cursor: {$ref: "../common.yaml#/components/schemas/NextCursor"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    RouteStatsAnswer:
+      type: object
+      required: [route_stats, tenant_id, correlation_id]
+      properties:
+        route_stats:
+          type: array
+          items:
+            type: object
+            required: [route_id, runs, targets]
+            properties:
+              route_id: {type: string, nullable: true, description: Null for the runs that went to peers without a route.}
+              agent_id: {type: string, description: The agent that the route matches; absent if it matches every agent.}
+              runs: {type: integer, minimum: 0, maximum: 200, description: The number of runs that the figures cover.}
+              targets: {type: array, items: {$ref: "#/components/schemas/TargetStats"}}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    TargetStats:
+      type: object
+      required: [name, states, runs, share, completed, failed, canceled, p50_ms, p95_ms]
+      properties:
+        name: {type: string, description: "`local`, `ORG`, `NODE` or `ORG/NODE`."}
+        organization: {type: string, description: Set if the target is a peer.}
+        states:
+          type: array
+          items: {type: string}
+          description: "`healthy`, or those that apply of `unreachable`, `ineligible`, `avoided`, `unavailable` and `failing`. More may come."
+        runs: {type: integer, minimum: 0, description: Includes unfinished runs.}
+        share: {type: number, minimum: 0, maximum: 1, description: The target's fraction of the route's runs.}
+        completed: {type: integer, minimum: 0}
+        failed: {type: integer, minimum: 0, description: Includes runs that were replaced.}
+        canceled: {type: integer, minimum: 0}
+        p50_ms: {type: integer, format: int64, minimum: 0, description: The median duration of the completed runs.}
+        p95_ms: {type: integer, format: int64, minimum: 0, description: The 95th percentile of that duration.}
+        cost_usd: {type: number, minimum: 0, description: "The cost of the runs, with their child runs. Needs the scope `tenants:admin`."}
     RunStatsAnswer:
       type: object
       required: [run_stats, tenant_id, correlation_id]
@@ -7337,7 +7473,7 @@ components:
           required: [salt, output]
           properties:
             salt: {type: string, format: byte}
-            input: {type: string, description: Absent if earlier turns of its conversation have been deleted.}
+            input: {type: string, description: Absent at the origin if earlier turns of its conversation have been deleted or if another release has redacted it differently.}
             output: {type: string}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
@@ -7383,6 +7519,7 @@ components:
             - $ref: "#/components/schemas/ModelDeltaEvent"
             - $ref: "#/components/schemas/ModelCompletedEvent"
             - $ref: "#/components/schemas/RunForwardedEvent"
+            - $ref: "#/components/schemas/RunExtendedEvent"
             - $ref: "#/components/schemas/CancelRequestedEvent"
             - $ref: "#/components/schemas/RunCompletedEvent"
             - $ref: "#/components/schemas/RunFailedEvent"
@@ -7403,6 +7540,7 @@ components:
               agentos.model.delta: "#/components/schemas/ModelDeltaEvent"
               agentos.model.completed: "#/components/schemas/ModelCompletedEvent"
               agentos.run.forwarded: "#/components/schemas/RunForwardedEvent"
+              agentos.run.extended: "#/components/schemas/RunExtendedEvent"
               agentos.run.cancel_requested: "#/components/schemas/CancelRequestedEvent"
               agentos.run.completed: "#/components/schemas/RunCompletedEvent"
               agentos.run.failed: "#/components/schemas/RunFailedEvent"
@@ -7595,6 +7733,20 @@ components:
         step_id: {type: string, nullable: true}
         trace: {$ref: "#/components/schemas/EventTrace"}
         payload: {$ref: "#/components/schemas/RunForwardedPayload"}
+    RunExtendedEvent:
+      type: object
+      required: [event_id, sequence, time, type, tenant_id, agent_id, run_id, step_id, trace, payload]
+      properties:
+        event_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        sequence: {type: integer, format: int64, minimum: 1, description: "Its place in the run, without gaps."}
+        time: {$ref: "../common.yaml#/components/schemas/Time"}
+        type: {type: string, enum: [agentos.run.extended]}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        agent_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        run_id: {$ref: "../common.yaml#/components/schemas/Id"}
+        step_id: {type: string, nullable: true}
+        trace: {$ref: "#/components/schemas/EventTrace"}
+        payload: {$ref: "#/components/schemas/RunExtendedPayload"}
     CancelRequestedEvent:
       type: object
       required: [event_id, sequence, time, type, tenant_id, agent_id, run_id, step_id, trace, payload]
@@ -7668,6 +7820,7 @@ components:
         status: {type: string, enum: [running]}
         stack_id: {$ref: "../common.yaml#/components/schemas/Name"}
         attempt: {type: integer, format: int64, minimum: 1, description: How often a worker has begun it.}
+        moved: {type: boolean, description: "The former attempt has left a member that couldn't reach the model or a tool."}
         agent_revision: {type: integer, format: int64, minimum: 1, description: The revision of the agent by which this attempt works.}
         tools_omitted:
           type: array
@@ -7763,6 +7916,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         calls: {type: array, items: {$ref: "#/components/schemas/WaitingCall"}}
         deadline: {type: string, format: date-time, pattern: "Z$", description: "Of a run from another organisation: when it ends at the latest."}
+        unrestored_placeholders: {type: integer, minimum: 1, description: "How many placeholders the inputs of the calls have in place of their values. Left out if there are none."}
     ModelRequestedPayload:
       type: object
       required: [model_ref, operation, requirements, input_summary]
@@ -7790,6 +7944,7 @@ components:
       properties:
         model_ref: {type: string}
         text: {type: string, description: What comes after the pieces before.}
+        offset: {type: integer, minimum: 0, description: "The number of UTF-8 bytes of the model call's text before `text`. Earlier releases omit it."}
     ModelCompletedPayload:
       type: object
       required: [model_ref, operation, status, usage, latency_ms, policy_outcome, route, output, error]
@@ -7856,6 +8011,12 @@ components:
         summary_restored: {$ref: "#/components/schemas/RestoredValues"}
         context: {type: object, additionalProperties: true, description: Where the history was trimmed for this call. Its members are the node's own; read the run's context instead.}
         lost: {type: boolean, description: "Its worker was lost, so nobody knows what the model said."}
+    RunExtendedPayload:
+      type: object
+      required: [timeout_ms]
+      properties:
+        timeout_ms: {type: integer, format: int64, description: "How long the executor lets the run take, from this event on."}
+        withheld: {type: boolean}
     RunForwardedPayload:
       type: object
       required: [stack_id, organization, route_id, remote_run_id]
@@ -7868,6 +8029,7 @@ components:
         redacted_by: {type: string, description: "The ruleset that redacted the request; empty if it was sent unredacted, and absent if that is not recorded."}
         hop: {type: integer, minimum: 1, description: "Of a run that is passed on: which border it crosses."}
         approvals_elsewhere: {type: boolean, description: "With `hop`: the grant for this border lacks `calls:approve`."}
+        moved: {type: boolean, description: "The route keeps conversations at their executors, but this turn goes to another one than the last."}
     CancelRequestedPayload:
       type: object
       required: [by]
@@ -7881,6 +8043,7 @@ components:
         withheld: {$ref: "#/components/schemas/Withheld"}
         status: {type: string, enum: [completed]}
         output: {$ref: "#/components/schemas/RunOutput"}
+        unrestored_placeholders: {type: integer, minimum: 1, description: "How many placeholders the output has in place of their values. Left out if there are none."}
         total_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
         unsettled_usage: {$ref: "../common.yaml#/components/schemas/Usage"}
     RunFailedPayload:
@@ -8250,6 +8413,9 @@ components:
         allowed_hosts: {type: array, nullable: true, items: {type: string}, description: "For `a2a`: the hosts, besides the host of `url`, to which the agent's card (its published description) may direct calls. Write each as `host` or `host:port`. These hosts receive the `headers` too."}
         card_key: {type: string, nullable: true, description: "For `a2a`: 1 to 8 public keys, in PEM or as a JWK or JWK set. The agent's card (its published description) must have a signature that one of these keys verifies."}
         failed_is_crash: {type: boolean, nullable: true, description: "For `a2a`: with `true`, every task that the agent ends in the state `failed` counts as a crash, so a buyer doesn't read its text and pays no fee. Otherwise, a failed task's text counts as an explanation for the buyer, unless the node recognises it as an exception. Default: `false`."}
+        share_memory: {type: boolean, nullable: true, description: "For `a2a`: with `true`, a buyer's messages have no `resourceId` in their metadata, so all buyers share the memory of an agent that keeps one for each resource, as Mastra does. Default: `false`."}
+        stateless: {type: boolean, nullable: true, description: "For `a2a`: with `true`, each turn of a conversation has a new context at the agent, and the earlier messages as a second text part. Use it for an agent that remembers nothing. Default: `false`."}
+        repeat_message: {type: boolean, nullable: true, description: "For `a2a`: with `true`, the text part with the earlier messages ends with the new message. Use it for an agent that reads only the last text part. Default: `false`."}
         per_call_usd: {type: number, nullable: true, description: "For `a2a`: the price of one call in US dollars. It counts against run limits and budgets."}
         namespace: {type: string, nullable: true, description: "For `search`: the namespace to search, which is a named collection of documents or values in the tenant's memory. The name must not be `kv` or begin with `kv.`. If no namespace is set, the tool searches the run's memory, which the agent's `memory_owner` determines."}
         mode: {type: string, nullable: true, description: "For `search`: whether to search by words (`keyword`), by meaning (`vector`) or by both (`hybrid`). Default: `hybrid`."}
@@ -8342,6 +8508,43 @@ components:
         warnings: {type: array, items: {type: string}, description: "Present if an `auto_approve` doesn't fit the server's tools."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
+    ToolCheckResponse:
+      type: object
+      required: [check, tenant_id, correlation_id]
+      properties:
+        check: {$ref: "#/components/schemas/ToolCheck"}
+        tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
+        correlation_id: {type: string}
+    ToolCheck:
+      type: object
+      required: [description, steps, findings, recommended]
+      properties:
+        description: {type: string, description: What an offer of the tool publishes.}
+        steps: {type: array, items: {$ref: "#/components/schemas/ToolCheckStep"}}
+        findings: {type: array, items: {$ref: "#/components/schemas/ToolCheckFinding"}}
+        recommended: {type: array, items: {type: string}, description: "The members of the tool's `config` that should be `true`, and aren't."}
+    ToolCheckStep:
+      type: object
+      required: [title, message]
+      properties:
+        title: {type: string, description: "Who sends the message, and how, in words."}
+        message: {type: string}
+        answer: {type: string, description: The beginning of the answer that a buyer gets.}
+        question: {type: string, description: The beginning of the question that a buyer is asked instead.}
+        error: {$ref: "#/components/schemas/ToolCheckError"}
+    ToolCheckError:
+      type: object
+      required: [code, message]
+      properties:
+        code: {type: string}
+        message: {type: string, description: The error as the seller reads it.}
+        for_buyer: {type: string, description: "The part of it that a buyer reads, and pays for."}
+    ToolCheckFinding:
+      type: object
+      required: [message]
+      properties:
+        message: {type: string}
+        warning: {type: boolean, description: "The seller should act, or look for itself."}
     PersonalLogin:
       type: object
       required: [tool_id, principal_id, state]
@@ -9076,7 +9279,7 @@ components:
       type: object
       required: [tenant, tenant_id, correlation_id]
       properties:
-        warnings: {type: array, items: {type: string}, description: Present if an update sets a retention that deletes runs which the PostgreSQL copy may lack.}
+        warnings: {type: array, items: {type: string}, description: "Present if an update sets a retention that deletes runs which the PostgreSQL copy may lack, or if an enabled tenant has schedules that were paused while it was disabled."}
         tenant: {$ref: "#/components/schemas/Tenant"}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
@@ -9758,6 +9961,7 @@ components:
             client_id: {type: string}
             scopes: {type: array, items: {type: string}}
             console_url: {type: string}
+            admin_console_url: {type: string}
             prompt: {type: string}
         mcp:
           type: object
@@ -9800,6 +10004,10 @@ components:
                   type: string
                   maxLength: 1024
                   description: "Where browsers find the console, such as `https://agentos.example.com`. Left out: people sign in at the command line alone."
+                admin_console_url:
+                  type: string
+                  maxLength: 1024
+                  description: "Where browsers find the console of the admin listener, such as `https://127.0.0.1:8424`. Left out: a sign-in there ends at `console_url`. Needs store version 21."
                 scopes:
                   type: array
                   nullable: true

@@ -2413,6 +2413,7 @@ components:
             decision: {type: string, enum: [allowed, blocked, redacted]}
             reasons: {type: array, items: {type: string}}
             redactions: {type: array, items: {$ref: "../common.yaml#/components/schemas/Redaction"}}
+            unrestored_placeholders: {type: integer, minimum: 1, description: "As in every policy outcome. A check restores nothing, so it leaves this out."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
 
@@ -2531,6 +2532,7 @@ components:
       required: [ruleset, tenant_id, correlation_id]
       properties:
         ruleset: {$ref: "#/components/schemas/Ruleset"}
+        warnings: {type: array, items: {type: string}, description: "The patterns that contain a backspace or end with a line break."}
         tenant_id: {$ref: "../common.yaml#/components/schemas/Name"}
         correlation_id: {type: string}
     RulesetList:
