@@ -22,7 +22,8 @@ var orders = []order{
 		".", "cellformat",
 	}},
 	{"agent/run", []string{
-		".", "partner", "internal/state", "placeholder", "history", "query", "service", "toolqueue", "chat", "resume", "replay", // the local path
+		".", "partner", "internal/state", "internal/note",
+		"placeholder", "history", "query", "service", "toolqueue", "chat", "resume", "replay", // the local path
 		"outbound", "inbound", "facts", "retention", "erasure", "trend", "reconcile", "wiring",
 	}},
 	{"cmd/agentos", []string{

@@ -8,6 +8,7 @@ import (
 	"github.com/nexixai/agentos/agent/feed"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/memory"
+	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/retention"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -35,7 +36,7 @@ type finding struct {
 	// Namespace is private memory, and Listing the key that lists it under its buyer, if any.
 	Namespace string `json:"namespace,omitempty"`
 	Listing   string `json:"listing,omitempty"`
-	// Delivery is the key of a webhook's delivery, and Note is the key of a state.InboundNote.
+	// Delivery is the key of a webhook's delivery, and Note is the key of a note.Note.
 	Delivery string `json:"delivery,omitempty"`
 	Note     string `json:"note,omitempty"`
 
@@ -86,7 +87,7 @@ func (s scope) erase(tx storage.Tx, f finding) (gone bool, err error) {
 	case f.Delivery != "":
 		return true, webhook.EraseDelivery(tx, s.SellerID, f.Delivery)
 	case f.Note != "":
-		return true, state.DeleteNote(tx, f.Note)
+		return true, note.Delete(tx, f.Note)
 	}
 
 	if f.Listing != "" {
@@ -137,7 +138,7 @@ func (s scope) deleteRun(tx storage.Tx, st *state.State) (gone bool, err error) 
 		if err != nil {
 			return false, err
 		}
-		described.Known = state.NoteKey(&in.Origin, st.RunID)
+		described.Known = note.Key(&in.Origin, st.RunID)
 		described.Note = true
 	}
 

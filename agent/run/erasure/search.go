@@ -7,6 +7,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/memory"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/tool"
@@ -54,7 +55,7 @@ func (s *Service) plan(r storage.Reader, tenantID string) (all []*search, err er
 		if at.direct() {
 			all = append(all,
 				&search{at, storage.Prefix(tenancy.ChainPrefix(at.SellerID)), at.examineAuditRecord},
-				&search{at, storage.Prefix(state.NotePrefix(deleted.Domain())), examineNote},
+				&search{at, storage.Prefix(note.Prefix(deleted.Domain())), examineNote},
 			)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/run"
 	"github.com/nexixai/agentos/agent/run/history"
+	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -23,8 +24,8 @@ const journalField = "forward.origin.journal"
 // a command that has authenticated and authorised the sender. A refusal must not undo the command's other writes, so it is
 // returned as a value, not as an error.
 func (c *Commands) Accept(tx storage.Tx, in Inbound) (Result, error) {
-	key := state.NoteKey(&in.Origin, in.Create.RunID)
-	k, err := state.FindRecord[state.InboundNote](tx, key)
+	key := note.Key(&in.Origin, in.Create.RunID)
+	k, err := state.FindRecord[note.Note](tx, key)
 	if err != nil {
 		return Result{}, err
 	}
@@ -47,7 +48,7 @@ func (c *Commands) Accept(tx storage.Tx, in Inbound) (Result, error) {
 		return Result{RunID: in.Create.RunID, Received: received}, nil
 	}
 	if err == nil {
-		return Result{RunID: in.Create.RunID}, (&state.InboundNote{TenantID: in.Create.TenantID}).Save(tx, key)
+		return Result{RunID: in.Create.RunID}, (&note.Note{TenantID: in.Create.TenantID}).Save(tx, key)
 	}
 	if fault.Is(err, fault.Internal) {
 		return Result{}, err
@@ -62,13 +63,13 @@ func errForeignRun() *fault.Error {
 // Refuse records a refusal, unless the run is already here: its acceptance can't be undone, whatever has changed since. The same
 // command must not have written anything of the run before.
 func (c *Commands) Refuse(tx storage.Tx, o *run.Origin, runID string, attempt uint64, why error) (Result, error) {
-	key := state.NoteKey(o, runID)
-	k, err := state.FindRecord[state.InboundNote](tx, key)
+	key := note.Key(o, runID)
+	k, err := state.FindRecord[note.Note](tx, key)
 	switch {
 	case err != nil:
 		return Result{}, err
 	case k == nil:
-		k = new(state.InboundNote)
+		k = new(note.Note)
 	case k.TenantID != "":
 		return Result{RunID: runID, Replayed: true}, nil
 	case k.Refused != nil:
@@ -81,7 +82,7 @@ func (c *Commands) Refuse(tx storage.Tx, o *run.Origin, runID string, attempt ui
 }
 
 // again answers for a run that is already here. It returns an error if that is a different run with the same id.
-func (in *Inbound) again(r storage.Reader, k *state.InboundNote) (Result, error) {
+func (in *Inbound) again(r storage.Reader, k *note.Note) (Result, error) {
 	at := state.KeysOf(in.Create.TenantID, in.Create.RunID)
 	if k.TenantID != at.TenantID {
 		return Result{}, errForeignRun()
@@ -228,13 +229,13 @@ func (in *Inbound) prefix(st *state.State) error {
 // CancelInbound cancels a run at the request of the organisation that it came from. If the run has not arrived yet, the cancel is
 // recorded and the run will be refused. by is the other organisation's principal.
 func (c *Commands) CancelInbound(tx storage.Tx, o run.Origin, tenantID, runID, eventID, by, correlationID string) error {
-	key := state.NoteKey(&o, runID)
-	k, err := state.FindRecord[state.InboundNote](tx, key)
+	key := note.Key(&o, runID)
+	k, err := state.FindRecord[note.Note](tx, key)
 	if err != nil {
 		return err
 	}
 	if k == nil || k.TenantID == "" {
-		return (&state.InboundNote{Canceled: true, Concluded: k != nil && k.Concluded}).Save(tx, key)
+		return (&note.Note{Canceled: true, Concluded: k != nil && k.Concluded}).Save(tx, key)
 	}
 	if k.TenantID != tenantID {
 		return state.ErrNoRun()

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/query"
@@ -87,8 +88,8 @@ type Concluded struct {
 // Calling Conclude again with the same values changes nothing.
 func (c *Commands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
 	done := Concluded{RunID: a.RunID, Superseded: true}
-	key := state.NoteKey(&a.Origin, a.RunID)
-	k, err := state.FindRecord[state.InboundNote](tx, key)
+	key := note.Key(&a.Origin, a.RunID)
+	k, err := state.FindRecord[note.Note](tx, key)
 	if err != nil {
 		return done, err
 	}
@@ -96,7 +97,7 @@ func (c *Commands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
 		if k != nil && k.Concluded {
 			return done, nil
 		}
-		return done, (&state.InboundNote{Canceled: true, Concluded: true}).Save(tx, key)
+		return done, (&note.Note{Canceled: true, Concluded: true}).Save(tx, key)
 	}
 	at := state.KeysOf(a.TenantID, a.RunID)
 	st, in, err := concludable(tx, at, k, &a)
@@ -140,7 +141,7 @@ func (c *Commands) Conclude(tx storage.Tx, a Conclusion) (Concluded, error) {
 }
 
 // concludable reads a run whose end is reported, and returns fault.NotFound if the sender is not the run's origin.
-func concludable(r storage.Reader, at state.Keys, k *state.InboundNote, a *Conclusion) (*state.State, *state.InboundRecord, error) {
+func concludable(r storage.Reader, at state.Keys, k *note.Note, a *Conclusion) (*state.State, *state.InboundRecord, error) {
 	if k.TenantID != a.TenantID {
 		return nil, nil, state.ErrNoRun()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/file"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/feature"
@@ -281,20 +282,20 @@ func (in *Inbound) expectFiles(tx storage.Tx) (received []int64, err error) {
 	if err != nil {
 		return nil, err
 	}
-	key := state.NoteKey(&in.Origin, a.RunID)
-	k, err := state.FindRecord[state.InboundNote](tx, key)
+	key := note.Key(&in.Origin, a.RunID)
+	k, err := state.FindRecord[note.Note](tx, key)
 	if err != nil {
 		return nil, err
 	}
 	if k == nil {
-		k = new(state.InboundNote)
+		k = new(note.Note)
 	}
 	within := time.Duration(min(in.RemainingMS, file.UploadTime().Milliseconds())) * time.Millisecond
 	slot, err := in.takeUploadSlot(tx, within)
 	if err != nil {
 		return nil, err
 	}
-	k.Expected, k.Brief = &state.ExpectedFiles{TenantID: a.TenantID, IDs: a.Files, Slot: slot}, true
+	k.Expected, k.Brief = &note.ExpectedFiles{TenantID: a.TenantID, IDs: a.Files, Slot: slot}, true
 	if err := k.Save(tx, key); err != nil {
 		return nil, err
 	}

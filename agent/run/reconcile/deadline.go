@@ -5,6 +5,7 @@ import (
 
 	"github.com/nexixai/agentos/agent/run/chat"
 	"github.com/nexixai/agentos/agent/run/inbound"
+	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/outbound"
 	"github.com/nexixai/agentos/agent/run/service"
@@ -31,7 +32,7 @@ type overrunAnswer struct {
 // it deletes expired notes about other organisations' runs.
 func evalOverrun(tx storage.Tx, a overrunArgs) (answer overrunAnswer, err error) {
 	if len(a.Keys) == 0 {
-		n, err := state.DeleteExpiredNotes(tx, state.BatchSize)
+		n, err := note.DeleteExpired(tx, state.BatchSize)
 		if err != nil {
 			answer.Failed = []string{err.Error()}
 		}

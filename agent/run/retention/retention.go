@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/nexixai/agentos/agent/feed"
+	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/agent/run/service"
 	"github.com/nexixai/agentos/internal/fault"
@@ -304,11 +305,11 @@ func (s *expirySearch) examine(r storage.Reader, entry string) (*service.Expired
 		if err != nil {
 			return nil, err
 		}
-		known := endedMS(st)+state.NoteLifetime.Milliseconds() > s.nowMS
+		known := endedMS(st)+note.Lifetime.Milliseconds() > s.nowMS
 		if known && in.Final == nil { // its origin may not know yet how it ended, and send it again
 			return nil, nil
 		}
-		one.Known, one.Note = state.NoteKey(&in.Origin, runID), known
+		one.Known, one.Note = note.Key(&in.Origin, runID), known
 	}
 	if keep, err := s.keyKeeps(r, st, one); keep || err != nil {
 		return nil, err

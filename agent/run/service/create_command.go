@@ -11,6 +11,7 @@ import (
 	"github.com/nexixai/agentos/agent/event"
 	"github.com/nexixai/agentos/agent/queue"
 	"github.com/nexixai/agentos/agent/run"
+	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/feature"
 	"github.com/nexixai/agentos/internal/fault"
@@ -392,7 +393,7 @@ func deleteOldChecks(tx storage.Tx, tenantID string) error {
 		}
 
 		old.Lists = []string{prefix, state.StatusPrefix(tenantID, st.Status), state.PrincipalPrefix(tenantID, rec.Auth.Principal.ID)}
-		old.Known = state.NoteKey(&in.Origin, st.RunID)
+		old.Known = note.Key(&in.Origin, st.RunID)
 		if _, err := DeleteRuns(tx, tenantID, []ExpiredRun{old}); err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/nexixai/agentos/agent/file"
+	"github.com/nexixai/agentos/agent/run/internal/note"
 	"github.com/nexixai/agentos/agent/run/internal/state"
 	"github.com/nexixai/agentos/storage"
 )
@@ -96,7 +97,7 @@ func (e *ExpiredRun) release(tx storage.Tx, tenantID string) (bool, error) {
 	switch {
 	case e.Known == "":
 	case e.Note:
-		err = (&state.InboundNote{Canceled: true, Concluded: true}).Save(tx, e.Known)
+		err = (&note.Note{Canceled: true, Concluded: true}).Save(tx, e.Known)
 	default:
 		tx.Delete(e.Known)
 	}

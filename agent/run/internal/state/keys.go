@@ -16,9 +16,6 @@ import (
 const (
 	deadlineKeys  = "deadline/"
 	RelayWaitKeys = "relay-wait/"
-	inboundKeys   = "inbound/"
-	inboundCount  = "inbound-count/"
-	inboundOrder  = "inbound-due/" // inbound-due/{Unix ms}/…: notes to delete after NoteLifetime
 )
 
 // Keys identifies one run.
@@ -95,7 +92,6 @@ func IdempotencyKey(tenantID, principal, agentID, key string) string {
 var (
 	Deadlines        = leader.Index{Prefix: deadlineKeys}
 	ToolWorkerChecks = leader.Index{Prefix: toolWorkerDue}
-	noteExpiries     = leader.Index{Prefix: inboundOrder}
 )
 
 // DeadlineKey returns a run's entry in the deadline index at ms.
@@ -104,8 +100,15 @@ func DeadlineKey(ms int64, tenantID, runID string) string { return Deadlines.Key
 // SortableMS formats Unix milliseconds as a time index does, so that keys sort by time.
 func SortableMS(ms int64) string { return leader.Index{}.Key(ms) }
 
-// readCount reads a counter, which is 0 if there is none.
-func readCount(r storage.Reader, key string) (n int64, err error) {
+// The prefixes of the keys that package note writes.
+const (
+	NoteKeys       = "inbound/"
+	NoteCountKeys  = "inbound-count/"
+	NoteExpiryKeys = "inbound-due/" // followed by the Unix milliseconds from which a note's lifetime counts
+)
+
+// ReadCount reads a counter, which is 0 if there is none.
+func ReadCount(r storage.Reader, key string) (n int64, err error) {
 	raw, err := r.Get(key)
 	if err == nil && raw != nil {
 		_, err = fmt.Sscan(string(raw), &n)
@@ -158,9 +161,9 @@ func DeclareKeys(reg *storage.Registry) {
 		t+"quota/grant/{peering}/{origin tenant}",
 		t+"grant-run/{peering}/{origin tenant}/{child or held or upload}/{ms}/{run}",
 		t+"tool-offers/{queue}",
-		deadlineKeys+"{ms}/{tenant}/{run}",           // when to check a run
-		RelayWaitKeys+"{tenant}/{run}",               // a forwarded run that no node relays at the moment
-		inboundKeys+"{trust domain}/{cluster}/{run}", // a InboundNote
+		deadlineKeys+"{ms}/{tenant}/{run}",        // when to check a run
+		RelayWaitKeys+"{tenant}/{run}",            // a forwarded run that no node relays at the moment
+		NoteKeys+"{trust domain}/{cluster}/{run}", // a note.Note
 		run.MarkerKeys+"{tenant}/{run}/{side}",
 		run.NewsKeys+"{peering}/{origin tenant}/{tenant}/{run}",
 		ToolCallKeys+"{tenant}/queue/{queue}/{ms}/{run}/{call}",
@@ -172,8 +175,8 @@ func DeclareKeys(reg *storage.Registry) {
 		taskPollKeys+"{ms}/{tenant}/{run}/{call}/cancel",
 	)
 	tenancy.Platform.Declare(reg,
-		inboundCount+"{trust domain}/{cluster}",
-		inboundOrder+"{ms}/{trust domain}/{cluster}/{run}",
+		NoteCountKeys+"{trust domain}/{cluster}",
+		NoteExpiryKeys+"{ms}/{trust domain}/{cluster}/{run}",
 	)
 }
 
