@@ -65,6 +65,8 @@ func (s *State) decide(now time.Time) Action {
 		running := s.Running()
 		expired := s.expired || !now.Before(s.plan.Deadline)
 		ends := s.cancel != nil || expired || s.fatal != nil
+		completes := s.answer != nil && !now.Before(s.waitUntil) // only its end is left to record
+
 		switch {
 		case s.final:
 			return Action{Kind: Stop}
@@ -94,7 +96,7 @@ func (s *State) decide(now time.Time) Action {
 			return s.fail(now, s.fatal)
 		case s.leaving && s.moving:
 			return s.depart()
-		case s.leaving:
+		case s.leaving && !completes:
 			return Action{Kind: Stop, Release: true}
 		}
 		if action, ok := s.proceed(now, running); ok {
@@ -306,8 +308,11 @@ func (s *State) finish(now time.Time, t event.Type, body any) Action {
 // run's error says so: whoever repeats the run would repeat that call.
 func (s *State) fail(now time.Time, failure *payload.Error) Action {
 	uncertain := func(c *toolCall) bool {
-		return c.awaitsTask() ||
-			c.answer == nil && c.requested != nil && (c.outside == nil || c.outside.Needs == run.NeedsResult) && !s.repeatable(c)
+		open := c.answer == nil && c.requested != nil
+		acts := c.outside == nil || c.outside.Needs == run.NeedsResult || c.outside.Needs == run.NeedsRun
+
+		mayHaveActed := open && acts && !s.repeatable(c)
+		return c.awaitsTask() || mayHaveActed
 	}
 	if s.plan.ForPartner {
 		failure = s.plan.forPartner(s.markRefusal(failure))

@@ -88,9 +88,6 @@ func (workers) Cancel(tx storage.Tx, st *state.State, eventID string) error {
 	return nil
 }
 
-// inCall is what whoever created a run is told if it ended in a tool call of unknown outcome.
-const inCall = " A tool call was in progress and may have taken effect: check its outcome before you retry the run."
-
 // maxStalled is how many leases in a row may end without progress before the run is given up: each of them may have crashed its
 // node.
 const maxStalled = 5
@@ -129,14 +126,6 @@ func (workers) Overdue(tx storage.Tx, st *state.State, eventID string, a Grace) 
 
 		failure := fault.RunTimedOut("%v timeout while waiting for a tool call; %s.", took, sources.WaitAdvice()).
 			With("timeout_ms", took.Milliseconds())
-		uncertain, err := st.HasUncertainCall(tx)
-		if err != nil {
-			return err
-		}
-		if uncertain {
-			failure.Message += inCall
-			failure = failure.Unknown()
-		}
 		return st.EndFailed(tx, eventID, failure)
 	case now < st.EndMS():
 		return st.ExpireWait(tx, eventID)
@@ -162,14 +151,6 @@ func (workers) Overdue(tx storage.Tx, st *state.State, eventID string, a Grace) 
 	failure := fault.RunTimedOut("%v timeout; %s.", took, sources.TimeAdvice()).With("timeout_ms", took.Milliseconds())
 	if st.Phase() == state.AwaitingSlot {
 		failure.Message += " The run was held back by max_concurrent_runs or by its grant."
-	}
-	last, err := st.LastEvent(tx)
-	if err != nil {
-		return err
-	}
-	if event.Type(last.Type) == event.ToolCallRequested && len(st.Moves.Unsent) == 0 {
-		failure.Message += inCall
-		failure = failure.Unknown()
 	}
 	return st.EndFailed(tx, eventID, failure)
 }

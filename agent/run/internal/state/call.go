@@ -150,14 +150,6 @@ func (st *State) WaitingCalls(r storage.Reader) (waiting []run.WaitingCall, err 
 	return waiting, err
 }
 
-// HasUncertainCall reports whether a tool worker or an outside agent has a call of the run that must not be made again.
-func (st *State) HasUncertainCall(r storage.Reader) (bool, error) {
-	calls, err := st.OpenCalls(r)
-	return slices.ContainsFunc(calls, func(c *CallRecord) bool {
-		return c.WorkerID != "" && !c.Repeatable || c.Task != nil && !c.Task.canceled()
-	}), err
-}
-
 // Waiting returns the call as run.waiting lists it.
 func (c *CallRecord) Waiting() run.WaitingCall {
 	w := run.WaitingCall{ID: c.ID, ToolID: c.ToolID, Needs: c.Needs, Until: c.Until, ChildRunID: c.ChildRunID, Peer: c.Elsewhere}

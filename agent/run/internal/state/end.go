@@ -77,8 +77,21 @@ func (st *State) EndCanceled(tx storage.Tx, eventID string) error {
 	return st.end(tx, &event.Draft{ID: eventID, Type: event.RunCanceled, Payload: event.Canceled(st.CancelBy)})
 }
 
-// EndFailed ends the run with run.failed.
+// EndFailed ends the run with run.failed. If that leaves a tool call in doubt, the error says so, and
+// isn't retryable.
 func (st *State) EndFailed(tx storage.Tx, eventID string, why *fault.Error) error {
+	if !why.Uncertain() {
+		doubt, err := st.hasCallInDoubt(tx)
+		if err != nil && !Unreadable(err) {
+			return err
+		}
+
+		if doubt || err != nil { // damaged records rule nothing out
+			why.Message += inDoubt
+			why = why.Unknown()
+		}
+	}
+
 	return st.end(tx, &event.Draft{ID: eventID, Type: event.RunFailed, Payload: event.Failed(why)})
 }
 
