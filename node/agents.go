@@ -361,6 +361,7 @@ func (n *Node) openForwarding() {
 		Results:     w.files,
 		CheckOutput: w.runs.Outbound.CheckOutput,
 		Confirm:     n.federation.peers.Confirm,
+		AwaitPeers:  n.federation.peers.AwaitLoaded,
 		Hurry:       n.federation.peers.Hurry,
 		OtherPath:   n.newHandoverFinder().Find,
 		Recovering:  w.ledger.Recovering,

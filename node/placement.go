@@ -66,7 +66,7 @@ func (n *Node) newPlacer() (*placement.Placer, *breaker.Monitor) {
 		Circuits: circuits, Monitor: monitor, FreeSlots: n.freeSlots,
 		Routes: n.w.routes, Agents: n.w.catalog, Nodes: placedNodes{n}, Peers: n.federation.peers, Peerings: n.cluster.peerings,
 		Unmet:   n.federation.peers.Unmet,
-		Confirm: n.federation.peers.Confirm,
+		Confirm: n.federation.peers.Confirm, AwaitPeers: n.federation.peers.AwaitLoaded,
 		StackID: n.dir.id.StackID, Organization: n.o.Organization, Supports: n.features,
 		LedgerStopped: n.w.ledger.Stopped, Local: n.cluster.peerings, LocalNodes: n.federation.local.Nodes,
 	})

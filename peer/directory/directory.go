@@ -91,6 +91,10 @@ type Directory struct {
 	polled   atomic.Int64  // number of listeners that are polled
 	unpolled atomic.Int64  // number of those that have not been polled yet
 
+	peeringsRead atomic.Bool   // Options.Peerings has read the store
+	loaded       chan struct{} // closed by markLoaded, see AwaitLoaded
+	markLoaded   func()
+
 	mu          sync.Mutex
 	relations   map[string]*relation // by peering id
 	index       *index               // nil after a change of its nodes
@@ -119,8 +123,14 @@ func New(o Options) *Directory {
 		reports: registry.NewReportCache(o.Store, o.Logger), changed: make(map[string]bool),
 	}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
+	d.loaded = make(chan struct{})
+	d.markLoaded = sync.OnceFunc(func() { close(d.loaded) })
+
 	d.work.Go(d.run)
-	o.Peerings.Subscribe(d.reread)
+	o.Peerings.Subscribe(func() {
+		d.peeringsRead.Store(true)
+		d.reread()
+	})
 	d.reports.Subscribe(d.reread)
 	d.reread()
 	return d
@@ -172,8 +182,13 @@ func (d *Directory) run() {
 
 // update adopts the peerings and reports that have changed.
 func (d *Directory) update() {
+	peeringsRead := d.peeringsRead.Load()
 	all := d.o.Peerings.All()
 	reports, complete := d.reports.Get()
+	if peeringsRead && complete {
+		defer d.markLoaded()
+	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i := range all {

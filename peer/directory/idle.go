@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -48,40 +49,59 @@ func (d *Directory) RecordActivity(peeringID string) {
 }
 
 // Confirm polls those listeners of the peerings whose last result is old because the peering was
-// idle, and waits for the results. It reports whether there were any. It doesn't end the idle time.
+// idle, or at which a known node has no result yet, and waits for the results. It reports whether
+// there were any. It doesn't end the idle time.
 func (d *Directory) Confirm(ctx context.Context, peeringIDs ...string) bool {
-	old := d.pollIdle(peeringIDs)
-	if len(old) == 0 {
+	polls := d.startPolls(peeringIDs)
+	if len(polls) == 0 {
 		return false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout+recheckTimeout+time.Second)
 	defer cancel()
-	for _, l := range old {
+
+	for _, ended := range polls {
 		select {
-		case <-l.replaced:
+		case <-ended:
 		case <-ctx.Done():
 		}
 	}
 	return true
 }
 
-// pollIdle starts the polls for Confirm, and returns the results that they will replace.
-func (d *Directory) pollIdle(peeringIDs []string) (old []*result) {
+// startPolls starts the polls for Confirm, and returns channels that are closed when they have ended.
+func (d *Directory) startPolls(peeringIDs []string) (polls []<-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	for _, peeringID := range peeringIDs {
 		r := d.relations[peeringID]
 		if r == nil {
 			continue
 		}
-		for _, p := range r.pollers {
-			if l := p.last; l != nil && l.idle && time.Since(l.at) > d.o.Every {
-				old = append(old, l)
-				p.hurry()
-			}
+
+		for _, p := range d.unconfirmed(r) {
+			polls = append(polls, p.replaced)
+			p.hurry()
 		}
 	}
-	return old
+	return polls
+}
+
+// unconfirmed returns the pollers for which Confirm waits. The caller must hold d.mu.
+func (d *Directory) unconfirmed(r *relation) (pollers []*poller) {
+	for _, p := range r.pollers {
+		if l := p.last; l != nil && l.idle && time.Since(l.at) > d.o.Every {
+			pollers = append(pollers, p)
+		}
+	}
+
+	for i := range r.peers {
+		if node := &r.peers[i]; node.Unpolled {
+			pollers = append(pollers, r.firstPolls(cmp.Or(r.reached[node.StackID], node.Address))...)
+		}
+	}
+	return pollers
 }
 
 // awaitReport waits briefly until the directory has a report that has just been stored. Whoever

@@ -42,6 +42,8 @@ type poller struct {
 	now     chan struct{} // capacity 1: poll at once, for Refresh
 	peering atomic.Pointer[registry.Peering]
 	last    *result // nil before the first attempt; guarded by Directory.mu
+	// replaced is closed when last has been replaced, or never will be. It is guarded by Directory.mu.
+	replaced chan struct{}
 
 	// The following fields are used only by run.
 	stackID          string // the node that answered last
@@ -61,9 +63,8 @@ type result struct {
 	reason                string
 	lastExchange, nextTry *time.Time
 
-	at       time.Time     // when the attempt ended
-	idle     bool          // the next attempt comes late, because the peering is idle
-	replaced chan struct{} // closed when there is a newer result, or will be none
+	at   time.Time // when the attempt ended
+	idle bool      // the next attempt comes late, because the peering is idle
 }
 
 // run polls the listener, for the first time after first.
@@ -130,9 +131,7 @@ func (p *poller) recordPoll(a *answer, err error) time.Time {
 
 // closeResult tells those who wait for a newer result that there will be none.
 func (p *poller) closeResult() {
-	if p.last != nil {
-		close(p.last.replaced)
-	}
+	close(p.replaced) // only this goroutine writes the field
 }
 
 // poll makes an exchange, and repeats it if its failure says nothing about the peer.
@@ -177,7 +176,7 @@ func (p *poller) pause(idle bool) time.Duration {
 
 // publish publishes the result of the last attempt, and returns the time of the next one.
 func (p *poller) publish(a *answer, err error) (next time.Time) {
-	l := &result{stackID: p.stackID, at: time.Now(), replaced: make(chan struct{})}
+	l := &result{stackID: p.stackID, at: time.Now()}
 	if a != nil {
 		now := time.Now().UTC()
 		l.lastExchange, l.reachable = &now, true
@@ -195,10 +194,11 @@ func (p *poller) publish(a *answer, err error) (next time.Time) {
 	l.nextTry = new(next.UTC())
 	if p.last != nil {
 		l.lastExchange = cmp.Or(l.lastExchange, p.last.lastExchange)
-		close(p.last.replaced)
 	}
 	p.last = l
 	p.d.refresh(p.r)
+	close(p.replaced)
+	p.replaced = make(chan struct{})
 	missed := !l.reachable && !p.r.spare(p)
 	p.d.mu.Unlock()
 	if !missed {

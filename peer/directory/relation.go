@@ -89,6 +89,7 @@ func (d *Directory) poll(r *relation) {
 			return
 		}
 		p := &poller{d: d, r: r, address: address, soon: make(chan struct{}, 1), now: make(chan struct{}, 1)}
+		p.replaced = make(chan struct{})
 		p.peering.Store(r.peering)
 		ctx, cancel := context.WithCancel(d.ctx)
 		p.cancel = cancel
@@ -198,6 +199,7 @@ func (r *relation) peer(stored *registry.Report) registry.Peer {
 	address, last := r.reach(stored)
 	if last == nil {
 		q.Reason = "The peer has not been contacted yet."
+		q.Unpolled = len(r.firstPolls(address)) > 0
 		return q
 	}
 	q.Address, q.NextTryAt, q.Reason = address, last.nextTry, last.reason

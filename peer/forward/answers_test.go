@@ -107,13 +107,46 @@ func TestForwarder_SurelyNotTaken(t *testing.T) {
 		next := run.Target{PeeringID: "prg_1", Organization: "initech", ClusterID: "clu_globex", StackID: "stk_globex_2", TenantID: tenantID}
 		p := newPair(t, toGlobex{others: []run.Target{next}})
 		p.execute(t, (*worker).finish)
-		p.there.unavailable.Store(1)
+		p.there.unavailable.Store(2) // both of its nodes
 		p.node(t, "stk_acme_1")
 		got := p.ended(t, p.create(t, "").ID)
 		if got.Status != run.Completed || got.Placement.Organization != "initech" || got.Placement.LastRefusal == nil || p.runs.offers.Load() != 2 {
 			t.Errorf("ended as %s: %+v, after %d offers, at %+v", got.Status, got.Error, p.runs.offers.Load(), got.Placement)
 		}
 	})
+}
+
+// TestForwarder_OneNodeRestarts checks that a run stays with a target of which only one node is
+// stopping or stopped.
+//
+// Requirements: P5.
+func TestForwarder_OneNodeRestarts(t *testing.T) {
+	for name, stop := range map[string]func(*pair){
+		"stopping": func(p *pair) { p.there.unavailable.Store(1) },
+		"stopped": func(p *pair) {
+			p.wire.before = func(c forward.Call) error {
+				if c.StackID == "stk_globex_1" {
+					return errUnsent
+				}
+				return nil
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPair(t, toGlobex{others: []run.Target{{Local: true, Organization: "acme"}}})
+				p.execute(t, (*worker).finish)
+				stop(p)
+				p.node(t, "stk_acme_1")
+
+				got := p.ended(t, p.create(t, "").ID)
+				if got.Status != run.Completed || got.Placement.Organization != "globex" || p.runs.offers.Load() != 1 {
+					t.Errorf("got %s at %+v after %d offers, want it completed at globex after one",
+						got.Status, got.Placement, p.runs.offers.Load())
+				}
+			})
+		})
+	}
 }
 
 // TestForwarder_NotTakenButBefore checks that a request that was definitely not accepted says nothing about an earlier one whose

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -199,6 +200,9 @@ func (r *relay) handleRefusal(peer *registry.Peer, began time.Time, refused *ref
 	case refused.reason == filesMissing:
 		return r.sendFiles(peer, refused.received)
 
+	case !recorded && noneAccepted && refused.code == fault.Unavailable && r.passOver(peer):
+		return nil
+
 	case recorded || noneAccepted:
 		r.f.observe(r.run.Target().Organization, "refused", began)
 		return r.refused(peer, refused)
@@ -238,11 +242,36 @@ func (r *relay) handleNoResponse(peer *registry.Peer, began time.Time, err error
 	}
 
 	if r.delivery == notDelivered {
+		if time.Since(began) < closedPortTime && r.passOver(peer) {
+			return nil
+		}
+
 		r.f.observe(r.run.Target().Organization, "unreachable", began)
 		return r.withdraw(peer.StackID, fmt.Sprintf("The peer could not be reached at %s.", carrier.Describe(peer.Address)))
 	}
 
 	return r.pauseBeforeResend(peer, err)
+}
+
+// closedPortTime is how long a failure to connect may take that counts as a closed port. After a slower
+// one, the path to the target's other nodes is probably broken too.
+const closedPortTime = 2 * time.Second
+
+// passOver notes that a node certainly hasn't taken the run, and reports whether the same attempt can
+// go to another ready node of the target. A target that restarts one member is not unavailable.
+func (r *relay) passOver(peer *registry.Peer) bool {
+	if r.passedOver(*peer) {
+		return false
+	}
+	r.unavailableNodes = append(r.unavailableNodes, peer.StackID)
+
+	return slices.ContainsFunc(r.f.nodes(r.run.Target()), func(other registry.Peer) bool {
+		return other.Ready && !r.passedOver(other)
+	})
+}
+
+func (r *relay) passedOver(peer registry.Peer) bool {
+	return slices.Contains(r.unavailableNodes, peer.StackID)
 }
 
 // pauseBeforeResend waits before the same attempt is sent to the same target again. A target that has

@@ -93,3 +93,30 @@ func TestForwarder_StreamFallback(t *testing.T) {
 		}
 	})
 }
+
+// TestForwarder_UnpolledTarget checks that a run that is held when its node starts waits for the first
+// poll of its target, and doesn't go to the next one.
+//
+// Requirements: P5.
+func TestForwarder_UnpolledTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, toGlobex{others: []run.Target{{Local: true, Organization: "acme"}}})
+		p.execute(t, (*worker).finish)
+
+		p.peers.set(false)
+		for i := range p.peers.list {
+			p.peers.list[i].Unpolled = true
+		}
+		p.confirm = func(context.Context, ...string) bool {
+			p.peers.set(true)
+			return true
+		}
+
+		r := p.create(t, "")
+		p.node(t, "stk_acme_1")
+
+		if got := p.ended(t, r.ID); got.Status != run.Completed || got.Placement.Organization != "globex" {
+			t.Errorf("got %s at %+v, want it completed at globex", got.Status, got.Placement)
+		}
+	})
+}

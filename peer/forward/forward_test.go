@@ -54,7 +54,7 @@ func TestForwarder_OfferedAtOnce(t *testing.T) {
 		}
 		var tried atomic.Int64
 		p.wire.before = func(forward.Call) error {
-			if tried.Add(1) == 1 {
+			if tried.Add(1) <= 2 { // both of its nodes
 				return errUnsent
 			}
 			return nil

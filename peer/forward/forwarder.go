@@ -75,9 +75,11 @@ type Options struct {
 	Peers  Peers
 	// Limiter admits runs to busy peers; nil means a new one.
 	Limiter *limiter.Set
-	// Confirm brings what Peers knows about idle peerings up to date, and reports whether it had to.
-	// It may be nil.
+	// Confirm brings what Peers knows about idle peerings and unpolled nodes up to date, and reports
+	// whether it had to. It may be nil.
 	Confirm func(ctx context.Context, peeringIDs ...string) bool
+	// AwaitPeers returns once Peers has read the store after this node's start. It may be nil.
+	AwaitPeers func(context.Context)
 	// Hurry has the nodes of a peering polled without a backoff, because a run waits for them. It may be nil.
 	Hurry func(peeringID string)
 	// OtherPath returns the session of a member that reaches a peer which this node doesn't, or "". It may be nil.
@@ -149,6 +151,10 @@ func (f *Forwarder) Start() {
 }
 
 func (f *Forwarder) take() {
+	if f.o.AwaitPeers != nil {
+		f.o.AwaitPeers(f.ctx)
+	}
+
 	leases := f.o.Leases.Relays()
 	for {
 		select {

@@ -42,6 +42,8 @@ type relay struct {
 
 	// tries counts the requests since the run last made progress.
 	tries int
+	// unavailableNodes are the target's nodes that could not take the current attempt.
+	unavailableNodes []string
 	// ticket is held while the run is queued for a peer, or occupies it.
 	ticket *limiter.Ticket
 	// unreachableSince is since when no target of the held run has been reachable, by Options.Now;
@@ -309,6 +311,7 @@ func (r *relay) beginAttempt(target int, stackID string) error {
 	}
 
 	r.delivery = notDelivered
+	r.unavailableNodes = nil
 	r.upload.failedPieces = 0
 	r.liveness.reset()
 

@@ -129,6 +129,7 @@ func (r *relay) markAccepted(peer *registry.Peer) {
 	r.f.observe(target.Organization, "accepted", r.run.CreatedAt)
 	r.log().Info("peer accepted forwarded run",
 		zap.String("organization", target.Organization), zap.String("peer_stack_id", peer.StackID))
+	r.unavailableNodes = nil
 	r.run.Phase = run.Accepted // the store is updated with the first event that comes back
 }
 

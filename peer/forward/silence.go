@@ -50,6 +50,7 @@ func (r *relay) node() (registry.Peer, bool) {
 		return nodes[r.tries/preferenceCycle%len(nodes)], true
 	}
 
+	nodes = prefer(nodes, func(p registry.Peer) bool { return !r.passedOver(p) })
 	nodes = prefer(nodes, func(p registry.Peer) bool { return p.StackID != r.liveness.silentNode })
 	nodes = prefer(nodes, func(p registry.Peer) bool { return p.Ready })
 	return nodes[r.tries%len(nodes)], true

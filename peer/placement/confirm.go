@@ -8,28 +8,61 @@ import (
 	"github.com/nexixai/agentos/tenancy"
 )
 
+// polledPeers is like peers, but first waits for the first polls of the nodes to which the run may
+// go. Just after this node's start, the run would otherwise go to whichever target has answered first.
+func (p *Placer) polledPeers(ctx context.Context, a *run.Placing, routes []*Route) (list []Peer, whole bool) {
+	p.awaitPeers(ctx)
+
+	list, whole = p.peers(a, routes)
+	if !slices.ContainsFunc(list, isUnpolled) || !p.confirmPeers(ctx, p.targetPeers(a, routes), isUnpolled) {
+		return list, whole
+	}
+	return p.peers(a, routes)
+}
+
+func (p *Placer) awaitPeers(ctx context.Context) {
+	if p.o.AwaitPeers != nil {
+		p.o.AwaitPeers(ctx)
+	}
+}
+
 // confirm polls the idle peerings to which a run may go, so that it isn't refused because of an old
 // report. It reports whether there were any.
 func (p *Placer) confirm(ctx context.Context, a *run.Placing, routes []*Route) bool {
-	plain := *a
-	plain.Explain = false // which would add peers that nothing leads to
-	peers, _ := p.peers(&plain, routes)
-	return p.confirmPeers(ctx, peers) || p.confirmLocal(ctx, routes)
+	return p.confirmPeers(ctx, p.targetPeers(a, routes), isIdle) || p.confirmLocal(ctx, routes)
 }
 
-func (p *Placer) confirmPeers(ctx context.Context, peers []Peer) bool {
+// targetPeers returns the nodes to which a run may go.
+func (p *Placer) targetPeers(a *run.Placing, routes []*Route) []Peer {
+	plain := *a
+	plain.Explain = false // which would add peers that nothing leads to
+
+	peers, _ := p.peers(&plain, routes)
+	return peers
+}
+
+func isIdle(node Peer) bool { return node.Idle }
+
+func isUnpolled(node Peer) bool { return node.Unpolled }
+
+func isUnconfirmed(node Peer) bool { return node.Idle || node.Unpolled }
+
+// confirmPeers waits for polls of the peerings that have a selected node, and reports whether there were any.
+func (p *Placer) confirmPeers(ctx context.Context, peers []Peer, selected func(Peer) bool) bool {
 	var ids []string
 	for i := range peers {
-		if peers[i].Idle && len(ids) < maxCandidates && !slices.Contains(ids, peers[i].PeeringID) {
+		if selected(peers[i]) && len(ids) < maxCandidates && !slices.Contains(ids, peers[i].PeeringID) {
 			ids = append(ids, peers[i].PeeringID)
 		}
 	}
 	return len(ids) > 0 && p.o.Confirm != nil && p.o.Confirm(ctx, ids...)
 }
 
-// RemoteAgent returns one of RemoteAgents, or nil. Before it returns nil, it polls the idle peers to
-// which the tenant's routes lead.
+// RemoteAgent returns one of RemoteAgents, or nil. Before it returns nil, it polls the idle and unpolled
+// peers to which the tenant's routes lead.
 func (p *Placer) RemoteAgent(ctx context.Context, by *tenancy.Auth, agentID string) (*RemoteAgent, error) {
+	p.awaitPeers(ctx)
+
 	for confirmed := false; ; confirmed = true {
 		all, err := p.RemoteAgents(ctx, by)
 		if i := slices.IndexFunc(all, func(a RemoteAgent) bool { return a.AgentID == agentID }); i >= 0 {
@@ -42,8 +75,13 @@ func (p *Placer) RemoteAgent(ctx context.Context, by *tenancy.Auth, agentID stri
 		routes = slices.DeleteFunc(slices.Clone(routes), func(r *Route) bool {
 			return r.Match.AgentID != "" && r.Match.AgentID != agentID
 		})
-		if err != nil || !p.confirmPeers(ctx, p.related(p.o.Peers.ByName(targets(routes)))) && !p.confirmLocal(ctx, routes) {
+		if err != nil {
 			return nil, err
+		}
+
+		peers := p.related(p.o.Peers.ByName(targets(routes)))
+		if !p.confirmPeers(ctx, peers, isUnconfirmed) && !p.confirmLocal(ctx, routes) {
+			return nil, nil
 		}
 	}
 }

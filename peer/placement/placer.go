@@ -54,8 +54,11 @@ type Options struct {
 	Unmet func(organization string) (registry.Peer, bool)
 	// LedgerStopped reports, from memory, whether the ledger of the runs sent by a peering has stopped.
 	LedgerStopped func(peeringID string) bool
-	// Confirm brings what Peers knows about idle peerings up to date, and reports whether it had to.
+	// Confirm brings what Peers knows about idle peerings and unpolled nodes up to date, and reports
+	// whether it had to.
 	Confirm func(ctx context.Context, peeringIDs ...string) bool
+	// AwaitPeers, if set, returns once Peers has read the store after this node's start.
+	AwaitPeers func(context.Context)
 	// Local has the peerings between this cluster's tenants, and LocalNodes returns the nodes of one.
 	Local      LocalPeerings
 	LocalNodes func(peeringID string) []registry.Peer
@@ -157,7 +160,7 @@ func (p *Placer) decide(ctx context.Context, a *run.Placing, routes []*Route, fr
 	}}
 	var complete bool
 	var maxHops *int
-	in.Peers, complete = p.peers(a, routes)
+	in.Peers, complete = p.polledPeers(ctx, a, routes)
 	read := storage.Read{Consistency: storage.Stale} // agents missing here are common, so don't wait for the leader to confirm it
 	if fresh {
 		read.Consistency = storage.Linearizable

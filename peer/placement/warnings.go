@@ -148,12 +148,12 @@ func paired(node registry.Peer) bool {
 }
 
 // leadsNowhere reports whether no target is eligible for the runs of the route's agent. It doesn't
-// judge if that would need a poll of an idle peer.
+// judge if that would need a poll of an idle or unpolled peer.
 func (p *Placer) leadsNowhere(ctx context.Context, by *tenancy.Auth, route *Route) bool {
 	match := &route.Match
 	only := []*Route{route}
-	idle := slices.ContainsFunc(p.o.Peers.ByName(targets(only)), func(node registry.Peer) bool { return node.Idle })
-	if match.AgentID == "" || idle || route.buysLocally() {
+	needsPoll := slices.ContainsFunc(p.related(p.o.Peers.ByName(targets(only))), isUnconfirmed)
+	if match.AgentID == "" || needsPoll || route.buysLocally() {
 		return false
 	}
 

@@ -146,6 +146,8 @@ type Peer struct {
 	FreeSlots int `json:"free_slots"`
 	// Idle says that the peer is polled only once a minute, so the fields above are that old.
 	Idle bool `json:"idle,omitempty"`
+	// Unpolled says that this node's first poll of the peer hasn't ended, so Reachable means nothing yet.
+	Unpolled bool `json:"-"`
 	// Reason explains in one sentence why the peer isn't reachable or usable; "" if there is nothing to explain.
 	Reason string `json:"reason,omitempty"`
 	// Card is set for an organisation that is only introduced.
