@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/oauth2"
+
+	"github.com/nexixai/agentos/internal/netscope"
 )
 
 // revocationEndpoint returns the endpoint of RFC 7009 in a discovery document, or "".
@@ -23,10 +25,24 @@ func revocationEndpoint(raw []byte) string {
 	return doc.Endpoint
 }
 
+// isProtected reports whether others can't read what is sent to an endpoint (RFC 7009, section 2).
+func isProtected(endpoint string) bool {
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return false
+	}
+
+	onThisMachine := u.Scheme == "http" && netscope.IsLoopback(u.Hostname())
+	return u.Scheme == "https" || onThisMachine
+}
+
 // Revoke makes the refresh token of a session invalid. Its ID token stays valid until it expires.
 func (p *Provider) Revoke(ctx context.Context, s *Session) error {
 	if p.revocationURL == "" {
 		return errors.New("the OIDC issuer does not support revocation")
+	}
+	if !isProtected(p.revocationURL) {
+		return errors.New("the OIDC issuer's revocation endpoint must begin with https://")
 	}
 
 	status, err := p.postRevocation(ctx, s.Refresh, p.config.Endpoint.AuthStyle)
