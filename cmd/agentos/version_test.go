@@ -1,10 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"runtime/debug"
 	"testing"
 
 	"github.com/nexixai/agentos/node"
+	"github.com/nexixai/agentos/tests/harness"
 )
 
 // TestRecorded: a program that was built without the Makefile still says what it is, or nobody could report a fault in it.
@@ -29,5 +31,12 @@ func TestRecorded(t *testing.T) {
 		if got := recorded(node.Build{Version: "1.02"}, info); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
+	}
+}
+
+// Packages are upgrades of the earlier ones only if each preview has the next number.
+func TestVersion_namesNextRelease(t *testing.T) {
+	if want := fmt.Sprintf("1.02.0-preview.%d", len(harness.Releases())+1); version != want {
+		t.Errorf("got the version %s, want %s", version, want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -120,6 +121,7 @@ func printCluster(a *cli.App, c *client.Cluster) {
 	if c.Drill != nil {
 		t.Row("drill", "yes")
 	}
+	t.Row("release", releases(c))
 	t.Row("store version", c.StoreVersion)
 	t.Row("upgrade", upgradeState(c))
 	t.Row("leader", leader)
@@ -135,6 +137,17 @@ func printCluster(a *cli.App, c *client.Cluster) {
 	if c.RunStorage != nil {
 		SayRunStorage(a, "runs", c.RunStorage, "")
 	}
+}
+
+// releases lists the versions of the members, which a narrow terminal hides in their table.
+func releases(c *client.Cluster) string {
+	var versions []string
+	for _, m := range c.Members {
+		if m.Version != "" && !slices.Contains(versions, m.Version) {
+			versions = append(versions, m.Version)
+		}
+	}
+	return strings.Join(versions, ", ")
 }
 
 // printMembers prints one line per member.

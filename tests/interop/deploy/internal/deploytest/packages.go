@@ -24,7 +24,7 @@ func BuildPackages(t *testing.T, binary, release, format string) {
 	dir := t.TempDir()
 	t.Setenv(EnvPackages, dir)
 
-	buildFrom(t, harness.Checkout(t, release), harness.ReleasedBinary(t, release), dir, ReleasedVersion, format)
+	BuildReleased(t, release, dir, ReleasedVersion, format)
 	Build(t, binary, dir, CurrentVersion, format)
 	Build(t, binary, dir, NextVersion, format)
 }
@@ -33,6 +33,12 @@ func BuildPackages(t *testing.T, binary, release, format string) {
 func Build(t *testing.T, binary, dir, version, formats string) string {
 	t.Helper()
 	return buildFrom(t, Must(harness.Root()), binary, dir, version, formats)
+}
+
+// BuildReleased is Build for a released commit.
+func BuildReleased(t *testing.T, release, dir, version, formats string) string {
+	t.Helper()
+	return buildFrom(t, harness.Checkout(t, release), harness.ReleasedBinary(t, release), dir, version, formats)
 }
 
 // buildFrom is Build for another source tree and its binary.
