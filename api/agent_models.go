@@ -71,7 +71,7 @@ func (c *call) agentProducer(
 	started, err := agentmodel.Start(c.ctx(), services, &agentmodel.Request{
 		AgentID: agentID, Chat: req, Header: c.r.Header, Actor: by, Meta: c.meta(), Origin: c.origin(), Chain: chain, UserID: c.userID,
 		HasSchema: len(details.OutputSchema) > 0, RetentionMS: retentionMS, Reauthorize: reauthorize, Stopping: c.s.draining.Load,
-		Organization: c.s.o.About.Organization, Streamed: streamed,
+		Organization: c.s.o.About.Organization, Streamed: streamed, WaitsEnded: c.s.waitsEnded.Load,
 		Reversible: func(ctx context.Context) bool { // a worker keeps the ruleset with which it began
 			return c.isReversible(ctx, own, caller.Tenant) || c.isReversibleNow(ctx, agentID)
 		},

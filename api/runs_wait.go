@@ -77,7 +77,20 @@ func (w *runWait) wait(d time.Duration) (err error) {
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		_, err = w.refresh(place.ctx)
 	}
+	if err != nil && w.c.s.streams.draining() && w.endedBeforeDrain() {
+		return nil
+	}
 	return err
+}
+
+// endedBeforeDrain reports whether the wait is over. The node's workers have only just stopped, so
+// their last step may have ended the run.
+func (w *runWait) endedBeforeDrain() bool {
+	ctx, cancel := context.WithTimeout(w.c.ctx(), flushTimeout)
+	defer cancel()
+
+	done, err := w.refresh(ctx)
+	return done && err == nil
 }
 
 // follow waits for w.run. It returns false if that was replaced by a run that has to be followed.

@@ -228,6 +228,7 @@ type Server struct {
 	offerHealth *offerhealth.Judge
 	bodies      atomic.Int64 // bytes reserved of Options.BodyMemory
 	draining    atomic.Bool
+	waitsEnded  atomic.Bool
 
 	mediumBodies mediumBodies
 }
@@ -326,6 +327,10 @@ func (s *Server) Drain(ctx context.Context) {
 	s.fetches.drain(ctx)
 	s.streams.drain(ctx)
 }
+
+// EndWaits cuts the calls of agents as models whose runs are unfinished, because no node is left that
+// could continue them. It cancels no run, so a repeated call finds its run after a restart.
+func (s *Server) EndWaits() { s.waitsEnded.Store(true) }
 
 // Streams returns the number of open event streams.
 func (s *Server) Streams() int { return s.streams.len() }

@@ -18,6 +18,9 @@ import (
 // maxStreams limits the event streams of a node that has enough file descriptors.
 const maxStreams = 16_384
 
+// flushTimeout limits the reading of a stream's last events, and of a waiting request's run, when the node drains.
+const flushTimeout = time.Second
+
 func (a *About) maxStreams() int { return min(cmp.Or(a.MaxEventStreams, maxStreams), maxStreams) }
 
 // maxFetches limits the waiting fetches of tool workers. Together with the streams, they leave a tenant
@@ -94,6 +97,8 @@ func (s *streams) len() int {
 	return s.n
 }
 
+func (s *streams) draining() bool { return s.ctx.Err() != nil }
+
 func (s *streams) drain(ctx context.Context) {
 	s.cancel()
 	done := make(chan struct{})
@@ -156,6 +161,9 @@ func (st *eventStream) run(ctx context.Context, out sink) (quiet bool) {
 		default:
 			b, err = st.cursor.Next(ctx)
 		}
+		if err != nil && st.s.streams.draining() {
+			st.flush(ctx, out)
+		}
 		if quiet || err != nil {
 			return quiet
 		}
@@ -164,6 +172,34 @@ func (st *eventStream) run(ctx context.Context, out sink) (quiet bool) {
 				return false
 			}
 			st.checked = now
+		}
+	}
+}
+
+// flush writes the events that are stored when the node drains. Its workers have only just stopped,
+// so the last of them may end the run.
+func (st *eventStream) flush(ctx context.Context, out sink) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
+	defer cancel()
+
+	for ctx.Err() == nil {
+		b, err := st.cursor.Poll(ctx)
+		if err != nil {
+			return
+		}
+
+		if len(b.Frames) > 0 {
+			if st.allowed(ctx) != nil || out.write(b.Frames) != nil {
+				return
+			}
+		}
+
+		if b.Final {
+			out.finish()
+			return
+		}
+		if b.Count == 0 {
+			return
 		}
 	}
 }

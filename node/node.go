@@ -85,7 +85,9 @@ func idle(o Options) (*Node, error) {
 
 // Start opens or creates the data directory, connects the packages and begins to serve. It blocks until the node is ready.
 // If it returns an error, nothing is left running. ctx bounds the start only.
-func (n *Node) Start(ctx context.Context) (err error) {
+func (n *Node) Start(ctx context.Context) error { return n.start(ctx, n.parts()) }
+
+func (n *Node) start(ctx context.Context, parts []func(context.Context) error) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
@@ -109,11 +111,12 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		return err
 	}
 
-	for _, start := range n.parts() {
+	for _, start := range parts {
 		if err := start(ctx); err != nil {
 			return err
 		}
 	}
+	n.startWorkers()
 
 	if n.o.OwnsProcess {
 		// Starting allocates far more than an idle node ever needs; return the garbage to the system at once.

@@ -72,6 +72,7 @@ func (n *Node) serveOn(name string, ln net.Listener, h http.Handler) {
 	s := &server{done: make(chan struct{})}
 	s.handler.Store(&h)
 	s.http = api.HTTP(&s.handler, n.log.Named(name))
+	closeUnusedOnShutdown(s.http)
 	n.servers[name] = s
 	go func() {
 		defer close(s.done)

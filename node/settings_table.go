@@ -142,7 +142,7 @@ var sections = []struct {
 			Name: "session-ttl", least: time.Second, most: 10 * time.Minute,
 			Doc: "How long the cluster waits for a node that doesn't respond before other nodes take over its runs. When left out, 10s, or 3s with timing fast.",
 		},
-		{Name: "drain-timeout", Default: "25s", least: time.Second, most: 10 * time.Minute, Doc: "How long a stopping node waits for its requests, streams and steps to finish."},
+		{Name: "drain-timeout", Default: "25s", least: time.Second, most: 10 * time.Minute, Doc: "How long a stopping node waits for its requests and streams to finish. Model calls and tool calls in progress get four fifths of it."},
 		{
 			Name: "finalize-after", Default: "24h0m0s", least: time.Second, most: 10 * 365 * 24 * time.Hour,
 			Doc: "How long after its last member is upgraded a cluster finalises the upgrade; agentos cluster finalize does it sooner. Until then, members can be rolled back. All nodes of a cluster need the same value.",

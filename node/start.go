@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -107,6 +106,9 @@ type services struct {
 	runtime   *loop.Runtime
 	forwarder *forward.Forwarder
 	ledger    *ledger.Service
+	api       *api.Server
+	// workersStopping is closed when the workers take no further runs, and workersStopped when they have ended.
+	workersStopping, workersStopped chan struct{}
 }
 
 // commands holds the definitions of all changes that can be made to the store.
@@ -200,7 +202,8 @@ func (n *Node) parts() []func(context.Context) error {
 		n.startMembership,  // from here on the node votes, leads and follows
 		n.seed,             // what a first start creates
 		n.watchEligibility, // whether its configuration lets it take work
-		n.serve,            // the workers, and the listeners for everybody else
+		n.openAPI,          // the handlers
+		n.startListeners,   // for everybody but the other members
 	}
 }
 
@@ -264,16 +267,13 @@ func (n *Node) openTenancy(context.Context) error {
 	return nil
 }
 
-// serve starts the workers and the listeners. Their teardowns run in this order: the workers finish their steps while event streams
-// still deliver the results; then the listeners close.
-func (n *Node) serve(ctx context.Context) error {
+// openAPI creates the API. The listeners that serve it close after its streams have ended.
+func (n *Node) openAPI(context.Context) (err error) {
 	w := &n.w
-	w.sessions.Start()
 	n.serving.Store(true)
-	n.down.close("session", w.sessions.Close)
+	n.down.close("session", w.sessions.Close) // it outlasts the requests, although it begins after the listeners
 
-	s, err := n.newAPI()
-	if err != nil {
+	if w.api, err = n.newAPI(); err != nil {
 		return err
 	}
 
@@ -283,28 +283,17 @@ func (n *Node) serve(ctx context.Context) error {
 	n.down.background("capabilities", n.exchangeCapabilities)
 	n.down.background("audit of secrets", n.auditSecrets)
 
-	if err := n.startListeners(ctx, s); err != nil {
-		return err
-	}
-	n.notify("READY=1\nSTATUS=serves; /readyz says whether it accepts work") // also without a quorum, which no restart brings back
-
-	n.down.push("streams", func(ctx context.Context) error {
-		s.Drain(ctx)
-		return nil
-	})
-	n.down.push("workers", func(ctx context.Context) error {
-		s.Refuse()
-		return n.stopWorkers(ctx)
-	})
-
-	w.runtime.Start()
-	w.forwarder.Start()
+	w.workersStopping = make(chan struct{})
+	w.workersStopped = make(chan struct{})
+	n.down.background("late leases", n.returnLateLeases)
+	n.down.background("waiting requests", func(ctx context.Context) { n.endWaitsIfAlone(ctx, w.api.EndWaits) })
 
 	return nil
 }
 
 // startListeners serves peers, joining nodes, administrators, metrics and the API, in that order.
-func (n *Node) startListeners(ctx context.Context, s *api.Server) error {
+func (n *Node) startListeners(ctx context.Context) error {
+	s := n.w.api
 	if err := n.serveFederation(ctx, s.FederationHandler()); err != nil {
 		return err
 	}
@@ -329,22 +318,27 @@ func (n *Node) startListeners(ctx context.Context, s *api.Server) error {
 	return n.serveHTTP(ctx, "api", n.o.APIListen, public)
 }
 
-// stopWorkers hands the relays back, and gives active runs a third of the drain timeout to finish
-// their steps.
-func (n *Node) stopWorkers(ctx context.Context) error {
-	n.updateIntake()
-	n.w.forwarder.Close() // other nodes take over its relays at once
+// startWorkers ends a start, and can't fail. The store leases runs to the session at once, and takes
+// each lease that ends without progress for a crash of its run. So whatever can fail belongs in parts.
+//
+// At a stop, the workers finish their steps while event streams still deliver the results.
+func (n *Node) startWorkers() {
+	w := &n.w
 
-	bounded, cancel := context.WithTimeout(ctx, n.o.DrainTimeout/3)
-	defer cancel()
-
-	err := n.w.runtime.Drain(bounded)
-	n.w.runtime.Close()
-
-	if errors.Is(err, context.DeadlineExceeded) {
-		n.log.Info("shutdown interrupted active runs; they will resume on another node or after restart")
+	n.down.push("streams", func(ctx context.Context) error {
+		w.api.Drain(ctx)
 		return nil
-	}
+	})
+	n.down.push("workers", func(ctx context.Context) error {
+		defer close(w.workersStopped)
 
-	return err
+		w.api.Refuse()
+		return n.stopWorkers(ctx)
+	})
+
+	w.sessions.Start()
+	w.runtime.Start()
+	w.forwarder.Start()
+
+	n.notify("READY=1\nSTATUS=serves; /readyz says whether it accepts work") // also without a quorum, which no restart brings back
 }

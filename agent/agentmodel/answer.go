@@ -22,6 +22,7 @@ import (
 	"github.com/nexixai/agentos/internal/sse"
 	"github.com/nexixai/agentos/model"
 	"github.com/nexixai/agentos/model/policy"
+	"github.com/nexixai/agentos/storage"
 )
 
 // ErrInterrupted says that this node can't follow the run any further. The connection has to be cut
@@ -30,6 +31,8 @@ var ErrInterrupted = errors.New("agentmodel: interrupted")
 
 // errReplaced says that the run was replaced, and that the call is now attached to the replacement.
 var errReplaced = errors.New("agentmodel: the run failed and was replaced by a new run")
+
+var errNotContinued = errors.New("agentmodel: the node is stopping, and no other node takes runs")
 
 const (
 	// reauthorizeEvery is how often the credential of an open call is checked.
@@ -164,6 +167,10 @@ func (a *answer) follow(ctx context.Context) error {
 
 // tick does what is due periodically while the call is open.
 func (a *answer) tick(ctx context.Context) error {
+	if err := a.checkContinued(ctx); err != nil {
+		return err
+	}
+
 	now := time.Now()
 	if now.Sub(a.authorized) >= reauthorizeEvery {
 		a.authorized = now
@@ -176,6 +183,21 @@ func (a *answer) tick(ctx context.Context) error {
 	}
 	a.probed = now
 	return a.run.AnswerProbe(ctx)
+}
+
+// checkContinued returns errNotContinued if the run is unfinished, and nobody is left to continue it.
+// A run that has just ended is followed to its end.
+func (a *answer) checkContinued(ctx context.Context) error {
+	if !a.r.WaitsEnded() {
+		return nil
+	}
+
+	stored := storage.Read{Consistency: storage.Stale} // the node may have no quorum
+	r, _, err := a.s.Queries.Get(ctx, stored, a.r.Actor.Auth.TenantID, a.RunID())
+	if err != nil || !r.Status.Final() {
+		return errNotContinued
+	}
+	return nil
 }
 
 // catchUp reads what has happened before the call was attached, and reports whether the run has ended.

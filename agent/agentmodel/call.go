@@ -70,6 +70,8 @@ type Request struct {
 	Reauthorize func(context.Context) error
 	// Stopping reports whether the node is stopping, and so closes connections itself.
 	Stopping func() bool
+	// WaitsEnded reports whether the node is stopping, and no node is left that could continue the run.
+	WaitsEnded func() bool
 }
 
 // Call is a request that has its run. Answer and then Close have to be called, once each.

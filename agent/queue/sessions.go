@@ -20,6 +20,10 @@ const (
 	DefaultWorkers = 256
 )
 
+// endTimeout is how long a stopping node tries to end its session. The last member of a cluster has
+// no quorum for that.
+const endTimeout = 2 * time.Second
+
 // Options configures Sessions. Store, Commands and StackID are required; the other fields have defaults.
 type Options struct {
 	Store    storage.Store
@@ -114,7 +118,7 @@ func (s *Sessions) Start() {
 }
 
 // Close closes ListLeases and Relays, tells every worker to stop, and ends the session so that other nodes can take over its runs at
-// once. It gives up on the latter after a third of the TTL. Workers should have stopped before.
+// once. It gives up on the latter after endTimeout, or a third of the TTL. Workers should have stopped before.
 func (s *Sessions) Close() {
 	if s.cancel == nil {
 		return
@@ -128,7 +132,7 @@ func (s *Sessions) Close() {
 	if !open {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), s.ttl/3)
+	ctx, cancel := context.WithTimeout(context.Background(), min(s.ttl/3, endTimeout))
 	defer cancel()
 	if err := s.commands.End(ctx, s.store, session); err != nil {
 		s.log.Warn("failed to deregister this node at shutdown; its runs will be reassigned after the heartbeat timeout",

@@ -110,8 +110,8 @@ func (p *Postgres) URLFile(t testing.TB) string {
 	return name
 }
 
-// ServeTLS makes the server use a certificate that nobody trusts.
-func (p *Postgres) ServeTLS(t testing.TB) {
+// ServeTLS makes the server use a self-signed certificate for 127.0.0.1, and returns that.
+func (p *Postgres) ServeTLS(t testing.TB) (certPEM []byte) {
 	t.Helper()
 	cert, key := SelfSigned(t)
 	for name, content := range map[string][]byte{"server.crt": cert, "server.key": key} {
@@ -129,6 +129,7 @@ func (p *Postgres) ServeTLS(t testing.TB) {
 	if !Poll(time.Minute, 50*time.Millisecond, func() bool { return p.Query(t, "SHOW ssl") == "on" }) {
 		t.Fatal("PostgreSQL doesn't serve TLS")
 	}
+	return cert
 }
 
 // Script runs SQL with psql, and returns one line for each row. variables have the form NAME=VALUE.
