@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -53,10 +54,18 @@ func parseWithin(raw []byte, levels int) *apiError {
 	if bytes.HasPrefix(raw, []byte("[")) && json.Unmarshal(raw, &list) == nil && len(list) > 0 {
 		raw = list[0]
 	}
+
 	var w wireError
-	if levels == 0 || json.Unmarshal(raw, &w) != nil {
+	err := json.Unmarshal(raw, &w)
+
+	// A field of an unexpected type, such as Azure's numeric status, leaves the others usable.
+	mistyped, _ := errors.AsType[*json.UnmarshalTypeError](err)
+	partial := mistyped != nil && mistyped.Field != ""
+	unreadable := err != nil && !partial
+	if levels == 0 || unreadable {
 		return &apiError{Message: textOf(raw)}
 	}
+
 	e := &apiError{Message: w.Message, Type: w.Type + w.ErrorType, Code: textOf(w.Code), Param: textOf(w.Param)}
 	if len(w.Error) > 0 && string(w.Error) != "null" {
 		inner := parseWithin(w.Error, levels-1)
@@ -85,6 +94,10 @@ func parseWithin(raw []byte, levels int) *apiError {
 		e.Message = cause
 	}
 	e.addDetail(w.Detail)
+
+	if partial && e.Message == "" {
+		e.Message = textOf(raw)
+	}
 	return e
 }
 

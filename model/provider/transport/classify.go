@@ -26,7 +26,7 @@ var byCode = []struct {
 		"unrecognizedclientexception", "invalidsignatureexception", "expiredtokenexception",
 	}},
 	{TooLong, []string{"context_length_exceeded", "exceed_context_size_error", "request_too_large", "model_context_window_exceeded"}},
-	{Filtered, []string{"content_filter", "content_policy_violation"}},
+	{Filtered, []string{"content_filter", "content_policy_violation", "invalid_prompt"}},
 	{NoModel, []string{
 		"model_not_found", "model_not_available", "invalid_model", "model_decommissioned", "not_found_error",
 		"resourcenotfoundexception", "key_model_access_denied",

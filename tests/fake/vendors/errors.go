@@ -31,6 +31,16 @@ func wrapped(f failure) any {
 	return map[string]any{"error": map[string]any{"message": f.message, "type": f.Type, "param": nullable(f.param), "code": nullable(f.Code)}}
 }
 
+// azureForm is Azure's form: a refusal by its content filter also has the status, as a number.
+func azureForm(f failure) any {
+	if f.Code != "content_filter" {
+		return wrapped(f)
+	}
+
+	refusal := map[string]any{"message": f.message, "type": nil, "param": "prompt", "code": f.Code, "status": f.Status}
+	return map[string]any{"error": refusal}
+}
+
 // numbered has the status as the code.
 func numbered(f failure) any {
 	return map[string]any{"error": map[string]any{"message": f.message, "type": f.Type, "param": nullable(f.param), "code": f.Status}}

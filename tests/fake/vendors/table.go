@@ -45,7 +45,7 @@ func Services() []Service {
 				TooLong: {Status: 400, Type: "invalid_request_error", Code: "context_length_exceeded"}, Filtered: {Status: 400, Code: "content_filter"},
 				NoModel: {Status: 404, Code: "DeploymentNotFound"}, BadRequest: {Status: 400, Type: "invalid_request_error"},
 			},
-			Form: wrapped, ID: withPrefix("call_"), Usage: detailed, List: plainModel, Stream: StreamTraits{EmptyFirst: true},
+			Form: azureForm, ID: withPrefix("call_"), Usage: detailed, List: plainModel, Stream: StreamTraits{EmptyFirst: true},
 		},
 		{
 			Name: "gemini", Kind: "openai", Dialect: "gemini", Path: "/v1beta/openai", Keys: []string{"bearer", "x-goog-api-key"},
