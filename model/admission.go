@@ -106,7 +106,7 @@ func (c *chatCall) LimiterKeys(patience time.Duration) (keys []limiter.Key) {
 
 	for i := range c.candidates {
 		m := &c.candidates[i]
-		failing := ok && r.Unusable(Target{TenantID: c.caller.Tenant.ID, Backend: m.Backend, Model: m.Model})
+		failing := ok && r.Unusable(targetOf(&c.caller, m.Info))
 		pause, _ := c.g.o.Limiter.Paused(limiter.Caller{Size: m.size()}, m.key())
 
 		if !failing && pause <= max(patience, 0) {

@@ -26,6 +26,17 @@ type permit struct {
 
 func keyOf(m Info) limiter.Key { return limiter.Key{Server: m.Backend, Resource: m.Model} }
 
+func saleOf(caller *Caller) Sale {
+	if caller.BuyerID == "" {
+		return Sale{}
+	}
+	return Sale{BuyerID: caller.BuyerID, PrincipalID: caller.Auth.Principal.ID, UserID: caller.UserID, RunID: caller.RunID}
+}
+
+func targetOf(caller *Caller, m Info) Target {
+	return Target{TenantID: caller.Tenant.ID, Backend: m.Backend, Model: m.Model, Sale: saleOf(caller)}
+}
+
 // directTicket admits a call that doesn't queue, unless calls of its size are paused.
 func directTicket(set *limiter.Set, c limiter.Caller, m Info) (*limiter.Ticket, error) {
 	ticket, wait := set.Direct(c, keyOf(m))
@@ -43,7 +54,7 @@ func directTicket(set *limiter.Set, c limiter.Caller, m Info) (*limiter.Ticket, 
 
 // begin asks the router whether a call that the limiter has admitted may be sent now. If not, it ends the ticket.
 func (g *Gateway) begin(caller Caller, m Info, ticket *limiter.Ticket, size ratelimit.Size) (*permit, error) {
-	target := Target{TenantID: caller.Tenant.ID, Backend: m.Backend, Model: m.Model}
+	target := targetOf(&caller, m)
 
 	var err error
 	if r, ok := g.o.Routes.(ModelRouter); ok {
@@ -93,6 +104,7 @@ func (p *permit) end(ctx context.Context, e ending) error {
 	}
 
 	e.TenantID = p.target.TenantID
+	e.Sale = p.target.Sale
 	p.g.o.Routes.End(p.target.Backend, p.target.Model, e.Report)
 
 	result := resultOf(e)

@@ -92,6 +92,8 @@ func (g *Gateway) query(ctx context.Context, caller Caller, op, ref string) (Rou
 		return RouteQuery{}, explainEnd(ctx, ctx, err)
 	}
 	q := RouteQuery{ModelRef: ref, Operation: op, Tenant: caller.Tenant, Backends: l.backendsFor(caller.Tenant, ref), Tiers: l.tiers}
+	q.Sale = saleOf(&caller)
+
 	if canary := l.canary(ref); canary != nil && op == OpChat {
 		q.Canary, q.CanaryBucket = canary, canary.bucket(caller)
 	}

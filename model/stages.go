@@ -81,6 +81,8 @@ type RouteQuery struct {
 	Operation    string // chat or embed
 	Tenant       *tenancy.Tenant
 	Requirements Requirements
+	// Sale is that of the call's Target.
+	Sale Sale
 	// Inputs are the kinds of input beside text that the model has to take.
 	Inputs []string
 	// ToolsOptional admits a model that can't call tools if its server drops them.
@@ -133,10 +135,19 @@ type Report struct {
 	Latency time.Duration
 	// TenantID is on whose behalf the backend was called.
 	TenantID string
+	// Sale is that of the call's Target.
+	Sale Sale
 }
 
 // Target is what a call depends on.
-type Target struct{ TenantID, Backend, Model string }
+type Target struct {
+	TenantID, Backend, Model string
+	// Sale is zero for the tenant's own calls.
+	Sale Sale
+}
+
+// Sale names a run that a tenant executes for a buyer, whose input may be what a model fails at.
+type Sale struct{ BuyerID, PrincipalID, UserID, RunID string }
 
 // ModelRouter is implemented by routers that tell the models of a backend apart, so that one that fails doesn't keep others from being
 // called. The gateway then uses BeginModel instead of Begin.

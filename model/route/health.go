@@ -83,7 +83,7 @@ func (h *health) reason(t model.Target) model.Reason {
 	for _, s := range subjects(t) {
 		switch c := h.circuits[s.key]; {
 		case c == nil:
-		case c.openFor(t.TenantID) && c.Pause(now) > 0:
+		case c.openFor(callerOf(t)) && c.Pause(now) > 0:
 			return model.Reason{Check: "health", Detail: fmt.Sprintf("the circuit breaker of the %s is open for %s after %d "+
 				"consecutive failures: %s", s.name(), c.Pause(now).Round(time.Second), c.Failures(), c.cause)}
 		}
@@ -101,12 +101,12 @@ func (h *health) begin(t model.Target) error {
 		if c == nil {
 			continue
 		}
-		if wait := c.wait(t.TenantID, now, h.policy.Pause); wait > 0 {
+		if wait := c.wait(callerOf(t), now, h.policy.Pause); wait > 0 {
 			return c.refusal(s, wait)
 		}
 	}
 	for _, s := range all {
-		if c := h.circuits[s.key]; c != nil && c.IsOpen() && c.openFor(t.TenantID) {
+		if c := h.circuits[s.key]; c != nil && c.IsOpen() && c.openFor(callerOf(t)) {
 			c.trying = now
 		}
 	}
@@ -122,7 +122,7 @@ func (h *health) unusable(t model.Target) bool {
 	now := h.now()
 	return slices.ContainsFunc(subjects(t), func(s subject) bool {
 		c := h.circuits[s.key]
-		return c != nil && c.wait(t.TenantID, now, h.policy.Pause) > 0
+		return c != nil && c.wait(callerOf(t), now, h.policy.Pause) > 0
 	})
 }
 
@@ -162,14 +162,14 @@ func (h *health) end(t model.Target, rep model.Report) {
 		h.works(backend)
 		h.limited(t, rep.Err)
 	case scope == model.ScopeBackend:
-		h.failed(backend, "", rep.Err)
+		h.failed(backend, suspectOf(t, rep.Err), rep.Err)
 		h.circuits[backend].OpenFor(h.now(), min(fault.Of(rep.Err).RetryAfter, maxRetryAfter))
 	case !retryable: // the model responded, if only to reject the request
 		h.works(backend)
 		h.works(id)
 	case scope == model.ScopeModel:
 		h.works(backend)
-		h.failed(id, t.TenantID, rep.Err)
+		h.failed(id, callerOf(t), rep.Err)
 	default:
 		h.works(backend)
 	}
@@ -189,8 +189,8 @@ func (h *health) forget(backend string) {
 	})
 }
 
-// failed counts a failure of a backend or a model. tenantID is "" if the failure has nothing to do with who called.
-func (h *health) failed(key, tenantID string, err error) {
+// failed counts a failure of a backend or a model. by is zero if the failure has nothing to do with who called.
+func (h *health) failed(key string, by caller, err error) {
 	now, c := h.now(), h.circuits[key]
 	if c == nil {
 		if len(h.circuits) >= maxSeen {
@@ -199,10 +199,17 @@ func (h *health) failed(key, tenantID string, err error) {
 		c = &breaker{}
 		h.circuits[key] = c
 	}
-	c.fail(tenantID, now, h.policy)
+	c.fail(by, now, h.policy)
 	c.cause, c.reason = causeOf(err)
-	if c.common && c.IsOpen() || tenantID == "" && c.reason != "" { // not what one tenant's requests can cause
-		backend, _, _ := strings.Cut(key, "/")
+
+	backend, _, ofModel := strings.Cut(key, "/")
+	if !ofModel && c.reach == oneTenant { // a backend has dropped the calls of two buyers
+		c.reach = everybody
+	}
+
+	openForAll := c.reach == everybody && c.IsOpen()
+	lasting := by == caller{} && c.reason != ""
+	if openForAll || lasting { // not what one caller's requests can cause
 		h.outcomes[backend] = Outcome{At: now, Failure: c.cause}
 	}
 }
@@ -236,7 +243,7 @@ func (h *health) open(backend string) (n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for key, c := range h.circuits {
-		if c.IsOpen() && (key == backend || c.common && strings.HasPrefix(key, backend+"/")) {
+		if c.IsOpen() && (key == backend || c.reach == everybody && strings.HasPrefix(key, backend+"/")) {
 			n++
 		}
 	}
@@ -249,24 +256,24 @@ const maxTrial = 10 * time.Second
 // breaker spares a backend or a model that fails. While closed, it lets all calls through; after some failures in a row it is open for
 // some time. Then it lets one trial call through, whose result closes or reopens it.
 //
-// If one tenant alone has seen the failures, the circuit is open for this tenant only: its requests may be what the model fails at. The
-// next failure of anybody else opens it for all.
+// The circuit is open only for those who have seen the failures, because their requests may be what the model fails at: for a sold run,
+// its user, its buyer or the tenant, whichever is the smallest that has all of them. A failure of another tenant opens it for all.
 type breaker struct {
 	circuit.Circuit
-	trying   time.Time // start of the current trial call; zero if there is none
-	tenantID string    // who has seen the failures, if it was one tenant
-	common   bool      // several have
+	trying time.Time // start of the current trial call; zero if there is none
+	last   caller    // who has seen the last failure
+	reach  reach     // who else, seen from last, has seen one
 
 	failedAt      time.Time
 	cause, reason string // of the last failure; see causeOf
 }
 
-func (c *breaker) openFor(tenantID string) bool { return c.common || c.tenantID == tenantID }
+func (c *breaker) openFor(by caller) bool { return c.last.reachTo(by) <= c.reach }
 
-// wait returns how long a tenant's calls are refused.
-func (c *breaker) wait(tenantID string, now time.Time, cooldown time.Duration) time.Duration {
+// wait returns how long a caller's calls are refused.
+func (c *breaker) wait(by caller, now time.Time, cooldown time.Duration) time.Duration {
 	switch {
-	case !c.openFor(tenantID) || !c.IsOpen():
+	case !c.openFor(by) || !c.IsOpen():
 		return 0
 	case c.Pause(now) > 0:
 		return c.Pause(now)
@@ -276,14 +283,16 @@ func (c *breaker) wait(tenantID string, now time.Time, cooldown time.Duration) t
 	return 0
 }
 
-// fail counts a failure that a tenant has seen, or "" if it has nothing to do with who called.
-func (c *breaker) fail(tenantID string, now time.Time, p circuit.Policy) {
-	anotherTenant := c.Failures() > 0 && c.tenantID != tenantID
-	if anotherTenant || tenantID == "" {
-		c.common = true
+// fail counts a failure that a caller has seen. by is zero if it has nothing to do with who called.
+func (c *breaker) fail(by caller, now time.Time, p circuit.Policy) {
+	switch {
+	case by.tenantID == "":
+		c.reach = everybody
+	case c.Failures() > 0:
+		c.reach = max(c.reach, c.last.reachTo(by))
 	}
 
-	c.tenantID = tenantID
+	c.last = by
 	c.failedAt = now
 	c.Fail(now, p)
 }

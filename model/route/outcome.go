@@ -136,8 +136,8 @@ func (r *Router) ModelOutcomes() map[string][]ModelOutcome {
 		add(id, ModelOutcome{At: s.at})
 	}
 	for id, c := range h.circuits {
-		if c.IsOpen() && !c.common {
-			add(id, ModelOutcome{At: c.failedAt, Failure: c.cause, TenantID: c.tenantID})
+		if c.IsOpen() && c.reach != everybody {
+			add(id, ModelOutcome{At: c.failedAt, Failure: c.cause, TenantID: c.last.tenantID})
 		}
 	}
 	return outcomes

@@ -118,7 +118,7 @@ func (r *Router) readiness(q model.RouteQuery, m model.Info) model.Reason {
 		}
 	}
 
-	return r.health.reason(model.Target{TenantID: q.Tenant.ID, Backend: m.Backend, Model: m.Model})
+	return r.health.reason(model.Target{TenantID: q.Tenant.ID, Backend: m.Backend, Model: m.Model, Sale: q.Sale})
 }
 
 func notFound(ref string) error {
@@ -414,7 +414,7 @@ func (r *Router) Begin(backend string) error {
 
 // End implements model.Router.
 func (r *Router) End(backend, name string, rep model.Report) {
-	r.health.end(model.Target{TenantID: rep.TenantID, Backend: backend, Model: name}, rep)
+	r.health.end(model.Target{TenantID: rep.TenantID, Backend: backend, Model: name, Sale: rep.Sale}, rep)
 }
 
 // BeginModel implements model.ModelRouter.
