@@ -58,7 +58,7 @@ type organization struct {
 	Out    int // runs that work there
 	In     int // runs from there that work here
 	Usable int // nodes without a problem
-	// Fault is set if the tenant's runs fail there although the nodes respond.
+	// Fault is set if none of the nodes responds, or if the tenant's runs fail there.
 	Fault string
 }
 
@@ -94,7 +94,7 @@ func (q *request) listPeers() error {
 	return q.show("peers.html", "Map", v)
 }
 
-// markFaults marks the organisations at which the tenant's runs fail, and their nodes.
+// markFaults marks the organisations that don't respond or at which the tenant's runs fail, and their nodes.
 func (q *request) markFaults(orgs []*organization) {
 	if len(orgs) == 0 {
 		return
@@ -106,7 +106,20 @@ func (q *request) markFaults(orgs []*organization) {
 		for i := range o.Nodes {
 			o.Nodes[i].Fault = o.Fault
 		}
+
+		if o.unreachable() { // the nodes' own status says so
+			o.Fault = "unreachable"
+		}
 	}
+}
+
+// unreachable reports whether an organisation is paired, and none of its nodes responds.
+func (o *organization) unreachable() bool {
+	responds := func(n peerLine) bool { return n.State == "admitted" && n.Reachable }
+	silent := func(n peerLine) bool { return n.Status == "unreachable" }
+
+	expected := len(o.Nodes) == 0 || slices.ContainsFunc(o.Nodes, silent)
+	return expected && !slices.ContainsFunc(o.Nodes, responds)
 }
 
 // peers returns the nodes that this node knows, and the addresses that don't respond.

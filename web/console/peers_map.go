@@ -248,8 +248,6 @@ func (o *organization) flow() string {
 		return "this cluster"
 	case len(parts) > 0:
 		return strings.Join(parts, ", ")
-	case len(o.Nodes) == 0:
-		return "doesn’t respond"
 	}
 	return "no recent runs"
 }
@@ -257,6 +255,8 @@ func (o *organization) flow() string {
 // faultText describes the organisation's Fault.
 func (o *organization) faultText() string {
 	switch o.Fault {
+	case "unreachable":
+		return "✕ doesn’t respond"
 	case "unavailable":
 		return "✕ offer unavailable"
 	case "avoided":

@@ -55,6 +55,33 @@ func TestPeers_Map(t *testing.T) {
 	}
 }
 
+// An organisation is red if none of its nodes responds, whether or not a route leads there.
+func TestPeers_MapOfOutage(t *testing.T) {
+	const down = `,"reachable":false`
+
+	for name, c := range map[string]struct {
+		first, second string
+		red           bool
+	}{
+		"all nodes are down": {down, down, true},
+		"one node is down":   {down, "", false},
+		"all nodes respond":  {"", "", false},
+		"it is suspended":    {down + `,"state":"suspended"`, down + `,"state":"suspended"`, false},
+	} {
+		b, base := signedIn(t, of(map[string]string{
+			"GET /v1/runs":             `{"runs":[{"run_id":"r1","placement":{"organization":"globex"}}],"next_cursor":null}`,
+			"GET /v1/federation/peers": peers(peer("stk_a", "acme", ""), peer("stk_1", "globex", c.first), peer("stk_2", "globex", c.second)),
+		}))
+
+		page := b.page(base + "/peers")
+		for _, sign := range []string{`class="has-fault"`, `class="link is-out is-bad"`, "✕ doesn’t respond"} {
+			if got := strings.Contains(page, sign); got != c.red {
+				t.Errorf("%s: got %t for %s, want %t", name, got, sign, c.red)
+			}
+		}
+	}
+}
+
 func TestPeers_Peer(t *testing.T) {
 	b, base := signedIn(t, of(map[string]string{
 		"GET /v1/federation/peers/stk_g": `{"peer":` + peer("stk_g", "globex", `,"state":"suspended"`) + `}`,
